@@ -354,6 +354,30 @@ func TestWitnessAndPorcupineAgree(t *testing.T) {
 	})
 }
 
+// Where no time passes, only the order of the reports tells which operations overlap. The one that was invoked last need
+// not be the one that took effect last, so a history is not cut behind it.
+func TestOverlapWithinOneInstant(t *testing.T) {
+	w := newWorld(Config{}, true)
+	const ts = minWindow - 2
+	for i := uint64(1); i <= ts; i++ {
+		w.ask(1, c0, i, 'g', 0)
+		w.execute(0, i, c0, i)
+		w.answer(1, c0, i, 0)
+	}
+	w.ask(1, c0, ts+1, 'p', 0, 1)
+	w.ask(1, c0+1, 1, 'p', 0, 2)
+	w.execute(0, ts+1, c0+1, 1).execute(0, ts+2, c0, ts+1)
+	w.answer(1, c0+1, 1, 0)
+	w.answer(1, c0, ts+1, 2)
+	w.ask(2, c0, ts+2, 'g', 0)
+	w.execute(0, ts+3, c0, ts+2)
+	w.answer(3, c0, ts+2, 1)
+	v, violations, notes := w.verdict()
+	require.Empty(t, violations)
+	require.Empty(t, notes)
+	require.Equal(t, True, v)
+}
+
 // A single client never overlaps: its history is cut into small windows.
 func TestWindowsAreCut(t *testing.T) {
 	w := newWorld(Config{}, true)

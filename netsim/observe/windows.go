@@ -47,8 +47,8 @@ const (
 // Windows checks the histories of single objects against a Model, independently of the
 // application and of what the replicas say. A history is cut behind an operation that
 // overlaps with no other and leaves the object in a known state; each window is
-// then checked on its own and forgotten. (An operation invoked at the instant at
-// which another one is answered comes after it: nothing travels in no time.)
+// then checked on its own and forgotten. Within one instant the order of the reports
+// says what overlaps: links without delay carry whole operations in no time.
 //
 // The order of the replicas is tried first, where it is known, as one guess among all orders: if it
 // explains the answers, that is the proof. Otherwise porcupine searches for another one. The search is
@@ -73,6 +73,7 @@ type object struct {
 	ops   []*operation
 	open  int
 	ends  protocols.Time // latest answer so far
+	alone bool           // all other operations were answered before the last one was invoked
 }
 
 // NewWindows returns a check with a time-out per window and a budget for the
@@ -119,7 +120,7 @@ func (w *Windows) invoked(o *operation) {
 		x = &object{key: key, state: w.model.Init(key)}
 		w.objects[key] = x
 	}
-	if len(x.ops) >= minWindow && x.open == 0 {
+	if len(x.ops) >= minWindow && x.open == 0 && x.alone {
 		w.cut(x)
 		if w.dead {
 			return
@@ -129,6 +130,7 @@ func (w *Windows) invoked(o *operation) {
 		w.giveUp(fmt.Sprintf("object %q had no quiet moment in %d operations", key, maxWindow))
 		return
 	}
+	x.alone = x.open == 0 && x.ends <= o.call
 	x.ops = append(x.ops, o)
 	x.open++
 }
@@ -143,15 +145,10 @@ func (w *Windows) completed(o *operation) {
 	x.ends = max(x.ends, o.back)
 }
 
-// cut checks and forgets the history of a quiet object, if the operation that
-// was invoked last overlapped with none and tells the state.
+// cut checks and forgets the history of a quiet object whose last operation
+// overlapped with none, if that operation tells the state.
 func (w *Windows) cut(x *object) {
 	last := x.ops[len(x.ops)-1]
-	for _, o := range x.ops[:len(x.ops)-1] {
-		if o.back > last.call {
-			return
-		}
-	}
 	state, ok := w.model.After(last.op, last.result)
 	if !ok {
 		return
