@@ -233,6 +233,9 @@ func (h *Host) macs(parts []protocols.Part, a *auth.Auth, replica bool) (v proto
 		index = int(h.self.First)
 	}
 	for i := range parts {
+		if parts[i].Kind == protocols.PartUnknown {
+			return protocols.Unchecked()
+		}
 		if parts[i].Kind != protocols.PartSignature && !a.VerifyPart(&parts[i], index, len(h.cfg.Directory.Replicas)) {
 			v = v.Fail(i)
 		}

@@ -57,3 +57,9 @@ func TestVerdictsOfManyMessages(t *testing.T) {
 		require.False(t, c.judge())
 	}
 }
+
+func TestUnknownPartsDoNotPass(t *testing.T) {
+	h := newCluster(t, 4, nil).start(0)
+	v := h.macs([]protocols.Part{{Kind: protocols.PartUnknown}}, auth.New(h.keys, "", nil), true)
+	require.Equal(t, protocols.Unchecked(), v)
+}

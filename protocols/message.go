@@ -102,6 +102,9 @@ const (
 	PartMAC PartKind = iota
 	// PartSignature: Proof is one signature.
 	PartSignature
+	// PartUnknown stands alone, for all parts of a message of which the receiver cannot say yet whose keys
+	// count. Admission checks nothing, and the verdicts are [Unchecked].
+	PartUnknown
 )
 
 // Part is something inside a message that somebody vouched for.
@@ -128,12 +131,21 @@ type Part struct {
 
 // Verdicts tells which parts of a message failed their check; the zero value
 // says that none did. A value never changes: it may be kept like the message.
-type Verdicts struct{ failed []uint64 }
+type Verdicts struct{ failed []uint64 } // empty and not nil: Unchecked
+
+// Unchecked returns the verdicts of a message with a PartUnknown: no part has passed.
+func Unchecked() Verdicts { return Verdicts{[]uint64{}} }
+
+// Checked reports whether admission has looked at the parts.
+func (v Verdicts) Checked() bool { return v.failed == nil || len(v.failed) > 0 }
 
 // OK reports whether part i passed.
 func (v Verdicts) OK(i int) bool {
 	w := i >> 6
-	return w >= len(v.failed) || v.failed[w]&(1<<(i&63)) == 0
+	if w >= len(v.failed) {
+		return v.Checked()
+	}
+	return v.failed[w]&(1<<(i&63)) == 0
 }
 
 // All reports whether every part passed.

@@ -145,7 +145,7 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 				c.heard(e.From, m)
 			}
 		}
-	case epochOf(e.Path) != c.record.Epoch:
+	case epochOf(e.Path) != c.record.Epoch || !v.Checked():
 	default:
 		if by, ok := c.at.envelope(e); ok {
 			c.inner.Receive(by, m, v)

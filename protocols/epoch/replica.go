@@ -276,7 +276,7 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		}
 	case n > x.record.Epoch:
 		x.ask(e.From)
-	case x.inner != nil:
+	case x.inner != nil && v.Checked():
 		if by, ok := x.at.envelope(e); ok || e.Local {
 			x.inner.Receive(by, m, v)
 		}

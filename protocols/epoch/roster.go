@@ -101,7 +101,7 @@ func (x *rosters) table(inner *protocols.MessageTable) *protocols.MessageTable {
 	var list []protocols.MessageType
 	for _, mt := range inner.Types() {
 		own := *mt
-		own.Parts, own.Likely = x.parts(mt.Parts), x.parts(mt.Likely)
+		own.Parts, own.Likely = x.parts(mt.Parts, protocols.Part{Kind: protocols.PartUnknown}), x.parts(mt.Likely)
 		list = append(list, own)
 	}
 	for _, mt := range smr.StateRecordTypes() {
@@ -114,14 +114,16 @@ func (x *rosters) table(inner *protocols.MessageTable) *protocols.MessageTable {
 
 type partsOf = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part
 
-func (x *rosters) parts(inner partsOf) partsOf {
+// parts translates the signers of parts. A message of an epoch that nobody here knows has the parts unknown: the node may
+// be in that epoch by the time that the message has waited in its inbox.
+func (x *rosters) parts(inner partsOf, unknown ...protocols.Part) partsOf {
 	if inner == nil {
 		return nil
 	}
 	return func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		r := x.of(epochOf(e.Path))
 		if r == nil {
-			return dst // nobody here handles it
+			return append(dst, unknown...)
 		}
 		g := r.group
 		at := len(dst)

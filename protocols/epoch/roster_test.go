@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/pbft"
+)
+
+// A message can pass admission before its epoch is known, and reach the replica afterwards. Nobody has checked the
+// client's MAC then, so no verdict may say that it is good.
+func TestPartsOfAnEpochToCome(t *testing.T) {
+	c := newCourt(4, 1)
+	known := new(rosters)
+	known.enter(c.founding)
+	mt := known.table(pbft.Protocol().Messages()).Lookup(protocols.TagRequest)
+	forged := &protocols.Request{Client: protocols.FirstClient, Timestamp: 1, Auth: make([]byte, 4*protocols.MACSize)}
+	kind := func() protocols.PartKind {
+		parts := mt.Parts(nil, c.auth(0), &protocols.Envelope{From: 1, To: 0, Path: label(1), Type: mt}, forged)
+		require.Len(t, parts, 1)
+		return parts[0].Kind
+	}
+	require.Equal(t, protocols.PartUnknown, kind())
+	known.enter(&c.history(t, 1)[0].Record)
+	require.Equal(t, protocols.PartMAC, kind())
+
+	v := protocols.Unchecked()
+	require.False(t, v.Checked() || v.All() || v.OK(0) || v.OK(1000))
+	v = protocols.Verdicts{}.Fail(1)
+	require.True(t, v.Checked() && v.OK(0) && !v.OK(1) && v.OK(1000))
+}
