@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// handOver tells the others how the epoch ended here.
+func (x *Replica) handOver() {
+	auth := x.own.Auth()
+	x.next = new(Record)
+	if _, err := x.next.UnmarshalMsg(x.end.Next); err != nil {
+		panic("epoch: the record in the state does not decode: " + err.Error()) // the replica itself has judged it, or enough others
+	}
+	m := &Handover{Epoch: x.record.Epoch, Applied: x.end.Applied, State: x.end.Digest, Next: x.next.Digest(auth)}
+	m.Signature = auth.Sign(TagHandover, m.digest(auth))
+	x.said, x.votes[x.rank()] = m, m
+	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Index: m.Applied, Note: NoteEnded})
+	// A quorum that says so ends the epoch for all, and then nobody decides the last request once more for whoever forgot that it was decided. So what led here
+	// is durable first.
+	x.own.Log(new(Over))
+	x.own.Multicast(x.both(), m)
+	x.hurry()
+	x.join()
+}
+
+// NoteEnded is the Note of the event that a replica executed the last request of an epoch, whose number is Seq.
+const NoteEnded = "the epoch has ended"
+
+// both lists the members of this epoch and of the next one.
+func (x *Replica) both() protocols.Group {
+	g := x.record.Group()
+	for _, id := range x.next.Group() {
+		if g.Index(id) < 0 {
+			g = append(g, id)
+		}
+	}
+	return g
+}
+
+// onHandover handles HANDOVER.
+func (x *Replica) onHandover(from protocols.NodeID, m *Handover) {
+	switch at := x.record.rank(from); {
+	case m.Epoch < x.record.Epoch:
+		x.bring(from, m.Epoch)
+	case m.Epoch > x.record.Epoch:
+		x.ask(from)
+	case at < 0 || x.votes[at] != nil && x.votes[at].same(m) || !x.own.Auth().VerifyPart(part(&x.record.Members[at], TagHandover, m.digest(x.own.Auth()), m.Signature), 0, 0):
+	default:
+		x.votes[at] = m
+		x.join()
+	}
+}
+
+// join makes the link to the next epoch of enough equal votes.
+func (x *Replica) join() {
+	if x.said == nil {
+		return
+	}
+	own, l := x.said, Link{Record: *x.next, Applied: x.said.Applied, State: x.said.State}
+	var ranks []int
+	for i, v := range x.votes {
+		if v != nil && v.same(own) {
+			ranks = append(ranks, i)
+		}
+	}
+	if len(ranks) < x.record.quorum() {
+		return
+	}
+	slices.SortFunc(ranks, func(a, b int) int { return int(x.record.Members[a].ID) - int(x.record.Members[b].ID) })
+	for _, i := range ranks[:x.record.quorum()] {
+		l.Signers, l.Signatures = append(l.Signers, x.record.Members[i].ID), append(l.Signatures, x.votes[i].Signature)
+	}
+	x.follow([]Link{l})
+}
+
+// same reports whether two members say the same of one epoch.
+func (m *Handover) same(n *Handover) bool {
+	return m.Applied == n.Applied && m.State == n.State && m.Next == n.Next
+}
+
+// onLinks handles LINKS.
+func (x *Replica) onLinks(from protocols.NodeID, m *Links) {
+	var news []Link
+	record := x.record
+	for i := range m.Links {
+		l := &m.Links[i]
+		if l.Record.Epoch <= record.Epoch {
+			continue
+		}
+		if err := l.verify(record, x.own.Auth()); err != nil {
+			x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
+			return
+		}
+		news, record = append(news, *l), &l.Record
+	}
+	if len(news) > 0 {
+		x.follow(news)
+		if len(m.Links) == maxLinks { // there may be more
+			x.ask(from)
+		}
+	}
+}
+
+// follow goes into the epoch behind some links, which are good.
+func (x *Replica) follow(news []Link) {
+	old, end, late := x.record, x.end, x.late
+	if x.inner != nil {
+		x.inner.Close()
+		x.inner, x.former, x.at = nil, x.at, nil
+	}
+	for _, l := range news {
+		x.add(l)
+	}
+	x.announce()
+	last := &x.links[len(x.links)-1]
+	x.late = nil
+	goesOn := x.rank() >= 0 && len(news) == 1 && end != nil && end.Record != nil && end.Digest == last.State
+	if end != nil && !goesOn {
+		if s, ok := end.Record.(protocols.StateHolder); ok && s.Held() != nil {
+			s.Held().Release()
+		}
+	}
+	switch {
+	case x.rank() < 0:
+		x.own.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Note: protocols.NoteNoMember})
+		x.leaveLog()
+	case goesOn:
+		x.begin(end.Record)
+	default:
+		x.begin(nil)
+	}
+	if len(news) == 1 { // whoever signed the end may leave at once, and the others need not have heard all of them
+		x.own.Multicast(x.record.Group().Without(x.env.Self()), &Links{Links: x.from(old.Epoch)})
+	}
+	for _, c := range late {
+		x.own.Send(c, &Links{Links: x.from(old.Epoch)})
+	}
+}
+
+// from returns the links from an epoch on, as many as fit.
+func (x *Replica) from(epoch uint64) []Link {
+	list := x.links[min(epoch, uint64(len(x.links))):]
+	return list[:min(len(list), maxLinks)]
+}
+
+// begin begins the present epoch, with a state if this node has the one that it begins with.
+func (x *Replica) begin(state protocols.WireMessage) {
+	inner, at := x.instance()
+	boot := protocols.Boot{Kind: protocols.Fresh, Incarnation: x.boot.Incarnation, Offset: x.boot.Offset}
+	if x.lost {
+		boot.Kind = protocols.Wiped
+	}
+	if x.goesOn = state != nil; x.goesOn {
+		boot.Records = []protocols.Record{{Path: at.Path(), Message: state}}
+		at.Compact(state)
+	}
+	x.leaveLog()
+	x.start(inner, at, boot, state == nil)
+}
+
+// leaveLog logs the links, behind which nothing of the epoch before counts.
+func (x *Replica) leaveLog() {
+	x.note()
+	if x.former != nil {
+		x.former.forget()
+		x.former = nil
+	}
+}
