@@ -65,8 +65,14 @@ func (x *client) Start(env protocols.Env, boot protocols.Boot) {
 // Invoke implements protocols.Client.
 func (x *client) Invoke(id uint64, op []byte) {
 	x.counter++
+	x.Resume(id, x.counter, op)
+}
+
+// Resume asks for an operation under its timestamp: package epoch hands on what was open when the members changed, oldest first.
+func (x *client) Resume(id, timestamp uint64, op []byte) {
+	x.oldest = min(x.oldest, timestamp)
 	auth := x.env.Auth()
-	r := protocols.Request{Client: x.env.Self(), Timestamp: x.counter, Op: op, Signed: true}
+	r := protocols.Request{Client: x.env.Self(), Timestamp: timestamp, Op: op, Signed: true}
 	d := r.Digest(auth)
 	r.Auth = auth.Sign(protocols.TagRequest, d)
 	m := &Signed{Request: r}

@@ -83,7 +83,10 @@
 //  16. PROPAGATE carries a request once. Copies that are missing are asked for and counted by
 //     name, HAVE-REQUESTS, and a body is fetched from f+1 nodes at a time.
 //  17. With n > 3f+1 quorums follow n and f as in package pbft.
+//  18. Members change by package epoch. The master's order decides: all instances end with the change, and f+1
+//     new ones begin empty. What only a backup had ordered is ordered again. A new member votes in all
+//     instances at once, and executes when it has a state.
 //
 // What it is not: there are no separate network interfaces (hosts give each peer a queue and
-// a budget of its own), no change of the master instance, and no membership changes.
+// a budget of its own), and no change of the master instance.
 package rbft

@@ -30,6 +30,9 @@ type remote struct {
 	losses  protocols.Env
 	// replica is the shell, for what was executed.
 	replica *smr.Replica
+	changes *smr.Changes // nil where the members are fixed
+	awaits  bool         // the state to begin with has yet to come
+	over    bool         // a change of the members has been executed
 
 	next   uint64 // slot that the shell gets next
 	least  uint64 // lowest slot whose state is of use, where that is below next
@@ -70,6 +73,8 @@ func (x *execution) Start(env protocols.Env, boot protocols.Boot) {
 	x.Replica.Start(env, boot)
 	if boot.Kind != protocols.Fresh {
 		x.recall(boot)
+	}
+	if boot.Kind != protocols.Fresh || x.changes != nil && len(x.changes.Own) > 0 {
 		x.tellKnown()
 	}
 }
@@ -115,6 +120,9 @@ func (x *execution) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 	case *ready:
 		for i, id := range m.idents {
 			x.bodies[id] = m.requests[i]
+			if x.over {
+				x.changes.Late(id.Client)
+			}
 		}
 		x.proceed()
 	case *released:
@@ -123,6 +131,10 @@ func (x *execution) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 		}
 	case *repeat:
 		x.Repeat(m.key)
+	case *able:
+		if x.changes != nil {
+			x.changes.Recovered()
+		}
 	case *noted:
 		if x.unaware--; x.unaware == 0 {
 			x.losses.Compact(&LossRecord{Over: true})
@@ -152,7 +164,7 @@ func (x *execution) Timeout(t protocols.Timer) {
 		stands := x.next == x.asked
 		x.timer, x.asked = 0, x.next
 		x.proceed()
-		if stands && x.timer != 0 { // nobody may have the bodies any more
+		if stands && x.timer != 0 { // nobody may have the bodies any more, or the state to begin with
 			x.env.Post(laneInstances, &stuck{x.next})
 		}
 	} else {
@@ -189,6 +201,12 @@ func (r *remote) onDelivered(m *OrderedRecord) {
 
 // proceed hands to the shell what is complete, and asks for bodies that are missing.
 func (r *remote) proceed() {
+	if r.awaits {
+		if len(r.queue) > 0 { // the others go on, and may have later states only
+			r.ask()
+		}
+		return
+	}
 	for len(r.queue) > 0 && r.queue[0].Slot == r.next {
 		m := r.queue[0]
 		batch := make([]protocols.Request, 0, len(m.Idents))
@@ -240,7 +258,9 @@ func (r *remote) ask() {
 			break
 		}
 	}
-	r.env.Post(lanePropagation, &wanted{missing, true})
+	if len(missing) > 0 {
+		r.env.Post(lanePropagation, &wanted{missing, true})
+	}
 	r.timer = r.env.SetTimer(r.cfg.Options.Duration("resend")/4, timerBodies, 0)
 }
 
@@ -317,6 +337,9 @@ func (r *remote) Vouched(slot uint64, digest protocols.Digest) bool {
 
 // Least implements smr.Orderer.
 func (r *remote) Least() uint64 {
+	if r.awaits {
+		return 0
+	}
 	if r.least > 0 && r.least < r.next {
 		return r.least
 	}
@@ -325,14 +348,16 @@ func (r *remote) Least() uint64 {
 
 // Jump implements smr.Orderer: the state came from others, and is durable.
 func (r *remote) Jump(slot uint64, digest protocols.Digest) {
-	r.next, r.least, r.told = slot+1, 0, slot
+	r.next, r.least, r.told, r.awaits = slot+1, 0, slot, false
 	r.given = r.given[:0]
 	for len(r.queue) > 0 && r.queue[0].Slot <= slot {
 		r.queue = r.queue[1:]
 	}
 	r.tellKnown()
-	r.env.Post(laneInstances, &reached{slot, digest, true})
-	r.save(slot)
+	if slot > 0 { // otherwise it is the state to begin with, which is no checkpoint of the master
+		r.env.Post(laneInstances, &reached{slot, digest, true})
+		r.save(slot)
+	}
 	r.proceed()
 }
 

@@ -23,6 +23,7 @@ type instance struct {
 	log     bool
 	boot    protocols.Boot // until begun
 	begun   bool
+	learns  bool                // the orderer has said that it may not vote yet
 	early   []protocols.Message // posts that came before
 	every   uint64              // slots between two checkpoints
 	resend  time.Duration
@@ -109,6 +110,9 @@ func (x *instance) begin(lost bool) {
 	x.begun = true
 	if lost {
 		x.env.Post(laneExecution, &noted{x.number})
+	}
+	if boot.Kind != protocols.Fresh && !x.learns {
+		x.tellAble()
 	}
 	x.tell(x.orderer.View(), true)
 	for _, m := range x.early {
@@ -373,6 +377,13 @@ func (x *instance) tell(view uint64, active bool) {
 	x.env.Post(laneMonitor, &entered{x.number, view, active})
 }
 
+// tellAble says that the master may vote.
+func (x *instance) tellAble() {
+	if x.number == 0 {
+		x.env.Post(laneExecution, &able{})
+	}
+}
+
 // watched is the environment of the orderer; the monitor has to know of its views.
 type watched struct {
 	protocols.Env
@@ -388,11 +399,16 @@ func (w watched) Emit(ev protocols.Event) {
 	switch ev.Kind {
 	case protocols.EventViewChange:
 		if ev.Note == protocols.NoteLearns {
+			w.x.learns = true
 			break // that changes nothing for the other instances
 		}
 		w.x.tell(ev.View, false)
 	case protocols.EventNewView:
 		w.x.tell(ev.View, true)
+	case protocols.EventProtocol:
+		if ev.Note == protocols.NoteRecovered {
+			w.x.tellAble()
+		}
 	case protocols.EventSuspect:
 		if ev.Note == protocols.NoteLost {
 			w.x.env.Post(laneMonitor, &lostPrimary{w.x.number, ev.View})

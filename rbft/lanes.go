@@ -36,6 +36,8 @@ type (
 	begin struct{ lost bool }
 	// noted, from an instance to execution: it will remember the loss.
 	noted struct{ instance int }
+	// able, from the master to execution: it has not lost its disk, or has recovered from that.
+	able struct{}
 	// repeat, from propagation to execution: a client asks again for what was executed.
 	repeat struct{ key protocols.RequestKey }
 	// ready, from propagation to execution and monitoring: of these there are f+1 copies, or
@@ -123,6 +125,7 @@ type (
 func (*accepted) Tag() protocols.Tag    { return 0 }
 func (*begin) Tag() protocols.Tag       { return 0 }
 func (*noted) Tag() protocols.Tag       { return 0 }
+func (*able) Tag() protocols.Tag        { return 0 }
 func (*repeat) Tag() protocols.Tag      { return 0 }
 func (*ready) Tag() protocols.Tag       { return 0 }
 func (*dispatched) Tag() protocols.Tag  { return 0 }

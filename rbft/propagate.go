@@ -56,6 +56,7 @@ type request struct {
 	copies   smr.Bitset
 	since    protocols.Time
 	ready    bool
+	logged   bool
 	wanted   bool // the master has ordered it
 	executed uint64
 }
@@ -222,7 +223,7 @@ func (x *propagation) verified(id Ident, q *request, r *protocols.Request) *requ
 	x.waiting = append(x.waiting, q)
 	x.remindLater()
 	if q.wanted {
-		x.env.Post(laneExecution, &ready{idents: []Ident{id}, requests: []*protocols.Request{r}})
+		x.supply(q)
 	}
 	x.copy(q, int(x.cfg.Self))
 	return q
@@ -237,11 +238,25 @@ func (x *propagation) copy(q *request, node int) {
 	}
 	q.ready = true
 	delete(x.fetched, q.id)
-	if x.log {
-		// The next promise that rests on it makes it durable: the log is one sequence.
+	x.keep(q)
+	x.announce(q)
+}
+
+// keep logs a body, once. The next promise that rests on it makes it durable: the log is one sequence.
+func (x *propagation) keep(q *request) {
+	if x.log && !q.logged {
+		q.logged = true
 		x.env.LogLazily(&BodiesRecord{Requests: []protocols.Request{*q.body}})
 	}
-	x.announce(q)
+}
+
+// supply gives the execution a body that the master has ordered, with or without f+1 copies here. A node that signs the end of an epoch
+// must come to that end again from its log alone.
+func (x *propagation) supply(q *request) {
+	if !q.ready {
+		x.keep(q)
+	}
+	x.env.Post(laneExecution, &ready{idents: []Ident{q.id}, requests: []*protocols.Request{q.body}})
 }
 
 func (x *propagation) announce(q *request) {
@@ -375,7 +390,7 @@ func (x *propagation) onWanted(m *wanted) {
 			}
 			q.wanted = true
 			if q.body != nil {
-				x.env.Post(laneExecution, &ready{idents: []Ident{id}, requests: []*protocols.Request{q.body}})
+				x.supply(q)
 				continue
 			}
 		} else if q != nil && q.ready || x.done.has(id.key()) { // on its way, or of no use
@@ -515,7 +530,7 @@ func (x *propagation) onSaved(slot uint64) {
 	}
 	for _, k := range x.keys() {
 		for q := x.requests[k]; q != nil; q = q.other {
-			if q.ready && q.body != nil && (q.executed == 0 || q.executed > slot) {
+			if (q.ready || q.logged) && q.body != nil && (q.executed == 0 || q.executed > slot) {
 				if size > 0 && (size+len(q.body.Op) > recordBytes || len(rec.Requests) >= recordMax) {
 					write()
 				}

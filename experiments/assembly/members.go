@@ -30,8 +30,12 @@ func (a *Assembly) changeMembers() error {
 	s := a.Scenario
 	t := &turnovers{scheme: netsim.AppSchemeOf(&a.Kernel), seed: [32]byte{1}, list: s.Membership.Changes}
 	founding := epoch.Founding(a.Entry.FaultModel, make([]epoch.Member, s.N), s.F, 1, []protocols.Digest{t.scheme.Public(t.seed)})
+	faults := max(s.F, 1)
+	for _, c := range t.list {
+		faults = max(faults, c.F)
+	}
 	processes := s.ClientProcesses()
-	entry, err := epoch.Of(a.Entry, founding, epoch.Options{Beside: func(client protocols.NodeID) protocols.NodeID {
+	entry, err := epoch.Of(a.Entry, founding, epoch.Options{MaxFaults: faults, Beside: func(client protocols.NodeID) protocols.NodeID {
 		for _, p := range processes {
 			if first := protocols.FirstClient + protocols.NodeID(p.First); client >= first && client < first+protocols.NodeID(p.Count) {
 				return first

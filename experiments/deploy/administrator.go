@@ -47,7 +47,7 @@ func (c *Cluster) settled() error {
 	case c.GenesisFile != "":
 		return exit.Errorf(exit.Usage, "the members of %s are the validators in %s, whose keys people check: they cannot change", c.Dir, c.GenesisFile)
 	case !node.Changing(s.Entry()):
-		return exit.Errorf(exit.Usage, "the members of a cluster of %s cannot change; those of pbft, xpaxos, aliph, azyzzyva and etcd-raft can", s.Protocol)
+		return exit.Errorf(exit.Usage, "the members of a cluster of %s cannot change; those of pbft, rbft, xpaxos, aliph, azyzzyva and etcd-raft can", s.Protocol)
 	}
 	return nil
 }

@@ -67,8 +67,14 @@ func TestMembersComeAndGo(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs other processes only")
 	}
+	for _, protocol := range []string{"pbft", "rbft"} {
+		t.Run(protocol, func(t *testing.T) { comeAndGo(t, protocol) })
+	}
+}
+
+func comeAndGo(t *testing.T, protocol string) {
 	program := daemon(t)
-	c := newCluster(t, "always", "clients=4")
+	c := newCluster(t, "always", "clients=4", "protocol="+protocol)
 	c.up(t, program)
 	l := c.climb(t, 1<<40)
 	l.reach(t, 100)

@@ -15,24 +15,32 @@ func TestMembersChangeInRandomSchedules(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}
-	for _, protocol := range []string{"pbft", "etcd-raft", "xpaxos", "aliph", "azyzzyva"} {
-		sum := campaign(t, simCatalog(), protocol, 400, "members")
+	for protocol, schedules := range map[string]int{"pbft": 400, "rbft": 100, "etcd-raft": 400, "xpaxos": 400, "aliph": 400, "azyzzyva": 400} {
+		sum := campaign(t, simCatalog(), protocol, schedules, "members")
 		for _, f := range sum.Findings {
 			t.Errorf("%s, seed %d (%s): %s", protocol, f.Seed, f.Strategy, f.Outcome.String())
 		}
-		require.Equal(t, 400, sum.Total().OK)
-		require.Greater(t, sum.Changes, 200, "changes take effect")
+		require.Equal(t, schedules, sum.Total().OK)
+		require.Greater(t, sum.Changes, schedules/2, "changes take effect")
 	}
 }
 
 // A change of the members meets the worst moments. It takes effect, and the cluster goes on.
 func TestChangesAtBadMoments(t *testing.T) {
+	t.Run("pbft", func(t *testing.T) { badMoments(t, "options.view_change_timeout=20ms", "protocol=pbft") })
+	t.Run("rbft", func(t *testing.T) {
+		badMoments(t, "options.new_view_timeout=20ms", "protocol=rbft", "workload.outstanding=4")
+	})
+}
+
+// badMoments runs them for a protocol; impatient is the setting that makes its views change soon.
+func badMoments(t *testing.T, impatient string, protocol ...string) {
 	const members = "{changes: [{at: 20ms, join: [4], leave: [0]}]}"
 	for _, tc := range []struct{ name, membership, faults, more string }{
 		{"the one that leaves leads", members, "[]", ""},
 		{"the leader crashes right after the change", "{changes: [{at: 20ms, join: [4], leave: [3]}]}", "[{kind: crash, at: 21500us, for: 300ms, nodes: [0]}]", ""},
 		{"the next leader crashes right after the change", members, "[{kind: crash, at: 21500us, for: 300ms, nodes: [1]}]", ""},
-		{"the view changes at the same time", members, "[{kind: isolate, at: 19ms, for: 200ms, nodes: [0]}]", "options.view_change_timeout=20ms"},
+		{"the view changes at the same time", members, "[{kind: isolate, at: 19ms, for: 200ms, nodes: [0]}]", impatient},
 		{"as many as may fail are cut off during the handover", members, "[{kind: isolate, at: 20500us, for: 300ms, nodes: [2]}]", ""},
 		{"the new member is cut off during the handover", members, "[{kind: isolate, at: 21200us, for: 300ms, nodes: [4]}]", ""},
 		{"one that has left comes back with its log, long after", members, "[{kind: crash, at: 20500us, for: 30s, nodes: [0]}]", ""},
@@ -44,8 +52,8 @@ func TestChangesAtBadMoments(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := simCatalog()
-			set := []string{"protocol=pbft", "f=1", "clients=3", "topology=lan", "costs=none", "workload.app=kv", "workload.keys=4", "workload.think=3ms", "window.warmup=0s", "window.measure=100ms", "membership=" + tc.membership, "faults=" + tc.faults}
-			if tc.more != "" {
+			set := []string{"f=1", "clients=3", "topology=lan", "costs=none", "workload.app=kv", "workload.keys=4", "workload.think=3ms", "window.warmup=0s", "window.measure=100ms", "membership=" + tc.membership, "faults=" + tc.faults}
+			if set = append(set, protocol...); tc.more != "" {
 				set = append(set, tc.more)
 			}
 			s, err := scenario.Parse("test", []byte("{}"), set...)

@@ -3,13 +3,14 @@
 package epoch
 
 import (
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // Client is a client of a cluster whose members change. In each epoch it runs a client of the protocol. Whoever gets a request of an
-// epoch that is over answers with the links from there on; the client checks them and sends its request again, with the same timestamp, so that it
+// epoch that is over answers with the links from there on; the client checks them and sends its requests again, with the same timestamps, so that each
 // is executed once.
 type Client struct {
 	*system
@@ -25,15 +26,25 @@ type Client struct {
 
 	inner protocols.Client
 	at    *place
-	// The open request, and the timestamp of the last one.
-	open      bool
-	id        uint64
-	op        []byte
+	// The open requests, oldest first, and the timestamp of the last one.
+	open      []request
 	timestamp uint64
 	watches   bool
 
 	// heard gets the messages of this package that are for whoever changes the members.
 	heard func(from protocols.NodeID, m protocols.Message)
+}
+
+// request is an operation that has no result yet. Its timestamp is 0 until the client of the protocol has named it.
+type request struct {
+	id, timestamp uint64
+	op            []byte
+}
+
+// resumer is a client that may have several requests open, whose timestamps need not follow each other.
+type resumer interface {
+	// Resume is Invoke for a request that has a timestamp already. The calls follow Start at once, oldest first.
+	Resume(id, timestamp uint64, op []byte)
 }
 
 // Start implements protocols.Node.
@@ -60,43 +71,51 @@ func (c *Client) announce() {
 
 // begin starts the client of the present epoch.
 func (c *Client) begin() {
-	env := c.env
-	if l := label(c.record.Epoch); l != "" {
-		env = env.Sub(l)
-	}
 	t := newTenure(c.record.Group(), nil)
 	t.seen = func(ev *protocols.Event) bool {
 		switch ev.Kind {
 		case protocols.EventInvoked:
-			again := ev.Timestamp == c.timestamp // in another epoch
+			if ev.Timestamp <= c.timestamp { // once more, in another epoch
+				return false
+			}
 			c.timestamp = ev.Timestamp
-			return !again
+			c.open[len(c.open)-1].timestamp = ev.Timestamp
 		case protocols.EventAccepted:
-			c.open = false
+			c.open = slices.DeleteFunc(c.open, func(r request) bool { return r.timestamp == ev.Timestamp })
 		}
 		return !t.over
 	}
-	c.at = newPlace(env, t)
+	c.at = newPlace(within(c.env, c.record.Epoch), t)
 	c.inner = c.entry.NewClient(c.config(&c.cfg, c.record, c.env.Self()))
 	boot, last := c.boot, c.timestamp
-	if c.open {
+	many, resumes := c.inner.(resumer)
+	if len(c.open) > 0 && !resumes {
 		last-- // the next one is that of the open request
 	}
 	boot.Incarnation, boot.Offset = uint32(last>>32), uint32(last)
 	c.inner.Start(c.at, boot)
-	if c.open {
-		c.inner.Invoke(c.id, c.op)
+	for _, r := range c.open {
+		if resumes {
+			many.Resume(r.id, r.timestamp, r.op)
+		} else {
+			c.inner.Invoke(r.id, r.op)
+		}
 	}
+}
+
+// move leaves the client of an epoch that is over for one of the present epoch.
+func (c *Client) move() {
+	c.announce()
+	c.at.tenure.over = true
+	c.begin()
 }
 
 // Invoke implements protocols.Client.
 func (c *Client) Invoke(id uint64, op []byte) {
 	if c.follow() {
-		c.announce()
-		c.at.tenure.over = true
-		c.begin()
+		c.move()
 	}
-	c.open, c.id, c.op = true, id, op
+	c.open = append(c.open, request{id: id, op: op})
 	c.inner.Invoke(id, op)
 	c.watch()
 }
@@ -107,25 +126,23 @@ const (
 	silence             = 2 * time.Second
 )
 
-// watch looks now and then whether the open request is an old one.
+// watch looks now and then whether the oldest open request is still the same.
 func (c *Client) watch() {
-	if c.opt.Known != nil && !c.watches {
+	if c.opt.Known != nil && !c.watches && len(c.open) > 0 {
 		c.watches = true
-		c.own.SetTimer(silence, timerSilence, c.timestamp)
+		c.own.SetTimer(silence, timerSilence, c.open[0].timestamp)
 	}
 }
 
 // onSilence handles the end of that time.
 func (c *Client) onSilence(timestamp uint64) {
-	if c.watches = false; !c.open {
+	if c.watches = false; len(c.open) == 0 {
 		return
 	}
-	if timestamp == c.timestamp {
+	if timestamp == c.open[0].timestamp {
 		before := c.record.Epoch
 		if c.learn(c.env.Self(), c.known()); c.record.Epoch != before {
-			c.announce()
-			c.at.tenure.over = true
-			c.begin()
+			c.move()
 		}
 	}
 	c.watch()

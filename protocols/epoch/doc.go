@@ -21,6 +21,9 @@
 // each node, at a path of its own (e1, e2, ...), and an Env in between translates ranks into numbers (place). Authenticators are bound to the
 // path: votes of one epoch mean nothing in another. The first epoch has the path "", as a cluster without epochs.
 //
+// A replica may have several lanes. The first one executes, so it is the one that sees an epoch end, and has the links. It makes all lanes of the next
+// replica and hands them to the others (sideLane) once the link is durable. A node starts with as many lanes as its largest epoch can need.
+//
 // # Why it is safe
 //
 // One slot has one decision, so all correct members stop behind the same request with the same state. A link has signatures of a quorum, and
@@ -45,11 +48,14 @@
 //   - Replicas answer that they refuse a change, not why: answers are a part of the state, and the next release may word or judge it otherwise. The operator
 //     judges it again by itself.
 //   - A replica whose key was replaced cannot prove itself any more. LINKS carries no seal, because it proves itself, and that is how it hears.
+//   - A member that has signed the end and starts again takes no link before its log has led it to that end once more, for about a minute at most.
+//     With the link it would forget the log, and the state that the others count on.
+//   - A message that passed admission before its epoch was known is dropped: nobody could check its parts.
 //   - Clients of one process check each link once, and have one copy of it.
 //   - Signatures of this package are checked with the keys in the record of their epoch, whatever the host knows.
 //
 // # Limits
 //
-// It is for protocols with one lane and one open request for each client whose replicas can follow smr.Changes: PBFT, etcd-raft, XPaxos, and compositions of package
-// abstract that have a Backup. RBFT has several lanes, and keeps its members. Readers of certified blocks, such as portals, do not follow the members yet.
+// It is for protocols whose replicas can follow smr.Changes: PBFT, RBFT, etcd-raft, XPaxos, and compositions of package abstract that have a Backup.
+// Readers of certified blocks, such as portals, do not follow the members yet.
 package epoch

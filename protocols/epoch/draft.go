@@ -47,8 +47,10 @@ func (x *Replica) fits(r *Record) bool {
 	for _, s := range r.Settings {
 		set[s.Name] = s.Value
 	}
-	_, err := protocols.ResolveOptions(x.entry.Options, set)
-	return err == nil
+	if _, err := protocols.ResolveOptions(x.entry.Options, set); err != nil {
+		return false
+	}
+	return x.entry.Lanes == nil || len(x.entry.Lanes(x.config(&x.cfg, r, 0))) <= x.lanes
 }
 
 // onHail handles HAIL.

@@ -44,10 +44,8 @@ func (x *Replica) both() protocols.Group {
 // onHandover handles HANDOVER.
 func (x *Replica) onHandover(from protocols.NodeID, m *Handover) {
 	switch at := x.record.rank(from); {
-	case m.Epoch < x.record.Epoch:
-		x.bring(from, m.Epoch)
-	case m.Epoch > x.record.Epoch:
-		x.ask(from)
+	case m.Epoch != x.record.Epoch:
+		x.meet(from, m.Epoch)
 	case at < 0 || x.votes[at] != nil && x.votes[at].same(m) || !x.own.Auth().VerifyPart(part(&x.record.Members[at], TagHandover, m.digest(x.own.Auth()), m.Signature), 0, 0):
 	default:
 		x.votes[at] = m
@@ -84,6 +82,9 @@ func (m *Handover) same(n *Handover) bool {
 
 // onLinks handles LINKS.
 func (x *Replica) onLinks(from protocols.NodeID, m *Links) {
+	if x.replays > 0 && x.end == nil && x.inner != nil {
+		return // the others count on the state that this member has signed
+	}
 	var news []Link
 	record := x.record
 	for i := range m.Links {
@@ -128,6 +129,7 @@ func (x *Replica) follow(news []Link) {
 	case x.rank() < 0:
 		x.own.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Note: protocols.NoteNoMember})
 		x.leaveLog()
+		x.open(nil, x.boot)
 	case goesOn:
 		x.begin(end.Record)
 	default:
@@ -149,7 +151,7 @@ func (x *Replica) from(epoch uint64) []Link {
 
 // begin begins the present epoch, with a state if this node has the one that it begins with.
 func (x *Replica) begin(state protocols.WireMessage) {
-	inner, at := x.instance()
+	at := x.place()
 	boot := protocols.Boot{Kind: protocols.Fresh, Incarnation: x.boot.Incarnation, Offset: x.boot.Offset}
 	if x.lost {
 		boot.Kind = protocols.Wiped
@@ -159,7 +161,7 @@ func (x *Replica) begin(state protocols.WireMessage) {
 		at.Compact(state)
 	}
 	x.leaveLog()
-	x.start(inner, at, boot, state == nil)
+	x.start(at, boot, state == nil)
 }
 
 // leaveLog logs the links, behind which nothing of the epoch before counts.

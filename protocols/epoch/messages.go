@@ -133,7 +133,7 @@ type Chain struct {
 }
 
 // Over takes the place of everything that an instance logged whose epoch is over. In the log of the Replica itself it says that an epoch has ended
-// here, and changes nothing.
+// here: the log leads to that end again.
 type Over struct{}
 
 // Tag implements protocols.Message.

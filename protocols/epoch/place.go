@@ -152,6 +152,48 @@ func (p *place) forget() {
 	}
 }
 
+// forgetBefore removes from the log of a lane what an earlier life could not remove any more: records of epochs before this one.
+func forgetBefore(lane protocols.Env, records []protocols.Record, epoch uint64) {
+	held := make(map[string]bool)
+	var paths []string
+	for _, r := range records {
+		if r.Path == Path || epochOf(r.Path) >= epoch {
+			continue
+		}
+		if _, seen := held[r.Path]; !seen {
+			paths = append(paths, r.Path)
+		}
+		_, over := r.Message.(*Over)
+		held[r.Path] = !over
+	}
+	for _, path := range paths {
+		if !held[path] {
+			continue
+		}
+		env := lane
+		for label := range strings.SplitSeq(path, "/") {
+			if label != "" {
+				env = env.Sub(label)
+			}
+		}
+		env.Compact(new(Over))
+	}
+}
+
+// belongs reports whether the replica of an epoch has logged a record.
+func belongs(r protocols.Record, epoch uint64) bool {
+	_, over := r.Message.(*Over)
+	return !over && r.Path != Path && epochOf(r.Path) == epoch
+}
+
+// within returns the Env of a lane at the path of an epoch.
+func within(lane protocols.Env, epoch uint64) protocols.Env {
+	if l := label(epoch); l != "" {
+		return lane.Sub(l)
+	}
+	return lane
+}
+
 // envelope returns the envelope of a message as the instance sees it; ok is false if the sender does not belong to its epoch.
 func (p *place) envelope(e *protocols.Envelope) (by *protocols.Envelope, ok bool) {
 	from := e.From

@@ -20,6 +20,7 @@ func (x *Replica) arm() {
 // onTick repeats what may have been lost. In quiet times a node asks one of the members now and then whether there is a later epoch: whoever was
 // cut off while it was removed would never hear of it.
 func (x *Replica) onTick() {
+	x.replays = max(x.replays-1, 0)
 	switch {
 	case x.said != nil:
 		x.own.Multicast(x.both(), x.said)
@@ -37,6 +38,15 @@ func (x *Replica) onTick() {
 	}
 	x.wait = min(2*x.wait, slowTick)
 	x.arm()
+}
+
+// meet deals with a node whose message belongs to an epoch that may not be the present one.
+func (x *Replica) meet(node protocols.NodeID, epoch uint64) {
+	if epoch > x.record.Epoch {
+		x.ask(node)
+	} else {
+		x.bring(node, epoch)
+	}
 }
 
 // bring sends somebody who is behind the links that it lacks.

@@ -5,7 +5,6 @@ package epoch
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -18,10 +17,11 @@ import (
 // Memory: besides that replica a link for every epoch that began, a vote and a draft of the present one, and maxLate clients.
 type Replica struct {
 	*system
-	cfg  protocols.Config
-	env  protocols.Env
-	own  protocols.Env // of the messages of this package
-	boot protocols.Boot
+	cfg   protocols.Config
+	env   protocols.Env
+	own   protocols.Env // of the messages of this package
+	boot  protocols.Boot
+	lanes int // of the node, of which this is the first
 
 	links  []Link
 	record *Record // of the present epoch
@@ -38,6 +38,8 @@ type Replica struct {
 	end  *smr.End
 	next *Record
 	said *Handover
+	// replays counts the ticks that the replica may take to come to an end again that an earlier life has signed.
+	replays int
 	// votes of the members for the end, by rank.
 	votes []*Handover
 	late  []protocols.NodeID // clients whose requests the next epoch will answer
@@ -61,6 +63,8 @@ const (
 	slowTick = 2 * time.Second
 	// quietTicks is after how many ticks a replica looks for links that somebody saved.
 	quietTicks = 8
+	// replayTicks is about a minute: for so long a replica prefers the state that its log leads to, over links that leave it without one.
+	replayTicks = 32
 	// maxLate bounds the clients that are told of the next epoch. Others find out when they ask again.
 	maxLate = 4096
 	// maxLinks bounds the links in a message.
@@ -86,13 +90,15 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 			for i := len(x.links); i < len(c.Links); i++ {
 				x.add(c.Links[i])
 			}
+		} else if _, ended := r.Message.(*Over); ended {
+			x.replays = replayTicks
 		}
 	}
 	x.announce()
 	if boot.Kind == protocols.Wiped {
 		x.note() // also a later life has to know it when the others bring it into another epoch
 	}
-	x.clear()
+	forgetBefore(env, x.boot.Records, x.record.Epoch)
 	x.resume()
 	x.boot.Records = nil
 	if known := x.known(); len(known) > len(x.links) {
@@ -108,7 +114,7 @@ func (x *Replica) enter(r *Record, sum protocols.Digest) {
 	x.record, x.sum = r, sum
 	x.rosters.enter(r)
 	x.votes = make([]*Handover, len(r.Members))
-	x.end, x.next, x.said, x.draft = nil, nil, nil, nil
+	x.end, x.next, x.said, x.draft, x.replays = nil, nil, nil, nil, 0
 }
 
 // announce has the host know the present members.
@@ -127,45 +133,18 @@ func (x *Replica) add(l Link) {
 // rank of this node in the present epoch, -1 if it is no member.
 func (x *Replica) rank() int { return x.record.rank(x.env.Self()) }
 
-// clear removes from the log what an earlier life could not remove any more: records of epochs that are over.
-func (x *Replica) clear() {
-	held := make(map[string]bool)
-	var paths []string
-	for _, r := range x.boot.Records {
-		if r.Path == Path || epochOf(r.Path) >= x.record.Epoch {
-			continue
-		}
-		if _, seen := held[r.Path]; !seen {
-			paths = append(paths, r.Path)
-		}
-		_, over := r.Message.(*Over)
-		held[r.Path] = !over
-	}
-	for _, path := range paths {
-		if !held[path] {
-			continue
-		}
-		env := x.env
-		for label := range strings.SplitSeq(path, "/") {
-			if label != "" {
-				env = env.Sub(label)
-			}
-		}
-		env.Compact(new(Over))
-	}
-}
-
 // resume goes on with what the log has of the present epoch.
 func (x *Replica) resume() {
 	if x.rank() < 0 {
 		x.own.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Note: protocols.NoteNoMember})
+		x.open(nil, x.boot)
 		return
 	}
-	inner, at := x.instance()
+	at := x.place()
 	boot := x.boot
 	known, state := false, x.record.Epoch == 0
 	for _, r := range boot.Records {
-		if _, over := r.Message.(*Over); !over && r.Path != Path && epochOf(r.Path) == x.record.Epoch {
+		if belongs(r, x.record.Epoch) {
 			// What others sent says nothing of votes: the log may have ended right behind it.
 			known, state = known || !x.lost || r.Path != at.Path() || !smr.Given(r.Message), state || r.Path == at.Path() && smr.HoldsState(r.Message)
 			at.holds(inside(x.record.Epoch, r.Path))
@@ -174,30 +153,32 @@ func (x *Replica) resume() {
 	if !known && x.lost {
 		boot.Kind = protocols.Wiped
 	}
-	x.start(inner, at, boot, !state)
-	if x.lost && known && !x.learns { // it had recovered, and the log ended before that was noted
-		x.lost, x.stale = false, true
+	x.start(at, boot, !state)
+	if known && !x.learns && x.lanes == 1 { // it had recovered, and the log ended before that was noted
+		x.recovered()
 	}
 }
 
-// instance makes the replica of the present epoch.
-func (x *Replica) instance() (instance, *place) {
-	t := newTenure(x.record.Group(), x.observe)
-	env := x.env
-	if l := label(x.record.Epoch); l != "" {
-		env = env.Sub(l)
-	}
-	c := x.config(&x.cfg, x.record, protocols.NodeID(x.rank()))
-	return x.entry.NewReplica(c)[0].(instance), newPlace(env, t)
+// place makes the Env for the replica of the present epoch.
+func (x *Replica) place() *place {
+	return newPlace(within(x.env, x.record.Epoch), newTenure(x.record.Group(), x.observe))
 }
 
 // start starts the replica of the present epoch. A blank one has no state: it takes part at once, and gets the one that the epoch begins with, or a
 // later one, from the other members.
-func (x *Replica) start(inner instance, at *place, boot protocols.Boot, blank bool) {
+func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
 	if x.record.Version > x.newest() {
 		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("the cluster speaks version %d since epoch %d, and this program speaks version %d at most: install the release that the others run", x.record.Version, x.record.Epoch, x.newest())})
+		x.open(nil, boot)
 		return
 	}
+	nodes := x.entry.NewReplica(x.config(&x.cfg, x.record, protocols.NodeID(x.rank())))
+	if len(nodes) > x.lanes {
+		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("a replica has %d lanes since epoch %d, and this node has %d: start it with the options of the other members", len(nodes), x.record.Epoch, x.lanes)})
+		x.open(nil, boot)
+		return
+	}
+	inner := nodes[0].(instance)
 	x.inner, x.at = inner, at
 	changes := &smr.Changes{
 		Own: x.record.encode(),
@@ -208,8 +189,9 @@ func (x *Replica) start(inner instance, at *place, boot protocols.Boot, blank bo
 			}
 			return answer, next
 		},
-		Ended: func(e smr.End) { x.end = &e },
-		Late:  x.owe,
+		Ended:     func(e smr.End) { x.end = &e },
+		Late:      x.owe,
+		Recovered: x.recovered,
 	}
 	if blank {
 		changes.Missing = &smr.Missing{State: x.links[len(x.links)-1].State}
@@ -224,6 +206,7 @@ func (x *Replica) start(inner instance, at *place, boot protocols.Boot, blank bo
 	if boot.Kind == protocols.Fresh { // which no replica says of itself
 		x.own.Emit(protocols.Event{Kind: protocols.EventNewView, Peer: x.record.Members[0].ID})
 	}
+	x.open(nodes, boot)
 	inner.Start(at, boot)
 }
 
@@ -237,11 +220,18 @@ func (x *Replica) observe(ev *protocols.Event) bool {
 		}
 	}
 	x.learns = x.learns || ev.Kind == protocols.EventViewChange && ev.Note == protocols.NoteLearns
-	if ev.Kind == protocols.EventProtocol && ev.Note == protocols.NoteRecovered && x.lost {
-		// Nobody can make progress in an epoch that ended before the disk was lost, so this one began before or is the first after that.
-		x.lost, x.stale = false, true
+	if ev.Kind == protocols.EventProtocol && ev.Note == protocols.NoteRecovered {
+		x.recovered()
 	}
 	return true
+}
+
+// recovered notes that the replica has nothing to learn. Nobody can make progress in an epoch that ended before a disk was lost, so
+// this one began before or is the first after that.
+func (x *Replica) recovered() {
+	if x.lost {
+		x.lost, x.stale = false, true
+	}
 }
 
 // owe notes a client that waits for the next epoch.
@@ -270,12 +260,10 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		return
 	}
 	switch n := epochOf(e.Path); {
-	case n < x.record.Epoch:
+	case n != x.record.Epoch:
 		if !e.Local {
-			x.bring(e.From, n)
+			x.meet(e.From, n)
 		}
-	case n > x.record.Epoch:
-		x.ask(e.From)
 	case x.inner != nil && v.Checked():
 		if by, ok := x.at.envelope(e); ok || e.Local {
 			x.inner.Receive(by, m, v)
@@ -296,6 +284,8 @@ func (x *Replica) receive(from protocols.NodeID, m protocols.Message) {
 		x.onDraft(from, m)
 	case *Hail:
 		x.onHail(from, m)
+	case *astray:
+		x.meet(m.from, m.epoch)
 	}
 }
 
@@ -319,6 +309,9 @@ func (x *Replica) settle() {
 	if x.stale {
 		x.stale = false
 		x.own.Compact(&Chain{Links: x.links, Lost: x.lost})
+		if x.said != nil || x.replays > 0 {
+			x.own.Log(new(Over))
+		}
 	}
 	if x.end != nil && x.said == nil {
 		x.handOver()
@@ -333,20 +326,10 @@ func (x *Replica) note() {
 }
 
 // Bounds implements protocols.Bounded.
-func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
-	if b, ok := any(x.inner).(protocols.Bounded); ok && x.inner != nil {
-		return b.Bounds(dst)
-	}
-	return dst
-}
+func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound { return boundsOf(x.inner, dst) }
 
 // Backlog implements protocols.Queued.
-func (x *Replica) Backlog() int {
-	if q, ok := any(x.inner).(protocols.Queued); ok && x.inner != nil {
-		return q.Backlog()
-	}
-	return 0
-}
+func (x *Replica) Backlog() int { return backlogOf(x.inner) }
 
 // Links returns the links that this replica knows.
 func (x *Replica) Links() []Link { return x.links }

@@ -21,13 +21,16 @@ type system struct {
 	opt      Options
 }
 
-// Options are for hosts over TCP.
+// Options tell the nodes what their host knows.
 type Options struct {
 	// Known returns links that somebody saved, nil is none. Nodes check them like those that others send. Clients ask again when nobody answers
 	// for long: while they slept, all replicas that they knew may have left.
 	Known func() []Link
 	// Newest is the newest version that the nodes speak; 0 is that of the release.
 	Newest uint32
+	// MaxFaults is the largest f of any epoch, 0 if that is not known. Where replicas have more lanes for more faults, it spares lanes that
+	// would never have work.
+	MaxFaults int
 	// Entered is told of every epoch that a node of this process knows of, by the node's lane.
 	Entered func(r *Record, links []Link)
 	// Beside returns the first client of the process that a client belongs to: what one client of a process has checked, the others need not check
@@ -55,19 +58,27 @@ func (x *system) enters(r *Record, links []Link) {
 // Of returns a protocol whose members can change, in place of one whose members are those of the founding record for ever. A run has one of its own.
 // Replicas above those of the founding record wait until they are let in.
 func Of(e *protocols.Entry, founding *Record, opt Options) (*protocols.Entry, error) {
-	if e.Outstanding != 1 {
-		return nil, fmt.Errorf("%s: members can change only where each client has one request open", e.Name)
+	if e.NewReplica == nil {
+		return nil, fmt.Errorf("%s: its replicas are the library's own, and keep their members", e.Name)
 	}
 	x := &system{entry: e, founding: founding, rosters: new(rosters), company: new(company), opt: opt}
 	x.rosters.enter(founding)
 	probe := protocols.Config{N: len(founding.Members), F: int(founding.F), Replicas: protocols.Replicas(len(founding.Members)), NewApplication: func() protocols.Application { return nil }}
 	probe.Options, _ = protocols.ResolveOptions(e.Options, nil) // defaults are valid
-	if nodes := e.NewReplica(&probe); len(nodes) != 1 || !isReplica(nodes[0]) {
+	if !is[instance](e.NewReplica(&probe)[0]) || e.Outstanding > 1 && !is[resumer](e.NewClient(&probe)) {
 		return nil, fmt.Errorf("%s: changes of members are not built for this protocol yet", e.Name)
 	}
 	out := *e
 	out.Messages = func() *protocols.MessageTable { return x.rosters.table(e.Messages()) }
-	out.NewReplica = func(c *protocols.Config) []protocols.Node { return []protocols.Node{&Replica{system: x, cfg: *c}} }
+	out.Lanes = x.laneNames
+	out.NewReplica = func(c *protocols.Config) []protocols.Node {
+		nodes := make([]protocols.Node, len(x.laneNames(c)))
+		nodes[0] = &Replica{system: x, cfg: *c, lanes: len(nodes)}
+		for i := 1; i < len(nodes); i++ {
+			nodes[i] = new(sideLane)
+		}
+		return nodes
+	}
 	out.NewClient = func(c *protocols.Config) protocols.Client { return &Client{system: x, cfg: *c} }
 	if e.Observers != nil {
 		out.Observers = x.observers
@@ -75,12 +86,12 @@ func Of(e *protocols.Entry, founding *Record, opt Options) (*protocols.Entry, er
 	return &out, nil
 }
 
-func isReplica(n protocols.Node) bool {
-	_, ok := n.(instance)
+func is[T any](n protocols.Node) bool {
+	_, ok := n.(T)
 	return ok
 }
 
-// instance is the replica of one epoch.
+// instance is the replica of one epoch, or the first of its lanes, which executes.
 type instance interface {
 	protocols.Node
 	// Follow is called before Start.

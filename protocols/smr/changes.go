@@ -17,6 +17,8 @@ type Changes struct {
 	Ended func(End)
 	// Late is told of clients whose requests will not be answered here.
 	Late func(protocols.NodeID)
+	// Recovered is told by a replica with several lanes that it may vote, whether or not it lost its disk before. Others say so by events.
+	Recovered func()
 	// Missing is the state to begin with if others have to send it: the log has none, and that of the genesis is not the one. Until it or a later one is
 	// here, the replica orders and does not execute. It is nil from then on.
 	Missing *Missing
