@@ -124,8 +124,8 @@ type Part struct {
 	// Outside says that people outside the cluster check the signature too, as crypto/ed25519 does. Its verdict counts then,
 	// whatever rule the cluster has for others. It is the same for all parts of a type.
 	Outside bool
-	// Key is the Ed25519 key that counts for a signature of people outside, if it need not be the one that the host knows of
-	// the signer; zero is that one.
+	// Key is the Ed25519 key that counts for a signature, if it need not be the one that the host knows of the signer; zero is
+	// that one.
 	Key [32]byte
 }
 

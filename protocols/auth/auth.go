@@ -64,9 +64,9 @@ func (a *Auth) VerifyPart(p *protocols.Part, index, size int) bool {
 		if len(p.Proof) != protocols.SignatureSize {
 			return false
 		}
-		if k, ok := a.keys.(foreignKeys); ok && p.Outside && p.Key != [32]byte{} {
+		if k, ok := a.keys.(foreignKeys); ok && hasKey(p) {
 			a.charge.charge(protocols.OpVerify, 0)
-			return k.checkWith(p.Key, s, p.Signer, p.Digest, p.Proof)
+			return k.checkWith(s, p)
 		}
 		if a.known.has(p) {
 			return true
@@ -88,8 +88,11 @@ func (a *Auth) VerifyPart(p *protocols.Part, index, size int) bool {
 
 // foreignKeys are Keys that can check signatures of a key that is not in their directory.
 type foreignKeys interface {
-	checkWith(key [32]byte, s Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool
+	checkWith(s Scope, p *protocols.Part) bool
 }
+
+// hasKey reports whether a part names the key that counts. Known remembers no verdict on such a part.
+func hasKey(p *protocols.Part) bool { return p.Key != [32]byte{} }
 
 // batchKeys are Keys that can check many signatures for less than each of them.
 type batchKeys interface {
@@ -130,7 +133,7 @@ func (a *Auth) verify(parts []protocols.Part) (good []bool) {
 		case len(parts) < fewest || !a.Together() || p.Outside:
 			good[i] = a.VerifyPart(p, 0, 0)
 		case p.Kind != protocols.PartSignature || len(p.Proof) != protocols.SignatureSize:
-		case a.known.has(p):
+		case !hasKey(p) && a.known.has(p):
 			good[i] = true
 		default:
 			a.charge.charge(protocols.OpVerify, 0)
@@ -144,7 +147,7 @@ func (a *Auth) verify(parts []protocols.Part) (good []bool) {
 		good[places[i]] = false
 	}
 	for i, at := range places {
-		if good[at] {
+		if good[at] && !hasKey(&open[i]) {
 			a.known.add(&open[i])
 		}
 	}

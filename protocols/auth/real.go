@@ -404,9 +404,14 @@ func (k *realKeys) checkOutside(s Scope, signer protocols.NodeID, d protocols.Di
 }
 
 // checkWith implements foreignKeys.
-func (k *realKeys) checkWith(key [32]byte, s Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool {
+func (k *realKeys) checkWith(s Scope, p *protocols.Part) bool {
 	var in [160]byte
-	return ed25519.Verify(key[:], k.bind(in[:0], s, signer, d), sig)
+	message := k.bind(in[:0], s, p.Signer, p.Digest)
+	if k.batch && !p.Outside {
+		v := newVerifier(p.Key[:])
+		return v != nil && v.verify(message, p.Proof)
+	}
+	return ed25519.Verify(p.Key[:], message, p.Proof)
 }
 
 // verification returns the public key of a signer, and the same for the rule Batch.
@@ -433,9 +438,16 @@ func (k *realKeys) together() bool { return k.batch }
 func (k *realKeys) checkSignatures(parts []protocols.Part) (bad []int) {
 	claims := make([]claim, len(parts))
 	room := make([]byte, 0, len(parts)*scratchSize)
+	named := make(map[[32]byte]*verifier) // one for each key, so that its terms are added up
 	for i := range parts {
 		p, begin := &parts[i], len(room)
-		_, point := k.verification(p.Signer)
+		var point *verifier
+		if !hasKey(p) {
+			_, point = k.verification(p.Signer)
+		} else if point = named[p.Key]; point == nil {
+			point = newVerifier(p.Key[:])
+			named[p.Key] = point
+		}
 		room = k.bind(room, Scope{Use: PartUse, Path: p.Path, Type: p.Type}, p.Signer, p.Digest)
 		claims[i] = claim{point, room[begin:len(room):len(room)], p.Proof}
 	}

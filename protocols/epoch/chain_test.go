@@ -4,17 +4,23 @@ package epoch
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
 )
 
 // history makes the links of a cluster in which each change replaces the member that has been there longest.
 func (c *court) history(t testing.TB, changes int) []Link {
 	var list []Link
-	public := func(m *Member) { m.Address = fmt.Sprintf("192.168.1.%d:7000", 10+m.ID%200) }
+	public := func(m *Member) {
+		keys, ok := c.ring.Public(m.ID)
+		require.True(t, ok)
+		m.Address, m.Verify = fmt.Sprintf("192.168.1.%d:7000", 10+m.ID%200), keys.Verify
+	}
 	for i := range c.founding.Members {
 		public(&c.founding.Members[i])
 	}
@@ -37,16 +43,58 @@ func (c *court) history(t testing.TB, changes int) []Link {
 	return list
 }
 
+// stranger checks signatures by a rule, and knows the keys of no member.
+func stranger(t testing.TB, rule auth.Signatures) protocols.Auth {
+	keys, err := auth.Algorithms{MAC: auth.CMAC, Signatures: rule}.Process(1, [32]byte{1}, auth.NewReal(1, []byte("others")))
+	require.NoError(t, err)
+	return auth.New(keys(protocols.FirstClient), Path, nil).Remember(new(auth.Known))
+}
+
+// A chain is good up to its first bad link, wherever that stands in a batch of signatures.
+func TestLongChains(t *testing.T) {
+	c := newCourt(4, 1)
+	links := c.history(t, maxLinks+6)
+	for _, rule := range []auth.Signatures{auth.Single, auth.Batch} {
+		a := stranger(t, rule)
+		last, err := Prove(c.founding, links, a)
+		require.NoError(t, err)
+		require.EqualValues(t, len(links), last.Epoch)
+		for _, at := range []int{0, 1, 30, maxLinks, maxLinks + 1, len(links) - 1} {
+			for name, spoil := range map[string]func(l *Link){
+				"state":   func(l *Link) { l.State[0]++ },
+				"signers": func(l *Link) { l.Signers = l.Signers[1:] },
+				"last":    func(l *Link) { l.Signatures = [][]byte{l.Signatures[0], l.Signatures[1], l.Signatures[1]} },
+			} {
+				spoilt := slices.Clone(links)
+				spoil(&spoilt[at])
+				good, err := c.founding.prove(spoilt, a)
+				require.Error(t, err, "%s, %s of link %d", rule, name, at)
+				require.Equal(t, at, good, "%s, %s", rule, name)
+			}
+		}
+		// What was good under one key is not under another.
+		other := *c.founding
+		other.Members = slices.Clone(other.Members)
+		other.Members[0].Verify = other.Members[3].Verify
+		_, err = Prove(&other, links[:1], a)
+		require.Error(t, err)
+	}
+}
+
 // A client that missed a thousand changes of four members gets less than 1 MB.
 func BenchmarkThousandChanges(b *testing.B) {
 	c := newCourt(4, 1)
 	links := c.history(b, 1000)
 	data, err := Save(links)
 	require.NoError(b, err)
-	stranger := c.auth(protocols.FirstClient)
-	for b.Loop() {
-		_, err := Prove(c.founding, links, stranger)
-		require.NoError(b, err)
+	for _, rule := range []auth.Signatures{auth.Single, auth.Batch} {
+		b.Run(fmt.Sprint(rule), func(b *testing.B) {
+			a := stranger(b, rule)
+			for b.Loop() {
+				_, err := Prove(c.founding, links, a)
+				require.NoError(b, err)
+			}
+			b.ReportMetric(float64(len(data)), "B/chain")
+		})
 	}
-	b.ReportMetric(float64(len(data)), "B/chain")
 }

@@ -205,20 +205,13 @@ func (c *Client) follow() bool {
 // learn goes through links as far as they are good.
 func (c *Client) learn(from protocols.NodeID, links []Link) {
 	c.follow()
-	defer func() { c.proven.add(c.links) }()
-	for i := range links {
-		l := &links[i]
-		if l.Record.Epoch <= c.record.Epoch {
-			continue
-		}
-		if err := l.verify(c.record, c.own.Auth()); err != nil {
-			c.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
-			return
-		}
-		c.links = append(c.links, *l)
-		r := &c.links[len(c.links)-1].Record
-		c.enter(r, r.Digest(c.own.Auth()))
+	links = c.record.after(links)
+	good, err := c.record.prove(links, c.own.Auth())
+	if err != nil {
+		c.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
 	}
+	c.proven.add(append(c.links, links[:good]...))
+	c.follow()
 }
 
 // Timeout implements protocols.Node.

@@ -46,7 +46,7 @@ func (x *Replica) onHandover(from protocols.NodeID, m *Handover) {
 	switch at := x.record.rank(from); {
 	case m.Epoch != x.record.Epoch:
 		x.meet(from, m.Epoch)
-	case at < 0 || x.votes[at] != nil && x.votes[at].same(m) || !x.own.Auth().VerifyPart(part(&x.record.Members[at], TagHandover, m.digest(x.own.Auth()), m.Signature), 0, 0):
+	case at < 0 || x.votes[at] != nil && x.votes[at].same(m) || !x.own.Auth().VerifyPart(handoverPart(&x.record.Members[at], m.digest(x.own.Auth()), m.Signature), 0, 0):
 	default:
 		x.votes[at] = m
 		x.join()
@@ -85,18 +85,10 @@ func (x *Replica) onLinks(from protocols.NodeID, m *Links) {
 	if x.replays > 0 && x.end == nil && x.inner != nil {
 		return // the others count on the state that this member has signed
 	}
-	var news []Link
-	record := x.record
-	for i := range m.Links {
-		l := &m.Links[i]
-		if l.Record.Epoch <= record.Epoch {
-			continue
-		}
-		if err := l.verify(record, x.own.Auth()); err != nil {
-			x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
-			return
-		}
-		news, record = append(news, *l), &l.Record
+	news := x.record.after(m.Links)
+	if _, err := x.record.prove(news, x.own.Auth()); err != nil {
+		x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
+		return
 	}
 	if len(news) > 0 {
 		x.follow(news)

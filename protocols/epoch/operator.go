@@ -24,11 +24,27 @@ type Plan struct {
 	Version uint32
 	// Settings that change.
 	Settings []Setting
+	// Administrators, if there are any, take the place of the present ones, and Need of them have to approve later changes.
+	Administrators []protocols.Digest
+	Need           int
+}
+
+// Draft returns the record that makes a plan true, or says why the members would refuse it. least is the smallest cluster for a number of faults.
+func (p *Plan) Draft(old *Record, h protocols.Hasher, least func(f int) int) (*Record, error) {
+	former := old.Digest(h)
+	r, err := p.Apply(old, former)
+	if err != nil {
+		return nil, err
+	}
+	return r, r.follows(old, former, least)
 }
 
 // Apply returns the record that makes a plan true.
 func (p *Plan) Apply(old *Record, former protocols.Digest) (*Record, error) {
 	r := &Record{Epoch: old.Epoch + 1, Former: former, F: old.F, Model: old.Model, Version: max(old.Version, p.Version), Next: old.Next, Need: old.Need, Administrators: old.Administrators}
+	if len(p.Administrators) > 0 {
+		r.Administrators, r.Need = p.Administrators, uint32(max(p.Need, 0))
+	}
 	if p.F >= 0 {
 		r.F = uint32(p.F)
 	}
@@ -143,18 +159,14 @@ func (o *Operator) propose() {
 		o.finish(refusal(errors.New("the members have changed meanwhile")))
 		return
 	}
-	r, err := plan.Apply(o.record, o.Client.sum)
+	auth := o.own.Auth()
+	r, err := plan.Draft(o.record, auth, o.entry.Replicas)
 	if err != nil {
 		o.finish(refusal(err))
 		return
 	}
-	auth := o.own.Auth()
 	o.sum, o.ready, o.sent, o.asked = r.Digest(auth), nil, false, o.env.Now()
-	o.draft = &Draft{Record: *r, Approvals: o.Approve(approvalMessage(o.sum))}
-	if err := r.follows(o.record, o.Client.sum, o.entry.Replicas); err != nil {
-		o.finish(refusal(err))
-		return
-	}
+	o.draft = &Draft{Record: *r, Approvals: o.Approve(ApprovalMessage(o.sum))}
 	protocols.Admit(o.env, newPeers(r, o.record))
 	o.ask()
 }

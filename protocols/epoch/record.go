@@ -27,6 +27,9 @@ const changeMagic = "\x00edgebft/epoch/1"
 // Newest is the newest version of the language that this release speaks.
 const Newest = 1
 
+// MaxAdministrators bounds the administrators of a record.
+const MaxAdministrators = 64
+
 // Founding returns the record of the first epoch. It names the members by their keys only: a replica may have got another address
 // since the cluster was made. The fault model is that of the protocol.
 func Founding(model protocols.FaultModel, members []Member, f int, need int, administrators []protocols.Digest) *Record {
@@ -99,8 +102,15 @@ func (r *Record) follows(old *Record, former protocols.Digest, least func(f int)
 		return errors.New("it changes what a fault is, which the protocol says")
 	case r.Version < old.Version:
 		return fmt.Errorf("version %d is older than version %d, which the cluster speaks", r.Version, old.Version)
+	case len(r.Administrators) > MaxAdministrators:
+		return fmt.Errorf("%d administrators; at most %d are allowed", len(r.Administrators), MaxAdministrators)
 	case r.Need < 1 || int64(r.Need) > int64(len(r.Administrators)):
 		return fmt.Errorf("%d of %d administrators cannot approve anything", r.Need, len(r.Administrators))
+	}
+	for i, key := range r.Administrators {
+		if slices.Contains(r.Administrators[:i], key) {
+			return fmt.Errorf("administrator %d has the key of an earlier one, and would count twice", i)
+		}
 	}
 	next, stay, fresh := old.Next, 0, 0
 	for i := range r.Members {
@@ -147,8 +157,8 @@ func compare(a, b string) int {
 	return 1
 }
 
-// approvalMessage is what an administrator signs.
-func approvalMessage(record protocols.Digest) []byte {
+// ApprovalMessage is what an administrator signs for the record with a digest.
+func ApprovalMessage(record protocols.Digest) []byte {
 	return append([]byte(approvalDomain), record[:]...)
 }
 
@@ -158,7 +168,7 @@ func (r *Record) approved(sum protocols.Digest, old *Record, list []Approval, au
 	count := uint32(0)
 	for _, a := range list {
 		if int64(a.Administrator) >= int64(len(good)) || good[a.Administrator] ||
-			!auth.VerifyApp(protocols.SigCheck{Key: old.Administrators[a.Administrator], Message: approvalMessage(sum), Signature: a.Signature}) {
+			!auth.VerifyApp(protocols.SigCheck{Key: old.Administrators[a.Administrator], Message: ApprovalMessage(sum), Signature: a.Signature}) {
 			return fmt.Errorf("the signature of administrator %d is not good", a.Administrator)
 		}
 		good[a.Administrator] = true
@@ -292,44 +302,4 @@ func (m *Handover) digest(h protocols.Hasher) protocols.Digest {
 		}
 	}
 	return h.Digest(append(append(b, m.State[:]...), m.Next[:]...))
-}
-
-// verify says why a link does not end the epoch of a record.
-func (l *Link) verify(old *Record, auth protocols.Auth) error {
-	if l.Record.Epoch != old.Epoch+1 {
-		return fmt.Errorf("epoch: a link to epoch %d after epoch %d", l.Record.Epoch, old.Epoch)
-	}
-	m := Handover{Epoch: old.Epoch, Applied: l.Applied, State: l.State, Next: l.Record.Digest(auth)}
-	d := m.digest(auth)
-	if len(l.Signers) != len(l.Signatures) || len(l.Signers) < old.quorum() {
-		return fmt.Errorf("epoch: %d members signed the end of epoch %d, and %d have to", len(l.Signers), old.Epoch, old.quorum())
-	}
-	for i, id := range l.Signers {
-		who := old.Member(id)
-		if who == nil || i > 0 && l.Signers[i-1] >= id || !auth.VerifyPart(part(who, TagHandover, d, l.Signatures[i]), 0, 0) {
-			return fmt.Errorf("epoch: the signature of member %d under the end of epoch %d is not good", id, old.Epoch)
-		}
-	}
-	return nil
-}
-
-// savedMagic begins links that were saved.
-const savedMagic = "edgebft epochs 1\n"
-
-// Save returns links as bytes for a file. They are public.
-func Save(links []Link) ([]byte, error) {
-	return (&Links{Links: links}).MarshalMsg([]byte(savedMagic))
-}
-
-// Saved reads what Save wrote. Whoever uses the links checks them.
-func Saved(b []byte) ([]Link, error) {
-	b, ok := bytes.CutPrefix(b, []byte(savedMagic))
-	if !ok {
-		return nil, errors.New("it holds no epochs of a cluster that this release knows")
-	}
-	var l Links
-	if rest, err := l.UnmarshalMsg(bytes.Clone(b)); err != nil || len(rest) > 0 {
-		return nil, errors.New("it is damaged; remove it, and the replicas will tell again")
-	}
-	return l.Links, nil
 }

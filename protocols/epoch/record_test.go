@@ -45,7 +45,7 @@ func (c *court) change(t *testing.T, old *Record, p Plan, ready ...protocols.Nod
 }
 
 func (c *court) approve(x *Change) {
-	signature := c.app.Sign(secret, approvalMessage(x.Record.Digest(c.auth(0))))
+	signature := c.app.Sign(secret, ApprovalMessage(x.Record.Digest(c.auth(0))))
 	x.Approvals = []Approval{{Signature: signature[:]}}
 }
 
@@ -144,10 +144,14 @@ func TestLinks(t *testing.T) {
 	h := c.auth(9)
 	one := c.change(t, c.founding, replace(0, 4)).Record
 	two := c.change(t, &one, replace(1, 5)).Record
+	follows := func(old *Record, l Link) error {
+		_, err := Prove(old, []Link{l}, h)
+		return err
+	}
 	good := c.end(c.founding, &one, 0, 1, 2)
-	require.NoError(t, good.verify(c.founding, h))
+	require.NoError(t, follows(c.founding, good))
 	later := c.end(&one, &two, 1, 2, 4)
-	require.NoError(t, later.verify(&one, h))
+	require.NoError(t, follows(&one, later))
 	for name, l := range map[string]Link{
 		"too few":            c.end(c.founding, &one, 0, 1),
 		"one twice":          c.end(c.founding, &one, 0, 1, 1),
@@ -155,14 +159,14 @@ func TestLinks(t *testing.T) {
 		"no member yet":      c.end(c.founding, &one, 1, 2, 4),
 		"an epoch is missed": later,
 	} {
-		require.Error(t, l.verify(c.founding, h), name)
+		require.Error(t, follows(c.founding, l), name)
 	}
-	require.Error(t, new(Link).verify(&one, h))
+	require.Error(t, follows(&one, Link{}))
 	gone := c.end(&one, &two, 0, 1, 2) // 0 has left
-	require.Error(t, gone.verify(&one, h))
+	require.Error(t, follows(&one, gone))
 	changed := good
 	changed.Applied++
-	require.Error(t, changed.verify(c.founding, h))
+	require.Error(t, follows(c.founding, changed))
 
 	saved, err := Save([]Link{good, later})
 	require.NoError(t, err)
@@ -207,4 +211,31 @@ func FuzzChange(f *testing.F) {
 		require.NotNil(t, answer)
 		require.Nil(t, next, "nobody approved it")
 	})
+}
+
+// Administrators are replaced like members. One key cannot stand for two of them.
+func TestAdministrators(t *testing.T) {
+	c := newCourt(4, 1)
+	a, b := protocols.Digest{1}, protocols.Digest{2}
+	for _, tc := range []struct {
+		keys    []protocols.Digest
+		need    int
+		refusal string
+	}{
+		{[]protocols.Digest{a, b}, 2, ""},
+		{[]protocols.Digest{a, b}, 3, "3 of 2 administrators cannot approve"},
+		{[]protocols.Digest{a, b}, 0, "0 of 2 administrators cannot approve"},
+		{[]protocols.Digest{a, b, a}, 2, "would count twice"},
+		{make([]protocols.Digest, MaxAdministrators+1), 1, "at most 64"},
+	} {
+		p := Plan{F: -1, Lead: protocols.Nobody, Administrators: tc.keys, Need: tc.need}
+		r, err := p.Draft(c.founding, c.auth(0), func(f int) int { return 3*f + 1 })
+		if tc.refusal != "" {
+			require.ErrorContains(t, err, tc.refusal)
+			continue
+		}
+		require.NoError(t, err)
+		require.Equal(t, tc.keys, r.Administrators)
+		require.EqualValues(t, tc.need, r.Need)
+	}
 }
