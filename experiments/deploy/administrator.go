@@ -4,10 +4,12 @@ package deploy
 
 import (
 	"crypto/rand"
-	"encoding/hex"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -20,23 +22,46 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// AdministratorFile holds the secret of the administrator of a new cluster. Whoever has it decides who the members are.
+// AdministratorFile holds the secret of the administrator of a new cluster. Whoever has it decides who the members are, until others are appointed.
 const AdministratorFile = "administrator.key"
 
 // OperatorName names the directory of the process that asks for changes of the members.
 func OperatorName(i int) string { return fmt.Sprintf("operator-%d", i) }
 
+// ReadSecret reads the secret of an administrator.
+func ReadSecret(path string) (secret node.Key, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return secret, exit.Wrap(exit.Usage, err)
+	}
+	// The error of the parser would show the secret.
+	if secret.ParseScalar(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))) != nil {
+		return secret, exit.Errorf(exit.Usage, "%s holds no secret of an administrator: that is one line of 64 hexadecimal digits, in ASCII", path)
+	}
+	return secret, nil
+}
+
+// Administrator returns the public key for the secret in a file. If there is no such file, it makes one.
+func Administrator(path string) (key node.Key, made bool, err error) {
+	secret, err := ReadSecret(path)
+	if made = errors.Is(err, fs.ErrNotExist); made {
+		if _, err = rand.Read(secret[:]); err == nil {
+			err = wal.ReplaceFile(path, secret.String()+"\n")
+		}
+	}
+	if err != nil {
+		return key, false, err
+	}
+	return node.Key(auth.RealApp().Public(secret)), made, nil
+}
+
 // administer makes an administrator, and the identity of an operator, for a cluster whose members can change.
 func administer(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) error {
-	var seed [32]byte
-	if _, err := rand.Read(seed[:]); err != nil {
+	key, _, err := Administrator(filepath.Join(dir, AdministratorFile))
+	if err != nil {
 		return err
 	}
-	if err := wal.ReplaceFile(filepath.Join(dir, AdministratorFile), hex.EncodeToString(seed[:])+"\n"); err != nil {
-		return err
-	}
-	c.Administrators, c.Approvals = []node.Key{node.Key(auth.RealApp().Public(seed))}, 1
-	var err error
+	c.Administrators, c.Approvals = []node.Key{key}, 1
 	c.Operators, err = grant(a, []string{filepath.Join(dir, OperatorName(0))}, node.FirstOperator, 1, o)
 	return err
 }

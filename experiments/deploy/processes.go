@@ -390,7 +390,7 @@ func (c *Cluster) await(ctx context.Context, running []process) error {
 
 // purge removes the files that Init and the processes made, and the directory if it is empty then.
 func (c *Cluster) purge() error {
-	names := []string{node.JoinedFile, node.EpochsFile, AdministratorFile, OperatorName(0), node.ScenarioFile, node.NetworkFile, node.TopologyFile, node.TraceFile, node.CAFile, node.CAKeyFile, node.GossipFile, ClientsName(0)}
+	names := []string{node.JoinedFile, node.EpochsFile, AdministratorFile, ProposalFile, intentFile, OperatorName(0), node.ScenarioFile, node.NetworkFile, node.TopologyFile, node.TraceFile, node.CAFile, node.CAKeyFile, node.GossipFile, ClientsName(0)}
 	if c.GenesisFile == founding.Name { // another one is not from here
 		names = append(names, founding.Name)
 	}

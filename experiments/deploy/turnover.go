@@ -22,7 +22,6 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
@@ -221,21 +220,14 @@ func (c *Cluster) Member(id int) epoch.Member {
 // changeTimeout is how long a change may take, beside the time in which replicas come up.
 const changeTimeout = time.Minute
 
-// Change has the members change, and returns when the cluster has done so. told gets the number of members that are ready, and of all.
+// Change has the members change, and returns when the cluster has done so. Where approvals are missing it leaves ProposalFile. told gets the number of members that are ready, and of all.
 func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Logger, told func(ready, all int)) error {
 	if err := c.MayChange(); err != nil {
 		return err
 	}
-	secret, err := os.ReadFile(c.Path(AdministratorFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return exit.Errorf(exit.Usage, "%s is not here; bring it for as long as the change takes", c.Path(AdministratorFile))
-	}
-	var seed node.Key
-	if err == nil {
-		err = seed.ParseScalar(strings.TrimSpace(string(secret)))
-	}
+	approvals, err := c.approve(plan)
 	if err != nil {
-		return exit.Errorf(exit.Usage, "%s: %w", c.Path(AdministratorFile), err)
+		return err
 	}
 	s := c.Resolved()
 	x, err := node.NewSystem(c.Cluster, s)
@@ -269,10 +261,7 @@ func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Log
 				}
 				return plan
 			}
-			o.Approve = func(message []byte) []epoch.Approval {
-				signature := auth.RealApp().Sign(seed, message)
-				return []epoch.Approval{{Signature: signature[:]}}
-			}
+			o.Approve = func([]byte) []epoch.Approval { return approvals }
 			o.Told = told
 			return o
 		},
@@ -302,9 +291,9 @@ func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Log
 		return err
 	}
 	if err := epoch.Verdict(answer); err != nil {
-		return exit.Errorf(exit.Usage, "the cluster refuses the change: %w; edgebft cluster member list %s shows who the members are now", err, c.Dir)
+		return c.refusal(err)
 	}
-	return nil
+	return os.RemoveAll(c.Path(ProposalFile))
 }
 
 // wish is the load of an operator: one change.

@@ -121,20 +121,35 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	for range o.Count {
 		hosts = append(hosts, "")
 	}
-	if o.Replace {
+	intent := deploy.Intent{Hosts: hosts, Remove: o.Remove}
+	join, resumed, err := c.Resume(intent.Hosts, intent.Remove)
+	if err != nil {
+		return err
+	}
+	switch {
+	case resumed:
+		if hosts = nil; !w.Quiet {
+			fmt.Fprintln(w.Err, "this command did not finish last time, and goes on")
+		}
+	case o.Replace:
 		hosts = hosts[:min(len(leave), len(hosts))]
 	}
 	if slices.Contains(hosts, "") && slices.ContainsFunc(c.Present(), c.Elsewhere) {
 		return exit.Errorf(exit.Usage, "the members run on machines of their own; name those of the new ones: --hosts")
 	}
 	members, _ := c.Size()
-	if err := c.Room(members + len(hosts) - len(leave)); err != nil {
+	if err := c.Room(members + len(join) + len(hosts) - len(leave)); err != nil {
 		return err
 	}
 	known := len(c.Replicas)
-	join, err := c.Enrol(hosts, time.Now())
-	if err != nil {
-		return err
+	if !resumed {
+		if join, err = c.Enrol(hosts, time.Now()); err != nil {
+			return err
+		}
+		intent.Join = join
+		if err := c.Intend(intent); err != nil {
+			return err
+		}
 	}
 	wait, cancel := context.WithTimeout(ctx, o.Wait)
 	defer cancel()
@@ -172,6 +187,9 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 				return err
 			}
 		}
+	}
+	if err := c.Finished(); err != nil {
+		return err
 	}
 	return MemberList(w, o)
 }
@@ -250,8 +268,10 @@ func present(ctx context.Context, w IO, c *deploy.Cluster, daemon string, bound 
 				return err
 			}
 			plan.Lead = protocols.NodeID(list[0])
-			if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
-				return err
+			if c.Approved(plan) { // it is not worth asking people for
+				if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
+					return err
+				}
 			}
 		}
 		wait, cancel := context.WithTimeout(ctx, bound)
@@ -285,6 +305,13 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 		if !slices.Contains(c.Present(), id) {
 			return exit.Errorf(exit.Usage, "%d is no member; edgebft cluster member list names them", id)
 		}
+	}
+	waiting, err := c.Waiting()
+	if err != nil {
+		return err
+	}
+	if waiting != nil { // those before the one whose key waits for approvals had their turn
+		ids = ids[max(slices.IndexFunc(ids, waiting.Rotates), 0):]
 	}
 	for _, id := range ids {
 		m, there, err := w.newKey(ctx, c, id, o)

@@ -1,0 +1,279 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/nettcp/wal"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// ProposalFile holds a change that waits for administrators whose secrets are not in the directory of the cluster. It has no secret: each
+// of them signs it where their key is, and it comes back.
+const ProposalFile = "proposal.yaml"
+
+// Proposal is a change with the approvals that it has so far.
+type Proposal struct {
+	Present, Next *epoch.Record
+	signatures    map[protocols.Digest][]byte // by key; all are good
+}
+
+// proposalText is ProposalFile.
+type proposalText struct {
+	Schema    int            `key:"schema" min:"1" max:"1" doc:"version of this file format"`
+	Present   string         `key:"present" doc:"record of the present epoch, in base64"`
+	Next      string         `key:"next" doc:"record that is to follow it, in base64"`
+	Approvals []approvalText `key:"approvals" doc:"signatures of administrators under the next record"`
+}
+
+type approvalText struct {
+	Key       node.Key `key:"key" doc:"public key of the administrator"`
+	Signature string   `key:"signature" doc:"Ed25519 signature, in hexadecimal"`
+}
+
+// sha is the hash function of real clusters.
+type sha struct{}
+
+// Digest implements protocols.Hasher.
+func (sha) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
+
+// ReadProposal reads a proposal, and refuses one whose parts do not fit together.
+func ReadProposal(path string) (*Proposal, error) {
+	doc, err := strict.Read(path)
+	if err != nil {
+		return nil, err
+	}
+	text := &proposalText{Schema: 1}
+	if err := doc.Decode(text); err != nil {
+		return nil, err
+	}
+	record := func(text string) *epoch.Record {
+		r := new(epoch.Record)
+		b, err := base64.StdEncoding.DecodeString(text)
+		if err == nil {
+			b, err = r.UnmarshalMsg(b)
+		}
+		if err != nil || len(b) > 0 || len(r.Members) == 0 {
+			return nil
+		}
+		return r
+	}
+	p := &Proposal{Present: record(text.Present), Next: record(text.Next), signatures: make(map[protocols.Digest][]byte)}
+	const again = "remove the file, and give the command that made it again"
+	if p.Present == nil || p.Next == nil || p.Next.Former != p.Present.Digest(sha{}) {
+		return nil, doc.Errorf("", "its records are damaged; %s", again)
+	}
+	message := p.message()
+	for i, a := range text.Approvals {
+		signature, err := hex.DecodeString(a.Signature)
+		if err != nil || !auth.RealApp().Verify(a.Key, message, signature) {
+			return nil, doc.Errorf(fmt.Sprintf("approvals[%d]", i), "%s has not signed this change; %s", a.Key, again)
+		}
+		p.signatures[protocols.Digest(a.Key)] = signature
+	}
+	return p, nil
+}
+
+// Write writes the proposal, whole or not at all.
+func (p *Proposal) Write(path string) error {
+	present, err := p.Present.MarshalMsg(nil)
+	if err != nil {
+		return err
+	}
+	next, err := p.Next.MarshalMsg(nil)
+	if err != nil {
+		return err
+	}
+	text := proposalText{Schema: 1, Present: base64.StdEncoding.EncodeToString(present), Next: base64.StdEncoding.EncodeToString(next)}
+	for _, key := range p.Signers() {
+		if signature := p.signatures[key]; signature != nil {
+			text.Approvals = append(text.Approvals, approvalText{node.Key(key), hex.EncodeToString(signature)})
+		}
+	}
+	data, err := yaml.Marshal(strict.Text(text, nil))
+	if err != nil {
+		return err
+	}
+	return wal.ReplaceFile(path, "# A change of a cluster. `edgebft cluster admin approve` shows it, and signs it.\n"+string(data))
+}
+
+func (p *Proposal) message() []byte { return epoch.ApprovalMessage(p.Next.Digest(sha{})) }
+
+// Signers lists the keys whose signatures count: the present administrators, and behind them the new ones.
+func (p *Proposal) Signers() []protocols.Digest {
+	list := slices.Clone(p.Present.Administrators)
+	for _, key := range p.Next.Administrators {
+		if !slices.Contains(list, key) {
+			list = append(list, key)
+		}
+	}
+	return list
+}
+
+// Signed reports whether an administrator has approved.
+func (p *Proposal) Signed(key protocols.Digest) bool { return p.signatures[key] != nil }
+
+// Sign adds an approval. It reports false for the secret of somebody who is no administrator, before or after the change.
+func (p *Proposal) Sign(secret node.Key) bool {
+	key := protocols.Digest(auth.RealApp().Public(secret))
+	if !slices.Contains(p.Signers(), key) {
+		return false
+	}
+	signature := auth.RealApp().Sign(secret, p.message())
+	p.signatures[key] = signature[:]
+	return true
+}
+
+// approvals returns the signatures of the administrators of a record.
+func (p *Proposal) approvals(r *epoch.Record) (list []epoch.Approval) {
+	for i, key := range r.Administrators {
+		if p.Signed(key) {
+			list = append(list, epoch.Approval{Administrator: uint32(i), Signature: p.signatures[key]})
+		}
+	}
+	return list
+}
+
+// Lacks says whose approvals are missing, "" if none is. The members ask for those of the present administrators only. Enough of the next
+// ones have to sign, too: with a mistyped key nobody could ever change the cluster again.
+func (p *Proposal) Lacks() string {
+	if has, need := len(p.approvals(p.Present)), int(p.Present.Need); has < need {
+		return fmt.Sprintf("%d of the administrators have approved the change, and %d must", has, need)
+	}
+	if has, need := len(p.approvals(p.Next)), int(p.Next.Need); has < need {
+		return fmt.Sprintf("%d of the next administrators have shown that they hold their keys, and %d must", has, need)
+	}
+	return ""
+}
+
+// Rotates reports whether a member stays, with another key.
+func (p *Proposal) Rotates(id int) bool {
+	before, after := p.Present.Member(protocols.NodeID(id)), p.Next.Member(protocols.NodeID(id))
+	return before != nil && after != nil && before.Verify != after.Verify
+}
+
+// Changes says in words all that the next record has otherwise than the present one.
+func (p *Proposal) Changes() (lines []string) {
+	old, next := p.Present, p.Next
+	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	for _, m := range old.Members {
+		if next.Member(m.ID) == nil {
+			say("replica %d leaves", m.ID)
+		}
+	}
+	for _, m := range next.Members {
+		switch before := old.Member(m.ID); {
+		case before == nil:
+			say("replica %d joins at %q, with key %s", m.ID, m.Address, node.Key(m.Verify))
+		case before.Verify != m.Verify || before.Address != "" && (before.TLS != m.TLS || before.Agree != m.Agree):
+			say("replica %d at %q gets new keys: %s", m.ID, m.Address, node.Key(m.Verify))
+		case *before != m: // the first record has no addresses
+			say("replica %d is at %q", m.ID, m.Address)
+		}
+	}
+	if first := next.Members[0].ID; first != old.Members[0].ID {
+		say("replica %d leads first", first)
+	}
+	if next.F != old.F {
+		say("%d members may fail, not %d", next.F, old.F)
+	}
+	if next.Version != old.Version {
+		say("the cluster speaks version %d, not %d", next.Version, old.Version)
+	}
+	for _, s := range next.Settings {
+		if !slices.Contains(old.Settings, s) {
+			say("option %q is %d", s.Name, s.Value)
+		}
+	}
+	for _, s := range old.Settings {
+		if !slices.ContainsFunc(next.Settings, func(x epoch.Setting) bool { return x.Name == s.Name }) {
+			say("option %q is as in the scenario again", s.Name)
+		}
+	}
+	for _, key := range p.Signers() {
+		if !slices.Contains(next.Administrators, key) {
+			say("%s is an administrator no more", node.Key(key))
+		} else if !slices.Contains(old.Administrators, key) {
+			say("%s becomes an administrator", node.Key(key))
+		}
+	}
+	if next.Need != old.Need {
+		say("a change needs %d approvals, not %d", next.Need, old.Need)
+	}
+	return lines
+}
+
+// Waiting returns the proposal that waits for approvals in the present epoch, nil if there is none.
+func (c *Cluster) Waiting() (*Proposal, error) {
+	if _, err := os.Stat(c.Path(ProposalFile)); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	p, err := ReadProposal(c.Path(ProposalFile))
+	if err != nil || p.Next.Former != c.Record().Digest(sha{}) {
+		return nil, err
+	}
+	return p, nil
+}
+
+// propose returns the change of a plan with the approvals that are here: those of ProposalFile, and that of AdministratorFile.
+func (c *Cluster) propose(plan *epoch.Plan) (*Proposal, error) {
+	next, err := plan.Draft(c.Record(), sha{}, c.Resolved().Entry().Replicas)
+	if err != nil {
+		return nil, c.refusal(err)
+	}
+	p, err := c.Waiting()
+	if err != nil {
+		return nil, err
+	}
+	if p == nil || p.Next.Digest(sha{}) != next.Digest(sha{}) {
+		p = &Proposal{Present: c.Record(), Next: next, signatures: make(map[protocols.Digest][]byte)}
+	}
+	switch secret, err := ReadSecret(c.Path(AdministratorFile)); {
+	case err == nil:
+		p.Sign(secret)
+	case !errors.Is(err, fs.ErrNotExist):
+		return nil, err
+	}
+	return p, nil
+}
+
+// Approved reports whether a plan has all approvals that it needs.
+func (c *Cluster) Approved(plan *epoch.Plan) bool {
+	p, err := c.propose(plan)
+	return err == nil && p.Lacks() == ""
+}
+
+// approve returns the approvals of a plan. If they are too few, it leaves the proposal for the administrators, and says so.
+func (c *Cluster) approve(plan *epoch.Plan) ([]epoch.Approval, error) {
+	p, err := c.propose(plan)
+	if err != nil {
+		return nil, err
+	}
+	if lacks := p.Lacks(); lacks != "" {
+		path := c.Path(ProposalFile)
+		if err := p.Write(path); err != nil {
+			return nil, err
+		}
+		return nil, exit.Errorf(exit.Usage, "%s. Have them sign it, one after the other, and give this command again: edgebft cluster admin approve %s --key SECRET", lacks, path)
+	}
+	return p.approvals(p.Present), nil
+}
+
+func (c *Cluster) refusal(why error) error {
+	return exit.Errorf(exit.Usage, "the cluster refuses the change: %w; edgebft cluster member list %s shows who the members are now", why, c.Dir)
+}

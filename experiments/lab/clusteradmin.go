@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// AdminKey prints the public key of the administrator whose secret is in a file. It makes the file if there is none.
+func AdminKey(w IO, path string) error {
+	key, made, err := deploy.Administrator(path)
+	if err != nil {
+		return err
+	}
+	if made && !w.Quiet {
+		fmt.Fprintf(w.Err, "%s holds a new secret; keep it where nobody else gets it. Its public key:\n", path)
+	}
+	if w.JSON {
+		return w.json(struct {
+			Key string `json:"key"`
+		}{key.String()})
+	}
+	fmt.Fprintln(w.Out, key)
+	return nil
+}
+
+// AdminList prints who approves changes of a cluster, as far as is known here.
+func AdminList(w IO, dir string) error {
+	c, _, err := openCluster(w, dir)
+	if err != nil {
+		return err
+	}
+	if err := c.MayChange(); err != nil {
+		return err
+	}
+	r := c.Record()
+	keys := make([]string, len(r.Administrators))
+	for i, key := range r.Administrators {
+		keys[i] = node.Key(key).String()
+	}
+	if w.JSON {
+		return w.json(struct {
+			Epoch          uint64   `json:"epoch"`
+			Approvals      uint32   `json:"approvals"`
+			Administrators []string `json:"administrators"`
+		}{r.Epoch, r.Need, keys})
+	}
+	for _, key := range keys {
+		fmt.Fprintln(w.Out, key)
+	}
+	fmt.Fprintf(w.Out, "epoch %d: a change needs the approval of %d of these %d\n", r.Epoch, r.Need, len(keys))
+	return nil
+}
+
+// AdminSet has the members agree on who the administrators are, and how many of them have to approve a change; 0 is a majority.
+func AdminSet(ctx context.Context, w IO, dir string, keys []node.Key, approvals int) error {
+	c, _, unlock, err := toChange(w, dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := c.MayChange(); err != nil {
+		return err
+	}
+	r := c.Record()
+	plan, _, err := c.Step(nil, nil, int(r.F))
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		plan.Administrators = append(plan.Administrators, protocols.Digest(key))
+	}
+	// One order, so that the same keys find the approvals that they have gathered.
+	slices.SortFunc(plan.Administrators, func(a, b protocols.Digest) int { return slices.Compare(a[:], b[:]) })
+	if plan.Need = approvals; approvals == 0 {
+		plan.Need = len(keys)/2 + 1
+	}
+	if plan.Need < 1 || plan.Need > len(keys) {
+		return exit.Errorf(exit.Usage, "--approvals %d with %d administrators; allowed is 1 to %d", approvals, len(keys), len(keys))
+	}
+	if !slices.Equal(plan.Administrators, r.Administrators) || plan.Need != int(r.Need) {
+		if err := w.change(ctx, c, plan); err != nil {
+			return err
+		}
+	}
+	return AdminList(w, dir)
+}
+
+// AdminApprove shows what a proposal changes, and who has approved it. With the file of a secret it adds that approval.
+func AdminApprove(w IO, path, secretFile string) error {
+	p, err := deploy.ReadProposal(path)
+	if err != nil {
+		return err
+	}
+	if secretFile != "" {
+		secret, err := deploy.ReadSecret(secretFile)
+		if err != nil {
+			return err
+		}
+		if !p.Sign(secret) {
+			return exit.Errorf(exit.Usage, "%s is the secret of no administrator, neither before nor after this change", secretFile)
+		}
+		if err := p.Write(path); err != nil {
+			return err
+		}
+	}
+	out := struct {
+		Epoch    uint64   `json:"epoch"`
+		Changes  []string `json:"changes"`
+		Approved []string `json:"approved_by"`
+		Lacks    string   `json:"lacks"`
+	}{p.Next.Epoch, append([]string{}, p.Changes()...), []string{}, p.Lacks()}
+	for _, key := range p.Signers() {
+		if p.Signed(key) {
+			out.Approved = append(out.Approved, node.Key(key).String())
+		}
+	}
+	if w.JSON {
+		return w.json(out)
+	}
+	fmt.Fprintf(w.Out, "epoch %d follows epoch %d:\n", out.Epoch, p.Present.Epoch)
+	for _, line := range out.Changes {
+		fmt.Fprintln(w.Out, "  "+line)
+	}
+	for _, key := range out.Approved {
+		fmt.Fprintln(w.Out, "approved by", key)
+	}
+	if out.Lacks != "" {
+		fmt.Fprintln(w.Out, out.Lacks)
+	} else {
+		fmt.Fprintf(w.Out, "that is enough: put the file back as %s of the cluster, and give the command that made it again\n", deploy.ProposalFile)
+	}
+	return nil
+}
