@@ -161,8 +161,8 @@ func (p *Proposal) Lacks() string {
 	return ""
 }
 
-// Rotates reports whether a member stays, with another key.
-func (p *Proposal) Rotates(id int) bool {
+// rotates reports whether a member stays, with another key.
+func (p *Proposal) rotates(id int) bool {
 	before, after := p.Present.Member(protocols.NodeID(id)), p.Next.Member(protocols.NodeID(id))
 	return before != nil && after != nil && before.Verify != after.Verify
 }
@@ -177,14 +177,21 @@ func (p *Proposal) Changes() (lines []string) {
 		}
 	}
 	for _, m := range next.Members {
+		how := "has another address or other keys"
 		switch before := old.Member(m.ID); {
 		case before == nil:
-			say("replica %d joins at %q, with key %s", m.ID, m.Address, node.Key(m.Verify))
-		case before.Verify != m.Verify || before.Address != "" && (before.TLS != m.TLS || before.Agree != m.Agree):
-			say("replica %d at %q gets new keys: %s", m.ID, m.Address, node.Key(m.Verify))
-		case *before != m: // the first record has no addresses
-			say("replica %d is at %q", m.ID, m.Address)
+			how = "joins"
+		case *before == m:
+			continue
+		case before.Verify != m.Verify:
+			how = "gets new keys"
+		case before.Address == "": // the first record has neither addresses nor keys for connections
+			how = "is written down in full; compare it with " + node.ClusterFile
 		}
+		say("replica %d %s: address %q", m.ID, how, m.Address)
+		say("  tls    %s", node.Key(m.TLS))
+		say("  verify %s", node.Key(m.Verify))
+		say("  agree  %s", node.Key(m.Agree))
 	}
 	if first := next.Members[0].ID; first != old.Members[0].ID {
 		say("replica %d leads first", first)

@@ -121,8 +121,8 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	for range o.Count {
 		hosts = append(hosts, "")
 	}
-	intent := deploy.Intent{Hosts: hosts, Remove: o.Remove}
-	join, resumed, err := c.Resume(intent.Hosts, intent.Remove)
+	asked := hosts
+	join, resumed, err := c.ResumeTurnover(asked, o.Remove)
 	if err != nil {
 		return err
 	}
@@ -143,11 +143,13 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	known := len(c.Replicas)
 	if !resumed {
+		if err := c.IntendTurnover(nil, nil, nil); err != nil { // Enrol may give its replicas to other machines
+			return err
+		}
 		if join, err = c.Enrol(hosts, time.Now()); err != nil {
 			return err
 		}
-		intent.Join = join
-		if err := c.Intend(intent); err != nil {
+		if err := c.IntendTurnover(asked, o.Remove, join); err != nil {
 			return err
 		}
 	}
@@ -188,7 +190,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 			}
 		}
 	}
-	if err := c.Finished(); err != nil {
+	if err := c.IntendTurnover(nil, nil, nil); err != nil {
 		return err
 	}
 	return MemberList(w, o)
@@ -306,14 +308,14 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 			return exit.Errorf(exit.Usage, "%d is no member; edgebft cluster member list names them", id)
 		}
 	}
-	waiting, err := c.Waiting()
+	done, err := c.IntendRotation(ids)
 	if err != nil {
 		return err
 	}
-	if waiting != nil { // those before the one whose key waits for approvals had their turn
-		ids = ids[max(slices.IndexFunc(ids, waiting.Rotates), 0):]
+	if done > 0 {
+		fmt.Fprintf(w.Err, "replicas %v got their keys before this command stopped for approvals; it goes on with replica %d\n", ids[:done], ids[done])
 	}
-	for _, id := range ids {
+	for _, id := range ids[done:] {
 		m, there, err := w.newKey(ctx, c, id, o)
 		if err != nil {
 			return err
@@ -351,7 +353,8 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 			fmt.Fprintf(w.Err, "replica %d has a new key\n", id)
 		}
 	}
-	return nil
+	_, err = c.IntendRotation(nil)
+	return err
 }
 
 // newKey makes the next key of a replica where it runs, and returns the replica with it; on another machine also the certificate.

@@ -178,9 +178,9 @@ func Changing(e *protocols.Entry) bool {
 }
 
 // changing returns the protocol of the cluster with members that can change, or as it is if that is not built for it.
-func (c *Cluster) changing(e *protocols.Entry, entered func(*epoch.Record, []epoch.Link)) *protocols.Entry {
-	if c.founders == 0 { // a cluster that was put together by hand
-		return e
+func (c *Cluster) changing(e *protocols.Entry, entered func(*epoch.Record, []epoch.Link)) (*protocols.Entry, error) {
+	if c.founders == 0 || !Changing(c.scenario.Entry()) { // no founders: it was put together by hand
+		return e, nil
 	}
 	began, path := c.links, c.Path(EpochsFile)
 	known := func() []epoch.Link { // as this process or another one saved them last
@@ -194,8 +194,5 @@ func (c *Cluster) changing(e *protocols.Entry, entered func(*epoch.Record, []epo
 		}
 		return links
 	}
-	if own, err := epoch.Of(e, c.founding0(), epoch.Options{Known: known, Entered: entered}); err == nil {
-		return own
-	}
-	return e
+	return epoch.Of(e, c.founding0(), epoch.Options{Known: known, Entered: entered})
 }

@@ -56,11 +56,14 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 	if x.Directory, err = c.Directory(); err != nil {
 		return nil, err
 	}
-	x.Entry = c.changing(e, func(r *epoch.Record, links []epoch.Link) {
+	x.Entry, err = c.changing(e, func(r *epoch.Record, links []epoch.Link) {
 		if x.hook.entered != nil {
 			x.hook.entered(r, links)
 		}
 	})
+	if err != nil {
+		return nil, err
+	}
 	if x.Entry.Hosts&protocols.OnTCP == 0 {
 		return nil, fmt.Errorf("%s does not run over TCP; edgebft list protocols says which do", s.Protocol)
 	}

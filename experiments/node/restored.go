@@ -101,9 +101,15 @@ func (c *Cluster) Keeper() (first, keeper protocols.NodeID, ok bool) {
 // NewKeeper is NewSystem for a process that copies the state: its Entry has these clients. There is a new one for each epoch of members.
 func NewKeeper(c *Cluster, newClient func(*protocols.Config) protocols.Client) (*System, error) {
 	e := *c.scenario.Entry()
-	e.NewClient = newClient
+	e.NewClient = func(c *protocols.Config) protocols.Client { return copying{newClient(c)} }
 	return newSystem(c, c.scenario, &e)
 }
+
+// copying is a client that invokes nothing, so it has no request to carry into another epoch.
+type copying struct{ protocols.Client }
+
+// Resume is what package epoch asks of clients that may have several requests open.
+func (copying) Resume(uint64, uint64, []byte) {}
 
 // Proven returns the record of the members to whom links lead from those that the cluster began with.
 func (c *Cluster) Proven(links []epoch.Link, auth protocols.Auth) (*epoch.Record, error) {

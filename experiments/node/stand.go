@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
 // stand is the place of a replica in the views of its protocol, or in the instances of a composition, derived
@@ -15,6 +16,7 @@ type stand struct {
 	elects   bool // the leader of the first view is elected, too
 
 	mu      sync.Mutex
+	epoch   uint64 // of the members
 	view    uint64
 	primary protocols.NodeID
 	known   bool                // the replica takes part in the view; false if a lost disk prevents it
@@ -49,8 +51,12 @@ func (s *stand) observe(ev *protocols.Event) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if ev.Path != epoch.Path && epoch.OfPath(ev.Path) != s.epoch { // of a lane that has yet to hear that its epoch is over
+		return
+	}
 	switch ev.Note {
 	case protocols.NoteMember, protocols.NoteNoMember: // what it was in before is over
+		s.epoch = ev.Seq
 		clear(s.between)
 		s.view, s.primary, s.known = 0, protocols.Nobody, false
 		return

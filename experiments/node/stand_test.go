@@ -54,6 +54,9 @@ func TestStand(t *testing.T) {
 		{name: "one instance learns", boot: protocols.Wiped, events: []event{
 			leaves(1, "0/o", protocols.NoteLearns), {Kind: protocols.EventViewChange, Path: "1/o", Index: 1, Note: protocols.NoteLearns}, enters(1, "0/o", 0),
 		}, view: 1, primary: 1},
+		{name: "a lane is late for the next epoch", boot: protocols.Wiped, events: []event{
+			{Kind: protocols.EventProtocol, Path: "members", Seq: 1, Note: protocols.NoteMember}, leaves(0, "i1", protocols.NoteLearns), enters(2, "e1/i0", 0),
+		}, view: 2, primary: 1, part: true},
 		{name: "composition", composed: true, boot: protocols.Recovered, events: []event{begins(4, false), leaves(1, "b", "")}, view: 4, part: true},
 		{name: "composition without its disk", composed: true, boot: protocols.Wiped, events: []event{says(0, protocols.NoteLost)}, learns: true},
 		{name: "composition with a new instance", composed: true, boot: protocols.Wiped, events: []event{says(0, protocols.NoteLost), begins(6, false)}, view: 6, learns: true},

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -54,6 +55,13 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	require.Contains(t, run(exit.Usage, set+" --approvals 4"), "allowed is 1 to 3")
 	require.Contains(t, run(exit.Usage, set), "0 of the next administrators have shown that they hold their keys, and 2 must")
 	require.Contains(t, run(0, "admin approve edge/proposal.yaml"), keys[2]+" becomes an administrator")
+	cluster, err := os.ReadFile(filepath.Join(dir, "edge", "cluster.yaml"))
+	require.NoError(t, err)
+	shown := run(0, "admin approve edge/proposal.yaml")
+	_, replicas, _ := strings.Cut(string(cluster), "replicas:")
+	for _, key := range regexp.MustCompile(`[0-9a-f]{64}`).FindAllString(replicas, 9) {
+		require.Contains(t, shown, key, "who signs sees every key")
+	}
 	approve("a", "b")
 	require.Contains(t, run(0, set), "epoch 1: a change needs the approval of 2 of these 3")
 	require.Contains(t, run(0, set), "epoch 1:", "nothing is left to do")
@@ -87,7 +95,8 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	require.Equal(t, 3, list.Epoch)
 	require.Equal(t, []struct{ State string }{{"left"}, {"member"}, {"member"}, {"member"}}, list.Members)
 
-	for range 3 { // a step for each member
+	run(exit.Usage, "key rotate edge 3") // given up: the next command does not take it for its own
+	for range 3 {                        // a step for each member
 		run(exit.Usage, "key rotate edge")
 		approve("a", "b")
 	}

@@ -162,7 +162,7 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 				c.heard(e.From, m)
 			}
 		}
-	case epochOf(e.Path) != c.record.Epoch || !v.Checked():
+	case OfPath(e.Path) != c.record.Epoch || !v.Checked():
 	default:
 		if by, ok := c.at.envelope(e); ok {
 			c.inner.Receive(by, m, v)
@@ -220,7 +220,7 @@ func (c *Client) Timeout(t protocols.Timer) {
 		c.onSilence(t.Arg)
 		return
 	}
-	if epochOf(t.Path) == c.record.Epoch && t.Path != Path {
+	if OfPath(t.Path) == c.record.Epoch && t.Path != Path {
 		c.inner.Timeout(t)
 	}
 }

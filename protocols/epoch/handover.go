@@ -17,7 +17,9 @@ func (x *Replica) handOver() {
 	}
 	m := &Handover{Epoch: x.record.Epoch, Applied: x.end.Applied, State: x.end.Digest, Next: x.next.Digest(auth)}
 	m.Signature = auth.Sign(TagHandover, m.digest(auth))
-	x.said, x.votes[x.rank()] = m, m
+	if x.said = m; x.vouches(x.rank(), m) { // not if this node has started with the key of the next epoch
+		x.votes[x.rank()] = m
+	}
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Index: m.Applied, Note: NoteEnded})
 	// A quorum that says so ends the epoch for all, and then nobody decides the last request once more for whoever forgot that it was decided. So what led here
 	// is durable first.
@@ -46,11 +48,17 @@ func (x *Replica) onHandover(from protocols.NodeID, m *Handover) {
 	switch at := x.record.rank(from); {
 	case m.Epoch != x.record.Epoch:
 		x.meet(from, m.Epoch)
-	case at < 0 || x.votes[at] != nil && x.votes[at].same(m) || !x.own.Auth().VerifyPart(handoverPart(&x.record.Members[at], m.digest(x.own.Auth()), m.Signature), 0, 0):
+	case at < 0 || x.votes[at] != nil && x.votes[at].same(m) || !x.vouches(at, m):
 	default:
 		x.votes[at] = m
 		x.join()
 	}
+}
+
+// vouches reports whether the member of a rank has signed a HANDOVER.
+func (x *Replica) vouches(rank int, m *Handover) bool {
+	auth := x.own.Auth()
+	return auth.VerifyPart(handoverPart(&x.record.Members[rank], m.digest(auth), m.Signature), 0, 0)
 }
 
 // join makes the link to the next epoch of enough equal votes.

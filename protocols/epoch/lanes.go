@@ -7,7 +7,7 @@ import "github.com/edgebft/edgebft/protocols"
 // sideLane is a lane of a node other than the first one, which is the Replica and decides in which epoch the node is. In each epoch it runs
 // the same lane of the protocol's replica, if that has so many.
 //
-// Memory: besides that lane, what others post between the moments at which they and this lane hear of an epoch.
+// Memory: besides that lane, maxLate nodes in other epochs, and what others post between the moments at which they and this lane hear of an epoch.
 type sideLane struct {
 	env     protocols.Env
 	records []protocols.Record // of earlier lives, until the first lane has named the epoch
@@ -16,9 +16,9 @@ type sideLane struct {
 	inner   protocols.Node // nil if the lane has no work in this epoch
 	at      *place
 	early   []post
-	// The last node of another epoch that the first lane was told of, and when.
-	stray   astray
-	strayAt protocols.Time
+	// Nodes in other epochs, of which the first lane has yet to hear. It gets one report at a time.
+	strays  []stray
+	reports bool
 }
 
 // What lanes of this package tell each other.
@@ -30,16 +30,25 @@ type (
 		lane  protocols.Node
 		boot  protocols.Boot // without records
 	}
-	// astray, to the first lane: a node has sent a message of another epoch.
+	// astray, to the first lane: these nodes have sent messages of other epochs.
 	astray struct {
-		from  protocols.NodeID
-		epoch uint64
+		lane  int
+		nodes []stray
 	}
+	// heeded is its answer.
+	heeded struct{}
 )
+
+// stray is a node and the epoch of its message.
+type stray struct {
+	node  protocols.NodeID
+	epoch uint64
+}
 
 // Tag implements protocols.Message.
 func (*opened) Tag() protocols.Tag { return 0 }
 func (*astray) Tag() protocols.Tag { return 0 }
+func (*heeded) Tag() protocols.Tag { return 0 }
 
 // post is a message of another lane.
 type post struct {
@@ -98,17 +107,23 @@ func (x *sideLane) onOpened(m *opened) {
 
 // Receive implements protocols.Node.
 func (x *sideLane) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if o, ok := m.(*opened); ok {
-		x.onOpened(o)
+	switch m := m.(type) {
+	case *opened:
+		x.onOpened(m)
+		return
+	case *heeded:
+		x.reports = false
+		x.report()
 		return
 	}
-	switch n := epochOf(e.Path); {
+	switch n := OfPath(e.Path); {
 	case e.Local && (!x.named || n > x.epoch):
 		x.early = append(x.early, post{*e, m})
 	case !x.named: // lost, as if it had come before the start
 	case n != x.epoch:
-		if !e.Local {
-			x.report(astray{e.From, n})
+		if !e.Local && len(x.strays) < maxLate { // others find out when they send again
+			x.strays = append(x.strays, stray{e.From, n})
+			x.report()
 		}
 	case x.inner != nil && v.Checked():
 		if by, ok := x.at.envelope(e); ok || e.Local {
@@ -117,17 +132,17 @@ func (x *sideLane) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 	}
 }
 
-// report tells the first lane of a node in another epoch, but not for each of its messages.
-func (x *sideLane) report(m astray) {
-	if now := x.env.Now(); m != x.stray || now.Sub(x.strayAt) >= tick/4 {
-		x.stray, x.strayAt = m, now
-		x.env.Sub(Path).Post(0, &m)
+// report tells the first lane of the nodes in other epochs, unless that is busy with the last report.
+func (x *sideLane) report() {
+	if !x.reports && len(x.strays) > 0 {
+		x.env.Sub(Path).Post(0, &astray{x.env.Lane(), x.strays})
+		x.reports, x.strays = true, nil
 	}
 }
 
 // Timeout implements protocols.Node.
 func (x *sideLane) Timeout(t protocols.Timer) {
-	if x.inner != nil && epochOf(t.Path) == x.epoch {
+	if x.inner != nil && OfPath(t.Path) == x.epoch {
 		x.inner.Timeout(t)
 	}
 }

@@ -92,7 +92,7 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 	if ev.Path == Path {
 		return
 	}
-	n := epochOf(ev.Path)
+	n := OfPath(ev.Path)
 	w := o.of(n)
 	if w == nil {
 		return
@@ -132,7 +132,7 @@ func (o *observer) Sent(at protocols.Time, node protocols.NodeID, path string, m
 	if path == Path {
 		return
 	}
-	n := epochOf(path)
+	n := OfPath(path)
 	w := o.of(n)
 	if w == nil {
 		return

@@ -157,7 +157,7 @@ func forgetBefore(lane protocols.Env, records []protocols.Record, epoch uint64) 
 	held := make(map[string]bool)
 	var paths []string
 	for _, r := range records {
-		if r.Path == Path || epochOf(r.Path) >= epoch {
+		if r.Path == Path || OfPath(r.Path) >= epoch {
 			continue
 		}
 		if _, seen := held[r.Path]; !seen {
@@ -183,7 +183,7 @@ func forgetBefore(lane protocols.Env, records []protocols.Record, epoch uint64) 
 // belongs reports whether the replica of an epoch has logged a record.
 func belongs(r protocols.Record, epoch uint64) bool {
 	_, over := r.Message.(*Over)
-	return !over && r.Path != Path && epochOf(r.Path) == epoch
+	return !over && r.Path != Path && OfPath(r.Path) == epoch
 }
 
 // within returns the Env of a lane at the path of an epoch.

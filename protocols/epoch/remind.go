@@ -21,23 +21,23 @@ func (x *Replica) arm() {
 // cut off while it was removed would never hear of it.
 func (x *Replica) onTick() {
 	x.replays = max(x.replays-1, 0)
-	switch {
-	case x.said != nil:
+	if x.quiet++; x.quiet%quietTicks == 0 { // all members that it knows may have left
+		x.takeSaved()
+	}
+	if x.said != nil {
 		x.own.Multicast(x.both(), x.said)
-	default:
-		if x.quiet++; x.quiet%quietTicks == 0 { // all members that it knows may have left
-			if known := x.known(); len(known) > len(x.links) {
-				x.onLinks(x.env.Self(), &Links{Links: known})
-				return
-			}
-		}
-		g := x.record.Group().Without(x.env.Self())
-		if len(g) > 0 {
-			x.own.Send(g[x.own.Rand().IntN(len(g))], &Ask{Epoch: x.record.Epoch})
-		}
+	} else if g := x.record.Group().Without(x.env.Self()); len(g) > 0 {
+		x.own.Send(g[x.own.Rand().IntN(len(g))], &Ask{Epoch: x.record.Epoch})
 	}
 	x.wait = min(2*x.wait, slowTick)
 	x.arm()
+}
+
+// takeSaved follows the links that somebody saved, if they are news.
+func (x *Replica) takeSaved() {
+	if known := x.known(); len(known) > len(x.links) {
+		x.onLinks(x.env.Self(), &Links{Links: known})
+	}
 }
 
 // meet deals with a node whose message belongs to an epoch that may not be the present one.

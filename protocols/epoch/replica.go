@@ -47,7 +47,7 @@ type Replica struct {
 	draft   *drafted
 	stale   bool // the log says lost, and that is over
 	learns  bool // the replica of the protocol has said that it may not vote yet
-	quiet   int  // ticks without anything to repeat
+	quiet   int  // ticks so far
 	told    map[protocols.NodeID]telling
 	wait    time.Duration
 	waiting protocols.TimerID
@@ -101,9 +101,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	forgetBefore(env, x.boot.Records, x.record.Epoch)
 	x.resume()
 	x.boot.Records = nil
-	if known := x.known(); len(known) > len(x.links) {
-		x.onLinks(env.Self(), &Links{Links: known})
-	}
+	x.takeSaved()
 	x.wait = tick
 	x.arm()
 	x.settle()
@@ -259,7 +257,7 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		x.receive(e.From, m)
 		return
 	}
-	switch n := epochOf(e.Path); {
+	switch n := OfPath(e.Path); {
 	case n != x.record.Epoch:
 		if !e.Local {
 			x.meet(e.From, n)
@@ -285,7 +283,10 @@ func (x *Replica) receive(from protocols.NodeID, m protocols.Message) {
 	case *Hail:
 		x.onHail(from, m)
 	case *astray:
-		x.meet(m.from, m.epoch)
+		for _, s := range m.nodes {
+			x.meet(s.node, s.epoch)
+		}
+		x.own.Post(m.lane, new(heeded))
 	}
 }
 
@@ -298,7 +299,7 @@ func (x *Replica) Timeout(t protocols.Timer) {
 			x.waiting = 0
 			x.onTick()
 		}
-	case epochOf(t.Path) != x.record.Epoch: // of a replica that is gone
+	case OfPath(t.Path) != x.record.Epoch: // of a replica that is gone
 	case x.inner != nil:
 		x.inner.Timeout(t)
 	}
@@ -306,12 +307,12 @@ func (x *Replica) Timeout(t protocols.Timer) {
 
 // settle does what the replica of the epoch has brought about, once it has returned.
 func (x *Replica) settle() {
-	if x.stale {
+	if x.end != nil && x.said == nil && x.replays > 0 { // the links that had to wait for this end
+		x.takeSaved()
+	}
+	if x.stale && x.said == nil && x.replays == 0 { // otherwise the summary would take the word of the end with it
 		x.stale = false
 		x.own.Compact(&Chain{Links: x.links, Lost: x.lost})
-		if x.said != nil || x.replays > 0 {
-			x.own.Log(new(Over))
-		}
 	}
 	if x.end != nil && x.said == nil {
 		x.handOver()

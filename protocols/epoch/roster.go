@@ -24,8 +24,8 @@ func label(epoch uint64) string {
 	return "e" + strconv.FormatUint(epoch, 10)
 }
 
-// epochOf returns the epoch that a path belongs to.
-func epochOf(path string) uint64 {
+// OfPath returns the epoch that a path belongs to.
+func OfPath(path string) uint64 {
 	first, _, _ := strings.Cut(path, "/")
 	if len(first) < 2 || first[0] != 'e' {
 		return 0
@@ -121,7 +121,7 @@ func (x *rosters) parts(inner partsOf, unknown ...protocols.Part) partsOf {
 		return nil
 	}
 	return func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
-		r := x.of(epochOf(e.Path))
+		r := x.of(OfPath(e.Path))
 		if r == nil {
 			return append(dst, unknown...)
 		}
