@@ -29,7 +29,7 @@ func TestMembersChangeInRandomSchedules(t *testing.T) {
 func TestChangesAtBadMoments(t *testing.T) {
 	t.Run("pbft", func(t *testing.T) { badMoments(t, "options.view_change_timeout=20ms", "protocol=pbft") })
 	t.Run("rbft", func(t *testing.T) {
-		badMoments(t, "options.new_view_timeout=20ms", "protocol=rbft", "workload.outstanding=4")
+		badMoments(t, "options.new_view_timeout=20ms", "protocol=rbft", "workload.outstanding=4", "workload.think=12ms")
 	})
 }
 
