@@ -52,7 +52,8 @@
 //     With the link it would forget the log, and the state that the others count on.
 //   - A message that passed admission before its epoch was known is dropped: nobody could check its parts.
 //   - Clients of one process check each link once, and have one copy of it.
-//   - Signatures of this package are checked with the keys in the record of their epoch, whatever the host knows.
+//   - Signatures of this package are checked with the keys in the record of their epoch, whatever the host knows. Those under the end of an epoch go
+//     by the cluster's rule for signatures, so that long chains are checked in batches.
 //
 // # Limits
 //
