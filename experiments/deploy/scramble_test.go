@@ -111,7 +111,8 @@ func TestHistoriesUnderKillsAndPartitions(t *testing.T) {
 				require.NoError(t, c.Fault(Kill, alone, ""))
 				require.NoError(t, c.Fault(Start, alone, program))
 			}
-			l.reach(t, 100)
+			// Compositions send each CHECKPOINT once, every 128 requests. The replica that was down last needs a later one for a root to compare.
+			l.reach(t, 300)
 			l.enough.Store(true)
 			<-l.finished
 			rep := linearizable([]*record{&l.record}, 20*time.Second)
