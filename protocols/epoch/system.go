@@ -65,7 +65,7 @@ func Of(e *protocols.Entry, founding *Record, opt Options) (*protocols.Entry, er
 	x.rosters.enter(founding)
 	probe := protocols.Config{N: len(founding.Members), F: int(founding.F), Replicas: protocols.Replicas(len(founding.Members)), NewApplication: func() protocols.Application { return nil }}
 	probe.Options, _ = protocols.ResolveOptions(e.Options, nil) // defaults are valid
-	if !is[instance](e.NewReplica(&probe)[0]) || e.Outstanding > 1 && !is[resumer](e.NewClient(&probe)) {
+	if nodes := e.NewReplica(&probe); len(nodes) == 0 || !is[instance](nodes[0]) || e.Outstanding > 1 && !is[resumer](e.NewClient(&probe)) {
 		return nil, fmt.Errorf("%s: changes of members are not built for this protocol yet", e.Name)
 	}
 	out := *e
