@@ -27,7 +27,7 @@ func (b bench) Self() protocols.NodeID { return 1 }
 func (b bench) Lane() int              { return 1 }
 func (b bench) Path() string           { return b.path }
 func (b bench) Now() protocols.Time    { return 0 }
-func (b bench) Rand() *rand.Rand { return rand.New(rand.NewPCG(1, 1)) }
+func (b bench) Rand() *rand.Rand       { return rand.New(rand.NewPCG(1, 1)) }
 
 func (b bench) Auth() protocols.Auth { return auth.New(b.court.ring.Keys(1), b.path, nil) }
 
