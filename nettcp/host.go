@@ -176,6 +176,7 @@ type Host struct {
 	mu      sync.RWMutex
 	clients map[protocols.NodeID]*peer // connected processes of clients, by first id
 	ranges  []*peer                    // the same
+	left    []*peer                    // replicas that left and are still dialled, in that order
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -415,6 +416,17 @@ func (h *Host) Connected() int {
 	n := 0
 	for _, p := range h.others() {
 		if p != nil && p.connected() {
+			n++
+		}
+	}
+	return n
+}
+
+// ConnectedOf is Connected for some of the replicas, such as the present members.
+func (h *Host) ConnectedOf(replicas protocols.Group) int {
+	n := 0
+	for _, id := range replicas {
+		if p := h.other(id); p != nil && p.connected() {
 			n++
 		}
 	}

@@ -347,6 +347,8 @@ type peer struct {
 	open  int // connections that it opened
 	waiting
 
+	standing atomic.Int32 // belongs, hasLeft or forgotten
+
 	height atomic.Uint64 // how many requests it has executed, as it says
 	trips  durations     // of the network, there and back
 }
@@ -413,13 +415,14 @@ func (h *Host) route(to protocols.NodeID, class protocols.Class) *link {
 const (
 	dialFirst = 20 * time.Millisecond
 	dialMost  = 2 * time.Second
+	dialLeft  = 30 * time.Second // the most for a replica that has left
 )
 
-// dial keeps a connection to a replica open, for one class, until the host stops.
+// dial keeps a connection to a replica open, for one class, until the host stops or forgets the replica.
 func (h *Host) dial(p *peer, class protocols.Class) {
 	wait := dialFirst
 	failed := 0
-	for h.ctx.Err() == nil {
+	for h.ctx.Err() == nil && p.standing.Load() != forgotten {
 		changed := h.shaper.changed()
 		c, err := h.connect(p, class, false)
 		if err == nil && !h.certain() {
@@ -445,7 +448,10 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 		if h.ctx.Err() != nil {
 			return
 		}
-		if failed++; failed == 1 || failed%32 == 0 {
+		most := dialMost
+		if failed++; p.standing.Load() != belongs {
+			most = dialLeft
+		} else if failed == 1 || failed%32 == 0 {
 			h.logger.Info("no connection to a replica", "peer", p.member.String(), "class", class.String(), "attempts", failed, "error", err)
 		}
 		// Half to all of the wait, so that peers do not all come back at once.
@@ -460,7 +466,7 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 			t.Stop()
 			return
 		}
-		wait = min(wait*2, dialMost)
+		wait = min(wait*2, most)
 	}
 }
 

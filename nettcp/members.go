@@ -11,7 +11,8 @@ import (
 )
 
 // Replicas can come while a host runs, and get other addresses and keys (protocols.PeerEnv). What the directory says of them does not count
-// any more then. A replica that has left the cluster stays known: it may ask who is there now.
+// any more then. A replica that has left the cluster stays known: it may ask who is there now. Clients stop dialling it. Replicas go on with the
+// last few, seldom: one that was switched off when it was removed has no other way to hear of that.
 
 // latest are the replicas of which the host has learnt more than the directory says, by number; nil where the directory holds.
 type latest []*Member
@@ -85,6 +86,10 @@ func (h *Host) admitPeers(peers []protocols.Peer) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, p := range peers {
+		if p.Left {
+			h.dismiss(h.other(p.ID))
+			continue
+		}
 		m := &Member{First: p.ID, Count: 1, Address: p.Address, TLS: p.TLS, Public: auth.Public{Verify: p.Verify, Agree: p.Agree}}
 		old := h.member(p.ID)
 		if !p.ID.IsReplica() || p.ID >= protocols.MaxReplicas || p.ID == h.self.First || old != nil && *old == *m {
@@ -99,6 +104,27 @@ func (h *Host) admitPeers(peers []protocols.Peer) {
 				auth.Forget(k, p.ID)
 			}
 		}
+	}
+}
+
+// lastLeft is how many of those that left a replica goes on dialling.
+const lastLeft = 4
+
+// What has become of a replica, in peer.standing.
+const (
+	belongs   = iota
+	hasLeft   // it is dialled seldom
+	forgotten // it is dialled no more
+)
+
+// dismiss notes that a replica has left. p may be nil.
+func (h *Host) dismiss(p *peer) {
+	if p == nil || !p.standing.CompareAndSwap(belongs, hasLeft) {
+		return
+	}
+	if h.left = append(h.left, p); len(h.left) > lastLeft || !h.self.First.IsReplica() {
+		h.left[0].standing.Store(forgotten)
+		h.left = slices.Delete(h.left, 0, 1)
 	}
 }
 

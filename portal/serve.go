@@ -133,7 +133,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	}
 	p.started = true
 	p.catchUp(ctx)
-	p.queue = order.NewQueue(p.ledger, p.link, order.Options{Quorum: p.link.Quorum()})
+	p.queue = order.NewQueue(p.ledger, p.link, order.Options{Quorum: p.link.Quorum})
 	f := p.cluster.Genesis()
 	mqtt, live, err := p.startBroker(ctx)
 	if err != nil {
@@ -141,7 +141,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	}
 	handler, err := api.New(p.ledger, p.queue, api.Options{
 		Genesis: f.Hash(), Founded: f.Data(), Cluster: uint64(p.cluster.ID), Unproven: p.unproven(), Validators: func() (up, all int) { return p.link.Up(), p.link.N() },
-		Certified: p.ledger.Certified, Origin: func() time.Time { return time.Unix(0, p.cluster.Origin) },
+		Epochs: p.link.Epochs, Certified: p.ledger.Certified, Origin: func() time.Time { return time.Unix(0, p.cluster.Origin) },
 		Reads: p.Reads, Writes: p.Writes, Streams: p.Streams,
 		Vocabulary: f.Vocabulary, Things: filepath.Join(p.Dir, "things"), Broker: mqtt, Live: live, Log: p.Logger,
 	})

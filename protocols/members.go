@@ -8,6 +8,8 @@ type Peer struct {
 	Address string
 	// TLS is the key of its certificate, Verify that of its signatures, and Agree that of its MACs.
 	TLS, Verify, Agree [32]byte
+	// Left says that it is no member any more, and will never be one again. Nothing else is said of it then.
+	Left bool
 }
 
 // PeerEnv is implemented by the Envs of hosts whose nodes can meet replicas that the host did not know when it began.

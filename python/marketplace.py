@@ -10,9 +10,10 @@
 Keys stay here. Amounts are in base units, times in ms of the ledger's time, and ids, keys and hashes are bytes. docs/portal-api.md
 describes what a portal is asked, docs/marketplace.md what the ledger understands.
 """
-import hashlib, hmac, http.client, json, re, secrets, struct, time, urllib.error, urllib.parse, urllib.request
+import hashlib, hmac, http.client, io, json, re, secrets, struct, time, urllib.error, urllib.parse, urllib.request
 from pathlib import Path
 
+from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
@@ -58,7 +59,9 @@ class Refused(Exception):
 
 
 class Portal:
-    def __init__(self, url): self.url = url.rstrip("/")
+    def __init__(self, url):
+        self.url = url.rstrip("/")
+        self.epochs = {}  # by the validators that somebody trusts: the last epoch that they lead to
 
     def open(self, path, body=None, method=None, content="application/octet-stream"):
         request = urllib.request.Request(self.url + path, body, {"Content-Type": content} if body is not None else {}, method=method)
@@ -120,7 +123,15 @@ class Portal:
             answer = e.problem
             if "proof" not in answer:
                 raise
-        return check(answer["proof"], table, key, *validators)
+        keys, f, cluster = validators
+        want = int(answer["proof"]["certificate"]["epoch"])
+        epoch, members, f = self.epochs.get((cluster, *keys), (0, list(enumerate(keys)), f))
+        while epoch < want:
+            links = self.ask(f"/v1/epochs?from={epoch}")["links"]
+            must(links)
+            for link in links[:want - epoch]:
+                epoch, members, f = self.epochs[(cluster, *keys)] = follow(link, epoch, members, f, cluster)
+        return check(answer["proof"], table, key, [k for _, k in members], f, cluster, epoch, [number for number, _ in members])
 
 
 class Account:
@@ -152,11 +163,45 @@ def validators(file):
     return keys, (len(keys) - 1) // 3, int(re.search(r"^cluster: (\d+)", text, re.M)[1])
 
 
-def check(proof, table, key, keys, f, cluster):
-    """Returns a record's bytes, or None if it is proven that there is none. Raises an exception for a bad proof."""
-    def must(good):
-        if not good:
-            raise ValueError("the validators did not certify this")
+def must(good):
+    if not good:
+        raise ValueError("the validators did not certify this")
+
+
+def signed(key, number, signature, cluster, kind, digest, path):
+    """Says whether a validator has signed a digest."""
+    message = b"edgebft/1s\2" + u64(cluster) + kind + struct.pack(">Ii", number, -1) + digest + struct.pack(">I", len(path)) + path
+    try:
+        Ed25519PublicKey.from_public_bytes(key).verify(bytes.fromhex(signature), message)
+        return True
+    except InvalidSignature:
+        return False
+
+
+def unpack(data):
+    """Reads one value of MessagePack from a stream, as far as records need it. Numbers with a sign are read without."""
+    first = data.read(1)[0]
+    def number(size): return int.from_bytes(data.read(size), "big")
+    if first < 0x80 or first >= 0xe0:
+        return first
+    if 0xcc <= first <= 0xd3:
+        return number(1 << first % 4)
+    if first < 0xa0 or first in (0xdc, 0xdd):
+        return [unpack(data) for _ in range(first % 16 if first < 0xa0 else number(2 << first % 2))]
+    return data.read(first % 32 if first < 0xc0 else number(1 << first - (0xc4 if first < 0xd9 else 0xd9)))
+
+
+def follow(link, epoch, members, f, cluster):
+    """Checks the end of an epoch, whose validators are members: number and key of each. Returns epoch, members and f of the next one."""
+    record, keys = bytes.fromhex(link["record"]), dict(members)
+    digest = sha(b"edgebft/epoch/handover/v1", u64(epoch), u64(link["applied"]), bytes.fromhex(link["state"]), sha(b"edgebft/epoch/record/v1", record))
+    must(len({n for s in link["signatures"] if (n := s["validator"]) in keys and signed(keys[n], n, s["signature"], cluster, b"\x09\4", digest, b"members")}) > f)
+    fields = unpack(io.BytesIO(record))
+    return epoch + 1, [(m[0], m[3]) for m in fields[6]], fields[2]
+
+
+def check(proof, table, key, keys, f, cluster, epoch=0, numbers=None):
+    """Returns a record's bytes, or None if it is proven that there is none. Raises an exception for a bad proof, or one of another epoch."""
     h = bytes.fromhex
     path, node, value = sha(bytes([table]), key), bytes(32), None
     if "value" in proof:
@@ -170,15 +215,13 @@ def check(proof, table, key, keys, f, cluster):
         right = path[depth // 8] >> 7 - depth % 8 & 1
         node = sha(b"\1", h(sibling), node) if right else sha(b"\1", node, h(sibling))
     c = proof["certificate"]
-    must(sha(b"\2", u64(proof["leaves"]), node) == h(c["root"]))
+    must(int(c["epoch"]) == epoch and sha(b"\2", u64(proof["leaves"]), node) == h(c["root"]))
     if c["epoch"] == "0" and not any(h(c["state"])):
         digest = sha(b"edgebft/certificate/v1", u64(c["applied"]), h(c["block"]), h(c["root"]))
     else:
         digest = sha(b"edgebft/certificate/v2", u64(c["epoch"]), u64(c["applied"]), h(c["block"]), h(c["root"]), h(c["state"]))
-    for s in c["signatures"]:
-        message = b"edgebft/1s\2" + u64(cluster) + b"\1\4" + s["validator"].to_bytes(4, "big") + b"\xff" * 4 + digest + bytes(4)
-        Ed25519PublicKey.from_public_bytes(keys[s["validator"]]).verify(h(s["signature"]), message)
-    must(len({s["validator"] for s in c["signatures"]}) > f)
+    numbers, label = numbers or range(len(keys)), b"e%d" % epoch if epoch else b""
+    must(len({n for s in c["signatures"] if (n := s["validator"]) in range(len(keys)) and signed(keys[n], numbers[n], s["signature"], cluster, b"\1\4", digest, label)}) > f)
     return value
 
 

@@ -21,18 +21,49 @@ func (w *Workload) clocks(env *Env, origin protocols.Time, tick time.Duration, k
 	for i := range group {
 		group[i] = protocols.FirstAgent + protocols.NodeID(i)
 	}
-	cfg := agents.CollectorConfig{Ledger: ledger, Agents: group, Keys: keys, Quorum: 2*env.F + 1, Weak: env.F + 1, Median: env.F, Period: tick}
-	if env.Minimum {
-		cfg.Quorum, cfg.Median = env.F+1, 0
-	}
+	cfg := agents.CollectorConfig{Ledger: ledger, Agents: group, Keys: keys, Period: tick}
+	cfg.Quorum, cfg.Weak, cfg.Median = clockQuorums(env.F, env.Minimum)
 	if err := cfg.Check(); err != nil {
 		return nil, err
 	}
-	w.Collector = func(inner protocols.Client) protocols.Client { return agents.NewCollector(cfg, inner) }
+	w.Collector = func(inner protocols.Client) protocols.Client {
+		own := cfg
+		if env.Committee != nil {
+			own.Present = presentClocks(env.Committee, env.Minimum)
+		}
+		return agents.NewCollector(own, inner)
+	}
 	return func(i int, seed [32]byte) Agent {
 		cfg := agents.ClockConfig{Seed: seed, Scheme: env.Scheme, Ledger: ledger, Origin: origin, Collectors: env.Collector}
-		return Agent{ID: group[i], Beside: protocols.NodeID(i), New: func() protocols.Node { return agents.NewClock(cfg) }}
+		return Agent{ID: protocols.FirstAgent + protocols.NodeID(i), Beside: protocols.NodeID(i), New: func() protocols.Node { return agents.NewClock(cfg) }}
 	}, nil
+}
+
+// clockQuorums returns Quorum, Weak and Median of a collector for replicas of which f may fail.
+func clockQuorums(f int, minimum bool) (quorum, weak, median int) {
+	if minimum {
+		return f + 1, f + 1, 0
+	}
+	return 2*f + 1, f + 1, f
+}
+
+// presentClocks returns the clocks of the present committee, for one collector.
+func presentClocks(committee func() *market.Committee, minimum bool) func() *agents.Clocks {
+	var known *market.Committee
+	var clocks *agents.Clocks
+	return func() *agents.Clocks {
+		c := committee()
+		if c == nil || known != nil && c.Epoch == known.Epoch {
+			return clocks
+		}
+		known, clocks = c, new(agents.Clocks)
+		clocks.Quorum, clocks.Weak, clocks.Median = clockQuorums(c.F, minimum)
+		for _, s := range c.Seats {
+			clocks.Replicas, clocks.Keys = append(clocks.Replicas, int(s.Replica)), append(clocks.Keys, s.Key)
+			clocks.Agents = append(clocks.Agents, protocols.FirstAgent+protocols.NodeID(s.Replica))
+		}
+		return clocks
+	}
 }
 
 // asks lets collectors read the ledger's clock, which the ledger answers from version 2 of its rules on.

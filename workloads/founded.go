@@ -11,7 +11,7 @@ import (
 )
 
 // NewFounded assembles the application for a marketplace that people founded: its accounts belong to
-// them, so there is no load. Of env count Scheme, Minimum, Outstanding, Origin and Collector.
+// them, so there is no load. Of env count Scheme, Minimum, Outstanding, Origin, Collector and Committee.
 //
 // No process knows the keys of all clocks. Each replica makes its own with Workload.Clock, whose public
 // key stands in the genesis.

@@ -344,12 +344,11 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	w.NewApplication, w.Genesis = worlds[0].Application, worlds[0].Genesis()
 	w.Due = worlds[0].Due
 	w.Questions = func(process int) []market.Question { return worlds[process].Questions() }
-	clock, err := w.clocks(env, cfg.Origin, cfg.Tick, worlds[0].ReplicaKeys(), 1)
-	if err != nil {
+	if w.Clock, err = w.clocks(env, cfg.Origin, cfg.Tick, worlds[0].ReplicaKeys(), 1); err != nil {
 		return err
 	}
 	for i := range env.N {
-		w.Agents = append(w.Agents, clock(i, seed(i)))
+		w.Agents = append(w.Agents, w.Clock(i, seed(i)))
 	}
 	return w.addLoads(s, env, mix.Unsent, func(process int) func(protocols.LoadEnv, int) load.Generator {
 		return func(le protocols.LoadEnv, users int) load.Generator { return worlds[process].NewGenerator(le, users) }

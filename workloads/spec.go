@@ -100,6 +100,8 @@ type Env struct {
 	// Collector is the id of the client that advances ledger time. The ids of standbys, whose requests clocks
 	// answer as well, may follow.
 	Collector protocols.Group
+	// Committee, if not nil, returns the present validators of a ledger, or nil for those of its genesis. Collectors ask their clocks.
+	Committee func() *market.Committee
 }
 
 // present is the chain id that transactions are signed for.
@@ -126,8 +128,8 @@ type Workload struct {
 	Outstanding int
 	// Agents beside the replicas; none if the application keeps no time.
 	Agents []Agent
-	// Clock makes the clock beside a replica from the seed that it signs with, in a marketplace that
-	// people founded (NewFounded), where no process knows all seeds; nil elsewhere.
+	// Clock makes the clock beside a replica from the seed that it signs with: for replicas that joined later, and in a marketplace that
+	// people founded (NewFounded), where no process knows all seeds. It is nil if the application keeps no time.
 	Clock func(replica int, seed [32]byte) Agent
 	// Collector wraps the protocol's client of Env.Collector; nil if there are no
 	// agents. That client gets no load.

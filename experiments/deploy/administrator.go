@@ -55,23 +55,28 @@ func Administrator(path string) (key node.Key, made bool, err error) {
 	return node.Key(auth.RealApp().Public(secret)), made, nil
 }
 
-// administer makes an administrator, and the identity of an operator, for a cluster whose members can change.
-func administer(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) error {
-	key, _, err := Administrator(filepath.Join(dir, AdministratorFile))
-	if err != nil {
-		return err
+// administer makes an administrator, and the identity of an operator, for a cluster whose members can change. A marketplace of people has
+// its own administrators: whoever writes the files of its cluster gets no power by that.
+func administer(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) (err error) {
+	switch {
+	case o.Genesis == nil:
+		key, _, err := Administrator(filepath.Join(dir, AdministratorFile))
+		if err != nil {
+			return err
+		}
+		c.Administrators, c.Approvals = []node.Key{key}, 1
+	case o.Restored != nil && len(o.Restored.administrators) > 0:
+		c.Administrators, c.Approvals = o.Restored.administrators, o.Restored.approvals
+	default:
+		c.Administrators, c.Approvals = administratorsOf(o.Genesis)
 	}
-	c.Administrators, c.Approvals = []node.Key{key}, 1
 	c.Operators, err = grant(a, []string{filepath.Join(dir, OperatorName(0))}, node.FirstOperator, 1, o)
 	return err
 }
 
 // settled says why the members of a cluster can never change, nil if they can.
 func (c *Cluster) settled() error {
-	switch s := c.Resolved(); {
-	case c.GenesisFile != "":
-		return exit.Errorf(exit.Usage, "the members of %s are the validators in %s, whose keys people check: they cannot change", c.Dir, c.GenesisFile)
-	case !node.Changing(s.Entry()):
+	if s := c.Resolved(); !node.Changing(s.Entry()) {
 		return exit.Errorf(exit.Usage, "the members of a cluster of %s cannot change; those of pbft, rbft, xpaxos, aliph, azyzzyva and etcd-raft can", s.Protocol)
 	}
 	return nil
@@ -92,7 +97,7 @@ func (c *Cluster) MayChange() error {
 // can change.
 func (c *Cluster) Appoint(now time.Time) error {
 	if len(c.Administrators) > 0 {
-		return exit.Errorf(exit.Usage, "%s has an administrator already; whoever has %s may change the members", c.Dir, AdministratorFile)
+		return exit.Errorf(exit.Usage, "%[1]s has an administrator already; edgebft cluster admin list %[1]s says who may change the members", c.Dir)
 	}
 	if err := c.settled(); err != nil {
 		return err
@@ -101,7 +106,7 @@ func (c *Cluster) Appoint(now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if err := administer(authority, c.Dir, c.Cluster, InitOptions{Log: "info", Now: now, origin: time.Unix(0, c.Origin)}); err != nil {
+	if err := administer(authority, c.Dir, c.Cluster, InitOptions{Genesis: c.Genesis(), Log: "info", Now: now, origin: time.Unix(0, c.Origin)}); err != nil {
 		return err
 	}
 	added, err := yaml.Marshal(strict.Text(struct {

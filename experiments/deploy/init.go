@@ -163,7 +163,7 @@ func Init(dir string, o InitOptions) error {
 	if err != nil {
 		return err
 	}
-	if o.Genesis == nil && node.Changing(o.Scenario.Entry()) {
+	if node.Changing(o.Scenario.Entry()) {
 		if err := administer(authority, dir, c, o); err != nil {
 			return err
 		}

@@ -203,11 +203,20 @@ func (p *Proposal) Changes() (lines []string) {
 		say("the cluster speaks version %d, not %d", next.Version, old.Version)
 	}
 	for _, s := range next.Settings {
-		if !slices.Contains(old.Settings, s) {
+		switch id, name, ofMember := s.OfMember(); {
+		case slices.Contains(old.Settings, s):
+		case ofMember && name == node.AccountSetting:
+			say("account %d gets the fees of replica %d", s.Value, id)
+		case s.Name == epoch.AppSetting(node.RulesSetting):
+			say("the ledger goes by version %d of the rules", s.Value)
+		default:
 			say("option %q is %d", s.Name, s.Value)
 		}
 	}
 	for _, s := range old.Settings {
+		if id, _, ofMember := s.OfMember(); ofMember && next.Member(id) == nil {
+			continue
+		}
 		if !slices.ContainsFunc(next.Settings, func(x epoch.Setting) bool { return x.Name == s.Name }) {
 			say("option %q is as in the scenario again", s.Name)
 		}

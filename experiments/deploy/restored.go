@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
@@ -26,6 +27,10 @@ type Restored struct {
 	node.Restored
 	// Origin of the old cluster: its ledger time goes on.
 	Origin int64
+
+	// Who could change its members.
+	administrators []node.Key
+	approvals      int
 }
 
 // Verify checks a backup by the certificate in it. anchor says which cluster it must be of; "" believes the keys in the file.
@@ -34,8 +39,9 @@ func Verify(path, anchor string, catalog *scenario.Catalog) (*Backup, error) {
 	return b, err
 }
 
-// reviveBackup checks a backup, and copies its state to w. then, if not nil, gets its cluster, whose files are gone afterwards.
-func reviveBackup(path, anchor string, catalog *scenario.Catalog, w io.Writer, then func(*Cluster, *smr.Executor) error) (b *Backup, cert *smr.Certificate, err error) {
+// reviveBackup checks a backup, and copies its state to w. then, if not nil, gets its cluster, whose files are gone afterwards, and the
+// members who signed.
+func reviveBackup(path, anchor string, catalog *scenario.Catalog, w io.Writer, then func(*Cluster, *epoch.Record, *smr.Executor) error) (b *Backup, cert *smr.Certificate, err error) {
 	dir, err := os.MkdirTemp("", "edgebft-backup-")
 	if err != nil {
 		return nil, nil, err
@@ -82,7 +88,11 @@ func reviveBackup(path, anchor string, catalog *scenario.Catalog, w io.Writer, t
 		File: path, Cluster: c.ID, Anchor: c.Anchor(), Height: signed.Applied, Epoch: uint64(len(links)), Taken: r.Taken, Bytes: r.Size, FileBytes: info.Size(), Signers: len(signed.Signers),
 	}
 	if then != nil {
-		err = then(c, x)
+		last := c.Founding()
+		if n := len(links); n > 0 {
+			last = &links[n-1].Record
+		}
+		err = then(c, last, x)
 	}
 	return b, &signed, err
 }
@@ -115,11 +125,11 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 	if err != nil {
 		return nil, err
 	}
-	b, _, err = reviveBackup(path, o.Anchor, catalog, f, func(c *Cluster, x *smr.Executor) error {
+	b, _, err = reviveBackup(path, o.Anchor, catalog, f, func(c *Cluster, last *epoch.Record, x *smr.Executor) error {
 		if err := f.Sync(); err != nil {
 			return err
 		}
-		return c.succeed(dir, catalog, x, o)
+		return c.succeed(dir, catalog, last, x, o)
 	})
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, errors.Join(err, os.Remove(state))
@@ -127,8 +137,8 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 	return b, nil
 }
 
-// succeed makes the cluster that follows on c, whose state is x.
-func (c *Cluster) succeed(dir string, catalog *scenario.Catalog, x *smr.Executor, o RestoreOptions) error {
+// succeed makes the cluster that follows on c, whose state is x in the epoch of a record.
+func (c *Cluster) succeed(dir string, catalog *scenario.Catalog, last *epoch.Record, x *smr.Executor, o RestoreOptions) error {
 	s, _, err := c.shaped(catalog)
 	if err != nil {
 		return err
@@ -138,10 +148,13 @@ func (c *Cluster) succeed(dir string, catalog *scenario.Catalog, x *smr.Executor
 	if err != nil {
 		return err
 	}
+	r := &Restored{Restored: node.Restored{File: node.StateFile, Cluster: c.ID, Applied: int64(x.Executed()), State: node.Key(digest), Chains: chains}, Origin: c.Origin}
+	if err := r.inherit(c, last); err != nil {
+		return err
+	}
 	if err := Init(dir, InitOptions{
 		Scenario: s, Host: o.Host, Port: o.Port, Hosts: o.Hosts, Metrics: true, Fsync: o.Fsync, Log: o.Log, Now: o.Now,
-		Genesis: c.Genesis(), Portals: len(c.Portals), Seeds: o.Seeds,
-		Restored: &Restored{node.Restored{File: node.StateFile, Cluster: c.ID, Applied: int64(x.Executed()), State: node.Key(digest), Chains: chains}, c.Origin},
+		Genesis: c.Genesis(), Portals: len(c.Portals), Seeds: o.Seeds, Restored: r,
 	}); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}

@@ -149,6 +149,9 @@ func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, 
 		return nil, nil, exit.Errorf(exit.Usage, "nobody of %d members can leave; add members first", n)
 	}
 	plan = &epoch.Plan{F: -1, Lead: protocols.Nobody}
+	if len(join)+len(leave) > 0 {
+		c.Reseat(plan)
+	}
 	for _, id := range leave[:at] {
 		plan.Remove = append(plan.Remove, protocols.NodeID(id))
 	}

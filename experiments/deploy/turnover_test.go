@@ -54,6 +54,7 @@ func (c *Cluster) rotate(t testing.TB) {
 		plan, _, err := c.Step(nil, nil, -1)
 		require.NoError(t, err)
 		plan.Add = append(slices.DeleteFunc(plan.Add, func(x epoch.Member) bool { return x.ID == m.ID }), m)
+		c.Reseat(plan)
 		require.NoError(t, c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil))
 		require.NoError(t, c.Turned(ctx, id))
 		require.NoError(t, c.CaughtUp(ctx, id))
@@ -62,7 +63,7 @@ func (c *Cluster) rotate(t testing.TB) {
 }
 
 // A cluster under load grows from four members to seven, all founders are replaced, all keys are, its programs are started again one after the other,
-// and it shrinks to four. No acknowledged operation is lost, and none is executed twice. Clients that slept all the while go on.
+// its version is raised, and it shrinks to four. No acknowledged operation is lost, and none is executed twice. Clients that slept all the while go on.
 func TestMembersComeAndGo(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs other processes only")
@@ -96,6 +97,11 @@ func comeAndGo(t *testing.T, protocol string) {
 		require.NoError(t, c.Again(ctx, id, program))
 		cancel()
 	}
+	raise, _, err := c.Step(nil, nil, -1)
+	require.NoError(t, err)
+	raise.Version = epoch.Newest
+	require.NoError(t, c.Change(t.Context(), raise, slog.New(slog.DiscardHandler), nil))
+	require.EqualValues(t, epoch.Newest, c.Record().Version)
 	l.reach(t, l.acked.Load()+100)
 
 	c.turn(t, program, 0, 4, 5, 6)
@@ -259,4 +265,23 @@ func TestAppointAnAdministrator(t *testing.T) {
 	l.enough.Store(true)
 	<-l.finished
 	require.Empty(t, l.wrong)
+}
+
+// The time of a scenario's ledger goes on, too, when none of the replicas is left whose clocks its genesis names.
+func TestLedgerTimeOutlivesTheFounders(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs other processes only")
+	}
+	program := daemon(t)
+	c := newCluster(t, "always", "workload.app=market", "workload.keys=16", "clients=8", "window.warmup=500ms", "window.measure=2s", "workload.options.epochs=60")
+	c.up(t, program)
+	for id := range 4 {
+		c.turn(t, program, 1, id)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	_, out, err := c.Load(ctx, run.Catalog(), LoadOptions{}) // it waits until the ledger has caught up with the clock
+	require.NoError(t, err)
+	require.Greater(t, out.Result.Committed, int64(30))
+	require.Less(t, out.Result.Rejected, out.Result.Committed/4)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
@@ -28,6 +29,10 @@ type MemberOptions struct {
 	// Remove are members that leave. With Replace as many others take their places.
 	Remove  []int
 	Replace bool
+	// Accounts of a marketplace that get the fees of the new members, one for each. Who replaces a member has its account otherwise.
+	Accounts []int64
+	// Rules is the version of the rules that an upgrade raises a ledger to, 0 for none.
+	Rules int
 	// F is the number of faults to withstand afterwards; -1 is the most that the members allow.
 	F int
 	// Wait bounds how long new replicas may take to come up.
@@ -43,6 +48,8 @@ type member struct {
 	// State is member, waits or left.
 	State string `json:"state"`
 	Leads bool   `json:"leads,omitempty"`
+	// Account of a marketplace of people that gets its fees.
+	Account int64 `json:"account,omitempty"`
 }
 
 // MemberList prints who the members are, as far as is known here.
@@ -64,6 +71,15 @@ func MemberList(w IO, o MemberOptions) error {
 			list[i].Leads = r.Members[0].ID == id
 		}
 	}
+	if c.Genesis() != nil {
+		accounts, err := c.Accounts(c.Present())
+		if err != nil {
+			return err
+		}
+		for i, id := range c.Present() {
+			list[id].Account = accounts[i]
+		}
+	}
 	if w.JSON {
 		return w.json(struct {
 			Epoch   uint64   `json:"epoch"`
@@ -73,16 +89,22 @@ func MemberList(w IO, o MemberOptions) error {
 	}
 	var rows [][]string
 	for _, m := range list {
-		leads := ""
-		if m.Leads {
-			leads = "led first"
+		var notes []string
+		if m.Account > 0 {
+			notes = append(notes, fmt.Sprintf("fees to account %d", m.Account))
 		}
-		rows = append(rows, []string{fmt.Sprint(m.Replica), m.Address, m.State, leads})
+		if m.Leads {
+			notes = append(notes, "led first")
+		}
+		rows = append(rows, []string{fmt.Sprint(m.Replica), m.Address, m.State, strings.Join(notes, ", ")})
 	}
 	if err := sweep.WriteTable(w.Out, []string{"replica", "address", "state", ""}, rows); err != nil {
 		return err
 	}
 	fmt.Fprintf(w.Out, "epoch %d: %d members, of which %d may fail\n", r.Epoch, len(r.Members), r.F)
+	if c.Genesis() != nil && len(c.Restored.Accounts) > 0 {
+		fmt.Fprintf(w.Out, "the fingerprint that browsers show: %x\n", c.Fingerprint())
+	}
 	return nil
 }
 
@@ -114,6 +136,10 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		if id < 0 || id >= len(c.Replicas) || protocols.NodeID(id) >= c.Record().Next {
 			return exit.Errorf(exit.Usage, "there is no member %d; edgebft cluster member list names them", id)
 		}
+	}
+	accounts, err := o.accounts(c)
+	if err != nil {
+		return err
 	}
 	slices.Sort(o.Remove)
 	leave := slices.DeleteFunc(slices.Compact(slices.Clone(o.Remove)), c.Gone)
@@ -163,6 +189,10 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		fmt.Fprintf(w.Out, "%d of the next %d members have no program yet. Bring it to them, and give this command again then: edgebft cluster deploy %s\n", away, n, o.Dir)
 		return nil
 	}
+	pays := make(map[int]int64)
+	for i := range min(len(join), len(accounts)) { // from behind: an earlier attempt may have let the first ones in
+		pays[join[len(join)-1-i]] = accounts[len(accounts)-1-i]
+	}
 	for len(join) > 0 || len(leave) > 0 || c.More(o.F) {
 		now, later := join, leave
 		var next []int
@@ -174,6 +204,9 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		plan, left, err := c.Step(now, leave, o.F)
 		if err != nil {
 			return err
+		}
+		for _, id := range now {
+			deploy.Pay(plan, id, pays[id])
 		}
 		if err := w.change(ctx, c, plan); err != nil {
 			return err
@@ -194,6 +227,21 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	return MemberList(w, o)
+}
+
+// accounts returns those that get the fees of the new members, in the order in which these join.
+func (o *MemberOptions) accounts(c *deploy.Cluster) ([]int64, error) {
+	leave := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(o.Remove))), c.Gone)
+	switch count := o.Count + len(o.Hosts); {
+	case len(o.Accounts) == 0 && o.Replace && c.HasLedger():
+		return c.Accounts(leave)
+	case len(o.Accounts) == 0:
+	case !c.HasLedger():
+		return nil, exit.Errorf(exit.Usage, "the application of %s is no marketplace, and has no accounts; leave --accounts out", c.Dir)
+	case len(o.Accounts) != count || slices.Min(o.Accounts) < 0:
+		return nil, exit.Errorf(exit.Usage, "--accounts needs the number of one account for each of %d new members; 0 leaves its share of the fees to the kitty", count)
+	}
+	return o.Accounts, nil
 }
 
 // startNew starts new replicas on this machine, and returns how many belong to others.
@@ -246,7 +294,11 @@ func MemberAdmin(ctx context.Context, w IO, o MemberOptions) error {
 	if err := c.Appoint(time.Now()); err != nil {
 		return err
 	}
-	fmt.Fprintf(w.Out, "%s decides from now on who the members are; keep it where nobody else gets it\n", c.Path(deploy.AdministratorFile))
+	if c.Genesis() != nil {
+		fmt.Fprintf(w.Out, "%d of the %d administrators of the marketplace decide from now on who its validators are\n", c.Approvals, len(c.Administrators))
+	} else {
+		fmt.Fprintf(w.Out, "%s decides from now on who the members are; keep it where nobody else gets it\n", c.Path(deploy.AdministratorFile))
+	}
 	if err := present(ctx, w, c, daemon, o.Wait); err != nil {
 		return err
 	}
@@ -325,6 +377,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 			return err
 		}
 		plan.Add = append(slices.DeleteFunc(plan.Add, func(x epoch.Member) bool { return x.ID == m.ID }), m)
+		c.Reseat(plan)
 		for _, other := range c.Present() {
 			if other != id { // the one that starts again does not lead meanwhile
 				plan.Lead = protocols.NodeID(other)
@@ -371,36 +424,4 @@ func (w IO) newKey(ctx context.Context, c *deploy.Cluster, id int, o MemberOptio
 		return certificate, err
 	})
 	return m, certificate, err
-}
-
-// Upgrade starts the replicas on this machine again, one after the other, with the present program, and has the cluster speak the newest version that
-// all members know.
-func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
-	c, catalog, unlock, err := toChange(w, o.Dir)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	daemon, err := deploy.DaemonOf(catalog)
-	if err != nil {
-		return err
-	}
-	if err := present(ctx, w, c, daemon, o.Wait); err != nil {
-		return err
-	}
-	r := c.Record()
-	if r.Version >= epoch.Newest {
-		fmt.Fprintf(w.Out, "%s speaks version %d, the newest that this release knows\n", o.Dir, r.Version)
-		return nil
-	}
-	plan, _, err := c.Step(nil, nil, int(r.F))
-	if err != nil {
-		return err
-	}
-	plan.Version = epoch.Newest
-	if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
-		return err
-	}
-	fmt.Fprintf(w.Out, "%s speaks version %d\n", o.Dir, c.Record().Version)
-	return nil
 }

@@ -5,8 +5,10 @@ package node
 import (
 	"errors"
 	"io/fs"
+	"log/slog"
 	"os"
 	"slices"
+	"sync"
 
 	"go.yaml.in/yaml/v3"
 
@@ -102,6 +104,28 @@ func (c *Cluster) SaveEpochs(links []epoch.Link) error {
 	return saveEpochs(c.Path(EpochsFile), links)
 }
 
+// Remember has a process of clients keep, in its own directory, how the members have changed: when it starts again, all that the files of
+// the cluster name may have left. It reads what an earlier life kept, and returns the function for System.Follow.
+func (c *Cluster) Remember(n *Node, logger *slog.Logger) (func(*epoch.Record, []epoch.Link), error) {
+	path := n.file(EpochsFile)
+	if err := c.ReadEpochs(path); err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	saved := len(c.links)
+	return func(_ *epoch.Record, links []epoch.Link) {
+		mu.Lock()
+		defer mu.Unlock()
+		if len(links) <= saved {
+			return
+		}
+		saved = len(links)
+		if err := saveEpochs(path, links); err != nil {
+			logger.Warn("the members of the cluster cannot be written down; the next start asks others for them", "error", err)
+		}
+	}, nil
+}
+
 func saveEpochs(path string, links []epoch.Link) error {
 	data, err := epoch.Save(links)
 	if err != nil {
@@ -139,11 +163,11 @@ func (c *Cluster) Record() *epoch.Record {
 	if n := len(c.links); n > 0 {
 		return &c.links[n-1].Record
 	}
-	return c.founding0()
+	return c.Founding()
 }
 
-// founding0 returns the record of the first epoch.
-func (c *Cluster) founding0() *epoch.Record {
+// Founding returns the record of the first epoch.
+func (c *Cluster) Founding() *epoch.Record {
 	var members []epoch.Member
 	for _, r := range c.began {
 		members = append(members, epoch.Member{Verify: protocols.Digest(r.Verify)})
@@ -178,12 +202,12 @@ func Changing(e *protocols.Entry) bool {
 }
 
 // changing returns the protocol of the cluster with members that can change, or as it is if that is not built for it.
-func (c *Cluster) changing(e *protocols.Entry, entered func(*epoch.Record, []epoch.Link)) (*protocols.Entry, error) {
+func (c *Cluster) changing(e *protocols.Entry, opt epoch.Options) (*protocols.Entry, error) {
 	if c.founders == 0 || !Changing(c.scenario.Entry()) { // no founders: it was put together by hand
 		return e, nil
 	}
 	began, path := c.links, c.Path(EpochsFile)
-	known := func() []epoch.Link { // as this process or another one saved them last
+	opt.Known = func() []epoch.Link { // as this process or another one saved them last
 		data, err := os.ReadFile(path)
 		if err != nil {
 			return began
@@ -194,5 +218,5 @@ func (c *Cluster) changing(e *protocols.Entry, entered func(*epoch.Record, []epo
 		}
 		return links
 	}
-	return epoch.Of(e, c.founding0(), epoch.Options{Known: known, Entered: entered})
+	return epoch.Of(e, c.Founding(), opt)
 }

@@ -91,7 +91,7 @@ func (x *System) founded(c *Cluster, s *scenario.Scenario) (err error) {
 		collectors = append(collectors, c.Portals[i].Collector())
 	}
 	x.Load, err = workloads.NewFounded(s.Spec(), c.Ledger(), workloads.Env{
-		Scheme: auth.RealApp(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin), Collector: collectors,
+		Scheme: auth.RealApp(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin), Collector: collectors, Committee: x.present,
 	})
 	if err != nil || s.Certifies() {
 		return err

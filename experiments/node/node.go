@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -20,7 +22,6 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads"
-	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
 // chain is the chain id of ledgers that follow from a scenario.
@@ -41,6 +42,28 @@ type System struct {
 // hook is who is told of epochs.
 type hook struct {
 	entered func(r *epoch.Record, links []epoch.Link)
+
+	mu     sync.Mutex
+	record *epoch.Record
+	links  []epoch.Link
+}
+
+func (h *hook) enter(r *epoch.Record, links []epoch.Link) {
+	h.mu.Lock()
+	if r.Epoch > h.record.Epoch {
+		h.record, h.links = r, slices.Clip(links)
+	}
+	h.mu.Unlock()
+	if h.entered != nil {
+		h.entered(r, links)
+	}
+}
+
+// Epoch returns the last epoch that a node of this process has proof of, and that proof.
+func (x *System) Epoch() (*epoch.Record, []epoch.Link) {
+	x.hook.mu.Lock()
+	defer x.hook.mu.Unlock()
+	return x.hook.record, x.hook.links
 }
 
 // Follow has a function told of the epochs that a node of this process knows of, by its lane. It is called before the nodes start.
@@ -51,17 +74,15 @@ func (x *System) Follow(entered func(r *epoch.Record, links []epoch.Link)) { x.h
 func NewSystem(c *Cluster, s *scenario.Scenario) (*System, error) { return newSystem(c, s, s.Entry()) }
 
 func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, error) {
-	x := &System{cluster: c, hook: new(hook)}
+	x := &System{cluster: c, hook: &hook{record: new(epoch.Record)}}
+	if c.founders > 0 {
+		x.hook.record = c.Founding()
+	}
 	var err error
 	if x.Directory, err = c.Directory(); err != nil {
 		return nil, err
 	}
-	x.Entry, err = c.changing(e, func(r *epoch.Record, links []epoch.Link) {
-		if x.hook.entered != nil {
-			x.hook.entered(r, links)
-		}
-	})
-	if err != nil {
+	if x.Entry, err = c.changing(e, epoch.Options{Entered: x.hook.enter, Prepare: x.prepare}); err != nil {
 		return nil, err
 	}
 	if x.Entry.Hosts&protocols.OnTCP == 0 {
@@ -78,7 +99,7 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 	x.Load, err = workloads.New(s.Spec(), workloads.Env{
 		Scheme: auth.RealApp(), Chain: chain, Successors: c.Restored.successors(), N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin),
-		Collector: protocols.Group{protocols.FirstClient + protocols.NodeID(s.Clients)}, Seed: uint64(s.Seed),
+		Collector: protocols.Group{protocols.FirstClient + protocols.NodeID(s.Clients)}, Seed: uint64(s.Seed), Committee: x.present,
 	})
 	return x, err
 }
@@ -215,15 +236,13 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	if err := h.AddReplica(nettcp.ReplicaSpec{New: func() []protocols.Node { return x.Entry.NewReplica(x.Config(id, s)) }}); err != nil {
 		return wrong(err)
 	}
-	beside := x.Load.Agents
-	if x.Load.Clock != nil {
-		beside = append(beside, x.Load.Clock(int(id), founding.ClockSeed(identity.Seed)))
+	beside, err := x.agentsOf(id, identity.Seed)
+	if err != nil {
+		return wrong(err)
 	}
 	for _, a := range beside {
-		if a.Beside == id {
-			if err := h.AddAgent(nettcp.AgentSpec{ID: a.ID, New: a.New}); err != nil {
-				return wrong(err)
-			}
+		if err := h.AddAgent(nettcp.AgentSpec{ID: a.ID, New: a.New}); err != nil {
+			return wrong(err)
 		}
 	}
 	control, err := OpenControl(c, h, id, n.dir, logger)

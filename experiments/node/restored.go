@@ -30,6 +30,9 @@ type Restored struct {
 	State   Key    `key:"state" doc:"digest of the state, which the replicas of that cluster certified"`
 	// Chains are those of all restorations so far.
 	Chains []int64 `key:"chains" min:"1" max:"4294967295" doc:"chain ids that a marketplace got after its first one, one with each backup that was restored; the last one counts"`
+	// Accounts and Rules are there if the validators of a marketplace had changed.
+	Accounts []int64 `key:"accounts" min:"0" doc:"for each replica the account that gets its share of the fees, 0 for none; without these the validators are those of the genesis"`
+	Rules    int64   `key:"rules" min:"0" max:"255" doc:"version of the rules that the ledger was raised to"`
 }
 
 // Empty implements strict.Emptier.
@@ -113,7 +116,7 @@ func (copying) Resume(uint64, uint64, []byte) {}
 
 // Proven returns the record of the members to whom links lead from those that the cluster began with.
 func (c *Cluster) Proven(links []epoch.Link, auth protocols.Auth) (*epoch.Record, error) {
-	return epoch.Prove(c.founding0(), links, auth)
+	return epoch.Prove(c.Founding(), links, auth)
 }
 
 // inherited opens the state that the ledger goes on from.

@@ -74,6 +74,7 @@ up. On other machines edgebft cluster deploy does that; run it first. Then the m
 		},
 	}
 	cmd.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long a replica may take to catch up")
+	cmd.Flags().IntVar(&o.Rules, "rules", 0, "version of the rules that the ledger of a marketplace goes by from then on; it never goes back")
 	return cmd
 }
 
@@ -150,6 +151,7 @@ other. Portals and loads have to be started again, too, before the members chang
 	add.Flags().IntVar(&o.Count, "count", 0, "how many new members run on this machine; 1 without --hosts")
 	for _, x := range []*cobra.Command{add, replace} {
 		x.Flags().StringSliceVar(&o.Hosts, "hosts", nil, "machines of new members, which edgebft cluster deploy brings there first")
+		x.Flags().Int64SliceVar(&o.Accounts, "accounts", nil, "accounts of a marketplace that get the fees of the new members; who replaces a member has its account otherwise")
 	}
 	admin.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long a replica may take to catch up")
 	for _, x := range []*cobra.Command{add, remove, replace} {

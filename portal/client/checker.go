@@ -4,24 +4,27 @@ package client
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // Checker believes what f+1 validators signed, whatever a portal says. A portal can still keep back what is new: Applied of two
-// portals, or of the same one later, shows that.
+// portals, or of the same one later, shows that. Where the validators have changed, it follows from those that it was given to the
+// present ones, and believes earlier ones no more.
 type Checker struct {
 	// Cluster is the number of the cluster, and Validators their keys for signatures (verify), as in cluster.yaml.
 	Cluster    uint64
 	Validators [][32]byte
 	// Faults is how many of them may lie.
 	Faults int
+
+	known atomic.Pointer[epoch.Record] // the last epoch that was proven
 }
 
 // proof is what a portal adds to an answer with proof=1.
@@ -35,10 +38,7 @@ type proof struct {
 		Applied            uint64 `json:",string"`
 		Epoch              uint64 `json:",string"`
 		Block, Root, State string
-		Signatures         []struct {
-			Validator uint32
-			Signature string
-		}
+		Signatures         []signature
 	}
 }
 
@@ -63,6 +63,9 @@ func (k *Checker) Grant(ctx context.Context, c *Client, object market.ID, accoun
 // ErrAbsent says that there is no such record, which is proven, too.
 var ErrAbsent = errors.New("there is no such record")
 
+// ErrRetired says that a portal's answer is older than a change of the validators that the Checker knows of. Ask again, or another portal.
+var ErrRetired = errors.New("the portal's certificate is signed by former validators")
+
 // read asks for a record, and decodes the bytes that the validators vouch for. Whatever else the answer says is ignored.
 func (k *Checker) read(ctx context.Context, c *Client, path string, query []byte, into market.Record) (uint64, error) {
 	var answer struct{ Proof *proof }
@@ -77,7 +80,14 @@ func (k *Checker) read(ctx context.Context, c *Client, path string, query []byte
 		return 0, errors.New("the portal gave no proof")
 	}
 	p := answer.Proof
-	root, err := k.root(p)
+	validators, err := k.validators(ctx, c, p.Certificate.Epoch)
+	if err != nil {
+		return 0, err
+	}
+	if validators.Epoch > p.Certificate.Epoch {
+		return 0, fmt.Errorf("%w: they are of epoch %d, and epoch %d has begun", ErrRetired, p.Certificate.Epoch, validators.Epoch)
+	}
+	root, err := k.root(validators, p)
 	if err != nil {
 		return 0, err
 	}
@@ -123,7 +133,7 @@ func hash(s string) (h market.Hash, err error) {
 }
 
 // root returns the root that enough validators signed.
-func (k *Checker) root(p *proof) (market.Hash, error) {
+func (k *Checker) root(validators *epoch.Record, p *proof) (market.Hash, error) {
 	c := &p.Certificate
 	block, err := hash(c.Block)
 	if err != nil {
@@ -147,23 +157,8 @@ func (k *Checker) root(p *proof) (market.Hash, error) {
 	if !plain {
 		signed = append(signed, state[:]...)
 	}
-	digest := sha256.Sum256(signed)
-	good := map[uint32]bool{}
-	for _, s := range c.Signatures {
-		signature, err := hex.DecodeString(s.Signature)
-		if err != nil || int64(s.Validator) >= int64(len(k.Validators)) {
-			continue
-		}
-		// Cluster, type of message, signer, no receiver, digest, no path.
-		m := binary.BigEndian.AppendUint64([]byte("edgebft/1s\x02"), k.Cluster)
-		m = binary.BigEndian.AppendUint32(append(m, 0x01, 0x04), s.Validator)
-		m = append(append(append(m, 0xff, 0xff, 0xff, 0xff), digest[:]...), 0, 0, 0, 0)
-		if ed25519.Verify(k.Validators[s.Validator][:], m, signature) {
-			good[s.Validator] = true
-		}
-	}
-	if len(good) <= k.Faults {
-		return root, fmt.Errorf("%d of these validators signed the portal's certificate; %d are needed", len(good), k.Faults+1)
+	if good := k.certifiers(validators, c.Signatures, signed); good <= int(validators.F) {
+		return root, fmt.Errorf("%d of these validators signed the portal's certificate; %d are needed", good, validators.F+1)
 	}
 	return root, nil
 }

@@ -109,6 +109,14 @@ func (a *Auth) Together() bool {
 	return ok && k.together()
 }
 
+// SwitchToBatch has all nodes of this process go by the rule Batch from now on. Every signature that was good stays good. Replicas must not
+// differ in the rule while they vote together, so package epoch switches between two epochs. Modelled keys have one rule only.
+func (a *Auth) SwitchToBatch() {
+	if k, ok := a.keys.(*realKeys); ok {
+		k.batch.Store(true)
+	}
+}
+
 // VerifySignatures checks parts that are signatures, whatever messages they come from, and returns which are bad, in
 // ascending order. The verdicts are those of VerifyPart.
 func (a *Auth) VerifySignatures(parts []protocols.Part) (bad []int) {

@@ -96,12 +96,16 @@ func (g Algorithms) Process(cluster uint64, seed [32]byte, dir Directory) (func(
 	}
 	src := &directorySource{cluster: cluster, sign: signingKey(seed), agree: a, public: [32]byte(a.PublicKey().Bytes()), dir: dir, shared: make(map[[32]byte][32]byte)}
 	r := newKeyring(cluster, src, RealApp(), g.MAC)
-	r.batch = g.Signatures == Batch
+	r.batch.Store(g.Signatures == Batch)
 	return func(self protocols.NodeID) Keys { return &realKeys{r, self} }, nil
 }
 
+// SigningSeed returns the Ed25519 seed of the key that PublicOf calls Verify. Whatever a node signs with it in a protocol begins with
+// "edgebft/1s", so messages with another beginning may be signed with it, too.
+func SigningSeed(seed [32]byte) [32]byte { return derive(seed[:], "edgebft ed25519", 0, 0, 0) }
+
 func signingKey(seed [32]byte) ed25519.PrivateKey {
-	s := derive(seed[:], "edgebft ed25519", 0, 0, 0)
+	s := SigningSeed(seed)
 	return ed25519.NewKeyFromSeed(s[:])
 }
 
@@ -208,7 +212,9 @@ type peer struct {
 	mu     sync.Mutex
 	looked bool // whether verify was looked up
 	verify ed25519.PublicKey
-	point  *verifier // of the same key, where signatures are checked together
+	// point is the same key, where signatures are checked together.
+	point   *verifier
+	decoded bool
 }
 
 func (p *peer) has(id protocols.NodeID) bool { return uint32(id-p.first) < p.count }
@@ -225,7 +231,7 @@ type keyring struct {
 	src     keySource
 	app     protocols.AppScheme
 	alg     MAC
-	batch   bool // signatures are judged by the rule Batch
+	batch   atomic.Bool // signatures are judged by the rule Batch; it never goes back
 	sign    func() ed25519.PrivateKey
 
 	// recent holds the replicas of a small cluster, and other peers, without a lock. Every peer in
@@ -388,10 +394,10 @@ func (k *realKeys) CheckSignature(s Scope, signer protocols.NodeID, d protocols.
 	if len(sig) != protocols.SignatureSize {
 		return false
 	}
-	_, point := k.verification(signer)
-	if !k.batch {
+	if !k.together() {
 		return k.checkOutside(s, signer, d, sig)
 	}
+	_, point := k.verification(signer)
 	var in [160]byte
 	return point != nil && point.verify(k.bind(in[:0], s, signer, d), sig)
 }
@@ -407,7 +413,7 @@ func (k *realKeys) checkOutside(s Scope, signer protocols.NodeID, d protocols.Di
 func (k *realKeys) checkWith(s Scope, p *protocols.Part) bool {
 	var in [160]byte
 	message := k.bind(in[:0], s, p.Signer, p.Digest)
-	if k.batch && !p.Outside {
+	if k.together() && !p.Outside {
 		v := newVerifier(p.Key[:])
 		return v != nil && v.verify(message, p.Proof)
 	}
@@ -423,16 +429,16 @@ func (k *realKeys) verification(signer protocols.NodeID) (ed25519.PublicKey, *ve
 		p.looked = true
 		if key, ok := k.src.verification(signer); ok {
 			p.verify = key
-			if k.batch {
-				p.point = newVerifier(key)
-			}
 		}
+	}
+	if !p.decoded && p.verify != nil && k.together() {
+		p.decoded, p.point = true, newVerifier(p.verify)
 	}
 	return p.verify, p.point
 }
 
 // together implements batchKeys.
-func (k *realKeys) together() bool { return k.batch }
+func (k *realKeys) together() bool { return k.batch.Load() }
 
 // checkSignatures implements batchKeys.
 func (k *realKeys) checkSignatures(parts []protocols.Part) (bad []int) {

@@ -202,6 +202,16 @@ func TestOutsidersHaveTheirRule(t *testing.T) {
 		require.True(t, a.VerifyPart(&inside, 0, 0))
 		require.Empty(t, New(mine, "", nil).VerifySignatures([]protocols.Part{inside, inside, inside}))
 	}
+
+	// A process that began with the rule Single switches as a whole, and for keys that it has used before.
+	older, err := Algorithms{CMAC, Single}.Process(3, [32]byte{1}, ring)
+	require.NoError(t, err)
+	a := New(older(5), "", nil)
+	require.False(t, a.VerifyPart(&p, 0, 0))
+	New(older(6), "", nil).SwitchToBatch()
+	require.True(t, a.VerifyPart(&p, 0, 0))
+	p.Outside = true
+	require.False(t, a.VerifyPart(&p, 0, 0))
 }
 
 // Many signatures get the verdicts that each of them gets, by both rules, and what was good once costs nothing more.

@@ -33,6 +33,9 @@ type Client struct {
 
 	// heard gets the messages of this package that are for whoever changes the members.
 	heard func(from protocols.NodeID, m protocols.Message)
+	// See Attend and Read.
+	attends   bool
+	newReader NewReader
 }
 
 // request is an operation that has no result yet. Its timestamp is 0 until the client of the protocol has named it.
@@ -56,16 +59,20 @@ func (c *Client) Start(env protocols.Env, boot protocols.Boot) {
 	c.learn(env.Self(), c.known())
 	c.announce()
 	c.begin()
+	if c.attends {
+		c.own.SetTimer(silence, timerAttend, 0)
+	}
 }
 
 func (c *Client) enter(r *Record, sum protocols.Digest) {
 	c.record, c.sum = r, sum
+	r.judgeBy(c.own.Auth())
 	c.rosters.enter(r)
 }
 
 // announce has the host know the present members. Those on the way there may have left, and their addresses may belong to others.
 func (c *Client) announce() {
-	protocols.Admit(c.env, peersOf(c.record))
+	protocols.Admit(c.env, present(c.record))
 	c.enters(c.record, c.links)
 }
 
@@ -86,7 +93,11 @@ func (c *Client) begin() {
 		return !t.over
 	}
 	c.at = newPlace(within(c.env, c.record.Epoch), t)
-	c.inner = c.entry.NewClient(c.config(&c.cfg, c.record, c.env.Self()))
+	if cfg := c.config(&c.cfg, c.record, c.env.Self()); c.newReader != nil {
+		c.inner = c.newReader(cfg, c.certified)
+	} else {
+		c.inner = c.entry.NewClient(cfg)
+	}
 	boot, last := c.boot, c.timestamp
 	many, resumes := c.inner.(resumer)
 	if len(c.open) > 0 && !resumes {
@@ -120,9 +131,10 @@ func (c *Client) Invoke(id uint64, op []byte) {
 	c.watch()
 }
 
-// Kind and period of the timer of a client that may have slept.
+// Kinds and period of the timers of a client that may have slept.
 const (
 	timerSilence uint32 = 0x0903
+	timerAttend  uint32 = 0x0904
 	silence             = 2 * time.Second
 )
 
@@ -140,12 +152,17 @@ func (c *Client) onSilence(timestamp uint64) {
 		return
 	}
 	if timestamp == c.open[0].timestamp {
-		before := c.record.Epoch
-		if c.learn(c.env.Self(), c.known()); c.record.Epoch != before {
-			c.move()
-		}
+		c.takeSaved()
 	}
 	c.watch()
+}
+
+// takeSaved follows the links that somebody saved, if they are news.
+func (c *Client) takeSaved() {
+	before := c.record.Epoch
+	if c.learn(c.env.Self(), c.known()); c.record.Epoch != before {
+		c.move()
+	}
 }
 
 // Receive implements protocols.Node.
@@ -216,11 +233,12 @@ func (c *Client) learn(from protocols.NodeID, links []Link) {
 
 // Timeout implements protocols.Node.
 func (c *Client) Timeout(t protocols.Timer) {
-	if t.Path == Path && t.Kind == timerSilence {
+	switch {
+	case t.Path == Path && t.Kind == timerSilence:
 		c.onSilence(t.Arg)
-		return
-	}
-	if OfPath(t.Path) == c.record.Epoch && t.Path != Path {
+	case t.Path == Path && t.Kind == timerAttend:
+		c.attend()
+	case t.Path != Path && OfPath(t.Path) == c.record.Epoch:
 		c.inner.Timeout(t)
 	}
 }

@@ -24,6 +24,8 @@
 // A replica may have several lanes. The first one executes, so it is the one that sees an epoch end, and has the links. It makes all lanes of the next
 // replica and hands them to the others (sideLane) once the link is durable. A node starts with as many lanes as its largest epoch can need.
 //
+// Readers of certified blocks are clients ([Read]). A certificate names its epoch, and counts for no request behind the end of that one.
+//
 // # Why it is safe
 //
 // One slot has one decision, so all correct members stop behind the same request with the same state. A link has signatures of a quorum, and
@@ -51,6 +53,8 @@
 //   - A member that has signed the end and starts again takes no link before its log has led it to that end once more, for about a minute at most.
 //     With the link it would forget the log, and the state that the others count on.
 //   - A message that passed admission before its epoch was known is dropped: nobody could check its parts.
+//   - Votes for the last blocks of an epoch come too late. The members who stay sign those blocks again in the next one.
+//   - Version 2 changes nothing before its first epoch has begun: programs that do not speak it still sign the end of the one before.
 //   - Clients of one process check each link once, and have one copy of it.
 //   - Signatures of this package are checked with the keys in the record of their epoch, whatever the host knows. Those under the end of an epoch go
 //     by the cluster's rule for signatures, so that long chains are checked in batches.
@@ -58,5 +62,5 @@
 // # Limits
 //
 // It is for protocols whose replicas can follow smr.Changes: PBFT, RBFT, etcd-raft, XPaxos, and compositions of package abstract that have a Backup.
-// Readers of certified blocks, such as portals, do not follow the members yet.
+// Edge nodes of a gossip (package pag/blocks) know one set of members.
 package epoch

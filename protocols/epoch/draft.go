@@ -43,11 +43,7 @@ func (x *Replica) onDraft(from protocols.NodeID, m *Draft) {
 
 // fits reports whether this program can run the protocol with the settings of a record.
 func (x *Replica) fits(r *Record) bool {
-	set := make(map[string]int64, len(r.Settings))
-	for _, s := range r.Settings {
-		set[s.Name] = s.Value
-	}
-	if _, err := protocols.ResolveOptions(x.entry.Options, set); err != nil {
+	if _, err := protocols.ResolveOptions(x.entry.Options, r.options()); err != nil {
 		return false
 	}
 	return x.entry.Lanes == nil || len(x.entry.Lanes(x.config(&x.cfg, r, 0))) <= x.lanes

@@ -45,7 +45,7 @@ type Member struct {
 	TLS, Verify, Agree protocols.Digest
 }
 
-// Setting is an option of the protocol that differs from what the cluster began with.
+// Setting is an option of the protocol that differs from what the cluster began with, or something for the application: see AppSetting and MemberSetting.
 type Setting struct {
 	Name  string
 	Value int64

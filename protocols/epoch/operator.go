@@ -86,6 +86,10 @@ func (p *Plan) Apply(old *Record, former protocols.Digest) (*Record, error) {
 			r.Settings = append(r.Settings, s)
 		}
 	}
+	r.Settings = slices.DeleteFunc(r.Settings, func(s Setting) bool {
+		id, _, ok := s.OfMember()
+		return ok && r.rank(id) < 0
+	})
 	slices.SortFunc(r.Settings, func(a, b Setting) int { return compare(a.Name, b.Name) })
 	return r, nil
 }
@@ -184,6 +188,10 @@ func (o *Operator) onReady(_ protocols.NodeID, m protocols.Message) {
 	}
 	auth := o.own.Auth()
 	if who := o.draft.Record.signer(o.record, v.Member); o.draft.Record.Member(v.Member) == nil || !auth.VerifyPart(part(who, TagReady, v.digest(auth), v.Signature), 0, 0) {
+		return
+	}
+	if to := o.draft.Record.Version; v.Newest < to && to > o.record.Version {
+		o.finish(refusal(fmt.Errorf("member %d runs a release that speaks version %d at most, not %d: bring the present one to it first", v.Member, v.Newest, to)))
 		return
 	}
 	o.ready = append(o.ready, *v)

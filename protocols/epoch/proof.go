@@ -45,13 +45,24 @@ func (r *Record) prove(links []Link, auth protocols.Auth) (good int, err error) 
 			for len(of) < len(parts) {
 				of = append(of, good)
 			}
+			if next := &links[good].Record; r.Version < next.Version { // the rule for signatures may be another one behind it
+				end = good + 1
+			}
 			r = &links[good].Record
 		}
 		if i := firstBad(parts, auth); i >= 0 {
 			return of[i], badSignature(parts[i].Signer, links[of[i]].Record.Epoch-1)
 		}
+		r.judgeBy(auth)
 	}
 	return good, err
+}
+
+// judgeBy has a node go by the rule for signatures that holds in the epoch of a record, which has begun.
+func (r *Record) judgeBy(auth protocols.Auth) {
+	if a, ok := auth.(interface{ SwitchToBatch() }); ok && r.Version >= Seated {
+		a.SwitchToBatch()
+	}
 }
 
 // signatures appends what has to be good for a link to end the epoch of a record, or says why it cannot.

@@ -24,8 +24,14 @@ const (
 // changeMagic begins the operation of a change. No application has operations that begin like this.
 const changeMagic = "\x00edgebft/epoch/1"
 
-// Newest is the newest version of the language that this release speaks.
-const Newest = 1
+// Versions of the language. Every cluster begins with version 1.
+const (
+	// Seated is the version from which on the application is told who the members are (Options.Prepare), records have settings
+	// for it, and signatures are judged by the rule auth.Batch.
+	Seated = 2
+	// Newest is the newest version that this release speaks.
+	Newest = Seated
+)
 
 // MaxAdministrators bounds the administrators of a record.
 const MaxAdministrators = 64

@@ -110,6 +110,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 // enter makes a record that of the present epoch.
 func (x *Replica) enter(r *Record, sum protocols.Digest) {
 	x.record, x.sum = r, sum
+	r.judgeBy(x.own.Auth())
 	x.rosters.enter(r)
 	x.votes = make([]*Handover, len(r.Members))
 	x.end, x.next, x.said, x.draft, x.replays = nil, nil, nil, nil, 0
@@ -117,7 +118,7 @@ func (x *Replica) enter(r *Record, sum protocols.Digest) {
 
 // announce has the host know the present members.
 func (x *Replica) announce() {
-	protocols.Admit(x.env, peersOf(x.record))
+	protocols.Admit(x.env, present(x.record))
 	x.enters(x.record, x.links)
 }
 
@@ -179,7 +180,7 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
 	inner := nodes[0].(instance)
 	x.inner, x.at = inner, at
 	changes := &smr.Changes{
-		Own: x.record.encode(),
+		Epoch: x.record.Epoch, Own: x.record.encode(),
 		Judge: func(op []byte) (answer, next []byte) {
 			answer, r, _ := x.record.judge(x.sum, op, x.own.Auth(), x.entry.Replicas)
 			if r != nil {

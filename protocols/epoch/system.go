@@ -33,6 +33,8 @@ type Options struct {
 	MaxFaults int
 	// Entered is told of every epoch that a node of this process knows of, by the node's lane.
 	Entered func(r *Record, links []Link)
+	// Prepare is shown every application that a node makes, with the record of the epoch in which it will execute.
+	Prepare func(app protocols.Application, r *Record)
 	// Beside returns the first client of the process that a client belongs to: what one client of a process has checked, the others need not check
 	// again. All of them belong to one if it is nil.
 	Beside func(client protocols.NodeID) protocols.NodeID
@@ -105,12 +107,15 @@ func (x *system) config(c *protocols.Config, r *Record, self protocols.NodeID) *
 	own := *c
 	own.Self, own.N, own.F = self, len(r.Members), int(r.F)
 	own.Replicas = protocols.Replicas(own.N)
-	if len(r.Settings) > 0 {
-		set := make(map[string]int64, len(r.Settings))
-		for _, s := range r.Settings {
-			set[s.Name] = s.Value
-		}
+	if set := r.options(); len(set) > 0 {
 		own.Options = c.Options.With(set)
+	}
+	if inside := c.NewApplication; inside != nil && x.opt.Prepare != nil {
+		own.NewApplication = func() protocols.Application {
+			app := inside()
+			x.opt.Prepare(app, r)
+			return app
+		}
 	}
 	return &own
 }
@@ -120,6 +125,17 @@ func peersOf(r *Record) (list []protocols.Peer) {
 	for i := range r.Members {
 		if m := &r.Members[i]; m.Address != "" {
 			list = append(list, protocols.Peer{ID: m.ID, Address: m.Address, TLS: m.TLS, Verify: m.Verify, Agree: m.Agree})
+		}
+	}
+	return list
+}
+
+// present returns what a host has to know in the epoch of a record: the members, and who has left.
+func present(r *Record) []protocols.Peer {
+	list := peersOf(r)
+	for id := protocols.NodeID(0); len(list) > 0 && id < r.Next; id++ {
+		if r.rank(id) < 0 {
+			list = append(list, protocols.Peer{ID: id, Left: true})
 		}
 	}
 	return list

@@ -26,6 +26,7 @@ type blockLog struct {
 type keptBlock struct {
 	end      uint64 // number of requests of the history up to here
 	requests []protocols.Request
+	said     *Certify // by this replica, at the end of the block; nil if it got the block with a certificate
 }
 
 // add takes a request that was just executed, with its number in the order. A block of which this replica did
@@ -58,6 +59,13 @@ func (b *blockLog) add(r *protocols.Request, executed uint64) {
 	b.open = keptBlock{}
 }
 
+// note keeps what this replica says of the block that has just ended.
+func (b *blockLog) note(m *Certify) {
+	if n := len(b.kept); n > 0 && b.kept[n-1].end == m.Applied {
+		b.kept[n-1].said = m
+	}
+}
+
 func (b *blockLog) at(end uint64) []protocols.Request {
 	if i := sort.Search(len(b.kept), func(i int) bool { return b.kept[i].end >= end }); i < len(b.kept) && b.kept[i].end == end {
 		return b.kept[i].requests
@@ -66,8 +74,9 @@ func (b *blockLog) at(end uint64) []protocols.Request {
 }
 
 // blocksUpTo returns the certified blocks up to an index of the history, and the requests of the one
-// that it is in, to be logged.
-func (x *Replica) blocksUpTo(index uint64) (list []Block) {
+// that it is in, to be logged. Where an epoch ends, the votes for its last blocks come too late. Those blocks have a certificate without
+// signers then, and the members of the next epoch sign them.
+func (x *Replica) blocksUpTo(index uint64, ends bool) (list []Block) {
 	add := func(c Certificate, requests []protocols.Request) {
 		for from := 0; from < len(requests); {
 			n := fitting(requests[from:], pieceBytes)
@@ -80,6 +89,8 @@ func (x *Replica) blocksUpTo(index uint64) (list []Block) {
 		begin := k.end - uint64(len(k.requests))
 		if c := x.certs.at(k.end); k.end <= index && c != nil {
 			add(*c, k.requests)
+		} else if m := k.said; ends && m != nil && k.end > x.certs.last() {
+			add(Certificate{Applied: m.Applied, Block: m.Block, Root: m.Root, State: m.State}, k.requests)
 		} else if begin < index && index < k.end || k.end == index {
 			add(Certificate{}, k.requests[:index-begin])
 		}
@@ -105,7 +116,13 @@ func (x *Replica) recallBlocks(list []Block) {
 			b.open.end = x.exec.Executed()
 		} else if b.open.end = c.Applied; uint64(len(b.open.requests)) == b.every {
 			b.kept, b.open = append(b.kept, b.open), keptBlock{}
-			x.certs.kept = append(x.certs.kept, c)
+			if len(c.Signers) > 0 {
+				x.certs.kept = append(x.certs.kept, c)
+				continue
+			}
+			m := &Certify{Applied: c.Applied, Block: c.Block, Root: c.Root, State: c.State}
+			b.note(m)
+			x.replayed = pushOut(x.replayed, int(x.certs.span()), m)
 		}
 	}
 	if n := uint64(len(b.open.requests)); n > 0 && n == b.every { // complete, without a certificate yet

@@ -207,6 +207,7 @@ func (x *Replica) certifyBlock(replayed bool) {
 	if c := x.certs.at(m.Applied); c != nil && (c.Block != m.Block || c.Root != m.Root || c.State != m.State && c.State != protocols.Digest{}) {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: m.Applied, Digest: m.Root, Note: protocols.NoteWrongBlock})
 	}
+	x.blocks.note(m)
 	if replayed {
 		x.replayed = pushOut(x.replayed, int(x.certs.span()), m)
 		return
@@ -217,6 +218,9 @@ func (x *Replica) certifyBlock(replayed bool) {
 
 // certify signs a block, and sends CERTIFY if others are to hear of it.
 func (x *Replica) certify(m *Certify, others bool) {
+	if x.changes != nil {
+		m.Epoch = x.changes.Epoch
+	}
 	auth := x.env.Auth()
 	m.Signature = auth.Sign(TagCertify, m.Digest(auth))
 	if others {

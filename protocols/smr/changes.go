@@ -7,8 +7,9 @@ import "github.com/edgebft/edgebft/protocols"
 // Changes lets an ordered request end the work of a replica: others go on from the state there, at the same node and
 // elsewhere (package epoch). What is ordered behind that request is not executed, nor answered.
 type Changes struct {
-	// Own is the record of the present epoch, empty in the first one.
-	Own []byte
+	// Epoch is the number of the present epoch, and Own its record, which is empty in the first one.
+	Epoch uint64
+	Own   []byte
 	// Judge answers an operation that concerns who the replicas are, and returns nil for all others. The application has executed it
 	// too, as something that it does not know. If the request begins another epoch, next is its record. The answer depends on the
 	// operation alone.
@@ -110,9 +111,9 @@ func (x *Replica) end(d *delivered, next int) {
 	e := x.exec.End()
 	switch r := e.Record.(type) { // readers go on, too
 	case *StateRecord:
-		r.Blocks = x.blocksUpTo(e.Applied)
+		r.Blocks = x.blocksUpTo(e.Applied, true)
 	case *StoredState:
-		r.Blocks = x.blocksUpTo(e.Applied)
+		r.Blocks = x.blocksUpTo(e.Applied, true)
 	}
 	x.changes.Ended(e)
 	for _, c := range late {

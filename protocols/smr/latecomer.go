@@ -57,8 +57,7 @@ func (r *Reader) certified(c *Certificate) {
 	if l.transfer != nil || c.Applied <= r.after || c.State == (protocols.Digest{}) || c.Block == (protocols.Digest{}) {
 		return
 	}
-	auth := r.env.Auth()
-	if err := VerifyCertificate(c, auth, SignedAt(auth, r.env.Path()), r.Config.N, r.Config.F); err != nil {
+	if err := r.verify(c); err != nil {
 		r.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: r.at, Index: c.Applied, Note: err.Error()})
 		r.catchUp((r.at + 1) % protocols.NodeID(r.Config.N))
 		return

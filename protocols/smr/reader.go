@@ -30,6 +30,8 @@ type Reader struct {
 	// gone. It is made by Config.NewApplication; Window is how many operations a client may have open.
 	Restore func(c *Certificate, app protocols.Application)
 	Window  int
+	// Verify, if not nil, says why a certificate is not good. Where the members change, it may be that of an earlier epoch.
+	Verify func(c *Certificate) error
 
 	env      protocols.Env
 	after    uint64
@@ -147,8 +149,7 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 		return
 	}
 	if r.found == nil || r.found.Applied != c.Applied || r.found.Block != c.Block {
-		auth := r.env.Auth()
-		if err := VerifyCertificate(c, auth, SignedAt(auth, r.env.Path()), r.Config.N, r.Config.F); err != nil {
+		if err := r.verify(c); err != nil {
 			r.refuse(from, c, err)
 			return
 		}
@@ -188,6 +189,14 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 		r.begin(from) // it may have more
 	}
 	r.Deliver(c, requests, tree)
+}
+
+func (r *Reader) verify(c *Certificate) error {
+	if r.Verify != nil {
+		return r.Verify(c)
+	}
+	auth := r.env.Auth()
+	return VerifyCertificate(c, auth, SignedAt(auth, r.env.Path()), r.Config.N, r.Config.F)
 }
 
 // refuse blames the replica that sent something bad, and asks another one.

@@ -548,7 +548,7 @@ func (x *Replica) adopt(c checkpoint) {
 	x.saved, x.savedSlot = c.work, c.slot
 	x.transfer.serve(c.slot, c.digest, c.snapshot)
 	x.recent.fit(c.snapshot)
-	blocks := x.blocksUpTo(c.index)
+	blocks := x.blocksUpTo(c.index, false)
 	x.env.Compact(recordOf(c, blocks))
 }
 

@@ -33,6 +33,17 @@ type CollectorConfig struct {
 	Retry time.Duration
 	// Genesis is the ledger time at genesis in ms.
 	Genesis uint64
+	// Present, if not nil, returns the clocks that count now, or nil for those above. It returns the same pointer until they change.
+	Present func() *Clocks
+}
+
+// Clocks are those of the replicas of one epoch. The fields take the place of those of CollectorConfig; the agent at index i belongs to
+// Replicas[i], which ascend.
+type Clocks struct {
+	Replicas             []int
+	Agents               protocols.Group
+	Keys                 [][32]byte
+	Quorum, Weak, Median int
 }
 
 // Check returns an error if the configuration is wrong.
@@ -60,6 +71,7 @@ func (c CollectorConfig) Check() error {
 // after the tick that may be under way. It implements protocols.Client.
 type Collector struct {
 	cfg   CollectorConfig
+	since *Clocks // that cfg has, nil at first
 	inner protocols.Client
 	outer protocols.Env // the node's
 	env   protocols.Env // of the path of the agents
@@ -178,8 +190,24 @@ func (c *Collector) Invoke(id uint64, op []byte) {
 	c.pump()
 }
 
+// follow turns to the clocks of the present replicas, and reports whether they are others.
+func (c *Collector) follow() bool {
+	if c.cfg.Present == nil {
+		return false
+	}
+	k := c.cfg.Present()
+	if k == nil || k == c.since {
+		return false
+	}
+	c.since = k
+	c.cfg.Agents, c.cfg.Keys, c.cfg.Quorum, c.cfg.Weak, c.cfg.Median = k.Agents, k.Keys, k.Quorum, k.Weak, k.Median
+	c.reports, c.heard = make([]*Report, len(k.Agents)), make([]ClockReport, len(k.Agents))
+	return true
+}
+
 // collect begins a tick.
 func (c *Collector) collect() {
+	c.follow()
 	c.asking, c.stuck, c.began = true, false, c.env.Now()
 	clear(c.reports)
 	c.env.Multicast(c.cfg.Agents, c.request())
@@ -192,6 +220,10 @@ func (c *Collector) request() *ClockRequest {
 
 // ask requests the readings that are missing.
 func (c *Collector) ask() {
+	if c.follow() {
+		c.collect()
+		return
+	}
 	r := c.request()
 	for i, a := range c.cfg.Agents {
 		if c.reports[i] == nil {
@@ -226,6 +258,9 @@ func (c *Collector) report(i int, r *ClockReport) {
 		return
 	}
 	c.reports[i] = &Report{Replica: i, Time: r.Time, Signature: [64]byte(r.Signature)}
+	if c.since != nil {
+		c.reports[i].Replica = c.since.Replicas[i]
+	}
 	c.submit()
 }
 
@@ -390,3 +425,6 @@ type tap struct {
 func (t *tap) Complete(r protocols.Completion) { t.c.complete(r) }
 
 func (t *tap) Sub(label string) protocols.Env { return &tap{t.Env.Sub(label), t.c} }
+
+// Admit implements protocols.PeerEnv.
+func (t *tap) Admit(peers []protocols.Peer) { protocols.Admit(t.Env, peers) }

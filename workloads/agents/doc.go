@@ -37,5 +37,7 @@
 // the clocks are further apart than a tick lasts, one may then have readings signed that do not advance
 // time, or mislead a clock that lost its disk into signing a tick twice.
 //
+// Where the replicas change, the collector turns to the clocks of the present ones ([CollectorConfig.Present]) and asks for the same tick again.
+//
 // The ledger chooses the median, not this package, and there is no beacon yet.
 package agents

@@ -47,6 +47,7 @@ func (c *Collector) rest() {
 
 // listen asks the clocks how far they are, or takes over if they stand still.
 func (c *Collector) listen() {
+	c.follow()
 	r := &c.reserve
 	left := r.patience - c.env.Now().Sub(r.news)
 	again := min(r.patience/4, left)

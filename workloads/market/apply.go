@@ -152,6 +152,10 @@ func (s *State) parse(op []byte) (Payload, *rule) {
 // NewRead results in the answer to its query.
 func (s *State) Apply(op []byte, verify protocols.Verify) []byte {
 	s.version++
+	if c := s.DueCommittee(); c != nil {
+		s.step = 2 * s.version
+		s.reseat(c)
+	}
 	if len(op) >= len(domainRead) && string(op[:len(domainRead)]) == domainRead {
 		return s.read(op[len(domainRead):])
 	}

@@ -15,28 +15,20 @@ func (p *ClockTick) innerChecks(s *State, dst []protocols.SigCheck) []protocols.
 	}
 	for i := range p.Reports {
 		r := &p.Reports[i]
-		if a := s.replicaAccount(r.Replica); a != nil {
+		if v, ok := s.seat(r.Replica); ok {
 			sig := append([]byte(nil), r.Sig[:]...)
-			dst = append(dst, protocols.SigCheck{Key: a.Key, Message: ClockMessage(s.config.chain, s.tx.Nonce, r.Time), Signature: sig})
+			dst = append(dst, protocols.SigCheck{Key: v.Key, Message: ClockMessage(s.config.chain, s.tx.Nonce, r.Time), Signature: sig})
 		}
 	}
 	return dst
 }
 
-// replicaAccount is the account of a replica, or nil.
-func (s *State) replicaAccount(replica uint16) *Account {
-	if int(replica) >= len(s.config.replicas) {
-		return nil
-	}
-	return s.accounts.get(s.config.replicas[replica])
-}
-
 // clockQuorum is how many valid reports a tick needs.
 func (s *State) clockQuorum() int {
 	if s.config.minimum {
-		return s.config.f + 1
+		return s.faults() + 1
 	}
-	return 2*s.config.f + 1
+	return 2*s.faults() + 1
 }
 
 // clockTick moves the ledger's time. With 2f+1 reports the lower median lies
@@ -46,8 +38,7 @@ func (s *State) clockTick(p *ClockTick) Code {
 	times := make([]uint64, 0, len(p.Reports))
 	for i := range p.Reports {
 		r := &p.Reports[i]
-		a := s.replicaAccount(r.Replica)
-		if a != nil && s.check(a.Key, ClockMessage(s.config.chain, s.tx.Nonce, r.Time), r.Sig) {
+		if v, ok := s.seat(r.Replica); ok && s.check(v.Key, ClockMessage(s.config.chain, s.tx.Nonce, r.Time), r.Sig) {
 			times = append(times, r.Time)
 		}
 	}
@@ -133,11 +124,12 @@ func (s *State) prune(id ID) {
 }
 
 func (s *State) beaconReveal(p *BeaconReveal) Code {
-	replica := slices.Index(s.config.replicas, s.tx.Sender)
-	if replica < 0 {
+	seats := s.Seats()
+	at := slices.IndexFunc(seats, func(v Seat) bool { return v.Account == s.tx.Sender })
+	if at < 0 {
 		return ErrRole
 	}
-	r := uint16(replica)
+	r := seats[at].Replica
 	epoch := s.clock.get(0).Epoch
 	if p.Epoch != epoch {
 		return ErrBeaconEpoch
@@ -164,9 +156,7 @@ func (s *State) beaconReveal(p *BeaconReveal) Code {
 	if committed {
 		c := s.clock.mut(0)
 		c.Reveals++
-		if int(c.Reveals) == s.config.f+1 {
-			s.fixBeacon(c)
-		}
+		s.fixBeacon(c)
 	}
 	return OK
 }
@@ -177,11 +167,14 @@ func (s *State) reveals(v *Share, epoch uint32, replica uint16, reveal Hash) boo
 	return ok
 }
 
-// fixBeacon makes the epoch's value from the f+1 reveals there are.
+// fixBeacon makes the epoch's value once there are f+1 reveals. It has one value, whatever becomes of f.
 func (s *State) fixBeacon(c *Clock) {
+	if int(c.Reveals) <= s.faults() || s.beacons.get(c.Epoch) != nil {
+		return
+	}
 	h := sha256.New()
-	for r := range s.config.replicas {
-		if v := s.shares.get(uint16(r)); v != nil && v.Revealed && v.RevealEpoch == c.Epoch {
+	for _, seat := range s.Seats() {
+		if v := s.shares.get(seat.Replica); v != nil && v.Revealed && v.RevealEpoch == c.Epoch {
 			h.Write(v.Reveal[:])
 		}
 	}
@@ -190,14 +183,15 @@ func (s *State) fixBeacon(c *Clock) {
 	s.beacons.put(c.Epoch, Beacon{Value: c.Beacon, Time: c.Now, At: s.position()})
 }
 
-// beaconEdge ends a beacon epoch: FEES go to the validators, what does not divide
-// to KITTY. Epochs that a jump of the clock skipped had no fees and no reveals.
+// beaconEdge ends a beacon epoch: FEES go to the validators, what does not divide,
+// or has no account to go to, to KITTY. Epochs that a jump of the clock skipped had no fees and no reveals.
 func (s *State) beaconEdge(deadline uint64) {
 	c := s.clock.mut(0)
-	for r := range s.config.replicas {
-		v := s.shares.get(uint16(r))
+	seats := s.Seats()
+	for _, seat := range seats {
+		v := s.shares.get(seat.Replica)
 		if v != nil && v.Committed && v.CommitEpoch == c.Epoch {
-			s.shares.mut(uint16(r)).Withheld++ // a reveal would have replaced it
+			s.shares.mut(seat.Replica).Withheld++ // a reveal would have replaced it
 		}
 	}
 	length := s.param(BeaconEpoch)
@@ -207,13 +201,16 @@ func (s *State) beaconEdge(deadline uint64) {
 	c.Reveals = 0
 	s.schedule(c.EpochAt, ExpireBeaconEpoch, ID{})
 
-	if n := uint64(len(s.config.replicas)); n > 0 {
+	if n := uint64(len(seats)); n > 0 {
 		fees := s.Pot(Fees)
-		each := fees / n
-		for _, acc := range s.config.replicas {
-			s.credit(acc, each)
+		each, rest := fees/n, fees
+		for _, seat := range seats {
+			if s.accounts.get(seat.Account) != nil {
+				s.credit(seat.Account, each)
+				rest -= each
+			}
 		}
 		s.draw(Fees, fees)
-		s.pay(Kitty, fees-each*n)
+		s.pay(Kitty, rest)
 	}
 }

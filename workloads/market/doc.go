@@ -17,7 +17,7 @@
 // apply.go holds the one table from which everything about a transaction type
 // follows: its decoder, the signatures it needs, what it does. payload_*.go are
 // the transactions' fields, record.go the state's rows, and one file per family
-// holds the rules: account and rekey, clock (with expiry queue and beacon), registry,
+// holds the rules: account and rekey, committee, clock (with expiry queue and beacon), registry,
 // auction_open and auction, service and verdict (SAVS), channel. table.go is a table with undo,
 // tree.go the Merkle tree over all tables. Sign and Wallet build transactions.
 //
@@ -81,16 +81,16 @@
 // # Versions of the rules
 //
 // A ledger goes by the version that Genesis.Rules chooses. It stands in the replicated
-// parameter RulesVersion and is looked up for each transaction, so that an ordered change
-// can raise it one day; nothing does so yet. A ledger of version 1 has the codes, records, roots and
+// parameter RulesVersion and is looked up for each transaction; a [Committee]
+// can raise it. A ledger of version 1 has the codes, records, roots and
 // snapshots that it had before there was another version. Fields that version 2 has added to a
 // record are encoded only if they have a value (see extended). docs/marketplace.md says what it
 // does; decided were besides:
 //
 // A receipt is of the sender only, and of a transaction that used up its nonce.
 //
-// The key of a validator never changes by a transaction: its process signs clock and
-// beacon with the key that genesis names. Registrars cannot change an administrator's key,
+// The key of a validator's account does not change before there is a Committee: its process signs the
+// clock with the key that genesis names. Registrars cannot change an administrator's key,
 // or they could become the m of n. Two keys that registrars ask for do not wait
 // together: the later one takes the place of the first and has its own time. A key that
 // somebody else has by then is not given.

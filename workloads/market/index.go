@@ -22,12 +22,13 @@ type index struct {
 	anchored map[uint32][]uint64 // slots of a site that have an anchor, ascending
 	params   [][]uint64          // by slot: positions, ascending
 	fixed    []uint32            // epochs that have a beacon, ascending
+	seated   []uint16            // replicas that have a seat, ascending
 	queue    expiryHeap
 }
 
 // reset empties the index.
 func (x *index) reset() {
-	x.voters, x.fixed, x.queue = nil, nil, nil
+	x.voters, x.fixed, x.seated, x.queue = nil, nil, nil, nil
 	x.byKey = make(map[Key]uint64)
 	x.classes = make(map[uint16]*idSet)
 	x.bidders = make(map[ID][]uint64)
@@ -80,6 +81,8 @@ func (x *index) attach(s *State) {
 	}
 	s.beacons.added = func(k uint32, _ *Beacon) { x.fixed = insertSorted(x.fixed, k) }
 	s.beacons.removed = func(k uint32, _ *Beacon) { x.fixed = removeSorted(x.fixed, k) }
+	s.seats.added = func(k uint16, _ *Seat) { x.seated = insertSorted(x.seated, k) }
+	s.seats.removed = func(k uint16, _ *Seat) { x.seated = removeSorted(x.seated, k) }
 	s.expiry.added = func(k expiryKey, _ *struct{}) { x.queue.push(k, s.expiry) }
 }
 

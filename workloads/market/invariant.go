@@ -92,7 +92,7 @@ func checkShape(s *State) error {
 			return fmt.Errorf("replica account %d is missing", r)
 		}
 	}
-	return nil
+	return s.checkSeats()
 }
 
 // Audit implements protocols.Auditor.

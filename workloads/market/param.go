@@ -71,7 +71,7 @@ const (
 
 // Parameters that version 2 of the rules has brought. Under version 1 they are unknown.
 const (
-	// RulesVersion is the version of the rules that a ledger goes by. Only genesis sets it.
+	// RulesVersion is the version of the rules that a ledger goes by. Genesis sets it, and a Committee may raise it.
 	RulesVersion Param = QMode + 1 + iota
 	// ReadingsKept is how many of its last readings the ledger keeps of a device.
 	ReadingsKept

@@ -2,8 +2,8 @@
 
 package market
 
-// accountRekey never changes the key of a validator: its process signs clock and beacon with the
-// key that genesis names, and would fall silent. An administrator can change its own key only: registrars
+// accountRekey does not change the key of a validator before there is a Committee: its process signs the clock with the
+// key that genesis names, and would fall silent. Validators and administrators can change their own keys only: registrars
 // could otherwise become the m of n, one after the other.
 func (s *State) accountRekey(p *AccountRekey) Code {
 	own := p.Account == s.tx.Sender
@@ -14,7 +14,7 @@ func (s *State) accountRekey(p *AccountRekey) Code {
 	if a == nil {
 		return ErrUnknownRecipient
 	}
-	if a.Has(Replica) || a.Has(Admin) && !own {
+	if a.Has(Replica) && !(own && s.Seated()) || a.Has(Admin) && !own {
 		return ErrRole
 	}
 	if _, used := s.index.byKey[p.Key]; used {

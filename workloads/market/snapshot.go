@@ -16,7 +16,7 @@ const snapshotMagic = "BFTMKT/snap/v1"
 
 // Snapshot implements protocols.Application. The format is the magic, the digest
 // of genesis, the number of operations applied, every table of the rules as a count and its rows by ascending key,
-// and the root.
+// the tables of the committee if there is one, and the root.
 func (s *State) Snapshot(w io.Writer) error {
 	if s.broken != nil {
 		return s.broken
@@ -29,7 +29,11 @@ func (s *State) Snapshot(w io.Writer) error {
 		return err
 	}
 	c := codec{enc: true}
-	for _, t := range s.kept() {
+	tables := s.kept()
+	if s.Seated() {
+		tables = slices.Concat(tables, s.tables[len(s.tables)-seatTables:])
+	}
+	for _, t := range tables {
 		if err := t.write(b, &c); err != nil {
 			return err
 		}
@@ -83,6 +87,13 @@ func (s *State) restore(r io.Reader) error {
 		}
 	}
 	var root Hash
+	if _, err := b.Peek(len(root) + 1); err == nil {
+		for _, t := range s.tables[len(s.tables)-seatTables:] {
+			if err := t.read(b, buf); err != nil || !s.Seated() {
+				return errors.Join(errors.New("bytes after the end of the snapshot, or a damaged committee"), err)
+			}
+		}
+	}
 	if _, err := io.ReadFull(b, root[:]); err != nil {
 		return err
 	}

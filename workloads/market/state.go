@@ -104,6 +104,10 @@ type State struct {
 	enclaves *table[Key, uint64]
 	clock    *table[uint8, Clock]
 	readings *table[ID, Readings]
+	seating  *table[uint8, seating]
+	seats    *table[uint16, Seat]
+
+	committee *Committee // as the host says; no part of the state
 
 	index index
 	tree  *Tree
@@ -121,7 +125,7 @@ type State struct {
 // config is what genesis fixes for good.
 type config struct {
 	chain     uint32
-	replicas  []uint64 // accounts, by replica
+	replicas  []uint64 // accounts, by replica; these and f count until there is a Committee
 	f         int
 	minimum   bool // 2f+1 mode: f+1 reports and their minimum
 	adminsMin int
@@ -198,20 +202,25 @@ func newState(cfg config) *State {
 	s.clock = newTable(s, 0x19, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, func(c *codec, v *Clock) { v.fields(c) })
 	// Tables from here on are of version 2 of the rules, see kept.
 	s.readings = newTable(s, 0x1A, idKey, func(c *codec, v *Readings) { v.fields(c) })
+	s.seating = newTable(s, 0x1B, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, func(c *codec, v *seating) { v.fields(c) })
+	s.seats = newTable(s, 0x1B, func(c *codec, k *uint16) { c.u16(k) }, func(c *codec, v *Seat) { v.fields(c) })
 	s.index.attach(s)
 	return s
 }
 
-// tablesOf1 is how many tables version 1 of the rules has.
-const tablesOf1 = 24
+// tablesOf1 is how many tables version 1 of the rules has. Under all versions the last seatTables are empty until there is a Committee.
+const (
+	tablesOf1  = 24
+	seatTables = 2
+)
 
-// kept are the tables that a snapshot has. Those of version 2 are empty under version 1, whose snapshots do not
+// kept are the tables that every snapshot has. Those of version 2 are empty under version 1, whose snapshots do not
 // know them.
 func (s *State) kept() []anyTable {
 	if s.rules() < 2 {
 		return s.tables[:tablesOf1]
 	}
-	return s.tables
+	return s.tables[:len(s.tables)-seatTables]
 }
 
 // potKey is the pot's name; no name is the beginning of another.

@@ -29,6 +29,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/order"
 	"github.com/edgebft/edgebft/portal/internal/plain"
 	"github.com/edgebft/edgebft/portal/internal/thing"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
@@ -44,6 +45,8 @@ type Options struct {
 	Unproven string
 	// Validators is how many can be reached, and how many there are.
 	Validators func() (up, all int)
+	// Epochs returns the first record of the validators, and the links to the present one.
+	Epochs func() (*epoch.Record, []epoch.Link)
 	// Certified is when the last block arrived here.
 	Certified func() time.Time
 	// Broker is where readings come from; nil if there is none here.
@@ -167,6 +170,7 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 		Transformers:  []huma.Transformer{x.ownProblem},
 	})
 	x.addStatus()
+	x.addEpochs()
 	x.addProblems()
 	x.addAccounts()
 	x.addDevices()

@@ -22,6 +22,10 @@ import (
 
 // Ledger is a copy of the marketplace. All methods may be called from anywhere.
 type Ledger struct {
+	// Committee, if not nil, returns the validators who executed the transaction that follows on so many, or nil if it has no news. It belongs
+	// to whoever calls Apply.
+	Committee func(applied uint64) *market.Committee
+
 	scheme  protocols.AppScheme
 	genesis *market.Genesis
 	good    goodSignatures
@@ -115,6 +119,9 @@ func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 func (l *Ledger) execute(op []byte) {
 	s := l.view.State
 	before := s.Version()
+	if l.Committee != nil {
+		s.SetCommittee(l.Committee(before))
+	}
 	result := s.Apply(op, l.verify)
 	h := history{applied: s.Version(), time: s.Now(), feed: &l.events, incomes: &l.incomes}
 	if x, p, err := market.DecodeTx(op); err == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
 // ClockConfig configures Clock. The fields are those of Config.
@@ -28,7 +29,7 @@ type ClockConfig struct {
 // Clock makes ledger time advance while nobody else does, until ctx ends. It has the client ids of a portal, of which it needs one.
 func Clock(ctx context.Context, c ClockConfig) error {
 	s := c.Cluster.Resolved()
-	x, err := node.NewSystem(c.Cluster, s)
+	x, err := newSystem(c.Cluster, c.Node, c.Logger)
 	if err != nil {
 		return err
 	}
@@ -42,7 +43,7 @@ func Clock(ctx context.Context, c ClockConfig) error {
 	}
 	grant := &c.Cluster.Portals[c.Portal]
 	if err := host.AddClients(nettcp.ClientsSpec{First: grant.Collector(), Count: 1, Outstanding: x.Entry.Outstanding, New: func(id protocols.NodeID) protocols.Client {
-		k := x.Load.Collector(x.Entry.NewClient(x.Config(id, s)))
+		k := x.Load.Collector(epoch.Attend(x.Entry.NewClient(x.Config(id, s))))
 		k.(interface {
 			Reserve(patience time.Duration, place int, tell func(works bool))
 		}).Reserve(c.Patience, c.Portal, c.Works)

@@ -16,13 +16,8 @@ import (
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/smr"
-	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/protocols/epoch"
 )
-
-// poll is the time between two questions for the next block while there is none. Replicas answer the last one as soon as there
-// is one; others are for those that are down.
-const poll = 100 * time.Millisecond
 
 // Config of a Link.
 type Config struct {
@@ -41,6 +36,7 @@ type Config struct {
 // Link is a portal's connection to its cluster. It implements order.Cluster.
 type Link struct {
 	cluster *node.Cluster
+	system  *node.System
 	node    *node.Node
 	logger  *slog.Logger
 	host    *nettcp.Host
@@ -50,14 +46,12 @@ type Link struct {
 	failed  func(error)
 	stop    context.Context
 	end     context.CancelFunc
-	n       int
-	quorum  int
 }
 
 // New makes the connection; Start opens it.
 func New(c Config) (*Link, error) {
 	s := c.Cluster.Resolved()
-	x, err := node.NewSystem(c.Cluster, s)
+	x, err := newSystem(c.Cluster, c.Node, c.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +60,7 @@ func New(c Config) (*Link, error) {
 		return nil, err
 	}
 	grant := &c.Cluster.Portals[c.Portal]
-	l := &Link{cluster: c.Cluster, node: c.Node, logger: c.Logger, reader: grant.Reader(), failed: c.Failed, n: s.N, quorum: node.Quorum(x.Entry, s.N, s.F)}
+	l := &Link{cluster: c.Cluster, system: x, node: c.Node, logger: c.Logger, reader: grant.Reader(), failed: c.Failed}
 	l.stop, l.end = context.WithCancel(context.Background())
 	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: c.Logger}
 	c.Cluster.Judge(&cfg, c.Node)
@@ -75,7 +69,7 @@ func New(c Config) (*Link, error) {
 	}
 	newClient := func(id protocols.NodeID) protocols.Client { return x.Entry.NewClient(x.Config(id, s)) }
 	if s.Certifies() {
-		follow := newFollower(&c, x.Config(l.reader, s), x.Entry.Outstanding)
+		follow := epoch.Read(newClient(l.reader), x.Config(l.reader, s), followers(&c, x))
 		err = l.host.AddClients(nettcp.ClientsSpec{First: l.reader, Count: 1, New: func(protocols.NodeID) protocols.Client { return follow }})
 	} else {
 		var one *clients
@@ -95,6 +89,20 @@ func New(c Config) (*Link, error) {
 	first, count := grant.Senders()
 	l.senders, err = newClients(l.stop, l.host, first, count, newClient)
 	return l, err
+}
+
+// newSystem builds the system for a process that remembers how the validators have changed.
+func newSystem(c *node.Cluster, n *node.Node, logger *slog.Logger) (*node.System, error) {
+	remember, err := c.Remember(n, logger)
+	if err != nil {
+		return nil, err
+	}
+	x, err := node.NewSystem(c, c.Resolved())
+	if err != nil {
+		return nil, err
+	}
+	x.Follow(remember)
+	return x, nil
 }
 
 // Start opens the connections.
@@ -121,13 +129,28 @@ func (l *Link) Stop(ctx context.Context) error {
 }
 
 // Up implements order.Cluster.
-func (l *Link) Up() int { return l.host.Connected() }
+func (l *Link) Up() int {
+	r, _ := l.system.Epoch()
+	return l.host.ConnectedOf(r.Group())
+}
 
-// Quorum is how many replicas have to be connected for a transaction to be ordered, N how many there are.
-func (l *Link) Quorum() int { return l.quorum }
+// Quorum is how many replicas have to be connected for a transaction to be ordered.
+func (l *Link) Quorum() int {
+	r, _ := l.system.Epoch()
+	return node.Quorum(l.system.Entry, len(r.Members), int(r.F))
+}
+
+// Epochs returns the first record of the members, and the links to the present one.
+func (l *Link) Epochs() (*epoch.Record, []epoch.Link) {
+	_, links := l.system.Epoch()
+	return l.cluster.Founding(), links
+}
 
 // N is the number of replicas.
-func (l *Link) N() int { return l.n }
+func (l *Link) N() int {
+	r, _ := l.system.Epoch()
+	return len(r.Members)
+}
 
 // Submit implements order.Cluster.
 func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
@@ -137,60 +160,6 @@ func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
 	}
 	return result, err
 }
-
-// follower is the client that gives blocks to the copy of the ledger.
-type follower struct {
-	smr.Reader
-	ledger *ledger.Ledger
-	failed func(error)
-	over   bool
-}
-
-func newFollower(c *Config, cfg *protocols.Config, outstanding int) *follower {
-	f := &follower{ledger: c.Ledger, failed: c.Failed}
-	f.Reader = smr.Reader{
-		Config: cfg, Block: uint64(cfg.Options.Int("block")), Window: outstanding, Beside: protocols.NodeID(c.Portal % cfg.N), Every: poll,
-		Deliver: func(cert *smr.Certificate, requests []protocols.Request, _ *smr.BlockTree) {
-			f.check(c.Ledger.Apply(cert, requests))
-		},
-		Restore: func(cert *smr.Certificate, app protocols.Application) {
-			c.Logger.Info("this portal was away for longer than the validators keep blocks, and took their state", "transactions", cert.Applied)
-			f.check(c.Ledger.Adopt(cert, app.(*market.State)))
-		},
-	}
-	return f
-}
-
-func (f *follower) check(err error) {
-	if err != nil && !f.over {
-		f.over = true
-		f.failed(err)
-	}
-}
-
-// Start implements protocols.Node.
-func (f *follower) Start(env protocols.Env, _ protocols.Boot) {
-	f.Reader.Start(env, f.ledger.Applied())
-}
-
-// Receive implements protocols.Node.
-func (f *follower) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
-	if f.over {
-		return
-	}
-	switch m := m.(type) {
-	case *smr.Block:
-		f.OnBlock(e.From, m)
-	case *smr.StateChunk:
-		f.OnState(e.From, m)
-	}
-}
-
-// Timeout implements protocols.Node.
-func (f *follower) Timeout(t protocols.Timer) { f.Reader.Timeout(t) }
-
-// Invoke implements protocols.Client.
-func (*follower) Invoke(uint64, []byte) {}
 
 // Control lets the process go by the network of the cluster. There is one process for a directory at a time.
 func (l *Link) Control(dir string, logger *slog.Logger) (*node.Control, error) {

@@ -102,9 +102,17 @@ func (t *tail) apply(a *journal.Answer) error {
 		return nil
 	}
 	requests := make([]protocols.Request, len(a.Operations))
-	for i, op := range a.Operations {
-		requests[i].Op = op
+	first, committees := a.Version-uint64(len(requests)), make(map[uint64]*market.Committee)
+	for i, entry := range a.Operations {
+		c, op, err := journal.Split(entry)
+		if err != nil {
+			return err
+		}
+		if requests[i].Op = op; c != nil {
+			committees[first+uint64(i)] = c
+		}
 	}
+	t.ledger.Committee = func(applied uint64) *market.Committee { return committees[applied] }
 	return t.ledger.Apply(&smr.Certificate{Applied: a.Version, Root: a.Root}, requests)
 }
 

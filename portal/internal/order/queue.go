@@ -25,8 +25,8 @@ const (
 // Options of a Queue; zero values are the defaults.
 type Options struct {
 	Hold, Patience time.Duration
-	// Quorum is how many replicas must be connected for anything to be sent.
-	Quorum int
+	// Quorum says how many replicas must be connected for anything to be sent; nil is none.
+	Quorum func() int
 	// After is time.After, but in tests.
 	After func(time.Duration) <-chan time.Time
 }
@@ -54,6 +54,9 @@ type flight struct {
 
 // NewQueue returns a queue, which works until Close.
 func NewQueue(l *ledger.Ledger, c Cluster, o Options) *Queue {
+	if o.Quorum == nil {
+		o.Quorum = func() int { return 0 }
+	}
 	if o.Hold == 0 {
 		o.Hold = DefaultHold
 	}
@@ -140,8 +143,8 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 		}
 		defer release()
 	}
-	if up := q.cluster.Up(); up < q.o.Quorum {
-		return ledger.Receipt{}, fmt.Errorf("%w: %d of the %d needed", ErrNoQuorum, up, q.o.Quorum)
+	if up, need := q.cluster.Up(), q.o.Quorum(); up < need {
+		return ledger.Receipt{}, fmt.Errorf("%w: %d of the %d needed", ErrNoQuorum, up, need)
 	}
 	before := q.ledger.Applied()
 	submitted := make(chan error, 1)

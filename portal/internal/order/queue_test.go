@@ -67,8 +67,8 @@ func begin(t *testing.T, o Options) (*Queue, *cluster, *market.Wallet) {
 	s, err := market.New(g)
 	require.NoError(t, err)
 	c := &cluster{t: t, state: s, ledger: l, up: 4, scheme: scheme}
-	if o.Quorum == 0 {
-		o.Quorum = 3
+	if o.Quorum == nil {
+		o.Quorum = func() int { return 3 }
 	}
 	q := NewQueue(l, c, o)
 	t.Cleanup(q.Close)

@@ -28,6 +28,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -39,6 +40,11 @@ func (f *fair) portal() *http.ServeMux {
 		public, _ := f.Keys.Public(i)
 		founded = fmt.Appendf(founded, "    - account: %d\n      verify: %x\n", i, public.Verify)
 	}
+	first := &epoch.Record{F: portaltest.Faults}
+	for i := range protocols.NodeID(portaltest.Replicas) {
+		public, _ := f.Keys.Public(i)
+		first.Members = append(first.Members, epoch.Member{ID: i, Verify: public.Verify})
+	}
 	now := func() (now uint64) {
 		f.Ledger.View(func(v *ledger.View) { now = v.Now() })
 		return now
@@ -46,7 +52,8 @@ func (f *fair) portal() *http.ServeMux {
 	programs, err := api.New(f.Ledger, f.Cluster, api.Options{
 		Log: slog.New(slog.DiscardHandler), Reads: 1e6, Writes: 1e6, Things: f.things, Origin: func() time.Time { return origin },
 		Founded: founded, Genesis: sha256.Sum256(founded), Cluster: f.Keys.Cluster(),
-		Now: func() time.Time { return origin.Add(time.Duration(now()) * time.Millisecond) },
+		Epochs: func() (*epoch.Record, []epoch.Link) { return first, nil },
+		Now:    func() time.Time { return origin.Add(time.Duration(now()) * time.Millisecond) },
 		Live: &api.Live{Scheme: f.scheme, Now: now, Follow: func(market.ID) (<-chan string, func()) {
 			readings := make(chan string, 1)
 			readings <- "21.5"

@@ -87,13 +87,31 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) []byte {
 	if q, ours := bytes.CutPrefix(op, []byte(magic)); ours {
 		return l.answer(q)
 	}
-	l.ops = append(l.ops, record{bytes.Clone(op), l.sum})
-	l.sum = next(l.sum, op)
-	l.all += len(op)
-	for l.size += len(op); l.size > keptBytes || version+1-l.low > Kept; l.low++ {
+	entry := entryOf(l.DueCommittee(), op)
+	l.ops = append(l.ops, record{entry, l.sum})
+	l.sum = next(l.sum, entry)
+	l.all += len(entry)
+	for l.size += len(entry); l.size > keptBytes || version+1-l.low > Kept; l.low++ {
 		l.size -= len(l.ops[l.low-l.base].op)
 	}
 	return l.State.Apply(op, verify)
+}
+
+// entryOf returns what the journal keeps of an operation. A committee that takes its seats with it stands before it, behind the magic: no
+// operation of the marketplace begins like that, since it would be a question.
+func entryOf(c *market.Committee, op []byte) []byte {
+	if c == nil {
+		return bytes.Clone(op)
+	}
+	return append(c.Append([]byte(magic)), op...)
+}
+
+// Split returns the operation in one of Answer.Operations, and the committee that the marketplace has to be told of before it, or nil.
+func Split(entry []byte) (c *market.Committee, op []byte, err error) {
+	if rest, seats := bytes.CutPrefix(entry, []byte(magic)); seats {
+		return market.CutCommittee(rest)
+	}
+	return nil, entry, nil
 }
 
 func next(sum protocols.Digest, op []byte) protocols.Digest {

@@ -201,3 +201,29 @@ func FuzzDecode(f *testing.F) {
 		require.True(t, err != nil || a.Gone || a.Operations != nil || len(b) >= 41)
 	})
 }
+
+// A follower learns from the journal with which operation the validators changed. No operation can pass for that.
+func TestCommitteeInTheJournal(t *testing.T) {
+	l, own := New(state(t)), state(t)
+	c := &market.Committee{Epoch: 3, Rules: 2, Seats: []market.Seat{{Replica: 4, Key: market.Key{4}, Account: 11}}}
+	l.Apply([]byte("before"), verify)
+	l.Apply(entryOf(c, []byte("forged")), verify)
+	require.False(t, l.Seated())
+	l.SetCommittee(c)
+	l.Apply([]byte("first"), verify)
+	l.Apply([]byte("second"), verify)
+
+	a := ask(t, l, After(0))
+	var seen []*market.Committee
+	for _, entry := range a.Operations {
+		got, op, err := Split(entry)
+		require.NoError(t, err)
+		own.SetCommittee(got)
+		own.Apply(op, verify)
+		seen = append(seen, got)
+	}
+	require.Equal(t, []*market.Committee{nil, c, nil}, seen)
+	require.Equal(t, a.Root, own.Root())
+	_, _, err := Split([]byte(magic + "short"))
+	require.Error(t, err)
+}

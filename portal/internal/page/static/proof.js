@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // What this browser believes without trusting the portal: records that enough validators signed. Their keys stand in the file that the
-// marketplace began with. Its fingerprint is remembered at the first visit; people can compare it with each other.
+// marketplace began with. Its fingerprint is remembered at the first visit; people can compare it with each other. Where the
+// validators have changed since, those before have signed who came after them.
 
 import { hex, load, save, unhex } from './keys.js';
 import { join } from './seal.js';
@@ -31,26 +32,73 @@ export async function trusted() {
     genesis: now.genesis, cluster: now.cluster, since: new Date(), faults: Number(text.match(/^f: (\d+)$/m)?.[1] ?? 0),
     keys: [...text.matchAll(/^ +(?:- )?verify: "?([0-9a-f]{64})"?$/gm)].map(m => m[1]),
   };
+  const { founders } = await get(`/v1/epochs?from=${Number.MAX_SAFE_INTEGER}`);
+  if (founders.faults !== fresh.faults || founders.keys.join() !== fresh.keys.join()) { // restored from a backup: the fingerprint covers its keys
+    Object.assign(fresh, founders);
+    fresh.fingerprint = hex(await sha(unhex(fresh.genesis), number(fresh.faults, 4), ...fresh.keys.map(unhex)));
+  }
   if (fresh.keys.length <= 3 * fresh.faults) throw new Problem('The keys of the validators cannot be read.');
   await save('trusted', fresh);
   return fresh;
 }
 
-// signers counts the validators who signed a certificate.
-async function signers(c, trust) {
+// unpack reads MessagePack, as far as the records of epochs need it. Numbers with a sign are read without.
+function unpack(bytes) {
+  let at = 0;
+  const take = size => bytes.subarray(at, at += size);
+  const size = n => take(n).reduce((sum, b) => sum * 256 + b, 0);
+  const value = () => {
+    const first = size(1);
+    if (first < 0x80 || first >= 0xe0) return first;
+    if (first >= 0xcc && first <= 0xd3) return size(1 << first % 4);
+    if (first < 0xa0 || first >= 0xdc) return Array.from({ length: first < 0xa0 ? first % 16 : size(2 << first % 2) }, value);
+    return take(first < 0xc0 ? first % 32 : size(1 << first - (first < 0xd9 ? 0xc4 : 0xd9)));
+  };
+  return value();
+}
+
+// count returns how many validators signed a digest. who finds a validator by what a signature calls it.
+async function count(signatures, who, cluster, type, digest, path) {
+  const good = new Set();
+  for (const s of signatures) {
+    const v = who(Number(s.validator));
+    if (!v) continue;
+    const key = await crypto.subtle.importKey('raw', unhex(v.key), 'Ed25519', false, ['verify']);
+    const message = join(ascii('edgebft/1s\x02'), number(cluster, 8), number(type, 2), number(v.id, 4), number(0xffffffff, 4), digest, number(path.length, 4), ascii(path));
+    if (await crypto.subtle.verify('Ed25519', key, unhex(s.signature), message)) good.add(v.id);
+  }
+  return good.size;
+}
+
+// validators returns those of an epoch. This browser remembers the last ones that it has seen, and believes earlier ones no more.
+async function validators(epoch, trust) {
+  let now = trust.present ?? { epoch: 0, faults: trust.faults, members: trust.keys.map((key, id) => ({ id, key })) };
+  while (now.epoch < epoch) {
+    const { links } = await get(`/v1/epochs?from=${now.epoch}`);
+    if (!links.length) throw new Problem('This portal does not show how the validators have changed.');
+    for (const l of links.slice(0, epoch - now.epoch)) {
+      const record = unhex(l.record);
+      const digest = await sha(ascii('edgebft/epoch/handover/v1'), number(now.epoch, 8), number(l.applied, 8), unhex(l.state), await sha(ascii('edgebft/epoch/record/v1'), record));
+      if (await count(l.signatures, id => now.members.find(m => m.id === id), trust.cluster, 0x0904, digest, 'members') <= now.faults) {
+        throw new Problem('The validators did not sign what this portal says of their successors.');
+      }
+      const fields = unpack(record);
+      now = { epoch: now.epoch + 1, faults: fields[2], members: fields[6].map(m => ({ id: m[0], key: hex(m[3]) })) };
+    }
+    trust.present = now;
+    await save('trusted', trust);
+  }
+  if (now.epoch !== epoch) throw new Problem('This is signed by former validators: the portal is behind. Try again in a moment.');
+  return now;
+}
+
+// signers counts the validators of its epoch who signed a certificate.
+async function signers(c, members, cluster) {
   const plain = c.epoch === '0' && c.state === none;
   const digest = plain
     ? await sha(ascii('edgebft/certificate/v1'), number(c.applied, 8), unhex(c.block), unhex(c.root))
     : await sha(ascii('edgebft/certificate/v2'), number(c.epoch, 8), number(c.applied, 8), unhex(c.block), unhex(c.root), unhex(c.state));
-  const good = new Set();
-  for (const s of c.signatures) {
-    const validator = Number(s.validator); // 1 and "1" would count as two
-    if (!trust.keys[validator]) continue;
-    const key = await crypto.subtle.importKey('raw', unhex(trust.keys[validator]), 'Ed25519', false, ['verify']);
-    const message = join(ascii('edgebft/1s\x02'), number(trust.cluster, 8), Uint8Array.of(1, 4), number(validator, 4), number(0xffffffff, 4), digest, number(0, 4));
-    if (await crypto.subtle.verify('Ed25519', key, unhex(s.signature), message)) good.add(validator);
-  }
-  return good.size;
+  return count(c.signatures, place => members[place], cluster, 0x0104, digest, c.epoch === '0' ? '' : `e${c.epoch}`);
 }
 
 // proven returns the bytes of the record with a key in a table, and what was proven about them. It throws if anything is wrong.
@@ -66,7 +114,8 @@ export async function proven(proof, table, key, trust) {
   }
   const c = proof.certificate;
   if (!equal(await sha(Uint8Array.of(2), number(proof.leaves, 8), node), unhex(c.root))) throw new Problem('The record does not stand in what the validators signed.');
-  const signed = await signers(c, trust);
-  if (signed <= trust.faults) throw new Problem(`Only ${signed} of the validators signed this; it takes ${trust.faults + 1}.`);
+  const { members, faults } = await validators(Number(c.epoch), trust);
+  const signed = await signers(c, members, trust.cluster);
+  if (signed <= faults) throw new Problem(`Only ${signed} of the validators signed this; it takes ${faults + 1}.`);
   return { value, signed, applied: c.applied };
 }

@@ -89,7 +89,8 @@ export async function startBadge(badge) {
     const { trust, findings, good } = await verify(badge.dataset.device);
     list(findings.map(f => [`${f.what}: ${f.good ? 'right' : 'wrong'}`, f.how]));
     badge.querySelector('.trust').hidden = false;
-    badge.querySelector('.fingerprint').textContent = fingerprint(trust.genesis);
+    badge.querySelector('.fingerprint').textContent = fingerprint(trust.fingerprint ?? trust.genesis);
+    badge.querySelector('.restored').hidden = !trust.fingerprint;
     badge.querySelector('time').textContent = day(trust.since);
     badge.className = good ? 'fine' : 'problem';
     say(good ? '✓ Verified by this browser' : `✗ Not verified: ${findings.find(f => !f.good).what.toLowerCase()}`);

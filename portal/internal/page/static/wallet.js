@@ -35,7 +35,7 @@ async function showTrusted() {
   const known = await load('trusted');
   show('known', !!known);
   if (!known) return;
-  find('known-genesis').textContent = fingerprint(known.genesis);
+  find('known-genesis').textContent = fingerprint(known.fingerprint ?? known.genesis);
   find('known-since').textContent = day(known.since);
 }
 

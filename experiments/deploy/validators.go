@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/workloads/market/founding"
+)
+
+// HasLedger reports whether the members are the validators of a marketplace, who keep its time and share its fees.
+func (c *Cluster) HasLedger() bool {
+	app, err := c.Resolved().Application()
+	return err == nil && app.Ledger
+}
+
+// administratorsOf returns the keys of the administrators of a marketplace, and how many of them have to agree.
+func administratorsOf(f *founding.File) (keys []node.Key, approvals int) {
+	for i := range f.Accounts {
+		if a := &f.Accounts[i]; slices.Contains(a.Roles, founding.Administrator) {
+			keys = append(keys, a.Key)
+		}
+	}
+	return keys, f.AdminQuorum
+}
+
+// Accounts returns, for each of some members, the account that gets its share of the fees: 0 for none.
+func (c *Cluster) Accounts(ids []int) (list []int64, err error) {
+	x, err := node.NewSystem(c.Cluster, c.Resolved())
+	if err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
+	}
+	for _, id := range ids {
+		list = append(list, int64(x.Account(c.Record(), protocols.NodeID(id))))
+	}
+	return list, nil
+}
+
+// Reseat has a plan that changes members or keys tell the ledger of that, if there is one. Otherwise its time would stop with the last clocks of the genesis.
+func (c *Cluster) Reseat(plan *epoch.Plan) {
+	if c.HasLedger() {
+		plan.Version = max(plan.Version, epoch.Seated)
+	}
+}
+
+// Pay has a plan name the account of a member that joins.
+func Pay(plan *epoch.Plan, id int, account int64) {
+	if account > 0 {
+		plan.Settings = append(plan.Settings, epoch.Setting{Name: epoch.MemberSetting(protocols.NodeID(id), node.AccountSetting), Value: account})
+	}
+}
+
+// Rules returns the version of the rules that a marketplace of people goes by, as far as is known here.
+func (c *Cluster) Rules() int {
+	raised, _ := c.Record().Setting(epoch.AppSetting(node.RulesSetting))
+	return int(max(raised, c.Genesis().Rules, c.Restored.Rules))
+}
+
+// MayRaise says why the ledger cannot go by a version of the rules.
+func (c *Cluster) MayRaise(rules int) error {
+	switch {
+	case c.Genesis() == nil:
+		return exit.Errorf(exit.Usage, "--rules is for a marketplace with a genesis of its own; the application of %s follows from its scenario", c.Dir)
+	case rules > market.LatestRules:
+		return exit.Errorf(exit.Usage, "this release knows the rules of ledgers up to version %d, not %d", market.LatestRules, rules)
+	case rules < c.Rules():
+		return exit.Errorf(exit.Usage, "the ledger goes by version %d of the rules, and cannot go back to %d", c.Rules(), rules)
+	}
+	return nil
+}
+
+// Fingerprint is what people compare in a marketplace that was restored with other keys than those of its genesis: it covers both.
+func (c *Cluster) Fingerprint() [sha256.Size]byte {
+	genesis, first := c.Genesis().Hash(), c.Founding()
+	b := binary.BigEndian.AppendUint32(genesis[:], first.F)
+	for i := range first.Members {
+		b = append(b, first.Members[i].Verify[:]...)
+	}
+	return sha256.Sum256(b)
+}
+
+// inherit notes what a restored cluster has to know of the last epoch of the old one: who administered it, and the validators of a ledger if
+// they have changed. The first of these give their accounts to the new replicas.
+func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
+	for _, key := range last.Administrators {
+		r.administrators = append(r.administrators, node.Key(key))
+	}
+	r.approvals = int(last.Need)
+	x, err := node.NewSystem(old.Cluster, old.Resolved())
+	if err != nil {
+		return err
+	}
+	committee := x.Committee(last)
+	if committee == nil {
+		return nil
+	}
+	r.Accounts, r.Rules = make([]int64, old.Founders()), int64(committee.Rules)
+	for i, seat := range committee.Seats[:min(len(committee.Seats), len(r.Accounts))] {
+		r.Accounts[i] = int64(seat.Account)
+	}
+	return nil
+}

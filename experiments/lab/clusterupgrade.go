@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// Upgrade starts the replicas on this machine again, one after the other, with the present program, and has the cluster speak the newest version that
+// all members know.
+func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
+	c, catalog, unlock, err := toChange(w, o.Dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if o.Rules != 0 {
+		if err := c.MayRaise(o.Rules); err != nil {
+			return err
+		}
+		if err := c.MayChange(); err != nil {
+			return err
+		}
+	}
+	daemon, err := deploy.DaemonOf(catalog)
+	if err != nil {
+		return err
+	}
+	if err := present(ctx, w, c, daemon, o.Wait); err != nil {
+		return err
+	}
+	r, raises := c.Record(), o.Rules != 0 && o.Rules > c.Rules()
+	if r.Version >= epoch.Newest && !raises {
+		fmt.Fprintf(w.Out, "%s speaks version %d, the newest that this release knows\n", o.Dir, r.Version)
+		return nil
+	}
+	if why := c.MayChange(); why != nil {
+		fmt.Fprintf(w.Out, "%s goes on speaking version %d: %v\n", o.Dir, r.Version, why)
+		return nil
+	}
+	plan, _, err := c.Step(nil, nil, int(r.F))
+	if err != nil {
+		return err
+	}
+	plan.Version = epoch.Newest
+	if raises {
+		plan.Settings = append(plan.Settings, epoch.Setting{Name: epoch.AppSetting(node.RulesSetting), Value: int64(o.Rules)})
+	}
+	if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
+		return err
+	}
+	fmt.Fprintf(w.Out, "%s speaks version %d\n", o.Dir, c.Record().Version)
+	if raises {
+		fmt.Fprintf(w.Out, "its ledger goes by version %d of the rules\n", c.Rules())
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/workloads/market/founding"
+)
+
+// What a record of the members says to a marketplace.
+const (
+	// AccountSetting names, for epoch.MemberSetting, the account that gets a member's share of the fees.
+	AccountSetting = "account"
+	// RulesSetting names, for epoch.AppSetting, the least version of the ledger's rules.
+	RulesSetting = "rules"
+)
+
+// Committee returns the validators of the marketplace in the epoch of a record. It is nil as long as they are those of the genesis, and for
+// applications that have none.
+func (x *System) Committee(r *epoch.Record) *market.Committee {
+	g := x.Load.Genesis
+	if g == nil || r.Version < epoch.Seated && len(x.cluster.Restored.Accounts) == 0 {
+		return nil
+	}
+	rules, _ := r.Setting(epoch.AppSetting(RulesSetting))
+	c := &market.Committee{Epoch: r.Epoch, F: int(r.F), Rules: uint8(max(rules, x.cluster.Restored.Rules))}
+	for _, m := range r.Members {
+		seat := market.Seat{Replica: uint16(m.ID), Key: market.Key(m.Verify), Account: x.Account(r, m.ID)}
+		if x.keepsClock(m.ID, m.Verify) {
+			seat.Key = g.Accounts[slices.IndexFunc(g.Accounts, func(a market.GenesisAccount) bool { return a.ID == g.Replicas[m.ID] })].Key
+		}
+		c.Seats = append(c.Seats, seat)
+	}
+	slices.SortFunc(c.Seats, func(a, b market.Seat) int { return cmp.Compare(a.Replica, b.Replica) })
+	return c
+}
+
+// Account returns the account of the marketplace that gets a member's share of the fees, 0 for none.
+func (x *System) Account(r *epoch.Record, id protocols.NodeID) uint64 {
+	if account, ok := r.Setting(epoch.MemberSetting(id, AccountSetting)); ok {
+		return uint64(account)
+	}
+	if list := x.cluster.Restored.Accounts; int(id) < len(list) {
+		return uint64(list[id])
+	}
+	if g := x.Load.Genesis; g != nil && int(id) < len(g.Replicas) {
+		return g.Replicas[id]
+	}
+	return 0
+}
+
+// keepsClock reports whether a member signs its clock with the key that the genesis names for that. Whoever joined later, or has other keys
+// than in the genesis, signs with the key of its messages, which stands in the record.
+func (x *System) keepsClock(id protocols.NodeID, verify protocols.Digest) bool {
+	if int(id) >= len(x.Load.Genesis.Replicas) {
+		return false
+	}
+	f := x.cluster.founding
+	return f == nil || protocols.Digest(f.Validators[id].Verify) == verify // the keys of a scenario's ledger do not depend on the replica's
+}
+
+// agentsOf returns the agents beside a replica with a secret.
+func (x *System) agentsOf(id protocols.NodeID, seed [32]byte) ([]workloads.Agent, error) {
+	beside := slices.DeleteFunc(slices.Clone(x.Load.Agents), func(a workloads.Agent) bool { return a.Beside != id })
+	if x.Load.Clock == nil {
+		return beside, nil
+	}
+	public, err := auth.PublicOf(seed)
+	switch {
+	case err != nil:
+		return nil, err
+	case !x.keepsClock(id, public.Verify):
+		return []workloads.Agent{x.Load.Clock(int(id), auth.SigningSeed(seed))}, nil
+	case x.cluster.founding != nil:
+		return []workloads.Agent{x.Load.Clock(int(id), founding.ClockSeed(seed))}, nil
+	}
+	return beside, nil
+}
+
+// prepare tells a marketplace who its validators are.
+func (x *System) prepare(app protocols.Application, r *epoch.Record) {
+	if ledger, ok := app.(interface{ SetCommittee(*market.Committee) }); ok {
+		ledger.SetCommittee(x.Committee(r))
+	}
+}
+
+// present is the committee of the last epoch that this process knows of.
+func (x *System) present() *market.Committee {
+	r, _ := x.Epoch()
+	return x.Committee(r)
+}

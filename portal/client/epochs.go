@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"strconv"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// signature is that of a validator.
+type signature struct {
+	Validator uint32
+	Signature string
+}
+
+// link is the end of an epoch as a portal tells it.
+type link struct {
+	Applied       uint64 `json:",string"`
+	State, Record string
+	Signatures    []signature
+}
+
+// validators returns those of an epoch, or of a later one that is known already.
+func (k *Checker) validators(ctx context.Context, c *Client, want uint64) (*epoch.Record, error) {
+	r := k.known.Load()
+	if r == nil {
+		r = &epoch.Record{F: uint32(k.Faults)}
+		for i, key := range k.Validators {
+			r.Members = append(r.Members, epoch.Member{ID: protocols.NodeID(i), Verify: key})
+		}
+	}
+	for r.Epoch < want {
+		var answer struct{ Links []link }
+		if err := c.Get(ctx, fmt.Sprintf("/v1/epochs?from=%d", r.Epoch), &answer); err != nil {
+			return nil, err
+		}
+		if len(answer.Links) == 0 {
+			return nil, fmt.Errorf("the portal's certificate is of epoch %d, and it does not show how epoch %d ended", want, r.Epoch)
+		}
+		for i := range answer.Links[:min(uint64(len(answer.Links)), want-r.Epoch)] {
+			var err error
+			if r, err = k.follow(r, &answer.Links[i]); err != nil {
+				return nil, err
+			}
+			k.remember(r)
+		}
+	}
+	return r, nil
+}
+
+func (k *Checker) remember(r *epoch.Record) {
+	for {
+		if old := k.known.Load(); old != nil && old.Epoch >= r.Epoch || k.known.CompareAndSwap(old, r) {
+			return
+		}
+	}
+}
+
+// follow returns the validators whom those of an epoch have named at its end. More than f signatures prove that as they prove a block. A
+// link has more, but one of a liar may be good only by the rule that replicas have for signatures.
+func (k *Checker) follow(r *epoch.Record, l *link) (*epoch.Record, error) {
+	record, err := hex.DecodeString(l.Record)
+	if err != nil {
+		return nil, fmt.Errorf("the end of epoch %d: %w", r.Epoch, err)
+	}
+	state, err := hash(l.State)
+	if err != nil {
+		return nil, err
+	}
+	next := sha256.Sum256(append([]byte("edgebft/epoch/record/v1"), record...))
+	signed := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte("edgebft/epoch/handover/v1"), r.Epoch), l.Applied)
+	signed = append(append(signed, state[:]...), next[:]...)
+	byNumber := func(n uint32) *epoch.Member { return r.Member(protocols.NodeID(n)) }
+	if good := k.count(l.Signatures, byNumber, epoch.TagHandover, epoch.Path, signed); good <= int(r.F) {
+		return nil, fmt.Errorf("%d of the validators of epoch %d signed what the portal says of its end; %d are needed", good, r.Epoch, r.F+1)
+	}
+	after := new(epoch.Record)
+	if _, err := after.UnmarshalMsg(record); err != nil || after.Epoch != r.Epoch+1 {
+		return nil, fmt.Errorf("this release cannot read who the validators of epoch %d are", r.Epoch+1)
+	}
+	return after, nil
+}
+
+// certifiers counts the validators of an epoch who signed a certificate. It names them by their places.
+func (k *Checker) certifiers(r *epoch.Record, list []signature, signed []byte) int {
+	path := ""
+	if r.Epoch > 0 {
+		path = "e" + strconv.FormatUint(r.Epoch, 10)
+	}
+	return k.count(list, func(place uint32) *epoch.Member {
+		if int64(place) >= int64(len(r.Members)) {
+			return nil
+		}
+		return &r.Members[place]
+	}, smr.TagCertify, path, signed)
+}
+
+// count returns how many validators have signed something.
+func (k *Checker) count(list []signature, who func(uint32) *epoch.Member, t protocols.Tag, path string, signed []byte) int {
+	digest := sha256.Sum256(signed)
+	good := map[protocols.NodeID]bool{}
+	for _, s := range list {
+		signature, err := hex.DecodeString(s.Signature)
+		v := who(s.Validator)
+		if err != nil || v == nil {
+			continue
+		}
+		// Cluster, type of message, signer, no receiver, digest, path.
+		m := binary.BigEndian.AppendUint64([]byte("edgebft/1s\x02"), k.Cluster)
+		m = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(m, uint16(t)), uint32(v.ID))
+		m = append(append(m, 0xff, 0xff, 0xff, 0xff), digest[:]...)
+		m = append(binary.BigEndian.AppendUint32(m, uint32(len(path))), path...)
+		if ed25519.Verify(v.Verify[:], m, signature) {
+			good[v.ID] = true
+		}
+	}
+	return len(good)
+}

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"github.com/edgebft/edgebft/portal/internal/plain"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// maxLinks bounds the links in an answer. One has about 1 kB.
+const maxLinks = 64
+
+// epochs is how the validators have changed. How it is checked stands in docs/portal-api.md.
+type epochs struct {
+	Epoch    uint64     `doc:"The last one that this portal knows."`
+	Founders founders   `doc:"The validators of epoch 0. They are those of the genesis, unless the marketplace was restored from a backup after they had changed."`
+	Links    []handover `doc:"The ends of epochs, from the one that was asked for on: 64 at most."`
+}
+
+type founders struct {
+	Faults uint32
+	Keys   []market.Key
+}
+
+// handover is what the validators of an epoch signed at its end.
+type handover struct {
+	Applied    uint64
+	State      market.Hash
+	Record     plain.Hex   `doc:"Of the next epoch, in MessagePack."`
+	Signatures []certifier `doc:"A validator is named by its number here, not by its place."`
+}
+
+func (s *server) addEpochs() {
+	if s.o.Epochs == nil {
+		return
+	}
+	get(s, "epochs", "/v1/epochs", "How the validators have changed, provable", func(in *struct {
+		From number `query:"from" doc:"The last epoch whose validators you know."`
+	},
+	) (epochs, error) {
+		first, links := s.o.Epochs()
+		x := epochs{Epoch: uint64(len(links)), Founders: founders{Faults: first.F}, Links: []handover{}}
+		for i := range first.Members {
+			x.Founders.Keys = append(x.Founders.Keys, market.Key(first.Members[i].Verify))
+		}
+		links = links[min(in.From.Value, x.Epoch):]
+		for i := range links[:min(len(links), maxLinks)] {
+			l, err := handoverOf(&links[i])
+			if err != nil {
+				return x, err
+			}
+			x.Links = append(x.Links, l)
+		}
+		return x, nil
+	})
+}
+
+func handoverOf(l *epoch.Link) (handover, error) {
+	record, err := l.Record.MarshalMsg(nil)
+	x := handover{Applied: l.Applied, State: market.Hash(l.State), Record: record}
+	for i, signer := range l.Signers {
+		x.Signatures = append(x.Signatures, certifier{int32(signer), l.Signatures[i]})
+	}
+	return x, err
+}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Members vouch for what was executed up to the end of their epoch, and for nothing behind it.
+func TestCertificatesOfEpochs(t *testing.T) {
+	c := newCourt(4, 1)
+	one := c.change(t, c.founding, replace(0, 4)).Record
+	link := c.end(c.founding, &one, 0, 1, 2)
+	x := &Client{system: &system{founding: c.founding}, own: bench{court: c}, links: []Link{link}, record: &one}
+	for _, tc := range []struct {
+		name            string
+		says, signedFor uint64 // epochs
+		applied         uint64
+		signers         []protocols.NodeID // by number
+		refuse          string
+	}{
+		{name: "an earlier epoch", applied: link.Applied, signers: []protocols.NodeID{0, 1}},
+		{name: "behind its end", applied: link.Applied + 1, signers: []protocols.NodeID{0, 1}, refuse: "epoch 0 ended after 9"},
+		{name: "the present epoch", says: 1, signedFor: 1, applied: link.Applied + 1, signers: []protocols.NodeID{1, 4}},
+		{name: "a block of the epoch before", says: 1, signedFor: 1, applied: link.Applied, signers: []protocols.NodeID{1, 4}},
+		{name: "signed for another epoch", says: 1, applied: link.Applied + 1, signers: []protocols.NodeID{1, 2}, refuse: "does not verify"},
+		{name: "too few", says: 1, signedFor: 1, applied: link.Applied + 1, signers: []protocols.NodeID{4}, refuse: "at least f+1"},
+		{name: "a later epoch", says: 2, signedFor: 2, applied: link.Applied + 1, signers: []protocols.NodeID{1, 4}, refuse: "has not ended"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			cert, r := &smr.Certificate{Epoch: tc.says, Applied: tc.applied}, &one
+			if tc.says == 0 {
+				r = c.founding
+			}
+			for _, id := range tc.signers {
+				a := auth.New(c.ring.Keys(id), label(tc.signedFor), nil)
+				cert.Signers, cert.Signatures = append(cert.Signers, protocols.NodeID(r.rank(id))), append(cert.Signatures, a.Sign(smr.TagCertify, cert.Digest(a)))
+			}
+			if err := x.certified(cert); tc.refuse == "" {
+				require.NoError(t, err)
+			} else {
+				require.ErrorContains(t, err, tc.refuse)
+			}
+		})
+	}
+}
+
+// What the application knows about a member leaves with it, and is no option of the protocol.
+func TestSettingsOfTheApplication(t *testing.T) {
+	c := newCourt(4, 1)
+	p := replace(0, 4)
+	p.Version, p.Settings = Seated, []Setting{{MemberSetting(4, "account"), 12}, {AppSetting("rules"), 3}, {"batch", 8}}
+	one := c.change(t, c.founding, p).Record
+	require.Equal(t, map[string]int64{"batch": 8}, one.options())
+	account, _ := one.Setting("member.4.account")
+	require.EqualValues(t, 12, account)
+	two := c.change(t, &one, replace(4, 5)).Record
+	require.Equal(t, []Setting{{"app.rules", 3}, {"batch", 8}}, two.Settings)
+	one.Version = 1
+	require.Len(t, one.options(), 3, "version 1 knows options only, and refuses these")
+}
+
+// switching notes after how many signatures the rule for them is switched.
+type switching struct {
+	protocols.Auth
+	checked, after int
+}
+
+func (s *switching) VerifyPart(p *protocols.Part, index, size int) bool {
+	s.checked++
+	return s.Auth.VerifyPart(p, index, size)
+}
+
+func (s *switching) SwitchToBatch() {
+	if s.after == 0 {
+		s.after = s.checked
+	}
+}
+
+// The end of an epoch is judged by the rule for signatures that its members had, however many links come at once.
+func TestTheRuleSwitchesBehindItsLink(t *testing.T) {
+	c := newCourt(4, 1)
+	var links []Link
+	for r := c.founding; len(links) < 5; r = &links[len(links)-1].Record {
+		p := Plan{F: -1, Lead: protocols.Nobody}
+		if len(links) == 2 {
+			p.Version = Seated
+		}
+		links = append(links, c.end(r, &c.change(t, r, p).Record, 0, 1, 2))
+	}
+	a := &switching{Auth: c.auth(9)}
+	_, err := Prove(c.founding, links, a)
+	require.NoError(t, err)
+	require.Equal(t, 3*3, a.after)
+
+	links[2].Signatures[0] = links[1].Signatures[0]
+	a = &switching{Auth: c.auth(9)}
+	_, err = Prove(c.founding, links, a)
+	require.Error(t, err)
+	require.Zero(t, a.after, "a forged link switches nothing")
+}

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// committeeOf returns one whose clocks sign as those of the kit do. Founders keep their accounts, and others have none.
+func committeeOf(epoch uint64, f int, replicas ...uint16) *Committee {
+	c := &Committee{Epoch: epoch, F: f}
+	for _, r := range replicas {
+		v := Seat{Replica: r, Key: modelled.Public(seedOf(fmt.Sprint("replica", r)))}
+		if r < 4 {
+			v.Account = uint64(r) + 1
+		}
+		c.Seats = append(c.Seats, v)
+	}
+	return c
+}
+
+// seat gives a committee its seats, by an operation that does nothing else.
+func (k *kit) seat(c *Committee) {
+	k.t.Helper()
+	before := k.s.Root()
+	k.s.SetCommittee(c)
+	require.Equal(k.t, before, k.s.Root(), "nothing changes before the next operation")
+	k.s.Apply(nil, k.verify)
+	require.NoError(k.t, Check(k.s))
+}
+
+func TestTimeGoesByThePresentValidators(t *testing.T) {
+	underEach(t, func(t testing.TB) {
+		k := newKit(t)
+		k.at(10)
+		require.Equal(t, ErrClockQuorum, k.apply(k.tickTo(20, 1, 2, 4)), "replica 4 has not joined yet")
+
+		k.seat(committeeOf(1, 1, 1, 2, 3, 4))
+		require.Equal(t, ErrClockQuorum, k.apply(k.tickTo(20, 0, 1, 2)), "replica 0 has left")
+		require.Equal(t, OK, k.apply(k.tickTo(20, 1, 2, 4)))
+
+		k.seat(committeeOf(2, 2, 1, 2, 3, 4, 5, 6, 7))
+		require.Equal(t, ErrClockQuorum, k.apply(k.tickTo(30, 4, 5, 6, 7)), "f is 2 now")
+		require.Equal(t, OK, k.apply(k.tickTo(30, 1, 4, 5, 6, 7)))
+
+		rotated := committeeOf(3, 1, 4, 5, 6, 7)
+		rotated.Seats[0].Key = Key{1}
+		k.seat(rotated)
+		require.Equal(t, ErrClockQuorum, k.apply(k.tickTo(40, 4, 5, 6)), "replica 4 has another key")
+
+		k.seat(committeeOf(1, 1, 1, 2, 3, 4))
+		require.Equal(t, rotated.Seats, k.s.Seats(), "an earlier committee does not come back")
+	})
+}
+
+func TestFeesGoToThePresentValidators(t *testing.T) {
+	k := newKit(t, withParam(MinimumFee, 402), withParam(BeaconEpoch, 100))
+	c := committeeOf(1, 1, 2, 3, 4, 5)
+	c.Seats[2].Account = accountNamed("bob")
+	k.seat(c)
+	e := k.envelope("alice")
+	e.Fee = 402
+	op, err := Sign(k.scheme, e, &Transfer{To: accountNamed("carol"), Amount: 1}, k.signer("alice", RoleSender))
+	require.NoError(t, err)
+	require.Equal(t, OK, k.apply(op))
+	require.Equal(t, OK, k.apply(k.tickTo(100, 3, 4, 5)))
+
+	var got []uint64
+	for account := range uint64(4) {
+		a, _ := k.s.Account(account + 1)
+		got = append(got, a.Balance)
+	}
+	require.Equal(t, []uint64{0, 0, 100, 100}, got)
+	require.EqualValues(t, kitBalance+100, k.balance("bob"))
+	require.EqualValues(t, 102, k.s.Pot(Kitty), "the share of replica 5, which has no account, and what does not divide")
+}
+
+// A committee is a part of the state: it is taken back with its operation, and a snapshot has it.
+func TestCommitteeIsState(t *testing.T) {
+	underEach(t, func(t testing.TB) {
+		k := newKit(t)
+		founded, founders := k.s.Root(), k.s.Seats()
+		c := committeeOf(1, 1, 1, 2, 3, 4)
+		k.seat(c)
+		seated := k.s.Root()
+		require.NotEqual(t, founded, seated)
+
+		var snap bytes.Buffer
+		require.NoError(t, k.s.Snapshot(&snap))
+		other := newKit(t).s
+		require.NoError(t, other.Restore(bytes.NewReader(snap.Bytes())))
+		require.Equal(t, c.Seats, other.Seats())
+		require.Equal(t, seated, other.Root())
+		require.Error(t, other.Restore(bytes.NewReader(append(snap.Bytes(), 0))))
+
+		require.NoError(t, k.s.Rollback(0))
+		require.Equal(t, founded, k.s.Root())
+		require.Equal(t, founders, k.s.Seats())
+		k.s.Apply(nil, k.verify)
+		require.Equal(t, seated, k.s.Root())
+
+		// A restored cluster counts its epochs from 0 again.
+		next := newKit(t, func(g *Genesis) { g.Successors = []uint32{8} })
+		require.NoError(t, next.s.Restore(&snap))
+		first := committeeOf(0, 1, 0, 1, 2, 3)
+		next.seat(first)
+		require.Equal(t, first.Seats, next.s.Seats())
+	})
+}
+
+func TestValidatorsChangeTheKeysOfTheirAccounts(t *testing.T) {
+	k := newKit(ruled{t, 2})
+	rekey := func(sender uint64, seed [32]byte) Code {
+		a, _ := k.s.Account(sender)
+		e := k.envelope("alice")
+		e.Sender, e.Nonce = sender, a.Nonce+1
+		op, err := Sign(k.scheme, e, &AccountRekey{Account: 1, Key: k.scheme.Public(seedOf("next")), Scheme: SchemeEd25519},
+			Signer{RoleSender, sender, seed}, Signer{RoleNewKey, 0, seedOf("next")})
+		require.NoError(t, err)
+		return k.apply(op)
+	}
+	require.Equal(t, ErrRole, rekey(1, seedOf("replica0")), "its clock signs with that key")
+	k.seat(committeeOf(1, 1, 0, 1, 2, 3))
+	require.Equal(t, ErrRole, rekey(accountNamed("registrar"), seedOf("registrar")))
+	require.Equal(t, OK, rekey(1, seedOf("replica0")))
+	k.at(10)
+}
+
+// Whatever is open when the rules are raised goes on by the new ones, with all invariants.
+func TestRulesAreRaised(t *testing.T) {
+	seeds := uint64(12)
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range seeds {
+		from := uint8(1 + seed%2)
+		c := newChance(ruled{t, from}, seed+1)
+		for i := range 2000 {
+			if i == 700 {
+				raise := committeeOf(1, 1, 0, 1, 2, 3)
+				raise.Rules = LatestRules
+				c.seat(raise)
+				require.EqualValues(t, LatestRules, c.s.rules())
+			}
+			c.last = c.s.Apply(c.next(), c.verify)
+			require.NoError(t, Check(c.s), "seed %d, transaction %d", seed, i)
+			require.NoError(t, c.monitor.After(c.s), "seed %d, transaction %d", seed, i)
+		}
+		var snap bytes.Buffer
+		require.NoError(t, c.s.Snapshot(&snap))
+		other, err := New(chanceGenesis(from))
+		require.NoError(t, err)
+		require.NoError(t, other.Restore(&snap))
+		require.Equal(t, c.s.Root(), other.Root())
+	}
+}
