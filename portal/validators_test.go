@@ -141,6 +141,7 @@ func TestValidatorsComeAndGo(t *testing.T) {
 				stale, _ = json.Marshal(here.get(fmt.Sprintf("/v1/accounts/%d?proof=1", bob))["proof"])
 			}
 
+			require.Equal(t, []int{0, 1, 1, 2}, []int{w.Most(3), w.Most(4), w.Most(6), w.Most(7)}, "the ledger's time needs 2f+1 clocks, whatever the protocol needs")
 			enough := w.pays(here)
 			w.rotate(3)
 			for id := range 4 {
@@ -221,11 +222,11 @@ class Usurper(Portal):
             answer["links"][-1]["record"] += "00"
         return answer
 portal = Portal(url)
-print(balance(Usurper(url)), balance(portal))
+print(len(validators(cluster)[0]), balance(Usurper(url)), balance(portal))
 portal.ask = lambda path: {"proof": json.loads(stale)}
 print(balance(portal))
 `, g.url, w.Path(node.ClusterFile), fmt.Sprint(w.wallet("bob").Account), string(stale))
-	require.Equal(t, []string{"refused", fmt.Sprint(balance), "refused"}, strings.Fields(out))
+	require.Equal(t, []string{"4", "refused", fmt.Sprint(balance), "refused"}, strings.Fields(out))
 }
 
 // badgeOf returns what a browser that comes for the first time says of a device.
@@ -273,4 +274,29 @@ func (w *world) restoredAfterChanges(t *testing.T, g *gate, device market.ID, he
 	fingerprint, badge := next.Fingerprint(), badgeOf(t, there, device)
 	require.Contains(t, badge, "✓ Verified")
 	require.Contains(t, badge, fmt.Sprintf("%x %x", fingerprint[:2], fingerprint[2:4]))
+}
+
+// Validators who still have the keys of the genesis keep them in a restored cluster: whoever restores it does not get their votes.
+func TestRestoredWithSomeFounders(t *testing.T) {
+	long(t)
+	w := newWorld(t, hasty)
+	g, heir := w.portal(0), w.wallet("auditor").Account
+	w.replace(1, heir)
+	g.timePasses(100)
+	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
+	_, err := w.Backup(t.Context(), file, deploy.BackupOptions{})
+	require.NoError(t, err)
+	_, err = deploy.Restore(file, dir, node.Catalog(), deploy.RestoreOptions{Host: "127.0.0.1", Fsync: "always", Log: "info", Now: time.Now()})
+	require.NoError(t, err)
+	next, err := deploy.Open(dir, node.Catalog())
+	require.NoError(t, err)
+	for i, v := range w.file.Validators {
+		_, err := os.Stat(filepath.Join(next.Path(deploy.ReplicaName(i)), node.SeedFile))
+		require.Equal(t, i == 1, err == nil, "the secret of replica %d", i)
+		require.Equal(t, i == 1, next.Replicas[i].Verify != v.Verify)
+		if i == 1 {
+			v.Account = int64(heir)
+		}
+		require.Equal(t, v.Account, next.Restored.Accounts[i])
+	}
 }

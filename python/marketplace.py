@@ -158,9 +158,12 @@ class Account:
 
 def validators(file):
     """Returns what check has to know, from the cluster.yaml of a cluster: keys, how many may lie, number."""
-    text = Path(file).read_text().split("\nportals:")[0]
-    keys = [bytes.fromhex(k) for k in re.findall(r'\bverify: "?(\w+)', text)]
-    return keys, (len(keys) - 1) // 3, int(re.search(r"^cluster: (\d+)", text, re.M)[1])
+    text = Path(file).read_text(encoding="utf-8-sig")
+    replicas = re.search(r"^replicas:.*\n((?:[ #-].*\n?|\n)*)", text, re.M)[1]  # others have keys, too
+    keys = [bytes.fromhex(k) for k in re.findall(r'^[^#\n]*\bverify: "?(\w+)', replicas, re.M)]
+    genesis = Path(file).with_name("genesis.yaml")
+    f = re.search(r"^f: (\d+)", genesis.read_text(encoding="utf-8-sig"), re.M) if genesis.exists() else None
+    return keys, int(f[1]) if f else (len(keys) - 1) // 3, int(re.search(r"^cluster: (\d+)", text, re.M)[1])
 
 
 def must(good):

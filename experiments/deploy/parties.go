@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/edgebft/edgebft/experiments/node"
@@ -45,7 +46,7 @@ func newParty(first int64, count int) (party, error) {
 
 // runner returns who runs a replica.
 func (o *InitOptions) runner(i int) (party, error) {
-	if o.Genesis == nil || o.Restored != nil && len(o.Restored.Accounts) > 0 { // the secrets of validators that left are gone
+	if o.Genesis == nil || o.Restored != nil && slices.Contains(o.Restored.renewed, i) {
 		return newParty(int64(i), 1)
 	}
 	v := &o.Genesis.Validators[i]

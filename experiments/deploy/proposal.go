@@ -167,6 +167,14 @@ func (p *Proposal) rotates(id int) bool {
 	return before != nil && after != nil && before.Verify != after.Verify
 }
 
+// Upgrades reports whether the change raises the version or the rules of the ledger, and leaves the members who they are.
+func (p *Proposal) Upgrades() bool {
+	before, _ := p.Present.Setting(epoch.AppSetting(node.RulesSetting))
+	after, _ := p.Next.Setting(epoch.AppSetting(node.RulesSetting))
+	same := slices.EqualFunc(p.Present.Members, p.Next.Members, func(a, b epoch.Member) bool { return a.ID == b.ID && a.Verify == b.Verify })
+	return same && (p.Next.Version > p.Present.Version || after > before)
+}
+
 // Changes says in words all that the next record has otherwise than the present one.
 func (p *Proposal) Changes() (lines []string) {
 	old, next := p.Present, p.Next

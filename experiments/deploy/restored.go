@@ -31,6 +31,8 @@ type Restored struct {
 	// Who could change its members.
 	administrators []node.Key
 	approvals      int
+	// renewed are the validators of the genesis who had left, or had other keys: their secrets are gone.
+	renewed []int
 }
 
 // Verify checks a backup by the certificate in it. anchor says which cluster it must be of; "" believes the keys in the file.

@@ -167,12 +167,12 @@ func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, 
 	most := c.Most(size)
 	switch left = leave[at:]; {
 	case f > most && len(left) == 0:
-		return nil, nil, exit.Errorf(exit.Usage, "%d members withstand %d faults at most, not %d; %d are needed for that", size, most, f, c.Resolved().Entry().Replicas(f))
+		return nil, nil, exit.Errorf(exit.Usage, "%d members withstand %d faults at most, not %d; %d are needed for that", size, most, f, c.least(f))
 	case f >= 0 && f < most:
 		most = f
 	}
 	if most == 0 && old > 0 {
-		return nil, nil, exit.Errorf(exit.Usage, "%d members would withstand no fault; %d are needed: add members first", size, c.Resolved().Entry().Replicas(1))
+		return nil, nil, exit.Errorf(exit.Usage, "%d members would withstand no fault; %d are needed: add members first", size, c.least(1))
 	}
 	for most > old && n-at < r.Stay(most) { // the next change goes on
 		most--
@@ -184,16 +184,24 @@ func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, 
 // Most is how many faults a number of members can withstand.
 func (c *Cluster) Most(members int) int {
 	f := 0
-	for e := c.Resolved().Entry(); e.Replicas(f+1) <= members; {
+	for c.least(f+1) <= members {
 		f++
 	}
 	return f
 }
 
+// least is how many members withstand a number of faults. The time of a marketplace of people needs the clocks of 2f+1, whatever its protocol needs.
+func (c *Cluster) least(f int) int {
+	if c.Genesis() != nil {
+		return 3*f + 1
+	}
+	return c.Resolved().Entry().Replicas(f)
+}
+
 // Room says why a cluster cannot have a number of members.
 func (c *Cluster) Room(members int) error {
 	if _, f := c.Size(); f > 0 && c.Most(members) == 0 {
-		return exit.Errorf(exit.Usage, "%d members would withstand no fault; %d are needed: add members first", max(members, 0), c.Resolved().Entry().Replicas(1))
+		return exit.Errorf(exit.Usage, "%d members would withstand no fault; %d are needed: add members first", max(members, 0), c.least(1))
 	}
 	return nil
 }

@@ -76,9 +76,13 @@ func (c *Cluster) MayRaise(rules int) error {
 	return nil
 }
 
-// Fingerprint is what people compare in a marketplace that was restored with other keys than those of its genesis: it covers both.
+// Fingerprint is what people compare in a marketplace of theirs: the SHA-256 of its genesis. If it was restored with other keys than those that
+// stand there, it covers these, too.
 func (c *Cluster) Fingerprint() [sha256.Size]byte {
 	genesis, first := c.Genesis().Hash(), c.Founding()
+	if slices.EqualFunc(first.Members, c.Genesis().Validators, func(m epoch.Member, v founding.Validator) bool { return m.Verify == protocols.Digest(v.Verify) }) {
+		return genesis
+	}
 	b := binary.BigEndian.AppendUint32(genesis[:], first.F)
 	for i := range first.Members {
 		b = append(b, first.Members[i].Verify[:]...)
@@ -87,7 +91,7 @@ func (c *Cluster) Fingerprint() [sha256.Size]byte {
 }
 
 // inherit notes what a restored cluster has to know of the last epoch of the old one: who administered it, and the validators of a ledger if
-// they have changed. The first of these give their accounts to the new replicas.
+// they have changed. Founders who were still there keep their places; those who joined later give their accounts to the other places.
 func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
 	for _, key := range last.Administrators {
 		r.administrators = append(r.administrators, node.Key(key))
@@ -102,8 +106,18 @@ func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
 		return nil
 	}
 	r.Accounts, r.Rules = make([]int64, old.Founders()), int64(committee.Rules)
-	for i, seat := range committee.Seats[:min(len(committee.Seats), len(r.Accounts))] {
-		r.Accounts[i] = int64(seat.Account)
+	others := slices.DeleteFunc(slices.Clone(committee.Seats), func(s market.Seat) bool { return int(s.Replica) < len(r.Accounts) })
+	for i := range r.Accounts {
+		m := last.Member(protocols.NodeID(i))
+		switch {
+		case m != nil:
+			r.Accounts[i] = int64(x.Account(last, m.ID))
+		case len(others) > 0:
+			r.Accounts[i], others = int64(others[0].Account), others[1:]
+		}
+		if f := old.Genesis(); f != nil && (m == nil || m.Verify != protocols.Digest(f.Validators[i].Verify)) {
+			r.renewed = append(r.renewed, i)
+		}
 	}
 	return nil
 }

@@ -102,7 +102,7 @@ func MemberList(w IO, o MemberOptions) error {
 		return err
 	}
 	fmt.Fprintf(w.Out, "epoch %d: %d members, of which %d may fail\n", r.Epoch, len(r.Members), r.F)
-	if c.Genesis() != nil && len(c.Restored.Accounts) > 0 {
+	if c.Genesis() != nil {
 		fmt.Fprintf(w.Out, "the fingerprint that browsers show: %x\n", c.Fingerprint())
 	}
 	return nil
@@ -137,28 +137,27 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 			return exit.Errorf(exit.Usage, "there is no member %d; edgebft cluster member list names them", id)
 		}
 	}
-	accounts, err := o.accounts(c)
+	seats, err := o.seats(c)
 	if err != nil {
 		return err
 	}
 	slices.Sort(o.Remove)
 	leave := slices.DeleteFunc(slices.Compact(slices.Clone(o.Remove)), c.Gone)
-	hosts := slices.Clone(o.Hosts)
-	for range o.Count {
-		hosts = append(hosts, "")
+	var asked, hosts []string
+	var accounts []int64
+	for _, s := range seats {
+		if asked = append(asked, s.host); !o.Replace || !c.Gone(s.replaces) {
+			hosts, accounts = append(hosts, s.host), append(accounts, s.account)
+		}
 	}
-	asked := hosts
 	join, resumed, err := c.ResumeTurnover(asked, o.Remove)
 	if err != nil {
 		return err
 	}
-	switch {
-	case resumed:
+	if resumed {
 		if hosts = nil; !w.Quiet {
 			fmt.Fprintln(w.Err, "this command did not finish last time, and goes on")
 		}
-	case o.Replace:
-		hosts = hosts[:min(len(leave), len(hosts))]
 	}
 	if slices.Contains(hosts, "") && slices.ContainsFunc(c.Present(), c.Elsewhere) {
 		return exit.Errorf(exit.Usage, "the members run on machines of their own; name those of the new ones: --hosts")
@@ -229,19 +228,47 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	return MemberList(w, o)
 }
 
-// accounts returns those that get the fees of the new members, in the order in which these join.
-func (o *MemberOptions) accounts(c *deploy.Cluster) ([]int64, error) {
-	leave := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(o.Remove))), c.Gone)
-	switch count := o.Count + len(o.Hosts); {
-	case len(o.Accounts) == 0 && o.Replace && c.HasLedger():
-		return c.Accounts(leave)
-	case len(o.Accounts) == 0:
+// seat is what a command says of a new member.
+type seat struct {
+	host     string // "" is this machine
+	account  int64
+	replaces int
+}
+
+// seats returns the new members in the order in which they join: with Replace, that of the numbers of those who leave.
+func (o *MemberOptions) seats(c *deploy.Cluster) (list []seat, err error) {
+	count, accounts := o.Count+len(o.Hosts), o.Accounts
+	switch {
+	case len(accounts) == 0 && o.Replace && c.HasLedger():
+		if accounts, err = c.Accounts(o.Remove); err != nil {
+			return nil, err
+		}
+	case len(accounts) == 0:
+		accounts = make([]int64, count)
 	case !c.HasLedger():
 		return nil, exit.Errorf(exit.Usage, "the application of %s is no marketplace, and has no accounts; leave --accounts out", c.Dir)
-	case len(o.Accounts) != count || slices.Min(o.Accounts) < 0:
+	case len(accounts) != count || slices.Min(accounts) < 0:
 		return nil, exit.Errorf(exit.Usage, "--accounts needs the number of one account for each of %d new members; 0 leaves its share of the fees to the kitty", count)
 	}
-	return o.Accounts, nil
+	return o.pair(accounts), nil
+}
+
+// pair puts together what has the same place on the command line.
+func (o *MemberOptions) pair(accounts []int64) []seat {
+	list := make([]seat, len(accounts))
+	for i := range list {
+		if list[i].account = accounts[i]; i < len(o.Hosts) {
+			list[i].host = o.Hosts[i]
+		}
+		if o.Replace && i < len(o.Remove) {
+			list[i].replaces = o.Remove[i]
+		}
+	}
+	if !o.Replace {
+		return list
+	}
+	slices.SortStableFunc(list, func(a, b seat) int { return a.replaces - b.replaces })
+	return slices.CompactFunc(list, func(a, b seat) bool { return a.replaces == b.replaces })
 }
 
 // startNew starts new replicas on this machine, and returns how many belong to others.

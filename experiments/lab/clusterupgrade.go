@@ -32,8 +32,14 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := present(ctx, w, c, daemon, o.Wait); err != nil {
+	waiting, err := c.Waiting()
+	if err != nil {
 		return err
+	}
+	if waiting == nil || !waiting.Upgrades() { // otherwise this command has done that before it stopped for approvals
+		if err := present(ctx, w, c, daemon, o.Wait); err != nil {
+			return err
+		}
 	}
 	r, raises := c.Record(), o.Rules != 0 && o.Rules > c.Rules()
 	if r.Version >= epoch.Newest && !raises {

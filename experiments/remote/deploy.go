@@ -133,7 +133,7 @@ func connect(all []*machine) (func() error, error) {
 func ownKeys(ctx context.Context, c *node.Cluster, all []*machine, o *Options) error {
 	here := &deploy.Cluster{Cluster: c}
 	fresh, err := here.NeverRan()
-	if err != nil || !fresh || o.CopySecrets || c.Genesis() != nil && len(c.Restored.Accounts) == 0 || slices.ContainsFunc(all, func(m *machine) bool { return m.Found.Data || m.Found.Active }) {
+	if err != nil || !fresh || o.CopySecrets || c.Genesis() != nil || slices.ContainsFunc(all, func(m *machine) bool { return m.Found.Data || m.Found.Active }) {
 		return err
 	}
 	if len(all) < len(c.Replicas) {

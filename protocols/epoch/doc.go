@@ -51,7 +51,7 @@
 //     judges it again by itself.
 //   - A replica whose key was replaced cannot prove itself any more. LINKS carries no seal, because it proves itself, and that is how it hears.
 //   - A member that has signed the end and starts again takes no link before its log has led it to that end once more, for about a minute at most.
-//     With the link it would forget the log, and the state that the others count on.
+//     With the link it would forget the log, and the state that the others count on. Without a log there is nothing to wait for.
 //   - A message that passed admission before its epoch was known is dropped: nobody could check its parts.
 //   - Votes for the last blocks of an epoch come too late. The members who stay sign those blocks again in the next one.
 //   - Version 2 changes nothing before its first epoch has begun: programs that do not speak it still sign the end of the one before.

@@ -141,11 +141,12 @@ func (x *Replica) resume() {
 	}
 	at := x.place()
 	boot := x.boot
-	known, state := false, x.record.Epoch == 0
+	known, state, own := false, x.record.Epoch == 0, false
 	for _, r := range boot.Records {
 		if belongs(r, x.record.Epoch) {
 			// What others sent says nothing of votes: the log may have ended right behind it.
 			known, state = known || !x.lost || r.Path != at.Path() || !smr.Given(r.Message), state || r.Path == at.Path() && smr.HoldsState(r.Message)
+			own = own || r.Path != at.Path() || !smr.Given(r.Message)
 			at.holds(inside(x.record.Epoch, r.Path))
 		}
 	}
@@ -153,6 +154,9 @@ func (x *Replica) resume() {
 		boot.Kind = protocols.Wiped
 	}
 	x.start(at, boot, !state)
+	if x.end == nil && (!own || x.learns) { // the protocol keeps no log, so nothing leads to an end that an earlier life has signed
+		x.replays = 0
+	}
 	if known && !x.learns && x.lanes == 1 { // it had recovered, and the log ended before that was noted
 		x.recovered()
 	}

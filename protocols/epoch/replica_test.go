@@ -81,9 +81,9 @@ func TestSignersKeepTheirState(t *testing.T) {
 	tell := func(x *Replica) {
 		x.Receive(&protocols.Envelope{From: 2, Path: Path}, &Links{Links: []Link{link}}, protocols.Verdicts{})
 	}
-	signed := protocols.Record{Path: Path, Message: new(Over)}
+	signed, voted := protocols.Record{Path: Path, Message: new(Over)}, protocols.Record{Path: smr.OrdererPath, Message: new(protocols.Request)}
 
-	x := restarted(t, c, signed)
+	x := restarted(t, c, voted, signed)
 	tell(x)
 	require.Empty(t, x.Links())
 	state := &smr.StateRecord{Digest: link.State}
@@ -92,7 +92,7 @@ func TestSignersKeepTheirState(t *testing.T) {
 	require.Len(t, x.Links(), 1)
 	require.Equal(t, []protocols.Record{{Path: label(1), Message: state}}, x.inner.(*puppet).boot.Records)
 
-	x = restarted(t, c, signed)
+	x = restarted(t, c, voted, signed)
 	for range replayTicks {
 		x.Timeout(protocols.Timer{Path: Path, Kind: timerTick})
 	}
@@ -102,6 +102,10 @@ func TestSignersKeepTheirState(t *testing.T) {
 	x = restarted(t, c)
 	tell(x)
 	require.Len(t, x.Links(), 1, "who has not signed follows at once")
+
+	x = restarted(t, c, signed)
+	tell(x)
+	require.Len(t, x.Links(), 1, "so does one whose protocol keeps no log")
 }
 
 func TestUncheckedMessagesReachNoReplica(t *testing.T) {

@@ -292,6 +292,7 @@ func TestVerifiedInBrowser(t *testing.T) {
 		{saw, "false Owners: Account 4 sold this device, and it belonged to account 3.", fmt.Sprintf("/v1/devices/%x/owners", saw), `"from":"3"`, `"from":"4"`},
 		{plug, "false Description: The description was changed", fmt.Sprintf("/v1/things/%x", d.TDHash), "Kitchen", "Kitshen"},
 		{plug, "What this portal says of the beginning of the marketplace does not fit its fingerprint.", "/v1/genesis", "verify: ", "verify: 0"},
+		{plug, "The keys of the validators cannot be read.", "/v1/epochs", `"faults":1`, `"faults":-4294967295`},
 	}
 	portal := f.portal()
 	mux, lie := http.NewServeMux(), atomic.Int32{}

@@ -34,7 +34,9 @@ export async function trusted() {
   };
   const { founders } = await get(`/v1/epochs?from=${Number.MAX_SAFE_INTEGER}`);
   if (founders.faults !== fresh.faults || founders.keys.join() !== fresh.keys.join()) { // restored from a backup: the fingerprint covers its keys
-    Object.assign(fresh, founders);
+    const { faults, keys } = founders;
+    if (!Number.isInteger(faults) || faults < 0 || !keys.every(key => typeof key === 'string' && /^[0-9a-f]{64}$/.test(key))) throw new Problem('The keys of the validators cannot be read.');
+    Object.assign(fresh, { faults, keys });
     fresh.fingerprint = hex(await sha(unhex(fresh.genesis), number(fresh.faults, 4), ...fresh.keys.map(unhex)));
   }
   if (fresh.keys.length <= 3 * fresh.faults) throw new Problem('The keys of the validators cannot be read.');
