@@ -108,15 +108,21 @@ func printCertificates(w IO, s *deploy.Certificates) error {
 		}
 		fmt.Fprintf(w.Out, "%-12s %-11s %s\n", x.Name, ends, note)
 	}
+	copies := false
 	for _, x := range s.Nodes {
 		if x.Machine != "" && (x.Renewed || x.Waits != "") {
 			fmt.Fprintf(w.Out, "copy %s to %s, into the directory of its node.yaml\n", x.File, x.Machine)
+			copies = true
 		}
 	}
 	for _, x := range s.Nodes {
 		if x.Machine != "" && s.Behind(&x) {
 			fmt.Fprintf(w.Out, "copy %s to %s, beside its cluster.yaml\n", s.Authorities[0].File, x.Machine)
+			copies = true
 		}
+	}
+	if copies {
+		fmt.Fprintln(w.Out, "edgebft cluster deploy copies these")
 	}
 	return nil
 }

@@ -221,7 +221,11 @@ func printResult(w IO, r *result.Result) error {
 			[]string{"trace hash", r.Sim.TraceHash})
 	}
 	if x := r.Real; x != nil {
-		rows = append(rows, []string{"fsync, MACs", fmt.Sprintf("%s (%s), %s", x.Fsync, x.LogFS, x.MAC)},
+		fsync := x.Fsync
+		if x.LogFS != "" { // it is not known of replicas on other machines
+			fsync += " (" + x.LogFS + ")"
+		}
+		rows = append(rows, []string{"fsync, MACs", fsync + ", " + x.MAC},
 			[]string{"machine busy, by others", fmt.Sprintf("%s, %s of %d cores; %d threads per replica", percent(x.HostPermille), percent(x.OthersPermille), x.Cores, x.Threads)},
 			[]string{"executions compared", fmt.Sprintf("%d of %d positions", x.Compared, x.Positions)})
 		if r.Cost.CPUMSPerReq != nil {

@@ -3,8 +3,8 @@
 package node
 
 import (
-	"cmp"
 	"slices"
+	"sort"
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -42,7 +42,7 @@ func (x *System) Committee(r *epoch.Record) *market.Committee {
 		}
 		c.Seats = append(c.Seats, seat)
 	}
-	slices.SortFunc(c.Seats, func(a, b market.Seat) int { return cmp.Compare(a.Replica, b.Replica) })
+	sort.Slice(c.Seats, func(i, j int) bool { return c.Seats[i].Replica < c.Seats[j].Replica })
 	return c
 }
 

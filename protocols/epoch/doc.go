@@ -54,7 +54,7 @@
 //     With the link it would forget the log, and the state that the others count on. Without a log there is nothing to wait for.
 //   - A message that passed admission before its epoch was known is dropped: nobody could check its parts.
 //   - Votes for the last blocks of an epoch come too late. The members who stay sign those blocks again in the next one.
-//   - Version 2 changes nothing before its first epoch has begun: programs that do not speak it still sign the end of the one before.
+//   - Version 2 changes no state before its first epoch has begun: programs that do not speak it still sign the end of the one before.
 //   - Clients of one process check each link once, and have one copy of it.
 //   - Signatures of this package are checked with the keys in the record of their epoch, whatever the host knows. Those under the end of an epoch go
 //     by the cluster's rule for signatures, so that long chains are checked in batches.

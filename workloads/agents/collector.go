@@ -3,9 +3,9 @@
 package agents
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -271,12 +271,20 @@ func (c *Collector) signed(i int, r *ClockReport) bool {
 	})
 }
 
+// reached is the last tick that a correct clock was heard to have signed.
+func (c *Collector) reached() uint64 {
+	ticks := make([]uint64, len(c.heard))
+	for i := range c.heard {
+		ticks[i] = c.heard[i].Tick
+	}
+	slices.Sort(ticks)
+	return ticks[len(ticks)-c.cfg.Weak]
+}
+
 // catchUp joins a correct clock that is ahead. The readings there lie past the
 // ledger time that they were asked for, so the lowest of them stands in for it.
 func (c *Collector) catchUp() {
-	heard := slices.Clone(c.heard)
-	slices.SortFunc(heard, func(a, b ClockReport) int { return cmp.Compare(b.Tick, a.Tick) })
-	t := heard[c.cfg.Weak-1].Tick
+	t, heard := c.reached(), c.heard
 	if t <= c.tick {
 		return
 	}
@@ -302,10 +310,10 @@ func (c *Collector) chosen() []Report {
 		}
 	}
 	if c.stuck {
-		slices.SortStableFunc(reports, func(a, b Report) int { return cmp.Compare(b.Time, a.Time) })
+		sort.SliceStable(reports, func(i, j int) bool { return reports[i].Time > reports[j].Time })
 	}
 	reports = reports[:min(len(reports), c.cfg.Quorum)]
-	slices.SortFunc(reports, func(a, b Report) int { return cmp.Compare(a.Replica, b.Replica) })
+	sort.Slice(reports, func(i, j int) bool { return reports[i].Replica < reports[j].Replica })
 	return reports
 }
 
@@ -412,7 +420,7 @@ func (c *Collector) decided(v Verdict) {
 // median is the ledger time that the submitted readings stand for.
 func (c *Collector) median() uint64 {
 	reports := c.chosen()
-	slices.SortFunc(reports, func(a, b Report) int { return cmp.Compare(a.Time, b.Time) })
+	sort.Slice(reports, func(i, j int) bool { return reports[i].Time < reports[j].Time })
 	return reports[c.cfg.Median].Time
 }
 

@@ -3,8 +3,6 @@
 package agents
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -75,9 +73,7 @@ func (c *Collector) overhear(i int, m *ClockReport) {
 		return
 	}
 	c.heard[i] = *m
-	heard := slices.Clone(c.heard)
-	slices.SortFunc(heard, func(a, b ClockReport) int { return cmp.Compare(b.Tick, a.Tick) })
-	if t := heard[c.cfg.Weak-1].Tick; t > c.reserve.newest {
+	if t := c.reached(); t > c.reserve.newest {
 		c.reserve.newest, c.reserve.news = t, c.env.Now()
 	}
 }
