@@ -14,7 +14,8 @@ help: ## list the targets
 build: ## build the lab tool into bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/...
 
-# Functions that no request passes are not inlined in the daemon for small machines.
+# Functions that no request passes are not inlined in the daemon for small machines. Such code sorts with sort.Slice: each type that
+# slices.SortFunc meets costs 9 kB.
 cold = go.yaml.in/yaml/v3 github.com/VictoriaMetrics/... regexp/... net/http/... mime/... encoding/json encoding/csv \
 	$(addprefix github.com/edgebft/edgebft/,experiments/scenario experiments/evidence internal/strict netsim/topology workloads workloads/mix workloads/replay workloads/market/founding)
 

@@ -3,7 +3,6 @@
 package topology
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"embed"
 	"encoding/binary"
@@ -13,6 +12,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -262,7 +262,7 @@ func (p *parser) changes(t *Topology, top strict.Fields) {
 			t.Changes = append(t.Changes, Change{At: at, From: d[0], To: d[1], Path: path})
 		}
 	}
-	slices.SortStableFunc(t.Changes, func(a, b Change) int { return cmp.Compare(a.At, b.At) })
+	sort.SliceStable(t.Changes, func(i, j int) bool { return t.Changes[i].At < t.Changes[j].At })
 }
 
 // directions returns the (from, to) pairs that an entry is about.

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -117,7 +118,9 @@ func formerSegments(dir string) ([]formerSegment, error) {
 			list = append(list, s)
 		}
 	}
-	slices.SortFunc(list, func(a, b formerSegment) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.id, b.id)) })
+	sort.Slice(list, func(i, j int) bool {
+		return cmp.Or(cmp.Compare(list[i].first, list[j].first), cmp.Compare(list[i].id, list[j].id)) < 0
+	})
 	return list, err
 }
 

@@ -31,6 +31,8 @@ type observer struct {
 type watched struct {
 	group protocols.Group
 	all   []protocols.Observer
+	// again has the replicas that have started again since they said something in this epoch. One that lost its disk comes back through the earlier ones.
+	again, heard map[protocols.NodeID]bool
 }
 
 var (
@@ -60,6 +62,7 @@ func (o *observer) of(epoch uint64) *watched {
 	c := *o.cfg
 	c.N, c.F, c.Replicas = len(g), r.f, protocols.Replicas(len(g))
 	w := &watched{group: g, all: o.entry.Observers(&c, by(o.correct))}
+	w.again, w.heard = make(map[protocols.NodeID]bool), make(map[protocols.NodeID]bool)
 	for _, a := range w.all {
 		if l, ok := a.(protocols.LiarObserver); ok && o.lies != nil {
 			l.Liars(by(o.lies))
@@ -103,8 +106,9 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 	}
 	own := *ev
 	own.Path, own.Peer = inside(n, ev.Path), rankOf(w.group, ev.Peer)
-	if o.anew[node] {
+	if w.heard[node] = true; o.anew[node] || w.again[node] {
 		delete(o.anew, node)
+		delete(w.again, node)
 		for _, a := range w.all {
 			if r, ok := a.(interface{ Restarted(protocols.NodeID) }); ok {
 				r.Restarted(rank)
@@ -170,6 +174,11 @@ func (o *observer) Restarted(node protocols.NodeID) {
 		o.anew = make(map[protocols.NodeID]bool)
 	}
 	o.anew[node] = true
+	for _, w := range o.epochs {
+		if w != nil && w.heard[node] {
+			w.again[node] = true
+		}
+	}
 }
 
 // Stopped implements the interface of the simulator.
