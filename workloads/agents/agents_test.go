@@ -417,3 +417,21 @@ func TestTimeGoesOnAfterEverybodyStartedAnew(t *testing.T) {
 	require.Greater(t, c.bank.tick, uint64(100_004))
 	require.LessOrEqual(t, c.bank.verdicts[Passed], behind)
 }
+
+// So it does where the ledger cannot be asked how far it is.
+func TestTheLastTickIsSearchedFor(t *testing.T) {
+	for _, last := range []uint64{3, 4, 5, 6, 7, 12, 13, 100_000} {
+		c := newCluster(t, 1, 1, time.Second, none)
+		asking := c.coll.build
+		c.coll.build = func() protocols.Node {
+			k := asking().(*Collector)
+			k.cfg.Ledger.Ask = nil
+			return k
+		}
+		c.bank.tick = last
+		c.startAll()
+		c.play(10 * time.Second)
+		require.Greater(t, c.bank.tick, last+4)
+		require.Less(t, c.bank.verdicts[Passed]+c.bank.verdicts[Early], 40)
+	}
+}

@@ -85,6 +85,7 @@ type Collector struct {
 	stuck   bool // the readings of this tick did not advance time
 	passed  int  // ticks in a row that were applied before
 	reading bool // the ledger is asked how far it is
+	search  *search // for the same, where it cannot be asked
 	began   protocols.Time
 	synced  bool // the tick before was sent by this collector, and applied
 	timer   protocols.TimerID
@@ -358,9 +359,12 @@ func (c *Collector) complete(r protocols.Completion) {
 	if r.ID != ownID|c.ours {
 		c.outer.Complete(r)
 	} else {
-		if c.reading {
+		switch {
+		case c.reading:
 			c.learn(r.Result)
-		} else {
+		case c.search != nil:
+			c.probed(c.cfg.Ledger.Verdict(r.Result))
+		default:
 			c.decided(c.cfg.Ledger.Verdict(r.Result))
 		}
 	}
@@ -402,6 +406,11 @@ func (c *Collector) decided(v Verdict) {
 		if c.passed >= behind && c.cfg.Ledger.Ask != nil {
 			c.reading, c.ready = true, c.cfg.Ledger.Ask
 			return // pump follows
+		}
+		if c.passed >= behind {
+			c.search = &search{passed: c.tick - 1}
+			c.probe()
+			return
 		}
 	case Early:
 		c.synced = false

@@ -36,7 +36,7 @@ type Ledger struct {
 	// Verdict interprets its result.
 	Verdict func(result []byte) Verdict
 	// Ask is an operation that reads how far ledger time is, and Answer interprets its result: the last tick and the time.
-	// Without them a collector that begins behind the ledger, and finds clocks that have started anew too, goes on tick by tick.
+	// Without them a collector that begins behind the ledger, and finds clocks that have started anew too, searches for its last tick with ticks that have no reports.
 	Ask    []byte
 	Answer func(result []byte) (tick, now uint64, ok bool)
 }
