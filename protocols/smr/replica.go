@@ -231,7 +231,9 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		return
 	}
 	if e.Path != x.env.Path() {
-		return // of an instance that is not here
+		if _, notice := m.(*protocols.Notice); !notice { // those are for the whole node, however deep this replica is in it
+			return // of an instance that is not here
+		}
 	}
 	switch m := m.(type) {
 	case *protocols.Request:

@@ -82,9 +82,9 @@ type Collector struct {
 	// heard is the last report that each clock was heard to have signed.
 	heard   []ClockReport
 	asking  bool
-	stuck   bool // the readings of this tick did not advance time
-	passed  int  // ticks in a row that were applied before
-	reading bool // the ledger is asked how far it is
+	stuck   bool    // the readings of this tick did not advance time
+	passed  int     // ticks in a row that were applied before
+	reading bool    // the ledger is asked how far it is
 	search  *search // for the same, where it cannot be asked
 	began   protocols.Time
 	synced  bool // the tick before was sent by this collector, and applied
