@@ -175,10 +175,12 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 			x.onReq(e, m)
 		}
 	case *Panic:
-		switch {
-		case x.gone:
+		if x.gone {
 			x.late(e.From)
-		case e.From.IsClient():
+		}
+		// Clients are helped out of earlier instances also when the epoch has ended here. Their requests make a replica that lacks the end suspect a
+		// primary that keeps it back.
+		if e.From.IsClient() && (!x.gone || m.Instance < x.number) {
 			x.onPanic(e.From, m)
 		}
 	case *Here:
