@@ -22,6 +22,19 @@
 // the host's own words come first, votes before requests, bulk last, so that a flood of
 // requests delays no vote.
 //
+// # What is done for speed
+//
+// No protocol sees any of this, and no paper has it:
+//
+//   - What a node says at once to several clients of one process goes in a bundle with one MAC, which covers every message and its receiver. The
+//     process holds the keys of all these clients, so a MAC for each would prove no more.
+//   - The signatures of all frames that were read at once are checked together, where the cluster's rule is auth.Batch. That rule gives one verdict
+//     whether a signature is checked alone or with others.
+//   - Signatures that a handler will probably check are checked with them (protocols.MessageType.Likely). The handler still asks, and finds the
+//     answer in auth.Known, which holds good signatures only.
+//   - A frame is not encoded again to see whether it is canonical: the decoders refuse every other encoding.
+//   - Records of several steps share one sync. Nothing that follows from a record leaves before that.
+//
 // # Who may do what
 //
 // Every process has a certificate of the cluster's authority and a key that the [Directory]

@@ -86,6 +86,8 @@
 //  18. Members change by package epoch. The master's order decides: all instances end with the change, and f+1
 //     new ones begin empty. What only a backup had ordered is ordered again. A new member votes in all
 //     instances at once, and executes when it has a state.
+//  19. A node checks a client's signature once, though verification and propagation both ask: its host remembers good signatures by signer
+//     and digest (auth.Known). A request with another body has another digest, and a bad signature is never remembered.
 //
 // What it is not: there are no separate network interfaces (hosts give each peer a queue and
 // a budget of its own), and no change of the master instance.

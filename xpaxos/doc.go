@@ -45,6 +45,9 @@
 //   - A replica that gets a batch by lazy replication does not check the signatures of the clients. The digest that
 //     t+1 active replicas have signed covers them, and one of these is correct and has checked them: if all were
 //     faulty, that would be anarchy.
+//   - The clients of one process check the COMMIT of a batch once: their host remembers good signatures by signer and digest (auth.Known). Each
+//     client still checks the way from its own reply to the signed root.
+//   - Several slots are in flight (option pipeline). Each is signed and logged as if it were alone, and they are committed in order.
 //   - Entries enter the commit log in the order of the slots, so that no log has holes; a slot
 //     that no log of a view change has is filled with an empty batch all the same.
 //   - A VIEW-CHANGE carries the proof of the sender's last stable checkpoint and the digests of

@@ -14,7 +14,7 @@ import (
 // Known remembers the signatures that were found good last, for all nodes of a process. Many messages bring one that
 // is known: the vote for a batch answers each of its clients, and a request comes from its client and from other
 // replicas. A check costs a hundred times as much as looking it up. Nothing but a good signature of this very digest gets
-// in, and keys do not change while a process runs.
+// in. A replica gets another key with an epoch, and what it signs is bound to that.
 type Known struct {
 	mu    sync.Mutex
 	slots []signed // each signature has one place, which the last one takes

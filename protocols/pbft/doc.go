@@ -109,6 +109,8 @@
 //     resend period: otherwise an overloaded cluster does nothing but check signatures.
 //  22. A replica that left a view alone is followed into the next one after a while: it could
 //     not come back by itself (followLoner). The paper leaves it there until others leave, too.
+//  23. A batch may wait to fill while none is in flight (option idle_delay), so that fewer are synced. The paper lets a primary propose when it
+//     likes; the wait is half of the time-out at most, so that no backup suspects it for that.
 //
 // What it is not: no read-only optimisation, no proactive key refreshment. Members and their keys change through package epoch.
 package pbft
