@@ -22,5 +22,6 @@
 //
 // The file ledger in its directory holds the copy and the receipts of the last transactions. It is written every minute and at the
 // end; after a crash the portal goes on from there, and fetches what came later. A file that is damaged, or missing, costs
-// nothing but time: the portal takes the state of a validator, which a certificate covers.
+// nothing but time: the portal takes the state of a validator, which a certificate covers. The file epochs says how the validators have
+// changed: at the next start all whom the files of the cluster name may have left.
 package portal

@@ -16,7 +16,7 @@ chain: %d                   # a random number; everybody's entry is made for it
 validators: [north, east, south, west]  # who runs the replicas: 3f+1, so that f of them may fail
 admin_quorum: 2                         # so many administrators change parameters together
 accounts:
-  # Validators and administrators can never be added later, all others can.
+  # Administrators can never be added later, all others can. Together they decide who the validators are.
   - {name: ann, roles: [administrator]}
   - {name: ben, roles: [administrator]}
   - {name: cem, roles: [administrator]}

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Check says what would make the ledger unusable. The roles of validators and administrators can
-// never be given later, so they must be right here.
+// Check says what would make the ledger unusable. The role of an administrator can
+// never be given later, so it must be right here.
 func (f *File) Check() error {
 	for _, check := range []func() error{f.checkValidators, f.checkAccounts, f.checkRoles, f.checkParams, f.checkModels} {
 		if err := check(); err != nil {
