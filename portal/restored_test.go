@@ -55,14 +55,7 @@ func TestRestoredMarketplace(t *testing.T) {
 	})
 	require.NoError(t, err)
 	next := *w
-	next.Cluster, err = deploy.Open(dir, node.Catalog())
-	require.NoError(t, err)
-	require.NoError(t, next.Up(ctx, w.program))
-	t.Cleanup(func() {
-		end, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		require.NoError(t, next.Down(end, true))
-	})
+	next.up(dir)
 	there := next.portal(0)
 	require.Equal(t, before, there.get(to)["balance"])
 	status, problem, err := there.do(http.MethodPost, "/v1/transactions", lost)

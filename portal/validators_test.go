@@ -249,14 +249,7 @@ func (w *world) restoredAfterChanges(t *testing.T, g *gate, device market.ID, he
 	require.NoError(t, os.CopyFS(filepath.Join(dir, deploy.PortalName(0), "things"), os.DirFS(filepath.Join(g.dir, "things"))))
 	next := *w
 	next.t = t
-	next.Cluster, err = deploy.Open(dir, node.Catalog())
-	require.NoError(t, err)
-	require.NoError(t, next.Up(ctx, w.program))
-	t.Cleanup(func() {
-		end, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		require.NoError(t, next.Down(end, true))
-	})
+	next.up(dir)
 	there, account := next.portal(0), fmt.Sprintf("/v1/accounts/%d", heir)
 	there.timePasses(400)
 	before := there.number(account, "balance")

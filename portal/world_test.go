@@ -92,7 +92,16 @@ func newWorld(t testing.TB, change func(*founding.File), set ...string) *world {
 	require.NoError(t, deploy.Init(dir, deploy.InitOptions{
 		Scenario: s, Host: "127.0.0.1", Metrics: true, Fsync: "always", Log: "info", Now: time.Now(), Genesis: f, Portals: 3, Seeds: seeds,
 	}))
-	w.Cluster, err = deploy.Open(dir, catalog)
+	w.up(dir)
+	return w
+}
+
+// up starts the validators of the cluster in a directory, which run until the test ends.
+func (w *world) up(dir string) {
+	t := w.t
+	t.Helper()
+	var err error
+	w.Cluster, err = deploy.Open(dir, node.Catalog())
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -102,7 +111,6 @@ func newWorld(t testing.TB, change func(*founding.File), set ...string) *world {
 		defer cancel()
 		require.NoError(t, w.Down(end, true))
 	})
-	return w
 }
 
 // long leaves a test out where the race detector runs: the others start the same goroutines.
