@@ -293,3 +293,22 @@ func TestRestoredWithSomeFounders(t *testing.T) {
 		require.Equal(t, v.Account, next.Restored.Accounts[i])
 	}
 }
+
+// Nobody has signed who the files in a backup say the administrators are. Whoever changes them gets no power over the restored marketplace.
+func TestRestoreTakesProvenAdministrators(t *testing.T) {
+	long(t)
+	w := newWorld(t, hasty)
+	w.portal(0).timePasses(100)
+	path, stranger := w.Path(node.ClusterFile), node.Key{1}
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(path, []byte(strings.ReplaceAll(string(text), w.Administrators[0].String(), stranger.String())), 0o600))
+	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
+	_, err = w.Backup(t.Context(), file, deploy.BackupOptions{})
+	require.NoError(t, err)
+	_, err = deploy.Restore(file, dir, node.Catalog(), deploy.RestoreOptions{Anchor: w.Anchor(), Host: "127.0.0.1", Fsync: "always", Log: "info", Now: time.Now()})
+	require.NoError(t, err)
+	next, err := deploy.Open(dir, node.Catalog())
+	require.NoError(t, err)
+	require.Equal(t, w.Administrators, next.Administrators)
+}

@@ -93,10 +93,12 @@ func (c *Cluster) Fingerprint() [sha256.Size]byte {
 // inherit notes what a restored cluster has to know of the last epoch of the old one: who administered it, and the validators of a ledger if
 // they have changed. Founders who were still there keep their places; those who joined later give their accounts to the other places.
 func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
-	for _, key := range last.Administrators {
-		r.administrators = append(r.administrators, node.Key(key))
+	if last.Epoch > 0 { // members have signed that record; the first one is what the files of the backup say
+		for _, key := range last.Administrators {
+			r.administrators = append(r.administrators, node.Key(key))
+		}
+		r.approvals = int(last.Need)
 	}
-	r.approvals = int(last.Need)
 	x, err := node.NewSystem(old.Cluster, old.Resolved())
 	if err != nil {
 		return err
