@@ -141,8 +141,9 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 		r.certified(c)
 		return
 	}
-	// Clients are told of new blocks by all replicas that they asked (see Replica.stream); the first one will do.
-	if from != r.at && r.found == nil && r.env.Self().IsClient() {
+	// Clients are told of new blocks by all replicas that they asked (see Replica.stream); the first one will do. A later block than the
+	// next one may be meant for an earlier life of this client, and does not show that its sender lacks anything.
+	if from != r.at && r.found == nil && c.Applied <= r.after+r.Block && r.env.Self().IsClient() {
 		r.at = from
 	}
 	if from != r.at || c.Applied <= r.after || int(m.From) != len(r.requests) {
