@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"path/filepath"
+	"sync"
 
 	"github.com/hashicorp/raft"
 	raftwal "github.com/hashicorp/raft-wal"
@@ -37,10 +38,13 @@ const (
 // may have acknowledged.
 type exact struct {
 	*raftwal.WAL
-	meta    *walfiles.Meta
+	meta *walfiles.Meta
+	host protocols.NativeHost
+
+	// The library appends in one goroutine and compacts in another. Both act on where the log ends.
+	mu      sync.Mutex
 	givenUp uint64
 	place   *walfiles.Level // nil if nothing is synced
-	host    protocols.NativeHost
 }
 
 // follow begins to keep the place of a log, which is that of the server of this life.
@@ -83,6 +87,8 @@ func (e *exact) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	first, err := e.FirstIndex()
 	if err != nil {
 		return err
@@ -105,6 +111,8 @@ func (e *exact) StoreLogs(logs []*raft.Log) error {
 // DeleteRange implements raft.LogStore. Entries at the end are given up, those at the beginning are
 // in a snapshot.
 func (e *exact) DeleteRange(from, to uint64) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	first, err := e.FirstIndex()
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
@@ -134,4 +135,36 @@ func TestGivenUpEntriesAreNotLost(t *testing.T) {
 	_, err := readDisk(dir, hclog.NewNullLogger())
 	require.ErrorIs(t, err, types.ErrCorrupt)
 	require.ErrorContains(t, err, "1 more had been durable")
+}
+
+// The library compacts while it appends, and the snapshot may cover the whole log. The race detector judges this.
+func TestCompactionBesideAppends(t *testing.T) {
+	d, err := readDisk(t.TempDir(), hclog.NewNullLogger())
+	require.NoError(t, err)
+	lib := &library{host: silent{}}
+	_, _, _, err = lib.stores(d, 0, 4, hclog.NewNullLogger())
+	require.NoError(t, err)
+	e := lib.files[0].(*exact)
+	const entries = 60
+	stored := make(chan uint64, entries)
+	var compactor errgroup.Group
+	compactor.Go(func() error {
+		for index := range stored {
+			if err := e.DeleteRange(1, index); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	for index := uint64(1); index <= entries; index++ {
+		require.NoError(t, e.StoreLog(&raft.Log{Index: index, Term: 1, Data: []byte("entry")}))
+		stored <- index
+	}
+	close(stored)
+	require.NoError(t, compactor.Wait())
+	last, err := e.LastIndex()
+	require.NoError(t, err)
+	require.Zero(t, last, "nothing is left")
+	require.Positive(t, e.givenUp)
+	require.NoError(t, e.Close())
 }

@@ -156,6 +156,9 @@ func (c *cluster) start(i int) {
 	if c.change != nil {
 		c.change(&cfg)
 	}
+	c.mu.Lock()
+	c.executed[i] = 0 // what an earlier life reached says nothing about this one, not even that it has started
+	c.mu.Unlock()
 	h, err := nettcp.New(cfg)
 	require.NoError(c.t, err)
 	require.NoError(c.t, h.AddReplica(nettcp.ReplicaSpec{New: func() []protocols.Node {
