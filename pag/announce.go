@@ -41,6 +41,13 @@ func (n *Node) onEpoch(from protocols.NodeID, m *Epoch) {
 	}
 }
 
+// Seat gives the node another Config.Committee and Config.Faulty. What the old committee has announced in part is forgotten.
+func (n *Node) Seat(committee protocols.Group, faulty int) {
+	own := *n.Config
+	own.Committee, own.Faulty = committee, faulty
+	n.Config, n.announced = &own, nil
+}
+
 // Announce tells the node of the next epoch; a node that embeds it may call this within a handler instead
 // of having the committee send it. The epoch counts from its first round on. A node that learns
 // of it later than that stays away until the one after: it has done things that the others

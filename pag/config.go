@@ -62,6 +62,17 @@ type Certified struct {
 	// Judge returns what checks the proof of a payload, for one node: it may remember what it
 	// has seen, but all must judge alike.
 	Judge func() func(a protocols.Auth, payload, proof []byte) error
+	// Signed is for content of which not all nodes can judge the whole proof alike. Its source signs content and proof then, so that nobody else
+	// can make them up. The signature stands behind the proof: see ProofOf.
+	Signed bool
+}
+
+// ProofOf returns the proof that Produce gave for an update.
+func (c *Certified) ProofOf(u *Update) []byte {
+	if !c.Signed {
+		return u.Proof
+	}
+	return u.Proof[:max(len(u.Proof)-protocols.SignatureSize, 0)]
 }
 
 // Piece is content with its proof, and a number below MaxUpdates which its maker chooses.

@@ -39,6 +39,14 @@ func (n *Node) Members() []protocols.NodeID {
 	return n.plans[len(n.plans)-1].Members
 }
 
+// Sources returns those of the present round; none if the node does not know its epoch.
+func (n *Node) Sources() []protocols.NodeID {
+	if p := n.plan(n.round); p != nil {
+		return p.Sources
+	}
+	return nil
+}
+
 // Epoch returns the latest epoch that the node knows; it may not have begun.
 func (n *Node) Epoch() *Epoch { return n.plans[len(n.plans)-1].Epoch }
 

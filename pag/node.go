@@ -389,6 +389,9 @@ func (n *Node) produce(x *round) {
 	if n.Certified != nil {
 		for _, p := range n.Certified.Produce(n.self, x.number) {
 			u := &Update{Source: n.self, Created: x.number, Index: p.Index, Payload: p.Payload, Proof: p.Proof}
+			if n.Certified.Signed {
+				u.Proof = slices.Concat(p.Proof, n.auth.Sign(TagUpdate, u.vouched(n.auth, p.Proof)))
+			}
 			w.items = append(w.items, owedItem{held: &held{Update: u}, count: 1})
 		}
 	} else {

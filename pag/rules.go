@@ -190,7 +190,14 @@ func (r *rules) genuine(u *Update) bool {
 		if r.judge == nil {
 			r.judge = r.Certified.Judge()
 		}
-		return r.judge(r.auth, u.Payload, u.Proof) == nil
+		proof := r.Certified.ProofOf(u)
+		if r.Certified.Signed {
+			p := u.part(r.auth, r.path)
+			if p.Digest, p.Proof = u.vouched(r.auth, proof), u.Proof[len(proof):]; !r.auth.VerifyPart(&p, 0, 0) {
+				return false
+			}
+		}
+		return r.judge(r.auth, u.Payload, proof) == nil
 	}
 	p := u.part(r.auth, r.path)
 	return r.auth.VerifyPart(&p, 0, 0)

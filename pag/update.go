@@ -55,3 +55,9 @@ func (u *Update) buffered(h protocols.Hasher, s sethash.Scheme) sethash.Update {
 func (u *Update) part(h protocols.Hasher, path string) protocols.Part {
 	return protocols.Part{Kind: protocols.PartSignature, Signer: u.Source, Path: path, Type: TagUpdate, Digest: u.digest(h), Proof: u.Proof}
 }
+
+// vouched is what a source signs of an update with a proof of its own.
+func (u *Update) vouched(h protocols.Hasher, proof []byte) protocols.Digest {
+	d := u.digest(h)
+	return digest(h, func(t text) text { return t.digest(d).bytes(proof) })
+}

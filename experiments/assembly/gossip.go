@@ -75,7 +75,7 @@ func (a *Assembly) follow(app func() protocols.Application) (func() protocols.Ap
 	genesis := *g.Config.Genesis
 	genesis.Sources = agents
 	g.Config.Genesis, g.Config.Committee, g.Config.Faulty = &genesis, nil, 0
-	g.Sources = make([]protocols.Node, s.N)
+	g.Sources = make([]protocols.Node, s.Machines())
 	g.Blocks = &blocks.Config{
 		N: s.N, F: s.F, Block: uint64(a.Config.Options.Int(scenario.BlockOption)), Validators: agents,
 		Gossip: g.Config, Piece: int(g.way.PieceBytes), NewApplication: app,
@@ -85,7 +85,10 @@ func (a *Assembly) follow(app func() protocols.Application) (func() protocols.Ap
 		g.Blocks.Roster = r
 		g.Blocks.NewApplication = func() protocols.Application { return roster.NewLedger(r, app()) }
 	}
-	a.Config.Readers = agents
+	a.Config.Readers = scenario.Validators(s.Machines())
+	if a.turns != nil {
+		g.Blocks.Members = &blocks.Members{Founding: a.turns.founding, Validators: a.Config.Readers}
+	}
 	return g.Blocks.NewApplication, g.Blocks.Check()
 }
 

@@ -21,6 +21,9 @@ type turnovers struct {
 	next    int
 	open    bool
 	refused []string
+
+	founding *epoch.Record
+	links    []epoch.Link // the most that any node knows
 }
 
 var _ protocols.Restarter = (*turnovers)(nil)
@@ -35,7 +38,12 @@ func (a *Assembly) changeMembers() error {
 		faults = max(faults, c.F)
 	}
 	processes := s.ClientProcesses()
-	entry, err := epoch.Of(a.Entry, founding, epoch.Options{MaxFaults: faults, Beside: func(client protocols.NodeID) protocols.NodeID {
+	entered := func(_ *epoch.Record, links []epoch.Link) {
+		if len(links) > len(t.links) {
+			t.links = links
+		}
+	}
+	entry, err := epoch.Of(a.Entry, founding, epoch.Options{MaxFaults: faults, Prepare: a.seat, Entered: entered, Beside: func(client protocols.NodeID) protocols.NodeID {
 		for _, p := range processes {
 			if first := protocols.FirstClient + protocols.NodeID(p.First); client >= first && client < first+protocols.NodeID(p.Count) {
 				return first
@@ -51,7 +59,31 @@ func (a *Assembly) changeMembers() error {
 		return err
 	}
 	a.Entry, a.Kernel.Table, a.turns = entry, app.Table(entry, false), t
+	if t.founding = founding; s.Gossip != nil {
+		a.Kernel.Table = withGossip(a.Kernel.Table)
+	}
 	return nil
+}
+
+// seat tells an application that keeps the membership of a gossip who the validators are.
+func (a *Assembly) seat(app protocols.Application, r *epoch.Record) {
+	if a.Gossip != nil {
+		a.Gossip.Blocks.Prepare(app, r)
+	}
+}
+
+// Prepare tells an application that replays the order what the replicas told theirs for the request at an index.
+func (a *Assembly) Prepare(app protocols.Application, index uint64) {
+	if a.turns == nil || a.Gossip == nil {
+		return
+	}
+	r := a.turns.founding
+	for i := range a.turns.links {
+		if l := &a.turns.links[i]; l.Applied < index {
+			r = &l.Record
+		}
+	}
+	a.seat(app, r)
 }
 
 // operator adds the client that asks for the changes.

@@ -8,13 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/pag/blocks"
 )
 
 // Edge nodes follow the marketplace of the committee: every honest one has each block by the deadline
 // and the same state as all others, free riders are excluded by order, whatever one validator does.
 // The full size is in the suite pag.
 func TestGossipOfBlocks(t *testing.T) {
-	const blocks = `{protocol: pbft, f: 1, duration: 4s, workload: {app: market, kind: open, rate: 100/s}, options: {block: 25},
+	const base = `{protocol: pbft, f: 1, duration: 4s, workload: {app: market, kind: open, rate: 100/s}, options: {block: 25},
 		gossip: {content: blocks, nodes: 30, free_riders: 20%}`
 	for _, x := range []struct {
 		name, text string
@@ -24,7 +26,7 @@ func TestGossipOfBlocks(t *testing.T) {
 		{"a validator that is down", `, faults: [{kind: crash, at: 1s, nodes: [2]}]}`},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			r := simulate(t, blocks+x.text, Options{}).Result
+			r := simulate(t, base+x.text, Options{}).Result
 			state, why := r.Judge()
 			require.Equal(t, result.OK, state, why)
 			g := r.Gossip
@@ -38,4 +40,38 @@ func TestGossipOfBlocks(t *testing.T) {
 			require.Positive(t, g.SourceKbps)
 		})
 	}
+}
+
+// Every founding replica is replaced and switched off, and the cluster grows. Edge nodes check the chain of epochs and go on, also those that were
+// away all the while. A member that cheats late is excluded by validators that no edge node knew at first.
+func TestGossipFollowsTheMembers(t *testing.T) {
+	const turnover = `{protocol: pbft, f: 1, duration: 16s, workload: {app: market, kind: open, rate: 30/s}, options: {block: 25}, gossip: {content: blocks, nodes: 16, deadline: 20},
+		membership: {changes: [{at: 1s, join: [4], leave: [0]}, {at: 3s, join: [5], leave: [1]}, {at: 5s, join: [6], leave: [2]},
+			{at: 7s, join: [7], leave: [3]}, {at: 9s, join: [8, 9, 10], f: 2}]},
+		faults: [{kind: crash, at: 2s, nodes: [0]}, {kind: crash, at: 4s, nodes: [1]}, {kind: crash, at: 6s, nodes: [2]}, {kind: crash, at: 8s, nodes: [3]},
+			{kind: pause, at: 500ms, for: 10s, nodes: [m5]}, {kind: crash, at: 1s, for: 10s, nodes: [m6]}],
+		adversaries: [{nodes: [m3], attack: refuse, options: {after: 12s}}]}`
+	s, err := scenario.Parse("test.yaml", []byte(turnover))
+	require.NoError(t, err)
+	require.NoError(t, s.Resolve(Catalog()))
+	x := newRun(s, Options{})
+	require.NoError(t, x.build(Catalog()))
+	out, err := x.play(t.Context())
+	require.NoError(t, err)
+	state, why := out.Result.Judge()
+	require.Equal(t, result.OK, state, why)
+	g := out.Result.Gossip
+	require.Greater(t, g.Updates, int64(15))
+	require.Equal(t, result.Delivery{Mean: 1e6, Least: 1e6}, g.Delivery, "by the deadline")
+	require.True(t, g.Blocks.Roots)
+	require.Zero(t, g.Verdicts.Wrong)
+	for _, m := range []int{0, 5, 6} {
+		_, at := x.Gossip.Members[m].(*blocks.Edge).State()
+		require.EqualValues(t, 5, at.Epoch, "member %d", m)
+	}
+	epochs := x.Gossip.Sources[10].(*blocks.Validator).Epochs()
+	last := epochs[len(epochs)-1]
+	require.EqualValues(t, scenario.Validators(11)[4:], last.Sources)
+	require.Len(t, last.Members, 15, "those that were away are back")
+	require.NotContains(t, last.Members, scenario.FirstMember+3)
 }

@@ -201,7 +201,7 @@ func (x *run) observers() []protocols.Observer {
 	}
 	if s.Checks.Linearizability {
 		scheme := netsim.AppSchemeOf(&x.Kernel)
-		hc := observe.HistoryConfig{NewApplication: x.Config.NewApplication, Verify: func(c protocols.SigCheck) bool {
+		hc := observe.HistoryConfig{NewApplication: x.Config.NewApplication, Prepare: x.Prepare, Verify: func(c protocols.SigCheck) bool {
 			return scheme.Verify(c.Key, c.Message, c.Signature)
 		}}
 		if s.Workload.App == "kv" && s.Gateways == nil { // requests of a gateway concern several objects

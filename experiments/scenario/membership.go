@@ -49,8 +49,10 @@ func (s *Scenario) checkMembership(e *protocols.Entry) error {
 		return s.doc.Errorf("membership", "the members of real processes change by command (edgebft cluster member); leave membership out, or choose mode: sim")
 	case len(s.Membership.Changes) == 0:
 		return s.doc.Errorf("membership.changes", "there are none; write for example {at: 1s, join: [%d], leave: [0]}", s.N)
-	case len(s.Hosts) > 0 || s.Placement == "shared" || s.Gossip != nil || s.Gateways != nil:
-		return s.doc.Errorf("membership", "members change where each replica has a machine of its own, without gossip and gateways")
+	case len(s.Hosts) > 0 || s.Placement == "shared" || s.Gateways != nil:
+		return s.doc.Errorf("membership", "members change where each replica has a machine of its own, without gateways")
+	case s.Gossip != nil && (!s.Gossip.Blocks() || !s.Gossip.Evict):
+		return s.doc.Errorf("membership", "a gossip follows the members with content: blocks and evict: true; a stream does not depend on them")
 	}
 	var members []int
 	for i := range s.N {

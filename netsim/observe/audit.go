@@ -42,6 +42,9 @@ func (c *Checker) Audit(node protocols.NodeID, newApplication func() protocols.A
 	}
 }
 
+// Unwrap returns the application that is audited.
+func (a *audited) Unwrap() protocols.Application { return a.Application }
+
 // Apply implements protocols.Application.
 func (a *audited) Apply(op []byte, verify protocols.Verify) []byte {
 	// A replica also makes applications to look at a snapshot that it then refuses:

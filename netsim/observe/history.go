@@ -16,6 +16,8 @@ type HistoryConfig struct {
 	// NewApplication and Verify replay the agreed order, to compare every reply. A
 	// nil NewApplication leaves replies unchecked, and the property undecided.
 	NewApplication func() protocols.Application
+	// Prepare, if not nil, is shown the application before the request at an index: replicas whose members change tell theirs who these are.
+	Prepare func(app protocols.Application, index uint64)
 	Verify         protocols.Verify
 	// Hasher, if not nil, is used to tell which operation a client announces. A
 	// host whose clients may crash between being asked and announcing needs it;
@@ -196,6 +198,9 @@ func (h *History) agreed(at protocols.Time, index uint64, client protocols.NodeI
 	o.ordered, o.index, o.before = true, index, h.latest
 	h.latest = max(h.latest, o.call)
 	if !h.closed {
+		if h.cfg.Prepare != nil {
+			h.cfg.Prepare(h.app, index)
+		}
 		o.want = append([]byte(nil), h.app.Apply(o.op, h.cfg.Verify)...)
 		o.haveWant = true
 		h.app.Release(h.app.Version())

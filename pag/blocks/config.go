@@ -35,6 +35,8 @@ type Config struct {
 	// Roster says how the committee keeps the membership; nil if it does not. NewApplication has to
 	// be made with it, and Gossip, Path, Clerks and Faulty are set here.
 	Roster *roster.Config
+	// Members is nil if the replicas are the same for ever. Otherwise Roster is needed, and N, F and Validators are those of the first epoch.
+	Members *Members
 	// Applied is told when an edge node has reached the state of a certificate; may be nil.
 	Applied func(node protocols.NodeID, now protocols.Time, c *smr.Certificate)
 }
@@ -50,6 +52,8 @@ func (c *Config) Check() error {
 		return fmt.Errorf("blocks: %d operations per block; allowed are 1 to %d. Does the protocol make certificates?", c.Block, 1<<30)
 	case c.Piece != 0 && (c.Piece < MinPiece || c.Piece > MaxPiece):
 		return fmt.Errorf("blocks: pieces of %d bytes; allowed are %d to %d", c.Piece, MinPiece, MaxPiece)
+	case c.Members != nil && (c.Roster == nil || c.Members.Founding == nil || len(c.Members.Founding.Members) != c.N):
+		return fmt.Errorf("blocks: Members needs a Roster, which lets validators in and out, and the founding record of the %d replicas", c.N)
 	case c.Patience < 0 || c.Patience > 1000:
 		return fmt.Errorf("blocks: a patience of %d rounds; allowed are 0 to 1000", c.Patience)
 	}
@@ -67,9 +71,12 @@ func (c *Config) Check() error {
 		}
 		r.Gossip, r.Path, r.Clerks, r.Faulty = c.Gossip, GossipPath, c.Validators, c.F
 		c.Gossip.Committee, c.Gossip.Faulty = c.Validators, c.F
+		if c.Members != nil {
+			r.Clerks = c.Members.Validators
+		}
 	}
-	c.Gossip.Certified = &pag.Certified{Judge: func() func(protocols.Auth, []byte, []byte) error {
-		j := &judge{cfg: c}
+	c.Gossip.Certified = &pag.Certified{Signed: c.Members != nil, Judge: func() func(protocols.Auth, []byte, []byte) error {
+		j := &judge{cfg: c, pathOnly: c.Members != nil}
 		return func(a protocols.Auth, payload, proof []byte) error {
 			_, _, err := j.piece(a, payload, proof)
 			return err

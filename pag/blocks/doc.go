@@ -32,6 +32,16 @@
 // of that proves itself, so a node need not trust the nodes that it asks. One that sends something
 // false is named in an event.
 //
+// # When the replicas change
+//
+// With Config.Members every node checks the chain of epochs from the founding record on (epoch.Trail), and a certificate by the members of its
+// epoch. An edge node that is shown a certificate of a later epoch asks the sender for the links (ASK, LINKS), so one that slept needs no validator that
+// it knew. The validator beside a new replica asks to be a source; that of a replica that left is dropped with the next epoch of the gossip.
+//
+// Nodes learn of a link at different times, and a verdict must not depend on that. So there the gossip checks the Merkle path of a piece and a signature
+// of its source (pag.Certified.Signed), and only the edge node checks the certificate. A validator that injects a false one is named in an event by
+// every edge node, and nothing is applied; it is not convicted.
+//
 // # Decisions
 //
 //   - An edge node executes the operations, with their signature checks, and compares its root with

@@ -3,12 +3,14 @@
 package blocks
 
 import (
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/roster"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
@@ -27,6 +29,9 @@ type Edge struct {
 	asked  uint64 // FETCHes in all
 	gone   int    // nodes in a row that do not have the next block any more
 	fetch  transfer
+	// Where the replicas change: pieces that wait for links, and who was asked for these since the last tick.
+	early    []early
+	inquired []protocols.NodeID
 }
 
 // assembly is a block that is not complete, or whose turn has not come.
@@ -48,7 +53,10 @@ const (
 // quiet is after how many ticks without news a node asks for what lacks.
 const quiet = 3
 
-const timerTick uint32 = 1
+const (
+	timerTick uint32 = iota + 1
+	timerMembers
+)
 
 var (
 	_ pag.Member        = (*Edge)(nil)
@@ -57,14 +65,14 @@ var (
 
 // NewEdge returns an edge node at genesis. Config.Check must have been called.
 func NewEdge(cfg *Config) *Edge {
-	e := &Edge{cfg: cfg, judge: judge{cfg: cfg}, store: store{size: cfg.Piece, most: blocksKept}}
+	e := &Edge{cfg: cfg, judge: judge{cfg: cfg, trail: cfg.trail()}, store: store{size: cfg.Piece, most: blocksKept}}
 	gossip := *cfg.Gossip
 	told := gossip.Deliver
 	gossip.Deliver = func(node protocols.NodeID, now protocols.Time, round uint64, u *pag.Update) {
 		if told != nil {
 			told(node, now, round, u)
 		}
-		e.onPiece(u.Source, u.Payload, u.Proof)
+		e.onPiece(u.Source, u.Payload, gossip.Certified.ProofOf(u))
 	}
 	e.gossip = pag.New(&gossip)
 	return e
@@ -82,6 +90,9 @@ func (e *Edge) State() (protocols.Application, smr.Certificate) { return e.state
 func (e *Edge) Start(env protocols.Env, boot protocols.Boot) {
 	e.outer, e.env = env, env.Sub(Path)
 	e.state = copyOf{env: e.env, app: e.cfg.NewApplication()}
+	if t := e.judge.trail; t != nil {
+		e.state.prepare = func(app protocols.Application, request uint64) { e.cfg.Prepare(app, t.At(request)) }
+	}
 	e.gossip.Start(env.Sub(GossipPath), boot)
 	round := e.cfg.Gossip.Round
 	e.env.SetTimer(round+time.Duration(e.env.Rand().Int64N(int64(round))), timerTick, 0)
@@ -100,6 +111,15 @@ func (e *Edge) Receive(x *protocols.Envelope, m protocols.Message, v protocols.V
 		e.onState(x.From, m)
 	case *Read:
 		e.onRead(x.From, m)
+	case *epoch.Ask:
+		e.store.onAsk(e.env, e.judge.trail, x.From, m)
+	case *epoch.Links:
+		e.onLinks(x.From, m)
+	case *pag.Epoch:
+		if all := e.cfg.Members; all != nil && all.Validators.Index(x.From) >= 0 && e.cfg.Validators.Index(x.From) < 0 {
+			e.inquire(x.From) // it may have joined; it repeats the announcement
+		}
+		e.gossip.Receive(x, m, v)
 	default:
 		e.gossip.Receive(x, m, v)
 	}
@@ -114,6 +134,7 @@ func (e *Edge) Timeout(t protocols.Timer) {
 	e.env.SetTimer(e.cfg.Gossip.Round, timerTick, 0)
 	e.tick++
 	e.store.tick()
+	e.forgetEarly()
 	e.repair()
 	e.petition()
 }
@@ -171,7 +192,10 @@ func (e *Edge) window() uint64 { return max(min(ahead, maxCollected/e.cfg.Block)
 func (e *Edge) onPiece(from protocols.NodeID, payload, proof []byte) (a *assembly, next int) {
 	c, cert, err := e.judge.piece(e.env.Auth(), payload, proof)
 	if err != nil {
-		e.suspect(from, err)
+		if errors.Is(err, epoch.ErrLater) && len(e.early) < maxEarly {
+			e.early = append(e.early, early{from, payload, proof, e.tick})
+		}
+		e.refuse(from, err)
 		return nil, 0
 	}
 	if a = e.at(cert); a == nil || a.left == 0 {
@@ -233,6 +257,7 @@ func (e *Edge) Bounds(dst []protocols.Bound) []protocols.Bound {
 		dst,
 		protocols.Bound{Quantity: "blocks that are collected", Value: uint64(len(e.coming)), Max: e.window()},
 		protocols.Bound{Quantity: "blocks that are kept for others", Value: uint64(len(e.store.kept)), Max: blocksKept},
+		protocols.Bound{Quantity: "pieces that wait for links", Value: uint64(len(e.early)), Max: maxEarly},
 		protocols.Bound{Quantity: "certificates that are known to be good", Value: uint64(len(e.judge.known)), Max: certificatesKnown},
 	)
 	return e.gossip.Bounds(dst)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
@@ -77,11 +78,14 @@ func (b *block) pieces(h protocols.Hasher, size int) (all []*Piece) {
 type judge struct {
 	cfg   *Config
 	known []protocols.Digest
+	trail *epoch.Trail // nil where the replicas are fixed
+	// pathOnly leaves the signatures of certificates unchecked: see the package comment on members.
+	pathOnly bool
 }
 
 const certificatesKnown = 64
 
-// certificate checks one. What it says depends on the certificate alone.
+// certificate checks one. Without a trail, what it says depends on the certificate alone.
 func (j *judge) certificate(a protocols.Auth, c *smr.Certificate) error {
 	b, err := c.MarshalMsg(make([]byte, 0, c.Msgsize()))
 	if err != nil {
@@ -94,7 +98,13 @@ func (j *judge) certificate(a protocols.Auth, c *smr.Certificate) error {
 	if c.Applied%j.cfg.Block != 0 {
 		return fmt.Errorf("a certificate at %d; blocks have %d operations", c.Applied, j.cfg.Block)
 	}
-	if err := smr.VerifyCertificate(c, a, smr.SignedAt(a, ""), j.cfg.N, j.cfg.F); err != nil {
+	switch {
+	case j.trail != nil:
+		err = j.trail.Certified(c, a)
+	case !j.pathOnly:
+		err = smr.VerifyCertificate(c, a, smr.SignedAt(a, ""), j.cfg.N, j.cfg.F)
+	}
+	if err != nil {
 		return err
 	}
 	if len(j.known) == certificatesKnown {

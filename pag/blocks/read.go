@@ -4,6 +4,7 @@ package blocks
 
 import (
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
@@ -25,6 +26,14 @@ func (e *Edge) onRead(from protocols.NodeID, m *Read) {
 // marketplace: DecodeProven and Verify). How old the answer is says Certificate.Applied.
 func (m *Answer) Verify(a protocols.Auth, n, f int, check func(root protocols.Digest, result []byte) error) error {
 	if err := smr.VerifyCertificate(&m.Certificate, a, smr.SignedAt(a, ""), n, f); err != nil {
+		return err
+	}
+	return check(m.Certificate.Root, m.Result)
+}
+
+// VerifyBy is Verify where the replicas change. If the error is epoch.ErrLater, the edge node answers Trail.Ask with the links that lack.
+func (m *Answer) VerifyBy(t *epoch.Trail, a protocols.Auth, check func(root protocols.Digest, result []byte) error) error {
+	if err := t.Certified(&m.Certificate, a); err != nil {
 		return err
 	}
 	return check(m.Certificate.Root, m.Result)

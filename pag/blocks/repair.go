@@ -78,7 +78,7 @@ func (e *Edge) onAnswer(from protocols.NodeID, m *Piece) {
 		err = e.judge.certificate(e.env.Auth(), &p.Certificate)
 	}
 	if err != nil {
-		e.suspect(from, err)
+		e.refuse(from, err)
 		return
 	}
 	e.at(&p.Certificate)

@@ -16,6 +16,8 @@ type copyOf struct {
 	env protocols.Env
 	app protocols.Application
 	at  smr.Certificate // of its state; all zero at genesis
+	// prepare, if not nil, is called before each operation with its place in the history.
+	prepare func(app protocols.Application, request uint64)
 }
 
 // apply executes a block, the next one. If that does not lead to the certified root it changes
@@ -26,6 +28,9 @@ func (s *copyOf) apply(b *block) error {
 	for i := range b.requests {
 		r := &b.requests[i]
 		auth.Charge(protocols.OpApply, len(r.Op))
+		if s.prepare != nil {
+			s.prepare(s.app, s.at.Applied+uint64(i)+1)
+		}
 		if attributed != nil {
 			attributed.ApplyFrom(r.Client, r.Op, auth.VerifyApp)
 		} else {

@@ -93,7 +93,7 @@ func (e *Edge) onState(from protocols.NodeID, m *State) {
 	}
 	if m.Chunk == 0 && (t.chunks == 0 || m.Certificate.Applied != t.at.Applied) {
 		if err := e.judge.certificate(e.env.Auth(), &m.Certificate); err != nil {
-			e.suspect(from, err)
+			e.refuse(from, err)
 			t.end(e)
 			return
 		}

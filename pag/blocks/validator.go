@@ -8,6 +8,7 @@ import (
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/roster"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
@@ -22,7 +23,7 @@ const (
 type Validator struct {
 	*roster.Agent
 	cfg    *Config
-	index  int
+	index  int // among the present validators, -1 if it is none of them
 	gossip *pag.Node
 	reader smr.Reader
 	env    protocols.Env
@@ -30,6 +31,13 @@ type Validator struct {
 	open   []*injection
 	round  uint64 // that begins next
 	cut    uint64 // pieces of all blocks so far
+
+	replica protocols.NodeID // beside it
+	outer   protocols.Env
+	boot    protocols.Boot
+	begun   bool         // its replica is a member, or was one
+	trail   *epoch.Trail // nil where the replicas are fixed
+	reads   string       // the path of the replicas that the reader asks
 }
 
 // injection is a block whose pieces are being injected.
@@ -37,7 +45,8 @@ type injection struct {
 	applied uint64
 	since   uint64 // the first round for it
 	pieces  []*Piece
-	done    []bool // injected here, or seen elsewhere
+	turns   *Config // whose Validators inject them
+	done    []bool  // injected here, or seen elsewhere
 	// rivals are the updates that a piece would be if a validator before this one injected it,
 	// made when they are looked for.
 	rivals [][]*pag.Update
@@ -57,16 +66,15 @@ var (
 // NewValidator returns the agent beside a replica, which is one of protocols.Config.Readers. It
 // submits operations by a client of the protocol. Config.Check must have been called.
 func NewValidator(cfg *Config, replica int, client protocols.Client) *Validator {
-	v := &Validator{cfg: cfg, index: replica, store: store{size: cfg.Piece, most: maxOpen}}
+	v := &Validator{cfg: cfg, index: replica, replica: protocols.NodeID(replica), trail: cfg.trail(), store: store{size: cfg.Piece, most: maxOpen}}
+	if replica >= cfg.N {
+		v.index = -1
+	}
 	v.Agent = roster.NewAgent(cfg.Roster, client, v.learned)
 	gossip, certified := *cfg.Gossip, *cfg.Gossip.Certified
 	certified.Produce = v.produce
 	gossip.Certified = &certified
 	v.gossip = pag.New(&gossip)
-	v.reader = smr.Reader{
-		Config: &protocols.Config{N: cfg.N, F: cfg.F}, Block: cfg.Block, Beside: protocols.NodeID(replica), Every: cfg.Gossip.Round / 4,
-		Deliver: v.onBlock,
-	}
 	return v
 }
 
@@ -81,22 +89,68 @@ func (v *Validator) learned(e *pag.Epoch) { v.gossip.Announce(e) }
 
 // Start implements protocols.Node.
 func (v *Validator) Start(env protocols.Env, boot protocols.Boot) {
-	v.env = env.Sub(Path)
+	v.outer, v.env, v.boot = env, env.Sub(Path), boot
+	if v.index >= 0 {
+		v.begin(0)
+	}
+	if v.trail != nil {
+		v.watchMembers()
+	}
+}
+
+// begin takes up the work, with the blocks after so many requests.
+func (v *Validator) begin(after uint64) {
+	v.begun = true
 	v.env.SetTimer(asks*v.cfg.Gossip.Round, timerTick, 0)
-	v.Agent.Start(env, boot)
-	v.gossip.Start(env.Sub(GossipPath), boot)
-	v.reader.Start(env, 0)
+	v.Agent.Start(v.outer, v.boot)
+	v.gossip.Start(v.outer.Sub(GossipPath), v.boot)
+	v.read(after)
+}
+
+// read starts a reader that asks the present replicas.
+func (v *Validator) read(after uint64) {
+	env := v.outer
+	v.reader = smr.Reader{
+		Config: &protocols.Config{N: v.cfg.N, F: v.cfg.F}, Block: v.cfg.Block, Beside: protocols.NodeID(v.index), Every: v.cfg.Gossip.Round / 4,
+		Deliver: v.onBlock,
+	}
+	if v.trail != nil {
+		env = v.trail.Within(env)
+		v.reader.Verify = func(c *smr.Certificate) error { return v.trail.Certified(c, v.env.Auth()) }
+	}
+	v.reads = env.Path()
+	v.reader.Start(env, after)
+}
+
+// rank returns what the reader calls a replica, -1 for one that is no member.
+func (v *Validator) rank(replica protocols.NodeID) protocols.NodeID {
+	if v.trail == nil {
+		return replica
+	}
+	return protocols.NodeID(v.trail.Record().Group().Index(replica))
 }
 
 // Receive implements protocols.Node.
 func (v *Validator) Receive(e *protocols.Envelope, m protocols.Message, verdicts protocols.Verdicts) {
+	if links, ok := m.(*epoch.Links); ok {
+		v.onLinks(e.From, links) // they are for its client, too
+	}
+	if !v.begun {
+		return
+	}
 	switch m := m.(type) {
 	case *smr.Block:
-		v.reader.OnBlock(e.From, m)
+		if from := v.rank(e.From); v.index >= 0 && e.Path == v.reads && from >= 0 {
+			v.reader.OnBlock(from, m)
+		}
 		return
 	case *Fetch:
 		v.store.onFetch(v.env, e.From, m)
 		return
+	case *epoch.Ask:
+		if e.Path == Path {
+			v.store.onAsk(v.env, v.trail, e.From, m)
+		}
 	case *pag.KeyResponse:
 		if verdicts.All() {
 			v.look(m)
@@ -113,13 +167,17 @@ func (v *Validator) Receive(e *protocols.Envelope, m protocols.Message, verdicts
 
 // Timeout implements protocols.Node.
 func (v *Validator) Timeout(t protocols.Timer) {
-	if t.Path == Path {
+	switch {
+	case t.Path == GossipPath:
+		v.gossip.Timeout(t)
+	case v.begun && v.index < 0: // it has left, and answers in the gossip until an epoch of that leaves it out
+	case t.Path == Path && t.Kind == timerMembers:
+		v.watchMembers()
+	case t.Path == Path:
 		if v.env.SetTimer(asks*v.cfg.Gossip.Round, timerTick, 0); v.cfg.leftOut(v.gossip, v.env) {
 			v.Return()
 		}
-	} else if t.Path == GossipPath {
-		v.gossip.Timeout(t)
-	} else if !v.reader.Timeout(t) {
+	case !v.reader.Timeout(t):
 		v.Agent.Timeout(t)
 	}
 }
@@ -130,6 +188,9 @@ func (v *Validator) onBlock(c *smr.Certificate, requests []protocols.Request, tr
 	v.store.keep(b)
 	x := &injection{applied: c.Applied, since: v.round, pieces: b.pieces(v.env.Auth(), v.cfg.Piece)}
 	v.cut += uint64(len(x.pieces))
+	if x.turns = v.turns(); x.turns.Validators.Index(v.env.Self()) < 0 {
+		return
+	}
 	x.done, x.rivals = make([]bool, len(x.pieces)), make([][]*pag.Update, len(x.pieces))
 	if len(v.open) == maxOpen {
 		v.open = slices.Delete(v.open, 0, 1)
@@ -139,7 +200,7 @@ func (v *Validator) onBlock(c *smr.Certificate, requests []protocols.Request, tr
 
 // attempt returns how many validators have their turn before this one.
 func (v *Validator) attempt(x *injection, piece int) int {
-	return (v.index - v.cfg.Turn(x.applied, piece, 0) + v.cfg.N) % v.cfg.N
+	return (x.turns.Validators.Index(v.env.Self()) - x.turns.Turn(x.applied, piece, 0) + x.turns.N) % x.turns.N
 }
 
 // produce returns what this validator injects in a round.
@@ -184,7 +245,7 @@ func (v *Validator) rivals(x *injection, piece, attempts int, p *Piece) (list []
 	for a := range attempts {
 		turn := x.since + uint64(a*v.cfg.Patience)
 		for round := max(turn, slack) - slack; round <= turn+slack; round++ {
-			list = append(list, &pag.Update{Source: v.cfg.Validators[v.cfg.Turn(x.applied, piece, a)], Created: round, Index: uint32(piece), Payload: p.Payload})
+			list = append(list, &pag.Update{Source: x.turns.Validators[x.turns.Turn(x.applied, piece, a)], Created: round, Index: uint32(piece), Payload: p.Payload})
 		}
 	}
 	return list

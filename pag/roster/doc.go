@@ -23,6 +23,7 @@
 //
 // # Decisions
 //
+//   - Where the replicas change, the clerks beside the present ones count ([Seat]). A new one asks to be a source like one that was away.
 //   - All clerks submit what they hear of. A verdict is so ordered up to n times, and executed once.
 //   - A node convicted of cheating or refusal stays out, also if it left before the proof came. One that was silent, or left, may ask to come back;
 //     the petition names the present epoch, so that it cannot be used again.

@@ -52,6 +52,11 @@ func (c *Config) signed(signer protocols.NodeID, t protocols.Tag, d protocols.Di
 // enter executes Minutes on a copy of the state, whose lists it must not change, and reports
 // whether anything is different then.
 func (c *Config) enter(s *State, m *Minutes) (changed bool) {
+	for _, id := range s.last().Sources {
+		if c.unseated(id) && !slices.Contains(s.Leaving, id) {
+			s.Leaving, changed = with(s.Leaving, id), true
+		}
+	}
 	for i := range m.Verdicts {
 		changed = c.convict(s, &m.Verdicts[i]) || changed
 	}
@@ -65,6 +70,11 @@ func (c *Config) enter(s *State, m *Minutes) (changed bool) {
 		s.tellAnew()
 	}
 	return changed
+}
+
+// unseated reports whether a node is a clerk whose replica is no member of the committee.
+func (c *Config) unseated(id protocols.NodeID) bool {
+	return c.Clerks.Index(id) >= 0 && c.present().Index(id) < 0
 }
 
 func (s *State) last() *pag.Epoch { return s.Epochs[len(s.Epochs)-1] }
@@ -130,7 +140,7 @@ func (c *Config) petition(s *State, p *Petition) bool {
 		list = &s.Leaving
 	}
 	_, barred := slices.BinarySearchFunc(s.Barred, p.Node, byNode)
-	if p.Epoch != s.last().Number || !s.wanted(p) || barred || slices.Contains(*list, p.Node) || !c.signed(p.Node, TagPetition, p.digest(), p.Signature) {
+	if p.Epoch != s.last().Number || !s.wanted(p) || barred || c.unseated(p.Node) || slices.Contains(*list, p.Node) || !c.signed(p.Node, TagPetition, p.digest(), p.Signature) {
 		return false
 	}
 	*list = with(*list, p.Node)
@@ -149,18 +159,18 @@ func with(list []protocols.NodeID, id protocols.NodeID) []protocols.NodeID {
 // leave and come back all the time cannot make more than one in Lead rounds.
 func (c *Config) read(s *State, m *Minutes) bool {
 	i := c.Clerks.Index(m.Clerk)
-	if i < 0 || m.Round <= s.Readings[i].Round || !c.signed(m.Clerk, TagMinutes, m.digest(), m.Signature) {
+	if i < 0 || c.unseated(m.Clerk) || m.Round <= s.Readings[i].Round || !c.signed(m.Clerk, TagMinutes, m.digest(), m.Signature) {
 		return false
 	}
 	s.Readings = slices.Clone(s.Readings)
 	s.Readings[i] = Reading{m.Round, true}
 	var rounds []uint64
-	for _, r := range s.Readings {
-		if r.Fresh {
+	for i, r := range s.Readings {
+		if r.Fresh && !c.unseated(c.Clerks[i]) {
 			rounds = append(rounds, r.Round)
 		}
 	}
-	if len(rounds) < len(c.Clerks)-c.Faulty {
+	if len(rounds) < len(c.present())-c.Faulty {
 		return true
 	}
 	slices.Sort(rounds)
@@ -197,7 +207,7 @@ func (c *Config) next(s *State, first uint64, together bool) *pag.Epoch {
 		return member && slices.Contains(s.Joining, id)
 	}
 	gone := func(id protocols.NodeID) bool { return slices.Contains(s.Leaving, id) || away(id) }
-	e.Joined = slices.DeleteFunc(slices.Clone(s.Joining), func(id protocols.NodeID) bool { return !together && away(id) })
+	e.Joined = slices.DeleteFunc(slices.Clone(s.Joining), func(id protocols.NodeID) bool { return !together && away(id) || c.unseated(id) })
 	e.Members = slices.DeleteFunc(slices.Clone(last.Members), gone)
 	e.Sources = slices.DeleteFunc(slices.Clone(last.Sources), gone)
 	for _, id := range e.Joined {

@@ -29,7 +29,7 @@ type Config struct {
 	Gossip *pag.Config
 	Path   string
 	// Clerks are the agents who tell their round, one beside each replica, of which Faulty may lie
-	// or be down.
+	// or be down. Where the replicas change, these are all that can ever be one: see Seat.
 	Clerks protocols.Group
 	Faulty int
 	// Lead is how many rounds after that the next epoch begins, at least: all members have to know
@@ -37,6 +37,31 @@ type Config struct {
 	Lead int
 	// Judge checks signatures by the public keys. Nothing is signed with it.
 	Judge protocols.Auth
+
+	seated protocols.Group // those of Clerks that count; nil is all
+}
+
+// present returns the clerks that count.
+func (c *Config) present() protocols.Group {
+	if c.seated != nil {
+		return c.seated
+	}
+	return c.Clerks
+}
+
+// Seat tells the Ledger that an application is, or wraps, which of Config.Clerks count for the operations that follow, and how many of these may
+// be faulty. It changes no state. Sources that are not among them leave with the next epoch.
+func Seat(app protocols.Application, clerks protocols.Group, faulty int) {
+	switch a := app.(type) {
+	case *Ledger:
+		own := *a.cfg
+		own.seated, own.Faulty = clerks, faulty
+		a.cfg = &own
+	case *audited:
+		Seat(a.Ledger, clerks, faulty)
+	case interface{ Unwrap() protocols.Application }:
+		Seat(a.Unwrap(), clerks, faulty)
+	}
 }
 
 // DefaultLead leaves two rounds for consensus and two for the announcement.

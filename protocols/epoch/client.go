@@ -189,9 +189,8 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 
 // bring sends a member the links that it lacks: a new one may be asked for its word before it knows the cluster.
 func (c *Client) bring(to protocols.NodeID, epoch uint64) {
-	if epoch < uint64(len(c.links)) {
-		list := c.links[epoch:]
-		c.own.Send(to, &Links{Links: list[:min(len(list), maxLinks)]})
+	if links := c.trail().Answer(&Ask{Epoch: epoch}); links != nil {
+		c.own.Send(to, links)
 	}
 }
 

@@ -24,7 +24,7 @@
 // A replica may have several lanes. The first one executes, so it is the one that sees an epoch end, and has the links. It makes all lanes of the next
 // replica and hands them to the others (sideLane) once the link is durable. A node starts with as many lanes as its largest epoch can need.
 //
-// Readers of certified blocks are clients ([Read]). A certificate names its epoch, and counts for no request behind the end of that one.
+// Readers of certified blocks are clients ([Read]); edge nodes of a gossip keep a [Trail]. A certificate names its epoch, and counts for no request behind the end of that one.
 //
 // # Why it is safe
 //
@@ -62,5 +62,4 @@
 // # Limits
 //
 // It is for protocols whose replicas can follow smr.Changes: PBFT, RBFT, etcd-raft, XPaxos, and compositions of package abstract that have a Backup.
-// Edge nodes of a gossip (package pag/blocks) know one set of members.
 package epoch

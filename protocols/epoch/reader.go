@@ -3,8 +3,6 @@
 package epoch
 
 import (
-	"fmt"
-
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -38,17 +36,9 @@ func Read(c protocols.Client, cfg *protocols.Config, newReader NewReader) protoc
 	return Attend(x)
 }
 
-// certified says why a certificate is not good. The members of an epoch vouch for nothing behind its end: by then their keys may be anybody's.
+// certified says why a certificate is not good.
 func (c *Client) certified(cert *smr.Certificate) error {
-	r := c.founding
-	switch e := cert.Epoch; {
-	case e > c.record.Epoch:
-		return fmt.Errorf("certificate: it is of epoch %d, and epoch %d has not ended", e, c.record.Epoch)
-	case e < c.record.Epoch && cert.Applied > c.links[e].Applied:
-		return fmt.Errorf("certificate: it is for %d requests, and epoch %d ended after %d", cert.Applied, e, c.links[e].Applied)
-	case e > 0:
-		r = &c.links[e-1].Record
-	}
-	auth := c.own.Auth()
-	return smr.VerifyCertificate(cert, auth, r.Certified(auth), len(r.Members), int(r.F))
+	return c.trail().Certified(cert, c.own.Auth())
 }
+
+func (c *Client) trail() *Trail { return &Trail{c.founding, c.links} }

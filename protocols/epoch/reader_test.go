@@ -51,6 +51,28 @@ func TestCertificatesOfEpochs(t *testing.T) {
 	}
 }
 
+// A trail takes links from anybody, as far as they are good, and knows which epoch executed a request.
+func TestTrail(t *testing.T) {
+	c := newCourt(4, 1)
+	one := c.change(t, c.founding, replace(0, 4)).Record
+	links := []Link{c.end(c.founding, &one, 0, 1, 2)}
+	two := c.change(t, &one, replace(1, 5)).Record
+	forged := c.end(&one, &two, 1, 2, 3)
+	forged.Signatures[0] = links[0].Signatures[1]
+	trail, a := NewTrail(c.founding), c.auth(9)
+	require.ErrorIs(t, trail.Certified(&smr.Certificate{Epoch: 1}, a), ErrLater)
+	require.Nil(t, trail.Answer(&Ask{}))
+
+	more, err := trail.Learn(&Links{Links: append(links, forged)}, a)
+	require.ErrorContains(t, err, "member 1 under the end of epoch 1")
+	require.False(t, more)
+	require.EqualValues(t, 1, trail.Record().Epoch)
+	require.Equal(t, links, trail.Answer(&Ask{}).Links)
+	require.Nil(t, trail.Answer(trail.Ask()))
+	require.Zero(t, trail.At(trail.Begun()).Epoch, "the change itself")
+	require.EqualValues(t, 1, trail.At(trail.Begun()+1).Epoch)
+}
+
 // What the application knows about a member leaves with it, and is no option of the protocol.
 func TestSettingsOfTheApplication(t *testing.T) {
 	c := newCourt(4, 1)

@@ -185,7 +185,7 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 		switch m := memberOf(n.ID); {
 		case n.ID == scenario.SourceID:
 			c.source = wire
-		case g.Blocks != nil && g.Blocks.Validators.Index(n.ID) >= 0: // it is a client, too
+		case g.Blocks != nil && n.ID >= scenario.FirstValidator && n.ID < scenario.FirstValidator+protocols.NodeID(len(g.Sources)): // it is a client, too
 			c.source += int64(n.Sent[protocols.ClassGossip].Wire)
 		case m >= 0 && g.counts[m]:
 			c.wire[m] = wire

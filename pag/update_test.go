@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pag
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+)
+
+// Where sources sign certified content, nobody else can make it up or give it another proof.
+func TestSignedContent(t *testing.T) {
+	const source, member = protocols.FirstAgent, protocols.FirstAgent + 1
+	ring := auth.NewModelled(7, 1)
+	anything := func() func(protocols.Auth, []byte, []byte) error {
+		return func(protocols.Auth, []byte, []byte) error { return nil }
+	}
+	r := &rules{Config: &Config{Certified: &Certified{Signed: true, Judge: anything}}, auth: auth.New(ring.Keys(member), "", nil)}
+	made := func(by protocols.NodeID, signed, sent string) *Update {
+		a, u := auth.New(ring.Keys(by), "", nil), &Update{Source: source, Payload: []byte("content")}
+		u.Proof = slices.Concat([]byte(sent), a.Sign(TagUpdate, u.vouched(a, []byte(signed))))
+		return u
+	}
+	good := made(source, "proof", "proof")
+	require.True(t, r.genuine(good))
+	require.Equal(t, "proof", string(r.Certified.ProofOf(good)))
+	require.False(t, r.genuine(made(member, "proof", "proof")), "signed by a member")
+	require.False(t, r.genuine(made(source, "proof", "other")), "another proof")
+	require.False(t, r.genuine(&Update{Source: source, Proof: []byte("short")}))
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Trail is the chain of epochs as far as a node has checked it. It is for nodes that follow a cluster without being its clients, and
+// get links from anybody. It holds one link for each change.
+type Trail struct {
+	founding *Record
+	links    []Link
+}
+
+// ErrLater says that a certificate is of an epoch that the node does not know. It may be good: whoever showed it has the links.
+var ErrLater = errors.New("certificate: it is of a later epoch")
+
+// NewTrail returns a trail that has reached the founding record.
+func NewTrail(founding *Record) *Trail { return &Trail{founding: founding} }
+
+// Record returns the record of the last epoch that is known.
+func (t *Trail) Record() *Record { return t.of(uint64(len(t.links))) }
+
+func (t *Trail) of(epoch uint64) *Record {
+	if epoch == 0 {
+		return t.founding
+	}
+	return &t.links[epoch-1].Record
+}
+
+// Begun returns how many requests were executed before the last known epoch.
+func (t *Trail) Begun() uint64 {
+	if len(t.links) == 0 {
+		return 0
+	}
+	return t.links[len(t.links)-1].Applied
+}
+
+// At returns the record of the epoch that executed a request, which counts from 1. The answer is right for requests that a good
+// certificate covers.
+func (t *Trail) At(request uint64) *Record {
+	return t.of(uint64(sort.Search(len(t.links), func(i int) bool { return t.links[i].Applied >= request })))
+}
+
+// Learn goes through links as far as they are good, and says why the next one is not. more says that the sender may have further ones.
+func (t *Trail) Learn(m *Links, auth protocols.Auth) (more bool, err error) {
+	last := t.Record()
+	links := last.after(m.Links)
+	good, err := last.prove(links, auth)
+	t.links = append(t.links, links[:good]...)
+	return err == nil && good > 0 && len(m.Links) == maxLinks, err
+}
+
+// Ask returns the question for later links.
+func (t *Trail) Ask() *Ask { return &Ask{Epoch: uint64(len(t.links))} }
+
+// Answer returns the links that an asker lacks, nil if there are none.
+func (t *Trail) Answer(m *Ask) *Links {
+	if m.Epoch >= uint64(len(t.links)) {
+		return nil
+	}
+	list := t.links[m.Epoch:]
+	return &Links{Links: slices.Clip(list[:min(len(list), maxLinks)])}
+}
+
+// Certified says why a certificate is not good. The members of an epoch vouch for nothing behind its end: by then their keys may be anybody's.
+func (t *Trail) Certified(c *smr.Certificate, auth protocols.Auth) error {
+	switch e, last := c.Epoch, uint64(len(t.links)); {
+	case e > last:
+		return fmt.Errorf("%w, %d, and epoch %d has not ended", ErrLater, e, last)
+	case e < last && c.Applied > t.links[e].Applied:
+		return fmt.Errorf("certificate: it is for %d requests, and epoch %d ended after %d", c.Applied, e, t.links[e].Applied)
+	}
+	r := t.of(c.Epoch)
+	return smr.VerifyCertificate(c, auth, r.Certified(auth), len(r.Members), int(r.F))
+}
+
+// Within returns the Env in which a node talks to the replicas of the last known epoch, by their ranks.
+func (t *Trail) Within(env protocols.Env) protocols.Env {
+	r := t.Record()
+	return newPlace(within(env, r.Epoch), newTenure(r.Group(), nil))
+}
