@@ -69,6 +69,22 @@ type Auth interface {
 	Charge(op Op, size int)
 }
 
+// Aggregator is implemented by the Auths of hosts that have keys for BLS12-381. Signatures of several signers over one digest add up to one of
+// AggregateSize bytes, which is checked at the price of one. They are bound like all others.
+type Aggregator interface {
+	// Aggregates reports whether this host has such keys.
+	Aggregates() bool
+	// Share returns a signature over d.
+	Share(t Tag, d Digest) []byte
+	// Sum adds signatures or sums of them; it is nil if one is malformed.
+	Sum(shares [][]byte) []byte
+	// VerifySum reports whether sum is that of the signatures of exactly these signers over d.
+	VerifySum(t Tag, signers Group, d Digest, sum []byte) bool
+}
+
+// AggregateSize is the size of a share or a sum on the wire, in bytes.
+const AggregateSize = 48
+
 // SigCheck is one signature of an application operation: an Ed25519 public key,
 // the signed bytes and the signature.
 type SigCheck struct {

@@ -13,7 +13,8 @@ import (
 // Tag identifies a message type on the wire. Tags are unique in the project:
 // 0x00xx belongs to this package, 0x01xx to protocols/smr, 0x02xx to
 // protocols/pbft, 0x03xx to protocols/raft, 0x04xx to abstract, 0x05xx to rbft,
-// 0x06xx to xpaxos, 0x07xx to pag, 0x08xx to workloads, 0x09xx to protocols/epoch; 0xF0xx is for examples
+// 0x06xx to xpaxos, 0x07xx to pag, 0x08xx to workloads, 0x09xx to protocols/epoch,
+// 0x0Axx to 0x0Fxx to the protocols that papers compare with; 0xF0xx is for examples
 // and tests.
 type Tag uint16
 

@@ -13,7 +13,7 @@ import (
 
 // baselines are the crash-fault protocols that the others are measured against.
 func baselines() []protocols.Entry {
-	return []protocols.Entry{raft.EtcdProtocol(), native.Protocol()}
+	return append(rivals(), raft.EtcdProtocol(), native.Protocol())
 }
 
 func baselineMistakes() []zoo.Mistake { return raft.Mistakes() }

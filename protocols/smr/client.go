@@ -22,6 +22,8 @@ type ClientOptions struct {
 	// Primary gives the replica that a new request is sent to, unless AskAll sends it to all of them.
 	Primary func(view uint64) protocols.NodeID
 	AskAll  bool
+	// Sign has every request signed, and not only one that is sent again.
+	Sign bool
 	// Trusting leaves authenticators out: see ReplicaOptions.
 	Trusting bool
 }
@@ -80,7 +82,10 @@ func (c *Client) Invoke(id uint64, op []byte) {
 	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.counter, Op: op}
 	auth := c.env.Auth()
 	d := r.Digest(auth)
-	if !c.opt.Trusting {
+	switch {
+	case c.opt.Sign:
+		r.Signed, r.Auth = true, auth.Sign(protocols.TagRequest, d)
+	case !c.opt.Trusting:
 		r.Auth = auth.MACs(protocols.TagRequest, c.cfg.Replicas, d)
 	}
 	c.id, c.current, c.resent, c.sent = id, r, 0, c.env.Now()

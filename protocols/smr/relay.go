@@ -24,7 +24,7 @@ type relay struct {
 
 // relay sees to it that the primary learns of a request of its client.
 func (x *Replica) relay(r *protocols.Request) {
-	if x.orderer.Primary() == x.env.Self() {
+	if x.opt.NoRelay || x.orderer.Primary() == x.env.Self() {
 		return
 	}
 	if !r.Signed || x.opt.RelayAfter <= 0 || len(x.relays) >= relayMax || x.points.Hit(&pointRelayNow) {

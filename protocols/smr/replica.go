@@ -89,6 +89,8 @@ type ReplicaOptions struct {
 	// RelayAfter is how long a retransmission waits before it is relayed to the
 	// primary; 0 is not at all.
 	RelayAfter time.Duration
+	// NoRelay is for orderers whose replicas all put requests forward: none is passed on to a primary.
+	NoRelay bool
 	// Ahead is the most slots above the last stable checkpoint that the orderer
 	// delivers, BatchMax the most requests in one. They change nothing: Replica.Bounds
 	// declares what follows from them, and nothing if Ahead is 0.
@@ -219,7 +221,10 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	}
 	sub := env.Sub(OrdererPath)
 	x.inner = sub.Path()
-	x.orderer.Start(sub, boot.For(x.inner))
+	boot.Records = slices.DeleteFunc(slices.Clone(boot.Records), func(r protocols.Record) bool {
+		return r.Path != x.inner && protocols.OuterPath(r.Path) != x.inner
+	})
+	x.orderer.Start(sub, boot)
 	x.replaying = false
 	x.execute()
 }

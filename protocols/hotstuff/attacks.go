@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/adversary"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// lies are the kinds of occasion that a traitor takes.
+type lies struct{ twice, eager, stale, few, drop bool }
+
+// attacks are what a Byzantine replica can do in the terms of these protocols, with good signatures.
+func (k kind) attacks(table func() *protocols.MessageTable) (all []protocols.Attack) {
+	type attack struct {
+		name, doc string
+		does      lies
+	}
+	list := []attack{
+		{"two-faced", "proposes two blocks in one view, and votes for every block that it sees", lies{twice: true, eager: true}},
+		{"tail-fork", "hides the highest QC: it understates it in TIMEOUT, lets the view before its own time out, and extends an older block", lies{stale: true, eager: true}},
+		{"favourites", "sends its proposals to just enough replicas for a quorum", lies{few: true}},
+		{"traitor", "all of two-faced, tail-fork and favourites", lies{twice: true, eager: true, stale: true, few: true}},
+	}
+	if k == overTree {
+		list = append(list, attack{"lazy-inner", "drops the votes of its children as an inner node", lies{drop: true}})
+	}
+	for _, a := range list {
+		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(500, "occasions taken, in 1,000")}, table,
+			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
+				return &traitor{lies: a.does, rules: k.rules(c), rate: o.Int("rate"), summed: c.Options.Choice("votes") == summed, timeouts: make([]Timeout, c.N)}
+			}))
+	}
+	return all
+}
+
+// traitor runs an honest replica, changes what that sends, and adds to it.
+type traitor struct {
+	adversary.Honest
+	lies
+	*rules
+	rate   int
+	summed bool
+
+	seen     []certified // the last blocks with their QCs
+	heights  []Block     // the last blocks without their requests; Parent is their own id
+	held     *Propose    // it waits for a TC of the view before
+	timeouts []Timeout
+}
+
+type certified struct {
+	QC
+	height uint64
+}
+
+// remembered bounds the blocks and QCs that a traitor can go back to.
+const remembered = 6
+
+// Receive implements adversary.Behaviour.
+func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
+	env := a.Env(e.Path)
+	if env == nil || !e.From.IsReplica() || int(e.From) >= t.n {
+		return
+	}
+	switch m := m.(type) {
+	case *Forward:
+		t.see(a, env, &m.Propose)
+	case *Propose:
+		t.see(a, env, m)
+	case *Timeout:
+		t.timeouts[e.From] = *m
+		t.fork(a, env)
+	}
+}
+
+// see remembers a proposal, and may vote for it whatever the rules say.
+func (t *traitor) see(a *adversary.Actor, env protocols.Env, m *Propose) {
+	b, auth := &m.Block, env.Auth()
+	id := b.id(auth, slots.BatchDigest(auth, b.Requests))
+	if at := slices.IndexFunc(t.heights, func(h Block) bool { return h.Parent == b.Justify.ID }); at >= 0 {
+		t.seen = append(t.seen[max(len(t.seen)-remembered, 0):], certified{QC{b.Justify, m.Votes}, t.heights[at].Height})
+	}
+	t.heights = append(t.heights[max(len(t.heights)-4*remembered, 0):], Block{Height: b.Height, Parent: id})
+	if !t.eager {
+		return
+	}
+	v := &Vote{Block: Ref{b.View, id}}
+	if sums, ok := auth.(protocols.Aggregator); ok && t.summed {
+		v.Signature = sums.Share(TagVote, v.Block.subject(auth))
+	} else {
+		v.Signature = auth.Sign(TagVote, v.Block.subject(auth))
+	}
+	env.Send(t.leader(b.View+1), v)
+}
+
+// Send implements adversary.Behaviour.
+func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	switch m := m.(type) {
+	case *Propose:
+		t.propose(a, e, to, m)
+		return
+	case *Timeout:
+		if t.stale {
+			a.Pass(e, to, t.understated(e, m.View))
+			return
+		}
+	case *Sync:
+		if t.held != nil {
+			return
+		}
+	case *Aggregate:
+		if t.drop && a.Chance(t.rate) {
+			return
+		}
+	}
+	a.Pass(e, to, m)
+}
+
+func (t *traitor) understated(e protocols.Env, view uint64) *Timeout {
+	return &Timeout{View: view, Signature: e.Auth().Sign(TagTimeout, timeoutSubject(e.Auth(), view, 0))}
+}
+
+func (t *traitor) propose(a *adversary.Actor, e protocols.Env, to protocols.Group, m *Propose) {
+	view := m.Block.View
+	if t.held != nil && t.held.Block.View == view {
+		return
+	}
+	t.held = nil
+	t.see(a, e, m)
+	switch {
+	case t.stale && view > 1 && view == t.first(view) && a.Chance(t.rate):
+		if m.TC.View > 0 {
+			t.extendOld(a, e, m)
+		} else {
+			t.held = m
+		}
+	case t.twice && len(m.Block.Requests) > 0 && a.Chance(t.rate):
+		second := *m
+		second.Block.Requests = slots.Shorter(m.Block.Requests)
+		one, other := a.Split(to, func(protocols.NodeID) bool { return a.Chance(500) })
+		a.Pass(e, one, m)
+		t.sign(a, e, other, &second)
+	case t.few && a.Chance(t.rate):
+		spare := t.n - protocols.Quorum(t.n, t.f)
+		_, served := a.Split(to, func(id protocols.NodeID) bool {
+			left := spare > 0 && a.Outsider(id) && a.Chance(500)
+			if left {
+				spare--
+			}
+			return left
+		})
+		a.Pass(e, served, m)
+	default:
+		a.Pass(e, to, m)
+	}
+}
+
+// fork makes a TC for the proposal that it holds back, as soon as it can.
+func (t *traitor) fork(a *adversary.Actor, e protocols.Env) {
+	if t.held == nil {
+		return
+	}
+	m := *t.held
+	m.TC = TC{View: m.Block.View - 1}
+	t.timeouts[a.Self()] = *t.understated(e, m.TC.View)
+	for i, x := range t.timeouts {
+		if x.View == m.TC.View {
+			m.TC.Timeouts.Add(protocols.NodeID(i), x.High, x.Signature)
+		}
+	}
+	if len(m.TC.Timeouts.Numbers) >= protocols.Quorum(t.n, t.f) {
+		t.held = nil
+		t.extendOld(a, e, &m)
+	}
+}
+
+// extendOld proposes on one of the older QCs: mostly the oldest that the TC allows.
+func (t *traitor) extendOld(a *adversary.Actor, e protocols.Env, m *Propose) {
+	old := certified{}
+	if at := slices.IndexFunc(t.seen, func(c certified) bool { return c.Block.View >= m.TC.Timeouts.Highest() }); at >= 0 && a.Chance(500) {
+		old = t.seen[at]
+	} else if len(t.seen) > 0 {
+		old = t.seen[a.Rand().IntN(len(t.seen))]
+	}
+	forked := *m
+	forked.Block.Parent, forked.Block.Justify, forked.Block.Height, forked.Votes = old.Block.ID, old.Block, old.height+1, old.Votes
+	t.sign(a, e, a.Config().Replicas, &forked)
+}
+
+func (t *traitor) sign(a *adversary.Actor, e protocols.Env, to protocols.Group, m *Propose) {
+	auth := e.Auth()
+	m.Signature = auth.Sign(TagPropose, m.Block.id(auth, slots.BatchDigest(auth, m.Block.Requests)))
+	a.Pass(e, to, m)
+	t.see(a, e, m)
+}

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// fetching is the search for a missing block.
+type fetching struct {
+	wants    protocols.Digest // the first ancestor of a proposal that is not here
+	asked    protocols.Digest
+	hint     protocols.NodeID // who probably has it
+	patience slots.Timer      // it may be on its way
+}
+
+// Bounds of one BLOCKS; a single block may have more bytes.
+const (
+	maxBlocks      = 32
+	maxBlocksBytes = 1 << 20
+)
+
+// help sends a replica the certificates that it lacks, and then what this one has said in the present view.
+func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
+	if s.Position < o.view || s.Detail[0] < o.qc.Block.View {
+		m := &Sync{QC: o.qc}
+		if o.tc.View > o.qc.Block.View {
+			m.TC = o.tc
+		}
+		o.Env.Send(to, m)
+	}
+	if s.Position > o.last(o.view) {
+		return
+	}
+	if o.timedOut >= o.view {
+		own := o.timeouts[o.Self]
+		o.Env.Send(to, &own)
+	}
+	if n := len(o.offers); n > 0 && o.at.children.Index(to) >= 0 {
+		if x := o.offers[n-1]; x.View >= o.view && x.View > s.Detail[1] && o.Env.Now().Sub(x.at) >= o.Resend/2 {
+			o.pass(protocols.Group{to}, x)
+		}
+	}
+	if o.voted.View < o.view || o.voted.View <= s.Detail[0] {
+		return
+	}
+	if to == o.at.root && o.at.isInner(o.Self) {
+		o.sendVote(o.voted, to) // it may have restarted
+		o.sendUp(o.voted.View, true)
+	} else if len(o.at.inner) == 0 && to == o.leader(o.voted.View+1) || o.at.isInner(to) && o.at.root != o.Self && !o.at.isInner(o.Self) {
+		o.sendVote(o.voted, to)
+	}
+}
+
+// onSync handles SYNC.
+func (o *Orderer) onSync(from protocols.NodeID, m *Sync) {
+	if m.QC.Block.View > o.qc.Block.View && o.Allow(from) && o.genuine(&m.QC, false) {
+		o.hint = from
+		o.onQC(m.QC)
+		o.hunger()
+	}
+	o.onTC(&m.TC)
+}
+
+func (o *Orderer) missing() protocols.Digest {
+	if o.lacks.IsZero() {
+		return o.wants
+	}
+	return o.lacks
+}
+
+// watchLacking asks for a missing block after a moment.
+func (o *Orderer) watchLacking() {
+	switch id := o.missing(); {
+	case id.IsZero():
+		o.asked = id
+		o.patience.Stop(o.Env)
+	case id != o.asked:
+		o.patience.Set(o.Env, o.Resend/8, timerFetch)
+	}
+}
+
+func (o *Orderer) after(id protocols.NodeID) protocols.NodeID {
+	return (id + 1) % protocols.NodeID(o.N)
+}
+
+func (o *Orderer) fetch() {
+	if o.asked = o.missing(); o.asked.IsZero() {
+		return
+	}
+	if o.hint == o.Self {
+		o.hint = o.after(o.hint)
+	}
+	o.Env.Send(o.hint, &Fetch{ID: o.asked, Above: o.root.Height})
+}
+
+// onFetch handles FETCH.
+func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
+	if !o.Allow(from) {
+		return
+	}
+	answer, size, height := new(Blocks), 0, o.Decided()
+	for id := m.ID; len(answer.Blocks) < maxBlocks && size < maxBlocksBytes; {
+		var b *Block
+		if n := o.blocks[id]; n != nil {
+			b = n.Block
+		}
+		for ; b == nil && height > m.Above; height-- {
+			record, digest := o.Kept(height)
+			if record == nil {
+				break
+			}
+			if digest == id {
+				b = record.(*Block)
+			}
+		}
+		if b == nil || b.Height <= m.Above {
+			break
+		}
+		answer.Blocks, size, id = append(answer.Blocks, *b), size+b.Msgsize(), b.Parent
+	}
+	if len(answer.Blocks) > 0 {
+		o.Env.Send(from, answer)
+	}
+}
+
+// onBlocks handles BLOCKS. Ancestors of a certified block prove themselves by their ids. Of a proposal that nobody has vouched for one is taken at a time.
+func (o *Orderer) onBlocks(from protocols.NodeID, m *Blocks) {
+	id, certified, taken := o.missing(), !o.lacks.IsZero(), 0
+	for i := range m.Blocks {
+		b := &m.Blocks[i]
+		if id.IsZero() || !certified && taken > 0 || !slots.Plain(b.Requests) || o.hash(b) != id || o.add(b, id) == nil {
+			break
+		}
+		id = b.Parent
+		taken++
+	}
+	if taken > 0 {
+		o.hint = from
+		o.step()
+		o.patience.Stop(o.Env)
+		o.fetch()
+	}
+}

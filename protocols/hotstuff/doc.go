@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package hotstuff implements three chained protocols as one orderer:
+//
+//	hotstuff   commits the first of three certified blocks in a row. Yin, Malkhi, Reiter, Gueta, Abraham: "HotStuff: BFT Consensus with
+//	           Linearity and Responsiveness", PODC 2019
+//	jolteon    commits the first of two, and shows time-outs instead of keeping a lock. Gelashvili, Kokoris-Kogias, Sonnino, Spiegelman,
+//	           Xiang: "Jolteon and Ditto", FC 2022
+//	kauri      is HotStuff over a tree, with a root that stays and has several blocks in flight. Neiheiser, Matos, Rodrigues: "Kauri", SOSP 2021
+//
+// A caller takes [HotStuff], [Jolteon] or [Kauri] like any other entry. Requests, checkpoints, state transfer and retransmission are those
+// of package slots: a committed block is one slot.
+//
+// # The papers' steps
+//
+//	PROPOSE                   Orderer.propose, onPropose
+//	the rule for votes        Orderer.safe
+//	VOTE, QC                  Orderer.voteAll, sendVote, onVote, count, onQC
+//	the rule for commits      Orderer.commit
+//	TIMEOUT, TC               Orderer.timeOut, onTimeout, countTimeouts, onTC
+//	catching up               Orderer.help, onSync (SYNC), fetch, onFetch, onBlocks
+//	Kauri's tree, AGGREGATE   layoutOf, Orderer.forward, gather, onAggregate, onAdopt
+//	restart, lost disk        Orderer.Start, graduate
+//
+// # Decisions
+//
+//  1. All three have Jolteon's pacemaker, so that a comparison does not measure pacemakers. The time-out doubles with each turn without a
+//     commit, after a grace of six views.
+//  2. A leader has a turn of several views (option turn). TIMEOUT gives up the rest of the turn, so a dead leader costs one time-out, and
+//     that of the view before, whose votes went to it. With turns of one view HotStuff commits nothing when one of four is down. With two,
+//     some correct leaders in a row always have the four views that a commit takes.
+//  3. Kauri's view is a turn of 2^32 views here, and its heights within a view are views. A replica votes only for a block that extends the last one
+//     that it voted for in the turn, and whose QC is at most option pipeline views back. All blocks that are certified in one turn then lie
+//     on one chain, so three that are linked by their QCs count as being in a row.
+//  4. The lock is a view: a replica votes if the QC of a proposal is not older. A block that extends the locked one has such a QC.
+//  5. TIMEOUT names the view of its sender's highest QC, and carries the QC to the next leader only. It counts where a QC as high is
+//     known; a replica that lacks one asks. Every replica makes its own TC, so none is sent to the leader unasked.
+//  6. A block names the QC of its ancestor by view and id. The signatures travel with PROPOSE and are not kept.
+//  7. A replica votes when it has all ancestors, and logs those that it had not. Otherwise a power cut could lose a block that its child commits.
+//  8. Leaders propose empty blocks until the last full one is committed everywhere, and then nothing.
+//  9. Kauri's trees follow from the number of the turn: one for each group of fanout+1 replicas, then f+1 stars, and so on. An inner node that has
+//     sent its sum sends it again with each late vote. A leaf that hears of QCs and gets no proposals asks another inner node (ADOPT). A root is
+//     left, too, when one request has been the oldest for eight time-outs.
+//  10. A replica that lost its disk votes again when a block is committed whose view lies above all that it can have voted in.
+//
+// # Limits
+//
+// While nothing commits, a replica keeps up to two blocks for each view that it enters. Blocks hold the requests themselves. The published
+// prototypes have names of 32 bytes there: requests of that size with option requests: unchecked come to the same.
+package hotstuff

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// kind is one of the three protocols.
+type kind uint8
+
+const (
+	threeChain kind = iota
+	twoChain
+	overTree
+)
+
+// stays is the turn of a leader that stays until it fails, in views.
+const stays = 1 << 32
+
+// Choices of option votes.
+const (
+	listed = "ed25519"
+	summed = "bls"
+)
+
+func options(more ...protocols.Option) []protocols.Option {
+	return slots.Options("wait for the next QC before a leader is given up; doubles while nothing commits", append(more, protocols.Option{
+		Name: "votes", Kind: protocols.OptionChoice, Choices: []string{listed, summed},
+		Doc: "signatures in a QC: one of 64 bytes for each voter, or their sum of 48 bytes on BLS12-381, which takes twelve times as long to make and to check as one of the others",
+	})...)
+}
+
+// HotStuff registers chained HotStuff.
+func HotStuff() protocols.Entry {
+	e := threeChain.entry("hotstuff", "chained agreement with rotating leaders and linear cost, which commits after three certified blocks in a row",
+		"Yin, Malkhi, Reiter, Gueta, Abraham: HotStuff: BFT Consensus with Linearity and Responsiveness, PODC 2019")
+	e.Options = options(protocols.Option{
+		Name: "turn", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: stays, Weakens: true,
+		Doc: "views in a row that one replica leads; with 1, as in the paper, one dead replica of four stops all commits",
+	})
+	return e
+}
+
+// Jolteon registers Jolteon, which is DiemBFT v4.
+func Jolteon() protocols.Entry {
+	e := twoChain.entry("jolteon", "chained agreement that commits after two certified blocks in a row, for a quadratic change of leaders",
+		"Gelashvili, Kokoris-Kogias, Sonnino, Spiegelman, Xiang: Jolteon and Ditto, FC 2022")
+	e.Options = options(protocols.Option{Name: "turn", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: 1024, Doc: "views in a row that one replica leads"})
+	return e
+}
+
+// Kauri registers Kauri.
+func Kauri() protocols.Entry {
+	e := overTree.entry("kauri", "HotStuff over a tree of height 2 with several blocks in flight, for hundreds of replicas on thin links",
+		"Neiheiser, Matos, Rodrigues: Kauri: Scalable BFT Consensus with Pipelined Tree-Based Dissemination and Aggregation, SOSP 2021")
+	e.Options = options(
+		protocols.Option{Name: "fanout", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas, Doc: "inner nodes of the tree; 0 is the square root of n, and n-1 makes a star"},
+		protocols.Option{Name: "pipeline", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: 16, Doc: "blocks in flight"},
+		protocols.Option{Name: "gather", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Doc: "how long an inner node waits for the votes of its children"},
+	)
+	e.NewClient = func(c *protocols.Config) protocols.Client {
+		r := overTree.rules(c)
+		return slots.NewClient(c, r.leaderOf)
+	}
+	return e
+}
+
+func (k kind) entry(name, doc, paper string) protocols.Entry {
+	e := slots.Entry(name, doc, paper)
+	e.Messages = func() *protocols.MessageTable { return messages(k == twoChain) }
+	e.NewReplica = func(c *protocols.Config) []protocols.Node {
+		o := newOrderer(c, k.rules(c))
+		return []protocols.Node{o.Replica(o)}
+	}
+	e.Attacks = k.attacks(e.Messages)
+	return e
+}

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+//go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
+//go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
+
+//msgp:tuple Ref
+//msgp:tuple Block
+//msgp:tuple QC
+//msgp:tuple TC
+//msgp:tuple Propose
+//msgp:tuple Forward
+//msgp:tuple Vote
+//msgp:tuple Aggregate
+//msgp:tuple Adopt
+//msgp:tuple Timeout
+//msgp:tuple Sync
+//msgp:tuple Fetch
+//msgp:tuple Blocks
+//msgp:tuple Promise
+//msgp:limit arrays:65536 maps:0
+//msgp:replace protocols.Digest with:[32]byte
+//msgp:replace protocols.NodeID with:int32
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// Tags of this package.
+const (
+	TagPropose protocols.Tag = iota + 0x0B01
+	TagForward
+	TagVote
+	TagAggregate
+	TagAdopt
+	TagTimeout
+	TagSync
+	TagFetch
+	TagBlocks
+	TagBlock
+	TagPromise
+)
+
+// Ref names a block. The zero value is the genesis; views count from 1.
+type Ref struct {
+	View uint64
+	ID   protocols.Digest
+}
+
+// Block is a batch in its place. A committed one is a record of the log.
+type Block struct {
+	View, Height uint64
+	Parent       protocols.Digest
+	// Justify is the last ancestor that the leader had a QC for: the parent, unless blocks are in flight.
+	Justify  Ref
+	Requests []protocols.Request `msg:",limit=8192"`
+}
+
+// QC is a quorum of votes for a block. That of the genesis has none.
+type QC struct {
+	Block Ref
+	Votes slots.Signatures
+}
+
+// TC is a quorum of TIMEOUTs for the last view of a turn, each with the view of its sender's highest QC. View 0 is none.
+type TC struct {
+	View     uint64
+	Timeouts slots.Reports
+}
+
+// Propose (PROPOSE) is a leader's block with the votes for Block.Justify, and the TC by which its turn began if no QC is newer.
+type Propose struct {
+	Block     Block
+	Votes     slots.Signatures
+	TC        TC
+	Leader    protocols.NodeID
+	Signature []byte `msg:",zerocopy,limit=64"`
+}
+
+// Forward (FORWARD) is a PROPOSE on its way from an inner node to a leaf.
+type Forward struct{ Propose Propose }
+
+// Vote (VOTE) goes to the leader of the next view, or up the tree.
+type Vote struct {
+	Block     Ref
+	Signature []byte `msg:",zerocopy,limit=64"`
+}
+
+// Aggregate (AGGREGATE) is the votes of an inner node and of its children.
+type Aggregate struct {
+	Block Ref
+	Votes slots.Signatures
+}
+
+// Adopt (ADOPT) asks an inner node for the proposals of a turn.
+type Adopt struct{ Turn uint64 }
+
+// Timeout (TIMEOUT) says that its sender votes no more up to a view. High is the view of its highest QC then.
+type Timeout struct {
+	View, High uint64
+	Signature  []byte `msg:",zerocopy,limit=64"`
+}
+
+// Sync (SYNC) shows the certificates by which its sender is in its view.
+type Sync struct {
+	QC QC
+	TC TC
+}
+
+// Fetch (FETCH) asks for a block, and for its ancestors above a height.
+type Fetch struct {
+	ID    protocols.Digest
+	Above uint64
+}
+
+// Blocks (BLOCKS) answers, the highest first.
+type Blocks struct {
+	Blocks []Block `msg:",limit=32"`
+}
+
+// Promise is the record of what a replica has signed, of the certificates that led there, and of blocks that no earlier record has.
+type Promise struct {
+	Voted          Ref
+	Lock           uint64
+	TimedOut, High uint64
+	Sync           Sync
+	Blocks         []Block
+}
+
+// Tag implements protocols.Message.
+func (*Propose) Tag() protocols.Tag { return TagPropose }
+
+// Tag implements protocols.Message.
+func (*Forward) Tag() protocols.Tag { return TagForward }
+
+// Tag implements protocols.Message.
+func (*Vote) Tag() protocols.Tag { return TagVote }
+
+// Tag implements protocols.Message.
+func (*Aggregate) Tag() protocols.Tag { return TagAggregate }
+
+// Tag implements protocols.Message.
+func (*Adopt) Tag() protocols.Tag { return TagAdopt }
+
+// Tag implements protocols.Message.
+func (*Timeout) Tag() protocols.Tag { return TagTimeout }
+
+// Tag implements protocols.Message.
+func (*Sync) Tag() protocols.Tag { return TagSync }
+
+// Tag implements protocols.Message.
+func (*Fetch) Tag() protocols.Tag { return TagFetch }
+
+// Tag implements protocols.Message.
+func (*Blocks) Tag() protocols.Tag { return TagBlocks }
+
+// Tag implements protocols.Message.
+func (*Block) Tag() protocols.Tag { return TagBlock }
+
+// Tag implements protocols.Message.
+func (*Promise) Tag() protocols.Tag { return TagPromise }

@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Orderer is one of the three protocols without an application: see the package comment.
+type Orderer struct {
+	slots.Base
+	*rules
+	sums protocols.Aggregator // nil where votes are listed
+
+	// The view is the one after the higher of these.
+	view uint64
+	qc   QC
+	tc   TC
+	at   layout
+
+	// What it has promised.
+	voted          Ref
+	lock           uint64
+	timedOut, high uint64
+
+	chain
+	offers   []*offer  // proposals of the last views, ascending
+	polls    []*poll   // votes of the views that it collects, ascending
+	timeouts []Timeout // the last one of each replica
+	recount  bool      // they, or the highest QC, have changed
+	timer    slots.Timer
+	entered  protocols.Time // the turn
+
+	fetching
+	starved, adoptions int // QCs that came without a proposal since the last one, and inner nodes that were asked in this turn
+}
+
+// Kinds of timer.
+const (
+	timerView = slots.FirstTimer + iota
+	timerFetch
+	timerGather
+)
+
+// reach is how many views, beside those in flight, proposals may be late and votes early.
+const reach = 8
+
+var (
+	_ smr.Orderer       = (*Orderer)(nil)
+	_ protocols.Bounded = (*Orderer)(nil)
+)
+
+func newOrderer(c *protocols.Config, r *rules) *Orderer {
+	o := &Orderer{rules: r, view: 1, at: r.layoutOf(0, c.Self, c.Replicas), timeouts: make([]Timeout, c.N)}
+	o.blocks, o.root = make(map[protocols.Digest]*node), &node{Block: new(Block)}
+	cfg := slots.Configure(c, 1)
+	cfg.NoteMax, cfg.Relay = noteSize, r.kind == overTree
+	cfg.Slack += 4 * r.pipeline
+	o.Init(cfg, (*protocol)(o))
+	return o
+}
+
+// Start implements protocols.Node.
+func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
+	for _, r := range o.Open(env, boot) {
+		if m, ok := r.Message.(*Promise); ok {
+			o.voted, o.lock, o.timedOut, o.high, o.qc, o.tc = m.Voted, m.Lock, m.TimedOut, m.High, m.Sync.QC, m.Sync.TC
+			for i := range m.Blocks {
+				if n := o.add(&m.Blocks[i], o.hash(&m.Blocks[i])); n != nil {
+					n.logged = true
+				}
+			}
+		}
+	}
+	if o.Options.Choice("votes") == summed {
+		if o.sums, _ = env.Auth().(protocols.Aggregator); o.sums == nil || !o.sums.Aggregates() {
+			env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: "this host has no keys for BLS signatures; choose votes: " + listed})
+			return
+		}
+	}
+	o.advance()
+	if o.changed = true; o.timedOut >= o.view {
+		o.timeouts[o.Self] = *o.ownTimeout()
+	}
+	o.Started(boot, o.View(), o.Primary())
+}
+
+// View implements smr.Orderer. It is the number of the turn.
+func (o *Orderer) View() uint64 { return o.at.turn }
+
+// Primary implements smr.Orderer.
+func (o *Orderer) Primary() protocols.NodeID { return o.at.root }
+
+// Receive implements protocols.Node.
+func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if o.Handle(e, m) || !v.All() {
+		return
+	}
+	switch m := m.(type) {
+	case *Propose:
+		o.onPropose(e.From, m)
+	case *Forward:
+		o.onPropose(e.From, &m.Propose)
+	case *Vote:
+		o.onVote(e.From, m)
+	case *Aggregate:
+		o.onAggregate(e.From, m)
+	case *Adopt:
+		o.onAdopt(e.From, m)
+	case *Timeout:
+		o.onTimeout(e.From, m)
+	case *Sync:
+		o.onSync(e.From, m)
+	case *Fetch:
+		o.onFetch(e.From, m)
+	case *Blocks:
+		o.onBlocks(e.From, m)
+	}
+	o.Step()
+}
+
+// Timeout implements protocols.Node.
+func (o *Orderer) Timeout(t protocols.Timer) {
+	if o.Expire(t) {
+		return
+	}
+	switch t.Kind {
+	case timerView:
+		o.timer.Stop(o.Env)
+		o.timeOut()
+	case timerFetch:
+		o.patience.Stop(o.Env)
+		o.fetch()
+	case timerGather:
+		o.sendUp(t.Arg, false)
+	}
+	o.Step()
+}
+
+// step takes the steps in the order of the paper: the view, the commit, the vote; then a leader proposes.
+func (o *Orderer) step() {
+	for more := true; more; {
+		o.countTimeouts()
+		if o.changed {
+			o.commit()
+		}
+		o.graduate()
+		more = o.voteAll() || o.propose()
+	}
+	o.watchLacking()
+	if o.timedOut < o.view && (o.Wanted() || o.busy()) {
+		o.timer.Set(o.Env, o.timeout(), timerView)
+	} else {
+		o.timer.Stop(o.Env)
+	}
+}
+
+// busy reports whether more blocks are needed, whatever the queue holds.
+func (o *Orderer) busy() bool { return o.open || o.lacks != (protocols.Digest{}) }
+
+// promise logs what this replica is about to sign, with blocks that it has not logged yet.
+func (o *Orderer) promise(path []*node) {
+	m := &Promise{Voted: o.voted, Lock: o.lock, TimedOut: o.timedOut, High: o.high, Sync: Sync{o.qc, o.tc}}
+	for _, n := range path {
+		if !n.logged {
+			n.logged, m.Blocks = true, append(m.Blocks, *n.Block)
+		}
+	}
+	o.Promise(m, func() protocols.WireMessage {
+		m.Blocks = nil
+		for _, n := range o.order {
+			if n.logged {
+				m.Blocks = append(m.Blocks, *n.Block)
+			}
+		}
+		return m
+	})
+}
+
+// graduate ends the silence of a replica that lost its disk. Whoever enters a view holds a certificate of the one before, and a correct signer of that
+// is among any quorum: so the earlier life was at most a pipeline, or one turn, ahead of the horizon, and voted a pipeline further. A QC that far on
+// in the same turn shows that the turn had not ended then. Under Jolteon it must not vote in a turn that it may have given up.
+func (o *Orderer) graduate() {
+	if !o.Learns() {
+		return
+	}
+	above, ok := o.Horizon()
+	switch {
+	case o.kind == twoChain:
+		above = o.last(above) + o.turn
+	case o.turnOf(o.root.View) != o.turnOf(above):
+		above = o.last(above)
+	}
+	if ok && o.root.View > above+2*o.pipeline && o.qc.Block.View >= o.root.View {
+		o.voted, o.lock = o.qc.Block, o.root.View
+		o.promise(nil)
+		o.Graduate(o.View(), o.Primary())
+	}
+}
+
+// Bounds implements protocols.Bounded.
+func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
+	views := 2*int(o.pipeline) + reach
+	return append(o.Base.Bounds(dst), slots.Bound("proposals", len(o.offers), views), slots.Bound("views with votes", len(o.polls), views))
+}
+
+// protocol is the Orderer as its Base sees it.
+type protocol Orderer
+
+func (p *protocol) Step()      { (*Orderer)(p).step() }
+func (p *protocol) Busy() bool { return (*Orderer)(p).busy() }
+func (p *protocol) Tick()      { (*Orderer)(p).tick() }
+
+func (p *protocol) Position() (uint64, [2]uint64) {
+	seen := p.voted.View
+	if n := len(p.offers); n > 0 {
+		seen = max(seen, p.offers[n-1].View)
+	}
+	return p.view, [2]uint64{p.qc.Block.View, seen}
+}
+
+func (p *protocol) Help(to protocols.NodeID, s *slots.Status) { (*Orderer)(p).help(to, s) }
+func (p *protocol) Note() []byte                              { return p.root.note() }
+func (p *protocol) Skip(note []byte)                          { (*Orderer)(p).skip(note) }
+func (p *protocol) NewRecord() protocols.WireMessage          { return new(Block) }
+
+func (p *protocol) Recall(record protocols.WireMessage) {
+	if b, ok := record.(*Block); ok && b.Height == p.Decided()+1 {
+		o := (*Orderer)(p)
+		o.decide(&node{Block: b, id: o.hash(b)})
+	}
+}

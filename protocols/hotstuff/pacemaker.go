@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// grace is how many views may go by without a commit before the time-out grows, and fairness for how many time-outs a leader may pass over a request.
+const (
+	grace    = 6
+	fairness = 8
+)
+
+func (o *Orderer) timeout() time.Duration {
+	turns := o.at.turn - min(o.at.turn, o.turnOf(o.root.View))
+	return o.Doubled(turns - min(turns, grace/o.turn))
+}
+
+// advance enters the view after the highest certificate.
+func (o *Orderer) advance() {
+	view := max(o.qc.Block.View, o.tc.View) + 1
+	if view <= o.view {
+		return
+	}
+	o.view, o.recount = view, true
+	o.timer.Stop(o.Env)
+	o.offers = slices.DeleteFunc(o.offers, func(x *offer) bool { return x.View+o.pipeline+reach < view })
+	o.polls = slices.DeleteFunc(o.polls, func(p *poll) bool { return p.view <= o.qc.Block.View || p.view+1 < view })
+	if turn := o.turnOf(view); turn != o.at.turn {
+		o.at, o.entered, o.owed = o.layoutOf(turn, o.Self, o.Replicas), o.Env.Now(), false
+		o.starved, o.adoptions = 0, 0
+	}
+}
+
+// timeOut gives up the present turn.
+func (o *Orderer) timeOut() {
+	if o.timedOut >= o.view || o.Learns() {
+		return
+	}
+	o.Suspect(o.at.root, o.View(), "its turn has timed out")
+	o.timedOut, o.high = o.last(o.view), o.qc.Block.View
+	o.promise(nil)
+	m := o.ownTimeout()
+	if next := o.leader(m.View + 1); next != o.Self && o.high > 0 {
+		o.Env.Send(next, &Sync{QC: o.qc})
+	}
+	o.Env.Multicast(o.Replicas, m)
+	o.timeouts[o.Self], o.recount = *m, true
+}
+
+func (o *Orderer) ownTimeout() *Timeout {
+	return &Timeout{View: o.timedOut, High: o.high, Signature: o.Sign(TagTimeout, timeoutSubject(o.Env.Auth(), o.timedOut, o.high))}
+}
+
+// onTimeout handles TIMEOUT.
+func (o *Orderer) onTimeout(from protocols.NodeID, m *Timeout) {
+	if m.View < o.view || m.View <= o.timeouts[from].View || m.View != o.last(m.View) ||
+		!o.Signed(TagTimeout, from, timeoutSubject(o.Env.Auth(), m.View, m.High), m.Signature) {
+		return
+	}
+	o.timeouts[from], o.recount = *m, true
+	if m.View > o.last(o.view) || m.High > o.qc.Block.View {
+		o.Ask(from)
+	}
+}
+
+// countTimeouts joins f+1 replicas that have given up the present turn, and makes a TC of a quorum.
+func (o *Orderer) countTimeouts() {
+	for o.recount {
+		o.recount = false
+		last, gone, backed := o.last(o.view), 0, 0
+		for i := range o.timeouts {
+			if m := &o.timeouts[i]; m.View >= last {
+				if gone++; m.View == last && m.High <= o.qc.Block.View {
+					backed++
+				}
+			}
+		}
+		if gone > o.F {
+			o.timeOut()
+		}
+		if backed < o.Quorum {
+			continue
+		}
+		tc := TC{View: last}
+		for i, m := range o.timeouts {
+			if m.View == last && m.High <= o.qc.Block.View && len(tc.Timeouts.Numbers) < o.Quorum {
+				tc.Timeouts.Add(protocols.NodeID(i), m.High, m.Signature)
+			}
+		}
+		o.enter(tc)
+	}
+}
+
+// onTC takes a TC that is news, if this replica has a QC as high as it names. It reports whether it did.
+func (o *Orderer) onTC(tc *TC) bool {
+	if tc.View < o.view || tc.Timeouts.Highest() > o.qc.Block.View || !o.proves(tc) {
+		return false
+	}
+	o.enter(*tc)
+	return true
+}
+
+func (o *Orderer) proves(tc *TC) bool {
+	return tc.View == o.last(tc.View) && o.Reported(TagTimeout, func(high uint64) protocols.Digest { return timeoutSubject(o.Env.Auth(), tc.View, high) }, &tc.Timeouts)
+}
+
+func (o *Orderer) enter(tc TC) {
+	o.tc = tc
+	o.advance()
+	o.Entered(o.View(), o.Primary())
+}
+
+// tick goes on with what is stuck, and leaves a leader that makes blocks and passes over a request.
+func (o *Orderer) tick() {
+	if min(o.Starved(), o.Env.Now().Sub(o.entered)) > fairness*o.timeout() {
+		o.timeOut()
+	}
+	if o.Lost() { // blocks that a correct replica has committed come as a state
+		o.prune(o.Ahead().Slot-o.Window, 0)
+		o.changed = true
+	}
+	if !o.asked.IsZero() {
+		o.hint = o.after(o.hint)
+		o.fetch()
+	}
+}

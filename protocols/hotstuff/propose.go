@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// offer is the first valid proposal of a view.
+type offer struct {
+	*node
+	m    *Propose
+	from protocols.NodeID
+	at   protocols.Time
+	// shown says that its QC is of the view before, or as high as all that a TC of that view names.
+	shown   bool
+	refused bool
+}
+
+// propose lets a leader make its next block, and reports whether it did. An empty one is made to commit others, and while none is in flight.
+func (o *Orderer) propose() bool {
+	view := max(o.view, o.voted.View+1)
+	if o.at.root != o.Self || o.Learns() || view >= o.view+o.pipeline || view > o.last(o.view) || view <= o.timedOut || !o.Wanted() && !o.open && !o.owed {
+		return false
+	}
+	parent := o.qc.Block
+	if view > o.view {
+		parent = o.voted
+	}
+	path, whole, _ := o.path(parent.ID)
+	if !whole {
+		return false
+	}
+	var underWay map[protocols.RequestKey]bool
+	if o.Backlog() > 0 {
+		underWay = make(map[protocols.RequestKey]bool)
+		for _, n := range path {
+			for i := range n.Requests {
+				underWay[n.Requests[i].Key()] = true
+			}
+		}
+	}
+	b := &Block{View: view, Height: o.root.Height + uint64(len(path)) + 1, Parent: parent.ID, Justify: o.qc.Block}
+	b.Requests = o.Take(func(k protocols.RequestKey) bool { return underWay[k] })
+	if len(b.Requests) == 0 && (view > o.view || !o.open && !o.owed && !o.Urged()) {
+		return false
+	}
+	auth := o.Env.Auth()
+	x := &offer{node: &node{Block: b, id: b.id(auth, slots.KnownDigest(auth, b.Requests)), checked: true}, from: o.Self, at: o.Env.Now(), shown: true}
+	if path = append([]*node{x.node}, path...); !o.safe(x, path) {
+		return false
+	}
+	x.m = &Propose{Block: *b, Votes: o.qc.Votes, Leader: o.Self, Signature: o.Sign(TagPropose, x.id)}
+	if o.tc.View > o.qc.Block.View {
+		x.m.TC = o.tc
+	}
+	x.node = o.add(b, x.id)
+	x.checked, path[0], o.owed = true, x.node, false
+	o.keep(x)
+	o.promiseVote(x, path)
+	o.Env.Multicast(o.at.children, x.m)
+	o.sendVote(x.ref(), o.Self)
+	return true
+}
+
+// onPropose handles PROPOSE, whose signatures admission has checked.
+func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
+	b := &m.Block
+	if b.View <= b.Justify.View || m.Leader != o.leader(b.View) || !o.Fits(b.Requests) || !o.genuine(&QC{b.Justify, m.Votes}, true) {
+		return
+	}
+	o.hint = from
+	o.onQC(QC{b.Justify, m.Votes})
+	tc := o.onTC(&m.TC)
+	if b.View >= o.view+o.pipeline || b.View+o.pipeline+reach < o.view || o.offerOf(b.View) != nil {
+		return
+	}
+	auth := o.Env.Auth()
+	n := o.add(b, b.id(auth, slots.KnownDigest(auth, b.Requests)))
+	if n == nil {
+		return
+	}
+	x := &offer{node: n, m: m, from: from, at: o.Env.Now(), shown: b.Justify.View+1 == b.View}
+	if o.kind == twoChain && !x.shown && m.TC.View+1 == b.View && b.Justify.View >= m.TC.Timeouts.Highest() {
+		x.shown = tc || o.tc.View == m.TC.View && b.Justify.View >= o.tc.Timeouts.Highest() || o.proves(&m.TC)
+	}
+	o.keep(x)
+	o.forward(x)
+}
+
+func (o *Orderer) offerOf(view uint64) *offer {
+	if at, ok := slices.BinarySearchFunc(o.offers, view, offerByView); ok {
+		return o.offers[at]
+	}
+	return nil
+}
+
+func offerByView(x *offer, view uint64) int { return cmp.Compare(x.View, view) }
+
+func (o *Orderer) keep(x *offer) {
+	at, _ := slices.BinarySearchFunc(o.offers, x.View, offerByView)
+	o.offers = slices.Insert(o.offers, at, x)
+}
+
+// mayVote reports whether the view of a block is one to vote in: the present one or one in flight, above all earlier votes and time-outs.
+func (o *Orderer) mayVote(view uint64) bool {
+	return view >= o.view && view <= o.last(o.view) && view > o.voted.View && view > o.timedOut && !o.Learns()
+}
+
+// voteAll votes for the first proposal that it can, and reports whether there was one.
+func (o *Orderer) voteAll() bool {
+	o.wants = protocols.Digest{}
+	for _, x := range o.offers {
+		if x.refused || !o.mayVote(x.View) || !o.Room(len(x.Requests) > 0) {
+			continue
+		}
+		path, whole, lacks := o.path(x.id)
+		switch {
+		case !o.extends(x, path) || whole && !o.safe(x, path) || !whole && lacks.IsZero():
+			x.refused = true
+		case whole:
+			o.promiseVote(x, path)
+			o.sendVote(x.ref(), x.from)
+			return true
+		case o.wants.IsZero():
+			o.wants = lacks
+		}
+	}
+	return false
+}
+
+// extends checks the blocks of a path above the QC of a proposal, as far as they are here. Nobody has vouched for them: they must be of
+// its turn, one for each view, and lead to the certified one.
+func (o *Orderer) extends(x *offer, path []*node) bool {
+	if x.View > max(x.Justify.View, o.first(x.View)-1)+o.pipeline {
+		return false
+	}
+	view := x.View
+	for _, n := range path {
+		if n.View != view {
+			return false
+		}
+		if view == o.first(view) || view == x.Justify.View+1 {
+			return n.Parent == x.Justify.ID
+		}
+		view--
+	}
+	return true
+}
+
+// safe is the rule for votes, for a proposal whose path reaches the root.
+func (o *Orderer) safe(x *offer, path []*node) bool {
+	if len(path) == 0 || x.Height != o.root.Height+uint64(len(path)) || x.Justify.View < o.root.View || !o.Room(len(x.Requests) > 0) {
+		return false
+	}
+	if o.kind == twoChain && !x.shown || o.kind != twoChain && x.Justify.View < o.lock {
+		return false
+	}
+	if o.pipeline > 1 && o.voted.View > o.root.View && o.voted.View >= o.first(x.View) && !slices.ContainsFunc(path, func(n *node) bool { return n.id == o.voted.ID }) {
+		return false
+	}
+	for i, n := range path {
+		if n.View <= x.Justify.View {
+			return n.id == x.Justify.ID
+		}
+		if n.checked = n.checked || o.Fits(n.Requests) && o.Authentic(n.Requests); !n.checked || n.Height != x.Height-uint64(i) {
+			return false
+		}
+	}
+	return x.Justify.ID == o.root.id
+}
+
+// promiseVote raises the lock, to the block whose QC lies inside the certified one, and logs the vote.
+func (o *Orderer) promiseVote(x *offer, path []*node) {
+	if certified := o.blocks[x.Justify.ID]; certified != nil {
+		o.lock = max(o.lock, certified.Justify.View)
+	}
+	o.voted = x.ref()
+	o.promise(path)
+	o.Expect(x.id, x.Requests)
+}

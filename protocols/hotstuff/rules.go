@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// rules is what follows from the options: who leads when, and which blocks are in a row.
+type rules struct {
+	kind     kind
+	n, f     int
+	turn     uint64 // views
+	pipeline uint64 // blocks in flight
+	fanout   int    // of the trees; 0 if there are none
+	// inRow reports whether a certified block follows the one whose QC it has closely enough for a commit.
+	inRow func(justify, view uint64) bool
+}
+
+func (k kind) rules(c *protocols.Config) *rules {
+	r := &rules{kind: k, n: c.N, f: c.F, turn: stays, pipeline: 1}
+	r.inRow = func(justify, view uint64) bool {
+		return view == justify+1 || justify > 0 && r.turnOf(justify) == r.turnOf(view)
+	}
+	if k != overTree {
+		r.turn = uint64(c.Options.Int("turn"))
+		return r
+	}
+	r.pipeline = uint64(c.Options.Int("pipeline"))
+	if r.fanout = c.Options.Int("fanout"); r.fanout == 0 {
+		for r.fanout*(r.fanout+1) < c.N { // the nearest to the root
+			r.fanout++
+		}
+	}
+	if r.fanout >= c.N-1 {
+		r.fanout = 0
+	}
+	return r
+}
+
+// turnOf returns the turn of a view, from 0.
+func (r *rules) turnOf(view uint64) uint64 { return (max(view, 1) - 1) / r.turn }
+
+// first and last return the views with which the turn of a view begins and ends.
+func (r *rules) first(view uint64) uint64 { return r.turnOf(view)*r.turn + 1 }
+func (r *rules) last(view uint64) uint64  { return (r.turnOf(view) + 1) * r.turn }
+
+func (r *rules) leader(view uint64) protocols.NodeID { return r.leaderOf(r.turnOf(view)) }
+
+// leaderOf returns who leads in a turn.
+func (r *rules) leaderOf(turn uint64) protocols.NodeID {
+	leader, _ := r.groupOf(turn)
+	return leader
+}
+
+// groupOf returns the leader of a turn, and the first of the replicas that are its root and inner nodes, or Nobody for a star.
+func (r *rules) groupOf(turn uint64) (leader, first protocols.NodeID) {
+	n := uint64(r.n)
+	if r.fanout == 0 {
+		return protocols.NodeID(turn % n), protocols.Nobody
+	}
+	size, stars := uint64(r.fanout+1), uint64(r.f+1)
+	trees := n / size
+	cycle, at := turn/(trees+stars), turn%(trees+stars)
+	if at >= trees {
+		return protocols.NodeID((cycle*stars + at - trees + 1) % n), protocols.Nobody
+	}
+	return protocols.NodeID(at*size + cycle%size), protocols.NodeID(at * size)
+}
+
+// layout is the place of a replica in a turn.
+type layout struct {
+	turn     uint64
+	root     protocols.NodeID
+	inner    protocols.Group // empty in a star
+	parent   protocols.NodeID
+	children protocols.Group // of the root in a star: all replicas
+}
+
+func (l *layout) isInner(id protocols.NodeID) bool { return slices.Contains(l.inner, id) }
+
+// layoutOf spreads the leaves evenly over the inner nodes.
+func (r *rules) layoutOf(turn uint64, self protocols.NodeID, all protocols.Group) layout {
+	root, first := r.groupOf(turn)
+	l := layout{turn: turn, root: root, parent: root}
+	if first == protocols.Nobody {
+		if self == root {
+			l.children = all
+		}
+		return l
+	}
+	l.inner = all[first:][:r.fanout+1].Without(root)
+	if self == root {
+		l.children = l.inner
+	}
+	for i, leaf := range slices.Concat(all[:first], all[int(first)+r.fanout+1:]) {
+		switch parent := l.inner[i%r.fanout]; self {
+		case leaf:
+			l.parent = parent
+		case parent:
+			l.children = append(l.children, leaf)
+		}
+	}
+	return l
+}

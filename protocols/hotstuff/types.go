@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// id returns the id of a block whose batch has this digest.
+func (b *Block) id(h protocols.Hasher, batch protocols.Digest) protocols.Digest {
+	head := slices.Concat(b.Parent[:], b.Justify.ID[:], batch[:])
+	for _, n := range [...]uint64{b.View, b.Height, b.Justify.View} {
+		head = binary.BigEndian.AppendUint64(head, n)
+	}
+	return h.Digest(head)
+}
+
+// subject is what a vote for the block signs.
+func (r Ref) subject(h protocols.Hasher) protocols.Digest { return slots.Subject(h, r.ID, r.View) }
+
+// timeoutSubject covers the view of the QC, too, or a leader could understate it.
+func timeoutSubject(h protocols.Hasher, view, high uint64) protocols.Digest {
+	return slots.Subject(h, protocols.Digest{}, view, high)
+}
+
+// parts has admission check the leader's signature and the votes. Added-up ones are left to the handler.
+func (m *Propose) parts(dst []protocols.Part, h protocols.Hasher, path string) []protocols.Part {
+	dst = append(dst, slots.Part(path, TagPropose, m.Leader, m.Block.id(h, slots.BatchDigest(h, m.Block.Requests)), m.Signature))
+	return m.Votes.AppendParts(dst, path, TagVote, m.Block.Justify.subject(h))
+}
+
+// Phases of a view.
+const (
+	phasePropose uint8 = iota + 1
+	phaseVote
+	phaseTimeout
+	phaseRepair
+)
+
+// messages returns the table. Only Jolteon's safety rests on what a TIMEOUT says.
+func messages(timeoutsPromise bool) *protocols.MessageTable {
+	type round = protocols.Round
+	type digest = protocols.Digest
+	about := func(m *Propose) (round, digest) {
+		return round{View: m.Block.View, Phase: phasePropose}, m.Block.Parent
+	}
+	propose := slots.Carrying(slots.Promise(slots.Type("PROPOSE", about,
+		slots.Lie("view+1", func(m *Propose) { m.Block.View++ }),
+		slots.Lie("height+1", func(m *Propose) { m.Block.Height++ }),
+		slots.Lie("drop request", func(m *Propose) { m.Block.Requests = slots.Shorter(m.Block.Requests) }),
+		slots.Lie("no votes", func(m *Propose) { m.Votes = slots.Signatures{} }),
+		slots.Lie("no TC", func(m *Propose) { m.TC = TC{} }),
+		slots.Lie("TC+1", func(m *Propose) { m.TC.View++ }),
+	)), func(m *Propose) []protocols.Request { return m.Block.Requests })
+	propose.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
+		return m.(*Propose).parts(dst, h, e.Path)
+	}
+	forward := slots.Carrying(slots.Type("FORWARD", func(m *Forward) (round, digest) { return about(&m.Propose) },
+		slots.Lie("drop request", func(m *Forward) { m.Propose.Block.Requests = slots.Shorter(m.Propose.Block.Requests) }),
+		slots.Lie("no votes", func(m *Forward) { m.Propose.Votes = slots.Signatures{} }),
+	), func(m *Forward) []protocols.Request { return m.Propose.Block.Requests })
+	forward.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
+		return m.(*Forward).Propose.parts(dst, h, e.Path)
+	}
+	// All of a proposal proves itself; the seal only names the sender.
+	propose.Sealed = func(dst []byte, m protocols.WireMessage) []byte {
+		return binary.BigEndian.AppendUint64(dst, m.(*Propose).Block.View)
+	}
+	forward.Sealed = func(dst []byte, m protocols.WireMessage) []byte { return propose.Sealed(dst, &m.(*Forward).Propose) }
+
+	timeout := slots.Type("TIMEOUT", func(m *Timeout) (round, digest) {
+		var high digest
+		binary.BigEndian.PutUint64(high[:], m.High)
+		return round{View: m.View, Phase: phaseTimeout}, high
+	}, slots.Lie("view+1", func(m *Timeout) { m.View++ }), slots.Lie("high 0", func(m *Timeout) { m.High = 0 }))
+	if timeoutsPromise {
+		timeout = slots.Promise(timeout)
+	}
+	return slots.Table(
+		propose, forward, timeout,
+		slots.Promise(slots.Type("VOTE", func(m *Vote) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
+			slots.Lie("view+1", func(m *Vote) { m.Block.View++ }), slots.Lie("id", func(m *Vote) { m.Block.ID[0] ^= 1 }))),
+		slots.Type("AGGREGATE", func(m *Aggregate) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
+			slots.Lie("id", func(m *Aggregate) { m.Block.ID[0] ^= 1 }), slots.Lie("signers", func(m *Aggregate) { m.Votes.Signers = []byte{0x0f} })),
+		slots.Type("ADOPT", func(m *Adopt) (round, digest) { return round{Seq: m.Turn, Phase: phaseRepair}, digest{} }),
+		slots.Type("SYNC", func(m *Sync) (round, digest) {
+			return round{View: m.QC.Block.View, Seq: m.TC.View, Phase: phaseRepair}, m.QC.Block.ID
+		}, slots.Lie("QC+1", func(m *Sync) { m.QC.Block.View++ }), slots.Lie("TC+1", func(m *Sync) { m.TC.View++ }), slots.Lie("no QC", func(m *Sync) { m.QC = QC{} })),
+		slots.Bulk(slots.Type("FETCH", func(m *Fetch) (round, digest) { return round{Seq: m.Above, Phase: phaseRepair}, m.ID })),
+		slots.Bulk(slots.Type("BLOCKS", func(m *Blocks) (round, digest) {
+			return round{Seq: uint64(len(m.Blocks)), Phase: phaseRepair}, digest{}
+		},
+			slots.Lie("drop request", func(m *Blocks) {
+				if m.Blocks = slices.Clone(m.Blocks); len(m.Blocks) > 0 {
+					m.Blocks[0].Requests = slots.Shorter(m.Blocks[0].Requests)
+				}
+			}))),
+		slots.Record[Block]("committed block"), slots.Record[Promise]("promise record"),
+	)
+}

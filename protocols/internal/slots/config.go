@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package slots
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// MaxBatch bounds the requests of a batch.
+const MaxBatch = 8192
+
+// Choices of option requests.
+const (
+	Signed    = "signed"
+	MACs      = "macs"
+	Unchecked = "unchecked"
+)
+
+// Options returns the options that all these protocols have, and then some more. timeout describes option round_timeout.
+func Options(timeout string, more ...protocols.Option) []protocols.Option {
+	return append([]protocols.Option{
+		{Name: "batch_max", Kind: protocols.OptionInt, Default: 400, Min: 1, Max: MaxBatch, Doc: "requests per batch"},
+		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: 4 << 20, Doc: "bytes of operations and their authenticators per batch (one larger request goes alone)"},
+		{
+			Name: "requests", Kind: protocols.OptionChoice, Choices: []string{Signed, MACs, Unchecked}, Weakens: true,
+			Doc: "how requests are authenticated; with macs a lying client can spoil proposals; unchecked is what published prototypes do: nobody checks a request, and one replica replies",
+		},
+		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 4096, Doc: "checkpoint interval in blocks, heights or rounds"},
+		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that a replica keeps waiting"},
+		{Name: "round_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: timeout},
+		{Name: "round_timeout_max", Kind: protocols.OptionDuration, Default: int64(64 * time.Second), Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Doc: "bound of its growth"},
+		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(250 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "period after which a replica without progress asks all others for what it lacks; keep it above the time of a round"},
+		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "wait before a client retransmits, or four times its usual latency if that is longer; doubles"},
+		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "bound of the doubling"},
+		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between two durable snapshots; the log holds what came after the last one"},
+		{Name: "block", Kind: protocols.OptionInt, Default: 1024, Min: 0, Max: 1 << 30, Doc: "executed requests per certified block; 0 is no certificates"},
+		{Name: "certificates", Kind: protocols.OptionInt, Default: smr.CertificatesKept, Min: smr.CertificatesKept, Max: 16384, Doc: "certificates, and blocks for readers, that a replica keeps"},
+		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "votes are durable before they are sent; without, a restarted replica counts as one that lost its disk"},
+	}, more...)
+}
+
+// Config is what a Base is built from.
+type Config struct {
+	*protocols.Config
+	Quorum               int
+	BatchMax, BatchBytes int
+	// SlotMax is the most requests in a slot.
+	SlotMax  int
+	Requests string
+	// Interval is the distance of checkpoints, and Window how many slots are delivered above the stable one. Slack more may be
+	// decided if they are empty, so that a protocol which commits by later slots is not stuck.
+	Interval, Window, Slack uint64
+	// NoteMax bounds the note of a checkpoint, in bytes.
+	NoteMax                     int
+	Timeout, MaxTimeout, Resend time.Duration
+	Log                         bool
+	// Relay has the shell pass requests on to the primary.
+	Relay bool
+}
+
+// Configure reads the options. unit is how many slots a round of the protocol has.
+func Configure(c *protocols.Config, unit int) Config {
+	o, u := c.Options, uint64(unit)
+	interval := uint64(o.Int("checkpoint"))
+	return Config{
+		Config: c, Quorum: protocols.Quorum(c.N, c.F), BatchMax: o.Int("batch_max"), BatchBytes: o.Int("batch_bytes"), SlotMax: o.Int("batch_max"),
+		Requests: o.Choice("requests"), Interval: interval * u, Window: max(2*interval, 16) * u, Slack: 64 * u,
+		Timeout: o.Duration("round_timeout"), MaxTimeout: max(o.Duration("round_timeout"), o.Duration("round_timeout_max")),
+		Resend: o.Duration("resend"), Log: o.Bool("log"),
+	}
+}
+
+// Doubled returns the time-out after it has doubled so often.
+func (c *Config) Doubled(times uint64) time.Duration {
+	d := c.Timeout
+	for ; times > 0 && d < c.MaxTimeout; times-- {
+		d *= 2
+	}
+	return min(d, c.MaxTimeout)
+}
+
+// Replica returns the shell around an orderer.
+func (c *Config) Replica(o smr.Orderer) *smr.Replica {
+	return smr.NewReplica(c.Config, o, smr.ReplicaOptions{
+		Window: 1, TransferTimeout: c.Resend, RelayAfter: c.Resend, NoRelay: !c.Relay, Trusting: c.Requests == Unchecked,
+		SnapshotEvery: uint64(c.Options.Int("snapshot_every")), Block: uint64(c.Options.Int("block")), Certificates: c.Options.Int("certificates"),
+		Ahead: int(c.Window), BatchMax: c.SlotMax, Recent: 8 << 20,
+	})
+}
+
+// NewClient returns a client that sends a new request to the replica that first names for a view, or to all if that is nil.
+func NewClient(c *protocols.Config, first func(view uint64) protocols.NodeID) protocols.Client {
+	o := c.Options
+	opt := smr.ClientOptions{
+		Quorum: protocols.WeakQuorum(c.F), Primary: first, AskAll: first == nil, Sign: o.Choice("requests") == Signed,
+		Timeout: o.Duration("client_timeout"), MaxTimeout: max(o.Duration("client_timeout"), o.Duration("client_timeout_max")),
+	}
+	if o.Choice("requests") == Unchecked {
+		opt.Quorum, opt.Trusting = 1, true
+	}
+	return smr.NewClient(c, opt)
+}
+
+// Home returns a choice of the first replica that spreads clients evenly, and never changes.
+func Home(c *protocols.Config) func(uint64) protocols.NodeID {
+	return func(uint64) protocols.NodeID { return c.Self % protocols.NodeID(c.N) }
+}
+
+// Entry returns what the entries of these protocols have in common.
+func Entry(name, doc, paper string) protocols.Entry {
+	return protocols.Entry{
+		Name: name, Doc: doc, Paper: paper, Replicas: func(f int) int { return 3*f + 1 },
+		FaultModel: protocols.Byzantine, Finality: protocols.Immediate, Complete: true,
+		Hosts: protocols.OnSimulator | protocols.OnTCP, Outstanding: 1, Points: smr.Points(),
+		NewClient: func(c *protocols.Config) protocols.Client { return NewClient(c, nil) },
+	}
+}

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package slots holds what orderers with signed votes have in common. An orderer embeds a [Base], implements [Protocol], takes
+// requests from the queue, and calls Base.Decide for one slot after the other. The Base does the rest of an smr.Orderer:
+//
+//	delivery, log of decisions     Base.Decide, deliver, replay
+//	CHECKPOINT, state transfer     Base.Checkpoint, onMark, Jump
+//	STATUS, retransmission         Base.onTick, onStatus, Protocol.Help
+//	REMINDER                       Base.remind, onReminder
+//	lost disk                      Base.Horizon, Graduate
+//	signatures, certificates       Base.Sign, Ballot, Base.Certifies
+//
+// # Decisions
+//
+//   - Requests are signed, since every replica leads and one authenticator that is bad elsewhere would spoil a whole batch. Option requests has
+//     the cheaper ways of published prototypes, for comparisons.
+//   - A request stays in the queue until it is decided, so that of an abandoned proposal needs no way back. One that waits for long is
+//     shown to all: its client may have told one replica only.
+//   - A cluster without requests is silent. A replica that is stuck says so in STATUS, and the others then work until they have decided
+//     another slot, if need be an empty one. A liar can keep them busy in this way, as any client can.
+//   - Nothing is sent again unasked. A replica that made no progress in a period sends STATUS; the periods double up to 64 times option resend.
+//   - CHECKPOINT carries a note of the protocol: what it needs to go on behind that slot. f+1 equal ones vouch for state and note. An own
+//     checkpoint is stable when a quorum has reached its slot.
+//   - Promises and decisions are logged at two paths, so that each is compacted by itself. A batch is written twice for that.
+//   - A replica that lost its disk asks the others how far they are, and believes the lowest position that a quorum does not exceed. Any quorum of
+//     answers is enough for safety, and liars cannot raise that one.
+//   - A replica whose state differs from one that f+1 others vouch for executes nothing more, and fetches a later state.
+package slots

@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package slots
+
+import (
+	"encoding/binary"
+	"iter"
+	"math/bits"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Set is a set of replicas, one bit for each. nil is empty.
+type Set []byte
+
+// Has reports whether a replica is in the set.
+func (s Set) Has(id protocols.NodeID) bool {
+	return id >= 0 && int(id>>3) < len(s) && s[id>>3]&(1<<(id&7)) != 0
+}
+
+// Add puts a replica into the set.
+func (s *Set) Add(id protocols.NodeID) {
+	for len(*s) <= int(id>>3) {
+		*s = append(*s, 0)
+	}
+	(*s)[id>>3] |= 1 << (id & 7)
+}
+
+// Len is the number of replicas in the set.
+func (s Set) Len() (n int) {
+	for _, b := range s {
+		n += bits.OnesCount8(b)
+	}
+	return n
+}
+
+// Within reports whether the set has replicas below n only, and no more bytes than these need.
+func (s Set) Within(n int) bool { return len(s) <= n/8 || len(s) == (n+7)/8 && s[n/8]>>(n%8) == 0 }
+
+// All yields the replicas in ascending order, each with its place among them.
+func (s Set) All() iter.Seq2[int, protocols.NodeID] {
+	return func(yield func(int, protocols.NodeID) bool) {
+		place := 0
+		for i, b := range s {
+			for ; b != 0; b &= b - 1 {
+				if !yield(place, protocols.NodeID(8*i+bits.TrailingZeros8(b))) {
+					return
+				}
+				place++
+			}
+		}
+	}
+}
+
+// Subject returns the digest that is signed for a statement about an id and some numbers.
+func Subject(h protocols.Hasher, id protocols.Digest, numbers ...uint64) protocols.Digest {
+	b := append(make([]byte, 0, protocols.DigestSize+8*len(numbers)), id[:]...)
+	for _, n := range numbers {
+		b = binary.BigEndian.AppendUint64(b, n)
+	}
+	return h.Digest(b)
+}
+
+// Sign signs a subject.
+func (b *Base) Sign(t protocols.Tag, subject protocols.Digest) []byte {
+	return b.Env.Auth().Sign(t, subject)
+}
+
+// Part returns a signature as admission and Auth take it.
+func Part(path string, t protocols.Tag, signer protocols.NodeID, subject protocols.Digest, signature []byte) protocols.Part {
+	return protocols.Part{Kind: protocols.PartSignature, Signer: signer, Path: path, Type: t, Digest: subject, Proof: signature}
+}
+
+// Signed reports whether a replica has signed a subject.
+func (b *Base) Signed(t protocols.Tag, signer protocols.NodeID, subject protocols.Digest, signature []byte) bool {
+	p := Part(b.Env.Path(), t, signer, subject, signature)
+	return b.Member(signer) && b.Env.Auth().VerifyPart(&p, 0, 0)
+}
+
+// Listed reports whether there is one signature for each signer.
+func (s *Signatures) Listed() bool {
+	return len(s.Proof) == Set(s.Signers).Len()*protocols.SignatureSize
+}
+
+// At returns the signature at a place, of those that are Listed.
+func (s *Signatures) At(place int) []byte {
+	return s.Proof[place*protocols.SignatureSize:][:protocols.SignatureSize:protocols.SignatureSize]
+}
+
+// AppendParts appends the signatures for admission, if they are Listed.
+func (s *Signatures) AppendParts(dst []protocols.Part, path string, t protocols.Tag, subject protocols.Digest) []protocols.Part {
+	if s.Listed() {
+		for i, id := range Set(s.Signers).All() {
+			dst = append(dst, Part(path, t, id, subject, s.At(i)))
+		}
+	}
+	return dst
+}
+
+// Enough reports whether the signers are a quorum.
+func (b *Base) Enough(s *Signatures) bool {
+	return Set(s.Signers).Within(b.N) && Set(s.Signers).Len() >= b.Quorum
+}
+
+// Certifies reports whether a quorum has signed a subject.
+func (b *Base) Certifies(t protocols.Tag, subject protocols.Digest, s *Signatures) bool {
+	return b.allSigned(t, s, func(int) protocols.Digest { return subject })
+}
+
+// Reported reports whether a quorum has signed, each replica the subject of its number.
+func (b *Base) Reported(t protocols.Tag, subject func(number uint64) protocols.Digest, r *Reports) bool {
+	return len(r.Numbers) == Set(r.Signers).Len() && b.allSigned(t, &r.Signatures, func(place int) protocols.Digest { return subject(r.Numbers[place]) })
+}
+
+func (b *Base) allSigned(t protocols.Tag, s *Signatures, subject func(place int) protocols.Digest) bool {
+	if !b.Enough(s) || !s.Listed() {
+		return false
+	}
+	for i, id := range Set(s.Signers).All() {
+		if !b.Signed(t, id, subject(i), s.At(i)) {
+			return false
+		}
+	}
+	return true
+}
+
+// Highest returns the highest number, 0 if there is none.
+func (r *Reports) Highest() uint64 {
+	if len(r.Numbers) == 0 {
+		return 0
+	}
+	return slices.Max(r.Numbers)
+}
+
+// Add appends the report of a replica with a higher number than those before it.
+func (r *Reports) Add(signer protocols.NodeID, number uint64, signature []byte) {
+	(*Set)(&r.Signers).Add(signer)
+	r.Proof, r.Numbers = append(r.Proof, signature...), append(r.Numbers, number)
+}
+
+// Ballot gathers good signatures over one subject. The zero value is empty.
+type Ballot struct {
+	signers Set
+	list    []signature
+}
+
+type signature struct {
+	by    protocols.NodeID
+	bytes []byte
+}
+
+// Has reports whether a replica has signed.
+func (x *Ballot) Has(signer protocols.NodeID) bool { return x.signers.Has(signer) }
+
+// Len is the number of signers.
+func (x *Ballot) Len() int { return len(x.list) }
+
+// Add counts a signature, unless its signer has one.
+func (x *Ballot) Add(signer protocols.NodeID, bytes []byte) {
+	if !x.Has(signer) {
+		x.signers.Add(signer)
+		x.list = append(x.list, signature{signer, bytes})
+	}
+}
+
+// Signatures returns the first so many that came.
+func (x *Ballot) Signatures(most int) (s Signatures) {
+	list := slices.Clone(x.list[:min(most, len(x.list))])
+	slices.SortFunc(list, func(a, b signature) int { return int(a.by - b.by) })
+	s.Proof = make([]byte, 0, len(list)*protocols.SignatureSize)
+	for _, one := range list {
+		(*Set)(&s.Signers).Add(one.by)
+		s.Proof = append(s.Proof, one.bytes...)
+	}
+	return s
+}
+
+// Poll gathers signed votes for ids, one for each replica. The zero value is empty.
+type Poll struct {
+	voters  Set
+	count   int
+	choices []choice
+}
+
+type choice struct {
+	id protocols.Digest
+	Ballot
+}
+
+// Has reports whether a replica has voted.
+func (p *Poll) Has(voter protocols.NodeID) bool { return p.voters.Has(voter) }
+
+// Len is the number of voters.
+func (p *Poll) Len() int { return p.count }
+
+// Add counts a vote whose signature is good, unless its voter has one.
+func (p *Poll) Add(voter protocols.NodeID, id protocols.Digest, signature []byte) {
+	if p.Has(voter) {
+		return
+	}
+	p.voters.Add(voter)
+	p.count++
+	at := slices.IndexFunc(p.choices, func(c choice) bool { return c.id == id })
+	if at < 0 {
+		at, p.choices = len(p.choices), append(p.choices, choice{id: id})
+	}
+	p.choices[at].Add(voter, signature)
+}
+
+// Winner returns the id that has so many votes, with these; nil if there is none.
+func (p *Poll) Winner(votes int) (protocols.Digest, *Ballot) {
+	for i := 0; p.count >= votes && i < len(p.choices); i++ {
+		if c := &p.choices[i]; c.Len() >= votes {
+			return c.id, &c.Ballot
+		}
+	}
+	return protocols.Digest{}, nil
+}

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package slots
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// status is what a replica needs to notice that it is stuck, and to get on.
+type status struct {
+	peers  []peer
+	life   uint32
+	learns bool
+	urged  bool // another replica waits for a decision
+
+	doubts bool       // messages were lost, or this replica was down
+	heard  smr.Bitset // replicas that have answered since
+
+	tick   Timer
+	period time.Duration
+	// How far the replica was when the period began.
+	wasAt, wasDecided, wasDelivered uint64
+}
+
+// peer is what a replica knows of another one.
+type peer struct {
+	marks []*tally // its last ones, ascending
+	// told is its position after this replica had lost its disk.
+	told    uint64
+	hasTold bool
+	// When it was asked last, and what this replica had decided then.
+	askedAt   protocols.Time
+	askedWith uint64
+	asked     bool
+	// answers counts what it was given on request since then.
+	answers int
+	since   protocols.Time
+}
+
+func (p *peer) top() uint64 {
+	if len(p.marks) == 0 {
+		return 0
+	}
+	return p.marks[len(p.marks)-1].Slot
+}
+
+// Bounds of the period, in times of option resend, and of the questions of a replica that are answered within that option.
+const (
+	longestPeriod = 64
+	maxAnswers    = 64
+)
+
+// Allow reports whether a question of a replica is answered, and counts it.
+func (b *Base) Allow(from protocols.NodeID) bool {
+	p, now := &b.peers[from], b.Env.Now()
+	if p.answers == 0 || now.Sub(p.since) >= b.Resend {
+		p.answers, p.since = 0, now
+	}
+	p.answers++
+	return p.answers <= maxAnswers
+}
+
+// doubt has the replica ask until all but f have answered.
+func (b *Base) doubt() {
+	b.doubts = b.N-b.F > 1
+	b.heard.Clear()
+}
+
+// waits reports whether this replica waits for a decision.
+func (b *Base) waits() bool { return b.Wanted() || b.learns || b.p.Busy() }
+
+// watch begins a period, if there is work.
+func (b *Base) watch() {
+	if b.tick.Runs() || !b.waits() && !b.doubts && len(b.own) == 0 && b.delivered == b.decided && b.Ahead().Slot <= b.delivered {
+		return
+	}
+	b.wasAt, _ = b.p.Position()
+	b.wasDecided, b.wasDelivered = b.decided, b.delivered
+	b.tick.Set(b.Env, b.period, timerTick)
+}
+
+// hurry ends a long period when things move again.
+func (b *Base) hurry() {
+	if b.period > b.Resend {
+		b.period = b.Resend
+		b.tick.Stop(b.Env)
+	}
+}
+
+// onTick ends a period.
+func (b *Base) onTick() {
+	b.tick.Stop(b.Env)
+	at, _ := b.p.Position()
+	b.remind()
+	b.p.Tick()
+	if b.delivered == b.wasDelivered {
+		b.fetchState()
+	}
+	// Without room a replica sees progress, and waits for CHECKPOINTs that may have been lost.
+	stuck := at == b.wasAt && b.decided == b.wasDecided || b.delivered == b.wasDelivered && (!b.Room(true) || b.delivered != b.decided)
+	if b.doubts || b.learns || stuck && (b.waits() || len(b.own) > 0 || b.delivered != b.decided || b.Ahead().Slot > b.delivered) {
+		b.askAll()
+	}
+	if stuck {
+		b.period = min(2*b.period, longestPeriod*b.Resend, max(b.MaxTimeout, b.Resend))
+	} else {
+		b.period = b.Resend
+	}
+}
+
+func (b *Base) standing() *Status {
+	s := &Status{Decided: b.decided, Stable: min(b.stable.Slot, b.delivered), Life: b.life, Learns: b.learns}
+	s.Position, s.Detail = b.p.Position()
+	return s
+}
+
+func (b *Base) askAll() {
+	s := b.standing()
+	s.Urges = b.waits()
+	b.Env.Multicast(b.Replicas, s)
+}
+
+// Ask asks a replica that seems to be ahead: once in a period, and again after each own decision.
+func (b *Base) Ask(of protocols.NodeID) {
+	p, now := &b.peers[of], b.Env.Now()
+	if p.asked && p.askedWith == b.decided && now.Sub(p.askedAt) < b.Resend {
+		return
+	}
+	p.asked, p.askedAt, p.askedWith = true, now, b.decided
+	b.Env.Send(of, b.standing())
+}
+
+// onStatus handles STATUS.
+func (b *Base) onStatus(from protocols.NodeID, m *Status) {
+	for i := range m.Marks {
+		b.onMark(from, &m.Marks[i])
+	}
+	if m.Answer && m.Life == b.life {
+		if b.heard.Add(int(from)); b.heard.Len()+1 >= b.N-b.F {
+			b.doubts = false
+		}
+		if p := &b.peers[from]; !p.hasTold && !m.Learns {
+			p.told, p.hasTold = m.Position, true
+		}
+	}
+	if !b.Allow(from) {
+		return
+	}
+	b.p.Help(from, m)
+	if m.Answer {
+		return
+	}
+	b.urged = b.urged || m.Urges
+	answer := b.standing()
+	answer.Life, answer.Answer = m.Life, true
+	if b.stable.Slot > m.Stable && b.stable.Slot <= b.delivered {
+		answer.Marks = append(answer.Marks, b.stable)
+	}
+	for _, own := range b.own {
+		if own.Slot > m.Stable {
+			answer.Marks = append(answer.Marks, own)
+		}
+	}
+	b.Env.Send(from, answer)
+}
+
+// Learns reports whether this replica lost its disk and may promise nothing yet.
+func (b *Base) Learns() bool { return b.learns }
+
+// Horizon returns a position that a quorum of others had not passed when this replica had lost its disk. ok is false until it knows one.
+func (b *Base) Horizon() (position uint64, ok bool) {
+	var told []uint64
+	for i := range b.peers {
+		if b.peers[i].hasTold {
+			told = append(told, b.peers[i].told)
+		}
+	}
+	need := min(b.Quorum, b.N-1)
+	if !b.learns || len(told) < need {
+		return 0, false
+	}
+	if need == 0 {
+		return 0, true
+	}
+	slices.Sort(told)
+	return told[need-1], true
+}
+
+// Graduate says that the replica takes part again, in a view. The protocol has logged what it must not vote for.
+func (b *Base) Graduate(view uint64, leader protocols.NodeID) {
+	b.learns = false
+	b.Settle()
+	b.Env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: b.decided, Note: protocols.NoteRecovered})
+	b.Entered(view, leader)
+}
