@@ -6,10 +6,12 @@ package catalog
 
 import (
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/bullshark"
 	"github.com/edgebft/edgebft/protocols/hotstuff"
+	"github.com/edgebft/edgebft/protocols/tendermint"
 )
 
 // rivals are the protocols that papers compare with.
 func rivals() []protocols.Entry {
-	return []protocols.Entry{hotstuff.HotStuff(), hotstuff.Jolteon(), hotstuff.Kauri()}
+	return []protocols.Entry{hotstuff.HotStuff(), hotstuff.Jolteon(), hotstuff.Kauri(), tendermint.Protocol(), bullshark.Protocol()}
 }

@@ -54,9 +54,9 @@ type Config struct {
 	// decided if they are empty, so that a protocol which commits by later slots is not stuck.
 	Interval, Window, Slack uint64
 	// NoteMax bounds the note of a checkpoint, in bytes.
-	NoteMax                     int
-	Timeout, MaxTimeout, Resend time.Duration
-	Log                         bool
+	NoteMax                       int
+	Patience, MaxPatience, Resend time.Duration // options round_timeout, round_timeout_max and resend
+	Log                           bool
 	// Relay has the shell pass requests on to the primary.
 	Relay bool
 }
@@ -68,18 +68,18 @@ func Configure(c *protocols.Config, unit int) Config {
 	return Config{
 		Config: c, Quorum: protocols.Quorum(c.N, c.F), BatchMax: o.Int("batch_max"), BatchBytes: o.Int("batch_bytes"), SlotMax: o.Int("batch_max"),
 		Requests: o.Choice("requests"), Interval: interval * u, Window: max(2*interval, 16) * u, Slack: 64 * u,
-		Timeout: o.Duration("round_timeout"), MaxTimeout: max(o.Duration("round_timeout"), o.Duration("round_timeout_max")),
+		Patience: o.Duration("round_timeout"), MaxPatience: max(o.Duration("round_timeout"), o.Duration("round_timeout_max")),
 		Resend: o.Duration("resend"), Log: o.Bool("log"),
 	}
 }
 
 // Doubled returns the time-out after it has doubled so often.
 func (c *Config) Doubled(times uint64) time.Duration {
-	d := c.Timeout
-	for ; times > 0 && d < c.MaxTimeout; times-- {
+	d := c.Patience
+	for ; times > 0 && d < c.MaxPatience; times-- {
 		d *= 2
 	}
-	return min(d, c.MaxTimeout)
+	return min(d, c.MaxPatience)
 }
 
 // Replica returns the shell around an orderer.

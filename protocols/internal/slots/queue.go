@@ -164,12 +164,12 @@ func (b *Base) remind() {
 	case r == nil:
 		b.oldest = protocols.RequestKey{}
 	case r.Key() != b.oldest:
-		b.oldest, b.since, b.due = r.Key(), b.Env.Now(), b.Timeout/2
+		b.oldest, b.since, b.due = r.Key(), b.Env.Now(), b.Patience/2
 	case b.Starved() < b.due:
 	case b.Requests == MACs && !r.Signed:
 		b.pending.Remove(b.oldest)
 	default:
-		b.due = b.Starved() + min(b.Starved(), b.MaxTimeout)
+		b.due = b.Starved() + min(b.Starved(), b.MaxPatience)
 		b.Env.Multicast(b.Replicas, &Reminder{Request: *r})
 	}
 }

@@ -217,3 +217,10 @@ func (p *Poll) Winner(votes int) (protocols.Digest, *Ballot) {
 	}
 	return protocols.Digest{}, nil
 }
+
+// Reached returns the highest of some numbers, one for each replica, that so many of them have reached.
+func Reached(numbers []uint64, replicas int) uint64 {
+	sorted := slices.Clone(numbers)
+	slices.Sort(sorted)
+	return sorted[len(sorted)-replicas]
+}

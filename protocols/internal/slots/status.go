@@ -20,6 +20,8 @@ type status struct {
 	doubts bool       // messages were lost, or this replica was down
 	heard  smr.Bitset // replicas that have answered since
 
+	caughtAt protocols.Time // when CatchUp may ask next
+
 	tick   Timer
 	period time.Duration
 	// How far the replica was when the period began.
@@ -106,7 +108,7 @@ func (b *Base) onTick() {
 		b.askAll()
 	}
 	if stuck {
-		b.period = min(2*b.period, longestPeriod*b.Resend, max(b.MaxTimeout, b.Resend))
+		b.period = min(2*b.period, longestPeriod*b.Resend, max(b.MaxPatience, b.Resend))
 	} else {
 		b.period = b.Resend
 	}
@@ -132,6 +134,33 @@ func (b *Base) Ask(of protocols.NodeID) {
 	}
 	p.asked, p.askedAt, p.askedWith = true, now, b.decided
 	b.Env.Send(of, b.standing())
+}
+
+// CatchUp asks one of the replicas that seem to be ahead, four times in a period at most.
+func (b *Base) CatchUp(with protocols.NodeID) {
+	if now := b.Env.Now(); now >= b.caughtAt {
+		b.caughtAt = now.Add(b.Resend / 4)
+		b.Ask(with)
+	}
+}
+
+// burst is how many decisions are sent for one question, at most.
+const burst = 8
+
+// SendDecided sends the next decisions to a replica that is behind. It is for protocols whose records prove themselves.
+func (b *Base) SendDecided(to protocols.NodeID, after uint64) {
+	for slot := after + 1; b.at(slot) != nil; slot++ {
+		if b.Env.Send(to, b.at(slot).record); slot%burst == 0 {
+			return
+		}
+	}
+}
+
+// GotDecided asks for more after the last decision that SendDecided has sent.
+func (b *Base) GotDecided(from protocols.NodeID) {
+	if b.decided%burst == 0 {
+		b.Ask(from)
+	}
 }
 
 // onStatus handles STATUS.

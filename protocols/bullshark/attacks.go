@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bullshark
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/adversary"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// attacks are what a Byzantine replica can do in Bullshark's own terms, with good signatures.
+func attacks() (all []protocols.Attack) {
+	for _, a := range []struct {
+		name, doc string
+		does      traitor
+	}{
+		{"two-faced", "makes two headers in one round, certifies both if it can, and acknowledges every header that it sees", traitor{twice: true}},
+		{"shy-anchor", "shows its certificates to f+1 replicas at most, so that some link to its anchors and others cannot", traitor{shy: true}},
+		{"spoiler", "leaves the anchor out of the parents of its headers", traitor{spoil: true}},
+		{"traitor", "all of two-faced, shy-anchor and spoiler", traitor{twice: true, shy: true, spoil: true}},
+	} {
+		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(700, "occasions taken, in 1,000")}, messages,
+			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
+				t := a.does
+				t.rate = o.Int("rate")
+				return &t
+			}))
+	}
+	return all
+}
+
+// traitor runs an honest replica, changes what that sends, and adds to it.
+type traitor struct {
+	adversary.Honest
+	twice, shy, spoil bool
+	rate              int
+
+	second *Header // its last header that the honest replica does not know
+	acks   slots.Ballot
+}
+
+// Receive implements adversary.Behaviour.
+func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
+	env, c := a.Env(e.Path), a.Config()
+	if env == nil || !e.From.IsReplica() {
+		return
+	}
+	auth, quorum := env.Auth(), protocols.Quorum(c.N, c.F)
+	switch m := m.(type) {
+	case *Header:
+		if id := m.id(auth); t.twice {
+			env.Send(e.From, &Ack{Round: m.Round, Author: m.Author, ID: id, Signature: auth.Sign(TagAck, id)})
+		}
+	case *Ack:
+		if t.second == nil || m.ID != t.second.id(auth) {
+			return
+		}
+		if t.acks.Add(e.From, m.Signature); t.acks.Len() == quorum {
+			t.Send(a, env, c.Replicas, &Cert{Header: *t.second, Acks: t.acks.Signatures(quorum)})
+		}
+	}
+}
+
+// Send implements adversary.Behaviour.
+func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	c := a.Config()
+	switch m := m.(type) {
+	case *Header:
+		if (t.twice || t.spoil) && a.Chance(t.rate) {
+			second := *m
+			if anchor := protocols.NodeID((m.Round - 1) / 2 % uint64(c.N)); t.spoil && slots.Set(m.Parents).Has(anchor) && slots.Set(m.Parents).Len() > protocols.Quorum(c.N, c.F) {
+				second.Parents = slices.Clone(m.Parents)
+				second.Parents[anchor>>3] &^= 1 << (anchor & 7)
+			} else if t.twice {
+				second.Batches = nil
+			}
+			t.second, t.acks = &second, slots.Ballot{}
+			t.acks.Add(a.Self(), e.Auth().Sign(TagAck, second.id(e.Auth())))
+			one, other := a.Split(to, func(protocols.NodeID) bool { return t.twice && a.Chance(400) })
+			a.Pass(e, one, m)
+			a.Pass(e, other, &second)
+			if t.twice {
+				a.Pass(e, one, &second)
+				a.Pass(e, other, m)
+			}
+			return
+		}
+	case *Cert, *Vertex:
+		if t.shy && a.Chance(t.rate) {
+			left := c.F + 1
+			to, _ = a.Split(to, func(protocols.NodeID) bool {
+				if left == 0 || a.Chance(500) {
+					return false
+				}
+				left--
+				return true
+			})
+		}
+	}
+	a.Pass(e, to, m)
+}

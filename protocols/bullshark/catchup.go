@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bullshark
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// fetching is the search for certified headers that are not here.
+type fetching struct {
+	lacks      bool // a committed anchor needs one
+	parentless bool // a header that waits for an ACK does
+	late       bool // another replica seems to be ahead
+	hint       protocols.NodeID
+	asked      bool        // since the last tick
+	patience   slots.Timer // they may be on their way
+	collected  uint64      // the checkpoint by which garbage was collected last
+}
+
+// Bounds of one FETCH in rounds, and of its answer in bytes and in headers for each replica.
+const (
+	maxHave        = 4096
+	maxAnswerBytes = 4 << 20
+	maxAnswer      = 8
+)
+
+// behind notes that another replica is in a round that this one is far from.
+func (o *Orderer) behind(of protocols.NodeID) { o.late, o.hint = true, of }
+
+// watchLacking asks after a moment, and once in a period.
+func (o *Orderer) watchLacking() {
+	if (o.lacks || o.parentless || o.late) && !o.asked {
+		o.patience.Set(o.Env, o.Resend/4, timerFetch)
+	} else {
+		o.patience.Stop(o.Env)
+	}
+}
+
+func (o *Orderer) tick() {
+	if o.asked {
+		o.asked, o.hint = false, (o.hint+1)%protocols.NodeID(o.N)
+	}
+	o.collect()
+}
+
+func (o *Orderer) fetch() {
+	if o.hint == o.Self {
+		o.hint = (o.hint + 1) % protocols.NodeID(o.N)
+	}
+	o.fetchFrom(o.hint)
+}
+
+func (o *Orderer) fetchFrom(peer protocols.NodeID) {
+	o.asked, o.late = true, false
+	m := &Fetch{First: max(o.cut(), o.floor)}
+	from, _ := o.find(m.First)
+	for _, r := range o.rounds[from:] {
+		if r.number-m.First >= maxHave {
+			break
+		}
+		var have slots.Set
+		for _, id := range r.known.All() {
+			if v := r.vertices[id]; r.delivered.Has(id) && r.number <= o.anchor || v != nil && v.certified() && v.stored() {
+				have.Add(id)
+			}
+		}
+		m.Have = append(append(m.Have, make([]Authors, int(r.number-m.First)-len(m.Have))...), Authors{have})
+	}
+	o.Env.Send(peer, m)
+}
+
+// onFetch handles FETCH, with the oldest headers first.
+func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
+	if !o.Allow(from) {
+		return
+	}
+	first, _ := o.find(m.First)
+	sent, size := 0, 0
+	for _, r := range o.rounds[first:] {
+		var have slots.Set
+		if at := r.number - m.First; at < uint64(len(m.Have)) {
+			have = m.Have[at].Set
+		}
+		for _, id := range r.known.All() {
+			v := r.vertices[id]
+			if have.Has(id) || v == nil || !v.certified() || !v.stored() {
+				continue
+			}
+			answer := v.whole()
+			sent, size = sent+1, size+answer.Msgsize()
+			answer.Last = sent == maxAnswer*o.N || size >= maxAnswerBytes
+			if o.Env.Send(from, &answer); answer.Last {
+				return
+			}
+		}
+	}
+}
+
+// onVertex handles VERTEX.
+func (o *Orderer) onVertex(from protocols.NodeID, m *Vertex) {
+	h, auth := &m.Cert.Header, o.Env.Auth()
+	if !o.wellFormed(h) || len(m.Batches) != len(h.Batches) {
+		return
+	}
+	id := h.id(auth)
+	var v *vertex
+	if r := o.peek(h.Round); r != nil {
+		v = r.vertices[h.Author]
+	}
+	news := v == nil || !v.certified()
+	if news && !o.Certifies(TagAck, id, &m.Cert.Acks) {
+		return
+	}
+	if v = o.take(&m.Cert, id); v.id == id && !v.stored() {
+		for i, b := range m.Batches {
+			if !o.Fits(b.Requests) || slots.BatchDigest(auth, b.Requests) != h.Batches[i] {
+				return
+			}
+		}
+		v.batches, o.changed, news = m.Batches, true, true
+	}
+	if o.asked = o.asked && !news; m.Last && news {
+		o.step()
+		o.fetchFrom(from)
+	}
+}
+
+// help asks a replica that is ahead for its headers, and sends it the last own one if that lacks its ACK.
+func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
+	if s.Position > o.complete || s.Detail[0] > o.anchor || s.Decided > o.Decided() || o.lacks || o.parentless {
+		o.fetchFrom(to)
+	}
+	r := o.peek(o.made)
+	if r == nil {
+		return
+	}
+	switch v := r.vertices[o.Self]; {
+	case v == nil:
+	case v.certified():
+		if s.Position < o.made {
+			cert := v.Cert
+			o.Env.Send(to, &cert)
+		}
+	case v.acked && !v.acks.Has(to):
+		for i := range v.batches {
+			o.Env.Send(to, &v.batches[i])
+		}
+		header := *v.Header
+		o.Env.Send(to, &header)
+	}
+}

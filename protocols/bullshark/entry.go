@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bullshark
+
+import (
+	"encoding/binary"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// maxBatches bounds the batches of a header.
+const maxBatches = 8
+
+// Protocol registers Bullshark.
+func Protocol() protocols.Entry {
+	e := slots.Entry("bullshark", "all replicas spread requests at once and certify them in a graph, from which the order is read without further messages",
+		"Spiegelman, Giridharan, Sonnino, Kokoris-Kogias: Bullshark: DAG BFT Protocols Made Practical, CCS 2022")
+	e.Options = slots.Options("wait for an anchor, and for the links to it; doubles while no anchor commits",
+		protocols.Option{Name: "batches", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: maxBatches, Doc: "batches per header"},
+		protocols.Option{Name: "depth", Kind: protocols.OptionInt, Default: 50, Min: 2, Max: 1000, Doc: "rounds below an anchor whose headers are delivered with it"})
+	e.Messages, e.Attacks = messages, attacks()
+	e.NewReplica = func(c *protocols.Config) []protocols.Node {
+		o := newOrderer(c)
+		return []protocols.Node{o.Replica(o)}
+	}
+	e.NewClient = func(c *protocols.Config) protocols.Client { return slots.NewClient(c, slots.Home(c)) }
+	return e
+}
+
+// id is what an ACK signs.
+func (m *Header) id(h protocols.Hasher) protocols.Digest {
+	b, _ := m.MarshalMsg(make([]byte, 0, m.Msgsize())) // generated codecs do not fail
+	return h.Digest(b)
+}
+
+func (m *Header) about(phase uint8) (protocols.Round, protocols.Digest) {
+	var parents protocols.Digest
+	copy(parents[:], m.Parents)
+	return protocols.Round{View: m.Round, Seq: uint64(uint32(m.Author)), Phase: phase}, parents
+}
+
+func messages() *protocols.MessageTable {
+	type round = protocols.Round
+	type digest = protocols.Digest
+	header := slots.Promise(slots.Type("HEADER", func(m *Header) (round, digest) { return m.about(1) },
+		slots.Lie("round+1", func(m *Header) { m.Round++ }),
+		slots.Lie("author+1", func(m *Header) { m.Author++ }),
+		slots.Lie("no batches", func(m *Header) { m.Batches = nil }),
+		slots.Lie("first parents", func(m *Header) { m.Parents = []byte{0x07} }),
+		slots.Lie("last parents", func(m *Header) { m.Parents = []byte{0x0e} }),
+		slots.Lie("few parents", func(m *Header) { m.Parents = []byte{0x01} })))
+	trace := header.Trace
+	header.Seal, header.Trace = protocols.SealSignature, func(m protocols.WireMessage, t protocols.TraceHash) {
+		trace(m, t)
+		for _, d := range m.(*Header).Batches {
+			t.Digest(d)
+		}
+	}
+	cert := slots.Type("CERT", func(m *Cert) (round, digest) { return m.Header.about(3) },
+		slots.Lie("round+1", func(m *Cert) { m.Header.Round++ }), slots.Lie("no ACKs", func(m *Cert) { m.Acks = slots.Signatures{} }))
+	cert.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
+		c := m.(*Cert)
+		return c.Acks.AppendParts(dst, e.Path, TagAck, c.Header.id(h))
+	}
+	batch := slots.Bulk(slots.Carrying(slots.Type("BATCH", func(*Batch) (round, digest) { return round{}, digest{} },
+		slots.Lie("drop request", func(m *Batch) { m.Requests = slots.Shorter(m.Requests) }),
+	), func(m *Batch) []protocols.Request { return m.Requests }))
+	batch.Sealed = func(dst []byte, m protocols.WireMessage) []byte { // a header binds the rest
+		return binary.BigEndian.AppendUint32(dst, uint32(len(m.(*Batch).Requests)))
+	}
+	return slots.Table(
+		batch, header, cert,
+		slots.Promise(slots.Type("ACK", func(m *Ack) (round, digest) {
+			return round{View: m.Round, Seq: uint64(uint32(m.Author)), Phase: 2}, m.ID
+		},
+			slots.Lie("id", func(m *Ack) { m.ID[0] ^= 1 }))),
+		slots.Bulk(slots.Type("FETCH", func(m *Fetch) (round, digest) { return round{View: m.First, Phase: 4}, digest{} },
+			slots.Lie("nothing", func(m *Fetch) { *m = Fetch{} }))),
+		slots.Bulk(slots.Type("VERTEX", func(m *Vertex) (round, digest) { return m.Cert.Header.about(4) },
+			slots.Lie("no batches", func(m *Vertex) { m.Batches = nil }), slots.Lie("round+1", func(m *Vertex) { m.Cert.Header.Round++ }))),
+		slots.Record[Delivered]("delivered header"), slots.Record[Promise]("promise record"),
+	)
+}

@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bullshark
+
+import (
+	"math"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// author is what a replica needs for headers of its own.
+type author struct {
+	made  uint64   // the round of its last one
+	ready []sealed // batches that were sent for the next one
+	// carried has, for requests of the queue, the round of the last header that had them; it is swept now and then.
+	carried map[protocols.RequestKey]uint64
+	swept   uint64 // the anchor then
+	looked  int    // the length of the queue when no full batch was in it
+
+	timer           slots.Timer
+	waitsIn, waited uint64 // the round for which it runs, and the last one for which it ran out
+}
+
+// Rounds: how far headers may be ahead of the last complete one, how far behind they are still acknowledged, and after how many a
+// header that was not delivered is given up.
+const (
+	ahead     = 3
+	ackWindow = 8
+	orphaned  = 6
+)
+
+// open reports whether more rounds are needed, whatever the queue holds.
+func (o *Orderer) open() bool {
+	for _, r := range slices.Backward(o.rounds) {
+		if r.number+orphaned <= o.anchor || r.number < o.cut() {
+			break
+		}
+		if r.full > 0 && r.number <= o.seen {
+			return true
+		}
+	}
+	return false
+}
+
+func (o *Orderer) underWay(k protocols.RequestKey) bool {
+	in, ok := o.carried[k]
+	return ok && (in == math.MaxUint64 || in+orphaned > o.anchor)
+}
+
+// carry notes that a header has requests which wait here.
+func (o *Orderer) carry(batch []protocols.Request, in uint64) {
+	for i := range batch {
+		if k := batch[i].Key(); o.Pending(k) != nil {
+			o.carried[k] = in
+		}
+	}
+}
+
+// seal sends batches for the next header: the full ones, or all that there are.
+func (o *Orderer) seal(all bool) {
+	for len(o.ready) < o.batches && (all || o.Backlog() >= o.looked+o.BatchMax) {
+		batch := o.Take(o.underWay)
+		if len(batch) == 0 || !all && len(batch) < o.BatchMax {
+			o.looked = o.Backlog() - len(batch)
+			return
+		}
+		o.carry(batch, math.MaxUint64)
+		o.ready = append(o.ready, sealed{Batch{batch}, slots.KnownDigest(o.Env.Auth(), batch)})
+		o.Env.Multicast(o.Replicas, &Batch{batch})
+	}
+}
+
+// mayLeave is the rule for leaving a round that has a quorum of certificates, before its time is up.
+func (o *Orderer) mayLeave(r *round) bool {
+	if r.number%2 == 1 {
+		return r.known.Has(o.anchorOf(r.number))
+	}
+	return r.linking >= o.links || r.count-r.linking >= o.Quorum
+}
+
+// advance makes the next header, if it is wanted and due, and reports whether it did.
+func (o *Orderer) advance() bool {
+	if o.Learns() {
+		return false
+	}
+	o.looked = min(o.looked, o.Backlog())
+	o.seal(false)
+	number, before := o.complete+1, o.peek(o.complete)
+	if number <= max(o.made, o.mute) || number < o.cut() || before == nil && number > 1 || !o.Room(false) || !o.Wanted() && o.seen < number && !o.open() {
+		o.timer.Stop(o.Env)
+		return false
+	}
+	if o.waitsIn != o.complete {
+		o.timer.Stop(o.Env)
+	}
+	if before != nil && o.waited != o.complete && !o.mayLeave(before) {
+		anchors := (o.complete - min(o.complete, o.anchor)) / 2
+		o.waitsIn = o.complete
+		o.timer.Set(o.Env, o.Doubled(anchors-min(anchors, uint64(o.F)+1)), timerRound)
+		return false
+	}
+	o.timer.Stop(o.Env)
+	h := &Header{Round: number, Author: o.Self}
+	if before != nil {
+		h.Parents = slices.Clone(before.known)
+	}
+	var batches []Batch
+	if o.Room(true) {
+		o.seal(true)
+		for _, s := range o.ready {
+			h.Batches, batches = append(h.Batches, s.digest), append(batches, s.Batch)
+			o.carry(s.Requests, number)
+		}
+		o.ready = nil
+	}
+	v := o.put(h, h.id(o.Env.Auth()))
+	v.batches, v.acked, o.made, o.seen = batches, true, number, max(o.seen, number)
+	o.promise(v.whole())
+	o.Env.Multicast(o.Replicas, h)
+	o.Expect(v.id, v.requests())
+	v.acks.Add(o.Self, o.Sign(TagAck, v.id))
+	o.certify(v)
+	return true
+}
+
+// onHeader handles HEADER. One that was acknowledged is acknowledged again: its author has not heard.
+func (o *Orderer) onHeader(from protocols.NodeID, h *Header) {
+	if h.Author != from || !o.wellFormed(h) || h.Round+ackWindow <= o.complete {
+		return
+	}
+	if h.Round > o.complete+ahead {
+		o.behind(from)
+		return
+	}
+	r, id := o.round(h.Round), h.id(o.Env.Auth())
+	switch v := r.vertices[from]; {
+	case v != nil && v.id != id:
+		o.Suspect(from, h.Round, "two headers in one round")
+	case v != nil && v.acked:
+		o.sendAck(v)
+	case !r.known.Has(from) && !r.promised.Has(from) && !slices.Contains(o.waiting, v):
+		v = o.put(h, id)
+		o.fill(v)
+		o.waiting = append(o.waiting, v)
+	}
+}
+
+// acknowledge sends ACK for the headers whose batches and parents are here.
+func (o *Orderer) acknowledge() {
+	o.parentless = false
+	o.waiting = slices.DeleteFunc(o.waiting, func(v *vertex) bool {
+		r := o.peek(v.Round)
+		if r == nil || r.known.Has(v.Author) || v.Round < o.cut() || v.Round+ackWindow <= o.complete || v.Round <= o.mute {
+			return true
+		}
+		if !o.hasParents(v) {
+			o.parentless, o.hint = true, v.Author
+			return false
+		}
+		if o.seen = max(o.seen, v.Round); !v.stored() || o.Learns() || !o.Room(len(v.Batches) > 0) {
+			return false
+		}
+		requests := v.requests()
+		if !o.Authentic(requests) {
+			return true
+		}
+		v.acked = true
+		r.promised.Add(v.Author)
+		o.carry(requests, v.Round)
+		o.promise(v.whole())
+		o.Expect(v.id, requests)
+		o.sendAck(v)
+		return true
+	})
+}
+
+func (o *Orderer) hasParents(v *vertex) bool {
+	before := o.peek(v.Round - 1)
+	for i, b := range v.Parents {
+		if b != 0 && (before == nil || i >= len(before.known) || b&^before.known[i] != 0) {
+			return false
+		}
+	}
+	return true
+}
+
+func (o *Orderer) sendAck(v *vertex) {
+	o.Env.Send(v.Author, &Ack{Round: v.Round, Author: v.Author, ID: v.id, Signature: o.Sign(TagAck, v.id)})
+}
+
+// onAck handles ACK.
+func (o *Orderer) onAck(from protocols.NodeID, m *Ack) {
+	r := o.peek(m.Round)
+	if r == nil {
+		return
+	}
+	if v := r.vertices[o.Self]; v != nil && v.acked && !v.certified() && v.id == m.ID && !v.acks.Has(from) && o.Signed(TagAck, from, v.id, m.Signature) {
+		v.acks.Add(from, m.Signature)
+		o.certify(v)
+	}
+}
+
+// certify sends CERT for an own header with a quorum of ACKs.
+func (o *Orderer) certify(v *vertex) {
+	if v.acks.Len() < o.Quorum {
+		return
+	}
+	c := &Cert{Header: *v.Header, Acks: v.acks.Signatures(o.Quorum)}
+	v.acks = slots.Ballot{}
+	o.take(c, v.id)
+	o.Env.Multicast(o.Replicas, c)
+}
+
+// onCert handles CERT, whose signatures admission has checked.
+func (o *Orderer) onCert(from protocols.NodeID, c *Cert) {
+	if !o.wellFormed(&c.Header) || !o.Enough(&c.Acks) || !c.Acks.Listed() {
+		return
+	}
+	o.take(c, c.Header.id(o.Env.Auth()))
+	if c.Header.Round > o.complete+ahead {
+		o.behind(from)
+	}
+}
+
+// take enters a certificate that is good, and logs it if it is news.
+func (o *Orderer) take(c *Cert, id protocols.Digest) *vertex {
+	if v := o.round(c.Header.Round).vertices[c.Header.Author]; v == nil || !v.certified() {
+		o.Keep(&Promise{Certified: []Vertex{{Cert: *c}}})
+	}
+	return o.admit(c, id)
+}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bullshark
+
+//go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
+//go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
+
+//msgp:tuple Batch
+//msgp:tuple Header
+//msgp:tuple Ack
+//msgp:tuple Cert
+//msgp:tuple Fetch
+//msgp:tuple Authors
+//msgp:tuple Vertex
+//msgp:tuple Delivered
+//msgp:tuple Note
+//msgp:tuple Promise
+//msgp:limit arrays:65536 maps:0
+//msgp:replace protocols.Digest with:[32]byte
+//msgp:replace protocols.NodeID with:int32
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// Tags of this package.
+const (
+	TagBatch protocols.Tag = iota + 0x0D01
+	TagHeader
+	TagAck
+	TagCert
+	TagFetch
+	TagVertex
+	TagDelivered
+	TagPromise
+)
+
+// Batch (BATCH) has requests for the next header of its sender.
+type Batch struct {
+	Requests []protocols.Request `msg:",limit=8192"`
+}
+
+// Header (HEADER) is an author's place in a round. Rounds count from 1.
+type Header struct {
+	Round   uint64
+	Author  protocols.NodeID
+	Batches []protocols.Digest `msg:",limit=8"`
+	// Parents is a slots.Set: authors of certified headers of the round before.
+	Parents []byte `msg:",zerocopy,limit=2048"`
+}
+
+// Ack (ACK) tells an author that the sender has stored its header, and acknowledges no other in that round.
+type Ack struct {
+	Round     uint64
+	Author    protocols.NodeID
+	ID        protocols.Digest
+	Signature []byte `msg:",zerocopy,limit=64"`
+}
+
+// Cert (CERT) is a header with the ACKs of a quorum.
+type Cert struct {
+	Header Header
+	Acks   slots.Signatures
+}
+
+// Fetch (FETCH) asks for the certified headers from a round on, but those that the sender has.
+type Fetch struct {
+	First uint64
+	Have  []Authors `msg:",limit=4096"`
+}
+
+// Authors is a slots.Set of those in one round.
+type Authors struct {
+	Set []byte `msg:",zerocopy,limit=2048"`
+}
+
+// Vertex (VERTEX) is a header with all that belongs to it. In a Promise its ACKs or its batches may be missing.
+type Vertex struct {
+	Cert    Cert
+	Batches []Batch `msg:",limit=8"`
+	// Last marks the end of an answer that was cut short.
+	Last bool
+}
+
+// Delivered is the record of a slot. Anchor is the round of the last anchor that was delivered, with this slot or before it.
+type Delivered struct {
+	Vertex Vertex
+	Anchor uint64
+}
+
+// Note is that of a checkpoint: the last anchor, and the delivered headers of the rounds from First on.
+type Note struct {
+	Anchor, First uint64
+	Delivered     []Authors `msg:",limit=65536"`
+}
+
+// Promise is the record of headers that a replica has acknowledged or made, and of what it has seen certified.
+type Promise struct {
+	// Made is the round of its last header; up to Mute an earlier life may have signed what it does not know.
+	Made, Mute uint64
+	Acked      []Vertex `msg:",limit=1048576"`
+	Certified  []Vertex `msg:",limit=1048576"`
+}
+
+// Tag implements protocols.Message.
+func (*Batch) Tag() protocols.Tag { return TagBatch }
+
+// Tag implements protocols.Message.
+func (*Header) Tag() protocols.Tag { return TagHeader }
+
+// Tag implements protocols.Message.
+func (*Ack) Tag() protocols.Tag { return TagAck }
+
+// Tag implements protocols.Message.
+func (*Cert) Tag() protocols.Tag { return TagCert }
+
+// Tag implements protocols.Message.
+func (*Fetch) Tag() protocols.Tag { return TagFetch }
+
+// Tag implements protocols.Message.
+func (*Vertex) Tag() protocols.Tag { return TagVertex }
+
+// Tag implements protocols.Message.
+func (*Delivered) Tag() protocols.Tag { return TagDelivered }
+
+// Tag implements protocols.Message.
+func (*Promise) Tag() protocols.Tag { return TagPromise }

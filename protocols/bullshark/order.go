@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bullshark
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// commit delivers the anchors that are committed directly, the oldest first, with the earlier ones that they reach.
+func (o *Orderer) commit() {
+	o.changed, o.lacks = false, false
+	for {
+		from, _ := o.find(o.anchor + 2)
+		at := slices.IndexFunc(o.rounds[from:], func(r *round) bool { return r.linking >= o.links })
+		if at < 0 {
+			break
+		}
+		if o.lacks = !o.order(o.rounds[from+at].number - 1); o.lacks {
+			break
+		}
+	}
+	o.collect()
+	if o.anchor >= o.swept+orphaned {
+		o.swept = o.anchor
+		for k := range o.carried { //lint:allow determinism each is judged by itself
+			if !o.underWay(k) {
+				delete(o.carried, k)
+			}
+		}
+	}
+}
+
+// order walks back from a committed anchor. An earlier one that it reaches is committed before it and takes its place in the walk; one that it does not
+// reach is skipped for good. It reports false if a header that it needs is not here.
+func (o *Orderer) order(top uint64) bool {
+	anchors, reached := []uint64{top}, only(o.anchorOf(top))
+	for number := top; number > o.anchor+2 && number > 1; {
+		var whole bool
+		if reached, whole = o.parents(number, reached, false); !whole {
+			return false
+		}
+		if number--; number%2 == 1 && reached.Has(o.anchorOf(number)) {
+			anchors, reached = append(anchors, number), only(o.anchorOf(number))
+		}
+	}
+	for _, number := range slices.Backward(anchors) {
+		if !o.deliver(number) {
+			return false
+		}
+	}
+	return true
+}
+
+func only(author protocols.NodeID) (s slots.Set) {
+	s.Add(author)
+	return s
+}
+
+// parents returns those of some headers of a round, and whether all of these are here: certified, or for a delivery with their batches. Delivered ones
+// are left out: their history is delivered, or lies below the cut.
+func (o *Orderer) parents(number uint64, authors slots.Set, stored bool) (all slots.Set, whole bool) {
+	r := o.peek(number)
+	for _, id := range authors.All() {
+		if r == nil {
+			return nil, false
+		}
+		if r.delivered.Has(id) {
+			continue
+		}
+		v := r.vertices[id]
+		if v == nil || !v.certified() || stored && !v.stored() {
+			return nil, false
+		}
+		all = append(all, make([]byte, max(len(v.Parents)-len(all), 0))...)
+		for i, b := range v.Parents {
+			all[i] |= b
+		}
+	}
+	return all, true
+}
+
+// deliver decides what is not delivered of the history of an anchor, by round and author. It reports false if something of that is not here.
+func (o *Orderer) deliver(anchor uint64) bool {
+	var history []slots.Set // from the anchor's round down
+	for number, reached := anchor, only(o.anchorOf(anchor)); number >= o.cutAt(anchor) && len(reached) > 0; number-- {
+		history = append(history, reached)
+		var whole bool
+		if reached, whole = o.parents(number, reached, true); !whole {
+			return false
+		}
+	}
+	for down, authors := range slices.Backward(history) {
+		r := o.peek(anchor - uint64(down))
+		for _, id := range authors.All() {
+			switch {
+			case r.delivered.Has(id):
+			case down == 0:
+				o.decide(r.vertices[id], anchor)
+			default:
+				o.decide(r.vertices[id], o.anchor)
+			}
+		}
+	}
+	return true
+}
+
+// decide gives a header its slot. anchor is the last one that is delivered then.
+func (o *Orderer) decide(v *vertex, anchor uint64) {
+	r := o.round(v.Round)
+	r.delivered.Add(v.Author)
+	r.full -= min(len(v.Batches), 1)
+	o.anchor = anchor
+	o.Decide(v.Round, v.id, v.requests(), &Delivered{v.whole(), anchor})
+}
+
+// note says what is delivered. In the middle of a history that is enough: the next anchor leads to the same walk.
+func (o *Orderer) note() []byte {
+	n := Note{Anchor: o.anchor, First: o.cut()}
+	from, _ := o.find(n.First)
+	for _, r := range o.rounds[from:] {
+		if len(r.delivered) > 0 {
+			n.Delivered = append(n.Delivered, make([]Authors, int(r.number-n.First)-len(n.Delivered))...)
+			n.Delivered = append(n.Delivered, Authors{r.delivered})
+		}
+	}
+	b, _ := n.MarshalMsg(nil) // generated codecs do not fail
+	return b
+}
+
+// skip goes on from a note.
+func (o *Orderer) skip(note []byte) {
+	var n Note
+	if _, err := n.UnmarshalMsg(note); err != nil {
+		return
+	}
+	o.anchor, o.changed = n.Anchor, true
+	o.raiseFloor(n.First)
+	for i, authors := range n.Delivered {
+		for _, id := range slots.Set(authors.Set).All() {
+			if n.First+uint64(i) < o.floor {
+				break
+			}
+			r := o.round(n.First + uint64(i))
+			if v := r.vertices[id]; v != nil && !r.delivered.Has(id) {
+				r.full -= min(len(v.Batches), 1)
+			}
+			r.delivered.Add(id)
+			o.know(r, id)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package tendermint
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/adversary"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// attacks are what a Byzantine replica can do in Tendermint's own terms, with good signatures.
+func attacks() (all []protocols.Attack) {
+	for _, a := range []struct {
+		name, doc string
+		does      traitor
+	}{
+		{"two-faced", "proposes two values in one round, and sends PREVOTE and PRECOMMIT for every value that it sees", traitor{twice: true, eager: true}},
+		{"lone-locks", "shows its votes for a value to one replica and nil to the others, so that they lock different values in different rounds", traitor{split: true}},
+		{"traitor", "both of two-faced and lone-locks, and it proposes new values in place of valid ones", traitor{twice: true, eager: true, split: true}},
+	} {
+		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(700, "occasions taken, in 1,000")}, messages,
+			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
+				t := a.does
+				t.rate = o.Int("rate")
+				return &t
+			}))
+	}
+	return all
+}
+
+// traitor runs an honest replica, changes what that sends, and adds to it.
+type traitor struct {
+	adversary.Honest
+	twice, eager, split bool
+	rate                int
+}
+
+// Receive implements adversary.Behaviour.
+func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
+	if p, ok := m.(*Proposal); ok && t.eager && a.Env(e.Path) != nil && a.Chance(t.rate) {
+		to, _ := a.Split(a.Config().Replicas, func(protocols.NodeID) bool { return !t.split || a.Chance(600) })
+		back(a, a.Env(e.Path), to, p)
+	}
+}
+
+// back sends both votes for a proposal.
+func back(a *adversary.Actor, e protocols.Env, to protocols.Group, p *Proposal) {
+	v := Vote{Height: p.Height, Round: p.Round, ID: idOf(e.Auth(), p.Height, p.Requests)}
+	a.Pass(e, to, &Prevote{signed(e, TagPrevote, v)})
+	a.Pass(e, to, &Precommit{signed(e, TagPrecommit, v)})
+}
+
+func signed(e protocols.Env, t protocols.Tag, v Vote) Vote {
+	v.Signature = e.Auth().Sign(t, v.subject(e.Auth()))
+	return v
+}
+
+// Send implements adversary.Behaviour.
+func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	if !a.Chance(t.rate) || len(to) == 0 {
+		a.Pass(e, to, m)
+		return
+	}
+	favourite := to[a.Rand().IntN(len(to))]
+	one, others := a.Split(to, func(id protocols.NodeID) bool { return id == favourite || !a.Outsider(id) })
+	switch m := m.(type) {
+	case *Proposal:
+		if t.twice {
+			second := &Proposal{Height: m.Height, Round: m.Round, Requests: slots.Shorter(m.Requests)}
+			a.Pass(e, one, m)
+			back(a, e, one, m)
+			a.Pass(e, others, second)
+			back(a, e, others, second)
+			return
+		}
+	case *Prevote:
+		if t.split {
+			a.Pass(e, one, m)
+			a.Pass(e, others, &Prevote{signed(e, TagPrevote, Vote{Height: m.Vote.Height, Round: m.Vote.Round})})
+			return
+		}
+	case *Precommit:
+		if t.split {
+			a.Pass(e, one, m)
+			a.Pass(e, others, &Precommit{signed(e, TagPrecommit, Vote{Height: m.Vote.Height, Round: m.Vote.Round})})
+			return
+		}
+	case *Polka, *Decision:
+		if t.split {
+			return
+		}
+	}
+	a.Pass(e, to, m)
+}

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package tendermint
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Orderer is Tendermint without an application: see the package comment.
+type Orderer struct {
+	slots.Base
+	// now is the height, the round and what this replica has signed there; its Valid is empty.
+	now     Promise
+	valid   *value
+	logged  *value // the valid value in the log
+	told    uint64 // the round whose proposer has it
+	at      *height
+	next    *height
+	earlier Promise // of an earlier life, for a height that this one has not reached
+	timers  [steps]slots.Timer
+	pause   slots.Timer
+}
+
+// Steps of a round.
+const (
+	stepPropose uint8 = iota
+	stepPrevote
+	stepPrecommit
+	steps
+)
+
+// timerPause is behind the kinds of the timers of the steps.
+const timerPause = slots.FirstTimer + uint32(steps)
+
+// value is one with its id; its votes are a polka, or none.
+type value struct {
+	Certified
+	id protocols.Digest
+}
+
+var (
+	_ smr.Orderer       = (*Orderer)(nil)
+	_ protocols.Bounded = (*Orderer)(nil)
+)
+
+func newOrderer(c *protocols.Config) *Orderer {
+	o := &Orderer{now: Promise{Height: 1, Round: 1}, at: newHeight(c.N), next: newHeight(c.N)}
+	o.Init(slots.Configure(c, 1), (*protocol)(o))
+	return o
+}
+
+// Start implements protocols.Node.
+func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
+	for _, r := range o.Open(env, boot) {
+		if m, ok := r.Message.(*Promise); ok {
+			before := o.earlier
+			if o.earlier = *m; len(m.Valid) == 0 && before.Height == m.Height {
+				o.earlier.Valid = before.Valid
+			}
+		}
+	}
+	o.resume()
+	o.Started(boot, o.View(), o.Primary())
+}
+
+// resume takes up the promises of an earlier life when their height has come.
+func (o *Orderer) resume() {
+	if o.earlier.Height != o.now.Height {
+		return
+	}
+	o.now, o.earlier = o.earlier, Promise{}
+	for _, c := range o.now.Valid {
+		o.valid = &value{c, idOf(o.Env.Auth(), c.Height, c.Requests)}
+	}
+	o.now.Valid, o.logged = nil, o.valid
+	if o.now.Step >= stepPrevote {
+		o.cast(TagPrevote, o.now.Prevoted)
+	}
+	if o.now.Step >= stepPrecommit {
+		o.cast(TagPrecommit, o.now.Committed)
+	}
+}
+
+// View implements smr.Orderer. It is the number whose remainder names the proposer.
+func (o *Orderer) View() uint64 { return o.now.Height + o.now.Round - 2 }
+
+// Primary implements smr.Orderer.
+func (o *Orderer) Primary() protocols.NodeID { return proposer(o.now.Height, o.now.Round, o.N) }
+
+func proposer(height, round uint64, n int) protocols.NodeID {
+	return protocols.NodeID((height + round - 2) % uint64(n))
+}
+
+// Receive implements protocols.Node.
+func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+	if o.Handle(e, m) {
+		return
+	}
+	switch m := m.(type) {
+	case *Proposal:
+		o.onProposal(e.From, m)
+	case *Prevote:
+		o.onVote(e.From, TagPrevote, &m.Vote)
+	case *Precommit:
+		o.onVote(e.From, TagPrecommit, &m.Vote)
+	case *Polka:
+		o.onPolka(e.From, &m.Value)
+	case *Decision:
+		o.onDecision(e.From, m)
+	}
+	o.Step()
+}
+
+// Timeout implements protocols.Node.
+func (o *Orderer) Timeout(t protocols.Timer) {
+	if o.Expire(t) {
+		return
+	}
+	if t.Kind == timerPause {
+		o.pause.Stop(o.Env)
+	} else if step := t.Kind - slots.FirstTimer; step < uint32(steps) {
+		o.timers[step].Stop(o.Env)
+		o.expire(uint8(step))
+	}
+	o.Step()
+}
+
+// mute reports whether this replica may sign nothing at its height.
+func (o *Orderer) mute() bool { return o.Learns() || o.earlier.Height > o.now.Height }
+
+// begun reports whether the height is under way, here or at a correct replica.
+func (o *Orderer) begun() bool {
+	return o.now.Round > 1 || o.now.Step > stepPropose || o.at.heard > o.F || o.next.heard > o.F || o.earlier.Height > o.now.Height
+}
+
+// promise logs what this replica is about to sign.
+func (o *Orderer) promise() {
+	m := o.now
+	whole := func() protocols.WireMessage {
+		if o.valid != nil {
+			m.Valid = []Certified{o.valid.Certified}
+		}
+		return &m
+	}
+	if o.logged != o.valid {
+		whole()
+	}
+	o.logged = o.valid
+	o.Promise(&m, whole)
+}
+
+// graduate ends the silence of a replica that lost its disk.
+func (o *Orderer) graduate() {
+	if !o.Learns() {
+		return
+	}
+	if horizon, ok := o.Horizon(); ok && o.now.Height-1 > horizon {
+		o.Graduate(o.View(), o.Primary())
+	}
+}
+
+// Bounds implements protocols.Bounded.
+func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
+	return append(o.Base.Bounds(dst), slots.Bound("rounds with votes", len(o.at.rounds)+len(o.next.rounds), roundsKept+3))
+}
+
+// protocol is the Orderer as its Base sees it.
+type protocol Orderer
+
+func (p *protocol) Step()      { (*Orderer)(p).step() }
+func (p *protocol) Busy() bool { return (*Orderer)(p).begun() }
+func (*protocol) Tick()        {}
+
+func (p *protocol) Position() (uint64, [2]uint64) {
+	proposed := uint64(0)
+	if r := p.at.round(p.now.Round); r != nil && r.proposal != nil {
+		proposed = 1
+	}
+	return p.now.Height, [2]uint64{p.now.Round, proposed}
+}
+
+func (p *protocol) Help(to protocols.NodeID, s *slots.Status) { (*Orderer)(p).help(to, s) }
+func (*protocol) Note() []byte                                { return nil }
+func (*protocol) NewRecord() protocols.WireMessage            { return new(Decision) }
+
+func (p *protocol) Skip([]byte) {
+	p.next = newHeight(p.N)
+	(*Orderer)(p).begin(p.Decided() + 1)
+}
+
+func (p *protocol) Recall(record protocols.WireMessage) {
+	if m, ok := record.(*Decision); ok && m.Value.Height == p.now.Height {
+		(*Orderer)(p).decide(m, idOf(p.Env.Auth(), m.Value.Height, m.Value.Requests))
+	}
+}

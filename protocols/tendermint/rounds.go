@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package tendermint
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// step applies the rules until none applies.
+func (o *Orderer) step() {
+	for o.tryDecide() {
+	}
+	for !o.pause.Runs() {
+		o.graduate()
+		r := o.place(o.now.Height, o.now.Round)
+		if o.mute() || !o.propose(r) && !o.prevote(r) && !o.precommit(r) && !o.tryDecide() {
+			o.wait(r)
+			return
+		}
+	}
+}
+
+// begin begins a height.
+func (o *Orderer) begin(number uint64) {
+	o.now, o.valid, o.logged, o.told = Promise{Height: number, Round: 1}, nil, nil, 0
+	o.at, o.next = o.next, newHeight(o.N)
+	o.stopTimers()
+	o.resume()
+	if o.at.heard > o.F {
+		o.follow()
+	}
+}
+
+func (o *Orderer) stopTimers() {
+	for i := range o.timers {
+		o.timers[i].Stop(o.Env)
+	}
+}
+
+// enter begins a later round.
+func (o *Orderer) enter(in uint64) {
+	o.now.Round, o.now.Step, o.now.Proposed = in, stepPropose, false
+	o.at.rounds = slices.DeleteFunc(o.at.rounds, func(r *round) bool { return r.number+roundsKept <= in })
+	o.stopTimers()
+	o.tellProposer(in)
+	o.Entered(o.View(), o.Primary())
+}
+
+// tellProposer sends the valid value to the proposer of a round.
+func (o *Orderer) tellProposer(in uint64) {
+	if to := proposer(o.now.Height, in, o.N); o.valid != nil && o.told != in && to != o.Self {
+		o.told = in
+		o.Env.Send(to, &Polka{o.valid.Certified})
+	}
+}
+
+// propose lets the proposer offer its valid value, or a new one.
+func (o *Orderer) propose(r *round) bool {
+	if o.Primary() != o.Self || o.now.Proposed || o.now.Step > stepPropose || !o.Wanted() && !o.begun() || !o.Room(false) {
+		return false
+	}
+	m := &Proposal{Height: o.now.Height, Round: r.number}
+	if v := o.valid; v != nil && v.Round < r.number {
+		m.Requests, m.Valid, m.Polka = v.Requests, v.Round, v.Votes
+	} else if m.Requests = o.Take(nil); len(m.Requests) == 0 && !o.Urged() && !o.begun() {
+		return false
+	}
+	o.now.Proposed, r.proposal, r.id = true, m, idOf(o.Env.Auth(), m.Height, m.Requests)
+	o.promise()
+	o.Env.Multicast(o.Replicas, m)
+	return true
+}
+
+// prevote answers the proposal: for it, if this replica is not locked on another value since before its polka.
+func (o *Orderer) prevote(r *round) bool {
+	m := r.proposal
+	if o.now.Step != stepPropose || m == nil || !o.Room(len(m.Requests) > 0 && m.Valid == 0) {
+		return false
+	}
+	var id protocols.Digest
+	if (o.now.LockRound <= m.Valid || o.now.Lock == r.id) && (m.Valid > 0 || o.Authentic(m.Requests)) {
+		id = r.id
+		o.Expect(id, m.Requests)
+	}
+	o.vote(stepPrevote, id)
+	return true
+}
+
+// precommit answers a polka. One for a value makes that the valid one in any case, and locks it unless this replica has sent its PRECOMMIT.
+func (o *Orderer) precommit(r *round) bool {
+	id, polka := r.prevotes.Winner(o.Quorum)
+	if polka == nil || o.now.Step == stepPropose {
+		return false
+	}
+	if !id.IsZero() && (o.valid == nil || o.valid.Round < r.number) {
+		requests, ok := o.requestsOf(id)
+		if !ok {
+			return false
+		}
+		o.valid, o.told = &value{Certified{o.now.Height, r.number, requests, polka.Signatures(o.Quorum)}, id}, 0
+	}
+	if o.now.Step != stepPrevote || !id.IsZero() && o.valid.id != id {
+		return false
+	}
+	if !id.IsZero() {
+		o.now.Lock, o.now.LockRound = id, r.number
+	}
+	o.vote(stepPrecommit, id)
+	return true
+}
+
+// vote enters a step with its vote.
+func (o *Orderer) vote(step uint8, id protocols.Digest) {
+	o.timers[step-1].Stop(o.Env)
+	if o.now.Step = step; step == stepPrevote {
+		o.now.Prevoted = id
+		o.promise()
+		o.Env.Multicast(o.Replicas, &Prevote{*o.cast(TagPrevote, id)})
+		return
+	}
+	o.now.Committed = id
+	o.promise()
+	o.Env.Multicast(o.Replicas, &Precommit{*o.cast(TagPrecommit, id)})
+}
+
+// cast signs and counts an own vote.
+func (o *Orderer) cast(t protocols.Tag, id protocols.Digest) *Vote {
+	v := &Vote{Height: o.now.Height, Round: o.now.Round, ID: id}
+	v.Signature = o.Sign(t, v.subject(o.Env.Auth()))
+	r := o.place(v.Height, v.Round)
+	r.poll(t).Add(o.Self, id, v.Signature)
+	r.own[t-TagPrevote] = v
+	return v
+}
+
+// tryDecide decides a value that a quorum has precommitted in any round.
+func (o *Orderer) tryDecide() bool {
+	for _, r := range o.at.rounds {
+		id, votes := r.precommits.Winner(o.Quorum)
+		if votes == nil || id.IsZero() {
+			continue
+		}
+		if requests, ok := o.requestsOf(id); ok {
+			if pause := o.Options.Duration("pause"); pause > 0 {
+				o.pause.Set(o.Env, pause, timerPause)
+			}
+			o.decide(&Decision{Certified{o.now.Height, r.number, requests, votes.Signatures(o.Quorum)}}, id)
+			return true
+		}
+	}
+	return false
+}
+
+func (o *Orderer) decide(m *Decision, id protocols.Digest) {
+	o.Decide(m.Value.Round, id, m.Value.Requests, m)
+	o.begin(m.Value.Height + 1)
+}
+
+// wait starts the timers that are due.
+func (o *Orderer) wait(r *round) {
+	if o.mute() {
+		return
+	}
+	if o.now.Step == stepPropose && (o.Wanted() || o.begun()) {
+		o.start(stepPropose, o.Patience)
+	} else {
+		o.timers[stepPropose].Stop(o.Env)
+	}
+	if o.now.Step == stepPrevote && o.passed(&r.prevotes) {
+		o.start(stepPrevote, o.Patience/3)
+	}
+	if o.passed(&r.precommits) {
+		o.start(stepPrecommit, o.Patience/3)
+		o.tellProposer(r.number + 1)
+	}
+}
+
+func (o *Orderer) start(step uint8, first time.Duration) {
+	each := o.Patience / 6
+	more := time.Duration(min(o.now.Round-1, uint64(o.MaxPatience/each))) * each
+	o.timers[step].Set(o.Env, min(first+more, o.MaxPatience), slots.FirstTimer+uint32(step))
+}
+
+// passed reports whether a quorum has voted, for whatever, or is in a later round.
+func (o *Orderer) passed(p *slots.Poll) bool {
+	count := p.Len()
+	if count+o.F < o.Quorum { // more than f in a later round would have been followed
+		return false
+	}
+	for i, in := range o.at.reached {
+		if in > o.now.Round && !p.Has(protocols.NodeID(i)) {
+			count++
+		}
+	}
+	return count >= o.Quorum
+}
+
+// expire handles the time-out of a step.
+func (o *Orderer) expire(step uint8) {
+	switch step {
+	case stepPropose:
+		o.Suspect(o.Primary(), o.View(), "no proposal in time")
+		o.vote(stepPrevote, protocols.Digest{})
+	case stepPrevote:
+		o.vote(stepPrecommit, protocols.Digest{})
+	default:
+		o.enter(o.now.Round + 1)
+	}
+}
