@@ -8,10 +8,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/bullshark"
 	"github.com/edgebft/edgebft/protocols/hotstuff"
+	"github.com/edgebft/edgebft/protocols/prime"
+	"github.com/edgebft/edgebft/protocols/spinning"
 	"github.com/edgebft/edgebft/protocols/tendermint"
 )
 
 // rivals are the protocols that papers compare with.
 func rivals() []protocols.Entry {
-	return []protocols.Entry{hotstuff.HotStuff(), hotstuff.Jolteon(), hotstuff.Kauri(), tendermint.Protocol(), bullshark.Protocol()}
+	return []protocols.Entry{
+		bullshark.Protocol(),
+		hotstuff.HotStuff(),
+		hotstuff.Jolteon(),
+		hotstuff.Kauri(),
+		prime.Protocol(),
+		spinning.Protocol(),
+		tendermint.Protocol(),
+	}
 }

@@ -100,6 +100,9 @@ func newCluster(t testing.TB, e *protocols.Entry, sp spec, on func(*cluster) hos
 		if v, ok := tightValues[ownName(o.Name)]; ok && sp.tight {
 			set[o.Name] = v
 		}
+		if v, ok := briskValues[o.Name]; ok {
+			set[o.Name] = int64(v)
+		}
 		if v, ok := hastyValues[o.Name]; ok && sp.hasty {
 			set[o.Name] = int64(v)
 		}

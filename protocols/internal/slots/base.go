@@ -60,7 +60,8 @@ const logPath = "d"
 // Init prepares the Base of a protocol.
 func (b *Base) Init(c Config, p Protocol) {
 	b.Config, b.p = c, p
-	b.pending = smr.NewPending(c.Options.Int("pending_max"), 1)
+	b.pendingMax = c.Options.Int("pending_max")
+	b.pending = smr.NewPending(b.pendingMax+reserve, 1)
 	b.peers, b.tallies = make([]peer, c.N), make(map[protocols.Digest]*tally)
 	b.period = c.Resend
 }
@@ -206,7 +207,7 @@ func (b *Base) Bounds(dst []protocols.Bound) []protocols.Bound {
 	}
 	return append(
 		dst,
-		Bound("requests that wait to be ordered", b.pending.Len(), b.Options.Int("pending_max")),
+		Bound("requests that wait to be ordered", b.pending.Len(), b.pendingMax+reserve),
 		Bound("checkpoints of others", len(b.tallies), b.N*b.marksKept()),
 		Bound("checkpoints that are vouched for", len(b.vouched), vouchedKept),
 	)

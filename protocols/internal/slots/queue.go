@@ -3,6 +3,7 @@
 package slots
 
 import (
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -11,7 +12,10 @@ import (
 
 // queue has the requests that are not decided.
 type queue struct {
-	pending *smr.Pending
+	pending    *smr.Pending
+	pendingMax int
+	refused    [reserve]protocols.RequestKey // the last ones that found it full
+	refusals   uint
 	// The oldest one at the last tick, since when it has been that, and after how long it is shown to the others next.
 	oldest protocols.RequestKey
 	since  protocols.Time
@@ -20,9 +24,22 @@ type queue struct {
 
 // Submit implements smr.Orderer.
 func (b *Base) Submit(r *protocols.Request) {
-	if (r.Signed || b.Requests != Signed) && b.pending.Add(r, b.Env.Now()) {
+	if (r.Signed || b.Requests != Signed) && b.admit(r) {
 		b.Step()
 	}
+}
+
+// reserve is how many requests a full queue takes when they come again. Others that always come just before would starve them.
+const reserve = 16
+
+// admit queues a request, if there is room for it.
+func (b *Base) admit(r *protocols.Request) bool {
+	if k := r.Key(); b.pending.Len() >= b.pendingMax && b.pending.Get(k) == nil && !slices.Contains(b.refused[:], k) {
+		b.refused[b.refusals%reserve] = k
+		b.refusals++
+		return false
+	}
+	return b.pending.Add(r, b.Env.Now())
 }
 
 // Pending implements smr.Orderer.
@@ -185,6 +202,6 @@ func (b *Base) Starved() time.Duration {
 // onReminder handles REMINDER.
 func (b *Base) onReminder(r *protocols.Request) {
 	if k := r.Key(); r.Client.IsClient() && len(r.Ident) == 0 && b.pending.Get(k) == nil && !b.shell.Done(k) && b.authentic(r) {
-		b.pending.Add(r, b.Env.Now())
+		b.admit(r)
 	}
 }

@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package phases
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// slot has what a replica has heard of one slot.
+type slot struct {
+	rounds  []*round // in no order
+	reached []uint64 // 1 more than the last round in which each replica is known to be
+	heard   int      // replicas that have begun it
+	merges  []*Merge // the last one of each replica
+	early   []early  // proposals that came before the primary was known, one of each replica
+}
+
+type early struct {
+	from protocols.NodeID
+	m    *PrePrepare
+}
+
+// round has the first proposal and the first votes of each replica.
+type round struct {
+	number   uint64
+	proposal *PrePrepare
+	// value is that of the proposal, whole and good, once id is not zero.
+	value             Value
+	id                protocols.Digest
+	refused           bool
+	prepares, commits slots.Poll
+	own               [2]*Vote
+}
+
+// roundsKept is how many rounds up to the present one a replica counts votes for.
+const roundsKept = 4
+
+func newSlot(n int) *slot { return &slot{reached: make([]uint64, n), merges: make([]*Merge, n)} }
+
+func (s *slot) round(number uint64) *round {
+	for _, r := range s.rounds {
+		if r.number == number {
+			return r
+		}
+	}
+	return nil
+}
+
+func (r *round) poll(t protocols.Tag) *slots.Poll {
+	if t == TagPrepare {
+		return &r.prepares
+	}
+	return &r.commits
+}
+
+// place returns where a message belongs, nil if it is of no use.
+func (x *Engine) place(number, in uint64) *round {
+	s, present := x.at, x.now.Round
+	if number == x.now.Slot+1 {
+		s, present = x.next, 0
+	} else if number != x.now.Slot {
+		return nil
+	}
+	if in > present+1 || in+roundsKept <= present {
+		return nil
+	}
+	r := s.round(in)
+	if r == nil {
+		r = &round{number: in}
+		s.rounds = append(s.rounds, r)
+	}
+	return r
+}
+
+// hear notes that a replica is in a round, and returns the slot if it is one to keep messages for.
+func (x *Engine) hear(from protocols.NodeID, number, in uint64) *slot {
+	s := x.at
+	switch {
+	case number > x.now.Slot+1:
+		x.CatchUp(from)
+		return nil
+	case number > x.now.Slot:
+		s = x.next
+	case number < x.now.Slot:
+		return nil
+	}
+	if in+1 > s.reached[from] {
+		if s.reached[from] == 0 {
+			s.heard++
+		}
+		if s.reached[from] = in + 1; s == x.at && in > x.now.Round {
+			x.follow()
+		}
+	}
+	return s
+}
+
+// follow joins f+1 replicas that are in a later round.
+func (x *Engine) follow() {
+	if in := slots.Reached(x.at.reached, x.F+1); in > x.now.Round+1 {
+		x.merge(in - 1)
+	}
+}
+
+// onPrePrepare handles PRE-PREPARE. One that a quorum of MERGEs justifies takes this replica into its round.
+func (x *Engine) onPrePrepare(from protocols.NodeID, m *PrePrepare) {
+	switch s := x.hear(from, m.Slot, m.Round); {
+	case s == nil:
+		return
+	case s == x.next:
+		if !slices.ContainsFunc(s.early, func(e early) bool { return e.from == from }) {
+			s.early = append(s.early, early{from, m})
+		}
+		return
+	}
+	if r := x.at.round(m.Round); r != nil && r.proposal != nil || from != x.rules.Leader(m.Round) || !slots.Plain(m.Value.Requests) || !x.justified(m) {
+		return
+	}
+	if m.Round > x.now.Round {
+		x.enter(m.Round)
+	}
+	if r := x.place(m.Slot, m.Round); r != nil {
+		r.proposal = m
+	}
+}
+
+func (x *Engine) justified(m *PrePrepare) bool {
+	if m.Prepared == 0 && m.Value.Round != m.Round || m.Prepared > m.Round || m.Prepared < m.Merges.Highest() {
+		return false
+	}
+	return m.Round == 0 || x.Reported(TagMerge, func(prepared uint64) protocols.Digest { return mergeSubject(x.Env.Auth(), m.Slot, m.Round, prepared) }, &m.Merges)
+}
+
+// complete judges the proposal of a round. A value that was prepared is whole, and a correct replica has checked it.
+func (x *Engine) complete(r *round) {
+	m := r.proposal
+	if m == nil || r.refused || !r.id.IsZero() {
+		return
+	}
+	v := m.Value
+	if m.Prepared > 0 {
+		if c := x.proven(TagPrepare, &Certified{m.Slot, m.Prepared - 1, v, m.Prepares}); c != nil {
+			r.value, r.id = v, c.id
+		}
+		r.refused = r.id.IsZero()
+		return
+	}
+	switch x.rules.Judge(&v) {
+	case Good:
+		r.value, r.id = v, v.id(x.Env.Auth(), m.Slot)
+	case Bad:
+		r.refused = true
+	}
+}
+
+// proven returns a value with its id if a quorum has voted for it, else nil.
+func (x *Engine) proven(t protocols.Tag, c *Certified) *certified {
+	if c.Slot != x.now.Slot || !slots.Plain(c.Value.Requests) {
+		return nil
+	}
+	v := Vote{Slot: c.Slot, Round: c.Round, ID: c.Value.id(x.Env.Auth(), c.Slot)}
+	if !x.Certifies(t, v.subject(x.Env.Auth()), &c.Votes) {
+		return nil
+	}
+	return &certified{*c, v.ID}
+}
+
+// onVote handles PREPARE and COMMIT. One that can change nothing is not checked.
+func (x *Engine) onVote(from protocols.NodeID, t protocols.Tag, v *Vote) {
+	x.hear(from, v.Slot, v.Round)
+	r := x.place(v.Slot, v.Round)
+	if r == nil || r.poll(t).Has(from) {
+		return
+	}
+	if _, won := r.poll(t).Winner(x.Quorum); won == nil && x.Signed(t, from, v.subject(x.Env.Auth()), v.Signature) {
+		r.poll(t).Add(from, v.ID, v.Signature)
+	}
+}
+
+// onMerge handles MERGE. Only the primary of its round needs more than that it came.
+func (x *Engine) onMerge(from protocols.NodeID, m *Merge) {
+	if x.hear(from, m.Slot, m.Round) != x.at || m.Round < x.now.Round || m.Prepared > m.Round || x.rules.Leader(m.Round) != x.Self {
+		return
+	}
+	if old := x.at.merges[from]; (old == nil || old.Round < m.Round) && x.Signed(TagMerge, from, mergeSubject(x.Env.Auth(), m.Slot, m.Round, m.Prepared), m.Signature) {
+		x.at.merges[from] = m
+	}
+	if len(m.Proof) == 1 && m.Proof[0].Round >= x.shown.number() && x.Allow(from) {
+		if c := x.proven(TagPrepare, &m.Proof[0]); c != nil {
+			x.shown = c
+		}
+	}
+}
+
+// onDecision handles DECISION.
+func (x *Engine) onDecision(from protocols.NodeID, m *Decision) {
+	if c := x.proven(TagCommit, &m.Certified); c != nil {
+		x.decide(m, c.id)
+		x.GotDecided(from)
+	}
+}
+
+// help sends a replica the decisions that it lacks, or what this one has said in its round.
+func (x *Engine) help(to protocols.NodeID, s *slots.Status) {
+	if s.Position < x.now.Slot {
+		x.SendDecided(to, s.Decided)
+	}
+	if s.Position != x.now.Slot {
+		return
+	}
+	if s.Detail[0] > 0 {
+		x.hear(to, s.Position, s.Detail[0])
+	}
+	r := x.at.round(x.now.Round)
+	if r == nil || s.Detail[0] > r.number {
+		return
+	}
+	if x.now.Merged && r.proposal == nil {
+		x.sendMerge(protocols.Group{to})
+	}
+	if r.proposal != nil && x.Primary() == x.Self && (s.Detail[0] < r.number || s.Detail[1] == 0) {
+		x.Env.Send(to, r.proposal)
+	}
+	if v := r.own[0]; v != nil {
+		x.Env.Send(to, &Prepare{*v})
+	}
+	if v := r.own[1]; v != nil {
+		x.Env.Send(to, &Commit{*v})
+	}
+}

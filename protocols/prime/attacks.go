@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package prime
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/adversary"
+	"github.com/edgebft/edgebft/protocols/internal/phases"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// attacks are what a Byzantine replica can do in Prime's own terms, with good signatures.
+func attacks() []protocols.Attack {
+	share := protocols.Option{Name: "share", Kind: protocols.OptionInt, Default: 80, Min: 1, Max: 1000, Doc: "of the turnaround that the others allow, in percent"}
+	return []protocols.Attack{
+		adversary.Own("slow-primary", "delays each of its proposals by a little less than the others allow", []protocols.Option{share}, messages,
+			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
+				s := &slow{allowed: make([]uint64, c.N)}
+				s.allowed[c.Self%protocols.NodeID(c.N)] = unknown
+				s.Delay = func() time.Duration {
+					allowed := time.Duration(slots.Reached(s.allowed, c.F+1))
+					return min(allowed/100*time.Duration(o.Int("share")), c.Options.Duration("round_timeout")/10*9)
+				}
+				return s
+			}),
+		adversary.Own("traitor", "introduces two batches under one name or one to few replicas, claims in summaries what it has not, and lies in the three phases",
+			[]protocols.Option{adversary.Rate(600, "occasions taken, in 1,000")}, messages,
+			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
+				return &traitor{phases.Traitor{Rate: o.Int("rate")}}
+			}),
+	}
+}
+
+// slow is a leader that listens to what the others allow, and itself finds nothing wrong.
+type slow struct {
+	phases.Dawdler
+	allowed []uint64
+}
+
+// Receive implements adversary.Behaviour.
+func (s *slow) Receive(_ *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
+	if p, ok := m.(*Ping); ok && e.From.IsReplica() && int(e.From) < len(s.allowed) {
+		s.allowed[e.From] = min(p.Allowed, unknown)
+	}
+}
+
+// Send implements adversary.Behaviour.
+func (s *slow) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	if p, ok := m.(*Ping); ok {
+		m = &Ping{At: p.At, View: p.View, Allowed: unknown}
+	}
+	s.Dawdler.Send(a, e, to, m)
+}
+
+type traitor struct{ phases.Traitor }
+
+// Send implements adversary.Behaviour.
+func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	auth := e.Auth()
+	switch m := m.(type) {
+	case *PORequest:
+		if a.Chance(t.Rate) {
+			second := &PORequest{Name: m.Name, Requests: slices.Concat(m.Requests[1:], m.Requests[:1], m.Requests[:1])}
+			second.Signature = auth.Sign(TagPOAck, m.Name.subject(auth, slots.BatchDigest(auth, second.Requests)))
+			one, other := a.Split(to, func(protocols.NodeID) bool { return a.Chance(700) })
+			a.Pass(e, one, m)
+			a.Pass(e, other, second)
+			return
+		}
+	case *Summary:
+		if a.Chance(t.Rate) {
+			more := &Summary{Era: m.Era, By: m.By, Seqs: slices.Clone(m.Seqs), Renew: a.Chance(500)}
+			for i := range more.Seqs {
+				more.Seqs[i] += uint64(a.Rand().IntN(3))
+			}
+			more.Signature = auth.Sign(TagSummary, more.subject(auth))
+			one, _ := a.Split(to, func(protocols.NodeID) bool { return a.Chance(700) })
+			a.Pass(e, one, more)
+			return
+		}
+	}
+	t.Traitor.Send(a, e, to, m)
+}

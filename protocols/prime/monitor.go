@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package prime
+
+import (
+	"math"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// unknown is a time in ns that nobody has measured.
+const unknown = math.MaxInt64 / 4096
+
+// monitor watches the turnaround of the leader. All times are in ns.
+type monitor struct {
+	trips []uint64 // the last round trip to each replica
+	// What each replica has said of the present view.
+	worst, allowed []uint64
+	suspects       bool
+
+	// target is what this replica waits for the leader to cover; since the matrix was sent, if challenged.
+	target     []uint64
+	challenged bool
+	since      protocols.Time
+	grace      slots.Timer
+	offered    []uint64 // what the last proposal covers
+}
+
+func newMonitor(n int) monitor {
+	return monitor{trips: slices.Repeat([]uint64{unknown}, n), worst: make([]uint64, n), allowed: slices.Repeat([]uint64{unknown}, n)}
+}
+
+func (o *Orderer) forgetLeader() {
+	clear(o.worst)
+	o.suspects, o.target, o.challenged = false, nil, false
+}
+
+// watchLeader begins to wait when the summaries have news, and leaves a leader that is too slow.
+func (o *Orderer) watchLeader() {
+	if o.Learns() || o.Round() > 0 || o.Primary() == o.Self || covers(o.state.Executed, o.reach) {
+		return
+	}
+	if o.suspects {
+		o.Leave("its turnaround is longer than the round trips allow")
+	} else if o.target == nil && (o.offered == nil || !covers(o.offered, o.reach)) {
+		o.target, o.challenged = o.reach, false
+		o.grace.Stop(o.Env)
+		o.grace.Set(o.Env, o.period, timerChallenge)
+	}
+}
+
+// challenge sends the leader the matrix, which it cannot claim to lack then.
+func (o *Orderer) challenge() {
+	if o.target != nil && o.Primary() != o.Self {
+		o.challenged, o.since = true, o.Env.Now()
+		m := o.matrix()
+		o.Env.Send(o.Primary(), &m)
+	}
+}
+
+// covered ends the wait if a proposal or a decision reaches far enough.
+func (o *Orderer) covered(reach []uint64) {
+	if o.offered = reach; o.target != nil && covers(reach, o.target) {
+		o.measure()
+		o.target = nil
+	}
+}
+
+func (o *Orderer) measure() {
+	if o.target != nil && o.challenged {
+		o.worst[o.Self] = max(o.worst[o.Self], uint64(o.Env.Now().Sub(o.since)))
+	}
+}
+
+// Period implements phases.Rules: the replica tells what it has seen and would allow, and measures its round trips anew.
+func (o *Orderer) Period() {
+	o.fetch()
+	o.measure()
+	o.trips[o.Self] = 0
+	o.allowed[o.Self] = min(unknown, uint64(3*o.Options.Int("tolerance"))*slots.Reached(o.trips, o.F+1)+uint64(o.period))
+	if o.Due() || o.Active() || o.Backlog() > 0 {
+		o.Env.Multicast(o.Replicas, &Ping{At: int64(o.Env.Now()), View: o.state.View, Worst: o.worst[o.Self], Allowed: o.allowed[o.Self]})
+	}
+	o.judgeLeader()
+}
+
+// judgeLeader compares the (f+1)th lowest turnaround with the (f+1)th highest that is allowed. f liars can move neither beyond what a correct replica said.
+func (o *Orderer) judgeLeader() {
+	o.suspects = slots.Reached(o.worst, o.N-o.F) > slots.Reached(o.allowed, o.F+1)
+}
+
+// onPing handles PING.
+func (o *Orderer) onPing(from protocols.NodeID, m *Ping) {
+	o.Env.Send(from, &Pong{m.At})
+	if o.allowed[from] = m.Allowed; m.View == o.state.View {
+		o.worst[from] = m.Worst
+	}
+	o.judgeLeader()
+}
+
+// onPong handles PONG.
+func (o *Orderer) onPong(from protocols.NodeID, m *Pong) {
+	o.trips[from] = min(unknown, uint64(int64(o.Env.Now())-m.At))
+}

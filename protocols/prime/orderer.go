@@ -1,0 +1,367 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package prime
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/phases"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Orderer is Prime without an application: see the package comment.
+type Orderer struct {
+	phases.Engine
+	state  State
+	period time.Duration
+	window uint64
+
+	preordering
+	monitor
+	rows    []*Summary // the last one of each replica in this era
+	reach   []uint64   // what they make eligible
+	renewed protocols.Time
+	renews  bool
+	// Timers that keep summaries and proposals a period apart.
+	summarised, proposed slots.Timer
+}
+
+// Kinds of timer.
+const (
+	timerSummary = phases.FirstTimer + iota
+	timerProposal
+	timerChallenge
+	timerFetch
+)
+
+// Bounds of a slot, before its last batch.
+const (
+	slotRequests = slots.MaxBatch
+	slotBytes    = 8 << 20
+)
+
+// renewEvery is the least age of an era that a replica with requests asks to end, in time-outs.
+const renewEvery = 8
+
+var (
+	_ smr.Orderer    = (*Orderer)(nil)
+	_ phases.Rules   = (*Orderer)(nil)
+	_ phases.Gradual = (*Orderer)(nil)
+)
+
+func newOrderer(c *protocols.Config) *Orderer {
+	o := &Orderer{period: c.Options.Duration("period"), window: uint64(c.Options.Int("window")), monitor: newMonitor(c.N)}
+	cfg := slots.Configure(c, 1)
+	cfg.SlotMax, cfg.NoteMax = slotRequests+cfg.BatchMax, 32+9*c.N
+	o.Prepare(cfg, o)
+	o.beginEra(0)
+	return o
+}
+
+// Start implements protocols.Node.
+func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
+	o.Begun(env, boot)
+	o.log, o.renewed = env.Sub(logPath), env.Now()
+	if !o.Learns() {
+		o.recall(boot.For(o.log.Path()).Records)
+	}
+	o.Started(boot, o.View(), o.Primary())
+}
+
+// Receive implements protocols.Node.
+func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+	if o.Hear(e, m) {
+		return
+	}
+	switch m := m.(type) {
+	case *PORequest:
+		o.onPORequest(e.From, m)
+	case *POAck:
+		o.onPOAck(e.From, m)
+	case *Summary:
+		o.onSummary(m)
+	case *Matrix:
+		for i := range m.Rows[:min(len(m.Rows), o.N)] {
+			o.onSummary(&m.Rows[i])
+		}
+	case *Fetch:
+		o.onFetch(e.From, m)
+	case *Preordered:
+		o.onPreordered(m)
+	case *Ping:
+		o.onPing(e.From, m)
+	case *Pong:
+		o.onPong(e.From, m)
+	}
+	o.Step()
+}
+
+// Timeout implements protocols.Node.
+func (o *Orderer) Timeout(t protocols.Timer) {
+	if o.Fired(t) {
+		return
+	}
+	switch t.Kind {
+	case timerSummary:
+		o.summarised.Stop(o.Env)
+	case timerProposal:
+		o.proposed.Stop(o.Env)
+	case timerChallenge:
+		o.grace.Stop(o.Env)
+		o.challenge()
+	case timerFetch:
+		o.patience.Stop(o.Env)
+		o.fetch()
+	}
+	o.Step()
+}
+
+func (o *Orderer) beginEra(era uint64) {
+	o.state.Era, o.state.Executed = era, make([]uint64, o.N)
+	o.rows, o.reach, o.renews, o.target, o.offered = make([]*Summary, o.N), make([]uint64, o.N), false, nil, nil
+	o.streams, o.ordered, o.carried = make([][]*batch, o.N), make([]uint64, o.N), make(map[protocols.RequestKey]bool)
+	if o.Env != nil {
+		o.renewed = o.Env.Now()
+	}
+}
+
+// Leader implements phases.Rules.
+func (o *Orderer) Leader(round uint64) protocols.NodeID {
+	return protocols.NodeID(o.ViewOf(round) % uint64(o.N))
+}
+
+// ViewOf implements phases.Rules.
+func (o *Orderer) ViewOf(round uint64) uint64 { return o.state.View + round }
+
+// Forgotten implements phases.Gradual.
+func (o *Orderer) Forgotten(slot uint64) bool { return o.state.Era >= slot }
+
+// Due implements phases.Rules.
+func (o *Orderer) Due() bool { return !covers(o.state.Executed, o.reach) || o.ends(o.rows) }
+
+func covers(have, want []uint64) bool {
+	for i, seq := range want {
+		if have[i] < seq {
+			return false
+		}
+	}
+	return true
+}
+
+// ends reports whether a correct replica asks for another era.
+func (o *Orderer) ends(rows []*Summary) bool {
+	asking := 0
+	for _, r := range rows {
+		if r != nil && r.Renew {
+			asking++
+		}
+	}
+	return asking > o.F
+}
+
+// Act implements phases.Rules.
+func (o *Orderer) Act() {
+	o.introduce()
+	o.summarise()
+	o.watchLeader()
+}
+
+// Active implements phases.Rules.
+func (o *Orderer) Active() bool { return o.lacks || !covers(o.state.Executed, o.ordered) }
+
+// Assist implements phases.Rules.
+func (o *Orderer) Assist(to protocols.NodeID, s *slots.Status) {
+	if s.Learns && s.Position > o.state.Era && (o.Backlog() == 0 || o.Env.Now().Sub(o.renewed) >= renewEvery*o.Patience) {
+		o.renews = true
+	}
+	o.Env.Send(to, &Fetch{o.state.Era, slices.Clone(o.ordered)})
+}
+
+// summarise sends PO-SUMMARY if there is news, once in a period.
+func (o *Orderer) summarise() {
+	own := o.rows[o.Self]
+	if o.summarised.Runs() || o.Learns() || own != nil && own.Renew == o.renews && slices.Equal(own.Seqs, o.ordered) || own == nil && !o.renews && covers(o.state.Executed, o.ordered) {
+		return
+	}
+	m := &Summary{Era: o.state.Era, By: o.Self, Seqs: slices.Clone(o.ordered), Renew: o.renews}
+	m.Signature = o.Sign(TagSummary, m.subject(o.Env.Auth()))
+	o.keep(nil, true) // others count on what it names
+	o.Env.Multicast(o.Replicas, m)
+	o.summarised.Set(o.Env, o.period, timerSummary)
+	o.rows[o.Self] = m
+	o.reach = o.eligible(o.rows)
+}
+
+// onSummary handles PO-SUMMARY, from its signer or in a matrix.
+func (o *Orderer) onSummary(m *Summary) {
+	if !o.Member(m.By) || m.By == o.Self || o.rows[m.By] != nil && m.weight() <= o.rows[m.By].weight() || !o.genuine(m) {
+		return
+	}
+	o.rows[m.By] = m
+	o.reach = o.eligible(o.rows)
+}
+
+func (o *Orderer) genuine(m *Summary) bool {
+	if m.Era != o.state.Era || len(m.Seqs) != o.N || !o.Member(m.By) {
+		return false
+	}
+	known := o.rows[m.By]
+	return known != nil && known.Renew == m.Renew && slices.Equal(known.Seqs, m.Seqs) || o.Signed(TagSummary, m.By, m.subject(o.Env.Auth()), m.Signature)
+}
+
+// eligible returns for each originator what a quorum of summaries covers.
+func (o *Orderer) eligible(rows []*Summary) []uint64 {
+	reach, column := make([]uint64, o.N), make([]uint64, o.N)
+	for i := range reach {
+		for j, r := range rows {
+			if column[j] = 0; r != nil {
+				column[j] = r.Seqs[i]
+			}
+		}
+		reach[i] = slots.Reached(column, o.Quorum)
+	}
+	return reach
+}
+
+func (o *Orderer) matrix() (m Matrix) {
+	for _, r := range o.rows {
+		if r != nil {
+			m.Rows = append(m.Rows, *r)
+		}
+	}
+	return m
+}
+
+// expand returns up to where a slot executes what is eligible, and those requests: by originator, then by number. ok is false if a batch is not here.
+func (o *Orderer) expand(reach []uint64) (upTo []uint64, requests []protocols.Request, ok bool) {
+	upTo = slices.Clone(o.state.Executed)
+	for count, size, more := 0, 0, true; more; {
+		more = false
+		for i := range upTo {
+			if upTo[i] >= reach[i] || count >= slotRequests || size >= slotBytes {
+				continue
+			}
+			if upTo[i] >= o.ordered[i] {
+				o.miss()
+				return nil, nil, false
+			}
+			b := o.streams[i][upTo[i]-o.state.Executed[i]]
+			upTo[i], count, size, more = upTo[i]+1, count+len(b.Requests), size+b.Msgsize(), true
+		}
+	}
+	for i, seq := range upTo {
+		for _, b := range o.streams[i][:seq-o.state.Executed[i]] {
+			requests = append(requests, b.Requests...)
+		}
+	}
+	return upTo, requests, true
+}
+
+// Make implements phases.Rules. PRE-PREPARE has the matrix, and no requests.
+func (o *Orderer) Make(needed bool) (whole, sent phases.Value, ok bool) {
+	if o.proposed.Runs() || !needed && !o.Due() {
+		return whole, sent, false
+	}
+	order := Order{Matrix: o.matrix()}
+	if order.UpTo, whole.Requests, ok = o.expand(o.reach); !ok || !o.Room(len(whole.Requests) > 0) {
+		return whole, sent, false
+	}
+	whole.Extra, _ = order.MarshalMsg(nil) // generated codecs do not fail
+	sent.Extra = whole.Extra
+	o.proposed.Set(o.Env, o.period, timerProposal)
+	return whole, sent, true
+}
+
+// rowsOf returns the rows of a matrix by their signers; nil unless these ascend.
+func (o *Orderer) rowsOf(m *Matrix) []*Summary {
+	rows := make([]*Summary, o.N)
+	for i := range m.Rows {
+		r := &m.Rows[i]
+		if !o.Member(r.By) || i > 0 && r.By <= m.Rows[i-1].By {
+			return nil
+		}
+		rows[r.By] = r
+	}
+	return rows
+}
+
+// Judge implements phases.Rules.
+func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
+	var order Order
+	if rest, err := order.UnmarshalMsg(v.Extra); err != nil || len(rest) > 0 || len(v.Requests) > 0 {
+		return phases.Bad
+	}
+	rows := o.rowsOf(&order.Matrix)
+	if rows == nil || slices.ContainsFunc(rows, func(r *Summary) bool { return r != nil && !o.genuine(r) }) {
+		return phases.Bad
+	}
+	reach := o.eligible(rows)
+	o.covered(reach)
+	upTo, requests, ok := o.expand(reach)
+	switch {
+	case !ok:
+		return phases.Later
+	case !slices.Equal(upTo, order.UpTo):
+		return phases.Bad
+	}
+	v.Requests = requests
+	return phases.Good
+}
+
+// Apply implements phases.Rules.
+func (o *Orderer) Apply(v *phases.Value) {
+	var order Order
+	if _, err := order.UnmarshalMsg(v.Extra); err != nil { // a correct replica has judged it
+		return
+	}
+	next := State{View: o.state.View + v.Round, Era: o.state.Era, Executed: order.UpTo}
+	if o.ends(o.rowsOf(&order.Matrix)) {
+		next.Era, next.Executed = o.Decided()+1, make([]uint64, o.N)
+	}
+	o.moveTo(next)
+}
+
+func (o *Orderer) moveTo(next State) {
+	if next.Era != o.state.Era {
+		o.beginEra(next.Era)
+	}
+	if next.View != o.state.View {
+		o.forgetLeader()
+	}
+	o.execute(next.Executed)
+	o.state = next
+	for i := range o.streams {
+		o.preorder(protocols.NodeID(i))
+	}
+	o.covered(next.Executed)
+}
+
+// Save implements phases.Rules.
+func (o *Orderer) Save() []byte {
+	note, _ := o.state.MarshalMsg(nil) // generated codecs do not fail
+	return note
+}
+
+// Load implements phases.Rules.
+func (o *Orderer) Load(note []byte) {
+	var next State
+	if _, err := next.UnmarshalMsg(note); err == nil && len(next.Executed) == o.N {
+		o.moveTo(next)
+	}
+}
+
+// Bounds implements protocols.Bounded.
+func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
+	longest := 0
+	for _, s := range o.streams {
+		longest = max(longest, len(s))
+	}
+	return append(
+		o.Engine.Bounds(dst),
+		slots.Bound("batches of one originator", longest, 2*int(o.window)),
+		slots.Bound("requests in own batches", len(o.carried), int(o.window)*o.BatchMax),
+	)
+}

@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package prime
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// preordering has the batches that are not executed.
+type preordering struct {
+	streams [][]*batch // of each originator, from the one after the last executed on
+	ordered []uint64   // up to where all of these are pre-ordered
+	carried map[protocols.RequestKey]bool
+	looked  int // the length of the queue when no full batch was in it
+
+	log     protocols.Env
+	records int // since the last compaction
+
+	lacks    bool // a matrix needs a batch that is not here
+	hint     protocols.NodeID
+	patience slots.Timer
+}
+
+// batch is one place of a stream. Its requests are the pre-ordered ones, or else the first that came.
+type batch struct {
+	Preordered
+	digest protocols.Digest // zero without requests
+	poll   slots.Poll
+	own    *POAck
+}
+
+func (b *batch) done() bool { return len(b.Acks.Signers) > 0 }
+
+// logPath is the label of the batches in the log, and compactAfter how many records of them are replaced by one, for each replica.
+const (
+	logPath      = "p"
+	compactAfter = 64
+)
+
+// place returns the batch of a name, nil if that is of no use. Originators stay within one window; the second is for replicas that are a little late.
+func (o *Orderer) place(n Name) *batch {
+	if n.Era != o.state.Era || !o.Member(n.Origin) || n.Seq <= o.state.Executed[n.Origin] || n.Seq-o.state.Executed[n.Origin] > 2*o.window {
+		return nil
+	}
+	s, executed := &o.streams[n.Origin], o.state.Executed[n.Origin]
+	for seq := executed + uint64(len(*s)); seq < n.Seq; seq++ {
+		*s = append(*s, &batch{Preordered: Preordered{Name: Name{n.Era, n.Origin, seq + 1}}})
+	}
+	return (*s)[n.Seq-executed-1]
+}
+
+// keep logs a batch, if there is one. With sync it is durable before anything leaves that is sent later.
+func (o *Orderer) keep(b *batch, sync bool) {
+	if !o.Log {
+		return
+	}
+	m := new(Kept)
+	if o.records++; o.records >= compactAfter*o.N {
+		for _, s := range o.streams {
+			for _, b := range s {
+				if b.own != nil || b.done() {
+					m.Batches = append(m.Batches, b.Preordered)
+				}
+			}
+		}
+		o.records = 0
+		o.log.Compact(m)
+		return
+	}
+	if b != nil {
+		m.Batches = []Preordered{b.Preordered}
+	}
+	if sync {
+		o.log.Log(m)
+	} else {
+		o.log.LogLazily(m)
+	}
+}
+
+// recall takes up the batches of an earlier life.
+func (o *Orderer) recall(log []protocols.Record) {
+	for _, r := range log {
+		m, _ := r.Message.(*Kept)
+		for i := 0; m != nil && i < len(m.Batches); i++ {
+			if b := o.place(m.Batches[i].Name); b != nil {
+				if b.Preordered, b.digest = m.Batches[i], slots.BatchDigest(o.Env.Auth(), m.Batches[i].Requests); !b.done() {
+					o.sign(b)
+				}
+				o.preorder(b.Name.Origin)
+			}
+		}
+	}
+}
+
+// sign makes and counts the own PO-ACK.
+func (o *Orderer) sign(b *batch) {
+	b.own = &POAck{Name: b.Name, Digest: b.digest, Signature: o.Sign(TagPOAck, b.Name.subject(o.Env.Auth(), b.digest))}
+	b.poll.Add(o.Self, b.digest, b.own.Signature)
+}
+
+// introduce sends PO-REQUESTs for the requests that came to this replica.
+func (o *Orderer) introduce() {
+	for !o.Learns() && uint64(len(o.streams[o.Self])) < o.window && o.Backlog() > 0 {
+		seq := o.state.Executed[o.Self] + uint64(len(o.streams[o.Self])) + 1
+		idle := o.ordered[o.Self]+1 == seq
+		if o.looked = min(o.looked, o.Backlog()); !idle && o.Backlog() < o.looked+o.BatchMax {
+			return
+		}
+		requests := o.Take(func(k protocols.RequestKey) bool { return o.carried[k] })
+		if len(requests) == 0 || !idle && len(requests) < o.BatchMax {
+			o.looked = o.Backlog() - len(requests)
+			return
+		}
+		for i := range requests {
+			o.carried[requests[i].Key()] = true
+		}
+		b := o.place(Name{o.state.Era, o.Self, seq})
+		b.Requests, b.digest = requests, slots.KnownDigest(o.Env.Auth(), requests)
+		o.sign(b)
+		o.keep(b, true)
+		o.Env.Multicast(o.Replicas, &PORequest{b.Name, requests, b.own.Signature})
+		o.count(b)
+	}
+}
+
+// onPORequest handles PO-REQUEST.
+func (o *Orderer) onPORequest(from protocols.NodeID, m *PORequest) {
+	if m.Name.Origin != from || len(m.Requests) == 0 || !o.Fits(m.Requests) {
+		return
+	}
+	b := o.place(m.Name)
+	if b == nil || b.own != nil || b.done() {
+		return
+	}
+	digest := slots.BatchDigest(o.Env.Auth(), m.Requests)
+	if !o.Signed(TagPOAck, from, m.Name.subject(o.Env.Auth(), digest), m.Signature) || !o.Authentic(m.Requests) {
+		return
+	}
+	b.Requests, b.digest = m.Requests, digest
+	b.poll.Add(from, digest, m.Signature)
+	if !o.Learns() {
+		o.sign(b)
+		o.keep(b, true)
+		o.Env.Multicast(o.Replicas, b.own)
+	}
+	o.count(b)
+}
+
+// onPOAck handles PO-ACK.
+func (o *Orderer) onPOAck(from protocols.NodeID, m *POAck) {
+	if m.Name.Origin == o.Self && m.Name.Seq > o.state.Executed[o.Self]+uint64(len(o.streams[o.Self])) {
+		return
+	}
+	if b := o.place(m.Name); b != nil && !b.done() && !b.poll.Has(from) && o.Signed(TagPOAck, from, m.Name.subject(o.Env.Auth(), m.Digest), m.Signature) {
+		b.poll.Add(from, m.Digest, m.Signature)
+		o.count(b)
+	}
+}
+
+// count finds out whether a quorum has acknowledged a batch that is here.
+func (o *Orderer) count(b *batch) {
+	if digest, acks := b.poll.Winner(o.Quorum); acks != nil && digest == b.digest && !digest.IsZero() {
+		b.Acks, b.poll = acks.Signatures(o.Quorum), slots.Poll{}
+		o.keep(b, false)
+		o.preorder(b.Name.Origin)
+	}
+}
+
+// preorder moves on to the first batch of an originator that is not pre-ordered.
+func (o *Orderer) preorder(origin protocols.NodeID) {
+	s, executed := o.streams[origin], o.state.Executed[origin]
+	at := o.ordered[origin] - executed
+	for at < uint64(len(s)) && s[at].done() {
+		at++
+	}
+	o.ordered[origin] = executed + at
+}
+
+// execute drops the batches up to some numbers.
+func (o *Orderer) execute(upTo []uint64) {
+	for i, seq := range upTo {
+		gone := int(min(seq-o.state.Executed[i], uint64(len(o.streams[i]))))
+		if i == int(o.Self) {
+			for _, b := range o.streams[i][:gone] {
+				for j := range b.Requests {
+					delete(o.carried, b.Requests[j].Key())
+				}
+			}
+		}
+		o.streams[i], o.ordered[i] = slices.Delete(o.streams[i], 0, gone), max(o.ordered[i], seq)
+	}
+	o.lacks = false
+}
+
+// miss notes that a batch is needed, and asks for it after a moment.
+func (o *Orderer) miss() {
+	if !o.lacks {
+		o.lacks, o.hint = true, o.Primary()
+		o.patience.Set(o.Env, min(o.Resend/8, o.period), timerFetch)
+	}
+}
+
+// fetch asks one replica after the other, while something lacks.
+func (o *Orderer) fetch() {
+	if !o.lacks {
+		return
+	}
+	if o.hint == o.Self {
+		o.hint = (o.hint + 1) % protocols.NodeID(o.N)
+	}
+	o.Env.Send(o.hint, &Fetch{o.state.Era, slices.Clone(o.ordered)})
+	o.hint = (o.hint + 1) % protocols.NodeID(o.N)
+}
+
+// onFetch handles FETCH: it sends what is pre-ordered here, what this replica has said of other batches, and its summary.
+func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
+	if m.Era != o.state.Era || len(m.Seqs) != o.N || !o.Allow(from) {
+		return
+	}
+	size := 0
+	for i, s := range o.streams {
+		for _, b := range s {
+			switch {
+			case b.Name.Seq <= m.Seqs[i] || size > slotBytes:
+			case b.done():
+				whole := b.Preordered
+				size += whole.Msgsize()
+				o.Env.Send(from, &whole)
+			case b.own == nil:
+			case i != int(o.Self):
+				o.Env.Send(from, b.own)
+			case !b.poll.Has(from):
+				o.Env.Send(from, &PORequest{b.Name, b.Requests, b.own.Signature})
+			default:
+				o.Env.Send(from, b.own)
+			}
+		}
+	}
+	if own := o.rows[o.Self]; own != nil {
+		o.Env.Send(from, own)
+	}
+}
+
+// onPreordered handles PREORDERED.
+func (o *Orderer) onPreordered(m *Preordered) {
+	if !o.Fits(m.Requests) || m.Name.Origin == o.Self && !o.Learns() && m.Name.Seq > o.state.Executed[o.Self]+uint64(len(o.streams[o.Self])) {
+		return
+	}
+	b := o.place(m.Name)
+	if b == nil || b.done() {
+		return
+	}
+	if digest := slots.BatchDigest(o.Env.Auth(), m.Requests); o.Certifies(TagPOAck, m.Name.subject(o.Env.Auth(), digest), &m.Acks) {
+		b.Preordered, b.digest, b.poll = *m, digest, slots.Poll{}
+		o.keep(b, false)
+		o.preorder(m.Name.Origin)
+	}
+}

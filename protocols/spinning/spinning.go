@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package spinning implements Spinning: Veronese, Correia, Bessani, Lung, "Spin One's Wheels? Byzantine Fault Tolerance with a Spinning Primary",
+// SRDS 2009. It is PBFT whose primary changes with every batch, without a message. A caller takes [Protocol] like any other entry.
+//
+// # The paper's steps
+//
+//	PRE-PREPARE, PREPARE, COMMIT     package phases
+//	the next primary                 Orderer.Leader, Apply
+//	S_timeout, MERGE                 package phases; option round_timeout
+//	the blacklist                    Orderer.Apply
+//
+// # Decisions
+//
+//  1. Votes and requests are signed, where the paper has MACs: see package phases. That lowers the peak, and not what a slow primary leaves of it.
+//  2. The blacklist follows from decided values alone, or replicas would disagree on the primary. A value says which primaries were passed over before
+//     it was proposed; one whose value a MERGE carries over is not listed.
+//  3. The list has the last f of these, and nobody leaves it in another way.
+package spinning
+
+import (
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/adversary"
+	"github.com/edgebft/edgebft/protocols/internal/phases"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Protocol registers Spinning.
+func Protocol() protocols.Entry {
+	e := slots.Entry("spinning", "three phases with a new primary for every batch, and a blacklist for those that are too slow",
+		"Veronese, Correia, Bessani, Lung: Spin One's Wheels? Byzantine Fault Tolerance with a Spinning Primary, SRDS 2009")
+	e.Options = slots.Options("S_timeout: wait for a batch before its primary is passed over; doubles until one is decided")
+	e.Messages = func() *protocols.MessageTable { return slots.Table(phases.MessageTypes("MERGE")...) }
+	e.NewReplica = func(c *protocols.Config) []protocols.Node {
+		o := newOrderer(c)
+		return []protocols.Node{o.Replica(o)}
+	}
+	e.Attacks = []protocols.Attack{
+		adversary.Own("slow-primary", "delays each of its proposals by a little less than S_timeout, and so is never blacklisted",
+			[]protocols.Option{{Name: "share", Kind: protocols.OptionInt, Default: 90, Min: 1, Max: 100, Doc: "of round_timeout, in percent"}}, e.Messages,
+			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
+				return &phases.Dawdler{Delay: func() time.Duration { return c.Options.Duration("round_timeout") / 100 * time.Duration(o.Int("share")) }}
+			}),
+		adversary.Own("traitor", "proposes two batches in one view, joins every vote, and hides in MERGE what it has prepared",
+			[]protocols.Option{adversary.Rate(600, "occasions taken, in 1,000")}, e.Messages,
+			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
+				return &phases.Traitor{Rate: o.Int("rate")}
+			}),
+	}
+	return e
+}
+
+// Orderer is Spinning without an application: see the package comment.
+type Orderer struct {
+	phases.Engine
+	view      uint64          // of round 0 of the present slot
+	next      int             // the first replica that may lead then
+	blacklist protocols.Group // the oldest first
+	order     protocols.Group // the others, from next on
+}
+
+var (
+	_ smr.Orderer  = (*Orderer)(nil)
+	_ phases.Rules = (*Orderer)(nil)
+)
+
+func newOrderer(c *protocols.Config) *Orderer {
+	o, cfg := new(Orderer), slots.Configure(c, 1)
+	cfg.NoteMax = 8 + 2*(c.F+1)
+	o.Prepare(cfg, o)
+	o.line()
+	return o
+}
+
+// Start implements protocols.Node.
+func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
+	o.Begun(env, boot)
+	o.Started(boot, o.View(), o.Primary())
+}
+
+// Receive implements protocols.Node.
+func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+	o.Hear(e, m)
+}
+
+// Timeout implements protocols.Node.
+func (o *Orderer) Timeout(t protocols.Timer) { o.Fired(t) }
+
+// line puts the replicas that may lead in their order.
+func (o *Orderer) line() {
+	o.order = slices.DeleteFunc(slices.Concat(o.Replicas[o.next:], o.Replicas[:o.next]), func(id protocols.NodeID) bool { return slices.Contains(o.blacklist, id) })
+}
+
+// Leader implements phases.Rules.
+func (o *Orderer) Leader(round uint64) protocols.NodeID { return o.order[round%uint64(len(o.order))] }
+
+// ViewOf implements phases.Rules.
+func (o *Orderer) ViewOf(round uint64) uint64 { return o.view + round }
+
+// Due implements phases.Rules.
+func (o *Orderer) Due() bool { return o.Backlog() > 0 }
+
+// Make implements phases.Rules.
+func (o *Orderer) Make(needed bool) (whole, sent phases.Value, ok bool) {
+	v := phases.Value{Requests: o.Take(nil)}
+	return v, v, needed || len(v.Requests) > 0
+}
+
+// Judge implements phases.Rules.
+func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
+	if len(v.Extra) > 0 || !o.Fits(v.Requests) || !o.Authentic(v.Requests) {
+		return phases.Bad
+	}
+	return phases.Good
+}
+
+// Apply implements phases.Rules: the primaries before that of the value enter the blacklist, and the one after it is next.
+func (o *Orderer) Apply(v *phases.Value) {
+	for round := v.Round - min(v.Round, uint64(o.F)); round < v.Round; round++ {
+		o.blacklist = append(o.blacklist, o.Leader(round))
+	}
+	o.blacklist = o.blacklist[max(len(o.blacklist)-o.F, 0):]
+	o.view, o.next = o.view+v.Round+1, int(o.Leader(v.Round)+1)%o.N
+	o.line()
+}
+
+// Save implements phases.Rules.
+func (o *Orderer) Save() []byte {
+	note := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(nil, o.view), uint16(o.next))
+	for _, id := range o.blacklist {
+		note = binary.BigEndian.AppendUint16(note, uint16(id))
+	}
+	return note
+}
+
+// Load implements phases.Rules.
+func (o *Orderer) Load(note []byte) {
+	o.view, o.next, o.blacklist = binary.BigEndian.Uint64(note), int(binary.BigEndian.Uint16(note[8:])), nil
+	for id := range slices.Chunk(note[10:], 2) {
+		o.blacklist = append(o.blacklist, protocols.NodeID(binary.BigEndian.Uint16(id)))
+	}
+	o.line()
+}
+
+// Act implements phases.Rules; Spinning has no part of its own.
+func (*Orderer) Act() {}
+
+// Active implements phases.Rules.
+func (*Orderer) Active() bool { return false }
+
+// Assist implements phases.Rules.
+func (*Orderer) Assist(protocols.NodeID, *slots.Status) {}
+
+// Period implements phases.Rules.
+func (*Orderer) Period() {}
