@@ -19,7 +19,7 @@ build: ## build the lab tool into bin/
 cold = go.yaml.in/yaml/v3 github.com/VictoriaMetrics/... regexp/... net/http/... mime/... encoding/json encoding/csv \
 	$(addprefix github.com/edgebft/edgebft/,experiments/scenario experiments/evidence internal/strict netsim/topology workloads workloads/mix workloads/replay workloads/market/founding)
 
-edge: ## build the daemon for edge nodes into bin/: arm64, static, without the crash-fault baselines
+edge: ## build the daemon for edge nodes into bin/: arm64, static, without the protocols that are there for comparisons
 	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) build -tags nobaselines,nethttpomithttp2 $(cold:%=-gcflags=%=-l) -trimpath -ldflags '-s -w' -o bin/edgebftd-arm64 ./cmd/edgebftd
 
 test: ## run all tests

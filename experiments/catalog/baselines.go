@@ -11,9 +11,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/raft/native"
 )
 
-// baselines are the crash-fault protocols that the others are measured against.
+// baselines are the protocols that the others are measured against: the rivals, and those that withstand crashes only.
 func baselines() []protocols.Entry {
 	return append(rivals(), raft.EtcdProtocol(), native.Protocol())
 }
 
-func baselineMistakes() []zoo.Mistake { return raft.Mistakes() }
+func baselineMistakes() []zoo.Mistake { return append(raft.Mistakes(), rivalMistakes()...) }

@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// baselines are left out of programs for edge nodes, where every megabyte is sent over the air: with a BFT
-// protocol at hand there is no reason to deploy one that withstands crashes only.
+// baselines are left out of programs for edge nodes, where every megabyte is sent over the air: they are the
+// protocols that papers compare with, and those that withstand crashes only.
 func baselines() []protocols.Entry { return nil }
 
 func baselineMistakes() []zoo.Mistake { return nil }

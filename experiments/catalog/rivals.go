@@ -5,6 +5,9 @@
 package catalog
 
 import (
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/zoo"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/bullshark"
 	"github.com/edgebft/edgebft/protocols/hotstuff"
@@ -24,4 +27,8 @@ func rivals() []protocols.Entry {
 		spinning.Protocol(),
 		tendermint.Protocol(),
 	}
+}
+
+func rivalMistakes() []zoo.Mistake {
+	return slices.Concat(hotstuff.Mistakes(), tendermint.Mistakes(), bullshark.Mistakes(), spinning.Mistakes(), prime.Mistakes())
 }

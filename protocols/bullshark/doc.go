@@ -25,7 +25,7 @@
 //  4. When an anchor of round R is delivered, all replicas ignore headers below R - depth. An author puts its requests into another header when the
 //     anchors are six rounds ahead of the one that had them; the client table drops what is ordered twice.
 //  5. There are no weak links and no reputation. A slow author is reached through its own anchor, and a dead one costs a time-out every 2n rounds.
-//  6. A client sends to one replica, and to all when it waits for too long. A replica leaves out requests that it sees in the header of another one.
+//  6. A client sends to one replica, and to all when it waits for too long; then it moves on to the next. A replica leaves out requests that it sees in the header of another one.
 //  7. Full batches leave at once, up to option batches for the next header. The rest leaves with the header, which waits for nothing but the round.
 //  8. A replica makes headers while it has requests, while recent headers with requests are not delivered, and when another one has made one of
 //     a later round. So an idle cluster is silent.

@@ -14,7 +14,7 @@ import (
 
 // attacks are what a Byzantine replica can do in Prime's own terms, with good signatures.
 func attacks() []protocols.Attack {
-	share := protocols.Option{Name: "share", Kind: protocols.OptionInt, Default: 80, Min: 1, Max: 1000, Doc: "of the turnaround that the others allow, in percent"}
+	share := protocols.Option{Name: "share", Kind: protocols.OptionInt, Default: 40, Min: 1, Max: 1000, Doc: "of the turnaround that the others allow, in percent; a summary waits for two proposals at worst"}
 	return []protocols.Attack{
 		adversary.Own("slow-primary", "delays each of its proposals by a little less than the others allow", []protocols.Option{share}, messages,
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
@@ -42,8 +42,8 @@ type slow struct {
 
 // Receive implements adversary.Behaviour.
 func (s *slow) Receive(_ *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
-	if p, ok := m.(*Ping); ok && e.From.IsReplica() && int(e.From) < len(s.allowed) {
-		s.allowed[e.From] = min(p.Allowed, unknown)
+	if p, ok := m.(*Ping); ok && e.From.IsReplica() && int(e.From) < len(s.allowed) && p.Allowed < unknown {
+		s.allowed[e.From] = p.Allowed
 	}
 }
 

@@ -24,7 +24,7 @@ func Protocol() protocols.Entry {
 		o := newOrderer(c)
 		return []protocols.Node{o.Replica(o)}
 	}
-	e.NewClient = func(c *protocols.Config) protocols.Client { return slots.NewClient(c, slots.Home(c)) }
+	e.NewClient = slots.NewHomedClient
 	return e
 }
 

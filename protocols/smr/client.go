@@ -22,6 +22,8 @@ type ClientOptions struct {
 	// Primary gives the replica that a new request is sent to, unless AskAll sends it to all of them.
 	Primary func(view uint64) protocols.NodeID
 	AskAll  bool
+	// Moves is for protocols in which any replica takes a request. Primary is given no view then, but how many requests had to be sent again.
+	Moves bool
 	// Sign has every request signed, and not only one that is sent again.
 	Sign bool
 	// Trusting leaves authenticators out: see ReplicaOptions.
@@ -38,6 +40,7 @@ type Client struct {
 	points *protocols.Points
 
 	view    uint64
+	moves   uint64
 	counter uint64 // incarnation in the upper half
 
 	id      uint64
@@ -92,9 +95,12 @@ func (c *Client) Invoke(id uint64, op []byte) {
 	c.wait = min(max(c.opt.Timeout+SendTime(len(op)), patience*c.usual), c.opt.MaxTimeout)
 	clear(c.votes)
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: c.env.Self(), Timestamp: r.Timestamp, Digest: d})
-	if c.opt.AskAll {
+	switch {
+	case c.opt.AskAll:
 		c.env.Multicast(c.cfg.Replicas, r)
-	} else {
+	case c.opt.Moves:
+		c.env.Send(c.opt.Primary(c.moves), r)
+	default:
 		c.env.Send(c.opt.Primary(c.view), r)
 	}
 	c.watch(r.Timestamp)
@@ -160,7 +166,9 @@ func (c *Client) Timeout(t protocols.Timer) {
 		r.Auth = c.env.Auth().Sign(protocols.TagRequest, r.Known(c.env.Auth()))
 		c.current = &r
 	}
-	c.resent++
+	if c.resent++; c.resent == 1 {
+		c.moves++
+	}
 	c.env.Multicast(c.cfg.Replicas, c.current)
 	c.wait = min(2*c.wait, c.opt.MaxTimeout)
 	c.watch(t.Arg)

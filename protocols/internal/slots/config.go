@@ -93,6 +93,17 @@ func (c *Config) Replica(o smr.Orderer) *smr.Replica {
 
 // NewClient returns a client that sends a new request to the replica that first names for a view, or to all if that is nil.
 func NewClient(c *protocols.Config, first func(view uint64) protocols.NodeID) protocols.Client {
+	return smr.NewClient(c, clientOptions(c, first))
+}
+
+// NewHomedClient returns a client that sends new requests to one replica, and to the next after a time-out. Clients spread evenly.
+func NewHomedClient(c *protocols.Config) protocols.Client {
+	opt := clientOptions(c, func(moves uint64) protocols.NodeID { return protocols.NodeID((uint64(c.Self) + moves) % uint64(c.N)) })
+	opt.Moves = true
+	return smr.NewClient(c, opt)
+}
+
+func clientOptions(c *protocols.Config, first func(uint64) protocols.NodeID) smr.ClientOptions {
 	o := c.Options
 	opt := smr.ClientOptions{
 		Quorum: protocols.WeakQuorum(c.F), Primary: first, AskAll: first == nil, Sign: o.Choice("requests") == Signed,
@@ -101,12 +112,7 @@ func NewClient(c *protocols.Config, first func(view uint64) protocols.NodeID) pr
 	if o.Choice("requests") == Unchecked {
 		opt.Quorum, opt.Trusting = 1, true
 	}
-	return smr.NewClient(c, opt)
-}
-
-// Home returns a choice of the first replica that spreads clients evenly, and never changes.
-func Home(c *protocols.Config) func(uint64) protocols.NodeID {
-	return func(uint64) protocols.NodeID { return c.Self % protocols.NodeID(c.N) }
+	return opt
 }
 
 // Entry returns what the entries of these protocols have in common.

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bullshark
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+// The author of the anchor of round 3 is down. That round waits for the timer, and round 5 has the next anchor.
+func TestDeadAnchor(t *testing.T) {
+	var log cluster.Events
+	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Plan: []cluster.Shift{{Ops: 2}}, Options: map[string]int64{"client_timeout": int64(5 * time.Second)}, Config: log.With(cluster.Crash(0, 0, 1))})
+	w.Finish(t, time.Minute)
+	for _, id := range []protocols.NodeID{0, 2, 3} {
+		blamed := log.Of(protocols.EventSuspect).At(id)
+		require.Len(t, blamed, 1)
+		require.EqualValues(t, 1, blamed[0].Peer)
+		committed := log.Of(protocols.EventCommitted).At(id)
+		require.Equal(t, []uint64{1, 1, 1, 2, 2, 2, 3, 3, 3, 4, 4, 4, 5}, committed.Views()[:13])
+		require.Greater(t, committed[1].At, protocols.Time(time.Second))
+	}
+}
+
+// draw gives replica 0 the headers of some rounds, each as the parents of authors 0 to 3; an author with nil has none. It returns the rounds and authors in their order.
+func draw(t *testing.T, rounds ...[4][]protocols.NodeID) (order [][2]int) {
+	var o *Orderer
+	var feed cluster.Hook = func(env protocols.Env, _ protocols.NodeID, _ protocols.WireMessage) protocols.WireMessage {
+		all := rounds
+		rounds = nil
+		for i, r := range all {
+			for author, parents := range r {
+				if parents == nil {
+					continue
+				}
+				c := &Cert{Header: Header{Round: uint64(i + 1), Author: protocols.NodeID(author)}, Acks: slots.Signatures{Signers: []byte{7}}}
+				for _, p := range parents {
+					(*slots.Set)(&c.Header.Parents).Add(p)
+				}
+				o.admit(c, c.Header.id(env.Auth()))
+			}
+			o.commit()
+		}
+		return nil
+	}
+	w := cluster.New(t, cluster.Setup{
+		Entry: Protocol(), Taps: map[protocols.NodeID]protocols.Adversary{0: feed},
+		Config: func(c *netsim.Config) { c.Faults = []netsim.Fault{cluster.Crash(cluster.Hop, cluster.Hop, 0)} }, // then it sends STATUS
+		Replica: func(c *protocols.Config) []protocols.Node {
+			own := newOrderer(c)
+			if c.Self == 0 {
+				o = own
+			}
+			return []protocols.Node{own.Replica(own)}
+		},
+	})
+	w.Run(t, 3*cluster.Hop)
+	for slot := range o.Decided() {
+		record, _ := o.Kept(slot + 1)
+		h := record.(*Delivered).Vertex.Cert.Header
+		order = append(order, [2]int{int(h.Round), int(h.Author)})
+	}
+	return order
+}
+
+// The anchor of round 1, by author 0, has two links. A replica that sees only one of them commits it later, at the same place. With one link the
+// parents of the next anchor decide.
+func TestIndirectCommit(t *testing.T) {
+	type round = [4][]protocols.NodeID
+	none, low, high := []protocols.NodeID{}, []protocols.NodeID{0, 1, 2}, []protocols.NodeID{1, 2, 3}
+	first, last := round{none, none, none, none}, round{low, low, low, nil}
+
+	require.Equal(t, [][2]int{{1, 0}}, draw(t, first, round{low, high, high, low}))
+	require.Empty(t, draw(t, first, round{low, high, high, nil}))
+	direct := draw(t, first, round{low, high, high, low}, last, last)
+	require.Equal(t, [][2]int{{1, 0}, {1, 1}, {1, 2}, {1, 3}, {2, 0}, {2, 1}, {2, 2}, {3, 1}}, direct)
+	require.Equal(t, direct, draw(t, first, round{low, high, high, nil}, last, last))
+
+	skipped := draw(t, first, round{low, high, high, high}, round{high, high, high, nil}, last)
+	require.NotContains(t, skipped, [2]int{1, 0})
+	require.Contains(t, skipped, [2]int{3, 1})
+}
+
+// An author is cut off from the replicas for more rounds than are kept. The request that only it had is executed later, once.
+func TestAuthorCutOff(t *testing.T) {
+	var log cluster.Events
+	w := cluster.New(t, cluster.Setup{
+		Entry: Protocol(), Plan: []cluster.Shift{{Ops: 1}, {Ops: 60}},
+		Options: map[string]int64{"round_timeout": int64(10 * cluster.Hop), "client_timeout": int64(time.Hour), "client_timeout_max": int64(time.Hour), "checkpoint": 8},
+		Config:  log.With(netsim.Fault{Kind: netsim.FaultPartition, For: 600 * cluster.Hop, Nodes: protocols.Group{0}, Peers: protocols.Group{1, 2, 3}}),
+	})
+	w.Finish(t, time.Minute)
+	executed := log.Of(protocols.EventExecuted).At(1)
+	at := slices.IndexFunc(executed, func(e cluster.Event) bool { return e.Client == protocols.FirstClient })
+	committed := slices.DeleteFunc(log.Of(protocols.EventCommitted).At(1), func(e cluster.Event) bool { return e.At > executed[at].At })
+	require.Greater(t, committed[len(committed)-1].View, uint64(60))
+	require.Len(t, executed, 61)
+}

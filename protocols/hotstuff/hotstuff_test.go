@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/profile"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+type nodes = map[protocols.NodeID]protocols.Adversary
+
+// seen has the proposals and votes that left the replicas.
+type seen struct {
+	proposals []*Propose
+	votes     map[Ref][]protocols.NodeID
+}
+
+func (s *seen) taps(n int) nodes {
+	s.votes = map[Ref][]protocols.NodeID{}
+	all := nodes{}
+	for _, id := range protocols.Replicas(n) {
+		all[id] = cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			switch m := m.(type) {
+			case *Propose:
+				if !slices.Contains(s.proposals, m) {
+					s.proposals = append(s.proposals, m)
+				}
+			case *Vote:
+				if !slices.Contains(s.votes[m.Block], id) {
+					s.votes[m.Block] = append(s.votes[m.Block], id)
+				}
+			}
+			return m
+		})
+	}
+	return all
+}
+
+func attack(t *testing.T, e protocols.Entry, name string, self protocols.NodeID) protocols.Adversary {
+	a := e.Attacks[slices.IndexFunc(e.Attacks, func(a protocols.Attack) bool { return a.Name == name })]
+	own, err := protocols.ResolveOptions(a.Options, map[string]int64{"rate": 1000})
+	require.NoError(t, err)
+	options, err := protocols.ResolveOptions(e.Options, nil)
+	require.NoError(t, err)
+	return a.New(&protocols.Config{Self: self, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}, own, protocols.Group{self})
+}
+
+// Replica 3 is down. The votes for block 3 go to it, so views 3 and 4 each end by a TC. Block 3 is abandoned, and its request is committed later, once.
+func TestDeadLeader(t *testing.T) {
+	var s seen
+	var log cluster.Events
+	w := cluster.New(t, cluster.Setup{
+		Entry: Jolteon(), Plan: []cluster.Shift{{Ops: 1}, {Begin: 3 * cluster.Hop, Ops: 1}}, Taps: s.taps(4), Config: log.With(cluster.Crash(0, 0, 3)),
+	})
+	w.Finish(t, time.Minute)
+	require.Len(t, s.proposals[2].Block.Requests, 1)
+	after := s.proposals[3]
+	require.Equal(t, []uint64{5, 2, 4}, []uint64{after.Block.View, after.Block.Justify.View, after.TC.View})
+	require.Equal(t, s.proposals[2].Block.Requests, after.Block.Requests)
+	require.Equal(t, []uint64{3, 4}, log.Of(protocols.EventNewView).At(0).Views()[:2], "turns count from 0")
+	require.Equal(t, []uint64{1, 2, 5}, log.Of(protocols.EventCommitted).At(0).Views()[:3])
+	require.Empty(t, log.Of(protocols.EventDuplicate))
+}
+
+// With a new leader in each view HotStuff commits nothing while one of four is down. With turns of two views it does.
+func TestTurns(t *testing.T) {
+	for turn, answered := range map[int64]bool{1: false, 2: true} {
+		var log cluster.Events
+		w := cluster.New(t, cluster.Setup{Entry: HotStuff(), Clients: 1, PerClient: 3, Options: map[string]int64{"turn": turn}, Config: log.With(cluster.Crash(0, 0, 3))})
+		require.Equal(t, answered, w.Answered(t, 5*time.Minute, 3), "turns of %d", turn)
+	}
+}
+
+// A leader that proposes two blocks in a view gets a QC for one of them at most.
+func TestTwoBlocks(t *testing.T) {
+	for _, e := range []protocols.Entry{HotStuff(), Jolteon()} {
+		var s seen
+		w := cluster.New(t, cluster.Setup{Entry: e, Clients: 4, PerClient: 20, Taps: s.taps(4), Liars: nodes{0: attack(t, e, "two-faced", 0)}})
+		w.Finish(t, time.Hour)
+		split, certified := 0, map[uint64]Ref{}
+		for _, p := range s.proposals {
+			j := p.Block.Justify
+			if old, ok := certified[j.View]; ok {
+				require.Equal(t, old, j)
+			}
+			certified[j.View] = j
+		}
+		views := map[uint64]int{}
+		for block := range s.votes { //lint:allow determinism counting only
+			if views[block.View]++; views[block.View] == 2 {
+				split++
+			}
+		}
+		require.Positive(t, split, "correct replicas voted for different blocks")
+	}
+}
+
+// A leader that extends an older block than its TC names gets no vote.
+func TestHiddenQC(t *testing.T) {
+	var s seen
+	var forks []Ref
+	taps := s.taps(4)
+	liar := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		p, ok := m.(*Propose)
+		if !ok || p.TC.View == 0 {
+			return m
+		}
+		old := s.proposals[1]
+		fork := &Propose{Block: Block{View: p.Block.View, Height: 2, Parent: old.Block.Parent, Justify: old.Block.Justify}, Votes: old.Votes, TC: p.TC}
+		id := fork.Block.id(env.Auth(), protocols.Digest{})
+		fork.Signature, forks = env.Auth().Sign(TagPropose, id), append(forks, Ref{p.Block.View, id})
+		return fork
+	})
+	var log cluster.Events
+	w := cluster.New(t, cluster.Setup{
+		Entry: Jolteon(), Plan: []cluster.Shift{{Ops: 1}, {Begin: 3 * cluster.Hop, Ops: 1}}, Taps: taps, Liars: nodes{0: liar},
+		Config: log.With(cluster.Crash(0, 2500*time.Millisecond, 3)),
+	})
+	w.Finish(t, time.Minute)
+	require.NotEmpty(t, forks)
+	require.Empty(t, s.votes[forks[0]])
+}
+
+// A replica is killed at each moment around its votes, with a disk that takes time. It never votes twice in a view, which the simulator watches.
+// When all are killed after a reply, the operation is still there.
+func TestKills(t *testing.T) {
+	for _, e := range []protocols.Entry{HotStuff(), Jolteon(), Kauri()} {
+		for at := cluster.Hop; at < 24*cluster.Hop; at += 700 * time.Microsecond {
+			for _, victims := range []protocols.Group{{1}, protocols.Replicas(4)} {
+				var log cluster.Events
+				w := cluster.New(t, cluster.Setup{Entry: e, Clients: 2, PerClient: 3, Config: func(c *netsim.Config) {
+					log.With(cluster.Crash(at, cluster.Hop/10, victims...))(c)
+					c.Profile = &profile.Profile{Fsync: 400_000_000}
+				}})
+				w.Finish(t, time.Hour)
+			}
+		}
+	}
+}
+
+// Every replica has one parent, and the inner nodes of the trees of a cycle are apart.
+func TestLayouts(t *testing.T) {
+	for n, fanout := range map[int]int{4: 2, 100: 10, 200: 14, 256: 16, 400: 20} { //lint:allow determinism each by itself
+		options, err := protocols.ResolveOptions(Kauri().Options, nil)
+		require.NoError(t, err)
+		all := protocols.Replicas(n)
+		r := overTree.rules(&protocols.Config{N: n, F: (n - 1) / 3, Options: options})
+		require.Equal(t, fanout, r.fanout)
+		used, trees := map[protocols.NodeID]bool{}, n/(fanout+1)
+		for turn := range uint64(trees) {
+			root := r.layoutOf(turn, r.leaderOf(turn), all)
+			reached := 1
+			for _, id := range append(root.children, root.root) {
+				require.False(t, used[id])
+				used[id] = true
+			}
+			for _, id := range root.children {
+				inner := r.layoutOf(turn, id, all)
+				reached += 1 + len(inner.children)
+				require.InDelta(t, (n-1-fanout)/fanout, len(inner.children), 1)
+				for _, leaf := range inner.children[:min(len(inner.children), 1)] {
+					require.Equal(t, id, r.layoutOf(turn, leaf, all).parent)
+				}
+			}
+			require.Equal(t, n, reached)
+		}
+		require.Empty(t, r.layoutOf(uint64(trees), 0, all).inner, "a star")
+	}
+}
+
+// With 16 replicas there are three trees. A dead root costs one of them; dead inner nodes in all but one cost no more than all.
+func TestReconfiguration(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		dead  protocols.Group
+		turns []uint64
+	}{
+		{"the root", protocols.Group{0}, []uint64{1}},
+		{"two roots", protocols.Group{0, 5}, []uint64{1, 2}},
+		{"an inner node, whose leaves are not needed", protocols.Group{1}, nil},
+		{"two inner nodes in two trees", protocols.Group{1, 2, 6, 7}, []uint64{1, 2}},
+		{"all roots", protocols.Group{0, 5, 10}, []uint64{1, 2, 3}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var log cluster.Events
+			w := cluster.New(t, cluster.Setup{
+				Entry: Kauri(), F: 5, Clients: 2, PerClient: 3, Options: map[string]int64{"resend": int64(10 * time.Second)}, Config: log.With(cluster.Crash(0, 0, c.dead...)),
+			})
+			w.Finish(t, time.Hour)
+			require.Equal(t, c.turns, log.Of(protocols.EventNewView).At(15).Views())
+		})
+	}
+}
+
+// The leaves of a dead inner node find another one, and vote again.
+func TestAdoption(t *testing.T) {
+	var s seen
+	var log cluster.Events
+	w := cluster.New(t, cluster.Setup{
+		Entry: Kauri(), F: 5, Clients: 2, PerClient: 300, Taps: s.taps(16), Options: map[string]int64{"checkpoint": 16, "resend": int64(50 * time.Millisecond), "gather": int64(5 * cluster.Hop)},
+		Config: log.With(cluster.Crash(0, 0, 1)),
+	})
+	w.Finish(t, time.Hour)
+	require.Empty(t, log.Of(protocols.EventNewView))
+	require.Subset(t, s.votes[s.proposals[len(s.proposals)-1].Block.Justify], []protocols.NodeID{5, 9, 13})
+}

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+import (
+	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Mistakes are HotStuff, Jolteon and Kauri with one rule broken.
+func Mistakes() []zoo.Mistake {
+	anyLink := func(o *Orderer) zoo.Rule {
+		o.inRow = func(uint64, uint64) bool { return true }
+		return zoo.Rule{}
+	}
+	return []zoo.Mistake{
+		{
+			Name: "jolteon-any-link", Of: Jolteon(), Wrong: "two certified blocks commit the first although their views do not follow each other",
+			Breaks: "agreement", Source: "Bano et al., Twins, OPODIS 2021 (the first Fast-HotStuff)", NewReplica: twoChain.mistaken(1, anyLink),
+		},
+		{
+			Name: "jolteon-hidden-qc", Of: Jolteon(), Wrong: "a proposal after a TC gets votes although its QC is older than one that the TC names",
+			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.mistaken(0, hiddenQC),
+		},
+		{
+			Name: "jolteon-two-votes", Of: Jolteon(), Wrong: "a replica that restarts has forgotten its last vote",
+			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.mistaken(0, forgottenVote),
+		},
+		{
+			Name: "hotstuff-parent-links", Of: HotStuff(), Wrong: "three certified blocks commit the first although their views do not follow each other",
+			Breaks: "agreement", Source: "relab/hotstuff, issue 249", NewReplica: threeChain.mistaken(1, anyLink),
+		},
+		{
+			Name: "hotstuff-short-turns", Of: HotStuff(), Wrong: "every view has another leader, so that three QCs in a row need four correct ones",
+			Breaks: "liveness", Source: "Giridharan et al., BeeGees, PODC 2023", NewReplica: threeChain.mistaken(1, func(*Orderer) zoo.Rule { return zoo.Rule{} }),
+		},
+		{
+			Name: "hotstuff-no-lock", Of: HotStuff(), Wrong: "a replica votes for a block whose QC is older than its lock",
+			Breaks: "agreement", Source: zoo.Own, NewReplica: threeChain.mistaken(0, noLock),
+		},
+		{
+			Name: "hotstuff-two-phases", Of: HotStuff(), Wrong: "a replica locks the highest QC that it has seen, and a leader does not hear of those of others",
+			Breaks: "liveness", Source: "Malkhi, Nayak: HotStuff-2, 2023", NewReplica: threeChain.mistaken(0, twoPhases),
+		},
+		{
+			Name: "hotstuff-own-timers", Of: HotStuff(), Wrong: "a replica goes on to the next leader when its own timer runs out, without a TC",
+			Breaks: "liveness", Source: "Guo et al., The Computer Journal, 2024", NewReplica: threeChain.mistaken(0, ownTimers),
+		},
+		{
+			Name: "kauri-no-lock", Of: Kauri(), Wrong: "a replica votes for a block whose QC is older than its lock",
+			Breaks: "agreement", Source: zoo.Own, NewReplica: overTree.mistaken(0, noLock),
+		},
+	}
+}
+
+// mistaken returns a constructor of replicas whose orderers break a rule. turn replaces the option, unless it is 0.
+func (k kind) mistaken(turn uint64, rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols.Node {
+	return func(c *protocols.Config) []protocols.Node {
+		r := k.rules(c)
+		if turn > 0 {
+			r.turn = turn
+		}
+		o := newOrderer(c, r)
+		return zoo.Replica(rule(o), o.Replica(o))
+	}
+}
+
+func hiddenQC(o *Orderer) zoo.Rule {
+	return zoo.Rule{After: func() {
+		for _, x := range o.offers {
+			if !x.shown && x.m.TC.View+1 == x.View {
+				x.shown, x.refused = true, false
+				o.Step()
+				return
+			}
+		}
+	}}
+}
+
+func forgottenVote(*Orderer) zoo.Rule {
+	return zoo.Rule{Log: func(_ protocols.Env, m protocols.WireMessage) protocols.WireMessage {
+		if p, ok := m.(*Promise); ok {
+			short := *p
+			short.Voted = Ref{}
+			return &short
+		}
+		return m
+	}}
+}
+
+// noLock forgets the lock. What is committed here still binds.
+func noLock(o *Orderer) zoo.Rule { return zoo.Rule{After: func() { o.lock = 0 }} }
+
+func twoPhases(o *Orderer) zoo.Rule {
+	return zoo.Rule{
+		After: func() { o.lock, o.high = max(o.lock, o.qc.Block.View), 0 },
+		Send: func(env protocols.Env, _ protocols.Group, m protocols.WireMessage) protocols.WireMessage {
+			switch m := m.(type) {
+			case *Timeout:
+				return &Timeout{View: m.View, Signature: env.Auth().Sign(TagTimeout, timeoutSubject(env.Auth(), m.View, 0))}
+			case *Sync:
+				if m.TC.View > 0 || o.timedOut >= o.view {
+					return &Sync{TC: m.TC}
+				}
+			}
+			return m
+		},
+	}
+}
+
+func ownTimers(o *Orderer) zoo.Rule {
+	return zoo.Rule{After: func() {
+		if o.Env != nil && o.timedOut >= o.view {
+			o.enter(TC{View: o.timedOut})
+			o.Step()
+		}
+	}}
+}

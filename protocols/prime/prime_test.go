@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package prime
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/phases"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+type nodes = map[protocols.NodeID]protocols.Adversary
+
+// A leader that delays by less than the round trips allow stays. One that delays by more is replaced, long before any time-out.
+func TestTurnaround(t *testing.T) {
+	for share, views := range map[int64][]uint64{40: nil, 300: {1}} { //lint:allow determinism each by itself
+		e := Protocol()
+		options, err := protocols.ResolveOptions(e.Options, nil)
+		require.NoError(t, err)
+		own, err := protocols.ResolveOptions(e.Attacks[0].Options, map[string]int64{"share": share})
+		require.NoError(t, err)
+		liar := e.Attacks[0].New(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}, own, protocols.Group{0})
+		var log cluster.Events
+		w := cluster.New(t, cluster.Setup{Entry: e, Clients: 4, PerClient: 200, Liars: nodes{0: liar}, Config: log.Watch})
+		w.Finish(t, time.Minute)
+		require.Equal(t, views, slices.Compact(log.Of(protocols.EventNewView).At(2).Views()), "%d %%", share)
+		for _, blame := range log.Of(protocols.EventSuspect).At(2) {
+			require.Contains(t, blame.Note, "turnaround")
+		}
+	}
+}
+
+// A leader cannot leave out requests that its matrix makes eligible.
+func TestLeaderCannotChoose(t *testing.T) {
+	liar := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		p, ok := m.(*phases.PrePrepare)
+		if !ok {
+			return m
+		}
+		var order Order
+		_, err := order.UnmarshalMsg(p.Value.Extra)
+		require.NoError(t, err)
+		clear(order.UpTo)
+		lie := *p
+		lie.Value.Extra, err = order.MarshalMsg(nil)
+		require.NoError(t, err)
+		return &lie
+	})
+	var log cluster.Events
+	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 2, PerClient: 1, Liars: nodes{0: liar}, Config: log.Watch})
+	w.Finish(t, time.Minute)
+	require.EqualValues(t, 1, log.Of(protocols.EventCommitted).At(2)[0].View, "the round of the next leader")
+}
+
+// A replica that lost its disk takes part again in a new era, also in an idle cluster. Then it introduces requests, and another one may fail.
+func TestLostDisk(t *testing.T) {
+	var log cluster.Events
+	var eras []uint64
+	tap := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if r, ok := m.(*PORequest); ok {
+			eras = append(eras, r.Name.Era)
+		}
+		return m
+	})
+	lost := netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(time.Second), For: cluster.Hop, Nodes: protocols.Group{1}, Wipe: true}
+	late := cluster.Shift{Begin: 20 * time.Second, Ops: 1}
+	w := cluster.New(t, cluster.Setup{
+		Entry: Protocol(), Plan: []cluster.Shift{late, {Ops: 3}, late, late, late, late}, Taps: nodes{1: tap}, Config: log.With(lost, cluster.Crash(19*time.Second, 0, 2)),
+	})
+	w.Finish(t, time.Minute)
+	require.True(t, slices.ContainsFunc(log, func(e cluster.Event) bool { return e.Note == protocols.NoteRecovered }))
+	require.Len(t, slices.Compact(eras), 2)
+}

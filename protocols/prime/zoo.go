@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package prime
+
+import (
+	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Mistakes are Prime with one rule broken.
+func Mistakes() []zoo.Mistake {
+	return []zoo.Mistake{{
+		Name: "prime-forgetful", Of: Protocol(), Wrong: "VIEW-CHANGE does not say what prepared", Breaks: "agreement", Source: zoo.Own,
+		NewReplica: func(c *protocols.Config) []protocols.Node {
+			o := newOrderer(c)
+			return zoo.Replica(o.Forgetful(), o.Replica(o))
+		},
+	}}
+}

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package spinning
+
+import (
+	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Mistakes are Spinning with one rule broken.
+func Mistakes() []zoo.Mistake {
+	return []zoo.Mistake{{
+		Name: "spinning-forgetful", Of: Protocol(), Wrong: "MERGE does not say what prepared", Breaks: "agreement", Source: zoo.Own,
+		NewReplica: func(c *protocols.Config) []protocols.Node {
+			o := newOrderer(c)
+			return zoo.Replica(o.Forgetful(), o.Replica(o))
+		},
+	}}
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package tendermint
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+type nodes = map[protocols.NodeID]protocols.Adversary
+
+// A silent proposer costs one wait for a proposal and one for PRECOMMITs, and the next round decides.
+func TestSilentProposer(t *testing.T) {
+	var log cluster.Events
+	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 1, PerClient: 1, Config: log.With(cluster.Crash(0, 0, 0))})
+	w.Finish(t, time.Minute)
+	first := log.Of(protocols.EventCommitted)[0]
+	require.EqualValues(t, 2, first.View)
+	require.Equal(t, (time.Second + time.Second/3 + 6*cluster.Hop).Round(cluster.Hop), time.Duration(first.At).Round(cluster.Hop))
+}
+
+// Replica 1 misses the proposal, and liar 2 shows its PREVOTE to replica 3 alone, which locks the value. Then the liar falls silent, so every later
+// round needs the vote of 3. The value is decided all the same, by the polka that 3 passes on.
+func TestLoneLock(t *testing.T) {
+	var locked protocols.Digest
+	taps := nodes{
+		0: cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			if p, ok := m.(*Proposal); ok && p.Round == 1 && p.Height == 1 && to == 1 {
+				return nil
+			}
+			return m
+		}),
+		3: cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			if p, ok := m.(*Precommit); ok && p.Vote.Round == 1 && p.Vote.Height == 1 {
+				locked = p.Vote.ID
+			}
+			return m
+		}),
+	}
+	liar := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if p, ok := m.(*Prevote); ok && p.Vote.Round == 1 && p.Vote.Height == 1 && to == 3 {
+			return m
+		}
+		return nil
+	})
+	var log cluster.Events
+	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Plan: []cluster.Shift{{Ops: 1}, {Begin: 100 * cluster.Hop, Ops: 1}}, Taps: taps, Liars: nodes{2: liar}, Config: log.Watch})
+	w.Finish(t, time.Minute)
+	first := log.Of(protocols.EventCommitted).At(1)[0]
+	require.False(t, locked.IsZero())
+	require.Equal(t, locked, first.Digest)
+	require.EqualValues(t, 2, first.View)
+}
+
+// Replica 3 misses the proposal and sends PRECOMMIT for nil, and that of replica 2 is held up until all are in round 3. Round 1 decides there.
+func TestLatePrecommits(t *testing.T) {
+	taps := nodes{}
+	var held *Precommit
+	for _, id := range protocols.Replicas(4) {
+		taps[id] = cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			switch m := m.(type) {
+			case *Proposal:
+				if m.Round > 1 || to == 3 {
+					return nil
+				}
+			case *Precommit:
+				if id == 2 && m.Vote.Round == 1 {
+					held = m
+				}
+				if m.Vote.Round == 1 && (id == 2 || id == 1 && to == 2) {
+					return nil
+				}
+			case *Prevote:
+				if id == 2 && m.Vote.Round == 3 {
+					return held
+				}
+			}
+			return m
+		})
+	}
+	var log cluster.Events
+	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 1, PerClient: 1, Taps: taps, Config: log.Watch})
+	w.Finish(t, time.Minute)
+	require.Len(t, log.Of(protocols.EventNewView).At(0), 2, "rounds 2 and 3")
+	require.Equal(t, []uint64{1}, log.Of(protocols.EventCommitted).At(0).Views())
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package tendermint
+
+import (
+	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Mistakes are Tendermint with one rule broken.
+func Mistakes() []zoo.Mistake {
+	all := []zoo.Mistake{
+		{
+			Name: "tendermint-no-valid-value", Wrong: "a proposer offers its locked value or a new one, and a polka that came later unlocks nobody",
+			Breaks: "liveness", Source: "tendermint/tendermint, issue 9251", NewReplica: mistaken(noValidValue),
+		},
+		{
+			Name: "tendermint-nil-unlocks", Wrong: "a polka for nil unlocks, although a locked replica sends PREVOTE for nil against other values",
+			Breaks: "agreement", Source: "tendermint/tendermint, issues 6849 and 6850", NewReplica: mistaken(nilUnlocks),
+		},
+		{
+			Name: "tendermint-lasting-locks", Wrong: "a lock is never released",
+			Breaks: "liveness", Source: "Saltini, arXiv 1901.07160 (IBFT)", NewReplica: mistaken(lastingLocks),
+		},
+	}
+	for i := range all {
+		all[i].Of = Protocol()
+	}
+	return all
+}
+
+func mistaken(rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols.Node {
+	return func(c *protocols.Config) []protocols.Node {
+		o := newOrderer(c)
+		return zoo.Replica(rule(o), o.Replica(o))
+	}
+}
+
+func noValidValue(o *Orderer) zoo.Rule {
+	return zoo.Rule{
+		After: func() {
+			if o.now.LockRound == 0 {
+				o.valid = nil
+			}
+		},
+		Send: func(_ protocols.Env, _ protocols.Group, m protocols.WireMessage) protocols.WireMessage {
+			switch m := m.(type) {
+			case *Proposal:
+				return &Proposal{Height: m.Height, Round: m.Round, Requests: m.Requests}
+			case *Polka:
+				return nil
+			}
+			return m
+		},
+	}
+}
+
+func nilUnlocks(o *Orderer) zoo.Rule {
+	return zoo.Rule{After: func() {
+		for _, r := range o.at.rounds {
+			if id, polka := r.prevotes.Winner(o.Quorum); polka != nil && id.IsZero() && r.number > o.now.LockRound {
+				o.now.Lock, o.now.LockRound, o.valid = protocols.Digest{}, 0, nil
+			}
+		}
+	}}
+}
+
+func lastingLocks(o *Orderer) zoo.Rule {
+	return zoo.Rule{After: func() {
+		if o.now.LockRound > 0 {
+			o.now.LockRound = 1 << 62
+		}
+	}}
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/bullshark"
+	"github.com/edgebft/edgebft/protocols/hotstuff"
+	"github.com/edgebft/edgebft/protocols/prime"
+	"github.com/edgebft/edgebft/protocols/spinning"
+	"github.com/edgebft/edgebft/protocols/tendermint"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+// bill is what the replicas of a world have done, as the simulator counts it.
+type bill struct {
+	sent            map[string]int // by type
+	signed, checked int            // without the check of each request
+}
+
+func billOf(w *cluster.World) bill {
+	st, b := w.Sim.Stats(), bill{sent: map[string]int{}}
+	for _, x := range st.Types {
+		if x.Sent > 0 && x.Name != "REQUEST" && x.Name != "REPLY" {
+			b.sent[x.Name] = int(x.Sent)
+		}
+	}
+	for _, x := range st.Nodes {
+		if x.ID.IsReplica() {
+			b.signed += int(x.Ops[protocols.OpSign])
+			b.checked += int(x.Ops[protocols.OpVerify]) - len(w.Samples)
+		}
+	}
+	return b
+}
+
+// The analytical table, for one request in an idle cluster. Delays run from the first message between replicas to the execution at the last one.
+func TestCostsOfRivals(t *testing.T) {
+	for _, f := range []int{1, 5} {
+		n, q := 3*f+1, 2*f+1
+		// Of k chained blocks the first has no QC, and the last one's is not sent. A collector checks q-1 votes beside its own.
+		chained := func(k int) bill {
+			return bill{map[string]int{"PROPOSE": k * (n - 1), "VOTE": k * (n - 1)}, k * (n + 1), k*(n-1) + (k-1)*(n-1)*q + k*(q-1)}
+		}
+		m := map[int]int{4: 2, 16: 4}[n] // inner nodes of Kauri
+		all := n * (n - 1)
+		for _, c := range []struct {
+			entry   protocols.Entry
+			options map[string]int64
+			delays  int
+			want    bill
+		}{
+			{hotstuff.HotStuff(), nil, 7, chained(4)},
+			{hotstuff.Jolteon(), nil, 5, chained(3)},
+			{tendermint.Protocol(), nil, 3, bill{map[string]int{"PROPOSAL": n - 1, "PREVOTE": all, "PRECOMMIT": all}, 2*n + 1, n - 1 + 2*n*(q-1)}},
+			{spinning.Protocol(), nil, 3, bill{map[string]int{"PRE-PREPARE": n - 1, "PREPARE": all, "COMMIT": all}, 2 * n, 2 * n * (q - 1)}},
+			{hotstuff.Kauri(), nil, 14, bill{sent: map[string]int{"PROPOSE": 4 * m, "FORWARD": 4 * (n - 1 - m), "VOTE": 4 * (n - 1 - m), "AGGREGATE": 4 * m}, signed: 4 * (n + 1)}},
+			{prime.Protocol(), nil, 6, bill{sent: map[string]int{
+				"PO-REQUEST": n - 1, "PO-ACK": all - (n - 1), "PO-SUMMARY": all, "PRE-PREPARE": n - 1, "PREPARE": all, "COMMIT": all,
+			}, signed: 4 * n}},
+		} {
+			t.Run(fmt.Sprintf("%s/n=%d", c.entry.Name, n), func(t *testing.T) {
+				var log cluster.Events
+				w := cluster.New(t, cluster.Setup{Entry: c.entry, F: f, Clients: 1, PerClient: 1, Options: c.options, Config: log.Watch})
+				w.Run(t, time.Minute)
+				w.Finish(t, 0)
+				executed := log.Of(protocols.EventExecuted)
+				require.Len(t, executed, n)
+				require.Equal(t, time.Duration(1+c.delays)*cluster.Hop, time.Duration(executed[n-1].At).Round(cluster.Hop), "one more for the request")
+				got := billOf(w)
+				if c.want.checked == 0 { // it depends on which votes come first
+					got.checked = 0
+				}
+				require.Equal(t, c.want, got, "and the cluster is silent after that")
+			})
+		}
+	}
+}
+
+// A round of Bullshark takes three delays and 3n(n-1) messages, and an anchor is committed after six.
+func TestCostsOfBullshark(t *testing.T) {
+	for _, f := range []int{1, 5} {
+		n, q := 3*f+1, 2*f+1
+		made := map[uint64]protocols.Time{} // when the anchor's author began a round
+		tap := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			if h, ok := m.(*bullshark.Header); ok {
+				made[h.Round] = env.Now()
+			}
+			return m
+		})
+		var log cluster.Events
+		w := cluster.New(t, cluster.Setup{
+			Entry: bullshark.Protocol(), F: f, Clients: 3, PerClient: 3, Taps: map[protocols.NodeID]protocols.Adversary{1: tap},
+			Config: func(c *netsim.Config) { log.Watch(c) },
+		})
+		w.Run(t, time.Minute)
+		w.Finish(t, 0)
+		const anchor = 3 // of replica 1
+		require.Equal(t, 3*cluster.Hop, made[anchor+1].Sub(made[anchor]).Round(cluster.Hop))
+		first := map[protocols.NodeID]protocols.Time{}
+		for _, e := range log.Of(protocols.EventCommitted) {
+			if _, ok := first[e.Node]; !ok && e.View == anchor {
+				first[e.Node] = e.At
+				require.Equal(t, 6*cluster.Hop, e.At.Sub(made[anchor]).Round(cluster.Hop))
+			}
+		}
+		require.Len(t, first, n)
+		b, rounds := billOf(w), len(made)
+		require.Equal(t, rounds*n*(n-1), b.sent["HEADER"])
+		require.Equal(t, rounds*n*(n-1), b.sent["CERT"])
+		require.LessOrEqual(t, b.sent["ACK"], rounds*n*(n-1), "none for a header that is certified before its parents are here")
+		require.Len(t, b.sent, 4, "and BATCH: %v", b.sent)
+		require.InDelta(t, rounds*n*(n-1+q-1+(n-1)*q), b.checked, 0)
+	}
+}
