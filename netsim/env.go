@@ -32,7 +32,7 @@ var (
 )
 
 func newEnv(s *Sim, l *lane, ep int32, keys auth.Keys) *env {
-	return &env{s: s, l: l, ep: ep, self: s.eps[ep].id, keys: keys, auth: auth.New(keys, "", s.chargeFn), inc: l.proc.inc}
+	return &env{s: s, l: l, ep: ep, self: s.eps[ep].id, keys: keys, auth: auth.New(keys, "", s.chargeFn).Surcharging(s.surchargeFn), inc: l.proc.inc}
 }
 
 func (e *env) Self() protocols.NodeID { return e.self }
@@ -172,7 +172,7 @@ func (e *env) Sub(label string) protocols.Env {
 		e.s.fail(fmt.Errorf("netsim: node %d nests to path %q of %d bytes; at most 255", e.self, path, len(path)))
 		path = "bad"
 	}
-	k := &env{s: e.s, l: e.l, ep: e.ep, self: e.self, path: path, keys: e.keys, auth: auth.New(e.keys, path, e.s.chargeFn), inc: e.inc}
+	k := &env{s: e.s, l: e.l, ep: e.ep, self: e.self, path: path, keys: e.keys, auth: auth.New(e.keys, path, e.s.chargeFn).Surcharging(e.s.surchargeFn), inc: e.inc}
 	if e.subs == nil {
 		e.subs = make(map[string]*env)
 	}

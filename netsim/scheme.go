@@ -3,6 +3,7 @@
 package netsim
 
 import (
+	"github.com/edgebft/edgebft/internal/bls"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -29,7 +30,7 @@ func ringOf(cfg *Config) *auth.Ring {
 	for i := range secret {
 		secret[i] = byte(cfg.Seed >> (8 * i))
 	}
-	return auth.NewReal(cfg.Cluster, secret[:])
+	return auth.NewReal(cfg.Cluster, secret[:]).WithSums(new(bls.Scheme))
 }
 
 // Public returns the public keys of a node, if the cryptography is real.

@@ -91,19 +91,20 @@ type Sim struct {
 	lastGroup groupKey
 	lastInfo  *groupInfo
 
-	cur       stepState
-	outs      []output
-	envelope  protocols.Envelope
-	envelope2 protocols.Envelope
-	scratch   []byte
-	frame     []byte
-	seal      []byte
-	sealed    []byte
-	parts     []protocols.Part
-	tracer    tracer
-	event     protocols.Event
-	rec       Record
-	chargeFn  auth.Charge
+	cur         stepState
+	outs        []output
+	envelope    protocols.Envelope
+	envelope2   protocols.Envelope
+	scratch     []byte
+	frame       []byte
+	seal        []byte
+	sealed      []byte
+	parts       []protocols.Part
+	tracer      tracer
+	event       protocols.Event
+	rec         Record
+	chargeFn    auth.Charge
+	surchargeFn auth.Surcharge
 
 	started bool
 	running bool
@@ -172,7 +173,7 @@ func New(cfg Config) (*Sim, error) {
 		s.q = new(binaryHeap)
 	}
 	s.keyring = ringOf(&cfg)
-	s.chargeFn = s.charge
+	s.chargeFn, s.surchargeFn = s.charge, s.surcharge
 	s.layPaths(cfg.Topology)
 	s.types = make([]typeInfo, 1, 64)
 	for _, mt := range cfg.Table.Types() {

@@ -261,6 +261,13 @@ func (s *Sim) charge(op protocols.Op, size int) {
 	}
 }
 
+// surcharge adds a share of an operation's price, and counts nothing.
+func (s *Sim) surcharge(op protocols.Op, percent int) {
+	if c := &s.cur; c.host.prof != nil {
+		c.ps = min(c.ps+c.host.prof.Ops[op].At(0)/100*int64(percent), endOfTime)
+	}
+}
+
 // bootKind is what a process finds in its present life.
 func (p *proc) bootKind() protocols.BootKind {
 	switch {

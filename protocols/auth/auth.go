@@ -11,6 +11,8 @@ type Auth struct {
 	path   string
 	charge Charge
 	known  *Known // nil: every signature is checked
+
+	surcharge Surcharge // may be nil
 }
 
 var _ protocols.Auth = (*Auth)(nil)

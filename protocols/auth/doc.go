@@ -25,6 +25,9 @@
 // protocol gets its protocols.Auth from [New]. Both report every operation to a
 // [Charge], which is where the simulator's CPU model and operation counts hang.
 //
+// Signatures that add up (protocols.Aggregator) come with modelled keys, and with the real keys of a Ring that was given a [SumScheme].
+// A share counts as one signature and the check of a sum as one check; a [Surcharge] is told what they cost more.
+//
 // Decisions where the sources leave room:
 //
 //   - A seal of a message and an authenticator of a part are different uses and

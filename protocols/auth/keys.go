@@ -62,6 +62,7 @@ type Ring struct {
 	modelled bool
 	secret   [32]byte
 	app      protocols.AppScheme
+	sums     *ringSums // nil: real keys do not add up
 }
 
 // NewReal returns a ring with real cryptography. Equal secrets give equal keys.
@@ -91,7 +92,9 @@ func (r *Ring) Keys(id protocols.NodeID) Keys {
 	if r.modelled {
 		return newModelledKeys(r.cluster, binary.BigEndian.Uint64(r.secret[:]), id, r.app)
 	}
-	return &realKeys{newKeyring(r.cluster, &ringSource{ring: r, self: id}, r.app, HMAC), id}
+	k := newKeyring(r.cluster, &ringSource{ring: r, self: id}, r.app, HMAC)
+	k.sums = r.sums
+	return &realKeys{k, id}
 }
 
 // Public implements Directory for others, who have no Ring, if the cryptography is real.

@@ -226,3 +226,34 @@ func (a *vault) VerifyPart(p *protocols.Part, index, size int) bool {
 	q.Signer = memberAt(a.tenure.group, p.Signer)
 	return a.Auth.VerifyPart(&q, index, size)
 }
+
+var _ protocols.Aggregator = (*vault)(nil)
+
+func (a *vault) Aggregates() bool {
+	sums, ok := a.Auth.(protocols.Aggregator)
+	return ok && sums.Aggregates()
+}
+
+func (a *vault) Share(t protocols.Tag, d protocols.Digest) []byte {
+	if sums, ok := a.Auth.(protocols.Aggregator); ok {
+		return sums.Share(t, d)
+	}
+	return nil
+}
+
+func (a *vault) Sum(shares [][]byte) []byte {
+	if sums, ok := a.Auth.(protocols.Aggregator); ok {
+		return sums.Sum(shares)
+	}
+	return nil
+}
+
+func (a *vault) VerifySum(t protocols.Tag, signers protocols.Group, d protocols.Digest, sum []byte) bool {
+	// Signers differ from sum to sum, so they are not remembered. A rank that nobody has becomes Nobody, who signs nothing.
+	members := make(protocols.Group, len(signers))
+	for i, r := range signers {
+		members[i] = memberAt(a.tenure.group, r)
+	}
+	sums, ok := a.Auth.(protocols.Aggregator)
+	return ok && sums.VerifySum(t, members, d, sum)
+}

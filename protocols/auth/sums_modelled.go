@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package auth
+
+import (
+	"encoding/binary"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// A modelled share is a token of two words, and a sum is that of the words. The other 32 bytes follow from them, so that spoilt bytes
+// are malformed, as on the curve, and two spoilt shares never make up for each other.
+func summand(x, y uint64) (out [protocols.AggregateSize]byte) {
+	binary.LittleEndian.PutUint64(out[0:], x)
+	binary.LittleEndian.PutUint64(out[8:], y)
+	check := fastDigest(out[:16])
+	copy(out[16:], check[:])
+	return out
+}
+
+func (*modelledKeys) adds() bool { return true }
+
+func (k *modelledKeys) share(s Scope, d protocols.Digest) []byte {
+	out := summand(k.token('b', s, k.self, protocols.Nobody, &d))
+	return out[:]
+}
+
+func (*modelledKeys) add(shares [][]byte) []byte {
+	var sumX, sumY uint64
+	for _, s := range shares {
+		if len(s) != protocols.AggregateSize {
+			return nil
+		}
+		x, y := binary.LittleEndian.Uint64(s), binary.LittleEndian.Uint64(s[8:])
+		if summand(x, y) != [protocols.AggregateSize]byte(s) {
+			return nil
+		}
+		sumX, sumY = sumX+x, sumY+y
+	}
+	out := summand(sumX, sumY)
+	return out[:]
+}
+
+func (k *modelledKeys) checkSum(s Scope, signers protocols.Group, d protocols.Digest, sum []byte) bool {
+	var sumX, sumY uint64
+	for _, id := range signers {
+		x, y := k.token('b', s, id, protocols.Nobody, &d)
+		sumX, sumY = sumX+x, sumY+y
+	}
+	want := summand(sumX, sumY)
+	return string(sum) == string(want[:])
+}

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"testing"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/stretchr/testify/require"
+)
+
+func TestSumsNameSignersByRank(t *testing.T) {
+	ring, d := auth.NewModelled(1, 1), protocols.Digest{1}
+	epoch := newTenure(protocols.Group{0, 2, 5, 6}, nil)
+	of := func(id protocols.NodeID) *vault { return &vault{auth.New(ring.Keys(id), "", nil), epoch} }
+	a := of(0)
+	require.True(t, a.Aggregates())
+	sum := a.Sum([][]byte{of(2).Share(7, d), of(5).Share(7, d)})
+	require.True(t, a.VerifySum(7, protocols.Group{1, 2}, d, sum))
+	require.False(t, a.VerifySum(7, protocols.Group{2, 5}, d, sum))
+	require.False(t, a.VerifySum(7, protocols.Group{4}, d, of(4).Share(7, d)), "no member")
+
+	plain := &vault{struct{ protocols.Auth }{a}, epoch}
+	require.False(t, plain.Aggregates())
+	require.False(t, plain.VerifySum(7, protocols.Group{1, 2}, d, sum))
+}
