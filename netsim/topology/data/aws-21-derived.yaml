@@ -1,0 +1,341 @@
+# The setup of Berger, Toumia and Reiser, who took measured round trips. These delays are derived, not measured: one way over
+# a great circle of d thousand km takes 5.475 d + 0.3018 d^2 ms. The two factors give the 210 pairs the mean (74 ms) and the largest delay (209 ms)
+# of the measured ones. The ten pairs that aws-5 has, too, are off by -46 to +60 %.
+#
+# A place has one kind of link, so the hosts of clients have places of their own, in four of the regions.
+schema: 1
+name: aws-21-derived
+doc: "21 regions with constant delays derived from distances; replicas have 25 Mbit/s, clients 10 Gbit/s"
+links:
+  thin: {up: 25Mbit/s, down: 25Mbit/s, queue: 268435456}
+  wide: {up: 10Gbit/s, down: 10Gbit/s, queue: 268435456}
+places:
+  - {name: us-east-1, link: thin} # N. Virginia: 39.0, -77.5
+  - {name: eu-west-1, link: thin} # Ireland: 53.3, -6.3
+  - {name: ap-northeast-1, link: thin} # Tokyo: 35.7, 139.7
+  - {name: us-west-1, link: thin} # N. California: 37.4, -122.0
+  - {name: eu-central-1, link: thin} # Frankfurt: 50.1, 8.7
+  - {name: ap-southeast-1, link: thin} # Singapore: 1.4, 103.8
+  - {name: sa-east-1, link: thin} # Sao Paulo: -23.6, -46.6
+  - {name: us-east-2, link: thin} # Ohio: 40.0, -83.0
+  - {name: eu-west-2, link: thin} # London: 51.5, -0.1
+  - {name: ap-south-1, link: thin} # Mumbai: 19.1, 72.9
+  - {name: af-south-1, link: thin} # Cape Town: -33.9, 18.4
+  - {name: us-west-2, link: thin} # Oregon: 45.8, -119.7
+  - {name: eu-north-1, link: thin} # Stockholm: 59.3, 18.1
+  - {name: ap-southeast-2, link: thin} # Sydney: -33.9, 151.2
+  - {name: ap-northeast-2, link: thin} # Seoul: 37.6, 127.0
+  - {name: ca-central-1, link: thin} # Montreal: 45.5, -73.6
+  - {name: eu-west-3, link: thin} # Paris: 48.9, 2.4
+  - {name: me-south-1, link: thin} # Bahrain: 26.1, 50.6
+  - {name: ap-east-1, link: thin} # Hong Kong: 22.3, 114.2
+  - {name: eu-south-1, link: thin} # Milan: 45.5, 9.2
+  - {name: ap-northeast-3, link: thin} # Osaka: 34.7, 135.5
+  - {name: clients-ireland, link: wide} # Ireland: 53.3, -6.3
+  - {name: clients-california, link: wide} # N. California: 37.4, -122.0
+  - {name: clients-cape-town, link: wide} # Cape Town: -33.9, 18.4
+  - {name: clients-singapore, link: wide} # Singapore: 1.4, 103.8
+within: {rtt: {median: 300us}}
+paths:
+  - {between: [us-east-1, eu-west-1], delay: {median: 38.9ms}}
+  - {between: [us-east-1, ap-northeast-1], delay: {median: 95.2ms}}
+  - {between: [us-east-1, us-west-1], delay: {median: 25.6ms}}
+  - {between: [us-east-1, eu-central-1], delay: {median: 48.9ms}}
+  - {between: [us-east-1, ap-southeast-1], delay: {median: 157.7ms}}
+  - {between: [us-east-1, sa-east-1], delay: {median: 59.7ms}}
+  - {between: [us-east-1, us-east-2], delay: {median: 2.7ms}}
+  - {between: [us-east-1, eu-west-2], delay: {median: 43.0ms}}
+  - {between: [us-east-1, ap-south-1], delay: {median: 120.3ms}}
+  - {between: [us-east-1, af-south-1], delay: {median: 118.9ms}}
+  - {between: [us-east-1, us-west-2], delay: {median: 22.9ms}}
+  - {between: [us-east-1, eu-north-1], delay: {median: 49.8ms}}
+  - {between: [us-east-1, ap-southeast-2], delay: {median: 160.0ms}}
+  - {between: [us-east-1, ap-northeast-2], delay: {median: 98.4ms}}
+  - {between: [us-east-1, ca-central-1], delay: {median: 4.5ms}}
+  - {between: [us-east-1, eu-west-3], delay: {median: 45.5ms}}
+  - {between: [us-east-1, me-south-1], delay: {median: 96.6ms}}
+  - {between: [us-east-1, ap-east-1], delay: {median: 123.4ms}}
+  - {between: [us-east-1, eu-south-1], delay: {median: 51.3ms}}
+  - {between: [us-east-1, ap-northeast-3], delay: {median: 98.5ms}}
+  - {between: [us-east-1, clients-ireland], delay: {median: 38.9ms}}
+  - {between: [us-east-1, clients-california], delay: {median: 25.6ms}}
+  - {between: [us-east-1, clients-cape-town], delay: {median: 118.9ms}}
+  - {between: [us-east-1, clients-singapore], delay: {median: 157.7ms}}
+  - {between: [eu-west-1, ap-northeast-1], delay: {median: 80.3ms}}
+  - {between: [eu-west-1, us-west-1], delay: {median: 65.1ms}}
+  - {between: [eu-west-1, eu-central-1], delay: {median: 6.3ms}}
+  - {between: [eu-west-1, ap-southeast-1], delay: {median: 99.2ms}}
+  - {between: [eu-west-1, sa-east-1], delay: {median: 78.0ms}}
+  - {between: [eu-west-1, us-east-2], delay: {median: 41.4ms}}
+  - {between: [eu-west-1, eu-west-2], delay: {median: 2.6ms}}
+  - {between: [eu-west-1, ap-south-1], delay: {median: 59.1ms}}
+  - {between: [eu-west-1, af-south-1], delay: {median: 84.8ms}}
+  - {between: [eu-west-1, us-west-2], delay: {median: 56.3ms}}
+  - {between: [eu-west-1, eu-north-1], delay: {median: 9.8ms}}
+  - {between: [eu-west-1, ap-southeast-2], delay: {median: 183.8ms}}
+  - {between: [eu-west-1, ap-northeast-2], delay: {median: 73.2ms}}
+  - {between: [eu-west-1, ca-central-1], delay: {median: 32.9ms}}
+  - {between: [eu-west-1, eu-west-3], delay: {median: 4.4ms}}
+  - {between: [eu-west-1, me-south-1], delay: {median: 39.5ms}}
+  - {between: [eu-west-1, ap-east-1], delay: {median: 83.3ms}}
+  - {between: [eu-west-1, eu-south-1], delay: {median: 8.3ms}}
+  - {between: [eu-west-1, ap-northeast-3], delay: {median: 79.9ms}}
+  - {between: [eu-west-1, clients-ireland], delay: {median: 150us}}
+  - {between: [eu-west-1, clients-california], delay: {median: 65.1ms}}
+  - {between: [eu-west-1, clients-cape-town], delay: {median: 84.8ms}}
+  - {between: [eu-west-1, clients-singapore], delay: {median: 99.2ms}}
+  - {between: [ap-northeast-1, us-west-1], delay: {median: 66.5ms}}
+  - {between: [ap-northeast-1, eu-central-1], delay: {median: 77.4ms}}
+  - {between: [ap-northeast-1, ap-southeast-1], delay: {median: 37.6ms}}
+  - {between: [ap-northeast-1, sa-east-1], delay: {median: 205.2ms}}
+  - {between: [ap-northeast-1, us-east-2], delay: {median: 91.1ms}}
+  - {between: [ap-northeast-1, eu-west-2], delay: {median: 79.9ms}}
+  - {between: [ap-northeast-1, ap-south-1], delay: {median: 50.4ms}}
+  - {between: [ap-northeast-1, af-south-1], delay: {median: 146.2ms}}
+  - {between: [ap-northeast-1, us-west-2], delay: {median: 62.8ms}}
+  - {between: [ap-northeast-1, eu-north-1], delay: {median: 64.9ms}}
+  - {between: [ap-northeast-1, ap-southeast-2], delay: {median: 61.4ms}}
+  - {between: [ap-northeast-1, ap-northeast-2], delay: {median: 6.7ms}}
+  - {between: [ap-northeast-1, ca-central-1], delay: {median: 89.4ms}}
+  - {between: [ap-northeast-1, eu-west-3], delay: {median: 81.6ms}}
+  - {between: [ap-northeast-1, me-south-1], delay: {median: 66.0ms}}
+  - {between: [ap-northeast-1, ap-east-1], delay: {median: 18.3ms}}
+  - {between: [ap-northeast-1, eu-south-1], delay: {median: 81.6ms}}
+  - {between: [ap-northeast-1, ap-northeast-3], delay: {median: 2.2ms}}
+  - {between: [ap-northeast-1, clients-ireland], delay: {median: 80.3ms}}
+  - {between: [ap-northeast-1, clients-california], delay: {median: 66.5ms}}
+  - {between: [ap-northeast-1, clients-cape-town], delay: {median: 146.2ms}}
+  - {between: [ap-northeast-1, clients-singapore], delay: {median: 37.6ms}}
+  - {between: [us-west-1, eu-central-1], delay: {median: 75.4ms}}
+  - {between: [us-west-1, ap-southeast-1], delay: {median: 130.7ms}}
+  - {between: [us-west-1, sa-east-1], delay: {median: 89.4ms}}
+  - {between: [us-west-1, us-east-2], delay: {median: 21.9ms}}
+  - {between: [us-west-1, eu-west-2], delay: {median: 69.8ms}}
+  - {between: [us-west-1, ap-south-1], delay: {median: 129.5ms}}
+  - {between: [us-west-1, af-south-1], delay: {median: 171.6ms}}
+  - {between: [us-west-1, us-west-2], delay: {median: 5.5ms}}
+  - {between: [us-west-1, eu-north-1], delay: {median: 70.0ms}}
+  - {between: [us-west-1, ap-southeast-2], delay: {median: 108.7ms}}
+  - {between: [us-west-1, ap-northeast-2], delay: {median: 74.6ms}}
+  - {between: [us-west-1, ca-central-1], delay: {median: 27.3ms}}
+  - {between: [us-west-1, eu-west-3], delay: {median: 73.4ms}}
+  - {between: [us-west-1, me-south-1], delay: {median: 121.0ms}}
+  - {between: [us-west-1, ap-east-1], delay: {median: 98.6ms}}
+  - {between: [us-west-1, eu-south-1], delay: {median: 80.2ms}}
+  - {between: [us-west-1, ap-northeast-3], delay: {median: 70.4ms}}
+  - {between: [us-west-1, clients-ireland], delay: {median: 65.1ms}}
+  - {between: [us-west-1, clients-california], delay: {median: 150us}}
+  - {between: [us-west-1, clients-cape-town], delay: {median: 171.6ms}}
+  - {between: [us-west-1, clients-singapore], delay: {median: 130.7ms}}
+  - {between: [eu-central-1, ap-southeast-1], delay: {median: 87.8ms}}
+  - {between: [eu-central-1, sa-east-1], delay: {median: 83.0ms}}
+  - {between: [eu-central-1, us-east-2], delay: {median: 51.5ms}}
+  - {between: [eu-central-1, eu-west-2], delay: {median: 3.6ms}}
+  - {between: [eu-central-1, ap-south-1], delay: {median: 48.9ms}}
+  - {between: [eu-central-1, af-south-1], delay: {median: 78.0ms}}
+  - {between: [eu-central-1, us-west-2], delay: {median: 65.7ms}}
+  - {between: [eu-central-1, eu-north-1], delay: {median: 6.9ms}}
+  - {between: [eu-central-1, ap-southeast-2], delay: {median: 172.3ms}}
+  - {between: [eu-central-1, ap-northeast-2], delay: {median: 68.8ms}}
+  - {between: [eu-central-1, ca-central-1], delay: {median: 42.3ms}}
+  - {between: [eu-central-1, eu-west-3], delay: {median: 2.7ms}}
+  - {between: [eu-central-1, me-south-1], delay: {median: 30.3ms}}
+  - {between: [eu-central-1, ap-east-1], delay: {median: 75.5ms}}
+  - {between: [eu-central-1, eu-south-1], delay: {median: 2.9ms}}
+  - {between: [eu-central-1, ap-northeast-3], delay: {median: 76.3ms}}
+  - {between: [eu-central-1, clients-ireland], delay: {median: 6.3ms}}
+  - {between: [eu-central-1, clients-california], delay: {median: 75.4ms}}
+  - {between: [eu-central-1, clients-cape-town], delay: {median: 78.0ms}}
+  - {between: [eu-central-1, clients-singapore], delay: {median: 87.8ms}}
+  - {between: [ap-southeast-1, sa-east-1], delay: {median: 164.6ms}}
+  - {between: [ap-southeast-1, us-east-2], delay: {median: 155.3ms}}
+  - {between: [ap-southeast-1, eu-west-2], delay: {median: 94.8ms}}
+  - {between: [ap-southeast-1, ap-south-1], delay: {median: 25.9ms}}
+  - {between: [ap-southeast-1, af-south-1], delay: {median: 81.2ms}}
+  - {between: [ap-southeast-1, us-west-2], delay: {median: 125.6ms}}
+  - {between: [ap-southeast-1, eu-north-1], delay: {median: 80.7ms}}
+  - {between: [ap-southeast-1, ap-southeast-2], delay: {median: 46.6ms}}
+  - {between: [ap-southeast-1, ap-northeast-2], delay: {median: 32.2ms}}
+  - {between: [ap-southeast-1, ca-central-1], delay: {median: 147.0ms}}
+  - {between: [ap-southeast-1, eu-west-3], delay: {median: 93.4ms}}
+  - {between: [ap-southeast-1, me-south-1], delay: {median: 46.6ms}}
+  - {between: [ap-southeast-1, ap-east-1], delay: {median: 16.1ms}}
+  - {between: [ap-southeast-1, eu-south-1], delay: {median: 87.9ms}}
+  - {between: [ap-southeast-1, ap-northeast-3], delay: {median: 34.5ms}}
+  - {between: [ap-southeast-1, clients-ireland], delay: {median: 99.2ms}}
+  - {between: [ap-southeast-1, clients-california], delay: {median: 130.7ms}}
+  - {between: [ap-southeast-1, clients-cape-town], delay: {median: 81.2ms}}
+  - {between: [ap-southeast-1, clients-singapore], delay: {median: 150us}}
+  - {between: [sa-east-1, us-east-2], delay: {median: 63.3ms}}
+  - {between: [sa-east-1, eu-west-2], delay: {median: 79.3ms}}
+  - {between: [sa-east-1, ap-south-1], delay: {median: 132.7ms}}
+  - {between: [sa-east-1, af-south-1], delay: {median: 46.8ms}}
+  - {between: [sa-east-1, us-west-2], delay: {median: 92.6ms}}
+  - {between: [sa-east-1, eu-north-1], delay: {median: 95.9ms}}
+  - {between: [sa-east-1, ap-southeast-2], delay: {median: 126.9ms}}
+  - {between: [sa-east-1, ap-northeast-2], delay: {median: 202.0ms}}
+  - {between: [sa-east-1, ca-central-1], delay: {median: 64.7ms}}
+  - {between: [sa-east-1, eu-west-3], delay: {median: 78.3ms}}
+  - {between: [sa-east-1, me-south-1], delay: {median: 106.8ms}}
+  - {between: [sa-east-1, ap-east-1], delay: {median: 197.1ms}}
+  - {between: [sa-east-1, eu-south-1], delay: {median: 79.5ms}}
+  - {between: [sa-east-1, ap-northeast-3], delay: {median: 209.0ms}}
+  - {between: [sa-east-1, clients-ireland], delay: {median: 78.0ms}}
+  - {between: [sa-east-1, clients-california], delay: {median: 89.4ms}}
+  - {between: [sa-east-1, clients-cape-town], delay: {median: 46.8ms}}
+  - {between: [sa-east-1, clients-singapore], delay: {median: 164.6ms}}
+  - {between: [us-east-2, eu-west-2], delay: {median: 45.6ms}}
+  - {between: [us-east-2, ap-south-1], delay: {median: 122.0ms}}
+  - {between: [us-east-2, af-south-1], delay: {median: 125.2ms}}
+  - {between: [us-east-2, us-west-2], delay: {median: 19.4ms}}
+  - {between: [us-east-2, eu-north-1], delay: {median: 51.5ms}}
+  - {between: [us-east-2, ap-southeast-2], delay: {median: 153.3ms}}
+  - {between: [us-east-2, ap-northeast-2], delay: {median: 95.1ms}}
+  - {between: [us-east-2, ca-central-1], delay: {median: 5.7ms}}
+  - {between: [us-east-2, eu-west-3], delay: {median: 48.2ms}}
+  - {between: [us-east-2, me-south-1], delay: {median: 99.6ms}}
+  - {between: [us-east-2, ap-east-1], delay: {median: 120.3ms}}
+  - {between: [us-east-2, eu-south-1], delay: {median: 54.3ms}}
+  - {between: [us-east-2, ap-northeast-3], delay: {median: 94.6ms}}
+  - {between: [us-east-2, clients-ireland], delay: {median: 41.4ms}}
+  - {between: [us-east-2, clients-california], delay: {median: 21.9ms}}
+  - {between: [us-east-2, clients-cape-town], delay: {median: 125.2ms}}
+  - {between: [us-east-2, clients-singapore], delay: {median: 155.3ms}}
+  - {between: [eu-west-2, ap-south-1], delay: {median: 55.0ms}}
+  - {between: [eu-west-2, af-south-1], delay: {median: 81.1ms}}
+  - {between: [eu-west-2, us-west-2], delay: {median: 60.6ms}}
+  - {between: [eu-west-2, eu-north-1], delay: {median: 8.5ms}}
+  - {between: [eu-west-2, ap-southeast-2], delay: {median: 180.2ms}}
+  - {between: [eu-west-2, ap-northeast-2], delay: {median: 72.1ms}}
+  - {between: [eu-west-2, ca-central-1], delay: {median: 36.8ms}}
+  - {between: [eu-west-2, eu-west-3], delay: {median: 1.9ms}}
+  - {between: [eu-west-2, me-south-1], delay: {median: 35.6ms}}
+  - {between: [eu-west-2, ap-east-1], delay: {median: 80.7ms}}
+  - {between: [eu-west-2, eu-south-1], delay: {median: 5.5ms}}
+  - {between: [eu-west-2, ap-northeast-3], delay: {median: 79.2ms}}
+  - {between: [eu-west-2, clients-ireland], delay: {median: 2.6ms}}
+  - {between: [eu-west-2, clients-california], delay: {median: 69.8ms}}
+  - {between: [eu-west-2, clients-cape-town], delay: {median: 81.1ms}}
+  - {between: [eu-west-2, clients-singapore], delay: {median: 94.8ms}}
+  - {between: [ap-south-1, af-south-1], delay: {median: 65.7ms}}
+  - {between: [ap-south-1, us-west-2], delay: {median: 118.0ms}}
+  - {between: [ap-south-1, eu-north-1], delay: {median: 45.8ms}}
+  - {between: [ap-south-1, ap-southeast-2], delay: {median: 86.7ms}}
+  - {between: [ap-south-1, ap-northeast-2], delay: {median: 40.1ms}}
+  - {between: [ap-south-1, ca-central-1], delay: {median: 110.1ms}}
+  - {between: [ap-south-1, eu-west-3], delay: {median: 53.2ms}}
+  - {between: [ap-south-1, me-south-1], delay: {median: 15.0ms}}
+  - {between: [ap-south-1, ap-east-1], delay: {median: 29.1ms}}
+  - {between: [ap-south-1, eu-south-1], delay: {median: 48.1ms}}
+  - {between: [ap-south-1, ap-northeast-3], delay: {median: 46.9ms}}
+  - {between: [ap-south-1, clients-ireland], delay: {median: 59.1ms}}
+  - {between: [ap-south-1, clients-california], delay: {median: 129.5ms}}
+  - {between: [ap-south-1, clients-cape-town], delay: {median: 65.7ms}}
+  - {between: [ap-south-1, clients-singapore], delay: {median: 25.9ms}}
+  - {between: [af-south-1, us-west-2], delay: {median: 168.7ms}}
+  - {between: [af-south-1, eu-north-1], delay: {median: 89.2ms}}
+  - {between: [af-south-1, ap-southeast-2], delay: {median: 96.9ms}}
+  - {between: [af-south-1, ap-northeast-2], delay: {median: 131.9ms}}
+  - {between: [af-south-1, ca-central-1], delay: {median: 118.9ms}}
+  - {between: [af-south-1, eu-west-3], delay: {median: 77.5ms}}
+  - {between: [af-south-1, me-south-1], delay: {median: 57.9ms}}
+  - {between: [af-south-1, ap-east-1], delay: {median: 107.6ms}}
+  - {between: [af-south-1, eu-south-1], delay: {median: 72.4ms}}
+  - {between: [af-south-1, ap-northeast-3], delay: {median: 140.5ms}}
+  - {between: [af-south-1, clients-ireland], delay: {median: 84.8ms}}
+  - {between: [af-south-1, clients-california], delay: {median: 171.6ms}}
+  - {between: [af-south-1, clients-cape-town], delay: {median: 150us}}
+  - {between: [af-south-1, clients-singapore], delay: {median: 81.2ms}}
+  - {between: [us-west-2, eu-north-1], delay: {median: 60.2ms}}
+  - {between: [us-west-2, ap-southeast-2], delay: {median: 116.4ms}}
+  - {between: [us-west-2, ap-northeast-2], delay: {median: 69.4ms}}
+  - {between: [us-west-2, ca-central-1], delay: {median: 23.1ms}}
+  - {between: [us-west-2, eu-west-3], delay: {median: 64.0ms}}
+  - {between: [us-west-2, me-south-1], delay: {median: 108.7ms}}
+  - {between: [us-west-2, ap-east-1], delay: {median: 93.1ms}}
+  - {between: [us-west-2, eu-south-1], delay: {median: 70.4ms}}
+  - {between: [us-west-2, ap-northeast-3], delay: {median: 66.4ms}}
+  - {between: [us-west-2, clients-ireland], delay: {median: 56.3ms}}
+  - {between: [us-west-2, clients-california], delay: {median: 5.5ms}}
+  - {between: [us-west-2, clients-cape-town], delay: {median: 168.7ms}}
+  - {between: [us-west-2, clients-singapore], delay: {median: 125.6ms}}
+  - {between: [eu-north-1, ap-southeast-2], delay: {median: 158.8ms}}
+  - {between: [eu-north-1, ap-northeast-2], delay: {median: 57.3ms}}
+  - {between: [eu-north-1, ca-central-1], delay: {median: 42.7ms}}
+  - {between: [eu-north-1, eu-west-3], delay: {median: 9.1ms}}
+  - {between: [eu-north-1, me-south-1], delay: {median: 30.4ms}}
+  - {between: [eu-north-1, ap-east-1], delay: {median: 65.5ms}}
+  - {between: [eu-north-1, eu-south-1], delay: {median: 9.8ms}}
+  - {between: [eu-north-1, ap-northeast-3], delay: {median: 64.1ms}}
+  - {between: [eu-north-1, clients-ireland], delay: {median: 9.8ms}}
+  - {between: [eu-north-1, clients-california], delay: {median: 70.0ms}}
+  - {between: [eu-north-1, clients-cape-town], delay: {median: 89.2ms}}
+  - {between: [eu-north-1, clients-singapore], delay: {median: 80.7ms}}
+  - {between: [ap-southeast-2, ap-northeast-2], delay: {median: 66.6ms}}
+  - {between: [ap-southeast-2, ca-central-1], delay: {median: 165.3ms}}
+  - {between: [ap-southeast-2, eu-west-3], delay: {median: 179.6ms}}
+  - {between: [ap-southeast-2, me-south-1], delay: {median: 115.7ms}}
+  - {between: [ap-southeast-2, ap-east-1], delay: {median: 56.8ms}}
+  - {between: [ap-southeast-2, eu-south-1], delay: {median: 173.4ms}}
+  - {between: [ap-southeast-2, ap-northeast-3], delay: {median: 61.1ms}}
+  - {between: [ap-southeast-2, clients-ireland], delay: {median: 183.8ms}}
+  - {between: [ap-southeast-2, clients-california], delay: {median: 108.7ms}}
+  - {between: [ap-southeast-2, clients-cape-town], delay: {median: 96.9ms}}
+  - {between: [ap-southeast-2, clients-singapore], delay: {median: 46.6ms}}
+  - {between: [ap-northeast-2, ca-central-1], delay: {median: 91.3ms}}
+  - {between: [ap-northeast-2, eu-west-3], delay: {median: 73.3ms}}
+  - {between: [ap-northeast-2, me-south-1], delay: {median: 54.4ms}}
+  - {between: [ap-northeast-2, ap-east-1], delay: {median: 12.8ms}}
+  - {between: [ap-northeast-2, eu-south-1], delay: {median: 72.4ms}}
+  - {between: [ap-northeast-2, ap-northeast-3], delay: {median: 4.7ms}}
+  - {between: [ap-northeast-2, clients-ireland], delay: {median: 73.2ms}}
+  - {between: [ap-northeast-2, clients-california], delay: {median: 74.6ms}}
+  - {between: [ap-northeast-2, clients-cape-town], delay: {median: 131.9ms}}
+  - {between: [ap-northeast-2, clients-singapore], delay: {median: 32.2ms}}
+  - {between: [ca-central-1, eu-west-3], delay: {median: 39.3ms}}
+  - {between: [ca-central-1, me-south-1], delay: {median: 88.0ms}}
+  - {between: [ca-central-1, ap-east-1], delay: {median: 114.7ms}}
+  - {between: [ca-central-1, eu-south-1], delay: {median: 45.0ms}}
+  - {between: [ca-central-1, ap-northeast-3], delay: {median: 92.3ms}}
+  - {between: [ca-central-1, clients-ireland], delay: {median: 32.9ms}}
+  - {between: [ca-central-1, clients-california], delay: {median: 27.3ms}}
+  - {between: [ca-central-1, clients-cape-town], delay: {median: 118.9ms}}
+  - {between: [ca-central-1, clients-singapore], delay: {median: 147.0ms}}
+  - {between: [eu-west-3, me-south-1], delay: {median: 33.6ms}}
+  - {between: [eu-west-3, ap-east-1], delay: {median: 80.7ms}}
+  - {between: [eu-west-3, eu-south-1], delay: {median: 3.6ms}}
+  - {between: [eu-west-3, ap-northeast-3], delay: {median: 80.7ms}}
+  - {between: [eu-west-3, clients-ireland], delay: {median: 4.4ms}}
+  - {between: [eu-west-3, clients-california], delay: {median: 73.4ms}}
+  - {between: [eu-west-3, clients-cape-town], delay: {median: 77.5ms}}
+  - {between: [eu-west-3, clients-singapore], delay: {median: 93.4ms}}
+  - {between: [me-south-1, ap-east-1], delay: {median: 47.4ms}}
+  - {between: [me-south-1, eu-south-1], delay: {median: 28.7ms}}
+  - {between: [me-south-1, ap-northeast-3], delay: {median: 62.7ms}}
+  - {between: [me-south-1, clients-ireland], delay: {median: 39.5ms}}
+  - {between: [me-south-1, clients-california], delay: {median: 121.0ms}}
+  - {between: [me-south-1, clients-cape-town], delay: {median: 57.9ms}}
+  - {between: [me-south-1, clients-singapore], delay: {median: 46.6ms}}
+  - {between: [ap-east-1, eu-south-1], delay: {median: 77.6ms}}
+  - {between: [ap-east-1, ap-northeast-3], delay: {median: 15.5ms}}
+  - {between: [ap-east-1, clients-ireland], delay: {median: 83.3ms}}
+  - {between: [ap-east-1, clients-california], delay: {median: 98.6ms}}
+  - {between: [ap-east-1, clients-cape-town], delay: {median: 107.6ms}}
+  - {between: [ap-east-1, clients-singapore], delay: {median: 16.1ms}}
+  - {between: [eu-south-1, ap-northeast-3], delay: {median: 80.3ms}}
+  - {between: [eu-south-1, clients-ireland], delay: {median: 8.3ms}}
+  - {between: [eu-south-1, clients-california], delay: {median: 80.2ms}}
+  - {between: [eu-south-1, clients-cape-town], delay: {median: 72.4ms}}
+  - {between: [eu-south-1, clients-singapore], delay: {median: 87.9ms}}
+  - {between: [ap-northeast-3, clients-ireland], delay: {median: 79.9ms}}
+  - {between: [ap-northeast-3, clients-california], delay: {median: 70.4ms}}
+  - {between: [ap-northeast-3, clients-cape-town], delay: {median: 140.5ms}}
+  - {between: [ap-northeast-3, clients-singapore], delay: {median: 34.5ms}}
+  - {between: [clients-ireland, clients-california], delay: {median: 65.1ms}}
+  - {between: [clients-ireland, clients-cape-town], delay: {median: 84.8ms}}
+  - {between: [clients-ireland, clients-singapore], delay: {median: 99.2ms}}
+  - {between: [clients-california, clients-cape-town], delay: {median: 171.6ms}}
+  - {between: [clients-california, clients-singapore], delay: {median: 130.7ms}}
+  - {between: [clients-cape-town, clients-singapore], delay: {median: 81.2ms}}
+replicas: [us-east-1, eu-west-1, ap-northeast-1, us-west-1, eu-central-1, ap-southeast-1, sa-east-1, us-east-2, eu-west-2, ap-south-1, af-south-1, us-west-2, eu-north-1, ap-southeast-2, ap-northeast-2, ca-central-1, eu-west-3, me-south-1, ap-east-1, eu-south-1, ap-northeast-3]
+clients: [clients-ireland, clients-california, clients-cape-town, clients-singapore]
