@@ -242,7 +242,7 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	}
 	switch m := m.(type) {
 	case *protocols.Request:
-		x.onRequest(e.From, m, v.OK(0))
+		x.onRequest(e.From, m, v.OK(0) || x.opt.Trusting) // no authenticator is a bad one to admission
 	case *FetchState:
 		if e.From.IsReplica() && int(e.From) < x.cfg.N {
 			x.onFetchState(e.From, m)
