@@ -26,15 +26,54 @@ func (s *Sim) restarted(node protocols.NodeID) {
 	}
 }
 
-// emitted is an event of a step that was executed ahead of time; observers hear
-// of it when its time comes.
+// emitted stands for events of a step that was executed ahead of time; observers hear
+// of them when their time comes. A step that executes a block emits a thousand in a row, which take one place in the heap.
 type emitted struct {
 	at   int64
 	ep   int32
 	inc  uint32
 	seq  uint64
 	node protocols.NodeID
+	head uint32 // in Sim.waiting
+}
+
+// waitingEvent is one of the events of an emitted.
+type waitingEvent struct {
 	ev   protocols.Event
+	next uint32
+	more bool
+}
+
+// postpone keeps an event until its time. It joins the one before if nothing can come between them.
+func (s *Sim) postpone(x emitted, ev *protocols.Event) {
+	ref, w := s.waiting.take()
+	*w = waitingEvent{ev: *ev}
+	if last := s.lastHeld; last != nil && s.lastEmitted == x {
+		last.next, last.more = ref, true
+	} else {
+		s.lastEmitted = x
+		s.emitSeq++
+		x.seq, x.head = s.emitSeq, ref
+		s.emitted.push(x)
+	}
+	s.lastHeld = w
+}
+
+// nextEmitted moves the first event that waits to s.event.
+func (s *Sim) nextEmitted() emitted {
+	x := s.emitted[0]
+	w := s.waiting.get(x.head)
+	if w.more {
+		s.emitted[0].head = w.next
+	} else {
+		s.emitted.pop()
+	}
+	if w == s.lastHeld {
+		s.lastHeld = nil
+	}
+	s.event, *w = w.ev, waitingEvent{}
+	s.waiting.put(x.head)
+	return x
 }
 
 type emitHeap []emitted
@@ -63,24 +102,22 @@ func (h *emitHeap) push(e emitted) {
 	}
 }
 
-func (h *emitHeap) pop() emitted {
+func (h *emitHeap) pop() {
 	x := *h
-	top := x[0]
 	n := len(x) - 1
 	x[0] = x[n]
-	x[n] = emitted{}
 	x = x[:n]
 	*h = x
 	for i := 0; ; {
 		c := 2*i + 1
 		if c >= n {
-			return top
+			return
 		}
 		if c+1 < n && x.less(c+1, c) {
 			c++
 		}
 		if !x.less(c, i) {
-			return top
+			return
 		}
 		x[i], x[c] = x[c], x[i]
 		i = c
@@ -100,8 +137,7 @@ func (s *Sim) emit(e *env, ev *protocols.Event) {
 		return
 	}
 	if c.start > s.now || s.agendas.on {
-		s.emitSeq++
-		s.emitted.push(emitted{at: c.start, ep: e.ep, inc: e.inc, seq: s.emitSeq, node: e.self, ev: *ev})
+		s.postpone(emitted{at: c.start, ep: e.ep, inc: e.inc, node: e.self}, ev)
 		return
 	}
 	s.event = *ev
@@ -133,12 +169,11 @@ func (s *Sim) said(pl *payload, at int64) {
 func (s *Sim) flushEmitted(now int64) (any bool) {
 	for len(s.emitted) > 0 && s.emitted[0].at <= now && (!s.stopped || s.emitted[0].at <= s.stopAt) {
 		any = true
-		x := s.emitted.pop()
+		x := s.nextEmitted()
 		p := s.eps[x.ep].proc
 		if x.inc != p.inc || p.down {
 			continue // the node crashed before it came to this
 		}
-		s.event = x.ev
 		s.observe(x.at, int(p.id), x.node, &s.event)
 	}
 	return any

@@ -137,8 +137,11 @@ type Sim struct {
 
 	emitted       emitHeap
 	emitSeq       uint64
-	stoppers      []Stopper // by observer, nil for most
-	stoppable     bool      // there is one
+	waiting       slab[waitingEvent]
+	lastHeld      *waitingEvent // nil when observers have heard of it
+	lastEmitted   emitted       // its time and source
+	stoppers      []Stopper     // by observer, nil for most
+	stoppable     bool          // there is one
 	listeners     []listener
 	boundWatchers []protocols.BoundObserver
 	watchers      []watcher // of the system
