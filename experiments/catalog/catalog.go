@@ -28,6 +28,11 @@ func entries() []protocols.Entry {
 	}, baselines()...)
 }
 
+// IsRival reports whether a protocol is one that papers compare with. Programs for edge nodes do not have these.
+func IsRival(name string) bool {
+	return slices.ContainsFunc(rivals(), func(e protocols.Entry) bool { return e.Name == name })
+}
+
 // Mistakes returns the protocols with one rule broken.
 func Mistakes() []zoo.Mistake {
 	return slices.Concat(

@@ -14,3 +14,5 @@ import (
 func baselines() []protocols.Entry { return nil }
 
 func baselineMistakes() []zoo.Mistake { return nil }
+
+func rivals() []protocols.Entry { return nil }

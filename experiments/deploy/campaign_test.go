@@ -21,6 +21,11 @@ var rounds = flag.Int("rounds", 1, "rounds of TestKillCampaign; each kills one r
 
 var settings = flag.String("set", "", "keys of the scenario for TestKillCampaign, with commas between them: topology=ec2,options.delta=1250ms")
 
+var rivals = flag.Bool("rivals", false, "run all campaigns for the protocols that papers compare with, too; otherwise they have one of kills")
+
+// skipsRival reports whether a campaign leaves a protocol out.
+func skipsRival(name string) bool { return !*rivals && catalog.IsRival(name) }
+
 // explain says of a test that failed what the replicas say.
 func (c *Cluster) explain(t testing.TB) {
 	if !t.Failed() {
@@ -54,6 +59,9 @@ func TestKillCampaign(t *testing.T) {
 			continue
 		}
 		for _, fsync := range []string{"always", "drill"} {
+			if skipsRival(name) && (fsync == "always" || testing.Short()) {
+				continue
+			}
 			t.Run(name+"/"+fsync, func(t *testing.T) {
 				set := []string{"clients=8", "protocol=" + name}
 				for _, o := range e.Options { // so that kills meet logs that are being cut

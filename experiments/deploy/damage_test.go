@@ -107,7 +107,7 @@ func TestDamageCampaign(t *testing.T) {
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
 		require.NoError(t, err)
-		if !e.Complete || e.Hosts&protocols.OnTCP == 0 {
+		if !e.Complete || e.Hosts&protocols.OnTCP == 0 || skipsRival(name) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

@@ -69,10 +69,21 @@ var home = map[string]shape{
 	"etcd-raft": {4, 4},
 	"azyzzyva":  {5, 5},
 	"raft":      {black, 6},
-	"quorum":    {1, 2},
-	"zlight":    {2, 3},
-	"chain":     {3, 4},
-	"backup":    {4, 5},
+	// The rivals are compared with each other and with the first two.
+	"hotstuff":   {8, 2},
+	"jolteon":    {4, 3},
+	"kauri":      {2, 4},
+	"tendermint": {10, 5},
+	"bullshark":  {3, 6},
+	"aardvark":   {9, 7},
+	"spinning":   {5, 1},
+	"prime":      {black, 0},
+	"r-aliph":    {3, 7},
+
+	"quorum": {1, 2},
+	"zlight": {2, 3},
+	"chain":  {3, 4},
+	"backup": {4, 5},
 }
 
 // homeOf returns the look of a protocol. Protocols that the project does not have keep their looks, too: these

@@ -76,6 +76,6 @@ func (k kind) entry(name, doc, paper string) protocols.Entry {
 		o := newOrderer(c, k.rules(c))
 		return []protocols.Node{o.Replica(o)}
 	}
-	e.Attacks = k.attacks(e.Messages)
+	e.Attacks, e.Observers = k.attacks(e.Messages), k.observers
 	return e
 }

@@ -45,6 +45,7 @@ func Mistakes() []zoo.Mistake {
 		{
 			Name: "hotstuff-own-timers", Of: HotStuff(), Wrong: "a replica goes on to the next leader when its own timer runs out, without a TC",
 			Breaks: "liveness", Source: "Guo et al., The Computer Journal, 2024", NewReplica: threeChain.mistaken(0, ownTimers),
+			Hidden: "it takes a network that keeps the replicas in different views for ever; in a calm one the next QC brings them together",
 		},
 		{
 			Name: "kauri-no-lock", Of: Kauri(), Wrong: "a replica votes for a block whose QC is older than its lock",

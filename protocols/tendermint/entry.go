@@ -15,7 +15,7 @@ func Protocol() protocols.Entry {
 		"Buchman, Kwon, Milosevic: The latest gossip on BFT consensus, 2018")
 	e.Options = slots.Options("wait for a proposal in the first round of a height; those for votes are a third of it, and all grow with each round",
 		protocols.Option{Name: "pause", Kind: protocols.OptionDuration, Max: int64(time.Minute), Doc: "wait after a decision; CometBFT has 1 s"})
-	e.Messages, e.Attacks = messages, attacks()
+	e.Messages, e.Attacks, e.Observers = messages, attacks(), observers
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
 		o := newOrderer(c)
 		return []protocols.Node{o.Replica(o)}

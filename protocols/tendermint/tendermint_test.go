@@ -89,3 +89,53 @@ func TestLatePrecommits(t *testing.T) {
 	require.Len(t, log.Of(protocols.EventNewView).At(0), 2, "rounds 2 and 3")
 	require.Equal(t, []uint64{1}, log.Of(protocols.EventCommitted).At(0).Views())
 }
+
+// Replica 1 locks one value in round 1, and replica 2 another one in round 3, each by a PREVOTE that liar 0 shows to it alone. Then the liar falls
+// silent. The later polka unlocks replica 1; without valid values, or with locks that last, no value gets three votes again.
+func TestTwoLocks(t *testing.T) {
+	entries := map[string]protocols.Entry{"tendermint": Protocol()}
+	for _, m := range Mistakes() {
+		entries[m.Name] = m.Entry()
+	}
+	for _, name := range []string{"tendermint", "tendermint-no-valid-value", "tendermint-lasting-locks"} {
+		var second protocols.Digest
+		taps := nodes{}
+		for _, id := range []protocols.NodeID{1, 2, 3} {
+			taps[id] = cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+				switch m := m.(type) {
+				case *Proposal:
+					if m.Height == 1 && m.Round == 2 {
+						return nil
+					}
+				case *Polka:
+					if second.IsZero() {
+						return nil
+					}
+				case *Prevote:
+					if id == 2 && m.Vote.Round == 3 {
+						second = m.Vote.ID
+					}
+				}
+				return m
+			})
+		}
+		liar := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			switch m := m.(type) {
+			case *Proposal:
+				if m.Height == 1 && m.Round == 1 && to != 3 {
+					return m
+				}
+			case *Prevote:
+				if m.Vote.Height == 1 && m.Vote.Round == 1 && to == 1 {
+					return m
+				}
+				if m.Vote.Height == 1 && m.Vote.Round == 3 && to == 2 {
+					return &Prevote{signed(env, TagPrevote, Vote{Height: 1, Round: 3, ID: second})}
+				}
+			}
+			return nil
+		})
+		w := cluster.New(t, cluster.Setup{Entry: entries[name], Plan: []cluster.Shift{{Ops: 1}, {Begin: 100 * cluster.Hop, Ops: 1}}, Taps: taps, Liars: nodes{0: liar}})
+		require.Equal(t, name == "tendermint", w.Answered(t, 2*time.Minute, 2), name)
+	}
+}

@@ -9,10 +9,11 @@ import (
 
 // Mistakes are Tendermint with one rule broken.
 func Mistakes() []zoo.Mistake {
+	const rare = "two replicas have to lock different values, each alone, and a liar has to fall silent then; TestTwoLocks has that schedule"
 	all := []zoo.Mistake{
 		{
 			Name: "tendermint-no-valid-value", Wrong: "a proposer offers its locked value or a new one, and a polka that came later unlocks nobody",
-			Breaks: "liveness", Source: "tendermint/tendermint, issue 9251", NewReplica: mistaken(noValidValue),
+			Breaks: "liveness", Source: "tendermint/tendermint, issue 9251", NewReplica: mistaken(noValidValue), Hidden: rare,
 		},
 		{
 			Name: "tendermint-nil-unlocks", Wrong: "a polka for nil unlocks, although a locked replica sends PREVOTE for nil against other values",
@@ -20,7 +21,7 @@ func Mistakes() []zoo.Mistake {
 		},
 		{
 			Name: "tendermint-lasting-locks", Wrong: "a lock is never released",
-			Breaks: "liveness", Source: "Saltini, arXiv 1901.07160 (IBFT)", NewReplica: mistaken(lastingLocks),
+			Breaks: "liveness", Source: "Saltini, arXiv 1901.07160 (IBFT)", NewReplica: mistaken(lastingLocks), Hidden: rare,
 		},
 	}
 	for i := range all {

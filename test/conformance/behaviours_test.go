@@ -3,11 +3,13 @@
 package conformance
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
@@ -276,7 +278,7 @@ func TestBehaviours(t *testing.T) {
 	t.Parallel()
 	everywhere(t, func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host) {
 		for _, b := range behaviours {
-			if testing.Short() && !b.spec.races {
+			if (testing.Short() || sampled(name, e)) && !b.spec.races {
 				continue
 			}
 			t.Run(name+b.name, func(t *testing.T) {
@@ -299,7 +301,7 @@ func TestLiars(t *testing.T) {
 			return
 		}
 		for _, attack := range append(adversary.All(e.Messages()), e.Attacks...) {
-			if attack.Copies > 1 || testing.Short() && attack.Name != "flood" {
+			if attack.Copies > 1 || testing.Short() && attack.Name != "flood" || sampled(name, e) && attack.Name != "traitor" {
 				continue
 			}
 			t.Run(name+attack.Name, func(t *testing.T) {
@@ -313,6 +315,11 @@ func TestLiars(t *testing.T) {
 	})
 }
 
+// sampled reports whether only some cases run, for the time that signatures take: those of a rival over TCP, unless -protocol names it.
+func sampled(name string, e *protocols.Entry) bool {
+	return *only == "" && catalog.IsRival(e.Name) && strings.HasSuffix(name, "/tcp/")
+}
+
 // everywhere calls f for every complete protocol and host that it declares, with the beginning
 // of the names of tests.
 func everywhere(t *testing.T, f func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host)) {
@@ -320,7 +327,7 @@ func everywhere(t *testing.T, f func(t *testing.T, name string, e *protocols.Ent
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
 		require.NoError(t, err)
-		if !e.Complete || *only != "" && *only != name {
+		if !e.Complete || *only != "" && *only != name || *only == "" && testing.Short() && catalog.IsRival(name) { // rivals have one lane and no goroutine
 			continue
 		}
 		for _, h := range hosts {

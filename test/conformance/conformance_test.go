@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -170,7 +171,11 @@ func TestProtocolsSurvive(t *testing.T) {
 			}
 			t.Run(sc.name, func(t *testing.T) {
 				t.Parallel()
-				for seed := 1; seed <= 3; seed++ {
+				seeds := 3
+				if *only == "" && catalog.IsRival(e.Name) {
+					seeds = 1
+				}
+				for seed := 1; seed <= seeds; seed++ {
 					r := simulate(t, e, keys, seed)
 					require.Empty(t, r.Safety.Violations, "seed %d", seed)
 					require.Equal(t, result.Pass, r.Safety.Agreement)

@@ -16,8 +16,8 @@
 // A protocol gets it all by its line in the catalog. What it does not have, it says there: its
 // hosts, its fault model, its options.
 //
-//	go test ./test/conformance                  # all protocols
-//	go test ./test/conformance -protocol pbft   # one
+//	go test ./test/conformance                  # all protocols; of the rivals a part
+//	go test ./test/conformance -protocol pbft   # all of one
 //
 // It has no code of its own.
 package conformance
