@@ -51,6 +51,7 @@ var layers = []layer{
 	{"protocols/smr", []string{"internal/canonical", "protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/adversary", []string{"protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/pbft", ground, []string{msgp}},
+	{"protocols/aardvark", append([]string{"protocols/pbft"}, ground...), []string{msgp}},
 	{"protocols/raft", append([]string{"internal/nosync", "internal/disk", "internal/walfiles"}, ground...), []string{msgp, "go.etcd.io/raft/v3", "google.golang.org/protobuf", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/hashicorp/go-hclog"}},
 	{"abstract", protocolRooms, []string{msgp}},
 	{"rbft", protocolRooms, []string{msgp}},

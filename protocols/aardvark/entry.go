@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package aardvark
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/pbft"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Options are PBFT's and those of the monitors. Clients always ask all replicas.
+func Options() []protocols.Option {
+	return append(slices.DeleteFunc(pbft.Options(), func(o protocols.Option) bool { return o.Name == "ask_all" }),
+		protocols.Option{Name: "heartbeat", Kind: protocols.OptionDuration, Default: int64(40 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "longest pause of a primary while a request waits, beside batch_delay and idle_delay; doubles when it runs out"},
+		protocols.Option{Name: "required", Kind: protocols.OptionInt, Default: 900, Min: 0, Max: 1000, Doc: "throughput that a primary must reach, in thousandths of the best of the last n views; 0 is none"},
+		protocols.Option{Name: "grace", Kind: protocols.OptionDuration, Default: int64(5 * time.Second), Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Doc: "time of a view before the required throughput begins to rise"},
+		protocols.Option{Name: "rise", Kind: protocols.OptionInt, Default: 10, Min: 0, Max: 1000, Doc: "by how many thousandths it rises at each checkpoint then"},
+		protocols.Option{Name: "overtake", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: 1 << 30, Doc: "requests of one client that may be ordered before an older one that the primary has"},
+	)
+}
+
+// Protocol registers Aardvark.
+func Protocol() protocols.Entry {
+	e := pbft.Protocol() // its observers, points and attacks all apply
+	e.Name, e.Doc = "aardvark", "PBFT with signed requests, whose primaries are replaced when they pause, are unfair, or are slower than earlier ones"
+	e.Paper = "Clement, Wong, Alvisi, Dahlin, Marchetti: Making Byzantine Fault Tolerant Systems Tolerate Byzantine Faults, NSDI 2009"
+	e.Options, e.Messages = Options(), Messages
+	e.Attacks = append(e.Attacks, SlowPrimary(""))
+	e.NewReplica = func(c *protocols.Config) []protocols.Node { return []protocols.Node{NewReplica(c)} }
+	e.NewClient = func(c *protocols.Config) protocols.Client { return NewClient(c) }
+	return e
+}
+
+// NewReplica returns a replica.
+func NewReplica(c *protocols.Config) *smr.Replica {
+	oc := pbft.Configure(c)
+	return smr.NewReplica(c, NewOrderer(c), smr.ReplicaOptions{
+		Window: 1, TransferTimeout: 2 * oc.Resend,
+		// Late, since each copy costs the primary a signature check. What it may be blamed for comes sooner, by FORWARD.
+		RelayAfter:    oc.Timeout / 2,
+		SnapshotEvery: uint64(c.Options.Int("snapshot_every")),
+		Block:         uint64(c.Options.Int("block")), Certificates: c.Options.Int("certificates"),
+		Ahead: oc.Window, BatchMax: oc.BatchMax, Recent: 8 << 20,
+	})
+}
+
+// NewClient returns a client, which signs each request and sends it to all replicas.
+func NewClient(c *protocols.Config) *smr.Client {
+	wait := c.Options.Duration("client_timeout")
+	return smr.NewClient(c, smr.ClientOptions{
+		Quorum: protocols.WeakQuorum(c.F), AskAll: true, Sign: true,
+		Timeout: wait, MaxTimeout: max(wait, c.Options.Duration("client_timeout_max")),
+	})
+}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package aardvark
+
+//go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
+//go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
+
+//msgp:tuple Complaint
+//msgp:tuple Forward
+//msgp:limit arrays:65536 maps:0
+
+import (
+	"math/rand/v2"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/pbft"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Tags of this package.
+const (
+	TagComplaint protocols.Tag = 0x0F01
+	TagForward   protocols.Tag = 0x0F02
+)
+
+// Complaint (COMPLAINT) says that its sender wants to leave all views below Next.
+type Complaint struct{ Next uint64 }
+
+// Tag implements protocols.Message.
+func (*Complaint) Tag() protocols.Tag { return TagComplaint }
+
+// Forward (FORWARD) gives the primary a request that a backup is about to hold against it.
+type Forward struct{ Request protocols.Request }
+
+// Tag implements protocols.Message.
+func (*Forward) Tag() protocols.Tag { return TagForward }
+
+// Brings implements protocols.Bringer.
+func (m *Forward) Brings(dst []protocols.RequestKey) []protocols.RequestKey {
+	return append(dst, m.Request.Key())
+}
+
+// Messages returns the table of the protocol.
+func Messages() *protocols.MessageTable {
+	type wire = protocols.WireMessage
+	return protocols.NewMessageTable(smr.MessageTypes(), pbft.MessageTypes(), []protocols.MessageType{
+		{
+			Tag: TagComplaint, Name: "COMPLAINT", Class: protocols.ClassOrder, Seal: protocols.SealMAC,
+			New:   func() wire { return new(Complaint) },
+			Round: func(m wire) protocols.Round { return protocols.Round{View: m.(*Complaint).Next} },
+			Trace: func(m wire, t protocols.TraceHash) { t.U64(m.(*Complaint).Next) },
+			Mutations: []protocols.Mutation{
+				{Name: "view+1", Apply: func(m wire, _ *rand.Rand) wire { return &Complaint{m.(*Complaint).Next + 1} }},
+				{Name: "all views", Apply: func(wire, *rand.Rand) wire { return &Complaint{^uint64(0)} }},
+			},
+		},
+		{
+			Tag: TagForward, Name: "FORWARD", Class: protocols.ClassOrder, Seal: protocols.SealMAC,
+			New: func() wire { return new(Forward) },
+			Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
+				return append(dst, m.(*Forward).Request.Part(h, protocols.OuterPath(e.Path)))
+			},
+			Trace: func(m wire, t protocols.TraceHash) { protocols.TraceRequest(&m.(*Forward).Request, t) },
+			Mutations: []protocols.Mutation{{Name: "timestamp+1", Apply: func(m wire, _ *rand.Rand) wire {
+				r := &m.(*Forward).Request
+				return &Forward{protocols.Request{Client: r.Client, Timestamp: r.Timestamp + 1, Op: r.Op, Signed: r.Signed, Auth: r.Auth}}
+			}}},
+		},
+	})
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package aardvark
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// shell stands between PBFT and the replica, and shows the monitors what is proposed and decided.
+type shell struct {
+	smr.Shell
+	o *Orderer
+}
+
+// Ready implements smr.Shell: a backup votes for signed requests only.
+func (s shell) Ready(r *protocols.Request, sealed bool) bool {
+	return r.Signed && s.Shell.Ready(r, sealed)
+}
+
+// Accepted implements smr.Shell.
+func (s shell) Accepted(slot uint64, digest protocols.Digest, batch []protocols.Request) {
+	s.o.beat()
+	s.Shell.Accepted(slot, digest, batch)
+}
+
+// Deliver implements smr.Shell.
+func (s shell) Deliver(slot, view uint64, digest protocols.Digest, batch []protocols.Request) {
+	o, now := s.o, s.o.env.Now()
+	o.beat()
+	clear(o.fresh)
+	ahead := 0
+	for i := range batch {
+		k := batch[i].Key()
+		if !s.Done(k) && !o.fresh[k] {
+			o.fresh[k] = true
+			ahead = max(ahead, o.suspect.ordered(k, now))
+		}
+		o.waiting.Remove(k)
+	}
+	s.Shell.Deliver(slot, view, digest, batch)
+	if !o.monitors() {
+		return
+	}
+	if o.expected.decided(now, slot, len(o.fresh)) {
+		o.complain(NoteSlow)
+	}
+	if ahead > o.overtake {
+		o.suspect = suspect{} // it is forwarded once more
+		o.complain(NoteUnfair)
+	}
+}
+
+// beat notes a sign of life of the primary. A pause counts only while something waits.
+func (o *Orderer) beat() {
+	if o.waiting.Len() > 0 && o.monitorsAnother() {
+		o.heart.beat(o.env.Now())
+	}
+}
