@@ -103,7 +103,7 @@
 //  14. Members change in a Backup only, because only what it executes is final. A client that wants a change panics until
 //     it comes to one.
 //
-// What it is not: it has no R-Aliph, whose replicas watch the throughput themselves, and no
+// What it is not: its replicas do not watch the throughput (those of package raliph do), and it has no
 // read-only requests. Requests are executed on the lane that orders them, and the
 // signatures inside operations are checked there.
 package abstract

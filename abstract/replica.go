@@ -146,6 +146,12 @@ func (x *Replica) History() protocols.Digest {
 // Begun is the length of the init history of the present instance.
 func (x *Replica) Begun() uint64 { return x.begun }
 
+// Stopped reports whether the present instance has ended at this replica.
+func (x *Replica) Stopped() bool { return x.stopped || x.gone }
+
+// Stable is the length of the local history at its last stable checkpoint.
+func (x *Replica) Stable() uint64 { return x.lh.last().Position }
+
 // Executor returns the executor, for reads by tests and by queries of the host.
 func (x *Replica) Executor() *smr.Executor { return x.exec }
 

@@ -5,6 +5,7 @@
 package catalog
 
 import (
+	"github.com/edgebft/edgebft/abstract/raliph"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/aardvark"
 	"github.com/edgebft/edgebft/protocols/hotstuff"
@@ -15,5 +16,6 @@ func rivals() []protocols.Entry {
 	return []protocols.Entry{
 		hotstuff.HotStuff(), hotstuff.Jolteon(), hotstuff.Kauri(),
 		aardvark.Protocol(),
+		raliph.Protocol(),
 	}
 }

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package raliph
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/abstract/backup"
+	"github.com/edgebft/edgebft/abstract/chain"
+	"github.com/edgebft/edgebft/abstract/quorum"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/aardvark"
+)
+
+// lowLoad is how long a single client is left to Chain, as in Aliph.
+const lowLoad = 2 * time.Second
+
+// options are those that R-Aliph has beside Aliph's.
+func options() []protocols.Option {
+	return []protocols.Option{
+		{Name: "quota", Kind: protocols.OptionInt, Default: 200_000, Min: 1, Max: 1 << 30, Doc: "requests that Aardvark commits before Quorum and Chain are tried again, rounded up to equal parts of at most 2,048"},
+		{Name: "required", Kind: protocols.OptionInt, Default: 900, Min: 0, Max: 1000, Doc: "throughput that Quorum and Chain must reach, in thousandths of Aardvark's; 0 is none"},
+		{Name: "expected", Kind: protocols.OptionInt, Default: 0, Min: 0, Max: 1 << 30, Doc: "requests per second that stand for Aardvark's throughput until a replica has measured that"},
+		{Name: "grace", Kind: protocols.OptionDuration, Default: int64(5 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "time of an instance before its throughput counts; also the period over which clients are compared"},
+		{Name: "checkpoint_timeout", Kind: protocols.OptionDuration, Default: int64(10 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "how long a checkpoint may take to become stable while requests flow"},
+		{Name: "starvation", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "how long a request may wait before it counts that other clients are served"},
+		{Name: "band", Kind: protocols.OptionInt, Default: 500, Min: 0, Max: 1 << 20, Doc: "by how many thousandths of the mean the answers of a busy client may differ from that; 0 is any"},
+	}
+}
+
+// Protocol registers R-Aliph.
+func Protocol() protocols.Entry {
+	inner := aardvark.Protocol()
+	e := compose(kinds(inner, new(row)))
+	e.Options = append(e.Options, options()...)
+	e.Attacks = append(e.Attacks, slowHead(e.Messages), aardvark.SlowPrimary(inner.Name+"_"))
+	e.NewReplica = func(c *protocols.Config) []protocols.Node {
+		r := newRow(c.Options) // each replica has its own, which its instances share
+		x := compose(kinds(inner, r)).NewReplica(c)[0].(*abstract.Replica)
+		return []protocols.Node{&replica{Replica: x, row: r, limits: limitsOf(c.Options)}}
+	}
+	return e
+}
+
+func compose(k []abstract.Kind) protocols.Entry {
+	return abstract.Compose("r-aliph", "Aliph with a long Backup over Aardvark, whose replicas end Quorum and Chain when those are slower than that, or unfair",
+		"Aublin, Guerraoui, Knežević, Quéma, Vukolić: The Next 700 BFT Protocols, TOCS 2015", k...)
+}
+
+// kinds returns the instances in their order.
+func kinds(inner protocols.Entry, r *row) []abstract.Kind {
+	first := watched(quorum.Kind(), r)
+	first.Messages = messages() // some kind has to bring them
+	return []abstract.Kind{first, watched(chain.Kind(lowLoad), r), backup.Over(inner, backup.Quota{First: r.part, Growth: 1, Cap: r.part})}
+}
+
+// isBackup reports whether an instance is the third of those.
+func isBackup(instance uint64) bool { return instance%3 == 0 }
+
+// watched returns a fast kind whose clients give feedback, and which gives way to a row of Backups.
+func watched(k abstract.Kind, r *row) abstract.Kind {
+	instance, client := k.NewInstance, k.NewCaller
+	k.NewInstance = func(x *abstract.Replica) abstract.Instance { return &fast{instance(x), x, r} }
+	k.NewCaller = func(c *abstract.Client) abstract.Caller { return &caller{Caller: client(c), c: c} }
+	return k
+}

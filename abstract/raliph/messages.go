@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package raliph
+
+//go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
+//go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
+
+//msgp:tuple Feedback
+//msgp:tuple Panic
+//msgp:limit arrays:65536 maps:0
+
+import (
+	"math/rand/v2"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Tags of this package.
+const (
+	TagFeedback protocols.Tag = 0x0F11
+	TagPanic    protocols.Tag = 0x0F12
+)
+
+// every is how many requests of a client one FEEDBACK stands for.
+const every = 5
+
+// Feedback (FEEDBACK) tells all replicas that a client has sent a request to an instance, or has its answer. With an
+// answer, Waited is how long its requests were open since it last told of one, in nanoseconds.
+type Feedback struct {
+	Instance, Timestamp uint64
+	Answered            bool
+	Waited              uint64
+}
+
+// Tag implements protocols.Message.
+func (*Feedback) Tag() protocols.Tag { return TagFeedback }
+
+// Panic (REPLICA-PANIC) stops an instance at every replica that gets it.
+type Panic struct{ Instance uint64 }
+
+// Tag implements protocols.Message.
+func (*Panic) Tag() protocols.Tag { return TagPanic }
+
+func messages() []protocols.MessageType {
+	type wire = protocols.WireMessage
+	lie := func(name string, change func(*Feedback)) protocols.Mutation {
+		return protocols.Mutation{Name: name, Apply: func(m wire, _ *rand.Rand) wire {
+			c := *m.(*Feedback)
+			change(&c)
+			return &c
+		}}
+	}
+	return []protocols.MessageType{
+		{
+			Tag: TagFeedback, Name: "FEEDBACK", Class: protocols.ClassClient, Seal: protocols.SealMAC,
+			New: func() wire { return new(Feedback) },
+			Round: func(m wire) protocols.Round {
+				return protocols.Round{View: m.(*Feedback).Instance, Seq: m.(*Feedback).Timestamp}
+			},
+			Trace: func(m wire, t protocols.TraceHash) {
+				f := m.(*Feedback)
+				t.U64(f.Instance)
+				t.U64(f.Timestamp)
+				if f.Answered {
+					t.U64(f.Waited)
+				}
+			},
+			Mutations: []protocols.Mutation{
+				lie("timestamp+5", func(f *Feedback) { f.Timestamp += every }),
+				lie("answered", func(f *Feedback) { f.Answered = !f.Answered }),
+				lie("waited for ever", func(f *Feedback) { f.Waited = ^uint64(0) }),
+			},
+		},
+		{
+			Tag: TagPanic, Name: "REPLICA-PANIC", Class: protocols.ClassOrder, Seal: protocols.SealMAC,
+			New:   func() wire { return new(Panic) },
+			Round: func(m wire) protocols.Round { return protocols.Round{View: m.(*Panic).Instance} },
+			Trace: func(m wire, t protocols.TraceHash) { t.U64(m.(*Panic).Instance) },
+			Mutations: []protocols.Mutation{
+				{Name: "instance+1", Apply: func(m wire, _ *rand.Rand) wire { return &Panic{m.(*Panic).Instance + 1} }},
+			},
+		},
+	}
+}
