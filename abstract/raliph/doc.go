@@ -29,12 +29,14 @@
 //     of the time. Each replica measures for itself and forgets in a restart. Until then option expected stands in, which is 0:
 //     unless it is set, a head that is slow from the very beginning is not found out.
 //  3. The throughput is judged over periods of at least a fifth of the grace, at a stable checkpoint, or after checkpoint_timeout
-//     without one. A mean since the switch would let a head live on its past.
+//     without one. A mean since the switch would let a head live on its past. A period that is below the bar, but not by more
+//     than chance explains, goes on.
 //  4. A replica cannot tell a lower load from a slower head. When the load falls, Aardvark serves for one quota and sets a lower bar.
 //  5. The time without a stable checkpoint counts from when one is due here. A light load may need longer to fill an interval.
 //  6. A client has one request open, so the one that it tells of is never more than five ahead of its last executed one. It starves
 //     if that request is not executed within option starvation and another client then gets more than five answers. A client
-//     also tells of a request that it sends again, and of its first one in an instance.
+//     also tells of a request that it sends again, and of its first one in an instance. An answer that is withheld although the
+//     request is executed is left to the client's own PANIC.
 //  7. Fairness compares the clients that had a request open for three quarters of a period as long as the grace, and only if they
 //     have told of ten answers on average. Others get less because they ask for less.
 //  8. Monitors run on feedback and on checkpoints, and set no timer. After a pause as long as the grace they begin anew.

@@ -3,6 +3,7 @@
 package raliph
 
 import (
+	"sort"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -28,6 +29,8 @@ const (
 	clientsMax = 1 << 16
 	// periods is how often the throughput is judged in a time as long as the grace, at most.
 	periods = 5
+	// deviations is by how many standard deviations it must be too low.
+	deviations = 4
 	// leastMean is how many answers busy clients must have told of on average to be compared.
 	leastMean = 10
 )
@@ -141,7 +144,7 @@ func (w *monitor) starves(since protocols.Time) bool {
 // stuck reports whether a checkpoint has been due for too long, while clients went on.
 func (w *monitor) stuck() bool { return w.heard.Sub(w.calm) >= w.checkpoint }
 
-// slow ends a period of the throughput if it is time, and reports whether it was too low. Periods end with feedback, so
+// slow judges a period of the throughput if it is time, and reports whether it was too low. Periods end with feedback, so
 // that the silence after the last request is not in them.
 func (w *monitor) slow(checkpoint bool, length uint64) bool {
 	period := w.heard.Sub(w.counted)
@@ -151,9 +154,18 @@ func (w *monitor) slow(checkpoint bool, length uint64) bool {
 	if period < w.grace/periods || !checkpoint && period < w.checkpoint {
 		return false
 	}
-	rate := rateOf(min(w.answers, length-w.length), period) // a client that skips timestamps tells of more than there were
-	w.counted, w.answers, w.length = w.heard, 0, length
-	return rate < w.bar
+	got := min(w.answers, length-w.length) // a client that skips timestamps tells of more than there were
+	if rateOf(got, period) >= w.bar {
+		w.counted, w.answers, w.length = w.heard, 0, length
+		return false
+	}
+	// The period goes on while chance may be the cause: n requests, told of in fives, vary by the root of 5n.
+	return rateOf(got+deviations*root(every*(got+every)), period) < w.bar
+}
+
+// root is a square root, rounded up.
+func root(n uint64) uint64 {
+	return uint64(sort.Search(1<<30, func(r int) bool { return uint64(r)*uint64(r) >= n }))
 }
 
 // unfair ends a period of fairness if it is time, and reports whether a busy client was outside of the band.

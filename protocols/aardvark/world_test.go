@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package aardvark
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+const ms = time.Millisecond
+
+type (
+	actors  = map[protocols.NodeID]protocols.Adversary
+	options = map[string]int64
+	wire    = protocols.WireMessage
+)
+
+// world is a cluster that knows what its replicas found, and when replica 2 entered views.
+type world struct {
+	*cluster.World
+	found   map[string]int
+	entered []time.Duration // views 1, 2, ...
+}
+
+func newWorld(t *testing.T, s cluster.Setup) *world {
+	w := &world{found: make(map[string]int)}
+	if s.Entry.Name == "" {
+		s.Entry = Protocol()
+	}
+	s.Config = func(c *netsim.Config) { c.Observers = append(c.Observers, w) }
+	w.World = cluster.New(t, s)
+	return w
+}
+
+func (w *world) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+	switch {
+	case ev.Kind == protocols.EventSuspect:
+		w.found[ev.Note]++
+	case ev.Kind == protocols.EventNewView && node == 2 && ev.View > 0:
+		w.entered = append(w.entered, time.Duration(at))
+	}
+}
+
+func (*world) Finish(protocols.Time) []protocols.Violation { return nil }
+
+// slowest is the longest latency.
+func (w *world) slowest() (d time.Duration) {
+	for _, s := range w.Samples {
+		d = max(d, s.Finished.Sub(s.Sent))
+	}
+	return d
+}
+
+// everywhere puts a hook around four replicas and the first client.
+func everywhere(h cluster.Hook) actors {
+	return actors{0: h, 1: h, 2: h, 3: h, protocols.FirstClient: h}
+}
+
+// counting counts the messages of each type.
+func counting(sent map[protocols.Tag]int) actors {
+	return everywhere(func(_ protocols.Env, _ protocols.NodeID, m wire) wire {
+		sent[m.Tag()]++
+		return m
+	})
+}
+
+// attacker makes a replica a slow primary that believes in these options.
+func attacker(t *testing.T, id protocols.NodeID, believed options) actors {
+	a := SlowPrimary("")
+	own, err := protocols.ResolveOptions(a.Options, nil)
+	require.NoError(t, err)
+	o, err := protocols.ResolveOptions(Options(), believed)
+	require.NoError(t, err)
+	return actors{id: a.New(&protocols.Config{Self: id, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: o}, own, protocols.Group{id})}
+}
