@@ -7,8 +7,10 @@ package catalog
 import (
 	"slices"
 
+	"github.com/edgebft/edgebft/abstract/raliph"
 	"github.com/edgebft/edgebft/internal/zoo"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/aardvark"
 	"github.com/edgebft/edgebft/protocols/bullshark"
 	"github.com/edgebft/edgebft/protocols/hotstuff"
 	"github.com/edgebft/edgebft/protocols/prime"
@@ -19,11 +21,13 @@ import (
 // rivals are the protocols that papers compare with.
 func rivals() []protocols.Entry {
 	return []protocols.Entry{
+		aardvark.Protocol(),
 		bullshark.Protocol(),
 		hotstuff.HotStuff(),
 		hotstuff.Jolteon(),
 		hotstuff.Kauri(),
 		prime.Protocol(),
+		raliph.Protocol(),
 		spinning.Protocol(),
 		tendermint.Protocol(),
 	}
