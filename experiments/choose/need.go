@@ -33,6 +33,8 @@ type Need struct {
 	// Pause and Budget are not required if 0.
 	Pause  strict.Duration `key:"pause" max:"3600000000000" doc:"longest time without service when the leader crashes; any if left out"`
 	Budget strict.Milli    `key:"budget" max:"1000000000000" doc:"US dollars for a million transactions; any if left out"`
+
+	Rivals bool `key:"rivals" doc:"try the protocols that papers compare with, too; the daemon for edge nodes does not have them"`
 }
 
 // SetDefaults implements strict.Defaulter.

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -52,7 +53,7 @@ func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Can
 			return nil, nil, err
 		}
 		switch replicas := e.Replicas(n.Survive); {
-		case !e.Complete || e.Hosts&protocols.OnSimulator == 0 || e.Hosts&protocols.OnTCP == 0:
+		case !e.Complete || e.Hosts&protocols.OnSimulator == 0 || e.Hosts&protocols.OnTCP == 0 || catalog.IsRival(name) && !n.Rivals:
 		case e.FaultModel < n.model():
 			out = append(out, Unfit{name, fmt.Sprintf("withstands %s faults only", e.FaultModel)})
 		case replicas > n.Nodes:
@@ -107,7 +108,7 @@ func roundTrip(t *topology.Topology) time.Duration {
 var waits = []struct {
 	option string
 	trips  int
-}{{"delta", 1}, {"resend", 2}, {"client_timeout", 4}, {"request_timeout", 4}, {"election_timeout", 8}, {"view_change_timeout", 8}}
+}{{"delta", 1}, {"resend", 2}, {"client_timeout", 4}, {"request_timeout", 4}, {"election_timeout", 8}, {"view_change_timeout", 8}, {"round_timeout", 8}, {"gather", 1}, {"heartbeat", 4}}
 
 // timeouts returns the options that are too short for the links. Options of inner protocols have
 // their name in front (pbft_resend).

@@ -70,7 +70,7 @@ func messages() *protocols.MessageTable {
 		return binary.BigEndian.AppendUint32(dst, uint32(len(m.(*Batch).Requests)))
 	}
 	return slots.Table(
-		batch, header, cert,
+		slots.Admitting(batch), header, cert,
 		slots.Promise(slots.Type("ACK", func(m *Ack) (round, digest) {
 			return round{View: m.Round, Seq: uint64(uint32(m.Author)), Phase: 2}, m.ID
 		},

@@ -163,7 +163,7 @@ func (o *Orderer) acknowledge() {
 			return false
 		}
 		requests := v.requests()
-		if !o.Authentic(requests) {
+		if !o.Admitted(requests) {
 			return true
 		}
 		v.acked = true

@@ -71,7 +71,7 @@ func Kauri() protocols.Entry {
 
 func (k kind) entry(name, doc, paper string) protocols.Entry {
 	e := slots.Entry(name, doc, paper)
-	e.Messages = func() *protocols.MessageTable { return messages(k == twoChain) }
+	e.Messages = k.messages
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
 		o := newOrderer(c, k.rules(c))
 		return []protocols.Node{o.Replica(o)}

@@ -84,6 +84,9 @@ func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 	if n == nil {
 		return
 	}
+	if o.kind == overTree && n.Block == b {
+		n.checked = o.Admitted(b.Requests)
+	}
 	x := &offer{node: n, m: m, from: from, at: o.Env.Now(), shown: b.Justify.View+1 == b.View}
 	if o.kind == twoChain && !x.shown && m.TC.View+1 == b.View && b.Justify.View >= m.TC.Timeouts.Highest() {
 		x.shown = tc || o.tc.View == m.TC.View && b.Justify.View >= o.tc.Timeouts.Highest() || o.proves(&m.TC)

@@ -42,7 +42,7 @@ const (
 )
 
 // messages returns the table. Only Jolteon's safety rests on what a TIMEOUT says.
-func messages(timeoutsPromise bool) *protocols.MessageTable {
+func (k kind) messages() *protocols.MessageTable {
 	type round = protocols.Round
 	type digest = protocols.Digest
 	about := func(m *Propose) (round, digest) {
@@ -77,7 +77,10 @@ func messages(timeoutsPromise bool) *protocols.MessageTable {
 		binary.BigEndian.PutUint64(high[:], m.High)
 		return round{View: m.View, Phase: phaseTimeout}, high
 	}, slots.Lie("view+1", func(m *Timeout) { m.View++ }), slots.Lie("high 0", func(m *Timeout) { m.High = 0 }))
-	if timeoutsPromise {
+	if k == overTree { // only its root hears from clients
+		propose, forward = slots.Admitting(propose), slots.Admitting(forward)
+	}
+	if k == twoChain {
 		timeout = slots.Promise(timeout)
 	}
 	return slots.Table(

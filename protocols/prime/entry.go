@@ -58,9 +58,9 @@ func messages() *protocols.MessageTable {
 	named := func(n Name) round { return round{View: n.Era<<14 | uint64(n.Origin)&(1<<14-1), Seq: n.Seq, Phase: 6} }
 	return slots.Table(append(
 		phases.MessageTypes("VIEW-CHANGE"),
-		slots.Carrying(slots.Promise(slots.Type("PO-REQUEST", func(m *PORequest) (round, digest) { return named(m.Name), digest{} },
+		slots.Admitting(slots.Carrying(slots.Promise(slots.Type("PO-REQUEST", func(m *PORequest) (round, digest) { return named(m.Name), digest{} },
 			slots.Lie("seq+1", func(m *PORequest) { m.Name.Seq++ }), slots.Lie("drop request", func(m *PORequest) { m.Requests = slots.Shorter(m.Requests) }),
-		)), func(m *PORequest) []protocols.Request { return m.Requests }),
+		)), func(m *PORequest) []protocols.Request { return m.Requests })),
 		slots.Promise(slots.Type("PO-ACK", func(m *POAck) (round, digest) { return named(m.Name), m.Digest },
 			slots.Lie("origin+1", func(m *POAck) { m.Name.Origin++ }), slots.Lie("digest", func(m *POAck) { m.Digest[0] ^= 1 }))),
 		slots.Type("PO-SUMMARY", func(m *Summary) (round, digest) { return round{View: m.Era, Seq: m.weight(), Phase: 7}, digest{} },

@@ -72,8 +72,8 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 }
 
 // Receive implements protocols.Node.
-func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
-	if o.Hear(e, m) {
+func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if o.Hear(e, m) || !v.All() {
 		return
 	}
 	switch m := m.(type) {

@@ -136,7 +136,7 @@ func (o *Orderer) onPORequest(from protocols.NodeID, m *PORequest) {
 		return
 	}
 	digest := slots.BatchDigest(o.Env.Auth(), m.Requests)
-	if !o.Signed(TagPOAck, from, m.Name.subject(o.Env.Auth(), digest), m.Signature) || !o.Authentic(m.Requests) {
+	if !o.Signed(TagPOAck, from, m.Name.subject(o.Env.Auth(), digest), m.Signature) || !o.Admitted(m.Requests) {
 		return
 	}
 	b.Requests, b.digest = m.Requests, digest

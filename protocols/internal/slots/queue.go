@@ -111,12 +111,17 @@ func (b *Base) Fits(batch []protocols.Request) bool {
 }
 
 // Authentic reports whether the clients of a batch have asked for it. Requests that came from them before are not checked again.
-func (b *Base) Authentic(batch []protocols.Request) bool {
+func (b *Base) Authentic(batch []protocols.Request) bool { return b.allAuthentic(batch, false) }
+
+// Admitted is Authentic for a batch whose signed requests have passed admission.
+func (b *Base) Admitted(batch []protocols.Request) bool { return b.allAuthentic(batch, true) }
+
+func (b *Base) allAuthentic(batch []protocols.Request, admitted bool) bool {
 	if b.Requests == Unchecked {
 		return true
 	}
 	for i := range batch {
-		if r := &batch[i]; !b.shell.Ready(r, false) && !b.authentic(r) {
+		if r := &batch[i]; (!admitted || !r.Signed) && !b.shell.Ready(r, false) && !b.authentic(r) {
 			return false
 		}
 	}

@@ -65,6 +65,19 @@ func Carrying[P protocols.WireMessage](mt protocols.MessageType, batch func(P) [
 	return mt
 }
 
+// Admitting turns a type that is Carrying into one whose signed requests admission checks. That is for batches
+// that mostly have news for their receiver; its handler asks Base.Admitted.
+func Admitting(mt protocols.MessageType) protocols.MessageType {
+	others, requests := mt.Parts, mt.Likely
+	mt.Likely, mt.Parts = nil, func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
+		if others != nil {
+			dst = others(dst, h, e, m)
+		}
+		return requests(dst, h, e, m)
+	}
+	return mt
+}
+
 // Record returns the entry of a type that is only logged.
 func Record[M any, P wire[M]](name string) protocols.MessageType {
 	return protocols.MessageType{Tag: P(new(M)).Tag(), Name: name, Class: protocols.ClassOrder, Record: true, New: func() protocols.WireMessage { return P(new(M)) }}
