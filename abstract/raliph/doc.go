@@ -26,12 +26,14 @@
 //     requests of it is lost to it (package backup). Aardvark goes on through the row with its view and its expectation.
 //     The price is three switches for each part. A Backup that follows low load commits one request and begins no row.
 //  2. Required is 90 % (option required) of what Aardvark reached in the last row; with 100 % a steady offered load would miss it half
-//     of the time. Each replica measures for itself and forgets in a restart. Until then option expected stands in, which is 0:
-//     unless it is set, a head that is slow from the very beginning is not found out.
+//     of the time. Each replica measures for itself and forgets in a restart. A head that is merely slow would see to it that Aardvark
+//     never runs. So the first Chain that outlasts the grace ends for one Backup instance, as a trial, also when all is well.
+//     Option expected gives a value in its place.
 //  3. The throughput is judged over periods of at least a fifth of the grace, at a stable checkpoint, or after checkpoint_timeout
 //     without one. A mean since the switch would let a head live on its past. A period that is below the bar, but not by more
 //     than chance explains, goes on.
-//  4. A replica cannot tell a lower load from a slower head. When the load falls, Aardvark serves for one quota and sets a lower bar.
+//  4. A replica cannot tell a lower load from a slower head. When the load falls, Aardvark serves for one quota and sets a lower bar. When
+//     it rises, the bar stays too low until the next Backup, and a head can use that.
 //  5. The time without a stable checkpoint counts from when one is due here. A light load may need longer to fill an interval.
 //  6. A client has one request open, so the one that it tells of is never more than five ahead of its last executed one. It starves
 //     if that request is not executed within option starvation and another client then gets more than five answers. A client

@@ -35,8 +35,12 @@ type Feedback struct {
 // Tag implements protocols.Message.
 func (*Feedback) Tag() protocols.Tag { return TagFeedback }
 
-// Panic (REPLICA-PANIC) stops an instance at every replica that gets it.
-type Panic struct{ Instance uint64 }
+// Panic (REPLICA-PANIC) stops an instance at every replica that gets it. Trial says that nothing is wrong with it: its sender
+// has no throughput to compare it with yet.
+type Panic struct {
+	Instance uint64
+	Trial    bool
+}
 
 // Tag implements protocols.Message.
 func (*Panic) Tag() protocols.Tag { return TagPanic }
@@ -75,9 +79,14 @@ func messages() []protocols.MessageType {
 			Tag: TagPanic, Name: "REPLICA-PANIC", Class: protocols.ClassOrder, Seal: protocols.SealMAC,
 			New:   func() wire { return new(Panic) },
 			Round: func(m wire) protocols.Round { return protocols.Round{View: m.(*Panic).Instance} },
-			Trace: func(m wire, t protocols.TraceHash) { t.U64(m.(*Panic).Instance) },
+			Trace: func(m wire, t protocols.TraceHash) {
+				t.U64(m.(*Panic).Instance)
+				if m.(*Panic).Trial {
+					t.U64(1)
+				}
+			},
 			Mutations: []protocols.Mutation{
-				{Name: "instance+1", Apply: func(m wire, _ *rand.Rand) wire { return &Panic{m.(*Panic).Instance + 1} }},
+				{Name: "instance+1", Apply: func(m wire, _ *rand.Rand) wire { return &Panic{Instance: m.(*Panic).Instance + 1} }},
 			},
 		},
 	}

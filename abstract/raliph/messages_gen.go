@@ -70,9 +70,10 @@ func (z *Feedback) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z Panic) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// array header, size 1
-	o = append(o, 0x91)
+	// array header, size 2
+	o = append(o, 0x92)
 	o = msgp.AppendUint64(o, z.Instance)
+	o = msgp.AppendBool(o, z.Trial)
 	return
 }
 
@@ -84,13 +85,18 @@ func (z *Panic) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err)
 		return
 	}
-	if zb0001 != 1 {
-		err = msgp.ArrayError{Wanted: 1, Got: zb0001}
+	if zb0001 != 2 {
+		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
 		return
 	}
 	z.Instance, bts, err = canonical.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Instance")
+		return
+	}
+	z.Trial, bts, err = msgp.ReadBoolBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Trial")
 		return
 	}
 	o = bts
@@ -99,7 +105,7 @@ func (z *Panic) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z Panic) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size
+	s = 1 + msgp.Uint64Size + msgp.BoolSize
 	return
 }
 

@@ -15,6 +15,8 @@ const (
 	NoteStuck   = "no stable checkpoint"
 	NoteStarved = "a client starves"
 	NoteUnfair  = "clients are served unequally"
+	// NoteTrial blames nobody.
+	NoteTrial = "Aardvark is not measured yet"
 )
 
 // replica is a replica of the composition with its monitors.
@@ -88,6 +90,11 @@ func (r *replica) required() uint64 {
 	return rate * r.limits.required / 1000
 }
 
+// unmeasured reports whether a throughput is to be required, and nothing says which.
+func (r *replica) unmeasured() bool {
+	return r.limits.required > 0 && r.limits.expected == 0 && r.row.last == 0
+}
+
 // review measures a Backup, or asks the monitors about a fast instance.
 func (r *replica) review() {
 	w := r.monitor
@@ -98,9 +105,13 @@ func (r *replica) review() {
 		}
 		return
 	}
-	if note := w.verdict(r.Env().Now(), r.Length(), r.Stable()); note != "" {
+	note := w.verdict(r.Env().Now(), r.Length(), r.Stable())
+	if note == "" && w.heard >= w.counted && isChain(w.instance) && r.unmeasured() {
+		note = NoteTrial
+	}
+	if note != "" {
 		r.Env().Emit(protocols.Event{Kind: protocols.EventSuspect, View: w.instance, Peer: protocols.Nobody, Note: note})
-		m := &Panic{Instance: w.instance}
+		m := &Panic{Instance: w.instance, Trial: note == NoteTrial}
 		r.Env().Multicast(r.Config().Replicas, m)
 		r.onPanic(m)
 	}
@@ -109,9 +120,13 @@ func (r *replica) review() {
 // onPanic handles PANIC of a replica. One is enough: it could as well stop alone, and then nothing is committed. For the
 // same reason the message is not repeated.
 func (r *replica) onPanic(m *Panic) {
-	if r.serves(m.Instance) {
-		r.Stop(abstract.Panicked)
+	if !r.serves(m.Instance) {
+		return
 	}
+	if m.Trial && r.unmeasured() { // later a liar could shorten rows with it
+		r.row.trial = m.Instance + 1
+	}
+	r.Stop(abstract.Panicked)
 }
 
 // Bounds implements protocols.Bounded.

@@ -15,6 +15,7 @@ type row struct {
 	part, parts uint64 // requests in one instance, and instances
 
 	last   uint64         // the last Backup that was seen to be part of a row
+	trial  uint64         // the Backup that only serves to measure Aardvark, and begins no row
 	length uint64         // of the history, when it last grew there
 	grown  protocols.Time // when that was
 	// What Aardvark has committed in the row, and in how much time. Switches and pauses do not count.
@@ -71,7 +72,7 @@ type fast struct {
 // replicas to commit one, so that it is enough if one correct replica knows of the row.
 func (f *fast) Begin(recovered bool) {
 	f.Instance.Begin(recovered)
-	if r := f.row; r.last > 0 && f.x.Number()-r.last < 3 && r.between(f.x) {
+	if r := f.row; r.last > 0 && r.last != r.trial && f.x.Number()-r.last < 3 && r.between(f.x) {
 		f.x.Stop(abstract.Complete)
 	}
 }

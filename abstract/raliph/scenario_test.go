@@ -3,6 +3,7 @@
 package raliph
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -86,6 +87,16 @@ func TestSlowHead(t *testing.T) {
 	}
 }
 
+// A head that is slow from the beginning cannot keep Aardvark from being measured. The trial is one part of the quota.
+func TestTrial(t *testing.T) {
+	w := newWorld(t, cluster.Setup{Clients: 25, PerClient: 100, Options: quick(set{"quota": 2050}), Taps: contention(), Liars: slowHeadFrom(t, 0, 20*ms)})
+	w.Finish(t, time.Minute)
+	require.InDelta(t, 300*ms, w.panicked(t, NoteTrial, 2), float64(30*ms), "the grace; the head tells late that the instance has begun")
+	require.Positive(t, w.served[5])
+	w.found = slices.DeleteFunc(w.found, func(f finding) bool { return f.instance == 2 })
+	w.panicked(t, NoteSlow, 5)
+}
+
 func TestExpectedStandsInForAMeasurement(t *testing.T) {
 	w := newWorld(t, cluster.Setup{Clients: 3, PerClient: 50, Options: quick(set{"expected": 500}), Taps: contention(), Liars: slowHeadFrom(t, 0, 20*ms)})
 	w.Finish(t, time.Minute)
@@ -99,7 +110,7 @@ func TestNoStableCheckpoint(t *testing.T) {
 		}
 		return m
 	})}
-	w := newWorld(t, cluster.Setup{Clients: 3, PerClient: 120, Options: quick(set{"checkpoint_timeout": int64(400 * ms)}), Taps: contention(), Liars: mute})
+	w := newWorld(t, cluster.Setup{Clients: 3, PerClient: 120, Options: quick(set{"checkpoint_timeout": int64(400 * ms), "required": 0}), Taps: contention(), Liars: mute})
 	w.Finish(t, time.Minute)
 	require.InDelta(t, 430*ms, w.panicked(t, NoteStuck, 2), float64(30*ms))
 }
@@ -171,7 +182,7 @@ func TestUnequalService(t *testing.T) {
 		}
 		return usual(c)
 	}
-	w := newWorld(t, cluster.Setup{Entry: e, Plan: []cluster.Shift{{Ops: 150}, {Ops: 150}, {Ops: 50}}, Options: quick(set{"grace": int64(500 * ms)}), Taps: contention()})
+	w := newWorld(t, cluster.Setup{Entry: e, Plan: []cluster.Shift{{Ops: 150}, {Ops: 150}, {Ops: 50}}, Options: quick(set{"grace": int64(500 * ms), "required": 0}), Taps: contention()})
 	w.Finish(t, time.Minute)
 	require.InDelta(t, 510*ms, w.panicked(t, NoteUnfair, 2), float64(20*ms))
 }

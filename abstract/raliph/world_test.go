@@ -52,7 +52,7 @@ func (w observer) Observe(at protocols.Time, node protocols.NodeID, ev *protocol
 	switch {
 	case ev.Kind == protocols.EventAccepted:
 		w.served[ev.View]++
-	case ev.Kind == protocols.EventSuspect && slices.Contains([]string{NoteSlow, NoteStuck, NoteStarved, NoteUnfair}, ev.Note):
+	case ev.Kind == protocols.EventSuspect && slices.Contains([]string{NoteSlow, NoteStuck, NoteStarved, NoteUnfair, NoteTrial}, ev.Note):
 		w.found = append(w.found, finding{time.Duration(at), ev.View, ev.Note})
 	case node == 1:
 		switch n := ev.Numbers.(type) {
