@@ -634,6 +634,9 @@ func TestBuild(t *testing.T) {
 }
 
 func TestSeriesThatWouldHideEachOtherAreSplit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	d := data(t)
 	fig, err := Build(d, suite.Figure{Kind: "latency-n", By: "protocol", Where: suite.Match{"run": ""}})
 	require.NoError(t, err)
@@ -644,6 +647,9 @@ func TestSeriesThatWouldHideEachOtherAreSplit(t *testing.T) {
 // A closed loop measures clients over latency: as long as more clients bring more,
 // that is no peak, and the caption says so for each point.
 func TestAPeakThatWasNotReachedIsALowerBound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	for _, x := range []struct{ name, load, want string }{
 		{"few", "clients: [1, 2]", "No load that was run is too high: these are lower bounds of the peak."},
 		{"many", "clients: [8, 12, 16]", "for these, which are lower bounds of the peak: alpha at n = 4."},
@@ -681,6 +687,9 @@ func TestBarsOfFurtherAxesAreSeries(t *testing.T) {
 
 // One figure looks as it does among all of them.
 func TestOneFigureLooksTheSame(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	style, err := FindStyle("")
 	require.NoError(t, err)
 	all, err := RenderAll(data(t), style, "svg")

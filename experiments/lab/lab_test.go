@@ -28,6 +28,9 @@ func capture() (IO, *bytes.Buffer) {
 }
 
 func TestListKnowsEverythingItOffers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	for _, what := range Listable {
 		w, out := capture()
 		require.NoError(t, List(w, what, ""))

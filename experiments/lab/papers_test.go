@@ -19,6 +19,9 @@ import (
 
 // Every claim and published number of the embedded suites can be repeated by somebody else.
 func TestEverythingCanBeReproduced(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	w, out := capture()
 	require.NoError(t, Papers(context.Background(), w, PapersOptions{Check: true}))
 	require.Contains(t, out.String(), "each has a command")
@@ -39,6 +42,9 @@ func TestEverythingCanBeReproduced(t *testing.T) {
 // All suites together say before they start how long they take, under either name; quick they take
 // a fraction of half an hour.
 func TestAllSuitesSayHowLongTheyTake(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	var total time.Duration
 	for _, name := range suite.Names() {
 		p, err := readPaper(name, quickProfile)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 	"github.com/edgebft/edgebft/test/cluster"
@@ -103,4 +104,21 @@ func TestAuthorCutOff(t *testing.T) {
 	committed := slices.DeleteFunc(log.Of(protocols.EventCommitted).At(1), func(e cluster.Event) bool { return e.At > executed[at].At })
 	require.Greater(t, committed[len(committed)-1].View, uint64(60))
 	require.Len(t, executed, 61)
+}
+
+// Whatever the delay of one replica, no round waits for its timer: an anchor's author that finds its round complete makes the anchor all the same. And
+// weak links lead to its headers, so that its requests are ordered once, without a retransmission.
+func TestSlowAuthor(t *testing.T) {
+	for delay := cluster.Hop / 2; delay < 4*cluster.Hop; delay += cluster.Hop / 2 {
+		near, far := topology.Path{Floor: int64(cluster.Hop), Burst: 1}, topology.Path{Floor: int64(cluster.Hop + delay), Burst: 1}
+		var log cluster.Events
+		w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 4, PerClient: 10, Config: log.Watch, Options: map[string]int64{"linger": 1000}, Topology: &topology.Topology{
+			Places: []topology.Place{{Name: "near"}, {Name: "far"}}, Paths: [][]topology.Path{{near, far}, {far, near}}, Replicas: []int{0, 1, 0, 0}, Clients: []int{0},
+		}})
+		w.Finish(t, time.Minute)
+		require.Less(t, w.Samples[len(w.Samples)-1].Finished, protocols.Time(time.Second), "%s", delay)
+		if delay < 2*cluster.Hop {
+			require.Empty(t, log.Of(protocols.EventDuplicate), "%s", delay)
+		}
+	}
 }

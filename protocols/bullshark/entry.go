@@ -4,6 +4,7 @@ package bullshark
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
@@ -18,6 +19,7 @@ func Protocol() protocols.Entry {
 		"Spiegelman, Giridharan, Sonnino, Kokoris-Kogias: Bullshark: DAG BFT Protocols Made Practical, CCS 2022")
 	e.Options = slots.Options("wait for an anchor, and for the links to it; doubles while no anchor commits",
 		protocols.Option{Name: "batches", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: maxBatches, Doc: "batches per header"},
+		protocols.Option{Name: "linger", Kind: protocols.OptionDuration, Default: int64(50 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Doc: "how long a round that could be left waits for headers with requests to be certified"},
 		protocols.Option{Name: "depth", Kind: protocols.OptionInt, Default: 50, Min: 2, Max: 1000, Doc: "rounds below an anchor whose headers are delivered with it"})
 	e.Messages, e.Attacks = messages, attacks()
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
@@ -47,6 +49,7 @@ func messages() *protocols.MessageTable {
 		slots.Lie("round+1", func(m *Header) { m.Round++ }),
 		slots.Lie("author+1", func(m *Header) { m.Author++ }),
 		slots.Lie("no batches", func(m *Header) { m.Batches = nil }),
+		slots.Lie("weak link", func(m *Header) { m.Late = []Link{{m.Round - 2, m.Author}} }),
 		slots.Lie("first parents", func(m *Header) { m.Parents = []byte{0x07} }),
 		slots.Lie("last parents", func(m *Header) { m.Parents = []byte{0x0e} }),
 		slots.Lie("few parents", func(m *Header) { m.Parents = []byte{0x01} })))

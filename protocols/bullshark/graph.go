@@ -99,6 +99,9 @@ func (o *Orderer) round(number uint64) *round {
 
 // wellFormed reports whether a correct replica can have made a header, and it is still of use.
 func (o *Orderer) wellFormed(h *Header) bool {
+	if len(h.Late) > o.N || slices.ContainsFunc(h.Late, func(l Link) bool { return !o.Member(l.Author) || h.Round < 2 || l.Round >= h.Round-1 }) {
+		return false
+	}
 	parents := slots.Set(h.Parents)
 	return o.Member(h.Author) && h.Round >= max(o.cut(), o.floor) && len(h.Batches) <= o.batches && parents.Within(o.N) &&
 		(h.Round == 1 && len(parents) == 0 || h.Round > 1 && parents.Len() >= o.Quorum)

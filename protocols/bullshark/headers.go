@@ -19,8 +19,10 @@ type author struct {
 	swept   uint64 // the anchor then
 	looked  int    // the length of the queue when no full batch was in it
 
-	timer           slots.Timer
-	waitsIn, waited uint64 // the round for which it runs, and the last one for which it ran out
+	timer               slots.Timer
+	waitsIn, waited     uint64 // the round for which it runs, and the last one for which it ran out
+	linger              slots.Timer
+	lingersIn, lingered uint64
 }
 
 // Rounds: how far headers may be ahead of the last complete one, how far behind they are still acknowledged, and after how many a
@@ -28,7 +30,7 @@ type author struct {
 const (
 	ahead     = 3
 	ackWindow = 8
-	orphaned  = 6
+	orphaned  = 10
 )
 
 // open reports whether more rounds are needed, whatever the queue holds.
@@ -80,6 +82,40 @@ func (o *Orderer) mayLeave(r *round) bool {
 	return r.linking >= o.links || r.count-r.linking >= o.Quorum
 }
 
+// lingers reports whether a round waits for a header with requests. Empty ones are certified sooner, and rounds of these would leave it behind.
+func (o *Orderer) lingers(r *round) bool {
+	if o.lingersIn != o.complete {
+		o.linger.Stop(o.Env)
+	}
+	if r == nil || r.full == 0 || o.lingered == r.number ||
+		!slices.ContainsFunc(r.vertices, func(v *vertex) bool { return v != nil && len(v.Batches) > 0 && !v.certified() }) {
+		o.linger.Stop(o.Env)
+		return false
+	}
+	o.lingersIn = r.number
+	o.linger.Set(o.Env, o.Options.Duration("linger"), timerLinger)
+	return true
+}
+
+// unreached returns the weak links of a header whose parents are those of a round: to recent headers with requests that these do not lead to.
+func (o *Orderer) unreached(before *round) (late []Link) {
+	reached := before.known
+	for number := before.number - 1; number >= o.cut() && number+orphaned > o.anchor && number+2*orphaned > before.number; number-- {
+		reached, _ = o.parents(number+1, reached, false)
+		r := o.peek(number)
+		if r == nil || r.full == 0 {
+			continue
+		}
+		for _, id := range r.known.All() {
+			if v := r.vertices[id]; !reached.Has(id) && !r.delivered.Has(id) && len(v.Batches) > 0 && len(late) < o.N {
+				late = append(late, Link{number, id})
+				reached.Add(id)
+			}
+		}
+	}
+	return late
+}
+
 // advance makes the next header, if it is wanted and due, and reports whether it did.
 func (o *Orderer) advance() bool {
 	if o.Learns() {
@@ -95,16 +131,21 @@ func (o *Orderer) advance() bool {
 	if o.waitsIn != o.complete {
 		o.timer.Stop(o.Env)
 	}
-	if before != nil && o.waited != o.complete && !o.mayLeave(before) {
+	stays := before != nil && o.waited != o.complete && !o.mayLeave(before)
+	if earlier := o.peek(o.complete - 1); stays && max(o.made, o.mute) < o.complete && (o.complete == 1 || earlier != nil && earlier.count >= o.Quorum) {
+		number, before = o.complete, earlier // the round was complete before this replica came, and may be waiting for it
+	} else if stays {
 		anchors := (o.complete - min(o.complete, o.anchor)) / 2
 		o.waitsIn = o.complete
 		o.timer.Set(o.Env, o.Doubled(anchors-min(anchors, uint64(o.F)+1)), timerRound)
 		return false
 	}
-	o.timer.Stop(o.Env)
+	if o.timer.Stop(o.Env); number > o.complete && o.lingers(before) {
+		return false
+	}
 	h := &Header{Round: number, Author: o.Self}
 	if before != nil {
-		h.Parents = slices.Clone(before.known)
+		h.Parents, h.Late = slices.Clone(before.known), o.unreached(before)
 	}
 	var batches []Batch
 	if o.Room(true) {
@@ -183,7 +224,10 @@ func (o *Orderer) hasParents(v *vertex) bool {
 			return false
 		}
 	}
-	return true
+	return !slices.ContainsFunc(v.Late, func(l Link) bool {
+		r := o.peek(l.Round)
+		return l.Round >= o.cut() && (r == nil || !r.known.Has(l.Author))
+	})
 }
 
 func (o *Orderer) sendAck(v *vertex) {

@@ -7,6 +7,7 @@ package bullshark
 
 //msgp:tuple Batch
 //msgp:tuple Header
+//msgp:tuple Link
 //msgp:tuple Ack
 //msgp:tuple Cert
 //msgp:tuple Fetch
@@ -48,6 +49,14 @@ type Header struct {
 	Batches []protocols.Digest `msg:",limit=8"`
 	// Parents is a slots.Set: authors of certified headers of the round before.
 	Parents []byte `msg:",zerocopy,limit=2048"`
+	// Late are weak links: certified headers of earlier rounds that the parents do not reach.
+	Late []Link `msg:",limit=16384"`
+}
+
+// Link names a certified header.
+type Link struct {
+	Round  uint64
+	Author protocols.NodeID
 }
 
 // Ack (ACK) tells an author that the sender has stored its header, and acknowledges no other in that round.

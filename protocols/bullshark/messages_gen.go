@@ -380,8 +380,8 @@ func (z *Fetch) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Header) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// array header, size 4
-	o = append(o, 0x94)
+	// array header, size 5
+	o = append(o, 0x95)
 	o = msgp.AppendUint64(o, z.Round)
 	o = msgp.AppendInt32(o, int32(z.Author))
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Batches)))
@@ -389,6 +389,13 @@ func (z *Header) MarshalMsg(b []byte) (o []byte, err error) {
 		o = msgp.AppendBytes(o, (z.Batches[za0001])[:])
 	}
 	o = msgp.AppendBytes(o, z.Parents)
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Late)))
+	for za0003 := range z.Late {
+		// array header, size 2
+		o = append(o, 0x92)
+		o = msgp.AppendUint64(o, z.Late[za0003].Round)
+		o = msgp.AppendInt32(o, int32(z.Late[za0003].Author))
+	}
 	return
 }
 
@@ -400,8 +407,8 @@ func (z *Header) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err)
 		return
 	}
-	if zb0001 != 4 {
-		err = msgp.ArrayError{Wanted: 4, Got: zb0001}
+	if zb0001 != 5 {
+		err = msgp.ArrayError{Wanted: 5, Got: zb0001}
 		return
 	}
 	z.Round, bts, err = canonical.ReadUint64Bytes(bts)
@@ -456,13 +463,100 @@ func (z *Header) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	}
 	z.Parents = bts[:zb0004]
 	bts = bts[zb0004:]
+	var zb0005 uint32
+	zb0005, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Late")
+		return
+	}
+	if zb0005 > 16384 {
+		err = msgp.ErrLimitExceeded
+		return
+	}
+	if cap(z.Late) >= int(zb0005) {
+		z.Late = (z.Late)[:zb0005]
+	} else {
+		z.Late = make([]Link, zb0005)
+	}
+	for za0003 := range z.Late {
+		var zb0006 uint32
+		zb0006, bts, err = canonical.ReadArrayHeaderBytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Late", za0003)
+			return
+		}
+		if zb0006 != 2 {
+			err = msgp.ArrayError{Wanted: 2, Got: zb0006}
+			return
+		}
+		z.Late[za0003].Round, bts, err = canonical.ReadUint64Bytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Late", za0003, "Round")
+			return
+		}
+		{
+			var zb0007 int32
+			zb0007, bts, err = canonical.ReadInt32Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Late", za0003, "Author")
+				return
+			}
+			z.Late[za0003].Author = protocols.NodeID(zb0007)
+		}
+	}
 	o = bts
 	return
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Header) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (len(z.Batches) * (32 * (msgp.ByteSize))) + msgp.BytesPrefixSize + len(z.Parents)
+	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (len(z.Batches) * (32 * (msgp.ByteSize))) + msgp.BytesPrefixSize + len(z.Parents) + msgp.ArrayHeaderSize + (len(z.Late) * (14 + msgp.Uint64Size + msgp.Int32Size))
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z Link) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 2
+	o = append(o, 0x92)
+	o = msgp.AppendUint64(o, z.Round)
+	o = msgp.AppendInt32(o, int32(z.Author))
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Link) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 2 {
+		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
+		return
+	}
+	z.Round, bts, err = canonical.ReadUint64Bytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Round")
+		return
+	}
+	{
+		var zb0002 int32
+		zb0002, bts, err = canonical.ReadInt32Bytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Author")
+			return
+		}
+		z.Author = protocols.NodeID(zb0002)
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z Link) Msgsize() (s int) {
+	s = 1 + msgp.Uint64Size + msgp.Int32Size
 	return
 }
 
@@ -826,6 +920,9 @@ func (z *Fetch) Canonical() any { return z }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Header) Canonical() any { return z }
+
+// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
+func (z *Link) Canonical() any { return z }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Note) Canonical() any { return z }

@@ -84,12 +84,28 @@ func (o *Orderer) parents(number uint64, authors slots.Set, stored bool) (all sl
 
 // deliver decides what is not delivered of the history of an anchor, by round and author. It reports false if something of that is not here.
 func (o *Orderer) deliver(anchor uint64) bool {
-	var history []slots.Set // from the anchor's round down
-	for number, reached := anchor, only(o.anchorOf(anchor)); number >= o.cutAt(anchor) && len(reached) > 0; number-- {
-		history = append(history, reached)
-		var whole bool
-		if reached, whole = o.parents(number, reached, true); !whole {
+	history := []slots.Set{only(o.anchorOf(anchor))} // from the anchor's round down
+	add := func(number uint64, author protocols.NodeID) {
+		if number >= o.cutAt(anchor) {
+			history = append(history, make([]slots.Set, max(int(anchor-number)+1-len(history), 0))...)
+			history[anchor-number].Add(author)
+		}
+	}
+	for down := 0; down < len(history); down++ {
+		number := anchor - uint64(down)
+		parents, whole := o.parents(number, history[down], true)
+		if !whole {
 			return false
+		}
+		for _, id := range parents.All() {
+			add(number-1, id)
+		}
+		for _, id := range history[down].All() {
+			if r := o.peek(number); !r.delivered.Has(id) {
+				for _, l := range r.vertices[id].Late {
+					add(l.Round, l.Author)
+				}
+			}
 		}
 	}
 	for down, authors := range slices.Backward(history) {

@@ -27,6 +27,7 @@ type Orderer struct {
 const (
 	timerRound = slots.FirstTimer + iota
 	timerFetch
+	timerLinger
 )
 
 var (
@@ -109,6 +110,9 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 			o.Suspect(o.anchorOf(o.waited), o.View(), "no anchor in time")
 			o.Entered(o.View()+1, o.anchorOf(o.waited+2))
 		}
+	case timerLinger:
+		o.linger.Stop(o.Env)
+		o.lingered = o.lingersIn
 	case timerFetch:
 		o.patience.Stop(o.Env)
 		o.fetch()

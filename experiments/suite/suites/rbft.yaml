@@ -140,7 +140,7 @@ published:
     where: {run: ""}
     to: {run: "", variant: none}
     by: variant
-    not_comparable: none of these protocols is built here; ours is RBFT with one instance, whose primary orders half of what it could
+    not_comparable: ours is RBFT with one instance, whose primary orders half of what it could; rivals:table1 has these protocols
     values: {control: 0.13}
 claims:
   - id: worst-attack-1

@@ -21,20 +21,80 @@ runs:
   - name: dead
     set: {clients: 16, workload.think: 50ms, faults: [{kind: crash, at: 0s, nodes: [1]}], window: {warmup: 8s, measure: 12s, cooldown: 5s}}
     matrix: {protocol: [pbft, rbft, aliph, hotstuff, jolteon, kauri, tendermint, bullshark, aardvark, spinning, prime, r-aliph]}
-  # RBFT's Table I. Each protocol has its own worst attack; worst-attack-2 is in the suite rbft.
+  # RBFT's Table I: each protocol under its own worst attack. That of RBFT is in the suite rbft.
   - name: spinning
-    set: {protocol: spinning, clients: 64, options: {round_timeout: 40ms}, window: {warmup: 200ms, measure: 1s, cooldown: 100ms}}
+    set: {protocol: spinning, clients: 20, options: {round_timeout: 40ms}, window: {warmup: 200ms, measure: 2s, cooldown: 100ms}}
     matrix:
       variant:
         none: {}
-        slow-primary: {adversaries: [{nodes: [0], attack: slow-primary}]}
+        spinning: {adversaries: [{nodes: [0], attack: slow-primary}]}
   - name: prime
-    set: {protocol: prime, clients: 64, window: {warmup: 1s, measure: 1s, cooldown: 100ms}}
+    set: {protocol: prime, topology: lan-1ms, clients: 20, window: {warmup: 1s, measure: 2s, cooldown: 100ms}}
     matrix:
       variant:
         none: {}
-        slow-primary: {adversaries: [{nodes: [0], attack: slow-primary}]}
+        prime: {adversaries: [{nodes: [0], attack: slow-primary}]}
+  # The attacker leads the second view, when there is a bar. Under the rising load that was learned from one client.
+  - name: aardvark
+    set: {protocol: aardvark, topology: lan-1ms, clients: 20, window: {warmup: 0s, measure: 30s, cooldown: 100ms}}
+    matrix:
+      variant:
+        none: {}
+        aardvark: {adversaries: [{nodes: [1], attack: slow-primary}]}
+  - name: aardvark-rising
+    set: {protocol: aardvark, topology: lan-1ms, clients: 20, workload.phases: [{at: 0s, clients: 1}, {at: 20s, clients: 20}], window: {warmup: 20s, measure: 30s, cooldown: 100ms}}
+    matrix:
+      variant:
+        none: {}
+        aardvark: {adversaries: [{nodes: [1], attack: slow-primary}]}
 figures:
   - {kind: tput-latency, by: protocol, where: {run: ""}, title: "Throughput and latency of four replicas in one room"}
   - {kind: bars, name: wide, by: protocol, where: {run: wide}, y: latency_p50, title: "Median latency between continents"}
-  - {kind: bars, name: dead, by: protocol, where: {run: dead}, y: latency_mean, title: "Mean latency while one replica of four is down"}
+  - {kind: bars, name: dead, by: protocol, where: {run: dead}, y: throughput, title: "Throughput of 16 clients while one replica of four is down"}
+published:
+  - id: table1
+    text: "throughput kept under the worst attack, steady load"
+    source: RBFT (ICDCS 2013), Table I
+    metric: throughput
+    where: {run: prime}
+    to: {run: prime, variant: none}
+    by: variant
+    not_comparable: the published attack has a client whose heavy requests lengthen the round trips; here the leader only uses what these allow
+    values: {prime: 0.22}
+  - id: table1
+    text: "throughput kept under the worst attack, steady load"
+    source: RBFT (ICDCS 2013), Table I
+    metric: throughput
+    where: {run: aardvark}
+    to: {run: aardvark, variant: none}
+    by: variant
+    bound: min
+    values: {aardvark: 0.76}
+  - id: table1
+    text: "throughput kept under the worst attack, rising load"
+    source: RBFT (ICDCS 2013), Table I
+    metric: throughput
+    where: {run: aardvark-rising}
+    to: {run: aardvark-rising, variant: none}
+    by: variant
+    reason: it is the share of the quiet load in the full one, here about a fifteenth
+    values: {aardvark: 0.13}
+  - id: table1
+    text: "throughput kept under the worst attack, steady load"
+    source: RBFT (ICDCS 2013), Table I
+    metric: throughput
+    where: {run: spinning}
+    to: {run: spinning, variant: none}
+    by: variant
+    reason: it is the time of four batches over S_timeout; signed votes make a batch slower here than in the paper
+    values: {spinning: 0.01}
+claims:
+  - id: spinning
+    text: a primary that stays below S_timeout takes more than three quarters of Spinning's throughput
+    check: {ratio: throughput, of: {run: spinning, variant: spinning}, to: {run: spinning, variant: none}, max: 0.25}
+  - id: aardvark-steady
+    text: "under a steady load Aardvark keeps three quarters (published: at least 76 %)"
+    check: {ratio: throughput, of: {run: aardvark, variant: aardvark}, to: {run: aardvark, variant: none}, min: 0.76}
+  - id: aardvark-rising
+    text: "when the load rises it keeps less than a fifth (published: 13 %)"
+    check: {ratio: throughput, of: {run: aardvark-rising, variant: aardvark}, to: {run: aardvark-rising, variant: none}, max: 0.2}
