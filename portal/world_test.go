@@ -83,7 +83,9 @@ func newWorld(t testing.TB, change func(*founding.File), set ...string) *world {
 		w.seeds[p.Name] = p.Seed
 		seeds = append(seeds, p.Seed)
 	}
-	out, err := exec.Command("go", "build", "-o", w.program, "github.com/edgebft/edgebft/cmd/edgebftd").CombinedOutput()
+	build := exec.Command("go", "build", "-o", w.program, "github.com/edgebft/edgebft/cmd/edgebftd")
+	build.Env = append(build.Environ(), "CGO_ENABLED=0") // as released, also beside the race detector
+	out, err := build.CombinedOutput()
 	require.NoError(t, err, string(out))
 	catalog := node.Catalog()
 	s, err := deploy.FoundedScenario(catalog, f, set)

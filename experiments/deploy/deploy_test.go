@@ -32,7 +32,9 @@ import (
 // daemon builds edgebftd.
 func daemon(t testing.TB) string {
 	path := filepath.Join(t.TempDir(), "edgebftd")
-	out, err := exec.Command("go", "build", "-o", path, "github.com/edgebft/edgebft/cmd/edgebftd").CombinedOutput()
+	build := exec.Command("go", "build", "-o", path, "github.com/edgebft/edgebft/cmd/edgebftd")
+	build.Env = append(build.Environ(), "CGO_ENABLED=0") // as released, also beside the race detector
+	out, err := build.CombinedOutput()
 	require.NoError(t, err, string(out))
 	return path
 }

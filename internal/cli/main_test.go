@@ -26,7 +26,9 @@ var (
 	binaryDir string
 	build     = sync.OnceValues(func() (string, error) {
 		path := filepath.Join(binaryDir, "edgebft")
-		out, err := exec.Command("go", "build", "-o", path, "github.com/edgebft/edgebft/cmd/edgebft").CombinedOutput()
+		build := exec.Command("go", "build", "-o", path, "github.com/edgebft/edgebft/cmd/edgebft")
+		build.Env = append(build.Environ(), "CGO_ENABLED=0") // as released, also beside the race detector
+		out, err := build.CombinedOutput()
 		if err != nil {
 			err = fmt.Errorf("%w: %s", err, out)
 		}

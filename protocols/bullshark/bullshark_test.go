@@ -122,3 +122,27 @@ func TestSlowAuthor(t *testing.T) {
 		}
 	}
 }
+
+// A liar has its header acknowledged by two replicas, shows the certificate to the third alone, and falls silent. That one passes the certificate
+// on although it lacks the batch.
+func TestCertificateWithoutBatches(t *testing.T) {
+	liar := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		switch m := m.(type) {
+		case *Batch:
+			if to != 1 {
+				return m
+			}
+		case *Header:
+			if m.Round == 1 && to != 1 {
+				return m
+			}
+		case *Cert:
+			if m.Header.Round == 1 && to == 1 {
+				return m
+			}
+		}
+		return nil
+	})
+	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 2, PerClient: 1, Liars: map[protocols.NodeID]protocols.Adversary{0: liar}})
+	w.Finish(t, time.Minute)
+}

@@ -84,7 +84,12 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 		}
 		for _, id := range r.known.All() {
 			v := r.vertices[id]
-			if have.Has(id) || v == nil || !v.certified() || !v.stored() {
+			if have.Has(id) || v == nil || !v.certified() {
+				continue
+			}
+			if !v.stored() { // those who have the batches may lack just this
+				cert := v.Cert
+				o.Env.Send(from, &cert)
 				continue
 			}
 			answer := v.whole()

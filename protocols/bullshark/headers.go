@@ -51,10 +51,10 @@ func (o *Orderer) underWay(k protocols.RequestKey) bool {
 	return ok && (in == math.MaxUint64 || in+orphaned > o.anchor)
 }
 
-// carry notes that a header has requests which wait here.
-func (o *Orderer) carry(batch []protocols.Request, in uint64) {
+// carry notes that a header has requests which wait here. That of another author counts once, since it may never be certified.
+func (o *Orderer) carry(batch []protocols.Request, in uint64, own bool) {
 	for i := range batch {
-		if k := batch[i].Key(); o.Pending(k) != nil {
+		if k := batch[i].Key(); o.Pending(k) != nil && (own || o.carried[k] == 0) {
 			o.carried[k] = in
 		}
 	}
@@ -68,7 +68,7 @@ func (o *Orderer) seal(all bool) {
 			o.looked = o.Backlog() - len(batch)
 			return
 		}
-		o.carry(batch, math.MaxUint64)
+		o.carry(batch, math.MaxUint64, true)
 		o.ready = append(o.ready, sealed{Batch{batch}, slots.KnownDigest(o.Env.Auth(), batch)})
 		o.Env.Multicast(o.Replicas, &Batch{batch})
 	}
@@ -152,7 +152,7 @@ func (o *Orderer) advance() bool {
 		o.seal(true)
 		for _, s := range o.ready {
 			h.Batches, batches = append(h.Batches, s.digest), append(batches, s.Batch)
-			o.carry(s.Requests, number)
+			o.carry(s.Requests, number, true)
 		}
 		o.ready = nil
 	}
@@ -209,7 +209,7 @@ func (o *Orderer) acknowledge() {
 		}
 		v.acked = true
 		r.promised.Add(v.Author)
-		o.carry(requests, v.Round)
+		o.carry(requests, v.Round, false)
 		o.promise(v.whole())
 		o.Expect(v.id, requests)
 		o.sendAck(v)

@@ -12,7 +12,7 @@ import (
 // commit delivers the anchors that are committed directly, the oldest first, with the earlier ones that they reach.
 func (o *Orderer) commit() {
 	o.changed, o.lacks = false, false
-	for {
+	for o.floor <= o.cut() { // otherwise it has forgotten what it delivered, and waits for a state
 		from, _ := o.find(o.anchor + 2)
 		at := slices.IndexFunc(o.rounds[from:], func(r *round) bool { return r.linking >= o.links })
 		if at < 0 {
@@ -26,7 +26,7 @@ func (o *Orderer) commit() {
 	if o.anchor >= o.swept+orphaned {
 		o.swept = o.anchor
 		for k := range o.carried { //lint:allow determinism each is judged by itself
-			if !o.underWay(k) {
+			if o.Pending(k) == nil {
 				delete(o.carried, k)
 			}
 		}

@@ -12,6 +12,7 @@ type fetching struct {
 	wants    protocols.Digest // the first ancestor of a proposal that is not here
 	asked    protocols.Digest
 	hint     protocols.NodeID // who probably has it
+	retried  protocols.NodeID // who was asked last when none had answered
 	patience slots.Timer      // it may be on its way
 }
 
@@ -130,7 +131,7 @@ func (o *Orderer) onBlocks(from protocols.NodeID, m *Blocks) {
 	id, certified, taken := o.missing(), !o.lacks.IsZero(), 0
 	for i := range m.Blocks {
 		b := &m.Blocks[i]
-		if id.IsZero() || !certified && taken > 0 || !slots.Plain(b.Requests) || o.hash(b) != id || o.add(b, id) == nil {
+		if id.IsZero() || !certified && taken > 0 || !o.Fits(b.Requests) || o.hash(b) != id || o.add(b, id) == nil {
 			break
 		}
 		id = b.Parent

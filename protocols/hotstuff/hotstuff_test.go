@@ -3,6 +3,7 @@
 package hotstuff
 
 import (
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
@@ -211,4 +213,46 @@ func TestAdoption(t *testing.T) {
 	w.Finish(t, time.Hour)
 	require.Empty(t, log.Of(protocols.EventNewView))
 	require.Subset(t, s.votes[s.proposals[len(s.proposals)-1].Block.Justify], []protocols.NodeID{5, 9, 13})
+}
+
+// A liar tells a replica that lost its disk of the highest position that there is. That must not wrap around and let it vote at once.
+func TestHorizonDoesNotWrap(t *testing.T) {
+	for _, e := range []protocols.Entry{HotStuff(), Jolteon(), Kauri()} {
+		liar := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			if s, ok := m.(*slots.Status); ok {
+				far := *s
+				far.Position = math.MaxUint64
+				return &far
+			}
+			return m
+		})
+		var log cluster.Events
+		lost := netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(100 * cluster.Hop), For: cluster.Hop, Nodes: protocols.Group{3}, Wipe: true}
+		w := cluster.New(t, cluster.Setup{Entry: e, Clients: 1, PerClient: 5, Liars: nodes{2: liar}, Config: log.With(lost)})
+		w.Run(t, 10*time.Second)
+		require.False(t, slices.ContainsFunc(log, func(e cluster.Event) bool { return e.Note == protocols.NoteRecovered }), e.Name)
+	}
+}
+
+// Only the leader, and the inner nodes of its tree, can hand a replica a proposal: others could spoil what no signature covers.
+func TestRelayedProposal(t *testing.T) {
+	var s seen
+	taps := s.taps(4)
+	var first *Propose
+	taps[0] = cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if p, ok := m.(*Propose); ok && p.Block.View == 1 && to == 2 {
+			first = p
+			return nil
+		}
+		return m
+	})
+	relay := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if v, ok := m.(*Vote); ok && v.Block.View == 1 {
+			env.Send(2, first)
+		}
+		return m
+	})
+	w := cluster.New(t, cluster.Setup{Entry: Jolteon(), Clients: 1, PerClient: 1, Taps: taps, Liars: nodes{3: relay}})
+	w.Finish(t, time.Minute)
+	require.NotContains(t, s.votes[s.proposals[0].Block.Justify], protocols.NodeID(2))
 }

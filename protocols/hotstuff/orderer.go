@@ -187,13 +187,16 @@ func (o *Orderer) graduate() {
 		return
 	}
 	above, ok := o.Horizon()
+	if !ok || above >= o.root.View { // a liar may have named any number
+		return
+	}
 	switch {
 	case o.kind == twoChain:
 		above = o.last(above) + o.turn
 	case o.turnOf(o.root.View) != o.turnOf(above):
 		above = o.last(above)
 	}
-	if ok && o.root.View > above+2*o.pipeline && o.qc.Block.View >= o.root.View {
+	if o.root.View > above+2*o.pipeline && o.qc.Block.View >= o.root.View {
 		o.voted, o.lock = o.qc.Block, o.root.View
 		o.promise(nil)
 		o.Graduate(o.View(), o.Primary())

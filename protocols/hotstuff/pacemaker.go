@@ -125,7 +125,8 @@ func (o *Orderer) tick() {
 		o.changed = true
 	}
 	if !o.asked.IsZero() {
-		o.hint = o.after(o.hint)
+		o.retried = o.after(o.retried) // a liar can set the hint
+		o.hint = o.retried
 		o.fetch()
 	}
 }

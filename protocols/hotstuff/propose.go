@@ -70,7 +70,7 @@ func (o *Orderer) propose() bool {
 // onPropose handles PROPOSE, whose signatures admission has checked.
 func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 	b := &m.Block
-	if b.View <= b.Justify.View || m.Leader != o.leader(b.View) || !o.Fits(b.Requests) || !o.genuine(&QC{b.Justify, m.Votes}, true) {
+	if b.View <= b.Justify.View || m.Leader != o.leader(b.View) || !o.mayHand(from, b.View) || !o.Fits(b.Requests) || !o.genuine(&QC{b.Justify, m.Votes}, true) {
 		return
 	}
 	o.hint = from
@@ -79,20 +79,32 @@ func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 	if b.View >= o.view+o.pipeline || b.View+o.pipeline+reach < o.view || o.offerOf(b.View) != nil {
 		return
 	}
+	admitted := o.kind == overTree && o.Admitted(b.Requests)
+	if !admitted && from != m.Leader { // the genuine one may still come
+		return
+	}
 	auth := o.Env.Auth()
 	n := o.add(b, b.id(auth, slots.KnownDigest(auth, b.Requests)))
 	if n == nil {
 		return
 	}
-	if o.kind == overTree && n.Block == b {
-		n.checked = o.Admitted(b.Requests)
-	}
+	n.checked = n.checked || admitted
 	x := &offer{node: n, m: m, from: from, at: o.Env.Now(), shown: b.Justify.View+1 == b.View}
 	if o.kind == twoChain && !x.shown && m.TC.View+1 == b.View && b.Justify.View >= m.TC.Timeouts.Highest() {
 		x.shown = tc || o.tc.View == m.TC.View && b.Justify.View >= o.tc.Timeouts.Highest() || o.proves(&m.TC)
 	}
 	o.keep(x)
 	o.forward(x)
+}
+
+// mayHand reports whether a replica may send this one the proposal of a view. The leader's signature covers neither the TC nor the clients' signatures,
+// so others could spoil a copy.
+func (o *Orderer) mayHand(from protocols.NodeID, view uint64) bool {
+	leader, first := o.groupOf(o.turnOf(view))
+	inGroup := func(id protocols.NodeID) bool {
+		return first != protocols.Nobody && id >= first && int(id-first) <= o.fanout
+	}
+	return from == leader || inGroup(from) && !inGroup(o.Self)
 }
 
 func (o *Orderer) offerOf(view uint64) *offer {

@@ -66,7 +66,7 @@ func (k kind) messages() *protocols.MessageTable {
 	forward.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		return m.(*Forward).Propose.parts(dst, h, e.Path)
 	}
-	// All of a proposal proves itself; the seal only names the sender.
+	// The seal only names the sender: signatures inside bind the rest.
 	propose.Sealed = func(dst []byte, m protocols.WireMessage) []byte {
 		return binary.BigEndian.AppendUint64(dst, m.(*Propose).Block.View)
 	}

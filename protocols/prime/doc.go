@@ -21,9 +21,9 @@
 //  3. A replica votes for a matrix when it has the requests that this makes eligible, and the vote covers them. One slot takes 8,192 requests or 8 MiB and
 //     then the rest of a batch, from all originators alike; what remains is the first of the next slot.
 //  4. PRE-PREPARE is not forwarded: a replica that is left out gets DECISION. Missing requests are fetched whole, without erasure codes.
-//  5. A replica sends its matrix to the leader if no proposal covers it within a period, and measures the turnaround from there. It allows
-//     tolerance times three round trips, and one period: the leader may have to finish a slot first.
+//  5. A replica sends its matrix to the leader if no proposal covers it within a period, and measures the turnaround from there to the decision. It allows
+//     tolerance times four round trips, and one period: the leader may have to finish a slot first.
 //  6. Pre-ordering has eras. A replica that lost its disk cannot know what it has acknowledged, so the others ask for a new era in their summaries. f+1 such
-//     summaries in a matrix end the old one: all numbers begin again, and requests that were not executed are introduced anew. A replica asks once in
-//     eight time-outs at most while it has requests.
+//     summaries in a matrix end the old one: all numbers begin again, and requests that were not executed are introduced anew. A replica can have that
+//     done once in eight time-outs.
 package prime

@@ -41,10 +41,10 @@ func (m *Summary) subject(h protocols.Hasher) protocols.Digest {
 	return slots.Subject(h, renew, append([]uint64{m.Era}, m.Seqs...)...)
 }
 
-// weight rises from each summary of a correct replica to the next one of the era.
+// weight rises from each summary of a correct replica to the next one of the era, also if a restart has it forget Renew.
 func (m *Summary) weight() (sum uint64) {
 	for _, seq := range m.Seqs {
-		sum += seq
+		sum += 2 * seq
 	}
 	if m.Renew {
 		sum++

@@ -20,7 +20,7 @@ type monitor struct {
 	worst, allowed []uint64
 	suspects       bool
 
-	// target is what this replica waits for the leader to cover; since the matrix was sent, if challenged.
+	// target is what this replica waits for the leader to cover; it measures since then, if challenged.
 	target     []uint64
 	challenged bool
 	since      protocols.Time
@@ -44,25 +44,27 @@ func (o *Orderer) watchLeader() {
 	}
 	if o.suspects {
 		o.Leave("its turnaround is longer than the round trips allow")
-	} else if o.target == nil && (o.offered == nil || !covers(o.offered, o.reach)) {
+	} else if o.target == nil {
 		o.target, o.challenged = o.reach, false
 		o.grace.Stop(o.Env)
 		o.grace.Set(o.Env, o.period, timerChallenge)
 	}
 }
 
-// challenge sends the leader the matrix, which it cannot claim to lack then.
+// challenge begins to measure. It sends the leader the matrix, unless a proposal shows that it has as much.
 func (o *Orderer) challenge() {
-	if o.target != nil && o.Primary() != o.Self {
-		o.challenged, o.since = true, o.Env.Now()
+	if o.target == nil || o.Primary() == o.Self {
+		return
+	}
+	if o.challenged, o.since = true, o.Env.Now(); o.offered == nil || !covers(o.offered, o.target) {
 		m := o.matrix()
 		o.Env.Send(o.Primary(), &m)
 	}
 }
 
-// covered ends the wait if a proposal or a decision reaches far enough.
+// covered ends the wait if a decision reaches far enough. A proposal does not: the others may have got another one.
 func (o *Orderer) covered(reach []uint64) {
-	if o.offered = reach; o.target != nil && covers(reach, o.target) {
+	if o.target != nil && covers(reach, o.target) {
 		o.measure()
 		o.target = nil
 	}
@@ -79,7 +81,7 @@ func (o *Orderer) Period() {
 	o.fetch()
 	o.measure()
 	o.trips[o.Self] = 0
-	o.allowed[o.Self] = min(unknown, uint64(3*o.Options.Int("tolerance"))*slots.Reached(o.trips, o.F+1)+uint64(o.period))
+	o.allowed[o.Self] = min(unknown, uint64(4*o.Options.Int("tolerance"))*slots.Reached(o.trips, o.F+1)+uint64(o.period))
 	if o.Due() || o.Active() || o.Backlog() > 0 {
 		o.Env.Multicast(o.Replicas, &Ping{At: int64(o.Env.Now()), View: o.state.View, Worst: o.worst[o.Self], Allowed: o.allowed[o.Self]})
 	}

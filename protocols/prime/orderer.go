@@ -21,10 +21,10 @@ type Orderer struct {
 
 	preordering
 	monitor
-	rows    []*Summary // the last one of each replica in this era
-	reach   []uint64   // what they make eligible
-	renewed protocols.Time
-	renews  bool
+	rows     []*Summary       // the last one of each replica in this era
+	reach    []uint64         // what they make eligible
+	renewals []protocols.Time // from when each replica can ask for another era
+	renews   bool
 	// Timers that keep summaries and proposals a period apart.
 	summarised, proposed slots.Timer
 }
@@ -43,7 +43,7 @@ const (
 	slotBytes    = 8 << 20
 )
 
-// renewEvery is the least age of an era that a replica with requests asks to end, in time-outs.
+// renewEvery is how often one replica can have an era ended, in time-outs.
 const renewEvery = 8
 
 var (
@@ -54,6 +54,7 @@ var (
 
 func newOrderer(c *protocols.Config) *Orderer {
 	o := &Orderer{period: c.Options.Duration("period"), window: uint64(c.Options.Int("window")), monitor: newMonitor(c.N)}
+	o.renewals = slices.Repeat([]protocols.Time{-1 << 62}, c.N)
 	cfg := slots.Configure(c, 1)
 	cfg.SlotMax, cfg.NoteMax = slotRequests+cfg.BatchMax, 32+9*c.N
 	o.Prepare(cfg, o)
@@ -64,7 +65,7 @@ func newOrderer(c *protocols.Config) *Orderer {
 // Start implements protocols.Node.
 func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	o.Begun(env, boot)
-	o.log, o.renewed = env.Sub(logPath), env.Now()
+	o.log = env.Sub(logPath)
 	if !o.Learns() {
 		o.recall(boot.For(o.log.Path()).Records)
 	}
@@ -123,9 +124,6 @@ func (o *Orderer) beginEra(era uint64) {
 	o.state.Era, o.state.Executed = era, make([]uint64, o.N)
 	o.rows, o.reach, o.renews, o.target, o.offered = make([]*Summary, o.N), make([]uint64, o.N), false, nil, nil
 	o.streams, o.ordered, o.carried = make([][]*batch, o.N), make([]uint64, o.N), make(map[protocols.RequestKey]bool)
-	if o.Env != nil {
-		o.renewed = o.Env.Now()
-	}
 }
 
 // Leader implements phases.Rules.
@@ -174,8 +172,10 @@ func (o *Orderer) Active() bool { return o.lacks || !covers(o.state.Executed, o.
 
 // Assist implements phases.Rules.
 func (o *Orderer) Assist(to protocols.NodeID, s *slots.Status) {
-	if s.Learns && s.Position > o.state.Era && (o.Backlog() == 0 || o.Env.Now().Sub(o.renewed) >= renewEvery*o.Patience) {
-		o.renews = true
+	if next := &o.renewals[to]; s.Learns && s.Position > o.state.Era && !o.renews && o.Env.Now() >= *next {
+		// The first era that begins may be too early for it, so a second one follows without a wait.
+		wait := renewEvery * o.Patience
+		o.renews, *next = true, max(*next, o.Env.Now().Add(-wait)).Add(wait)
 	}
 	o.Env.Send(to, &Fetch{o.state.Era, slices.Clone(o.ordered)})
 }
@@ -249,7 +249,10 @@ func (o *Orderer) expand(reach []uint64) (upTo []uint64, requests []protocols.Re
 				return nil, nil, false
 			}
 			b := o.streams[i][upTo[i]-o.state.Executed[i]]
-			upTo[i], count, size, more = upTo[i]+1, count+len(b.Requests), size+b.Msgsize(), true
+			upTo[i], count, more = upTo[i]+1, count+len(b.Requests), true
+			for j := range b.Requests {
+				size += len(b.Requests[j].Op) // no digest covers the rest
+			}
 		}
 	}
 	for i, seq := range upTo {
@@ -299,7 +302,7 @@ func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
 		return phases.Bad
 	}
 	reach := o.eligible(rows)
-	o.covered(reach)
+	o.offered = reach
 	upTo, requests, ok := o.expand(reach)
 	switch {
 	case !ok:
@@ -318,7 +321,8 @@ func (o *Orderer) Apply(v *phases.Value) {
 		return
 	}
 	next := State{View: o.state.View + v.Round, Era: o.state.Era, Executed: order.UpTo}
-	if o.ends(o.rowsOf(&order.Matrix)) {
+	rows := o.rowsOf(&order.Matrix)
+	if o.covered(o.eligible(rows)); o.ends(rows) {
 		next.Era, next.Executed = o.Decided()+1, make([]uint64, o.N)
 	}
 	o.moveTo(next)

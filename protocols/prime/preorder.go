@@ -220,11 +220,11 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 	if m.Era != o.state.Era || len(m.Seqs) != o.N || !o.Allow(from) {
 		return
 	}
-	size := 0
 	for i, s := range o.streams {
+		size := 0 // of each by itself: one with a gap that nobody can fill must not take all
 		for _, b := range s {
 			switch {
-			case b.Name.Seq <= m.Seqs[i] || size > slotBytes:
+			case b.Name.Seq <= m.Seqs[i] || size > slotBytes/o.N:
 			case b.done():
 				whole := b.Preordered
 				size += whole.Msgsize()

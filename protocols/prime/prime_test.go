@@ -77,3 +77,17 @@ func TestLostDisk(t *testing.T) {
 	require.True(t, slices.ContainsFunc(log, func(e cluster.Event) bool { return e.Note == protocols.NoteRecovered }))
 	require.Len(t, slices.Compact(eras), 2)
 }
+
+// Where a slot ends does not depend on authenticators, which no digest covers.
+func TestPaddingDoesNotMoveTheEndOfASlot(t *testing.T) {
+	options, err := protocols.ResolveOptions(Protocol().Options, nil)
+	require.NoError(t, err)
+	o := newOrderer(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options})
+	for seq := range uint64(3) {
+		o.place(Name{Origin: 1, Seq: seq + 1}).Requests = []protocols.Request{{Auth: make([]byte, slotBytes)}}
+	}
+	o.ordered[1] = 3
+	upTo, _, ok := o.expand(o.ordered)
+	require.True(t, ok)
+	require.Equal(t, o.ordered, upTo)
+}

@@ -48,7 +48,7 @@ runs:
         none: {}
         aardvark: {adversaries: [{nodes: [1], attack: slow-primary}]}
 figures:
-  - {kind: tput-latency, by: protocol, where: {run: ""}, title: "Throughput and latency of four replicas in one room"}
+  - {kind: tput-latency, by: protocol, where: {run: ""}, x_scale: log, title: "Throughput and latency of four replicas in one room"}
   - {kind: bars, name: wide, by: protocol, where: {run: wide}, y: latency_p50, title: "Median latency between continents"}
   - {kind: bars, name: dead, by: protocol, where: {run: dead}, y: throughput, title: "Throughput of 16 clients while one replica of four is down"}
 published:

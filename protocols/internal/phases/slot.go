@@ -116,7 +116,7 @@ func (x *Engine) onPrePrepare(from protocols.NodeID, m *PrePrepare) {
 		}
 		return
 	}
-	if r := x.at.round(m.Round); r != nil && r.proposal != nil || from != x.rules.Leader(m.Round) || !slots.Plain(m.Value.Requests) || !x.justified(m) {
+	if r := x.at.round(m.Round); r != nil && r.proposal != nil || from != x.rules.Leader(m.Round) || !x.Plain(m.Value.Requests) || !x.justified(m) {
 		return
 	}
 	if m.Round > x.now.Round {
@@ -158,7 +158,7 @@ func (x *Engine) complete(r *round) {
 
 // proven returns a value with its id if a quorum has voted for it, else nil.
 func (x *Engine) proven(t protocols.Tag, c *Certified) *certified {
-	if c.Slot != x.now.Slot || !slots.Plain(c.Value.Requests) {
+	if c.Slot != x.now.Slot || !x.Plain(c.Value.Requests) {
 		return nil
 	}
 	v := Vote{Slot: c.Slot, Round: c.Round, ID: c.Value.id(x.Env.Auth(), c.Slot)}

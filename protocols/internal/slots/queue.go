@@ -24,7 +24,7 @@ type queue struct {
 
 // Submit implements smr.Orderer.
 func (b *Base) Submit(r *protocols.Request) {
-	if (r.Signed || b.Requests != Signed) && b.admit(r) {
+	if (r.Signed || b.Requests != Signed) && b.Plain([]protocols.Request{*r}) && b.admit(r) {
 		b.Step()
 	}
 }
@@ -91,10 +91,14 @@ func (b *Base) Take(underWay func(protocols.RequestKey) bool) (batch []protocols
 
 func weight(r *protocols.Request) int { return len(r.Op) + len(r.Auth) }
 
-// Plain reports whether all requests of a batch have the form in which clients send them. Others may have the digest of one that has.
-func Plain(batch []protocols.Request) bool {
+// Plain reports whether all requests of a batch have the form in which clients send them. Others may have the digest of one that has, and any size.
+func (b *Base) Plain(batch []protocols.Request) bool {
+	most := protocols.SignatureSize
+	if b.Requests == MACs {
+		most = max(most, b.N*protocols.MACSize)
+	}
 	for i := range batch {
-		if len(batch[i].Ident) != 0 || !batch[i].Client.IsClient() {
+		if len(batch[i].Ident) != 0 || len(batch[i].Auth) > most || !batch[i].Client.IsClient() {
 			return false
 		}
 	}
@@ -107,7 +111,7 @@ func (b *Base) Fits(batch []protocols.Request) bool {
 	for i := range batch {
 		size += weight(&batch[i])
 	}
-	return Plain(batch) && (len(batch) <= 1 || len(batch) <= b.BatchMax && size <= b.BatchBytes)
+	return b.Plain(batch) && (len(batch) <= 1 || len(batch) <= b.BatchMax && size <= b.BatchBytes)
 }
 
 // Authentic reports whether the clients of a batch have asked for it. Requests that came from them before are not checked again.
@@ -206,7 +210,7 @@ func (b *Base) Starved() time.Duration {
 
 // onReminder handles REMINDER.
 func (b *Base) onReminder(r *protocols.Request) {
-	if k := r.Key(); r.Client.IsClient() && len(r.Ident) == 0 && b.pending.Get(k) == nil && !b.shell.Done(k) && b.authentic(r) {
+	if k := r.Key(); b.Plain([]protocols.Request{*r}) && b.pending.Get(k) == nil && !b.shell.Done(k) && b.authentic(r) {
 		b.admit(r)
 	}
 }
