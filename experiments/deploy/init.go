@@ -75,6 +75,9 @@ func Init(dir string, o InitOptions) error {
 	if err := o.checkFounded(); err != nil {
 		return err
 	}
+	if err := o.Scenario.CheckKeys(); err != nil { // its file may say mode: sim
+		return err
+	}
 	top, err := shape(o.Scenario)
 	if err != nil {
 		return err

@@ -28,6 +28,11 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.Options.resolve(entry.Options, s.doc, "options"); err != nil {
 		return err
 	}
+	if s.Mode != Sim {
+		if err := s.CheckKeys(); err != nil {
+			return err
+		}
+	}
 	if err := s.resolveTrace(c); err != nil {
 		return err
 	}
@@ -112,6 +117,14 @@ func (s *Scenario) checkHost(e *protocols.Entry) error {
 	}
 	if e.Hosts != 0 && e.Hosts&need == 0 {
 		return s.doc.Errorf("mode", "%s does not run in mode %s", e.Name, s.Mode)
+	}
+	return nil
+}
+
+// CheckKeys refuses options that need keys which real processes do not have. Otherwise each replica would find that out, and stop.
+func (s *Scenario) CheckKeys() error {
+	if s.Options.Set["votes"] == "bls" {
+		return s.doc.Errorf("options.votes", "real processes have no keys for BLS signatures, only simulated ones do; write votes: ed25519")
 	}
 	return nil
 }
