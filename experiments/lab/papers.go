@@ -78,7 +78,7 @@ func readPaper(name, profile string) (*paper, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &paper{name: name, targets: s.Targets(), exact: exactTargets[name]}
+	p := &paper{name: name, exact: exactTargets[name]}
 	for _, apply := range []string{quickProfile, profile} { // the quick profile tells the speed
 		p.suite = s
 		if slices.Contains(s.ProfileNames(), apply) {
@@ -94,6 +94,7 @@ func readPaper(name, profile string) (*paper, error) {
 			p.speed = sum / s.QuickCPU.Std().Seconds()
 		}
 	}
+	p.targets = p.suite.Targets() // a profile may leave numbers out, with their cells
 	return p, nil
 }
 

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Also where a replica spoils what it sends, which real and modelled sums notice in different places.
+func TestRealSumsGiveTheTraceOfModelledOnes(t *testing.T) {
+	const text = "{protocol: kauri, n: 4, clients: 1, options: {votes: bls, gather: 2ms}, window: {warmup: 0s, measure: 40ms, cooldown: 0s}, adversaries: [{nodes: [3], attack: mutate}], crypto: %s}"
+	modelled, real := simulate(t, fmt.Sprintf(text, "modelled"), Options{}).Result, simulate(t, fmt.Sprintf(text, "real"), Options{}).Result
+	require.Positive(t, real.Committed)
+	require.Empty(t, real.Safety.Violations)
+	require.Equal(t, modelled.Sim.TraceHash, real.Sim.TraceHash)
+}
+
+// One size of the target blockchain:formula, which edgebft reproduce runs from 64 to 400 replicas.
+func TestThroughputIsWhatTheLeadersUplinkAllows(t *testing.T) {
+	const (
+		n, block    = 21, 400
+		uplink      = 25e6 / 8 * 1448 / 1538 // bytes a second, without the headers of packets
+		name, reply = 32, 42
+		qc          = 150.0
+	)
+	for protocol, c := range map[string]struct {
+		copies       float64
+		options, window string
+	}{
+		"hotstuff": {n - 1, "turn: 4294967296", "2400ms"},
+		"kauri":    {4, "fanout: 4, pipeline: 3, gather: 1m", "600ms"},
+	} {
+		r := simulate(t, fmt.Sprintf(`{protocol: %s, n: %d, topology: lan-25mbit, costs: none, clients: 4800, checks: {linearizability: false},
+			workload: {app: micro, kind: closed, request_bytes: 18B, reply_bytes: 0B}, window: {warmup: 600ms, measure: %s, cooldown: 0s},
+			options: {votes: bls, requests: unchecked, batch_max: %d, resend: 1m, round_timeout: 1m, client_timeout: 1m, log: false, block: 0, %s}}`,
+			protocol, n, c.window, block, c.options), Options{}).Result
+		require.InEpsilon(t, uplink/(c.copies*(name+qc/block)+reply), r.ThroughputTPS.Float(), 0.05, protocol)
+	}
+}

@@ -1,0 +1,148 @@
+suite: blockchain
+doc: "HotStuff, Kauri and Bullshark with up to 400 replicas on links of 25 Mbit/s, and HotStuff, Jolteon and Bullshark in five regions with crashes"
+question: "What do the protocols of blockchains deliver with a hundred replicas on thin links, and what do crashes cost them?"
+mode: sim
+quick_cpu: 200s
+# As Berger, Toumia and Reiser: computing is free, nobody checks a request, a leader stays, and nothing is asked for twice. The published
+# HotStuff and Kauri put names of 32 bytes into blocks: a request of 18 bytes takes as many here. Bodies are 500 bytes.
+# Checkpoints are frequent because a replica remembers how to undo all requests since the last one, and a run holds all replicas.
+base:
+  protocol: hotstuff
+  topology: aws-21-derived
+  costs: none
+  clients: 2400
+  client_hosts: 4
+  workload: {app: micro, kind: closed, request_bytes: 18B, reply_bytes: 0B, timeout: 10m}
+  options: {requests: unchecked, resend: 10m, round_timeout: 10m, client_timeout: 10m, log: false, block: 0, checkpoint: 8}
+  window: {cooldown: 0s}
+  checks: {linearizability: false, liveness_bound: 10m}
+# Answers come by the block, so a window holds 25 blocks or more.
+matrix:
+  variant:
+    "HotStuff, names": {options.turn: 4294967296, window.warmup: 5s, window.measure: 20s}
+    "HotStuff BLS, names": {options.turn: 4294967296, options.votes: bls, window.warmup: 4s, window.measure: 15s}
+    "Kauri, names": {protocol: kauri, clients: 20000, options.votes: bls, options.fanout: 12, options.batch_max: 1000, options.gather: 10m, window.warmup: 4s, window.measure: 5s}
+    "HotStuff, bodies": {workload.request_bytes: 500B, options.turn: 4294967296, window.warmup: 50s, window.measure: 230s}
+    "Kauri, bodies": {workload.request_bytes: 500B, protocol: kauri, clients: 20000, options.votes: bls, options.fanout: 12, options.batch_max: 1000, options.gather: 10m, window.warmup: 35s, window.measure: 55s}
+    # It moves bodies by design. Batches are small, since a header that is certified late is left out; clients of far replicas ask again.
+    "Bullshark, bodies": {workload.request_bytes: 500B, protocol: bullshark, clients: 20000, options.batch_max: 32, options.batches: 1, options.client_timeout: 20s, window.warmup: 6s, window.measure: 12s}
+  n: [32, 64, 128]
+runs:
+  # Without delays a throughput is what the leader's uplink allows.
+  - name: formula
+    set: {topology: lan-25mbit}
+    matrix:
+      variant:
+        "HotStuff, 64": {n: 64, options.turn: 4294967296, window.warmup: 2s, window.measure: 10s}
+        "HotStuff, 128": {n: 128, options.turn: 4294967296, window.warmup: 5s, window.measure: 20s}
+        "HotStuff, 256": {n: 256, options.turn: 4294967296, window.warmup: 12s, window.measure: 50s}
+        "HotStuff, 400": {n: 400, options.turn: 4294967296, window.warmup: 24s, window.measure: 100s}
+        "HotStuff BLS, 64": {n: 64, options.turn: 4294967296, options.votes: bls, window.warmup: 2s, window.measure: 8s}
+        "HotStuff BLS, 128": {n: 128, options.turn: 4294967296, options.votes: bls, window.warmup: 4s, window.measure: 15s}
+        "HotStuff BLS, 256": {n: 256, options.turn: 4294967296, options.votes: bls, window.warmup: 7s, window.measure: 30s}
+        "HotStuff BLS, 400": {n: 400, options.turn: 4294967296, options.votes: bls, window.warmup: 10s, window.measure: 50s}
+        "Kauri, 64": {n: 64, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 8, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 2s, window.measure: 3s}
+        "Kauri, 128": {n: 128, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 12, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 3s, window.measure: 4s}
+        "Kauri, 256": {n: 256, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 16, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 4s, window.measure: 5s}
+        "Kauri, 400": {n: 400, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 20, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 5s, window.measure: 55s}
+  # The published runs offer 2,800 to 133,000 requests a second. This is 100, so only latencies say something. Which replicas
+  # crashed there is not known. Here they would lead one after the other, which costs the least.
+  - name: regions
+    set:
+      topology: aws-5
+      costs: server
+      clients: 4096
+      client_hosts: 5
+      workload: {app: micro, kind: open, rate: 100/s, request_bytes: 512B, reply_bytes: 0B, timeout: 10m}
+      options: {round_timeout: 5s, round_timeout_max: 5s, resend: 5s, block: 0, batch_max: 8192, batch_bytes: 4MiB}
+      window: {warmup: 5s, measure: 60s, cooldown: 0s}
+    matrix:
+      variant:
+        "HotStuff": {options.turn: 1, window.measure: 10s}
+        "HotStuff, 1 crashed": {options.turn: 1, faults: [{kind: crash, nodes: [1], at: 0s}]}
+        "HotStuff, 3 crashed": {options.turn: 1, faults: [{kind: crash, nodes: [1, 2, 3], at: 0s}]}
+        "Jolteon": {protocol: jolteon, window.measure: 10s}
+        "Jolteon, 1 crashed": {protocol: jolteon, faults: [{kind: crash, nodes: [1], at: 0s}]}
+        "Jolteon, 3 crashed": {protocol: jolteon, faults: [{kind: crash, nodes: [1, 2, 3], at: 0s}]}
+        "Bullshark": {protocol: bullshark, window.measure: 10s}
+        "Bullshark, 1 crashed": {protocol: bullshark, faults: [{kind: crash, nodes: [1], at: 0s}]}
+        "Bullshark, 3 crashed": {protocol: bullshark, faults: [{kind: crash, nodes: [1, 2, 3], at: 0s}]}
+      n: [10, 20, 50]
+profiles:
+  quick:
+    matrix.n: [128]
+    runs[0].matrix.variant:
+      "HotStuff, 64": {n: 64, options.turn: 4294967296, window.warmup: 2s, window.measure: 10s}
+      "HotStuff BLS, 64": {n: 64, options.turn: 4294967296, options.votes: bls, window.warmup: 2s, window.measure: 8s}
+      "Kauri, 64": {n: 64, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 8, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 2s, window.measure: 3s}
+    published[0].values: {"HotStuff, 64": 1272/s, "HotStuff BLS, 64": 1532/s, "Kauri, 64": 12150/s}
+    published[1].values: {"HotStuff, 64": 1178/s, "HotStuff BLS, 64": 1413/s, "Kauri, 64": 9833/s}
+figures:
+  - {kind: latency-n, name: throughput, by: variant, where: {run: ""}, y: throughput, y_scale: log, title: "Throughput in 21 regions at 25 Mbit/s, with names and with bodies in blocks"}
+  - {kind: latency-n, name: regions, by: variant, where: {run: regions}, y: latency_mean, y_scale: log, title: "Latency in five regions at a light load"}
+published:
+  - id: formula
+    text: what the leader's uplink allows, blocks alone
+    source: "calculated: uplink / (copies * (32 B + QC / requests of a block))"
+    metric: throughput
+    where: {run: formula}
+    by: variant
+    tolerance: 5%
+    reason: "the formula has no headers of packets and no replies: see the next lines"
+    values: {"HotStuff, 64": 1272/s, "HotStuff, 128": 535/s, "HotStuff, 256": 205/s, "HotStuff, 400": 104/s, "HotStuff BLS, 64": 1532/s, "HotStuff BLS, 128": 760/s, "HotStuff BLS, 256": 379/s, "HotStuff BLS, 400": 242/s, "Kauri, 64": 12150/s, "Kauri, 128": 8100/s, "Kauri, 256": 6075/s, "Kauri, 400": 4860/s}
+  - id: formula
+    text: the same with headers and replies
+    source: "calculated: 1448/1538 of the uplink, and 42 B more for each request"
+    metric: throughput
+    where: {run: formula}
+    by: variant
+    tolerance: 5%
+    values: {"HotStuff, 64": 1178/s, "HotStuff, 128": 500/s, "HotStuff, 256": 192/s, "HotStuff, 400": 98/s, "HotStuff BLS, 64": 1413/s, "HotStuff BLS, 128": 708/s, "HotStuff BLS, 256": 355/s, "HotStuff BLS, 400": 227/s, "Kauri, 64": 9833/s, "Kauri, 128": 6877/s, "Kauri, 256": 5288/s, "Kauri, 400": 4295/s}
+  - id: berger
+    text: throughput of 128 replicas at 25 Mbit/s
+    source: Berger, Toumia, Reiser (2024)
+    metric: throughput
+    where: {run: "", n: 128}
+    by: variant
+    tolerance: 20%
+    values:
+      "HotStuff, names": 494/s
+      "HotStuff BLS, names": 707/s
+      "Kauri, names": 6742/s
+      "Bullshark, bodies": 2318/s
+  - id: regions
+    text: latency of Jolteon by replicas (published at 10,000 requests a second)
+    source: raw results that the authors of Jolteon and Bullshark published; medians
+    metric: latency_mean
+    where: {run: regions, variant: Jolteon}
+    by: n
+    tolerance: 25%
+    reason: the prototypes gather requests into batches and spread those before they order them
+    values: {10: 1.3s, 20: 1.0s, 50: 0.8s}
+  - id: regions
+    text: latency of Bullshark by replicas (published at 10,000 requests a second)
+    source: raw results that the authors of Jolteon and Bullshark published; medians
+    metric: latency_mean
+    where: {run: regions, variant: Bullshark}
+    by: n
+    tolerance: 25%
+    reason: the prototypes gather requests into batches and spread those before they order them
+    values: {10: 2.0s, 20: 2.1s, 50: 2.1s}
+  - id: regions
+    text: latency of HotStuff by replicas (published at the highest load)
+    source: raw results that the authors of Jolteon and Bullshark published; medians
+    metric: latency_mean
+    where: {run: regions, variant: HotStuff}
+    by: n
+    tolerance: 25%
+    not_comparable: the load is light here
+    values: {10: 1.7s, 20: 1.2s, 50: 2.3s}
+  - id: regions
+    text: latency of 10 replicas with crashes (published at the highest load)
+    source: raw results that the authors of Jolteon and Bullshark published; medians
+    metric: latency_mean
+    where: {run: regions, n: 10}
+    by: variant
+    tolerance: 25%
+    reason: the load is light here, and which replicas crashed there is not known
+    values: {"HotStuff, 1 crashed": 15s, "HotStuff, 3 crashed": 53s, "Jolteon, 1 crashed": 6.7s, "Jolteon, 3 crashed": 14s, "Bullshark, 1 crashed": 4.5s, "Bullshark, 3 crashed": 5.8s}
