@@ -16,7 +16,7 @@ base:
   options: {requests: unchecked, resend: 10m, round_timeout: 10m, client_timeout: 10m, log: false, block: 0, checkpoint: 8}
   window: {cooldown: 0s}
   checks: {linearizability: false, liveness_bound: 10m}
-# Answers come by the block, so a window holds 25 blocks or more.
+# Answers come by the block, so a window holds about 25 blocks.
 matrix:
   variant:
     "HotStuff, names": {options.turn: 4294967296, window.warmup: 5s, window.measure: 20s}
@@ -109,7 +109,7 @@ published:
       "HotStuff, names": 494/s
       "HotStuff BLS, names": 707/s
       "Kauri, names": 6742/s
-      "Bullshark, bodies": 2318/s
+      "Bullshark, bodies": {value: 2318/s, reason: "batches of 32 requests are our choice, and the load is not steady"}
   - id: regions
     text: latency of Jolteon by replicas (published at 10,000 requests a second)
     source: raw results that the authors of Jolteon and Bullshark published; medians
