@@ -27,7 +27,7 @@ func TestThroughputIsWhatTheLeadersUplinkAllows(t *testing.T) {
 		qc          = 150.0
 	)
 	for protocol, c := range map[string]struct {
-		copies       float64
+		copies          float64
 		options, window string
 	}{
 		"hotstuff": {n - 1, "turn: 4294967296", "2400ms"},
