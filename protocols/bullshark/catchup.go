@@ -136,11 +136,16 @@ func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
 	if s.Position > o.complete || s.Detail[0] > o.anchor || s.Decided > o.Decided() || o.lacks || o.parentless {
 		o.fetchFrom(to)
 	}
-	r := o.peek(o.made)
-	if r == nil {
-		return
+	if o.burdened() && o.heavy.Round < o.made {
+		o.repeat(to, s, o.heavy)
 	}
-	switch v := r.vertices[o.Self]; {
+	if r := o.peek(o.made); r != nil {
+		o.repeat(to, s, r.vertices[o.Self])
+	}
+}
+
+func (o *Orderer) repeat(to protocols.NodeID, s *slots.Status, v *vertex) {
+	switch {
 	case v == nil:
 	case v.certified():
 		if s.Position < o.made {

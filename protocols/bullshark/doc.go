@@ -23,11 +23,12 @@
 //  2. Each delivered header is one slot, so that a slot is bounded whatever n is. Option checkpoint counts n of them.
 //  3. An anchor is committed directly by n-q+1 links, which is f+1 for n = 3f+1: so many meet any q parents.
 //  4. When an anchor of round R is delivered, all replicas ignore headers below R - depth. An author puts its requests into another header when the
-//     anchors are ten rounds ahead of the one that had them; the client table drops what is ordered twice.
+//     one that had them lies below that; the client table drops what is ordered twice.
 //  5. Weak links lead to late headers with requests; they count for histories, and not for anchors. A round also waits a little for such headers
 //     (option linger). There is no reputation: a dead author costs a time-out every 2n rounds.
 //  6. A client sends to one replica, and to all when it waits for too long; then it moves on to the next. A replica leaves out requests that it sees in the header of another one, once.
-//  7. Full batches leave at once, up to option batches for the next header. The rest leaves with the header, which does not wait for more.
+//  7. Full batches leave at once, up to option batches for the next header. The rest leaves with the header, which does not wait for more. An author
+//     has one header with requests at a time that is not certified.
 //  8. A replica makes headers while it has requests, while recent headers with requests are not delivered, and when another one has made one of
 //     a later round. So an idle cluster is silent. One that is late skips rounds, but not one that the others cannot leave.
 //  9. Certificates are logged before the ACK that rests on them. Otherwise a power cut could leave a certified header whose parent nobody can prove.

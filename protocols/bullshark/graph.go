@@ -189,7 +189,7 @@ func (o *Orderer) onBatch(from protocols.NodeID, m *Batch) {
 		list = slices.Delete(list, 0, 1)
 	}
 	o.loose[from] = append(list, sealed{*m, digest})
-	for _, r := range o.rounds[max(len(o.rounds)-ackWindow-ahead, 0):] {
+	for _, r := range o.rounds[max(len(o.rounds)-int(o.behindMost())-ahead, 0):] {
 		if v := r.vertices[from]; v != nil {
 			o.fill(v)
 		}

@@ -13,8 +13,9 @@ import (
 // author is what a replica needs for headers of its own.
 type author struct {
 	made  uint64   // the round of its last one
+	heavy *vertex  // its last one with requests
 	ready []sealed // batches that were sent for the next one
-	// carried has, for requests of the queue, the round of the last header that had them; it is swept now and then.
+	// carried has, for requests of the queue, the round of the anchor by which the last header that had them is given up; it is swept now and then.
 	carried map[protocols.RequestKey]uint64
 	swept   uint64 // the anchor then
 	looked  int    // the length of the queue when no full batch was in it
@@ -25,18 +26,25 @@ type author struct {
 	lingersIn, lingered uint64
 }
 
-// Rounds: how far headers may be ahead of the last complete one, how far behind they are still acknowledged, and after how many a
-// header that was not delivered is given up.
+// Rounds: how far headers may be ahead of the last complete one, and for how long the header of another author is a reason to go on, and to leave out its requests.
 const (
-	ahead     = 3
-	ackWindow = 8
-	orphaned  = 10
+	ahead  = 3
+	recent = 10
 )
+
+// behindMost is how far headers may be behind the last complete round and still be acknowledged.
+func (o *Orderer) behindMost() uint64 { return max(o.depth, recent) }
+
+// burdened reports whether the last own header with requests waits for its certificate. Further ones would only queue up behind it on a thin link.
+func (o *Orderer) burdened() bool {
+	v := o.heavy
+	return v != nil && !v.certified() && v.Round >= o.cut() && v.Round+o.behindMost() > o.complete
+}
 
 // open reports whether more rounds are needed, whatever the queue holds.
 func (o *Orderer) open() bool {
 	for _, r := range slices.Backward(o.rounds) {
-		if r.number+orphaned <= o.anchor || r.number < o.cut() {
+		if r.number+recent <= o.anchor || r.number < o.cut() {
 			break
 		}
 		if r.full > 0 && r.number <= o.seen {
@@ -47,15 +55,14 @@ func (o *Orderer) open() bool {
 }
 
 func (o *Orderer) underWay(k protocols.RequestKey) bool {
-	in, ok := o.carried[k]
-	return ok && (in == math.MaxUint64 || in+orphaned > o.anchor)
+	return o.carried[k] > o.anchor
 }
 
 // carry notes that a header has requests which wait here. That of another author counts once, since it may never be certified.
-func (o *Orderer) carry(batch []protocols.Request, in uint64, own bool) {
+func (o *Orderer) carry(batch []protocols.Request, until uint64, own bool) {
 	for i := range batch {
 		if k := batch[i].Key(); o.Pending(k) != nil && (own || o.carried[k] == 0) {
-			o.carried[k] = in
+			o.carried[k] = until
 		}
 	}
 }
@@ -97,10 +104,10 @@ func (o *Orderer) lingers(r *round) bool {
 	return true
 }
 
-// unreached returns the weak links of a header whose parents are those of a round: to recent headers with requests that these do not lead to.
+// unreached returns the weak links of a header whose parents are those of a round: to headers with requests that these do not lead to.
 func (o *Orderer) unreached(before *round) (late []Link) {
 	reached := before.known
-	for number := before.number - 1; number >= o.cut() && number+orphaned > o.anchor && number+2*orphaned > before.number; number-- {
+	for number := before.number - 1; number >= o.cut() && number+2*o.behindMost() > before.number; number-- {
 		reached, _ = o.parents(number+1, reached, false)
 		r := o.peek(number)
 		if r == nil || r.full == 0 {
@@ -148,16 +155,19 @@ func (o *Orderer) advance() bool {
 		h.Parents, h.Late = slices.Clone(before.known), o.unreached(before)
 	}
 	var batches []Batch
-	if o.Room(true) {
+	if o.Room(true) && !o.burdened() {
 		o.seal(true)
 		for _, s := range o.ready {
 			h.Batches, batches = append(h.Batches, s.digest), append(batches, s.Batch)
-			o.carry(s.Requests, number, true)
+			o.carry(s.Requests, number+o.depth+1, true)
 		}
 		o.ready = nil
 	}
 	v := o.put(h, h.id(o.Env.Auth()))
 	v.batches, v.acked, o.made, o.seen = batches, true, number, max(o.seen, number)
+	if len(batches) > 0 {
+		o.heavy = v
+	}
 	o.promise(v.whole())
 	o.Env.Multicast(o.Replicas, h)
 	o.Expect(v.id, v.requests())
@@ -168,7 +178,7 @@ func (o *Orderer) advance() bool {
 
 // onHeader handles HEADER. One that was acknowledged is acknowledged again: its author has not heard.
 func (o *Orderer) onHeader(from protocols.NodeID, h *Header) {
-	if h.Author != from || !o.wellFormed(h) || h.Round+ackWindow <= o.complete {
+	if h.Author != from || !o.wellFormed(h) || h.Round+o.behindMost() <= o.complete {
 		return
 	}
 	if h.Round > o.complete+ahead {
@@ -193,7 +203,7 @@ func (o *Orderer) acknowledge() {
 	o.parentless = false
 	o.waiting = slices.DeleteFunc(o.waiting, func(v *vertex) bool {
 		r := o.peek(v.Round)
-		if r == nil || r.known.Has(v.Author) || v.Round < o.cut() || v.Round+ackWindow <= o.complete || v.Round <= o.mute {
+		if r == nil || r.known.Has(v.Author) || v.Round < o.cut() || v.Round+o.behindMost() <= o.complete || v.Round <= o.mute {
 			return true
 		}
 		if !o.hasParents(v) {
@@ -209,7 +219,7 @@ func (o *Orderer) acknowledge() {
 		}
 		v.acked = true
 		r.promised.Add(v.Author)
-		o.carry(requests, v.Round, false)
+		o.carry(requests, v.Round+recent, false)
 		o.promise(v.whole())
 		o.Expect(v.id, requests)
 		o.sendAck(v)

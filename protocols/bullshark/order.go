@@ -23,7 +23,7 @@ func (o *Orderer) commit() {
 		}
 	}
 	o.collect()
-	if o.anchor >= o.swept+orphaned {
+	if o.anchor >= o.swept+recent {
 		o.swept = o.anchor
 		for k := range o.carried { //lint:allow determinism each is judged by itself
 			if o.Pending(k) == nil {
@@ -128,7 +128,7 @@ func (o *Orderer) decide(v *vertex, anchor uint64) {
 	r := o.round(v.Round)
 	r.delivered.Add(v.Author)
 	r.full -= min(len(v.Batches), 1)
-	o.anchor = anchor
+	o.anchor, o.delivering = anchor, v.Author
 	o.Decide(v.Round, v.id, v.requests(), &Delivered{v.whole(), anchor})
 }
 

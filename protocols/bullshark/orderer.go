@@ -18,9 +18,10 @@ type Orderer struct {
 	batches int
 	links   int // that commit an anchor directly
 
-	loose   [][]sealed // batches of each author that no header has named yet
-	waiting []*vertex  // headers to acknowledge, as they came
-	mute    uint64     // see Promise
+	loose      [][]sealed       // batches of each author that no header has named yet
+	waiting    []*vertex        // headers to acknowledge, as they came
+	delivering protocols.NodeID // the author of the last delivered header
+	mute       uint64           // see Promise
 }
 
 // Kinds of timer.
@@ -72,8 +73,13 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 // View implements smr.Orderer. It counts the anchors.
 func (o *Orderer) View() uint64 { return o.complete / 2 }
 
-// Primary implements smr.Orderer. It is the author of the next anchor.
-func (o *Orderer) Primary() protocols.NodeID { return o.anchorOf(o.complete | 1) }
+// Primary implements smr.Orderer. It is the author of the next anchor; where one replica replies for all, that of the last delivered header.
+func (o *Orderer) Primary() protocols.NodeID {
+	if o.Requests == slots.Unchecked {
+		return o.delivering
+	}
+	return o.anchorOf(o.complete | 1)
+}
 
 // Receive implements protocols.Node.
 func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
@@ -177,7 +183,7 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(
 		o.Base.Bounds(dst),
 		slots.Bound("batches of one author without a header", loose, looseHeaders*o.batches),
-		slots.Bound("headers that wait for an ACK", len(o.waiting), (ackWindow+ahead)*o.N),
+		slots.Bound("headers that wait for an ACK", len(o.waiting), (int(o.behindMost())+ahead)*o.N),
 		slots.Bound("rounds below the garbage line", below, 0),
 	)
 }

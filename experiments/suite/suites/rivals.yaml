@@ -2,7 +2,7 @@ suite: rivals
 doc: "all Byzantine protocols side by side: in one room, over five continents, with a dead replica, and what the worst attack leaves of the robust ones"
 question: "How do HotStuff, Tendermint, Bullshark and the robust protocols compare with PBFT, Aliph and RBFT?"
 mode: sim
-quick_cpu: 60s
+quick_cpu: 45s
 base:
   f: 1
   client_hosts: 4
