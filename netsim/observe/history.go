@@ -18,7 +18,7 @@ type HistoryConfig struct {
 	NewApplication func() protocols.Application
 	// Prepare, if not nil, is shown the application before the request at an index: replicas whose members change tell theirs who these are.
 	Prepare func(app protocols.Application, index uint64)
-	Verify         protocols.Verify
+	Verify  protocols.Verify
 	// Hasher, if not nil, is used to tell which operation a client announces. A
 	// host whose clients may crash between being asked and announcing needs it;
 	// otherwise announcements are taken in order.
