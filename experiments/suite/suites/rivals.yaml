@@ -2,7 +2,7 @@ suite: rivals
 doc: "all Byzantine protocols side by side: in one room, over five continents, with a dead replica, and what the worst attack leaves of the robust ones"
 question: "How do HotStuff, Tendermint, Bullshark and the robust protocols compare with PBFT, Aliph and RBFT?"
 mode: sim
-quick_cpu: 45s
+quick_cpu: 35s
 base:
   f: 1
   client_hosts: 4
@@ -47,10 +47,16 @@ runs:
       variant:
         none: {}
         aardvark: {adversaries: [{nodes: [1], attack: slow-primary}]}
+profiles:
+  quick: {matrix.clients: [4, 256]}
 figures:
   - {kind: tput-latency, by: protocol, where: {run: ""}, x_scale: log, title: "Throughput and latency of four replicas in one room"}
   - {kind: bars, name: wide, by: protocol, where: {run: wide}, y: latency_p50, title: "Median latency between continents"}
   - {kind: bars, name: dead, by: protocol, where: {run: dead}, y: throughput, title: "Throughput of 16 clients while one replica of four is down"}
+  - {kind: bars, name: spinning, by: variant, where: {run: spinning}, y: throughput, title: "Spinning without and with a slow primary"}
+  - {kind: bars, name: prime, by: variant, where: {run: prime}, y: throughput, title: "Prime without and with a slow leader"}
+  - {kind: bars, name: aardvark, by: variant, where: {run: aardvark}, y: throughput, title: "Aardvark without and with a slow primary, under a steady load"}
+  - {kind: bars, name: aardvark-rising, by: variant, where: {run: aardvark-rising}, y: throughput, title: "The same when the load has risen"}
 published:
   - id: table1
     text: "throughput kept under the worst attack, steady load"

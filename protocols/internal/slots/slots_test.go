@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package slots
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// still is an Env whose time stands.
+type still struct{ protocols.Env }
+
+func (still) Now() protocols.Time { return 0 }
+
+func newBase(t *testing.T, n int, set map[string]int64) *Base {
+	options, err := protocols.ResolveOptions(Options(""), set)
+	require.NoError(t, err)
+	b := &Base{Env: still{}}
+	b.Init(Configure(&protocols.Config{N: n, F: (n - 1) / 3, Replicas: protocols.Replicas(n), Options: options}, 1), nil)
+	return b
+}
+
+// A request that finds the queue full gets in when it comes again, whoever was just before it.
+func TestFullQueue(t *testing.T) {
+	b := newBase(t, 4, map[string]int64{"pending_max": 1})
+	request := func(client int) *protocols.Request {
+		return &protocols.Request{Client: protocols.FirstClient + protocols.NodeID(client), Timestamp: 1, Signed: true}
+	}
+	require.True(t, b.admit(request(0)))
+	for client := 1; client <= 2*reserve; client++ {
+		require.False(t, b.admit(request(client)))
+		require.Equal(t, client <= reserve, b.admit(request(client)))
+	}
+}
+
+// No digest covers an authenticator, so its size has a bound of its own.
+func TestPlain(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		requests int64 // the choice
+		request  protocols.Request
+		plain    bool
+	}{
+		{"a signature", 0, protocols.Request{Auth: make([]byte, 64)}, true},
+		{"a padded one", 0, protocols.Request{Auth: make([]byte, 65)}, false},
+		{"a MAC for each of seven", 1, protocols.Request{Auth: make([]byte, 7*16)}, true},
+		{"one more", 1, protocols.Request{Auth: make([]byte, 8*16)}, false},
+		{"an identifier, which has the digest of its request", 0, protocols.Request{Ident: make([]byte, 32)}, false},
+	} {
+		c.request.Client = protocols.FirstClient
+		require.Equal(t, c.plain, newBase(t, 7, map[string]int64{"requests": c.requests}).Plain([]protocols.Request{c.request}), c.name)
+	}
+}
+
+func TestSetWithin(t *testing.T) {
+	for n := 1; n < 20; n++ {
+		for id := range protocols.NodeID(24) {
+			var s Set
+			s.Add(id)
+			require.Equal(t, int(id) < n, s.Within(n), "%d of %d", id, n)
+		}
+	}
+	require.False(t, Set{1, 0}.Within(4), "a second encoding")
+}
+
+// The horizon is the lowest position that a quorum does not exceed: a liar cannot raise it once enough others have answered.
+func TestHorizon(t *testing.T) {
+	b := newBase(t, 7, nil)
+	b.learns = true
+	for i, c := range []struct {
+		told, horizon uint64
+		known         bool
+	}{{1 << 60, 0, false}, {7, 0, false}, {9, 0, false}, {8, 0, false}, {3, 1 << 60, true}, {5, 9, true}} {
+		b.peers[i+1].told, b.peers[i+1].hasTold = c.told, true
+		horizon, known := b.Horizon()
+		require.Equal(t, []any{c.horizon, c.known}, []any{horizon, known})
+	}
+}
