@@ -60,6 +60,9 @@ func TestPBFTWithstandsRandomSchedules(t *testing.T) {
 
 // Schedules that random search has once found, shrunk, for a bug that is mended.
 func TestFoundSchedules(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	files, err := filepath.Glob("testdata/found/*.json")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
@@ -126,6 +129,9 @@ func TestCarelessQuorumsAreFoundReplayedAndShrunk(t *testing.T) {
 // Priorities leave correct protocols alone, decide what happens, and are replayed by
 // the seed and by the file.
 func TestPrioritiesOfPBFT(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	c := simCatalog()
 	sp, err := NewSpace(c, "pbft", "pctcp")
 	require.NoError(t, err)

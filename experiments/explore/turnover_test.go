@@ -27,6 +27,9 @@ func TestMembersChangeInRandomSchedules(t *testing.T) {
 
 // A change of the members meets the worst moments. It takes effect, and the cluster goes on.
 func TestChangesAtBadMoments(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	t.Run("pbft", func(t *testing.T) { badMoments(t, "options.view_change_timeout=20ms", "protocol=pbft") })
 	t.Run("rbft", func(t *testing.T) {
 		badMoments(t, "options.new_view_timeout=20ms", "protocol=rbft", "workload.outstanding=4", "workload.think=12ms")
