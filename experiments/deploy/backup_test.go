@@ -23,7 +23,7 @@ import (
 // the other's replicas.
 func TestBackupAndRestore(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs other processes only")
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	program := daemon(t)
 	for _, tc := range []struct{ name, protocol, app string }{
@@ -135,7 +135,7 @@ func TestNoBackup(t *testing.T) {
 // Clusters of earlier releases have no process for backups. There the process of the load takes them, while nobody loads the cluster.
 func TestBackupOfAnEarlierCluster(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs other processes only")
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	program, catalog := daemon(t), run.Catalog()
 	c := newCluster(t, "never", "clients=4", "window={warmup: 0s, measure: 200ms, cooldown: 0s}")
@@ -158,7 +158,7 @@ func TestBackupOfAnEarlierCluster(t *testing.T) {
 // Whoever knows the first members of a cluster can check what later ones signed.
 func TestBackupByLaterMembers(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs other processes only")
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	program, catalog := daemon(t), run.Catalog()
 	c := newCluster(t, "never", "clients=4", "window={warmup: 0s, measure: 200ms, cooldown: 0s}")

@@ -66,7 +66,7 @@ func (c *Cluster) rotate(t testing.TB) {
 // its version is raised, and it shrinks to four. No acknowledged operation is lost, and none is executed twice. Clients that slept all the while go on.
 func TestMembersComeAndGo(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs other processes only")
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	for _, protocol := range []string{"pbft", "rbft"} {
 		t.Run(protocol, func(t *testing.T) { comeAndGo(t, protocol) })
@@ -118,7 +118,7 @@ func comeAndGo(t *testing.T, protocol string) {
 // Members that fail only by crashing change likewise. Of three nobody can leave before another one has joined.
 func TestMembersThatOnlyCrashComeAndGo(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs other processes only")
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=4", "protocol=etcd-raft")
@@ -160,7 +160,7 @@ func (c *Cluster) survive(t *testing.T, program string) {
 // A cluster that shrank to fewer members than it began with starts again after a power cut: nobody waits for those who have left.
 func TestAShrunkClusterStarts(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs other processes only")
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=1", "f=2")
@@ -185,7 +185,7 @@ func TestAShrunkClusterStarts(t *testing.T) {
 // A client that knows the founders only, and slept while all of them left, finds the members in the file that the changes left.
 func TestAClientSleeps(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs other processes only")
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=1")
@@ -223,7 +223,7 @@ func (l *sleeper) Completed(i int, c protocols.Completion) {
 // A cluster of a release without administrators gets one while it runs. Nobody can change its members before.
 func TestAppointAnAdministrator(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs other processes only")
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=1")
@@ -270,7 +270,7 @@ func TestAppointAnAdministrator(t *testing.T) {
 // The time of a scenario's ledger goes on, too, when none of the replicas is left whose clocks its genesis names.
 func TestLedgerTimeOutlivesTheFounders(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs other processes only")
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	program := daemon(t)
 	c := newCluster(t, "always", "workload.app=market", "workload.keys=16", "clients=8", "window.warmup=500ms", "window.measure=2s", "workload.options.epochs=60")

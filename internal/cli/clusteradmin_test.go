@@ -21,7 +21,7 @@ import (
 // and lets one member in however often it is given.
 func TestTwoOfThreeAdministrators(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs other processes only")
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	edgebft, dir := binary(t), t.TempDir()
 	run := func(code int, line string) string { // returns the results, or the complaint

@@ -104,7 +104,7 @@ func expressions(t *testing.T) (list []string) {
 // A cluster under load is watched from the terminal and by the real Prometheus.
 func TestWatch(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs other processes only")
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	edgebft, dir := binary(t), filepath.Join(t.TempDir(), "edge")
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)

@@ -235,7 +235,7 @@ func until(t *testing.T, ctx context.Context, otherwise string, done func() bool
 // for byte.
 func TestSlurmArray(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs other processes only")
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
