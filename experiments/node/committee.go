@@ -22,9 +22,14 @@ const (
 	RulesSetting = "rules"
 )
 
-// seatedRules are the latest rules of a ledger that every program knows which speaks version epoch.Seated. Members vouch for versions, not for
+// rulesOf returns the latest rules of a ledger that every program knows which speaks a version. Members vouch for versions, not for
 // rules, so later rules need a later version.
-const seatedRules = 3
+func rulesOf(version uint32) int64 {
+	if version < epoch.Extended {
+		return 3
+	}
+	return 4
+}
 
 // Committee returns the validators of the marketplace in the epoch of a record. It is nil as long as they are those of the genesis, and for
 // applications that have none.
@@ -34,7 +39,7 @@ func (x *System) Committee(r *epoch.Record) *market.Committee {
 		return nil
 	}
 	rules, _ := r.Setting(epoch.AppSetting(RulesSetting))
-	c := &market.Committee{Epoch: r.Epoch, F: int(r.F), Rules: uint8(min(max(rules, x.cluster.Restored.Rules), seatedRules))}
+	c := &market.Committee{Epoch: r.Epoch, F: int(r.F), Rules: uint8(max(min(rules, rulesOf(r.Version)), x.cluster.Restored.Rules))}
 	for _, m := range r.Members {
 		seat := market.Seat{Replica: uint16(m.ID), Key: market.Key(m.Verify), Account: x.Account(r, m.ID)}
 		if x.keepsClock(m.ID, m.Verify) {

@@ -13,5 +13,6 @@ import (
 
 // Whoever adds rules adds a version for them. Otherwise replicas of two releases would say that they are ready, and execute differently.
 func TestRulesComeWithAVersion(t *testing.T) {
-	require.Equal(t, [2]int{epoch.Seated, seatedRules}, [2]int{epoch.Newest, market.LatestRules})
+	require.Equal(t, []int64{3, 4}, []int64{rulesOf(epoch.Seated), rulesOf(epoch.Extended)})
+	require.EqualValues(t, market.LatestRules, rulesOf(epoch.Newest))
 }

@@ -29,8 +29,10 @@ const (
 	// Seated is the version from which on the application is told who the members are (Options.Prepare), records have settings
 	// for it, and signatures are judged by the rule auth.Batch.
 	Seated = 2
+	// Extended adds nothing to this package. Members that speak it know more settings of their application: the marketplace's tier 2.
+	Extended = 3
 	// Newest is the newest version that this release speaks.
-	Newest = Seated
+	Newest = Extended
 )
 
 // MaxAdministrators bounds the administrators of a record.

@@ -56,7 +56,7 @@ type Record interface{ fields(c *codec) }
 
 // DecodeRecord reads the body of an answer into a record of the kind asked for:
 // *Account, *Device, *Auction, *Service, *Judgement, *Channel, *Topic, *Grant,
-// *Anchor, *Bid, *Model, *Offer, *Clock, *Readings, *Ownership or *Totals.
+// *Anchor, *Bid, *Model, *Offer, *Clock, *Readings, *Ownership, *Totals, or a row of tier 2.
 func DecodeRecord(body []byte, into Record) error {
 	c := codec{b: body}
 	into.fields(&c)
@@ -101,6 +101,8 @@ var tableOf = [...]byte{
 	QueryAccount: 0x01, QueryDevice: 0x03, QueryAuction: 0x05, QueryService: 0x09, QueryVerdict: 0x0B, QueryChannel: 0x0D,
 	QueryTopic: 0x08, QueryGrant: 0x07, QueryAnchor: 0x0E, QueryBid: 0x06,
 	QueryModel: 0x02, QueryOffer: 0x0A, QueryClock: 0x19, QueryReadings: 0x1A,
+	QueryAnnounced: 0x1C, QueryInstalled: 0x1D, QueryFeature: 0x1D, QueryParcel: 0x0F, QueryParcelEvent: 0x0F, QueryShipment: 0x10,
+	QueryTariff: 0x11, QuerySession: 0x12, QuerySlot: 0x13, QueryOrder: 0x14, QueryCover: 0x1E,
 }
 
 // table is where the record of a kind of read stands, 0 if the kind reads something else.

@@ -47,6 +47,12 @@ type countersigned interface{ counterparty() uint64 }
 
 func (p *OwnershipTransfer) counterparty() uint64 { return p.To }
 
+// partnered is a payload that an account beside the sender may or must sign, in RoleCounterparty. Its rule says which account.
+type partnered interface{ partner() (may, must bool) }
+
+// withPartner are the roles of a transaction that its partner has signed.
+var withPartner = []Role{RoleSender, RoleCounterparty}
+
 // innerSigned is a payload that carries signatures of its own.
 type innerSigned interface {
 	innerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck
@@ -65,9 +71,11 @@ func newRule[P any, PP interface {
 	}
 }
 
+// tier2Rules is the version of the rules that brought tier 2.
+const tier2Rules = 4
+
 // rules is the one table that everything about a transaction type follows from.
-// Codes of tier 2 have no row: they give 101. It is filled by init, because what
-// it refers to refers back to it.
+// It is filled by init, because what it refers to refers back to it.
 var rules [256]*rule
 
 func init() {
@@ -120,16 +128,35 @@ func init() {
 	add(TypeChannelClaim, newRule("ChannelClaim", (*State).channelClaim, self).or(ErrChannelState, ErrWrongParty, ErrPromise))
 	add(TypeChannelStartSettle, newRule("ChannelStartSettle", (*State).channelStartSettle, self).or(ErrChannelState, ErrWrongParty))
 	add(TypeChannelSettle, newRule("ChannelSettle", (*State).channelSettle, self).or(ErrChannelState, ErrTooEarly))
+
+	tier2 := func(t Type, r *rule) { add(t, r.of(tier2Rules)) }
+	tier2(TypeFirmwareAnnounce, newRule("FirmwareAnnounce", (*State).firmwareAnnounce, self).or(ErrRole, ErrModel, ErrFirmwareVersion))
+	tier2(TypeFirmwareAck, newRule("FirmwareAck", (*State).firmwareAck, self).or(ErrDeviceUnknown, ErrRole, ErrFirmwareHash))
+	tier2(TypeFeatureUnlock, newRule("FeatureUnlock", (*State).featureUnlock, self).or(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrFunds))
+	tier2(TypeEpcisAnchor, newRule("EpcisAnchor", (*State).epcisAnchor, self).or(ErrDuplicateEvent, ErrCustody, ErrUnknownRecipient))
+	tier2(TypeShipmentEscrow, newRule("ShipmentEscrow", (*State).shipmentEscrow, self).or(ErrPurchaseOrder, ErrUnknownRecipient, ErrFunds, ErrLimit))
+	tier2(TypeTariffPut, newRule("TariffPut", (*State).tariffPut, self).or(ErrDeviceUnknown, ErrNotOwner))
+	tier2(TypeSessionReserve, newRule("SessionReserve", (*State).sessionReserve, self).or(ErrNotCheckedIn, ErrEVSEBusy, ErrTariffChanged, ErrTimestamp, ErrEscrow, ErrFunds, ErrLimit))
+	tier2(TypeSessionStart, newRule("SessionStart", (*State).sessionStart, self).or(ErrSessionState, ErrRole))
+	tier2(TypeSessionStop, newRule("SessionStop", (*State).sessionStop, self).or(ErrSessionState, ErrRole, ErrMeter))
+	tier2(TypeSessionExpire, newRule("SessionExpire", (*State).sessionExpire, self).or(ErrSessionState))
+	tier2(TypeSlotOpen, newRule("SlotOpen", (*State).slotOpen, self).or(ErrRole, ErrSlotExists, ErrGate, ErrPriceBand, ErrLimit))
+	tier2(TypeEnergyOrder, newRule("EnergyOrder", (*State).energyOrder, self).or(ErrGate, ErrPriceBand, ErrFunds, ErrLimit))
+	tier2(TypeSlotClear, newRule("SlotClear", (*State).slotClear, self).or(ErrCleared, ErrGate))
+	tier2(TypeMeterDeliver, newRule("MeterDeliver", (*State).meterDeliver, self).or(ErrEnergyMeter))
+	tier2(TypeCoverOpen, newRule("CoverOpen", (*State).coverOpen, self).or(ErrDeviceUnknown, ErrRevoked, ErrUnknownRecipient, ErrFunds, ErrLimit))
+	tier2(TypeCoverPay, newRule("CoverPay", (*State).coverPay, self).or(ErrCoverState, ErrWrongParty, ErrRevoked, ErrUnits, ErrFunds))
+	tier2(TypeCoverClose, newRule("CoverClose", (*State).coverClose, self).or(ErrCoverState, ErrWrongParty))
 }
 
-// parse decodes op into the scratch transaction. The payload returned is scratch
+// parse decodes op, for a position in the order, into the scratch transaction. The payload returned is scratch
 // as well.
-func (s *State) parse(op []byte) (Payload, *rule) {
+func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 	if len(op) > MaxTx || !s.tx.decode(op) {
 		return nil, nil
 	}
 	r := rules[s.tx.Type]
-	if r == nil || r.since > s.rules() {
+	if r == nil || r.since > s.rules() || r.since == tier2Rules && s.paramAt(Tier, position) < 2 {
 		return nil, nil
 	}
 	p := s.scratch[s.tx.Type]
@@ -148,7 +175,7 @@ func (s *State) parse(op []byte) (Payload, *rule) {
 
 // Apply implements protocols.Application. The result is the u16 result code,
 // followed, for some types, by what came of it: the account handle, the id of the
-// auction, topic, service or channel, the list of codes of a batch. An operation made by
+// auction, topic, service, channel, session or cover, the list of codes of a batch. An operation made by
 // NewRead results in the answer to its query.
 func (s *State) Apply(op []byte, verify protocols.Verify) []byte {
 	s.version++
@@ -174,7 +201,7 @@ func (s *State) execute(op []byte, verify protocols.Verify) Code {
 		return ErrEncoding
 	}
 	s.step = 2 * s.version
-	p, r := s.parse(op)
+	p, r := s.parse(op, s.position())
 	if r == nil {
 		return ErrEncoding
 	}
@@ -288,10 +315,16 @@ func (s *State) complete(p Payload, r *rule) bool {
 		}
 		return own && len(x.Signatures) >= s.config.adminsMin && len(x.Signatures) <= s.config.admins
 	}
-	if len(x.Signatures) != len(r.roles) {
+	roles := r.roles
+	if q, ok := p.(partnered); ok {
+		if may, must := q.partner(); must || may && len(x.Signatures) > 1 {
+			roles = withPartner
+		}
+	}
+	if len(x.Signatures) != len(roles) {
 		return false
 	}
-	for i, role := range r.roles {
+	for i, role := range roles {
 		g := &x.Signatures[i]
 		if g.Role != role {
 			return false
@@ -302,7 +335,7 @@ func (s *State) complete(p Payload, r *rule) bool {
 				return false
 			}
 		case RoleCounterparty:
-			if g.Signer != p.(countersigned).counterparty() {
+			if c, named := p.(countersigned); named && g.Signer != c.counterparty() {
 				return false
 			}
 		}
@@ -341,7 +374,7 @@ func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
 	if s.broken != nil {
 		return dst
 	}
-	p, r := s.parse(op)
+	p, r := s.parse(op, s.position()+1)
 	if r == nil || s.tx.Version != Version || s.tx.Chain != s.config.chain {
 		return dst
 	}

@@ -36,6 +36,10 @@ func chanceEdits(rules uint8) []func(*Genesis) {
 			// Some belong to the organisations on which they would judge.
 			withOrgs(map[string]string{"p3": "auditor", "v5": "p1", "v4": "bob"})(g)
 		}
+		if rules >= tier2Rules {
+			g.Params = append(g.Params, GenesisParam{ReserveMS, 800}, GenesisParam{SessionMS, 600}, GenesisParam{EVDispute, 500})
+			withTier2(g)
+		}
 		withTEE(g)
 	}}
 }
@@ -50,6 +54,9 @@ func newChance(t testing.TB, seed uint64) *chance {
 	c := &chance{kit: k, r: rand.New(rand.NewPCG(seed, 7)), seed: make(map[uint64][32]byte), keys: make(map[Key][32]byte)}
 	for _, a := range kitAccounts {
 		c.accs = append(c.accs, a.id)
+		c.seed[a.id] = seedOf(a.name)
+	}
+	for _, a := range tier2Accounts {
 		c.seed[a.id] = seedOf(a.name)
 	}
 	for r := range uint64(4) {
@@ -173,13 +180,21 @@ func (c *chance) fresh() []byte {
 	if c.s.rules() > 1 && c.n(8) == 0 {
 		kind = 35
 	}
+	if c.s.rules() >= tier2Rules && c.n(5) < 2 {
+		kind = 36
+	}
 	switch kind {
+	case 36:
+		sender, p, co = c.tier2()
 	case 35:
 		sender, p, co = c.newer()
 	case 0, 1, 2:
 		step := uint64(50)
 		if c.n(30) == 0 {
 			step = 1500 // more comes due than one tick may run
+		}
+		if c.s.rules() >= tier2Rules && c.n(150) == 0 {
+			step = 2 * minuteMS // covers are paid by the minute
 		}
 		return c.tick(now + 1 + c.u(step))
 	case 6:

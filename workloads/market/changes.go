@@ -16,6 +16,18 @@ type Watcher struct {
 	Offer     func(service ID, provider uint64, before, now *Offer)
 	Judgement func(service ID, epoch uint32, before, now *Judgement)
 	Channel   func(id ID, before, now *Channel)
+
+	Announced   func(model ID, before, now *Firmware)
+	Installed   func(device ID, before, now *Firmware)
+	Feature     func(device ID, number uint64, before, now *Feature)
+	Parcel      func(id ID, before, now *Parcel)
+	ParcelEvent func(parcel ID, number uint64, before, now *ParcelEvent)
+	Shipment    func(parcel ID, before, now *Shipment)
+	Tariff      func(station ID, before, now *Tariff)
+	Session     func(id ID, before, now *Session)
+	Slot        func(id ID, before, now *Slot)
+	Order       func(slot ID, account uint64, before, now *Order)
+	Cover       func(id ID, before, now *Cover)
 }
 
 // Changes tells w of the rows that operations after a version changed, table by table, in the order
@@ -34,6 +46,17 @@ func (s *State) Changes(since uint64, w *Watcher) {
 	tell(s.offers, step, parties(w.Offer))
 	tell(s.verdicts, step, epochs(w.Judgement))
 	tell(s.channels, step, w.Channel)
+	tell(s.announced, step, w.Announced)
+	tell(s.installed, step, w.Installed)
+	tell(s.features, step, parties(w.Feature))
+	tell(s.parcels, step, w.Parcel)
+	tell(s.events, step, parties(w.ParcelEvent))
+	tell(s.shipments, step, w.Shipment)
+	tell(s.tariffs, step, w.Tariff)
+	tell(s.sessions, step, w.Session)
+	tell(s.slots, step, w.Slot)
+	tell(s.orders, step, parties(w.Order))
+	tell(s.covers, step, w.Cover)
 }
 
 // Rows tells w of all rows as new ones, table by table, by ascending key.
@@ -49,6 +72,17 @@ func (s *State) Rows(w *Watcher) {
 	eachRow(s.offers, parties(w.Offer))
 	eachRow(s.verdicts, epochs(w.Judgement))
 	eachRow(s.channels, w.Channel)
+	eachRow(s.announced, w.Announced)
+	eachRow(s.installed, w.Installed)
+	eachRow(s.features, parties(w.Feature))
+	eachRow(s.parcels, w.Parcel)
+	eachRow(s.events, parties(w.ParcelEvent))
+	eachRow(s.shipments, w.Shipment)
+	eachRow(s.tariffs, w.Tariff)
+	eachRow(s.sessions, w.Session)
+	eachRow(s.slots, w.Slot)
+	eachRow(s.orders, parties(w.Order))
+	eachRow(s.covers, w.Cover)
 }
 
 func parties[V any](f func(ID, uint64, *V, *V)) func(partyKey, *V, *V) {

@@ -70,6 +70,13 @@ func (s *State) unschedule(deadline uint64, kind ExpiryKind, id ID) {
 	s.expiry.del(expiryKey{deadline, kind, id})
 }
 
+// postpone moves the one entry that an object of tier 2 has in the queue; due is where the object keeps its time.
+func (s *State) postpone(due *uint64, to uint64, kind ExpiryKind, id ID) {
+	s.unschedule(*due, kind, id)
+	*due = to
+	s.schedule(to, kind, id)
+}
+
 // drain runs due actions in the order (deadline, kind, id), at most ExpiryBatch of
 // them; the rest waits for the next tick.
 func (s *State) drain() {
@@ -103,6 +110,16 @@ func (s *State) drain() {
 			s.beaconEdge(k.deadline)
 		case ExpirePrune:
 			s.prune(k.id)
+		case ExpireSession:
+			s.sessionDue(k.id)
+		case ExpireSlot:
+			s.slotDue(k.id)
+		case ExpirePurchaseOrder:
+			s.shipmentDue(k.id)
+		case ExpireParcel:
+			s.parcelDue(k.id)
+		case ExpireCover:
+			s.coverDue(k.id)
 		case ExpireRekey:
 			if acc, ok := accountOfID(k.id); ok {
 				s.nextKeyDue(acc)

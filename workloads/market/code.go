@@ -108,6 +108,7 @@ const (
 	ErrTopicKind     Code = 801
 	ErrUnits         Code = 802
 	ErrMaximumTotal  Code = 803
+	ErrCoverState    Code = 901
 )
 
 var codeNames = map[Code]string{
@@ -136,7 +137,7 @@ var codeNames = map[Code]string{
 	ErrTooEarly: "too early", ErrEVSEBusy: "EVSE busy", ErrTariffChanged: "tariff changed",
 	ErrSessionState: "session state", ErrMeter: "meter", ErrSlotExists: "slot exists", ErrGate: "gate",
 	ErrPriceBand: "price band or duplicate order", ErrCleared: "cleared", ErrEnergyMeter: "energy meter",
-	ErrTopicKind: "topic kind", ErrUnits: "units", ErrMaximumTotal: "maximum total",
+	ErrTopicKind: "topic kind", ErrUnits: "units", ErrMaximumTotal: "maximum total", ErrCoverState: "cover state",
 }
 
 // String returns number and name, "303 wrong phase".

@@ -88,6 +88,12 @@ func (c *codec) u64(v *uint64) {
 	}
 }
 
+func (c *codec) i16(v *int16) {
+	u := uint16(*v)
+	c.u16(&u)
+	*v = int16(u)
+}
+
 func (c *codec) i32(v *int32) {
 	u := uint32(*v)
 	c.u32(&u)

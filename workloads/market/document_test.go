@@ -39,7 +39,7 @@ func wireType(t reflect.Type) string {
 		return "[" + wireType(t.Elem()) + "]"
 	case reflect.Struct:
 		return wireFields(t)
-	case reflect.Int32, reflect.Int64:
+	case reflect.Int16, reflect.Int32, reflect.Int64:
 		return fmt.Sprint("i", t.Bits())
 	}
 	return fmt.Sprint("u", t.Bits())
@@ -129,7 +129,7 @@ func ones(t reflect.Type) any {
 		for i := range v.Len() {
 			v.Index(i).SetUint(1)
 		}
-	case reflect.Int32, reflect.Int64:
+	case reflect.Int16, reflect.Int32, reflect.Int64:
 		v.SetInt(-1)
 	default:
 		v.SetUint(1<<t.Bits() - 1)

@@ -27,6 +27,9 @@ const (
 	domainLink    = "BFTMKT/link/v1"
 	domainTEE     = "BFTMKT/tee/v1"
 	domainBroker  = "BFTMKT/broker/v1"
+	domainSession = "BFTMKT/session/v1"
+	domainCover   = "BFTMKT/cover/v1"
+	domainEvent   = "BFTMKT/event/v1"
 	// domainReading heads the hash chain of a device's readings.
 	domainReading = "BFTMKT/reading/v1"
 )
@@ -85,6 +88,22 @@ func TopicID(chain uint32, device ID, topic Hash) ID {
 // ServiceID of the service that this transaction posts.
 func ServiceID(chain uint32, sender, nonce uint64) ID {
 	return under(domainService).u32(chain).u64(sender).u64(nonce).id()
+}
+
+// SessionID of the charging session that this transaction reserves.
+func SessionID(chain uint32, sender, nonce uint64) ID {
+	return under(domainSession).u32(chain).u64(sender).u64(nonce).id()
+}
+
+// CoverID of the cover that this transaction opens.
+func CoverID(chain uint32, sender, nonce uint64) ID {
+	return under(domainCover).u32(chain).u64(sender).u64(nonce).id()
+}
+
+// NextEvent is the value of a parcel's chain after one more event. The chain begins with zero.
+func NextEvent(prev Hash, parcel ID, e *ParcelEvent) Hash {
+	return under(domainEvent).bytes(parcel[:]).bytes(prev[:]).u64(e.Party).u16(uint16(e.BizStep)).u16(e.Disposition).
+		bytes(e.EventHash[:]).u64(e.ReadPoint).u64(e.EventTime).u64(e.Time).hash()
 }
 
 // DeviceID is the head of the hash of the device's public key, without a domain.

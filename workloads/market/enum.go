@@ -184,6 +184,8 @@ const (
 	ExpireBeaconEpoch
 	ExpirePrune
 	ExpireRekey
+	ExpireParcel
+	ExpireCover
 )
 
 // Type is the code of a transaction.
@@ -233,4 +235,25 @@ const (
 	TypeChannelClaim       Type = 0x52
 	TypeChannelStartSettle Type = 0x53
 	TypeChannelSettle      Type = 0x54
+)
+
+// Transaction codes of tier 2. They need version 4 of the rules, and the parameter Tier at 2.
+const (
+	TypeFirmwareAnnounce Type = 0x16
+	TypeFirmwareAck      Type = 0x17
+	TypeFeatureUnlock    Type = 0x18
+	TypeEpcisAnchor      Type = 0x22
+	TypeShipmentEscrow   Type = 0x23
+	TypeTariffPut        Type = 0x60
+	TypeSessionReserve   Type = 0x61
+	TypeSessionStart     Type = 0x62
+	TypeSessionStop      Type = 0x63
+	TypeSessionExpire    Type = 0x64
+	TypeSlotOpen         Type = 0x70
+	TypeEnergyOrder      Type = 0x71
+	TypeSlotClear        Type = 0x72
+	TypeMeterDeliver     Type = 0x73
+	TypeCoverOpen        Type = 0x80
+	TypeCoverPay         Type = 0x81
+	TypeCoverClose       Type = 0x82
 )

@@ -189,7 +189,7 @@ func TestPayloadErrors(t *testing.T) {
 		require.Error(t, err, "%s %x", bad.t, bad.b)
 	}
 	require.Equal(t, "Transfer", TypeTransfer.String())
-	require.Equal(t, "Type(0x60)", Type(0x60).String())
-	require.Len(t, Types(), 42)
+	require.Equal(t, "Type(0x6f)", Type(0x6F).String())
+	require.Len(t, Types(), 59)
 	require.Len(t, typesOf(1), 39)
 }

@@ -273,6 +273,9 @@ func (g *Genesis) place(s *State) error {
 	if g.Rules > 1 { // a ledger of version 1 has no such row
 		s.params.put(paramKey{RulesVersion, 0}, uint64(g.Rules))
 	}
+	if g.Rules >= 4 {
+		s.params.put(paramKey{Tier, 0}, 2)
+	}
 	for _, p := range g.Params {
 		switch err := p.Key.Check(p.Value); {
 		case err != nil:

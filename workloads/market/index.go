@@ -24,6 +24,11 @@ type index struct {
 	fixed    []uint32            // epochs that have a beacon, ascending
 	seated   []uint16            // replicas that have a seat, ascending
 	queue    expiryHeap
+
+	events   map[eventKey]bool // of parcels, by their hashes
+	occupied map[partyKey]ID   // the session that has a connector of a station
+	traders  map[ID][]uint64   // of a slot, ascending
+	covers   map[ID][]ID       // of a device, the live ones, ascending
 }
 
 // reset empties the index.
@@ -37,6 +42,10 @@ func (x *index) reset() {
 	x.sites = make(map[uint32][]ID)
 	x.anchored = make(map[uint32][]uint64)
 	x.params = make([][]uint64, len(paramTable))
+	x.events = make(map[eventKey]bool)
+	x.occupied = make(map[partyKey]ID)
+	x.traders = make(map[ID][]uint64)
+	x.covers = make(map[ID][]ID)
 }
 
 // attach makes the index follow the tables.
@@ -84,6 +93,31 @@ func (x *index) attach(s *State) {
 	s.seats.added = func(k uint16, _ *Seat) { x.seated = insertSorted(x.seated, k) }
 	s.seats.removed = func(k uint16, _ *Seat) { x.seated = removeSorted(x.seated, k) }
 	s.expiry.added = func(k expiryKey, _ *struct{}) { x.queue.push(k, s.expiry) }
+	x.attachTier2(s)
+}
+
+// attachTier2 is the rest of attach. A session that leaves its connector, and a cover that ends, are replaced and not changed.
+func (x *index) attachTier2(s *State) {
+	s.events.added = func(k partyKey, e *ParcelEvent) { x.events[eventKey{k.object, e.EventHash}] = true }
+	s.events.removed = func(k partyKey, e *ParcelEvent) { delete(x.events, eventKey{k.object, e.EventHash}) }
+	s.orders.added = func(k partyKey, _ *Order) { addChild(x.traders, k.object, k.party, cmp.Compare[uint64]) }
+	s.orders.removed = func(k partyKey, _ *Order) { removeChild(x.traders, k.object, k.party, cmp.Compare[uint64]) }
+	s.sessions.added = func(k ID, v *Session) {
+		if v.occupies() {
+			x.occupied[partyKey{v.Station, uint64(v.Connector)}] = k
+		}
+	}
+	s.sessions.removed = func(_ ID, v *Session) {
+		if v.occupies() {
+			delete(x.occupied, partyKey{v.Station, uint64(v.Connector)})
+		}
+	}
+	s.covers.added = func(k ID, v *Cover) {
+		if v.live() {
+			addChild(x.covers, v.Device, k, compareID)
+		}
+	}
+	s.covers.removed = func(k ID, v *Cover) { removeChild(x.covers, v.Device, k, compareID) }
 }
 
 func compareID(a, b ID) int { return bytes.Compare(a[:], b[:]) }

@@ -133,6 +133,11 @@ func accountNamed(name string) uint64 {
 			return a.id
 		}
 	}
+	for _, a := range tier2Accounts {
+		if a.name == name {
+			return a.id
+		}
+	}
 	var r uint64
 	if _, err := fmt.Sscanf(name, "replica%d", &r); err == nil {
 		return r + 1

@@ -30,7 +30,7 @@ func TestTheModelAgrees(t *testing.T) {
 		for seed := range uint64(8) {
 			t.Run(fmt.Sprintf("%s, seed %d", name, seed), func(t *testing.T) {
 				t.Parallel()
-				judge, err := model.NewJudge(market.ChanceGenesis(uint8(1+seed%market.LatestRules), c.params...))
+				judge, err := model.NewJudge(market.ChanceGenesis(uint8(1+seed%3), c.params...))
 				require.NoError(t, err)
 				w := market.NewChance(t, 1000+seed, c.grid, judge.State)
 				for range 2500 {

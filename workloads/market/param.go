@@ -18,7 +18,7 @@ type Param uint16
 //
 // Not all are rules of the ledger. TickPeriod, GrantTerm (under version 1), DefaultHystBps,
 // ChannelSettleMS and ChannelDepositFactor are what clients start from, replicated so
-// that all start from the same. SecondAuditBps and EVDispute belong to parts that are
+// that all start from the same. SecondAuditBps belongs to a part that is
 // not built yet. Setting one of these changes no transaction's outcome.
 const (
 	TickPeriod Param = iota + 1
@@ -79,12 +79,23 @@ const (
 	AuctionMS
 	// RekeyMS is how long an account has to object to the new key that a registrar gives it.
 	RekeyMS
+)
 
-	lastParam = RekeyMS
+// Parameters that version 4 of the rules has brought.
+const (
+	// Tier is 2 where the transactions of tier 2 are taken. A ledger that begins with version 4 has that unless its genesis says 1.
+	// One that was raised to it has 1, until the administrators set 2 from a position on. They cannot set 1.
+	Tier Param = RekeyMS + 1 + iota
+	// ReserveMS is for how long a connector may be reserved.
+	ReserveMS
+	// SessionMS is how long charging may take.
+	SessionMS
+
+	lastParam = SessionMS
 )
 
 // LatestRules is the greatest version of the rules that there is.
-const LatestRules = 3
+const LatestRules = 4
 
 type paramRow struct {
 	key           Param
@@ -144,6 +155,9 @@ var paramTable = []paramRow{
 	{ReadingsKept, "readings_kept", 60, 0, maxReadings},
 	{AuctionMS, "auction_ms", 7 * day, 1, math.MaxUint64},
 	{RekeyMS, "rekey_ms", 7 * day, 1, math.MaxUint64},
+	{Tier, "tier", 1, 1, 2},
+	{ReserveMS, "reserve_ms", hourMS, 1, math.MaxUint64},
+	{SessionMS, "session_ms", day, 1, math.MaxUint64},
 }
 
 // Params returns the keys of all parameters in ascending order, those of all versions of the rules.
@@ -167,7 +181,10 @@ func (p Param) row() *paramRow {
 
 // since is the version of the rules that brought the parameter.
 func (p Param) since() uint64 {
-	if p > QMode {
+	switch {
+	case p >= Tier:
+		return 4
+	case p > QMode:
 		return 2
 	}
 	return 1

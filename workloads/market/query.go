@@ -10,34 +10,45 @@ import (
 // QueryKind says what a read asks for.
 type QueryKind uint8
 
-// Reads. QueryProof added to a kind that reads one record, that is up to QueryBid and from
-// QueryModel to QueryReadings, asks for it together with a proof against the root. In the order
-// (see NewRead) those behind QuerySample are answered from version 2 of the rules on.
+// Reads. QueryProof added to a kind that reads one record, that is up to QueryBid, from
+// QueryModel to QueryReadings and from QueryAnnounced on, asks for it together with a proof against the root. In the order
+// (see NewRead) those behind QuerySample are answered from version 2 of the rules on, and those behind QueryAccountOf from version 4 on.
 const (
-	QueryAccount    QueryKind = iota + 1 // account u64
-	QueryDevice                          // id
-	QueryAuction                         // id
-	QueryService                         // id
-	QueryVerdict                         // service id, epoch u32
-	QueryChannel                         // id
-	QueryTopic                           // id
-	QueryGrant                           // device or topic id, consumer u64
-	QueryAnchor                          // site u32, slot u64
-	QueryBid                             // auction id, bidder u64
-	QueryOwnerChain                      // device id
-	QueryDevices                         // DeviceFilter
-	QueryBids                            // auction id, after which bidder u64
-	QueryGrants                          // consumer u64, after which object id
-	QueryAccess                          // topic id, consumer u64, time u64
-	QueryParams                          // nothing
-	QueryTotals                          // nothing
-	QueryRoot                            // nothing
-	QuerySample                          // service id, epoch u32
-	QueryModel                           // id
-	QueryOffer                           // service id, provider u64
-	QueryClock                           // nothing
-	QueryReadings                        // device id; the last readings
-	QueryAccountOf                       // key; the answer is the account's handle and the account
+	QueryAccount     QueryKind = iota + 1 // account u64
+	QueryDevice                           // id
+	QueryAuction                          // id
+	QueryService                          // id
+	QueryVerdict                          // service id, epoch u32
+	QueryChannel                          // id
+	QueryTopic                            // id
+	QueryGrant                            // device or topic id, consumer u64
+	QueryAnchor                           // site u32, slot u64
+	QueryBid                              // auction id, bidder u64
+	QueryOwnerChain                       // device id
+	QueryDevices                          // DeviceFilter
+	QueryBids                             // auction id, after which bidder u64
+	QueryGrants                           // consumer u64, after which object id
+	QueryAccess                           // topic id, consumer u64, time u64
+	QueryParams                           // nothing
+	QueryTotals                           // nothing
+	QueryRoot                             // nothing
+	QuerySample                           // service id, epoch u32
+	QueryModel                            // id
+	QueryOffer                            // service id, provider u64
+	QueryClock                            // nothing
+	QueryReadings                         // device id; the last readings
+	QueryAccountOf                        // key; the answer is the account's handle and the account
+	QueryAnnounced                        // model id
+	QueryInstalled                        // device id
+	QueryFeature                          // device id, number u64
+	QueryParcel                           // id
+	QueryParcelEvent                      // parcel id, number u64
+	QueryShipment                         // parcel id
+	QueryTariff                           // station id
+	QuerySession                          // id
+	QuerySlot                             // SlotID
+	QueryOrder                            // SlotID, account u64
+	QueryCover                            // id
 
 	QueryProof QueryKind = 0x80
 )
@@ -160,7 +171,7 @@ func NewRead(query []byte) []byte { return append([]byte(domainRead), query...) 
 func (s *State) read(query []byte) []byte {
 	if len(query) > 0 {
 		kind := QueryKind(query[0])
-		if kind == QueryTotals || kind&^QueryProof > QuerySample && s.rules() < 2 {
+		if kind == QueryTotals || kind&^QueryProof > QuerySample && s.rules() < 2 || kind&^QueryProof > QueryAccountOf && s.rules() < tier2Rules {
 			query = nil
 		}
 	}
@@ -364,6 +375,42 @@ func (s *State) answerRecord(kind QueryKind, prove bool, in, out *codec) uint8 {
 	case QueryReadings:
 		in.id(&id)
 		table, val = find(s.readings, id, (*Readings).fields)
+	case QueryAnnounced:
+		in.id(&id)
+		table, val = find(s.announced, id, (*Firmware).fields)
+	case QueryInstalled:
+		in.id(&id)
+		table, val = find(s.installed, id, (*Firmware).fields)
+	case QueryFeature:
+		in.id(&id)
+		in.u64(&a)
+		table, val = find(s.features, partyKey{id, a}, (*Feature).fields)
+	case QueryParcel:
+		in.id(&id)
+		table, val = find(s.parcels, id, (*Parcel).fields)
+	case QueryParcelEvent:
+		in.id(&id)
+		in.u64(&a)
+		table, val = find(s.events, partyKey{id, a}, (*ParcelEvent).fields)
+	case QueryShipment:
+		in.id(&id)
+		table, val = find(s.shipments, id, (*Shipment).fields)
+	case QueryTariff:
+		in.id(&id)
+		table, val = find(s.tariffs, id, (*Tariff).fields)
+	case QuerySession:
+		in.id(&id)
+		table, val = find(s.sessions, id, (*Session).fields)
+	case QuerySlot:
+		in.id(&id)
+		table, val = find(s.slots, id, (*Slot).fields)
+	case QueryOrder:
+		in.id(&id)
+		in.u64(&a)
+		table, val = find(s.orders, partyKey{id, a}, (*Order).fields)
+	case QueryCover:
+		in.id(&id)
+		table, val = find(s.covers, id, (*Cover).fields)
 	default:
 		return queryUnknown
 	}
@@ -405,6 +452,16 @@ type Totals struct {
 	Accounts uint64
 	Devices  uint64
 	Now      uint64
+	// Tier2 are the pots from PotSessions on. They are encoded only if one holds something.
+	Tier2 [allPots - numPots]uint64
+}
+
+// Pot returns what is in a pot of either tier.
+func (t *Totals) Pot(p Pot) uint64 {
+	if p < numPots {
+		return t.Pots[p]
+	}
+	return t.Tier2[p-numPots]
 }
 
 func (t *Totals) fields(c *codec) {
@@ -417,6 +474,18 @@ func (t *Totals) fields(c *codec) {
 	c.u64(&t.Accounts)
 	c.u64(&t.Devices)
 	c.u64(&t.Now)
+	var none [len(t.Tier2)]uint64
+	if !c.enc {
+		t.Tier2 = none
+	}
+	if c.enc && t.Tier2 != none || !c.enc && c.off < len(c.b) {
+		for i := range t.Tier2 {
+			c.u64(&t.Tier2[i])
+		}
+		if t.Tier2 == none {
+			c.fail()
+		}
+	}
 }
 
 // Totals adds everything up; it looks at every account.
@@ -431,6 +500,9 @@ func (s *State) Totals() Totals {
 	}
 	for p := range numPots {
 		t.Pots[p] = s.Pot(p)
+	}
+	for i := range t.Tier2 {
+		t.Tier2[i] = s.Pot(numPots + Pot(i))
 	}
 	return t
 }

@@ -4,6 +4,7 @@ package market
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
 	"slices"
@@ -16,14 +17,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-var randomTxs = flag.Int("market.random", 100_000, "random transactions in TestRandomTransactions")
+var (
+	randomTxs   = flag.Int("market.random", 100_000, "random transactions in TestRandomTransactions")
+	randomRules = flag.Uint("market.rules", 0, "the version of the rules in all of its worlds; 0 takes them in turn")
+)
 
 // TestRandomTransactions checks everything after every transaction: the invariants, that
 // one refused left nothing but nonce and fee, and that its code is one that its type
 // declares. It wants every kind of transaction to succeed and to fail, and in the end
 // replays everything from genesis. The long run is
 //
-//	go test ./workloads/market -run TestRandomTransactions -market.random 1000000
+//	go test ./workloads/market -run TestRandomTransactions -market.random 1000000 -market.rules 4
 func TestRandomTransactions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
@@ -36,7 +40,10 @@ func TestRandomTransactions(t *testing.T) {
 		for seed := range uint64((*randomTxs + leg - 1) / leg) {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				version := uint8(1 + seed%LatestRules)
+				version := uint8(min(1+seed%(LatestRules+2), LatestRules)) // half of the worlds have all tiers
+				if *randomRules != 0 {
+					version = uint8(*randomRules)
+				}
 				c := newChance(ruled{t, version}, seed+1)
 				log := make([][]byte, 0, leg)
 				got := make([]Code, 0, leg)
@@ -86,7 +93,7 @@ func TestRandomTransactions(t *testing.T) {
 	if *randomTxs < 50_000 || t.Failed() {
 		return
 	}
-	for _, typ := range Types() {
+	for _, typ := range typesOf(cmp.Or(uint64(*randomRules), LatestRules)) {
 		require.NotZero(t, done[typ], "%s never succeeded", typ)
 		require.NotZero(t, refused[typ], "%s was never refused", typ)
 	}
@@ -189,6 +196,7 @@ func indices(s *State) map[string]any {
 	}
 	return map[string]any{
 		"keys": s.index.byKey, "voters": append([]uint64{}, s.index.voters...), "classes": classes, "bidders": s.index.bidders,
+		"events": s.index.events, "occupied": s.index.occupied, "traders": s.index.traders, "covers": s.index.covers,
 		"offerers": s.index.offerers, "granted": s.index.granted, "sites": s.index.sites, "anchored": s.index.anchored, "params": params, "queue": queue, "fixed": append([]uint32{}, s.index.fixed...),
 	}
 }

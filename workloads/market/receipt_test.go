@@ -4,6 +4,7 @@ package market
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -207,7 +208,7 @@ func TestWalletReads(t *testing.T) {
 	require.False(t, a.Found)
 	a, err = DecodeAnswer(k.s.Query(NewQuery(QueryParams)))
 	require.NoError(t, err)
-	require.Len(t, a.Body, 10*len(Params()))
+	require.Len(t, a.Body, 10*slices.Index(Params(), Tier), "those of version 2")
 	_, err = DecodeProven([]byte{byte(QueryTotals | QueryProof)}, k.s.Query(NewQuery(QueryTotals)))
 	require.ErrorContains(t, err, "no proof")
 }

@@ -45,14 +45,17 @@ type refusal struct {
 
 // refusalsUnder are those that a version of the rules has.
 func refusalsUnder(version uint8) []refusal {
-	if version == 1 {
+	switch {
+	case version == 1:
 		return refusals
+	case version < tier2Rules:
+		return slices.Concat(refusals, newerRefusals)
 	}
-	return slices.Concat(refusals, newerRefusals)
+	return slices.Concat(refusals, newerRefusals, tier2Refusals)
 }
 
 // refusals has, for every type of transaction, one that is good (OK) and one for each
-// code with which its rule refuses. With newerRefusals TestRefusals wants it complete.
+// code with which its rule refuses. With those of later versions TestRefusals wants it complete.
 var refusals = []refusal{
 	{OK, opens("registrar", "new")},
 	{ErrRole, opens("alice", "new")},
@@ -727,7 +730,11 @@ func testRefusedEnvelopes(t testing.TB) {
 		refused(ErrVersion, "version", edited(func(a *attempt) { a.e.Version = 2 }))
 		refused(ErrChain, "chain", edited(func(a *attempt) { a.e.Chain++ }))
 		refused(ErrUnknownSigner, "sender", edited(func(a *attempt) { a.e.Sender = 999 }))
-		refused(ErrCoSignature, "somebody else signed as well", edited(func(a *attempt) { a.signers = append(a.signers, a.signer("p3", RoleCounterparty)) }))
+		stranger := a.signer("p3", RoleCounterparty)
+		if may, must := Partner(a.p); may && !must { // its rule looks at who the partner is
+			stranger.Role = RoleOwner
+		}
+		refused(ErrCoSignature, "somebody else signed as well", edited(func(a *attempt) { a.signers = append(a.signers, stranger) }))
 		for i := range a.signers {
 			refused(ErrCoSignature, "a signature is missing", edited(func(a *attempt) { a.signers = slices.Delete(a.signers, i, i+1) }))
 			refused(ErrCoSignature, "a signature is there twice", edited(func(a *attempt) { a.signers = append(a.signers, a.signers[i]) }))

@@ -30,13 +30,22 @@ func (t Type) Roles() []Role {
 	return slices.Clone(r.roles)
 }
 
+// Partner says whether a transaction with this payload may be signed in RoleCounterparty beyond the Roles of its type, and whether it must.
+func Partner(p Payload) (may, must bool) {
+	if q, ok := p.(partnered); ok {
+		return q.partner()
+	}
+	return false, false
+}
+
 // AdminQuorum is how many administrators must sign a ParamSet.
 func (s *State) AdminQuorum() int { return s.config.adminsMin }
 
 // KeyOf returns the key under which a signature of a transaction with this payload must verify; ok is false if its signer is
 // unknown, or has no place in it.
 func (s *State) KeyOf(p Payload, role Role, signer uint64) (key Key, ok bool) {
-	if c, is := p.(countersigned); role == RoleCounterparty && (!is || c.counterparty() != signer) {
+	anybody, _ := Partner(p)
+	if c, is := p.(countersigned); role == RoleCounterparty && !anybody && (!is || c.counterparty() != signer) {
 		return Key{}, false
 	}
 	return s.signerKey(p, &Signature{Role: role, Signer: signer})

@@ -15,7 +15,7 @@ type (
 		hop    uint32
 	}
 	// partyKey is a part of an object that belongs to an account: a bid, a grant,
-	// an offer.
+	// an offer, an order. It numbers the events of a parcel and the features of a device, too.
 	partyKey struct {
 		object ID
 		party  uint64
@@ -42,32 +42,15 @@ type (
 		key Param
 		at  uint64
 	}
+	eventKey struct {
+		parcel ID
+		event  Hash
+	}
 	measureKey struct {
 		service     ID
 		measurement Hash
 	}
 )
-
-// Pot is money that belongs to no account: the two funds and the escrows.
-type Pot uint8
-
-// Pots. KITTY and FEES are funds; each of the others equals the sum over its
-// objects.
-const (
-	Kitty Pot = iota
-	Fees
-	PotBids     // locks of bids
-	PotAwards   // award escrows
-	PotChannels // deposits of channels
-	PotBudgets  // budgets of services
-	PotOffers   // locked stakes of offers
-	PotVotes    // locked stakes of votes
-	numPots
-)
-
-var potNames = [numPots]string{"KITTY", "FEES", "BIDS", "AWARDS", "CHANNELS", "BUDGETS", "OFFERS", "VOTES"}
-
-func (p Pot) String() string { return potNames[min(p, numPots-1)] }
 
 // State is the marketplace: it implements protocols.Application. It is not safe
 // for concurrent use. Make one with New.
@@ -104,8 +87,21 @@ type State struct {
 	enclaves *table[Key, uint64]
 	clock    *table[uint8, Clock]
 	readings *table[ID, Readings]
-	seating  *table[uint8, seating]
-	seats    *table[uint16, Seat]
+
+	announced *table[ID, Firmware]
+	installed *table[ID, Firmware]
+	features  *table[partyKey, Feature]
+	parcels   *table[ID, Parcel]
+	events    *table[partyKey, ParcelEvent]
+	shipments *table[ID, Shipment]
+	tariffs   *table[ID, Tariff]
+	sessions  *table[ID, Session]
+	slots     *table[ID, Slot]
+	orders    *table[partyKey, Order]
+	covers    *table[ID, Cover]
+
+	seating *table[uint8, seating]
+	seats   *table[uint16, Seat]
 
 	committee *Committee // as the host says; no part of the state
 
@@ -179,7 +175,7 @@ func newState(cfg config) *State {
 	s.pots = newTable(s, 0x15, func(c *codec, k *Pot) { potKey(c, k) }, func(c *codec, v *uint64) { c.u64(v) })
 	s.expiry = newTable(s, 0x16, func(c *codec, k *expiryKey) {
 		c.u64(&k.deadline)
-		enum8(c, &k.kind, ExpireAuctionClose, ExpireRekey)
+		enum8(c, &k.kind, ExpireAuctionClose, ExpireCover)
 		c.id(&k.id)
 	}, nothing)
 	s.shares = newTable(s, 0x17, func(c *codec, k *uint16) { c.u16(k) }, func(c *codec, v *Share) { v.fields(c) })
@@ -200,44 +196,44 @@ func newState(cfg config) *State {
 	}, nothing)
 	s.enclaves = newTable(s, 0x18, func(c *codec, k *Key) { c.key(k) }, func(c *codec, v *uint64) { c.u64(v) })
 	s.clock = newTable(s, 0x19, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, func(c *codec, v *Clock) { v.fields(c) })
-	// Tables from here on are of version 2 of the rules, see kept.
+	// Of version 2 of the rules, see kept.
 	s.readings = newTable(s, 0x1A, idKey, func(c *codec, v *Readings) { v.fields(c) })
+	// Of version 4.
+	s.announced = newTable(s, 0x1C, idKey, func(c *codec, v *Firmware) { v.fields(c) })
+	s.installed = newTable(s, 0x1D, idKey, func(c *codec, v *Firmware) { v.fields(c) })
+	s.features = newTable(s, 0x1D, party, func(c *codec, v *Feature) { v.fields(c) })
+	s.parcels = newTable(s, 0x0F, idKey, func(c *codec, v *Parcel) { v.fields(c) })
+	s.events = newTable(s, 0x0F, party, func(c *codec, v *ParcelEvent) { v.fields(c) })
+	s.shipments = newTable(s, 0x10, idKey, func(c *codec, v *Shipment) { v.fields(c) })
+	s.tariffs = newTable(s, 0x11, idKey, func(c *codec, v *Tariff) { v.fields(c) })
+	s.sessions = newTable(s, 0x12, idKey, func(c *codec, v *Session) { v.fields(c) })
+	s.slots = newTable(s, 0x13, idKey, func(c *codec, v *Slot) { v.fields(c) })
+	s.orders = newTable(s, 0x14, party, func(c *codec, v *Order) { v.fields(c) })
+	s.covers = newTable(s, 0x1E, idKey, func(c *codec, v *Cover) { v.fields(c) })
+	// Of all versions.
 	s.seating = newTable(s, 0x1B, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, func(c *codec, v *seating) { v.fields(c) })
 	s.seats = newTable(s, 0x1B, func(c *codec, k *uint16) { c.u16(k) }, func(c *codec, v *Seat) { v.fields(c) })
 	s.index.attach(s)
 	return s
 }
 
-// tablesOf1 is how many tables version 1 of the rules has. Under all versions the last seatTables are empty until there is a Committee.
+// tablesOf1 and tablesOf2 are how many tables these versions of the rules have. Under all versions the last seatTables are empty until there is a Committee.
 const (
 	tablesOf1  = 24
+	tablesOf2  = 25
 	seatTables = 2
 )
 
-// kept are the tables that every snapshot has. Those of version 2 are empty under version 1, whose snapshots do not
+// kept are the tables that every snapshot has. Those of a later version are empty under an earlier one, whose snapshots do not
 // know them.
 func (s *State) kept() []anyTable {
-	if s.rules() < 2 {
+	switch s.rules() {
+	case 1:
 		return s.tables[:tablesOf1]
+	case 2, 3:
+		return s.tables[:tablesOf2]
 	}
 	return s.tables[:len(s.tables)-seatTables]
-}
-
-// potKey is the pot's name; no name is the beginning of another.
-func potKey(c *codec, k *Pot) {
-	if c.enc {
-		c.b = append(c.b, k.String()...)
-		return
-	}
-	for p := range numPots {
-		name := potNames[p]
-		if len(c.b)-c.off >= len(name) && string(c.b[c.off:c.off+len(name)]) == name {
-			c.off += len(name)
-			*k = p
-			return
-		}
-	}
-	c.fail()
 }
 
 // Version implements protocols.Application.
@@ -321,47 +317,6 @@ func (s *State) paramAt(p Param, position uint64) uint64 {
 
 // rules is the version of the rules for the operation at this position.
 func (s *State) rules() uint64 { return s.param(RulesVersion) }
-
-// Pot returns what is in a pot.
-func (s *State) Pot(p Pot) uint64 { return *s.pots.get(p) }
-
-// pay puts money into a pot. Money is conserved and the supply below 2^62, so no
-// sum overflows.
-func (s *State) pay(p Pot, amount uint64) {
-	if amount != 0 {
-		*s.pots.mut(p) += amount
-	}
-}
-
-// draw takes money out of a pot.
-func (s *State) draw(p Pot, amount uint64) {
-	if amount != 0 {
-		*s.pots.mut(p) -= amount
-	}
-}
-
-// credit adds to a balance.
-func (s *State) credit(acc, amount uint64) {
-	if amount != 0 {
-		s.accounts.mut(acc).Balance += amount
-	}
-}
-
-// debit takes from a balance that was checked before.
-func (s *State) debit(acc, amount uint64) {
-	if amount != 0 {
-		s.accounts.mut(acc).Balance -= amount
-	}
-}
-
-// opened and closed count an account's open objects.
-func (s *State) opened(acc uint64) { s.accounts.mut(acc).Open++ }
-func (s *State) closed(acc uint64) { s.accounts.mut(acc).Open-- }
-
-// atLimit reports whether the account may not open another object.
-func (s *State) atLimit(acc uint64) bool {
-	return uint64(s.accounts.get(acc).Open) >= s.param(OpenObjects)
-}
 
 // loseRep is the loss of reputation by a third.
 func (s *State) loseRep(acc, opened uint64) {

@@ -124,6 +124,12 @@ func (t *table[K, V]) put(k K, v V) *V {
 	return &r.val
 }
 
+// replace puts a row in the place of another. Unlike put it tells the index, which may go by the value.
+func (t *table[K, V]) replace(k K, v V) *V {
+	t.del(k)
+	return t.put(k, v)
+}
+
 // del removes a row; an absent one is left alone.
 func (t *table[K, V]) del(k K) {
 	r := t.rows[k]

@@ -30,6 +30,7 @@ const (
 	spaceConnector
 	spaceSession
 	spaceSlot
+	spaceCover
 )
 
 // access is an object that a type of transaction touches: its id stands in the payload.
@@ -43,8 +44,9 @@ type access struct {
 // credits commute as long as the balance suffices. Bids are objects of their own, so that
 // sealed ones of one auction commute; open ones compare with the highest, and do not. What
 // ends something conflicts with all that it ends, and a tick with all that goes by ledger
-// time. One thing cannot be said without the state: taking a device out of the market ends its live
-// auction, and bids in it count as if they commuted with that.
+// time. Some things cannot be said without the state, and count as if they commuted: taking a device out of the market and the bids
+// in its live auction, a reading and the covers that it pays, the end of a session and the next reservation of its connector,
+// the announcement of firmware and the word of a device that it runs it.
 var touched = func() (t [256][]access) {
 	now := access{space: spaceNow, mode: commute.Read}
 	object := func(space uint8, length int, mode commute.Mode) access {
@@ -62,10 +64,10 @@ var touched = func() (t [256][]access) {
 	add(access{space: spaceNow}, TypeClockTick)
 	add(access{space: spaceBeacon}, TypeBeaconReveal)
 	add(object(spaceParam, 2, commute.Exclusive), TypeParamSet)
-	add(object(spaceModel, 16, commute.Exclusive), TypeModelPut, 0x16)
+	add(object(spaceModel, 16, commute.Exclusive), TypeModelPut, TypeFirmwareAnnounce)
 	add(at(32, object(spaceModel, 16, commute.Read)), TypeDeviceRegister)
-	add(object(spaceDevice, 16, commute.Exclusive), TypeDeviceCheckIn, TypeDeviceCheckOut, TypeOwnershipTransfer, TypeDeviceRevoke, TypeDeviceDescribe, TypeAuctionOpen, 0x18, 0x60)
-	add(object(spaceFirmware, 16, commute.Exclusive), 0x17)
+	add(object(spaceDevice, 16, commute.Exclusive), TypeDeviceCheckIn, TypeDeviceCheckOut, TypeOwnershipTransfer, TypeDeviceRevoke, TypeDeviceDescribe, TypeAuctionOpen, TypeFeatureUnlock, TypeTariffPut)
+	add(object(spaceFirmware, 16, commute.Exclusive), TypeFirmwareAck)
 	add(object(spaceSeries, 16, commute.Exclusive), TypeReadingAppend)
 	add(object(spaceSite, 4, commute.Exclusive), TypeAnchorReadings)
 	add(object(spaceAuction, 16, commute.Add), TypeBidCommit, TypeBidReveal)
@@ -74,16 +76,19 @@ var touched = func() (t [256][]access) {
 	add(object(spaceService, 16, commute.Add), TypeProviderOffer, TypeVerdictCommit, TypeVerdictReveal)
 	add(object(spaceService, 16, commute.Exclusive), TypeSampleReport, TypeAttestedVerdict, TypeVerdictFinalize, TypeUptimeReport)
 	add(object(spaceChannel, 16, commute.Exclusive), TypeChannelDeposit, TypeChannelClaim, TypeChannelStartSettle, TypeChannelSettle)
-	add(at(72, object(spaceOrder, 16, commute.Exclusive)), 0x22) // by the parent of the shipment
-	add(object(spaceOrder, 16, commute.Exclusive), 0x23)
-	add(object(spaceConnector, 17, commute.Exclusive), 0x61)
-	add(object(spaceSession, 16, commute.Exclusive), 0x62, 0x63, 0x64)
-	add(object(spaceSlot, 12, commute.Add), 0x71, 0x73)
-	add(object(spaceSlot, 12, commute.Exclusive), 0x70, 0x72)
+	add(at(72, object(spaceOrder, 16, commute.Exclusive)), TypeEpcisAnchor) // by the parent of the shipment
+	add(object(spaceOrder, 16, commute.Exclusive), TypeShipmentEscrow)
+	add(object(spaceConnector, 17, commute.Exclusive), TypeSessionReserve)
+	add(object(spaceSession, 16, commute.Exclusive), TypeSessionStart, TypeSessionStop, TypeSessionExpire)
+	add(object(spaceSlot, 12, commute.Add), TypeEnergyOrder, TypeMeterDeliver)
+	add(object(spaceSlot, 12, commute.Exclusive), TypeSlotOpen, TypeSlotClear)
+	add(object(spaceDevice, 16, commute.Read), TypeSessionReserve)
+	add(object(spaceCover, 16, commute.Exclusive), TypeCoverPay, TypeCoverClose)
+	add(now, TypeFirmwareAnnounce, TypeFirmwareAck, TypeEpcisAnchor, TypeMeterDeliver, TypeCoverPay, TypeCoverClose)
 	add(now, TypeAccountRekey, TypeRekeyObject, TypeDeviceRegister, TypeOwnershipTransfer, TypeReadingAppend, TypeAuctionOpen, TypeAuctionBatchOpen, TypeBidCommit, TypeBidReveal, TypeBidOpen,
 		TypeAuctionClose, TypeAwardPay, TypeKeyDeliver, TypeAwardCancel, TypeAccessBuy, TypeProviderOffer, TypeVerdictCommit, TypeVerdictReveal,
 		TypeSampleReport, TypeAttestedVerdict, TypeVerdictFinalize, TypeUptimeReport, TypeStakeWithdraw, TypeChannelStartSettle, TypeChannelSettle,
-		0x18, 0x23, 0x61, 0x62, 0x63, 0x64, 0x70, 0x71, 0x72)
+		TypeShipmentEscrow, TypeSessionReserve, TypeSessionStart, TypeSessionStop, TypeSessionExpire, TypeSlotOpen, TypeEnergyOrder, TypeSlotClear)
 	return t
 }()
 

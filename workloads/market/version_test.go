@@ -16,7 +16,7 @@ func TestVersion1IsUnchanged(t *testing.T) {
 	unchanged(t, 1, "f9eae6d530d7477d06ca5b21c7cf8c64", "e4ba82b8d5329d40172d3a88e35ccc39", "7821c146efeceb24a734054ee987f80b", "afb2bf7f5cbdbcad4e73c806450c2b48")
 }
 
-// So do those under later versions, which marketplaces have begun with: what is new from now on is version 4.
+// So do those under later versions, which marketplaces have begun with: what is new from now on is another version.
 func TestVersion2IsUnchanged(t *testing.T) {
 	unchanged(t, 2, "0805fc16ea7e134bfbeee86ac6f78bdd", "1e77cd2412f03c65460ff261ee41c773", "1ed4faf890daef1eca4e48145ccf33fd", "6ea4be03db6d309c6e7c39423d29a519")
 }
@@ -69,7 +69,7 @@ func TestVersion1KnowsNothingNewer(t *testing.T) {
 
 // Only genesis sets the version of the rules.
 func TestRulesOfGenesis(t *testing.T) {
-	for _, version := range []uint8{0, 1, 2, 3} {
+	for _, version := range []uint8{0, 1, 2, 3, 4} {
 		s, err := New(kitGenesis(modelled, func(g *Genesis) { g.Rules = version }))
 		require.NoError(t, err)
 		require.Equal(t, uint64(max(version, 1)), s.Param(RulesVersion))
@@ -80,7 +80,7 @@ func TestRulesOfGenesis(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, zero.Root(), one.Root())
 	for want, edit := range map[string]func(*Genesis){
-		"known are 1 to 3":   func(g *Genesis) { g.Rules = LatestRules + 1 },
+		"known are 1 to 4":   func(g *Genesis) { g.Rules = LatestRules + 1 },
 		"set Rules instead":  withParam(RulesVersion, 2),
 		"rules of version 2": withParam(ReadingsKept, 2),
 		"allowed 0 to 128":   func(g *Genesis) { g.Rules = 2; withParam(ReadingsKept, 129)(g) },

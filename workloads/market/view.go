@@ -89,3 +89,51 @@ func (s *State) Clock() Clock { return *s.clock.get(0) }
 
 // Param returns a parameter's value for the next operation. The key must be known.
 func (s *State) Param(p Param) uint64 { return s.paramAt(p, s.version+1) }
+
+// Announced returns the firmware that was announced last for a model.
+func (s *State) Announced(model ID) (Firmware, bool) { return read(s.announced, model) }
+
+// Installed returns the firmware that a device has said it runs.
+func (s *State) Installed(device ID) (Firmware, bool) { return read(s.installed, device) }
+
+// Feature returns until when a feature of a device is on.
+func (s *State) Feature(device ID, number uint16) (Feature, bool) {
+	return read(s.features, partyKey{device, uint64(number)})
+}
+
+// Parcel returns a parcel.
+func (s *State) Parcel(id ID) (Parcel, bool) { return read(s.parcels, id) }
+
+// ParcelEvent returns an event of a parcel. Those from Parcel.Kept to before Parcel.Events are there.
+func (s *State) ParcelEvent(parcel ID, number uint64) (ParcelEvent, bool) {
+	return read(s.events, partyKey{parcel, number})
+}
+
+// Shipment returns the escrow of a parcel.
+func (s *State) Shipment(parcel ID) (Shipment, bool) { return read(s.shipments, parcel) }
+
+// Tariff returns the tariff of a station.
+func (s *State) Tariff(station ID) (Tariff, bool) { return read(s.tariffs, station) }
+
+// Session returns a charging session.
+func (s *State) Session(id ID) (Session, bool) { return read(s.sessions, id) }
+
+// SessionAt returns the session that has reserved a connector, or charges at it.
+func (s *State) SessionAt(station ID, connector uint8) (ID, bool) {
+	id, ok := s.index.occupied[partyKey{station, uint64(connector)}]
+	return id, ok
+}
+
+// Slot returns a slot by its SlotID.
+func (s *State) Slot(id ID) (Slot, bool) { return read(s.slots, id) }
+
+// Traders returns the accounts that have an order in a slot, ascending. The list holds until the next operation.
+func (s *State) Traders(slot ID) []uint64 { return s.index.traders[slot] }
+
+// Order returns what an account does in a slot.
+func (s *State) Order(slot ID, account uint64) (Order, bool) {
+	return read(s.orders, partyKey{slot, account})
+}
+
+// Cover returns a cover.
+func (s *State) Cover(id ID) (Cover, bool) { return read(s.covers, id) }

@@ -124,6 +124,9 @@ func TestRecordBytes(t *testing.T) {
 	newer := 0
 	for i := range market.LatestRules * len(all) {
 		st := all[i/market.LatestRules]
+		if uint8(i%market.LatestRules+1) < st.Genesis.Rules && st.Genesis.Rules > 3 {
+			continue // a story of tier 2
+		}
 		st.Genesis.Rules = uint8(i%market.LatestRules + 1)
 		c := portaltest.New(t, st.Genesis, scheme)
 		for _, step := range st.Steps[:len(st.Steps)*2/3] { // when much is going on

@@ -54,6 +54,9 @@ func TestStoriesCanBeRead(t *testing.T) {
 	seen := map[string]bool{}
 	for i := range market.LatestRules * len(all) {
 		st := all[i/market.LatestRules]
+		if uint8(i%market.LatestRules+1) < st.Genesis.Rules && st.Genesis.Rules > 3 {
+			continue // a story of tier 2
+		}
 		st.Genesis.Rules = uint8(i%market.LatestRules + 1)
 		t.Run(fmt.Sprint(st.Name, " rules ", st.Genesis.Rules), func(t *testing.T) {
 			c := portaltest.New(t, st.Genesis, scheme)

@@ -64,6 +64,7 @@ func init() { // they refer to shapeOf, which looks them up
 		{reflect.TypeFor[market.Offer](), "Q"}:             through(true, quality, qualityOf),
 		{reflect.TypeFor[market.Offer](), "Verdicts"}:      through(false, verdicts, verdictsOf),
 		{reflect.TypeFor[market.Totals](), "Pots"}:         through(true, pots, potsOf),
+		{reflect.TypeFor[market.Totals](), "Tier2"}:        nil,
 	}
 }
 
@@ -155,8 +156,8 @@ func verdictsOf(list []market.Verdict, packed *uint32) error {
 
 func pots(t *market.Totals) map[string]uint64 {
 	m := make(map[string]uint64, len(t.Pots))
-	for i, v := range t.Pots {
-		m[strings.ToLower(market.Pot(i).String())] = v
+	for p := range market.Pot(len(t.Pots) + len(t.Tier2)) {
+		m[strings.ToLower(p.String())] = t.Pot(p)
 	}
 	return m
 }
@@ -164,6 +165,9 @@ func pots(t *market.Totals) map[string]uint64 {
 func potsOf(m map[string]uint64, t *market.Totals) error {
 	for i := range t.Pots {
 		t.Pots[i] = m[strings.ToLower(market.Pot(i).String())]
+	}
+	for i := range t.Tier2 {
+		t.Tier2[i] = m[strings.ToLower((market.PotSessions + market.Pot(i)).String())]
 	}
 	return nil
 }

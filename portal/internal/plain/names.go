@@ -81,6 +81,14 @@ var enums = map[reflect.Type]*enum{
 	reflect.TypeFor[market.OfferState]():     named(1, "candidate", "active", "leaving"),
 	reflect.TypeFor[market.JudgementState](): named(1, "planned", "open", "settled"),
 	reflect.TypeFor[market.ChannelState]():   named(1, "open", "settling", "closed"),
+	reflect.TypeFor[market.EventType]():      named(1, "object", "aggregation", "transaction", "transformation", "association"),
+	reflect.TypeFor[market.EventAction]():    named(1, "add", "observe", "delete"),
+	reflect.TypeFor[market.BizStep]():        named(1, "commissioning", "shipping", "sensorReporting", "receiving"),
+	reflect.TypeFor[market.ShipmentState]():  named(1, "locked", "delivered", "refunded"),
+	reflect.TypeFor[market.SessionState]():   named(1, "reserved", "active", "stopped", "closed", "expired"),
+	reflect.TypeFor[market.Side]():           named(1, "buy", "sell"),
+	reflect.TypeFor[market.SlotState]():      named(1, "open", "cleared", "archived"),
+	reflect.TypeFor[market.CoverState]():     named(1, "open", "closing", "paidOut", "closed"),
 }
 
 // Name returns the name of a value of one of the types that have some: "firstPrice".

@@ -32,5 +32,14 @@
 //	owner      what the owner of a device decides: place, term, price, and to have it back
 //	bargain    a provider changes its price; late answers fail; friends do not judge
 //
+// and under version 4, which has tier 2:
+//
+//	AC11       tariffs of a charging station: steps, the driver's limit, a reservation that expires
+//	AC12       three pallets in a cold chain: too warm, cool enough, too late
+//	charging   a session with a price for time, which an offline station reports late
+//	energy     five neighbours trade a quarter of an hour, and one delivers too little
+//	cover      30 minutes of cover, with and without a reading over the limit
+//	firmware   tier 2 begins at a position; firmware is installed and a feature sold
+//
 // Times are in ms from 0. Amounts are base units.
 package stories

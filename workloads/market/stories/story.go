@@ -68,7 +68,7 @@ func (st *Story) Run(verify protocols.Verify) (*market.State, error) {
 	return s, nil
 }
 
-// All returns the stories of tier 1, signed under the scheme.
+// All returns the stories, signed under the scheme.
 func All(scheme protocols.AppScheme) ([]Story, error) {
 	var out []Story
 	for _, write := range []struct {
@@ -92,6 +92,12 @@ func All(scheme protocols.AppScheme) ([]Story, error) {
 		{"keys", keys},
 		{"owner", owner},
 		{"bargain", bargain},
+		{"AC11", tariffs},
+		{"AC12", coldChain},
+		{"charging", charging},
+		{"energy", energy},
+		{"cover", cover},
+		{"firmware", firmware},
 	} {
 		st, err := compose(scheme, write.name, write.fn)
 		if err != nil {

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+const hourMS = 3_600_000
+
+// Price is what the tariff asks for so much energy in so many ms. Every part is rounded up.
+func (v *Tariff) Price(wh, ms uint64) uint64 {
+	step := uint64(max(v.StepWh, 1))
+	billed := mulSat(mulDivUp(wh, 1, step), step)
+	return max(addSat(addSat(mulDivUp(billed, v.KwhPrice, 1000), mulDivUp(ms, v.HourPrice, hourMS)), v.Flat), v.MinPrice)
+}
+
+func (s *State) tariffPut(p *TariffPut) Code {
+	switch d := s.devices.get(p.Station); {
+	case d == nil:
+		return ErrDeviceUnknown
+	case d.Owner != s.tx.Sender:
+		return ErrNotOwner
+	}
+	old, _ := read(s.tariffs, p.Station)
+	s.tariffs.put(p.Station, Tariff{old.Revision + 1, p.KwhPrice, p.StepWh, p.MinPrice, p.HourPrice, p.Flat})
+	return OK
+}
+
+func (s *State) sessionReserve(p *SessionReserve) Code {
+	driver, now := s.tx.Sender, s.Now()
+	d, tariff := s.devices.get(p.Station), s.tariffs.get(p.Station)
+	_, busy := s.SessionAt(p.Station, p.Connector)
+	switch {
+	case d == nil || !d.CheckedIn:
+		return ErrNotCheckedIn
+	case busy:
+		return ErrEVSEBusy
+	case tariff == nil || tariff.Revision != p.Revision:
+		return ErrTariffChanged
+	case p.Expires <= now || p.Expires-now > s.param(ReserveMS):
+		return ErrTimestamp
+	case p.MaxCost < tariff.Price(0, 0):
+		return ErrEscrow
+	case s.accounts.get(driver).Balance < p.MaxCost:
+		return ErrFunds
+	case s.atLimit(driver):
+		return ErrLimit
+	}
+	id := SessionID(s.config.chain, driver, s.tx.Nonce)
+	s.lock(driver, PotSessions, p.MaxCost)
+	v := s.sessions.put(id, Session{
+		Station: p.Station, Connector: p.Connector, Driver: driver, Operator: d.Owner, Tariff: *tariff, Opened: s.position(), State: SessionReserved, MaxCost: p.MaxCost,
+	})
+	s.postpone(&v.Due, p.Expires, ExpireSession, id)
+	s.answerID(id)
+	return OK
+}
+
+// occupies reports whether a session has its connector.
+func (v *Session) occupies() bool { return v.State <= SessionActive }
+
+// speaksFor reports whether the sender is the station of a session, or its operator. A station that was revoked says nothing.
+func (s *State) speaksFor(v *Session) bool {
+	d := s.devices.get(v.Station)
+	return s.tx.Sender == v.Operator || !d.Revoked && s.accounts.get(s.tx.Sender).Key == d.Key
+}
+
+// sessionStart keeps the lock for the longest session and the dispute window after it, in which a station that was offline may still report.
+func (s *State) sessionStart(p *SessionStart) Code {
+	v := s.sessions.get(p.Session)
+	switch {
+	case v == nil || v.State != SessionReserved || s.Now() >= v.Due:
+		return ErrSessionState
+	case !s.speaksFor(v):
+		return ErrRole
+	}
+	v = s.sessions.mut(p.Session)
+	v.State, v.StartWh, v.StartTime = SessionActive, p.MeterWh, p.Time
+	s.postpone(&v.Due, addSat(s.Now(), addSat(s.paramAt(SessionMS, v.Opened), s.paramAt(EVDispute, v.Opened))), ExpireSession, p.Session)
+	return OK
+}
+
+func (s *State) sessionStop(p *SessionStop) Code {
+	v := s.sessions.get(p.Session)
+	if v == nil || v.State != SessionActive && v.State != SessionStopped || s.Now() >= v.Due {
+		return ErrSessionState
+	}
+	other, stopped := s.signerIn(RoleCounterparty), v.State == SessionStopped
+	confirms := stopped && s.tx.Sender == v.Driver && p.MeterWh == v.StopWh && p.Time == v.StopTime && p.RecordHash == v.RecordHash
+	agreed := confirms || other == v.Driver
+	switch {
+	case !confirms && !s.speaksFor(v), other != 0 && other != v.Driver:
+		return ErrRole
+	case stopped && !agreed:
+		return ErrSessionState
+	case p.MeterWh < v.StartWh || p.Time < v.StartTime || p.Time-v.StartTime > s.paramAt(SessionMS, v.Opened):
+		return ErrMeter
+	}
+	next := *v
+	next.State, next.StopWh, next.StopTime, next.RecordHash = SessionStopped, p.MeterWh, p.Time, p.RecordHash
+	price := v.Tariff.Price(p.MeterWh-v.StartWh, p.Time-v.StartTime)
+	next.Cost, next.Overrun = min(price, v.MaxCost), price-min(price, v.MaxCost)
+	v = s.sessions.replace(p.Session, next)
+	if agreed {
+		s.endSession(p.Session)
+	} else {
+		s.postpone(&v.Due, addSat(s.Now(), s.paramAt(EVDispute, v.Opened)), ExpireSession, p.Session)
+	}
+	return OK
+}
+
+func (s *State) sessionExpire(p *SessionExpire) Code {
+	if v := s.sessions.get(p.Session); v == nil || v.State >= SessionClosed || s.Now() < v.Due {
+		return ErrSessionState
+	}
+	s.endSession(p.Session)
+	return OK
+}
+
+// endSession pays what was reported at the stop, which is nothing if there was none, and returns the rest.
+func (s *State) endSession(id ID) {
+	next := *s.sessions.get(id)
+	if next.State == SessionStopped {
+		next.State = SessionClosed
+	} else {
+		next.State = SessionExpired
+	}
+	v := s.sessions.replace(id, next)
+	s.unlock(v.Driver, PotSessions, v.MaxCost, v.Operator, v.Cost)
+	s.postpone(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireSession, id)
+}
+
+// sessionDue is the queue's turn.
+func (s *State) sessionDue(id ID) {
+	switch v := s.sessions.get(id); {
+	case v == nil:
+	case v.State < SessionClosed:
+		s.endSession(id)
+	default:
+		s.sessions.del(id)
+	}
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import "slices"
+
+const minuteMS = 60_000
+
+// live reports whether the sum of a cover is locked.
+func (v *Cover) live() bool { return v.State <= CoverClosing }
+
+func (s *State) coverOpen(p *CoverOpen) Code {
+	insurer := s.tx.Sender
+	switch d := s.devices.get(p.Device); {
+	case d == nil:
+		return ErrDeviceUnknown
+	case d.Revoked:
+		return ErrRevoked
+	case s.accounts.get(p.Insured) == nil:
+		return ErrUnknownRecipient
+	case s.accounts.get(insurer).Balance < p.Sum:
+		return ErrFunds
+	case s.atLimit(insurer):
+		return ErrLimit
+	}
+	id := CoverID(s.config.chain, insurer, s.tx.Nonce)
+	s.lock(insurer, PotCovers, p.Sum)
+	s.covers.put(id, Cover{
+		Insurer: insurer, Insured: p.Insured, Device: p.Device, Unit: p.Unit, Threshold: p.Threshold, Sum: p.Sum, MinutePrice: p.MinutePrice, State: CoverOpened,
+	})
+	s.answerID(id)
+	return OK
+}
+
+// coverPay takes no money for a device that was revoked: no reading of it can pay the sum.
+func (s *State) coverPay(p *CoverPay) Code {
+	v := s.covers.get(p.Cover)
+	if v == nil || v.State != CoverOpened {
+		return ErrCoverState
+	}
+	total := mulSat(uint64(p.Minutes), v.MinutePrice)
+	switch {
+	case v.Insured != s.tx.Sender:
+		return ErrWrongParty
+	case s.devices.get(v.Device).Revoked:
+		return ErrRevoked
+	case p.Minutes == 0:
+		return ErrUnits
+	case s.accounts.get(v.Insured).Balance < total:
+		return ErrFunds
+	}
+	s.debit(v.Insured, total)
+	s.credit(v.Insurer, total)
+	v = s.covers.mut(p.Cover)
+	v.PaidUntil = addSat(max(v.PaidUntil, s.Now()), uint64(p.Minutes)*minuteMS)
+	v.Premiums = addSat(v.Premiums, total)
+	return OK
+}
+
+func (s *State) coverClose(p *CoverClose) Code {
+	switch v := s.covers.get(p.Cover); {
+	case v == nil || v.State != CoverOpened:
+		return ErrCoverState
+	case v.Insurer != s.tx.Sender:
+		return ErrWrongParty
+	case s.Now() >= v.PaidUntil:
+		s.endCover(p.Cover, 0)
+		return OK
+	}
+	v := s.covers.mut(p.Cover)
+	v.State = CoverClosing
+	s.postpone(&v.Due, v.PaidUntil, ExpireCover, p.Cover)
+	return OK
+}
+
+// triggerCovers pays the covers that a reading meets. The time that counts is the ledger's, not the reading's.
+func (s *State) triggerCovers(p *ReadingAppend) {
+	for _, id := range slices.Clone(s.index.covers[p.Device]) {
+		if v := s.covers.get(id); v.Unit == p.Unit && p.Value >= v.Threshold && s.Now() < v.PaidUntil {
+			s.endCover(id, p.Seq)
+		}
+	}
+}
+
+// endCover gives the sum to the insured because of a reading, and with reading 0 back to the insurer.
+func (s *State) endCover(id ID, reading uint64) {
+	next, payout := *s.covers.get(id), uint64(0)
+	next.State, next.Reading = CoverClosed, reading
+	if reading != 0 {
+		next.State, payout = CoverPaidOut, next.Sum
+	}
+	v := s.covers.replace(id, next)
+	s.unlock(v.Insurer, PotCovers, v.Sum, v.Insured, payout)
+	s.postpone(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireCover, id)
+}
+
+// coverDue is the queue's turn.
+func (s *State) coverDue(id ID) {
+	switch v := s.covers.get(id); {
+	case v == nil || v.State == CoverOpened:
+	case v.State == CoverClosing:
+		s.endCover(id, 0)
+	default:
+		s.covers.del(id)
+	}
+}

@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"slices"
+)
+
+const (
+	// MaxTraders bounds the accounts that order in one slot, and with them the time that clearing takes.
+	MaxTraders = 1 << 16
+	// ordersKept is for how many ms after clearing the orders of a slot stay, and meters may report.
+	ordersKept = day
+	// ordersAtOnce bounds the orders that one entry of the expiry queue forgets.
+	ordersAtOnce = 1024
+)
+
+// worthUp and worthDown are what energy comes to at a price per kWh.
+func worthUp(wh uint64, price uint32) uint64   { return mulDivUp(wh, uint64(price), 1000) }
+func worthDown(wh uint64, price uint32) uint64 { return mulDiv(wh, uint64(price), 1000) }
+
+func (s *State) slotOpen(p *SlotOpen) Code {
+	id, now := SlotID(p.Market, p.Slot), s.Now()
+	switch {
+	case !s.accounts.get(s.tx.Sender).Has(MarketOp):
+		return ErrRole
+	case s.slots.get(id) != nil:
+		return ErrSlotExists
+	case p.Gate <= now || p.Gate-now > s.param(AuctionMS):
+		return ErrGate
+	case p.Floor > p.Cap:
+		return ErrPriceBand
+	case s.atLimit(s.tx.Sender):
+		return ErrLimit
+	}
+	s.opened(s.tx.Sender)
+	v := s.slots.put(id, Slot{Operator: s.tx.Sender, Gate: p.Gate, Floor: p.Floor, Cap: p.Cap, State: SlotOpened})
+	s.postpone(&v.Due, p.Gate, ExpireSlot, id)
+	return OK
+}
+
+func (s *State) energyOrder(p *EnergyOrder) Code {
+	id, sender := SlotID(p.Market, p.Slot), s.tx.Sender
+	v := s.slots.get(id)
+	if v == nil || s.Now() >= v.Gate {
+		return ErrGate
+	}
+	k := partyKey{id, sender}
+	o, known := read(s.orders, k)
+	side, lock := &o.Sell, uint64(0)
+	if p.Side == Buy {
+		side, lock = &o.Buy, worthUp(uint64(p.Wh), p.Price)
+	}
+	switch {
+	case p.Price < v.Floor || p.Price > v.Cap || p.Wh == 0 || side.Wh != 0:
+		return ErrPriceBand
+	case s.accounts.get(sender).Balance < lock:
+		return ErrFunds
+	case !known && (v.Traders == MaxTraders || s.atLimit(sender)):
+		return ErrLimit
+	}
+	if !known {
+		s.opened(sender)
+		s.slots.mut(id).Traders++
+	}
+	s.debit(sender, lock)
+	s.pay(PotOrders, lock)
+	*side = Limit{Wh: p.Wh, Price: p.Price}
+	o.Lock += lock
+	s.orders.put(k, o)
+	return OK
+}
+
+func (s *State) slotClear(p *SlotClear) Code {
+	id := SlotID(p.Market, p.Slot)
+	switch v := s.slots.get(id); {
+	case v != nil && v.State != SlotOpened:
+		return ErrCleared
+	case v == nil || s.Now() < v.Gate:
+		return ErrGate
+	}
+	s.clearSlot(id)
+	return OK
+}
+
+// clearSlot runs the double auction of a slot. Everybody trades at one price.
+func (s *State) clearSlot(id ID) {
+	traders := s.index.traders[id]
+	orders := make([]*Order, len(traders))
+	var buys, sells []*Limit
+	for i, acc := range traders {
+		o := s.orders.mut(partyKey{id, acc})
+		orders[i] = o
+		if o.Buy.Wh != 0 {
+			buys = append(buys, &o.Buy)
+		}
+		if o.Sell.Wh != 0 {
+			sells = append(sells, &o.Sell)
+		}
+	}
+	v := s.slots.mut(id)
+	v.State = SlotCleared
+	v.MatchedWh, v.Price = match(ranked(buys, Buy), ranked(sells, Sell))
+	var locked, paid, earned uint64
+	for i, o := range orders {
+		o.Buy.Amount, o.Sell.Amount = worthUp(uint64(o.Buy.FilledWh), v.Price), worthDown(uint64(o.Sell.FilledWh), v.Price)
+		a := s.accounts.mut(traders[i])
+		a.Balance += o.Lock - o.Buy.Amount + o.Sell.Amount
+		a.Open--
+		locked, paid, earned = locked+o.Lock, paid+o.Buy.Amount, earned+o.Sell.Amount
+		o.Lock = 0
+	}
+	v.Residue = paid - earned
+	s.draw(PotOrders, locked)
+	s.pay(Kitty, v.Residue)
+	s.closed(v.Operator)
+	s.postpone(&v.Due, addSat(s.Now(), min(s.param(TRetain), ordersKept)), ExpireSlot, id)
+}
+
+// ranked returns the orders of one side, the best price first. They come by ascending account, which breaks ties.
+func ranked(orders []*Limit, side Side) []*Limit {
+	keys := make([]uint64, len(orders))
+	for i, o := range orders {
+		price := o.Price
+		if side == Buy {
+			price = ^price
+		}
+		keys[i] = uint64(price)<<32 | uint64(i)
+	}
+	slices.Sort(keys)
+	out := make([]*Limit, len(keys))
+	for i, k := range keys {
+		out[i] = orders[uint32(k)]
+	}
+	return out
+}
+
+// match fills ranked orders as long as the buyer bids what the seller asks. The price lies halfway between the last two.
+func match(buys, sells []*Limit) (wh uint64, price uint32) {
+	for len(buys) > 0 && len(sells) > 0 && buys[0].Price >= sells[0].Price {
+		b, s := buys[0], sells[0]
+		n := min(b.Wh-b.FilledWh, s.Wh-s.FilledWh)
+		b.FilledWh, s.FilledWh = b.FilledWh+n, s.FilledWh+n
+		wh, price = wh+uint64(n), s.Price+(b.Price-s.Price)/2
+		if b.FilledWh == b.Wh {
+			buys = buys[1:]
+		}
+		if s.FilledWh == s.Wh {
+			sells = sells[1:]
+		}
+	}
+	return wh, price
+}
+
+// MeteredBy returns the account for which a meter speaks, 0 if it is no meter or a revoked one.
+func (s *State) MeteredBy(meter uint64) uint64 {
+	a := s.accounts.get(meter)
+	if a == nil || !a.Has(Meter) {
+		return 0
+	}
+	switch d := s.devices.get(DeviceID(a.Key)); {
+	case d == nil:
+		return meter
+	case d.Revoked:
+		return 0
+	default:
+		return d.Owner
+	}
+}
+
+// meterDeliver bills the difference between what was traded and what flowed, as far as the money reaches.
+func (s *State) meterDeliver(p *MeterDeliver) Code {
+	id := SlotID(p.Market, p.Slot)
+	k := partyKey{id, s.MeteredBy(s.tx.Sender)}
+	v, o := s.slots.get(id), s.orders.get(k)
+	if o == nil || o.Metered || v.State != SlotCleared || s.Now() >= v.Due {
+		return ErrEnergyMeter
+	}
+	o = s.orders.mut(k)
+	o.Metered, o.DeliveredWh = true, p.Wh
+	if imbalance := int64(p.Wh) - int64(o.Sell.FilledWh) + int64(o.Buy.FilledWh); imbalance < 0 {
+		o.Charged = min(worthUp(uint64(-imbalance), v.Cap), s.accounts.get(k.party).Balance)
+		s.debit(k.party, o.Charged)
+		s.pay(Kitty, o.Charged)
+	} else {
+		o.Credited = min(worthDown(uint64(imbalance), v.Floor), s.Pot(Kitty))
+		s.draw(Kitty, o.Credited)
+		s.credit(k.party, o.Credited)
+	}
+	return OK
+}
+
+// slotDue is the queue's turn: it clears a slot, later forgets its orders, some at each tick, and at last the slot.
+func (s *State) slotDue(id ID) {
+	v := s.slots.get(id)
+	traders := s.index.traders[id]
+	switch {
+	case v == nil:
+	case v.State == SlotOpened:
+		s.clearSlot(id)
+	case v.State == SlotArchived && len(traders) == 0:
+		s.slots.del(id)
+	default:
+		for _, acc := range slices.Clone(traders[:min(len(traders), ordersAtOnce)]) {
+			s.orders.del(partyKey{id, acc})
+		}
+		next := addSat(s.Now(), 1)
+		if len(traders) <= ordersAtOnce {
+			next = max(next, addSat(v.Gate, s.param(TRetain)))
+		}
+		v = s.slots.mut(id)
+		v.State = SlotArchived
+		s.postpone(&v.Due, next, ExpireSlot, id)
+	}
+}

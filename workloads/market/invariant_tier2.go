@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//lint:allow determinism adds up and looks for faults; of several faults Check names the least
+
+package market
+
+// tier2 is the part of Check for firmware, parcels, charging, energy and covers.
+func (c *checker) tier2() {
+	s := c.s
+	for id := range s.announced.rows {
+		if s.models.get(id) == nil {
+			c.fail("firmware is for model %x, which does not exist", id)
+		}
+	}
+	for id := range s.installed.rows {
+		c.device(id, "firmware")
+	}
+	for k := range s.features.rows {
+		c.device(k.object, "feature")
+	}
+	for id := range s.tariffs.rows {
+		c.device(id, "tariff")
+	}
+	c.parcels()
+	c.shipments()
+	c.sessions()
+	c.slots()
+	c.covers()
+}
+
+func (c *checker) device(id ID, what string) {
+	if c.s.devices.get(id) == nil {
+		c.fail("%s names device %x, which does not exist", what, id)
+	}
+}
+
+func (c *checker) parcels() {
+	s, events := c.s, 0
+	for id, r := range s.parcels.rows {
+		v := &r.val
+		c.account(v.Custodian, "parcel")
+		if v.Kept < v.Events {
+			c.queued(v.Due, ExpireParcel, id)
+		}
+		// What is known of custodian and receiver grows with the events that are still there.
+		head, known := v.Before, false
+		var custodian, receiver uint64
+		for n := v.Kept; n < v.Events; n++ {
+			e := s.events.get(partyKey{id, n})
+			if e == nil {
+				c.fail("custody: parcel %x misses event %d of %d", id, n, v.Events)
+				break
+			}
+			events++
+			head = NextEvent(head, id, e)
+			if (n == 0) != (e.BizStep == Commissioning) || known && (e.BizStep == Shipping && e.Party != custodian || e.BizStep == Receiving && e.Party != receiver) {
+				c.fail("custody: event %d of parcel %x is step %d by %d; it was with %d, on its way to %d", n, id, e.BizStep, e.Party, custodian, receiver)
+			}
+			switch e.BizStep {
+			case Shipping:
+				known, custodian, receiver = true, e.Party, e.ReadPoint
+			case Commissioning, Receiving:
+				known, custodian, receiver = true, e.Party, 0
+			}
+		}
+		if head != v.Head || v.Kept > v.Events || known && (custodian != v.Custodian || receiver != v.Receiver) {
+			c.fail("custody: the events of parcel %x do not lead to its record", id)
+		}
+	}
+	if events != len(s.events.rows) || events != len(s.index.events) {
+		c.fail("custody: %d events with %d hashes, the parcels account for %d", len(s.events.rows), len(s.index.events), events)
+	}
+}
+
+func (c *checker) shipments() {
+	for id, r := range c.s.shipments.rows {
+		v, want := &r.val, uint64(0)
+		c.account(v.Buyer, "shipment")
+		c.account(v.Consignee, "shipment")
+		c.queued(v.Due, ExpirePurchaseOrder, id)
+		parcel := c.s.parcels.get(id)
+		if v.Shipper != 0 || v.State == ShipmentDelivered || v.State == ShipmentLocked && parcel != nil && parcel.Receiver != 0 {
+			c.account(v.Shipper, "shipment")
+		}
+		switch v.State {
+		case ShipmentLocked:
+			c.count(v.Buyer, "shipment")
+			c.sum(&c.pots[PotShipments], v.Amount)
+		case ShipmentDelivered:
+			want = v.earned()
+		}
+		if v.Paid != want || v.PenaltyBps > 10_000 {
+			c.fail("shipments: shipment %x in state %d paid %d of %d, want %d", id, v.State, v.Paid, v.Amount, want)
+		}
+	}
+}
+
+func (c *checker) sessions() {
+	for id, r := range c.s.sessions.rows {
+		v, price := &r.val, uint64(0)
+		c.account(v.Driver, "session")
+		c.account(v.Operator, "session")
+		c.device(v.Station, "session")
+		c.queued(v.Due, ExpireSession, id)
+		if v.State < SessionClosed {
+			c.count(v.Driver, "session")
+			c.sum(&c.pots[PotSessions], v.MaxCost)
+		}
+		if at, _ := c.s.SessionAt(v.Station, v.Connector); v.occupies() != (at == id) {
+			c.fail("sessions: session %x is in state %d, and its connector has %x", id, v.State, at)
+		}
+		if v.State == SessionStopped || v.State == SessionClosed {
+			price = v.Tariff.Price(v.StopWh-v.StartWh, v.StopTime-v.StartTime)
+		}
+		if v.Cost != min(price, v.MaxCost) || v.Overrun != price-v.Cost {
+			c.fail("sessions: session %x costs %d and %d over, the tariff says %d and the lock %d", id, v.Cost, v.Overrun, price, v.MaxCost)
+		}
+	}
+}
+
+func (c *checker) slots() {
+	s := c.s
+	for id, r := range s.slots.rows {
+		v := &r.val
+		c.account(v.Operator, "slot")
+		c.queued(v.Due, ExpireSlot, id)
+		if v.State != SlotArchived && len(s.index.traders[id]) != int(v.Traders) || v.State != SlotOpened && s.Now() < v.Gate {
+			c.fail("energy: slot %x in state %d with its gate at %d counts %d traders and has %d", id, v.State, v.Gate, v.Traders, len(s.index.traders[id]))
+		}
+		switch v.State {
+		case SlotOpened:
+			c.count(v.Operator, "slot")
+		case SlotCleared:
+			c.cleared(id, v)
+		}
+	}
+	for k, r := range s.orders.rows {
+		o, v := &r.val, s.slots.get(k.object)
+		c.account(k.party, "order")
+		c.sum(&c.pots[PotOrders], o.Lock)
+		switch {
+		case v == nil:
+			c.fail("order of %d is in slot %x, which does not exist", k.party, k.object)
+		case v.State == SlotOpened:
+			c.count(k.party, "order")
+			if o.Lock != worthUp(uint64(o.Buy.Wh), o.Buy.Price) || o.Buy.FilledWh != 0 || o.Sell.FilledWh != 0 || o.Metered {
+				c.fail("energy: order of %d in the open slot %x has %d locked, or is filled", k.party, k.object, o.Lock)
+			}
+		case o.Lock != 0:
+			c.fail("energy: order of %d in the cleared slot %x has %d locked", k.party, k.object, o.Lock)
+		}
+	}
+}
+
+// cleared judges the outcome of a slot without clearing it again.
+func (c *checker) cleared(id ID, v *Slot) {
+	var bought, sold, paid, earned, fills uint64
+	bid, ask := int64(-1), int64(1)<<32 // the best of what is left
+	for _, acc := range c.s.index.traders[id] {
+		o := c.s.orders.get(partyKey{id, acc})
+		b, s := &o.Buy, &o.Sell
+		if b.FilledWh > b.Wh || s.FilledWh > s.Wh || b.FilledWh > 0 && b.Price < v.Price || s.FilledWh > 0 && s.Price > v.Price ||
+			b.Amount != worthUp(uint64(b.FilledWh), v.Price) || s.Amount != worthDown(uint64(s.FilledWh), v.Price) {
+			c.fail("energy: order of %d in slot %x is filled beyond its limits, or not at the price of %d", acc, id, v.Price)
+		}
+		bought, sold, paid, earned = bought+uint64(b.FilledWh), sold+uint64(s.FilledWh), paid+b.Amount, earned+s.Amount
+		fills += uint64(min(b.FilledWh, 1) + min(s.FilledWh, 1))
+		if b.FilledWh < b.Wh {
+			bid = max(bid, int64(b.Price))
+		}
+		if s.FilledWh < s.Wh {
+			ask = min(ask, int64(s.Price))
+		}
+	}
+	switch {
+	case bought != sold || bought != v.MatchedWh:
+		c.fail("energy: slot %x matched %d Wh, of which %d were bought and %d sold", id, v.MatchedWh, bought, sold)
+	case paid-earned != v.Residue || v.Residue >= max(fills, 1):
+		c.fail("energy: in slot %x buyers paid %d, sellers got %d, and %d fills left %d", id, paid, earned, fills, v.Residue)
+	case bid >= ask:
+		c.fail("energy: slot %x left a bid of %d and an offer of %d", id, bid, ask)
+	}
+}
+
+func (c *checker) covers() {
+	for id, r := range c.s.covers.rows {
+		v := &r.val
+		c.account(v.Insurer, "cover")
+		c.account(v.Insured, "cover")
+		c.device(v.Device, "cover")
+		if v.live() {
+			c.count(v.Insurer, "cover")
+			c.sum(&c.pots[PotCovers], v.Sum)
+		}
+		if v.State != CoverOpened {
+			c.queued(v.Due, ExpireCover, id)
+		}
+		if (v.State == CoverPaidOut) != (v.Reading != 0) || v.State == CoverClosed && c.s.Now() < v.PaidUntil {
+			c.fail("covers: cover %x is in state %d by reading %d, and paid until %d", id, v.State, v.Reading, v.PaidUntil)
+		}
+	}
+}

@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//lint:allow determinism looks for faults, in tests only; of several it names any
+
+package market
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Monitor verifies what takes two states to see: it keeps the last one's essence.
+// Call After following every transaction.
+type Monitor struct {
+	seen        bool
+	now, tick   uint64
+	kitty, fees uint64
+	accounts    map[uint64]Account
+	channels    map[ID]Channel
+	auctions    map[ID]Auction
+	grants      map[partyKey]uint64
+	settled     map[epochKey]settled
+	tier2       tier2Rows
+}
+
+// settled is what a Monitor keeps of a judgement.
+type settled struct {
+	verdict           Verdict
+	provider, slashed uint64
+}
+
+// After checks the effect of one transaction on time, deadlines and nonces, awards, what a
+// channel pays, verdicts and reputation, the ends of grants, where slashed stake goes, and the states and payments of tier 2.
+// Its errors begin like those of Check, or with "nonces" where not exactly the sender's grew.
+func (m *Monitor) After(s *State) error {
+	old := *m
+	m.look(s)
+	if !old.seen {
+		return nil
+	}
+	for _, check := range []func(*State, *Monitor) error{m.time, m.nonces, m.auctionsAfter, m.channelsAfter, m.grantsAfter, m.verdictsAfter, m.reputation, m.tier2After} {
+		if err := check(s, &old); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// look takes the essence of a state.
+func (m *Monitor) look(s *State) {
+	c := s.clock.get(0)
+	*m = Monitor{
+		seen: true, now: c.Now, tick: c.Tick, kitty: s.Pot(Kitty), fees: s.Pot(Fees),
+		accounts: make(map[uint64]Account, len(s.accounts.rows)), channels: make(map[ID]Channel, len(s.channels.rows)),
+		auctions: make(map[ID]Auction, len(s.auctions.rows)), grants: make(map[partyKey]uint64, len(s.grants.rows)),
+		settled: make(map[epochKey]settled, len(s.verdicts.rows)), tier2: lookAtTier2(s),
+	}
+	for id, r := range s.accounts.rows {
+		m.accounts[id] = r.val
+	}
+	for id, r := range s.channels.rows {
+		m.channels[id] = r.val
+	}
+	for id, r := range s.auctions.rows {
+		m.auctions[id] = r.val
+	}
+	for k, r := range s.grants.rows {
+		m.grants[k] = r.val.End
+	}
+	for k, r := range s.verdicts.rows {
+		if j := &r.val; j.State == JudgementSettled {
+			m.settled[k] = settled{j.Verdict, j.Provider, j.Slashed}
+		}
+	}
+}
+
+// time goes forward, and stake stays until its time.
+func (m *Monitor) time(_ *State, old *Monitor) error {
+	if m.now < old.now || (m.now == old.now) != (m.tick == old.tick) || m.tick > old.tick+1 {
+		return fmt.Errorf("deadlines: time went from %d (tick %d) to %d (tick %d)", old.now, old.tick, m.now, m.tick)
+	}
+	for id, before := range old.accounts {
+		now := m.accounts[id]
+		for _, u := range before.Unbonding[:before.Unbonds] {
+			if u.Until > m.now && !slices.Contains(now.Unbonding[:now.Unbonds], u) {
+				return fmt.Errorf("deadlines: stake of account %d was unbound at %d, due at %d", id, m.now, u.Until)
+			}
+		}
+	}
+	return nil
+}
+
+// nonces move by one, and one of them at most.
+func (m *Monitor) nonces(_ *State, old *Monitor) error {
+	moved := 0
+	for id, before := range old.accounts {
+		switch now, ok := m.accounts[id]; {
+		case !ok:
+			return fmt.Errorf("nonces: account %d is gone", id)
+		case now.Nonce == before.Nonce+1:
+			moved++
+		case now.Nonce != before.Nonce:
+			return fmt.Errorf("nonces: nonce of account %d went from %d to %d", id, before.Nonce, now.Nonce)
+		}
+	}
+	if moved > 1 {
+		return fmt.Errorf("nonces: %d nonces advanced in one transaction", moved)
+	}
+	return nil
+}
+
+func (m *Monitor) auctionsAfter(s *State, old *Monitor) error {
+	for id, before := range old.auctions {
+		a, ok := m.auctions[id]
+		if !ok {
+			if before.live() {
+				return fmt.Errorf("awards: auction %x is gone in phase %s", id, before.Phase)
+			}
+			continue
+		}
+		if was := before.Phase; was >= PhaseAwarded && was <= PhaseCancelled && before.Winner != 0 && before.Kind != English && a.Winner != before.Winner {
+			return fmt.Errorf("awards: auction %x was awarded to %d, now to %d", id, before.Winner, a.Winner)
+		}
+		if before.Phase == PhaseAwarded && a.Phase < PhaseAwarded || !before.live() && a.Phase != before.Phase {
+			return fmt.Errorf("awards: auction %x went from phase %s to %s", id, before.Phase, a.Phase)
+		}
+		if d := s.devices.get(a.Device); d != nil && d.Revoked {
+			continue // which ends an auction at any time
+		}
+		if s.rules() > 1 && before.Bids == 0 && a.Phase == PhaseCancelled {
+			continue // its owner took the device back
+		}
+		due := uint64(0)
+		switch {
+		case before.Phase == PhaseCommit && a.Phase != PhaseCommit:
+			due = before.end()
+		case before.Phase == PhasePay && a.Phase != PhaseAwarded && a.Position != before.Position,
+			before.Phase == PhasePay && a.Phase == PhaseFailed,
+			before.Phase == PhaseAwarded && a.Phase == PhaseCancelled:
+			due = before.Deadline
+		}
+		if m.now < due {
+			return fmt.Errorf("deadlines: auction %x went from phase %s to %s at %d, due at %d", id, before.Phase, a.Phase, m.now, due)
+		}
+	}
+	return nil
+}
+
+// channelsAfter looks at who got what. Where several channels were closed at once,
+// by a tick, or somebody's balance moved for other reasons too, only states are
+// compared.
+func (m *Monitor) channelsAfter(_ *State, old *Monitor) error {
+	var closed []ID
+	for id, before := range old.channels {
+		now, ok := m.channels[id]
+		if !ok {
+			continue
+		}
+		if now.State < before.State {
+			return fmt.Errorf("channels: channel %x went from state %d to %d", id, before.State, now.State)
+		}
+		if before.State == ChannelClosed && now.Paid != before.Paid {
+			return fmt.Errorf("channels: channel %x paid %d, now %d", id, before.Paid, now.Paid)
+		}
+		if now.State == ChannelClosed && before.State != ChannelClosed {
+			closed = append(closed, id)
+		}
+	}
+	if len(closed) != 1 || m.now != old.now {
+		return nil
+	}
+	v, fee := m.channels[closed[0]], m.fees-old.fees
+	payee := m.accounts[v.Payee].Balance - old.accounts[v.Payee].Balance
+	payer := m.accounts[v.Payer].Balance - old.accounts[v.Payer].Balance
+	rest := v.Deposit - v.Paid
+	switch {
+	case payee == v.Paid && payer == rest: // somebody else's transaction, or no fee
+	case payee == v.Paid-fee && payer == rest:
+	case payee == v.Paid && payer == rest-fee:
+	default:
+		return fmt.Errorf("channels: channel %x with %d of %d paid gave its payee %d and its payer %d, fee %d", closed[0], v.Paid, v.Deposit, int64(payee), int64(payer), fee)
+	}
+	return nil
+}
+
+func (m *Monitor) grantsAfter(_ *State, old *Monitor) error {
+	for k, end := range old.grants {
+		if m.grants[k] < end {
+			return fmt.Errorf("grants: grant of %d on %x shrank from %d to %d", k.party, k.object, end, m.grants[k])
+		}
+	}
+	return nil
+}
+
+// forgot reports whether a verdict may be gone: it is an old one, or its service is.
+func (s *State) forgot(k epochKey) bool {
+	v := s.services.get(k.service)
+	return s.forgets() && (v == nil || k.epoch+verdictsKept < v.Judged)
+}
+
+// verdictsAfter wants settled verdicts to stay, and what a FAIL takes to go to
+// KITTY. A PASS takes a bonus from there, so that both at once show nothing.
+func (m *Monitor) verdictsAfter(s *State, old *Monitor) error {
+	for k, v := range old.settled {
+		if now, ok := m.settled[k]; !ok && s.forgot(k) {
+			continue
+		} else if !ok || now != v {
+			return fmt.Errorf("reputation: verdict on epoch %d of service %x changed", k.epoch, k.service)
+		}
+	}
+	slashed, passed := uint64(0), false
+	for k, v := range m.settled {
+		if _, before := old.settled[k]; !before {
+			slashed += v.slashed
+			passed = passed || v.verdict == Pass
+		}
+	}
+	if !passed && m.kitty+m.tier2.credited(&old.tier2) < old.kitty+slashed {
+		return fmt.Errorf("slashing: %d were slashed, KITTY went from %d to %d", slashed, old.kitty, m.kitty)
+	}
+	return nil
+}
+
+// reputation changes by verdicts and undelivered keys only, once by each. Where one
+// account had several at once, their order is not known.
+func (m *Monitor) reputation(s *State, old *Monitor) error {
+	type event struct {
+		count  int
+		result uint64
+	}
+	events := make(map[uint64]event)
+	note := func(acc, opened uint64, lost bool) {
+		rep := uint64(old.accounts[acc].Rep)
+		if lost {
+			rep = rep * s.paramAt(RepLossThirds, opened) / 3
+		} else {
+			rep += (maxRep - rep) / s.paramAt(RepGainDivisor, opened)
+		}
+		events[acc] = event{events[acc].count + 1, rep}
+	}
+	for k, v := range m.settled {
+		if _, before := old.settled[k]; before || v.verdict == None {
+			continue
+		}
+		note(v.provider, s.services.get(k.service).Opened, v.verdict == Fail)
+	}
+	for id, a := range m.auctions {
+		if before, ok := old.auctions[id]; ok && before.Phase == PhaseAwarded && a.Phase == PhaseCancelled && !s.devices.get(a.Device).Revoked {
+			note(a.Owner, a.Opened, true)
+		}
+	}
+	for id, before := range old.accounts {
+		want, now := event{result: uint64(before.Rep)}, m.accounts[id].Rep
+		if e, ok := events[id]; ok {
+			want = e
+		}
+		if want.count <= 1 && uint64(now) != want.result {
+			return fmt.Errorf("reputation: reputation of account %d went from %d to %d with %d reasons, want %d", id, before.Rep, now, want.count, want.result)
+		}
+	}
+	return nil
+}

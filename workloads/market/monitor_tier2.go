@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//lint:allow determinism looks for faults, in tests only; of several it names any
+
+package market
+
+import "fmt"
+
+// tier2Rows is what a Monitor keeps of tier 2.
+type tier2Rows struct {
+	shipments map[ID]Shipment
+	sessions  map[ID]Session
+	covers    map[ID]Cover
+	orders    map[partyKey]Order
+}
+
+func copyRows[K comparable, V any](t *table[K, V]) map[K]V {
+	rows := make(map[K]V, len(t.rows))
+	for k, r := range t.rows {
+		rows[k] = r.val
+	}
+	return rows
+}
+
+func lookAtTier2(s *State) tier2Rows {
+	return tier2Rows{copyRows(s.shipments), copyRows(s.sessions), copyRows(s.covers), copyRows(s.orders)}
+}
+
+// credited is what the kitty has paid for surplus energy since.
+func (t *tier2Rows) credited(old *tier2Rows) (sum uint64) {
+	for k, o := range t.orders {
+		sum += o.Credited - old.orders[k].Credited
+	}
+	return sum
+}
+
+// tier2After wants states to go forward, nothing to end before its time, and what has ended to stay as it is until it is forgotten.
+func (m *Monitor) tier2After(_ *State, old *Monitor) error {
+	for id, before := range old.tier2.shipments {
+		now, ok := m.tier2.shipments[id]
+		ended, late := !ok || now.State != before.State, m.now >= before.Due
+		if before.State != ShipmentLocked && (ok && now != before || !ok && !late) ||
+			before.State == ShipmentLocked && ended && late == (now.State == ShipmentDelivered) {
+			return fmt.Errorf("shipments: shipment %x went from state %d to %d at %d, due at %d", id, before.State, now.State, m.now, before.Due)
+		}
+	}
+	for id, before := range old.tier2.sessions {
+		now, ok := m.tier2.sessions[id]
+		expired := !ok || now.State == SessionExpired && before.State != SessionExpired
+		if ok && (now.State < before.State || before.State >= SessionClosed && now != before) || expired && m.now < before.Due {
+			return fmt.Errorf("sessions: session %x went from state %d to %d at %d, due at %d", id, before.State, now.State, m.now, before.Due)
+		}
+	}
+	for id, before := range old.tier2.covers {
+		now, ok := m.tier2.covers[id]
+		paidOut := before.live() && now.State == CoverPaidOut
+		if ok && (now.PaidUntil < before.PaidUntil || !before.live() && now != before) || paidOut && m.now >= before.PaidUntil || !ok && m.now < before.Due {
+			return fmt.Errorf("covers: cover %x went from state %d to %d at %d, paid until %d", id, before.State, now.State, m.now, before.PaidUntil)
+		}
+	}
+	for k, before := range old.tier2.orders {
+		if now, ok := m.tier2.orders[k]; ok && before.Metered && now != before {
+			return fmt.Errorf("energy: order of %d in slot %x changed after its meter had spoken", k.party, k.object)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+// TariffPut sets what charging costs at a station, which is a device of the sender.
+type TariffPut struct {
+	Station   ID
+	KwhPrice  uint64
+	StepWh    uint32 // energy is billed in whole steps; 0 means 1
+	MinPrice  uint64
+	HourPrice uint64
+	Flat      uint64
+}
+
+// Type implements Payload.
+func (*TariffPut) Type() Type { return TypeTariffPut }
+
+func (p *TariffPut) fields(c *codec) {
+	c.id(&p.Station)
+	c.u64(&p.KwhPrice)
+	c.u32(&p.StepWh)
+	c.u64(&p.MinPrice)
+	c.u64(&p.HourPrice)
+	c.u64(&p.Flat)
+}
+
+// SessionReserve reserves a connector and locks the most that the driver will pay. The id of the session is SessionID.
+type SessionReserve struct {
+	Station   ID
+	Connector uint8
+	Revision  uint32 // of the tariff that the driver has seen
+	MaxCost   uint64
+	Expires   uint64
+}
+
+// Type implements Payload.
+func (*SessionReserve) Type() Type { return TypeSessionReserve }
+
+func (p *SessionReserve) fields(c *codec) {
+	c.id(&p.Station)
+	c.u8(&p.Connector)
+	c.u32(&p.Revision)
+	c.u64(&p.MaxCost)
+	c.u64(&p.Expires)
+}
+
+// SessionStart says that charging has begun. MeterWh is the station's register, and Time its own clock in ms.
+type SessionStart struct {
+	Session ID
+	MeterWh uint64
+	Time    uint64
+}
+
+// Type implements Payload.
+func (*SessionStart) Type() Type { return TypeSessionStart }
+
+func (p *SessionStart) fields(c *codec) {
+	c.id(&p.Session)
+	c.u64(&p.MeterWh)
+	c.u64(&p.Time)
+}
+
+// SessionStop says that charging has ended. It is paid at once if the driver signs in RoleCounterparty, or later sends the same.
+type SessionStop struct {
+	Session    ID
+	MeterWh    uint64
+	Time       uint64
+	RecordHash Hash // of the charge record, which stays off the ledger
+}
+
+// Type implements Payload.
+func (*SessionStop) Type() Type { return TypeSessionStop }
+
+func (p *SessionStop) fields(c *codec) {
+	c.id(&p.Session)
+	c.u64(&p.MeterWh)
+	c.u64(&p.Time)
+	c.hash(&p.RecordHash)
+}
+
+func (*SessionStop) partner() (may, must bool) { return true, false }
+
+// SessionExpire ends a session whose time is over, in case the queue is behind.
+type SessionExpire struct{ Session ID }
+
+// Type implements Payload.
+func (*SessionExpire) Type() Type { return TypeSessionExpire }
+
+func (p *SessionExpire) fields(c *codec) { c.id(&p.Session) }
+
+// Tariff is a row of table 11. Revision counts from 1.
+type Tariff struct {
+	Revision  uint32
+	KwhPrice  uint64
+	StepWh    uint32
+	MinPrice  uint64
+	HourPrice uint64
+	Flat      uint64
+}
+
+func (v *Tariff) fields(c *codec) {
+	c.u32(&v.Revision)
+	c.u64(&v.KwhPrice)
+	c.u32(&v.StepWh)
+	c.u64(&v.MinPrice)
+	c.u64(&v.HourPrice)
+	c.u64(&v.Flat)
+}
+
+// SessionState of a charging session.
+type SessionState uint8
+
+// Session states. A stopped session has the station's word alone, and waits for the driver's or for the end of the dispute window.
+const (
+	SessionReserved SessionState = iota + 1
+	SessionActive
+	SessionStopped
+	SessionClosed
+	SessionExpired
+)
+
+// Session is a row of table 12.
+type Session struct {
+	Station   ID
+	Connector uint8
+	Driver    uint64
+	Operator  uint64 // who owned the station at the reservation, and is paid
+	Tariff    Tariff // as it was then
+	Opened    uint64 // position in the order; it selects the parameters
+	State     SessionState
+	MaxCost   uint64 // locked until the session is closed or has expired
+	// What the station has reported.
+	StartWh, StartTime uint64
+	StopWh, StopTime   uint64
+	RecordHash         Hash
+	// Cost is what the operator gets once the session is closed, and Overrun what the tariff asks beyond MaxCost, which nobody pays.
+	Cost, Overrun uint64
+	Due           uint64 // when the present state ends by itself; the last two end with the row
+}
+
+func (v *Session) fields(c *codec) {
+	c.id(&v.Station)
+	c.u8(&v.Connector)
+	c.u64(&v.Driver)
+	c.u64(&v.Operator)
+	v.Tariff.fields(c)
+	c.u64(&v.Opened)
+	enum8(c, &v.State, SessionReserved, SessionExpired)
+	c.u64(&v.MaxCost)
+	c.u64(&v.StartWh)
+	c.u64(&v.StartTime)
+	c.u64(&v.StopWh)
+	c.u64(&v.StopTime)
+	c.hash(&v.RecordHash)
+	c.u64(&v.Cost)
+	c.u64(&v.Overrun)
+	c.u64(&v.Due)
+}

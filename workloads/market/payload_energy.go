@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import "encoding/binary"
+
+// SlotID names a slot of a neighbourhood's market: the two numbers, and four zero bytes.
+func SlotID(market uint32, slot uint64) (id ID) {
+	binary.BigEndian.PutUint32(id[:], market)
+	binary.BigEndian.PutUint64(id[4:], slot)
+	return id
+}
+
+// SlotOf is the inverse of SlotID.
+func SlotOf(id ID) (market uint32, slot uint64) {
+	return binary.BigEndian.Uint32(id[:]), binary.BigEndian.Uint64(id[4:])
+}
+
+// SlotOpen opens a slot for orders until its gate. Prices are per kWh.
+type SlotOpen struct {
+	Market     uint32
+	Slot       uint64
+	Gate       uint64
+	Floor, Cap uint32
+}
+
+// Type implements Payload.
+func (*SlotOpen) Type() Type { return TypeSlotOpen }
+
+func (p *SlotOpen) fields(c *codec) {
+	c.u32(&p.Market)
+	c.u64(&p.Slot)
+	c.u64(&p.Gate)
+	c.u32(&p.Floor)
+	c.u32(&p.Cap)
+}
+
+// Side of an order for energy.
+type Side uint8
+
+// Sides.
+const (
+	Buy  Side = 1
+	Sell Side = 2
+)
+
+// EnergyOrder offers to buy or sell so much energy in a slot, for a price per kWh or a better one.
+type EnergyOrder struct {
+	Market uint32
+	Slot   uint64
+	Side   Side
+	Wh     uint32
+	Price  uint32
+}
+
+// Type implements Payload.
+func (*EnergyOrder) Type() Type { return TypeEnergyOrder }
+
+func (p *EnergyOrder) fields(c *codec) {
+	c.u32(&p.Market)
+	c.u64(&p.Slot)
+	enum8(c, &p.Side, Buy, Sell)
+	c.u32(&p.Wh)
+	c.u32(&p.Price)
+}
+
+// SlotClear clears a slot whose gate has closed, in case the queue is behind.
+type SlotClear struct {
+	Market uint32
+	Slot   uint64
+}
+
+// Type implements Payload.
+func (*SlotClear) Type() Type { return TypeSlotClear }
+
+func (p *SlotClear) fields(c *codec) {
+	c.u32(&p.Market)
+	c.u64(&p.Slot)
+}
+
+// MeterDeliver says what a household has fed in during a slot; what it has drawn is negative. The sender has the role Meter. If its key is
+// that of a device, it speaks for the device's owner, and otherwise for itself.
+type MeterDeliver struct {
+	Market uint32
+	Slot   uint64
+	Wh     int32
+}
+
+// Type implements Payload.
+func (*MeterDeliver) Type() Type { return TypeMeterDeliver }
+
+func (p *MeterDeliver) fields(c *codec) {
+	c.u32(&p.Market)
+	c.u64(&p.Slot)
+	c.i32(&p.Wh)
+}
+
+// SlotState of a slot.
+type SlotState uint8
+
+// Slot states. Meters report on a cleared slot. The orders of an archived one are forgotten, or about to be.
+const (
+	SlotOpened SlotState = iota + 1
+	SlotCleared
+	SlotArchived
+)
+
+// Slot is a row of table 13, under its SlotID.
+type Slot struct {
+	Operator   uint64
+	Gate       uint64
+	Floor, Cap uint32
+	State      SlotState
+	Traders    uint32 // accounts that have ordered
+	// What clearing found: the price per kWh, the energy that changed hands, and what rounding left for the kitty.
+	Price     uint32
+	MatchedWh uint64
+	Residue   uint64
+	Due       uint64 // when the present state ends by itself
+}
+
+func (v *Slot) fields(c *codec) {
+	c.u64(&v.Operator)
+	c.u64(&v.Gate)
+	c.u32(&v.Floor)
+	c.u32(&v.Cap)
+	enum8(c, &v.State, SlotOpened, SlotArchived)
+	c.u32(&v.Traders)
+	c.u32(&v.Price)
+	c.u64(&v.MatchedWh)
+	c.u64(&v.Residue)
+	c.u64(&v.Due)
+}
+
+// Limit is one side of an Order; Wh is 0 if there is none.
+type Limit struct {
+	Wh, Price uint32
+	FilledWh  uint32
+	Amount    uint64 // that the fill has cost or earned
+}
+
+func (v *Limit) fields(c *codec) {
+	c.u32(&v.Wh)
+	c.u32(&v.Price)
+	c.u32(&v.FilledWh)
+	c.u64(&v.Amount)
+}
+
+// Order is a row of table 14: what one account does in a slot.
+type Order struct {
+	Buy, Sell Limit
+	Lock      uint64 // until the slot is cleared
+	// What the meter has said, and what was paid to the kitty for a shortfall, or by it for a surplus.
+	Metered           bool
+	DeliveredWh       int32
+	Charged, Credited uint64
+}
+
+func (v *Order) fields(c *codec) {
+	v.Buy.fields(c)
+	v.Sell.fields(c)
+	c.u64(&v.Lock)
+	c.flag(&v.Metered)
+	c.i32(&v.DeliveredWh)
+	c.u64(&v.Charged)
+	c.u64(&v.Credited)
+}

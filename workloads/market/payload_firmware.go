@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+// FirmwareAnnounce names the newest firmware of a model.
+type FirmwareAnnounce struct {
+	Model     ID
+	Version   uint32
+	ImageHash Hash
+	Size      uint32 // bytes
+}
+
+// Type implements Payload.
+func (*FirmwareAnnounce) Type() Type { return TypeFirmwareAnnounce }
+
+func (p *FirmwareAnnounce) fields(c *codec) {
+	c.id(&p.Model)
+	c.u32(&p.Version)
+	c.hash(&p.ImageHash)
+	c.u32(&p.Size)
+}
+
+// FirmwareAck is the word of a device that it runs the firmware that was announced last.
+type FirmwareAck struct {
+	Device    ID
+	Version   uint32
+	ImageHash Hash
+}
+
+// Type implements Payload.
+func (*FirmwareAck) Type() Type { return TypeFirmwareAck }
+
+func (p *FirmwareAck) fields(c *codec) {
+	c.id(&p.Device)
+	c.u32(&p.Version)
+	c.hash(&p.ImageHash)
+}
+
+// FeatureUnlock switches a feature of a device on until a time. With a price, owner and maker both sign, one of them in RoleCounterparty.
+type FeatureUnlock struct {
+	Device  ID
+	Feature uint16
+	Until   uint64
+	Price   uint64
+}
+
+// Type implements Payload.
+func (*FeatureUnlock) Type() Type { return TypeFeatureUnlock }
+
+func (p *FeatureUnlock) fields(c *codec) {
+	c.id(&p.Device)
+	c.u16(&p.Feature)
+	c.u64(&p.Until)
+	c.u64(&p.Price)
+}
+
+func (p *FeatureUnlock) partner() (may, must bool) { return p.Price > 0, p.Price > 0 }
+
+// Firmware is a row of table 1C, what was announced last for a model, or of table 1D, what a device runs.
+type Firmware struct {
+	Version   uint32
+	ImageHash Hash
+	Size      uint32
+	Time      uint64 // when the ledger learnt of it
+}
+
+func (v *Firmware) fields(c *codec) {
+	c.u32(&v.Version)
+	c.hash(&v.ImageHash)
+	c.u32(&v.Size)
+	c.u64(&v.Time)
+}
+
+// Feature is a row of table 1D under device and number. The feature is on before Until, which the owner may set alone.
+// A device runs what its maker sells only before Granted as well.
+type Feature struct {
+	Until   uint64
+	Granted uint64
+}
+
+func (v *Feature) fields(c *codec) {
+	c.u64(&v.Until)
+	c.u64(&v.Granted)
+}

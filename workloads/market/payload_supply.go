@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+// EventType is the type of an event in EPCIS 2.0.
+type EventType uint8
+
+// Types of events. The last two repack goods, which the ledger refuses.
+const (
+	ObjectEvent EventType = iota + 1
+	AggregationEvent
+	TransactionEvent
+	TransformationEvent
+	AssociationEvent
+)
+
+// EventAction is the action of an event in EPCIS 2.0.
+type EventAction uint8
+
+// Actions of events.
+const (
+	ActionAdd EventAction = iota + 1
+	ActionObserve
+	ActionDelete
+)
+
+// BizStep is what happened to a parcel.
+type BizStep uint16
+
+// Business steps.
+const (
+	Commissioning BizStep = iota + 1
+	Shipping
+	SensorReporting
+	Receiving
+)
+
+func (v *BizStep) field(c *codec) {
+	c.u16((*uint16)(v))
+	if !c.enc && (*v < Commissioning || *v > Receiving) {
+		c.fail()
+	}
+}
+
+// TempOffset is what the Disposition of a sensor's event adds to the temperature in tenths of °C.
+const TempOffset = 1000
+
+// EpcisAnchor appends an event to the chain of a parcel. The document of the event stays off the ledger.
+type EpcisAnchor struct {
+	EventType   EventType
+	Action      EventAction
+	BizStep     BizStep
+	Disposition uint16 // for SensorReporting the temperature, see TempOffset
+	EventHash   Hash
+	// EpcRoot and EpcCount say what is in the parcel. After Commissioning they are the same, or zero.
+	EpcRoot  Hash
+	EpcCount uint16
+	Parent   ID // of the parcel
+	// ReadPoint is an account: for Commissioning the one that may report temperatures beside the custodian, or 0; for Shipping the one that is to receive.
+	ReadPoint uint64
+	EventTime uint64 // as the document says; no rule looks at it
+	ZoneMin   int16  // the offset of its time zone in minutes
+}
+
+// Type implements Payload.
+func (*EpcisAnchor) Type() Type { return TypeEpcisAnchor }
+
+func (p *EpcisAnchor) fields(c *codec) {
+	enum8(c, &p.EventType, ObjectEvent, AssociationEvent)
+	enum8(c, &p.Action, ActionAdd, ActionDelete)
+	p.BizStep.field(c)
+	c.u16(&p.Disposition)
+	c.hash(&p.EventHash)
+	c.hash(&p.EpcRoot)
+	c.u16(&p.EpcCount)
+	c.id(&p.Parent)
+	c.u64(&p.ReadPoint)
+	c.u64(&p.EventTime)
+	c.i16(&p.ZoneMin)
+}
+
+// ShipmentEscrow locks the price of a parcel until its consignee receives it.
+type ShipmentEscrow struct {
+	Parcel     ID // the number of the purchase order, which is the Parent of the events
+	Consignee  uint64
+	Amount     uint64
+	Deadline   uint64
+	MaxTemp    int16 // tenths of °C
+	PenaltyBps uint16
+}
+
+// Type implements Payload.
+func (*ShipmentEscrow) Type() Type { return TypeShipmentEscrow }
+
+func (p *ShipmentEscrow) fields(c *codec) {
+	c.id(&p.Parcel)
+	c.u64(&p.Consignee)
+	c.u64(&p.Amount)
+	c.u64(&p.Deadline)
+	c.i16(&p.MaxTemp)
+	c.u16(&p.PenaltyBps)
+}
+
+// Parcel is a row of table 0F: who has it, and the chain of its events.
+type Parcel struct {
+	Custodian uint64
+	Receiver  uint64 // to whom it is on its way, 0 if it rests
+	Sensor    uint64 // who may report temperatures beside the custodian, or 0
+	EpcRoot   Hash
+	EpcCount  uint16
+	// Events counts them all. Those from number Kept on are still there, and Before is the link that the first of them follows.
+	Events, Kept uint64
+	Before, Head Hash
+	Due          uint64 // when the oldest event is forgotten, if there is one
+}
+
+func (v *Parcel) fields(c *codec) {
+	c.u64(&v.Custodian)
+	c.u64(&v.Receiver)
+	c.u64(&v.Sensor)
+	c.hash(&v.EpcRoot)
+	c.u16(&v.EpcCount)
+	c.u64(&v.Events)
+	c.u64(&v.Kept)
+	c.hash(&v.Before)
+	c.hash(&v.Head)
+	c.u64(&v.Due)
+}
+
+// ParcelEvent is a row of table 0F under parcel and number, which counts from 0. See EpcisAnchor and NextEvent.
+type ParcelEvent struct {
+	Party       uint64
+	BizStep     BizStep
+	Disposition uint16
+	EventHash   Hash
+	ReadPoint   uint64
+	EventTime   uint64
+	Time        uint64 // of the ledger
+}
+
+func (v *ParcelEvent) fields(c *codec) {
+	c.u64(&v.Party)
+	v.BizStep.field(c)
+	c.u16(&v.Disposition)
+	c.hash(&v.EventHash)
+	c.u64(&v.ReadPoint)
+	c.u64(&v.EventTime)
+	c.u64(&v.Time)
+}
+
+// ShipmentState says what became of the money of a shipment.
+type ShipmentState uint8
+
+// Shipment states.
+const (
+	ShipmentLocked ShipmentState = iota + 1
+	ShipmentDelivered
+	ShipmentRefunded
+)
+
+// Shipment is a row of table 10: the money that waits for a parcel.
+type Shipment struct {
+	Buyer, Consignee uint64
+	Shipper          uint64 // who sent it first since the money is locked, 0 before
+	Amount           uint64
+	Deadline         uint64
+	MaxTemp          int16
+	PenaltyBps       uint16
+	State            ShipmentState
+	Excursions       uint32 // readings above MaxTemp
+	Paid             uint64 // to the shipper; the buyer got the rest back
+	Due              uint64 // the deadline, and once it has ended when it is forgotten
+}
+
+func (v *Shipment) fields(c *codec) {
+	c.u64(&v.Buyer)
+	c.u64(&v.Consignee)
+	c.u64(&v.Shipper)
+	c.u64(&v.Amount)
+	c.u64(&v.Deadline)
+	c.i16(&v.MaxTemp)
+	c.u16(&v.PenaltyBps)
+	enum8(c, &v.State, ShipmentLocked, ShipmentRefunded)
+	c.u32(&v.Excursions)
+	c.u64(&v.Paid)
+	c.u64(&v.Due)
+}

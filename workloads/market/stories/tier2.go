@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stories
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	minute = 60_000
+	hour   = 60 * minute
+)
+
+// station is a charging station of a story, with its own account.
+type station struct {
+	*book
+	id        market.ID
+	cpo, evse *market.Wallet
+	revision  uint32
+}
+
+func (b *book) station(name string) *station {
+	b.genesis.Rules = 4
+	s := &station{book: b, cpo: b.account(name+"-cpo", 0, roles(market.CPO)), evse: b.account(name, 0, roles(market.DeviceRole))}
+	s.id = b.device(name, s.cpo)
+	return s
+}
+
+func (s *station) tariff(p market.TariffPut) {
+	p.Station = s.id
+	s.do("the tariff", s.cpo, &p, market.OK)
+	s.revision++
+}
+
+func (s *station) reserve(driver *market.Wallet, most uint64, result market.Code) market.ID {
+	s.do(fmt.Sprintf("a driver reserves for %d at most", most), driver, &market.SessionReserve{Station: s.id, Connector: 1, Revision: s.revision, MaxCost: most, Expires: s.now + 15*minute}, result)
+	return market.SessionID(chain, driver.Account, driver.Nonce)
+}
+
+// charge is a whole session that takes no time, and whose end the driver signs.
+func (s *station) charge(driver *market.Wallet, most, wh, cost, overrun uint64) {
+	id := s.reserve(driver, most, market.OK)
+	s.do("charging begins", s.evse, &market.SessionStart{Session: id}, market.OK)
+	s.do(fmt.Sprintf("and ends after %d Wh", wh), s.evse, &market.SessionStop{Session: id, MeterWh: wh}, market.OK, driver.Signer(market.RoleCounterparty))
+	s.read("the bill", market.NewQuery(market.QuerySession, id), record(func(v *market.Session) error {
+		return errors.Join(want("cost", v.Cost, cost), want("overrun", v.Overrun, overrun), want("state", v.State, market.SessionClosed))
+	}))
+}
+
+// tariffs round up at every step, and nobody pays more than was locked.
+func tariffs(b *book) {
+	s := b.station("station")
+	d1, d2, d3, d4, d5 := b.account("d1", 5000), b.account("d2", 5000), b.account("d3", 5000), b.account("d4", 5000), b.account("d5", 5000)
+	s.tariff(market.TariffPut{KwhPrice: 25, StepWh: 1})
+	s.charge(d1, 2000, 41_120, 1028, 0)
+	s.charge(d2, 1000, 41_120, 1000, 28)
+	s.tariff(market.TariffPut{KwhPrice: 25, StepWh: 500})
+	s.charge(d3, 2000, 41_120, 1038, 0)
+	s.tariff(market.TariffPut{KwhPrice: 250, StepWh: 25})
+	s.charge(d4, 2000, 101, 32, 0)
+	s.tariff(market.TariffPut{KwhPrice: 250, StepWh: 500})
+	s.charge(d4, 2000, 1, 125, 0)
+	id := s.reserve(d5, 2000, market.OK)
+	s.reserve(d1, 2000, market.ErrEVSEBusy)
+	b.now = 15 * minute
+	b.do("the station was silent for too long", s.evse, &market.SessionStart{Session: id}, market.ErrSessionState)
+	b.balances(d1, 3972, d2, 4000, d3, 3962, d4, 4843, d5, 5000, s.cpo, 1028+1000+1038+32+125)
+}
+
+// charging has a price for time, too. The station is offline at the end and reports late, without the driver.
+func charging(b *book) {
+	s, driver := b.station("charger"), b.account("driver", 5000)
+	s.tariff(market.TariffPut{KwhPrice: 25, StepWh: 1, HourPrice: 60})
+	id := s.reserve(driver, 2000, market.OK)
+	b.do("charging begins", s.evse, &market.SessionStart{Session: id, MeterWh: 1_000_000, Time: 7 * hour}, market.OK)
+	b.now = 20 * hour
+	stop := &market.SessionStop{Session: id, MeterWh: 1_041_120, Time: 9*hour + 30*minute, RecordHash: hashOf("record")}
+	b.do("the station is back, and says when it ended", s.evse, stop, market.OK)
+	b.after(func(l *market.State) error { return errors.Join(balance(l, driver, 3000), balance(l, s.cpo, 0)) })
+	b.now += day
+	b.do("the driver has let the day for a dispute pass", driver, stop, market.ErrSessionState)
+	b.balances(driver, 3822, s.cpo, 1178)
+}
+
+// pallet is a purchase order of a story and its goods.
+type pallet struct {
+	*book
+	id             market.ID
+	buyer, shipper *market.Wallet
+}
+
+// pallet is paid with 10,000, has to stay at 8 °C, and is on its way.
+func (b *book) pallet(name string) *pallet {
+	b.genesis.Rules = 4
+	p := &pallet{b, market.DeviceID(seed(name)), b.account(name+"-buyer", 20_000), b.account(name+"-shipper", 0)}
+	b.do("the buyer locks the price", p.buyer, &market.ShipmentEscrow{Parcel: p.id, Consignee: p.buyer.Account, Amount: 10_000, Deadline: 2 * day, MaxTemp: 80, PenaltyBps: 1500}, market.OK)
+	p.event("packed", p.shipper, market.EpcisAnchor{BizStep: market.Commissioning}, market.OK)
+	p.event("shipped", p.shipper, market.EpcisAnchor{BizStep: market.Shipping, ReadPoint: p.buyer.Account}, market.OK)
+	return p
+}
+
+func (p *pallet) event(comment string, w *market.Wallet, e market.EpcisAnchor, result market.Code) {
+	e.EventType, e.Action, e.Parent, e.EventHash = market.ObjectEvent, market.ActionObserve, p.id, hashOf(comment)
+	p.do(comment, w, &e, result)
+}
+
+func (p *pallet) measure(tenths uint16, result market.Code) {
+	p.event(fmt.Sprintf("%d.%d °C", tenths/10, tenths%10), p.shipper, market.EpcisAnchor{BizStep: market.SensorReporting, Disposition: market.TempOffset + tenths}, result)
+}
+
+// coldChain has three pallets: one gets too warm twice, one stays at the limit, one never arrives.
+func coldChain(b *book) {
+	warm, cool, lost := b.pallet("warm"), b.pallet("cool"), b.pallet("lost")
+	b.now = hour
+	warm.measure(91, market.OK)
+	warm.measure(94, market.OK)
+	warm.measure(94, market.ErrDuplicateEvent)
+	cool.measure(80, market.OK)
+	b.now = day
+	receive := market.EpcisAnchor{BizStep: market.Receiving}
+	warm.event("a stranger receives", cool.buyer, receive, market.ErrCustody)
+	warm.event("received", warm.buyer, receive, market.OK)
+	cool.event("received", cool.buyer, receive, market.OK)
+	b.now = 2 * day
+	lost.event("received too late, whatever the document says", lost.buyer, receive, market.OK)
+	b.balances(warm.shipper, 8500, warm.buyer, 11_500, cool.shipper, 10_000, cool.buyer, 10_000, lost.shipper, 0, lost.buyer, 20_000)
+}
+
+// energy is a quarter of an hour in a neighbourhood of three who buy and two who sell.
+func energy(b *book) {
+	b.genesis.Rules = 4
+	const street, slot = 1, 1
+	operator := b.account("operator", 0, roles(market.MarketOp))
+	A, B, C, D, E := b.account("A", 1000), b.account("B", 1000), b.account("C", 1000), b.account("D", 0), b.account("E", 0)
+	meter := b.account("meter", 0, roles(market.Meter))
+	b.device("meter", E)
+	b.do("the gate closes five minutes before", operator, &market.SlotOpen{Market: street, Slot: slot, Gate: 10 * minute, Floor: 5, Cap: 40}, market.OK)
+	order := func(w *market.Wallet, side market.Side, wh, price uint32, result market.Code) {
+		b.do(fmt.Sprintf("%d Wh at %d", wh, price), w, &market.EnergyOrder{Market: street, Slot: slot, Side: side, Wh: wh, Price: price}, result)
+	}
+	order(C, market.Buy, 1000, 18, market.OK)
+	order(E, market.Sell, 1500, 20, market.OK)
+	order(A, market.Buy, 1200, 30, market.OK)
+	order(D, market.Sell, 900, 10, market.OK)
+	order(B, market.Buy, 800, 24, market.OK)
+	order(B, market.Buy, 1, 24, market.ErrPriceBand)
+	b.now = 10 * minute
+	order(A, market.Sell, 1, 24, market.ErrGate)
+	b.read("the price", market.NewQuery(market.QuerySlot, market.SlotID(street, slot)), record(func(v *market.Slot) error {
+		return errors.Join(want("price", v.Price, 22), want("energy", v.MatchedWh, 2000), want("residue", v.Residue, 2))
+	}))
+	b.after(func(s *market.State) error { return balance(s, E, 24) })
+	b.now = 30 * minute
+	delivered := &market.MeterDeliver{Market: street, Slot: slot, Wh: 1000}
+	b.do("a household is no meter", E, delivered, market.ErrEnergyMeter)
+	b.do("1,000 of 1,100 Wh", meter, delivered, market.OK)
+	b.do("once", meter, delivered, market.ErrEnergyMeter)
+	b.balances(A, 973, B, 982, C, 1000, D, 19, E, 20)
+	b.kitty += 6
+}
+
+// cover is 30 minutes for two devices, one of which goes over the limit in the twelfth.
+func cover(b *book) {
+	b.genesis.Rules = 4
+	policy := func(name string, value int64, insurerEnds, insuredEnds int, closing market.Code) {
+		insurer, insured, sensor := b.account(name+"-insurer", 10_000), b.account(name+"-insured", 100), b.account(name, 0, roles(market.DeviceRole))
+		device := b.device(name, insured)
+		reading := func(comment string, seq uint64, value int64) {
+			b.do(comment, sensor, &market.ReadingAppend{Device: device, Seq: seq, Time: b.now, Value: value, Unit: 1}, market.OK)
+		}
+		b.now = 0
+		b.do("5,000 from 100 on", insurer, &market.CoverOpen{Insured: insured.Account, Device: device, Unit: 1, Threshold: 100, Sum: 5000, MinutePrice: 2}, market.OK)
+		id := market.CoverID(chain, insurer.Account, insurer.Nonce)
+		reading("over the limit before anything is paid", 1, 100)
+		b.do("30 minutes", insured, &market.CoverPay{Cover: id, Minutes: 30}, market.OK)
+		b.now = 11*minute + 1
+		reading("in minute 12", 2, value)
+		b.now = 20 * minute
+		b.do("the insurer has had enough", insurer, &market.CoverClose{Cover: id}, closing)
+		b.now = 30 * minute
+		reading("over the limit after the last minute", 3, 100)
+		b.balances(insurer, insurerEnds, insured, insuredEnds)
+	}
+	policy("flooded", 100, 5060, 5040, market.ErrCoverState)
+	policy("dry", 99, 10_060, 40, market.OK)
+}
+
+// firmware is announced and installed, and a feature is sold. The ledger takes tier 2 only from the position that its administrator sets.
+func firmware(b *book) {
+	b.genesis.Rules = 4
+	b.param(market.Tier, 1)
+	admin, own := b.account("admin", 0, roles(market.Admin)), b.account("own", 1000)
+	oem, car := b.account("oem", 0, roles(market.OEM)), b.account("car", 0, roles(market.DeviceRole))
+	model, key := id16(0x4D), market.Key(b.scheme.Public(car.Seed))
+	b.genesis.Models = append(b.genesis.Models, market.GenesisModel{ID: model, Model: market.Model{OEM: oem.Account}})
+	b.genesis.Devices = append(b.genesis.Devices, market.GenesisDevice{Key: key, Model: model, Owner: own.Account})
+	device := market.DeviceID(key)
+
+	announce := &market.FirmwareAnnounce{Model: model, Version: 2, ImageHash: hashOf("image"), Size: 1 << 20}
+	b.do("tier 2 from the third operation on", admin, &market.ParamSet{Key: market.Tier, Value: 2, EffectiveAt: 3}, market.OK)
+	b.do("the second", oem, announce, market.ErrEncoding)
+	b.do("the third", oem, announce, market.OK)
+	b.do("the same version again", oem, announce, market.ErrFirmwareVersion)
+	b.do("another image", car, &market.FirmwareAck{Device: device, Version: 2, ImageHash: hashOf("other")}, market.ErrFirmwareHash)
+	b.do("the right one", car, &market.FirmwareAck{Device: device, Version: 2, ImageHash: hashOf("image")}, market.OK)
+
+	sale := &market.FeatureUnlock{Device: device, Feature: 7, Until: 30 * day, Price: 300}
+	b.do("the maker cannot take the price", oem, sale, market.ErrCoSignature)
+	b.do("both agree", own, sale, market.OK, oem.Signer(market.RoleCounterparty))
+	b.do("the maker cannot take the time back", oem, &market.FeatureUnlock{Device: device, Feature: 7}, market.OK)
+	b.do("nor the owner grant more", own, &market.FeatureUnlock{Device: device, Feature: 7, Until: 90 * day}, market.OK)
+	b.read("the feature", market.NewQuery(market.QueryFeature, device, uint64(7)), record(func(v *market.Feature) error {
+		return want("feature", *v, market.Feature{Until: 90 * day, Granted: 30 * day})
+	}))
+	b.balances(own, 700, oem, 300)
+}

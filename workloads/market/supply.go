@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import "math"
+
+// eventsAtOnce bounds the events of a parcel that one entry of the expiry queue forgets.
+const eventsAtOnce = 256
+
+// epcisAnchor appends an event, and runs what it triggers.
+func (s *State) epcisAnchor(p *EpcisAnchor) Code {
+	id, now := p.Parent, s.Now()
+	if s.index.events[eventKey{id, p.EventHash}] {
+		return ErrDuplicateEvent
+	}
+	if !s.mayCapture(p) {
+		return ErrCustody
+	}
+	named := p.BizStep == Shipping || p.BizStep == Commissioning && p.ReadPoint != 0
+	if named && s.accounts.get(p.ReadPoint) == nil {
+		return ErrUnknownRecipient
+	}
+	if p.BizStep == Commissioning {
+		s.parcels.put(id, Parcel{Custodian: s.tx.Sender, Sensor: p.ReadPoint, EpcRoot: p.EpcRoot, EpcCount: p.EpcCount})
+	}
+	v := s.parcels.mut(id)
+	switch p.BizStep {
+	case Shipping:
+		v.Receiver = p.ReadPoint
+	case Receiving:
+		v.Custodian, v.Receiver = s.tx.Sender, 0
+	}
+	if v.Kept == v.Events {
+		s.postpone(&v.Due, addSat(now, s.param(TRetain)), ExpireParcel, id)
+	}
+	e := ParcelEvent{s.tx.Sender, p.BizStep, p.Disposition, p.EventHash, p.ReadPoint, p.EventTime, now}
+	s.events.put(partyKey{id, v.Events}, e)
+	v.Head = NextEvent(v.Head, id, &e)
+	v.Events++
+	s.triggerShipment(id, &e)
+	return OK
+}
+
+// mayCapture reports whether the sender may say this of a parcel. A shipping event of a parcel that is on its way corrects the one before.
+func (s *State) mayCapture(p *EpcisAnchor) bool {
+	v, sender := s.parcels.get(p.Parent), s.tx.Sender
+	if p.EventType >= TransformationEvent || p.Action == ActionDelete {
+		return false
+	}
+	if v == nil || p.BizStep == Commissioning {
+		return v == nil && p.BizStep == Commissioning
+	}
+	listed := p.EpcCount != 0 || p.EpcRoot != Hash{}
+	if listed && (p.EpcCount != v.EpcCount || p.EpcRoot != v.EpcRoot) || p.EventType == AggregationEvent && p.Action == ActionAdd {
+		return false
+	}
+	switch p.BizStep {
+	case Receiving:
+		return sender == v.Receiver
+	case SensorReporting:
+		return sender == v.Custodian || sender == v.Sensor
+	}
+	return sender == v.Custodian
+}
+
+// triggerShipment shows an event to the money that waits for its parcel, if there is any.
+func (s *State) triggerShipment(id ID, e *ParcelEvent) {
+	v := s.shipments.get(id)
+	switch {
+	case v == nil || v.State != ShipmentLocked:
+	case e.Time >= v.Deadline: // the queue is behind
+		s.endShipment(id, ShipmentRefunded, 0)
+	case e.BizStep == Shipping && v.Shipper == 0:
+		s.shipments.mut(id).Shipper = e.Party
+	case e.BizStep == SensorReporting && int(e.Disposition)-TempOffset > int(v.MaxTemp) && v.Excursions < math.MaxUint32:
+		s.shipments.mut(id).Excursions++
+	case e.BizStep == Receiving && e.Party == v.Consignee:
+		s.endShipment(id, ShipmentDelivered, v.earned())
+	}
+}
+
+// earned is what the shipper gets on delivery. The penalty is due once, however many excursions there were.
+func (v *Shipment) earned() uint64 {
+	if v.Excursions == 0 {
+		return v.Amount
+	}
+	return v.Amount - bps(v.Amount, uint64(v.PenaltyBps))
+}
+
+func (s *State) shipmentEscrow(p *ShipmentEscrow) Code {
+	buyer := s.tx.Sender
+	switch {
+	case s.shipments.get(p.Parcel) != nil || p.Deadline <= s.Now() || p.PenaltyBps > 10_000:
+		return ErrPurchaseOrder
+	case s.accounts.get(p.Consignee) == nil:
+		return ErrUnknownRecipient
+	case s.accounts.get(buyer).Balance < p.Amount:
+		return ErrFunds
+	case s.atLimit(buyer):
+		return ErrLimit
+	}
+	s.lock(buyer, PotShipments, p.Amount)
+	v := s.shipments.put(p.Parcel, Shipment{
+		Buyer: buyer, Consignee: p.Consignee, Amount: p.Amount, Deadline: p.Deadline, MaxTemp: p.MaxTemp, PenaltyBps: p.PenaltyBps, State: ShipmentLocked,
+	})
+	if parcel := s.parcels.get(p.Parcel); parcel != nil && parcel.Receiver != 0 {
+		v.Shipper = parcel.Custodian
+	}
+	s.postpone(&v.Due, p.Deadline, ExpirePurchaseOrder, p.Parcel)
+	return OK
+}
+
+func (s *State) endShipment(id ID, state ShipmentState, toShipper uint64) {
+	v := s.shipments.mut(id)
+	v.State, v.Paid = state, toShipper
+	s.unlock(v.Buyer, PotShipments, v.Amount, v.Shipper, toShipper)
+	s.postpone(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpirePurchaseOrder, id)
+}
+
+// shipmentDue is the queue's turn: the deadline has passed, or the time of retention.
+func (s *State) shipmentDue(id ID) {
+	switch v := s.shipments.get(id); {
+	case v == nil:
+	case v.State == ShipmentLocked:
+		s.endShipment(id, ShipmentRefunded, 0)
+	default:
+		s.shipments.del(id)
+	}
+}
+
+// parcelDue forgets the events whose time of retention is over. The parcel stays, with its custodian and the head of its chain.
+func (s *State) parcelDue(id ID) {
+	v := s.parcels.mut(id)
+	if v == nil {
+		return
+	}
+	for n := 0; v.Kept < v.Events; n++ {
+		k := partyKey{id, v.Kept}
+		e := s.events.get(k)
+		if at := addSat(e.Time, s.param(TRetain)); at > s.Now() || n == eventsAtOnce {
+			s.postpone(&v.Due, max(at, addSat(s.Now(), 1)), ExpireParcel, id)
+			return
+		}
+		v.Before = NextEvent(v.Before, id, e)
+		v.Kept++
+		s.events.del(k)
+	}
+}
