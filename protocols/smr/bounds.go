@@ -15,7 +15,7 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(most)})
 	}
 	table := x.exec.clients
-	add("clients in the client table", len(table.entries), table.maxClients)
+	add("clients in the client table", table.Len(), table.maxClients)
 	add("bytes of cached replies", table.bytes, table.maxBytes)
 	add("retransmissions that wait to be relayed", len(x.relays), relayMax)
 	add("clients that have to sign", max(len(x.mustSign), len(x.signFIFO)), mustSignMax)

@@ -4,6 +4,7 @@ package smr
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -45,7 +46,7 @@ type Client struct {
 
 	id      uint64
 	current *protocols.Request
-	votes   []replyVote // per replica
+	votes   []replyVote // of the replicas that have answered
 	resent  int
 	wait    time.Duration
 	timer   protocols.TimerID
@@ -61,7 +62,7 @@ const patience = 4
 func SendTime(bytes int) time.Duration { return time.Duration(bytes) * 4 * time.Microsecond }
 
 type replyVote struct {
-	voted  bool
+	from   protocols.NodeID
 	view   uint64
 	result []byte
 }
@@ -70,7 +71,7 @@ const timerRetransmit uint32 = 0x5302
 
 // NewClient returns a client.
 func NewClient(cfg *protocols.Config, opt ClientOptions) *Client {
-	return &Client{cfg: cfg, opt: opt, votes: make([]replyVote, cfg.N)}
+	return &Client{cfg: cfg, opt: opt}
 }
 
 // Start implements protocols.Node.
@@ -94,6 +95,7 @@ func (c *Client) Invoke(id uint64, op []byte) {
 	c.id, c.current, c.resent, c.sent = id, r, 0, c.env.Now()
 	c.wait = min(max(c.opt.Timeout+SendTime(len(op)), patience*c.usual), c.opt.MaxTimeout)
 	clear(c.votes)
+	c.votes = c.votes[:0]
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: c.env.Self(), Timestamp: r.Timestamp, Digest: d})
 	switch {
 	case c.opt.AskAll:
@@ -128,11 +130,16 @@ func (c *Client) onReply(r *protocols.Reply) {
 	if c.current == nil || r.Client != c.env.Self() || r.Timestamp != c.current.Timestamp {
 		return
 	}
-	c.votes[r.Replica] = replyVote{true, r.View, r.Result}
+	vote := replyVote{r.Replica, r.View, r.Result}
+	if at := slices.IndexFunc(c.votes, func(v replyVote) bool { return v.from == r.Replica }); at >= 0 {
+		c.votes[at] = vote
+	} else {
+		c.votes = append(c.votes, vote)
+	}
 	equal := 0
 	views := make([]uint64, 0, 8)
 	for i := range c.votes {
-		if v := &c.votes[i]; v.voted && bytes.Equal(v.result, r.Result) {
+		if v := &c.votes[i]; bytes.Equal(v.result, r.Result) {
 			equal++
 			views = append(views, v.view)
 		}

@@ -36,7 +36,7 @@ const (
 type ClientTable struct {
 	window, maxClients, maxBytes int
 
-	entries map[protocols.NodeID]*clientEntry
+	clients int
 	last    *clientEntry               // found last: a request is looked up before it is recorded
 	buckets [tableBuckets]*tableBucket // nil is empty: most clusters have few clients
 	// The cached replies in the order of execution, and their bytes.
@@ -51,16 +51,18 @@ type ClientTable struct {
 const tableBuckets = 1024
 
 type tableBucket struct {
-	ids  []protocols.NodeID // ascending
-	sum  protocols.Digest
-	good bool // sum is up to date
+	ids     []protocols.NodeID // ascending
+	entries []*clientEntry     // of these
+	sum     protocols.Digest
+	good    bool // sum is up to date
 }
 
+// clientEntry fills 64 bytes in this order. A simulation has one for each client at each replica.
 type clientEntry struct {
 	id   protocols.NodeID
+	good bool
 	done []*reply // ascending timestamps, 1 to window
 	sum  protocols.Digest
-	good bool
 }
 
 type reply struct {
@@ -76,10 +78,7 @@ type reply struct {
 // NewClientTable returns an empty table that keeps window replies per client
 // (at least 1).
 func NewClientTable(window int) *ClientTable {
-	return &ClientTable{
-		window: max(window, 1), maxClients: MaxClients, maxBytes: MaxReplies,
-		entries: make(map[protocols.NodeID]*clientEntry),
-	}
+	return &ClientTable{window: max(window, 1), maxClients: MaxClients, maxBytes: MaxReplies}
 }
 
 // Executed reports whether the request was executed, or never will be. The result is
@@ -87,7 +86,7 @@ func NewClientTable(window int) *ClientTable {
 func (t *ClientTable) Executed(k protocols.RequestKey) (result []byte, cached, done bool) {
 	e := t.entry(k.Client)
 	if e == nil {
-		return nil, false, len(t.entries) >= t.maxClients
+		return nil, false, t.clients >= t.maxClients
 	}
 	for i := len(e.done) - 1; i >= 0; i-- {
 		if r := e.done[i]; r.timestamp == k.Timestamp {
@@ -112,13 +111,15 @@ func (t *ClientTable) ExecutedAt(k protocols.RequestKey) uint64 {
 
 // each calls f for every request that is kept, by client and timestamp.
 func (t *ClientTable) each(f func(protocols.RequestKey)) {
-	ids := make([]protocols.NodeID, 0, len(t.entries))
-	for id := range t.entries {
-		ids = append(ids, id)
+	ids := make([]protocols.NodeID, 0, t.clients)
+	for _, b := range t.buckets {
+		if b != nil {
+			ids = append(ids, b.ids...)
+		}
 	}
 	slices.Sort(ids)
 	for _, id := range ids {
-		for _, r := range t.entries[id].done {
+		for _, r := range t.entry(id).done {
 			f(protocols.RequestKey{Client: id, Timestamp: r.timestamp})
 		}
 	}
@@ -126,22 +127,36 @@ func (t *ClientTable) each(f func(protocols.RequestKey)) {
 
 // entry returns the entry of a client, or nil.
 func (t *ClientTable) entry(id protocols.NodeID) *clientEntry {
-	if t.last == nil || t.last.id != id {
-		t.last = t.entries[id]
+	if t.last != nil && t.last.id == id {
+		return t.last
+	}
+	t.last = nil
+	if b := t.buckets[uint32(id)%tableBuckets]; b != nil {
+		if i, ok := slices.BinarySearch(b.ids, id); ok {
+			t.last = b.entries[i]
+		}
 	}
 	return t.last
 }
 
-// recorded says how to take a Record back.
+// insert adds the entry of a client that has none.
+func (t *ClientTable) insert(e *clientEntry) {
+	b := t.bucket(e.id)
+	i, _ := slices.BinarySearch(b.ids, e.id)
+	b.ids, b.entries = slices.Insert(b.ids, i, e.id), slices.Insert(b.entries, i, e)
+	t.clients++
+}
+
+// recorded says how to take a Record back. The reply that it added is the newest one then.
 type recorded struct {
-	added, evicted *reply
-	wasCached      bool // evicted was
-	dropped        []droppedReply
+	evicted *reply
+	dropped *droppedReply // the last one
 }
 
 type droppedReply struct {
 	*reply
 	result []byte
+	before *droppedReply
 }
 
 // Record notes that a request was executed, as number at in the order of execution,
@@ -154,14 +169,11 @@ func (t *ClientTable) record(k protocols.RequestKey, at uint64, result []byte) r
 	e := t.entry(k.Client)
 	if e == nil {
 		e = &clientEntry{id: k.Client}
-		t.entries[k.Client] = e
-		b := t.bucket(k.Client)
-		i, _ := slices.BinarySearch(b.ids, k.Client)
-		b.ids = slices.Insert(b.ids, i, k.Client)
+		t.insert(e)
 	}
 	t.touch(k.Client, e)
 	r := &reply{client: k.Client, timestamp: k.Timestamp, at: at, result: result, cached: true}
-	u := recorded{added: r}
+	var u recorded
 	i := len(e.done)
 	for i > 0 && e.done[i-1].timestamp > k.Timestamp {
 		i--
@@ -169,10 +181,10 @@ func (t *ClientTable) record(k protocols.RequestKey, at uint64, result []byte) r
 	if len(e.done) < t.window {
 		e.done = slices.Insert(e.done, i, r)
 	} else { // i > 0: what is older than all that is kept is not executed
-		u.evicted, u.wasCached = e.done[0], e.done[0].cached
+		u.evicted = e.done[0]
 		copy(e.done[:i-1], e.done[1:i])
 		e.done[i-1] = r
-		if u.wasCached {
+		if u.evicted.cached {
 			t.unlink(u.evicted)
 		}
 	}
@@ -181,41 +193,40 @@ func (t *ClientTable) record(k protocols.RequestKey, at uint64, result []byte) r
 	for t.bytes > t.maxBytes && t.oldest != r {
 		o := t.oldest
 		t.unlink(o)
-		u.dropped = append(u.dropped, droppedReply{o, o.result})
+		u.dropped = &droppedReply{o, o.result, u.dropped}
 		o.result, o.cached = nil, false
-		t.touch(o.client, t.entries[o.client])
+		t.touch(o.client, t.entry(o.client))
 	}
 	return u
 }
 
 // undo takes back the last record that was not taken back yet.
 func (t *ClientTable) undo(u recorded) {
-	for i := len(u.dropped) - 1; i >= 0; i-- {
-		d := u.dropped[i]
+	for d := u.dropped; d != nil; d = d.before {
 		d.reply.result, d.cached = d.result, true
 		t.link(d.reply)
-		t.touch(d.client, t.entries[d.client])
+		t.touch(d.client, t.entry(d.client))
 	}
-	r := u.added
+	r := t.newest
 	t.unlink(r)
-	e := t.entries[r.client]
+	e := t.entry(r.client)
 	t.touch(r.client, e)
 	i := slices.Index(e.done, r)
 	switch {
 	case u.evicted != nil:
 		copy(e.done[1:i+1], e.done[:i])
 		e.done[0] = u.evicted
-		if u.wasCached {
+		if u.evicted.cached {
 			t.link(u.evicted)
 		}
 	case len(e.done) > 1:
 		e.done = slices.Delete(e.done, i, i+1)
 	default:
-		delete(t.entries, r.client)
+		t.clients--
 		t.last = nil
 		b := t.bucket(r.client)
 		i, _ := slices.BinarySearch(b.ids, r.client)
-		b.ids = slices.Delete(b.ids, i, i+1)
+		b.ids, b.entries = slices.Delete(b.ids, i, i+1), slices.Delete(b.entries, i, i+1)
 	}
 }
 
@@ -263,7 +274,7 @@ func (t *ClientTable) touch(c protocols.NodeID, e *clientEntry) {
 }
 
 // Len is the number of clients in the table.
-func (t *ClientTable) Len() int { return len(t.entries) }
+func (t *ClientTable) Len() int { return t.clients }
 
 // Digest is a digest of the whole table. It hashes what has changed since the last
 // call, and at most 34 KiB beside.
@@ -276,10 +287,9 @@ func (t *ClientTable) Digest(h protocols.Hasher) protocols.Digest {
 		}
 		if !b.good {
 			sums := t.sums[:0]
-			for _, id := range b.ids {
-				e := t.entries[id]
+			for _, e := range b.entries {
 				if !e.good {
-					t.scratch = e.appendTo(t.scratch[:0], id, short)
+					t.scratch = e.appendTo(t.scratch[:0], short)
 					e.sum, e.good = h.Digest(t.scratch), true
 				}
 				sums = append(sums, e.sum[:]...)
@@ -314,8 +324,8 @@ func (t *ClientTable) short(h protocols.Hasher) func(*reply) []byte {
 
 // appendTo appends the canonical encoding of one entry, with the results as they are or in
 // short.
-func (e *clientEntry) appendTo(b []byte, id protocols.NodeID, short func(*reply) []byte) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(id))
+func (e *clientEntry) appendTo(b []byte, short func(*reply) []byte) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(e.id))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(e.done)))
 	for _, r := range e.done {
 		b = binary.BigEndian.AppendUint64(b, r.timestamp)
@@ -340,13 +350,15 @@ const replyDropped = 1<<32 - 1
 // AppendTo appends the canonical encoding: equal tables give equal bytes. It begins
 // with the number of clients and goes by bucket, then by id.
 func (t *ClientTable) AppendTo(b []byte) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(len(t.entries)))
+	const entryBytes = 8 + 20 // with one reply, without its result
+	b = slices.Grow(b, 4+t.clients*entryBytes+t.bytes)
+	b = binary.BigEndian.AppendUint32(b, uint32(t.clients))
 	for _, bucket := range t.buckets {
 		if bucket == nil {
 			continue
 		}
-		for _, id := range bucket.ids {
-			b = t.entries[id].appendTo(b, id, nil)
+		for _, e := range bucket.entries {
+			b = e.appendTo(b, nil)
 		}
 	}
 	return b
@@ -378,9 +390,7 @@ func readClientTable(r io.Reader, window int) (*ClientTable, error) {
 			return nil, errTable
 		}
 		at, last = b, int64(id)
-		t.entries[id] = e
-		bucket := t.bucket(id)
-		bucket.ids = append(bucket.ids, id)
+		t.insert(e)
 		for _, r := range e.done {
 			if r.cached {
 				cached = append(cached, r)

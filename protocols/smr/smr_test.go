@@ -229,8 +229,8 @@ func TestClientTableDigestHashesLongRepliesOnce(t *testing.T) {
 	again, err := readClientTable(bytes.NewReader(table.AppendTo(nil)), 256)
 	require.NoError(t, err)
 	require.Equal(t, after, again.Digest(h), "the digest is of the contents")
-	again.entries[last.Client].done[100].result[5] ^= 1
-	again.entries[last.Client].done[100].sum, again.entries[last.Client].good, again.bucket(last.Client).good = nil, false, false
+	again.entry(last.Client).done[100].result[5] ^= 1
+	again.entry(last.Client).done[100].sum, again.entry(last.Client).good, again.bucket(last.Client).good = nil, false, false
 	require.NotEqual(t, after, again.Digest(h))
 }
 
