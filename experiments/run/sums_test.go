@@ -18,25 +18,28 @@ func TestRealSumsGiveTheTraceOfModelledOnes(t *testing.T) {
 	require.Equal(t, modelled.Sim.TraceHash, real.Sim.TraceHash)
 }
 
-// One size of the target blockchain:formula, which edgebft reproduce runs from 64 to 400 replicas.
+// One size of the target blockchain:formula, which edgebft reproduce runs from 64 to 400 replicas. The formula counts blocks alone.
 func TestThroughputIsWhatTheLeadersUplinkAllows(t *testing.T) {
 	const (
 		n, block    = 21, 400
-		uplink      = 25e6 / 8 * 1448 / 1538 // bytes a second, without the headers of packets
+		uplink      = 25e6 / 8 // bytes a second
 		name, reply = 32, 42
 		qc          = 150.0
+		perCopy     = name + qc/block
+		star, tree  = "turn: 4294967296", "fanout: 8, pipeline: 3, gather: 1m"
 	)
-	for protocol, c := range map[string]struct {
-		copies          float64
-		options, window string
+	for _, c := range []struct {
+		protocol, topology, options, window string
+		want                                float64
 	}{
-		"hotstuff": {n - 1, "turn: 4294967296", "2400ms"},
-		"kauri":    {4, "fanout: 4, pipeline: 3, gather: 1m", "600ms"},
+		{"hotstuff", "lan-25mbit-bare", star + ", replier: spread", "2400ms", uplink / ((n - 1) * perCopy)},
+		{"kauri", "lan-25mbit-bare", tree + ", replier: spread", "1s", uplink / (8 * perCopy)},
+		{"kauri", "lan-25mbit", tree, "1s", uplink * 1448 / 1538 / (8*perCopy + reply)}, // with the headers of packets, and replies
 	} {
-		r := simulate(t, fmt.Sprintf(`{protocol: %s, n: %d, topology: lan-25mbit, costs: none, clients: 4800, checks: {linearizability: false},
+		r := simulate(t, fmt.Sprintf(`{protocol: %s, n: %d, topology: %s, costs: none, clients: 4800, checks: {linearizability: false},
 			workload: {app: micro, kind: closed, request_bytes: 18B, reply_bytes: 0B}, window: {warmup: 600ms, measure: %s, cooldown: 0s},
 			options: {votes: bls, requests: unchecked, batch_max: %d, resend: 1m, round_timeout: 1m, client_timeout: 1m, log: false, block: 0, %s}}`,
-			protocol, n, c.window, block, c.options), Options{}).Result
-		require.InEpsilon(t, uplink/(c.copies*(name+qc/block)+reply), r.ThroughputTPS.Float(), 0.05, protocol)
+			c.protocol, n, c.topology, c.window, block, c.options), Options{}).Result
+		require.InEpsilon(t, c.want, r.ThroughputTPS.Float(), 0.05, "%s on %s", c.protocol, c.topology)
 	}
 }

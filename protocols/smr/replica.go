@@ -101,6 +101,9 @@ type ReplicaOptions struct {
 	// since the host names the sender, and only the primary replies. A state that another
 	// replica is fetching is kept although there is a newer one.
 	Trusting bool
+	// Spread has the replicas of a Trusting protocol share the clients, so that the primary does not reply to all of
+	// them. The clients of one that is down get their answers when they ask again.
+	Spread bool
 }
 
 type delivered struct {
@@ -315,6 +318,17 @@ func (x *Replica) Repeat(k protocols.RequestKey) {
 // Waiting is the number of delivered batches that are not executed yet.
 func (x *Replica) Waiting() int { return len(x.queue) - x.head }
 
+// answers reports whether this replica replies to a client when it executes its request.
+func (x *Replica) answers(client protocols.NodeID) bool {
+	switch {
+	case !x.opt.Trusting:
+		return true
+	case x.opt.Spread:
+		return client%protocols.NodeID(x.cfg.N) == x.env.Self()
+	}
+	return x.orderer.Primary() == x.env.Self()
+}
+
 func (x *Replica) reply(r *protocols.Request, result []byte) {
 	x.env.Send(r.Client, &protocols.Reply{
 		View: x.orderer.View(), Client: r.Client, Timestamp: r.Timestamp, Replica: x.env.Self(), Result: result,
@@ -434,7 +448,7 @@ func (x *Replica) execute() {
 		for i := range d.batch {
 			r := &d.batch[i]
 			res := x.exec.Apply(r, known)
-			if !d.replayed && (!res.Duplicate || res.Reply != nil) && (!x.opt.Trusting || x.orderer.Primary() == x.env.Self()) {
+			if !d.replayed && (!res.Duplicate || res.Reply != nil) && x.answers(r.Client) {
 				x.reply(r, res.Reply)
 			}
 			if !res.Duplicate {

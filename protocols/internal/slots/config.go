@@ -19,6 +19,12 @@ const (
 	Unchecked = "unchecked"
 )
 
+// Choices of option replier.
+const (
+	leaderReplies = "leader"
+	spreadReplies = "spread"
+)
+
 // Options returns the options that all these protocols have, and then some more. timeout describes option round_timeout.
 func Options(timeout string, more ...protocols.Option) []protocols.Option {
 	return append([]protocols.Option{
@@ -27,6 +33,10 @@ func Options(timeout string, more ...protocols.Option) []protocols.Option {
 		{
 			Name: "requests", Kind: protocols.OptionChoice, Choices: []string{Signed, MACs, Unchecked}, Weakens: true,
 			Doc: "how requests are authenticated; with macs a lying client can spoil proposals; unchecked is what published prototypes do: nobody checks a request, and one replica replies",
+		},
+		{
+			Name: "replier", Kind: protocols.OptionChoice, Choices: []string{leaderReplies, spreadReplies}, Weakens: true,
+			Doc: "who replies where requests are unchecked: the leader, or each replica to its share of the clients, which spares the leader's uplink; the clients of a dead replica then wait for client_timeout",
 		},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 4096, Doc: "checkpoint interval in blocks, heights or rounds"},
 		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that a replica keeps waiting"},
@@ -85,7 +95,8 @@ func (c *Config) Doubled(times uint64) time.Duration {
 // Replica returns the shell around an orderer.
 func (c *Config) Replica(o smr.Orderer) *smr.Replica {
 	return smr.NewReplica(c.Config, o, smr.ReplicaOptions{
-		Window: 1, TransferTimeout: c.Resend, RelayAfter: c.Resend, NoRelay: !c.Relay, Trusting: c.Requests == Unchecked,
+		Window: 1, TransferTimeout: c.Resend, RelayAfter: c.Resend, NoRelay: !c.Relay,
+		Trusting: c.Requests == Unchecked, Spread: c.Options.Choice("replier") == spreadReplies,
 		SnapshotEvery: uint64(c.Options.Int("snapshot_every")), Block: uint64(c.Options.Int("block")), Certificates: c.Options.Int("certificates"),
 		Ahead: int(c.Window), BatchMax: c.SlotMax, Recent: 8 << 20,
 	})
