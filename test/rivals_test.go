@@ -4,6 +4,7 @@ package test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -64,7 +65,7 @@ func TestCostsOfRivals(t *testing.T) {
 			{hotstuff.Kauri(), nil, 14, bill{sent: map[string]int{"PROPOSE": 4 * m, "FORWARD": 4 * (n - 1 - m), "VOTE": 4 * (n - 1 - m), "AGGREGATE": 4 * m}, signed: 4 * (n + 1)}},
 			{prime.Protocol(), nil, 6, bill{sent: map[string]int{
 				"PO-REQUEST": n - 1, "PO-ACK": all - (n - 1), "PO-SUMMARY": all, "PRE-PREPARE": n - 1, "PREPARE": all, "COMMIT": all,
-			}, signed: 4 * n}},
+			}, signed: 4 * n, checked: 3*n*(q-1) + all}}, // a quorum of PO-ACKs, of PREPAREs and of COMMITs, and every summary
 		} {
 			t.Run(fmt.Sprintf("%s/n=%d", c.entry.Name, n), func(t *testing.T) {
 				var log cluster.Events
@@ -75,12 +76,71 @@ func TestCostsOfRivals(t *testing.T) {
 				require.Len(t, executed, n)
 				require.Equal(t, time.Duration(1+c.delays)*cluster.Hop, time.Duration(executed[n-1].At).Round(cluster.Hop), "one more for the request")
 				got := billOf(w)
-				if c.want.checked == 0 { // it depends on which votes come first
+				if c.entry.Name == "kauri" { // they differ by the place in the tree: see TestCostsOfKauri
 					got.checked = 0
 				}
 				require.Equal(t, c.want, got, "and the cluster is silent after that")
 			})
 		}
+	}
+}
+
+// With BLS a leaf of Kauri checks the root's signature and the QC, whatever n is, and an inner node also the sum of its children's votes. With listed
+// votes a QC takes q checks, and each child one. The root checks what inner nodes send until it has a quorum.
+func TestCostsOfKauri(t *testing.T) {
+	const blocks = 4 // for one request; the first has no QC
+	for _, c := range []struct{ f, m, children int }{{2, 2, 2}, {10, 5, 5}} {
+		n, q := 3*c.f+1, 2*c.f+1
+		sums := (q - 1 + c.children) / (c.children + 1) // that the root needs beside its own vote
+		for votes, want := range []struct {
+			name              string
+			root, inner, leaf int
+		}{
+			{"ed25519", blocks * sums * (c.children + 1), blocks*(1+c.children) + (blocks-1)*q, blocks + (blocks-1)*q},
+			{"bls", blocks * sums, 2*blocks + blocks - 1, blocks + blocks - 1},
+		} {
+			t.Run(fmt.Sprintf("%s/n=%d", want.name, n), func(t *testing.T) {
+				w := cluster.New(t, cluster.Setup{Entry: hotstuff.Kauri(), F: c.f, Clients: 1, PerClient: 1, Options: map[string]int64{"votes": int64(votes), "fanout": int64(c.m)}})
+				w.Run(t, time.Minute)
+				w.Finish(t, 0)
+				checked := make([]int, n)
+				for _, x := range w.Sim.Stats().Nodes {
+					if x.ID.IsReplica() {
+						checked[x.ID] = int(x.Ops[protocols.OpVerify]) - 1 // without the request
+					}
+				}
+				require.Equal(t, slices.Concat([]int{want.root}, slices.Repeat([]int{want.inner}, c.m), slices.Repeat([]int{want.leaf}, n-1-c.m)), checked)
+			})
+		}
+	}
+}
+
+// Under load a chained protocol makes a block every two delays, and Tendermint decides a height every three.
+func TestCostsUnderLoad(t *testing.T) {
+	for _, c := range []struct {
+		entry  protocols.Entry
+		delays int
+	}{{hotstuff.HotStuff(), 2}, {hotstuff.Jolteon(), 2}, {tendermint.Protocol(), 3}} {
+		t.Run(c.entry.Name, func(t *testing.T) {
+			const requests = 12
+			var proposed []protocols.Time
+			var last protocols.WireMessage
+			tap := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+				if tag := m.Tag(); (tag == hotstuff.TagPropose || tag == tendermint.TagProposal) && m != last {
+					proposed, last = append(proposed, env.Now()), m
+				}
+				return m
+			})
+			w := cluster.New(t, cluster.Setup{
+				Entry: c.entry, Clients: requests, PerClient: 1, Options: map[string]int64{"batch_max": 1},
+				Taps: map[protocols.NodeID]protocols.Adversary{0: tap, 1: tap, 2: tap, 3: tap},
+			})
+			w.Finish(t, time.Minute)
+			require.GreaterOrEqual(t, len(proposed), requests)
+			for i, at := range proposed[1:] {
+				require.Equal(t, time.Duration(c.delays)*cluster.Hop, at.Sub(proposed[i]).Round(cluster.Hop), "after proposal %d", i+1)
+			}
+		})
 	}
 }
 

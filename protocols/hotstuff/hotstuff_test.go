@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/zoo"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/protocols"
@@ -72,6 +73,23 @@ func TestDeadLeader(t *testing.T) {
 	require.Empty(t, log.Of(protocols.EventDuplicate))
 }
 
+// The same under HotStuff, where replica 3 would lead views 7 and 8. The votes for block 6 go to it, so its turn and the one before each end by a TC.
+func TestDeadLeaderOfHotStuff(t *testing.T) {
+	var s seen
+	var log cluster.Events
+	w := cluster.New(t, cluster.Setup{
+		Entry: HotStuff(), Clients: 6, PerClient: 1, Options: map[string]int64{"batch_max": 1}, Taps: s.taps(4), Config: log.With(cluster.Crash(0, 0, 3)),
+	})
+	w.Finish(t, time.Minute)
+	require.Len(t, s.proposals[5].Block.Requests, 1)
+	after := s.proposals[6]
+	require.Equal(t, []uint64{9, 5, 8}, []uint64{after.Block.View, after.Block.Justify.View, after.TC.View})
+	require.Equal(t, s.proposals[5].Block.Requests, after.Block.Requests)
+	require.Equal(t, []uint64{3, 4}, log.Of(protocols.EventNewView).At(0).Views(), "turns count from 0")
+	require.Equal(t, []uint64{1, 2, 3, 4, 5, 9}, log.Of(protocols.EventCommitted).At(0).Views())
+	require.Empty(t, log.Of(protocols.EventDuplicate))
+}
+
 // With a new leader in each view HotStuff commits nothing while one of four is down. With turns of two views it does.
 func TestTurns(t *testing.T) {
 	for turn, answered := range map[int64]bool{1: false, 2: true} {
@@ -129,6 +147,106 @@ func TestHiddenQC(t *testing.T) {
 	w.Finish(t, time.Minute)
 	require.NotEmpty(t, forks)
 	require.Empty(t, s.votes[forks[0]])
+}
+
+// A leader of HotStuff may hide QCs down to the lock. The others have voted in view 6 and are locked on block 4, while block 3 is committed.
+func TestHiddenLock(t *testing.T) {
+	for parent, voters := range map[uint64]int{3: 0, 4: 2} { //lint:allow determinism each by itself
+		var s seen
+		var fork Ref
+		liar := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			p, ok := m.(*Propose)
+			if !ok || p.Block.View != 9 {
+				return m
+			}
+			old := s.proposals[slices.IndexFunc(s.proposals, func(p *Propose) bool { return p.Block.Justify.View == parent })]
+			lie := &Propose{Block: Block{View: 9, Height: old.Block.Height, Parent: old.Block.Parent, Justify: old.Block.Justify}, Votes: old.Votes, TC: p.TC}
+			fork = Ref{9, lie.Block.id(env.Auth(), protocols.Digest{})}
+			lie.Signature = env.Auth().Sign(TagPropose, fork.ID)
+			return lie
+		})
+		var log cluster.Events
+		w := cluster.New(t, cluster.Setup{
+			Entry: HotStuff(), Clients: 6, PerClient: 1, Options: map[string]int64{"batch_max": 1}, Taps: s.taps(4), Liars: nodes{0: liar}, Config: log.With(cluster.Crash(0, 0, 3)),
+		})
+		w.Run(t, 2500*time.Millisecond)
+		require.NotZero(t, fork)
+		require.Len(t, s.votes[fork], voters, "on block %d", parent)
+	}
+}
+
+// A leader shows replica 2 one block, and another one of the same view when that replica has been killed and is back. It votes for the second
+// only if the first was lost before it was durable, and then its first vote has not left.
+func TestKillBetweenLogAndVote(t *testing.T) {
+	for _, e := range []protocols.Entry{HotStuff(), Jolteon()} {
+		voted := map[string]bool{}
+		for at := 2*cluster.Hop + 100*time.Microsecond; at < 4*cluster.Hop; at += 200 * time.Microsecond {
+			var orderer protocols.Env
+			var empty Ref
+			liar := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+				if _, ok := m.(*Propose); ok && to == 2 && orderer == nil {
+					orderer = env
+					return m
+				}
+				if to == 2 && orderer != nil && env.Now() > protocols.Time(at+cluster.Hop) {
+					second := &Propose{Block: Block{View: 1, Height: 1}}
+					empty = Ref{1, second.Block.id(orderer.Auth(), protocols.Digest{})}
+					second.Signature = orderer.Auth().Sign(TagPropose, empty.ID)
+					orderer.Send(to, second)
+				}
+				return nil
+			})
+			var arrived []Ref // a tap of the sender would see a vote that never left
+			collector := zoo.Rule{Receive: func(e *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
+				if v, ok := m.(*Vote); ok && e.From == 2 && !slices.Contains(arrived, v.Block) {
+					arrived = append(arrived, v.Block)
+				}
+				next(m)
+			}}
+			w := cluster.New(t, cluster.Setup{
+				Entry: e, Clients: 1, PerClient: 1, Liars: nodes{0: liar},
+				Replica: func(c *protocols.Config) []protocols.Node { return zoo.Replica(collector, e.NewReplica(c)...) },
+				Config: func(c *netsim.Config) {
+					c.Faults, c.Profile = []netsim.Fault{cluster.Crash(at, cluster.Hop, 2)}, &profile.Profile{Fsync: 400_000_000}
+				},
+			})
+			w.Run(t, 900*time.Millisecond) // the view lasts longer
+			require.NotZero(t, empty)
+			require.Len(t, arrived, 1, "%s, killed at %s", e.Name, at)
+			voted[map[bool]string{false: "first", true: "second"}[arrived[0] == empty]] = true
+		}
+		require.Equal(t, map[string]bool{"first": true, "second": true}, voted)
+	}
+}
+
+// All replicas are killed when a client has its answer. Each executes that request in the same place again, although nobody sends it any more.
+func TestKillAllAfterReply(t *testing.T) {
+	for _, e := range []protocols.Entry{HotStuff(), Jolteon(), Kauri()} {
+		world := func(log *cluster.Events, faults ...netsim.Fault) *cluster.World {
+			return cluster.New(t, cluster.Setup{Entry: e, Plan: []cluster.Shift{{Ops: 1}, {Begin: time.Second, Ops: 1}}, Config: func(c *netsim.Config) {
+				log.With(faults...)(c)
+				c.Profile = &profile.Profile{Fsync: 400_000_000}
+			}})
+		}
+		calm := world(new(cluster.Events))
+		calm.Finish(t, time.Minute)
+		killed := calm.Samples[0].Finished + 1
+
+		var log cluster.Events
+		w := world(&log, cluster.Crash(time.Duration(killed), cluster.Hop, protocols.Replicas(4)...))
+		w.Run(t, time.Minute)
+		w.Finish(t, 0)
+		require.Less(t, w.Samples[0].Finished, killed)
+		for _, id := range protocols.Replicas(4) {
+			var clients []protocols.NodeID
+			for _, x := range log.Of(protocols.EventExecuted).At(id) {
+				if x.At > killed {
+					clients = append(clients, x.Client)
+				}
+			}
+			require.Equal(t, []protocols.NodeID{protocols.FirstClient, protocols.FirstClient + 1}, clients, "%s at %d", e.Name, id)
+		}
+	}
 }
 
 // A replica is killed at each moment around its votes, with a disk that takes time. It never votes twice in a view, which the simulator watches.
@@ -202,6 +320,20 @@ func TestReconfiguration(t *testing.T) {
 	}
 }
 
+// With three trees, and a dead replica in each of the first two groups, the third tree serves at the latest.
+func TestDeadInnerNodesInAllGroupsButOne(t *testing.T) {
+	for one := range protocols.NodeID(5) {
+		for other := protocols.NodeID(5); other < 10; other++ {
+			var log cluster.Events
+			w := cluster.New(t, cluster.Setup{
+				Entry: Kauri(), F: 5, Clients: 1, PerClient: 2, Options: map[string]int64{"resend": int64(10 * time.Second)}, Config: log.With(cluster.Crash(0, 0, one, other)),
+			})
+			w.Finish(t, time.Hour)
+			require.Subset(t, []uint64{1, 2}, log.Of(protocols.EventNewView).At(15).Views(), "without %d and %d", one, other)
+		}
+	}
+}
+
 // The leaves of a dead inner node find another one, and vote again.
 func TestAdoption(t *testing.T) {
 	var s seen
@@ -255,4 +387,32 @@ func TestRelayedProposal(t *testing.T) {
 	w := cluster.New(t, cluster.Setup{Entry: Jolteon(), Clients: 1, PerClient: 1, Taps: taps, Liars: nodes{3: relay}})
 	w.Finish(t, time.Minute)
 	require.NotContains(t, s.votes[s.proposals[0].Block.Justify], protocols.NodeID(2))
+}
+
+// Where one replica replies, that is the leader, or the one to whose share the client belongs. If that is dead, the client is answered when it asks again.
+func TestRepliers(t *testing.T) {
+	const unchecked, spread = 2, 1
+	for _, c := range []struct {
+		replier int64
+		faults  []netsim.Fault
+		want    [4]int
+	}{
+		{0, nil, [4]int{8, 0, 0, 0}},
+		{spread, nil, [4]int{2, 2, 2, 2}},
+		{spread, []netsim.Fault{cluster.Crash(0, 0, 3)}, [4]int{4, 4, 4, 0}},
+	} {
+		var replies [4]int
+		tap := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			if m.Tag() == protocols.TagReply {
+				replies[env.Self()]++
+			}
+			return m
+		})
+		w := cluster.New(t, cluster.Setup{
+			Entry: HotStuff(), Clients: 8, PerClient: 1, Options: map[string]int64{"turn": stays, "requests": unchecked, "replier": c.replier},
+			Taps: nodes{0: tap, 1: tap, 2: tap, 3: tap}, Config: new(cluster.Events).With(c.faults...),
+		})
+		w.Finish(t, time.Minute)
+		require.Equal(t, c.want, replies)
+	}
 }
