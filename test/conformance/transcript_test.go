@@ -175,8 +175,11 @@ func (p *play) show(v reflect.Value) string {
 			f := v.Type().Field(i)
 			// Who vouches for a message, and how, is the host's business.
 			empty := v.Field(i).IsZero() || v.Field(i).Kind() == reflect.Slice && v.Field(i).Len() == 0
-			if f.IsExported() && !empty && f.Name != "Auth" && f.Name != "Signature" {
-				list = append(list, f.Name+"="+p.show(v.Field(i)))
+			if !f.IsExported() || empty || f.Name == "Auth" || f.Name == "Signature" || f.Name == "Proof" {
+				continue
+			}
+			if text := p.show(v.Field(i)); text != "{}" { // a decoder makes empty slices where the sender had none
+				list = append(list, f.Name+"="+text)
 			}
 		}
 		return "{" + strings.Join(list, " ") + "}"
