@@ -60,6 +60,18 @@ func Contests() []Contest {
 			Aim: Aim{Least: 0.8},
 		},
 		{
+			Name: "hotstuff-signatures", Doc: "throughput of HotStuff with 1,024 clients beside the same", Unit: perSecond,
+			A:   Side{"HotStuff", many + noLog + "protocol=hotstuff", processes("throughput")},
+			B:   Side{"signatures", "", signatures(4)},
+			Aim: Aim{Least: 0.8},
+		},
+		{
+			Name: "jolteon-signatures", Doc: "throughput of Jolteon with 1,024 clients beside the same", Unit: perSecond,
+			A:   Side{"Jolteon", many + noLog + "protocol=jolteon", processes("throughput")},
+			B:   Side{"signatures", "", signatures(4)},
+			Aim: Aim{Least: 0.8},
+		},
+		{
 			Name: "quorum-echo", Doc: "median latency of Quorum with one client beside a bare TLS echo to four processes", Unit: millis,
 			A:   Side{"Quorum", small + noLog + "mode=local clients=1 protocol=aliph", processes("latency_p50")},
 			B:   Side{"echo", "", echo(4)},
