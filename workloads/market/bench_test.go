@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -296,6 +297,34 @@ func BenchmarkDecode(b *testing.B) {
 	for range b.N {
 		if p, _ := s.parse(op, 1); p == nil {
 			b.Fatal("refused")
+		}
+	}
+}
+
+// BenchmarkClearing is a slot in which 10,000 households order, half of them to buy: the transaction that clears it, and the root after it.
+func BenchmarkClearing(b *testing.B) {
+	const households = 10_000
+	g := crowd(households)
+	g.Rules = tier2Rules
+	withTier2(g)
+	s, err := New(g)
+	require.NoError(b, err)
+	k, r := &kit{t: b, scheme: modelled, s: s}, rand.New(rand.NewPCG(1, 2))
+	for n := uint64(1); b.Loop(); n++ {
+		b.StopTimer()
+		require.Equal(b, OK, CodeOf(s.Apply(unsigned(b, 160, n, &SlotOpen{1, n, n, 5, 40}), yes)))
+		for i := range uint64(households) {
+			order := &EnergyOrder{1, n, Side(1 + i%2), 1 + r.Uint32N(2000), 5 + r.Uint32N(36)}
+			require.Equal(b, OK, CodeOf(s.Apply(unsigned(b, 1001+i, n, order), yes)))
+		}
+		tick := k.tickTo(n, 0, 1, 2)
+		s.Release(s.Version())
+		s.Root()
+		b.StartTimer()
+		s.Apply(tick, yes)
+		s.Root()
+		if v, _ := s.Slot(SlotID(1, n)); v.MatchedWh == 0 {
+			b.Fatal("nothing was traded")
 		}
 	}
 }

@@ -1,0 +1,306 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"bytes"
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func latestFair(t testing.TB, edit ...func(*Genesis)) *fair {
+	return newFair(ruled{t, tier2Rules}, edit...)
+}
+
+// A ledger of an older version is raised, opens its older snapshot, and takes tier 2 from the position that its administrators set.
+func TestTier2BeginsAtAPosition(t *testing.T) {
+	for version := uint8(1); version < tier2Rules; version++ {
+		k := newKit(ruled{t, version}, withDevice("d1"))
+		tariff, admin := &TariffPut{Station: k.deviceID("d1"), KwhPrice: 25}, k.signer("admin2", RoleAdmin)
+		query := NewRead(NewQuery(QueryTariff, tariff.Station))
+		k.refuse(ErrEncoding, "alice", tariff)
+		k.refuse(ErrLimit, "admin1", &ParamSet{Tier, 2, 100}, admin)
+		_, err := DecodeAnswer(k.s.Apply(query, k.verify))
+		require.ErrorContains(t, err, "malformed", "older replicas do not know the query")
+		var older bytes.Buffer
+		require.NoError(t, k.s.Snapshot(&older))
+		root := k.s.Root()
+
+		c := committeeOf(1, 1, 0, 1, 2, 3)
+		c.Rules = tier2Rules
+		k.seat(c)
+		k.refuse(ErrEncoding, "alice", tariff)
+		k.ok("admin1", &ParamSet{Tier, 2, k.s.Version() + 3}, admin)
+		k.refuse(ErrEncoding, "alice", tariff)
+		k.ok("alice", tariff)
+		k.refuse(ErrLimit, "admin1", &ParamSet{Tier, 1, k.s.Version() + 3}, admin)
+
+		var newer bytes.Buffer
+		require.NoError(t, k.s.Snapshot(&newer))
+		require.NoError(t, k.s.Restore(&older))
+		require.Equal(t, root, k.s.Root())
+		require.NoError(t, k.s.Restore(&newer))
+		_, ok := k.s.Tariff(tariff.Station)
+		require.True(t, ok)
+	}
+}
+
+func TestPrices(t *testing.T) {
+	for _, c := range []struct {
+		tariff       Tariff
+		wh, ms, want uint64
+	}{
+		{Tariff{KwhPrice: 25, HourPrice: 60}, 41_120, 9_000_000, 1178},
+		{Tariff{KwhPrice: 1, HourPrice: 1, Flat: 1}, 1, 1, 3},
+		{Tariff{KwhPrice: 1000, StepWh: 500}, 500, 0, 500},
+		{Tariff{KwhPrice: 1000, StepWh: 500}, 501, 0, 1000},
+		{Tariff{KwhPrice: 25, MinPrice: 30}, 1000, 0, 30},
+		{Tariff{KwhPrice: 2000, StepWh: 7}, math.MaxUint64, 0, math.MaxUint64},
+		{Tariff{HourPrice: math.MaxUint64, Flat: 1}, 0, hourMS, math.MaxUint64},
+	} {
+		require.Equal(t, c.want, c.tariff.Price(c.wh, c.ms), "%+v", c)
+	}
+}
+
+// What a station says alone is paid when the driver agrees, when both say something else, or when nobody has objected in time.
+func TestDisputes(t *testing.T) {
+	for name, c := range map[string]struct {
+		then func(f *fair, said SessionStop)
+		cost uint64
+	}{
+		"the driver confirms": {func(f *fair, said SessionStop) { f.ok("bob", &said) }, 55},
+		"both correct it": {func(f *fair, said SessionStop) {
+			said.MeterWh -= 1000
+			f.refuse(ErrRole, "bob", &said)
+			f.refuse(ErrSessionState, "d1", &said)
+			f.ok("d1", &said, f.signer("bob", RoleCounterparty))
+		}, 30},
+		"nobody says anything": {func(f *fair, _ SessionStop) {
+			f.at(60 + day - 1)
+			require.EqualValues(t, 100, f.s.Pot(PotSessions))
+			f.at(60 + day)
+		}, 55},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := latestFair(t)
+			f.ok("alice", &TariffPut{Station: f.d1, KwhPrice: 1000}) // too late for this session
+			before, said := f.balance("alice"), SessionStop{f.running, 2010, 10, fill32(1)}
+			f.ok("d1", &said)
+			f.ok("carol", &SessionReserve{f.d1, 2, 2, 0, 1000}) // the connector is free
+			require.Equal(t, before, f.balance("alice"))
+			c.then(f, said)
+			require.Equal(t, before+c.cost, f.balance("alice"))
+			f.retrace()
+		})
+	}
+}
+
+func TestASilentStationIsNotPaid(t *testing.T) {
+	f := latestFair(t)
+	f.at(50 + 2*day - 1)
+	require.EqualValues(t, kitBalance-100, f.balance("bob"))
+	f.at(50 + 2*day)
+	require.EqualValues(t, kitBalance, f.balance("bob"))
+	_, busy := f.s.SessionAt(f.d1, 2)
+	require.False(t, busy)
+}
+
+// The same orders are filled alike in whatever order they come. Of equal prices the lower account goes first.
+func TestFillsDoNotDependOnArrival(t *testing.T) {
+	orders := []struct {
+		name         string
+		side         Side
+		wh, price    uint32
+		filled, paid uint64
+	}{
+		{"bob", Buy, 700, 30, 700, 18},
+		{"carol", Buy, 700, 30, 600, 15},
+		{"dave", Buy, 700, 30, 0, 0},
+		{"alice", Buy, 700, 19, 0, 0},
+		{"alice", Sell, 650, 20, 650, 16},
+		{"dave", Sell, 650, 20, 650, 16},
+		{"bob", Sell, 1, 31, 0, 0},
+	}
+	for seed := range uint64(5) {
+		f := latestFair(t)
+		for _, i := range rand.New(rand.NewPCG(seed, 1)).Perm(len(orders)) {
+			o := orders[i]
+			f.ok(o.name, &EnergyOrder{1, openSlot, o.side, o.wh, o.price})
+		}
+		f.at(1000)
+		for _, want := range orders {
+			o, _ := f.s.Order(SlotID(1, openSlot), accountNamed(want.name))
+			got := map[Side]Limit{Buy: o.Buy, Sell: o.Sell}[want.side]
+			require.Equal(t, Limit{want.wh, want.price, uint32(want.filled), want.paid}, got, "seed %d, %s", seed, want.name)
+		}
+	}
+}
+
+func TestImbalances(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		wh             int32
+		kitty          uint64
+		charged, gains uint64
+	}{
+		{"as traded", -1000, 100, 0, 0},
+		{"draws more", -1001, 100, 1, 0},
+		{"draws less", -1, 100, 0, 4},
+		{"the kitty is short", 1_000_000, 100, 0, 100},
+		{"the household is short", math.MinInt32, 100, kitBalance - 20, 0},
+	} {
+		f := latestFair(t, func(g *Genesis) { g.Kitty = c.kitty })
+		f.ok("household", &EnergyOrder{1, openSlot, Buy, 1000, 20})
+		f.ok("bob", &EnergyOrder{1, openSlot, Sell, 1000, 20})
+		f.refuse(ErrEnergyMeter, "household", &MeterDeliver{1, openSlot, c.wh})
+		f.at(1000)
+		f.ok("household", &MeterDeliver{1, openSlot, c.wh})
+		require.Equal(t, kitBalance-20-c.charged+c.gains, f.balance("household"), c.name)
+	}
+}
+
+// The first shipper is paid, not the carrier who hands the parcel over. The sensor that was named at the beginning reports all the way.
+func TestAParcelWithACarrier(t *testing.T) {
+	f := latestFair(t)
+	number := byte(0)
+	says := func(name string, step BizStep, readPoint uint64, disposition uint16) {
+		number++
+		p := event(number, step, readPoint)
+		p.Parent, p.Disposition = fill16(1), disposition
+		f.ok(name, p)
+	}
+	alice, bob, dave := f.balance("alice"), f.balance("bob"), f.balance("dave")
+	f.ok("bob", &ShipmentEscrow{fill16(1), 121, 999, 1000, -180, 1500})
+	says("alice", Commissioning, accountNamed("d1"), 0)
+	says("alice", Shipping, accountNamed("carol"), 0)
+	says("alice", Shipping, accountNamed("dave"), 0) // a correction
+	says("dave", Receiving, 0, 0)
+	says("dave", Shipping, accountNamed("bob"), 0)
+	says("d1", SensorReporting, 0, TempOffset-179)
+	says("d1", SensorReporting, 0, TempOffset-200)
+	says("bob", Receiving, 0, 0)
+	require.Equal(t, []uint64{alice + 850, bob - 850, dave}, []uint64{f.balance("alice"), f.balance("bob"), f.balance("dave")})
+	f.retrace()
+}
+
+// Senders choose the ids of parcels. One that has the id of a channel must not take it along when it is forgotten.
+func TestAParcelWithTheIDOfAChannel(t *testing.T) {
+	f := latestFair(t, withParam(TRetain, 10))
+	f.ok("dave", &ChannelOpen{Payee: 120, Deposit: 600, SettleMS: 1000})
+	id, p := f.resultID(), event(1, Commissioning, 0)
+	p.Parent = id
+	f.ok("poor", p)
+	f.ok("poor", &ShipmentEscrow{Parcel: id, Consignee: 120, Deadline: 70})
+	f.at(70)
+	f.at(80)
+	_, there := f.s.Channel(id)
+	require.True(t, there)
+}
+
+// After the time of retention nothing is left but what stays for good: parcels, tariffs, firmware, and covers that nobody has closed.
+func TestTier2IsForgotten(t *testing.T) {
+	const traders = ordersAtOnce + 1
+	f := latestFair(t, withParam(TRetain, 1000), func(g *Genesis) {
+		g.FirstAccount = 0
+		for i := range uint64(traders) {
+			g.Accounts = append(g.Accounts, GenesisAccount{ID: 1000 + i, Key: k255(i)})
+		}
+	})
+	apply := func(sender, nonce uint64, p Payload) {
+		require.Equal(t, OK, CodeOf(f.s.Apply(unsigned(t, sender, nonce, p), yes)))
+	}
+	for i := range uint64(traders) {
+		apply(1000+i, 1, &EnergyOrder{1, openSlot, Sell, 1, 5})
+	}
+	for i := range eventsAtOnce {
+		p := event(0, SensorReporting, 0)
+		p.EventHash = Hash(k255(uint64(i)))
+		apply(120, f.account("alice").Nonce+1, p)
+	}
+	f.monitor = Monitor{}
+	f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0})
+	f.ok("carol", &CoverClose{f.cover})
+	before, _ := f.s.Parcel(fairParcel)
+	for _, now := range []uint64{3 * day, 4 * day} {
+		f.at(now)
+	}
+	require.Len(t, f.s.orders.rows, 1, "some at each tick")
+	f.at(5 * day)
+	f.at(6 * day)
+	require.Equal(t, []int{0, 0, 0, 0, 0, 1}, []int{
+		len(f.s.sessions.rows), len(f.s.slots.rows), len(f.s.orders.rows), len(f.s.events.rows), len(f.s.shipments.rows), len(f.s.covers.rows),
+	})
+	after, _ := f.s.Parcel(fairParcel)
+	require.Equal(t, []Hash{before.Head, before.Head}, []Hash{after.Before, after.Head})
+	f.ok("bob", event(3, Receiving, 0))
+}
+
+// Every record of tier 2 comes with a proof, and the totals have its pots.
+func TestTier2IsRead(t *testing.T) {
+	f := latestFair(t)
+	f.ok("d1", &FirmwareAck{f.d1, 2, fill32(2)})
+	f.ok("alice", &FeatureUnlock{f.d1, 7, 1000, 0})
+	f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0})
+	slot := SlotID(1, clearedSlot)
+	for kind, c := range map[QueryKind]struct {
+		into Record
+		key  []any
+	}{
+		QueryAnnounced: {new(Firmware), []any{fill16(0x4D)}}, QueryInstalled: {new(Firmware), []any{f.d1}}, QueryFeature: {new(Feature), []any{f.d1, uint64(7)}},
+		QueryParcel: {new(Parcel), []any{fairParcel}}, QueryParcelEvent: {new(ParcelEvent), []any{fairParcel, uint64(1)}}, QueryShipment: {new(Shipment), []any{fairParcel}},
+		QueryTariff: {new(Tariff), []any{f.d1}}, QuerySession: {new(Session), []any{f.running}},
+		QuerySlot: {new(Slot), []any{slot}}, QueryOrder: {new(Order), []any{slot, uint64(120)}}, QueryCover: {new(Cover), []any{f.cover}},
+	} {
+		q := NewQuery(kind|QueryProof, c.key...)
+		p, err := DecodeProven(q, f.s.Apply(NewRead(q), f.verify))
+		require.NoError(t, err, "kind %d", kind)
+		require.True(t, p.Found, "kind %d", kind)
+		require.NoError(t, p.Verify(Hash(f.s.Root())), "kind %d", kind)
+		require.NoError(t, DecodeRecord(p.Body, c.into), "kind %d", kind)
+	}
+	a, err := DecodeAnswer(f.s.Query(NewQuery(QueryTotals)))
+	require.NoError(t, err)
+	var totals Totals
+	require.NoError(t, DecodeRecord(a.Body, &totals))
+	require.Equal(t, [4]uint64{200, 0, 100, 10_000}, totals.Tier2)
+}
+
+func TestCheckFindsFaultsOfTier2(t *testing.T) {
+	f := latestFair(t)
+	f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0})
+	f.ok("bob", &EnergyOrder{1, openSlot, Buy, 1000, 30})
+	f.ok("alice", &EnergyOrder{1, openSlot, Sell, 500, 10})
+	f.ok("carol", &EnergyOrder{1, openSlot, Sell, 500, 35})
+	f.ok("d1", &SessionStop{f.running, 1010, 10, Hash{}})
+	f.ok("dave", &ShipmentEscrow{ID{1}, 121, 100, 2000, 80, 0})
+	f.at(1000)
+	slot := SlotID(1, openSlot)
+	for i, c := range []struct {
+		want   string
+		damage func(s *State)
+	}{
+		{"custody: ", func(s *State) { s.parcels.mut(fairParcel).Custodian = 121 }},
+		{"custody: ", func(s *State) { s.events.mut(partyKey{fairParcel, 0}).EventTime++ }},
+		{"custody: ", func(s *State) { s.events.del(partyKey{fairParcel, 0}) }},
+		{"shipments: ", func(s *State) { s.shipments.mut(fairParcel).Paid = 1 }},
+		{"pots: ", func(s *State) { s.shipments.mut(ID{1}).Amount++ }},
+		{"deadlines: ", func(s *State) { s.unschedule(2000, ExpirePurchaseOrder, ID{1}) }},
+		{"sessions: ", func(s *State) { s.sessions.mut(f.running).Cost++ }},
+		{"pots: ", func(s *State) { s.sessions.mut(f.running).MaxCost++ }},
+		{"energy: ", func(s *State) { s.slots.mut(slot).Price = 31 }},
+		{"energy: ", func(s *State) { s.slots.mut(slot).Residue++ }},
+		{"energy: ", func(s *State) { s.slots.mut(slot).MatchedWh++ }},
+		{"energy: ", func(s *State) { s.orders.mut(partyKey{slot, 122}).Sell.Price = 30 }},
+		{"covers: ", func(s *State) { s.covers.mut(f.cover).Reading = 1 }},
+		{"pots: ", func(s *State) { s.covers.mut(f.cover).Sum-- }},
+	} {
+		v := f.s.Version()
+		f.s.version, f.s.step = v+1, 2*v+2
+		c.damage(f.s)
+		require.ErrorContains(t, Check(f.s), c.want, "row %d", i)
+		require.NoError(t, f.s.Rollback(v))
+	}
+}
