@@ -176,6 +176,11 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	x.addDevices()
 	x.addAuctions()
 	x.addServices()
+	x.addCharging()
+	x.addEnergy()
+	x.addParcels()
+	x.addCovers()
+	x.addFirmware()
 	x.addWrites()
 	x.addEncodings()
 	x.addDrafts()
@@ -265,6 +270,14 @@ func record[R any, P interface {
 		return r, f, absent(name, f)
 	}
 	return r, f, nil
+}
+
+// byID is record for one that has an id and no other key.
+func byID[R any, P interface {
+	*R
+	market.Record
+}](s *server, name string, prove About, kind market.QueryKind, id market.ID, get func(*market.State, market.ID) (R, bool)) (R, found, error) {
+	return record[R, P](s, name, prove, row[R]{kind, []any{id}, func(v *ledger.View) (R, bool) { return get(v.State, id) }})
 }
 
 // unproven says why there is no proof yet, or never one.

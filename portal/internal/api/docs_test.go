@@ -23,7 +23,6 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
-	"github.com/edgebft/edgebft/workloads/market/stories"
 )
 
 // blocks returns the examples of the page in a language.
@@ -119,15 +118,8 @@ for name in "there", "missing":
 // The bytes of a proven record are its fields in the order of the JSON.
 func TestRecordBytes(t *testing.T) {
 	scheme := auth.ModelledApp(1)
-	all, err := stories.All(scheme)
-	require.NoError(t, err)
 	newer := 0
-	for i := range market.LatestRules * len(all) {
-		st := all[i/market.LatestRules]
-		if uint8(i%market.LatestRules+1) < st.Genesis.Rules && st.Genesis.Rules > 3 {
-			continue // a story of tier 2
-		}
-		st.Genesis.Rules = uint8(i%market.LatestRules + 1)
+	for _, st := range everyStory(t, scheme) {
 		c := portaltest.New(t, st.Genesis, scheme)
 		for _, step := range st.Steps[:len(st.Steps)*2/3] { // when much is going on
 			_, err := c.Order(step.Tx)
@@ -166,6 +158,9 @@ func TestRecordBytes(t *testing.T) {
 					market.QueryService: new(market.Service), market.QueryChannel: new(market.Channel),
 				}[kind], id)
 			}
+		}
+		for _, r := range v.tier2 {
+			same(r.kind, r.record, r.key...)
 		}
 		for _, x := range v.bids {
 			same(market.QueryBid, new(market.Bid), x.object, x.party)

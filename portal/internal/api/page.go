@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/internal/plain"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -25,12 +26,28 @@ type page[T any] struct {
 // in capitals: huma passes over others.
 type Objects struct {
 	Limit int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"Most items of a page."`
-	After object `query:"after" doc:"Where the last page ended: its next."`
+	After cursor `query:"after" doc:"Where the last page ended: its next."`
 }
 
 type Numbers struct {
 	Limit int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"Most items of a page."`
 	After number `query:"after" doc:"Where the last page ended: its next."`
+}
+
+// OfAccount and OfDevice ask for a list that belongs to one.
+type OfAccount struct {
+	Account number `path:"account"`
+	Objects
+}
+
+type OfDevice struct {
+	Device object `path:"device"`
+	Objects
+}
+
+// inState reports whether a record passes a filter for its state, which may be empty.
+func inState[T ~uint8](filter string, state T) bool {
+	return filter == "" || filter == plain.Name(state)
 }
 
 func compareID(a, b market.ID) int { return bytes.Compare(a[:], b[:]) }
@@ -40,14 +57,14 @@ func list[T any](v *ledger.View, ids []market.ID, p Objects, row func(id market.
 	x := page[T]{Applied: v.Version()}
 	var next market.ID
 	var more bool
-	x.Items, next, more = walk(ids, market.ID(p.After), p.After != object{}, p.Limit, compareID, row)
+	x.Items, next, more = walk(ids, market.ID(p.After.ID), p.After.Given, p.Limit, compareID, row)
 	if more {
 		x.Next = hexOf(next[:])
 	}
 	return x
 }
 
-// parties is list for accounts.
+// parties is list for accounts, and whatever else has numbers.
 func parties[T any](v *ledger.View, accounts []uint64, p Numbers, row func(account uint64) (T, bool)) page[T] {
 	x := page[T]{Applied: v.Version()}
 	next, more := uint64(0), false

@@ -15,8 +15,14 @@ import (
 
 // What stands in addresses. Each type reads itself and describes itself for the document.
 
-// object is the id of a device, auction, topic, service or channel.
+// object is the id of a record: a device, an auction, a session, a parcel.
 type object market.ID
+
+// cursor is the id at which a page ended. Given tells whether it was there: people choose the ids of parcels, and zero is one.
+type cursor struct {
+	ID    object
+	Given bool
+}
 
 // digest is a hash or a key.
 type digest market.Hash
@@ -46,6 +52,15 @@ func (object) Schema(huma.Registry) *huma.Schema { return hexSchema(len(object{}
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (o *object) UnmarshalText(text []byte) error { return fromHex(o[:], text) }
+
+// Schema implements huma.SchemaProvider.
+func (c cursor) Schema(r huma.Registry) *huma.Schema { return c.ID.Schema(r) }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (c *cursor) UnmarshalText(text []byte) error {
+	c.Given = true
+	return c.ID.UnmarshalText(text)
+}
 
 // Schema implements huma.SchemaProvider.
 func (digest) Schema(huma.Registry) *huma.Schema { return hexSchema(len(digest{})) }

@@ -43,11 +43,7 @@ func (s *server) addAccounts() {
 		})
 		return x, err
 	})
-	type of struct {
-		Account number `path:"account"`
-		Objects
-	}
-	get(s, "grantsOfAccount", "/v1/accounts/{account}/grants", "What an account has, or had, access to", func(in *of) (x page[grant], err error) {
+	get(s, "grantsOfAccount", "/v1/accounts/{account}/grants", "What an account has, or had, access to", func(in *OfAccount) (x page[grant], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = list(v, v.Held[in.Account.Value], in.Objects, func(id market.ID) (g grant, ok bool) {
 				g.Object, g.Account = id, in.Account.Value
@@ -57,7 +53,7 @@ func (s *server) addAccounts() {
 		})
 		return x, nil
 	})
-	get(s, "devicesOfAccount", "/v1/accounts/{account}/devices", "The devices that an account owns", func(in *of) (x page[device], err error) {
+	get(s, "devicesOfAccount", "/v1/accounts/{account}/devices", "The devices that an account owns", func(in *OfAccount) (x page[device], err error) {
 		s.ledger.View(func(v *ledger.View) { x = list(v, v.Owned[in.Account.Value], in.Objects, deviceIn(v)) })
 		return x, nil
 	})
@@ -68,7 +64,7 @@ func (s *server) addAccounts() {
 		x.Items, x.Since = s.ledger.Income(in.Account.Value)
 		return x, nil
 	})
-	get(s, "channelsOfAccount", "/v1/accounts/{account}/channels", "The channels that an account pays, or is paid by", func(in *of) (x page[channel], err error) {
+	get(s, "channelsOfAccount", "/v1/accounts/{account}/channels", "The channels that an account pays, or is paid by", func(in *OfAccount) (x page[channel], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = list(v, v.Channels[in.Account.Value], in.Objects, func(id market.ID) (c channel, ok bool) {
 				c.Channel = id

@@ -112,15 +112,11 @@ func (s *server) addDevices() {
 		}
 		return x, err
 	})
-	type of struct {
-		Device object `path:"device"`
-		Objects
-	}
-	get(s, "topicsOfDevice", "/v1/devices/{device}/topics", "What data a device offers", func(in *of) (x page[topic], err error) {
+	get(s, "topicsOfDevice", "/v1/devices/{device}/topics", "What data a device offers", func(in *OfDevice) (x page[topic], err error) {
 		s.ledger.View(func(v *ledger.View) { x = list(v, v.Topics[market.ID(in.Device)], in.Objects, topicIn(v)) })
 		return x, nil
 	})
-	get(s, "auctionsOfDevice", "/v1/devices/{device}/auctions", "The auctions on a device", func(in *of) (x page[auction], err error) {
+	get(s, "auctionsOfDevice", "/v1/devices/{device}/auctions", "The auctions on a device", func(in *OfDevice) (x page[auction], err error) {
 		s.ledger.View(func(v *ledger.View) { x = list(v, v.Auctions[market.ID(in.Device)], in.Objects, auctionIn(v)) })
 		return x, nil
 	})

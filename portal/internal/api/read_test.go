@@ -17,6 +17,7 @@ import (
 
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
+	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
@@ -46,18 +47,30 @@ func fits(t *testing.T, s *server, path string, w *httptest.ResponseRecorder) {
 	require.Empty(t, res.Errors, "%s: %s", path, w.Body)
 }
 
+// everyStory returns each story under the newest rules and, unless it needs those, under the first ones: the records of the
+// versions between have fields of one or the other.
+func everyStory(t *testing.T, scheme protocols.AppScheme) (list []stories.Story) {
+	all, err := stories.All(scheme)
+	require.NoError(t, err)
+	for _, st := range all {
+		versions := []uint8{1, market.LatestRules}
+		if st.Genesis.Rules == market.LatestRules {
+			versions = versions[1:]
+		}
+		for _, rules := range versions {
+			g := *st.Genesis
+			g.Rules = rules
+			list = append(list, stories.Story{Name: st.Name, Genesis: &g, Steps: st.Steps})
+		}
+	}
+	return list
+}
+
 // After every story all that there is can be read, in the form that the document describes, and proven.
 func TestStoriesCanBeRead(t *testing.T) {
 	scheme := auth.ModelledApp(1)
-	all, err := stories.All(scheme)
-	require.NoError(t, err)
 	seen := map[string]bool{}
-	for i := range market.LatestRules * len(all) {
-		st := all[i/market.LatestRules]
-		if uint8(i%market.LatestRules+1) < st.Genesis.Rules && st.Genesis.Rules > 3 {
-			continue // a story of tier 2
-		}
-		st.Genesis.Rules = uint8(i%market.LatestRules + 1)
+	for _, st := range everyStory(t, scheme) {
 		t.Run(fmt.Sprint(st.Name, " rules ", st.Genesis.Rules), func(t *testing.T) {
 			c := portaltest.New(t, st.Genesis, scheme)
 			for i := 0; i < len(st.Steps); i += 50 {
@@ -91,13 +104,13 @@ func TestStoriesCanBeRead(t *testing.T) {
 				require.Equal(t, plain, m)
 			}
 			v := everything(c.Ledger)
-			for _, path := range []string{"status", "params", "vocabulary", "totals", "totals", "certificate", "models", "devices", "services", "auctions"} {
+			for _, path := range []string{"status", "params", "vocabulary", "totals", "totals", "certificate", "models", "devices", "services", "auctions", "stations", "markets", "parcels"} {
 				read(200, "/v1/"+path)
 			}
 			proven("/v1/clock")
 			for _, id := range v.accounts[:min(20, len(v.accounts))] {
 				proven("/v1/accounts/%d", id)
-				for _, list := range []string{"grants", "devices", "channels", "income"} {
+				for _, list := range []string{"grants", "devices", "channels", "income", "sessions", "orders", "parcels", "shipments", "covers"} {
 					read(200, "/v1/accounts/%d/%s", id, list)
 				}
 			}
@@ -106,7 +119,7 @@ func TestStoriesCanBeRead(t *testing.T) {
 			}
 			for _, id := range v.devices {
 				proven("/v1/devices/%x", id)
-				for _, list := range []string{"owners", "topics", "auctions"} {
+				for _, list := range []string{"owners", "topics", "auctions", "sessions", "covers", "features"} {
 					read(200, "/v1/devices/%x/%s", id, list)
 				}
 			}
@@ -136,11 +149,17 @@ func TestStoriesCanBeRead(t *testing.T) {
 			for _, j := range v.verdicts[:min(20, len(v.verdicts))] {
 				proven("/v1/services/%x/verdicts/%d", j.object, j.party)
 			}
+			for _, r := range v.tier2 {
+				proven("%s", r.path)
+				if list := r.path[:strings.LastIndex(r.path, "/")]; len(r.key) > 1 || r.kind == market.QuerySlot {
+					require.NotEmpty(t, read(200, "%s", list)["items"], list)
+				}
+			}
 			missing := read(404, "/v1/accounts/99999999?proof=1")
 			checkProof(t, c, missing["proof"].(map[string]any))
 		})
 	}
-	require.Greater(t, len(seen), 24, "%v", seen)
+	require.Greater(t, len(seen), 50, "%v", seen)
 }
 
 type party struct {
@@ -153,6 +172,30 @@ type rows struct {
 	accounts                                              []uint64
 	models, devices, auctions, topics, services, channels []market.ID
 	bids, grants, verdicts                                []party
+	tier2                                                 []provable
+}
+
+// provable is a record: its address, what a query asks for, and room for the answer.
+type provable struct {
+	path   string
+	kind   market.QueryKind
+	key    []any
+	record market.Record
+}
+
+// at lists the rows of a table under their ids.
+func at[R any, P interface {
+	*R
+	market.Record
+}](x *rows, kind market.QueryKind, path string) func(market.ID, *R, *R) {
+	return func(id market.ID, _, _ *R) {
+		x.tier2 = append(x.tier2, provable{fmt.Sprintf(path, id), kind, []any{id}, P(new(R))})
+	}
+}
+
+func slotPath(id market.ID) string {
+	place, n := market.SlotOf(id)
+	return fmt.Sprintf("/v1/markets/%d/slots/%d", place, n)
 }
 
 func everything(l *ledger.Ledger) (x rows) {
@@ -169,6 +212,25 @@ func everything(l *ledger.Ledger) (x rows) {
 			Grant:   func(id market.ID, c uint64, _, _ *market.Grant) { x.grants = append(x.grants, party{id, c}) },
 			Judgement: func(id market.ID, e uint32, _, _ *market.Judgement) {
 				x.verdicts = append(x.verdicts, party{id, uint64(e)})
+			},
+			Announced: at[market.Firmware](&x, market.QueryAnnounced, "/v1/models/%x/firmware"),
+			Installed: at[market.Firmware](&x, market.QueryInstalled, "/v1/devices/%x/firmware"),
+			Parcel:    at[market.Parcel](&x, market.QueryParcel, "/v1/parcels/%x"),
+			Shipment:  at[market.Shipment](&x, market.QueryShipment, "/v1/parcels/%x/shipment"),
+			Tariff:    at[market.Tariff](&x, market.QueryTariff, "/v1/devices/%x/tariff"),
+			Session:   at[market.Session](&x, market.QuerySession, "/v1/sessions/%x"),
+			Cover:     at[market.Cover](&x, market.QueryCover, "/v1/covers/%x"),
+			Feature: func(id market.ID, n uint64, _, _ *market.Feature) {
+				x.tier2 = append(x.tier2, provable{fmt.Sprintf("/v1/devices/%x/features/%d", id, n), market.QueryFeature, []any{id, n}, new(market.Feature)})
+			},
+			ParcelEvent: func(id market.ID, n uint64, _, _ *market.ParcelEvent) {
+				x.tier2 = append(x.tier2, provable{fmt.Sprintf("/v1/parcels/%x/events/%d", id, n), market.QueryParcelEvent, []any{id, n}, new(market.ParcelEvent)})
+			},
+			Slot: func(id market.ID, _, _ *market.Slot) {
+				x.tier2 = append(x.tier2, provable{slotPath(id), market.QuerySlot, []any{id}, new(market.Slot)})
+			},
+			Order: func(id market.ID, a uint64, _, _ *market.Order) {
+				x.tier2 = append(x.tier2, provable{fmt.Sprintf("%s/orders/%d", slotPath(id), a), market.QueryOrder, []any{id, a}, new(market.Order)})
 			},
 		})
 	})

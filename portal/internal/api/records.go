@@ -22,6 +22,17 @@ type (
 	ChannelRecord   = market.Channel
 	AnchorRecord    = market.Anchor
 	ClockRecord     = market.Clock
+
+	TariffRecord      = market.Tariff
+	SessionRecord     = market.Session
+	SlotRecord        = market.Slot
+	OrderRecord       = market.Order
+	ParcelRecord      = market.Parcel
+	ParcelEventRecord = market.ParcelEvent
+	ShipmentRecord    = market.Shipment
+	CoverRecord       = market.Cover
+	FirmwareRecord    = market.Firmware
+	FeatureRecord     = market.Feature
 )
 
 // Records in answers: what the ledger has, behind the id by which payloads and events name them.

@@ -30,6 +30,8 @@ type result struct {
 	Topic   *market.ID  `json:"topic,omitempty"`
 	Service *market.ID  `json:"service,omitempty"`
 	Channel *market.ID  `json:"channel,omitempty"`
+	Session *market.ID  `json:"session,omitempty"`
+	Cover   *market.ID  `json:"cover,omitempty"`
 	Devices []batchCode `json:"devices,omitempty" doc:"Of auctionBatchOpen: one entry for each device, in the order of the transaction."`
 }
 
@@ -74,6 +76,10 @@ func resultOf(t market.Type, b []byte) *result {
 		r.Service = &id
 	case market.TypeChannelOpen:
 		r.Channel = &id
+	case market.TypeSessionReserve:
+		r.Session = &id
+	case market.TypeCoverOpen:
+		r.Cover = &id
 	default:
 		return nil
 	}

@@ -36,8 +36,9 @@ type Index struct {
 	Held      map[uint64][]market.ID
 	Bidders   map[market.ID][]uint64
 	Providers map[market.ID][]uint64
-	byKey     map[market.Key]uint64
-	alarms    alarms
+	Tier2
+	byKey  map[market.Key]uint64
+	alarms alarms
 }
 
 func newIndex() *Index {
@@ -46,7 +47,7 @@ func newIndex() *Index {
 		Requested: make(map[uint64][]market.ID), Posted: make(map[uint64][]market.ID), Channels: make(map[uint64][]market.ID),
 		Granted: make(map[market.ID][]uint64), Held: make(map[uint64][]market.ID), Bidders: make(map[market.ID][]uint64),
 		Wanted:    make(map[market.Hash][]market.ID),
-		Providers: make(map[market.ID][]uint64), byKey: make(map[market.Key]uint64),
+		Providers: make(map[market.ID][]uint64), byKey: make(map[market.Key]uint64), Tier2: newTier2(),
 	}
 }
 
@@ -113,7 +114,7 @@ func wanted(s *market.Service) *market.Hash {
 // watcher returns what keeps the lists, and notes in h what happened.
 func (v *View) watcher(h *history) *market.Watcher {
 	x := v.Index
-	return &market.Watcher{
+	return v.watchTier2(&market.Watcher{
 		Account: func(id uint64, before, now *market.Account) {
 			if before != nil && (now == nil || now.Key != before.Key) {
 				delete(x.byKey, before.Key)
@@ -143,12 +144,7 @@ func (v *View) watcher(h *history) *market.Watcher {
 		Auction: func(id market.ID, before, now *market.Auction) {
 			device := func(a *market.Auction) market.ID { return a.Device }
 			requester := func(a *market.Auction) uint64 { return a.Requester }
-			switch {
-			case now == nil: // forgotten after some time
-				x.AllAuctions = remove(x.AllAuctions, id, compareID)
-			case before == nil:
-				x.AllAuctions = insert(x.AllAuctions, id, compareID)
-			}
+			x.AllAuctions = listed(x.AllAuctions, before, now, id)
 			follow(x.Auctions, is(before, device), is(now, device), id, compareID)
 			follow(x.Requested, is(before, requester), is(now, requester), id, compareID)
 			if before == nil && now.Kind != market.English && now.Phase == market.PhaseCommit {
@@ -210,12 +206,7 @@ func (v *View) watcher(h *history) *market.Watcher {
 			client := func(s *market.Service) uint64 { return s.Client }
 			follow(x.Posted, is(before, client), is(now, client), id, compareID)
 			follow(x.Wanted, wanted(before), wanted(now), id, compareID)
-			switch {
-			case before == nil:
-				x.Services = insert(x.Services, id, compareID)
-			case now == nil:
-				x.Services = remove(x.Services, id, compareID)
-			}
+			x.Services = listed(x.Services, before, now, id)
 			if now != nil {
 				h.service(id, before, now)
 			}
@@ -245,5 +236,5 @@ func (v *View) watcher(h *history) *market.Watcher {
 				h.channel(id, before, now)
 			}
 		},
-	}
+	}, h)
 }

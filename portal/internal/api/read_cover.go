@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+type cover struct {
+	Cover market.ID
+	CoverRecord
+	found
+}
+
+// CoverFilter narrows a list of covers.
+type CoverFilter struct {
+	State string `query:"state" enum:"open,closing,paidOut,closed"`
+}
+
+func (f CoverFilter) rows(v *ledger.View) func(market.ID) (cover, bool) {
+	return func(id market.ID) (x cover, ok bool) {
+		x.Cover = id
+		x.CoverRecord, ok = v.Cover(id)
+		return x, ok && inState(f.State, x.State)
+	}
+}
+
+func (s *server) addCovers() {
+	get(s, "cover", "/v1/covers/{cover}", "A cover by the minute", func(in *struct {
+		Cover object `path:"cover"`
+		About
+	},
+	) (x cover, err error) {
+		x.Cover = market.ID(in.Cover)
+		x.CoverRecord, x.found, err = byID(s, "cover", in.About, market.QueryCover, x.Cover, (*market.State).Cover)
+		return x, err
+	})
+	get(s, "coversOfAccount", "/v1/accounts/{account}/covers", "The covers that an account gives or has", func(in *struct {
+		OfAccount
+		CoverFilter
+	},
+	) (x page[cover], err error) {
+		s.ledger.View(func(v *ledger.View) { x = list(v, v.CoversOf[in.Account.Value], in.Objects, in.rows(v)) })
+		return x, nil
+	})
+	get(s, "coversOfDevice", "/v1/devices/{device}/covers", "The covers that a reading of a device can pay", func(in *struct {
+		OfDevice
+		CoverFilter
+	},
+	) (x page[cover], err error) {
+		s.ledger.View(func(v *ledger.View) { x = list(v, v.CoversOn[market.ID(in.Device)], in.Objects, in.rows(v)) })
+		return x, nil
+	})
+}

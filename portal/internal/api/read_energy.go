@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+type (
+	slot struct {
+		Market uint32
+		Slot   uint64
+		SlotRecord
+		found
+	}
+	slotOrder struct {
+		Market  uint32
+		Slot    uint64
+		Account uint64
+		OrderRecord
+		found
+	}
+	energyMarket struct {
+		Market uint32
+		Slots  int    `doc:"How many the ledger has."`
+		Last   uint64 `doc:"The highest number among them."`
+	}
+)
+
+// InSlot names a slot in an address.
+type InSlot struct {
+	Market uint32 `path:"market"`
+	Slot   number `path:"slot"`
+}
+
+func (in *InSlot) id() market.ID { return market.SlotID(in.Market, in.Slot.Value) }
+
+func orderIn(v *ledger.View, slot market.ID, account uint64) (x slotOrder, ok bool) {
+	x.Market, x.Slot = market.SlotOf(slot)
+	x.Account = account
+	x.OrderRecord, ok = v.Order(slot, account)
+	return x, ok
+}
+
+func (s *server) addEnergy() {
+	get(s, "markets", "/v1/markets", "The markets for energy that have a slot", func(in *Numbers) (x page[energyMarket], err error) {
+		s.ledger.View(func(v *ledger.View) {
+			x = parties(v, v.Markets, *in, func(n uint64) (energyMarket, bool) {
+				slots := v.Slots[uint32(n)]
+				return energyMarket{uint32(n), len(slots), slots[len(slots)-1]}, true
+			})
+		})
+		return x, nil
+	})
+	get(s, "slots", "/v1/markets/{market}/slots", "The slots of a market for energy", func(in *struct {
+		Market uint32 `path:"market"`
+		State  string `query:"state" enum:"open,cleared,archived"`
+		Numbers
+	},
+	) (x page[slot], err error) {
+		s.ledger.View(func(v *ledger.View) {
+			x = parties(v, v.Slots[in.Market], in.Numbers, func(n uint64) (a slot, ok bool) {
+				a.Market, a.Slot = in.Market, n
+				a.SlotRecord, ok = v.Slot(market.SlotID(in.Market, n))
+				return a, ok && inState(in.State, a.State)
+			})
+		})
+		return x, nil
+	})
+	get(s, "slot", "/v1/markets/{market}/slots/{slot}", "A slot, and what its clearing found", func(in *struct {
+		InSlot
+		About
+	},
+	) (x slot, err error) {
+		x.Market, x.Slot = in.Market, in.Slot.Value
+		x.SlotRecord, x.found, err = byID(s, "slot", in.About, market.QuerySlot, in.id(), (*market.State).Slot)
+		return x, err
+	})
+	get(s, "orders", "/v1/markets/{market}/slots/{slot}/orders", "The orders of a slot, by account", func(in *struct {
+		InSlot
+		Numbers
+	},
+	) (x page[slotOrder], err error) {
+		s.ledger.View(func(v *ledger.View) {
+			x = parties(v, v.Traders(in.id()), in.Numbers, func(account uint64) (slotOrder, bool) { return orderIn(v, in.id(), account) })
+		})
+		return x, nil
+	})
+	get(s, "order", "/v1/markets/{market}/slots/{slot}/orders/{account}", "What an account buys and sells in a slot", func(in *struct {
+		InSlot
+		Account number `path:"account"`
+		About
+	},
+	) (x slotOrder, err error) {
+		x.Market, x.Slot, x.Account = in.Market, in.Slot.Value, in.Account.Value
+		x.OrderRecord, x.found, err = record(s, "order", in.About, row[market.Order]{
+			market.QueryOrder,
+			[]any{in.id(), x.Account},
+			func(v *ledger.View) (market.Order, bool) { return v.Order(in.id(), x.Account) },
+		})
+		return x, err
+	})
+	get(s, "ordersOfAccount", "/v1/accounts/{account}/orders", "The orders of an account for energy, by market and slot", func(in *OfAccount) (x page[slotOrder], err error) {
+		s.ledger.View(func(v *ledger.View) {
+			x = list(v, v.OrdersOf[in.Account.Value], in.Objects, func(id market.ID) (slotOrder, bool) { return orderIn(v, id, in.Account.Value) })
+		})
+		return x, nil
+	})
+}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+type (
+	announced struct {
+		Model market.ID
+		FirmwareRecord
+		found
+	}
+	installed struct {
+		Device market.ID
+		FirmwareRecord
+		found
+	}
+	feature struct {
+		Device  market.ID
+		Feature uint16
+		FeatureRecord
+		found
+	}
+)
+
+func (s *server) addFirmware() {
+	type One struct {
+		Device object `path:"device"`
+		About
+	}
+	get(s, "firmwareOfModel", "/v1/models/{model}/firmware", "The firmware that was announced last for a model", func(in *struct {
+		Model object `path:"model"`
+		About
+	},
+	) (x announced, err error) {
+		x.Model = market.ID(in.Model)
+		x.FirmwareRecord, x.found, err = byID(s, "firmware", in.About, market.QueryAnnounced, x.Model, (*market.State).Announced)
+		return x, err
+	})
+	get(s, "firmwareOfDevice", "/v1/devices/{device}/firmware", "The firmware that a device has said it runs", func(in *One) (x installed, err error) {
+		x.Device = market.ID(in.Device)
+		x.FirmwareRecord, x.found, err = byID(s, "firmware", in.About, market.QueryInstalled, x.Device, (*market.State).Installed)
+		return x, err
+	})
+	get(s, "featuresOfDevice", "/v1/devices/{device}/features", "The features of a device that are or were on", func(in *struct {
+		Device object `path:"device"`
+		Numbers
+	},
+	) (x page[feature], err error) {
+		id := market.ID(in.Device)
+		s.ledger.View(func(v *ledger.View) {
+			x = parties(v, v.Features[id], in.Numbers, func(n uint64) (f feature, ok bool) {
+				f.Device, f.Feature = id, uint16(n)
+				f.FeatureRecord, ok = v.Feature(id, f.Feature)
+				return f, ok
+			})
+		})
+		return x, nil
+	})
+	get(s, "feature", "/v1/devices/{device}/features/{feature}", "Until when a feature of a device is on", func(in *struct {
+		One
+		Feature uint16 `path:"feature"`
+	},
+	) (x feature, err error) {
+		x.Device, x.Feature = market.ID(in.Device), in.Feature
+		x.FeatureRecord, x.found, err = record(s, "feature", in.About, row[market.Feature]{
+			market.QueryFeature,
+			[]any{x.Device, uint64(x.Feature)},
+			func(v *ledger.View) (market.Feature, bool) { return v.Feature(x.Device, x.Feature) },
+		})
+		return x, err
+	})
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+type (
+	parcel struct {
+		Parcel market.ID
+		ParcelRecord
+		found
+	}
+	parcelEvent struct {
+		Parcel market.ID
+		Number uint64 `doc:"From 0."`
+		ParcelEventRecord
+		found
+	}
+	shipment struct {
+		Parcel market.ID
+		ShipmentRecord
+		found
+	}
+)
+
+func parcelIn(v *ledger.View) func(market.ID) (parcel, bool) {
+	return func(id market.ID) (x parcel, ok bool) {
+		x.Parcel = id
+		x.ParcelRecord, ok = v.Parcel(id)
+		return x, ok
+	}
+}
+
+func (s *server) addParcels() {
+	type One struct {
+		Parcel object `path:"parcel"`
+		About
+	}
+	get(s, "parcels", "/v1/parcels", "All parcels", func(in *Objects) (x page[parcel], err error) {
+		s.ledger.View(func(v *ledger.View) { x = list(v, v.Parcels, *in, parcelIn(v)) })
+		return x, nil
+	})
+	get(s, "parcelsOfAccount", "/v1/accounts/{account}/parcels", "The parcels that an account holds, is to receive, or measures", func(in *OfAccount) (x page[parcel], err error) {
+		s.ledger.View(func(v *ledger.View) { x = list(v, v.ParcelsOf[in.Account.Value], in.Objects, parcelIn(v)) })
+		return x, nil
+	})
+	get(s, "parcel", "/v1/parcels/{parcel}", "Who has a parcel, and the head of its chain of events", func(in *One) (x parcel, err error) {
+		x.Parcel = market.ID(in.Parcel)
+		x.ParcelRecord, x.found, err = byID(s, "parcel", in.About, market.QueryParcel, x.Parcel, (*market.State).Parcel)
+		return x, err
+	})
+	get(s, "eventsOfParcel", "/v1/parcels/{parcel}/events", "The events of a parcel that the ledger still has", func(in *struct {
+		Parcel object `path:"parcel"`
+		Numbers
+	},
+	) (x page[parcelEvent], err error) {
+		id := market.ID(in.Parcel)
+		s.ledger.View(func(v *ledger.View) {
+			p, _ := v.Parcel(id)
+			// The one at which the last page ended, those of this page, and one that shows whether more follow.
+			x = parties(v, ledger.EventsOf(&p, in.After.Value, in.Limit+2), in.Numbers, func(n uint64) (e parcelEvent, ok bool) {
+				e.Parcel, e.Number = id, n
+				e.ParcelEventRecord, ok = v.ParcelEvent(id, n)
+				return e, ok
+			})
+		})
+		return x, nil
+	})
+	get(s, "eventOfParcel", "/v1/parcels/{parcel}/events/{number}", "An event of a parcel", func(in *struct {
+		One
+		Number number `path:"number"`
+	},
+	) (x parcelEvent, err error) {
+		x.Parcel, x.Number = market.ID(in.Parcel), in.Number.Value
+		x.ParcelEventRecord, x.found, err = record(s, "event", in.About, row[market.ParcelEvent]{
+			market.QueryParcelEvent,
+			[]any{x.Parcel, x.Number},
+			func(v *ledger.View) (market.ParcelEvent, bool) { return v.ParcelEvent(x.Parcel, x.Number) },
+		})
+		return x, err
+	})
+	get(s, "shipment", "/v1/parcels/{parcel}/shipment", "The money that waits for a parcel", func(in *One) (x shipment, err error) {
+		x.Parcel = market.ID(in.Parcel)
+		x.ShipmentRecord, x.found, err = byID(s, "shipment", in.About, market.QueryShipment, x.Parcel, (*market.State).Shipment)
+		return x, err
+	})
+	get(s, "shipmentsOfAccount", "/v1/accounts/{account}/shipments", "The shipments whose buyer, consignee or shipper an account is", func(in *struct {
+		OfAccount
+		State string `query:"state" enum:"locked,delivered,refunded"`
+	},
+	) (x page[shipment], err error) {
+		s.ledger.View(func(v *ledger.View) {
+			x = list(v, v.ShipmentsOf[in.Account.Value], in.Objects, func(id market.ID) (a shipment, ok bool) {
+				a.Parcel = id
+				a.ShipmentRecord, ok = v.Shipment(id)
+				return a, ok && inState(in.State, a.State)
+			})
+		})
+		return x, nil
+	})
+}
