@@ -115,7 +115,8 @@ func (l *Ledger) paramSet(p *market.ParamSet) market.Code {
 	switch {
 	case p.EffectiveAt <= l.applied:
 		return market.ErrPastHeight
-	case p.Key.Check(p.Value) != nil:
+	case p.Key.Check(p.Value) != nil, p.Key == market.RulesVersion, p.Key == market.Tier && p.Value == 1,
+		p.Key > market.RulesVersion && l.rules < 2, p.Key >= market.Tier && l.rules < 4:
 		return market.ErrLimit
 	}
 	l.params[p.Key] = append(l.params[p.Key], setting{p.EffectiveAt, p.Value}) // of two for one position the later counts
@@ -251,5 +252,5 @@ func (l *Ledger) settleChannel(c *channel, earned uint64) {
 	l.accounts[c.payee].balance += earned
 	l.accounts[c.payer].balance += c.deposit - earned
 	c.deposit, c.state = 0, market.ChannelClosed
-	l.expect(after(l.now, l.present(market.TRetain)), market.ExpirePrune, c.id)
+	l.expect(l.retention(), market.ExpirePrune, c.id)
 }

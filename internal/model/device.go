@@ -11,6 +11,7 @@ import (
 type device struct {
 	id        market.ID
 	key       market.Key
+	model     market.ID
 	oem       uint64
 	owner     uint64
 	link      market.Hash // head of the chain of owners
@@ -23,6 +24,9 @@ type device struct {
 	auction   market.ID // that is live
 	readings  uint64
 	readUntil uint64
+	firmware  market.Firmware
+	features  map[uint16]market.Feature
+	tariff    market.Tariff // of revision 0 if there is none
 }
 
 // about is what is said about a device.
@@ -57,14 +61,15 @@ func (l *Ledger) deviceRegister(p *market.DeviceRegister) market.Code {
 	case l.devices[id] != nil:
 		return market.ErrDeviceExists
 	}
-	l.register(p.DeviceKey, oem, l.tx.Signatures[1].Signer).about = about{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
+	l.register(p.DeviceKey, p.Model, l.tx.Signatures[1].Signer).about = about{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
 	l.body = id[:]
 	return market.OK
 }
 
 // register enters a device, whose first owner is the maker or has it from there.
-func (l *Ledger) register(key market.Key, oem, owner uint64) *device {
-	d := &device{id: name("", key), key: key, oem: oem, owner: oem}
+func (l *Ledger) register(key market.Key, model market.ID, owner uint64) *device {
+	oem := l.models[model]
+	d := &device{id: name("", key), key: key, model: model, oem: oem, owner: oem, features: make(map[uint16]market.Feature)}
 	d.link = hash("BFTMKT/link/v1", l.chain, d.id, oem)
 	if owner != oem {
 		l.hand(d, owner)
@@ -207,6 +212,7 @@ func (l *Ledger) readingAppend(p *market.ReadingAppend) market.Code {
 		all := append(l.readings[d.id], market.Reading{Seq: p.Seq, Time: p.Time, Value: p.Value, Unit: p.Unit})
 		l.readings[d.id] = all[len(all)-min(len(all), int(l.present(market.ReadingsKept))):]
 	}
+	l.claim(p)
 	return market.OK
 }
 

@@ -22,8 +22,13 @@ func New(g *market.Genesis) *Ledger {
 		accounts: make(map[uint64]*account), models: make(map[market.ID]uint64), devices: make(map[market.ID]*device), sites: make(map[uint32]uint64),
 		auctions: make(map[market.ID]*auction), grants: make(map[holding]span), topics: make(map[market.ID]market.Topic),
 		services: make(map[market.ID]*service), channels: make(map[market.ID]*channel), enclaves: make(map[market.Key]uint64),
+		announced: make(map[market.ID]market.Firmware), sessions: make(map[market.ID]*session), slots: make(map[market.ID]*slot),
+		parcels: make(map[market.ID]*parcel), shipments: make(map[market.ID]*shipment), covers: make(map[market.ID]*cover),
 		queue:  make(map[expiry]bool),
 		beacon: beacon{commits: make(map[commitment]market.Hash), reveals: make(map[uint16]market.Hash)},
+	}
+	if l.rules >= 4 {
+		l.params[market.Tier] = []setting{{0, 2}} // unless one of the following says otherwise
 	}
 	for _, p := range g.Params {
 		l.params[p.Key] = append(l.params[p.Key], setting{0, p.Value})
@@ -58,7 +63,7 @@ func New(g *market.Genesis) *Ledger {
 	}
 	for i := range g.Devices {
 		x := &g.Devices[i]
-		d := l.register(x.Key, l.models[x.Model], x.Owner)
+		d := l.register(x.Key, x.Model, x.Owner)
 		d.open, d.floor = x.CheckedIn, x.MinPrice
 		d.about = about{x.TDHash, x.Lat, x.Lon, x.Caps, x.Attrs}
 	}
@@ -96,8 +101,8 @@ func New(g *market.Genesis) *Ledger {
 	return l
 }
 
-// Compare returns the first difference between a marketplace and the model: in time, or in the state of an
-// account.
+// Compare returns the first difference between a marketplace and the model: in time, in a pot, or in the state of an
+// account or an object.
 func (l *Ledger) Compare(s *market.State) error {
 	if s.Now() != l.now {
 		return fmt.Errorf("it is %d ms; it should be %d", s.Now(), l.now)
@@ -123,6 +128,7 @@ func (l *Ledger) Compare(s *market.State) error {
 			}
 		}
 	}
+	sessions, orders, shipments, covers := l.locked()
 	for _, x := range []struct {
 		pot  market.Pot
 		want uint64
@@ -135,6 +141,10 @@ func (l *Ledger) Compare(s *market.State) error {
 		{market.PotBudgets, budgets},
 		{market.PotOffers, offers},
 		{market.PotVotes, votes},
+		{market.PotSessions, sessions},
+		{market.PotOrders, orders},
+		{market.PotShipments, shipments},
+		{market.PotCovers, covers},
 	} {
 		if got := s.Pot(x.pot); got != x.want {
 			return fmt.Errorf("%s has %d; it should have %d", x.pot, got, x.want)
@@ -186,7 +196,7 @@ func (l *Ledger) Compare(s *market.State) error {
 			return fmt.Errorf("the last readings of device %x are %v; they should be %v", id, got, l.readings[id])
 		}
 	}
-	return nil
+	return l.compareTier2(s)
 }
 
 // Judge is a marketplace that compares everything it does with the model.

@@ -56,6 +56,13 @@ type Ledger struct {
 	channels map[market.ID]*channel
 	enclaves map[market.Key]uint64
 
+	announced map[market.ID]market.Firmware // last, by model
+	sessions  map[market.ID]*session
+	slots     map[market.ID]*slot
+	parcels   map[market.ID]*parcel
+	shipments map[market.ID]*shipment
+	covers    map[market.ID]*cover
+
 	queue  map[expiry]bool
 	beacon beacon
 
@@ -118,6 +125,9 @@ func (l *Ledger) param(p market.Param, position uint64) uint64 {
 
 func (l *Ledger) present(p market.Param) uint64 { return l.param(p, l.applied) }
 
+// retention is when something that ends now is forgotten.
+func (l *Ledger) retention() uint64 { return after(l.now, l.present(market.TRetain)) }
+
 // Apply applies an operation and returns its result. known is false for reads, which the model
 // does not answer.
 func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known bool) {
@@ -136,7 +146,7 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known
 
 func (l *Ledger) run(op []byte) market.Code {
 	tx, p, err := market.DecodeTx(op)
-	if err != nil || l.rules == 1 && newer(p) {
+	if err != nil || l.rules == 1 && newer(p) || l.present(market.Tier) < 2 && tier2(p) {
 		return market.ErrEncoding
 	}
 	l.tx = tx
@@ -171,6 +181,17 @@ func newer(p market.Payload) bool {
 		return p.DelayMS != 0
 	case *market.UptimeReport:
 		return p.DelayMS != 0
+	}
+	return false
+}
+
+// tier2 reports whether a transaction is of tier 2.
+func tier2(p market.Payload) bool {
+	switch p.(type) {
+	case *market.FirmwareAnnounce, *market.FirmwareAck, *market.FeatureUnlock, *market.EpcisAnchor, *market.ShipmentEscrow,
+		*market.TariffPut, *market.SessionReserve, *market.SessionStart, *market.SessionStop, *market.SessionExpire,
+		*market.SlotOpen, *market.EnergyOrder, *market.SlotClear, *market.MeterDeliver, *market.CoverOpen, *market.CoverPay, *market.CoverClose:
+		return true
 	}
 	return false
 }
@@ -252,6 +273,7 @@ func (l *Ledger) signed(p market.Payload) bool {
 		have = append(have, signer{g.Role, g.Signer})
 	}
 	sender := signer{market.RoleSender, l.tx.Sender}
+	joint := len(have) == 2 && have[0] == sender && have[1].role == market.RoleCounterparty // with any account
 	switch x := p.(type) {
 	case *market.ClockTick:
 		return len(have) == 0
@@ -268,8 +290,26 @@ func (l *Ledger) signed(p market.Payload) bool {
 		return len(have) == 3 && slices.Equal(have, []signer{sender, {market.RoleOwner, have[1].who}, {market.RoleDevice, 0}})
 	case *market.OwnershipTransfer:
 		return slices.Equal(have, []signer{sender, {market.RoleCounterparty, x.To}})
+	case *market.SessionStop:
+		if joint {
+			return true
+		}
+	case *market.FeatureUnlock:
+		if x.Price > 0 {
+			return joint
+		}
 	}
 	return slices.Equal(have, []signer{sender})
+}
+
+// signedBy reports whether an account has signed the transaction, in any role.
+func (l *Ledger) signedBy(who uint64) bool {
+	for _, g := range l.tx.Signatures {
+		if g.Signer == who {
+			return true
+		}
+	}
+	return false
 }
 
 // execute applies a transaction, or returns the code for its refusal.
@@ -359,6 +399,40 @@ func (l *Ledger) execute(p market.Payload) market.Code {
 		return l.channelStartSettle(p)
 	case *market.ChannelSettle:
 		return l.channelSettle(p)
+	case *market.FirmwareAnnounce:
+		return l.firmwareAnnounce(p)
+	case *market.FirmwareAck:
+		return l.firmwareAck(p)
+	case *market.FeatureUnlock:
+		return l.featureUnlock(p)
+	case *market.EpcisAnchor:
+		return l.epcisAnchor(p)
+	case *market.ShipmentEscrow:
+		return l.shipmentEscrow(p)
+	case *market.TariffPut:
+		return l.tariffPut(p)
+	case *market.SessionReserve:
+		return l.sessionReserve(p)
+	case *market.SessionStart:
+		return l.sessionStart(p)
+	case *market.SessionStop:
+		return l.sessionStop(p)
+	case *market.SessionExpire:
+		return l.sessionExpire(p)
+	case *market.SlotOpen:
+		return l.slotOpen(p)
+	case *market.EnergyOrder:
+		return l.energyOrder(p)
+	case *market.SlotClear:
+		return l.slotClear(p)
+	case *market.MeterDeliver:
+		return l.meterDeliver(p)
+	case *market.CoverOpen:
+		return l.coverOpen(p)
+	case *market.CoverPay:
+		return l.coverPay(p)
+	case *market.CoverClose:
+		return l.coverClose(p)
 	}
 	panic(fmt.Sprintf("model: %s has no rule", p.Type())) // a new one needs a second opinion
 }
@@ -366,7 +440,7 @@ func (l *Ledger) execute(p market.Payload) market.Code {
 func (l *Ledger) sender() *account { return l.accounts[l.tx.Sender] }
 
 // crowded reports whether an account has as many open objects as it may: live auctions that it
-// asked for, bids in live auctions, services, offers and channels.
+// asked for, bids in live auctions, services, offers, channels, and what is not settled in tier 2.
 func (l *Ledger) crowded(who uint64) bool {
 	open := uint64(0)
 	count := func(yes bool) {
@@ -384,6 +458,19 @@ func (l *Ledger) crowded(who uint64) bool {
 	}
 	for _, c := range ordered(l.channels) {
 		count(c.state != market.ChannelClosed && c.payer == who)
+	}
+	for _, s := range ordered(l.sessions) {
+		count(s.live() && s.driver == who)
+	}
+	for _, s := range ordered(l.slots) {
+		count(s.state == market.SlotOpened && s.operator == who)
+		count(s.state == market.SlotOpened && s.traders[who] != nil)
+	}
+	for _, s := range ordered(l.shipments) {
+		count(s.state == market.ShipmentLocked && s.buyer == who)
+	}
+	for _, c := range ordered(l.covers) {
+		count(c.live() && c.insurer == who)
 	}
 	return open >= l.present(market.OpenObjects)
 }

@@ -96,6 +96,16 @@ func (l *Ledger) expire(e expiry) {
 		l.beaconEdge(e.deadline)
 	case market.ExpireRekey:
 		l.takeKey(l.accounts[binary.BigEndian.Uint64(e.id[8:])])
+	case market.ExpireSession:
+		l.expireSession(l.sessions[e.id])
+	case market.ExpireSlot:
+		l.expireSlot(l.slots[e.id])
+	case market.ExpirePurchaseOrder:
+		l.expireShipment(l.shipments[e.id])
+	case market.ExpireParcel:
+		l.forgetEvents(l.parcels[e.id])
+	case market.ExpireCover:
+		l.expireCover(l.covers[e.id])
 	case market.ExpirePrune:
 		if a := l.auctions[e.id]; a != nil {
 			l.forgetAuction(a)

@@ -27,12 +27,12 @@ func TestTheModelAgrees(t *testing.T) {
 		"all at once":   {grid: 100},
 		"long verdicts": {params: []market.GenesisParam{{Key: market.FinalTenths, Value: 27}, {Key: market.QMode, Value: 1}}},
 	} {
-		for seed := range uint64(8) {
-			t.Run(fmt.Sprintf("%s, seed %d", name, seed), func(t *testing.T) {
+		for seed, rules := range []uint8{1, 2, 3, 4, 4, 4, 4, 3} {
+			t.Run(fmt.Sprintf("%s, version %d, seed %d", name, rules, seed), func(t *testing.T) {
 				t.Parallel()
-				judge, err := model.NewJudge(market.ChanceGenesis(uint8(1+seed%3), c.params...))
+				judge, err := model.NewJudge(market.ChanceGenesis(rules, c.params...))
 				require.NoError(t, err)
-				w := market.NewChance(t, 1000+seed, c.grid, judge.State)
+				w := market.NewChance(t, 1000+uint64(seed), c.grid, judge.State)
 				for range 2500 {
 					judge.Apply(w.Next(), w.Verify)
 					judge.Release(judge.Version())
