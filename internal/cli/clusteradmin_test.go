@@ -102,9 +102,9 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	}
 	run(0, "key rotate edge")
 	require.Contains(t, run(exit.Usage, "upgrade edge"), "runs the present program")
-	require.Contains(t, run(0, "admin approve edge/proposal.yaml --key a"), "the cluster speaks version 2, not 1")
+	require.Contains(t, run(0, "admin approve edge/proposal.yaml --key a"), "the cluster speaks version 3, not 1")
 	require.NotContains(t, run(exit.Usage, "upgrade edge"), "runs the present program", "nobody is started again while approvals are gathered")
 	approve("b")
-	require.Equal(t, "edge speaks version 2", run(0, "upgrade edge"))
+	require.Equal(t, "edge speaks version 3", run(0, "upgrade edge"))
 	require.Contains(t, run(0, "admin list edge"), "epoch 7:")
 }

@@ -14,6 +14,6 @@ func portalCommand(c *common) *cobra.Command {
 	}
 	cmd.AddCommand(portalKeyCommand(c), portalGenesisCommand(c), portalServeCommand(c), portalDeviceCommand(c), portalBuyCommand(c),
 		portalInviteCommand(c), portalEnrolCommand(c), portalServiceCommand(c), portalProvideCommand(c), portalAuditCommand(c),
-		portalClockCommand(c), portalCompareCommand(c), portalDemoCommand(c))
+		portalParamCommand(c), portalClockCommand(c), portalCompareCommand(c), portalDemoCommand(c))
 	return cmd
 }

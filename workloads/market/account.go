@@ -45,7 +45,7 @@ func (s *State) paramSet(p *ParamSet) Code {
 	if p.EffectiveAt <= s.position() {
 		return ErrPastHeight
 	}
-	if p.Key == RulesVersion || p.Key == Tier && p.Value < 2 || p.Key.since() > s.rules() || p.Key.Check(p.Value) != nil {
+	if p.Key == RulesVersion || p.Key == Tier && p.Value < 2 || p.Key.Since() > s.rules() || p.Key.Check(p.Value) != nil {
 		return ErrLimit
 	}
 	s.params.put(paramKey{p.Key, p.EffectiveAt}, p.Value)

@@ -4,7 +4,8 @@
 // that implements protocols.Application. It opens accounts, keeps a ledger time
 // and a random beacon, registers devices and their ownership, sells access to
 // device data by auction and by posted price, posts services and verifies them
-// automatically (SAVS), and settles payment channels.
+// automatically (SAVS), and settles payment channels. That is tier 1. Tier 2 has charging
+// sessions, energy slots, parcels with escrow, cover by the minute, firmware and features.
 //
 // It is for being replicated: same transactions in the same order give the same
 // root, under every protocol and every split into batches. It reads no clock,
@@ -18,7 +19,8 @@
 // follows: its decoder, the signatures it needs, what it does. payload_*.go are
 // the transactions' fields, record.go the state's rows, and one file per family
 // holds the rules: account and rekey, committee, clock (with expiry queue and beacon), registry,
-// auction_open and auction, service and verdict (SAVS), channel. table.go is a table with undo,
+// auction_open and auction, service and verdict (SAVS), channel; and for tier 2, whose rows stand beside its payloads,
+// charging, energy, supply, cover and firmware. invariant*.go judge one state, monitor*.go the step between two. table.go is a table with undo,
 // tree.go the Merkle tree over all tables. Sign and Wallet build transactions.
 //
 // # Decisions
@@ -106,4 +108,7 @@
 // judged must stay.
 //
 // What version 3 forgets is in forget.go. A service outlives the stakes of its providers.
+//
+// Version 4 has tier 2. Each of its objects has at most one entry in the expiry queue, of a kind of its own, because senders choose the ids of parcels
+// and could name that of a channel. The pots of tier 2 have no row before money was in them, so that raising a ledger changes one row.
 package market

@@ -282,8 +282,8 @@ func (g *Genesis) place(s *State) error {
 			return fmt.Errorf("genesis: %w", err)
 		case p.Key == RulesVersion:
 			return fmt.Errorf("genesis: parameter %s: set Rules instead", p.Key)
-		case p.Key.since() > s.rules():
-			return fmt.Errorf("genesis: parameter %s needs rules of version %d, these are of version %d", p.Key, p.Key.since(), s.rules())
+		case p.Key.Since() > s.rules():
+			return fmt.Errorf("genesis: parameter %s needs rules of version %d, these are of version %d", p.Key, p.Key.Since(), s.rules())
 		}
 		s.params.put(paramKey{p.Key, 0}, p.Value)
 	}

@@ -179,8 +179,8 @@ func (p Param) row() *paramRow {
 	return nil
 }
 
-// since is the version of the rules that brought the parameter.
-func (p Param) since() uint64 {
+// Since is the version of the rules that brought the parameter.
+func (p Param) Since() uint64 {
 	switch {
 	case p >= Tier:
 		return 4

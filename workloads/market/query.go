@@ -258,7 +258,7 @@ func (s *State) answerQuery(kind QueryKind, in, out *codec) uint8 {
 		if in.done() {
 			rules := s.rules()
 			for _, p := range paramTable {
-				if p.key.since() > rules {
+				if p.key.Since() > rules {
 					continue
 				}
 				k, v := uint16(p.key), s.param(p.key)

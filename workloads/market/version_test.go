@@ -47,7 +47,7 @@ func TestVersion1KnowsNothingNewer(t *testing.T) {
 	k := newKit(t, withDevice("d1"))
 	for _, p := range Params() {
 		want := OK
-		if p.since() > 1 {
+		if p.Since() > 1 {
 			want = ErrLimit
 		}
 		set := &ParamSet{p, p.Default(), k.s.Version() + 9}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/workloads/market/founding"
+)
+
+// A marketplace that was founded before there was tier 2 gets it while it runs: its administrators raise the rules, and name the operation from which it holds.
+func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
+	}
+	edgebft, dir, ctx := binary(t), t.TempDir(), t.Context()
+	run := func(code int, line string) string {
+		t.Helper()
+		cmd := exec.Command(edgebft, strings.Fields(line)...)
+		cmd.Dir = dir
+		out, _ := cmd.CombinedOutput() // the code says how it went
+		require.Equal(t, code, cmd.ProcessState.ExitCode(), "%s: %s", line, out)
+		return string(out)
+	}
+	run(0, "portal genesis new shop")
+	path := filepath.Join(dir, "shop", founding.Name)
+	genesis, err := founding.Read(path)
+	require.NoError(t, err)
+	genesis.Rules = 3
+	older, err := genesis.Encode()
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(path, older, 0o644))
+
+	demo := exec.Command(edgebft, "portal", "demo", "shop", "--listen", "127.0.0.1:0")
+	demo.Dir = dir
+	out, err := demo.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, demo.Start())
+	t.Cleanup(func() {
+		require.NoError(t, demo.Process.Signal(syscall.SIGINT))
+		require.NoError(t, demo.Wait())
+	})
+	lines := bufio.NewScanner(out)
+	require.True(t, lines.Scan(), "no address")
+	portal := client.New(lines.Text())
+	param := func(code int, change string, from uint64, name string) string {
+		t.Helper()
+		return run(code, fmt.Sprintf("portal param %s --from %d --key shop/keys/%s.key --portal %s", change, from, name, lines.Text()))
+	}
+	require.Contains(t, param(exit.Usage, "tier 2", 1<<40, "administrator-0"), "cluster upgrade --rules 4")
+
+	const upgrade = "cluster upgrade shop/cluster --rules 4"
+	run(exit.Usage, upgrade)
+	run(0, "cluster admin approve shop/cluster/proposal.yaml --key shop/keys/administrator-0.key")
+	run(0, "cluster admin approve shop/cluster/proposal.yaml --key shop/keys/administrator-2.key")
+	require.Contains(t, run(0, upgrade), "version 4 of the rules")
+
+	seed, err := seedIn(filepath.Join(dir, "shop", "keys", "auditor.key"))
+	require.NoError(t, err)
+	somebody, err := portal.Account(ctx, seed)
+	require.NoError(t, err)
+	_, err = somebody.Send(ctx, &market.Transfer{To: somebody.Number}) // the portal is in the new epoch then
+	require.NoError(t, err)
+	status, err := portal.Status(ctx)
+	require.NoError(t, err)
+	from := status.Applied + 200
+	require.Contains(t, param(exit.Usage, "tier 2", 1, "administrator-0"), "name a later one")
+	require.Contains(t, param(exit.Usage, "tier 1", from, "administrator-0"), "only be set to 2")
+	require.Contains(t, param(exit.Usage, "tier 2", from, "alice"), "no administrator")
+	for range 2 {
+		require.Contains(t, param(0, "tier 2", from, "administrator-2"), "more have to")
+	}
+	require.Contains(t, param(exit.Usage, "tier 2", from+1, "administrator-0"), "the others have signed tier = 2")
+	require.Contains(t, param(0, "tier 2", from, "administrator-0"), fmt.Sprintf("tier is 2 from operation %d on", from))
+	require.NoFileExists(t, filepath.Join(dir, "param.tx"))
+
+	escrow := &market.ShipmentEscrow{Consignee: somebody.Number, Deadline: market.Forever}
+	_, err = somebody.Send(ctx, escrow)
+	var refusal *client.Problem
+	require.ErrorAs(t, err, &refusal)
+	require.EqualValues(t, market.ErrEncoding, refusal.Code)
+	for applied := uint64(0); applied < from; {
+		r, err := somebody.Send(ctx, &market.Transfer{To: somebody.Number})
+		require.NoError(t, err)
+		applied = r.Applied
+	}
+	_, err = somebody.Send(ctx, escrow)
+	require.NoError(t, err)
+}
