@@ -10,6 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // Upgrade starts the replicas on this machine again, one after the other, with the present program, and has the cluster speak the newest version that
@@ -55,7 +56,9 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	plan.Version = epoch.Newest
+	before := 0
 	if raises {
+		before = c.Rules()
 		plan.Settings = append(plan.Settings, epoch.Setting{Name: epoch.AppSetting(node.RulesSetting), Value: int64(o.Rules)})
 	}
 	if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
@@ -64,6 +67,9 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	fmt.Fprintf(w.Out, "%s speaks version %d\n", o.Dir, c.Record().Version)
 	if raises {
 		fmt.Fprintf(w.Out, "its ledger goes by version %d of the rules\n", c.Rules())
+		if uint64(before) < market.Tier.Since() && uint64(c.Rules()) >= market.Tier.Since() {
+			fmt.Fprintln(w.Out, "the markets of tier 2 open when the administrators say from when: edgebft portal param tier 2 --help")
+		}
 	}
 	return nil
 }

@@ -146,7 +146,7 @@ func (l *Ledger) sessionStop(p *market.SessionStop) market.Code {
 		return market.ErrRole
 	case stopped && !agreed:
 		return market.ErrSessionState
-	case p.MeterWh < s.start.MeterWh || p.Time < s.start.Time || p.Time > after(s.start.Time, l.param(market.SessionMS, s.opened)):
+	case p.MeterWh < s.start.MeterWh || p.Time < s.start.Time || !agreed && p.Time > after(s.start.Time, l.param(market.SessionMS, s.opened)):
 		return market.ErrMeter
 	}
 	s.stop = *p

@@ -2,7 +2,12 @@
 
 package model
 
-import "github.com/edgebft/edgebft/workloads/market"
+import (
+	"maps"
+	"slices"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
 
 // cover is a sum that waits for a reading.
 type cover struct {
@@ -47,17 +52,34 @@ func (l *Ledger) coverPay(p *market.CoverPay) market.Code {
 		return market.ErrWrongParty
 	case l.devices[c.terms.Device].revoked:
 		return market.ErrRevoked
-	case p.Minutes == 0:
+	case p.Minutes == 0 || max(c.paid, l.now)-l.now+uint64(p.Minutes)*minute > 31*24*60*minute:
 		return market.ErrUnits
 	}
 	premium := portion(c.terms.MinutePrice, uint64(p.Minutes), 1)
 	if l.sender().balance < premium {
 		return market.ErrFunds
 	}
+	if c.paid == 0 && l.watched(c) {
+		return market.ErrLimit
+	}
 	l.sender().balance -= premium
 	l.accounts[c.insurer].balance += premium
 	c.paid = after(max(c.paid, l.now), uint64(p.Minutes)*minute)
 	return market.OK
+}
+
+// watched reports whether the device of a cover has no place for another one that was paid for.
+func (l *Ledger) watched(c *cover) bool {
+	places := 256
+	if l.devices[c.terms.Device].owner == c.terms.Insured {
+		places = 512
+	}
+	for _, other := range ordered(l.covers) {
+		if other.live() && other.paid > 0 && other.terms.Device == c.terms.Device {
+			places--
+		}
+	}
+	return places <= 0
 }
 
 func (l *Ledger) coverClose(p *market.CoverClose) market.Code {
@@ -79,6 +101,11 @@ func (l *Ledger) coverClose(p *market.CoverClose) market.Code {
 
 // claim pays the covers that a reading is a case for.
 func (l *Ledger) claim(p *market.ReadingAppend) {
+	for _, who := range slices.Sorted(maps.Keys(l.accounts)) {
+		if l.accounts[who].key == l.devices[p.Device].key && who != l.tx.Sender {
+			return // the device could have said so itself
+		}
+	}
 	for _, c := range ordered(l.covers) {
 		if c.live() && l.now < c.paid && c.terms.Device == p.Device && c.terms.Unit == p.Unit && p.Value >= c.terms.Threshold {
 			l.endCover(c, market.CoverPaidOut, c.terms.Insured)

@@ -115,7 +115,7 @@ func (l *Ledger) energyOrder(p *market.EnergyOrder) market.Code {
 		lock = o.lock()
 	}
 	switch {
-	case p.Wh == 0 || p.Price < s.terms.Floor || p.Price > s.terms.Cap || t.side(p.Side).wh > 0:
+	case p.Wh == 0 || uint64(p.Wh) > l.present(market.SlotWh) || p.Price < s.terms.Floor || p.Price > s.terms.Cap || t.side(p.Side).wh > 0:
 		return market.ErrPriceBand
 	case l.sender().balance < lock:
 		return market.ErrFunds
@@ -170,7 +170,10 @@ func (l *Ledger) match(s *slot) {
 
 // metered is the account that the sender speaks for as a meter, 0 if there is none.
 func (l *Ledger) metered() uint64 {
-	d := l.devices[name("", l.sender().key)]
+	d := l.devices[name("", l.sender().first)]
+	if d == nil {
+		d = l.devices[name("", l.sender().key)]
+	}
 	switch {
 	case !l.sender().has(market.Meter), d != nil && d.revoked:
 		return 0
@@ -189,11 +192,11 @@ func (l *Ledger) meterDeliver(p *market.MeterDeliver) market.Code {
 	t, a := s.traders[who], l.accounts[who]
 	t.metered = true
 	if over := int64(p.Wh) - (int64(t.sell.filled) - int64(t.buy.filled)); over < 0 {
-		charge := min(costs(uint64(-over), s.terms.Cap), a.balance)
+		charge := min(costs(min(uint64(-over), l.present(market.SlotWh)), s.terms.Cap), a.balance)
 		a.balance -= charge
 		l.kitty += charge
 	} else {
-		credit := min(earns(uint64(over), s.terms.Floor), l.kitty)
+		credit := min(earns(min(uint64(over), l.present(market.SlotWh)), s.terms.Floor), l.kitty)
 		l.kitty -= credit
 		a.balance += credit
 	}

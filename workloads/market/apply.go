@@ -145,7 +145,7 @@ func init() {
 	tier2(TypeSlotClear, newRule("SlotClear", (*State).slotClear, self).or(ErrCleared, ErrGate))
 	tier2(TypeMeterDeliver, newRule("MeterDeliver", (*State).meterDeliver, self).or(ErrEnergyMeter))
 	tier2(TypeCoverOpen, newRule("CoverOpen", (*State).coverOpen, self).or(ErrDeviceUnknown, ErrRevoked, ErrUnknownRecipient, ErrFunds, ErrLimit))
-	tier2(TypeCoverPay, newRule("CoverPay", (*State).coverPay, self).or(ErrCoverState, ErrWrongParty, ErrRevoked, ErrUnits, ErrFunds))
+	tier2(TypeCoverPay, newRule("CoverPay", (*State).coverPay, self).or(ErrCoverState, ErrWrongParty, ErrRevoked, ErrUnits, ErrFunds, ErrLimit))
 	tier2(TypeCoverClose, newRule("CoverClose", (*State).coverClose, self).or(ErrCoverState, ErrWrongParty))
 }
 

@@ -37,7 +37,7 @@ func chanceEdits(rules uint8) []func(*Genesis) {
 			withOrgs(map[string]string{"p3": "auditor", "v5": "p1", "v4": "bob"})(g)
 		}
 		if rules >= tier2Rules {
-			g.Params = append(g.Params, GenesisParam{ReserveMS, 800}, GenesisParam{SessionMS, 600}, GenesisParam{EVDispute, 500})
+			g.Params = append(g.Params, GenesisParam{ReserveMS, 800}, GenesisParam{SessionMS, 600}, GenesisParam{EVDispute, 500}, GenesisParam{SlotWh, 2500})
 			withTier2(g)
 		}
 		withTEE(g)

@@ -90,7 +90,7 @@ func (s *State) sessionStop(p *SessionStop) Code {
 		return ErrRole
 	case stopped && !agreed:
 		return ErrSessionState
-	case p.MeterWh < v.StartWh || p.Time < v.StartTime || p.Time-v.StartTime > s.paramAt(SessionMS, v.Opened):
+	case p.MeterWh < v.StartWh || p.Time < v.StartTime || !agreed && p.Time-v.StartTime > s.paramAt(SessionMS, v.Opened):
 		return ErrMeter
 	}
 	next := *v

@@ -4,10 +4,19 @@ package market
 
 import "slices"
 
-const minuteMS = 60_000
+const (
+	minuteMS = 60_000
+	// coverAhead is for how many ms in advance a cover can be paid, and so how long an insurer who closes it waits at most.
+	coverAhead = 31 * day
+	// coversMost bounds the covers that each reading of a device is compared with. The owner has as many places more, which strangers cannot take.
+	coversMost = 256
+)
 
 // live reports whether the sum of a cover is locked.
 func (v *Cover) live() bool { return v.State <= CoverClosing }
+
+// watches reports whether the readings of its device matter to a cover.
+func (v *Cover) watches() bool { return v.live() && v.PaidUntil != 0 }
 
 func (s *State) coverOpen(p *CoverOpen) Code {
 	insurer := s.tx.Sender
@@ -38,22 +47,32 @@ func (s *State) coverPay(p *CoverPay) Code {
 	if v == nil || v.State != CoverOpened {
 		return ErrCoverState
 	}
-	total := mulSat(uint64(p.Minutes), v.MinutePrice)
+	total, until := mulSat(uint64(p.Minutes), v.MinutePrice), addSat(max(v.PaidUntil, s.Now()), uint64(p.Minutes)*minuteMS)
+	d, places := s.devices.get(v.Device), coversMost
+	if d.Owner == v.Insured {
+		places *= 2
+	}
 	switch {
 	case v.Insured != s.tx.Sender:
 		return ErrWrongParty
-	case s.devices.get(v.Device).Revoked:
+	case d.Revoked:
 		return ErrRevoked
-	case p.Minutes == 0:
+	case p.Minutes == 0 || until-s.Now() > coverAhead:
 		return ErrUnits
 	case s.accounts.get(v.Insured).Balance < total:
 		return ErrFunds
+	case !v.watches() && len(s.index.covers[v.Device]) >= places:
+		return ErrLimit
 	}
 	s.debit(v.Insured, total)
 	s.credit(v.Insurer, total)
-	v = s.covers.mut(p.Cover)
-	v.PaidUntil = addSat(max(v.PaidUntil, s.Now()), uint64(p.Minutes)*minuteMS)
-	v.Premiums = addSat(v.Premiums, total)
+	next := *v
+	next.PaidUntil, next.Premiums = until, addSat(v.Premiums, total)
+	if v.watches() {
+		s.covers.put(p.Cover, next)
+	} else {
+		s.covers.replace(p.Cover, next)
+	}
 	return OK
 }
 
@@ -73,9 +92,17 @@ func (s *State) coverClose(p *CoverClose) Code {
 	return OK
 }
 
-// triggerCovers pays the covers that a reading meets. The time that counts is the ledger's, not the reading's.
-func (s *State) triggerCovers(p *ReadingAppend) {
-	for _, id := range slices.Clone(s.index.covers[p.Device]) {
+// triggerCovers pays the covers that a reading meets. The time that counts is the ledger's, not the reading's. For a device
+// that has an account, no gateway's word will do.
+func (s *State) triggerCovers(p *ReadingAppend, d *Device) {
+	covers := s.index.covers[p.Device]
+	if len(covers) == 0 {
+		return
+	}
+	if own := s.AccountOf(d.Key); own != 0 && own != s.tx.Sender {
+		return
+	}
+	for _, id := range slices.Clone(covers) {
 		if v := s.covers.get(id); v.Unit == p.Unit && p.Value >= v.Threshold && s.Now() < v.PaidUntil {
 			s.endCover(id, p.Seq)
 		}

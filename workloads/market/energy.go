@@ -3,6 +3,7 @@
 package market
 
 import (
+	"cmp"
 	"slices"
 )
 
@@ -42,7 +43,7 @@ func (s *State) slotOpen(p *SlotOpen) Code {
 func (s *State) energyOrder(p *EnergyOrder) Code {
 	id, sender := SlotID(p.Market, p.Slot), s.tx.Sender
 	v := s.slots.get(id)
-	if v == nil || s.Now() >= v.Gate {
+	if v == nil || v.State != SlotOpened || s.Now() >= v.Gate {
 		return ErrGate
 	}
 	k := partyKey{id, sender}
@@ -52,7 +53,7 @@ func (s *State) energyOrder(p *EnergyOrder) Code {
 		side, lock = &o.Buy, worthUp(uint64(p.Wh), p.Price)
 	}
 	switch {
-	case p.Price < v.Floor || p.Price > v.Cap || p.Wh == 0 || side.Wh != 0:
+	case p.Price < v.Floor || p.Price > v.Cap || p.Wh == 0 || uint64(p.Wh) > s.param(SlotWh) || side.Wh != 0:
 		return ErrPriceBand
 	case s.accounts.get(sender).Balance < lock:
 		return ErrFunds
@@ -158,7 +159,11 @@ func (s *State) MeteredBy(meter uint64) uint64 {
 	if a == nil || !a.Has(Meter) {
 		return 0
 	}
-	switch d := s.devices.get(DeviceID(a.Key)); {
+	d := s.devices.get(DeviceID(a.Key))
+	if a.Keys != nil { // a new key frees no meter from its device
+		d = cmp.Or(s.devices.get(DeviceID(a.Keys.First)), d)
+	}
+	switch {
 	case d == nil:
 		return meter
 	case d.Revoked:
@@ -178,7 +183,8 @@ func (s *State) meterDeliver(p *MeterDeliver) Code {
 	}
 	o = s.orders.mut(k)
 	o.Metered, o.DeliveredWh = true, p.Wh
-	if imbalance := int64(p.Wh) - int64(o.Sell.FilledWh) + int64(o.Buy.FilledWh); imbalance < 0 {
+	most := int64(s.param(SlotWh))
+	if imbalance := max(-most, min(most, int64(p.Wh)-int64(o.Sell.FilledWh)+int64(o.Buy.FilledWh))); imbalance < 0 {
 		o.Charged = min(worthUp(uint64(-imbalance), v.Cap), s.accounts.get(k.party).Balance)
 		s.debit(k.party, o.Charged)
 		s.pay(Kitty, o.Charged)

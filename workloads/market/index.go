@@ -28,7 +28,7 @@ type index struct {
 	events   map[eventKey]bool // of parcels, by their hashes
 	occupied map[partyKey]ID   // the session that has a connector of a station
 	traders  map[ID][]uint64   // of a slot, ascending
-	covers   map[ID][]ID       // of a device, the live ones, ascending
+	covers   map[ID][]ID       // of a device, those that watch it, ascending
 }
 
 // reset empties the index.
@@ -96,7 +96,7 @@ func (x *index) attach(s *State) {
 	x.attachTier2(s)
 }
 
-// attachTier2 is the rest of attach. A session that leaves its connector, and a cover that ends, are replaced and not changed.
+// attachTier2 is the rest of attach. A session that leaves its connector, and a cover that is paid for the first time or ends, are replaced and not changed.
 func (x *index) attachTier2(s *State) {
 	s.events.added = func(k partyKey, e *ParcelEvent) { x.events[eventKey{k.object, e.EventHash}] = true }
 	s.events.removed = func(k partyKey, e *ParcelEvent) { delete(x.events, eventKey{k.object, e.EventHash}) }
@@ -113,7 +113,7 @@ func (x *index) attachTier2(s *State) {
 		}
 	}
 	s.covers.added = func(k ID, v *Cover) {
-		if v.live() {
+		if v.watches() {
 			addChild(x.covers, v.Device, k, compareID)
 		}
 	}

@@ -26,6 +26,33 @@ func (c *checker) tier2() {
 	c.sessions()
 	c.slots()
 	c.covers()
+	for k := range s.expiry.rows {
+		if due, ours := s.dueOf(k.kind, k.id); ours && due != k.deadline {
+			c.fail("deadlines: the queue has %d for %x at %d, which is due at %d", k.kind, k.id, k.deadline, due)
+		}
+	}
+}
+
+// dueOf is when an object of tier 2 wants its turn in the queue, 0 if there is no such object. ours is false for the kinds of tier 1.
+func (s *State) dueOf(kind ExpiryKind, id ID) (due uint64, ours bool) {
+	switch kind {
+	case ExpireSession:
+		v, _ := s.Session(id)
+		return v.Due, true
+	case ExpireSlot:
+		v, _ := s.Slot(id)
+		return v.Due, true
+	case ExpirePurchaseOrder:
+		v, _ := s.Shipment(id)
+		return v.Due, true
+	case ExpireParcel:
+		v, _ := s.Parcel(id)
+		return v.Due, true
+	case ExpireCover:
+		v, _ := s.Cover(id)
+		return v.Due, true
+	}
+	return 0, false
 }
 
 func (c *checker) device(id ID, what string) {
@@ -84,6 +111,7 @@ func (c *checker) shipments() {
 		}
 		switch v.State {
 		case ShipmentLocked:
+			c.queued(v.Deadline, ExpirePurchaseOrder, id)
 			c.count(v.Buyer, "shipment")
 			c.sum(&c.pots[PotShipments], v.Amount)
 		case ShipmentDelivered:
@@ -129,6 +157,7 @@ func (c *checker) slots() {
 		}
 		switch v.State {
 		case SlotOpened:
+			c.queued(v.Gate, ExpireSlot, id)
 			c.count(v.Operator, "slot")
 		case SlotCleared:
 			c.cleared(id, v)
@@ -191,6 +220,9 @@ func (c *checker) covers() {
 		if v.live() {
 			c.count(v.Insurer, "cover")
 			c.sum(&c.pots[PotCovers], v.Sum)
+		}
+		if v.State == CoverClosing {
+			c.queued(v.PaidUntil, ExpireCover, id)
 		}
 		if v.State != CoverOpened {
 			c.queued(v.Due, ExpireCover, id)

@@ -90,8 +90,10 @@ const (
 	ReserveMS
 	// SessionMS is how long charging may take.
 	SessionMS
+	// SlotWh is the most energy that one order is for, and the greatest imbalance that is billed. It bounds what a lying meter or seller takes in a slot.
+	SlotWh
 
-	lastParam = SessionMS
+	lastParam = SlotWh
 )
 
 // LatestRules is the greatest version of the rules that there is.
@@ -158,6 +160,7 @@ var paramTable = []paramRow{
 	{Tier, "tier", 1, 1, 2},
 	{ReserveMS, "reserve_ms", hourMS, 1, math.MaxUint64},
 	{SessionMS, "session_ms", day, 1, math.MaxUint64},
+	{SlotWh, "slot_wh", 25_000, 1, math.MaxUint32},
 }
 
 // Params returns the keys of all parameters in ascending order, those of all versions of the rules.

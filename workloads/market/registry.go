@@ -216,7 +216,7 @@ func (s *State) readingAppend(p *ReadingAppend) Code {
 	if s.rules() >= 2 {
 		s.keepReading(p)
 	}
-	s.triggerCovers(p)
+	s.triggerCovers(p, d)
 	d = s.devices.mut(p.Device)
 	d.ReadSeq, d.ReadTime = p.Seq, p.Time
 	d.ReadHead = under(domainReading).bytes(p.Device[:]).bytes(d.ReadHead[:]).u64(p.Seq).u64(p.Time).u64(uint64(p.Value)).u16(p.Unit).hash()

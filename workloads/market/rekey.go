@@ -59,7 +59,11 @@ func (s *State) dropNextKey(acc uint64) {
 // nextKeyDue gives an account the key that nobody objected to. If somebody else has it by now, the account
 // keeps its own.
 func (s *State) nextKeyDue(acc uint64) {
-	next := s.accounts.get(acc).Keys.Next
+	a := s.accounts.get(acc)
+	if a == nil || a.Keys == nil || a.Keys.At == 0 { // only a made-up snapshot has such an entry
+		return
+	}
+	next := a.Keys.Next
 	s.dropNextKey(acc)
 	if _, used := s.index.byKey[next]; !used {
 		s.rekey(acc, next)

@@ -44,6 +44,16 @@ func newFair(t testing.TB, edit ...func(*Genesis)) *fair {
 	return f
 }
 
+// watch has dave insure himself so often on d1, for nothing.
+func (f *fair) watch(covers int) {
+	for range covers {
+		nonce := f.account("dave").Nonce
+		f.s.Apply(unsigned(f.t, 123, nonce+1, &CoverOpen{Insured: 123, Device: f.d1}), yes)
+		f.s.Apply(unsigned(f.t, 123, nonce+2, &CoverPay{CoverID(kitChain, 123, nonce+1), 1}), yes)
+	}
+	f.monitor = Monitor{}
+}
+
 func event(number byte, step BizStep, readPoint uint64) *EpcisAnchor {
 	return &EpcisAnchor{EventType: ObjectEvent, Action: ActionObserve, BizStep: step, EventHash: fill32(number), Parent: fairParcel, ReadPoint: readPoint}
 }
@@ -192,6 +202,7 @@ var tier2Refusals = []refusal{
 	{ErrPriceBand, atFair("bob", just(&EnergyOrder{1, openSlot, Buy, 1000, 41}))},
 	{ErrPriceBand, atFair("bob", just(&EnergyOrder{1, openSlot, Sell, 1000, 4}))},
 	{ErrPriceBand, atFair("bob", just(&EnergyOrder{1, openSlot, Sell, 0, 5}))},
+	{ErrPriceBand, atFair("bob", just(&EnergyOrder{1, openSlot, Sell, 25_001, 5}))},
 	{ErrFunds, atFair("poor", just(&EnergyOrder{1, openSlot, Buy, 1000, 40}))},
 	{ErrLimit, crowded("bob", just(&EnergyOrder{1, openSlot, Buy, 1000, 40}))},
 
@@ -215,7 +226,17 @@ var tier2Refusals = []refusal{
 	{ErrWrongParty, atFair("alice", func(f *fair) Payload { return &CoverPay{f.cover, 1} })},
 	{ErrRevoked, atFair("bob", func(f *fair) Payload { return &CoverPay{f.lapsed, 1} })},
 	{ErrUnits, atFair("bob", func(f *fair) Payload { return &CoverPay{f.cover, 0} })},
-	{ErrFunds, atFair("bob", func(f *fair) Payload { return &CoverPay{f.cover, kitBalance} })},
+	{ErrUnits, atFair("bob", func(f *fair) Payload { return &CoverPay{f.cover, coverAhead/minuteMS + 1} })},
+	{ErrFunds, func(t testing.TB) attempt {
+		f := newFair(t)
+		f.ok("carol", &CoverOpen{150, f.d1, 1, 100, 1, 11})
+		return f.try("poor", &CoverPay{f.resultID(), 1})
+	}},
+	{ErrLimit, func(t testing.TB) attempt {
+		f := newFair(t)
+		f.watch(coversMost)
+		return f.try("bob", &CoverPay{f.cover, 1})
+	}},
 
 	{OK, atFair("carol", func(f *fair) Payload { return &CoverClose{f.cover} })},
 	{ErrCoverState, atFair("carol", just(&CoverClose{}))},

@@ -73,7 +73,7 @@ func TestDisputes(t *testing.T) {
 	}{
 		"the driver confirms": {func(f *fair, said SessionStop) { f.ok("bob", &said) }, 55},
 		"both correct it": {func(f *fair, said SessionStop) {
-			said.MeterWh -= 1000
+			said.MeterWh, said.Time = said.MeterWh-1000, 2*day
 			f.refuse(ErrRole, "bob", &said)
 			f.refuse(ErrSessionState, "d1", &said)
 			f.ok("d1", &said, f.signer("bob", RoleCounterparty))
@@ -150,7 +150,8 @@ func TestImbalances(t *testing.T) {
 		{"draws more", -1001, 100, 1, 0},
 		{"draws less", -1, 100, 0, 4},
 		{"the kitty is short", 1_000_000, 100, 0, 100},
-		{"the household is short", math.MinInt32, 100, kitBalance - 20, 0},
+		{"a meter that lies for its household", math.MaxInt32, 1_000_000, 0, 125},
+		{"and one that lies against it", math.MinInt32, 100, 1000, 0},
 	} {
 		f := latestFair(t, func(g *Genesis) { g.Kitty = c.kitty })
 		f.ok("household", &EnergyOrder{1, openSlot, Buy, 1000, 20})
@@ -160,6 +161,37 @@ func TestImbalances(t *testing.T) {
 		f.ok("household", &MeterDeliver{1, openSlot, c.wh})
 		require.Equal(t, kitBalance-20-c.charged+c.gains, f.balance("household"), c.name)
 	}
+}
+
+func TestAShortfallTakesWhatThereIs(t *testing.T) {
+	f := latestFair(t)
+	f.ok("alice", &Transfer{To: 121, Amount: f.balance("alice") - 3})
+	f.ok("meter", &MeterDeliver{1, clearedSlot, -1000})
+	require.Zero(t, f.balance("alice"))
+	require.EqualValues(t, 3, f.s.Pot(Kitty))
+}
+
+func TestARevokedMeterStaysRevoked(t *testing.T) {
+	f := latestFair(t)
+	meter := accountNamed("meter")
+	f.ok("meter", &AccountRekey{meter, modelled.Public(seedOf("new")), SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf("new")})
+	require.Equal(t, accountNamed("alice"), f.s.MeteredBy(meter))
+	f.ok("oem", &DeviceRevoke{Device: f.deviceID("meter")})
+	require.Zero(t, f.s.MeteredBy(meter))
+}
+
+// Strangers take all their places on a device, and its owner still gets cover. No gateway can claim for a device that speaks for itself.
+func TestCoversOfStrangers(t *testing.T) {
+	f := latestFair(t)
+	f.watch(coversMost + 1)
+	require.Len(t, f.s.index.covers[f.d1], coversMost)
+	f.ok("carol", &CoverOpen{120, f.d1, 1, 100, 5000, 0})
+	f.ok("alice", &CoverPay{f.resultID(), 1})
+	before := f.balance("alice")
+	f.ok("gateway", &ReadingAppend{f.d1, 1, 1, 100, 1})
+	require.Equal(t, before, f.balance("alice"))
+	f.ok("d1", &ReadingAppend{f.d1, 2, 2, 100, 1})
+	require.Equal(t, before+5000, f.balance("alice"))
 }
 
 // The first shipper is paid, not the carrier who hands the parcel over. The sensor that was named at the beginning reports all the way.
@@ -288,6 +320,8 @@ func TestCheckFindsFaultsOfTier2(t *testing.T) {
 		{"shipments: ", func(s *State) { s.shipments.mut(fairParcel).Paid = 1 }},
 		{"pots: ", func(s *State) { s.shipments.mut(ID{1}).Amount++ }},
 		{"deadlines: ", func(s *State) { s.unschedule(2000, ExpirePurchaseOrder, ID{1}) }},
+		{"deadlines: ", func(s *State) { s.schedule(1001, ExpirePurchaseOrder, ID{1}) }},
+		{"deadlines: ", func(s *State) { s.shipments.mut(ID{1}).Deadline++ }},
 		{"sessions: ", func(s *State) { s.sessions.mut(f.running).Cost++ }},
 		{"pots: ", func(s *State) { s.sessions.mut(f.running).MaxCost++ }},
 		{"energy: ", func(s *State) { s.slots.mut(slot).Price = 31 }},

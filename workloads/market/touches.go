@@ -46,7 +46,8 @@ type access struct {
 // ends something conflicts with all that it ends, and a tick with all that goes by ledger
 // time. Some things cannot be said without the state, and count as if they commuted: taking a device out of the market and the bids
 // in its live auction, a reading and the covers that it pays, the end of a session and the next reservation of its connector,
-// the announcement of firmware and the word of a device that it runs it.
+// the announcement of firmware and the word of a device that it runs it, revoking a device and what it does in a session or as a meter.
+// The kitty counts as a balance.
 var touched = func() (t [256][]access) {
 	now := access{space: spaceNow, mode: commute.Read}
 	object := func(space uint8, length int, mode commute.Mode) access {

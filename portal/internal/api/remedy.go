@@ -70,7 +70,7 @@ var remedies = map[market.Code]string{
 	market.ErrMeter:           "The meter or the clock stands before that of the start, or the session took longer than session_ms (GET /v1/params).",
 	market.ErrSlotExists:      "The market has this slot already: open the next one.",
 	market.ErrGate:            "There is no such slot, or the time does not fit its gate: order before it, clear after it, and open a slot with a gate within auction_ms from now.",
-	market.ErrPriceBand:       "The price is outside floor and cap of the slot, the order is for no energy, or the account has one on this side already.",
+	market.ErrPriceBand:       "The price is outside floor and cap of the slot, the order is for no energy or for more than slot_wh, or the account has one on this side already.",
 	market.ErrCleared:         "The slot is cleared already: its record shows the price.",
 	market.ErrEnergyMeter:     "A meter reports once, within a day after clearing, for a household that has ordered in the slot; its account needs the role meter.",
 	market.ErrCoverState:      "There is no such cover, or it takes nothing more: its record shows whether it has paid out or was closed.",
