@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,7 +39,7 @@ func openSuite(w IO, o SweepOptions) (*opened, error) {
 	}
 	x := &opened{catalog: w.catalog(), env: environment(w.catalog())}
 	var err error
-	if x.suite, err = loadSuite(o); err != nil {
+	if x.suite, err = loadSuite(w, o); err != nil {
 		return nil, err
 	}
 	if x.cells, err = x.suite.Expand(x.catalog); err != nil {
@@ -78,8 +79,8 @@ func (x *opened) narrow(names []string) error {
 	return exit.Wrap(exit.Usage, err)
 }
 
-// loadSuite reads a suite, and applies the mode of the options.
-func loadSuite(o SweepOptions) (*suite.Suite, error) {
+// loadSuite reads a suite, and applies the mode of the options. It says which cells that mode cannot run.
+func loadSuite(w IO, o SweepOptions) (*suite.Suite, error) {
 	s, err := suite.Load(o.Suite, o.Profile)
 	if err != nil || o.Mode == "" {
 		return s, exit.Wrap(exit.Usage, err)
@@ -87,6 +88,9 @@ func loadSuite(o SweepOptions) (*suite.Suite, error) {
 	if modes := []string{scenario.Sim, scenario.Local, scenario.Cluster}; !slices.Contains(modes, o.Mode) {
 		return nil, exit.Errorf(exit.Usage, "--mode %s: unknown mode%s", o.Mode, strict.Suggest(o.Mode, modes))
 	}
-	s, err = s.In(o.Mode)
+	s, refused, err := s.Possible(o.Mode, w.catalog())
+	for _, r := range refused {
+		fmt.Fprintf(w.Err, "left out in mode %s: %s: %v\n", o.Mode, r.Cell, r.Why)
+	}
 	return s, exit.Wrap(exit.Usage, err)
 }

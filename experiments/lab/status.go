@@ -110,7 +110,7 @@ func SweepStatus(w IO, o SweepOptions) error {
 // SweepExpand prints the cells of a suite as data.
 func SweepExpand(w IO, o SweepOptions) error {
 	c := w.catalog()
-	s, err := loadSuite(o)
+	s, err := loadSuite(w, o)
 	if err != nil {
 		return err
 	}

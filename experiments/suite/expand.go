@@ -93,6 +93,11 @@ func (c *Cell) At(rate strict.Rate) (*Cell, error) {
 // excluded and without repeating any.
 func (s *Suite) Expand(c *scenario.Catalog) ([]*Cell, error) {
 	e := expander{s: s, catalog: c, seen: map[string]bool{}}
+	return e.expand()
+}
+
+func (e *expander) expand() ([]*Cell, error) {
+	s := e.s
 	if len(s.Cells) > 0 {
 		return e.list()
 	}
@@ -125,6 +130,8 @@ type expander struct {
 	catalog *scenario.Catalog
 	cells   []*Cell
 	seen    map[string]bool
+	// refused, if not nil, is given the cells that cannot be resolved, which are no error then.
+	refused func(Cell, error)
 }
 
 func (e *expander) product(base *strict.Document, axes []axis, run string, coords []value) error {
@@ -189,6 +196,10 @@ func (e *expander) add(cell *Cell, doc *strict.Document) error {
 	asWritten := e.excluded(cell)
 	if err := sc.Resolve(e.catalog); err != nil {
 		if asWritten {
+			return nil
+		}
+		if e.refused != nil {
+			e.refused(*cell, err)
 			return nil
 		}
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/internal/testrun"
+	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
 // A suite in another mode has the same cells in that mode, and another name; what is recorded
@@ -41,4 +42,39 @@ func TestSuiteInAnotherMode(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "x", s.Name, "the suite itself is as it was")
 	}
+}
+
+// Cells that the other mode cannot run are left out and named, also in what is recorded. Other errors stay errors.
+func TestCellsThatAModeRefuses(t *testing.T) {
+	c := testrun.Catalog()
+	c.Check = func(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
+		if s.F == 3 || s.F == 2 && s.Mode == scenario.Local {
+			return fail("f", "too many")
+		}
+		return nil
+	}
+	possible := func(f string) (*Suite, []Refused, error) {
+		s, err := Parse("s.yaml", []byte("{suite: x, base: {protocol: alpha}, matrix: {f: "+f+", seed: {count: 2}}}"), "")
+		require.NoError(t, err)
+		return s.Possible(scenario.Local, c)
+	}
+	s, refused, err := possible("[1, 2]")
+	require.NoError(t, err)
+	require.Len(t, refused, 1)
+	require.Equal(t, "f=2", refused[0].Cell)
+	require.ErrorContains(t, refused[0].Why, "too many")
+	text, err := s.Resolved()
+	require.NoError(t, err)
+	s, err = Parse("again.yaml", text, "")
+	require.NoError(t, err)
+	cells, err := s.Expand(c)
+	require.NoError(t, err)
+	require.Len(t, cells, 2)
+
+	_, _, err = possible("[1, 3]")
+	require.ErrorContains(t, err, "too many")
+	s, _, err = possible("[2]")
+	require.NoError(t, err)
+	_, err = s.Expand(c)
+	require.ErrorContains(t, err, "too many")
 }
