@@ -14,6 +14,8 @@ type AgentSpec struct {
 	ID protocols.NodeID
 	// New returns it.
 	New func() protocols.Node
+	// Adversary makes it Byzantine; nil leaves it correct.
+	Adversary protocols.Adversary
 }
 
 // agent runs on a lane of its own. It has no disk: every start is its first.
@@ -46,6 +48,9 @@ func (h *Host) AddAgent(spec AgentSpec) error {
 	a.lane.node, a.lane.group = spec.New(), []*lane{a.lane}
 	a.env = newEnv(a.lane, 0, spec.ID, keys(spec.ID), "")
 	a.lane.outer = a.env
+	if lie := spec.Adversary; lie != nil {
+		a.lane.outer, a.lane.node = lie.Env(0, a.env), lie.Node(0, a.lane.node)
+	}
 	h.agents = append(h.agents, a)
 	h.lanes = append(h.lanes, a.lane)
 	return nil

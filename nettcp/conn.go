@@ -41,7 +41,7 @@ func (h *Host) introduce(ctx context.Context, raw net.Conn, p *peer, class proto
 	return c, err
 }
 
-// listen opens the address of the replica.
+// listen opens the address of the process.
 func (h *Host) listen() error {
 	ln := h.cfg.Listener
 	if ln == nil {

@@ -45,6 +45,8 @@
 // time, a peer that takes nothing for long, and garbage end a connection with a reason in the
 // log and a counter.
 //
+// Clients connect to replicas, and to those processes of clients that have an address, such as gateways ([Host.Reach]).
+//
 // Connections are replaced by newer ones twice a day, without a loss, so that no key that was taken out of the directory
 // stays connected. Certificates and authorities can be replaced while a host runs ([Host.Renew]), and count for the
 // connections that begin later.

@@ -345,10 +345,10 @@ func (h *Host) Start() (err error) {
 	h.heard.init(need)
 	if h.replica == nil {
 		close(h.begun)
-	} else {
-		if err := h.startReplica(boot, records); err != nil {
-			return err
-		}
+	} else if err := h.startReplica(boot, records); err != nil {
+		return err
+	}
+	if h.replica != nil || h.self.First.IsClient() && h.self.Address != "" {
 		if err := h.listen(); err != nil {
 			return err
 		}

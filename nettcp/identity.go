@@ -32,7 +32,7 @@ type Member struct {
 	// First id and how many follow, itself included; 1 for a replica.
 	First protocols.NodeID
 	Count int
-	// Address where a replica listens, host:port; clients have none.
+	// Address where a replica listens, host:port. Clients have none, unless other clients connect to them (Host.Reach).
 	Address string
 	// TLS is the Ed25519 public key of its certificates.
 	TLS [32]byte

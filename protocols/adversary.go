@@ -2,6 +2,8 @@
 
 package protocols
 
+import "time"
+
 // Adversary turns a correct node into a Byzantine one by decorating the Env and
 // the Node of each of its lanes. It sees and changes what the node sends and
 // receives, and holds the node's own keys only. Adversaries obey the same
@@ -24,6 +26,15 @@ type Attack struct {
 	// collude with it, itself included; they may share what New keeps per call
 	// only through messages.
 	New func(c *Config, o Options, peers Group) Adversary
+}
+
+// Age is the time that the options of an attack refer to, for a node that has lived so long: time before the run
+// does not count, and until the run begins the age is negative.
+func (c *Config) Age(lived time.Duration) time.Duration {
+	if c.Elapsed == nil {
+		return lived
+	}
+	return min(lived, c.Elapsed())
 }
 
 // Tamper is implemented by the Envs of hosts for adversaries: it sends a message

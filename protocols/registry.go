@@ -5,6 +5,7 @@ package protocols
 import (
 	"fmt"
 	"sort"
+	"time"
 )
 
 // FaultModel is what a protocol tolerates.
@@ -69,6 +70,9 @@ type Config struct {
 	// Inherited, if not nil, opens the state that the history goes on from, with its checkpoint digest, in place of that of
 	// NewApplication (package smr): that of another cluster, from a backup.
 	Inherited func() (State, Digest, error)
+	// Elapsed is for adversaries whose processes start before the run does: how long the run has lasted, negative
+	// before it begins. Any lane may call it. It is nil where nodes and run begin together, as in the simulator.
+	Elapsed func() time.Duration
 }
 
 // Hosts is a set of hosts that a protocol runs on.

@@ -41,12 +41,12 @@ func Attacks() []protocols.Attack {
 				{Name: "by", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: 1, Max: int64(time.Hour), Doc: "how late"},
 				{Name: "after", Kind: protocols.OptionDuration, Max: int64(time.Hour), Doc: "from this time of the run on"},
 			},
-			New: func(_ *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
+			New: func(c *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
 				return insider(func(lane int, n protocols.Node) protocols.Node {
 					if lane != laneInstances {
 						return n
 					}
-					return &unfair{Node: n, client: protocols.FirstClient + protocols.NodeID(o.Int("client")), by: o.Duration("by"), after: protocols.Time(o.Duration("after"))}
+					return &unfair{Node: n, cfg: c, client: protocols.FirstClient + protocols.NodeID(o.Int("client")), by: o.Duration("by"), after: o.Duration("after")}
 				})
 			},
 		},
@@ -184,9 +184,10 @@ func (f insider) Node(lane int, inner protocols.Node) protocols.Node { return f(
 // unfair is the master instance of a node that keeps one client's requests from it for a while.
 type unfair struct {
 	protocols.Node
+	cfg    *protocols.Config
 	client protocols.NodeID
 	by     time.Duration
-	after  protocols.Time
+	after  time.Duration
 	env    protocols.Env
 	late   []Ident
 }
@@ -201,7 +202,7 @@ func (u *unfair) Start(env protocols.Env, boot protocols.Boot) {
 
 // Receive implements protocols.Node.
 func (u *unfair) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if d, ok := m.(*dispatched); ok && u.env.Now() >= u.after {
+	if d, ok := m.(*dispatched); ok && u.cfg.Age(u.env.Now().Sub(0)) >= u.after {
 		fair := make([]Ident, 0, len(d.idents))
 		for _, id := range d.idents {
 			if id.Client != u.client {

@@ -115,6 +115,16 @@ type Agent struct {
 	New func() protocols.Node
 }
 
+// Beside returns the ids of those agents that stand beside a replica.
+func Beside(agents []Agent, replica protocols.NodeID) (ids []protocols.NodeID) {
+	for _, a := range agents {
+		if a.Beside == replica {
+			ids = append(ids, a.ID)
+		}
+	}
+	return ids
+}
+
 // Workload is the result of New.
 type Workload struct {
 	App *App

@@ -209,7 +209,7 @@ func (x *amnesiac) Timeout(t protocols.Timer) {
 	if x.due { // for a whole period
 		x.forget()
 	}
-	x.due = true
+	x.due = x.cfg.Age(0) >= 0
 }
 
 func (x *amnesiac) forget() {

@@ -163,58 +163,26 @@ func (a *Assembly) Equip(app func() protocols.Application, agents []workloads.Ag
 	return err
 }
 
-// gatewaysBeside returns the gateways on the machine of a replica.
-func (a *Assembly) gatewaysBeside(replica protocols.NodeID) (ids []protocols.NodeID) {
-	if a.Scenario.Gateways.Beside() && replica.IsReplica() {
-		for i := int(replica); i < a.Scenario.Gateways.Count; i += a.Scenario.N {
-			ids = append(ids, gateway.First+protocols.NodeID(i))
-		}
-	}
-	return ids
-}
-
+// adversaries builds those of the scenario.
 func (a *Assembly) adversaries() error {
-	for i := range a.Scenario.Adversaries {
-		adv := &a.Scenario.Adversaries[i]
-		attack, generic := a.parts.attacks[adv.Attack], a.parts.generic[adv.Attack]
-		if _, _, members := adv.Nodes[0].Members(); members {
-			if own := a.parts.members[adv.Attack]; own != nil {
-				attack = own
-			}
-			if err := a.memberAdversaries(attack, adv.Options.Resolved, NodeIDs(adv.Nodes)); err != nil {
-				return err
-			}
-			continue
+	roles, err := a.parts.attacks.Roles(a.Scenario, func(replica protocols.NodeID) (ids []protocols.NodeID) {
+		if a.opt.Apart {
+			return nil
 		}
-		if attack == nil {
-			return fmt.Errorf("attack %q cannot be built for %s", adv.Attack, a.Scenario.Protocol)
-		}
-		peers := protocols.Group(NodeIDs(adv.Nodes))
-		for _, id := range peers {
+		return append(workloads.Beside(a.agents, replica), a.besideOf(replica)...)
+	})
+	if err != nil {
+		return err
+	}
+	for _, r := range roles {
+		a.lies[r.Node] = r.New(a.Config)
+		for k := 1; k < r.Attack.Copies && r.Node == r.Self; k++ {
+			if !r.Node.IsReplica() {
+				return fmt.Errorf("attack %s runs several endpoints with one identity, which clients cannot have; give it to a replica, not to c%d", r.Attack.Name, r.Node-protocols.FirstClient)
+			}
 			c := a.Config
-			c.Self = id
-			a.lies[id] = attack.New(&c, adv.Options.Resolved, peers)
-			for k := 1; k < attack.Copies; k++ {
-				if !id.IsReplica() {
-					return fmt.Errorf("attack %s runs several endpoints with one identity, which clients cannot have; give it to a replica, not to c%d", adv.Attack, id-protocols.FirstClient)
-				}
-				t := c
-				t.Copy = k
-				a.twins = append(a.twins, twin{id, attack.New(&t, adv.Options.Resolved, peers)})
-			}
-			if generic == nil || a.opt.Apart {
-				continue
-			}
-			// An adversary that has the replica has the whole machine. The protocol's own attacks have no
-			// messages of agents.
-			for _, g := range a.agents {
-				if g.Beside == id {
-					a.lies[g.ID] = generic.New(&c, adv.Options.Resolved, peers)
-				}
-			}
-			for _, g := range a.besideOf(id) {
-				a.lies[g] = generic.New(&c, adv.Options.Resolved, peers)
-			}
+			c.Copy = k
+			a.twins = append(a.twins, twin{r.Node, r.New(c)})
 		}
 	}
 	return a.freeRiders()

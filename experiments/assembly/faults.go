@@ -10,7 +10,6 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // HoldBack is how long a datagram is held back, or its copy comes later, where the
@@ -18,32 +17,17 @@ import (
 const HoldBack = 20 * time.Millisecond
 
 // NodeID returns the id of a node of a scenario; the primary is netsim.Leader.
-func NodeID(n scenario.Node) protocols.NodeID {
-	if i, ok := n.Replica(); ok {
-		return protocols.NodeID(i)
-	}
-	if i, ok := n.Client(); ok {
-		return protocols.FirstClient + protocols.NodeID(i)
-	}
-	if i, ok := n.Gateway(); ok {
-		return gateway.First + protocols.NodeID(i)
-	}
-	if i, _, ok := n.Members(); ok {
-		return scenario.FirstMember + protocols.NodeID(i)
-	}
-	return netsim.Leader
-}
+func NodeID(n scenario.Node) protocols.NodeID { return NodeIDs([]scenario.Node{n})[0] }
 
 // NodeIDs returns the ids of a list of nodes.
 func NodeIDs(list []scenario.Node) []protocols.NodeID {
 	ids := make([]protocols.NodeID, 0, len(list))
 	for _, n := range list {
-		ids = append(ids, NodeID(n))
-		if first, end, ok := n.Members(); ok { // the rest, if there are several
-			for i := first + 1; i < end; i++ {
-				ids = append(ids, scenario.FirstMember+protocols.NodeID(i))
-			}
+		named := n.IDs()
+		if len(named) == 0 {
+			named = append(named, netsim.Leader)
 		}
+		ids = append(ids, named...)
 	}
 	return ids
 }

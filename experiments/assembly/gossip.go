@@ -5,6 +5,7 @@ package assembly
 import (
 	"fmt"
 
+	"github.com/edgebft/edgebft/experiments/internal/liars"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag"
@@ -94,7 +95,7 @@ func (a *Assembly) follow(app func() protocols.Application) (func() protocols.Ap
 
 // besideOf returns the agents and gateways on the machine of a replica that are clients.
 func (a *Assembly) besideOf(replica protocols.NodeID) []protocols.NodeID {
-	ids := a.gatewaysBeside(replica)
+	ids := a.Scenario.GatewaysBeside(replica)
 	if a.Scenario.Gossip.Blocks() && replica.IsReplica() {
 		ids = append(ids, scenario.FirstValidator+replica)
 	}
@@ -159,25 +160,12 @@ func (a *Assembly) members(c *Crew) error {
 	})
 }
 
-// memberAdversaries gives members an attack.
-func (a *Assembly) memberAdversaries(attack *protocols.Attack, o protocols.Options, ids []protocols.NodeID) error {
-	if attack == nil {
-		return fmt.Errorf("an attack of members cannot be built")
-	}
-	for _, id := range ids {
-		c := a.Config
-		c.Self = id
-		a.lies[id] = attack.New(&c, o, ids)
-	}
-	return nil
-}
-
 // freeRiders gives the first members the attack that saves them most.
 func (a *Assembly) freeRiders() error {
 	if a.Gossip == nil || a.Gossip.way.Riders() == 0 {
 		return nil
 	}
-	attack := a.parts.members[a.Gossip.way.FreeRide()]
+	attack := a.parts.attacks.OfMembers(a.Gossip.way.FreeRide())
 	o, err := protocols.ResolveOptions(attack.Options, nil)
 	if err != nil {
 		return err
@@ -186,5 +174,9 @@ func (a *Assembly) freeRiders() error {
 	for i := range ids {
 		ids[i] = scenario.FirstMember + protocols.NodeID(i)
 	}
-	return a.memberAdversaries(attack, o, ids)
+	for _, id := range ids {
+		role := liars.Role{Node: id, Self: id, Attack: attack, Options: o, Peers: ids}
+		a.lies[id] = role.New(a.Config)
+	}
+	return nil
 }

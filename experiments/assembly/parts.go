@@ -3,11 +3,11 @@
 package assembly
 
 import (
+	"github.com/edgebft/edgebft/experiments/internal/liars"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/adversary"
 )
 
 // Parts keeps data that runs only read and can share: topologies, profiles, message tables, attacks. It grows
@@ -31,9 +31,7 @@ type protocolKey struct {
 type protocolParts struct {
 	entry   *protocols.Entry
 	table   *protocols.MessageTable
-	attacks map[string]*protocols.Attack // the protocol's own win
-	generic map[string]*protocols.Attack
-	members map[string]*protocols.Attack // own ones of the gossip
+	attacks *liars.Attacks
 }
 
 // NewParts returns the parts for scenarios that were resolved against the catalog.
@@ -86,26 +84,11 @@ func (p *Parts) protocol(s *scenario.Scenario) (*protocolParts, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &protocolParts{
-		entry: e, table: a.Table(e, key.gateways), attacks: make(map[string]*protocols.Attack), generic: make(map[string]*protocols.Attack),
-		members: make(map[string]*protocols.Attack),
-	}
+	t := &protocolParts{entry: e, table: a.Table(e, key.gateways)}
 	if s.Gossip != nil {
 		t.table = withGossip(t.table)
-		own := s.Gossip.Attacks()
-		for i := range own {
-			t.members[own[i].Name] = &own[i]
-		}
 	}
-	generic := adversary.All(t.table)
-	for i := range generic {
-		t.generic[generic[i].Name], t.attacks[generic[i].Name] = &generic[i], &generic[i]
-	}
-	for _, own := range [][]protocols.Attack{e.Attacks, e.ClientAttacks} {
-		for i := range own {
-			t.attacks[own[i].Name] = &own[i]
-		}
-	}
+	t.attacks = liars.For(s, e, t.table)
 	p.protocols[key] = t
 	return t, nil
 }

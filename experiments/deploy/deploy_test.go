@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -29,10 +30,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// daemon builds edgebftd.
-func daemon(t testing.TB) string {
+// daemon builds edgebftd, perhaps with flags of go build.
+func daemon(t testing.TB, flags ...string) string {
 	path := filepath.Join(t.TempDir(), "edgebftd")
-	build := exec.Command("go", "build", "-o", path, "github.com/edgebft/edgebft/cmd/edgebftd")
+	build := exec.Command("go", slices.Concat([]string{"build", "-o", path}, flags, []string{"github.com/edgebft/edgebft/cmd/edgebftd"})...)
 	build.Env = append(build.Environ(), "CGO_ENABLED=0") // as released, also beside the race detector
 	out, err := build.CombinedOutput()
 	require.NoError(t, err, string(out))

@@ -30,6 +30,9 @@
 // how much, the rest is judged, and real.positions_compared counts the positions that were compared.
 // Properties without anything to judge are listed as unchecked.
 //
+// Byzantine nodes are never judged, and are no witnesses. With gateways the clients of the protocol are the gateways,
+// which report their requests; linearizability and liveness are those of the devices.
+//
 // Every answer of a node identifies the node (node.FingerprintHeader). Answers of another node at the same
 // address are ignored.
 //
@@ -38,6 +41,7 @@
 //   - All processes share the machine, the generator among them. The validity of a run depends on the share
 //     of all cores that the generator used; real.host_cpu_permille is the load of the machine, and
 //     real.others_cpu_permille the part of it that did not belong to this run.
+//   - Only the cluster of a [Run] has gateways and adversaries, and hosts of clients that are apart (run.Apart).
 //   - Replicas are compared when the clients have ended, because the client that advances ledger time would
 //     go on for ever.
 //   - The counts of a killed process since it was asked last are lost, and a label says so.

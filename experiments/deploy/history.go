@@ -121,12 +121,17 @@ func linearizable(records []*record, timeout time.Duration) observe.Report {
 	return rep
 }
 
+// tally counts the requests of some clients, those whose results they accepted, and the hashes of these.
+type tally struct{ invoked, accepted, sum uint64 }
+
 // requests sums up the requests whose results clients accepted, to be compared with the executed ones.
 type requests struct {
 	collector         protocols.NodeID
 	invoked, accepted atomic.Uint64 // requests of the other clients
 	sum               atomic.Uint64 // of all that was accepted
 	life              atomic.Uint32 // of these clients
+
+	relayed tally // by gateways, as they said last
 
 	mu    sync.Mutex
 	ticks map[uint64]uint64 // open requests of the collector of clock reports, which always has some
@@ -165,7 +170,13 @@ const maxTicks = 12
 
 // counted reports whether all requests were answered, so that the executed ones are known.
 func (r *requests) counted() bool {
-	return r.invoked.Load() > 0 && r.invoked.Load() == r.accepted.Load() && len(r.ticks) <= maxTicks
+	invoked := r.invoked.Load() + r.relayed.invoked
+	return invoked > 0 && invoked == r.results() && len(r.ticks) <= maxTicks
+}
+
+// results counts the requests whose results were accepted.
+func (r *requests) results() uint64 {
+	return r.accepted.Load() + r.relayed.accepted
 }
 
 // explains reports whether a sum of executed requests is that of the accepted ones, together with any subset
@@ -176,7 +187,7 @@ func (r *requests) explains(executed uint64) bool {
 		open = append(open, h)
 	}
 	for pick := range 1 << len(open) {
-		sum := r.sum.Load()
+		sum := r.sum.Load() + r.relayed.sum
 		for i, h := range open {
 			if pick>>i&1 == 1 {
 				sum += h

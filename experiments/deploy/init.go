@@ -65,6 +65,19 @@ type InitOptions struct {
 	origin time.Time
 	// taken, if not nil, gets the ports that are reserved for the cluster in this process.
 	taken *[]int
+	// once says that the cluster is made for one run of the scenario.
+	once bool
+}
+
+// apart reports whether each host of clients gets an identity of its own.
+func (o *InitOptions) apart() bool { return o.once && run.Apart(o.Scenario) }
+
+// gateways returns how many the cluster gets.
+func (o *InitOptions) gateways() int {
+	if !o.once {
+		return 0
+	}
+	return o.Scenario.Gateways.Options().Count
 }
 
 // Init makes the files of a cluster in a directory that must not hold one.
@@ -78,7 +91,10 @@ func Init(dir string, o InitOptions) error {
 	if err := o.Scenario.CheckKeys(); err != nil { // its file may say mode: sim
 		return err
 	}
-	top, err := shape(o.Scenario)
+	if err := checkLasting(o.Scenario); err != nil && !o.once {
+		return err
+	}
+	top, err := shape(o.Scenario, o.apart())
 	if err != nil {
 		return err
 	}
@@ -134,7 +150,8 @@ func Init(dir string, o InitOptions) error {
 			}
 		}
 	}
-	for i, at := range places[o.Scenario.N:] {
+	gateways := len(places) - o.gateways()
+	for i, at := range places[o.Scenario.N:gateways] {
 		address := at.node
 		// Otherwise the connections of the processes could not be counted.
 		n := &node.Node{Node: int64(i), Gossip: true, Fsync: "off", Log: o.Log, Metrics: at.metrics}
@@ -149,7 +166,9 @@ func Init(dir string, o InitOptions) error {
 		}
 		c.Members = append(c.Members, node.Replica{Address: address, TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree})
 	}
-	if o.Genesis == nil {
+	if o.apart() {
+		err = grantApart(authority, dir, c, places[gateways:], o)
+	} else if o.Genesis == nil {
 		// One id more than the clients have, for the client that advances ledger time.
 		c.Clients, err = grant(authority, []string{filepath.Join(dir, ClientsName(0))}, protocols.FirstClient, o.Scenario.Clients+1, o)
 	} else {
@@ -178,13 +197,20 @@ func Init(dir string, o InitOptions) error {
 		c.Restored, c.Origin = o.Restored.Restored, o.Restored.Origin
 	}
 	s := *o.Scenario
+	if o.apart() { // a Byzantine client has a host of its own, and the first state of a ledger depends on their number
+		s.ClientHosts = len(s.Spread())
+	}
+	var more []string
+	if o.gateways() > 0 {
+		more = append(more, "gateways")
+	}
 	if f := s.Workload.TraceFile; f != nil {
 		s.Workload.Trace = "./" + node.TraceFile
 		if err := os.WriteFile(filepath.Join(dir, node.TraceFile), f.Data, 0o644); err != nil {
 			return err
 		}
 	}
-	text, err := yaml.Marshal(settled(&s))
+	text, err := yaml.Marshal(settled(&s, more...))
 	if err != nil {
 		return err
 	}
@@ -211,7 +237,7 @@ func Init(dir string, o InitOptions) error {
 }
 
 // shape returns the file of the topology that the links of a scenario are shaped like, nil for none.
-func shape(s *scenario.Scenario) ([]byte, error) {
+func shape(s *scenario.Scenario, apart bool) ([]byte, error) {
 	data, err := run.Shape(s)
 	if data == nil || err != nil {
 		return nil, err
@@ -223,20 +249,24 @@ func shape(s *scenario.Scenario) ([]byte, error) {
 	if err := node.CheckTopology(t); err != nil {
 		return nil, err
 	}
-	if places := slices.Compact(slices.Sorted(slices.Values(t.Clients))); len(places) > 1 && len(s.Spread()) > 1 {
+	if places := slices.Compact(slices.Sorted(slices.Values(t.Clients))); len(places) > 1 && len(s.Spread()) > 1 && !apart {
 		return nil, fmt.Errorf("topology %s has clients at %d places, and client_hosts: %d would spread them; the clients of real processes are one process at one place: write client_hosts: 1", s.Topology, len(places), len(s.Spread()))
 	}
 	return data, nil
 }
 
-// settled returns the part of a scenario that concerns real processes; the rest describes simulated machines,
-// networks and faults.
-func settled(s *scenario.Scenario) strict.Ordered {
+// settled returns the part of a scenario that concerns real processes, and some more keys; the rest describes
+// simulated machines, networks and faults.
+func settled(s *scenario.Scenario, more ...string) strict.Ordered {
 	var out strict.Ordered
 	for _, e := range s.Text() {
 		switch e.Key {
 		case "schema", "name", "mode", "protocol", "compose", "n", "f", "options", "clients", "client_hosts", "workload", "window", "seed", "gossip":
 			out = append(out, e)
+		default:
+			if slices.Contains(more, e.Key) {
+				out = append(out, e)
+			}
 		}
 	}
 	return out
@@ -248,10 +278,10 @@ type place struct{ node, metrics string }
 // firstPort of a replica on a machine of its own.
 const firstPort = 7000
 
-// placesOf returns the places of all replicas, followed by those of the processes of a gossip.
+// placesOf returns the places of all replicas, followed by those of the processes of a gossip and of the gateways.
 func placesOf(o InitOptions) ([]place, error) {
 	n, members := o.Scenario.N, o.Scenario.Gossip.Processes()
-	out := make([]place, n+members)
+	out := make([]place, n+members+o.gateways())
 	if len(o.Hosts) == 0 {
 		listen, err := portsOf(o, 2*len(out))
 		if err != nil {

@@ -155,9 +155,9 @@ func (l *ledger) between(since, height uint64, life uint32) extent {
 		x.unseen += from - at
 		x.foreign = x.foreign || life > 0 && (b.Life > life || begun && b.Life < life || b.Life == life && b.Late > 0)
 		if b.Life == life {
-			begun, x.sum = true, x.sum+b.Sum
+			x.sum += b.Sum
 		}
-		if !begun {
+		if begun = begun || b.Life >= life; !begun { // a later life, as of a restarted gateway, hides their requests
 			continue
 		}
 		x.executed += to - from

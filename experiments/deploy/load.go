@@ -20,6 +20,7 @@ import (
 	"github.com/edgebft/edgebft/internal/tap"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // LoadOptions are the settings of a load.
@@ -78,6 +79,9 @@ func (c *Cluster) Load(ctx context.Context, catalog *scenario.Catalog, o LoadOpt
 	if err != nil {
 		return nil, nil, exit.Wrap(exit.Usage, err)
 	}
+	if err := checkLasting(s); err != nil {
+		return nil, nil, err
+	}
 	if err := fixed(shaped, s); err != nil {
 		return nil, nil, err
 	}
@@ -120,14 +124,6 @@ func (c *Cluster) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions
 	if base.Load.NewApplication().Root() != x.Load.NewApplication().Root() {
 		return nil, exit.Errorf(exit.Usage, "with these settings the application begins in another state than at the replicas; all settings that decide about accounts, devices and balances (clients, mix, keys, rate, parameters) are fixed when the cluster is made: edgebft cluster init --set ...")
 	}
-	n, err := node.LoadNode(c.Path(ClientsName(0)) + "/" + node.NodeFile)
-	if err != nil {
-		return nil, exit.Wrap(exit.Usage, err)
-	}
-	identity, err := n.Identity()
-	if err != nil {
-		return nil, exit.Wrap(exit.Usage, err)
-	}
 	d := &drive{c: c, s: s, x: x, options: o, requests: requests{collector: protocols.FirstClient + protocols.NodeID(s.Clients)}}
 	if d.watch, err = newWatch(c); err != nil {
 		return nil, err
@@ -138,43 +134,39 @@ func (c *Cluster) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions
 		return nil, err
 	}
 	d.meter = contention.NewMeter(x.Load.App.Touches, protocols.Time(s.Window.Start()), protocols.Time(s.Window.End()))
-	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: o.Logger, Observer: d.requests.observe}
-	c.Judge(&cfg, n)
-	if d.host, err = nettcp.New(cfg); err != nil {
+	if d.liars, err = x.Liars(s); err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
+	}
+	if d.gateways, err = c.relays(); err != nil {
 		return nil, err
 	}
-	logger := o.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
-	if d.control, err = node.OpenControl(c.Cluster, d.host, protocols.FirstClient, c.Path(ClientsName(0)), logger); err != nil {
-		if errors.Is(err, node.ErrRunning) {
-			return nil, fmt.Errorf("another load of this cluster is under way: %w", err)
-		}
-		return nil, exit.Wrap(exit.Usage, err)
+	if c.apart {
+		d.requests.life.Store(commonLife) // devices emit no events
 	}
 	keep, end := context.WithCancel(ctx)
 	defer end()
-	go node.KeepCertificates(keep, c.Cluster, n, d.host, logger, nil)
-	out, err := d.run(ctx)
-	return out, errors.Join(err, d.control.Close())
+	var out *result.Outcome
+	if err = d.openHosts(keep); err == nil {
+		out, err = d.run(ctx)
+	}
+	return out, errors.Join(err, d.hosts.close())
 }
 
 // drive is one load under way.
 type drive struct {
-	c       *Cluster
-	s       *scenario.Scenario
-	x       *node.System
-	options LoadOptions
-	host    *nettcp.Host
-	watch   *watch
-	control *node.Control
+	c        *Cluster
+	s        *scenario.Scenario
+	x        *node.System
+	options  LoadOptions
+	hosts    hosts
+	watch    *watch
+	gateways relays
+	liars    *node.Liars
 
 	mu       sync.Mutex
 	recorder *result.Recorder
 	meter    *contention.Meter // of the requests, by the time from the start of the load
-	begun    protocols.Time
-	origin   time.Time // not after begun
+	origin   time.Time         // not after the start of the load
 	answered atomic.Int64
 	open     atomic.Int64
 	requests requests
@@ -186,41 +178,53 @@ type drive struct {
 // clients is the load of one process of clients. Before it begins they may send an inquiry instead.
 type clients struct {
 	protocols.Load
+	host  *host
 	first protocols.NodeID
-	lasts time.Duration
-	until protocols.Time // when it ends
-	open  int            // operations without an answer
+	// lies says that its one client is Byzantine: nobody waits for it, and it is not measured.
+	lies bool
+	// devices is what its clients have in common if they ask gateways, and nil otherwise.
+	devices *gateway.Config
+	lasts   time.Duration
+	until   protocols.Time // when it ends
+	open    int            // operations without an answer
 	// inquiry holds the requests of the clients before the load begins.
 	inquiry *inquiry
 }
 
 // newClients returns a load that passes its events to the meter and to the record, which may be nil.
 func (d *drive) newClients(inner protocols.Load, first protocols.NodeID, r *record) *clients {
-	l := &clients{first: first, lasts: d.s.Window.Total()}
+	h := d.hosts.of(first)
+	l := &clients{Load: inner, host: h, first: first, lies: d.liars.Lies(first), lasts: d.s.Window.Total()}
+	if l.lies {
+		return l
+	}
 	l.Load = tap.Load(inner, first, tap.Listener{
 		Invoked: func(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
 			l.open++
 			d.open.Add(1)
 			d.mu.Lock()
-			d.meter.Invoked(at-d.begun, client, id, op)
+			d.meter.Invoked(at-h.begun, client, id, op)
 			d.mu.Unlock()
 			if r != nil {
-				r.invoked(at, client, id, op)
+				r.invoked(at-h.begun, client, id, op)
 			}
 		},
 		Completed: func(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
 			l.open--
 			d.open.Add(-1)
 			d.mu.Lock()
-			d.meter.Completed(at-d.begun, client, c.ID)
+			d.meter.Completed(at-h.begun, client, c.ID)
 			d.mu.Unlock()
 			if r != nil {
-				r.completed(d.begun.Add(time.Since(d.origin)), client, c)
+				r.completed(protocols.Time(time.Since(d.origin)), client, c)
 			}
 		},
 	})
 	return l
 }
+
+// do runs f in their event loop.
+func (l *clients) do(f func(env protocols.LoadEnv)) { l.host.Do(l.first, f) }
 
 // Start implements protocols.Load.
 func (l *clients) Start(env protocols.LoadEnv, count int) {
@@ -243,8 +247,12 @@ func (l *clients) over(now protocols.Time) bool {
 	return now >= l.until && l.open == 0
 }
 
-func (d *drive) record(x protocols.Sample) {
-	x.Intended, x.Sent, x.Finished = x.Intended-d.begun, x.Sent-d.begun, x.Finished-d.begun
+func (d *drive) record(l *clients, x protocols.Sample) {
+	if l.lies {
+		return
+	}
+	begun := l.host.begun
+	x.Intended, x.Sent, x.Finished = x.Intended-begun, x.Sent-begun, x.Finished-begun
 	d.mu.Lock()
 	d.recorder.Add(x)
 	d.mu.Unlock()
@@ -262,6 +270,30 @@ func (d *drive) elsewhere(quorum int) error {
 	return nil
 }
 
+// connect waits until all hosts of clients reach a quorum of replicas, and all gateways.
+func (d *drive) connect(ctx context.Context, quorum int) error {
+	end, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	for {
+		replicas, gateways := d.hosts.connected()
+		if replicas >= quorum && gateways {
+			return nil
+		}
+		select {
+		case <-end.Done():
+			if replicas >= quorum {
+				return fmt.Errorf("not all devices reach all gateways within %v", connectTimeout)
+			}
+			d.look(ctx) // On a busy machine the replicas may not have identified themselves before.
+			if err := d.elsewhere(quorum); err != nil {
+				return err
+			}
+			return fmt.Errorf("%d of %d replicas answer within %v, %d are needed; edgebft cluster status says which are up", replicas, d.s.N, connectTimeout, quorum)
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}
+
 func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 	s, x := d.s, d.x
 	newClient := func(id protocols.NodeID) protocols.Client { return x.Entry.NewClient(x.Config(id, s)) }
@@ -275,16 +307,21 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 		}
 		l := d.newClients(x.Load.Loads[i], first, r)
 		d.loads = append(d.loads, l)
-		if err := d.host.AddClients(nettcp.ClientsSpec{
-			First: first, Count: count, New: newClient, Load: l, Hold: true,
-			Outstanding: x.Entry.Outstanding, Seed: uint64(s.Seed) + 1, Record: d.record,
-		}); err != nil {
+		spec := nettcp.ClientsSpec{
+			First: first, Count: count, New: newClient, Load: l, Hold: true, Adversary: d.liars.Of(first, x.Config(first, s)),
+			Outstanding: x.Entry.Outstanding, Seed: uint64(s.Seed) + 1, Record: func(x protocols.Sample) { d.record(l, x) },
+		}
+		if g := x.Load.Gateways; g != nil {
+			l.devices, spec.Outstanding = g.Fork(), 1
+			spec.New = func(id protocols.NodeID) protocols.Client { return gateway.NewDevice(l.devices, id) }
+		}
+		if err := l.host.AddClients(spec); err != nil {
 			return nil, err
 		}
 		first += protocols.NodeID(count)
 	}
 	if x.Load.Collector != nil {
-		if err := d.host.AddClients(nettcp.ClientsSpec{
+		if err := d.hosts.of(first).AddClients(nettcp.ClientsSpec{
 			First: first, Count: 1, New: func(id protocols.NodeID) protocols.Client { return x.Load.Collector(newClient(id)) }, Outstanding: x.Entry.Outstanding,
 		}); err != nil {
 			return nil, err
@@ -293,41 +330,21 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 	// This comes before any client, so that nothing is executed in between.
 	since := d.look(ctx)
 	// Replicas of Raft that were started again report position 0 until they have a leader.
-	fresh := since == 0 && !nettcp.Lived(d.c.Path(ClientsName(0)))
+	fresh := since == 0 && (d.c.apart || !nettcp.Lived(d.c.Path(ClientsName(0))))
 	quorum := d.quorum()
 	if err := d.elsewhere(quorum); err != nil {
 		return nil, err
 	}
-	if err := d.host.Start(); err != nil {
-		return nil, err
-	}
-	stopped := false
-	stop := func() error {
-		if stopped {
-			return nil
-		}
-		stopped = true
-		end, cancel := context.WithTimeout(context.Background(), node.Stopping)
-		defer cancel()
-		return d.host.Stop(end)
-	}
 	defer func() {
-		if e := stop(); err == nil {
+		if e := d.hosts.stop(); err == nil {
 			err = e
 		}
 	}()
-	end, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
-	for d.host.Connected() < quorum {
-		select {
-		case <-end.Done():
-			d.look(ctx) // On a busy machine the replicas may not have identified themselves before.
-			if err := d.elsewhere(quorum); err != nil {
-				return nil, err
-			}
-			return nil, fmt.Errorf("%d of %d replicas answer within %v, %d are needed; edgebft cluster status says which are up", d.host.Connected(), s.N, connectTimeout, quorum)
-		case <-time.After(5 * time.Millisecond):
-		}
+	if err := d.hosts.start(len(d.gateways)); err != nil {
+		return nil, err
+	}
+	if err := d.connect(ctx, quorum); err != nil {
+		return nil, err
 	}
 	if err := d.resume(ctx, fresh); err != nil {
 		return nil, err
@@ -338,7 +355,7 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 	}
 	// The clients end before the replicas are compared: the one that advances ledger time would go on for
 	// ever.
-	if err := stop(); err != nil {
+	if err := d.hosts.stop(); err != nil {
 		return nil, err
 	}
 	p.since = since

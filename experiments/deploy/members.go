@@ -80,15 +80,10 @@ func (c *Cluster) askMember(ctx context.Context, i int, short bool) (g node.Goss
 
 // strikeMembers applies a fault of a scenario to members, or ends it.
 func (c *Cluster) strikeMembers(x stroke, daemon string) error {
-	kinds := map[string][2]string{"crash": {Kill, Start}, "pause": {Pause, Resume}}[x.fault.Kind]
-	kind := kinds[0]
-	if x.end {
-		kind = kinds[1]
-	}
 	for _, n := range x.fault.Nodes {
 		first, end, ok := n.Members()
 		for i := first; ok && i < end; i++ {
-			if err := c.FaultMember(kind, i, daemon); err != nil {
+			if err := c.FaultMember(x.kind(), i, daemon); err != nil {
 				return fmt.Errorf("member %d: %w", i, err)
 			}
 		}

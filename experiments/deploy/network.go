@@ -73,6 +73,9 @@ func (c *Cluster) ChangeNetwork(ctx context.Context, f func(n *node.Network) err
 	for i := range c.Clients {
 		names = append(names, ClientsName(i))
 	}
+	for i := range c.Gateways {
+		names = append(names, GatewayName(i))
+	}
 	for i := range c.Portals {
 		names = append(names, PortalName(i))
 	}

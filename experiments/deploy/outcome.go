@@ -12,13 +12,16 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/cost"
+	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // outcome compares the replicas and gathers the result.
@@ -40,7 +43,7 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 	}
 	l := d.recorder.Finish()
 	r.SetLoad(l)
-	r.Counters = d.counters()
+	r.Counters = d.counters(ctx)
 	r.Contention = new(result.Contention)
 	d.mu.Lock()
 	d.meter.Report(r.Contention)
@@ -67,8 +70,14 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 	d.real(r, p)
 	d.safety(r, p, together)
 	d.links(r, p)
-	if st := d.host.Stats(); st.Dropped > 0 {
-		r.Labels = append(r.Labels, fmt.Sprintf("%d messages of the clients were lost on the way", st.Dropped))
+	if all := sum(d.hosts.count()); all.Dropped > 0 {
+		r.Labels = append(r.Labels, fmt.Sprintf("%d messages of the clients were lost on the way", all.Dropped))
+	}
+	if g := s.Gateways; g != nil {
+		r.Labels = append(r.Labels, "devices behind gateways, "+g.Mode)
+		if g.Beside() && d.c.Topology() != nil {
+			r.Labels = append(r.Labels, "a gateway and its replica each have the whole rate of their link")
+		}
 	}
 	invalid := func(format string, args ...any) {
 		r.Validity.Valid = false
@@ -103,14 +112,33 @@ func idle(r *result.Result, app *workloads.App) string {
 	return ""
 }
 
+// sum adds up counters.
+func sum(lists ...[]node.Counters) (all node.Counters) {
+	for _, c := range slices.Concat(lists...) {
+		all.Add(&c)
+	}
+	return all
+}
+
+// traffic returns the bytes that a process sent and received between two counts.
+func traffic(a, b *node.Counters) uint64 {
+	return b.SentBytes - a.SentBytes + b.ReceivedBytes - a.ReceivedBytes
+}
+
 // cost fills in the cost of a request in the measured window.
 func (d *drive) cost(r *result.Result, p *played) {
 	n := r.Committed
 	per := func(v uint64) result.Fixed { return result.FixedRatio(int64(v), n) }
-	messages := p.to.clients.Sent - p.from.clients.Sent
-	bytes := p.to.clients.SentBytes - p.from.clients.SentBytes
+	before, after := sum(p.from.clients, p.from.gateways), sum(p.to.clients, p.to.gateways)
+	messages, bytes, cpu := after.Sent-before.Sent, after.SentBytes-before.SentBytes, after.CPU-before.CPU
 	var macs, signs, verifies, dropped uint64
-	cpu := int64(0)
+	if d.c.apart { // otherwise the client that advances ledger time shares their connections
+		access := uint64(0)
+		for i := range d.loads {
+			access += traffic(&p.from.clients[i], &p.to.clients[i])
+		}
+		r.Cost.ClientBytesPerReq = new(per(access))
+	}
 	for i := range p.to.replicas {
 		a, b := p.from.of(i), &p.to.replicas[i]
 		messages, bytes = messages+b.Sent-a.Sent, bytes+b.SentBytes-a.SentBytes
@@ -124,7 +152,7 @@ func (d *drive) cost(r *result.Result, p *played) {
 	ms := result.FixedRatio(cpu, n*int64(time.Millisecond))
 	r.Cost.CPUMSPerReq = &ms
 	r.Cost.WrittenBytesPerReq = d.written(p, n)
-	d.bill(r, p, int64(bytes))
+	d.bill(r, p)
 	if dropped > 0 {
 		r.Labels = append(r.Labels, fmt.Sprintf("%d messages of replicas were lost on the way", dropped))
 	}
@@ -136,11 +164,14 @@ func (d *drive) cost(r *result.Result, p *played) {
 	if restarts > 0 || len(p.from.silent)+len(p.to.silent) > 0 {
 		r.Labels = append(r.Labels, "counters of replicas that were killed or paused lack up to a second before that")
 	}
+	if slices.ContainsFunc(d.gateways, func(g *relay) bool { return g.killed.Load() }) {
+		r.Labels = append(r.Labels, "counters of gateways that were killed lack up to a second before that")
+	}
 }
 
-// bill prices a transaction as if every replica had a host of its own, of the kind that
-// stands for servers in the simulator, and links without a price unless the scenario has one.
-func (d *drive) bill(r *result.Result, p *played, bytes int64) {
+// bill prices a transaction as if every replica, and every gateway that is not beside one, had a host of its own, of the
+// kind that stands for servers in the simulator. Links have the prices of the scenario or of the topology, if any.
+func (d *drive) bill(r *result.Result, p *played) {
 	s := d.s
 	host, err := profile.Load(scenario.HostProfile)
 	if err != nil {
@@ -148,10 +179,28 @@ func (d *drive) bill(r *result.Result, p *played, bytes int64) {
 	}
 	use := &cost.Use{
 		Wall: s.Window.Measure.Std(), Confirmed: r.Committed - r.Rejected, Copies: s.N, Kept: assembly.Kept(s, r.Committed, p.to.asked-p.from.asked),
-		Traffic: []cost.Traffic{{Bytes: 2 * bytes, GB: assembly.LinkPrice(s, &topology.Link{})}},
+	}
+	link := func(first protocols.NodeID, a, b *node.Counters) {
+		use.Traffic = append(use.Traffic, cost.Traffic{Bytes: int64(traffic(a, b)), GB: assembly.LinkPrice(s, d.c.Link(first))})
+	}
+	machine := func(first protocols.NodeID, a, b *node.Counters) {
+		use.Hosts = append(use.Hosts, cost.Used{Host: assembly.HostPrice(s, host, host.Cores), CPU: time.Duration(b.CPU - a.CPU)})
+		link(first, a, b)
 	}
 	for i := range p.to.replicas {
-		use.Hosts = append(use.Hosts, cost.Used{Host: assembly.HostPrice(s, host, host.Cores), CPU: time.Duration(p.to.replicas[i].CPU - p.from.of(i).CPU)})
+		machine(protocols.NodeID(d.watch.replicas[i].id), p.from.of(i), &p.to.replicas[i])
+	}
+	for i := range d.gateways {
+		id, a, b := gateway.First+protocols.NodeID(i), &p.from.gateways[i], &p.to.gateways[i]
+		if !s.Gateways.Beside() {
+			machine(id, a, b)
+			continue
+		}
+		use.Hosts[i%s.N].CPU += time.Duration(b.CPU - a.CPU)
+		link(id, a, b)
+	}
+	for i, h := range d.hosts {
+		link(h.first, &p.from.clients[i], &p.to.clients[i])
 	}
 	if b, ok := cost.Of(use, assembly.Prices(s)); ok {
 		r.Cost.SetBill(&b)
@@ -203,7 +252,7 @@ func (d *drive) links(r *result.Result, p *played) {
 		}
 		r.Labels = append(r.Labels, note)
 	}
-	switch now := d.control.Going(); {
+	switch now := d.hosts[0].control.Going(); {
 	case slices.ContainsFunc(d.s.Faults, func(f scenario.Fault) bool { return run.OfNetwork(f.Kind) }):
 		if r.Real.Links == "none" {
 			r.Real.Links = "userspace"
@@ -222,10 +271,20 @@ func (d *drive) links(r *result.Result, p *played) {
 	}
 }
 
-// counters adds up the counters of the loads.
-func (d *drive) counters() map[string]uint64 {
+// counters adds up the counters of the correct loads, and those of devices and gateways. The clients have ended.
+func (d *drive) counters(ctx context.Context) map[string]uint64 {
 	all := make(map[string]uint64)
-	for _, l := range d.x.Load.Loads {
+	if len(d.gateways) > 0 {
+		_, st := d.gateways.count(ctx)
+		for _, l := range d.loads {
+			st.Add(l.devices.Stats())
+		}
+		st.Report(all)
+	}
+	for i, l := range d.x.Load.Loads {
+		if d.loads[i].lies {
+			continue
+		}
 		l.Counters(func(name string, value uint64, peak bool) {
 			if peak {
 				all[name] = max(all[name], value)

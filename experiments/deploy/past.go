@@ -98,14 +98,14 @@ func (d *drive) inquire(ctx context.Context, process int, questions []market.Que
 	if a.logger == nil {
 		a.logger = slog.New(slog.DiscardHandler)
 	}
-	d.host.Do(l.first, func(env protocols.LoadEnv) {
+	l.do(func(env protocols.LoadEnv) {
 		l.inquiry = a
 		a.begin(env, clients, max(d.x.Load.Outstanding, 1))
 	})
 	if err := a.wait(ctx); err != nil {
 		return err
 	}
-	d.host.Do(l.first, func(protocols.LoadEnv) { l.inquiry = nil })
+	l.do(func(protocols.LoadEnv) { l.inquiry = nil })
 	return nil
 }
 

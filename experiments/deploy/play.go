@@ -13,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // look reads the counters and the orders of the replicas before the load, and returns the position up to which
@@ -49,7 +50,8 @@ type played struct {
 // measure holds the counts up to a moment.
 type measure struct {
 	replicas []node.Counters
-	clients  node.Counters
+	clients  []node.Counters // by host
+	gateways []node.Counters
 	machine  machineTime
 	held     uint64
 	asked    uint64 // bytes of submitted operations
@@ -67,16 +69,24 @@ func (m *measure) of(i int) *node.Counters {
 
 func (d *drive) measure(ctx context.Context) measure {
 	m := measure{replicas: d.watch.count(ctx)}
-	st := d.host.Stats()
-	m.clients.Count(&st)
+	var relayed gateway.Stats
+	m.gateways, relayed = d.gateways.count(ctx)
+	m.clients = d.hosts.count()
 	m.machine = d.watch.machineTime(m.replicas)
-	first := protocols.FirstClient
-	for i, count := range d.s.Spread() {
-		d.host.Do(first, func(protocols.LoadEnv) {
+	for i := range m.gateways {
+		m.machine.run += m.gateways[i].CPU
+	}
+	for i, l := range d.loads {
+		if l.lies {
+			continue
+		}
+		l.do(func(protocols.LoadEnv) {
 			st := d.x.Load.Loads[i].Stats()
 			m.held, m.asked = m.held+st.Held, m.asked+st.Bytes
 		})
-		first += protocols.NodeID(count)
+	}
+	if len(d.gateways) > 0 {
+		m.asked = relayed.Bytes // replicas store nothing else
 	}
 	for _, f := range d.watch.replicas {
 		if !f.up && !f.left {
@@ -91,10 +101,15 @@ func (d *drive) measure(ctx context.Context) measure {
 // replicas are followed.
 func (d *drive) play(ctx context.Context) (*played, error) {
 	s := d.s
-	p := &played{network: d.control.Going()}
+	p := &played{network: d.hosts[0].control.Going()}
 	total := s.Window.Total()
+	if err := d.cue(); err != nil {
+		return nil, err
+	}
 	d.origin = time.Now()
-	d.host.StartLoads(func(at protocols.Time) { d.begun = at })
+	for _, h := range d.hosts {
+		h.StartLoads(func(at protocols.Time) { h.begun = at })
+	}
 	begun := time.Now()
 	var err error
 	if d.gossip, err = d.newGossip(begun); err != nil {
@@ -102,7 +117,7 @@ func (d *drive) play(ctx context.Context) (*played, error) {
 	}
 	g, during := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		return d.c.disturb(during, d.watch, s, begun, d.options.Daemon)
+		return d.c.disturb(during, d.watch, d.gateways, s, begun, d.options.Daemon)
 	})
 	g.Go(func() error { return d.follow(during, p, begun) })
 	if d.options.profile {
@@ -136,11 +151,8 @@ func (d *drive) play(ctx context.Context) (*played, error) {
 	}
 	p.lasted = time.Since(begun)
 	p.missing = d.open.Load()
-	first := protocols.FirstClient
-	for i, count := range s.Spread() {
-		l := d.x.Load.Loads[i]
-		d.host.Do(first, func(env protocols.LoadEnv) { l.Close(env.Now()) })
-		first += protocols.NodeID(count)
+	for i, l := range d.loads {
+		l.do(func(env protocols.LoadEnv) { d.x.Load.Loads[i].Close(env.Now()) })
 	}
 	return p, nil
 }
@@ -149,7 +161,7 @@ func (d *drive) play(ctx context.Context) (*played, error) {
 func (d *drive) over() bool {
 	over := true
 	for _, l := range d.loads {
-		d.host.Do(l.first, func(env protocols.LoadEnv) { over = over && l.over(env.Now()) })
+		l.do(func(env protocols.LoadEnv) { over = over && (l.lies || l.over(env.Now())) })
 	}
 	return over
 }
@@ -218,7 +230,9 @@ func (d *drive) follow(ctx context.Context, p *played, begun time.Time) error {
 			row.MessagesOut, row.MessagesIn = int64(now.Sent-before[i].Sent), int64(now.Received-before[i].Received)
 			row.BytesOut, row.BytesIn = int64(now.SentBytes-before[i].SentBytes), int64(now.ReceivedBytes-before[i].ReceivedBytes)
 			// Requests that are executed again after a restart, or adopted with a state, do not count.
-			if f.tail.To > reached[i] {
+			if f.lies { // its order is not followed
+				row.Committed = int64(now.Executed - before[i].Executed)
+			} else if f.tail.To > reached[i] {
 				row.Committed = int64(min(f.tail.To-reached[i], now.Executed-before[i].Executed))
 				reached[i] = f.tail.To
 			}

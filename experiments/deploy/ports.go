@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // portReleaseTimeout is how long a process that is ending may still hold its addresses.
@@ -73,6 +74,8 @@ func (c *Cluster) listens(n *node.Node) []string {
 		}
 		if int(n.Node) < len(list) {
 			all[0] = list[n.Node].Address
+		} else if i := n.Node - int64(gateway.First); i >= 0 && i < int64(len(c.Gateways)) {
+			all[0] = c.Gateways[i].Address
 		}
 	}
 	return slices.DeleteFunc(all, func(a string) bool { return a == "" })

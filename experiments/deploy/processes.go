@@ -36,6 +36,9 @@ type Cluster struct {
 	tie *os.File
 	// there, if not nil, runs the replicas on other machines.
 	there Machines
+	// liars and apart (run.Apart) are those of the run that the cluster was made for, if any.
+	liars *node.Liars
+	apart bool
 }
 
 // Open reads the files of a cluster.
@@ -61,6 +64,9 @@ func (c *Cluster) processes() []string {
 	}
 	for i := range c.Members {
 		names = append(names, MemberName(i))
+	}
+	for i := range c.Gateways {
+		names = append(names, GatewayName(i))
 	}
 	return names
 }
@@ -181,6 +187,10 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 	if err := c.vacant(name); err != nil {
 		return 0, err
 	}
+	lying, err := c.lying(name)
+	if err != nil {
+		return 0, err
+	}
 	dir := p.dir
 	out, err := os.OpenFile(filepath.Join(dir, logFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -189,10 +199,11 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 	// The caller waits for the process, and wants to know at once why it cannot run.
 	cmd := exec.Command(daemon, "--config", filepath.Join(dir, node.NodeFile), node.EndEarly)
 	cmd.Args[0] = node.DaemonName
+	cmd.Args = append(cmd.Args, lying...)
 	cmd.Stdout, cmd.Stderr = out, out
 	if os.Getenv(threads) == "" {
 		// Processes that outnumber the cores slow each other down if each uses all of them.
-		cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", threads, max(cgroup.Cores()/(len(c.Replicas)+len(c.Members)), 1)))
+		cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", threads, max(cgroup.Cores()/(len(c.Replicas)+len(c.Members)+len(c.Gateways)), 1)))
 	}
 	if c.tie != nil {
 		cmd.Args, cmd.Stdin = append(cmd.Args, node.WithParent), c.tie
@@ -244,6 +255,9 @@ func (c *Cluster) Up(ctx context.Context, daemon string) error {
 		return err
 	}
 	if err := all(); err != nil { // a replica whose data does not fit ends a moment after it is up
+		return err
+	}
+	if err := c.upGateways(ctx, daemon); err != nil {
 		return err
 	}
 	return c.upMembers(ctx, daemon)

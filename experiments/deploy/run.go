@@ -83,7 +83,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	}
 	var taken []int
 	defer func() { err = errors.Join(err, ports.Release(taken...)) }()
-	init := InitOptions{taken: &taken, Scenario: same, Host: "127.0.0.1", Metrics: true, Pprof: o.Profile, Fsync: fsync, Log: "warn", Now: time.Now()}
+	init := InitOptions{taken: &taken, once: true, Scenario: same, Host: "127.0.0.1", Metrics: true, Pprof: o.Profile, Fsync: fsync, Log: "warn", Now: time.Now()}
 	if away {
 		if init.Hosts, err = o.Machines.Addresses(s.N); err != nil {
 			return nil, err
@@ -94,6 +94,9 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	}
 	c, err := Open(dir, catalog)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.cast(same); err != nil {
 		return nil, err
 	}
 	tie, hold, err := os.Pipe()
@@ -110,7 +113,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 			out = nil
 		}
 	}()
-	wait, cancel := context.WithTimeout(ctx, startTimeout+joinTimeout*time.Duration(len(c.Members)))
+	wait, cancel := context.WithTimeout(ctx, startTimeout+joinTimeout*time.Duration(len(c.Members)+len(c.Gateways)))
 	defer cancel()
 	if away {
 		err = c.there.Up(ctx, c.Cluster)

@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/netsim/observe"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 // settleTimeout bounds the time in which the replicas reach a common position after the load, and execute all
@@ -22,13 +23,24 @@ const settleTimeout = 10 * time.Second
 func (d *drive) settle(ctx context.Context, p *played) bool {
 	wait, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
+	// A gateway may still wait for a request whose devices have their answers from another one.
+	idle := func() bool {
+		d.gateways.count(ctx)
+		t, whole := d.gateways.requests()
+		d.requests.relayed = t
+		return d.gateways.forgot() || p.missing > 0 || whole && t.accepted == t.invoked
+	}
+	idle() // also if the replicas never come together
 	return d.watch.settle(wait, p.since, func() bool {
-		return !d.counted(p) || d.requests.explains(d.extent(p).sum)
+		return idle() && (!d.counted(p) || d.requests.explains(d.extent(p).sum))
 	})
 }
 
 // counted reports whether all requests of the load were answered, and so were executed.
-func (d *drive) counted(p *played) bool { return p.missing == 0 && d.requests.counted() }
+func (d *drive) counted(p *played) bool {
+	_, whole := d.gateways.requests()
+	return p.missing == 0 && whole && d.requests.counted()
+}
 
 // extent returns the extent of the executions since the load began.
 func (d *drive) extent(p *played) extent {
@@ -84,27 +96,35 @@ func (d *drive) safety(r *result.Result, p *played, together bool) {
 	looked, sure := d.counted(p), false
 	switch {
 	case !looked:
+		if d.gateways.forgot() {
+			note("integrity and validity were not checked: a gateway that was killed does not know its requests any more")
+		}
 	case d.requests.explains(x.sum):
 		sure = true
-	case x.unseen > 0 || w.running() < d.quorum() || len(d.c.Clients) > 1:
+	case x.unseen > 0 || w.running() < d.quorum() || len(d.c.Clients) > 1 && !d.c.apart:
 		looked = false
 		note("integrity and validity were not checked: not all executions for these clients are known")
 	case together || len(w.behind()) == 0:
 		broken["validity"] = true
-		violate("validity", -1, fmt.Sprintf("the %d executions are not those of the %d requests that clients had results of", x.executed, d.requests.accepted.Load()))
+		violate("validity", -1, fmt.Sprintf("the %d executions are not those of the %d requests that clients had results of", x.executed, d.requests.results()))
 	}
 	decide(&s.Integrity, "integrity", looked, sure)
 	decide(&s.Validity, "validity", looked, sure)
-	d.linearizable(r, x.foreign)
+	d.linearizable(r, x.foreign && !d.c.apart) // apart, other lives are those of liars and of restarted gateways
+	if d.x.Entry.FaultModel == protocols.CrossFault && len(d.s.Byzantine()) > 0 {
+		note("anarchy is not detected on real processes, and excuses nothing")
+	}
 }
 
 // linearizable has porcupine judge the histories of the clients. It cannot if other clients wrote to the same
 // objects meanwhile.
 func (d *drive) linearizable(r *result.Result, foreign bool) {
 	s := &r.Safety
-	if len(d.records) == 0 || foreign {
+	if len(d.records) == 0 || foreign || d.misled() {
 		s.Unchecked = append(s.Unchecked, "linearizable")
-		if foreign {
+		if len(d.records) > 0 && d.misled() {
+			r.Labels = append(r.Labels, "linearizability was not checked: the histories of correct clients lack what Byzantine clients and gateways did")
+		} else if foreign {
 			r.Labels = append(r.Labels, "linearizability was not checked: requests of other clients, or of an earlier load, were executed meanwhile")
 		}
 		return
@@ -112,7 +132,7 @@ func (d *drive) linearizable(r *result.Result, foreign bool) {
 	rep := linearizable(d.records, d.s.Checks.Timeout.Std())
 	s.Linearizable = result.Verdict(rep.Linearizable)
 	for _, v := range rep.Violations {
-		s.Violations = append(s.Violations, result.Violation{Invariant: v.Invariant, AtS: result.Seconds(v.At - d.begun), Node: int(v.Node), Detail: v.Detail})
+		s.Violations = append(s.Violations, result.Violation{Invariant: v.Invariant, AtS: result.Seconds(v.At), Node: int(v.Node), Detail: v.Detail})
 	}
 	r.Labels = append(r.Labels, rep.Notes...)
 	if slices.Contains(rep.Unchecked, observe.Linearizable) {

@@ -22,6 +22,15 @@ type stroke struct {
 	end   bool // the fault ends
 }
 
+// kind returns what a crash or a pause does to a process now.
+func (x stroke) kind() string {
+	kinds := map[string][2]string{"crash": {Kill, Start}, "pause": {Pause, Resume}}[x.fault.Kind]
+	if x.end {
+		return kinds[1]
+	}
+	return kinds[0]
+}
+
 // strokes puts the faults of a scenario in the order of their times. Those that end do so
 // before others begin at the same time.
 func strokes(s *scenario.Scenario) []stroke {
@@ -49,7 +58,7 @@ func strokes(s *scenario.Scenario) []stroke {
 
 // disturb applies the faults of a scenario to the replicas, at their times from begun, until all are over or
 // ctx is done. Replicas that are still paused in the end are resumed.
-func (c *Cluster) disturb(ctx context.Context, w *watch, s *scenario.Scenario, begun time.Time, daemon string) (err error) {
+func (c *Cluster) disturb(ctx context.Context, w *watch, gateways relays, s *scenario.Scenario, begun time.Time, daemon string) (err error) {
 	struck := make(map[*scenario.Fault][]int) // replicas that were chosen when the fault struck
 	net := &netFaults{c: c, primary: w.primary}
 	defer func() {
@@ -84,6 +93,9 @@ func (c *Cluster) disturb(ctx context.Context, w *watch, s *scenario.Scenario, b
 				return fmt.Errorf("fault %s of replica %d at %v: %w", x.fault.Kind, r, x.at, err)
 			}
 		}
+		if err := c.strikeGateways(x, struck[x.fault], gateways, daemon); err != nil {
+			return fmt.Errorf("fault %s at %v: %w", x.fault.Kind, x.at, err)
+		}
 	}
 	return nil
 }
@@ -92,12 +104,11 @@ func (c *Cluster) disturb(ctx context.Context, w *watch, s *scenario.Scenario, b
 func targets(f *scenario.Fault, primary func() int) []int {
 	var out []int
 	for _, n := range f.Nodes {
-		if _, _, member := n.Members(); member {
-			continue
-		}
 		r, ok := n.Replica()
-		if !ok {
+		if n == scenario.Primary {
 			r = primary()
+		} else if !ok {
+			continue
 		}
 		if !slices.Contains(out, r) {
 			out = append(out, r)

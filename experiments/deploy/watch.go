@@ -16,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 // questionTimeout bounds one question to a replica: one that is paused does not answer.
@@ -32,8 +33,10 @@ type watch struct {
 
 // follower is the state of one replica.
 type follower struct {
-	id    int
-	left  bool // it is no member any more
+	id   int
+	left bool // it is no member any more
+	// lies says that it is Byzantine: its costs count, but nothing that it says of views and of the order.
+	lies  bool
 	node  *node.Node
 	fsync string
 	data  string
@@ -60,6 +63,20 @@ func (f *follower) total() node.Counters {
 	c.Add(&f.past)
 	return c
 }
+
+// take notes the latest counters, and reports whether they are those of a new life.
+func (f *follower) take(now *node.Counters) bool {
+	again := f.began != 0 && f.began != now.Began
+	if again {
+		f.past.Add(&f.last)
+		f.lives++
+	}
+	f.began, f.last = now.Began, *now
+	return again
+}
+
+// witness reports whether the replica is correct, and answered last time.
+func (f *follower) witness() bool { return f.up && !f.lies }
 
 // newWatch prepares to follow the replicas of a cluster.
 func newWatch(c *Cluster) (*watch, error) {
@@ -97,7 +114,7 @@ func (w *watch) meet(c *Cluster) error {
 		if n.Metrics == "" {
 			return exit.Errorf(exit.Usage, "%s: replica %d has no address for questions, and its counters cannot be read; set metrics: 127.0.0.1:PORT there and start it again", path, i)
 		}
-		f := &follower{id: i, node: n, serial: atTheEnd, fsync: n.Fsync, elsewhere: c.elsewhere(i)}
+		f := &follower{id: i, node: n, serial: atTheEnd, fsync: n.Fsync, elsewhere: c.elsewhere(i), lies: c.liars.Lies(protocols.NodeID(i))}
 		if st := n.Storage(); st != nil {
 			f.data = st.Dir
 		}
@@ -136,20 +153,15 @@ func (w *watch) each(f func(*follower)) {
 func (w *watch) count(ctx context.Context) []node.Counters {
 	w.each(func(f *follower) {
 		var now node.Counters
-		if f.up = !f.deaf.Load() && f.get(ctx, "/counters", &now); !f.up {
-			return
+		if f.up = !f.deaf.Load() && f.get(ctx, "/counters", &now); f.up {
+			f.take(&now)
 		}
-		if f.began != 0 && f.began != now.Began {
-			f.past.Add(&f.last)
-			f.lives++
-		}
-		f.began, f.last = now.Began, now
 	})
 	out := make([]node.Counters, len(w.replicas))
 	view := uint64(0)
 	for i, f := range w.replicas {
 		out[i] = f.total()
-		if f.up && f.last.View >= view {
+		if f.witness() && f.last.View >= view {
 			view = f.last.View
 			w.leader.Store(f.last.Primary)
 		}
@@ -167,7 +179,7 @@ func (w *watch) follow(ctx context.Context) {
 	for i, f := range w.replicas {
 		all.Go(func() {
 			var o node.Order
-			if f.deaf.Load() || !f.get(ctx, fmt.Sprintf("/order?from=%d", f.serial), &o) {
+			if f.lies || f.deaf.Load() || !f.get(ctx, fmt.Sprintf("/order?from=%d", f.serial), &o) {
 				return
 			}
 			if f.order != 0 && o.Began != f.order {
@@ -217,7 +229,7 @@ func (w *watch) reached() uint64 {
 	height, top := uint64(0), uint64(0)
 	for _, f := range w.replicas {
 		height = max(height, f.open.To)
-		if f.up {
+		if f.witness() {
 			top = max(top, f.open.From)
 		}
 	}
@@ -225,7 +237,7 @@ func (w *watch) reached() uint64 {
 	type end struct{ to, length, hash uint64 }
 	ends := make(map[end][]int)
 	for i, f := range w.replicas {
-		if !f.up {
+		if !f.witness() {
 			continue
 		}
 		e := end{to: f.tail.To}
@@ -258,7 +270,7 @@ func (w *watch) reached() uint64 {
 func (w *watch) together(since uint64) bool {
 	var first *follower
 	for _, f := range w.replicas {
-		if !f.up {
+		if !f.witness() {
 			continue
 		}
 		if first == nil {
@@ -276,13 +288,13 @@ func (w *watch) together(since uint64) bool {
 func (w *watch) behind() []string {
 	most := uint64(0)
 	for _, f := range w.replicas {
-		if f.up {
+		if f.witness() {
 			most = max(most, f.tail.To)
 		}
 	}
 	var out []string
 	for _, f := range w.replicas {
-		if f.up && f.tail.To < most {
+		if f.witness() && f.tail.To < most {
 			out = append(out, fmt.Sprintf("replica %d was at position %d of %d", f.id, f.tail.To, most))
 		}
 	}
@@ -300,11 +312,11 @@ func (w *watch) own() int {
 	return n
 }
 
-// running returns how many replicas answered last time.
+// running returns how many correct replicas answered last time.
 func (w *watch) running() int {
 	n := 0
 	for _, f := range w.replicas {
-		if f.up {
+		if f.witness() {
 			n++
 		}
 	}

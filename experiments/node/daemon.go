@@ -50,6 +50,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	about := fs.Bool("version", false, "print version, revision and Go version")
 	parent := fs.Bool(WithParent[2:], false, "end when the standard input ends")
 	early := fs.Bool(EndEarly[2:], false, "end with the first error that comes before the replica is up, instead of trying again")
+	lies := fs.String(Adversaries[2:], "", "for experiments of mode local: be Byzantine as this scenario says")
 	switch err := fs.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		return exit.OK
@@ -62,6 +63,10 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	}
 	if *config == "" || fs.NArg() > 0 {
 		fmt.Fprintln(os.Stderr, "edgebftd: run it as: edgebftd --config replica-0/node.yaml (edgebft cluster init makes the files)")
+		return NoRestart
+	}
+	if *lies != "" && !*parent {
+		fmt.Fprintf(os.Stderr, "edgebftd: %s makes the process Byzantine, and is for processes that an experiment starts and ends (%s); leave it out\n", Adversaries, WithParent)
 		return NoRestart
 	}
 	if keys != "" {
@@ -102,7 +107,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	signal.Notify(look, syscall.SIGHUP)
 	defer signal.Stop(look)
 	err := persist(ctx, logger, *early, func(ctx context.Context, up func()) error {
-		return serve(ctx, *config, CatalogOf(own), logger, level, up, look)
+		return serve(ctx, *config, *lies, CatalogOf(own), logger, level, up, look)
 	})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "edgebftd:", err)

@@ -16,6 +16,8 @@
 //	clients-0/node.yaml seed tls.crt control
 //	member-0/node.yaml seed tls.crt
 //	gossip-start
+//	gateway-0/node.yaml seed tls.crt control
+//	adversaries.yaml load-start
 //	genesis.yaml
 //	portal-0/node.yaml seed tls.crt control
 //	backup-0/node.yaml seed tls.crt
@@ -55,6 +57,12 @@
 // nothing: a member that was killed comes back as a new one, and asks to be let in. All wait until
 // gossip-start exists, which is when all are connected, and tells when the first round begins. At /gossip
 // each serves counts of its messages, the updates that it received, and its proofs ([Gossip]).
+//
+// # Gateways and Byzantine nodes
+//
+// They exist in experiments of mode local, and the daemon for edge nodes refuses both. A gateway is a process of one
+// client that listens for devices, and reports at /gateway ([Gateway]). A process is Byzantine by the flag [Adversaries]
+// alone. Its attacks begin when load-start appears.
 //
 // # What a replica serves
 //

@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads/gateway"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
@@ -58,6 +59,8 @@ type Cluster struct {
 	// Members are the processes of the gossip, if the scenario has one.
 	Members []Replica `key:"members" doc:"the members of the gossip, in order, its source and its registrar"`
 	Clients []Grant   `key:"clients" doc:"ranges of client ids, each granted to one process"`
+	// Gateways are processes of an experiment, if its scenario has some.
+	Gateways []Replica `key:"gateways" doc:"the gateways of an experiment, in order"`
 	// Administrators decide who the members are; Operators are the processes that ask for a change.
 	Administrators []Key   `key:"administrators" doc:"Ed25519 keys of those who approve changes of the members"`
 	Approvals      int     `key:"approvals" min:"0" max:"64" doc:"how many of them have to approve a change; 1 if left out"`
@@ -124,6 +127,7 @@ type Node struct {
 	dir         string
 	doc         *strict.Document
 	fingerprint string
+	adversaries *scenario.Scenario // of the flag Adversaries; nil without it
 }
 
 // DefaultCluster is a cluster with nothing but defaults.
@@ -178,6 +182,9 @@ func LoadCluster(path string, catalog *scenario.Catalog) (*Cluster, error) {
 	if got, want := len(c.Members), c.scenario.Gossip.Processes(); got != want {
 		return nil, doc.Errorf("members", "%d processes of the gossip are listed; the scenario in %s needs %d", got, file, want)
 	}
+	if got, want := len(c.Gateways), c.scenario.Gateways.Options().Count; got != want {
+		return nil, doc.Errorf("gateways", "%d gateways are listed; the scenario in %s needs %d", got, file, want)
+	}
 	return c, nil
 }
 
@@ -211,6 +218,9 @@ func (c *Cluster) Directory() (*nettcp.Directory, error) {
 	d, err := c.directory(c.Replicas, c.grants())
 	if err != nil {
 		return nil, c.doc.Errorf("", "%w", err)
+	}
+	for i, g := range c.Gateways {
+		d.Member(gateway.First + protocols.NodeID(i)).Address = g.Address
 	}
 	return d, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/gateway"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 	"github.com/edgebft/edgebft/workloads/market/journal"
@@ -43,11 +44,17 @@ func (g *Grant) Senders() (first protocols.NodeID, count int) {
 
 // grants are all ranges of client ids.
 func (c *Cluster) grants() []Grant {
-	return slices.Concat(c.Clients, c.Portals, c.Backups, c.Operators)
+	return slices.Concat(c.users(), c.Backups, c.Operators)
 }
 
 // users are those ranges whose processes have links that can be shaped and cut. The others, which operators use, have them as they are.
-func (c *Cluster) users() []Grant { return slices.Concat(c.Clients, c.Portals) }
+func (c *Cluster) users() []Grant {
+	list := slices.Clone(c.Clients)
+	for i, g := range c.Gateways {
+		list = append(list, Grant{First: int64(gateway.First) + int64(i), Count: 1, TLS: g.TLS, Verify: g.Verify, Agree: g.Agree})
+	}
+	return append(list, c.Portals...)
+}
 
 // readers are the clients that may fetch certified blocks.
 func (c *Cluster) readers() (ids protocols.Group) {

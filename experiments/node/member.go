@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -41,8 +40,10 @@ func (c *Cluster) GossipDirectory() (*nettcp.Directory, error) {
 }
 
 // ReadGossipStart returns when the first round begins, and 0 while that is not known.
-func (c *Cluster) ReadGossipStart() (protocols.Time, error) {
-	path := filepath.Join(c.Dir, GossipFile)
+func (c *Cluster) ReadGossipStart() (protocols.Time, error) { return readTime(c.Path(GossipFile)) }
+
+// readTime reads a file that holds a time, and returns 0 if it does not exist.
+func readTime(path string) (protocols.Time, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
@@ -138,6 +139,15 @@ func serveMember(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, 
 	t := newTally(id, cancel)
 	if t.member, err = member.New(c.Resolved(), id, t.deliver); err != nil {
 		return wrong(err)
+	}
+	if lab && n.adversaries != nil {
+		lies, err := c.liars(n.adversaries, member.Messages(), nil)
+		if err != nil {
+			return wrong(err)
+		}
+		if a := lies.ofMember(id); a != nil {
+			t.member.Adversary = a
+		}
 	}
 	node := &latecomer{member: t.member, start: c.ReadGossipStart, tally: t}
 	cfg := nettcp.Config{

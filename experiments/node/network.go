@@ -166,6 +166,9 @@ func (c *Cluster) process(x scenario.Node) (int, error) {
 		}
 		return i, nil
 	}
+	if i, ok := x.Gateway(); ok && i < len(c.Gateways) {
+		return c.machine(len(c.Replicas) + len(c.Clients) + i), nil
+	}
 	i, ok := x.Client()
 	if !ok {
 		return 0, fmt.Errorf("%q is no process; write a replica (0) or a client (c0)", string(x))
@@ -183,17 +186,41 @@ func (c *Cluster) process(x scenario.Node) (int, error) {
 	return 0, fmt.Errorf("there is no client %s; the cluster has %s", x, strings.Join(known, ", "))
 }
 
+// gateway returns the number of the gateway that a process is, or false.
+func (c *Cluster) gateway(process int) (int, bool) {
+	i := process - len(c.Replicas) - len(c.Clients)
+	return i, i >= 0 && i < len(c.Gateways)
+}
+
+// machine returns the process whose place and faults a process shares: that of a replica for a gateway beside it,
+// otherwise itself.
+func (c *Cluster) machine(process int) int {
+	if i, ok := c.gateway(process); ok && c.scenario.Gateways.Beside() {
+		return i % c.scenario.N
+	}
+	return process
+}
+
 // Processes names all processes, each by a node of it: replicas come first, then the ranges of
-// clients.
+// clients. A gateway on the machine of a replica goes by the name of that one.
 func (c *Cluster) Processes() []scenario.Node {
 	var out []scenario.Node
-	for i := range c.Replicas {
-		out = append(out, scenario.Node(fmt.Sprint(i)))
-	}
-	for _, g := range c.users() {
-		out = append(out, scenario.Node(fmt.Sprintf("c%d", g.First-int64(protocols.FirstClient))))
+	for p := range len(c.Replicas) + len(c.users()) {
+		if c.machine(p) == p {
+			out = append(out, c.name(p))
+		}
 	}
 	return out
+}
+
+func (c *Cluster) name(process int) scenario.Node {
+	if i, ok := c.gateway(process); ok {
+		return scenario.Node(fmt.Sprintf("g%d", i))
+	}
+	if process < len(c.Replicas) {
+		return scenario.Node(fmt.Sprint(process))
+	}
+	return scenario.Node(fmt.Sprintf("c%d", c.first(process)-protocols.FirstClient))
 }
 
 // Process returns the name that Processes gives to the process of a node.
@@ -202,7 +229,7 @@ func (c *Cluster) Process(x scenario.Node) (scenario.Node, error) {
 	if err != nil {
 		return "", err
 	}
-	return c.Processes()[i], nil
+	return c.name(i), nil
 }
 
 // first returns the first node of a process.
@@ -218,10 +245,38 @@ func (c *Cluster) Topology() *topology.Topology { return c.topology }
 
 // place returns where a process stands in the topology.
 func (c *Cluster) place(process int) int {
-	if process < len(c.Replicas) {
-		return c.topology.Replicas[process%len(c.topology.Replicas)]
+	t, process := c.topology, c.machine(process)
+	if i, ok := c.gateway(process); ok {
+		return t.Gateways[i%len(t.Gateways)]
 	}
-	return c.topology.Clients[(process-len(c.Replicas))%len(c.topology.Clients)]
+	if process < len(c.Replicas) {
+		return t.Replicas[process%len(t.Replicas)]
+	}
+	places := t.Clients
+	if len(c.Gateways) > 0 {
+		places = t.Devices
+	}
+	return places[(process-len(c.Replicas))%len(places)]
+}
+
+// processOf returns the number of the process whose first node this is, or -1.
+func (c *Cluster) processOf(first protocols.NodeID) int {
+	if first >= 0 && int(first) < len(c.Replicas) {
+		return int(first)
+	}
+	if i := slices.IndexFunc(c.users(), func(g Grant) bool { return g.First == int64(first) }); i >= 0 {
+		return len(c.Replicas) + i
+	}
+	return -1
+}
+
+// Link returns the access link of the process whose first node this is; without a topology it has no limit and no price.
+func (c *Cluster) Link(first protocols.NodeID) *topology.Link {
+	p := c.processOf(first)
+	if c.topology == nil || p < 0 {
+		return new(topology.Link)
+	}
+	return &c.topology.Places[c.place(p)].Link
 }
 
 // Shape returns the shape of the links of a node's process: those of the topology, with the faults of the
@@ -229,16 +284,12 @@ func (c *Cluster) place(process int) int {
 func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error) {
 	s := nettcp.Shape{Paths: make(map[protocols.NodeID]nettcp.Path)}
 	total := len(c.Replicas) + len(c.users())
-	own := -1
-	for p := range total {
-		if c.first(p) == self {
-			own = p
-		}
-	}
+	own := c.processOf(self)
 	if own < 0 {
 		return s, fmt.Errorf("node %d is the first of no process of the cluster", self)
 	}
-	paths := make([]nettcp.Path, total)
+	paths := make([]nettcp.Path, total) // by machine
+	home := c.machine(own)
 	if t := c.topology; t != nil {
 		here := c.place(own)
 		s.Up, s.Down = t.Places[here].Link.Up, t.Places[here].Link.Down
@@ -260,7 +311,7 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 		if err != nil {
 			return s, err
 		}
-		if from != own {
+		if from != home {
 			continue
 		}
 		x := &paths[to]
@@ -275,11 +326,10 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 		return s, err
 	}
 	for p := range total {
-		if p == own {
-			continue
+		if there := c.machine(p); there != home {
+			paths[there].Cut = side[there] != side[home] && side[there] >= 0 && side[home] >= 0
+			s.Paths[c.first(p)] = paths[there]
 		}
-		paths[p].Cut = side[p] != side[own] && side[p] >= 0 && side[own] >= 0
-		s.Paths[c.first(p)] = paths[p]
 	}
 	return s, nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // chain is the chain id of ledgers that follow from a scenario.
@@ -92,7 +93,7 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 	if err != nil {
 		return nil, err
 	}
-	x.Table = app.Table(x.Entry, false)
+	x.Table = app.Table(x.Entry, s.Gateways != nil)
 	if c.founding != nil {
 		return x, x.founded(c, s)
 	}
@@ -116,15 +117,16 @@ func (x *System) Config(self protocols.NodeID, s *scenario.Scenario) *protocols.
 // Stopping is how long a node may take to stop.
 const Stopping = 10 * time.Second
 
-// Serve runs a replica, or a process of a gossip, until ctx is done. Its file sets the level of the logger.
+// Serve runs a replica, a gateway or a process of a gossip, until ctx is done. Its file sets the level of the logger.
 // ready, if not nil, is called when it is up. Serve closes everything that it opened, also after an error, so
 // that it can be called again; an error with the code exit.Usage would occur again.
 func Serve(ctx context.Context, path string, catalog *scenario.Catalog, logger *slog.Logger, level *slog.LevelVar, ready func()) error {
-	return serve(ctx, path, catalog, logger, level, ready, nil)
+	return serve(ctx, path, "", catalog, logger, level, ready, nil)
 }
 
-// serve is Serve with a channel whose values make the process look at its certificates at once.
-func serve(ctx context.Context, path string, catalog *scenario.Catalog, logger *slog.Logger, level *slog.LevelVar, ready func(), look <-chan os.Signal) error {
+// serve is Serve with the value of the flag Adversaries, and a channel whose values make the process look at its
+// certificates at once.
+func serve(ctx context.Context, path, lies string, catalog *scenario.Catalog, logger *slog.Logger, level *slog.LevelVar, ready func(), look <-chan os.Signal) error {
 	n, err := LoadNode(path)
 	if err != nil {
 		return wrong(err)
@@ -137,6 +139,19 @@ func serve(ctx context.Context, path string, catalog *scenario.Catalog, logger *
 	c, err := LoadCluster(n.file(n.Cluster), catalog)
 	if err != nil {
 		return wrong(err)
+	}
+	if lies != "" || len(c.Gateways) > 0 {
+		if !lab {
+			return wrong(errNoLab)
+		}
+		if lies != "" {
+			if n.adversaries, err = c.readAdversaries(lies, catalog, logger); err != nil {
+				return wrong(err)
+			}
+		}
+		if i := n.Node - int64(gateway.First); i >= 0 && i < int64(len(c.Gateways)) {
+			return serveGateway(ctx, n, c, logger, ready, look)
+		}
 	}
 	if n.Gossip {
 		return serveMember(ctx, n, c, logger, ready, look)
@@ -233,7 +248,13 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	if err != nil {
 		return wrong(err)
 	}
-	if err := h.AddReplica(nettcp.ReplicaSpec{New: func() []protocols.Node { return x.Entry.NewReplica(x.Config(id, s)) }}); err != nil {
+	lies, err := n.liars(x)
+	if err != nil {
+		return wrong(err)
+	}
+	if err := h.AddReplica(nettcp.ReplicaSpec{
+		New: func() []protocols.Node { return x.Entry.NewReplica(x.Config(id, s)) }, Adversary: lies.Of(id, x.Config(id, s)),
+	}); err != nil {
 		return wrong(err)
 	}
 	beside, err := x.agentsOf(id, identity.Seed)
@@ -241,7 +262,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 		return wrong(err)
 	}
 	for _, a := range beside {
-		if err := h.AddAgent(nettcp.AgentSpec{ID: a.ID, New: a.New}); err != nil {
+		if err := h.AddAgent(nettcp.AgentSpec{ID: a.ID, New: a.New, Adversary: lies.Of(a.ID, x.Config(id, s))}); err != nil {
 			return wrong(err)
 		}
 	}

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/liars"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 // Loopback is the topology of results whose nodes talk over the loopback interface of one
@@ -29,6 +31,25 @@ func Shape(s *scenario.Scenario) ([]byte, error) {
 		return nil, nil
 	}
 	return topology.Source(s.Topology)
+}
+
+// maxApart bounds the gateways, and the hosts of clients that are apart: each of the latter is connected to each
+// gateway and replica.
+const maxApart = 64
+
+// Apart reports whether each host of the clients of a scenario has an identity, connections and a link of its own on real
+// processes. Otherwise all of them share these, which costs less, and changes nothing where links are not shaped and
+// nobody lies.
+func Apart(s *scenario.Scenario) bool {
+	hosts, shaped := len(s.Spread()), s.TopologyFile != nil || !slices.Contains(unshaped, s.Topology)
+	return s.Mode == scenario.Local && hosts <= maxApart && (needApart(s) || shaped && hosts > 1)
+}
+
+// needApart reports whether there are gateways or Byzantine clients.
+func needApart(s *scenario.Scenario) bool {
+	return s.Gateways != nil || slices.ContainsFunc(s.Adversaries, func(a scenario.Adversary) bool {
+		return slices.ContainsFunc(a.Nodes, func(n scenario.Node) bool { _, is := n.Client(); return is })
+	})
 }
 
 // localFaults are the kinds of fault that can strike real processes.
@@ -70,10 +91,10 @@ func checkMode(s *scenario.Scenario, fail func(path, format string, args ...any)
 		return fail("hosts", "in mode local all processes share this machine; leave hosts out, or write mode: sim")
 	case s.Cores > 0:
 		return fail("cores", "in mode local replicas have the cores of this machine; leave cores out, or write mode: sim")
-	case s.Gateways != nil:
-		return fail("gateways", "gateways exist in mode: sim only; leave them out")
-	case len(s.Adversaries) > 0:
-		return fail("adversaries", "real processes are correct; Byzantine nodes exist in mode: sim only")
+	case s.Gateways != nil && s.Gateways.Count > maxApart:
+		return fail("gateways.count", "in mode local each gateway is a process, and there are at most %d, not %d; write fewer, or mode: sim", maxApart, s.Gateways.Count)
+	case needApart(s) && !Apart(s):
+		return fail("client_hosts", "behind gateways and beside Byzantine clients each host of clients has connections of its own, and a Byzantine client is a host; mode local has at most %d, not %d: write fewer, or mode: sim", maxApart, len(s.Spread()))
 	case s.Trace.Record != "none":
 		return fail("trace.record", "real processes record no trace; leave it out, or write mode: sim")
 	case s.Trace.Requests:
@@ -81,12 +102,32 @@ func checkMode(s *scenario.Scenario, fail func(path, format string, args ...any)
 	case len(s.Points) > 0:
 		return fail("points", "points are switched on by edgebft check only")
 	}
+	if err := checkAdversaries(s, fail); err != nil {
+		return err
+	}
 	if err := checkPartitions(s, fail); err != nil {
 		return err
 	}
 	for i := range s.Faults {
 		if err := checkLocalFault(s, &s.Faults[i], fmt.Sprintf("faults[%d]", i), fail); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkAdversaries refuses the attacks that real processes cannot run.
+func checkAdversaries(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
+	roles, err := liars.For(s, s.Entry(), nil).Roles(s, s.GatewaysBeside)
+	if err != nil {
+		return fail("adversaries", "%v", err)
+	}
+	for _, r := range roles {
+		switch {
+		case r.Attack.Copies > 1:
+			return fail("adversaries", "%s runs several endpoints with one identity, and a real replica talks to one process of each identity only; choose another attack (equivocate is the nearest), or write mode: sim", r.Attack.Name)
+		case r.Node.IsReplica() && s.Entry().Hosts&protocols.Native != 0:
+			return fail("adversaries", "replicas of %s talk over streams of their own, which no adversary sees; choose another protocol, or leave adversaries out", s.Protocol)
 		}
 	}
 	return nil
@@ -101,6 +142,10 @@ func checkMachines(s *scenario.Scenario, fail func(path, format string, args ...
 		return fail("hosts", "in mode cluster each replica has a machine of its own; leave hosts out, or write mode: sim")
 	case s.Cores > 0:
 		return fail("cores", "in mode cluster replicas have the cores of their machines; leave cores out, or write mode: sim")
+	case s.Gateways != nil:
+		return fail("gateways", "gateways run on this machine only; leave them out, or write mode: local")
+	case len(s.Adversaries) > 0:
+		return fail("adversaries", "a daemon refuses to be Byzantine in a cluster that spans machines; leave adversaries out, or write mode: local")
 	case s.Gossip != nil:
 		return fail("gossip", "the members of a gossip run on this machine only; leave gossip out, or write mode: local")
 	}
@@ -130,7 +175,7 @@ func checkLocalFault(s *scenario.Scenario, f *scenario.Fault, path string, fail 
 	}
 	for _, n := range f.Nodes {
 		if _, is := n.Client(); is {
-			return fail(path+".nodes", "all clients of mode %s are one process, which measures; faults strike replicas, not %s", s.Mode, n)
+			return fail(path+".nodes", "all clients of mode %s are one process, which measures; faults strike replicas and gateways, not %s", s.Mode, n)
 		}
 	}
 	return nil
@@ -152,8 +197,11 @@ func checkNetworkFault(s *scenario.Scenario, f *scenario.Fault, path string, fai
 			if _, is := n.Client(); is {
 				named++
 			}
+			if i, is := n.Gateway(); is && s.Gateways.Beside() {
+				return fail(path, "in mode local gateway %s has the links of its replica; name replica %d, or write gateways.place: own", n, i%s.N)
+			}
 		}
-		if named > 0 && named < s.Clients {
+		if named > 0 && named < s.Clients && !Apart(s) {
 			return fail(path, "the clients of mode local are one process; name all %d of them, or none", s.Clients)
 		}
 	}

@@ -4,6 +4,7 @@ package run
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,8 +19,14 @@ func TestModesRefuseWhatTheyCannotDo(t *testing.T) {
 		{"mode: local, transport: tcp, loss: 1%", "loses no packets by itself"},
 		{"mode: local, hosts: [0, 0, 1, 1]", "share this machine"},
 		{"mode: local, cores: 2", "the cores of this machine"},
-		{"mode: local, adversaries: [{nodes: [0], attack: silent}]", "real processes are correct"},
-		{"mode: local, gateways: {}", "gateways exist in mode: sim only"},
+		{"mode: local, adversaries: [{nodes: [0], attack: silent}, {nodes: [c0, g0], attack: replay}], gateways: {}", ""},
+		{"mode: local, adversaries: [{nodes: [0], attack: twins}]", "one process of each identity"},
+		{"mode: local, protocol: raft, beyond_f: true, adversaries: [{nodes: [0], attack: silent}]", "streams of their own"},
+		{"mode: local, gateways: {count: 65}", "each gateway is a process"},
+		{"mode: local, gateways: {}, clients: 65, client_hosts: 65", "at most 64, not 65"},
+		{"mode: local, gateways: {place: replicas}, faults: [{kind: isolate, at: 1s, nodes: [g1]}]", "name replica 1"},
+		{"mode: local, topology: ec2, client_hosts: 16, faults: [{kind: clog, at: 1s, for: 1s, from: [c0]}]", ""},
+		{"mode: cluster, gateways: {}", "this machine only"},
 		{"mode: local, trace: {record: full}", "record no trace"},
 		{"mode: local, trace: {requests: true}", "in mode: sim only"},
 		{"mode: local, faults: [{kind: slow-disk, at: 1s, nodes: [0], fsync: 5ms}]", "can do crash, pause, partition, isolate, slow-link, clog to real processes, not slow-disk"},
@@ -38,7 +45,7 @@ func TestModesRefuseWhatTheyCannotDo(t *testing.T) {
 		{"mode: cluster, hosts: [0, 0, 1, 1]", "a machine of its own"},
 		{"mode: cluster, gossip: {nodes: 12, updates: 5, expiry: 5}", "this machine only"},
 		{"mode: cluster, faults: [{kind: isolate, at: 1s, for: 1s, nodes: [0]}]", "crash and pause, not isolate"},
-		{"mode: cluster, adversaries: [{nodes: [0], attack: silent}]", "real processes are correct"},
+		{"mode: cluster, adversaries: [{nodes: [0], attack: silent}]", "refuses to be Byzantine"},
 		{"mode: cluster, faults: [{kind: crash, at: 1s, for: 1s, nodes: [primary], disk: wipe}, {kind: pause, at: 1s, for: 1s, nodes: [1]}]", ""},
 		{"mode: sim, fsync: never", "fsync is a policy of real processes"},
 		{"mode: local", ""},
@@ -48,7 +55,10 @@ func TestModesRefuseWhatTheyCannotDo(t *testing.T) {
 		{"mode: local, faults: [{kind: crash, at: 1s, for: 1s, nodes: [primary], disk: wipe}, {kind: pause, at: 1s, for: 1s, nodes: [1]}]", ""},
 	} {
 		t.Run(tc.text, func(t *testing.T) {
-			s, err := scenario.Parse("test.yaml", []byte("{protocol: pbft, "+tc.text+"}"))
+			if !strings.Contains(tc.text, "protocol") {
+				tc.text += ", protocol: pbft"
+			}
+			s, err := scenario.Parse("test.yaml", []byte("{"+tc.text+"}"))
 			if err == nil {
 				err = s.Resolve(Catalog())
 			}

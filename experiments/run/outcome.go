@@ -202,9 +202,7 @@ func (x *run) counters() map[string]uint64 {
 		})
 	}
 	if g := x.load.Gateways; g != nil {
-		st := g.Stats()
-		all["gateway_requests"], all["gateway_transactions"] = st.Requests, st.Transactions
-		all["gateway_silent"], all["gateway_checks"], all["gateway_lies"] = st.Silent, st.Checks, st.Liars
+		g.Stats().Report(all)
 	}
 	return all
 }

@@ -4,6 +4,7 @@ package scenario
 
 import (
 	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
@@ -38,6 +39,16 @@ func (g *Gateways) Options() gateway.Options {
 
 // Beside reports whether gateways are on the machines of replicas.
 func (g *Gateways) Beside() bool { return g != nil && g.Place == "replicas" }
+
+// GatewaysBeside returns the gateways on the machine of a replica.
+func (s *Scenario) GatewaysBeside(replica protocols.NodeID) (ids []protocols.NodeID) {
+	if s.Gateways.Beside() && replica.IsReplica() {
+		for i := int(replica); i < s.Gateways.Count; i += s.N {
+			ids = append(ids, gateway.First+protocols.NodeID(i))
+		}
+	}
+	return ids
+}
 
 // checkGateways refuses gateways where they are not modelled.
 func (s *Scenario) checkGateways(c *Catalog) error {

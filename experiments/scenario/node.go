@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // Node names a node of the run in a fault or an adversary: a replica by its
@@ -58,6 +60,24 @@ func (n Node) Members() (first, end int, ok bool) {
 	first, ok1 := Node(from).after("m")
 	last, err := strict.ParseInt(to)
 	return first, int(last) + 1, ok && ok1 && err == nil && first >= 0 && last >= 0 && last <= 1<<30
+}
+
+// IDs returns the ids of what a node names: several for members, and none for the primary.
+func (n Node) IDs() (ids []protocols.NodeID) {
+	if i, ok := n.Replica(); ok {
+		return append(ids, protocols.NodeID(i))
+	}
+	if i, ok := n.Client(); ok {
+		return append(ids, protocols.FirstClient+protocols.NodeID(i))
+	}
+	if i, ok := n.Gateway(); ok {
+		return append(ids, gateway.First+protocols.NodeID(i))
+	}
+	first, end, ok := n.Members()
+	for i := first; ok && i < end; i++ {
+		ids = append(ids, FirstMember+protocols.NodeID(i))
+	}
+	return ids
 }
 
 // Members names the members of the gossip from one to before another.

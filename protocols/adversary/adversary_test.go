@@ -59,6 +59,18 @@ func TestWindow(t *testing.T) {
 	}
 }
 
+// Where processes start before the run, the window counts from the start of the run.
+func TestWindowOfALateRun(t *testing.T) {
+	b := start(t, "silent", 0, map[string]int64{"until": int64(time.Second)})
+	begins := b.h.now.Add(2 * time.Second)
+	b.cfg.Elapsed = func() time.Duration { return b.h.now.Sub(begins) }
+	for _, want := range []int{1, 1, 0, 1} {
+		b.in.env.Send(3, newVote(1))
+		require.Len(t, b.take(), want)
+		b.advance(time.Second)
+	}
+}
+
 func TestSilentTo(t *testing.T) {
 	m := newVote(1)
 	for _, c := range []struct {

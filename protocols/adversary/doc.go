@@ -17,7 +17,8 @@
 //   - Messages to oneself, posts between lanes, logs and events are left alone.
 //   - Colluding nodes (peers) are never lied to.
 //   - Options after and until bound the time of activity, counted from the start
-//     of the node's present life; outside it the node is honest.
+//     of the node's present life, or from that of the run if this is later
+//     (protocols.Config.Age); outside it the node is honest.
 //   - Victims are replicas: count of them from first on, wrapping around; -1
 //     begins after the adversary itself.
 //   - Whatever an attack remembers is bounded; the doc of each says by what.

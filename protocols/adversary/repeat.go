@@ -138,7 +138,7 @@ func (a *flood) timeout(l *lane, _ uint64) {
 			l.resend(r)
 		}
 	}
-	if a.limit > 0 && (l.until == 0 || l.root.Now().Sub(l.begin) < l.until) {
+	if a.limit > 0 && (l.until == 0 || l.age() < l.until) {
 		l.setTimer(a.every, 0)
 	}
 }

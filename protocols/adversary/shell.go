@@ -12,6 +12,9 @@ import (
 // timerLabel scopes the timers and randomness of an adversary.
 const timerLabel = "adversary"
 
+// early is by how much a timer of an adversary is put off while the run has not begun.
+const early = 10 * time.Millisecond
+
 // attacker is one behaviour in one life of one lane. Its methods are called
 // inside handlers only. Embed honest for what a behaviour leaves alone.
 type attacker interface {
@@ -106,9 +109,12 @@ func (l *lane) chance(permille int) bool {
 	return permille >= 1000 || permille > 0 && l.rand().IntN(1000) < permille
 }
 
+// age is the time that the options after and until refer to.
+func (l *lane) age() time.Duration { return l.cfg.Age(l.root.Now().Sub(l.begin)) }
+
 // active reports whether the node misbehaves now.
 func (l *lane) active() bool {
-	age := l.root.Now().Sub(l.begin)
+	age := l.age()
 	return age >= l.after && (l.until == 0 || age < l.until)
 }
 
@@ -213,6 +219,10 @@ func (n *node) Receive(e *protocols.Envelope, m protocols.Message, v protocols.V
 // Timeout implements protocols.Node.
 func (n *node) Timeout(t protocols.Timer) {
 	if own := n.lane.own; own != nil && t.Path == own.Path() {
+		if n.lane.age() < 0 {
+			n.lane.setTimer(early, t.Arg)
+			return
+		}
 		n.lane.act.timeout(n.lane, t.Arg)
 		return
 	}

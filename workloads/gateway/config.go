@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//lint:allow determinism real processes ask for keys from several goroutines; the map is a cache of pure results
+
 package gateway
 
 import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -82,7 +85,7 @@ type Config struct {
 	Signed bool
 
 	gateways protocols.Group
-	keys     map[[2]uint32][32]byte // public keys by kind and number
+	keys     *sync.Map // public keys by kind and number
 	stats    *Stats
 }
 
@@ -95,7 +98,20 @@ type Stats struct {
 	Silent, Checks, Liars uint64
 }
 
-// New completes a configuration. All nodes of a run use one, from one goroutine.
+// Add adds other counters.
+func (s *Stats) Add(o Stats) {
+	s.Requests, s.Bytes, s.Transactions = s.Requests+o.Requests, s.Bytes+o.Bytes, s.Transactions+o.Transactions
+	s.Silent, s.Checks, s.Liars = s.Silent+o.Silent, s.Checks+o.Checks, s.Liars+o.Liars
+}
+
+// Report enters them among the counters of a result.
+func (s Stats) Report(all map[string]uint64) {
+	all["gateway_requests"], all["gateway_transactions"] = s.Requests, s.Transactions
+	all["gateway_silent"], all["gateway_checks"], all["gateway_lies"] = s.Silent, s.Checks, s.Liars
+}
+
+// New completes a configuration. The devices and gateways that share one run on one goroutine, and so does whoever
+// calls Stats; ledgers may run on any.
 func New(c Config) (*Config, error) {
 	if err := c.Check(); err != nil {
 		return nil, err
@@ -103,11 +119,18 @@ func New(c Config) (*Config, error) {
 	if c.Count == 0 || c.Devices < 1 || c.Scheme == nil {
 		return nil, fmt.Errorf("gateway: %d gateways for %d devices; both must be there, and a scheme of signatures", c.Count, c.Devices)
 	}
-	c.stats, c.keys = new(Stats), make(map[[2]uint32][32]byte)
+	c.stats, c.keys = new(Stats), new(sync.Map)
 	for i := range c.Count {
 		c.gateways = append(c.gateways, First+protocols.NodeID(i))
 	}
 	return &c, nil
+}
+
+// Fork returns the same configuration with counters of its own, for the nodes of another goroutine.
+func (c *Config) Fork() *Config {
+	x := *c
+	x.stats = new(Stats)
+	return &x
 }
 
 // Stats returns the counters so far.
@@ -116,7 +139,7 @@ func (c *Config) Stats() Stats { return *c.stats }
 // Gateways returns their ids.
 func (c *Config) Gateways() protocols.Group { return c.gateways }
 
-// seed returns the seed of the key that a device or gateway signs entries with. It is public: simulations play
+// seed returns the seed of the key that a device or gateway signs entries with. It is public: experiments play
 // all of them.
 func (c *Config) seed(k kind, who uint32) [32]byte {
 	b := append([]byte(magic), byte(k))
@@ -126,12 +149,12 @@ func (c *Config) seed(k kind, who uint32) [32]byte {
 
 // key returns the public key.
 func (c *Config) key(k kind, who uint32) [32]byte {
-	at := [2]uint32{uint32(k), who}
-	key, ok := c.keys[at]
-	if !ok {
-		key = c.Scheme.Public(c.seed(k, who))
-		c.keys[at] = key
+	at := uint64(k)<<32 | uint64(who)
+	if key, ok := c.keys.Load(at); ok {
+		return key.([32]byte)
 	}
+	key := c.Scheme.Public(c.seed(k, who))
+	c.keys.Store(at, key)
 	return key
 }
 

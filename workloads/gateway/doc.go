@@ -32,5 +32,5 @@
 //   - The ledger knows the last [Kept] anchors of each gateway.
 //   - Applying a request is charged like one operation of its size; signatures and hashes are
 //     charged one by one.
-//   - All keys follow from the chain's number: this package is for the simulator.
+//   - All keys follow from the chain's number: this package is for experiments, simulated or on real processes.
 package gateway

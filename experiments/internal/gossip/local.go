@@ -25,7 +25,13 @@ func NewLocal(s *scenario.Scenario) (*Local, error) {
 	if err != nil {
 		return nil, err
 	}
-	lies := func(id protocols.NodeID) bool { return memberOf(id) >= 0 && memberOf(id) < s.Gossip.Riders() }
+	var named protocols.Group
+	for i := range s.Adversaries {
+		named = append(named, assembly.NodeIDs(s.Adversaries[i].Nodes)...)
+	}
+	lies := func(id protocols.NodeID) bool {
+		return memberOf(id) >= 0 && (memberOf(id) < s.Gossip.Riders() || named.Index(id) >= 0)
+	}
 	g := NewMeter(s, &assembly.Gossip{Config: c, Members: make([]protocols.Node, s.Gossip.Nodes)}, lies)
 	counters := func() Counters {
 		return Counters{wire: make([]int64, s.Gossip.Nodes), published: make([]int64, s.Gossip.Nodes)}

@@ -58,7 +58,7 @@ func Messages() *protocols.MessageTable {
 // Node is a member, the source or the registrar. Only its lane may call the methods.
 type Node struct {
 	protocols.Node
-	// Adversary of a free rider; nil for the others.
+	// Adversary of a free rider, or of a member that is Byzantine otherwise; nil for the others.
 	Adversary protocols.Adversary
 
 	config    *Config

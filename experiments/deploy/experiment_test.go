@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
+)
+
+// Attacks and gateways show in the results of real processes, and correct nodes pass.
+func TestRunWithLiarsAndGateways(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
+	}
+	program := daemon(t)
+	for _, x := range []struct {
+		name      string
+		set       []string
+		unchecked []string
+		check     func(t *testing.T, out *result.Outcome)
+	}{
+		{"silent primary", []string{"adversaries=[{nodes: [0], attack: silent}]", "options.view_change_timeout=200ms", "options.client_timeout=100ms", "window.measure=1s"}, nil, func(t *testing.T, out *result.Outcome) {
+			require.Positive(t, out.Result.ViewChanges)
+			last := out.Timeline[len(out.Timeline)-4]
+			require.Equal(t, []int64{0, 0}, []int64{int64(last.Replica), last.MessagesOut})
+		}},
+		// It executes positions again, for which a correct replica would fail.
+		{"a liar is not judged", []string{"protocol=xpaxos", "adversaries=[{nodes: [1], attack: forget, options: {period: 100ms}}]", "options.delta=100ms"}, nil, func(t *testing.T, out *result.Outcome) {
+			require.Positive(t, out.Result.ViewChanges)
+		}},
+		// One is never answered; the requests of the other are executed, and no correct client asked for them.
+		{"clients", []string{"workload={app: market, keys: 64}", "adversaries=[{nodes: [c0], attack: silent}, {nodes: [c5], attack: stale}]"}, []string{"linearizable"}, nil},
+		{"transparent", []string{"gateways={count: 2, delay: 2ms}", "topology=lan-1ms"}, nil, func(t *testing.T, out *result.Outcome) {
+			r := out.Result
+			require.Greater(t, r.Counters["gateway_transactions"], r.Counters["gateway_requests"])
+			require.EqualValues(t, r.Counters["gateway_requests"], r.Real.Positions)
+			require.Positive(t, *r.Cost.ClientBytesPerReq)
+		}},
+		{"anchored, and one lies", []string{
+			"workload={app: micro}", "gateways={count: 3, mode: anchored, delay: 2ms, check: 100%}", "adversaries=[{nodes: [g1], attack: wrong-replies}]",
+		}, []string{"linearizable"}, func(t *testing.T, out *result.Outcome) {
+			require.Positive(t, out.Result.Counters["gateway_lies"])
+		}},
+		{"a gateway dies with its replica", []string{
+			"gateways={count: 2, place: replicas, delay: 2ms, patience: 100ms}", "faults=[{kind: crash, at: 0s, for: 300ms, nodes: [1]}]",
+		}, []string{"integrity", "validity"}, func(t *testing.T, out *result.Outcome) {
+			require.Positive(t, out.Result.Counters["gateway_silent"])
+			require.Contains(t, out.Result.Labels, "counters of gateways that were killed lack up to a second before that")
+		}},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			s := resolved(t, append([]string{"window.measure=500ms", "fsync=never", "workload.timeout=30s"}, x.set...)...)
+			out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: program, Logger: quiet()})
+			require.NoError(t, err)
+			nothingLeft(t, dir)
+			safety := &out.Result.Safety
+			require.Empty(t, safety.Violations)
+			for name, v := range map[string]result.Verdict{
+				"agreement": safety.Agreement, "integrity": safety.Integrity, "validity": safety.Validity, "linearizable": safety.Linearizable, "liveness": safety.Liveness,
+			} {
+				if slices.Contains(x.unchecked, name) {
+					require.Contains(t, safety.Unchecked, name)
+				} else {
+					require.Equal(t, result.Pass, v, "%s: %v", name, out.Result.Labels)
+				}
+			}
+			if x.check != nil {
+				x.check(t, out)
+			}
+		})
+	}
+}
+
+// onceCluster makes the files of the cluster of one run.
+func onceCluster(t *testing.T, host string, set ...string) *Cluster {
+	dir, s := t.TempDir(), resolved(t, set...)
+	require.NoError(t, Init(dir, InitOptions{once: true, Scenario: s, Host: host, Port: 7000, Fsync: "never", Log: "warn", Now: time.Now()}))
+	c, err := Open(dir, run.Catalog())
+	require.NoError(t, err)
+	require.NoError(t, c.cast(s))
+	return c
+}
+
+// A gateway beside a replica is at its place and on its side of a partition, and each host of devices has a place of its own.
+func TestLinksOfGateways(t *testing.T) {
+	c := onceCluster(t, "127.0.0.1", "topology=t2-metro", "client_hosts=2", "gateways={count: 2, place: replicas}")
+	cut := &node.Network{Groups: [][]scenario.Node{{"1"}}}
+	own, err := c.Shape(cut, gateway.First+1)
+	require.NoError(t, err)
+	replica, err := c.Shape(cut, 1)
+	require.NoError(t, err)
+	require.Equal(t, replica, own)
+	require.NotContains(t, own.Paths, protocols.NodeID(1), "there is no network between the two")
+	require.True(t, own.Paths[0].Cut && own.Paths[gateway.First].Cut)
+	require.False(t, own.Paths[protocols.FirstClient].Cut)
+	require.NotEqual(t, c.Link(protocols.FirstClient), c.Link(protocols.FirstClient+4), "4G and LTE-M")
+}
+
+// No file makes a daemon Byzantine, and the flag does so in an experiment on one machine only. None of these gets as far as to listen.
+func TestDaemonsDoNotLieByAccident(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: builds the daemon twice; run without -short")
+	}
+	refuses := func(program string, c *Cluster, want string, args ...string) {
+		t.Helper()
+		cmd := exec.Command(program, append([]string{"--config", filepath.Join(c.Path(ReplicaName(0)), node.NodeFile)}, args...)...)
+		out, _ := cmd.CombinedOutput() // its input is at its end, so that one that does not refuse ends, too
+		require.Contains(t, string(out), want)
+		require.Equal(t, node.NoRestart, cmd.ProcessState.ExitCode())
+	}
+	const silent = "adversaries=[{nodes: [0], attack: silent}]"
+	program, c := daemon(t), onceCluster(t, "127.0.0.1", silent)
+	file := c.Path(node.AdversariesFile)
+	text, err := os.ReadFile(c.Path(node.ScenarioFile))
+	require.NoError(t, err)
+	require.NotContains(t, string(text), "adversaries")
+	correct, err := c.lying(ReplicaName(1))
+	require.NoError(t, err)
+	require.Empty(t, correct)
+	refuses(program, c, "for processes that an experiment starts", node.Adversaries, file)
+	refuses(program, onceCluster(t, "0.0.0.0", silent), "no loopback address", node.Adversaries, file, node.WithParent)
+
+	small := daemon(t, "-tags", "nobaselines")
+	refuses(small, c, "built for edge nodes", node.Adversaries, file, node.WithParent)
+	refuses(small, onceCluster(t, "127.0.0.1", "gateways={}"), "built for edge nodes", node.WithParent)
+}
+
+func TestClustersThatStayHaveNoLiarsAndNoGateways(t *testing.T) {
+	for _, set := range []string{"gateways={}", "adversaries=[{nodes: [0], attack: silent}]"} {
+		err := Init(t.TempDir(), InitOptions{Scenario: resolved(t, set), Host: "127.0.0.1", Fsync: "never", Log: "warn", Now: time.Now()})
+		require.ErrorContains(t, err, "neither gateways nor adversaries")
+		_, _, err = newCluster(t, "never").Load(context.Background(), run.Catalog(), LoadOptions{Set: []string{set}})
+		require.ErrorContains(t, err, "neither gateways nor adversaries")
+	}
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
+)
+
+// GatewayName names the directory of the process of a gateway.
+func GatewayName(i int) string { return "gateway-" + strconv.Itoa(i) }
+
+// relay follows the process of a gateway.
+type relay struct {
+	follower
+	killed  atomic.Bool   // by a fault, at some time
+	said    node.Gateway  // in its present life
+	earlier gateway.Stats // of the others, as far as they were read
+}
+
+// relays are those of all gateways, in order.
+type relays []*relay
+
+// relays prepares to follow the gateways.
+func (c *Cluster) relays() (all relays, err error) {
+	for i := range c.Gateways {
+		r := &relay{follower: follower{id: i, lies: c.liars.Lies(gateway.First + protocols.NodeID(i))}}
+		if r.node, err = node.LoadNode(filepath.Join(c.Path(GatewayName(i)), node.NodeFile)); err != nil {
+			return nil, err
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// count asks all gateways, and returns their counters and what they have sent to the ledger. The counts of one that
+// does not answer stay what they were.
+func (all relays) count(ctx context.Context) (each []node.Counters, sum gateway.Stats) {
+	var asking sync.WaitGroup
+	for _, r := range all {
+		asking.Go(func() {
+			var now node.Gateway
+			if r.up = !r.deaf.Load() && r.get(ctx, "/gateway", &now); !r.up {
+				return
+			}
+			if r.take(&now.Counters) {
+				r.earlier.Add(r.said.Stats)
+			}
+			r.said = now
+		})
+	}
+	asking.Wait()
+	for _, r := range all {
+		each = append(each, r.total())
+		sum.Add(r.earlier)
+		sum.Add(r.said.Stats)
+	}
+	return each, sum
+}
+
+// forgot reports whether a correct gateway has been killed, and took the record of its requests along.
+func (all relays) forgot() bool {
+	return slices.ContainsFunc(all, func(r *relay) bool { return !r.lies && r.killed.Load() })
+}
+
+// requests adds up what the correct gateways have asked of the ledger. whole is false if a part is missing.
+func (all relays) requests() (t tally, whole bool) {
+	for _, r := range all {
+		if r.lies {
+			continue
+		}
+		if !r.up || r.killed.Load() {
+			return t, false
+		}
+		t.invoked, t.accepted, t.sum = t.invoked+r.said.Invoked, t.accepted+r.said.Accepted, t.sum+r.said.Sum
+	}
+	return t, true
+}
+
+// upGateways starts the gateways and waits until each reaches all replicas.
+func (c *Cluster) upGateways(ctx context.Context, daemon string) error {
+	all, err := c.relays()
+	if err != nil {
+		return err
+	}
+	for i := range all {
+		if _, err := c.start(GatewayName(i), daemon); err != nil {
+			return fmt.Errorf("%s: %w", GatewayName(i), err)
+		}
+	}
+	for i, r := range all {
+		if err := c.alive(ctx, GatewayName(i)); err != nil {
+			return err
+		}
+		for !r.get(ctx, "/gateway", &r.said) || r.said.Connected < len(c.Replicas) {
+			select {
+			case <-ctx.Done():
+				return fmt.Errorf("%s is connected to %d of %d replicas: %w", GatewayName(i), r.said.Connected, len(c.Replicas), ctx.Err())
+			case <-time.After(20 * time.Millisecond):
+			}
+		}
+	}
+	return nil
+}
+
+// strikeGateways begins or ends a fault for the gateways that it names, and for those on the machines of the
+// replicas that it struck.
+func (c *Cluster) strikeGateways(x stroke, replicas []int, all relays, daemon string) error {
+	for i, r := range all {
+		g := c.Resolved().Gateways
+		if !slices.Contains(x.fault.Nodes, scenario.Node("g"+strconv.Itoa(i))) && !(g.Beside() && slices.Contains(replicas, i%c.Resolved().N)) {
+			continue
+		}
+		p, err := c.named(GatewayName(i))
+		if err != nil {
+			return err
+		}
+		if r.deaf.Store(x.kind() == Pause); p.pid == 0 && x.kind() != Start { // another fault has killed it
+			continue
+		}
+		if x.kind() == Kill {
+			r.killed.Store(true)
+		}
+		if err := c.fault(x.kind(), GatewayName(i), daemon); err != nil {
+			return fmt.Errorf("gateway %d: %w", i, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
+)
+
+// host runs a range of clients in the process of the load, with an identity, connections and a link of its own.
+type host struct {
+	*nettcp.Host
+	first   protocols.NodeID
+	count   int
+	node    *node.Node
+	control *node.Control
+	// begun is when the load began, by the time of this host.
+	begun protocols.Time
+	// gateways tell for each whether it is connected.
+	gateways []func() bool
+}
+
+// hosts are those of a load: one, unless its clients are apart (run.Apart).
+type hosts []*host
+
+// openHosts makes the hosts of the clients. Certificates are kept up to date until ctx is done.
+func (d *drive) openHosts(ctx context.Context) error {
+	logger := d.options.Logger
+	if logger == nil {
+		logger = slog.New(slog.DiscardHandler)
+	}
+	for i, g := range d.c.Clients {
+		h := &host{first: protocols.NodeID(g.First), count: g.Count}
+		if i > 0 && (!d.c.apart || h.first == d.requests.collector && d.x.Load.Collector == nil) {
+			break
+		}
+		dir := d.c.Path(ClientsName(i))
+		var err error
+		if h.node, err = node.LoadNode(filepath.Join(dir, node.NodeFile)); err != nil {
+			return exit.Wrap(exit.Usage, err)
+		}
+		identity, err := h.node.Identity()
+		if err != nil {
+			return exit.Wrap(exit.Usage, err)
+		}
+		cfg := nettcp.Config{Directory: d.x.Directory, Identity: identity, Table: d.x.Table, Logger: d.options.Logger}
+		if !d.liars.Lies(h.first) {
+			cfg.Observer = d.requests.observe
+		}
+		d.c.Judge(&cfg, h.node)
+		if h.Host, err = nettcp.New(cfg); err != nil {
+			return err
+		}
+		if h.control, err = node.OpenControl(d.c.Cluster, h.Host, h.first, dir, logger); errors.Is(err, node.ErrRunning) {
+			return fmt.Errorf("another load of this cluster is under way: %w", err)
+		} else if err != nil {
+			return exit.Wrap(exit.Usage, err)
+		}
+		d.hosts = append(d.hosts, h)
+		go node.KeepCertificates(ctx, d.c.Cluster, h.node, h.Host, logger, nil)
+	}
+	return nil
+}
+
+// of returns the host of a client; the first one answers for those that none has.
+func (all hosts) of(client protocols.NodeID) *host {
+	return all[max(slices.IndexFunc(all, func(h *host) bool { return client >= h.first && int(client-h.first) < h.count }), 0)]
+}
+
+// start starts all, and has each connect to so many gateways.
+func (all hosts) start(gateways int) error {
+	for _, h := range all {
+		if err := h.Start(); err != nil {
+			return err
+		}
+		for i := range gateways {
+			connected, err := h.Reach(gateway.First + protocols.NodeID(i))
+			if err != nil {
+				return err
+			}
+			h.gateways = append(h.gateways, connected)
+		}
+	}
+	return nil
+}
+
+// connected returns to how many replicas each host has connections at least, and whether all reach all gateways.
+func (all hosts) connected() (replicas int, gateways bool) {
+	replicas, gateways = all[0].Connected(), true
+	for _, h := range all {
+		replicas = min(replicas, h.Connected())
+		for _, up := range h.gateways {
+			gateways = gateways && up()
+		}
+	}
+	return replicas, gateways
+}
+
+// count returns the counters of each.
+func (all hosts) count() []node.Counters {
+	list := make([]node.Counters, len(all))
+	for i, h := range all {
+		st := h.Stats()
+		list[i].Count(&st)
+	}
+	return list
+}
+
+// stop stops all; it may be called again.
+func (all hosts) stop() (err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), node.Stopping)
+	defer cancel()
+	for _, h := range all {
+		err = errors.Join(err, h.Stop(ctx))
+	}
+	return err
+}
+
+// close closes their sockets.
+func (all hosts) close() (err error) {
+	for _, h := range all {
+		err = errors.Join(err, h.control.Close())
+	}
+	return err
+}

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
+)
+
+// Gateway is what the process of a gateway has done in its present life, served at /gateway.
+type Gateway struct {
+	Counters Counters      `json:"counters"`
+	Stats    gateway.Stats `json:"stats"`
+	// Connected counts the replicas that it reaches.
+	Connected int `json:"connected"`
+	// Invoked counts its requests, Accepted those with a result, and Sum adds the RequestHash of these.
+	Invoked  uint64 `json:"invoked"`
+	Accepted uint64 `json:"accepted"`
+	Sum      uint64 `json:"sum"`
+}
+
+// relay is the process of a gateway.
+type relay struct {
+	id     protocols.NodeID
+	born   time.Time
+	host   *nettcp.Host
+	config *gateway.Config
+
+	mu   sync.Mutex
+	said Gateway
+}
+
+// observe counts the requests of the protocol's client.
+func (r *relay) observe(_ protocols.Time, id protocols.NodeID, ev *protocols.Event) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch ev.Kind {
+	case protocols.EventInvoked:
+		r.said.Invoked++
+	case protocols.EventAccepted:
+		r.said.Accepted++
+		r.said.Sum += RequestHash(id, ev.Timestamp, ev.Digest)
+	}
+}
+
+func (r *relay) answer(w http.ResponseWriter, _ *http.Request) {
+	said := make(chan Gateway, 1)
+	if !r.host.Do(r.id, func(protocols.LoadEnv) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.said.Stats = r.config.Stats()
+		said <- r.said
+	}) {
+		http.Error(w, "this process stops", http.StatusServiceUnavailable)
+		return
+	}
+	g, st := <-said, r.host.Stats()
+	g.Connected, g.Counters = r.host.Connected(), Counters{Began: r.born.UnixNano(), CPU: CPUTime()}
+	g.Counters.Count(&st)
+	answer(w, g)
+}
+
+// serveGateway runs a gateway until ctx is done.
+func serveGateway(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal) (err error) {
+	identity, err := n.Identity()
+	if err != nil {
+		return wrong(err)
+	}
+	s := c.Resolved()
+	x, err := NewSystem(c, s)
+	if err != nil {
+		return wrong(err)
+	}
+	lies, err := n.liars(x)
+	if err != nil {
+		return wrong(err)
+	}
+	var open closers
+	defer func() { err = errors.Join(err, open.Close()) }()
+	r := &relay{id: protocols.NodeID(n.Node), born: time.Now(), config: x.Load.Gateways}
+	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: logger, Observer: r.observe}
+	c.Judge(&cfg, n)
+	if r.host, err = nettcp.New(cfg); err != nil {
+		return wrong(err)
+	}
+	if err := r.host.AddClients(nettcp.ClientsSpec{
+		First: r.id, Count: 1, Adversary: lies.Of(r.id, x.Config(r.id, s)),
+		New: func(id protocols.NodeID) protocols.Client {
+			return gateway.NewGateway(r.config, id, x.Entry.NewClient(x.Config(id, s)))
+		},
+	}); err != nil {
+		return wrong(err)
+	}
+	control, err := OpenControl(c, r.host, r.id, n.dir, logger)
+	if err != nil {
+		return err
+	}
+	open = append(open, control)
+	if err := r.host.Start(); err != nil {
+		return err
+	}
+	state := &health{host: r.host, born: r.born}
+	state.up.Store(true)
+	if n.Metrics != "" {
+		mux := http.NewServeMux()
+		mux.HandleFunc("GET /healthz", state.answers("ok", state.alive))
+		mux.HandleFunc("GET /gateway", r.answer)
+		site, err := n.open("metrics", n.Metrics, mux, logger)
+		if err != nil {
+			return errors.Join(wrong(err), finish(ctx, r.host))
+		}
+		open = append(open, site)
+	}
+	logger.Info("up", "gateway", r.id-gateway.First, "mode", s.Gateways.Mode)
+	go state.watch(ctx)
+	go KeepCertificates(ctx, c, n, r.host, logger, look)
+	if ready != nil {
+		ready()
+	}
+	<-ctx.Done()
+	return finish(ctx, r.host)
+}
