@@ -2,7 +2,7 @@ suite: blockchain
 doc: "HotStuff, Kauri and Bullshark with up to 400 replicas on links of 25 Mbit/s, and HotStuff, Jolteon and Bullshark in five regions with crashes"
 question: "What do the protocols of blockchains deliver with a hundred replicas on thin links, and what do crashes cost them?"
 mode: sim
-quick_cpu: 200s
+quick_cpu: 220s
 # As Berger, Toumia and Reiser: computing is free, nobody checks a request, a leader stays, and nothing is asked for twice. The published
 # HotStuff and Kauri put names of 32 bytes into blocks: a request of 18 bytes takes as many here. Bodies are 500 bytes.
 # Checkpoints are frequent because a replica remembers how to undo all requests since the last one, and a run holds all replicas.
@@ -28,23 +28,35 @@ matrix:
     "Bullshark, bodies": {workload.request_bytes: 500B, protocol: bullshark, clients: 20000, options.batch_max: 32, options.batches: 1, options.client_timeout: 20s, window.warmup: 6s, window.measure: 12s}
   n: [32, 64, 128]
 runs:
-  # Without delays a throughput is what the leader's uplink allows.
+  # Without delays a throughput is what the leader's uplink allows. The formula counts blocks alone, so packets are large
+  # and all replicas share the replies. A window holds about 50 blocks, or more.
   - name: formula
-    set: {topology: lan-25mbit}
+    set: {topology: lan-25mbit-bare, options.replier: spread}
     matrix:
       variant:
-        "HotStuff, 64": {n: 64, options.turn: 4294967296, window.warmup: 2s, window.measure: 10s}
-        "HotStuff, 128": {n: 128, options.turn: 4294967296, window.warmup: 5s, window.measure: 20s}
-        "HotStuff, 256": {n: 256, options.turn: 4294967296, window.warmup: 12s, window.measure: 50s}
-        "HotStuff, 400": {n: 400, options.turn: 4294967296, window.warmup: 24s, window.measure: 100s}
-        "HotStuff BLS, 64": {n: 64, options.turn: 4294967296, options.votes: bls, window.warmup: 2s, window.measure: 8s}
-        "HotStuff BLS, 128": {n: 128, options.turn: 4294967296, options.votes: bls, window.warmup: 4s, window.measure: 15s}
-        "HotStuff BLS, 256": {n: 256, options.turn: 4294967296, options.votes: bls, window.warmup: 7s, window.measure: 30s}
-        "HotStuff BLS, 400": {n: 400, options.turn: 4294967296, options.votes: bls, window.warmup: 10s, window.measure: 50s}
-        "Kauri, 64": {n: 64, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 8, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 2s, window.measure: 3s}
-        "Kauri, 128": {n: 128, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 12, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 3s, window.measure: 4s}
-        "Kauri, 256": {n: 256, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 16, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 4s, window.measure: 5s}
+        "HotStuff, 64": {n: 64, options.turn: 4294967296, window.warmup: 2s, window.measure: 16s}
+        "HotStuff, 128": {n: 128, options.turn: 4294967296, window.warmup: 5s, window.measure: 40s}
+        "HotStuff, 256": {n: 256, options.turn: 4294967296, window.warmup: 12s, window.measure: 100s}
+        "HotStuff, 400": {n: 400, options.turn: 4294967296, window.warmup: 24s, window.measure: 200s}
+        "HotStuff BLS, 64": {n: 64, options.turn: 4294967296, options.votes: bls, window.warmup: 2s, window.measure: 14s}
+        "HotStuff BLS, 128": {n: 128, options.turn: 4294967296, options.votes: bls, window.warmup: 4s, window.measure: 30s}
+        "HotStuff BLS, 256": {n: 256, options.turn: 4294967296, options.votes: bls, window.warmup: 7s, window.measure: 55s}
+        "HotStuff BLS, 400": {n: 400, options.turn: 4294967296, options.votes: bls, window.warmup: 10s, window.measure: 85s}
+        "Kauri, 64": {n: 64, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 8, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 2s, window.measure: 5s}
+        "Kauri, 128": {n: 128, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 12, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 3s, window.measure: 7s}
+        "Kauri, 256": {n: 256, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 16, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 4s, window.measure: 9s}
         "Kauri, 400": {n: 400, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 20, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 5s, window.measure: 55s}
+  # What the formula leaves out.
+  - name: overhead
+    set: {topology: lan-25mbit-bare, options.replier: spread}
+    matrix:
+      variant:
+        "HotStuff, headers": {n: 64, options.turn: 4294967296, window.warmup: 2s, window.measure: 16s, topology: lan-25mbit}
+        "HotStuff, replies": {n: 64, options.turn: 4294967296, window.warmup: 2s, window.measure: 16s, options.replier: leader}
+        "HotStuff, both": {n: 64, options.turn: 4294967296, window.warmup: 2s, window.measure: 16s, topology: lan-25mbit, options.replier: leader}
+        "Kauri, headers": {n: 64, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 8, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 2s, window.measure: 5s, topology: lan-25mbit}
+        "Kauri, replies": {n: 64, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 8, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 2s, window.measure: 5s, options.replier: leader}
+        "Kauri, both": {n: 64, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 8, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 2s, window.measure: 5s, topology: lan-25mbit, options.replier: leader}
   # The published runs offer 2,800 to 133,000 requests a second. This is 100, so only latencies say something. Which replicas
   # crashed there is not known. Here they would lead one after the other, which costs the least.
   - name: regions
@@ -72,11 +84,13 @@ profiles:
   quick:
     matrix.n: [128]
     runs[0].matrix.variant:
-      "HotStuff, 64": {n: 64, options.turn: 4294967296, window.warmup: 2s, window.measure: 10s}
-      "HotStuff BLS, 64": {n: 64, options.turn: 4294967296, options.votes: bls, window.warmup: 2s, window.measure: 8s}
-      "Kauri, 64": {n: 64, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 8, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 2s, window.measure: 3s}
+      "HotStuff, 64": {n: 64, options.turn: 4294967296, window.warmup: 2s, window.measure: 16s}
+      "HotStuff BLS, 64": {n: 64, options.turn: 4294967296, options.votes: bls, window.warmup: 2s, window.measure: 14s}
+      "Kauri, 64": {n: 64, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 8, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 2s, window.measure: 5s}
+    runs[1].matrix.variant:
+      "Kauri, both": {n: 64, protocol: kauri, clients: 12000, options.votes: bls, options.fanout: 8, options.pipeline: 3, options.batch_max: 1000, options.gather: 10m, window.warmup: 2s, window.measure: 5s, topology: lan-25mbit, options.replier: leader}
     published[0].values: {"HotStuff, 64": 1272/s, "HotStuff BLS, 64": 1532/s, "Kauri, 64": 12150/s}
-    published[1].values: {"HotStuff, 64": 1178/s, "HotStuff BLS, 64": 1413/s, "Kauri, 64": 9833/s}
+    published[1].values: {"Kauri, both": 9833/s}
 figures:
   - {kind: latency-n, name: throughput, by: variant, where: {run: ""}, y: throughput, y_scale: log, title: "Throughput in 21 regions at 25 Mbit/s, with names and with bodies in blocks"}
   - {kind: latency-n, name: regions, by: variant, where: {run: regions}, y: latency_mean, y_scale: log, title: "Latency in five regions at a light load"}
@@ -88,16 +102,15 @@ published:
     where: {run: formula}
     by: variant
     tolerance: 5%
-    reason: "the formula has no headers of packets and no replies: see the next lines"
     values: {"HotStuff, 64": 1272/s, "HotStuff, 128": 535/s, "HotStuff, 256": 205/s, "HotStuff, 400": 104/s, "HotStuff BLS, 64": 1532/s, "HotStuff BLS, 128": 760/s, "HotStuff BLS, 256": 379/s, "HotStuff BLS, 400": 242/s, "Kauri, 64": 12150/s, "Kauri, 128": 8100/s, "Kauri, 256": 6075/s, "Kauri, 400": 4860/s}
-  - id: formula
-    text: the same with headers and replies
+  - id: overhead
+    text: the same for 64 replicas, with the headers of Ethernet and with a leader that sends all replies
     source: "calculated: 1448/1538 of the uplink, and 42 B more for each request"
     metric: throughput
-    where: {run: formula}
+    where: {run: overhead}
     by: variant
     tolerance: 5%
-    values: {"HotStuff, 64": 1178/s, "HotStuff, 128": 500/s, "HotStuff, 256": 192/s, "HotStuff, 400": 98/s, "HotStuff BLS, 64": 1413/s, "HotStuff BLS, 128": 708/s, "HotStuff BLS, 256": 355/s, "HotStuff BLS, 400": 227/s, "Kauri, 64": 9833/s, "Kauri, 128": 6877/s, "Kauri, 256": 5288/s, "Kauri, 400": 4295/s}
+    values: {"HotStuff, headers": 1198/s, "HotStuff, replies": 1251/s, "HotStuff, both": 1178/s, "Kauri, headers": 11439/s, "Kauri, replies": 10445/s, "Kauri, both": 9833/s}
   - id: berger
     text: throughput of 128 replicas at 25 Mbit/s
     source: Berger, Toumia, Reiser (2024)
