@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//lint:allow determinism the pool holds room for bytes that are written before they are read
+
 package slots
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -158,11 +161,17 @@ func KnownDigest(h protocols.Hasher, batch []protocols.Request) protocols.Digest
 	return batchDigest(h, batch, (*protocols.Request).Known)
 }
 
+// spare is room for the digests of a batch; decoders bound their number.
+var spare = sync.Pool{New: func() any { return new([]byte) }}
+
 func batchDigest(h protocols.Hasher, batch []protocols.Request, of func(*protocols.Request, protocols.Hasher) protocols.Digest) protocols.Digest {
 	if len(batch) == 0 {
 		return protocols.Digest{}
 	}
-	all := make([]byte, 0, len(batch)*protocols.DigestSize)
+	room := spare.Get().(*[]byte)
+	defer spare.Put(room)
+	*room = slices.Grow((*room)[:0], len(batch)*protocols.DigestSize)
+	all := *room
 	for i := range batch {
 		d := of(&batch[i], h)
 		all = append(all, d[:]...)
