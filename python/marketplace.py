@@ -19,12 +19,14 @@ from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-SIZES = {"u8": "B", "u16": "H", "u32": "I", "u64": "Q", "i32": "i", "i64": "q", "id": "16s", "h32": "32s", "pk": "32s", "sig": "64s"}
+SIZES = {"u8": "B", "u16": "H", "u32": "I", "u64": "Q", "i16": "h", "i32": "i", "i64": "q", "id": "16s", "h32": "32s", "pk": "32s", "sig": "64s"}
 TYPES = {  # code and fields; copy what else you need from docs/marketplace.md
     "AccountOpen": "01 pk u8 u16 u32", "Transfer": "02 u64 u64 bytes", "DeviceRegister": "11 pk id h32 i32 i32 u32 u16,u32",
     "DeviceCheckIn": "12 id u8 u64 u64 u64", "DeviceCheckOut": "13 id", "DeviceDescribe": "19 id h32 i32 i32 u32 u16,u32",
     "ReadingAppend": "21 id u64 u64 i64 u16", "AuctionOpen": "30 id u8 u8 u64 u64 u64 u64 u64 u32", "BidCommit": "32 id h32 u64",
     "BidReveal": "33 id u64 h32", "KeyDeliver": "37 id bytes h32", "TopicPut": "3a id h32 u8 u64 u64 u16", "AccessBuy": "3b id u32 u64 bytes",
+    "SessionReserve": "61 id u8 u32 u64 u64", "SessionStop": "63 id u64 u64 h32", "EnergyOrder": "71 u32 u64 u8 u32 u32",
+    "EpcisAnchor": "22 u8 u8 u16 u16 h32 h32 u16 id u64 u64 i16", "ShipmentEscrow": "23 id u64 u64 u64 i16 u16", "CoverPay": "81 id u32",
 }
 SENDER, NEW_KEY, OWNER, DEVICE, COUNTERPARTY, ADMINISTRATOR = range(6)  # as what somebody signs
 

@@ -30,6 +30,14 @@ func (t Type) Roles() []Role {
 	return slices.Clone(r.roles)
 }
 
+// Tier returns 2 for a type that the parameter Tier switches on, and 1 for any other.
+func (t Type) Tier() int {
+	if r := rules[t]; r != nil && r.since == tier2Rules {
+		return 2
+	}
+	return 1
+}
+
 // Partner says whether a transaction with this payload may be signed in RoleCounterparty beyond the Roles of its type, and whether it must.
 func Partner(p Payload) (may, must bool) {
 	if q, ok := p.(partnered); ok {

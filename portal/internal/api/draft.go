@@ -132,7 +132,19 @@ func (s *server) gathering(op []byte, end time.Time) (gathering, error) {
 	if err != nil {
 		return gathering{}, err
 	}
-	return gathering{s.describe(x, p), end.UTC().Format(time.RFC3339)}, nil
+	t := s.describe(x, p)
+	t.Missing = s.awaited(x, p)
+	return gathering{t, end.UTC().Format(time.RFC3339)}, nil
+}
+
+// awaited are those whose signatures a draft waits for. A stop is valid without the driver's, but then it needs no draft.
+func (s *server) awaited(x *market.Tx, p market.Payload) []signer {
+	list, partner := s.missing(x, p), signer{market.RoleCounterparty, s.partner(x, p)}
+	signed := slices.ContainsFunc(x.Signatures, func(g market.Signature) bool { return g.Role == partner.Role })
+	if partner.Account != 0 && !signed && !slices.Contains(list, partner) {
+		list = append(list, partner)
+	}
+	return list
 }
 
 func noDraft(id market.Hash) error {
@@ -247,6 +259,9 @@ func (s *server) sign(id market.Hash, who string, body []byte) (*answer[gatherin
 		return nil, err
 	}
 	may := slices.Contains(x.Type.Roles(), g.Role) && (g.Role != market.RoleSender || g.Signer == x.Sender)
+	if g.Role == market.RoleCounterparty && !may { // a stranger's good signature would push out the partner's
+		may = g.Signer != 0 && g.Signer == s.partner(x, p)
+	}
 	if g.Role == market.RoleAdmin {
 		s.ledger.View(func(v *ledger.View) {
 			a, _ := v.Account(g.Signer)
@@ -254,7 +269,7 @@ func (s *server) sign(id market.Hash, who string, body []byte) (*answer[gatherin
 		})
 	}
 	if !may {
-		return nil, &problem{Status: http.StatusForbidden, Txid: &id, Detail: fmt.Sprintf("%s does not sign this; missing are %s", who, names(s.missing(x, p)))}
+		return nil, &problem{Status: http.StatusForbidden, Txid: &id, Detail: fmt.Sprintf("%s does not sign this; missing are %s", who, names(s.awaited(x, p)))}
 	}
 	if !s.ledger.Signed(x, p, &g) {
 		return nil, &problem{

@@ -81,6 +81,9 @@ func (s *server) missing(x *market.Tx, p market.Payload) []signer {
 			list = append(list, signer{role, account})
 		}
 	}
+	if _, must := market.Partner(p); must && !has(market.RoleCounterparty, 0) {
+		list = append(list, signer{market.RoleCounterparty, s.partner(x, p)})
+	}
 	if x.Type == market.TypeParamSet {
 		quorum := 0
 		s.ledger.View(func(v *ledger.View) { quorum = v.AdminQuorum() })
@@ -133,7 +136,8 @@ func (s *server) addEncodings() {
 		t := s.describe(x, p)
 		if len(t.Missing) == 0 {
 			c := s.ledger.Try(in.RawBody)
-			t.Now = &forecast{c, title(c), remedies[c]}
+			t.Now = &forecast{Code: c, Title: title(c)}
+			s.ledger.View(func(v *ledger.View) { _, t.Now.Remedy = explain(v, x.Type, c) })
 		}
 		return &answer[transaction]{t}, nil
 	})

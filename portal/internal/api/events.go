@@ -22,7 +22,7 @@ import (
 )
 
 // eventTypes are all types of events.
-var eventTypes = []string{
+var eventTypes = slices.Concat([]string{
 	ledger.AccountOpened, ledger.Transferred, ledger.DeviceRegistered, ledger.DeviceDescribed, ledger.DeviceCheckedIn,
 	ledger.DeviceCheckedOut, ledger.DeviceSold, ledger.DeviceRevoked, ledger.ReadingAppended, ledger.AuctionOpened,
 	ledger.AuctionRevealing, ledger.PaymentDue, ledger.AuctionAwarded, ledger.KeyDelivered, ledger.KeyWithheld, ledger.AuctionCancelled,
@@ -30,7 +30,7 @@ var eventTypes = []string{
 	ledger.BidForfeited, ledger.TopicOffered, ledger.AccessBought, ledger.AccessGranted, ledger.AccessEnded,
 	ledger.ServicePosted, ledger.ServiceEnded, ledger.ProviderSelected, ledger.OfferMade, ledger.OfferWithdrawn,
 	ledger.VerdictGiven, ledger.ChannelOpened, ledger.ChannelSettling, ledger.ChannelClosed,
-}
+}, ledger.ChargingEvents, ledger.EnergyEvents, ledger.ParcelEvents, ledger.CoverEvents, ledger.FirmwareEvents)
 
 // happening is an event as people get it. What does not belong to its type is left out.
 type happening struct {
@@ -39,16 +39,31 @@ type happening struct {
 	Time         uint64         `doc:"In ms of the ledger's time."`
 	Account      uint64         `json:"account,omitempty" doc:"Whose turn or advantage it is: sender, owner, bidder, buyer or provider."`
 	Counterparty uint64         `json:"counterparty,omitempty"`
+	Third        uint64         `json:"third,omitempty" doc:"The buyer who waits for a parcel, or the consignee of a shipment."`
 	Device       market.ID      `json:"device,omitempty"`
-	Object       market.ID      `json:"object,omitempty" doc:"The auction, topic, service or channel."`
+	Object       market.ID      `json:"object,omitempty" doc:"The auction, topic, service, channel, session, slot, parcel, cover or model."`
 	Amount       uint64         `json:"amount,omitempty"`
 	Until        uint64         `json:"until,omitempty" doc:"A deadline or end, in ms of the ledger's time."`
 	Epoch        uint32         `json:"epoch,omitempty"`
 	Verdict      market.Verdict `json:"verdict,omitempty"`
+	Market       *uint32        `json:"market,omitempty" doc:"With slot what the object of an event of energy stands for."`
+	Slot         *uint64        `json:"slot,omitempty"`
+	Side         market.Side    `json:"side,omitempty"`
+	Wh           int64          `json:"wh,omitempty"`
+	Temp         int32          `json:"temp,omitempty" doc:"In tenths of °C."`
+	Number       uint64         `json:"number,omitempty" doc:"The connector, revision, event of a parcel, count of excursions, reading, version or feature."`
 }
 
 func happeningOf(e *ledger.Event) happening {
-	return happening{e.Type, e.Applied, e.Time, e.Account, e.Counterparty, e.Device, e.Object, e.Amount, e.Until, e.Epoch, e.Verdict}
+	x := happening{
+		e.Type, e.Applied, e.Time, e.Account, e.Counterparty, e.Third, e.Device, e.Object, e.Amount, e.Until, e.Epoch, e.Verdict,
+		nil, nil, e.Side, e.Wh, e.Temp, e.Number,
+	}
+	if slices.Contains(ledger.EnergyEvents, e.Type) {
+		place, slot := market.SlotOf(e.Object)
+		x.Market, x.Slot = &place, &slot
+	}
+	return x
 }
 
 // resync tells a client that events are gone which it did not see.
@@ -57,16 +72,18 @@ const resync = "resync"
 // interest is what a client wants to hear of.
 type interest struct {
 	Account number   `query:"account" doc:"Events that concern an account, on either side."`
-	Device  object   `query:"device"`
-	Object  object   `query:"object" doc:"An auction, topic, service or channel."`
+	Device  object   `query:"device" doc:"Events of a device, and firmware that is announced for its model."`
+	Object  object   `query:"object" doc:"An auction, topic, service, channel, session, parcel, cover or model; or a slot: market u32, slot u64 and four zero bytes."`
 	Type    []string `query:"type" doc:"One or more types, separated by commas."`
 	After   string   `query:"after" doc:"Id of an event, or the applied of an answer: the stream begins behind it. Without it, with what happens from now on."`
 	Last    string   `header:"Last-Event-ID" doc:"What browsers send to go on; it counts before after."`
+
+	model *market.ID // of the device, if the ledger had it when the stream began
 }
 
 func (in *interest) wants(e *ledger.Event) bool {
-	return (!in.Account.Given || e.Account == in.Account.Value || e.Counterparty == in.Account.Value) &&
-		(in.Device == object{} || e.Device == market.ID(in.Device)) &&
+	return (!in.Account.Given || e.Concerns(in.Account.Value)) &&
+		(in.Device == object{} || e.Device == market.ID(in.Device) || e.Type == ledger.FirmwareAnnounced && in.model != nil && e.Object == *in.model) &&
 		(in.Object == object{} || e.Object == market.ID(in.Object)) &&
 		(len(in.Type) == 0 || slices.Contains(in.Type, e.Type))
 }
@@ -110,6 +127,11 @@ func (s *server) addEvents() {
 		if err != nil {
 			return nil, err
 		}
+		s.ledger.View(func(v *ledger.View) {
+			if d, ok := v.Device(market.ID(in.Device)); ok {
+				in.model = &d.Model
+			}
+		})
 		who := address(ctx)
 		if err := s.openStream(who); err != nil {
 			return nil, err

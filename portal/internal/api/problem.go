@@ -123,12 +123,14 @@ func status(c market.Code) int {
 	switch c {
 	case market.ErrEncoding, market.ErrVersion, market.ErrChain, market.ErrFee, market.ErrOverflow, market.ErrLimit:
 		return http.StatusBadRequest
-	case market.ErrSignature, market.ErrUnknownSigner, market.ErrRole, market.ErrCoSignature, market.ErrNotOwner, market.ErrOEMMismatch:
+	case market.ErrSignature, market.ErrUnknownSigner, market.ErrRole, market.ErrCoSignature, market.ErrNotOwner, market.ErrOEMMismatch,
+		market.ErrCustody:
 		return http.StatusForbidden
 	case market.ErrUnknownRecipient, market.ErrModel, market.ErrDeviceUnknown:
 		return http.StatusNotFound
 	case market.ErrNonceReplay, market.ErrNonceGap, market.ErrStaleLink, market.ErrBusy, market.ErrAuctionLive, market.ErrPhase,
-		market.ErrAlreadyAwarded, market.ErrChannelState:
+		market.ErrAlreadyAwarded, market.ErrChannelState, market.ErrEVSEBusy, market.ErrTariffChanged, market.ErrSessionState, market.ErrSlotExists,
+		market.ErrGate, market.ErrCleared, market.ErrDuplicateEvent, market.ErrCoverState:
 		return http.StatusConflict
 	case market.ErrExpired:
 		return http.StatusGone

@@ -57,7 +57,7 @@ func (s *server) addAccounts() {
 		s.ledger.View(func(v *ledger.View) { x = list(v, v.Owned[in.Account.Value], in.Objects, deviceIn(v)) })
 		return x, nil
 	})
-	get(s, "incomeOfAccount", "/v1/accounts/{account}/income", "What an account earned with data, services and channels, by day", func(in *struct {
+	get(s, "incomeOfAccount", "/v1/accounts/{account}/income", "What an account earned, by day and source", func(in *struct {
 		Account number `path:"account"`
 	},
 	) (x incomes, err error) {

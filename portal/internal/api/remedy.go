@@ -4,9 +4,10 @@ package api
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// remedies say for each code with which a transaction can be refused what happened, and what to do now.
+// remedies say for each code with which a transaction can be refused what happened, and what to do now. They hold for any type of
+// transaction; explain knows better where it has the type.
 var remedies = map[market.Code]string{
-	market.ErrEncoding:         "The bytes are no transaction that the marketplace knows: build them anew as docs/marketplace.md describes, or let POST /v1/encode do it.",
+	market.ErrEncoding:         "The bytes are no transaction that the marketplace knows: build them anew as docs/marketplace.md describes, or let POST /v1/encode do it. Those of tier 2 also get this code while tier is 1 in GET /v1/params.",
 	market.ErrVersion:          "Only version 1 of the envelope is in use: set it to 1 and sign again.",
 	market.ErrChain:            "The transaction is for another marketplace: take the chain from GET /v1/status and sign again.",
 	market.ErrSignature:        "A signature does not fit its key: sign BFTMKT/tx/v1, envelope and payload with the key that belongs to the signer, after the last change to them.",
@@ -16,12 +17,12 @@ var remedies = map[market.Code]string{
 	market.ErrExpired:          "The transaction was valid until a time that is over: set validUntil to a minute from the ledger's time, which GET /v1/status shows, and sign again.",
 	market.ErrFee:              "The fee is below the least one (minimum_fee in GET /v1/params) or above the sender's balance: change it and sign again.",
 	market.ErrFunds:            "The account that pays has too little money: lower the amount, or have money sent to it first.",
-	market.ErrRole:             "The sender's account lacks the role for this: send it from an account that has it, or ask a registrar for one.",
+	market.ErrRole:             "The sender's account lacks the role for this, or is not the device, station or operator that may say it: send it from the account that is, or ask a registrar for one with the role.",
 	market.ErrCoSignature:      "A signature is missing, or there is one too many: GET /v1/drafts shows who must sign, once the transaction is stored there.",
 	market.ErrOverflow:         "The end of the access would lie beyond all time: buy fewer units.",
-	market.ErrLimit:            "A number is out of its bounds, or the account has too many open auctions, bids, channels, services and offers: check the values against GET /v1/params, or wait until some of them have ended.",
+	market.ErrLimit:            "A number is out of its bounds, or the account has too many open auctions, bids, channels, services, offers, sessions, orders, slots, escrows and covers: check the values against GET /v1/params, or wait until some of them have ended.",
 	market.ErrKeyInUse:         "The key has an account already: find it with GET /v1/accounts?key=, or make another key.",
-	market.ErrUnknownRecipient: "The account that the money is for does not exist: check its number.",
+	market.ErrUnknownRecipient: "An account that the transaction names does not exist: check its number.",
 	market.ErrNoRekey:          "No registrar is about to give the account this key: GET /v1/accounts shows the one to come under keys.",
 	market.ErrClockQuorum:      "Too few validators vouch for this time: collect more of their clock reports for this tick.",
 	market.ErrClockNotAhead:    "The ledger's time is there already: collect new clock reports for the next tick.",
@@ -33,20 +34,20 @@ var remedies = map[market.Code]string{
 	market.ErrDeviceUnknown: "There is no such device: check its id, or register it first.",
 	market.ErrNotOwner:      "The device belongs to another account: GET /v1/devices shows its owner, who alone may do this.",
 	market.ErrOEMMismatch:   "The model belongs to another maker: only that one registers devices of it.",
-	market.ErrNotCheckedIn:  "The owner does not sell this device's data at present: ask for it to be checked in, or choose another device.",
+	market.ErrNotCheckedIn:  "The owner does not sell this device's data at present, or the station is out of service: ask for it to be checked in, or choose another device.",
 	market.ErrStaleLink:     "The device changed hands meanwhile: take head of the device's record as prevLink, if it is still yours, and sign again.",
 	market.ErrRevoked:       "The device was withdrawn for good: choose another one.",
 	market.ErrBusy:          "An auction on the device is under way: wait until it has ended.",
 	market.ErrDeviceExists:  "The device is registered already: its record shows by whom, and who owns it.",
 	market.ErrSlotReplay:    "This slot, or a later one, is anchored already, or it is not the epoch that runs: go on with the next slot.",
 	market.ErrSequence:      "A reading is missing or was there before: send the one that follows readSeq of the device's record.",
-	market.ErrTimestamp:     "The reading is not newer than the last one, or comes from the future: set the device's clock, and send readings in order.",
+	market.ErrTimestamp:     "The reading is not newer than the last one, or comes from the future: set the device's clock, and send readings in order. A reservation must end within reserve_ms (GET /v1/params).",
 
 	market.ErrAuctionLive:    "There is an auction on this device already: bid in that one, which the device's record names, or wait for its end.",
 	market.ErrPhase:          "The auction is not in the phase for this, or there is none: GET /v1/auctions shows phase and deadlines. Of a new auction, bidding must end after the ledger's time and before revealing does.",
 	market.ErrReserve:        "The amount is below what the device or the auction asks for at least, or above what the request allows: raise it.",
 	market.ErrCommitment:     "Amount and salt are not those of the sealed bid: reveal exactly what was committed to.",
-	market.ErrEscrow:         "The amount is not covered by what was locked, or not the one that is due: lock at least the reserve, or exactly the bond, and pay exactly the own bid.",
+	market.ErrEscrow:         "The amount is not covered by what was locked, or not the one that is due: lock at least the reserve, or exactly the bond, and pay exactly the own bid. A reservation locks at least what the tariff asks for without energy and time.",
 	market.ErrDuplicateBid:   "The account has a sealed bid in this auction already, and it cannot be changed.",
 	market.ErrNotWinner:      "It is another bidder's turn to pay: wait for the event paymentDue for this account.",
 	market.ErrAlreadyAwarded: "The auction is awarded already: nothing is left to pay.",
@@ -93,11 +94,11 @@ var remedies = map[market.Code]string{
 
 	market.ErrChannelParams: "The payee does not exist or is the payer, or the period to settle is too short: s_min_ms in GET /v1/params is the least.",
 	market.ErrChannelState:  "There is no such channel, or it is settling or closed: GET /v1/channels shows its state.",
-	market.ErrWrongParty:    "This is for the other party of the channel to do.",
+	market.ErrWrongParty:    "This is for the other party of the channel or the cover to do.",
 	market.ErrPromise:       "The promise is not signed by the payer, or exceeds the deposit: redeem the last good one.",
 	market.ErrTooEarly:      "The payee still has time to claim: try again after the time in until.",
 
 	market.ErrTopicKind:    "There is no such topic, or its kind is not the one for this: only live topics are sold.",
-	market.ErrUnits:        "The topic is sold in larger pieces: buy at least minUnits.",
+	market.ErrUnits:        "The topic is sold in larger pieces: buy at least minUnits. Of a cover, pay at least one minute.",
 	market.ErrMaximumTotal: "The price is above maxTotal: read the topic's price again, and allow as much if it is worth it.",
 }

@@ -161,10 +161,10 @@ func (s *server) tell(r *ledger.Receipt) (*sent, error) {
 	}
 	used := !r.Code.Refused()
 	p := &problem{
-		Type: problemType(r.Code), Title: title(r.Code), Status: status(r.Code), Detail: remedies[r.Code],
-		Code: r.Code, Txid: &r.ID, Applied: r.Applied, NonceUsed: &used,
+		Type: problemType(r.Code), Title: title(r.Code), Code: r.Code, Txid: &r.ID, Applied: r.Applied, NonceUsed: &used,
 	}
 	s.ledger.View(func(v *ledger.View) {
+		p.Status, p.Detail = explain(v, r.Type, r.Code)
 		a, ok := v.Account(r.Sender)
 		if ok {
 			p.NextNonce = a.Nonce + 1

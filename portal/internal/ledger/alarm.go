@@ -10,11 +10,12 @@ import (
 )
 
 // alarm stands for something that happens when ledger time reaches a point, without any row being changed: an auction
-// goes over to revealing, or, with a consumer, an access ends.
+// goes over to revealing, with a consumer an access ends, or the paid minutes of a cover do.
 type alarm struct {
 	at       uint64
 	object   market.ID
 	consumer uint64
+	cover    bool
 }
 
 // alarms is a heap with the next one on top. There is one for each auction and each purchase that lies ahead.
@@ -44,6 +45,12 @@ func (q *alarms) until(now uint64, f func(alarm)) {
 
 // ring notes what an alarm stands for, unless it does not hold any more.
 func (v *View) ring(a alarm, h *history) {
+	if a.cover {
+		if c, _ := v.Cover(a.object); c.State == market.CoverOpened && c.PaidUntil == a.at {
+			h.add(coverEvent(CoverLapsed, a.object, &c))
+		}
+		return
+	}
 	if a.consumer == 0 {
 		if x, ok := v.Auction(a.object); ok && x.Phase == market.PhaseCommit {
 			h.add(Event{Type: AuctionRevealing, Account: x.Requester, Counterparty: x.Owner, Device: x.Device, Object: a.object, Until: x.RevealUntil})

@@ -3,8 +3,6 @@
 package ledger
 
 import (
-	"slices"
-
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -72,10 +70,10 @@ type Event struct {
 	// Time is the ledger's, in ms.
 	Time uint64
 	// Account is whose turn or advantage it is: the sender, owner, bidder, buyer or provider; Counterparty the
-	// other one.
-	Account, Counterparty uint64
-	Device                market.ID
-	// Object is the auction, topic, service or channel.
+	// other one. Third is the buyer who waits for a parcel, or the consignee of a shipment.
+	Account, Counterparty, Third uint64
+	Device                       market.ID
+	// Object is the auction, topic, service, channel, session, slot, parcel, cover or model.
 	Object market.ID
 	Amount uint64
 	// Until is a deadline or end, in ms of ledger time.
@@ -83,72 +81,16 @@ type Event struct {
 	// Verdict on an epoch of a service.
 	Epoch   uint32
 	Verdict market.Verdict
+	// Side and Wh are those of energy, Temp is in tenths of °C, and Number is a connector, a version, a feature or a count.
+	Side   market.Side
+	Temp   int32
+	Wh     int64
+	Number uint64
 }
 
-// eventsKept is how many events are kept at least; there are never more than twice as many.
-const eventsKept = 10_000
-
-// feed keeps all events behind its floor, in order.
-type feed struct {
-	list  []Event
-	floor Place
-}
-
-func (f *feed) add(e Event) {
-	if len(f.list) >= 2*eventsKept {
-		cut := len(f.list) - eventsKept
-		f.floor = f.list[cut-1].Place
-		f.list = slices.Clone(f.list[cut:])
-	}
-	f.list = append(f.list, e)
-}
-
-// last is the place of the last event.
-func (f *feed) last() Place {
-	if n := len(f.list); n > 0 {
-		return f.list[n-1].Place
-	}
-	return f.floor
-}
-
-// drop forgets the events of transactions above a place in the order.
-func (f *feed) drop(applied uint64) {
-	f.list = slices.DeleteFunc(f.list, func(e Event) bool { return e.Applied > applied })
-}
-
-// Events returns up to limit events behind a place for which want is true, and the place from which to go on. whole is
-// false if events behind the given place are no longer kept: then the caller has to look at everything anew.
-func (l *Ledger) Events(behind Place, limit int, want func(*Event) bool) (events []Event, next Place, whole bool) {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	list := l.events.list
-	i, found := slices.BinarySearchFunc(list, behind, func(e Event, p Place) int { return e.Compare(p) })
-	if found {
-		i++
-	}
-	next, whole = behind, behind.Compare(l.events.floor) >= 0
-	for _, e := range list[i:] {
-		if len(events) == limit {
-			return events, next, whole
-		}
-		next = e.Place
-		if want == nil || want(&e) {
-			events = append(events, e)
-		}
-	}
-	return events, next, whole
-}
-
-// Recent returns the last events for which want is true, the newest first.
-func (l *Ledger) Recent(limit int, want func(*Event) bool) (events []Event) {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	for i := len(l.events.list) - 1; i >= 0 && len(events) < limit; i-- {
-		if e := &l.events.list[i]; want == nil || want(e) {
-			events = append(events, *e)
-		}
-	}
-	return events
+// Concerns reports whether an account has a part in an event.
+func (e *Event) Concerns(account uint64) bool {
+	return e.Account == account || e.Counterparty == account || e.Third == account
 }
 
 // history gathers the events of one transaction. A nil history keeps none: rows are then listed, and did not happen.
@@ -156,17 +98,22 @@ type history struct {
 	applied uint64
 	time    uint64
 	n       int
-	paid    uint64 // for access
+	paid    uint64 // for access or a feature
 	feed    *feed
 	incomes *incomes
 }
 
-func (h *history) add(e Event) {
+// add notes an event, and the fills that follow it.
+func (h *history) add(e Event, fills ...fill) {
 	if h == nil {
 		return
 	}
 	e.Place, e.Time = Place{h.applied, h.n}, h.time
-	h.n++
-	h.incomes.note(&e)
-	h.feed.add(e)
+	x := entry{e, fills}
+	for i := range len(fills) + 1 {
+		x.read(i, &e)
+		h.incomes.note(&e)
+		h.n++
+	}
+	h.feed.add(x)
 }

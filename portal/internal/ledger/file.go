@@ -14,7 +14,10 @@ import (
 )
 
 // fileMagic begins what Save writes: certificate, place of the last event, receipts, incomes and a snapshot of package market, which ends the file.
-const fileMagic = "edgebft/portal/v1\n"
+const fileMagic = "edgebft/portal/v2\n"
+
+// amounts is how many a day of income has in a file, by what the file begins with. The first form knew nothing of tier 2.
+var amounts = map[string]int{"edgebft/portal/v1\n": 4, fileMagic: sources}
 
 // maxCertificate bounds an encoded certificate in bytes.
 const maxCertificate = 1 << 20
@@ -69,7 +72,9 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 	}
 	b := bufio.NewReader(r)
 	var buf [61]byte
-	if _, err := io.ReadFull(b, buf[:len(fileMagic)]); err != nil || string(buf[:len(fileMagic)]) != fileMagic {
+	_, err = io.ReadFull(b, buf[:len(fileMagic)])
+	parts := amounts[string(buf[:len(fileMagic)])]
+	if err != nil || parts == 0 {
 		return nil, fmt.Errorf("this is no saved copy of a marketplace: it does not begin with %q", fileMagic)
 	}
 	number := func() (uint32, error) {
@@ -113,7 +118,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 		l.receipts.add(x)
 	}
 	l.receipts.fresh = nil
-	if err := l.incomes.read(b); err != nil {
+	if err := l.incomes.read(b, parts); err != nil {
 		return nil, fmt.Errorf("saved copy: incomes: %w", err)
 	}
 	s := l.view.State

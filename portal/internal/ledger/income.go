@@ -19,16 +19,35 @@ const (
 )
 
 // Income is what an account earned on one day of ledger time, before the marketplace's fee and without bonuses. What
-// it got back, was given, or got for a device itself is none.
+// it got back, was given, got for a device itself, or got from a cover that paid out is none.
 type Income struct {
 	Day      uint32 // from 0
 	Access   uint64 // time sold on topics
 	Auctions uint64 // access sold at auction, once the key was delivered
 	Services uint64 // epochs that were judged good
 	Channels uint64
+	Charging uint64 // sessions that were closed
+	Energy   uint64 // sold in slots, and credited for a surplus
+	Parcels  uint64 // shipments that were delivered
+	Cover    uint64 // minutes sold
+	Features uint64
 }
 
-const incomeSize = 4 + 4*8 // bytes in a file
+// sources counts the amounts of an Income.
+const sources = 9
+
+// Parts returns the amounts in the order of their fields, which is that of the file.
+func (i *Income) Parts() [sources]*uint64 {
+	return [...]*uint64{&i.Access, &i.Auctions, &i.Services, &i.Channels, &i.Charging, &i.Energy, &i.Parcels, &i.Cover, &i.Features}
+}
+
+// Add adds the amounts of another day.
+func (i *Income) Add(other Income) {
+	sum := i.Parts()
+	for n, part := range other.Parts() {
+		*sum[n] += *part
+	}
+}
 
 // incomes holds the days of each account, ascending.
 type incomes struct {
@@ -64,6 +83,16 @@ func (x *incomes) note(e *Event) {
 		earn(e.Account, func(i *Income) *uint64 { return &i.Services })
 	case e.Type == ChannelClosed:
 		earn(e.Counterparty, func(i *Income) *uint64 { return &i.Channels })
+	case e.Type == SessionClosed:
+		earn(e.Counterparty, func(i *Income) *uint64 { return &i.Charging })
+	case e.Type == OrderFilled && e.Side == market.Sell, e.Type == SurplusCredited:
+		earn(e.Account, func(i *Income) *uint64 { return &i.Energy })
+	case e.Type == ShipmentDelivered:
+		earn(e.Counterparty, func(i *Income) *uint64 { return &i.Parcels })
+	case e.Type == CoverExtended:
+		earn(e.Counterparty, func(i *Income) *uint64 { return &i.Cover })
+	case e.Type == FeatureSet:
+		earn(e.Counterparty, func(i *Income) *uint64 { return &i.Features })
 	}
 }
 
@@ -82,16 +111,17 @@ func (x *incomes) append(b []byte) []byte {
 		b = binary.BigEndian.AppendUint32(b, uint32(len(x.days[account])))
 		for _, i := range x.days[account] {
 			b = binary.BigEndian.AppendUint32(b, i.Day)
-			for _, v := range []uint64{i.Access, i.Auctions, i.Services, i.Channels} {
-				b = binary.BigEndian.AppendUint64(b, v)
+			for _, v := range i.Parts() {
+				b = binary.BigEndian.AppendUint64(b, *v)
 			}
 		}
 	}
 	return b
 }
 
-func (x *incomes) read(r io.Reader) error {
-	var b [incomeSize]byte
+// read takes days that have so many amounts each.
+func (x *incomes) read(r io.Reader, amounts int) error {
+	var b [4 + 8*sources]byte
 	if _, err := io.ReadFull(r, b[:12]); err != nil {
 		return err
 	}
@@ -105,11 +135,14 @@ func (x *incomes) read(r io.Reader) error {
 			return fmt.Errorf("%d days of income; at most %d are kept", n, incomeDays)
 		}
 		for range n {
-			if _, err := io.ReadFull(r, b[:]); err != nil {
+			if _, err := io.ReadFull(r, b[:4+8*amounts]); err != nil {
 				return err
 			}
-			u64 := func(i int) uint64 { return binary.BigEndian.Uint64(b[4+8*i:]) }
-			x.days[account] = append(x.days[account], Income{binary.BigEndian.Uint32(b[:]), u64(0), u64(1), u64(2), u64(3)})
+			day := Income{Day: binary.BigEndian.Uint32(b[:])}
+			for i, part := range day.Parts() { // those that were not read are 0
+				*part = binary.BigEndian.Uint64(b[4+8*i:])
+			}
+			x.days[account] = append(x.days[account], day)
 		}
 	}
 	return nil

@@ -134,6 +134,8 @@ func (l *Ledger) execute(op []byte) {
 			case *market.AccessBuy:
 				t, _ := s.Topic(p.Topic)
 				h.paid = t.UnitPrice * uint64(p.Units)
+			case *market.FeatureUnlock:
+				h.paid = p.Price
 			}
 		}
 	}

@@ -59,12 +59,17 @@ func (e *Event) String() string {
 	}{
 		{"account", e.Account, e.Account != 0},
 		{"with", e.Counterparty, e.Counterparty != 0},
+		{"third", e.Third, e.Third != 0},
 		{"device", fmt.Sprintf("%x", e.Device[:4]), e.Device != market.ID{}},
 		{"object", fmt.Sprintf("%x", e.Object[:4]), e.Object != market.ID{}},
 		{"amount", e.Amount, e.Amount != 0},
 		{"until", e.Until, e.Until != 0},
 		{"epoch", e.Epoch, e.Epoch != 0},
 		{"verdict", e.Verdict, e.Verdict != market.None},
+		{"side", e.Side, e.Side != 0},
+		{"wh", e.Wh, e.Wh != 0},
+		{"temp", e.Temp, e.Temp != 0},
+		{"number", e.Number, e.Number != 0},
 	} {
 		if f.show {
 			fmt.Fprintf(&b, " %s=%v", f.name, f.value)
@@ -219,7 +224,7 @@ func TestAwait(t *testing.T) {
 func TestFeedIsBounded(t *testing.T) {
 	var f feed
 	for i := range uint64(5 * eventsKept) {
-		f.add(Event{Place: Place{Applied: i + 1}})
+		f.add(entry{Event: Event{Place: Place{Applied: i + 1}}})
 	}
 	require.LessOrEqual(t, len(f.list), 2*eventsKept)
 	require.GreaterOrEqual(t, len(f.list), eventsKept)
@@ -236,10 +241,16 @@ func TestFeedIsBounded(t *testing.T) {
 func TestIncome(t *testing.T) {
 	scheme := auth.ModelledApp(1)
 	for name, want := range map[string]map[uint64]Income{
-		"AC2":  {1001: {Auctions: 5500}},
-		"AC5":  {1001: {Access: 1000}},
-		"AC6":  {1002: {Channels: 500}},
-		"AC10": {1002: {Services: 2000}},
+		"AC2":      {1001: {Auctions: 5500}},
+		"AC5":      {1001: {Access: 1000}},
+		"AC6":      {1002: {Channels: 500}},
+		"AC10":     {1002: {Services: 2000}},
+		"AC11":     {1001: {Charging: 3223}},
+		"AC12":     {1002: {Parcels: 8500}, 1004: {Parcels: 10_000}},
+		"charging": {1001: {Charging: 1178}},
+		"energy":   {1005: {Energy: 19}, 1006: {Energy: 24}},
+		"cover":    {1001: {Cover: 60}, 1005: {Cover: 60}},
+		"firmware": {1003: {Features: 300}},
 	} {
 		st, err := stories.Named(scheme, name)
 		require.NoError(t, err)
@@ -259,7 +270,7 @@ func TestIncome(t *testing.T) {
 			require.Zero(t, since)
 			for _, d := range days {
 				sum := got[account]
-				sum.Access, sum.Auctions, sum.Services, sum.Channels = sum.Access+d.Access, sum.Auctions+d.Auctions, sum.Services+d.Services, sum.Channels+d.Channels
+				sum.Add(d)
 				got[account] = sum
 			}
 		}

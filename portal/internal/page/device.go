@@ -50,14 +50,16 @@ type single struct {
 	Maker      person
 	Owners     []hop // the present one first
 	News       []news
+	Software   *software
+	// Station says that it has a tariff, and Insurable that the ledger takes covers.
+	Station, Insurable bool
 }
 
 func (s *server) device(w http.ResponseWriter, r *http.Request) {
-	var id market.ID
-	x, found := single{}, false
-	if b, err := hex.DecodeString(r.PathValue("device")); err == nil && len(b) == len(id) {
-		copy(id[:], b)
-		s.ledger.View(func(v *ledger.View) { found = s.single(v, id, &x) })
+	id, found := idOf(r.PathValue("device"))
+	var x single
+	if found {
+		s.ledger.View(func(v *ledger.View) { found = s.single(v, &scope{Path: r.URL.Path, query: r.URL.Query()}, id, &x) })
 	}
 	if !found {
 		s.missing(w, r, "There is no such device. If it is new, it may still be on its way: try again in a moment.")
@@ -68,12 +70,14 @@ func (s *server) device(w http.ResponseWriter, r *http.Request) {
 	s.show(w, r, http.StatusOK, "device", x.Title, "2s", &x)
 }
 
-func (s *server) single(v *ledger.View, id market.ID, x *single) bool {
+func (s *server) single(v *ledger.View, in *scope, id market.ID, x *single) bool {
 	d, ok := v.Device(id)
 	if !ok {
 		return false
 	}
 	x.device, x.Maker = s.deviceOf(v, id, &d), s.person(d.OEM)
+	x.Software, x.Insurable = softwareOf(v, in, id, &d), v.Tier2On()
+	_, x.Station = v.Tariff(id)
 	owner, _ := v.Account(d.Owner)
 	for _, a := range d.Attrs {
 		x.Attributes = append(x.Attributes, fmt.Sprintf("%s %s", nameOf(s.o.Vocabulary.Attributes, "attribute", int64(a.Key)), grouped(uint64(a.Value))))

@@ -19,7 +19,8 @@ type news struct {
 	Title  string // of the device
 }
 
-// sentences say what an event means: WHO is its account, OTHER the counterparty, SUM the amount, END when something is over.
+// sentences say what an event means: WHO is its account, OTHER the counterparty, SUM the amount, END when something is over,
+// and SLOT or PARCEL its object.
 var sentences = map[string]string{
 	ledger.AccountOpened:    "WHO has an account now",
 	ledger.Transferred:      "WHO paid SUM to OTHER",
@@ -56,6 +57,55 @@ var sentences = map[string]string{
 	ledger.ChannelOpened:    "WHO opened a payment channel to OTHER with SUM",
 	ledger.ChannelSettling:  "the payment channel of WHO to OTHER ends at END",
 	ledger.ChannelClosed:    "WHO paid OTHER SUM by a channel",
+
+	ledger.TariffSet:       "WHO set a tariff of SUM a kWh",
+	ledger.SessionReserved: "WHO reserved connector NUMBER until END, and locked SUM",
+	ledger.SessionStarted:  "WHO began to charge at connector NUMBER",
+	ledger.SessionStopped:  "WHO stopped charging after ENERGY, which cost SUM",
+	ledger.SessionClosed:   "WHO paid SUM to OTHER for ENERGY",
+	ledger.SessionExpired:  "the session of WHO expired; SUM went back",
+
+	ledger.SlotOpened:       "WHO opened SLOT; orders until END",
+	ledger.SlotCleared:      "SLOT was cleared: ENERGY at SUM a kWh",
+	ledger.OrderPlaced:      "WHO wants to SIDE ENERGY at SUM a kWh in SLOT",
+	ledger.OrderFilled:      "WHO TRADED ENERGY for SUM in SLOT",
+	ledger.OrderUnfilled:    "WHO TRADED nothing in SLOT",
+	ledger.MeterReported:    "the meter of WHO reported FLOW in SLOT",
+	ledger.ShortfallCharged: "WHO was ENERGY short in SLOT, and paid SUM",
+	ledger.SurplusCredited:  "WHO had ENERGY over in SLOT, and got SUM",
+
+	ledger.ParcelCommissioned: "WHO packed PARCEL",
+	ledger.ParcelShipped:      "WHO sent PARCEL to OTHER",
+	ledger.ParcelMeasured:     "WHO measured DEGREES in PARCEL",
+	ledger.ParcelReceived:     "WHO received PARCEL from OTHER",
+	ledger.ShipmentLocked:     "WHO locked SUM for PARCEL, which is due by END",
+	ledger.ShipmentOverheated: "PARCEL was warmer than WHO allows",
+	ledger.ShipmentDelivered:  "WHO paid SUM to OTHER for PARCEL",
+	ledger.ShipmentRefunded:   "PARCEL was not received in time; WHO has SUM back",
+
+	ledger.CoverOpened:    "OTHER offers WHO a cover of SUM",
+	ledger.CoverExtended:  "WHO paid SUM to OTHER for cover until END",
+	ledger.CoverLapsed:    "the minutes of cover that WHO has paid are over",
+	ledger.CoverCancelled: "OTHER cancelled the cover of WHO, which holds until END",
+	ledger.CoverPaidOut:   "reading NUMBER met the threshold: the cover of OTHER paid SUM to WHO",
+	ledger.CoverClosed:    "the cover of WHO was closed; OTHER has SUM back",
+
+	ledger.FirmwareAnnounced: "WHO announced firmware NUMBER for a model",
+	ledger.FirmwareInstalled: "says that it runs firmware NUMBER",
+	ledger.FeatureSet:        "feature NUMBER is SWITCHED",
+}
+
+func (s *server) sentence(e *ledger.Event) string {
+	switched := "off"
+	if e.Until > e.Time {
+		switched = "on until " + s.at(e.Until).String()
+	}
+	return strings.NewReplacer(
+		"WHO", s.person(e.Account).Name, "OTHER", s.person(e.Counterparty).Name, "SUM", tokens(e.Amount),
+		"END", s.at(e.Until).String(), "VERDICT", plain.Name(e.Verdict), "NUMBER", grouped(e.Number), "SWITCHED", switched,
+		"ENERGY", signed(e.Wh)+"\u00a0Wh", "FLOW", flow(e.Wh), "SIDE", plain.Name(e.Side), "TRADED", traded(e.Side), "SLOT", slotName(e.Object),
+		"PARCEL", "parcel "+short(e.Object), "DEGREES", celsius(int(e.Temp)),
+	).Replace(sentences[e.Type])
 }
 
 // news returns the last events that somebody wants to see, the newest first. Readings are no news: there would be nothing else.
@@ -66,10 +116,7 @@ func (s *server) news(want func(*ledger.Event) bool) (list []news) {
 	s.ledger.View(func(v *ledger.View) {
 		for i := range events {
 			e := &events[i]
-			n := news{Time: s.at(e.Time), Text: strings.NewReplacer(
-				"WHO", s.person(e.Account).Name, "OTHER", s.person(e.Counterparty).Name, "SUM", tokens(e.Amount),
-				"END", s.at(e.Until).String(), "VERDICT", plain.Name(e.Verdict),
-			).Replace(sentences[e.Type])}
+			n := news{Time: s.at(e.Time), Text: s.sentence(e)}
 			if d, ok := v.Device(e.Device); ok && e.Device != (market.ID{}) {
 				n.Device, n.Title = hex.EncodeToString(e.Device[:]), s.title(&d)
 			}

@@ -28,10 +28,14 @@ type visitor struct {
 
 // earned is the income of a month.
 type earned struct {
-	Month                               string
-	Access, Auctions, Services, Channel string
-	Sum                                 string
+	Month, Sum string
+	Parts      []part
 }
+
+type part struct{ Source, Amount string }
+
+// incomeSources name the parts of a ledger.Income. The first four have a column even where they brought nothing.
+var incomeSources = []string{"Live data", "Auctions", "Services", "Channels", "Charging", "Energy", "Parcels", "Cover", "Features"}
 
 type holding struct {
 	person
@@ -72,7 +76,7 @@ func (s *server) owner(w http.ResponseWriter, r *http.Request) {
 	x.Withheld = s.withheld(account)
 	days, since := s.ledger.Income(account)
 	x.Months, x.Since = s.months(days), s.at(since)
-	x.News = s.news(func(e *ledger.Event) bool { return e.Account == account || e.Counterparty == account })
+	x.News = s.news(func(e *ledger.Event) bool { return e.Concerns(account) })
 	s.show(w, r, http.StatusOK, "owner", x.Owner.Name, "5s", &x)
 }
 
@@ -143,6 +147,7 @@ func (s *server) property(v *ledger.View, account uint64, x *property) bool {
 func (s *server) months(days []ledger.Income) (list []earned) {
 	sum := make(map[string]*ledger.Income)
 	var order []string
+	var all ledger.Income
 	for _, d := range days {
 		month := s.o.Origin().UTC().Add(time.Duration(d.Day) * 24 * time.Hour).Format("January 2006")
 		m := sum[month]
@@ -150,14 +155,18 @@ func (s *server) months(days []ledger.Income) (list []earned) {
 			m = new(ledger.Income)
 			sum[month], order = m, append(order, month)
 		}
-		m.Access += d.Access
-		m.Auctions += d.Auctions
-		m.Services += d.Services
-		m.Channels += d.Channels
+		m.Add(d)
+		all.Add(d)
 	}
 	for _, month := range slices.Backward(order) {
-		m := sum[month]
-		list = append(list, earned{month, grouped(m.Access), grouped(m.Auctions), grouped(m.Services), grouped(m.Channels), tokens(m.Access + m.Auctions + m.Services + m.Channels)})
+		row, together := earned{Month: month}, uint64(0)
+		for i, amount := range sum[month].Parts() {
+			if together += *amount; i < 4 || *all.Parts()[i] > 0 {
+				row.Parts = append(row.Parts, part{incomeSources[i], grouped(*amount)})
+			}
+		}
+		row.Sum = tokens(together)
+		list = append(list, row)
 	}
 	return list
 }

@@ -3,7 +3,8 @@
 // Package page is the portal's door for people: HTML before the copy of the marketplace (package ledger).
 //
 // There is one view for each kind of visitor: who looks for data (search.go), who owns devices (owner.go), who runs the
-// marketplace (operator.go), and a page for each device. They are written here, read without JavaScript, and are kept
+// marketplace (operator.go), a page for each device, and one each for charging, energy, parcels and cover (trade.go).
+// They are written here, read without JavaScript, and are kept
 // up to date by htmx, which asks for the same page again and changes what is new in it.
 //
 // Everything comes from this program: the policy that each page is sent with lets a browser load nothing from elsewhere, and run
@@ -87,8 +88,13 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 		o.Origin = func() time.Time { return time.Unix(0, 0) }
 	}
 	s := &server{o: o, ledger: l, mux: http.NewServeMux(), pages: make(map[string]*template.Template)}
-	for _, name := range []string{"search", "device", "owner", "operator", "wallet", "missing"} {
-		t, err := template.ParseFS(sources, "html/frame.html", "html/"+name+".html")
+	names := []string{"search", "device", "owner", "operator", "wallet", "missing"}
+	for _, f := range families {
+		names = append(names, f.name)
+		s.mux.HandleFunc("GET /"+f.name, s.trade(f))
+	}
+	for _, name := range names {
+		t, err := template.New(name).Funcs(s.inWords()).ParseFS(sources, "html/frame.html", "html/trade.html", "html/"+name+".html")
 		if err != nil {
 			return nil, err
 		}

@@ -70,7 +70,7 @@ func open(t *testing.T) *fair {
 		a := market.GenesisAccount{ID: id, Key: scheme.Public(seedOf(id)), Balance: 12_000}
 		switch id {
 		case 1:
-			a.Roles = market.Admin | market.Registrar
+			a.Roles = market.Admin | market.Registrar | market.MarketOp
 		case maker:
 			a.Roles = market.OEM | market.Gateway
 		}

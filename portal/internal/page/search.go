@@ -226,10 +226,8 @@ func (s *server) search(w http.ResponseWriter, r *http.Request) {
 
 // find returns the devices that fit behind the one whose id is after, and after what to go on if there may be more.
 func (s *server) find(v *ledger.View, f *wish, after string) (list []device, next string) {
-	var from market.ID
 	all := v.Devices
-	if b, err := hex.DecodeString(after); err == nil && len(b) == len(from) {
-		copy(from[:], b)
+	if from, ok := idOf(after); ok {
 		i, found := slices.BinarySearchFunc(all, from, func(a, b market.ID) int { return strings.Compare(string(a[:]), string(b[:])) })
 		if found {
 			i++

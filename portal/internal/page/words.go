@@ -52,6 +52,18 @@ func span(d time.Duration) string {
 	return "less than a second"
 }
 
+// hoursAndMinutes writes a time that is paid for, and so is not rounded to its greatest unit.
+func hoursAndMinutes(ms uint64) string {
+	if ms < 60_000 {
+		return span(milliseconds(ms))
+	}
+	minutes := fmt.Sprintf("%d\u00a0min", ms/60_000%60)
+	if ms < 3_600_000 {
+		return minutes
+	}
+	return fmt.Sprintf("%d\u00a0h %s", ms/3_600_000, minutes)
+}
+
 // per writes what a unit of time is called in a price.
 func per(ms uint64) string {
 	switch ms {
@@ -126,6 +138,33 @@ func degree(v int32, positive, negative string) string {
 		side = negative
 	}
 	return fmt.Sprintf("%.3f°\u00a0%s", math.Abs(float64(v))/1000, side)
+}
+
+func wattHours(wh uint64) string { return grouped(wh) + "\u00a0Wh" }
+
+// flow writes what a meter says.
+func flow(wh int64) string {
+	if wh < 0 {
+		return wattHours(uint64(-wh)) + " drawn"
+	}
+	return wattHours(uint64(wh)) + " fed in"
+}
+
+func traded(side market.Side) string {
+	if side == market.Buy {
+		return "bought"
+	}
+	return "sold"
+}
+
+func slotName(id market.ID) string {
+	place, slot := market.SlotOf(id)
+	return fmt.Sprintf("slot %d of market %d", slot, place)
+}
+
+// celsius writes a temperature that is in tenths of a degree.
+func celsius(tenths int) string {
+	return strings.Replace(fmt.Sprintf("%.1f\u00a0°C", float64(tenths)/10), "-", "−", 1)
 }
 
 // words turns a name of the vocabulary into words: "measures_power".

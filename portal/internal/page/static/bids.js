@@ -3,7 +3,7 @@
 // Auctions: bids on many devices at once, closed until everybody has bid. Amount and salt are saved before a bid is sent, since
 // without them it cannot be revealed, and part of what is locked would be lost. Any open page of the marketplace reveals.
 
-import { accountOf, brokerOf } from './find.js';
+import { accountOf, brokerOf, tokens } from './find.js';
 import { base64url, edit, load, unhex, unbase64url } from './keys.js';
 import { join, unseal } from './seal.js';
 import { get, number, Problem, send } from './send.js';
@@ -75,7 +75,6 @@ export async function placeBids(form, tell) {
   ].filter(Boolean).join(' '));
 }
 
-const tokens = n => `${BigInt(n).toLocaleString('en')} tokens`;
 const unlessAbsent = e => {
   if (e.status !== 404) throw e;
 };

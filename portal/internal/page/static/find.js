@@ -2,7 +2,7 @@
 
 // What the pages look up: accounts, and where the data of a device are.
 
-import { hex, unbase64url } from './keys.js';
+import { hex, load, unbase64url } from './keys.js';
 import { get, Problem } from './send.js';
 
 // accountOf returns the account of a key, or null if it has none yet.
@@ -14,6 +14,15 @@ export async function accountOf(key) {
     throw e;
   }
 }
+
+// own returns the key of this browser and its account, or null unless it has both.
+export async function own() {
+  const wallet = await load('key');
+  const account = wallet && await accountOf(wallet.publicKey);
+  return account ? { wallet, account: account.account } : null;
+}
+
+export const tokens = n => `${BigInt(n).toLocaleString('en')} ${BigInt(n) === 1n ? 'token' : 'tokens'}`;
 
 // thingOf returns the description of a device once its hash is right, or null if the portal has none.
 async function thingOf(device) {

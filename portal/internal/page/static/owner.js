@@ -2,19 +2,12 @@
 
 // What owners do with their devices: offer data, set prices, and sell the device itself. A sale is a draft, which the buyer signs, too.
 
-import { accountOf, titleOf } from './find.js';
-import { hex, load, unhex } from './keys.js';
+import { own, titleOf, tokens } from './find.js';
+import { hex, unhex } from './keys.js';
 import { join } from './seal.js';
 import { draft, get, number, Problem, send, signDraft } from './send.js';
 
 const hour = 3_600_000;
-const tokens = n => `${BigInt(n).toLocaleString('en')} ${BigInt(n) === 1n ? 'token' : 'tokens'}`;
-
-async function own() {
-  const wallet = await load('key');
-  const account = wallet && await accountOf(wallet.publicKey);
-  return account ? { wallet, account: account.account } : null;
-}
 
 // liveTopic returns the hash that names live data, and what the ledger has about those of a device.
 async function liveTopic(device) {

@@ -38,6 +38,16 @@ const payloads = {
   topicPut: x => [
     0x3a, unhex(x.device), x.topic, number(2, 1), number(x.unitPrice, 8), number(x.unitMs, 8), number(x.minUnits, 2)], // live data
   accessBuy: x => [0x3b, unhex(x.topic), number(x.units, 4), number(x.maxTotal, 8), sized(x.cred)],
+  epcisAnchor: x => [
+    0x22, number(1, 1), number(2, 1), number(4, 2), number(0, 2), unhex(x.eventHash), new Uint8Array(34), // an object is observed at receiving; contents not listed
+    unhex(x.parcel), number(x.readPoint, 8), number(x.eventTime, 8), number(0, 2)],
+  shipmentEscrow: x => [0x23, unhex(x.parcel), number(x.consignee, 8), number(x.amount, 8), number(x.deadline, 8), number(x.maxTemp, 2), number(x.penaltyBps, 2)],
+  sessionReserve: x => [0x61, unhex(x.station), number(x.connector, 1), number(x.revision, 4), number(x.maxCost, 8), number(x.expires, 8)],
+  sessionStop: x => [0x63, unhex(x.session), number(x.meterWh, 8), number(x.time, 8), unhex(x.recordHash)],
+  energyOrder: x => [0x71, number(x.market, 4), number(x.slot, 8), number(x.side, 1), number(x.wh, 4), number(x.price, 4)],
+  coverOpen: x => [0x80, number(x.insured, 8), unhex(x.device), number(x.unit, 2), number(x.threshold, 8), number(x.sum, 8), number(x.minutePrice, 8)],
+  coverPay: x => [0x81, unhex(x.cover), number(x.minutes, 4)],
+  coverClose: x => [0x82, unhex(x.cover)],
 };
 
 // A Problem is a refusal, in the words of the portal.

@@ -9,6 +9,7 @@ import { base64url, edit, forget, keep, load, newSeed, save, unbase64url, unhex 
 import { showDraft, startOwner } from './owner.js';
 import { seal, join } from './seal.js';
 import { get, number, Problem, resume, send } from './send.js';
+import { startTrade } from './trade.js';
 import { day, fingerprint, startBadge, startChecks } from './verify.js';
 import { unwatch, watch } from './watch.js';
 
@@ -200,6 +201,7 @@ async function start() {
     if (offer) await showDraft(find('offer'), offer, attempt, tell);
   }
   startForms();
+  if (find('keyless')) await startTrade(attempt, tell);
   if (find('own') || find('yours')) await startOwner(find('own'), attempt, tell);
   if (!('unproven' in document.body.dataset)) { // otherwise there is nothing to check by
     if (find('badge')) startBadge(find('badge'));

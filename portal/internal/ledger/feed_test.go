@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ledger
+
+import (
+	"bytes"
+	"encoding/binary"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// neighbourhood is a ledger just before the gate of a slot, in which each of so many accounts buys or sells 1 kWh, and the tick that clears it.
+func neighbourhood(t testing.TB, traders uint64) (l *Ledger, tick []byte) {
+	scheme := auth.ModelledApp(1)
+	seed := func(account uint64) [32]byte { return [32]byte{byte(account), byte(account >> 8)} }
+	g := &market.Genesis{Chain: 9, Replicas: []uint64{1}, Rules: market.LatestRules}
+	for id := uint64(1); id <= traders+2; id++ {
+		g.Accounts = append(g.Accounts, market.GenesisAccount{ID: id, Key: scheme.Public(seed(id)), Balance: 1000, Roles: market.MarketOp})
+	}
+	l, err := New(g, scheme)
+	require.NoError(t, err)
+	do := func(account uint64, p market.Payload) {
+		op, err := (&market.Wallet{Scheme: scheme, Chain: 9, Account: account, Seed: seed(account)}).Tx(p)
+		require.NoError(t, err)
+		l.execute(op)
+	}
+	do(2, &market.SlotOpen{Market: 1, Slot: 1, Gate: 1000, Cap: 40})
+	for id := uint64(3); id <= traders+2; id++ {
+		do(id, &market.EnergyOrder{Market: 1, Slot: 1, Side: market.Buy + market.Side(id%2), Wh: 1000, Price: 20})
+	}
+	l.view.Release(l.view.Version())
+	tick, err = market.NewClockTick(9, 1, []market.ClockReport{market.SignClock(scheme, seed(1), 9, 0, 1, 1000)})
+	require.NoError(t, err)
+	return l, tick
+}
+
+// Everybody hears of the own fill, who wants all gets each once, and nothing that came before is pushed out.
+func TestLargeSlot(t *testing.T) {
+	const traders = eventsKept
+	l, tick := neighbourhood(t, traders)
+	before := l.LastEvent()
+	l.execute(tick)
+	first, _, whole := l.Events(Place{}, 1, nil)
+	require.True(t, whole)
+	require.Equal(t, SlotOpened, first[0].Type)
+
+	var all []Event
+	for place := before; place != l.LastEvent(); {
+		var list []Event
+		list, place, _ = l.Events(place, 100, nil)
+		all = append(all, list...)
+	}
+	require.Len(t, all, 1+traders)
+	require.Equal(t, SlotCleared, all[0].Type)
+	for i, e := range all[1:] {
+		if e.Index != i+1 || e.Account != uint64(i+3) || e.Type != OrderFilled {
+			t.Fatalf("fill %d is %v", i, &e)
+		}
+	}
+	mine := func(e *Event) bool { return e.Concerns(777) }
+	own, _, _ := l.Events(before, 100, mine)
+	require.Equal(t, []Event{{
+		Place: Place{before.Applied + 1, 775}, Type: OrderFilled, Time: 1000, Account: 777, Object: market.SlotID(1, 1), Amount: 20, Wh: 1000, Side: market.Sell,
+	}}, own)
+	require.Equal(t, own, l.Recent(1, mine))
+	behind, _, _ := l.Events(Place{before.Applied + 1, 1<<31 - 1}, 100, nil)
+	require.Empty(t, behind)
+}
+
+func TestFillsAreBounded(t *testing.T) {
+	var f feed
+	fills := make([]fill, 2*market.MaxTraders)
+	for i := range uint64(5) {
+		f.add(entry{Event{Place: Place{Applied: i + 1}}, fills})
+	}
+	require.Len(t, f.list, 2)
+	require.Equal(t, fillsKept, f.fills)
+	require.Equal(t, Place{3, len(fills)}, f.floor)
+	f.drop(4)
+	require.Equal(t, Place{4, len(fills)}, f.last())
+	require.Equal(t, len(fills), f.fills)
+}
+
+// A copy that was saved before incomes had the sources of tier 2 keeps what it knew.
+func TestFirstFormOfTheFile(t *testing.T) {
+	scheme := auth.ModelledApp(1)
+	g, _ := small(scheme)
+	l, _ := beginning(t, g, scheme)
+	cert, err := new(smr.Certificate).MarshalMsg(nil)
+	require.NoError(t, err)
+	file := bytes.NewBufferString("edgebft/portal/v1\n")
+	for _, part := range []any{
+		uint32(len(cert)), cert, [16]byte{}, // no events, no receipts
+		uint64(0), uint32(1), uint64(2), uint32(1), uint32(6), [4]uint64{1, 2, 3, 4}, // account 2 on day 6
+	} {
+		require.NoError(t, binary.Write(file, binary.BigEndian, part))
+	}
+	require.NoError(t, l.view.Snapshot(file))
+	l, err = Load(file, g, scheme)
+	require.NoError(t, err)
+	days, _ := l.Income(2)
+	require.Equal(t, []Income{{Day: 6, Access: 1, Auctions: 2, Services: 3, Channels: 4}}, days)
+}
+
+// BenchmarkClearing is for how long a tick that clears 10,000 orders holds the copy, without the root of the state.
+func BenchmarkClearing(b *testing.B) {
+	for b.Loop() {
+		b.StopTimer()
+		l, tick := neighbourhood(b, 10_000)
+		b.StartTimer()
+		l.execute(tick)
+	}
+}

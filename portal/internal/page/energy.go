@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"strconv"
+
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/internal/plain"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+type slot struct {
+	market.Slot
+	ID     market.ID
+	Market uint32
+	Number uint64
+	Is     string // its state
+}
+
+type order struct {
+	market.Order
+	In      slot
+	Account uint64
+	Flow    string // that the meter has reported
+}
+
+// grid is the page of energy: the slots, or one of them with its orders, and the orders of an account.
+type grid struct {
+	*scope
+	Slots  sheet[slot]
+	Orders sheet[order]
+}
+
+func slotOf(v *ledger.View, id market.ID) slot {
+	x := slot{ID: id}
+	x.Slot, _ = v.Slot(id)
+	x.Market, x.Number = market.SlotOf(id)
+	x.Is = plain.Name(x.State)
+	return x
+}
+
+func orderOf(v *ledger.View, id market.ID, account uint64) order {
+	o, _ := v.Order(id, account)
+	return order{o, slotOf(v, id), account, flow(int64(o.DeliveredWh))}
+}
+
+func (s *server) energy(v *ledger.View, in *scope) (any, string) {
+	x, slots := &grid{scope: in}, v.AllSlots
+	rank := func(id market.ID) uint64 {
+		t, _ := v.Slot(id)
+		return urgency(t.State == market.SlotOpened, t.Gate)
+	}
+	if in.query.Has("slot") {
+		place, wrong := strconv.ParseUint(in.query.Get("market"), 10, 32)
+		number, err := strconv.ParseUint(in.query.Get("slot"), 10, 64)
+		id := market.SlotID(uint32(place), number)
+		if _, ok := v.Slot(id); !ok || wrong != nil || err != nil {
+			return nil, "There is no such slot, or the ledger has forgotten it."
+		}
+		in.Object, slots = &id, []market.ID{id}
+		x.Orders = leaf(in, "orders", v.Traders(id), nil, func(account uint64) order { return orderOf(v, id, account) })
+	} else if in.Account != 0 {
+		x.Orders = leaf(in, "orders", v.OrdersOf[in.Account], rank, func(id market.ID) order { return orderOf(v, id, in.Account) })
+	}
+	x.Slots = leaf(in, "slots", slots, rank, func(id market.ID) slot { return slotOf(v, id) })
+	return x, ""
+}

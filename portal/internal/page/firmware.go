@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+type feature struct {
+	market.Feature
+	Number uint64
+}
+
+// software is what the page of a device says of its firmware and features. Versions are 0 where there is none.
+type software struct {
+	Announced, Installed market.Firmware
+	Features             sheet[feature]
+	Now                  uint64
+}
+
+// softwareOf returns nil if the ledger has nothing about that.
+func softwareOf(v *ledger.View, in *scope, id market.ID, d *market.Device) *software {
+	x := &software{Now: v.Now()}
+	x.Announced, _ = v.Announced(d.Model)
+	x.Installed, _ = v.Installed(id)
+	x.Features = leaf(in, "features", v.Features[id], nil, func(n uint64) feature {
+		f, _ := v.Feature(id, uint16(n))
+		return feature{f, n}
+	})
+	if x.Announced.Version == 0 && len(x.Features.Rows) == 0 {
+		return nil
+	}
+	return x
+}
