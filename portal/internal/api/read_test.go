@@ -108,9 +108,13 @@ func TestStoriesCanBeRead(t *testing.T) {
 				read(200, "/v1/"+path)
 			}
 			proven("/v1/clock")
+			ofAccount, ofDevice := []string{"grants", "devices", "channels", "income"}, []string{"owners", "topics", "auctions"}
+			if len(v.tier2) > 0 {
+				ofAccount, ofDevice = append(ofAccount, "sessions", "orders", "parcels", "shipments", "covers"), append(ofDevice, "sessions", "covers", "features")
+			}
 			for _, id := range v.accounts[:min(20, len(v.accounts))] {
 				proven("/v1/accounts/%d", id)
-				for _, list := range []string{"grants", "devices", "channels", "income", "sessions", "orders", "parcels", "shipments", "covers"} {
+				for _, list := range ofAccount {
 					read(200, "/v1/accounts/%d/%s", id, list)
 				}
 			}
@@ -119,7 +123,7 @@ func TestStoriesCanBeRead(t *testing.T) {
 			}
 			for _, id := range v.devices {
 				proven("/v1/devices/%x", id)
-				for _, list := range []string{"owners", "topics", "auctions", "sessions", "covers", "features"} {
+				for _, list := range ofDevice {
 					read(200, "/v1/devices/%x/%s", id, list)
 				}
 			}

@@ -99,6 +99,6 @@ var remedies = map[market.Code]string{
 	market.ErrTooEarly:      "The payee still has time to claim: try again after the time in until.",
 
 	market.ErrTopicKind:    "There is no such topic, or its kind is not the one for this: only live topics are sold.",
-	market.ErrUnits:        "The topic is sold in larger pieces: buy at least minUnits. Of a cover, pay at least one minute.",
+	market.ErrUnits:        "The topic is sold in larger pieces: buy at least minUnits. Of a cover, pay at least one minute, and 31 days ahead at most.",
 	market.ErrMaximumTotal: "The price is above maxTotal: read the topic's price again, and allow as much if it is worth it.",
 }

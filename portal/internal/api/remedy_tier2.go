@@ -48,14 +48,15 @@ var particular = map[refusal]string{
 	{market.TypeCoverOpen, market.ErrLimit}:            tooManyOpen,
 	{market.TypeCoverPay, market.ErrWrongParty}:        "Only the insured account pays the minutes of a cover.",
 	{market.TypeCoverPay, market.ErrRevoked}:           "The device of the cover was withdrawn for good. No reading of it can pay the sum, so no more minutes are taken.",
-	{market.TypeCoverPay, market.ErrUnits}:             "Cover is paid in whole minutes: pay at least one.",
+	{market.TypeCoverPay, market.ErrUnits}:             "Cover is paid in whole minutes: pay at least one, and for no more than 31 days ahead.",
+	{market.TypeCoverPay, market.ErrLimit}:             "The device has as many paid covers as it can take: wait until one of them has ended.",
 	{market.TypeCoverClose, market.ErrWrongParty}:      "Only the insurer closes a cover. The insured simply pays no more minutes.",
 }
 
 // explain returns status and remedy for a transaction that could be decoded, and was refused.
 func explain(v *ledger.View, t market.Type, c market.Code) (int, string) {
 	if c == market.ErrEncoding && t.Tier() == 2 && !v.Tier2On() {
-		how := "a paramSet with the key tier and the value 2"
+		how := "edgebft portal param tier 2"
 		if !v.Tier2Known() {
 			how = "edgebft cluster upgrade --rules 4, and then " + how
 		}

@@ -30,6 +30,7 @@ type grid struct {
 	*scope
 	Slots  sheet[slot]
 	Orders sheet[order]
+	MostWh uint64 // of an order
 }
 
 func slotOf(v *ledger.View, id market.ID) slot {
@@ -46,7 +47,7 @@ func orderOf(v *ledger.View, id market.ID, account uint64) order {
 }
 
 func (s *server) energy(v *ledger.View, in *scope) (any, string) {
-	x, slots := &grid{scope: in}, v.AllSlots
+	x, slots := &grid{scope: in, MostWh: v.Param(market.SlotWh)}, v.AllSlots
 	rank := func(id market.ID) uint64 {
 		t, _ := v.Slot(id)
 		return urgency(t.State == market.SlotOpened, t.Gate)

@@ -103,7 +103,7 @@ func TestWorkedExamples(t *testing.T) {
 
 	f, order := told(t, all, "firmware", nil)
 	require.Contains(t, f.read("/energy"), "Not switched on.")
-	require.Contains(t, f.read("/cover"), "They sign a paramSet with the key tier")
+	require.Contains(t, f.read("/cover"), "edgebft portal param tier 2")
 	require.NotContains(t, f.read("/cover"), "upgrade")
 	order()
 	require.NotContains(t, f.read("/energy"), "Not switched on.")
