@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epcis
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	pallet   = "urn:epc:id:sscc:4012345.0000000017"
+	shipping = `{"type":"ObjectEvent","eventTime":"2026-03-01T08:00:00.5-03:30","eventTimeZoneOffset":"-03:30","action":"OBSERVE","bizStep":"shipping","epcList":["` + pallet + `"]}`
+	packing  = `{"type":"AggregationEvent","eventTime":"2026-03-01T06:00:00Z","eventTimeZoneOffset":"+00:00","action":"ADD","bizStep":"packing","parentID":"` + pallet + `","childEPCs":["urn:b","urn:a"]}`
+)
+
+// with is the shipping event after some replacements.
+func with(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(shipping) }
+
+func measured(step, reports string) string {
+	return with(`"shipping"`, `"`+step+`","sensorElementList":[{"sensorMetadata":{},"sensorReport":[`+reports+`]}]`)
+}
+
+func document(events ...string) string {
+	return `{"@context":[],"type":"EPCISDocument","schemaVersion":"2.0","epcisBody":{"eventList":[` + strings.Join(events, ",") + `]}}`
+}
+
+func read(t *testing.T, text string) []Event {
+	t.Helper()
+	list, err := Read(strings.NewReader(text))
+	require.NoError(t, err, text)
+	return list
+}
+
+func TestDocumentsAsPeopleSaveThem(t *testing.T) {
+	id, err := ParcelID(pallet)
+	require.NoError(t, err)
+	want := market.EpcisAnchor{
+		EventType: market.ObjectEvent, Action: market.ActionObserve, BizStep: market.Shipping, EventHash: sha256.Sum256([]byte(shipping)), Parent: id,
+		EventTime: uint64(time.Date(2026, 3, 1, 11, 30, 0, 5e8, time.UTC).UnixMilli()), ZoneMin: -210,
+	}
+	for _, text := range []string{
+		shipping, document(shipping), "\ufeff" + strings.ReplaceAll(document(shipping), ",", ",\r\n\t") + "\r\n",
+		`{"type":"EPCISQueryDocument","epcisBody":{"queryResults":{"resultsBody":{"eventList":[` + shipping + `]}}}}`,
+	} {
+		require.Equal(t, []market.EpcisAnchor{want}, read(t, text)[0].Anchors())
+	}
+	for _, step := range []string{"urn:epcglobal:cbv:bizstep:shipping", "https://ref.gs1.org/cbv/BizStep-shipping", "cbv:BizStep-shipping"} {
+		require.Equal(t, market.Shipping, read(t, with("shipping", step))[0].Anchor.BizStep)
+	}
+	require.Empty(t, read(t, with("shipping", "https://firm.example/shipping"))[0].Anchors())
+
+	list := read(t, document(with(`"]`, `","urn:other"]`), packing))
+	require.Len(t, list, 3, "one for each parcel")
+	first := list[0].Anchor
+	require.Equal(t, []any{market.Commissioning, id, uint16(2), market.Hash(sha256.Sum256([]byte("urn:a\nurn:b")))}, []any{first.BizStep, first.Parent, first.EpcCount, first.EpcRoot})
+}
+
+func TestTemperatures(t *testing.T) {
+	for reports, tenths := range map[string]int{
+		`{"type":"Temperature","value":9.1,"uom":"CEL"}`:                                 91,
+		`{"type":"Temperature","value":8.01,"uom":"CEL"}`:                                81,
+		`{"type":"gs1:Temperature","value":46.4,"uom":"FAH"}`:                            80,
+		`{"type":"https://gs1.org/voc/Temperature","value":255.15,"uom":"KEL"}`:          -180,
+		`{"type":"Temperature","value":77,"uom":"KEL"}`:                                  Coldest,
+		`{"type":"Temperature","minValue":2,"maxValue":9.4,"uom":"CEL"},{"type":"Speed","value":90,"uom":"KMH"}`: 94,
+	} {
+		list := read(t, measured("sensor_reporting", reports))[0].Anchors()
+		require.Len(t, list, 1)
+		require.EqualValues(t, tenths+market.TempOffset, list[0].Disposition, reports)
+	}
+	require.Empty(t, read(t, measured("sensor_reporting", `{"type":"AbsoluteHumidity","value":12,"uom":"A93"}`))[0].Anchors())
+
+	// A temperature counts with any step, and before the escrow ends.
+	for step, want := range map[string][]market.BizStep{
+		"storing": {market.SensorReporting}, "shipping": {market.Shipping, market.SensorReporting}, "receiving": {market.SensorReporting, market.Receiving},
+	} {
+		list := read(t, measured(step, `{"type":"Temperature","value":9,"uom":"CEL"}`))[0].Anchors()
+		require.Len(t, list, len(want))
+		for i, a := range list {
+			require.Equal(t, want[i], a.BizStep)
+			require.True(t, i == 0 || a.EventHash != list[0].EventHash)
+		}
+	}
+}
+
+var refusals = map[string]string{
+	"":                       "empty",
+	"\xff\xfe{\x00}\x00":     "UTF-16",
+	"<epcis:EPCISDocument/>": "XML",
+	"{\n\n,}":                "line 3",
+	"[]":                     "is an object",
+	document():               "no event",
+	document(shipping, "{}"): "event 2: type",
+	with(`"action":"OBSERVE",`, ""):                    "action is",
+	with(`"eventTimeZoneOffset":"-03:30",`, ""):        "eventTimeZoneOffset is",
+	with(`"-03:30"`, `"+15:00"`):                       "eventTimeZoneOffset is",
+	with(`.5-03:30`, ""):                               "eventTime is",
+	with(`["`+pallet+`"]`, `[]`):                       "names no parcel",
+	with(`["`+pallet+`"]`, `7`):                        "epcList cannot be this number",
+	with(pallet, "box 7"):                              "no name of a parcel",
+	with(`"action"`, `"errorDeclaration":{},"action"`): "takes no event back",
+	with("ObjectEvent", "TransformationEvent"):         "no repacking: type",
+	with("ObjectEvent", "AssociationEvent"):            "no repacking: type",
+	with("OBSERVE", "DELETE"):                          "no repacking: action",
+	with("shipping", "unpacking"):                      "no repacking: bizStep",
+	strings.Replace(packing, "packing", "shipping", 1): "no repacking: an AggregationEvent",
+	measured("storing", `{"type":"Temperature","value":9}`):              "CEL, FAH or KEL",
+	measured("storing", `{"type":"Temperature","value":-1,"uom":"KEL"}`): "no temperature",
+}
+
+func TestRefusalsNameTheCause(t *testing.T) {
+	refused := func(text, cause string) {
+		_, err := Read(strings.NewReader(text))
+		require.ErrorContains(t, err, cause, "%.300s", text)
+	}
+	for text, cause := range refusals {
+		refused(text, cause)
+	}
+	refused(strings.Repeat(" ", DocumentMost+1), "16 MiB")
+	refused(document(strings.Repeat("{},", EventsMost)+"{}"), "more than 10000 events")
+	var many strings.Builder
+	for i := range EventsMost {
+		fmt.Fprintf(&many, `"a:%d",`, i)
+	}
+	refused(with("[", "["+many.String()), "more than 10000 events")
+}
+
+func TestWhatIsWrittenIsRead(t *testing.T) {
+	at := time.Date(2026, 3, 1, 8, 0, 0, 0, time.FixedZone("", 3600))
+	for step := market.Commissioning; step <= market.Receiving; step++ {
+		text, err := Write(pallet, step, at, -0.5)
+		require.NoError(t, err)
+		e := read(t, string(text))[0]
+		require.True(t, e.Time.Equal(at))
+		require.Equal(t, []any{pallet, step, int16(60), step == market.SensorReporting}, []any{e.Parcel, e.Anchor.BizStep, e.Anchor.ZoneMin, e.Tenths != nil && *e.Tenths == -5})
+	}
+}
+
+// What is read is something that the ledger has words for.
+func FuzzRead(f *testing.F) {
+	f.Add([]byte(document(packing, measured("receiving", `{"type":"Temperature","value":48,"uom":"FAH"}`))))
+	for text := range refusals {
+		f.Add([]byte(text))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		list, _ := Read(bytes.NewReader(text))
+		for _, e := range list {
+			require.True(t, e.Tenths == nil || *e.Tenths >= Coldest && *e.Tenths <= Hottest)
+			for _, a := range e.Anchors() {
+				require.True(t, a.EventType >= market.ObjectEvent && a.EventType <= market.TransactionEvent)
+				require.True(t, a.Action == market.ActionAdd || a.Action == market.ActionObserve)
+				require.True(t, a.BizStep >= market.Commissioning && a.BizStep <= market.Receiving)
+			}
+		}
+	})
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epcis
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+type sensorElement struct {
+	Reports []sensorReport `json:"sensorReport"`
+}
+
+type sensorReport struct {
+	Type  string   `json:"type"`
+	Value *float64 `json:"value,omitempty"`
+	Min   *float64 `json:"minValue,omitempty"`
+	Mean  *float64 `json:"meanValue,omitempty"`
+	Max   *float64 `json:"maxValue,omitempty"`
+	Unit  string   `json:"uom"`
+}
+
+// temperature matches the type of a report, as a word or a URI.
+var temperature = regexp.MustCompile(`^(gs1:|https?://(www\.|ref\.)?gs1\.org/voc/)?(MT-|MeasurementType-)?Temperature$`)
+
+// The temperatures that the ledger can hold, in tenths of °C.
+const (
+	Coldest = -market.TempOffset
+	Hottest = math.MaxInt16
+)
+
+// warmest returns the highest temperature that sensors report, in tenths of °C, or nil. It is rounded up: 8.01 °C is above a limit of 8.
+// What is colder than the ledger can hold counts as Coldest, which is above no limit.
+func warmest(elements []sensorElement) (tenths *int, _ error) {
+	for _, e := range elements {
+		for _, r := range e.Reports {
+			if !temperature.MatchString(r.Type) {
+				continue
+			}
+			for _, v := range []*float64{r.Value, r.Min, r.Mean, r.Max} {
+				if v == nil {
+					continue
+				}
+				c, err := celsius(*v, r.Unit)
+				if err != nil {
+					return nil, err
+				}
+				t := max(int(math.Ceil(10*c-1e-6)), Coldest) // without what binary fractions add
+				if tenths == nil || t > *tenths {
+					tenths = &t
+				}
+			}
+		}
+	}
+	return tenths, nil
+}
+
+func celsius(v float64, unit string) (c float64, _ error) {
+	const zero = 273.15 // 0 °C in K
+	switch unit {
+	case "CEL":
+		c = v
+	case "FAH":
+		c = (v - 32) / 1.8
+	case "KEL":
+		c = v - zero
+	default:
+		return 0, fmt.Errorf("uom of a temperature is %.20q, and has to be CEL, FAH or KEL", unit)
+	}
+	if c < -zero || 10*c > Hottest {
+		return 0, fmt.Errorf("%v %s is no temperature of a parcel", v, unit)
+	}
+	return c, nil
+}

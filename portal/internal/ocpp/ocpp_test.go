@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ocpp
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/gorilla/websocket"
+	"github.com/stretchr/testify/require"
+)
+
+// doorman lets one token in, and cannot keep the events of one transaction.
+type doorman struct{}
+
+func (doorman) Authorize(_ context.Context, token string) Status {
+	if token == "good" {
+		return Accepted
+	}
+	return Invalid
+}
+
+func (d doorman) Transaction(ctx context.Context, e *TransactionEvent) (Status, error) {
+	list, _ := e.Readings()
+	for _, r := range list {
+		if r.Wh > 3*whMost {
+			panic(r)
+		}
+	}
+	if e.Transaction.ID == "full" {
+		return "", errors.New("the disk is full")
+	}
+	if e.Token == nil {
+		return "", nil
+	}
+	return d.Authorize(ctx, e.Token.Token), nil
+}
+
+func endpoint(password string) *Endpoint {
+	return &Endpoint{Name: "north", Password: password, Biller: doorman{}, Logger: slog.New(slog.DiscardHandler)}
+}
+
+func serve(t *testing.T, password string) (url string) {
+	e := endpoint(password)
+	url, err := e.Listen("127.0.0.1:0")
+	require.NoError(t, err)
+	done := make(chan error)
+	go func() { done <- e.Serve(t.Context()) }()
+	t.Cleanup(func() { require.NoError(t, <-done) })
+	return url
+}
+
+func dial(t *testing.T, url, subprotocol string) *websocket.Conn {
+	c, _, err := (&websocket.Dialer{Subprotocols: []string{"ocpp1.5", subprotocol}}).Dial(url, nil)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+const started = `[2,"e","TransactionEvent",{"eventType":"Started","timestamp":"2026-03-01T08:00:00+01:00","triggerReason":"CablePluggedIn","seqNo":0,
+"transactionInfo":{"transactionId":"t1","chargingState":"EVDetected"},"evse":{"id":1,"connectorId":1},
+"meterValue":[{"timestamp":"2026-03-01T07:00:00Z","sampledValue":[{"value":1.5,"unitOfMeasure":{"unit":"kWh","multiplier":1}}]}]}]`
+
+func startedWith(old, other string) string { return strings.Replace(started, old, other, 1) }
+
+// calls has messages, and the beginning of the answer to each.
+var calls = [][2]string{
+	{`[2,"a","BootNotification",{"reason":"PowerUp","chargingStation":{"model":"M","vendorName":"V","serialNumber":"1"}}]`, `[3,"a",{"currentTime":"20`},
+	{`[2,"a","BootNotification",{"reason":"PowerUp"}]`, `[4,"a","OccurrenceConstraintViolation","chargingStation.model is missing",{}]`},
+	{` [2, "b", "Heartbeat", {} ] `, `[3,"b",{"currentTime":"20`},
+	{`[2,"b","Heartbeat",null]`, `[4,"b","FormatViolation"`},
+	{`[2,"c","StatusNotification",{"timestamp":"2026-03-01T07:00:00Z","connectorStatus":"Available","evseId":1,"connectorId":1}]`, `[3,"c",{}]`},
+	{`[2,"d","Authorize",{"idToken":{"idToken":"good","type":"KeyCode"}}]`, `[3,"d",{"idTokenInfo":{"status":"Accepted","cacheExpiryDateTime":"20`},
+	{`[2,"d","Authorize",{"idToken":{"idToken":"other","type":"KeyCode"}}]`, `[3,"d",{"idTokenInfo":{"status":"Invalid"`},
+	{`[2,"d","Authorize",{}]`, `[4,"d","OccurrenceConstraintViolation"`},
+	{started, `[3,"e",{}]`},
+	{startedWith(`"seqNo":0,`, ""), `[4,"e","OccurrenceConstraintViolation","seqNo is missing"`},
+	{startedWith(`"seqNo":0`, `"seqNo":"0"`), `[4,"e","TypeConstraintViolation","seqNo cannot`},
+	{startedWith(`"Started"`, `"Begun"`), `[4,"e","PropertyConstraintViolation"`},
+	{startedWith(`08:00:00+01:00`, `8 o'clock`), `[4,"e","PropertyConstraintViolation"`},
+	{startedWith(`t1`, strings.Repeat("t", 37)), `[4,"e","PropertyConstraintViolation"`},
+	{startedWith(`t1`, `full`), `[4,"e","InternalError"`},
+	{`[2,"f","MeterValues",{}]`, `[4,"f","NotSupported"`},
+	{`[2,"f","` + strings.Repeat("ä", 300) + `",{}]`, `[4,"f","NotImplemented"`},
+	{`[3,"x",{}]`, ""},
+	{`[4,"x","GenericError","",{}]`, ""},
+	{`[5,"g",{}]`, `[4,"g","MessageTypeNotSupported"`},
+	{`[2,"h","Heartbeat"]`, `[4,"h","RpcFrameworkError"`},
+	{`{"hello":1}`, `[4,"-1","RpcFrameworkError"`},
+}
+
+func TestCallsAreAnswered(t *testing.T) {
+	c := dial(t, serve(t, ""), Subprotocol)
+	require.Equal(t, Subprotocol, c.Subprotocol())
+	for _, x := range calls {
+		require.NoError(t, c.WriteMessage(websocket.TextMessage, []byte(x[0])))
+		if x[1] == "" {
+			continue // an answer to it would be taken for the next one
+		}
+		_, text, err := c.ReadMessage()
+		require.NoError(t, err)
+		require.True(t, strings.HasPrefix(string(text), x[1]), "%s got %s", x[0], text)
+	}
+	_ = c.WriteMessage(websocket.TextMessage, make([]byte, MessageMost+1))
+	_, _, err := c.ReadMessage()
+	require.Error(t, err)
+}
+
+func TestOnlyTheStationIsLetIn(t *testing.T) {
+	const password = "sixteen or more letters"
+	url := serve(t, password)
+	beat := func(url, password string) error {
+		s := &Station{URL: url, Password: password}
+		defer s.Close()
+		return s.Call(t.Context(), "Heartbeat", heartbeat{}, nil)
+	}
+	require.NoError(t, beat(url, password))
+	require.ErrorContains(t, beat(url, ""), "401")
+	require.ErrorContains(t, beat(url, password+"!"), "401")
+	require.ErrorContains(t, beat(url+"east", password), "401")
+
+	url = serve(t, "")
+	require.ErrorContains(t, beat(url+"east", ""), "404")
+	_, answer, _ := websocket.DefaultDialer.Dial(url, http.Header{"Origin": {"http://page.example"}})
+	require.Equal(t, http.StatusForbidden, answer.StatusCode)
+	_, _, err := dial(t, url, "ocpp1.6").ReadMessage()
+	require.ErrorContains(t, err, "only ocpp2.0.1")
+
+	// A station that comes back takes the place of its old connection.
+	s := &Station{URL: url}
+	defer s.Close()
+	require.NoError(t, s.Call(t.Context(), "Heartbeat", heartbeat{}, nil))
+	require.NoError(t, beat(url, ""))
+	require.Error(t, s.Call(t.Context(), "Heartbeat", heartbeat{}, nil))
+	require.ErrorContains(t, s.Call(t.Context(), "Reset", heartbeat{}, nil), "NotImplemented")
+
+	_, err = endpoint("").Listen(":0")
+	require.ErrorContains(t, err, "needs a password")
+	_, err = endpoint("short").Listen("127.0.0.1:0")
+	require.ErrorContains(t, err, "16 to 40")
+}
+
+func TestRegisters(t *testing.T) {
+	for samples, want := range map[string]any{
+		`{"value":41120}`: 41120,
+		`{"value":41.12,"unitOfMeasure":{"unit":"kWh"}}`:                                  41120,
+		`{"value":411204,"unitOfMeasure":{"multiplier":-1}}`:                              41120,
+		`{"value":11,"measurand":"Power.Active.Import"},{"value":7,"location":"Outlet"}`:  7,
+		`{"value":1,"phase":"L1"},{"value":2,"phase":"L2-N"},{"value":4,"phase":"L3"}`:    7,
+		`{"value":1,"phase":"L1"},{"value":9},{"value":5,"location":"EV"}`:                9,
+		`{"value":80,"measurand":"SoC","unitOfMeasure":{"unit":"Percent"}}`:               nil,
+		`{"value":1,"measurand":"` + register + `","unitOfMeasure":{"unit":"varh"}}`:      "Wh or kWh",
+		`{"value":-1}`: "cannot stand",
+		`{"value":0,"unitOfMeasure":{"multiplier":400}}`: "cannot stand",
+		`{}`: "no value",
+	} {
+		var e TransactionEvent
+		require.NoError(t, json.Unmarshal([]byte(`{"meterValue":[{"sampledValue":[`+samples+`]}]}`), &e))
+		list, err := e.Readings()
+		switch want := want.(type) {
+		case int:
+			require.Equal(t, []Reading{{Wh: uint64(want)}}, list, samples)
+		case string:
+			require.ErrorContains(t, err, want)
+		default:
+			require.NoError(t, err)
+			require.Empty(t, list)
+		}
+	}
+}
+
+// Whatever a station sends, the answer is a message of OCPP.
+func FuzzCall(f *testing.F) {
+	for _, x := range calls {
+		f.Add([]byte(x[0]))
+	}
+	e := endpoint("")
+	f.Fuzz(func(t *testing.T, text []byte) {
+		answer := e.answer(t.Context(), text)
+		if answer == nil {
+			return
+		}
+		text, err := json.Marshal(answer)
+		require.NoError(t, err)
+		x, wrong := readFrame(text)
+		require.Nil(t, wrong)
+		require.True(t, x.kind == kindResult || len(x.err.Description) <= textMost)
+	})
+}

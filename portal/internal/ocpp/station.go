@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ocpp
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/gorilla/websocket"
+)
+
+// Station is the side of a charging station. It connects at its first call, and again at the one after a connection has broken. Calls go one at a time.
+type Station struct {
+	// URL ends with the name of the station.
+	URL, Password string
+
+	mu    sync.Mutex
+	conn  *websocket.Conn
+	calls uint64
+}
+
+// Call sends a request, and reads the answer into a value unless that is nil. A refusal is an *Error.
+func (s *Station) Call(ctx context.Context, action string, request, into any) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.conn == nil {
+		if err := s.connect(ctx); err != nil {
+			return err
+		}
+	}
+	f, err := s.exchange(ctx, action, request)
+	switch {
+	case err != nil:
+		s.hangUp()
+		return err
+	case f.err != nil:
+		return f.err
+	case into == nil:
+		return nil
+	}
+	return json.Unmarshal(f.payload, into)
+}
+
+func (s *Station) connect(ctx context.Context) error {
+	login := &http.Request{Header: make(http.Header)}
+	if s.Password != "" {
+		login.SetBasicAuth(path.Base(s.URL), s.Password)
+	}
+	d := websocket.Dialer{Subprotocols: []string{Subprotocol}, HandshakeTimeout: patience}
+	c, answer, err := d.DialContext(ctx, s.URL, login.Header)
+	if errors.Is(err, websocket.ErrBadHandshake) {
+		return fmt.Errorf("%s answered %s", s.URL, answer.Status)
+	}
+	if err != nil {
+		return err
+	}
+	c.SetReadLimit(MessageMost)
+	s.conn = c
+	return nil
+}
+
+// exchange sends a call and reads its answer.
+func (s *Station) exchange(ctx context.Context, action string, request any) (frame, error) {
+	c, deadline := s.conn, time.Now().Add(patience)
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+	s.calls++
+	id := strconv.FormatUint(s.calls, 10)
+	if err := errors.Join(c.SetWriteDeadline(deadline), c.SetReadDeadline(deadline), c.WriteJSON([]any{kindCall, id, action, request})); err != nil {
+		return frame{}, err
+	}
+	_, text, err := c.ReadMessage()
+	if err != nil {
+		return frame{}, err
+	}
+	f, wrong := readFrame(text)
+	if wrong != nil || f.id != id || f.kind == kindCall {
+		return f, fmt.Errorf("%.80q is no answer to call %s", text, id)
+	}
+	return f, nil
+}
+
+// Close ends the connection, if there is one.
+func (s *Station) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hangUp()
+}
+
+func (s *Station) hangUp() {
+	if s.conn != nil {
+		_ = s.conn.Close()
+		s.conn = nil
+	}
+}
