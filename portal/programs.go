@@ -5,6 +5,7 @@ package portal
 import (
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/agent"
+	"github.com/edgebft/edgebft/portal/internal/ocpp"
 )
 
 // MostFee is what the programs pay for a transaction at most, unless SetMostFee was called.
@@ -38,3 +39,42 @@ type (
 
 // ParseID reads the id of a device or model: 32 hexadecimal digits.
 var ParseID = agent.ParseID
+
+// The programs of the markets for charging, energy, parcels and cover. Those without a method Run have one for each thing that people do.
+type (
+	// User is the portal and the key of who does such a thing, and Hardware a device that a program speaks for.
+	User     = agent.User
+	Hardware = agent.Hardware
+	// Opening is an account for a meter, a device or an operator.
+	Opening = agent.Opening
+	// Charger bills for a charging station, and Car is what a simulated one charges.
+	Charger = agent.Charger
+	Car     = agent.Car
+	// Driver reserves and pays, and Charging is what comes of that.
+	Driver   = agent.Driver
+	Charging = agent.Charging
+	// Slots keeps a market for energy open, and Meter is a household in it. Both go by a Schedule.
+	Slots    = agent.Slots
+	Meter    = agent.Meter
+	Schedule = agent.Schedule
+	// Escrow is the price of a parcel. A Carrier anchors its events, and a Trip makes them up.
+	Escrow  = agent.Escrow
+	Carrier = agent.Carrier
+	Trip    = agent.Trip
+	// Covers opens, pays and closes a Cover.
+	Covers = agent.Covers
+	Cover  = agent.Cover
+)
+
+var (
+	// Fixed and Simulated make the profile of a Meter.
+	Fixed     = agent.Fixed
+	Simulated = agent.Simulated
+	// ReadEvents reads files of EPCIS 2.0 for a Carrier.
+	ReadEvents = agent.ReadEvents
+	// Tier2 returns ErrTier unless the ledger of a portal has these markets.
+	Tier2   = agent.Tier2
+	ErrTier = agent.ErrTier
+	// ErrStation says that what a Charger was told about the station's connection cannot work.
+	ErrStation = ocpp.ErrSettings
+)

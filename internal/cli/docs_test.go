@@ -249,8 +249,8 @@ figures: [{kind: tput-latency}]
 			if tried[call] = true; slices.Contains(args, "collect") {
 				args = append(args, "--help") // it wants the entries of ten people
 			}
-			if len(args) > 1 && slices.Contains([]string{"serve", "device", "buy", "invite", "enrol", "service", "provide", "audit", "clock", "demo", "compare"}, args[1]) {
-				args = append(args, "--help") // they run until they are ended, or need portals; package portal and TestDemo try them
+			if len(args) > 1 && args[1] != "key" && args[1] != "genesis" {
+				args = append(args, "--help") // they run until they are ended, or need portals; package portal, TestDemo and TestThePageOfMarkets try them
 			}
 		case "calibrate", "cluster", "load", "validate":
 			if len(args) > 1 && args[1] == "cert" {

@@ -14,6 +14,7 @@ func portalCommand(c *common) *cobra.Command {
 	}
 	cmd.AddCommand(portalKeyCommand(c), portalGenesisCommand(c), portalServeCommand(c), portalDeviceCommand(c), portalBuyCommand(c),
 		portalInviteCommand(c), portalEnrolCommand(c), portalServiceCommand(c), portalProvideCommand(c), portalAuditCommand(c),
+		portalAccountCommand(c), portalChargerCommand(c), portalChargeCommand(c), portalSlotsCommand(c), portalMeterCommand(c), portalParcelCommand(c), portalCoverCommand(c),
 		portalParamCommand(c), portalClockCommand(c), portalCompareCommand(c), portalDemoCommand(c))
 	return cmd
 }

@@ -45,9 +45,10 @@ var demoDevices = []struct {
 func portalDemoCommand(c *common) *cobra.Command {
 	listen := "127.0.0.1:8080"
 	cmd := &cobra.Command{
-		Use: "demo [DIR]", Short: "a whole marketplace on this machine, with devices that sell their readings", Args: cobra.MaximumNArgs(1),
+		Use: "demo [DIR]", Short: "a whole marketplace on this machine, with simulated devices and people", Args: cobra.MaximumNArgs(1),
 		Long: `Founds a marketplace for trying out, starts four validators, a portal with its broker, and a few simulated devices, and prints
-the address of the page. It ends with Ctrl-C, and goes on where it was when it is started again. DIR is ` + demoDir + ` if left out; the keys of
+the address of the page. Simulated people charge cars, trade energy, send parcels and buy cover there.
+It ends with Ctrl-C, and goes on where it was when it is started again. DIR is ` + demoDir + ` if left out; the keys of
 everybody are in DIR/keys.`,
 		Example: "  edgebft portal demo --listen 127.0.0.1:8080",
 	}
@@ -93,6 +94,7 @@ func demo(ctx context.Context, c *common, dir, listen string) (err error) {
 					fmt.Fprintf(c.err, "The marketplace is open; the keys of its people are in %s. It ends with Ctrl-C.\n", keys)
 				}
 				all.Go(func() error { return demoRegistrar(ctx, c, dir, keys, url, logger) })
+				all.Go(func() error { return demoMarkets(ctx, c, dir, keys, url, logger) })
 				for i := range demoDevices {
 					all.Go(func() error { return demoDevice(ctx, i, keys, url, logger) })
 				}
@@ -125,29 +127,37 @@ func demoRegistrar(ctx context.Context, c *common, dir, keys, url string, logger
 // demoDevice runs one of the devices, whose key is made at its first start.
 func demoDevice(ctx context.Context, i int, keys, url string, logger *slog.Logger) error {
 	x := &demoDevices[i]
-	path := filepath.Join(keys, fmt.Sprintf("device-%d%s", i, founders.KeySuffix))
+	d := portal.Device{Portal: url, Title: x.title, Lat: x.lat, Lon: x.lon, Least: x.least, Hour: x.hour, Logger: logger}
+	h, err := demoHardware(keys, fmt.Sprintf("device-%d", i), x.owner)
+	if err != nil {
+		return err
+	}
+	d.Key, d.Maker, d.Owner = h.Key, h.Maker, h.Owner
+	return d.Run(ctx)
+}
+
+// demoHardware has the keys of a device, its maker and its owner.
+func demoHardware(keys, name, owner string) (h portal.Hardware, err error) {
+	h.Maker, h.Owner = new([32]byte), new([32]byte)
+	if h.Key, err = demoKey(keys, name); err != nil {
+		return h, err
+	}
+	if *h.Maker, err = seedIn(filepath.Join(keys, "maker"+founders.KeySuffix)); err != nil {
+		return h, err
+	}
+	*h.Owner, err = seedIn(filepath.Join(keys, owner+founders.KeySuffix))
+	return h, err
+}
+
+// demoKey reads a key, which is made at its first use.
+func demoKey(keys, name string) ([32]byte, error) {
+	path := filepath.Join(keys, name+founders.KeySuffix)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		seed, err := founders.NewSeed()
 		if err != nil {
-			return err
+			return seed, err
 		}
-		if err := seed.Write(path); err != nil {
-			return err
-		}
+		return seed, seed.Write(path)
 	}
-	d := portal.Device{Portal: url, Title: x.title, Lat: x.lat, Lon: x.lon, Least: x.least, Hour: x.hour, Logger: logger}
-	var err error
-	if d.Key, err = seedIn(path); err != nil {
-		return err
-	}
-	maker, err := seedIn(filepath.Join(keys, "maker"+founders.KeySuffix))
-	if err != nil {
-		return err
-	}
-	owner, err := seedIn(filepath.Join(keys, x.owner+founders.KeySuffix))
-	if err != nil {
-		return err
-	}
-	d.Maker, d.Owner = &maker, &owner
-	return d.Run(ctx)
+	return seedIn(path)
 }

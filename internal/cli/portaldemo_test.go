@@ -48,7 +48,7 @@ func TestDemo(t *testing.T) {
 		require.NoError(t, err)
 		if applied == "" {
 			stream := bufio.NewScanner(events.Body)
-			for offered := 0; offered < len(demoDevices); {
+			for offered := 0; offered < len(demoDevices)+1; {
 				require.True(t, stream.Scan())
 				if strings.HasPrefix(stream.Text(), "event: deviceCheckedIn") {
 					offered++
@@ -58,7 +58,7 @@ func TestDemo(t *testing.T) {
 		require.NoError(t, events.Body.Close())
 		var devices struct{ Items []struct{ CheckedIn bool } }
 		get("/v1/devices", &devices)
-		require.Len(t, devices.Items, len(demoDevices))
+		require.Len(t, devices.Items, len(demoDevices)+1, "with the charging station")
 		for _, d := range devices.Items {
 			require.True(t, d.CheckedIn)
 		}

@@ -43,8 +43,6 @@ func (mostFee) Set(s string) error {
 
 func portalDeviceCommand(c *common) *cobra.Command {
 	var d portal.Device
-	var maker, owner, model string
-	var lat, lon float64
 	cmd := &cobra.Command{
 		Use: "device KEY", Short: "sell the readings of a smart plug, simulated or real", Args: cobra.ExactArgs(1),
 		Long: `Publishes the readings of a device, whose secret is in the file KEY: each for those who have access, and the mean of a minute for everybody.
@@ -55,41 +53,16 @@ the winners of auctions get their keys. It runs until it is interrupted, and goe
 	}
 	f := cmd.Flags()
 	portalURL(f, &d.Portal)
-	f.StringVar(&maker, "maker", "", "file with the key of the maker's account, to register the device")
-	f.StringVar(&owner, "owner", "", "file with the key of the owner's account")
-	f.StringVar(&model, "model", "", "id of the device's model; may be left out if the maker has one")
-	f.StringVar(&d.Title, "title", "", "what people call the device")
-	f.Float64Var(&lat, "lat", 0, "latitude in degrees; the ledger keeps three digits behind the point")
-	f.Float64Var(&lon, "lon", 0, "longitude in degrees")
+	hardware := hardwareFlags(f)
 	f.Uint64Var(&d.Hour, "hour-price", 0, "price of an hour of all readings; 0 leaves it as it is")
 	f.Uint64Var(&d.Least, "least-price", 0, "least price in an auction; 0 leaves it as it is")
 	f.StringVar(&d.From, "from", "", "MQTT topic to take the readings from: mqtt://HOST:1883/TOPIC, with #FIELD.FIELD for messages in JSON")
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if d.Key, err = seedIn(args[0]); err != nil {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		h, err := hardware(args[0])
+		if err != nil {
 			return err
 		}
-		for _, x := range []struct {
-			file string
-			into **[32]byte
-		}{{maker, &d.Maker}, {owner, &d.Owner}} {
-			if x.file == "" {
-				continue
-			}
-			seed, err := seedIn(x.file)
-			if err != nil {
-				return err
-			}
-			*x.into = &seed
-		}
-		if model != "" {
-			if d.Model, err = portal.ParseID(model); err != nil {
-				return usageError{fmt.Errorf("--model: %w", err)}
-			}
-		}
-		if !(math.Abs(lat) <= 90) || !(math.Abs(lon) <= 180) {
-			return usageError{fmt.Errorf("there is no place at %v, %v degrees", lat, lon)}
-		}
-		d.Lat, d.Lon = int32(math.Round(1000*lat)), int32(math.Round(1000*lon))
+		d.Key, d.Maker, d.Owner, d.Model, d.Title, d.Lat, d.Lon = h.Key, h.Maker, h.Owner, h.Model, h.Title, h.Lat, h.Lon
 		d.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		d.Ready = func(id market.ID) { fmt.Fprintf(c.out, "%x\n", id) }
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
@@ -97,6 +70,47 @@ the winners of auctions get their keys. It runs until it is interrupted, and goe
 		return served(d.Run(ctx))
 	}
 	return cmd
+}
+
+// hardwareFlags are those of all programs that speak for a device. What it returns reads them, and the file with the device's key.
+func hardwareFlags(f *pflag.FlagSet) func(key string) (portal.Hardware, error) {
+	var maker, owner, model, title string
+	var lat, lon float64
+	f.StringVar(&maker, "maker", "", "file with the key of the maker's account, to register the device")
+	f.StringVar(&owner, "owner", "", "file with the key of the owner's account")
+	f.StringVar(&model, "model", "", "id of the device's model; may be left out if the maker has one")
+	f.StringVar(&title, "title", "", "what people call the device")
+	f.Float64Var(&lat, "lat", 0, "latitude in degrees; the ledger keeps three digits behind the point")
+	f.Float64Var(&lon, "lon", 0, "longitude in degrees")
+	return func(key string) (h portal.Hardware, err error) {
+		if h.Key, err = seedIn(key); err != nil {
+			return h, err
+		}
+		for _, x := range []struct {
+			file string
+			into **[32]byte
+		}{{maker, &h.Maker}, {owner, &h.Owner}} {
+			if x.file == "" {
+				continue
+			}
+			seed, err := seedIn(x.file)
+			if err != nil {
+				return h, err
+			}
+			*x.into = &seed
+		}
+		if model != "" {
+			if h.Model, err = portal.ParseID(model); err != nil {
+				return h, usageError{fmt.Errorf("--model: %w", err)}
+			}
+		}
+		if !(math.Abs(lat) <= 90) || !(math.Abs(lon) <= 180) {
+			return h, usageError{fmt.Errorf("there is no place at %v, %v degrees", lat, lon)}
+		}
+		h.Lat, h.Lon = int32(math.Round(1000*lat)), int32(math.Round(1000*lon))
+		h.Title = title
+		return h, nil
+	}
 }
 
 func seedIn(file string) ([32]byte, error) {

@@ -116,7 +116,7 @@ func served(err error) error {
 	switch {
 	case err == nil, errors.Is(err, context.Canceled):
 		return nil
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, portal.ErrInClear):
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, portal.ErrInClear), errors.Is(err, portal.ErrStation):
 		return exit.Wrap(exit.Usage, err)
 	}
 	return err

@@ -47,6 +47,14 @@ func describe(chain uint32, device market.ID, title string, at place) ([]byte, e
 	return b, err
 }
 
+// describeSilent makes the description of a device that has no readings to sell.
+func describeSilent(chain uint32, device market.ID, title string) ([]byte, error) {
+	return json.Marshal(object{
+		"@context": "https://www.w3.org/2022/wot/td/v1.1", "id": thing.URN(chain, device), "title": title,
+		"securityDefinitions": object{"free": object{"scheme": "nosec"}}, "security": "free",
+	})
+}
+
 // placeIn finds the broker of the live readings in any description.
 func placeIn(description []byte, device market.ID) (p place, err error) {
 	var d struct {

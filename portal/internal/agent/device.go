@@ -93,23 +93,13 @@ func (p *plug) settle(ctx context.Context) error {
 		return errors.New("this portal has no broker, which devices need: edgebft portal serve --mqtt")
 	}
 	p.where = place{s.Broker.Address, s.Broker.Key}
-	if p.Owner != nil {
-		if p.owner, err = p.client.Account(ctx, *p.Owner); err != nil {
-			return fmt.Errorf("owner: %w", err)
-		}
+	if p.Title == "" {
+		p.Title = "Smart plug"
 	}
+	h := Hardware{Key: p.Key, Maker: p.Maker, Owner: p.Owner, Model: p.Model, Lat: p.Lat, Lon: p.Lon}
 	var now device
-	err = ask(ctx, p.client, fmt.Sprintf("/v1/devices/%x", p.device), &now)
-	if absent(err) {
-		if err = p.register(ctx); err == nil {
-			err = ask(ctx, p.client, fmt.Sprintf("/v1/devices/%x", p.device), &now)
-		}
-	}
-	if err != nil {
+	if now, p.owner, err = h.enter(ctx, p.client, p.Logger, p.describe); err != nil {
 		return err
-	}
-	if now.Revoked {
-		return fmt.Errorf("device %x was revoked: it sells nothing any more", p.device)
 	}
 	if p.owner == nil {
 		if p.Hour != 0 || p.Least != 0 {
@@ -117,74 +107,13 @@ func (p *plug) settle(ctx context.Context) error {
 		}
 		return nil
 	}
-	if now.Owner != p.owner.Number {
-		return fmt.Errorf("device %x belongs to account %d, not to %d", p.device, now.Owner, p.owner.Number)
-	}
 	if err := p.moved(ctx, &now); err != nil {
 		return err
 	}
 	return p.offer(ctx, &now)
 }
 
-// register brings the device into the ledger. Maker, owner and device sign.
-func (p *plug) register(ctx context.Context) error {
-	if p.Maker == nil || p.owner == nil {
-		return fmt.Errorf("the ledger has no device %x: to register it, the keys of its maker and of its owner are needed", p.device)
-	}
-	maker, err := p.client.Account(ctx, *p.Maker)
-	if err != nil {
-		return fmt.Errorf("maker: %w", err)
-	}
-	if p.Model == (market.ID{}) {
-		if p.Model, err = p.onlyModel(ctx, maker.Number); err != nil {
-			return err
-		}
-	}
-	var model struct{ Caps uint32 }
-	if err := ask(ctx, p.client, fmt.Sprintf("/v1/models/%x", p.Model), &model); err != nil {
-		return err
-	}
-	td, err := p.description(ctx)
-	if err != nil {
-		return err
-	}
-	_, err = maker.Send(ctx, &market.DeviceRegister{
-		DeviceKey: auth.RealApp().Public(p.Key), Model: p.Model, TDHash: td, Lat: p.Lat, Lon: p.Lon, Caps: model.Caps,
-	}, market.Signer{Role: market.RoleOwner, Account: p.owner.Number, Seed: *p.Owner}, market.Signer{Role: market.RoleDevice, Seed: p.Key})
-	if err == nil {
-		p.Logger.Info("registered", "device", fmt.Sprintf("%x", p.device), "owner", p.owner.Number)
-	}
-	return err
-}
-
-func (p *plug) onlyModel(ctx context.Context, maker uint64) (market.ID, error) {
-	var models []market.ID
-	_, err := all(ctx, p.client, "/v1/models?limit=500", func(m struct {
-		Model id
-		OEM   uint64 `json:",string"`
-	},
-	) {
-		if m.OEM == maker {
-			models = append(models, market.ID(m.Model))
-		}
-	})
-	if err == nil && len(models) != 1 {
-		return market.ID{}, fmt.Errorf("account %d has %d models: say which one this is", maker, len(models))
-	}
-	return append(models, market.ID{})[0], err
-}
-
-// description stores that of the device, and returns its hash.
-func (p *plug) description(ctx context.Context) (market.Hash, error) {
-	if p.Title == "" {
-		p.Title = "Smart plug"
-	}
-	td, err := describe(p.chain, p.device, p.Title, p.where)
-	if err != nil {
-		return market.Hash{}, err
-	}
-	return p.client.PutThing(ctx, td, p.Model)
-}
+func (p *plug) describe() ([]byte, error) { return describe(p.chain, p.device, p.Title, p.where) }
 
 // moved renews the description if buyers would look for the readings in the wrong place. Otherwise it stays as the owner made it.
 func (p *plug) moved(ctx context.Context, now *device) error {
@@ -196,7 +125,10 @@ func (p *plug) moved(ctx context.Context, now *device) error {
 	} else if !absent(err) {
 		return err
 	}
-	h, err := p.description(ctx)
+	if td, err = p.describe(); err != nil {
+		return err
+	}
+	h, err := p.client.PutThing(ctx, td, p.Model)
 	if err != nil || h == market.Hash(now.TDHash) { // the portal had forgotten it
 		return err
 	}

@@ -25,6 +25,7 @@ type party struct {
 // What a party needs of the portal's answers.
 type (
 	account struct {
+		Key        hash
 		Roles      []string
 		Org        uint32
 		Balance    uint64 `json:",string"`

@@ -3,11 +3,14 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/edgebft/edgebft/portal/client"
@@ -50,21 +53,25 @@ type (
 		// Time is the ledger's, and Behind how far that is behind the portal's clock, in ms.
 		Time   uint64 `json:",string"`
 		Behind uint64 `json:",string"`
+		// Origin is the moment at which the ledger's time was 0.
+		Origin time.Time
 		Broker struct {
 			Address string
 			Key     hash
 		}
 	}
 	device struct {
-		Device    id
-		Owner     uint64 `json:",string"`
-		TDHash    hash
-		Lat, Lon  int32
-		Caps      uint32
-		Attrs     []market.Attr
-		CheckedIn bool
-		MinPrice  uint64 `json:",string"`
-		Revoked   bool
+		Device            id
+		Owner             uint64 `json:",string"`
+		TDHash            hash
+		Lat, Lon          int32
+		Caps              uint32
+		Attrs             []market.Attr
+		CheckedIn         bool
+		MinPrice          uint64 `json:",string"`
+		Revoked           bool
+		Key               hash
+		ReadSeq, ReadTime uint64 `json:",string"`
 	}
 	topic struct {
 		UnitPrice uint64 `json:",string"`
@@ -152,4 +159,19 @@ func all[T any](ctx context.Context, c *client.Client, path string, each func(T)
 		}
 		after = "&after=" + x.Next
 	}
+}
+
+// param reads a parameter of the ledger. One that its rules do not have is 0.
+func param(ctx context.Context, c *client.Client, p market.Param) (uint64, error) {
+	var rules struct{ Params map[string]json.Number }
+	if err := ask(ctx, c, "/v1/params", &rules); err != nil {
+		return 0, err
+	}
+	return strconv.ParseUint(cmp.Or(rules.Params[p.String()].String(), "0"), 10, 64)
+}
+
+// made is the id of what a transaction has brought into being.
+func made(r *client.Receipt, kind string) (market.ID, error) {
+	text, _ := r.Result[kind].(string)
+	return ParseID(text)
 }

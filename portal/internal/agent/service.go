@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/edgebft/edgebft/portal/client"
@@ -46,11 +45,7 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if d.Owner != a.Number {
 		return id, fmt.Errorf("device %x belongs to account %d, which alone can have its readings provided, not to %d", s.Device, d.Owner, a.Number)
 	}
-	var rules struct{ Params map[string]string }
-	if err := ask(ctx, c, "/v1/params", &rules); err != nil {
-		return id, err
-	}
-	hysteresis, err := strconv.ParseUint(rules.Params[market.DefaultHystBps.String()], 10, 16)
+	hysteresis, err := param(ctx, c, market.DefaultHystBps)
 	if err != nil {
 		return id, err
 	}
@@ -65,6 +60,5 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if err != nil {
 		return id, err
 	}
-	text, _ := r.Result["service"].(string)
-	return ParseID(text)
+	return made(r, "service")
 }

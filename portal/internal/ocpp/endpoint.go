@@ -84,6 +84,9 @@ func (e *Endpoint) Listen(address string) (string, error) {
 	return u.String(), nil
 }
 
+// Close closes the address of an endpoint that is not served after all.
+func (e *Endpoint) Close() error { return e.listener.Close() }
+
 // Serve answers the station until ctx ends. The Biller is not called afterwards.
 func (e *Endpoint) Serve(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -220,7 +223,7 @@ func (e *Endpoint) call(ctx context.Context, f *frame) (any, *Error) {
 		status, err := e.Biller.Transaction(ctx, &event)
 		if err != nil {
 			e.Logger.Error("an event of the station cannot be kept", "error", err)
-			return nil, fault("InternalError", "the event cannot be kept now: send it again")
+			return nil, fault(InternalError, "the event cannot be kept now: send it again")
 		}
 		return verdict(status), nil
 	}

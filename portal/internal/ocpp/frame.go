@@ -29,6 +29,9 @@ const (
 	kindError  = 4
 )
 
+// InternalError is the code of an error after which a call is to be made again.
+const InternalError = "InternalError"
+
 // Error is a CALLERROR: one of the codes that OCPP has, and what people need to know.
 type Error struct{ Code, Description string }
 

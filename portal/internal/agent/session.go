@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+
+	"github.com/edgebft/edgebft/portal/seal"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// What drivers and stations need of the portal's answers.
+type (
+	// tariff has the fields of market.Tariff.
+	tariff struct {
+		Revision  uint32
+		KwhPrice  uint64 `json:",string"`
+		StepWh    uint32
+		MinPrice  uint64 `json:",string"`
+		HourPrice uint64 `json:",string"`
+		Flat      uint64 `json:",string"`
+	}
+	session struct {
+		Session, Station   id
+		Connector          uint8
+		Tariff             tariff
+		State              string
+		RecordHash         hash
+		Driver, Due        uint64 `json:",string"`
+		MaxCost, Cost      uint64 `json:",string"`
+		StartWh, StartTime uint64 `json:",string"`
+		StopWh, StopTime   uint64 `json:",string"`
+	}
+)
+
+// States of a session.
+const (
+	reserved = "reserved"
+	active   = "active"
+	stopped  = "stopped"
+	expired  = "expired"
+)
+
+// occupies says whether the session has its connector.
+func (s *session) occupies() bool { return s.State == reserved || s.State == active }
+
+func (v *visit) session(ctx context.Context, x market.ID) (s session, err error) {
+	err = ask(ctx, v.client, fmt.Sprintf("/v1/sessions/%x", x), &s)
+	return s, err
+}
+
+func (v *visit) tariff(ctx context.Context, station market.ID) (t tariff, err error) {
+	err = ask(ctx, v.client, fmt.Sprintf("/v1/devices/%x/tariff", station), &t)
+	return t, err
+}
+
+// token is what the driver of a session shows to the station. Everybody can read the reservation, so it comes from a secret that only
+// these two have: each makes it from the own secret and the public key of the other.
+func token(own [32]byte, other hash, session id) (string, error) {
+	private, err := seal.AccountSecret(own)
+	if err != nil {
+		return "", err
+	}
+	public, err := seal.AccountKey(market.Key(other))
+	if err != nil {
+		return "", err
+	}
+	shared, err := private.ECDH(public)
+	if err != nil {
+		return "", err
+	}
+	mac := hmac.New(sha256.New, shared)
+	mac.Write(append([]byte("BFTMKT/token/v1"), session[:]...))
+	return hex.EncodeToString(mac.Sum(nil)[:tokenBytes]), nil
+}
+
+// tokenBytes makes 20 digits, which somebody can type.
+const tokenBytes = 10

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/portal/internal/epcis"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Trip makes up the events of a parcel, for who has no system that makes them. Each is written as a document of EPCIS 2.0, and then anchored.
+type Trip struct {
+	Carrier
+	// Parcel is its name, and Save the directory for the documents.
+	Parcel, Save string
+	// Celsius are the temperatures on the way, and Pause is the time before each.
+	Celsius []float64
+	Pause   time.Duration
+}
+
+// Check returns what is wrong with it.
+func (t *Trip) Check() error {
+	if _, err := epcis.ParcelID(t.Parcel); err != nil {
+		return err
+	}
+	for _, c := range t.Celsius {
+		if _, _, err := t.event(market.SensorReporting, time.Now(), c); err != nil {
+			return fmt.Errorf("%v °C: %w", c, err)
+		}
+	}
+	return nil
+}
+
+// Ship commissions and ships the parcel, as far as that is not done, and reports the temperatures.
+func (t *Trip) Ship(ctx context.Context) error {
+	if err := t.Check(); err != nil {
+		return err
+	}
+	w, err := t.arrive(ctx)
+	if err != nil {
+		return err
+	}
+	x, _ := epcis.ParcelID(t.Parcel)
+	p, err := w.parcel(ctx, x)
+	if err != nil {
+		return err
+	}
+	s, err := w.shipment(ctx, x)
+	if err != nil {
+		return err
+	}
+	to, err := w.receiver(&s)
+	if err == nil && p.Custodian == 0 {
+		err = t.step(ctx, w, market.Commissioning, 0)
+	}
+	if err == nil && p.Receiver != to {
+		err = t.step(ctx, w, market.Shipping, 0)
+	}
+	for i := 0; err == nil && i < len(t.Celsius); i++ {
+		if err = rest(ctx, max(t.Pause, time.Millisecond)); err == nil { // equal temperatures in one ms would be one event
+			err = t.step(ctx, w, market.SensorReporting, t.Celsius[i])
+		}
+	}
+	return err
+}
+
+// Receive says that the parcel has arrived, which pays its shipper.
+func (t *Trip) Receive(ctx context.Context) error {
+	if err := t.Check(); err != nil {
+		return err
+	}
+	w, err := t.arrive(ctx)
+	if err != nil {
+		return err
+	}
+	return t.step(ctx, w, market.Receiving, 0)
+}
+
+// event returns a document, and what anybody reads in it.
+func (t *Trip) event(step market.BizStep, at time.Time, celsius float64) ([]byte, Events, error) {
+	text, err := epcis.Write(t.Parcel, step, at, celsius)
+	if err != nil {
+		return nil, nil, err
+	}
+	list, err := epcis.Read(bytes.NewReader(text))
+	return text, list, err
+}
+
+// step has the document on the disk before the ledger has its hash.
+func (t *Trip) step(ctx context.Context, w *courier, step market.BizStep, celsius float64) error {
+	text, list, err := t.event(step, time.Now(), celsius)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(t.Save, 0o755); err != nil {
+		return err
+	}
+	if err := disk.Replace(filepath.Join(t.Save, fmt.Sprintf("%s-%x.json", list[0].BizStep, list[0].Anchor.EventHash[:8])), text); err != nil {
+		return err
+	}
+	return w.anchor(ctx, list)
+}

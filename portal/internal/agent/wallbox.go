@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/portal/internal/ocpp"
+)
+
+// Car is what a simulated station charges: so many Wh in so much time by the station's clock. That runs fast, so that it is over after Real.
+type Car struct {
+	Wh          uint32
+	Takes, Real time.Duration
+}
+
+// wallbox is a simulated station. It talks to the bridge over a socket, as a real one does. It also plays the drivers, and for that it
+// takes reservations and their tokens from the bridge.
+type wallbox struct {
+	Car
+	bridge *bridge
+	line   *ocpp.Station
+
+	mu       sync.Mutex
+	register [256]uint64 // by connector, in Wh
+}
+
+// updates is how many events a charge has after its first one.
+const updates = 10
+
+// run charges a car for each reservation until ctx ends. One that was charging when the program ended begins again, with the same events.
+func (w *wallbox) run(ctx context.Context) error {
+	defer w.line.Close()
+	b := w.bridge
+	if _, err := all(ctx, b.client, fmt.Sprintf("/v1/devices/%x/sessions?limit=500", b.ID()), func(s session) { w.advance(s.Connector, s.StopWh) }); err != nil {
+		return err
+	}
+	boot := ocpp.BootNotification{Reason: "PowerUp"}
+	boot.ChargingStation.VendorName, boot.ChargingStation.Model = "edgebft", "simulated"
+	if err := w.say(ctx, "BootNotification", boot, nil); err != nil {
+		return err
+	}
+	cars, ctx := errgroup.WithContext(ctx)
+	cars.Go(func() error {
+		return again(ctx, ocpp.Heartbeat, func() error { return w.say(ctx, "Heartbeat", struct{}{}, nil) })
+	})
+	cars.Go(func() error {
+		var last [256]id // the session that each connector has served
+		return again(ctx, glance, func() error {
+			list, err := b.sessions(ctx)
+			for _, s := range list {
+				if s.Connector != 0 && last[s.Connector] != s.Session {
+					last[s.Connector] = s.Session
+					cars.Go(func() error { return w.charge(ctx, &s) })
+				}
+			}
+			return err
+		})
+	})
+	return cars.Wait()
+}
+
+// advance moves a register on to wh, unless it is beyond, and returns it.
+func (w *wallbox) advance(connector uint8, wh uint64) uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.register[connector] = max(w.register[connector], wh)
+	return w.register[connector]
+}
+
+// say makes a call until the bridge takes it, or finds it wrong.
+func (w *wallbox) say(ctx context.Context, action string, request, into any) error {
+	for {
+		err := w.line.Call(ctx, action, request, into)
+		if refusal := (*ocpp.Error)(nil); err == nil || errors.As(err, &refusal) && refusal.Code != ocpp.InternalError {
+			return err
+		}
+		if err := rest(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+}
+
+func (w *wallbox) connector(ctx context.Context, s *session, status string, at time.Time) error {
+	evse, plug := int(s.Connector), 1
+	return w.say(ctx, "StatusNotification", ocpp.StatusNotification{Timestamp: at, ConnectorStatus: status, EVSE: &evse, Connector: &plug}, nil)
+}
+
+// charge is one car, from showing the token to leaving.
+func (w *wallbox) charge(ctx context.Context, s *session) error {
+	text, err := w.bridge.token(ctx, s)
+	if err != nil {
+		return err
+	}
+	shown := &ocpp.Token{Token: text, Type: "KeyCode"}
+	var v ocpp.Verdict
+	for v.Token.Status == "" || v.Token.Status == ocpp.Unknown { // the portal is away
+		if err := w.say(ctx, "Authorize", ocpp.Authorize{Token: shown}, &v); err != nil {
+			return err
+		}
+	}
+	if v.Token.Status != ocpp.Accepted {
+		return nil
+	}
+	from, began := w.advance(s.Connector, 0), time.Now()
+	if s.State == active {
+		from, began = s.StartWh, time.UnixMilli(int64(s.StartTime))
+	}
+	if err := w.connector(ctx, s, "Occupied", began.UTC().Truncate(time.Millisecond)); err != nil {
+		return err
+	}
+	for seq := int32(0); ; seq++ {
+		step := seq
+		e := ocpp.TransactionEvent{Type: ocpp.Updated, Trigger: "MeterValuePeriodic", SeqNo: &seq}
+		sample := ocpp.Sample{}
+		switch status := v.Token.Status; {
+		case seq == 0:
+			e.Type, e.Trigger, e.Token, e.EVSE, sample.Context = ocpp.Started, "Authorized", shown, &ocpp.EVSE{ID: int(s.Connector)}, ocpp.Begin
+		case status != "" && status != ocpp.Accepted && status != ocpp.Unknown:
+			e.Type, e.Trigger, sample.Context, step = ocpp.Ended, "Deauthorized", ocpp.End, seq-1
+		case seq == updates:
+			e.Type, e.Trigger, sample.Context = ocpp.Ended, "EVDeparted", ocpp.End
+		}
+		wh := from + uint64(w.Wh)*uint64(step)/updates
+		w.advance(s.Connector, wh)
+		sample.Value = new(float64(wh))
+		e.Transaction.ID, e.Timestamp = fmt.Sprintf("%x", s.Session), time.UnixMilli(began.UnixMilli()+w.Takes.Milliseconds()*int64(step)/updates).UTC()
+		e.MeterValues = []ocpp.MeterValue{{Timestamp: e.Timestamp, Samples: []ocpp.Sample{sample}}}
+		v = ocpp.Verdict{}
+		if err := w.say(ctx, "TransactionEvent", e, &v); err != nil {
+			return err
+		}
+		if e.Type == ocpp.Ended {
+			return w.connector(ctx, s, "Available", e.Timestamp)
+		}
+		if err := rest(ctx, w.Real/updates); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,313 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portal
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/portal/internal/ocpp"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// town is a marketplace in which a test moves the time.
+type town struct {
+	*world
+	g *gate
+}
+
+// person has an account.
+type person struct {
+	User
+	number uint64
+}
+
+func (w *town) person(t *testing.T, name, role string, tokens uint64) person {
+	o := Opening{Portal: w.g.url, Registrar: w.seeds["registrar"], Key: sha256.Sum256([]byte(t.Name() + name)), Role: role, Tokens: tokens}
+	number, err := o.Open(t.Context())
+	require.NoError(t, err)
+	return person{User{Portal: o.Portal, Key: o.Key}, number}
+}
+
+// hardware is a device that is not registered yet.
+func (w *town) hardware(key [32]byte, owner person) Hardware {
+	maker := [32]byte(w.seeds["maker"])
+	return Hardware{Key: key, Maker: &maker, Owner: &owner.Key}
+}
+
+func (w *town) have(t *testing.T, want map[person]uint64) {
+	t.Helper()
+	for p, balance := range want {
+		require.Equal(t, balance, w.g.number(fmt.Sprintf("/v1/accounts/%d", p.number), "balance"), "account %d", p.number)
+	}
+}
+
+func (w *town) later(d time.Duration) {
+	w.tick(w.g, w.g.number("/v1/status", "time")+uint64(d.Milliseconds()))
+}
+
+// told is what a program says next.
+func told(t *testing.T, c <-chan string) string {
+	t.Helper()
+	select {
+	case text := <-c:
+		return text
+	case <-time.After(patience):
+		require.Fail(t, "a program does not get anywhere")
+		return ""
+	}
+}
+
+// charger starts one, and returns the URL for the station and what ends it.
+func (w *town) charger(t *testing.T, c *Charger) (url string, end func()) {
+	ready := make(chan string, 1)
+	c.Ready = func(url string) { ready <- url }
+	stop := w.run(c.Run)
+	return told(t, ready), func() { require.NoError(t, stop()) }
+}
+
+// People charge, send a parcel, trade energy and buy cover with the programs, while one of four validators is down. All sums are right to the last unit.
+func TestTheOtherMarkets(t *testing.T) {
+	w := &town{world: newWorld(t, nil)}
+	w.g = w.portal(0, portalReserve+"=1")
+	require.NoError(t, w.Fault(deploy.Kill, 3, ""))
+	w.tick(w.g, uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds())+1000)
+	t.Run("charging", w.charging)
+	t.Run("a station of its own", w.station)
+	t.Run("parcel", w.parcel)
+	t.Run("energy", w.energy)
+	t.Run("cover", w.cover)
+	w.balances(w.g, nil)
+	for name, tokens := range w.g.get("/v1/totals")["pots"].(map[string]any) {
+		if name == "kitty" {
+			require.Equal(t, "6", tokens)
+		} else if name != "stakes" {
+			require.Equal(t, "0", tokens, name)
+		}
+	}
+}
+
+func (w *town) charging(t *testing.T) {
+	cpo, driver, poor := w.person(t, "cpo", "", 0), w.person(t, "driver", "", 5000), w.person(t, "poor", "", 300)
+	records := make(chan string, 2)
+	c := &Charger{
+		Portal: w.g.url, Hardware: w.hardware([32]byte{1}, cpo), Tariff: &market.Tariff{KwhPrice: 25, StepWh: 1, HourPrice: 60},
+		Charges: filepath.Join(t.TempDir(), "charges"), Car: &Car{Wh: 41_120, Takes: 150 * time.Minute}, Stopped: func(r string) { records <- r },
+	}
+	_, end := w.charger(t, c)
+	defer end()
+	charge := func(p person, most uint64) Charging {
+		d := Driver{User: p.User}
+		x, err := d.Reserve(t.Context(), c.ID(), 1, most, time.Minute)
+		require.NoError(t, err)
+		record := told(t, records)
+		require.Equal(t, fmt.Sprintf("%x", sha256.Sum256([]byte(record))), w.g.get(fmt.Sprintf("/v1/sessions/%x", x.Session))["recordHash"])
+		x, err = d.Pay(t.Context(), x.Session)
+		require.NoError(t, err)
+		return x
+	}
+	require.Equal(t, "closed: 41120 Wh in 2h30m0s cost 1178 of the 2000 that were locked", charge(driver, 2000).String())
+	w.have(t, map[person]uint64{cpo: 1178, driver: 3822})
+	require.Equal(t, "closed: 12336 Wh in 45m0s cost 300 of the 300 that were locked", charge(poor, 300).String(), "the station is told when the money is spent")
+}
+
+// station has a station that is not ours talk to the bridge, which is restarted, once with a stop that the ledger does not have yet.
+func (w *town) station(t *testing.T) {
+	cpo, driver := w.person(t, "cpo", "", 0), w.person(t, "driver", "", 5000)
+	records := make(chan string, 1)
+	link := w.g.interruptible(t)
+	c := &Charger{
+		Portal: link.URL, Hardware: w.hardware([32]byte{2}, cpo), Tariff: &market.Tariff{KwhPrice: 25, HourPrice: 60}, Password: "sixteen or more letters",
+		Charges: filepath.Join(t.TempDir(), "charges"), Stopped: func(r string) { records <- r },
+	}
+	url, end := w.charger(t, c)
+	say := func(action, payload string) ocpp.Status {
+		s := &ocpp.Station{URL: url, Password: c.Password}
+		defer s.Close()
+		var v ocpp.Verdict
+		require.NoError(t, s.Call(t.Context(), action, json.RawMessage(payload), &v))
+		return v.Token.Status
+	}
+	event := func(id, kind string, seq int, clock string, kwh float64, more string) ocpp.Status {
+		return say("TransactionEvent", fmt.Sprintf(`{"eventType":%q,"timestamp":"2026-03-01T%s:00Z","triggerReason":"Trigger","seqNo":%d,"transactionInfo":{"transactionId":%q},
+			"meterValue":[{"timestamp":"2026-03-01T%[2]s:00Z","sampledValue":[{"value":%[5]v,"unitOfMeasure":{"unit":"kWh"}}]}]%[6]s}`, kind, clock, seq, id, kwh, more))
+	}
+	shows := func(token string) string { return fmt.Sprintf(`"idToken":{"idToken":%q,"type":"KeyCode"}`, token) }
+	at := func(evse int, token string) string { return fmt.Sprintf(`,"evse":{"id":%d},%s`, evse, shows(token)) }
+
+	d := Driver{User: driver.User}
+	x, err := d.Reserve(t.Context(), c.ID(), 1, 2000, time.Hour)
+	require.NoError(t, err)
+	require.Equal(t, ocpp.Invalid, say("Authorize", "{"+shows(fmt.Sprintf("%x", x.Session))+"}"), "what everybody can read opens nothing")
+	require.Equal(t, ocpp.Accepted, say("Authorize", "{"+shows(strings.ToUpper(x.Token))+"}"))
+	require.Equal(t, ocpp.Invalid, event("stranger", ocpp.Started, 0, "06:00", 900, at(1, "1234")))
+	require.Equal(t, ocpp.NotAtThisLocation, event("beside", ocpp.Started, 0, "06:30", 900, at(2, x.Token)))
+	for range 2 {
+		require.Equal(t, ocpp.Accepted, event("car", ocpp.Started, 0, "07:00", 1000, at(1, x.Token)))
+	}
+	require.Equal(t, ocpp.ConcurrentTx, event("twin", ocpp.Started, 0, "07:01", 1000, at(1, x.Token)))
+	link.down.Store(true)
+	require.Empty(t, event("car", ocpp.Ended, 2, "09:30", 1041.12, `,"offline":true`))
+	require.Empty(t, event("car", ocpp.Updated, 1, "08:00", 1016, `,"offline":true`))
+	end()
+	require.Empty(t, records)
+
+	link.down.Store(false)
+	url, end = w.charger(t, c)
+	defer end()
+	require.Contains(t, told(t, records), `"offline":true`)
+	require.Empty(t, event("car", ocpp.Ended, 2, "09:30", 1041.12, ""))
+	require.Equal(t, ocpp.Invalid, say("Authorize", "{"+shows(x.Token)+"}"), "a token is for one charge")
+	require.EqualValues(t, 1, w.g.get(fmt.Sprintf("/v1/devices/%x/tariff", c.ID()))["revision"])
+	w.have(t, map[person]uint64{cpo: 0, driver: 3000})
+	w.later(25 * time.Hour) // the driver says nothing
+	w.have(t, map[person]uint64{cpo: 1178, driver: 3822})
+}
+
+func (w *town) parcel(t *testing.T) {
+	const name = "urn:epc:id:sscc:4012345.0000000017"
+	buyer, shipper := w.person(t, "buyer", "", 20_000), w.person(t, "shipper", "", 0)
+	var said []string
+	trip := Trip{Carrier: Carrier{User: shipper.User, Told: func(s string) { said = append(said, s) }}, Parcel: name, Save: t.TempDir(), Celsius: []float64{9.1, 9.4}}
+	require.ErrorContains(t, trip.Ship(t.Context()), "--to")
+	id, err := (&Escrow{User: buyer.User, Parcel: name, Amount: 10_000, Within: 48 * time.Hour, Celsius: 8, Penalty: 15}).Lock(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, trip.Ship(t.Context()))
+
+	// The files are what was anchored.
+	files, err := filepath.Glob(filepath.Join(trip.Save, "*.json"))
+	require.NoError(t, err)
+	events, err := ReadEvents(files...)
+	require.NoError(t, err)
+	require.NoError(t, trip.Anchor(t.Context(), events))
+	require.Equal(t, 4, strings.Count(strings.Join(said, "\n"), "was anchored before"), said)
+
+	other := filepath.Join(trip.Save, "other")
+	require.NoError(t, os.WriteFile(other, []byte(`{"type":"AggregationEvent","eventTime":"2026-03-01T06:00:00Z","eventTimeZoneOffset":"+00:00",
+		"action":"ADD","bizStep":"packing","parentID":"`+name+`","childEPCs":["urn:epc:id:sgtin:4012345.011111.1"]}`), 0o600))
+	events, err = ReadEvents(other)
+	require.NoError(t, err)
+	require.ErrorContains(t, trip.Anchor(t.Context(), events), "no repacking")
+	require.ErrorContains(t, trip.Receive(t.Context()), "not on its way to account")
+
+	trip.User = buyer.User
+	require.NoError(t, trip.Receive(t.Context()))
+	require.Contains(t, said[len(said)-1], "the shipper gets 8500, and 1500 go back to the buyer (temperatures over the limit: 2)")
+	require.EqualValues(t, 5, w.g.number(fmt.Sprintf("/v1/parcels/%x", id), "events"))
+	w.have(t, map[person]uint64{shipper: 8500, buyer: 11_500})
+}
+
+func (w *town) energy(t *testing.T) {
+	street := Schedule{Market: 1, Length: 15 * time.Minute, Pause: 20 * time.Millisecond}
+	said := make(chan string, 10)
+	s := &Slots{User: w.person(t, "operator", "market_operator", 0).User, Schedule: street, Gate: 5 * time.Minute, Floor: 5, Cap: 40}
+	s.Opened = func(slot uint64, gate time.Time) { said <- fmt.Sprint(slot%900, slot-uint64(gate.Unix())) }
+	for range 2 {
+		end := w.run(s.Run)
+		require.Equal(t, "0 300", told(t, said))
+		require.NoError(t, end())
+	}
+
+	var meters []*Meter
+	want := make(map[person]uint64)
+	for i, h := range []struct {
+		wh, flowed  int32
+		price       uint32
+		has, endsAt uint64
+	}{{-1200, -1200, 30, 1000, 973}, {-800, -800, 24, 1000, 982}, {-1000, -1000, 18, 1000, 1000}, {900, 900, 10, 0, 19}, {1500, 1000, 20, 0, 20}} {
+		p := w.person(t, fmt.Sprint(i), "meter", h.has)
+		m := &Meter{Portal: w.g.url, Hardware: Hardware{Key: p.Key}, Schedule: street, Profile: Fixed(h.wh, h.flowed), Price: &h.price, Told: func(s string) { said <- s }}
+		if h.wh != h.flowed { // this one is a device of the household
+			p = w.person(t, "household", "", 0)
+			m.Hardware = w.hardware(m.Key, p)
+		}
+		meters, want[p] = append(meters, m), h.endsAt
+	}
+	all := func() (text string) {
+		var ends []func() error
+		for _, m := range meters {
+			ends = append(ends, w.run(m.Run))
+		}
+		for range meters {
+			text += told(t, said) + "\n"
+		}
+		for _, end := range ends {
+			require.NoError(t, end())
+		}
+		return text
+	}
+	require.Contains(t, all(), "offers 1500 Wh at 20")
+
+	// Started again while the slot is open, a household sends nothing. The others come back when the slot is over.
+	link := w.g.interruptible(t)
+	meters[0].Portal = link.URL
+	end := w.run(meters[0].Run)
+	require.Eventually(t, func() bool { return link.looks.Load() > 1 }, patience, 5*time.Millisecond)
+	w.later(35 * time.Minute)
+	require.Contains(t, told(t, said), "bought 1200 Wh for 27")
+	require.NoError(t, end())
+	require.EqualValues(t, 2, w.g.number(fmt.Sprintf("/v1/accounts/%d", w.person(t, "0", "meter", 0).number), "nonce"))
+	meters = meters[1:]
+	require.Contains(t, all(), "sold 1100 Wh for 24; 1000 Wh of that flowed, charged 4")
+	w.have(t, want)
+}
+
+func (w *town) cover(t *testing.T) {
+	for value, want := range map[int64][2]uint64{100: {5060, 5040}, 99: {10_060, 40}} {
+		name := fmt.Sprint(value)
+		insurer, insured, sensor := w.person(t, name+"insurer", "", 10_000), w.person(t, name+"insured", "", 100), w.person(t, name, "", 0)
+		device, _ := w.register(w.g, sensor.Key, 0, 0)
+		gives, has, measures := Covers{User: insurer.User}, Covers{User: insured.User}, Covers{User: sensor.User}
+		c, err := gives.Open(t.Context(), market.CoverOpen{Insured: insured.number, Device: device, Unit: 1, Threshold: 100, Sum: 5000, MinutePrice: 2})
+		require.NoError(t, err)
+		c, err = has.Pay(t.Context(), c.ID, 30)
+		require.NoError(t, err)
+		require.Equal(t, 30*time.Minute, c.Left)
+		_, err = gives.Close(t.Context(), c.ID)
+		require.NoError(t, err)
+		w.later(11*time.Minute + time.Second)
+		_, err = measures.Report(t.Context(), value, 1)
+		require.NoError(t, err)
+		w.later(19 * time.Minute)
+		w.have(t, map[person]uint64{insurer: want[0], insured: want[1]})
+	}
+}
+
+// way leads to a portal, unless it is down, and counts how often somebody looks for slots.
+type way struct {
+	*httptest.Server
+	down  atomic.Bool
+	looks atomic.Int32
+}
+
+func (g *gate) interruptible(t *testing.T) *way {
+	to, err := url.Parse(g.url)
+	require.NoError(t, err)
+	x, proxy := new(way), httputil.NewSingleHostReverseProxy(to)
+	x.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if x.down.Load() {
+			http.Error(w, "{}", http.StatusServiceUnavailable)
+			return
+		}
+		if strings.HasSuffix(r.URL.Path, "/slots") {
+			x.looks.Add(1)
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	t.Cleanup(x.Close)
+	return x
+}
