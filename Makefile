@@ -15,8 +15,7 @@ build: ## build the lab tool into bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/...
 
 # The daemon for small machines inlines nothing in packages that a request does not pass, or only on its way to a cipher or the kernel.
-# Such code sorts with sort.Slice: each type that
-# slices.SortFunc meets costs 9 kB.
+# Such code sorts with sort.Slice: each type that slices.SortFunc meets costs 9 kB.
 cold = go.yaml.in/yaml/v3 github.com/VictoriaMetrics/... regexp/... net/http/... mime/... encoding/json encoding/csv \
 	crypto/x509/... encoding/asn1 encoding/pem vendor/golang.org/x/crypto/cryptobyte crypto/elliptic crypto/ecdsa crypto/hpke \
 	crypto/internal/fips140/ecdsa crypto/internal/fips140/rsa vendor/golang.org/x/text/... vendor/golang.org/x/net/... \

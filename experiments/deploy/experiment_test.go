@@ -4,10 +4,14 @@ package deploy
 
 import (
 	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -38,9 +42,9 @@ func TestRunWithLiarsAndGateways(t *testing.T) {
 			last := out.Timeline[len(out.Timeline)-4]
 			require.Equal(t, []int64{0, 0}, []int64{int64(last.Replica), last.MessagesOut})
 		}},
-		// It executes positions again, for which a correct replica would fail.
-		{"a liar is not judged", []string{"protocol=xpaxos", "adversaries=[{nodes: [1], attack: forget, options: {period: 100ms}}]", "options.delta=100ms"}, nil, func(t *testing.T, out *result.Outcome) {
+		{"an attack of the protocol's own", []string{"protocol=xpaxos", "adversaries=[{nodes: [1], attack: forget, options: {period: 100ms}}]", "options.delta=100ms"}, nil, func(t *testing.T, out *result.Outcome) {
 			require.Positive(t, out.Result.ViewChanges)
+			require.NotContains(t, strings.Join(out.Result.Labels, "\n"), "replica 1", "nobody waits for it to catch up")
 		}},
 		// One is never answered; the requests of the other are executed, and no correct client asked for them.
 		{"clients", []string{"workload={app: market, keys: 64}", "adversaries=[{nodes: [c0], attack: silent}, {nodes: [c5], attack: stale}]"}, []string{"linearizable"}, nil},
@@ -84,6 +88,30 @@ func TestRunWithLiarsAndGateways(t *testing.T) {
 				x.check(t, out)
 			}
 		})
+	}
+}
+
+// What a Byzantine replica reports breaks no promise, and names no leader.
+func TestLiarsAreNotJudged(t *testing.T) {
+	for _, lies := range []bool{false, true} {
+		w := &watch{ledger: newLedger()}
+		for i, hash := range []uint64{7, 7, 8} {
+			site := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+				var said any = node.Order{Began: 1, Open: node.Block{To: 5, Hash: hash}}
+				if r.URL.Path == "/counters" {
+					said = node.Counters{Began: 1, View: hash, Primary: int64(hash)}
+				}
+				_ = json.NewEncoder(rw).Encode(said) // the question may have timed out
+			}))
+			t.Cleanup(site.Close)
+			w.replicas = append(w.replicas, &follower{id: i, lies: lies && i == 2, node: &node.Node{Metrics: site.Listener.Addr().String()}})
+		}
+		for slices.ContainsFunc(w.replicas, func(f *follower) bool { return !f.up || !f.lies && f.order == 0 }) {
+			w.count(t.Context())
+			w.follow(t.Context())
+		}
+		require.Equal(t, lies, len(w.ledger.found) == 0, "%v", w.ledger.found)
+		require.Equal(t, lies, w.primary() == 7)
 	}
 }
 
