@@ -63,10 +63,15 @@ func (l *Ledger) tariffPut(p *market.TariffPut) market.Code {
 	case d.owner != l.tx.Sender:
 		return market.ErrNotOwner
 	}
+	d.charge(p)
+	return market.OK
+}
+
+// charge gives a station its next tariff.
+func (d *device) charge(p *market.TariffPut) {
 	d.tariff = market.Tariff{
 		Revision: d.tariff.Revision + 1, KwhPrice: p.KwhPrice, StepWh: p.StepWh, MinPrice: p.MinPrice, HourPrice: p.HourPrice, Flat: p.Flat,
 	}
-	return market.OK
 }
 
 // occupant is the session that has a connector, if there is one.

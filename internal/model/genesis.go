@@ -98,6 +98,9 @@ func New(g *market.Genesis) *Ledger {
 		id := name("BFTMKT/chan/v1", l.chain, x.Payer, x.Payee, uint64(0))
 		l.channels[id] = &channel{id: id, payer: x.Payer, payee: x.Payee, key: l.accounts[x.Payer].key, deposit: x.Deposit, settle: x.Settle, state: market.ChannelOpened}
 	}
+	for i := range g.Tariffs {
+		l.devices[g.Tariffs[i].Station].charge(&g.Tariffs[i])
+	}
 	return l
 }
 

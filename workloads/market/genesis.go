@@ -45,6 +45,8 @@ type Genesis struct {
 	Auctions     []GenesisAuction
 	Topics       []GenesisTopic
 	Channels     []GenesisChannel
+	// Tariffs are placed as the owners of their stations would send them. They need version 4 of the rules.
+	Tariffs []TariffPut
 }
 
 // GenesisAccount is an account that exists from the start.
@@ -392,6 +394,15 @@ func (g *Genesis) place(s *State) error {
 		if err := g.Channels[i].place(s, known); err != nil {
 			return err
 		}
+	}
+	for i := range g.Tariffs {
+		p := &g.Tariffs[i]
+		d := s.devices.get(p.Station)
+		if d == nil || s.param(Tier) < 2 {
+			return fmt.Errorf("genesis: tariff of station %x; it needs that device, and tier 2", p.Station)
+		}
+		s.tx.Sender = d.Owner
+		s.tariffPut(p)
 	}
 	return nil
 }
