@@ -118,8 +118,14 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 	}
 	for _, p := range mix.Tunable() {
 		low, high := p.Bounds()
+		def := p.Default()
+		for _, own := range defaults.Params {
+			if own.Key == p {
+				def = own.Value
+			}
+		}
 		options = append(options, protocols.Option{
-			Name: paramPrefix + p.String(), Kind: protocols.OptionInt, Default: int64(p.Default()), Min: int64(low), Max: int64(min(high, math.MaxInt64)),
+			Name: paramPrefix + p.String(), Kind: protocols.OptionInt, Default: int64(def), Min: int64(low), Max: int64(min(high, math.MaxInt64)),
 			Doc: "parameter of the marketplace in genesis",
 		})
 	}
@@ -132,6 +138,12 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 			count("default", defaults.DefaultPermille, 0, 1000, "candidates of bond auctions who do not pay, of a thousand"),
 			count("unrevealed", defaults.UnrevealedPermille, 0, 1000, "bids that are never revealed, of a thousand"),
 		)
+	}
+	if defaults.Weights == (mix.Weights{}) && *defaults.Weight(mix.Supply) == 0 {
+		options = append(options, protocols.Option{
+			Name: "closing", Kind: protocols.OptionChoice, Choices: []string{"queue", "explicit"},
+			Doc: "who clears slots and ends reservations: the ledger's queue, or transactions, beside a queue of one entry per tick that they may lose to and that forgets next to nothing",
+		})
 	}
 	if defaults.Weights[mix.English] > 0 {
 		options = append(options,
@@ -170,12 +182,44 @@ var ledgers = map[string]mix.Config{
 	"w4u": {Weights: mix.Weights{mix.Uptime: 1}, Services: 200, EpochTicks: 20, FailPermille: 50},
 	"w5x": {Weights: mix.Weights{mix.Crash: 1}},
 	"w8":  {Weights: mix.Weights{mix.Access: 1}},
-	// The implemented parts of the city, by their weights in it.
+	// The parts of the city that are of tier 1, by their weights in it.
 	"w10": {
 		Weights:  mix.Weights{mix.Anchor: 40, mix.Channel: 20, mix.Service: 15, mix.Access: 5, mix.Auction: 5, mix.Register: 1},
 		Services: 200, EpochTicks: 20, NoSampling: true, BondPermille: 1000, FailPermille: 50,
 	},
+
+	"charging": charging, "w6": charging,
+	"supply-chain": supplyChain, "w7": supplyChain,
+	"energy": energy, "w9": energy,
+	"city": {
+		Weights: mix.Weights{mix.Anchor: 40, mix.Channel: 20, mix.Service: 15, mix.Access: 5, mix.Auction: 5, mix.Register: 1},
+		Tier2:   [...]int{3, 1, 10, 0, 0}, StationTheta: 600, Params: retain(time.Minute),
+		Services: 200, EpochTicks: 20, NoSampling: true, BondPermille: 1000, FailPermille: 50,
+		Classes: []string{"anchor", "channel", "service", "energy", "access", "auction", "charging", "supply-chain", "register", "cover", "firmware", "unsent"},
+	},
 }
+
+// The workloads of tier 2. Their weights are those of charging, supply chain, energy, cover and firmware.
+var (
+	charging = mix.Config{
+		Tier2: [...]int{1, 0, 0, 0, 0}, Params: retain(time.Minute),
+		Classes: []string{"SessionReserve", "SessionStart", "SessionStop", "SessionExpire", "TariffPut", "unsent"},
+	}
+	// A pallet can have a new escrow only when the one before is forgotten.
+	supplyChain = mix.Config{Tier2: [...]int{0, 1, 0, 0, 0}, Params: retain(2 * time.Second), Classes: []string{"EpcisAnchor", "ShipmentEscrow", "unsent"}}
+	energy      = mix.Config{
+		Tier2: [...]int{0, 0, 1, 0, 0}, Params: retain(time.Minute),
+		Classes: []string{"EnergyOrder", "MeterDeliver", "SlotOpen", "SlotClear", "unsent"},
+	}
+)
+
+// retain has the ledger forget what has ended after a time, so that its state stays flat under a load whose time is compressed.
+func retain(d time.Duration) []market.GenesisParam {
+	return []market.GenesisParam{{Key: market.TRetain, Value: uint64(d.Milliseconds())}}
+}
+
+// energyDay has slots of 15 s, as w2 has them.
+const energyDay = arrival.Timetable + ":day=24m"
 
 var apps = makeApps()
 
@@ -205,8 +249,15 @@ func makeApps() []App {
 		{"w4u", arrival.Poisson, 10, "marketplace: auditors report the uptime of services"},
 		{"w5", arrival.MMPP, 12, "marketplace: payment channels, open to claim, promises off the ledger (an open load has bursts)"},
 		{"w5x", arrival.Beta, 0, "marketplace: payers of channels want their deposits back all at once; keys are channels (an open load is a storm of 10 s)"},
+		{"w6", arrival.Diurnal, 20, "marketplace: another name of charging"},
+		{"w7", arrival.MMPP, 0, "marketplace: another name of supply-chain"},
 		{"w8", arrival.Diurnal, 0, "marketplace: hours of live data are bought; questions of brokers about access are counted, but not ordered"},
-		{"w10", arrival.Poisson, 20, "marketplace: a city, that is w1, w2, w3, w4, w5 and w8 by their weights"},
+		{"w9", energyDay, 20, "marketplace: another name of energy"},
+		{"w10", arrival.Poisson, 20, "marketplace: a city without tier 2, that is w1, w2, w3, w4, w5 and w8 by their weights"},
+		{"charging", arrival.Diurnal, 20, "marketplace: drivers reserve a connector, charge and pay, and operators change tariffs; keys are stations"},
+		{"supply-chain", arrival.MMPP, 0, "marketplace: events of pallets are anchored, and some release an escrow; keys are pallets (an open load has bursts)"},
+		{"energy", energyDay, 20, "marketplace: households order energy for a slot and their meters report (in an open load half of the orders come just before the gate, time being 60 times as fast)"},
+		{"city", arrival.Poisson, 20, "marketplace: a whole city, that is w10 with charging, supply-chain and energy; arrivals: timetable gives each family its shape over a day"},
 	} {
 		a := App{
 			Name: l.name, Doc: l.doc, Classes: mix.Classes(), Touches: market.Touches, Ledger: true, Zipf: 990, Arrivals: l.arrivals, warmTicks: l.warmTicks,
@@ -214,6 +265,14 @@ func makeApps() []App {
 		}
 		if l.name == "market" || l.name == "w10" {
 			a.Weights = mix.Families()
+		}
+		if c := ledgers[l.name]; c.Classes != nil {
+			a.Classes = c.Classes
+			if l.name == "city" {
+				a.Weights = c.Classes[:len(c.Classes)-1]
+			} else {
+				a.Zipf = 600
+			}
 		}
 		list = append(list, a)
 	}

@@ -76,6 +76,14 @@ func (s *Spec) Check() error {
 	if err := s.checkGateways(); err != nil {
 		return wrong("gateways", "%w", err)
 	}
+	if s.Arrivals.Kind == arrival.Timetable {
+		if s.Own != nil || ledgers[s.App].Classes == nil {
+			return wrong("arrivals", "workload %s has no timetable; charging, supply-chain, energy and city have", s.App)
+		}
+		if s.Queue != 0 {
+			return fmt.Errorf("a timetable bounds what waits by itself; leave the queue out")
+		}
+	}
 	if s.Trace != nil {
 		if err := s.checkTrace(a); err != nil {
 			return err

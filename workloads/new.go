@@ -5,6 +5,7 @@ package workloads
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/arrival"
@@ -120,6 +121,9 @@ func (w *Workload) addLoads(s *Spec, env *Env, unsent uint8, generator func(proc
 
 func (s *Spec) newLoad(g func(protocols.LoadEnv, int) load.Generator, unsent uint8, outstanding, process int, clients []int) (load.Load, error) {
 	c := load.Config{Generator: g, Outstanding: outstanding, Timeout: s.Timeout, Until: s.Until, Unsent: unsent}
+	if s.Arrivals.Kind == arrival.Timetable {
+		return load.NewPlanned(c)
+	}
 	if s.Kind == Open {
 		return load.NewOpen(load.OpenConfig{Config: c, Arrivals: s.Arrivals.Share(process, len(clients)), Queue: s.Queue})
 	}
@@ -248,9 +252,10 @@ func (w *Workload) ladder(s *Spec, env *Env, o protocols.Options) error {
 // mix returns the configuration of a ledger's mix, but for its origin.
 func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options) (mix.Config, error) {
 	cfg := ledgers[s.App]
-	for f, name := range mix.Families() {
+	cfg.Params = nil // they are the defaults of the options
+	for f, name := range mix.AllFamilies() {
 		if len(s.Mix) > 0 {
-			cfg.Weights[f] = s.Mix[name]
+			*cfg.Weight(mix.Family(f)) = s.Mix[name]
 		}
 	}
 	cfg.Devices, cfg.Theta = s.Keys, s.Zipf
@@ -261,16 +266,21 @@ func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options
 	if s.Kind == Open {
 		cfg.Rate = s.Arrivals.Rate
 	}
+	if s.Arrivals.Kind == arrival.Timetable {
+		if cfg.Day = s.Arrivals.Day; cfg.Day == 0 {
+			cfg.Day = 24 * time.Hour
+		}
+	}
 	cfg.Tick = o.Duration("tick")
 	cfg.Users = o.Int("users")
 	for _, d := range app.Options {
 		if name, ok := strings.CutPrefix(d.Name, paramPrefix); ok {
-			if v := int64(o.Int(d.Name)); v != d.Default {
-				p, err := market.ParamNamed(name)
-				if err != nil {
-					return cfg, err
-				}
-				cfg.Params = append(cfg.Params, market.GenesisParam{Key: p, Value: uint64(v)})
+			p, err := market.ParamNamed(name)
+			if err != nil {
+				return cfg, err
+			}
+			if v := uint64(o.Int(d.Name)); v != p.Default() {
+				cfg.Params = append(cfg.Params, market.GenesisParam{Key: p, Value: v})
 			}
 			continue
 		}
@@ -300,6 +310,8 @@ func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options
 			cfg.EpochTicks = v
 		case "panel":
 			cfg.Panel = v
+		case "closing":
+			cfg.Explicit = v == 1
 		case "fail":
 			cfg.FailPermille = v
 		}
@@ -316,7 +328,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 		return err
 	}
 	// With services under vote the load begins when their first epochs are over.
-	cfg.Origin = env.Origin.Add(-cfg.Lead())
+	cfg.Origin, cfg.Seed = env.Origin.Add(-cfg.Lead()), env.Seed
 	if env.Scheme == nil {
 		return fmt.Errorf("workload %s: its accounts sign; give a scheme", s.App)
 	}
@@ -350,7 +362,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	for i := range env.N {
 		w.Agents = append(w.Agents, w.Clock(i, seed(i)))
 	}
-	return w.addLoads(s, env, mix.Unsent, func(process int) func(protocols.LoadEnv, int) load.Generator {
+	return w.addLoads(s, env, uint8(len(w.App.Classes)-1), func(process int) func(protocols.LoadEnv, int) load.Generator {
 		return func(le protocols.LoadEnv, users int) load.Generator { return worlds[process].NewGenerator(le, users) }
 	})
 }

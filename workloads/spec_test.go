@@ -53,10 +53,20 @@ func TestEveryApplicationAssembles(t *testing.T) {
 	}
 }
 
+// Only a mix in which something of tier 2 weighs has the later rules: all others keep their genesis.
+func TestRulesOfGenesis(t *testing.T) {
+	for app, want := range map[string]uint8{"market": 0, "w10": 0, "city": 4, "w6": 4, "w7": 4, "w9": 4} {
+		w, err := New(Spec{App: app, Kind: Closed, Keys: 10}, env())
+		require.NoError(t, err)
+		require.Equal(t, want, w.Genesis.Rules, app)
+	}
+}
+
 func TestBadDescriptionsAreRefused(t *testing.T) {
 	poisson := arrival.Config{Kind: arrival.Poisson, Rate: arrival.PerSecond}
 	for want, s := range map[string]Spec{
 		`unknown workload "mikro"; did you mean "micro"?`: {App: "mikro", Kind: Closed},
+		`workload w10 has no timetable`:                   {App: "w10", Kind: Open, Keys: 1, Arrivals: arrival.Config{Kind: arrival.Timetable, Rate: arrival.PerSecond}},
 		`unknown kind of workload "close"; did you mean`:  {App: "micro", Kind: "close"},
 		"no think time":                                       {App: "micro", Kind: Open, Arrivals: poisson, Think: 1},
 		"no arrivals":                                         {App: "micro", Kind: Closed, Arrivals: poisson},

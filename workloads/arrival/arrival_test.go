@@ -125,6 +125,24 @@ func TestDiurnal(t *testing.T) {
 	require.InEpsilon(t, 4_000, count[26], 0.08, "06:30, the opposite")
 }
 
+// Seven tenths come around 08:45 and the rest around 17:30, every day; 68 % of each within 50 minutes.
+func TestWorkday(t *testing.T) {
+	p := build(t, Workday, PerSecond)
+	var all, morning, evening float64
+	for at, _ := p.Next(); at < 48*time.Hour; at, _ = p.Next() {
+		all++
+		switch at %= 24 * time.Hour; {
+		case (at - 525*time.Minute).Abs() < 50*time.Minute:
+			morning++
+		case (at - 1050*time.Minute).Abs() < 50*time.Minute:
+			evening++
+		}
+	}
+	require.InEpsilon(t, 2*86_400, all, 0.01)
+	require.InDelta(t, 0.7*0.68, morning/all, 0.01)
+	require.InDelta(t, 0.3*0.68, evening/all, 0.01)
+}
+
 func TestPiecewise(t *testing.T) {
 	p := build(t, "piecewise:0s=100/s,2s=0/s,3s=1k/s,4s=0/s,gaps=constant", 0)
 	var count [5]int

@@ -3,6 +3,7 @@
 package arrival
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -22,6 +23,9 @@ const (
 	Beta      = "beta"
 	Uniform   = "uniform"
 	Aligned   = "aligned"
+	Workday   = "workday"
+	// Timetable leaves the times to a workload that has a process for each of its parts. New refuses it.
+	Timetable = "timetable"
 )
 
 // Bounds of a configuration.
@@ -40,7 +44,7 @@ const (
 // is not part of it, except for piecewise.
 type Config struct {
 	Kind string
-	// Rate is the mean rate of poisson, constant, mmpp and diurnal. For beta,
+	// Rate is the mean rate of poisson, constant, mmpp, diurnal, workday and timetable. For beta,
 	// uniform and aligned it stands in for Devices: rate times Over (or times
 	// Period) of them.
 	Rate Rate
@@ -50,7 +54,7 @@ type Config struct {
 	Quiet, Burst time.Duration
 	// Amplitude of a diurnal rate, at most 1, default 0.6; Peak is the time of
 	// day of its maximum, default 18 h 30 min (midnight is 24h); Day its period, default 24 h, to
-	// be shortened when time is compressed (Peak then scales by default).
+	// be shortened when time is compressed (Peak then scales by default). Workday and timetable have a Day, too.
 	Amplitude Milli
 	Peak, Day time.Duration
 	// Steps of a piecewise rate, ascending from 0.
@@ -78,7 +82,7 @@ type Config struct {
 	part, parts int
 }
 
-var kinds = []string{Aligned, Beta, Constant, Diurnal, MMPP, Piecewise, Poisson, Uniform}
+var kinds = []string{Aligned, Beta, Constant, Diurnal, MMPP, Piecewise, Poisson, Timetable, Uniform, Workday}
 
 // Kinds returns the names of all kinds in ascending order.
 func Kinds() []string { return append([]string(nil), kinds...) }
@@ -87,6 +91,8 @@ var optionsOf = map[string][]string{
 	Poisson: {}, Constant: {},
 	MMPP:      {"ratio", "quiet", "burst"},
 	Diurnal:   {"amplitude", "peak", "day"},
+	Workday:   {"day"},
+	Timetable: {"day"},
 	Piecewise: {"gaps"},
 	Beta:      {"devices", "over", "every", "start"},
 	Uniform:   {"devices", "over", "every", "start"},
@@ -207,6 +213,8 @@ func (c *Config) fill() {
 		setDefault(&c.Day, 24*time.Hour)
 		setDefault(&c.Peak, c.Day/48*37) // 18:30
 		setDefault(&c.Amplitude, 600)
+	case Workday, Timetable:
+		setDefault(&c.Day, 24*time.Hour)
 	case Piecewise:
 		setDefault(&c.Gaps, Poisson)
 	case Beta, Uniform:
@@ -262,7 +270,7 @@ func (c Config) Check() error {
 		}
 	}
 	switch c.Kind {
-	case Poisson, Constant, MMPP, Diurnal:
+	case Poisson, Constant, MMPP, Diurnal, Workday, Timetable:
 		if c.Rate == 0 {
 			return fmt.Errorf("arrivals %s: the rate is missing or 0; give for example rate: 1k/s", c.Kind)
 		}
@@ -275,7 +283,7 @@ func (c Config) Check() error {
 		if c.quietRate() == 0 {
 			return fmt.Errorf("arrivals mmpp: the quiet rate of a mean of %v is 0; raise the rate", c.Rate)
 		}
-	case Diurnal:
+	case Diurnal, Workday, Timetable:
 		if c.Amplitude > 1000 {
 			return bad("amplitude", c.Amplitude, Milli(0), Milli(1000))
 		}
@@ -433,6 +441,10 @@ func New(c Config, seed1, seed2 uint64) (Process, error) {
 		return newModulated(ch, exponential(r)), nil
 	case Diurnal:
 		return newModulated(&diurnal{rate: c.Rate, amplitude: c.Amplitude, day: c.Day, peak: c.Peak}, exponential(r)), nil
+	case Workday:
+		return newModulated(newWorkday(c.Rate, c.Day), exponential(r)), nil
+	case Timetable:
+		return nil, errors.New("arrivals timetable: only a workload that has one knows its times")
 	case Piecewise:
 		gap := exponential(r)
 		if c.Gaps == Constant {

@@ -15,11 +15,14 @@
 //     chain (Config.Background) is the same process at the sum of their rates;
 //   - diurnal: a Poisson process whose rate follows a cosine over the day, in
 //     96 steps;
+//   - workday: the same with two bell curves, as cars come to chargers: seven tenths
+//     around 08:45, the rest around 17:30;
 //   - piecewise: a rate that changes at given times;
 //   - beta: a synchronised storm, N arrivals at Beta(3,4) times (3GPP TR 37.868
 //     model 2, for example all devices coming back after an outage);
 //   - uniform: the same with uniform times (its model 1);
-//   - aligned: devices that fire at a clock edge plus a uniform jitter.
+//   - aligned: devices that fire at a clock edge plus a uniform jitter;
+//   - timetable: no process, but the word that each part of a workload has its own.
 //
 // [Zipf] draws keys with p(i) proportional to 1/i^theta, [Sniper] the distance of
 // a bid from the close of its auction.

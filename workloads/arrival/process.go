@@ -214,6 +214,39 @@ func (d *diurnal) next() (time.Duration, Rate, bool) {
 	return at + d.day/daySteps, d.rate.times(uint64(scale), 1000<<30), true
 }
 
+// workday follows the cars that come to chargers at places of work: two bell curves with a deviation of
+// 50 minutes, seven tenths of all around 08:45 and the rest around 17:30.
+type workday struct {
+	rates [daySteps]Rate
+	step  time.Duration
+	k     int64
+}
+
+func newWorkday(mean Rate, day time.Duration) *workday {
+	// bell is exp(-d^2 / (2 * 100^2)) as Q31, for a distance d in half minutes.
+	bell := func(d int) uint64 {
+		const log2e = 103957133576908768 // Q56
+		return exp2neg(log2e/20_000*uint64(min(d*d, 1_000_000))) >> 32
+	}
+	var weights [daySteps]uint64
+	sum := uint64(0)
+	for k := range weights {
+		middle := 30*k + 15
+		weights[k] = 7*bell(middle-2*(8*60+45)) + 3*bell(middle-2*(17*60+30))
+		sum += weights[k]
+	}
+	w := &workday{step: day / daySteps}
+	for k, v := range weights {
+		w.rates[k] = mean.times(v*daySteps, sum)
+	}
+	return w
+}
+
+func (w *workday) next() (time.Duration, Rate, bool) {
+	w.k++
+	return time.Duration(w.k) * w.step, w.rates[(w.k-1)%daySteps], w.k < int64(MaxDuration/w.step)
+}
+
 // waves repeats a batch of n independent draws, sorted.
 type waves struct {
 	draw         func() time.Duration

@@ -8,6 +8,8 @@
 //     pool of clients. While all of them are busy, arrivals wait in a bounded
 //     queue. Latency counts from the intended time, so waiting shows
 //     (no coordinated omission); a full queue is a Dropped sample.
+//   - [Planned]: an open loop whose times come from a [Planner], which knows when its sessions begin and
+//     when each of their steps is due.
 //
 // The operations come from a [Generator], which sees every result and may hold operations that exist only
 // after an earlier one completed.

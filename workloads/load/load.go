@@ -40,7 +40,7 @@ type Counter interface {
 	Counters(add func(name string, value uint64))
 }
 
-// Config is common to both kinds of load.
+// Config is common to all kinds of load.
 type Config struct {
 	// Generator builds the generator when the load starts.
 	Generator func(env protocols.LoadEnv, users int) Generator
@@ -56,7 +56,7 @@ type Config struct {
 	Unsent uint8
 }
 
-// Load is the interface of both kinds of load.
+// Load is the interface of all kinds of load.
 type Load interface {
 	protocols.Restarter
 	// Stats returns the counters so far.
@@ -132,11 +132,12 @@ type deadline struct {
 	id   uint64
 }
 
-// pool manages the users of both kinds of load.
+// pool manages the users of all kinds of load.
 type pool struct {
 	cfg       Config
 	env       protocols.LoadEnv
 	gen       Generator
+	planner   Planner // gen, if it says when its operations are due
 	slots     []slot
 	deadlines ring[deadline]
 	lastID    uint64
@@ -172,6 +173,9 @@ func (p *pool) submit(user int, intended protocols.Time) bool {
 	if !ok {
 		p.stats.Starved++
 		return false
+	}
+	if p.planner != nil {
+		intended = p.planner.Intended()
 	}
 	p.lastID++
 	p.slots[user] = slot{busy: true, class: class, id: p.lastID, op: op, intended: intended, sent: now}

@@ -87,7 +87,7 @@ func (s *auction) payload(g *Generator, step uint8, arg int) (market.Payload, []
 		s.revealUntil = s.commitUntil + g.window()
 		s.payMS = g.window()
 		p := &market.AuctionOpen{
-			Device: g.devices[s.device].id, Kind: s.kind, Mode: s.mode, Reserve: floorPrice, Term: g.cfg.param(market.GrantTerm),
+			Device: g.devices[s.device].id, Kind: s.kind, Mode: s.mode, Reserve: floorPrice, Term: g.cfg.term(),
 			CommitUntil: uint64(s.commitUntil), RevealUntil: uint64(s.revealUntil), PayMS: uint32(min(s.payMS, 1<<31)),
 		}
 		if s.mode == market.Bond {

@@ -55,7 +55,7 @@ func (g *Generator) startChannel() bool {
 	}
 	s := &channel{
 		payer: g.account(g.c.users, from), payee: g.account(g.c.users, to), payeeAccount: g.c.account(g.c.users, to),
-		deposit: 10_000, settle: uint64(4*g.tick + 6*g.latency()), lifetime: g.tick + int64(g.uniform(int(7*g.tick))),
+		deposit: 10_000, settle: uint64(4*g.tick + 6*g.latency()), lifetime: g.pause(),
 	}
 	switch g.channels % 48 {
 	case 12, 36:

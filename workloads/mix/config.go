@@ -33,8 +33,19 @@ const (
 	numFamilies
 )
 
-var familyNames = [numFamilies]string{
+// Families of tier 2 of the ledger.
+const (
+	Charging Family = numFamilies + iota
+	Supply
+	Energy
+	Cover
+	Firmware
+	allFamilies
+)
+
+var familyNames = [allFamilies]string{
 	"register", "auction", "service", "channel", "transfer", "anchor", "reading", "access", "english", "batch", "uptime", "crash",
+	"charging", "supply-chain", "energy", "cover", "firmware",
 }
 
 // Weights are by Family.
@@ -42,8 +53,11 @@ type Weights [numFamilies]int
 
 func (f Family) String() string { return familyNames[f] }
 
-// Families returns the names of the families in the order of their values.
-func Families() []string { return familyNames[:] }
+// Families returns the names of the families of tier 1 in the order of their values.
+func Families() []string { return familyNames[:numFamilies:numFamilies] }
+
+// AllFamilies returns the names of the families of both tiers in the order of their values.
+func AllFamilies() []string { return familyNames[:] }
 
 // Config describes a mix. The zero value of a field stands for the default given,
 // unless 0 is allowed.
@@ -51,6 +65,17 @@ type Config struct {
 	// Weights are the shares of ordered transactions per family, relative to each
 	// other. At least one must be positive.
 	Weights Weights
+	// Tier2 goes on with the weights, from Charging on; see Weight. If one is positive, the ledger has
+	// version 4 of the rules, otherwise version 1.
+	Tier2 [allFamilies - numFamilies]int
+	// Classes names the classes of the operations, each a type of transaction or a family, and last "unsent",
+	// which takes all others. The default is Classes(), or with tier 2 all families.
+	Classes []string
+	// Day, if not 0, has the sessions of each family begin by an arrival process of their own over a day of
+	// this length, so that all together make Rate. The generator is a load.Planner then.
+	Day time.Duration
+	// Seed is for what the timetables of all shards have in common.
+	Seed uint64
 	// Tick is the period of ledger time, 10 ms to 1 h, default 250 ms.
 	Tick time.Duration
 	// Origin is the wall clock at ledger time 0; clocks that report to the ledger
@@ -72,6 +97,8 @@ type Config struct {
 	// belong to its shard, so a shard draws from its own ranks, which keep their weights; the payee of a
 	// transfer need not sign and is drawn from all users of all shards.
 	Theta, BidderTheta arrival.Milli
+	// StationTheta, if not 0, takes the place of Theta for charging stations and pallets.
+	StationTheta arrival.Milli
 	// Alpha is the exponent of the power law of late bids, default 0.2.
 	Alpha arrival.Milli
 	// Bidders per auction, 1..16, default 5.
@@ -93,7 +120,7 @@ type Config struct {
 	Services, Epochs, EpochTicks, Panel int
 	// NoSampling leaves out the services that are posted during the run.
 	NoSampling bool
-	// Explicit closes auctions and settles channels by transactions instead of
+	// Explicit closes auctions, settles channels, clears slots and ends reservations by transactions instead of
 	// the ledger's queue. It excludes services, which need the queue.
 	Explicit bool
 	// Params of the marketplace in genesis, among Tunable.
@@ -132,7 +159,45 @@ func (c *Config) fill() {
 	setDefault(&c.Epochs, 32)
 	setDefault(&c.EpochTicks, 10)
 	setDefault(&c.Panel, 5)
+	switch {
+	case c.Classes != nil:
+	case c.tier2():
+		c.Classes = append(AllFamilies(), "unsent")
+	default:
+		c.Classes = Classes()
+	}
 }
+
+// Weight returns the place of a family's weight.
+func (c *Config) Weight(f Family) *int {
+	if f < numFamilies {
+		return &c.Weights[f]
+	}
+	return &c.Tier2[f-numFamilies]
+}
+
+func (c *Config) has(f Family) bool { return *c.Weight(f) > 0 }
+
+func (c *Config) tier2() bool { return c.Tier2 != [len(c.Tier2)]int{} }
+
+// whole is the sum of all weights.
+func (c *Config) whole() (sum uint64) {
+	for f := range allFamilies {
+		sum += uint64(*c.Weight(f))
+	}
+	return sum
+}
+
+// term is what auctions ask for. Later rules refuse more than an owner allows, and take 0 for just that.
+func (c *Config) term() uint64 {
+	if c.tier2() {
+		return 0
+	}
+	return c.param(market.GrantTerm)
+}
+
+// retention is for how many ms the ledger keeps what has ended, as far as it matters to a load.
+func (c *Config) retention() int64 { return int64(min(c.param(market.TRetain), 1<<50)) }
 
 // tunable are the parameters of the marketplace that may have any value. The others are set by other means
 // (tick, panel), or the sessions rely on their values (windows, fees), or they belong to transactions that no
@@ -163,14 +228,15 @@ func (c *Config) payees() int { return min(c.Users*c.Shards, arrival.MaxKeys) }
 func (c Config) Check() error {
 	c.fill()
 	sum := 0
-	for f, w := range c.Weights {
+	for f := range allFamilies {
+		w := *c.Weight(f)
 		if w < 0 || w > 1_000_000 {
-			return fmt.Errorf("mix: weight of %v is %d; allowed is 0 to 1000000", Family(f), w)
+			return fmt.Errorf("mix: weight of %v is %d; allowed is 0 to 1000000", f, w)
 		}
 		sum += w
 	}
 	if sum == 0 {
-		return fmt.Errorf("mix: all weights are 0; give at least one of %v", Families())
+		return fmt.Errorf("mix: all weights are 0; give at least one of %v", AllFamilies())
 	}
 	if c.Tick < 10*time.Millisecond || c.Tick > time.Hour || c.Tick%time.Millisecond != 0 {
 		return fmt.Errorf("mix: tick of %v; allowed is 10ms to 1h in whole milliseconds", c.Tick)
@@ -186,6 +252,7 @@ func (c Config) Check() error {
 		{"alpha", int(c.Alpha), 50, 1000},
 		{"theta", int(c.Theta), 0, int(arrival.MaxTheta)},
 		{"bidder theta", int(c.BidderTheta), 0, int(arrival.MaxTheta)},
+		{"station theta", int(c.StationTheta), 0, int(arrival.MaxTheta)},
 		{"bidders", c.Bidders, 1, 16},
 		{"hot auctions", c.Hot, 1, 64},
 		{"crowd", c.Crowd, 1, 1024},
@@ -217,6 +284,15 @@ func (c Config) Check() error {
 		if err := p.Key.Check(p.Value); err != nil {
 			return fmt.Errorf("mix: %w", err)
 		}
+	}
+	if len(c.Classes) < 1 || len(c.Classes) > 256 {
+		return fmt.Errorf("mix: %d classes; allowed is 1 to 256", len(c.Classes))
+	}
+	if c.Day != 0 && (c.Rate == 0 || c.Day < slotsOfDay*minSlotTicks*c.Tick) {
+		return fmt.Errorf("mix: a timetable needs a rate, and a day of %d ticks or more, which is %v, not %v; give a longer day or a shorter tick", slotsOfDay*minSlotTicks, slotsOfDay*minSlotTicks*c.Tick, c.Day)
+	}
+	if least := c.meterMS(); c.has(Energy) && c.retention() < least {
+		return fmt.Errorf("mix: the ledger forgets orders after t_retain_ms = %d, before meters have reported on them; give %d or more", c.retention(), least)
 	}
 	if c.Explicit && c.judged() {
 		return fmt.Errorf("mix: explicit closing excludes services; set the weight of service to 0")
@@ -291,6 +367,26 @@ func (c *Config) opsPerSession(f Family) uint64 {
 		return 2083 // of 48 channels four make a third transaction
 	case English: // open, bids, key
 		return uint64(2000 + 1000*c.Crowd)
+	case Charging:
+		if c.Explicit {
+			return 100_000 / chargingRound
+		}
+		return 98_000 / chargingRound
+	case Supply:
+		return 100_000 / supplyRound
+	case Energy: // an order and the meter's report; in a timetable a whole slot
+		n := uint64(2000*traders + 1000)
+		if c.Explicit {
+			n += 1000
+		}
+		if c.Day == 0 {
+			n /= traders + 1
+		}
+		return n
+	case Cover:
+		return 3000
+	case Firmware:
+		return 2000 + 1000*rolloutDevices
 	default:
 		return 1000
 	}

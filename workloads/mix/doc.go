@@ -34,6 +34,17 @@
 // Services under vote began before the load and one after the other, so that there
 // are epochs to judge at any time of it; see [Config.Lead].
 //
+// # Tier 2
+//
+// A mix in which charging, supply chain, energy, cover or firmware weighs something has a ledger with
+// version 4 of the rules. All others keep version 1, and with it their genesis and their results.
+//
+// # Timetable
+//
+// With [Config.Day] the generator is a load.Planner: nothing is drawn by weight. The sessions of each family
+// begin by an arrival process of their own, at the family's share of the rate, and every step is sent when it is
+// due. A step that follows on an answer, or on the transaction before it of its account, is due from then on.
+//
 // # Choices
 //
 // Auction bids are placed by the power law of late bidding, reveals uniformly in

@@ -51,19 +51,25 @@ type reading struct {
 
 func (g *Generator) startReading() bool {
 	gateway := g.free(g.c.gateways, g.uniform(g.c.gateways.n))
-	if gateway < 0 || len(g.c.devices) == 0 {
+	d := g.idleSeries()
+	if gateway < 0 || d < 0 {
 		return false
-	}
-	d := g.uniform(len(g.c.devices))
-	for i := 0; g.series[d].busy; i++ {
-		if i == 64 || i == len(g.c.devices) {
-			return false
-		}
-		d = (d + 1) % len(g.c.devices)
 	}
 	g.series[d].busy = true
 	g.after(0, &reading{d, g.series[d].seq + 1}, g.account(g.c.gateways, gateway), 0, 0)
 	return true
+}
+
+// idleSeries draws a device whose readings no session has; -1 if it finds none.
+func (g *Generator) idleSeries() int {
+	n := len(g.series)
+	from := g.uniform(n)
+	for i := range min(n, 65) {
+		if d := (from + i) % n; !g.series[d].busy {
+			return d
+		}
+	}
+	return -1
 }
 
 func (s *reading) payload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
@@ -243,7 +249,7 @@ func (s *english) payload(g *Generator, step uint8, _ int) (market.Payload, []ma
 		end := g.clock() + s.ticks*g.tick
 		s.until = end + englishOvertime*g.tick
 		return &market.AuctionOpen{
-			Device: g.devices[s.device].id, Kind: market.English, Mode: market.Full, Reserve: floorPrice, Term: g.cfg.param(market.GrantTerm),
+			Device: g.devices[s.device].id, Kind: market.English, Mode: market.Full, Reserve: floorPrice, Term: g.cfg.term(),
 			CommitUntil: uint64(end), RevealUntil: uint64(s.until),
 		}, nil
 	case stepBid:
@@ -349,7 +355,7 @@ func (s *batch) payload(g *Generator, _ uint8, _ int) (market.Payload, []market.
 	commit := g.clock() + window
 	s.until = commit + window
 	p := &market.AuctionBatchOpen{
-		Kind: market.FirstPrice, Mode: market.Full, MaxPrice: floorPrice, Term: g.cfg.param(market.GrantTerm), CommitUntil: uint64(commit), RevealUntil: uint64(s.until),
+		Kind: market.FirstPrice, Mode: market.Full, MaxPrice: floorPrice, Term: g.cfg.term(), CommitUntil: uint64(commit), RevealUntil: uint64(s.until),
 	}
 	for _, d := range s.devices {
 		p.Devices = append(p.Devices, g.devices[d].id)

@@ -13,7 +13,7 @@ import (
 )
 
 // Classes names the classes of the operations: one per type of transaction that
-// the mixes send, then those that were never sent.
+// the mixes of tier 1 send, then those that were never sent.
 func Classes() []string {
 	names := make([]string, 0, len(classTypes)+1)
 	for _, t := range classTypes {
@@ -34,15 +34,22 @@ var classTypes = [...]market.Type{
 	market.TypeReadingAppend, market.TypeAccessBuy, market.TypeBidOpen, market.TypeAuctionBatchOpen, market.TypeUptimeReport,
 }
 
-var classOf = func() (c [256]uint8) {
-	for i := range c {
-		c[i] = Unsent
+// classify fills in the classes of the types of transactions and of the families.
+func (g *Generator) classify() {
+	names := g.cfg.Classes
+	place := func(name string) uint8 {
+		if i := slices.Index(names, name); i >= 0 {
+			return uint8(i)
+		}
+		return uint8(len(names) - 1)
 	}
-	for i, t := range classTypes {
-		c[t] = uint8(i)
+	for t := range g.classOfType {
+		g.classOfType[t] = place(market.Type(t).String())
 	}
-	return c
-}()
+	for f, name := range familyNames {
+		g.classOfFamily[f] = place(name)
+	}
+}
 
 // Stats counts the transactions and sessions of the generator.
 type Stats struct {
@@ -52,6 +59,8 @@ type Stats struct {
 	Codes map[market.Code]uint64
 	// Sessions opened, by family.
 	Sessions [numFamilies]uint64
+	// Tier2 goes on with them, from Charging on.
+	Tier2 [allFamilies - numFamilies]uint64
 	// Retried transactions and sessions that were GivenUp.
 	Retried, GivenUp uint64
 	// Promises are the payments that never reached the ledger.
@@ -62,10 +71,17 @@ type Stats struct {
 	Delivered, Judged uint64
 }
 
+func (s *Stats) sessions(f Family) *uint64 {
+	if f < numFamilies {
+		return &s.Sessions[f]
+	}
+	return &s.Tier2[f-numFamilies]
+}
+
 // session is a running sequence of transactions. A step is one of them; arg tells
 // apart steps of one kind.
 type session interface {
-	// payload returns the transaction of a step, just before it is sent.
+	// payload returns the transaction of a step, just before it is sent; nil if there is none to send (any more).
 	payload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer)
 	// result handles the result of a transaction.
 	result(g *Generator, j *job, code market.Code, result []byte)
@@ -73,14 +89,16 @@ type session interface {
 
 // job is a transaction to be sent.
 type job struct {
-	s     session
-	acc   *account
-	step  uint8
-	tries uint8
-	arg   int
-	due   int64 // wall clock in ms
-	seq   uint64
-	r     *rand.PCG // the stream of the session
+	s      session
+	acc    *account
+	step   uint8
+	tries  uint8
+	family Family
+	since  protocols.Time // when it was put where it is
+	arg    int
+	due    int64 // wall clock in ms
+	seq    uint64
+	r      *rand.PCG // the stream of the session
 }
 
 // account is an account of the shard.
@@ -101,6 +119,10 @@ type Generator struct {
 	// number only, not on other sessions. choice draws the families.
 	r, choice    *rand.PCG
 	seed1, seed2 uint64
+	family       Family // of that session
+
+	classOfType   [256]uint8
+	classOfFamily [allFamilies]uint8
 
 	accounts []account
 	devices  []device
@@ -129,6 +151,14 @@ type Generator struct {
 	judges    int64 // when the next vote may
 	service   int64 // transactions of a session of services, in thousandths, on average
 	stats     Stats
+
+	stations  []station
+	pallets   []pallet
+	slotsOpen []*slot // that take orders, the oldest first
+	stock     int     // orders that they and those being opened have room for
+	hoods     int     // the neighbourhood whose turn it is
+	rolling   []bool  // by model: new firmware is on its way
+	timetable
 }
 
 // NewGenerator returns the generator of the configuration's shard for this many
@@ -146,10 +176,18 @@ func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 	g.choice = g.stream(choiceStream, 0)
 	g.devices = append([]device(nil), g.c.devices...)
 	g.slots, g.settling = make([]uint64, g.c.gateways.n), make([]bool, len(g.c.channels))
-	if w.cfg.Weights[Reading] > 0 {
+	if w.cfg.has(Reading) || w.cfg.has(Cover) {
 		g.series = make([]series, len(g.c.devices))
 	}
-	for _, gr := range []group{g.c.users, g.c.oems, g.c.providers, g.c.auditors, g.c.voters, g.c.gateways} {
+	if w.cfg.has(Charging) {
+		g.stations = make([]station, len(g.c.devices))
+	}
+	if w.cfg.has(Supply) {
+		g.pallets = make([]pallet, len(g.c.devices))
+	}
+	g.rolling = make([]bool, g.c.oems.n)
+	g.classify()
+	for _, gr := range g.c.groups() {
 		for i := range gr.n {
 			g.accounts = append(g.accounts, account{w: market.Wallet{
 				Scheme: env.Scheme(), Chain: market.PresentChain(w.cluster.Chain, w.cluster.Successors), Account: g.c.account(gr, i), Seed: seedOf(w.cluster.Chain, gr.kind, w.cfg.Shard, i),
@@ -159,6 +197,9 @@ func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 	g.service = int64(w.cfg.opsPerSession(Service))
 	if w.past != nil {
 		g.resume(w.past)
+	}
+	if w.cfg.Day != 0 {
+		g.makeTimetable()
 	}
 	return g
 }
@@ -176,9 +217,9 @@ func (g *Generator) Counters(add func(name string, value uint64)) {
 	add("reads", s.Reads)
 	add("delivered", s.Delivered)
 	add("judged", s.Judged)
-	for f, n := range s.Sessions {
-		if n > 0 {
-			add("sessions_"+Family(f).String(), n)
+	for f := range allFamilies {
+		if n := *s.sessions(f); n > 0 {
+			add("sessions_"+f.String(), n)
 		}
 	}
 	codes := make([]market.Code, 0, len(s.Codes))
@@ -254,6 +295,9 @@ func (g *Generator) window() int64 {
 // are not opened faster, or their deadlines would come all at once. A tenth faster,
 // because they are opened only when nothing is due and a lack is to be made up.
 func (g *Generator) spacing(ops uint64) int64 {
+	if g.cfg.Day != 0 { // steps are sent when they are due, and wait for no arrival
+		return 0
+	}
 	return int64(ops) * max(abs(g.lat)+abs(g.idle), 100) / int64(len(g.open)) / 1100
 }
 
@@ -271,10 +315,11 @@ func (g *Generator) free(gr group, from int) int {
 
 // after schedules a step of a session; due is in ms of wall clock, 0 is now.
 func (g *Generator) after(due int64, s session, acc *account, step uint8, arg int) {
-	g.push(&job{s: s, acc: acc, step: step, arg: arg, due: due, r: g.r})
+	g.push(&job{s: s, acc: acc, step: step, arg: arg, due: due, r: g.r, family: g.family})
 }
 
 func (g *Generator) push(j *job) {
+	j.since = g.now
 	if j.due == 0 {
 		g.ready = append(g.ready, j)
 		return
@@ -306,13 +351,14 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 		smooth(&g.idle, now.Sub(at))
 		g.freed[user] = 0
 	}
-	for len(g.timed) > 0 && g.timed[0].due <= clock {
+	planned := g.cfg.Day != 0
+	for !planned && len(g.timed) > 0 && g.timed[0].due <= clock {
 		g.ready = append(g.ready, g.timed.pop())
 	}
 	for range 64 {
 		j := g.pop()
 		if j == nil {
-			if !g.start() {
+			if planned || !g.start() {
 				return 0, nil, false
 			}
 			continue
@@ -321,8 +367,12 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 			j.acc.waiting = append(j.acc.waiting, j)
 			continue
 		}
-		g.r = j.r
+		g.r, g.family, g.now = j.r, j.family, now
 		p, co := j.s.payload(g, j.step, j.arg)
+		if p == nil {
+			g.release(j.acc)
+			continue
+		}
 		op, err := j.acc.w.Tx(p, co...)
 		if err != nil { // no payload here is too long
 			panic("mix: " + err.Error())
@@ -334,9 +384,24 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 		g.open[user] = j
 		g.sent[user] = now
 		g.stats.Sent++
-		return classOf[p.Type()], op, true
+		g.intended = j.since
+		return min(g.classOfType[p.Type()], g.classOfFamily[j.family]), op, true
 	}
 	return 0, nil, false
+}
+
+// release lets an account go on with the next job that waits for it.
+func (g *Generator) release(a *account) {
+	a.busy = false
+	if n := len(a.waiting); n > 0 {
+		a.waiting[0].since = g.now
+		g.ready = append(g.ready, a.waiting[0])
+		a.waiting[0] = nil
+		a.waiting = a.waiting[1:]
+		if n == 1 {
+			a.waiting = nil
+		}
+	}
 }
 
 // pop takes the first job that is ready.
@@ -366,16 +431,8 @@ func (g *Generator) Result(user int, now protocols.Time, _, result []byte) proto
 	smooth(&g.lat, now.Sub(g.sent[user]))
 	code := market.CodeOf(result)
 	j.acc.w.Answered(code)
-	j.acc.busy = false
-	if n := len(j.acc.waiting); n > 0 {
-		g.ready = append(g.ready, j.acc.waiting[0])
-		j.acc.waiting[0] = nil
-		j.acc.waiting = j.acc.waiting[1:]
-		if n == 1 {
-			j.acc.waiting = nil
-		}
-	}
-	g.r = j.r
+	g.r, g.family, g.now = j.r, j.family, now
+	g.release(j.acc)
 	j.s.result(g, j, code, result)
 	if code != market.OK {
 		g.stats.Rejected++
@@ -388,17 +445,17 @@ func (g *Generator) Result(user int, now protocols.Time, _, result []byte) proto
 
 // start opens a session; it reports false if no family can at present.
 func (g *Generator) start() bool {
-	var weight [numFamilies]uint64
+	var weight [allFamilies]uint64
 	for {
 		// Each family's weight counts transactions; a session makes several.
 		total := uint64(0)
-		for f := range numFamilies {
-			if weight[f] != tried {
+		for f := range allFamilies {
+			if weight[f] != tried && g.cfg.has(f) {
 				ops := g.cfg.opsPerSession(f)
 				if f == Service {
 					ops = uint64(g.service)
 				}
-				weight[f] = uint64(g.cfg.Weights[f]) * 1_000_000_000 / ops
+				weight[f] = uint64(*g.cfg.Weight(f)) * 1_000_000_000 / ops
 				total += weight[f]
 			}
 		}
@@ -406,7 +463,7 @@ func (g *Generator) start() bool {
 			return false
 		}
 		x := g.choice.Uint64() % total
-		for f := range numFamilies {
+		for f := range allFamilies {
 			if weight[f] == tried {
 				continue
 			}
@@ -414,9 +471,7 @@ func (g *Generator) start() bool {
 				x -= weight[f]
 				continue
 			}
-			g.r = g.stream(f, g.stats.Sessions[f])
-			if g.startFamily(f) {
-				g.stats.Sessions[f]++
+			if g.begin(f) {
 				return true
 			}
 			weight[f] = tried
@@ -426,6 +481,20 @@ func (g *Generator) start() bool {
 }
 
 const tried = 1<<64 - 1
+
+// begin opens a session of a family, if it can.
+func (g *Generator) begin(f Family) bool {
+	n := g.stats.sessions(f)
+	g.r, g.family = g.stream(f, *n), f
+	if !g.startFamily(f) {
+		return false
+	}
+	*n++
+	return true
+}
+
+// pause is a time of one to eight ticks, in ms.
+func (g *Generator) pause() int64 { return g.tick + int64(g.uniform(int(7*g.tick))) }
 
 func (g *Generator) startFamily(f Family) bool {
 	switch f {
@@ -451,6 +520,16 @@ func (g *Generator) startFamily(f Family) bool {
 		return g.startUptime()
 	case Crash:
 		return g.startCrash()
+	case Charging:
+		return g.startCharging()
+	case Supply:
+		return g.startSupply()
+	case Energy:
+		return g.startEnergy()
+	case Cover:
+		return g.startCover()
+	case Firmware:
+		return g.startRollout()
 	default:
 		return g.startTransfer()
 	}

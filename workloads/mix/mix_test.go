@@ -33,8 +33,8 @@ func closed(t require.TestingT, cfg Config, clients int, end time.Duration) (*st
 
 func report(t *testing.T, g *Generator) {
 	st := g.Stats()
-	t.Logf("sent %d accepted %d rejected %d codes %v sessions %v retried %d given up %d promises %d delivered %d judged %d",
-		st.Sent, st.Accepted, st.Rejected, st.Codes, st.Sessions, st.Retried, st.GivenUp, st.Promises, st.Delivered, st.Judged)
+	t.Logf("sent %d accepted %d rejected %d codes %v sessions %v %v retried %d given up %d promises %d delivered %d judged %d",
+		st.Sent, st.Accepted, st.Rejected, st.Codes, st.Sessions, st.Tier2, st.Retried, st.GivenUp, st.Promises, st.Delivered, st.Judged)
 }
 
 func TestMarketDrivesAllFamilies(t *testing.T) {
@@ -84,6 +84,22 @@ func tableConfig(id string) Config {
 		return Config{Weights: Weights{Uptime: 1}, Clients: 16, Services: 1600, Epochs: 8, EpochTicks: 20, Tick: 50 * time.Millisecond}
 	case "w5x":
 		return Config{Weights: Weights{Crash: 1}, Clients: 16, Theta: 990, Devices: 8000}
+	case "w6":
+		return Config{Tier2: [...]int{1, 0, 0, 0, 0}, Clients: 16, Theta: 600, Tick: 50 * time.Millisecond, Params: retain(500)}
+	case "w7":
+		return Config{Tier2: [...]int{0, 1, 0, 0, 0}, Clients: 16, Theta: 600, Tick: 50 * time.Millisecond, Params: retain(500)}
+	case "w9":
+		return Config{Tier2: [...]int{0, 0, 1, 0, 0}, Clients: 16, Tick: 50 * time.Millisecond, Params: retain(500)}
+	case "city", "whole city":
+		c := Config{
+			Weights: Weights{Anchor: 40, Channel: 20, Service: 15, Access: 5, Auction: 5, Register: 1}, Tier2: [...]int{3, 1, 10, 0, 0},
+			Clients: 16, Theta: 990, StationTheta: 600, BidderTheta: 600, Tick: 50 * time.Millisecond, Params: retain(500),
+			Services: 100, Epochs: 16, EpochTicks: 20, NoSampling: true, BondPermille: 1000, FailPermille: 50,
+		}
+		if id == "whole city" {
+			*c.Weight(Cover), *c.Weight(Firmware) = 1, 1
+		}
+		return c
 	case "w8":
 		return Config{Weights: Weights{Access: 1}, Clients: 16, Theta: 990}
 	default:

@@ -16,7 +16,7 @@ import (
 // marketplace says.
 func TestSessionsKeepToTheModel(t *testing.T) {
 	configs := map[string]Config{"all": marketConfig()}
-	for _, id := range []string{"w3b", "w4u", "w5x", "w8"} { // which "all" does not have
+	for _, id := range []string{"w3b", "w4u", "w5x", "w6", "w7", "w8", "w9", "whole city"} { // which "all" does not have
 		configs[id] = tableConfig(id)
 	}
 	for name, cfg := range configs {
@@ -35,7 +35,11 @@ func TestSessionsKeepToTheModel(t *testing.T) {
 			var g *Generator
 			s.load, err = load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
 			require.NoError(t, err)
-			s.play(16, time.Second)
+			if cfg.tier2() { // these clients always have something to send
+				s.play(2, time.Second)
+			} else {
+				s.play(16, time.Second)
+			}
 			require.Greater(t, n, 20)
 		})
 	}

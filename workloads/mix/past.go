@@ -11,17 +11,20 @@ import (
 
 // past is the state of a shard of the ledger after earlier loads. The zero value is genesis.
 type past struct {
-	nonces  []uint64 // by account of the cast
-	series  []series // by device
-	live    []bool   // by device: it has an auction
-	settled []bool   // by channel
-	judged  []uint32 // by watched service: epochs below this one are settled
+	nonces   []uint64 // by account of the cast
+	series   []series // by device
+	live     []bool   // by device: it has an auction
+	settled  []bool   // by channel
+	judged   []uint32 // by watched service: epochs below this one are settled
+	stations []station
+	pallets  []pallet
 }
 
 // Due returns a query that tells whether the ledger has caught up with a clock; none if nothing becomes due by
 // itself. Ledger time stands still without a load. After that the ends of all missed epochs wait in its queue,
 // of which a tick handles a part, and until then it refuses votes and reports on the present ones. The queue
-// is handled in the order of time, so one service shows how far it is.
+// is handled in the order of time, so one service shows how far it is. Without services, tier 2 waits for
+// the first tick.
 func (w *World) Due(clock func() protocols.Time) []market.Question {
 	var id market.ID
 	switch k := &w.shards[0]; {
@@ -29,21 +32,30 @@ func (w *World) Due(clock func() protocols.Time) []market.Question {
 		id = k.services[0]
 	case len(k.watched) > 0:
 		id = k.watched[0]
+	case w.cfg.tier2():
+		return []market.Question{market.Ask(market.QueryClock, func(c *market.Clock) error { return w.behind(clock(), c.Now) })}
 	default:
 		return nil
 	}
 	return []market.Question{market.Ask(market.QueryService, func(v *market.Service) error {
-		late := clock().Sub(w.cfg.Origin) - time.Duration(v.NextEdge)*time.Millisecond
-		if v.State == market.ServiceEnded || late <= 2*w.cfg.Tick {
+		if v.State == market.ServiceEnded {
 			return nil
 		}
-		return &market.Behind{By: late}
+		return w.behind(clock(), v.NextEdge)
 	}, id)}
+}
+
+// behind returns an error if the wall clock is more than two ticks past a time of the ledger.
+func (w *World) behind(clock protocols.Time, ms uint64) error {
+	if late := clock.Sub(w.cfg.Origin) - time.Duration(ms)*time.Millisecond; late > 2*w.cfg.Tick {
+		return &market.Behind{By: late}
+	}
+	return nil
 }
 
 // Questions returns the queries for a ledger that was loaded before, so that new generators continue from its
 // state: otherwise they repeat nonces, slots and sequence numbers, and nearly everything is refused. There is
-// one query for each account of the shard, and for each device, channel or service whose state matters to the
+// one query for each account of the shard, and for each device, channel, service or pallet whose state matters to the
 // mix.
 func (w *World) Questions() []market.Question {
 	k := &w.shards[w.cfg.Shard]
@@ -56,7 +68,7 @@ func (w *World) Questions() []market.Question {
 			return nil
 		}, k.first+uint64(i)))
 	}
-	if w.cfg.Weights[Reading] > 0 || w.cfg.lingering() {
+	if w.cfg.has(Reading) || w.cfg.has(Cover) || w.cfg.lingering() {
 		p.series, p.live = make([]series, len(k.devices)), make([]bool, len(k.devices))
 		for i, d := range k.devices {
 			list = append(list, market.Ask(market.QueryDevice, func(d *market.Device) error {
@@ -84,7 +96,40 @@ func (w *World) Questions() []market.Question {
 			}, id))
 		}
 	}
+	if w.cfg.has(Charging) {
+		p.stations = make([]station, len(k.devices))
+		for i, d := range k.devices {
+			list = append(list, market.Ask(market.QueryTariff, func(t *market.Tariff) error {
+				p.stations[i].changes = t.Revision - 1
+				return nil
+			}, d.id))
+		}
+	}
+	if w.cfg.has(Supply) {
+		p.pallets = make([]pallet, len(k.devices))
+		for i, d := range k.devices {
+			list = append(list, perhaps(market.Ask(market.QueryParcel, func(v *market.Parcel) error {
+				p.pallets[i].custodian, p.pallets[i].receiver = v.Custodian, v.Receiver
+				return nil
+			}, d.id)), perhaps(market.Ask(market.QueryShipment, func(v *market.Shipment) error {
+				if p.pallets[i].forgotten = int64(v.Due); v.State == market.ShipmentLocked {
+					p.pallets[i].forgotten += w.cfg.retention() + w.cfg.Tick.Milliseconds()
+				}
+				return nil
+			}, d.id)))
+		}
+	}
 	return list
+}
+
+// perhaps asks for a record that need not be there.
+func perhaps(q market.Question) market.Question {
+	return market.Question{Op: q.Op, Answer: func(result []byte) error {
+		if a, err := market.DecodeAnswer(result); err == nil && !a.Found {
+			return nil
+		}
+		return q.Answer(result)
+	}}
 }
 
 // lingering reports whether unfinished auctions of a load disturb the next one for long. Others are over at
@@ -94,8 +139,11 @@ func (c *Config) lingering() bool {
 }
 
 // accounts is how many the shard has.
-func (k *cast) accounts() int {
-	return k.users.n + k.oems.n + k.providers.n + k.auditors.n + k.voters.n + k.gateways.n
+func (k *cast) accounts() (n int) {
+	for _, g := range k.groups() {
+		n += g.n
+	}
+	return n
 }
 
 // resume lets a new generator continue from the state of an earlier load.
@@ -108,6 +156,8 @@ func (g *Generator) resume(p *past) {
 		g.avoid(p.live)
 	}
 	copy(g.settling, p.settled)
+	copy(g.stations, p.stations)
+	copy(g.pallets, p.pallets)
 	// Numbers that the generator chooses, and not the ledger, begin above all that the accounts can have used:
 	// an account that used a number has a larger nonce now. No load uses slotsOfLoad slots of a site.
 	const slotsOfLoad = 1 << 20

@@ -49,20 +49,24 @@ func (s *stage) again(cfg Config, after time.Duration) {
 // TestLoadsGoOn loads a ledger with each workload three times, at once and much later. The ledger
 // accepts what the later loads send, as long as there is something left to do.
 func TestLoadsGoOn(t *testing.T) {
-	for _, id := range []string{"market", "w1", "w2", "w2d", "w3", "w3b", "w4u", "w5", "w5x", "w8"} {
+	for _, id := range []string{"market", "w1", "w2", "w2d", "w3", "w3b", "w4u", "w5", "w5x", "w6", "w7", "w8", "w9", "whole city"} {
 		t.Run(id, func(t *testing.T) {
 			cfg := tableConfig(id)
 			if id == "market" {
 				cfg = marketConfig()
 			}
-			s, g := closed(t, cfg, 16, 4*time.Second)
+			lasts := 4 * time.Second
+			if cfg.tier2() {
+				lasts = 1500 * time.Millisecond
+			}
+			s, g := closed(t, cfg, 16, lasts)
 			first := g.Stats()
 			for i, after := range []time.Duration{time.Millisecond, 10 * time.Minute} {
 				s.again(cfg, after)
 				l, err := load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
 				require.NoError(t, err)
 				s.load = l
-				s.play(16, 4*time.Second)
+				s.play(16, lasts)
 				report(t, g)
 				st := g.Stats()
 				switch {

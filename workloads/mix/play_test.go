@@ -64,8 +64,6 @@ func (s *stage) Invoke(client int, id uint64, op []byte) {
 	s.queue = append(s.queue, pending{apply: s.now.Add(d / 2), done: s.now.Add(d), serial: s.serial, client: client, id: id, op: op})
 }
 
-const never = protocols.Time(1<<63 - 1)
-
 func cluster() Cluster { return Cluster{Chain: 7, N: 4, F: 1} }
 
 func newStage(t require.TestingT, cfg Config, scheme protocols.AppScheme) *stage {
@@ -81,7 +79,7 @@ func newStage(t require.TestingT, cfg Config, scheme protocols.AppScheme) *stage
 
 // generator returns a load.Config whose generator is g once started.
 func (s *stage) config(g **Generator) load.Config {
-	return load.Config{Unsent: Unsent, Generator: func(env protocols.LoadEnv, users int) load.Generator {
+	return load.Config{Unsent: uint8(len(s.world.cfg.Classes) - 1), Generator: func(env protocols.LoadEnv, users int) load.Generator {
 		*g = s.world.NewGenerator(env, users)
 		return *g
 	}}

@@ -93,7 +93,9 @@ func (g *Generator) openVote(service, epoch int, due, now int64) {
 	for j := range g.cfg.Panel {
 		acc := g.account(g.c.voters, g.w.seat(g.c, service, epoch, j))
 		v := s.verdict
-		if g.chance(20) {
+		// Two mistakes leave a panel of five without a verdict, and the call for one is refused. Mixes of tier 1
+		// have always had that.
+		if g.chance(20) && (j == 4 || !g.cfg.tier2()) {
 			v = market.Pass + market.Fail - v // an honest mistake
 		}
 		s.seats = append(s.seats, seat{acc: acc, verdict: v, salt: salt(acc.w.Seed, s.id, uint64(epoch))})
@@ -237,6 +239,9 @@ func (s *sampled) payload(g *Generator, step uint8, arg int) (market.Payload, []
 		}, nil
 	default:
 		p := &market.SampleReport{Service: s.id, Epoch: uint32(arg), K: sampleK, EvidenceRoot: salt(s.auditor.w.Seed, s.id, uint64(arg))}
+		if g.cfg.tier2() { // later rules want to hear of the delay
+			p.DelayMS = 150
+		}
 		if s.failed {
 			p.Fails = 2
 		}

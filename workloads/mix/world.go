@@ -53,6 +53,7 @@ type cast struct {
 	users, oems, providers, voters, auditors group
 	devices                                  []device
 	popular                                  *arrival.Zipf // of devices; nil if there are none
+	mild                                     *arrival.Zipf // of devices as stations, and of as many pallets
 	payees                                   *arrival.Zipf // of the users
 	services                                 []market.ID
 	// Parts for single families: gateways with the sites firstSite and following, services whose uptime is
@@ -61,6 +62,13 @@ type cast struct {
 	firstSite uint32
 	watched   []market.ID
 	channels  []pair
+	// Of tier 2: homes that trade energy, their market operators, and the accounts of the first devices.
+	households, operators, gadgets group
+}
+
+// groups returns all groups in the order of their accounts.
+func (k *cast) groups() []group {
+	return []group{k.users, k.oems, k.providers, k.auditors, k.voters, k.gateways, k.households, k.operators, k.gadgets}
 }
 
 // pair are the users of a channel.
@@ -130,6 +138,11 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 		if k.popular, err = arrival.NewZipfPart(cfg.Devices, cfg.Theta, s, cfg.Shards); err != nil {
 			return nil, err
 		}
+		if k.mild = k.popular; cfg.tier2() && cfg.StationTheta != 0 {
+			if k.mild, err = arrival.NewZipfPart(cfg.Devices, cfg.StationTheta, s, cfg.Shards); err != nil {
+				return nil, err
+			}
+		}
 	}
 	if _, err := market.New(w.genesis); err != nil {
 		return nil, fmt.Errorf("mix: %w", err)
@@ -175,6 +188,9 @@ func (w *World) build() {
 	}
 	tick := uint64(c.Tick.Milliseconds())
 	queue := uint64(max(256, 4*c.Services*c.Shards))
+	if c.tier2() { // nearly every session of tier 2 leaves something to forget
+		queue = 1 << 16
+	}
 	if c.Explicit {
 		queue = 1
 	}
@@ -192,6 +208,14 @@ func (w *World) build() {
 		g.Params = append(g.Params,
 			market.GenesisParam{Key: market.EnglishWindow, Value: englishOvertime * tick},
 			market.GenesisParam{Key: market.EnglishExtension, Value: englishOvertime * tick})
+	}
+	if c.tier2() {
+		g.Rules = 4
+		g.Params = append(g.Params,
+			market.GenesisParam{Key: market.ReserveMS, Value: 1 << 40},
+			market.GenesisParam{Key: market.AuctionMS, Value: 1 << 40},
+			market.GenesisParam{Key: market.SessionMS, Value: longestCharge + 16*tick},
+			market.GenesisParam{Key: market.EVDispute, Value: 0})
 	}
 	g.Params = append(g.Params, c.Params...)
 	next := uint64(w.cluster.N + 1)
@@ -237,18 +261,30 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 			a.Roles, a.Org, a.FreeStake, a.Score = market.Voter, org(), 1_000_000, voterScore
 		})
 	}
-	if c.Weights[Anchor] > 0 || c.Weights[Reading] > 0 {
+	devices := (c.Devices - shard + c.Shards - 1) / c.Shards
+	if c.has(Anchor) || c.has(Reading) || c.has(Cover) {
 		n := 2 * some
-		if c.Weights[Anchor] > 0 { // a site for each
-			n = max(n, (c.Devices-shard+c.Shards-1)/c.Shards)
+		switch {
+		case c.tier2(): // enough to keep all clients busy
+			n = max(n, c.Users/2, devices/siteDevices)
+		case c.has(Anchor): // a site for each
+			n = max(n, devices)
 		}
 		k.firstSite = org()
 		k.gateways = add("gateway", n, func(i int, a *market.GenesisAccount) { a.Roles, a.Org = market.Gateway, k.firstSite+uint32(i) })
 	}
+	if c.has(Energy) { // a fifth of the devices, but enough to keep all clients busy
+		n := (max(devices/5, c.Users) + traders - 1) / traders
+		k.households = add("household", n*traders, func(_ int, a *market.GenesisAccount) { a.Roles = market.Meter })
+		k.operators = add("operator", n, func(_ int, a *market.GenesisAccount) { a.Roles = market.MarketOp })
+	}
+	if c.has(Firmware) { // these have the keys of the devices
+		k.gadgets = add("device", min(devices, rolloutDevices*k.oems.n), func(int, *market.GenesisAccount) {})
+	}
 	for i := range k.oems.n {
 		g.Models = append(g.Models, market.GenesisModel{ID: modelID(shard, i), Model: market.Model{OEM: k.account(k.oems, i), Class: uint16(i % 16)}})
 	}
-	for i := range (c.Devices - shard + c.Shards - 1) / c.Shards {
+	for i := range devices {
 		key := w.scheme.Public(seedOf(g.Chain, "device", shard, i))
 		owner := c.Users - 1 - i%c.Users // the hottest bidders own the coldest devices
 		k.devices = append(k.devices, device{id: market.DeviceID(key), owner: owner})
@@ -269,6 +305,11 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 	if c.Weights[Access] > 0 {
 		for _, d := range k.devices {
 			g.Topics = append(g.Topics, market.GenesisTopic{Device: d.id, Name: topicName, Topic: market.Topic{Kind: market.Live, UnitPrice: topicPrice, UnitMS: topicMS, MinUnits: 1}})
+		}
+	}
+	if c.has(Charging) {
+		for _, d := range k.devices {
+			g.Tariffs = append(g.Tariffs, tariffOf(d.id, kwhPrice))
 		}
 	}
 	if c.Weights[Crash] > 0 {

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mix
+
+import "github.com/edgebft/edgebft/workloads/market"
+
+// Of supplyRound sessions one is a paid shipment, which has an escrow and three events, and the others are
+// one event each: the mix of the workload table. Shipping and receiving of the paid one fire its triggers.
+const supplyRound = 97
+
+// maxTemp is what a paid shipment may have at most, in tenths of °C.
+const maxTemp = 80
+
+// pallet is a parcel that goes from site to site for ever, so that the ledger does not grow. Sites are users.
+// It has the id of the device with its number.
+type pallet struct {
+	custodian, receiver uint64 // accounts; none before it is commissioned, and while it rests
+	forgotten           int64  // ledger time from which on it has no escrow
+	busy                bool
+}
+
+// shipment is the next event of a pallet, or with an escrow its way to the next site.
+type shipment struct {
+	pallet int
+	paid   bool
+	to     uint64 // the next site
+}
+
+// The other steps are those of market.BizStep.
+const stepEscrow uint8 = 0
+
+// site returns the user with this account.
+func (g *Generator) site(account uint64) *account { return &g.accounts[account-g.c.first] }
+
+// startSupply takes a popular pallet, or if that is not to be had one of the next few.
+func (g *Generator) startSupply() bool {
+	if len(g.pallets) == 0 {
+		return false
+	}
+	users, past := g.c.users, g.clock()-g.lag()
+	paid, first := *g.stats.sessions(Supply)%supplyRound == supplyRound-1, g.c.mild.Key(g.r.Uint64())
+	site := g.uniform(users.n)
+	for i := range 256 {
+		s := shipment{pallet: (first + i) % len(g.pallets), paid: paid && i < 192, to: g.c.account(users, (site+i)%users.n)}
+		x := &g.pallets[s.pallet]
+		step, sender := market.Shipping, x.custodian
+		switch {
+		case x.busy || s.to == x.custodian:
+			continue
+		case s.paid:
+			if x.custodian == 0 || x.receiver != 0 || x.forgotten > max(past, 0) {
+				continue
+			}
+			step, sender = market.BizStep(stepEscrow), s.to
+		case x.custodian == 0:
+			step, sender = market.Commissioning, s.to
+		case g.chance(500):
+			step = market.SensorReporting
+		case x.receiver != 0:
+			step, sender = market.Receiving, x.receiver
+		}
+		if a := g.site(sender); len(a.waiting) == 0 {
+			x.busy = true
+			g.after(0, new(s), a, uint8(step), 0)
+			return true
+		}
+	}
+	return false
+}
+
+func (s *shipment) payload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
+	id, x, now := g.c.devices[s.pallet].id, &g.pallets[s.pallet], g.clock()
+	if step == stepEscrow {
+		deadline := now + 100*g.window()
+		x.forgotten = deadline + g.cfg.retention() + g.lag()
+		return &market.ShipmentEscrow{Parcel: id, Consignee: s.to, Amount: 5_000, Deadline: uint64(deadline), MaxTemp: maxTemp, PenaltyBps: 2_000}, nil
+	}
+	p := &market.EpcisAnchor{
+		EventType: market.ObjectEvent, Action: market.ActionObserve, BizStep: market.BizStep(step), Parent: id,
+		EpcRoot: salt(g.seed(), id, 0), EpcCount: 48, EventTime: uint64(now), ZoneMin: 60,
+	}
+	sender := x.custodian
+	switch p.BizStep {
+	case market.Commissioning:
+		p.Action, sender = market.ActionAdd, s.to
+	case market.Shipping:
+		p.ReadPoint = s.to
+	case market.SensorReporting: // one in twenty is too warm
+		p.Disposition = uint16(market.TempOffset + maxTemp - 37 + g.uniform(40))
+	default:
+		sender = x.receiver
+	}
+	w := &g.site(sender).w
+	p.EventHash = salt(w.Seed, id, w.Nonce) // new, also after an earlier load
+	return p, nil
+}
+
+func (s *shipment) result(g *Generator, j *job, code market.Code, _ []byte) {
+	x := &g.pallets[s.pallet]
+	if code != market.OK {
+		g.stats.GivenUp++
+		x.busy = false
+		return
+	}
+	step := market.BizStep(j.step)
+	switch step {
+	case market.Commissioning:
+		x.custodian = s.to
+	case market.Shipping:
+		x.receiver = s.to
+	case market.Receiving:
+		x.custodian, x.receiver = x.receiver, 0
+	}
+	switch {
+	case !s.paid:
+		x.busy = false
+	case step == market.Receiving:
+		x.busy, x.forgotten = false, g.clock()+g.cfg.retention()
+	case step == market.SensorReporting:
+		g.after(0, s, g.site(x.receiver), uint8(market.Receiving), 0)
+	default:
+		g.after(0, s, g.site(x.custodian), uint8(max(step+1, market.Shipping)), 0)
+	}
+}

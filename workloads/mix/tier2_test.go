@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mix
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/arrival"
+	"github.com/edgebft/edgebft/workloads/load"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func retain(ms uint64) []market.GenesisParam {
+	return []market.GenesisParam{{Key: market.TRetain, Value: ms}}
+}
+
+// watch calls see with every transaction of a stage but the ticks.
+func (s *stage) watch(see func(p market.Payload, bytes int)) {
+	s.applied = func(op, _ []byte) {
+		x, p, err := market.DecodeTx(op)
+		require.NoError(s.t, err)
+		if x.Type != market.TypeClockTick {
+			see(p, len(op))
+		}
+	}
+}
+
+// size is that of a snapshot of the ledger.
+func (s *stage) size() int {
+	var b bytes.Buffer
+	require.NoError(s.t, s.state.Snapshot(&b))
+	return b.Len()
+}
+
+// open loads a stage with arrivals, or if the configuration has a day by its timetable.
+func (s *stage) open(arrivals string, clients int, lasts time.Duration) *Generator {
+	var g *Generator
+	var err error
+	if cfg := &s.world.cfg; cfg.Day != 0 {
+		s.load, err = load.NewPlanned(s.config(&g))
+	} else {
+		var a arrival.Config
+		a, err = arrival.Parse(arrivals, cfg.Rate)
+		require.NoError(s.t, err)
+		s.load, err = load.NewOpen(load.OpenConfig{Config: s.config(&g), Arrivals: a})
+	}
+	require.NoError(s.t, err)
+	s.play(clients, lasts)
+	return g
+}
+
+// The workloads of tier 2 have the mixes and the mean sizes of the workload table. Transactions that close
+// are there where they are asked for; otherwise the ledger refuses nothing, and its state stays flat.
+func TestTier2Mixes(t *testing.T) {
+	charging := map[market.Type]float64{market.TypeSessionReserve: 33, market.TypeSessionStart: 31, market.TypeSessionStop: 31, market.TypeTariffPut: 3}
+	energy := map[market.Type]float64{market.TypeEnergyOrder: 48, market.TypeMeterDeliver: 48, market.TypeSlotOpen: 2}
+	for _, c := range []struct {
+		name, id string
+		bytes    float64
+		shares   map[market.Type]float64
+		closing  market.Type
+	}{
+		{"charging", "w6", 176, charging, 0},
+		{"charging, explicit", "w6", 176, charging, market.TypeSessionExpire},
+		{"supply chain", "w7", 215, map[market.Type]float64{market.TypeEpcisAnchor: 99, market.TypeShipmentEscrow: 1}, 0},
+		{"energy", "w9", 129, energy, 0},
+		{"energy, explicit", "w9", 129, energy, market.TypeSlotClear},
+		{"city", "city", 173, nil, 0},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			cfg := tableConfig(c.id)
+			cfg.Explicit, cfg.Devices = c.closing != 0, 200
+			s := newStage(t, cfg, modelled())
+			var bytes, count float64
+			var before int
+			total := map[market.Type]float64{}
+			s.watch(func(p market.Payload, n int) {
+				if s.now < protocols.Time(2*time.Second) {
+					return
+				}
+				if count == 0 {
+					before = s.size()
+				}
+				bytes, count = bytes+float64(n), count+1
+				total[p.Type()]++
+			})
+			var g *Generator
+			var err error
+			s.load, err = load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
+			require.NoError(t, err)
+			s.play(16, 6*time.Second)
+			report(t, g)
+			t.Logf("%.1f bytes; state of %d, then %d bytes; %v", bytes/count, before, s.size(), total)
+			require.InEpsilon(t, c.bytes, bytes/count, 0.01)
+			for typ, share := range c.shares {
+				require.InEpsilon(t, share, 100*total[typ]/count, 0.1, "%v", typ)
+			}
+			require.NoError(t, market.Check(s.state))
+			if cfg.Explicit {
+				require.InEpsilon(t, 2, 100*total[c.closing]/count, 0.1)
+				require.Less(t, g.Stats().Rejected*100, g.Stats().Sent)
+				return
+			}
+			require.Zero(t, g.Stats().Rejected)
+			if c.id != "city" { // where devices register and are granted access for good
+				require.Less(t, s.size(), before*5/4)
+			}
+		})
+	}
+}
+
+// Whatever the arrivals and the latency, there is something to send, and the ledger takes it.
+func TestTier2InAnOpenLoop(t *testing.T) {
+	for _, id := range []string{"w6", "w7", "w9"} {
+		for name, c := range map[string]struct {
+			arrivals string
+			rate     arrival.Rate
+			latency  time.Duration
+		}{
+			"sparse": {"poisson", 10, 5 * time.Millisecond},
+			"bursts": {"mmpp:quiet=2s,burst=200ms", 100, 5 * time.Millisecond},
+			"slow":   {"poisson", 100, 300 * time.Millisecond},
+		} {
+			t.Run(id+", "+name, func(t *testing.T) {
+				cfg := tableConfig(id)
+				cfg.Rate, cfg.Clients, cfg.Tick, cfg.Devices, cfg.Params = c.rate*arrival.PerSecond, 100, 100*time.Millisecond, 200, nil
+				s := newStage(t, cfg, modelled())
+				s.latency = func() time.Duration { return c.latency }
+				g := s.open(c.arrivals, cfg.Clients, 20*time.Second)
+				report(t, g)
+				st := s.load.(load.Load).Stats()
+				require.Less(t, st.Held*50, st.Submitted)
+				require.LessOrEqual(t, g.Stats().Rejected*500, g.Stats().Sent)
+			})
+		}
+	}
+}
+
+// In a timetable each family has its share of the rate, and its shape.
+func TestTimetable(t *testing.T) {
+	const slot = 3 * time.Second
+	cfg := tableConfig("whole city")
+	cfg.Day, cfg.Rate, cfg.Devices = slotsOfDay*slot, 80*arrival.PerSecond, 200
+	cfg.Services, cfg.Epochs, cfg.EpochTicks = 4, slotsOfDay, 60
+	s := newStage(t, cfg, modelled())
+	var late, orders float64
+	s.watch(func(p market.Payload, _ int) {
+		if o, ok := p.(*market.EnergyOrder); ok {
+			a, err := market.DecodeAnswer(s.state.Query(market.NewQuery(market.QuerySlot, market.SlotID(o.Market, o.Slot))))
+			require.NoError(t, err)
+			var v market.Slot
+			require.NoError(t, market.DecodeRecord(a.Body, &v))
+			if orders++; time.Duration(v.Gate)*time.Millisecond-time.Duration(s.Clock()) < slot/20 {
+				late++
+			}
+		}
+	})
+	g := s.open("", 64, cfg.Day)
+	report(t, g)
+	require.Zero(t, g.Stats().Rejected)
+	require.Less(t, s.load.(load.Load).Stats().Held*200, g.Stats().Sent)
+	require.NoError(t, market.Check(s.state))
+	require.InDelta(t, 0.5, late/orders, 0.05, "orders just before the gate")
+
+	var byHour [allFamilies][24]int
+	var all [allFamilies]float64
+	for _, x := range s.samples {
+		require.LessOrEqual(t, x.Sent.Sub(x.Intended), 20*time.Millisecond)
+		if Family(x.Class) == Anchor {
+			require.Less(t, time.Duration(x.Intended)%slot, slot/15+20*time.Millisecond)
+		}
+		byHour[x.Class][time.Duration(x.Intended)*24/cfg.Day]++
+		all[x.Class]++
+	}
+	for f := range allFamilies {
+		want := float64(*cfg.Weight(f)) / float64(cfg.whole()) * 80 * cfg.Day.Seconds()
+		require.InDelta(t, want, all[f], want*0.3, "%v", f)
+	}
+	require.Greater(t, byHour[Access][18], 2*byHour[Access][6])
+	require.Greater(t, byHour[Charging][8], 10*byHour[Charging][13])
+	require.Greater(t, byHour[Charging][17], 4*byHour[Charging][13])
+}
+
+// With too few clients a timetable goes on, and what waits counts from when it was due.
+func TestTimetableDoesNotWaitForClients(t *testing.T) {
+	cfg := tableConfig("w7")
+	cfg.Day, cfg.Rate = 24*time.Minute, 400*arrival.PerSecond
+	s := newStage(t, cfg, modelled())
+	s.latency = func() time.Duration { return 20 * time.Millisecond }
+	s.open("", 1, 2*time.Second)
+	last := s.samples[len(s.samples)-1]
+	require.Greater(t, last.Sent.Sub(last.Intended), time.Second)
+	l, answered := s.load.(load.Load), len(s.samples)
+	waiting := l.Stats().Waiting
+	require.Greater(t, waiting, 100)
+	l.Close(s.now)
+	require.Len(t, s.samples, answered+waiting+1, "what waits and what is under way has timed out")
+}
+
+func TestTier2IsChecked(t *testing.T) {
+	for want, change := range map[string]func(*Config){
+		"weight of energy is -1":                     func(c *Config) { *c.Weight(Energy) = -1 },
+		"a day of 960 ticks or more, which is 48s":   func(c *Config) { c.Rate, c.Day = arrival.PerSecond, time.Second },
+		"before meters have reported on them; give ": func(c *Config) { c.Params = retain(10) },
+	} {
+		c := tableConfig("w9")
+		change(&c)
+		require.ErrorContains(t, c.Check(), want)
+	}
+}
