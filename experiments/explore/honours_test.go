@@ -46,7 +46,7 @@ func TestScenariosAreHonouredOrRefused(t *testing.T) {
 		{"topology: t7-heterogeneous, transport: tcp, n: 5, f: 1", ""}, // profiles by place
 		{"workload: {app: market, keys: 4, options: {users: 8, services: 1, tick: 20ms}}", ""},
 		{"workload: {app: market, keys: 4, mix: {auction: 1}, options: {bidders: 3}}", ""},
-		{"workload: {app: w1}", "workload.app: exploring knows the applications kv, micro and market"},
+		{"workload: {app: w1}", "workload.app: exploring knows the applications kv, micro, market and city"},
 		{"workload: {kind: open, rate: 10/s}", "workload.kind: exploring offers a closed load"},
 		{"workload: {app: kv, mix: {get: 1}}", "workload.mix"},
 		{"workload: {app: kv, phases: [{at: 0s, clients: 1}]}", "workload.phases"},

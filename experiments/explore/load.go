@@ -15,7 +15,7 @@ import (
 func (x *simulation) equip() (err error) {
 	w := &x.s.Workload
 	switch w.App {
-	case "market":
+	case "market", "city":
 		if x.market, err = x.newMarket(); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@
 package explore
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -19,12 +20,19 @@ const (
 	marketDevices = 4
 )
 
-// drawMarket makes the marketplace the application of a schedule.
-func drawMarket(s *scenario.Scenario, horizon time.Duration) {
+// isMarket reports whether an application is one of the marketplaces that can be explored.
+func isMarket(app string) bool { return app == "market" || app == "city" }
+
+// drawMarket makes the marketplace the application of a schedule, with the families of tier 1 or of tier 2.
+func drawMarket(s *scenario.Scenario, horizon time.Duration, tier2 bool) {
 	w := &s.Workload
 	w.App, w.Keys = "market", marketDevices
 	tick := max(10*time.Millisecond, (horizon / 16).Truncate(time.Millisecond))
 	w.Options.Set = map[string]string{"tick": strict.Duration(tick).String(), "users": "8", "services": "1"}
+	if tier2 { // and a ledger that forgets within the schedule
+		w.App, w.Mix = "city", map[string]int{"charging": 3, "supply-chain": 1, "energy": 2, "cover": 3, "firmware": 3}
+		w.Options.Set["param.t_retain_ms"] = strconv.FormatInt(6*tick.Milliseconds(), 10)
+	}
 }
 
 // market is the marketplace of a run, and the judge of it.

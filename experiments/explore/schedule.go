@@ -82,7 +82,7 @@ func (sp *Space) Draw(seed int64) Schedule {
 		f.draw1(st.faults, st)
 	}
 	large(s, st, sp.stream(seed, "sizes"))
-	if most := sp.entry.Outstanding; most > 1 && s.Workload.App != "market" {
+	if most := sp.entry.Outstanding; most > 1 && !isMarket(s.Workload.App) {
 		d := sp.stream(seed, "outstanding")
 		s.Workload.Outstanding = int(d.between(1, int64(min(most, 8))))
 		s.Workload.ReplyBytes /= 32 // replicas store as many replies for each client
@@ -232,7 +232,7 @@ func (sp *Space) load(s *scenario.Scenario, st Strategy, horizon time.Duration, 
 	w.Think = strict.Duration((total / time.Duration(requests)).Round(time.Microsecond))
 	s.Window = scenario.Window{Measure: strict.Duration(total)}
 	if sp.market && d.oneIn(40) {
-		drawMarket(s, horizon)
+		drawMarket(s, horizon, sp.city && w.Keys == 4)
 	}
 	s.Checks.Linearizability = w.App == "kv" && d.oneIn(4) // the order as a witness is always checked
 	s.Checks.Liveness = true

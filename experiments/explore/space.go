@@ -24,6 +24,7 @@ type Space struct {
 	topologies []string
 	profiles   []string
 	market     bool               // among the applications
+	city       bool               // and that of tier 2
 	attacks    []protocols.Attack // that replicas may get
 	points     []string           // that schedules may switch on; nil: see WithoutPoints
 	pointless  bool
@@ -65,6 +66,7 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 			sp.apps = append(sp.apps, app.Name)
 		}
 		sp.market = sp.market || app.Name == "market" && len(app.Options) > 0
+		sp.city = sp.city || app.Name == "city" && len(app.Options) > 0
 	}
 	if len(sp.apps) == 0 {
 		sp.apps = []string{"micro"}
