@@ -109,6 +109,8 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 		out.Panels, err = b.distribution(f.Kind == "latency-tail")
 	case "fault-timeline":
 		out.Panels, err = b.timeline()
+	case "load-classes":
+		out.Panels, err = b.classes()
 	case "bars":
 		out.Panels, err = b.bars()
 	case "robustness":

@@ -152,7 +152,11 @@ func (d *contents) band(c *draw.Canvas, s *Series, at func(x, y float64) vg.Poin
 			upper = append(upper, lower[i])
 		}
 		if pts := c.ClipPolygonXY(upper); len(pts) > 2 {
-			c.FillPolygon(lighter(d.looks[s.Name].colour, 0.22), pts)
+			strength := 0.22
+			if d.p.Stacked {
+				strength = 0.75
+			}
+			c.FillPolygon(lighter(d.looks[s.Name].colour, strength), pts)
 		}
 	}
 }

@@ -73,7 +73,8 @@ type Panel struct {
 	// Categories make it a bar chart: point i of a series is the bar over
 	// category X.
 	Categories []string `json:"categories,omitempty"`
-	// Stacked puts the bars of a category upon each other: each reaches from YLo to Y.
+	// Stacked puts the bars of a category upon each other: each reaches from YLo to Y. Without categories it
+	// does the same with bands, which are solid then.
 	Stacked bool `json:"stacked,omitempty"`
 	// Rows make it a chart of bars in rows, named from the lowest up: point i of a series is
 	// a bar from XLo to XHi in row Y, with its label.

@@ -12,6 +12,7 @@ import (
 )
 
 type legendEntry struct {
+	plain  bool // an area, which has no hatching
 	name   string
 	series Series
 	shade  *Shade // instead of a series
@@ -69,7 +70,7 @@ func (l *layout) arrangeLegend() {
 			}
 			seen[s.Name] = len(l.legend)
 			s.Band = s.Band || len(p.Categories) > 0
-			l.legend = append(l.legend, legendEntry{name: s.Name, series: s, width: sty.Width(s.Name) + l.style.Font*3.4})
+			l.legend = append(l.legend, legendEntry{name: s.Name, series: s, plain: len(p.Categories) == 0, width: sty.Width(s.Name) + l.style.Font*3.4})
 		}
 	}
 	if len(l.legend) < 2 {
@@ -123,7 +124,9 @@ func (l *layout) drawLegend(c draw.Canvas) {
 			h := l.style.Font * 0.35
 			box := []vg.Point{{X: x, Y: y - h}, {X: end, Y: y - h}, {X: end, Y: y + h}, {X: x, Y: y + h}}
 			c.FillPolygon(lighter(k.colour, 0.75), box)
-			(&contents{style: l.style}).hatch(&c, k.marker, x, end, y-h, y+h)
+			if !e.plain {
+				(&contents{style: l.style}).hatch(&c, k.marker, x, end, y-h, y+h)
+			}
 			c.StrokeLines(draw.LineStyle{Color: k.colour, Width: l.style.Line * 0.7}, append(box, box[0]))
 		}
 		if e.series.Markers {

@@ -52,6 +52,9 @@ def curve(ax, panel, series, line="main", markers=True, joined=True, steps=False
             if gap and x[i] - x[i - 1] > gap:
                 for values in (x, y, lo, hi):
                     values.insert(i, float("nan"))
+        if not joined and not markers:  # a layer of a stack
+            ax.fill_between(x, lo, hi, color=look["color"], alpha=0.75, linewidth=0, label=series)
+            return
         ax.fill_between(x, lo, hi, color=look["color"], alpha=0.22, linewidth=0)
     elif not thin:
         whiskers(ax, x, y, lo, hi, look["color"])

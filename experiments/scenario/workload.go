@@ -139,7 +139,7 @@ func (s *Scenario) resolveArrivals(app *App) error {
 	if !contains(arrival.Kinds(), kind) {
 		return s.doc.Errorf("workload.arrivals", "unknown arrival process %q%s", kind, strict.Suggest(kind, arrival.Kinds()))
 	}
-	if w.Rate == 0 && contains([]string{arrival.Poisson, arrival.Constant, arrival.MMPP, arrival.Diurnal}, kind) {
+	if w.Rate == 0 && contains([]string{arrival.Poisson, arrival.Constant, arrival.MMPP, arrival.Diurnal, arrival.Workday, arrival.Timetable}, kind) {
 		return s.doc.Errorf("workload.rate", "an open workload needs a rate, for example 10k/s")
 	}
 	var err error

@@ -39,6 +39,13 @@ var metrics = []Metric{
 	{"replicas", "Replicas", "", true, count(func(r *result.Result) int64 { return int64(r.N) })},
 	{"committed", "Committed requests", "requests", false, count(func(r *result.Result) int64 { return r.Committed })},
 	{"failed", "Failed requests", "requests", true, count(func(r *result.Result) int64 { return r.Failed })},
+	{"rejected", "Refused", "requests", true, count(func(r *result.Result) int64 { return r.Rejected })},
+	{"audit", "Audits passed", "", false, func(r *result.Result) (float64, bool) {
+		if r.Safety.Application == result.Pass {
+			return 1, true
+		}
+		return 0, r.Safety.Application == result.Fail
+	}},
 	{"timed_out", "Timed-out requests", "requests", true, count(func(r *result.Result) int64 { return r.TimedOut })},
 	{"view_changes", "View changes", "", true, count(func(r *result.Result) int64 { return r.ViewChanges })},
 	{"msgs_per_req", "Messages", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.MsgsPerReq })},

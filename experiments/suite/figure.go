@@ -15,7 +15,7 @@ import (
 // Figure is one figure of a suite: first its content, then its looks.
 type Figure struct {
 	Name  string `key:"name" doc:"file name; the kind if left out"`
-	Kind  string `key:"kind" enum:"tput-latency,peak-n,latency-n,messages-n,bytes-n,latency-cdf,latency-tail,fault-timeline,bars,robustness,instances,switching,ratio,metric-clients,metric-axis,gossip-upload,gossip-causes,gossip-reached,gossip-timeline,disclosure,scorecard" doc:"kind of figure"`
+	Kind  string `key:"kind" enum:"tput-latency,peak-n,latency-n,messages-n,bytes-n,latency-cdf,latency-tail,fault-timeline,load-classes,bars,robustness,instances,switching,ratio,metric-clients,metric-axis,gossip-upload,gossip-causes,gossip-reached,gossip-timeline,disclosure,scorecard" doc:"kind of figure"`
 	By    string `key:"by" doc:"axis that makes the series; protocol if left out"`
 	X     string `key:"x" doc:"axis of the suite whose values are numbers, for example gossip.nodes (metric-axis)"`
 	Y     string `key:"y" doc:"metric of the vertical axis, where the kind leaves a choice"`

@@ -2,7 +2,7 @@ suite: contention
 doc: "the contention ladder: how often Quorum aborts against clients and jitter, beside the formula for it, and how often requests are in conflict"
 question: "How much do clients get in each other's way, and what does it cost?"
 mode: sim
-quick_cpu: 45s
+quick_cpu: 53s
 base:
   workload: {app: w11, kind: closed, options: {operation: bid}}
   topology: lan
@@ -63,6 +63,23 @@ runs:
     matrix:
       topology: [lan, metro, wifi-good, 5g, wifi-busy]
       seed: {count: 3}
+  # People of a market wait for the answer before they touch a connector or a pallet again, and orders for energy commute.
+  # Quorum aborts all the same. Ledger time is one more client, which asks once a second.
+  - name: markets
+    set:
+      compose: [quorum, {backup: {over: pbft, k: 16, growth: 1}}]
+      options: {delta: 500ms}
+      workload: {kind: closed, think: 1s, pauses: exponential, keys: 200, options: {tick: 1s}}
+      window: {warmup: 20s, measure: 60s}
+      topology: jitter-8ms
+    matrix:
+      workload.app: [charging, supply-chain, energy]
+      variant:
+        2 clients: {clients: 2, client_hosts: 2}
+        4 clients: {clients: 4, client_hosts: 4}
+        8 clients: {clients: 8, client_hosts: 8}
+        16 clients: {clients: 16, client_hosts: 16}
+      seed: {count: 6}
 # The formula is checked with two runs of ten minutes, for enough aborts to count.
 profiles:
   quick:
@@ -71,12 +88,14 @@ profiles:
     runs[1].matrix.seed: {count: 2}
     runs[2].matrix.seed: {count: 1}
     runs[3].matrix.seed: {count: 1}
+    runs[4].matrix.seed: {count: 1}
 figures:
   - {kind: metric-clients, name: aborts, by: topology, where: {run: ladder}, y: abort_rate, band: divergence_expected, title: "Aborts of Quorum per request, for normal jitter of four deviations"}
   - {kind: metric-clients, name: formula, by: topology, where: {run: formula}, y: abort_rate_to_expected, title: "Aborts of Quorum relative to the formula, in long runs of 8 clients"}
   - {kind: tput-latency, name: rungs, by: workload.options.rung, where: {run: rungs}, y: abort_rate, title: "Aborts per request on the rungs of the ladder: clients that take turns (k0) have none"}
   - {kind: metric-clients, name: overlap, by: topology, where: {run: ladder}, y: overlap, title: "Clients with a request under way"}
   - {kind: metric-clients, name: conflicts, by: protocol, where: {run: ""}, y: conflict, title: "Share of bids that find two bids under way for one auction, of 1,000 with a Zipf exponent of 0.99"}
+  - {kind: metric-clients, name: markets, by: workload.app, where: {run: markets}, y: abort_rate, band: conflict, names: {charging: charging, supply-chain: supply-chain, energy: energy}, title: "Aborts of Quorum per transaction in three markets, with 8 ms of jitter"}
 claims:
   - id: follows-15ms
     text: "the abort rate of Quorum follows the formula: with 4 replicas and 15 ms of jitter it is within 15 % of it"
@@ -93,6 +112,9 @@ claims:
   - id: token
     text: nor are clients that take turns
     check: {value: abort_rate, where: {run: rungs, workload.options.rung: k0}, max: 0}
+  - id: commute
+    text: "Quorum aborts where nothing is in conflict: in a market for energy with 8 clients for more than one transaction in a hundred"
+    check: {value: abort_rate, where: {run: markets, workload.app: energy, variant: 8 clients}, min: 0.01}
 published:
   - text: "Share of requests in different orders at 50 requests per second, as derived for two requests and normal jitter of 0.05, 0.2, 3, 8 and 15 ms; these links have longer tails, and more than two requests meet"
     metric: divergence

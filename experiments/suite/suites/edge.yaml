@@ -1,8 +1,8 @@
 suite: edge
-doc: "throughput, latency, energy and cost of five protocols on boards at one site, in a city, and at two or three sites with a cloud; and what gateways between devices and replicas change"
+doc: "throughput, latency, energy and cost of five protocols on boards at one site, in a city, and at two or three sites with a cloud; what gateways between devices and replicas change; and what the markets of a city cost"
 question: "What do five protocols deliver on boards behind radio links, with and without gateways?"
 mode: sim
-quick_cpu: 31s
+quick_cpu: 41s
 # Devices append readings of 152 bytes. Nobody asks again before an answer can be there, whatever the radio link.
 base:
   protocol: pbft
@@ -36,10 +36,23 @@ runs:
       protocol: [pbft, rbft, xpaxos, etcd-raft]
       topology: [t1-site, t2-metro, t3-edge-cloud]
       seed: {count: 3}
+  # The markets of tier 2 and a whole city, with the signatures and the work of the ledger.
+  - name: markets
+    set:
+      clients: 128
+      workload: {kind: closed}
+      window: {warmup: 4s, measure: 4s, cooldown: 0s}
+    matrix:
+      protocol: [pbft]
+      workload.app: [charging, supply-chain, energy, city]
+      topology: [t1-site, t2-metro, t3-edge-cloud]
+      seed: {count: 3}
 profiles:
   quick:
     matrix.seed: {count: 1}
     runs[0].matrix.seed: {count: 1}
+    runs[1].matrix.seed: {count: 1}
+    runs[1].matrix.topology: [t1-site]
 columns: [cpu_ms_per_req, energy_j_per_req, client_bytes_per_req, cpct_usd]
 figures:
   - {kind: tput-latency, name: site, by: variant, where: {run: "", topology: t1-site}, title: "T1: four Raspberry Pi 4 on good Wi-Fi, 32 to 512 devices on busy Wi-Fi"}
@@ -49,6 +62,7 @@ figures:
   - {kind: tput-latency, name: cost, by: variant, where: {run: "", topology: t3-edge-cloud}, y: cpct_usd, title: "Cost of a million transactions at T3, with 5G at 2 USD per GB"}
   - {kind: bars, name: gateways-cost, by: variant, where: {run: gateways, topology: t2-metro}, y: cpct_usd, title: "What gateways change at T2: cost of a transaction, 500 of them per second"}
   - {kind: bars, name: gateways-cpu, by: variant, where: {run: gateways, topology: t1-site}, y: cpu_ms_per_req, title: "What gateways change at T1: CPU time of replicas and gateways, 500 transactions per second"}
+  - {kind: bars, name: markets-cpu, by: workload.app, where: {run: markets, topology: t1-site}, y: cpu_ms_per_req, title: "CPU time of a transaction of each market at T1, relative to charging, 128 devices"}
 claims:
   - id: boards
     text: four Raspberry Pi 4 on Wi-Fi order at least 2,000 transactions per second with PBFT

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/strict"
+)
+
+// mostBins is how many bins a stack has at most, unless they are a day wide.
+const mostBins = 300
+
+// classes draws the answered requests of one run over time, as a stack of their classes.
+func (b *builder) classes() ([]Panel, error) {
+	if len(b.groups) == 0 || len(b.groups[0].Records) == 0 {
+		return []Panel{stack(nil, 0, 0, 1, 1)}, nil
+	}
+	g := b.groups[0]
+	rows, err := g.Records[0].Load()
+	if err != nil {
+		return nil, err
+	}
+	if len(b.groups) > 1 || len(g.Records) > 1 {
+		b.notes = append(b.notes, fmt.Sprintf("Shown is the first run of %s.", g.Label()))
+	}
+	b.groups = b.groups[:1]
+	from, to, unit := 0, int(g.Scenario.Window.Total().Seconds()), 1
+	if to >= 2*3600 {
+		unit = 3600
+	}
+	// The bins are for the part that is shown.
+	if l := b.f.XMax; l != nil {
+		to = int(min(max(float64(*l)*float64(unit), 0), float64(to)))
+	}
+	if l := b.f.XMin; l != nil {
+		from = int(min(max(float64(*l)*float64(unit), 0), float64(to)))
+	}
+	var bin int
+	for _, bin = range []int{1, 5, 15, 60, 300, 900, 3600, 86_400} {
+		if to-from <= mostBins*bin {
+			break
+		}
+	}
+	b.notes = append(b.notes, fmt.Sprintf("Bins of %s; the steadiest class is the lowest.", strict.Duration(time.Duration(bin)*time.Second)))
+	return []Panel{stack(rows, from, to, bin, unit)}, nil
+}
+
+// stack has the whole bins between two seconds. unit is that of the horizontal axis, in seconds.
+func stack(rows []result.LoadRow, from, to, bin, unit int) Panel {
+	p := Panel{X: Axis{Label: "Time (s)", FromZero: from == 0, Tight: true}, Y: Axis{Label: "Answered requests (ops/s)", FromZero: true}, Stacked: true}
+	if unit == 3600 {
+		p.X.Label = "Time (h)"
+	}
+	type layer struct {
+		name      string
+		counts    []float64
+		roughness float64 // the sum of the squared differences between neighbours
+	}
+	var layers []layer
+	bins := (to - from) / bin
+	for _, row := range rows {
+		if row.Class == "" || row.Committed == 0 || row.Second < from || row.Second >= from+bins*bin {
+			continue
+		}
+		i := slices.IndexFunc(layers, func(l layer) bool { return l.name == row.Class })
+		if i < 0 {
+			i, layers = len(layers), append(layers, layer{name: row.Class, counts: make([]float64, bins)})
+		}
+		layers[i].counts[(row.Second-from)/bin] += float64(row.Committed)
+	}
+	for i := range layers {
+		l := &layers[i]
+		for k := 1; k < bins; k++ {
+			d := l.counts[k] - l.counts[k-1]
+			l.roughness += float64(d * d)
+		}
+	}
+	// What jumps would shake all that lies upon it.
+	slices.SortStableFunc(layers, func(x, y layer) int { return cmp.Compare(x.roughness, y.roughness) })
+	below := make([]float64, bins)
+	for _, l := range layers {
+		s := Series{Name: l.name, Band: true}
+		for k, n := range l.counts {
+			pt := At(float64(2*from+(2*k+1)*bin)/float64(2*unit), (below[k]+n)/float64(bin))
+			pt.YLo, pt.Label = below[k]/float64(bin), fmt.Sprintf("%s: %.0f requests", l.name, n)
+			below[k] += n
+			s.Points = append(s.Points, pt)
+		}
+		p.Series = append(p.Series, s)
+	}
+	return p
+}
