@@ -122,7 +122,7 @@ published:
       "HotStuff, names": 494/s
       "HotStuff BLS, names": 707/s
       "Kauri, names": 6742/s
-      "Bullshark, bodies": {value: 2318/s, reason: "batches of 32 requests are our choice, and the load is not steady"}
+      "Bullshark, bodies": {value: 2318/s, reason: "it follows the size of a batch, which is not known for the published run; 32 requests are our choice, and the load is not steady"}
   - id: regions
     text: latency of Jolteon by replicas (published at 10,000 requests a second)
     source: raw results that the authors of Jolteon and Bullshark published; medians
