@@ -108,14 +108,21 @@ func (w *town) charging(t *testing.T) {
 		Portal: w.g.url, Hardware: w.hardware([32]byte{1}, cpo), Tariff: &market.Tariff{KwhPrice: 25, StepWh: 1, HourPrice: 60},
 		Charges: filepath.Join(t.TempDir(), "charges"), Car: &Car{Wh: 41_120, Takes: 150 * time.Minute}, Stopped: func(r string) { records <- r },
 	}
-	_, end := w.charger(t, c)
-	defer end()
 	charge := func(p person, most uint64) Charging {
+		// The program is ended while the car charges, and started again.
+		c.Car.Real = time.Hour
+		_, end := w.charger(t, c)
 		d := Driver{User: p.User}
 		x, err := d.Reserve(t.Context(), c.ID(), 1, most, time.Minute)
 		require.NoError(t, err)
+		path := fmt.Sprintf("/v1/sessions/%x", x.Session)
+		require.Eventually(t, func() bool { return w.g.get(path)["state"] == "active" }, patience, 10*time.Millisecond)
+		end()
+		c.Car.Real = 0
+		_, end = w.charger(t, c)
+		defer end()
 		record := told(t, records)
-		require.Equal(t, fmt.Sprintf("%x", sha256.Sum256([]byte(record))), w.g.get(fmt.Sprintf("/v1/sessions/%x", x.Session))["recordHash"])
+		require.Equal(t, fmt.Sprintf("%x", sha256.Sum256([]byte(record))), w.g.get(path)["recordHash"])
 		x, err = d.Pay(t.Context(), x.Session)
 		require.NoError(t, err)
 		return x

@@ -100,8 +100,14 @@ func (w *wallbox) charge(ctx context.Context, s *session) error {
 	}
 	shown := &ocpp.Token{Token: text, Type: "KeyCode"}
 	var v ocpp.Verdict
-	for v.Token.Status == "" || v.Token.Status == ocpp.Unknown { // the portal is away
+	for {
 		if err := w.say(ctx, "Authorize", ocpp.Authorize{Token: shown}, &v); err != nil {
+			return err
+		}
+		if v.Token.Status != ocpp.Unknown {
+			break
+		}
+		if err := rest(ctx, time.Second); err != nil { // the portal is away
 			return err
 		}
 	}

@@ -4,10 +4,15 @@ package ocpp
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -45,8 +50,7 @@ func endpoint(password string) *Endpoint {
 	return &Endpoint{Name: "north", Password: password, Biller: doorman{}, Logger: slog.New(slog.DiscardHandler)}
 }
 
-func serve(t *testing.T, password string) (url string) {
-	e := endpoint(password)
+func serve(t *testing.T, e *Endpoint) (url string) {
 	url, err := e.Listen("127.0.0.1:0")
 	require.NoError(t, err)
 	done := make(chan error)
@@ -95,7 +99,7 @@ var calls = [][2]string{
 }
 
 func TestCallsAreAnswered(t *testing.T) {
-	c := dial(t, serve(t, ""), Subprotocol)
+	c := dial(t, serve(t, endpoint("")), Subprotocol)
 	require.Equal(t, Subprotocol, c.Subprotocol())
 	for _, x := range calls {
 		require.NoError(t, c.WriteMessage(websocket.TextMessage, []byte(x[0])))
@@ -113,7 +117,7 @@ func TestCallsAreAnswered(t *testing.T) {
 
 func TestOnlyTheStationIsLetIn(t *testing.T) {
 	const password = "sixteen or more letters"
-	url := serve(t, password)
+	url := serve(t, endpoint(password))
 	beat := func(url, password string) error {
 		s := &Station{URL: url, Password: password}
 		defer s.Close()
@@ -124,7 +128,7 @@ func TestOnlyTheStationIsLetIn(t *testing.T) {
 	require.ErrorContains(t, beat(url, password+"!"), "401")
 	require.ErrorContains(t, beat(url+"east", password), "401")
 
-	url = serve(t, "")
+	url = serve(t, endpoint(""))
 	require.ErrorContains(t, beat(url+"east", ""), "404")
 	_, answer, _ := websocket.DefaultDialer.Dial(url, http.Header{"Origin": {"http://page.example"}})
 	require.Equal(t, http.StatusForbidden, answer.StatusCode)
@@ -143,6 +147,23 @@ func TestOnlyTheStationIsLetIn(t *testing.T) {
 	require.ErrorContains(t, err, "needs a password")
 	_, err = endpoint("short").Listen("127.0.0.1:0")
 	require.ErrorContains(t, err, "16 to 40")
+}
+
+func TestTLS(t *testing.T) {
+	lender := httptest.NewTLSServer(nil) // of a certificate for this machine
+	defer lender.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(lender.TLS.Certificates[0].PrivateKey)
+	require.NoError(t, err)
+	file := filepath.Join(t.TempDir(), "both.pem")
+	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: lender.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	require.NoError(t, os.WriteFile(file, both, 0o600))
+	e := endpoint("")
+	e.Certificate, e.Key = file, file
+	d := websocket.Dialer{Subprotocols: []string{Subprotocol}, TLSClientConfig: lender.Client().Transport.(*http.Transport).TLSClientConfig}
+	c, _, err := d.Dial(serve(t, e), nil)
+	require.NoError(t, err)
+	defer c.Close()
+	require.Equal(t, Subprotocol, c.Subprotocol())
 }
 
 func TestRegisters(t *testing.T) {
