@@ -104,7 +104,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if c.fill(); c.Devices > 1000 {
+		if c.fill(); c.Devices > 1000 || c.Kind == Timetable { // which is no process
 			return
 		}
 		p, err := New(c, 1, 2)
