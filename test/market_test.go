@@ -310,6 +310,22 @@ func TestStoriesThroughProtocols(t *testing.T) {
 	}
 }
 
+// The worked examples of tier 2 balance under every protocol that the simulator runs.
+func TestTier2ThroughEveryProtocol(t *testing.T) {
+	all := record(t, false)
+	for _, name := range catalog.Protocols().Names() {
+		sys := system{protocol: name, f: 1}
+		if e := sys.entry(t); !e.Complete || e.Hosts&protocols.OnSimulator == 0 {
+			continue
+		}
+		for i := range all {
+			if st := &all[i]; slices.Contains([]string{"charging", "AC12", "energy", "cover"}, st.Name) {
+				t.Run(name+", "+st.Name, func(t *testing.T) { st.same(t, replicated(t, &st.Story, script{system: sys})) })
+			}
+		}
+	}
+}
+
 // One recorded log, with real signatures, ends in one root under every protocol, whatever
 // happens on the way.
 func TestReplayUnderFaults(t *testing.T) {
