@@ -37,7 +37,8 @@ func (o *Orderer) commit() {
 // reach is skipped for good. It reports false if a header that it needs is not here.
 func (o *Orderer) order(top uint64) bool {
 	anchors, reached := []uint64{top}, only(o.anchorOf(top))
-	for number := top; number > o.anchor+2 && number > 1; {
+	next := (o.anchor + 1) | 1 // the round of the first anchor that is neither delivered nor skipped; o.anchor is 0 before the first
+	for number := top; number > next; {
 		var whole bool
 		if reached, whole = o.parents(number, reached, false); !whole {
 			return false

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -25,6 +26,10 @@ func TestVersion3IsUnchanged(t *testing.T) {
 	unchanged(t, 3, "65515a918efa02412625413d08ed85ec", "124299c6531a46a9f0eb1acfb1a7eb9e", "f72ac9c004fe649f09d32252dc5cd8e0", "f7cd13313249f9a538ff94ccbf3b3563")
 }
 
+func TestVersion4IsUnchanged(t *testing.T) {
+	unchanged(t, 4, "9cf3e82f36b2e5122ad7e4220401960e", "6fbbe45e760871098f6b6944aaedb3cb")
+}
+
 func unchanged(t *testing.T, version uint8, histories ...string) {
 	for seed, want := range histories {
 		c := newChance(ruled{t, version}, 5000+uint64(seed))
@@ -38,7 +43,7 @@ func unchanged(t *testing.T, version uint8, histories ...string) {
 			}
 		}
 		require.NoError(t, c.s.Snapshot(h))
-		require.Equal(t, want, hex.EncodeToString(h.Sum(nil)[:16]), "seed %d", seed)
+		assert.Equal(t, want, hex.EncodeToString(h.Sum(nil)[:16]), "seed %d", seed)
 	}
 }
 
