@@ -4,12 +4,10 @@ package market
 
 import (
 	"bufio"
-	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"io"
-	"slices"
 	"sort"
 )
 
@@ -233,32 +231,11 @@ func (t *table[K, V]) trim() {
 	}
 }
 
-// flushRun is how many new leaves are sorted before they enter the tree: neighbours find
-// the way warm. It matters for a state that is restored, not for a batch.
-const flushRun = 1 << 16
-
-// newLeaf is a leaf on its way into the tree, and where its number is noted. It is one type for all tables: sorting takes 9 kB of code for each.
-type newLeaf struct {
-	path, value Hash
-	at          *uint32
-}
-
 // flush brings the tree up to date.
 func (t *table[K, V]) flush(tree *Tree, scratch []byte) []byte {
-	for _, path := range t.gone { // one that is there again gets another leaf below
-		tree.remove(path)
-	}
+	tree.removeAll(t.gone) // one that is there again gets another leaf below
 	t.gone = t.gone[:0]
 	c := codec{enc: true, b: scratch}
-	var fresh []newLeaf
-	enter := func() {
-		slices.SortFunc(fresh, func(a, b newLeaf) int { return bytes.Compare(a.path[:], b.path[:]) })
-		for i := range fresh {
-			*fresh[i].at = tree.put(fresh[i].path, fresh[i].value)
-		}
-		fresh = fresh[:0]
-	}
-	many := len(t.dirty) > flushRun/16
 	for i := range t.dirty {
 		r := t.dirty[i].row
 		c.b = c.b[:0]
@@ -271,16 +248,9 @@ func (t *table[K, V]) flush(tree *Tree, scratch []byte) []byte {
 		}
 		c.b = append(c.b[:0], t.id)
 		t.key(&c, &t.dirty[i].key)
-		path := Hash(sha256.Sum256(c.b))
-		if !many {
-			r.leaf = tree.put(path, value)
-			continue
-		}
-		if fresh = append(fresh, newLeaf{path, value, &r.leaf}); len(fresh) == flushRun {
-			enter()
-		}
+		tree.putSoon(newLeaf{sha256.Sum256(c.b), value, &r.leaf})
 	}
-	enter()
+	tree.putWaiting()
 	clear(t.dirty)
 	t.dirty = t.dirty[:0]
 	return c.b

@@ -3,6 +3,7 @@
 package market
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -22,15 +23,16 @@ import (
 type Tree struct {
 	// References: 0 is empty, odd values are leaves, even ones inner nodes; the
 	// upper 31 bits are the index.
-	root   uint32
-	stale  bool // root was changed since hash was made
-	hash   Hash // of what root refers to
-	inner  pool[innerNode]
-	hashes pool[[2]Hash] // of the children of the inner node with the same number
-	leaves pool[leafNode]
-	count  uint64
-	ways   []Hash // paths to leaves with another value, not marked yet
-	ahead  byte   // see mark
+	root    uint32
+	stale   bool // root was changed since hash was made
+	hash    Hash // of what root refers to
+	inner   pool[innerNode]
+	hashes  pool[[2]Hash] // of the children of the inner node with the same number
+	leaves  pool[leafNode]
+	count   uint64
+	ways    []Hash    // paths to leaves with another value, not marked yet
+	waiting []newLeaf // see putSoon
+	ahead   byte      // see mark
 }
 
 // An inner node keeps the hashes of its children, so that a change reads the nodes on its way
@@ -124,7 +126,7 @@ func pairHash(tag byte, a, b *Hash) Hash {
 	return sha256.Sum256(in[:])
 }
 
-func (t *Tree) newLeaf(path, value *Hash) uint32 {
+func (t *Tree) addLeaf(path, value *Hash) uint32 {
 	t.count++
 	return t.leaves.take(leafNode{path: *path, value: *value})<<1 | 1
 }
@@ -174,13 +176,16 @@ func (t *Tree) update(leaf uint32, value *Hash) {
 	t.ways = append(t.ways, l.path)
 }
 
+// abreast is how many ways mark takes at once.
+const abreast = 16
+
 // mark goes down several ways side by side: the processor then waits for many far nodes at
 // once instead of for one after the other, and the hashes beside the way, which are read into
 // ahead, are near when they are needed.
 func (t *Tree) mark(ways []Hash) {
 	t.stale = t.stale || len(ways) > 0
-	for ways := range slices.Chunk(ways, 16) {
-		var at [16]uint32
+	for ways := range slices.Chunk(ways, abreast) {
+		var at [abreast]uint32
 		for i := range ways {
 			at[i] = t.root
 		}
@@ -206,7 +211,7 @@ func (t *Tree) mark(ways []Hash) {
 func (t *Tree) put(path, value Hash) uint32 {
 	ref, parent, side, depth := t.descend(&path)
 	if ref == 0 {
-		leaf := t.newLeaf(&path, &value)
+		leaf := t.addLeaf(&path, &value)
 		t.link(parent, side, leaf)
 		return leaf >> 1
 	}
@@ -216,7 +221,7 @@ func (t *Tree) put(path, value Hash) uint32 {
 		return ref >> 1
 	}
 	other := old.path
-	leaf := t.newLeaf(&path, &value)
+	leaf := t.addLeaf(&path, &value)
 	// Both share the way down to here; go on until they part.
 	for {
 		n := t.newInner()
@@ -229,6 +234,51 @@ func (t *Tree) put(path, value Hash) uint32 {
 			return leaf >> 1
 		}
 		parent, side = n, a
+	}
+}
+
+// newLeaf is a leaf on its way into the tree, and where its number is noted.
+type newLeaf struct {
+	path, value Hash
+	at          *uint32
+}
+
+// putRun is how many new leaves wait at most.
+const putRun = 1 << 16
+
+// putSoon is put for many leaves, the last of which putWaiting enters.
+func (t *Tree) putSoon(l newLeaf) {
+	if t.waiting = append(t.waiting, l); len(t.waiting) == putRun {
+		t.putWaiting()
+	}
+}
+
+// putWaiting finds the ways warm. The leaves of a state that is restored are so many that neighbours share them; for those of a
+// batch mark goes ahead.
+func (t *Tree) putWaiting() {
+	leaves := t.waiting
+	if len(leaves) > putRun/16 {
+		slices.SortFunc(leaves, func(a, b newLeaf) int { return bytes.Compare(a.path[:], b.path[:]) })
+		t.waiting = nil
+	}
+	for leaves := range slices.Chunk(leaves, abreast) {
+		var ways [abreast]Hash
+		for i := range leaves {
+			ways[i] = leaves[i].path
+		}
+		t.mark(ways[:len(leaves)])
+		for i := range leaves {
+			*leaves[i].at = t.put(leaves[i].path, leaves[i].value)
+		}
+	}
+	clear(t.waiting)
+	t.waiting = t.waiting[:0]
+}
+
+func (t *Tree) removeAll(paths []Hash) {
+	t.mark(paths)
+	for _, path := range paths {
+		t.remove(path)
 	}
 }
 

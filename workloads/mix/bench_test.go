@@ -3,8 +3,8 @@
 package mix
 
 import (
+	"fmt"
 	"runtime"
-	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -17,8 +17,8 @@ import (
 
 // BenchmarkCity executes the full mix, cover and firmware included, on a ledger of 10,000 devices: the 250,000
 // transactions and ticks of 20 s of a load, made before and with signatures that count as verified. It asks
-// for the root after every 256. Like BenchmarkMarket of package market it counts transactions by second of a core,
-// garbage collection included, and by second of the fastest tenth of the batches.
+// for the root after every 256, as often as PBFT certifies a block (1,024), and as often as it takes a checkpoint under load (8,192).
+// It counts transactions by second of a core, garbage collection included.
 func BenchmarkCity(b *testing.B) {
 	cfg := tableConfig("whole city")
 	cfg.Devices, cfg.Clients, cfg.Tick, cfg.Services, cfg.Epochs, cfg.Params = 10_000, 64, 100*time.Millisecond, 400, 11, retain(5000)
@@ -34,37 +34,34 @@ func BenchmarkCity(b *testing.B) {
 	world, root := s.world, s.state.Root()
 	*s = stage{} // the collector is not to look at a second ledger
 
-	var used time.Duration
-	var batches []time.Duration
-	for b.Loop() {
-		b.StopTimer()
-		app := world.Application()
-		runtime.GC()
-		b.StartTimer()
-		used -= cpuTime(b)
-		batches = execute(app, ops, batches)
-		used += cpuTime(b)
-		require.Equal(b, root, app.Root())
+	for _, every := range []int{256, 1024, 8192} {
+		b.Run(fmt.Sprint("root every ", every), func(b *testing.B) {
+			var used time.Duration
+			for b.Loop() {
+				b.StopTimer()
+				app := world.Application()
+				runtime.GC()
+				b.StartTimer()
+				used -= cpuTime(b)
+				execute(app, ops, every)
+				used += cpuTime(b)
+				require.Equal(b, root, app.Root())
+			}
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(float64(b.N*len(ops))/used.Seconds(), "tx/s/core")
+		})
 	}
-	slices.Sort(batches)
-	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(float64(b.N*len(ops))/used.Seconds(), "tx/s/core")
-	b.ReportMetric(256/batches[len(batches)/10].Seconds(), "tx/s/undisturbed")
 }
 
-// execute applies operations, and appends how long each batch of 256 took.
-func execute(app protocols.Application, ops [][]byte, batches []time.Duration) []time.Duration {
-	began := time.Now()
+// execute applies operations, and asks for the root after every so many.
+func execute(app protocols.Application, ops [][]byte, every int) {
 	for i, op := range ops {
 		app.Apply(op, func(protocols.SigCheck) bool { return true })
-		if i%256 == 255 {
+		if i%every == every-1 {
 			app.Release(app.Version())
 			app.Root()
-			now := time.Now()
-			batches, began = append(batches, now.Sub(began)), now
 		}
 	}
-	return batches
 }
 
 // cpuTime is what this process has used.
