@@ -22,13 +22,13 @@ func portalParamCommand(c *common) *cobra.Command {
 		Long: `Signs the change of a parameter, from an operation on. /v1/params has the names, and /v1/status how many operations there have been.
 As long as too few have signed, the change waits in a file: the next administrator runs the same command with that file and the own key, within a week.
 The first one sends no other transaction meanwhile.`,
-		Example: "  edgebft portal param tier 2 --from 500000 --key shop/keys/administrator-0.key",
+		Example: "  edgebft portal param tier 2 --height 500000 --key shop/keys/administrator-0.key",
 	}
 	var url string
 	f := cmd.Flags()
 	portalURL(f, &url)
 	key := f.String("key", keyFile, "file with the key of an administrator's account")
-	from := f.Uint64("from", 0, "number of the first operation for which the value holds; it must not have come when the last one signs")
+	from := f.Uint64("height", 0, "number of the first operation for which the value holds; it must not have come when the last one signs")
 	file := f.String("file", "param.tx", "where the change waits for more signatures")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		change, err := paramChange(args[0], args[1], *from)
@@ -108,7 +108,7 @@ func mayAdminister(cmd *cobra.Command, portal *client.Client, account uint64, ch
 	case rules < change.Key.Since():
 		return usageError{fmt.Errorf("the rules of this ledger have no %s yet: raise them with edgebft cluster upgrade --rules %d", change.Key, market.LatestRules)}
 	case change.EffectiveAt <= status.Applied+1:
-		return usageError{fmt.Errorf("--from: there have been %d operations; name a later one, that does not come before all have signed", status.Applied)}
+		return usageError{fmt.Errorf("--height: there have been %d operations; name a later one, that does not come before all have signed", status.Applied)}
 	}
 	return nil
 }

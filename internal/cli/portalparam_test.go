@@ -57,7 +57,7 @@ func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
 	portal := client.New(lines.Text())
 	param := func(code int, change string, from uint64, name string) string {
 		t.Helper()
-		return run(code, fmt.Sprintf("portal param %s --from %d --key shop/keys/%s.key --portal %s", change, from, name, lines.Text()))
+		return run(code, fmt.Sprintf("portal param %s --height %d --key shop/keys/%s.key --portal %s", change, from, name, lines.Text()))
 	}
 	require.Contains(t, param(exit.Usage, "tier 2", 1<<40, "administrator-0"), "cluster upgrade --rules 4")
 
