@@ -24,10 +24,10 @@ cold = go.yaml.in/yaml/v3 github.com/VictoriaMetrics/... regexp/... net/http/...
 		workloads/load workloads/arrival workloads/gateway experiments/node)
 # The name of a generic function spells out every field of its types. Beyond this length a hash stands for them: the code is the
 # same, and so are stack traces, which leave these types out.
-short = -d=maxshapelen=48
+short = -d=maxshapelen=48 -dwarf=false
 
 edge: ## build the daemon for edge nodes into bin/: arm64, static, without the protocols that are there for comparisons
-	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) build -tags nobaselines,nethttpomithttp2 -gcflags=all=$(short) $(cold:%='-gcflags=%=-l $(short)') -trimpath -ldflags '-s -w -funcalign=4' -o bin/edgebftd-arm64 ./cmd/edgebftd
+	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) build -tags nobaselines,nethttpomithttp2 '-gcflags=all=$(short)' $(cold:%='-gcflags=%=-l $(short)') -trimpath -ldflags '-s -w -funcalign=4' -o bin/edgebftd-arm64 ./cmd/edgebftd
 
 test: ## run all tests
 	$(GO) test ./...

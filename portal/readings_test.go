@@ -16,6 +16,7 @@ import (
 	"time"
 
 	paho "github.com/eclipse/paho.mqtt.golang"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/founders"
@@ -305,8 +306,11 @@ func accessAndCrashes(w *world, g *gate, crashes ...mortal) {
 	for _, x := range crashes {
 		x.Kill()
 		x.Start()
-		r, err = w.reader(long)
-		require.NoError(t, err)
+		// A portal that has not yet noticed that its Mosquitto was gone lets a reader in, and then sends everybody away.
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			r, err = w.reader(long)
+			require.NoError(c, err)
+		}, patience, 10*time.Millisecond)
 		require.True(t, r.subscribe(long.Topic))
 		r.next()
 	}

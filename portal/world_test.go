@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -43,7 +44,13 @@ const portalMosquitto = "EDGEBFT_TEST_MOSQUITTO"
 func TestMain(m *testing.M) {
 	dir := os.Getenv(portalDir)
 	if dir == "" {
-		os.Exit(m.Run())
+		var err error
+		if daemonDir, err = os.MkdirTemp("", "edgebftd"); err != nil {
+			panic(err)
+		}
+		code := m.Run()
+		os.RemoveAll(daemonDir)
+		os.Exit(code)
 	}
 	o := Options{
 		Dir: dir, Catalog: node.Catalog(), Listen: "127.0.0.1:0", MQTT: os.Getenv(portalMQTT), SaveEvery: 500 * time.Millisecond, Reads: 1e6, Writes: 1e6,
@@ -58,6 +65,20 @@ func TestMain(m *testing.M) {
 	fmt.Fprintln(os.Stderr, Serve(context.Background(), o))
 	os.Exit(1)
 }
+
+// daemon builds the program of the validators, once for all tests.
+var (
+	daemonDir string
+	daemon    = sync.OnceValues(func() (string, error) {
+		path := filepath.Join(daemonDir, "edgebftd")
+		build := exec.Command("go", "build", "-o", path, "github.com/edgebft/edgebft/cmd/edgebftd")
+		build.Env = append(build.Environ(), "CGO_ENABLED=0") // as released, also beside the race detector
+		if out, err := build.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%w: %s", err, out)
+		}
+		return path, nil
+	})
+)
 
 // world is a cluster of real validators for a marketplace that was founded for a test, with the secrets of everybody.
 type world struct {
@@ -77,16 +98,14 @@ func newWorld(t testing.TB, change func(*founding.File), set ...string) *world {
 		_, err := f.Encode()
 		require.NoError(t, err)
 	}
-	w := &world{t: t, file: f, seeds: make(map[string]founders.Seed), program: filepath.Join(t.TempDir(), "edgebftd")}
+	w := &world{t: t, file: f, seeds: make(map[string]founders.Seed)}
 	var seeds [][32]byte
 	for _, p := range parties {
 		w.seeds[p.Name] = p.Seed
 		seeds = append(seeds, p.Seed)
 	}
-	build := exec.Command("go", "build", "-o", w.program, "github.com/edgebft/edgebft/cmd/edgebftd")
-	build.Env = append(build.Environ(), "CGO_ENABLED=0") // as released, also beside the race detector
-	out, err := build.CombinedOutput()
-	require.NoError(t, err, string(out))
+	w.program, err = daemon()
+	require.NoError(t, err)
 	catalog := node.Catalog()
 	s, err := deploy.FoundedScenario(catalog, f, set)
 	require.NoError(t, err)

@@ -14,7 +14,7 @@ import (
 // drawAll runs the scripts of a directory, each into a picture, and says of each figure which series have no
 // pixel of their colour, and how many intervals were drawn.
 const drawAll = `
-import json, runpy, sys
+import json, numpy, runpy, sys
 from pathlib import Path
 import matplotlib.pyplot as plt
 from matplotlib import image, colors
@@ -23,7 +23,8 @@ for script in sorted(Path(sys.argv[1]).glob("*.py")):
     picture = script.with_suffix(".again.png")
     sys.argv = [str(script), str(picture)]
     ns = runpy.run_path(str(script))
-    seen = {tuple(round(255 * v) for v in p[:3]) for p in image.imread(picture).reshape(-1, 4)}
+    packed = numpy.rint(255 * image.imread(picture)[..., :3]).astype(int) @ [65536, 256, 1]
+    seen = {(v >> 16, v >> 8 & 255, v & 255) for v in numpy.unique(packed).tolist()}
     gone = [name for name, look in ns["LOOKS"].items() if tuple(round(255 * v) for v in colors.to_rgb(look["color"])) not in seen]
     whiskers = sum(type(c).__name__ == "ErrorbarContainer" for ax in ns["axes"] for c in ax.containers)
     out[ns["NAME"]] = {"gone": gone, "intervals": whiskers, "panels": len(ns["axes"])}
