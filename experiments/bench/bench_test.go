@@ -142,6 +142,9 @@ func TestBrokenRunIsKept(t *testing.T) {
 
 // A profile is taken in a run of its own, which is no measurement.
 func TestProfile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	b := testBench(t, 1)
 	b.Profile = true
 	r, err := b.Run(context.Background(), []Contest{{Name: "simulator", A: Side{"PBFT", small + "protocol=pbft clients=64 window.measure=200ms", simulation("throughput")}}})

@@ -39,6 +39,9 @@ func (c *Cluster) loaded(t testing.TB, set ...string) *result.Result {
 // kill -9 of all replicas, and with a replica that has a new disk. No replica knows by then what was
 // executed in the beginning.
 func TestLoadsAfterRestarts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
+	}
 	program := daemon(t)
 	for _, protocol := range []string{"pbft", "raft", "etcd-raft", "xpaxos", "rbft", "aliph", "azyzzyva"} {
 		t.Run(protocol, func(t *testing.T) {

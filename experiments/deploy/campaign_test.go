@@ -50,6 +50,9 @@ var short = map[string]int{"checkpoint": 8, "snapshot_every": 100, "block": 64}
 // had written and not synced, and logs are short. Each client raises a register of its own by compare-and-swap, so
 // an operation that was acknowledged and lost, or executed twice, makes the next one fail.
 func TestKillCampaign(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
+	}
 	program := daemon(t)
 	reg := catalog.Protocols()
 	for _, name := range reg.Names() {
@@ -59,7 +62,7 @@ func TestKillCampaign(t *testing.T) {
 			continue
 		}
 		for _, fsync := range []string{"always", "drill"} {
-			if skipsRival(name) && (fsync == "always" || testing.Short()) {
+			if skipsRival(name) && fsync == "always" {
 				continue
 			}
 			t.Run(name+"/"+fsync, func(t *testing.T) {

@@ -754,6 +754,9 @@ func TestTimelineOfSeveralFaultsMarksOutages(t *testing.T) {
 
 // Latencies span orders of magnitude; anything else against throughput starts at zero.
 func TestOnlyLatenciesAreLogarithmicAgainstThroughput(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	d := data(t)
 	for y, want := range map[string]Axis{
 		"latency_p99":  {Label: "99th percentile latency (ms)", Scale: Log},

@@ -67,6 +67,9 @@ func TestAllSuitesSayHowLongTheyTake(t *testing.T) {
 
 // Runs a table, and compares its exact counts; the second time nothing is run.
 func TestReproduceATable(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	dir := t.TempDir()
 	w, out := capture()
 	w.JSON = true

@@ -90,6 +90,9 @@ func TestRowsAreJudged(t *testing.T) {
 }
 
 func TestFloor(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	without(t)
 	t.Chdir(t.TempDir())
 	w, out := capture()
@@ -109,6 +112,9 @@ func TestFloor(t *testing.T) {
 
 // A profile of real replicas is one that the simulator takes.
 func TestCalibrateReal(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	path := filepath.Join(t.TempDir(), "real.yaml")
 	w, _ := capture()
 	require.NoError(t, Calibrate(w, CalibrateOptions{Name: "real", Out: path, Rounds: 3, Force: true, Real: true, Dir: t.TempDir()}))

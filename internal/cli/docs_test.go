@@ -151,6 +151,9 @@ func words(line string) []string {
 // Every example in the documentation works, with what makes it long made short: durations,
 // numbers of seeds, and suites, of which only the cells are listed.
 func TestExamplesInTheDocumentationWork(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
 	edgebft, dir := binary(t), t.TempDir()
 	run := func(call string, args []string) string {
 		cmd := exec.Command(edgebft, args...)
