@@ -310,6 +310,7 @@ func BenchmarkClearing(b *testing.B) {
 	s, err := New(g)
 	require.NoError(b, err)
 	k, r := &kit{t: b, scheme: modelled, s: s}, rand.New(rand.NewPCG(1, 2))
+	var clearing time.Duration
 	for n := uint64(1); b.Loop(); n++ {
 		b.StopTimer()
 		require.Equal(b, OK, CodeOf(s.Apply(unsigned(b, 160, n, &SlotOpen{1, n, n, 5, 40}), yes)))
@@ -321,10 +322,13 @@ func BenchmarkClearing(b *testing.B) {
 		s.Release(s.Version())
 		s.Root()
 		b.StartTimer()
+		began := time.Now()
 		s.Apply(tick, yes)
+		clearing += time.Since(began)
 		s.Root()
 		if v, _ := s.Slot(SlotID(1, n)); v.MatchedWh == 0 {
 			b.Fatal("nothing was traded")
 		}
 	}
+	b.ReportMetric(1000*clearing.Seconds()/float64(b.N), "ms-without-root/op")
 }

@@ -17,8 +17,8 @@ import (
 
 // BenchmarkCity executes the full mix, cover and firmware included, on a ledger of 10,000 devices: the 250,000
 // transactions and ticks of 20 s of a load, made before and with signatures that count as verified. It asks
-// for the root after every 256, as often as PBFT certifies a block (1,024), and as often as it takes a checkpoint under load (8,192).
-// It counts transactions by second of a core, garbage collection included.
+// for the root after every 256, as often as PBFT certifies a block (1,024), and as often as it takes a checkpoint under load (8,192),
+// or never (0). It counts transactions by second of a core, garbage collection included.
 func BenchmarkCity(b *testing.B) {
 	cfg := tableConfig("whole city")
 	cfg.Devices, cfg.Clients, cfg.Tick, cfg.Services, cfg.Epochs, cfg.Params = 10_000, 64, 100*time.Millisecond, 400, 11, retain(5000)
@@ -34,7 +34,7 @@ func BenchmarkCity(b *testing.B) {
 	world, root := s.world, s.state.Root()
 	*s = stage{} // the collector is not to look at a second ledger
 
-	for _, every := range []int{256, 1024, 8192} {
+	for _, every := range []int{256, 1024, 8192, 0} {
 		b.Run(fmt.Sprint("root every ", every), func(b *testing.B) {
 			var used time.Duration
 			for b.Loop() {
@@ -53,12 +53,14 @@ func BenchmarkCity(b *testing.B) {
 	}
 }
 
-// execute applies operations, and asks for the root after every so many.
+// execute applies operations, and asks for the root after every so many; with 0 never.
 func execute(app protocols.Application, ops [][]byte, every int) {
 	for i, op := range ops {
 		app.Apply(op, func(protocols.SigCheck) bool { return true })
-		if i%every == every-1 {
+		if i%256 == 255 {
 			app.Release(app.Version())
+		}
+		if every != 0 && i%every == every-1 {
 			app.Root()
 		}
 	}
