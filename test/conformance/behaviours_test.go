@@ -23,6 +23,7 @@ var tightValues = map[string]int64{"batch_max": 4, "block": 16, "checkpoint": 4,
 var hastyValues = map[string]time.Duration{"view_change_timeout": 200 * time.Millisecond, "client_timeout": 100 * time.Millisecond}
 
 // briskValues are those of every cluster. Where leaders take turns, a dead replica costs a time-out in each of its turns.
+// Kauri's root stays, and keeps the default: a busy machine would depose it all the time, and its clients would have to find each new one.
 var briskValues = map[string]time.Duration{"round_timeout": 30 * time.Millisecond}
 
 // behaviour is one thing that every protocol does on every host that it declares.

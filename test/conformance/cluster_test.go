@@ -100,7 +100,7 @@ func newCluster(t testing.TB, e *protocols.Entry, sp spec, on func(*cluster) hos
 		if v, ok := tightValues[ownName(o.Name)]; ok && sp.tight {
 			set[o.Name] = v
 		}
-		if v, ok := briskValues[o.Name]; ok {
+		if v, ok := briskValues[o.Name]; ok && e.Name != "kauri" {
 			set[o.Name] = int64(v)
 		}
 		if v, ok := hastyValues[o.Name]; ok && sp.hasty {
@@ -116,6 +116,13 @@ func newCluster(t testing.TB, e *protocols.Entry, sp spec, on func(*cluster) hos
 	c.judge = newJudge(c)
 	c.crowd = &crowd{c: c, shared: sp.shared, random: rand.New(rand.NewPCG(sp.seed, 1))}
 	c.host = on(c)
+	t.Cleanup(func() {
+		if t.Failed() {
+			c.judge.mu.Lock()
+			defer c.judge.mu.Unlock()
+			t.Log(c.judge.trail)
+		}
+	})
 	return c
 }
 
@@ -252,6 +259,7 @@ type judge struct {
 	views     int
 	bounds    int
 	apps      [][]*ledger // of the present life, the latest last
+	trail     trail
 }
 
 // judge is told of the simulator as of sockets.
@@ -263,7 +271,7 @@ var (
 func newJudge(c *cluster) *judge {
 	j := &judge{
 		c: c, heights: make([]uint64, c.n), transfers: make([]int, c.n), committed: make([]int, c.n), executed: make([]int, c.n), apps: make([][]*ledger, c.n),
-		windows: observe.NewWindows(run.KVModel(), 0, 0),
+		windows: observe.NewWindows(run.KVModel(), 0, 0), trail: make(trail, c.n),
 	}
 	j.history = observe.NewHistory(observe.HistoryConfig{
 		First: crowdFirst, NewApplication: func() protocols.Application { return kv.New(registers) }, Windows: j.windows,
@@ -282,6 +290,7 @@ func (j *judge) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.
 	if !node.IsReplica() {
 		return
 	}
+	j.trail.add(at, node, ev)
 	switch ev.Kind {
 	case protocols.EventExecuted:
 		j.executed[node]++

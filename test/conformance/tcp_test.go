@@ -221,11 +221,17 @@ func (h *tcpHost) poke() {
 	require.True(h.c.t, h.stranger.Do(stranger, func(env protocols.LoadEnv) { h.c.rant.Wake(env.Now()) }))
 }
 
-// wait looks again and again; the deadline is for what hangs, no measure.
+// wait looks again and again. It gives up a minute after the last answer to a client: a busy machine is slow, and what hangs answers nobody.
 func (h *tcpHost) wait(what string, cond func() bool) {
 	h.c.t.Helper()
-	for end := time.Now().Add(60 * time.Second); !cond(); time.Sleep(time.Millisecond) {
-		require.True(h.c.t, time.Now().Before(end), "never: %s", what)
+	answered, since := h.c.crowd.answered(), time.Now()
+	for ; !cond(); time.Sleep(time.Millisecond) {
+		if n := h.c.crowd.answered(); n != answered {
+			answered, since = n, time.Now()
+		}
+		if time.Since(since) > time.Minute {
+			h.c.t.Fatalf("never: %s; %d operations were answered", what, answered)
+		}
 	}
 }
 
