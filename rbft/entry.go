@@ -28,6 +28,7 @@ func Options() []protocols.Option {
 		switch o := &list[i]; o.Name {
 		case "pending_max":
 			o.Min = window // what one client may have open
+			o.Doc = "requests of clients that a node keeps waiting"
 		case "resend":
 			o.Min = 4 * ms // what instances send again shares one link
 		}

@@ -18,7 +18,7 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	add("proposals that came before the one before them", len(x.early), slots)
 	add("messages of views that have not begun", len(x.held), maxHeld)
 	add("views to come that are suspected", len(x.future), maxFuture+1)
-	add("requests that wait to be proposed", x.pending.Len(), x.opt.pendingMax)
+	add("requests that wait to be proposed", x.pending.Len(), x.pending.Max())
 	add("clients that had to send a request again", len(x.resent.by), maxResends)
 	checkpoints := slots/int(x.opt.interval) + 1
 	add("own states at checkpoints that are not stable", len(x.marks), checkpoints+1)

@@ -40,7 +40,7 @@ func Options() []protocols.Option {
 		{Name: "pipeline", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: MaxWindow, Doc: "slots in flight"},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: MaxWindow / 2, Doc: "checkpoint interval CHK in slots; the log window is a multiple of it"},
 		{Name: "windows", Kind: protocols.OptionInt, Default: 2, Min: 2, Max: 8, Doc: "log window in checkpoint intervals"},
-		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that the primary keeps waiting"},
+		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that the primary keeps waiting; 16 more get in when they come again"},
 		{Name: "request_timeout", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms, Max: int64(time.Hour), Doc: "timer_req: how long a request that was sent again may take before the view is suspected; doubles while views bring nothing"},
 		{Name: "view_change_timeout", Kind: protocols.OptionDuration, Default: 2000 * ms, Min: ms, Max: int64(time.Hour), Doc: "timer_vc: how long a view may take to begin after VC-FINAL, at least 7Δ; doubles"},
 		{Name: "view_change_timeout_max", Kind: protocols.OptionDuration, Default: 64_000 * ms, Min: ms, Max: int64(24 * time.Hour), Doc: "bound of the doubling"},

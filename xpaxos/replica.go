@@ -153,7 +153,7 @@ func NewReplica(c *protocols.Config) *Replica {
 	return &Replica{
 		cfg: c, opt: opt, groups: Groups{N: c.N, T: c.F, Rotate: opt.rotate},
 		future: make(map[uint64]*Suspect), bodies: make(map[protocols.Digest]*body), checks: make(map[uint64]*body),
-		pending: smr.NewPending(opt.pendingMax, 1), flight: make(map[protocols.RequestKey]bool), early: make(map[uint64]*Prepare),
+		pending: smr.NewFairPending(opt.pendingMax, 1), flight: make(map[protocols.RequestKey]bool), early: make(map[uint64]*Prepare),
 		resent: resends{by: make(map[protocols.NodeID]*resend)}, tallies: make(map[uint64]*tally), answered: make([]protocols.Time, c.N), met: make([]uint64, c.N), silence: newSilence(c.N), holds: make([]int, c.N), charges: make(map[accusationKey]bool),
 	}
 }

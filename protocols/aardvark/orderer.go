@@ -16,7 +16,6 @@ type Orderer struct {
 	replicas     protocols.Group
 	weak, quorum int
 	overtake     int
-	pendingMax   int
 
 	env   protocols.Env
 	shell smr.Shell
@@ -43,8 +42,8 @@ func NewOrderer(c *protocols.Config) *Orderer {
 	return &Orderer{
 		Orderer: pbft.NewOrderer(oc), self: c.Self, replicas: c.Replicas,
 		weak: protocols.WeakQuorum(c.F), quorum: protocols.Quorum(c.N, c.F),
-		overtake: c.Options.Int("overtake"), pendingMax: oc.PendingMax,
-		waiting:  smr.NewPending(oc.PendingMax, oc.PendingPerClient),
+		overtake: c.Options.Int("overtake"),
+		waiting:  smr.NewFairPending(oc.PendingMax, oc.PendingPerClient),
 		expected: newExpectation(c, ""),
 		heart:    heartbeat{least: least, period: least, most: max(least, oc.MaxTimeout)},
 		fresh:    make(map[protocols.RequestKey]bool),
@@ -183,6 +182,6 @@ func (o *Orderer) onTick() {
 // Bounds implements protocols.Bounded.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(o.Orderer.Bounds(dst),
-		protocols.Bound{Quantity: "requests that the monitors wait for", Value: uint64(o.waiting.Len()), Max: uint64(o.pendingMax)},
+		protocols.Bound{Quantity: "requests that the monitors wait for", Value: uint64(o.waiting.Len()), Max: uint64(o.waiting.Max())},
 		protocols.Bound{Quantity: "clients that got ahead of a request", Value: uint64(len(o.suspect.ahead)), Max: aheadMax})
 }

@@ -13,7 +13,7 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(most)})
 	}
 	n, window, due := o.cfg.N, o.cfg.Window, o.cfg.Window/o.cfg.Interval
-	add("requests that wait to be ordered", o.pending.Len(), o.cfg.PendingMax)
+	add("requests that wait to be ordered", o.pending.Len(), o.pending.Max())
 	add("requests under way", len(o.inFlight), window*o.cfg.BatchMax)
 	add("messages held for later views", len(o.future), n*min(heldMax, 4*window))
 	add("stored VIEW-CHANGEs", len(o.vcs), 4*n)     // storeViewChange

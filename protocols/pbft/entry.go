@@ -19,7 +19,7 @@ func Options() []protocols.Option {
 		{Name: "pipeline", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: MaxWindow, Doc: "slots in flight"},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: MaxWindow / 2, Doc: "checkpoint interval K in slots; the log window L is a multiple of it"},
 		{Name: "windows", Kind: protocols.OptionInt, Default: 2, Min: 2, Max: 8, Doc: "log window L in checkpoint intervals"},
-		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that a replica keeps waiting"},
+		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that a replica keeps waiting; 16 more get in when they come again"},
 		{Name: "view_change_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "wait for progress before the primary is suspected; doubles while changes bring none"},
 		{Name: "view_change_timeout_max", Kind: protocols.OptionDuration, Default: int64(64 * time.Second), Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Doc: "bound of the doubling"},
 		{Name: "fairness", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: 1000, Doc: "one signed request may be passed over for this many time-outs"},

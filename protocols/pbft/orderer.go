@@ -206,7 +206,7 @@ func NewOrderer(cfg OrdererConfig) *Orderer {
 		cfg: cfg, quorum: protocols.Quorum(cfg.N, cfg.F), weak: protocols.WeakQuorum(cfg.F), decide: decide,
 		active:          true,
 		log:             newLog(cfg.Window),
-		pending:         smr.NewPending(cfg.PendingMax, cfg.PendingPerClient),
+		pending:         smr.NewFairPending(cfg.PendingMax, cfg.PendingPerClient),
 		inFlight:        make(map[protocols.RequestKey]struct{}),
 		checkpoints:     make(map[uint64]*smr.Votes),
 		ahead:           make([]CheckpointEntry, cfg.N),

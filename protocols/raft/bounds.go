@@ -11,7 +11,7 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	add := func(quantity string, value, most int) {
 		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(most)})
 	}
-	add("requests that wait to be ordered", o.pending.Len(), o.cfg.PendingMax)
+	add("requests that wait to be ordered", o.pending.Len(), o.pending.Max())
 	add("requests under way", len(o.inFlight), o.cfg.Pipeline*o.cfg.BatchMax)
 	add("announced snapshots", len(o.announced), announcedMax)
 	add("members", len(o.members.Voters), o.cfg.N)

@@ -106,7 +106,7 @@ func NewOrderer(cfg OrdererConfig) *Orderer {
 		panic("raft: need N >= 1, 1 <= BatchMax <= MaxBatch, Pipeline >= 1, Window >= 2*Interval >= 2 and Election >= 10 ns")
 	}
 	return &Orderer{
-		cfg: cfg, leader: protocols.Nobody, pending: smr.NewPending(cfg.PendingMax, 1),
+		cfg: cfg, leader: protocols.Nobody, pending: smr.NewFairPending(cfg.PendingMax, 1),
 		inFlight: make(map[protocols.RequestKey]struct{}), snapshots: make([]int, cfg.N),
 	}
 }

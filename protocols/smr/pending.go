@@ -22,7 +22,16 @@ type Pending struct {
 	byKind                 [2]chain // not awaited, awaited
 	items                  []pendingRequest
 	free                   []int32
+
+	reserve int                         // places beyond maxTotal, for requests that come again
+	refused map[protocols.NodeID]uint64 // the timestamp of each client's last request that found the queue full
 }
+
+// Bounds of a fair queue: its reserve in requests, and the clients whose refusal it remembers. With one client more it forgets them all.
+const (
+	pendingReserve = 16
+	refusedMax     = 4096
+)
 
 // pendingRequest is an element of three chains: of all requests, of those of its
 // kind, of those of its client.
@@ -56,6 +65,17 @@ func NewPending(maxTotal, maxPerClient int) *Pending {
 	}
 }
 
+// NewFairPending returns a queue that, when it is full, still takes a few requests that it has refused before. Without that a
+// client starves whose retransmissions always come just after another request, as they do beside any load with the same period.
+func NewFairPending(maxTotal, maxPerClient int) *Pending {
+	p := NewPending(maxTotal, maxPerClient)
+	p.reserve, p.refused = pendingReserve, make(map[protocols.NodeID]uint64)
+	return p
+}
+
+// Max is the most requests that the queue ever holds.
+func (p *Pending) Max() int { return p.maxTotal + p.reserve }
+
 // Len is the number of pending requests.
 func (p *Pending) Len() int { return p.all.len }
 
@@ -83,10 +103,11 @@ func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 		p.Remove(oldest.Key()) // a correct client has given it up
 	}
 	if p.all.len >= p.maxTotal {
-		if !r.Signed || p.byKind[0].len == 0 {
+		if r.Signed && p.byKind[0].len > 0 {
+			p.Remove(p.items[p.byKind[0].first-1].req.Key())
+		} else if !p.reserved(r) {
 			return false
 		}
-		p.Remove(p.items[p.byKind[0].first-1].req.Key())
 	}
 	i := int32(len(p.items))
 	if n := len(p.free); n > 0 {
@@ -102,6 +123,22 @@ func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 	p.push(&c, chainClient, i)
 	p.clients[r.Client] = c
 	return true
+}
+
+// reserved reports whether a request that finds the queue full gets a place of the reserve. If not, it may the next time.
+func (p *Pending) reserved(r *protocols.Request) bool {
+	if p.reserve == 0 {
+		return false
+	}
+	last, known := p.refused[r.Client]
+	if known && last == r.Timestamp {
+		return p.all.len < p.Max()
+	}
+	if !known && len(p.refused) == refusedMax {
+		clear(p.refused)
+	}
+	p.refused[r.Client] = r.Timestamp
+	return false
 }
 
 func (p *Pending) kind(r *protocols.Request) *chain {

@@ -275,6 +275,25 @@ func TestPendingBoundsAndOrder(t *testing.T) {
 	require.Nil(t, p.Oldest())
 }
 
+// A request that finds a fair queue full gets in when it comes again, however many others were refused in between.
+func TestFairPending(t *testing.T) {
+	p := NewFairPending(1, 1)
+	require.True(t, p.Add(request(0, 1), 0))
+	require.False(t, p.Add(request(1, 1), 0))
+	for ts := range 1000 {
+		require.False(t, p.Add(request(2+ts%100, ts), 0), "a new request")
+	}
+	require.True(t, p.Add(request(1, 1), 0))
+
+	for client := 200; client < 200+2*refusedMax; client++ {
+		require.False(t, p.Add(request(client, 1), 0))
+		room := p.Len() < 1+pendingReserve
+		require.Equal(t, room, p.Add(request(client, 1), 0))
+		require.LessOrEqual(t, len(p.refused), refusedMax)
+	}
+	require.Equal(t, p.Max(), p.Len())
+}
+
 func withSignature(r *protocols.Request) *protocols.Request {
 	c := r.Clone()
 	c.Signed = true

@@ -60,8 +60,7 @@ const logPath = "d"
 // Init prepares the Base of a protocol.
 func (b *Base) Init(c Config, p Protocol) {
 	b.Config, b.p = c, p
-	b.pendingMax = c.Options.Int("pending_max")
-	b.pending = smr.NewPending(b.pendingMax+reserve, 1)
+	b.pending = smr.NewFairPending(c.Options.Int("pending_max"), 1)
 	b.peers, b.tallies = make([]peer, c.N), make(map[protocols.Digest]*tally)
 	b.period = c.Resend
 }
@@ -207,7 +206,7 @@ func (b *Base) Bounds(dst []protocols.Bound) []protocols.Bound {
 	}
 	return append(
 		dst,
-		Bound("requests that wait to be ordered", b.pending.Len(), b.pendingMax+reserve),
+		Bound("requests that wait to be ordered", b.pending.Len(), b.pending.Max()),
 		Bound("checkpoints of others", len(b.tallies), b.N*b.marksKept()),
 		Bound("checkpoints that are vouched for", len(b.vouched), vouchedKept),
 	)

@@ -39,7 +39,7 @@ func Options(timeout string, more ...protocols.Option) []protocols.Option {
 			Doc: "who replies where requests are unchecked: the leader, or each replica to its share of the clients, which spares the leader's uplink; the clients of a dead replica then wait for client_timeout",
 		},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 4096, Doc: "checkpoint interval in blocks, heights or rounds"},
-		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that a replica keeps waiting"},
+		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that a replica keeps waiting; 16 more get in when they come again"},
 		{Name: "round_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: timeout},
 		{Name: "round_timeout_max", Kind: protocols.OptionDuration, Default: int64(64 * time.Second), Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Doc: "bound of its growth"},
 		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(250 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "period after which a replica without progress asks all others for what it lacks; keep it above the time of a round"},

@@ -15,10 +15,7 @@ import (
 
 // queue has the requests that are not decided.
 type queue struct {
-	pending    *smr.Pending
-	pendingMax int
-	refused    [reserve]protocols.RequestKey // the last ones that found it full
-	refusals   uint
+	pending *smr.Pending
 	// The oldest one at the last tick, since when it has been that, and after how long it is shown to the others next.
 	oldest protocols.RequestKey
 	since  protocols.Time
@@ -27,22 +24,9 @@ type queue struct {
 
 // Submit implements smr.Orderer.
 func (b *Base) Submit(r *protocols.Request) {
-	if (r.Signed || b.Requests != Signed) && b.Plain([]protocols.Request{*r}) && b.admit(r) {
+	if (r.Signed || b.Requests != Signed) && b.Plain([]protocols.Request{*r}) && b.pending.Add(r, b.Env.Now()) {
 		b.Step()
 	}
-}
-
-// reserve is how many requests a full queue takes when they come again. Others that always come just before would starve them.
-const reserve = 16
-
-// admit queues a request, if there is room for it.
-func (b *Base) admit(r *protocols.Request) bool {
-	if k := r.Key(); b.pending.Len() >= b.pendingMax && b.pending.Get(k) == nil && !slices.Contains(b.refused[:], k) {
-		b.refused[b.refusals%reserve] = k
-		b.refusals++
-		return false
-	}
-	return b.pending.Add(r, b.Env.Now())
 }
 
 // Pending implements smr.Orderer.
@@ -220,6 +204,6 @@ func (b *Base) Starved() time.Duration {
 // onReminder handles REMINDER.
 func (b *Base) onReminder(r *protocols.Request) {
 	if k := r.Key(); b.Plain([]protocols.Request{*r}) && b.pending.Get(k) == nil && !b.shell.Done(k) && b.authentic(r) {
-		b.admit(r)
+		b.pending.Add(r, b.Env.Now())
 	}
 }

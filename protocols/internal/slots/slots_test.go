@@ -10,30 +10,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// still is an Env whose time stands.
-type still struct{ protocols.Env }
-
-func (still) Now() protocols.Time { return 0 }
-
 func newBase(t *testing.T, n int, set map[string]int64) *Base {
 	options, err := protocols.ResolveOptions(Options(""), set)
 	require.NoError(t, err)
-	b := &Base{Env: still{}}
+	b := new(Base)
 	b.Init(Configure(&protocols.Config{N: n, F: (n - 1) / 3, Replicas: protocols.Replicas(n), Options: options}, 1), nil)
 	return b
-}
-
-// A request that finds the queue full gets in when it comes again, whoever was just before it.
-func TestFullQueue(t *testing.T) {
-	b := newBase(t, 4, map[string]int64{"pending_max": 1})
-	request := func(client int) *protocols.Request {
-		return &protocols.Request{Client: protocols.FirstClient + protocols.NodeID(client), Timestamp: 1, Signed: true}
-	}
-	require.True(t, b.admit(request(0)))
-	for client := 1; client <= 2*reserve; client++ {
-		require.False(t, b.admit(request(client)))
-		require.Equal(t, client <= reserve, b.admit(request(client)))
-	}
 }
 
 // No digest covers an authenticator, so its size has a bound of its own.

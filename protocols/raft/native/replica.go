@@ -62,7 +62,7 @@ const entryBytes = 64 << 10
 func New(c *protocols.Config) *Replica {
 	return &Replica{
 		cfg: c, window: c.Options.Int("window"), most: c.Options.Int("batch_max"), leader: protocols.Nobody,
-		pending: smr.NewPending(c.Options.Int("pending_max"), 1), inFlight: make(map[protocols.RequestKey]struct{}),
+		pending: smr.NewFairPending(c.Options.Int("pending_max"), 1), inFlight: make(map[protocols.RequestKey]struct{}),
 	}
 }
 
@@ -404,7 +404,7 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	add := func(quantity string, value, most int) {
 		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(most)})
 	}
-	add("requests that wait to be ordered", x.pending.Len(), x.cfg.Options.Int("pending_max"))
+	add("requests that wait to be ordered", x.pending.Len(), x.pending.Max())
 	add("requests under way", len(x.inFlight), x.window)
 	return dst
 }
