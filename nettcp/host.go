@@ -115,6 +115,8 @@ type Config struct {
 	// Observer is told of every event of the nodes of this host, from any of their lanes;
 	// it must be quick and safe for concurrent use. nil is nobody.
 	Observer func(at protocols.Time, node protocols.NodeID, ev *protocols.Event)
+	// Sums lets the nodes of this host sign so that signatures add up (protocols.Aggregator); with nil they cannot.
+	Sums *auth.Sums
 	// Control holds all deliveries and timers, for tests; nil is how hosts work.
 	Control *Controller
 	// Failed is told once why the host cannot go on: its disk failed, or it has to begin again. An
@@ -292,10 +294,15 @@ func (h *Host) AddReplica(spec ReplicaSpec) error {
 // keysOf returns what gives the keys of the nodes of this process.
 func (h *Host) keysOf() (func(protocols.NodeID) auth.Keys, error) {
 	keys, err := h.cfg.Directory.algorithms().Process(h.cfg.Directory.Cluster, h.cfg.Identity.Seed, keyBook{h})
-	if err == nil {
-		h.rings = append(h.rings, keys(h.self.First))
+	if err != nil {
+		return nil, err
 	}
-	return keys, err
+	own := keys(h.self.First)
+	if h.cfg.Sums != nil {
+		h.cfg.Sums.Give(own, h.cfg.Identity.Seed)
+	}
+	h.rings = append(h.rings, own)
+	return keys, nil
 }
 
 // Start starts everything. An error leaves nothing running.

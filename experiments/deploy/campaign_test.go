@@ -75,38 +75,49 @@ func TestKillCampaign(t *testing.T) {
 				if *settings != "" {
 					set = append(set, strings.Split(*settings, ",")...)
 				}
-				c := newCluster(t, fsync, set...)
-				c.up(t, program)
-				t.Cleanup(func() { c.explain(t) })
-				l := c.climb(t, 1<<60)
-				random := rand.New(rand.NewPCG(1, 2))
-				kills := 0
-				kill := func(replicas ...int) {
-					// At any moment: not when something has just been answered.
-					l.reach(t, l.acked.Load()+int64(20+random.IntN(200)))
-					for _, i := range replicas {
-						require.NoError(t, c.Fault(Kill, i, ""))
-						kills++
-					}
-					for _, i := range replicas {
-						require.NoError(t, c.Fault(Start, i, program))
-					}
-				}
-				var all []int
-				for i := range c.Replicas {
-					all = append(all, i)
-				}
-				for round := range *rounds {
-					kill(round % len(c.Replicas))
-					kill(all...)
-				}
-				l.reach(t, l.acked.Load()+200)
-				l.enough.Store(true)
-				<-l.finished
-				require.Empty(t, l.wrong)
-				c.agree(t)
-				t.Logf("%d rounds, %d kills: %d operations acknowledged, none lost, none executed twice, replicas agree", *rounds, kills, l.acked.Load())
+				newCluster(t, fsync, set...).killCampaign(t, program)
 			})
 		}
 	}
+}
+
+// Votes that add up have their keys in the file of the cluster.
+func TestKillCampaignWithBLS(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
+	}
+	newCluster(t, "drill", "clients=32", "protocol=jolteon", "options.votes=bls", "options.checkpoint=4").killCampaign(t, daemon(t))
+}
+
+func (c *Cluster) killCampaign(t *testing.T, program string) {
+	c.up(t, program)
+	t.Cleanup(func() { c.explain(t) })
+	l := c.climb(t, 1<<60)
+	random := rand.New(rand.NewPCG(1, 2))
+	kills := 0
+	kill := func(replicas ...int) {
+		// At any moment: not when something has just been answered.
+		l.reach(t, l.acked.Load()+int64(20+random.IntN(200)))
+		for _, i := range replicas {
+			require.NoError(t, c.Fault(Kill, i, ""))
+			kills++
+		}
+		for _, i := range replicas {
+			require.NoError(t, c.Fault(Start, i, program))
+		}
+	}
+	var all []int
+	for i := range c.Replicas {
+		all = append(all, i)
+	}
+	for round := range *rounds {
+		kill(round % len(c.Replicas))
+		kill(all...)
+	}
+	l.reach(t, l.acked.Load()+200)
+	l.enough.Store(true)
+	<-l.finished
+	require.Empty(t, l.wrong)
+	c.agree(t)
+	t.Logf("%d rounds, %d kills: %d operations acknowledged, none lost, none executed twice, replicas agree", *rounds, kills, l.acked.Load())
 }

@@ -63,6 +63,8 @@ func (o *InitOptions) checkFounded() error {
 		return fmt.Errorf("options.block is 0, so there would be no certificates, and portals live on them; write 1 or more")
 	case s.N != len(f.Validators) || s.F != f.F:
 		return fmt.Errorf("n = %d and f = %d, and the genesis has %d validators with f = %d; leave n and f out", s.N, s.F, len(f.Validators), f.F)
+	case s.AddsVotes():
+		return fmt.Errorf("options.votes is bls, and a genesis has no such keys of its validators; write votes: ed25519")
 	case s.Gossip != nil:
 		return fmt.Errorf("a marketplace with a genesis of its own has no gossip; leave that out")
 	case o.Portals < 0 || o.Portals > node.MaxPortals:

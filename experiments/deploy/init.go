@@ -88,9 +88,6 @@ func Init(dir string, o InitOptions) error {
 	if err := o.checkFounded(); err != nil {
 		return err
 	}
-	if err := o.Scenario.CheckKeys(); err != nil { // its file may say mode: sim
-		return err
-	}
 	if err := checkLasting(o.Scenario); err != nil && !o.once {
 		return err
 	}
@@ -143,6 +140,9 @@ func Init(dir string, o InitOptions) error {
 			return err
 		}
 		c.Replicas = append(c.Replicas, node.Replica{Address: address, TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree})
+		if o.Scenario.AddsVotes() {
+			c.Replicas[i].BLS = node.BLSKey(*who.seed)
+		}
 		if st := n.Storage(); st != nil {
 			st.Dir = filepath.Join(dir, ReplicaName(i), node.DataDir)
 			if err := st.Prepare(); err != nil {

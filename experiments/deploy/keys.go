@@ -54,6 +54,9 @@ func (c *Cluster) SetKeys(ctx context.Context, keys []node.Keys, now time.Time) 
 		r := &c.Replicas[i]
 		changed = changed || r.TLS != k.TLS
 		r.TLS, r.Verify, r.Agree = k.TLS, k.Verify, k.Agree
+		if c.Resolved().AddsVotes() {
+			r.BLS = k.BLS
+		}
 	}
 	s, err := c.Certificates(ctx, now, Lifetimes{})
 	if err != nil {

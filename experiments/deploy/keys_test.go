@@ -17,17 +17,17 @@ import (
 // Replicas whose machines made other secrets get their keys and certificates, and the secrets made here are gone. One that has the secret from
 // here keeps everything, and a second call changes nothing.
 func TestSetKeys(t *testing.T) {
-	c := newCluster(t, "never")
+	c := newCluster(t, "never", "protocol=hotstuff", "options.votes=bls")
 	fresh, err := c.NeverRan()
 	require.NoError(t, err)
 	require.True(t, fresh)
 	var keys []node.Keys
 	for i, r := range c.Replicas {
-		k := node.Keys{TLS: r.TLS, Verify: r.Verify, Agree: r.Agree}
+		k := node.Keys{TLS: r.TLS, Verify: r.Verify, Agree: r.Agree, BLS: r.BLS}
 		if i > 0 {
 			p, err := newParty(int64(i), 1)
 			require.NoError(t, err)
-			k = node.Keys{TLS: p.TLS, Verify: p.Public.Verify, Agree: p.Public.Agree}
+			k = node.Keys{TLS: p.TLS, Verify: p.Public.Verify, Agree: p.Public.Agree, BLS: node.BLSKey(*p.seed)}
 		}
 		keys = append(keys, k)
 	}
@@ -59,7 +59,7 @@ func TestSetKeys(t *testing.T) {
 	c, err = Open(c.Dir, run.Catalog())
 	require.NoError(t, err)
 	for i, r := range c.Replicas {
-		require.Equal(t, keys[i], node.Keys{TLS: r.TLS, Verify: r.Verify, Agree: r.Agree})
+		require.Equal(t, keys[i], node.Keys{TLS: r.TLS, Verify: r.Verify, Agree: r.Agree, BLS: r.BLS})
 	}
 	for _, x := range c.certificates(t, Lifetimes{}).All() {
 		require.Empty(t, x.Due, x.Name)

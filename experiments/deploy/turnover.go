@@ -44,6 +44,9 @@ func (c *Cluster) Reserve() (release func(), err error) {
 // Enrol makes the directories of replicas that are to join. Those that were made before, and have not joined yet, come first. An address may be a
 // host on which the replica listens at the usual port, or "" for free ports of this machine.
 func (c *Cluster) Enrol(hosts []string, now time.Time) (ids []int, err error) {
+	if err := c.MayTakeKeys(); err != nil && len(hosts) > 0 {
+		return nil, err
+	}
 	authority, err := c.issuer()
 	if err != nil {
 		return nil, err
@@ -371,6 +374,14 @@ func (c *Cluster) NewKey(id int, now time.Time) (epoch.Member, error) {
 	}
 	m.TLS, m.Verify, m.Agree = who.TLS, who.Public.Verify, who.Public.Agree
 	return m, node.WriteNext(dir, seed, x.CertificatePEM())
+}
+
+// MayTakeKeys refuses a key that the replicas do not know yet, if they cannot learn it: the record of an epoch has no place for a BLS key.
+func (c *Cluster) MayTakeKeys() error {
+	if c.Resolved().AddsVotes() {
+		return exit.Errorf(exit.Usage, "a cluster with votes: bls keeps the keys that it began with, so replicas can leave it but cannot join or get new keys; one with votes: ed25519 can")
+	}
+	return nil
 }
 
 // issuer returns the authority, whose key is where the cluster was made.

@@ -3,7 +3,6 @@
 package lab
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -12,22 +11,16 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-func TestRealProcessesRefuseBLSAtOnce(t *testing.T) {
-	const cause = "real processes have no keys for BLS signatures"
+func TestAClusterWithBLSTakesNoNewKeys(t *testing.T) {
 	w, _ := capture()
-	set, dir, file := []string{"protocol=kauri", "options.votes=bls"}, filepath.Join(t.TempDir(), "cluster"), filepath.Join(t.TempDir(), "simulated.yaml")
-	require.NoError(t, os.WriteFile(file, []byte("{mode: sim, protocol: hotstuff, options: {votes: bls}}"), 0o644))
-	for _, o := range []ClusterOptions{{Dir: dir, Set: set}, {Dir: dir, File: file}} {
-		for _, err := range []error{ClusterInit(w, o), ClusterUp(t.Context(), w, o)} {
-			require.ErrorContains(t, err, cause)
-			require.Equal(t, exit.Usage, exit.Code(err))
-			require.NoDirExists(t, dir)
-		}
+	dir := filepath.Join(t.TempDir(), "cluster")
+	require.NoError(t, ClusterInit(w, ClusterOptions{Dir: dir, Set: []string{"protocol=kauri", "options.votes=bls"}}))
+	for _, err := range []error{
+		KeyRotate(t.Context(), w, MemberOptions{Dir: dir}),
+		MemberChange(t.Context(), w, MemberOptions{Dir: dir, Count: 1, F: -1}),
+	} {
+		require.ErrorContains(t, err, "keeps the keys that it began with")
+		require.Equal(t, exit.Usage, exit.Code(err))
 	}
-	_, err := loadScenario(w.catalog(), file, nil)
-	require.NoError(t, err)
-	for _, mode := range []string{"mode=local", "mode=cluster"} {
-		_, err = loadScenario(w.catalog(), file, []string{mode})
-		require.ErrorContains(t, err, cause)
-	}
+	require.NoDirExists(t, filepath.Join(dir, "replica-4"))
 }

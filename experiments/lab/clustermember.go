@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -375,7 +376,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	defer unlock()
-	if err := c.MayChange(); err != nil {
+	if err := cmp.Or(c.MayChange(), c.MayTakeKeys()); err != nil {
 		return err
 	}
 	ids := o.Remove

@@ -90,7 +90,8 @@ func (c *Cluster) adopt(links []epoch.Link) {
 			c.Replicas = append(c.Replicas, Replica{})
 		}
 		if m.Address != "" {
-			c.Replicas[m.ID] = Replica{Address: m.Address, TLS: Key(m.TLS), Verify: Key(m.Verify), Agree: Key(m.Agree)}
+			r := &c.Replicas[m.ID]
+			r.Address, r.TLS, r.Verify, r.Agree = m.Address, Key(m.TLS), Key(m.Verify), Key(m.Agree)
 		}
 	}
 }

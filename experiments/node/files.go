@@ -93,6 +93,7 @@ type Replica struct {
 	TLS     Key    `key:"tls" doc:"Ed25519 key of its certificate"`
 	Verify  Key    `key:"verify" doc:"Ed25519 key of its signatures"`
 	Agree   Key    `key:"agree" doc:"X25519 key that its MAC keys come from"`
+	BLS     string `key:"bls" doc:"BLS12-381 key of its votes with the proof of possession, in hexadecimal digits; only with the option votes: bls"`
 }
 
 // Grant is one range of clients in cluster.yaml.

@@ -16,11 +16,19 @@ import (
 )
 
 // Keys are the public keys of a node.
-type Keys struct{ TLS, Verify, Agree Key }
+type Keys struct {
+	TLS, Verify, Agree Key
+	// BLS is as in Replica. The daemon for edge nodes has none.
+	BLS string
+}
 
 // String returns the keys as lines of cluster.yaml.
 func (k *Keys) String() string {
-	return fmt.Sprintf("tls: %v\nverify: %v\nagree: %v\n", k.TLS, k.Verify, k.Agree)
+	text := fmt.Sprintf("tls: %v\nverify: %v\nagree: %v\n", k.TLS, k.Verify, k.Agree)
+	if k.BLS != "" {
+		text += "bls: " + k.BLS + "\n"
+	}
+	return text
 }
 
 // ParseKeys reads what String returned.
@@ -38,6 +46,9 @@ func ParseKeys(text string) (k Keys, err error) {
 			return k, err
 		}
 		text = rest
+	}
+	if rest, ok := strings.CutPrefix(text, "bls: "); ok {
+		k.BLS, _, _ = strings.Cut(rest, "\n")
 	}
 	return k, nil
 }
@@ -73,7 +84,7 @@ func keysOf(path, which string) (*Keys, error) {
 		return nil, err
 	}
 	m, err := nettcp.MemberOf(protocols.NodeID(n.Node), 1, "", seed)
-	return &Keys{TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree}, err
+	return &Keys{TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree, BLS: BLSKey(seed)}, err
 }
 
 // newSecret makes a file with a random secret, unless another process was faster.

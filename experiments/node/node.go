@@ -230,6 +230,9 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 		},
 	}
 	c.Judge(&cfg, n)
+	if cfg.Sums, err = c.sums(s, id, identity.Seed); err != nil {
+		return wrong(err)
+	}
 	if cfg.Storage != nil {
 		m.about.data = cfg.Storage.Dir
 		cfg.Storage.Genesis = x.Load.NewApplication().Root()

@@ -83,6 +83,24 @@ func TestBadNodeFiles(t *testing.T) {
 	}
 }
 
+func TestBadBLSKeys(t *testing.T) {
+	for want, instead := range map[string]func(c *deploy.Cluster) string{
+		"has no key bls":                   func(*deploy.Cluster) string { return `""` },
+		"no key with a proof":              func(c *deploy.Cluster) string { return c.Replicas[1].BLS[:192] + c.Replicas[0].BLS[192:] },
+		"does not belong to the secret of": func(c *deploy.Cluster) string { return c.Replicas[0].BLS },
+	} {
+		c := newCluster(t, "protocol=hotstuff", "options.votes=bls")
+		data, err := os.ReadFile(c.Path(node.ClusterFile))
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(c.Path(node.ClusterFile), []byte(strings.Replace(string(data), c.Replicas[1].BLS, instead(c), 1)), 0o600))
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel() // if nothing is wrong it ends at once
+		err = node.Serve(ctx, filepath.Join(c.Path(deploy.ReplicaName(1)), node.NodeFile), node.Catalog(), slog.New(slog.DiscardHandler), new(slog.LevelVar), nil)
+		require.ErrorContains(t, err, want)
+		require.Equal(t, exit.Usage, exit.Code(err))
+	}
+}
+
 // TestServe runs a node and asks it what it is asked in operation.
 func TestServe(t *testing.T) {
 	c := newCluster(t)

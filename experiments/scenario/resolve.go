@@ -28,11 +28,6 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.Options.resolve(entry.Options, s.doc, "options"); err != nil {
 		return err
 	}
-	if s.Mode != Sim {
-		if err := s.CheckKeys(); err != nil {
-			return err
-		}
-	}
 	if err := s.resolveTrace(c); err != nil {
 		return err
 	}
@@ -121,13 +116,8 @@ func (s *Scenario) checkHost(e *protocols.Entry) error {
 	return nil
 }
 
-// CheckKeys refuses options that need keys which real processes do not have. Otherwise each replica would find that out, and stop.
-func (s *Scenario) CheckKeys() error {
-	if s.Options.Set["votes"] == "bls" {
-		return s.doc.Errorf("options.votes", "real processes have no keys for BLS signatures, only simulated ones do; write votes: ed25519")
-	}
-	return nil
-}
+// AddsVotes reports whether replicas sign their votes so that these add up. They need keys for BLS12-381 then.
+func (s *Scenario) AddsVotes() bool { return s.Options.Set["votes"] == "bls" }
 
 // resolveSize fills in n from f or f from n.
 func (s *Scenario) resolveSize(e *protocols.Entry) error {

@@ -6,7 +6,7 @@
 // A sum is checked against the sum of its signers' keys. Whoever could call any point its key would choose its own minus those of the
 // others, and sign for them all. So a key comes with its holder's signature over it, and does not count without.
 //
-// The package stands apart from protocols/auth so that the daemon does not link the curve.
+// The package stands apart from protocols/auth so that the daemon for edge nodes does not link the curve.
 package bls
 
 import (
@@ -105,6 +105,9 @@ func (s *Scheme) Verify(publics [][]byte, message, sum []byte) bool {
 	}
 	return verify(&all, signing, message, sum)
 }
+
+// Proven reports whether a public key comes with a good proof.
+func (s *Scheme) Proven(public []byte) bool { return s.key(public) != nil }
 
 // key returns nil unless the proof is good.
 func (s *Scheme) key(public []byte) *curve.G2 {

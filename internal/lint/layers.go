@@ -61,7 +61,7 @@ var layers = []layer{
 	{"nettcp", []string{"protocols", "protocols/auth", "internal/disk", "internal/sockets"}, nil},
 	{"workloads", []string{"internal/canonical", "protocols", "internal/undo", "internal/sheet"}, []string{msgp, "go.yaml.in/yaml/v3"}},
 	{"workloads/market/founding", []string{"workloads/...", "internal/strict"}, []string{"go.yaml.in/yaml/v3"}},
-	{"experiments", []string{"protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "netsim/...", "nettcp/...", "workloads/...", "internal/strict", "internal/ports", "internal/cgroup", "internal/zoo", "internal/model", "internal/pings", "internal/tap", "internal/founders", "internal/sockets", "deploy/systemd"}, nil},
+	{"experiments", []string{"protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "netsim/...", "nettcp/...", "workloads/...", "internal/strict", "internal/ports", "internal/cgroup", "internal/zoo", "internal/model", "internal/pings", "internal/tap", "internal/founders", "internal/sockets", "internal/bls", "deploy/systemd"}, nil},
 	{"deploy/systemd", none, none},
 	{"portal", []string{"protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "nettcp/...", "workloads/...", "experiments/node", "experiments/deploy", "experiments/scenario", "internal/founders", "internal/disk", "internal/strict"}, nil},
 	{"cmd", []string{"experiments/..."}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync", "golang.org/x/term"}},

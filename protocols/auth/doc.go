@@ -25,7 +25,8 @@
 // protocol gets its protocols.Auth from [New]. Both report every operation to a
 // [Charge], which is where the simulator's CPU model and operation counts hang.
 //
-// Signatures that add up (protocols.Aggregator) come with modelled keys, and with the real keys of a Ring that was given a [SumScheme].
+// Signatures that add up (protocols.Aggregator) come with modelled keys, with the real keys of a Ring that was given a [SumScheme], and with
+// those of a process that was given [Sums].
 // A share counts as one signature and the check of a sum as one check; a [Surcharge] is told what they cost more.
 //
 // Decisions where the sources leave room:

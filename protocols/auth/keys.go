@@ -62,7 +62,7 @@ type Ring struct {
 	modelled bool
 	secret   [32]byte
 	app      protocols.AppScheme
-	sums     *ringSums // nil: real keys do not add up
+	sums     *realSums // nil: real keys do not add up
 }
 
 // NewReal returns a ring with real cryptography. Equal secrets give equal keys.

@@ -233,7 +233,7 @@ type keyring struct {
 	alg     MAC
 	batch   atomic.Bool // signatures are judged by the rule Batch; it never goes back
 	sign    func() ed25519.PrivateKey
-	sums    *ringSums // nil: signatures do not add up
+	sums    *realSums // nil: signatures do not add up
 
 	// recent holds the replicas of a small cluster, and other peers, without a lock. Every peer in
 	// it was looked up in the maps below before.

@@ -24,46 +24,65 @@ type SumScheme interface {
 
 // WithSums gives the real keys of the ring a scheme for protocols.Aggregator, and returns the ring. Call it before Keys. Modelled keys need none.
 func (r *Ring) WithSums(s SumScheme) *Ring {
-	r.sums = &ringSums{SumScheme: s, ring: r, publics: make(map[protocols.NodeID][]byte)}
+	var mu sync.Mutex
+	publics := make(map[protocols.NodeID][]byte) // derived when they are first needed, once for all nodes
+	r.sums = &realSums{SumScheme: s, seed: r.seed, public: func(id protocols.NodeID) []byte {
+		mu.Lock()
+		defer mu.Unlock()
+		if publics[id] == nil {
+			publics[id] = SumKey(s, r.seed(id))
+		}
+		return publics[id]
+	}}
 	return r
 }
 
-// ringSums derives the keys of a SumScheme when they are first needed, once for all nodes.
-type ringSums struct {
-	SumScheme
-	ring *Ring
+// SumKey returns the public key in a scheme that belongs to a node's seed.
+func SumKey(s SumScheme, seed [32]byte) []byte { return s.Public(sumSeed(seed)) }
 
-	mu      sync.Mutex
-	publics map[protocols.NodeID][]byte // of replicas
+func sumSeed(seed [32]byte) [32]byte { return derive(seed[:], "edgebft sums", 0, 0, 0) }
+
+// Sums is what a process needs, beside its seed, for protocols.Aggregator.
+type Sums struct {
+	Scheme SumScheme
+	// Keys has the SumKey of each replica, by its number. A sum with any other signer is bad.
+	Keys [][]byte
 }
 
-func (r *ringSums) seed(id protocols.NodeID) [32]byte {
-	seed := r.ring.seed(id)
-	return derive(seed[:], "edgebft sums", 0, 0, 0)
-}
-
-func (r *ringSums) publicsOf(signers protocols.Group) [][]byte {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	out := make([][]byte, len(signers))
-	for i, id := range signers {
-		if r.publics[id] == nil {
-			r.publics[id] = r.Public(r.seed(id))
-		}
-		out[i] = r.publics[id]
+// Give lets the keys of a process, which has this seed, make and check sums. Call it before they are used.
+func (s *Sums) Give(k Keys, seed [32]byte) {
+	if r, ok := k.(*realKeys); ok {
+		r.sums = &realSums{SumScheme: s.Scheme, seed: func(protocols.NodeID) [32]byte { return seed }, public: s.key}
 	}
-	return out
+}
+
+func (s *Sums) key(id protocols.NodeID) []byte {
+	if int(id) >= len(s.Keys) {
+		return nil
+	}
+	return s.Keys[id]
+}
+
+// realSums is a scheme with its keys.
+type realSums struct {
+	SumScheme
+	seed   func(self protocols.NodeID) [32]byte
+	public func(replica protocols.NodeID) []byte
 }
 
 func (k *realKeys) adds() bool { return k.sums != nil }
 
 // All signers sign the same bytes, or their shares would not add up. Its key binds a share to the signer.
 func (k *realKeys) share(s Scope, d protocols.Digest) []byte {
-	return k.sums.Sign(k.sums.seed(k.self), k.bind(nil, s, protocols.Nobody, d))
+	return k.sums.Sign(sumSeed(k.sums.seed(k.self)), k.bind(nil, s, protocols.Nobody, d))
 }
 
 func (k *realKeys) add(shares [][]byte) []byte { return k.sums.Add(shares) }
 
 func (k *realKeys) checkSum(s Scope, signers protocols.Group, d protocols.Digest, sum []byte) bool {
-	return k.sums.Verify(k.sums.publicsOf(signers), k.bind(nil, s, protocols.Nobody, d), sum)
+	publics := make([][]byte, len(signers))
+	for i, id := range signers {
+		publics[i] = k.sums.public(id)
+	}
+	return k.sums.Verify(publics, k.bind(nil, s, protocols.Nobody, d), sum)
 }

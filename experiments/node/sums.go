@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !nobaselines
+
+package node
+
+import (
+	"encoding/hex"
+	"fmt"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/bls"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+)
+
+// BLSKey returns Replica.BLS for the secret of a replica. It is empty in the daemon for edge nodes.
+func BLSKey(seed [32]byte) string { return hex.EncodeToString(auth.SumKey(new(bls.Scheme), seed)) }
+
+// sums returns the keys with which a replica adds votes up; nil if the scenario lists them.
+func (c *Cluster) sums(s *scenario.Scenario, self protocols.NodeID, seed [32]byte) (*auth.Sums, error) {
+	if !s.AddsVotes() {
+		return nil, nil
+	}
+	scheme := new(bls.Scheme)
+	sums := &auth.Sums{Scheme: scheme}
+	for i, r := range c.Replicas {
+		at := fmt.Sprintf("replicas[%d]", i)
+		key, err := hex.DecodeString(r.BLS)
+		switch {
+		case r.BLS == "":
+			return nil, c.doc.Errorf(at, "the scenario has votes: bls, and this replica has no key bls; write votes: ed25519, or add the line that edgebftd --keys prints on its machine")
+		case err != nil || !scheme.Proven(key):
+			return nil, c.doc.Errorf(at+".bls", "this is no key with a proof of possession; take the line that edgebftd --keys prints on the machine of this replica")
+		case i == int(self) && !strings.EqualFold(r.BLS, BLSKey(seed)):
+			return nil, c.doc.Errorf(at+".bls", "this key does not belong to the secret of the replica; take the line that edgebftd --keys prints")
+		}
+		sums.Keys = append(sums.Keys, key)
+	}
+	return sums, nil
+}
