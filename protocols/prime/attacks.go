@@ -34,6 +34,29 @@ func attacks() []protocols.Attack {
 	}
 }
 
+// clientAttacks has the accomplice of slow-primary.
+func clientAttacks() []protocols.Attack {
+	size := protocols.Option{Name: "bytes", Kind: protocols.OptionBytes, Default: 64 << 10, Min: 1, Max: 256 << 10, Doc: "size to which it pads its operations"}
+	return []protocols.Attack{adversary.Own("heavy-requests", "makes its requests large, so that round trips between replicas grow, and with them the delay that a leader is allowed",
+		[]protocols.Option{size}, messages, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour { return &heavy{size: o.Int("bytes")} })}
+}
+
+type heavy struct {
+	adversary.Honest
+	size int
+}
+
+// Send implements adversary.Behaviour.
+func (h *heavy) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	if r, ok := m.(*protocols.Request); ok && a.Self().IsClient() && len(r.Op) < h.size {
+		padded := &protocols.Request{Client: r.Client, Timestamp: r.Timestamp, Op: make([]byte, h.size), Signed: true}
+		copy(padded.Op, r.Op)
+		padded.Auth = e.Auth().Sign(protocols.TagRequest, padded.Digest(e.Auth()))
+		m = padded
+	}
+	a.Pass(e, to, m)
+}
+
 // slow is a leader that listens to what the others allow, and itself finds nothing wrong.
 type slow struct {
 	phases.Dawdler

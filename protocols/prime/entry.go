@@ -19,7 +19,7 @@ func Protocol() protocols.Entry {
 		protocols.Option{Name: "period", Kind: protocols.OptionDuration, Default: int64(5 * time.Millisecond), Min: 1000, Max: int64(time.Minute), Doc: "least time between two summaries of a replica, and between two proposals"},
 		protocols.Option{Name: "tolerance", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: 1000, Doc: "K_lat: by what factor the leader may be slower than the round trips"},
 		protocols.Option{Name: "window", Kind: protocols.OptionInt, Default: 16, Min: 1, Max: 256, Doc: "batches of one originator that are not executed"})
-	e.Messages, e.Attacks = messages, attacks()
+	e.Messages, e.Attacks, e.ClientAttacks = messages, attacks(), clientAttacks()
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
 		o := newOrderer(c)
 		return []protocols.Node{o.Replica(o)}

@@ -36,6 +36,24 @@ func TestTurnaround(t *testing.T) {
 	}
 }
 
+// The requests of an accomplice reach the replicas padded and well signed, so that these spread and answer them.
+func TestHeavyRequests(t *testing.T) {
+	e := Protocol()
+	own, err := protocols.ResolveOptions(e.ClientAttacks[0].Options, map[string]int64{"bytes": 5000})
+	require.NoError(t, err)
+	var sizes []int
+	liar := e.ClientAttacks[0].New(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4)}, own, protocols.Group{protocols.FirstClient})
+	tap := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if po, ok := m.(*PORequest); ok && to == 1 {
+			sizes = append(sizes, len(po.Requests[0].Op))
+		}
+		return m
+	})
+	w := cluster.New(t, cluster.Setup{Entry: e, Clients: 2, PerClient: 3, Liars: nodes{protocols.FirstClient: liar}, Taps: nodes{0: tap}})
+	w.Finish(t, time.Minute)
+	require.Equal(t, []int{5000, 5000, 5000}, sizes)
+}
+
 // A leader cannot leave out requests that its matrix makes eligible.
 func TestLeaderCannotChoose(t *testing.T) {
 	liar := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {

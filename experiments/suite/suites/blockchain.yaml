@@ -24,6 +24,8 @@ matrix:
     "Kauri, names": {protocol: kauri, clients: 20000, options.votes: bls, options.fanout: 12, options.batch_max: 1000, options.gather: 10m, window.warmup: 4s, window.measure: 5s}
     "HotStuff, bodies": {workload.request_bytes: 500B, options.turn: 4294967296, window.warmup: 50s, window.measure: 230s}
     "Kauri, bodies": {workload.request_bytes: 500B, protocol: kauri, clients: 20000, options.votes: bls, options.fanout: 12, options.batch_max: 1000, options.gather: 10m, window.warmup: 35s, window.measure: 55s}
+    # With names Bullshark has as many open requests as Kauri. These bound it, and not the uplinks.
+    "Bullshark, names": {protocol: bullshark, clients: 20000, options.batches: 1, options.client_timeout: 20s, window.warmup: 4s, window.measure: 8s}
     # It moves bodies by design. Batches are small, so that a round of 128 authors does not take minutes.
     "Bullshark, bodies": {workload.request_bytes: 500B, protocol: bullshark, clients: 20000, options.batch_max: 32, options.batches: 1, options.client_timeout: 20s, window.warmup: 6s, window.measure: 12s}
   n: [32, 64, 128]

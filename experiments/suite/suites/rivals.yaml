@@ -33,7 +33,9 @@ runs:
     matrix:
       variant:
         none: {}
-        prime: {adversaries: [{nodes: [0], attack: slow-primary}]}
+        leader alone: {adversaries: [{nodes: [0], attack: slow-primary}]}
+        # The requests of the four accomplices do not count.
+        prime: {clients: 24, adversaries: [{nodes: [0], attack: slow-primary}, {nodes: [c20, c21, c22, c23], attack: heavy-requests, options: {bytes: 256KiB}}]}
   # The attacker leads the second view, when there is a bar. Under the rising load that was learned from one client.
   - name: aardvark
     set: {protocol: aardvark, topology: lan-1ms, clients: 20, window: {warmup: 0s, measure: 30s, cooldown: 100ms}}
@@ -54,7 +56,7 @@ figures:
   - {kind: bars, name: wide, by: protocol, where: {run: wide}, y: latency_p50, title: "Median latency between continents"}
   - {kind: bars, name: dead, by: protocol, where: {run: dead}, y: throughput, title: "Throughput of 16 clients while one replica of four is down"}
   - {kind: bars, name: spinning, by: variant, where: {run: spinning}, y: throughput, title: "Spinning without and with a slow primary"}
-  - {kind: bars, name: prime, by: variant, where: {run: prime}, y: throughput, title: "Prime without and with a slow leader"}
+  - {kind: bars, name: prime, by: variant, where: {run: prime}, y: throughput, title: "Prime without and with a slow leader, and with clients that help it"}
   - {kind: bars, name: aardvark, by: variant, where: {run: aardvark}, y: throughput, title: "Aardvark without and with a slow primary, under a steady load"}
   - {kind: bars, name: aardvark-rising, by: variant, where: {run: aardvark-rising}, y: throughput, title: "The same when the load has risen"}
 published:
@@ -65,7 +67,7 @@ published:
     where: {run: prime}
     to: {run: prime, variant: none}
     by: variant
-    not_comparable: the published attack has a client whose heavy requests lengthen the round trips; here the leader only uses what these allow
+    reason: heavy requests hardly lengthen the round trips here, because they keep a replica busy for a small part of the time only
     values: {prime: 0.22}
   - id: table1
     text: "throughput kept under the worst attack, steady load"
