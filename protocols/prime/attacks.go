@@ -38,7 +38,9 @@ func attacks() []protocols.Attack {
 func clientAttacks() []protocols.Attack {
 	size := protocols.Option{Name: "bytes", Kind: protocols.OptionBytes, Default: 64 << 10, Min: 1, Max: 256 << 10, Doc: "size to which it pads its operations"}
 	return []protocols.Attack{adversary.Own("heavy-requests", "makes its requests large, so that round trips between replicas grow, and with them the delay that a leader is allowed",
-		[]protocols.Option{size}, messages, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour { return &heavy{size: o.Int("bytes")} })}
+		[]protocols.Option{size}, messages, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
+			return &heavy{size: o.Int("bytes")}
+		})}
 }
 
 type heavy struct {
