@@ -164,9 +164,17 @@ func (c *cluster) begin(each int) {
 	c.poke()
 }
 
-// reach waits until so many operations were answered since the beginning.
+// reach waits until so many operations were answered since the beginning. A fast cluster may have used up the load while a replica
+// restarted; the clients then get more.
 func (c *cluster) reach(answered int) {
-	c.wait(fmt.Sprintf("%d operations are answered", answered), func() bool { return c.crowd.answered() >= answered })
+	for {
+		c.wait(fmt.Sprintf("%d operations are answered", answered), func() bool { return c.crowd.idle() || c.crowd.answered() >= answered })
+		lacking := answered - c.crowd.answered()
+		if lacking <= 0 {
+			return
+		}
+		c.begin(lacking)
+	}
 }
 
 // all waits until every operation that was begun is answered.
