@@ -27,6 +27,8 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	}
 	add("checkpoints that active replicas speak of", len(x.tallies), checkpoints)
 	add("checkpoints whose state would be taken", len(x.aims), maxAims)
+	add("bytes of entries that came too early", x.ahead.bytes, aheadBytes)
+	add("checkpoints that came too early", len(x.ahead.proofs), aheadProofs)
 	add("origins of views", len(x.origins), maxOrigins)
 	add("accusations", len(x.charges), maxCharges)
 	return dst

@@ -203,6 +203,9 @@ func (x *Replica) onLazyCheckpoint(p *Proof) {
 	if p.Seq <= x.base.Seq {
 		return
 	}
+	if p.Seq > x.executed && !x.active() && !x.replaying {
+		x.ahead.addProof(p)
+	}
 	if x.awaits() {
 		x.fetchState(p)
 		return
@@ -308,12 +311,13 @@ func (x *Replica) onState(from protocols.NodeID, m *smr.StateChunk) {
 		return
 	}
 	defer snapshot.Release() // the log has it then
-	i := slices.IndexFunc(x.aims, func(p Proof) bool { return p.Seq == seq && p.Digest == digest })
+	proofs := slices.Concat(x.aims, x.ahead.proofs) // a transfer may outlast all aims
+	i := slices.IndexFunc(proofs, func(p Proof) bool { return p.Seq == seq && p.Digest == digest })
 	if i < 0 || seq <= x.base.Seq && !x.awaits() {
 		x.fetchedState()
 		return
 	}
-	p := x.aims[i]
+	p := proofs[i]
 	restore := x.exec.RestoreFrom
 	if seq == 0 {
 		restore = x.begins

@@ -25,11 +25,20 @@ func (x *Replica) onLazy(from protocols.NodeID, m *Lazy) {
 	}
 	auth := x.env.Auth()
 	for i := range m.Batches {
-		if i >= len(m.Entries) || m.Entries[i].Seq <= x.base.Seq || m.Entries[i].Seq > x.reach() {
+		if i >= len(m.Entries) {
+			break
+		}
+		e, batch := &m.Entries[i], m.Batches[i].Requests
+		early := e.Seq > x.reach()
+		if e.Seq <= x.base.Seq || early && x.active() {
 			continue
 		}
-		if d, ok := received(auth, m.Batches[i].Requests); ok && d == m.Entries[i].Digest {
-			x.keep(d, m.Batches[i].Requests, m.Entries[i].Seq)
+		switch d, ok := received(auth, batch); {
+		case !ok || d != e.Digest:
+		case early:
+			x.ahead.addEntry(earlyEntry{*e, batch, from})
+		default:
+			x.keep(d, batch, e.Seq)
 		}
 	}
 	for i := range m.Entries {

@@ -3,12 +3,16 @@
 package xpaxos
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/vast"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/test/cluster"
+	"github.com/edgebft/edgebft/workloads/micro"
 )
 
 // A follower hands on what was committed in another shape that has the same digest: requests that only name their bodies, of
@@ -41,5 +45,26 @@ func TestForgedLazyBatches(t *testing.T) {
 				require.Contains(t, []string{"?", w.orders[0][i]}, r) // it may have come with a state
 			}
 		})
+	}
+}
+
+// A replica that is not active catches up while the load goes on, though the others pass many checkpoints during one transfer of the state.
+func TestCatchingUpUnderLoad(t *testing.T) {
+	var log cluster.Events
+	wiped := cluster.Crash(200*time.Millisecond, 100*time.Millisecond, 2)
+	wiped.Wipe = true
+	app := func() protocols.Application {
+		return vast.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: 24 << 20, Most: new(atomic.Int64)}
+	}
+	for _, interval := range []int64{1, 4} { // with 1 the transfer also outlasts the checkpoints that it aims at
+		log = nil
+		w := play(t, setup{Clients: 4, PerClient: 1 << 20, App: app, Options: map[string]int64{"checkpoint": interval, "batch_max": 1}, Config: log.Watch}, wiped)
+		w.Run(t, 2*time.Second)
+		require.Empty(t, w.broken())
+		require.Len(t, log.Of(protocols.EventTransfer).At(2), 2, "the empty state of its start, and one of the others")
+		passive, primary := w.replica(2), w.replica(0)
+		require.Zero(t, primary.view)
+		require.InDelta(t, primary.executed, passive.executed, 8)
+		require.Zero(t, passive.ahead.bytes)
 	}
 }

@@ -76,6 +76,7 @@ type Replica struct {
 	askedAt  protocols.Time
 	aims     []Proof // checkpoints whose state this replica would take
 	fetching bool
+	ahead    ahead
 
 	changes *smr.Changes     // nil: there are none
 	first   protocols.Digest // of the state at slot 0, zero if that is the genesis
@@ -208,6 +209,7 @@ func (x *Replica) multicast(to protocols.Group, m protocols.WireMessage) {
 func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if e.Path == x.env.Path() {
 		x.handle(e, m, v)
+		x.takeUp()
 		x.wake()
 	}
 }
