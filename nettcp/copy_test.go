@@ -21,7 +21,8 @@ import (
 // TestCopiesOfLargeStates shows that a backup of a large state is in memory as a whole neither at a replica nor at the client.
 func TestCopiesOfLargeStates(t *testing.T) {
 	const size = 64 << 20
-	most, _, _, _ := copyLarge(t, size, 0)
+	most, _, _, _ := copyLarge(t, size, 2000, 0) // the memory of an endless load would depend on the speed of the machine
+	t.Logf("%d MB in use at most", most/1e6)
 	require.Less(t, most, int64(size))
 }
 
@@ -31,7 +32,7 @@ func BenchmarkCopyOfLargeState(b *testing.B) {
 	for _, size := range []int{64 << 20, 1 << 30} {
 		b.Run(fmt.Sprintf("state=%dMiB", size>>20), func(b *testing.B) {
 			for b.Loop() {
-				most, took, before, during := copyLarge(b, size, time.Second)
+				most, took, before, during := copyLarge(b, size, 1<<30, time.Second)
 				b.ReportMetric(float64(most)/1e6, "MB-in-use")
 				b.ReportMetric(took.Seconds(), "s/copy")
 				b.ReportMetric(before, "requests/s-before")
@@ -54,8 +55,8 @@ func (s onDisk) Size() int64 {
 
 func (s onDisk) Release() { _ = s.Close() }
 
-// copyLarge copies a state of so many bytes under load, which it measures for a while before.
-func copyLarge(t testing.TB, size int, measure time.Duration) (most int64, took time.Duration, before, during float64) {
+// copyLarge copies a state of so many bytes under a load of so many requests for each client, which it measures for a while before.
+func copyLarge(t testing.TB, size, requests int, measure time.Duration) (most int64, took time.Duration, before, during float64) {
 	var used atomic.Int64
 	c := newCluster(t, 4, map[string]int64{"snapshot_every": 100_000}, 8, 1)
 	c.storage = t.TempDir()
@@ -65,7 +66,7 @@ func copyLarge(t testing.TB, size int, measure time.Duration) (most int64, took 
 	keeper := c.dir.Clients[1].First
 	c.keepers = protocols.Group{keeper}
 	c.startAll()
-	load := c.drive(0, 1<<30, 64)
+	load := c.drive(0, requests, 64)
 	count := func() int {
 		load.mu.Lock()
 		defer load.mu.Unlock()
