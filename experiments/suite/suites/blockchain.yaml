@@ -2,7 +2,7 @@ suite: blockchain
 doc: "HotStuff, Kauri and Bullshark with up to 400 replicas on links of 25 Mbit/s, and HotStuff, Jolteon and Bullshark in five regions with crashes"
 question: "What do the protocols of blockchains deliver with a hundred replicas on thin links, and what do crashes cost them?"
 mode: sim
-quick_cpu: 220s
+quick_cpu: 250s
 # As Berger, Toumia and Reiser: computing is free, nobody checks a request, a leader stays, and nothing is asked for twice. The published
 # HotStuff and Kauri put names of 32 bytes into blocks: a request of 18 bytes takes as many here. Bodies are 500 bytes.
 # Checkpoints are frequent because a replica remembers how to undo all requests since the last one, and a run holds all replicas.
@@ -24,7 +24,7 @@ matrix:
     "Kauri, names": {protocol: kauri, clients: 20000, options.votes: bls, options.fanout: 12, options.batch_max: 1000, options.gather: 10m, window.warmup: 4s, window.measure: 5s}
     "HotStuff, bodies": {workload.request_bytes: 500B, options.turn: 4294967296, window.warmup: 50s, window.measure: 230s}
     "Kauri, bodies": {workload.request_bytes: 500B, protocol: kauri, clients: 20000, options.votes: bls, options.fanout: 12, options.batch_max: 1000, options.gather: 10m, window.warmup: 35s, window.measure: 55s}
-    # With names Bullshark has as many open requests as Kauri. These bound it, and not the uplinks.
+    # With names Bullshark has as many open requests as Kauri. These and its latency bound it.
     "Bullshark, names": {protocol: bullshark, clients: 20000, options.batches: 1, options.client_timeout: 20s, window.warmup: 4s, window.measure: 8s}
     # It moves bodies by design. Batches are small, so that a round of 128 authors does not take minutes.
     "Bullshark, bodies": {workload.request_bytes: 500B, protocol: bullshark, clients: 20000, options.batch_max: 32, options.batches: 1, options.client_timeout: 20s, window.warmup: 6s, window.measure: 12s}
