@@ -39,8 +39,13 @@ func (e *earlyEntry) size() int {
 	return size
 }
 
-// addEntry keeps one entry for each slot: that of the highest view.
+// addEntry keeps one entry for each slot: that of the highest view. It copies the requests, which point into a message that a liar may have padded.
 func (a *ahead) addEntry(e earlyEntry) {
+	e.requests = slices.Clone(e.requests)
+	for i := range e.requests {
+		r := &e.requests[i]
+		r.Op, r.Auth, r.Ident = slices.Clone(r.Op), slices.Clone(r.Auth), nil
+	}
 	at, known := slices.BinarySearchFunc(a.entries, e.Seq, func(o earlyEntry, seq uint64) int { return cmp.Compare(o.Seq, seq) })
 	switch {
 	case !known:

@@ -46,7 +46,7 @@
 //     t+1 active replicas have signed covers them, and one of these is correct and has checked them: if all were
 //     faulty, that would be anarchy.
 //   - A replica that is not active keeps up to 64 MiB of entries that lie beyond its log (type ahead). So it catches up under load,
-//     if no more than that is committed while it fetches a state.
+//     if no more than that is committed while it fetches a state. A view change meanwhile may cost it another state.
 //   - The clients of one process check the COMMIT of a batch once: their host remembers good signatures by signer and digest (auth.Known). Each
 //     client still checks the way from its own reply to the signed root.
 //   - Several slots are in flight (option pipeline). Each is signed and logged as if it were alone, and they are committed in order.

@@ -68,3 +68,18 @@ func TestCatchingUpUnderLoad(t *testing.T) {
 		require.Zero(t, passive.ahead.bytes)
 	}
 }
+
+// Entries that came too early are bounded in bytes, and keep nothing of their messages alive.
+func TestAheadIsBounded(t *testing.T) {
+	var a ahead
+	message := make([]byte, 1<<20)
+	for seq := range uint64(100) {
+		a.addEntry(earlyEntry{Entry: Entry{Seq: seq}, requests: []protocols.Request{{Op: message, Auth: message[:protocols.SignatureSize]}}})
+		require.LessOrEqual(t, a.bytes, aheadBytes)
+	}
+	require.Len(t, a.entries, 63)
+	last := a.entries[62]
+	require.EqualValues(t, 99, last.Seq)
+	require.NotSame(t, &message[0], &last.requests[0].Op[0])
+	require.NotSame(t, &message[0], &last.requests[0].Auth[0])
+}
