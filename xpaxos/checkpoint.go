@@ -310,7 +310,7 @@ func (x *Replica) onState(from protocols.NodeID, m *smr.StateChunk) {
 	if snapshot == nil {
 		return
 	}
-	defer snapshot.Release() // the log has it then
+	defer snapshot.Release()                        // the log has it then
 	proofs := slices.Concat(x.aims, x.ahead.proofs) // a transfer may outlast all aims
 	i := slices.IndexFunc(proofs, func(p Proof) bool { return p.Seq == seq && p.Digest == digest })
 	if i < 0 || seq <= x.base.Seq && !x.awaits() {
