@@ -57,6 +57,7 @@ func (s onDisk) Release() { _ = s.Close() }
 
 // copyLarge copies a state of so many bytes under a load of so many requests for each client, which it measures for a while before.
 func copyLarge(t testing.TB, size, requests int, measure time.Duration) (most int64, took time.Duration, before, during float64) {
+	vast.AwaitRest()
 	var used atomic.Int64
 	c := newCluster(t, 4, map[string]int64{"snapshot_every": 100_000}, 8, 1)
 	c.storage = t.TempDir()

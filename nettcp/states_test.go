@@ -62,6 +62,7 @@ func TestLargeStatesEverywhere(t *testing.T) {
 		{&xft, map[string]int64{"checkpoint": 64, "snapshot_every": 2048}},
 	} {
 		t.Run(tc.entry.Name, func(t *testing.T) {
+			vast.AwaitRest()
 			var most atomic.Int64
 			c := newClusterOf(t, tc.entry, tc.entry.Replicas(1), 1, tc.set, 1)
 			c.storage = t.TempDir()
@@ -106,6 +107,7 @@ func TestLargeStatesEverywhere(t *testing.T) {
 // them to a replica that lost its disk and to one whose state is damaged. It returns how many bytes were
 // in use at most.
 func largeStates(t testing.TB, size int) int64 {
+	vast.AwaitRest()
 	var most atomic.Int64
 	c := newCluster(t, 4, map[string]int64{"checkpoint": 8, "snapshot_every": 64, "batch_max": 1}, 1, 1)
 	c.storage = t.TempDir()

@@ -11,6 +11,7 @@ import (
 	"io"
 	"runtime"
 	"sync/atomic"
+	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -25,6 +26,22 @@ type App struct {
 	Most *atomic.Int64
 }
 
+// AwaitRest returns when the memory of earlier tests is free, or after five seconds. Hosts that have stopped keep theirs for up to a
+// second, and App.Most would count it.
+func AwaitRest() {
+	for end := time.Now().Add(5 * time.Second); inUse() > 12<<20 && time.Now().Before(end); {
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+// inUse is the heap that is alive, in bytes.
+func inUse() int64 {
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
 func (a App) each(f func(block []byte) error) error {
 	b := bytes.Repeat([]byte("state"), blockSize/5+1)[:blockSize]
 	for i := range uint64(a.Size / blockSize) {
@@ -33,10 +50,7 @@ func (a App) each(f func(block []byte) error) error {
 			return err
 		}
 	}
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	for now := int64(m.HeapAlloc); ; {
+	for now := inUse(); ; {
 		if old := a.Most.Load(); now <= old || a.Most.CompareAndSwap(old, now) {
 			return nil
 		}

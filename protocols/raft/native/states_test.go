@@ -48,6 +48,7 @@ func BenchmarkLargeStates(b *testing.B) {
 // send them to one that was away for longer than the log reaches back, with its disk and without. It
 // returns how many bytes were in use at most.
 func largeStates(t testing.TB, size int) int64 {
+	vast.AwaitRest()
 	var most atomic.Int64
 	c := newCluster(t, 3, 1, t.TempDir(), map[string]int64{
 		"batch_max": 1, "snapshot_every": 100, "trailing_logs": 64, "snapshot_interval": int64(5 * time.Millisecond), "election_timeout": int64(calm),
