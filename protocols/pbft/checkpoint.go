@@ -288,7 +288,7 @@ func (o *Orderer) Jump(seq uint64, d protocols.Digest) {
 		return
 	}
 	if o.awaits = false; seq == 0 { // what this orderer began with
-		o.asking = true
+		o.ask()
 		o.deliver()
 		o.armResend()
 		o.pursue()
@@ -320,7 +320,7 @@ func (o *Orderer) Jump(seq uint64, d protocols.Digest) {
 		o.env.Multicast(o.cfg.Replicas, &Checkpoint{Seq: seq, Digest: d})
 	}
 	o.deliver()
-	o.asking = true // there is probably more above the checkpoint
+	o.ask() // there is probably more above the checkpoint
 	o.sendStatus()
 	o.armResend()
 	o.pursue()

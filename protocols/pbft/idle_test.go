@@ -27,3 +27,30 @@ func TestIdleClusterBringsAStragglerUp(t *testing.T) {
 		}
 	}
 }
+
+// The others answer one STATUS in half a resend period. A replica that fetches two states within that time
+// asks in vain for what came after the second, and its tick may come too soon as well.
+func TestAskingOutlastsTheLimitOfAnswers(t *testing.T) {
+	s := behind(t, 10, nil)
+	s.o(3).ask()
+	s.o(3).armResend()
+	resend := s.o(3).cfg.Resend
+	s.pass(2*resend - time.Millisecond) // just before its second tick
+	require.Equal(t, uint64(10), s.o(3).delivered)
+	s.o(3).sendStatus()
+	s.run()
+
+	s.lost = func(p packet) bool { return p.to == 3 || p.from == 3 }
+	for ts := range uint64(9) {
+		s.ask(request(1, 11+ts, 4), 0)
+		s.run()
+	}
+	s.lost = nil
+	for from := range protocols.NodeID(3) {
+		s.send(from, &Checkpoint{18, s.o(0).hDigest}, 3)
+	}
+	s.run()
+	require.Equal(t, uint64(18), s.o(3).delivered)
+	s.pass(20 * time.Second)
+	require.Equal(t, uint64(19), s.o(3).delivered)
+}

@@ -109,7 +109,8 @@ type Orderer struct {
 	lives           []lifeSeen // per replica: the life of it that counts
 	claimed         uint64     // f+1 of them have delivered that much
 	asking          bool       // send STATUS at the next tick in any case
-	failed          uint       // consecutive view changes without progress
+	askingSince     protocols.Time
+	failed          uint // consecutive view changes without progress
 	future          []futureMessage
 	futureCount     []int // per sender; of them proposals:
 	futureProposals []int
@@ -263,7 +264,7 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	o.recover(boot)
 	if boot.Kind != protocols.Fresh {
 		o.tellView()
-		o.asking = true
+		o.ask()
 		o.sendStatus()
 	}
 	o.armResend()
@@ -300,7 +301,7 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	if n, ok := m.(*protocols.Notice); ok && e.Local {
 		if n.Kind == protocols.Lost && n.Peer.IsReplica() {
 			// Something is missing, and in an idle cluster nobody else will notice.
-			o.asking = true
+			o.ask()
 			o.armResend()
 		}
 		return

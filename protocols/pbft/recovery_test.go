@@ -182,7 +182,7 @@ func TestOldViewChangeOfAReplicaThatWasNotAsked(t *testing.T) {
 	h := s.o(2).h
 	// 1 is back and gets a state. Then 0 is Byzantine: slot h+1 is decided at 2 by 0, 2, 3 and 5.
 	s.lost = func(p packet) bool { return p.m.Tag() == TagQueryStable || p.from == 5 && p.to == 1 }
-	s.o(1).asking = true
+	s.o(1).ask()
 	s.o(1).armResend()
 	s.pass(2 * time.Second)
 	require.Equal(t, h, s.o(1).h)

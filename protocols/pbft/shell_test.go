@@ -137,7 +137,7 @@ func TestFloodOfFetchState(t *testing.T) {
 	require.Equal(t, uint64(8), s.o(1).h)
 	require.Equal(t, 3, flood(smr.FetchState{Slot: 10}))
 	s.lost = nil
-	s.o(1).asking = true
+	s.o(1).ask()
 	s.o(1).armResend()
 	s.pass(time.Second)
 	require.Equal(t, uint64(10), s.o(1).h)

@@ -99,6 +99,10 @@ func (o *Orderer) unfinished() bool {
 		o.newView != nil && o.newView.Stable > o.h // its checkpoint is not proven yet
 }
 
+// ask has STATUS sent at each tick until a whole resend period has passed. The others ignore one that comes too soon after their last
+// answer, and in an idle cluster nothing else would tell this replica that it lacks something.
+func (o *Orderer) ask() { o.asking, o.askingSince = true, o.env.Now() }
+
 func (o *Orderer) armResend() {
 	if o.resendTimer == 0 && o.unfinished() {
 		period := o.cfg.Resend
@@ -122,7 +126,7 @@ func (o *Orderer) onResend() {
 		o.lastTick = o.delivered
 		return
 	}
-	o.asking = false
+	o.asking = o.asking && o.env.Now().Sub(o.askingSince) < o.cfg.Resend
 	o.lastTick = o.delivered
 	if o.learner != nil {
 		o.learner.ask(o)
@@ -265,7 +269,7 @@ func (o *Orderer) followCommits() {
 		o.voteView = best
 		o.log.each(o.h, func(s *slot) { s.startView() })
 		o.heldSlots, o.chosenTop = 0, 0
-		o.asking = true
+		o.ask()
 		o.armResend()
 	}
 }

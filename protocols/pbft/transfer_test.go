@@ -36,7 +36,7 @@ func behind(t testing.TB, count int, options map[string]int64, liars ...protocol
 func TestTransferWhenTheSavedStateIsOld(t *testing.T) {
 	s := behind(t, 10, map[string]int64{"snapshot_every": 6})
 	s.lost = func(p packet) bool { return p.m.Tag() == smr.TagFetchState && p.to != 0 } // only one answers
-	s.o(3).asking = true
+	s.o(3).ask()
 	s.o(3).armResend()
 	s.pass(20 * time.Second)
 	require.Equal(t, uint64(10), s.o(3).delivered)
@@ -126,7 +126,7 @@ func TestTransferOfALargeState(t *testing.T) {
 			m, ok := p.m.(*smr.FetchState)
 			return ok && (int(p.to) >= holders || m.Chunk >= takesBatches)
 		}
-		s.o(3).asking = true
+		s.o(3).ask()
 		s.o(3).armResend()
 		s.pass(20 * time.Second)
 		require.Equal(t, uint64(4), s.o(3).delivered)
@@ -151,7 +151,7 @@ func TestLastBatches(t *testing.T) {
 			}
 			return false
 		}
-		s.o(3).asking = true
+		s.o(3).ask()
 		s.o(3).armResend()
 		s.pass(20 * time.Second)
 		require.Equal(t, liars, len(lies))
@@ -188,7 +188,7 @@ func TestNoBatchesWhereRequestsActAtOnce(t *testing.T) {
 		}
 		return false
 	}
-	s.o(3).asking = true
+	s.o(3).ask()
 	s.o(3).armResend()
 	s.pass(20 * time.Second)
 	require.NotZero(t, asked)
@@ -225,7 +225,7 @@ func TestTransferUnderLoad(t *testing.T) {
 		}
 		return false
 	}
-	s.o(3).asking = true
+	s.o(3).ask()
 	s.o(3).armResend()
 	s.pass(150 * time.Millisecond)
 	require.NotEmpty(t, slow, "the state is on its way")
@@ -334,7 +334,7 @@ func TestTransferWaitsLongerForFarHolders(t *testing.T) {
 		}
 		return p.m.Tag() == smr.TagStateChunk
 	}
-	s.o(3).asking = true
+	s.o(3).ask()
 	s.o(3).armResend()
 	s.pass(10 * time.Second)
 	require.Greater(t, asked/2, 6)
