@@ -37,7 +37,7 @@ func (o *Orderer) propose() bool {
 	}
 	var underWay map[protocols.RequestKey]bool
 	if o.Backlog() > 0 {
-		underWay = make(map[protocols.RequestKey]bool)
+		underWay = make(map[protocols.RequestKey]bool, min(o.Backlog(), len(path)*o.BatchMax))
 		for _, n := range path {
 			for i := range n.Requests {
 				underWay[n.Requests[i].Key()] = true

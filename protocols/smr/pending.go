@@ -16,8 +16,8 @@ import "github.com/edgebft/edgebft/protocols"
 // takes constant time but Each.
 type Pending struct {
 	maxTotal, maxPerClient int
-	live                   map[protocols.RequestKey]int32 // -> index into items
 	clients                map[protocols.NodeID]chain
+	later                  map[protocols.RequestKey]int32 // -> index into items, of those that are not their client's first
 	all                    chain
 	byKind                 [2]chain // not awaited, awaited
 	items                  []pendingRequest
@@ -36,9 +36,10 @@ const (
 // pendingRequest is an element of three chains: of all requests, of those of its
 // kind, of those of its client.
 type pendingRequest struct {
-	req   *protocols.Request
-	since protocols.Time
-	links [numChains]link
+	req       *protocols.Request
+	timestamp uint64 // of req, which is far away in memory
+	since     protocols.Time
+	links     [numChains]link
 }
 
 const (
@@ -61,7 +62,7 @@ type chain struct {
 func NewPending(maxTotal, maxPerClient int) *Pending {
 	return &Pending{
 		maxTotal: maxTotal, maxPerClient: maxPerClient,
-		live: make(map[protocols.RequestKey]int32), clients: make(map[protocols.NodeID]chain),
+		later: make(map[protocols.RequestKey]int32), clients: make(map[protocols.NodeID]chain),
 	}
 }
 
@@ -85,8 +86,8 @@ func (p *Pending) Awaited() int { return p.byKind[1].len }
 // Add queues r and reports whether it was taken. A signed request takes the place of
 // the same one that is not, and is awaited from then on.
 func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
-	k := r.Key()
-	if i, ok := p.live[k]; ok {
+	k, c := r.Key(), p.clients[r.Client]
+	if i, ok := p.find(c, k); ok {
 		if !r.Signed || p.items[i].req.Signed {
 			return false
 		}
@@ -95,7 +96,8 @@ func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 		p.push(&p.byKind[1], chainKind, i)
 		return true
 	}
-	if c := p.clients[r.Client]; c.len >= p.maxPerClient {
+	before := p.all.len
+	if c.len >= p.maxPerClient {
 		oldest := p.items[c.first-1].req
 		if oldest.Timestamp > r.Timestamp {
 			return false
@@ -109,20 +111,35 @@ func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 			return false
 		}
 	}
+	if p.all.len < before {
+		c = p.clients[r.Client]
+	}
 	i := int32(len(p.items))
 	if n := len(p.free); n > 0 {
 		i, p.free = p.free[n-1], p.free[:n-1]
 	} else {
 		p.items = append(p.items, pendingRequest{})
 	}
-	p.items[i].req, p.items[i].since = r, now
-	p.live[k] = i
+	p.items[i].req, p.items[i].timestamp, p.items[i].since = r, r.Timestamp, now
+	if c.len > 0 {
+		p.later[k] = i
+	}
 	p.push(&p.all, chainAll, i)
 	p.push(p.kind(r), chainKind, i)
-	c := p.clients[r.Client]
 	p.push(&c, chainClient, i)
 	p.clients[r.Client] = c
 	return true
+}
+
+// find returns the index of a request, given the chain of its client. Most clients have one request, which takes no second map.
+func (p *Pending) find(c chain, k protocols.RequestKey) (i int32, ok bool) {
+	switch {
+	case c.len > 0 && p.items[c.first-1].timestamp == k.Timestamp:
+		return c.first - 1, true
+	case c.len > 1:
+		i, ok = p.later[k]
+	}
+	return i, ok
 }
 
 // reserved reports whether a request that finds the queue full gets a place of the reserve. If not, it may the next time.
@@ -176,17 +193,21 @@ func (p *Pending) unlink(c *chain, which int, i int32) {
 
 // Remove forgets the request with this key, if it is pending.
 func (p *Pending) Remove(k protocols.RequestKey) {
-	i, ok := p.live[k]
+	c := p.clients[k.Client]
+	i, ok := p.find(c, k)
 	if !ok {
 		return
 	}
-	delete(p.live, k)
 	p.unlink(&p.all, chainAll, i)
 	p.unlink(p.kind(p.items[i].req), chainKind, i)
-	c := p.clients[k.Client]
+	first := i == c.first-1
 	if p.unlink(&c, chainClient, i); c.len == 0 {
 		delete(p.clients, k.Client)
 	} else {
+		if first { // the next one takes its place
+			k.Timestamp = p.items[c.first-1].timestamp
+		}
+		delete(p.later, k)
 		p.clients[k.Client] = c
 	}
 	p.items[i] = pendingRequest{}
@@ -229,7 +250,7 @@ func (p *Pending) Each(f func(r *protocols.Request) bool) {
 
 // Get returns the pending request with this key, or nil.
 func (p *Pending) Get(k protocols.RequestKey) *protocols.Request {
-	if i, ok := p.live[k]; ok {
+	if i, ok := p.find(p.clients[k.Client], k); ok {
 		return p.items[i].req
 	}
 	return nil

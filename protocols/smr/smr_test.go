@@ -400,6 +400,7 @@ func TestPendingAgainstModel(t *testing.T) {
 		p.Each(func(r *protocols.Request) bool { p.Remove(r.Key()); return true })
 		require.Zero(t, p.Len())
 		require.Zero(t, p.Awaited())
+		require.Empty(t, p.later)
 	})
 }
 
