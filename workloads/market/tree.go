@@ -23,16 +23,17 @@ import (
 type Tree struct {
 	// References: 0 is empty, odd values are leaves, even ones inner nodes; the
 	// upper 31 bits are the index.
-	root    uint32
-	stale   bool // root was changed since hash was made
-	hash    Hash // of what root refers to
-	inner   pool[innerNode]
-	hashes  pool[[2]Hash] // of the children of the inner node with the same number
-	leaves  pool[leafNode]
-	count   uint64
-	ways    []Hash    // paths to leaves with another value, not marked yet
-	waiting []newLeaf // see putSoon
-	ahead   byte      // see mark
+	root     uint32
+	stale    bool // root was changed since hash was made
+	hash     Hash // of what root refers to
+	inner    pool[innerNode]
+	hashes   pool[[2]Hash] // of the children of the inner node with the same number
+	leaves   pool[leafNode]
+	count    uint64
+	ways     []Hash      // paths to leaves with another value, not marked yet
+	waiting  []newLeaf   // see putSoon
+	renewing []staleHash // scratch space of renew
+	ahead    byte        // see mark
 }
 
 // An inner node keeps the hashes of its children, so that a change reads the nodes on its way
@@ -184,12 +185,17 @@ const abreast = 16
 // ahead, are near when they are needed.
 func (t *Tree) mark(ways []Hash) {
 	t.stale = t.stale || len(ways) > 0
+	t.markBelow(t.root, 0, ways)
+}
+
+// markBelow is mark for ways that pass a node at some depth.
+func (t *Tree) markBelow(top uint32, topDepth int, ways []Hash) {
 	for ways := range slices.Chunk(ways, abreast) {
 		var at [abreast]uint32
 		for i := range ways {
-			at[i] = t.root
+			at[i] = top
 		}
-		for depth, inner := 0, true; inner; depth++ {
+		for depth, inner := topDepth, true; inner; depth++ {
 			inner = false
 			for i := range ways {
 				ref := at[i]
@@ -314,25 +320,6 @@ func (t *Tree) remove(path Hash) {
 	t.link(0, 0, up)
 }
 
-// hashOf returns the hash of a subtree, made anew where it changed.
-func (t *Tree) hashOf(ref uint32) Hash {
-	if ref == 0 {
-		return Hash{}
-	}
-	if isLeaf(ref) {
-		l := t.leaves.at(ref >> 1)
-		return pairHash(tagLeaf, &l.path, &l.value)
-	}
-	n, h := t.inner.at(ref>>1), t.hashes.at(ref>>1)
-	for side := range h {
-		if n.stale&(1<<side) != 0 {
-			h[side] = t.hashOf(n.child[side])
-		}
-	}
-	n.stale = 0
-	return pairHash(tagNode, &h[0], &h[1])
-}
-
 func rootHash(count uint64, tree *Hash) Hash {
 	var b [41]byte
 	b[0] = tagRoot
@@ -343,11 +330,9 @@ func rootHash(count uint64, tree *Hash) Hash {
 
 // Root is the digest of the set of leaves.
 func (t *Tree) Root() Hash {
-	t.mark(t.ways)
-	t.ways = t.ways[:0]
-	if t.stale {
-		t.hash = t.hashOf(t.root)
-		t.stale = false
+	if t.stale || len(t.ways) > 0 {
+		t.renewParts(staleHash{&t.hash, t.root}, 0, t.ways)
+		t.stale, t.ways = false, t.ways[:0]
 	}
 	return rootHash(t.count, &t.hash)
 }
