@@ -230,6 +230,16 @@ func (c *cluster) more(done func() int, n int) {
 	c.until(fmt.Sprintf("%d more operations", n), func() bool { return done() >= want })
 }
 
+// awaitSnapshot waits until a replica has a whole snapshot on its disk. The library takes them by the clock, so no number of operations ensures one.
+func (c *cluster) awaitSnapshot(i int) {
+	c.t.Helper()
+	c.until("it has a snapshot", func() bool {
+		found, err := filepath.Glob(filepath.Join(c.disk(i).Dir, "native/snapshots/*/meta.sum"))
+		require.NoError(c.t, err)
+		return len(found) > 0
+	})
+}
+
 func (c *cluster) leads() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -415,11 +425,7 @@ func TestDamageIsALostDisk(t *testing.T) {
 		c.more(done, 500)
 		at := uint64(done())
 		c.until("it follows", func() bool { return c.height(hurt) >= at })
-		c.until("it has a snapshot", func() bool {
-			found, err := filepath.Glob(filepath.Join(native, "snapshots/*/meta.sum"))
-			require.NoError(t, err)
-			return len(found) > 0
-		})
+		c.awaitSnapshot(hurt)
 		c.end(c.hosts[hurt].Kill)
 		life := c.replicas[hurt].life
 		found, err := filepath.Glob(filepath.Join(native, pattern))
@@ -457,6 +463,7 @@ func TestUnfitSnapshot(t *testing.T) {
 	c.more(done, 1000)
 	odd := (c.leads() + 1) % c.n
 	native := filepath.Join(c.disk(odd).Dir, "native")
+	c.awaitSnapshot(odd)
 	c.end(c.hosts[odd].Kill)
 	before := content(t, native)
 	c.wrap = func(a protocols.Application) protocols.Application { return stranger{a} }
