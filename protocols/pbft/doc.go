@@ -111,6 +111,8 @@
 //     not come back by itself (followLoner). The paper leaves it there until others leave, too.
 //  23. A batch may wait to fill while none is in flight (option idle_delay), so that fewer are synced. The paper lets a primary propose when it
 //     likes; the wait is half of the time-out at most, so that no backup suspects it for that.
+//  24. An idle replica sends no STATUS. After a restart, a fetched state or lost messages it asks for a whole resend period (Orderer.ask), since the others
+//     answer once in half a period. If all of these STATUS messages are lost, it stays behind until the next request.
 //
 // What it is not: no read-only optimisation, no proactive key refreshment. Members and their keys change through package epoch.
 package pbft

@@ -108,7 +108,7 @@ type Orderer struct {
 	loners          []loner    // per replica
 	lives           []lifeSeen // per replica: the life of it that counts
 	claimed         uint64     // f+1 of them have delivered that much
-	asking          bool       // send STATUS at the next tick in any case
+	asking          bool       // send STATUS at each tick in any case; see ask
 	askingSince     protocols.Time
 	failed          uint // consecutive view changes without progress
 	future          []futureMessage
