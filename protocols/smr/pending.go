@@ -111,7 +111,7 @@ func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 			return false
 		}
 	}
-	if p.all.len < before {
+	if p.all.len < before { // what was dropped may have been of this client
 		c = p.clients[r.Client]
 	}
 	i := int32(len(p.items))
