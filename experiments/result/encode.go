@@ -56,6 +56,9 @@ func Decode(data []byte) (*Result, error) {
 		return nil, fmt.Errorf("summary: schema %d is not known; this program reads %d", r.Schema, Schema)
 	}
 	r.clear()
+	if r.GoodputTPS == 0 { // summaries of released revisions lack the key
+		r.GoodputTPS = r.goodput()
+	}
 	return &r, nil
 }
 

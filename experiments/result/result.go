@@ -35,10 +35,14 @@ type Result struct {
 	Committed     int64   `json:"committed" doc:"requests answered in the window, refused ones included"`
 	Rejected      int64   `json:"rejected" doc:"those of committed that the application refused by rule"`
 	ThroughputTPS Fixed   `json:"throughput_tps" doc:"committed per second of the window"`
+	GoodputTPS    Fixed   `json:"goodput_tps" doc:"requests per second of the window that the application accepted: committed minus rejected"`
 	LatencyMS     Latency `json:"latency_ms" doc:"from the intended time; failed and timed-out requests count with the time-out"`
 	Failed        int64   `json:"failed" doc:"requests of the window that could not be submitted"`
 	TimedOut      int64   `json:"timed_out" doc:"requests of the window without a result in time"`
 	Classes       []Class `json:"classes" doc:"the same by class of operation"`
+
+	// Outcomes is empty for a workload that defines none, such as micro.
+	Outcomes []WorkloadOutcome `json:"outcomes,omitempty" doc:"useful work that the workload completed in the window, such as auctions settled"`
 
 	// Counters are counts of the load over the whole run, for example off-ledger payments ("promises") or the
 	// most arrivals that waited in one process.
@@ -63,6 +67,11 @@ type Result struct {
 	Contention *Contention `json:"contention,omitempty" doc:"in which ways requests of different clients got in each other's way"`
 
 	Gossip *Gossip `json:"gossip,omitempty" doc:"how content spread to members beside the committee"`
+
+	// Derived is empty if every default was long enough for the topology.
+	Derived map[string]string `json:"derived,omitempty" doc:"options that the scenario left out and that were derived from the topology, by key"`
+	// Warnings do not make a run invalid.
+	Warnings []string `json:"warnings,omitempty" doc:"signs that a timeout is too short in a run without faults, with the option to raise"`
 
 	Safety   Safety   `json:"safety"`
 	Cost     Cost     `json:"cost"`
@@ -107,6 +116,13 @@ type Class struct {
 	TimedOut      int64   `json:"timed_out"`
 }
 
+// WorkloadOutcome counts one kind of useful work that was completed in the measured window.
+type WorkloadOutcome struct {
+	Name  string `json:"name" doc:"devices_registered, auctions_settled, verdicts or channels_settled"`
+	Count int64  `json:"count"`
+	PerS  Fixed  `json:"per_s" doc:"count per second of the window"`
+}
+
 // Switch is a change of instance in a composition.
 type Switch struct {
 	AtS    Seconds `json:"at_s" doc:"when the first correct replica stopped the instance"`
@@ -135,6 +151,8 @@ type Instance struct {
 	Kind      string `json:"kind"`
 	Ended     int64  `json:"ended" doc:"instances of the kind that ended"`
 	Committed int64  `json:"committed" doc:"requests that clients have results of from such instances, warm-up included"`
+	// Share is nil if no request was answered in the window.
+	Share *Fixed `json:"share,omitempty" doc:"share of the requests answered in the window that such instances served, from 0 to 1"`
 }
 
 // FaultInterval is a fault as it happened. A fault without an end has ToS equal
@@ -263,6 +281,10 @@ type Validity struct {
 	// a replica worked (a lane, all cores of its host, its disk or its link), in
 	// thousandths; -1 is unknown.
 	BottleneckPermille int `json:"bottleneck_permille" doc:"utilisation of the busiest lane, host, disk or link of a replica; -1 is unknown"`
+	// Bottleneck is empty where BottleneckPermille is unknown.
+	Bottleneck string `json:"bottleneck,omitempty" doc:"the resource that bottleneck_permille describes: core (one single-threaded lane), cpu (all cores of a host), disk, uplink or downlink"`
+	// GeneratorLimited does not make a run invalid.
+	GeneratorLimited bool `json:"generator_limited,omitempty" doc:"the workload left clients of a closed loop idle, so the throughput is a limit of the generator and not of the protocol"`
 	// Throttled: a host was throttled or shifted its frequency.
 	Throttled bool `json:"throttled"`
 	// OneWay: one-way times between hosts are used. ClockOffsetMS bounds the
@@ -349,11 +371,19 @@ func (r *Result) SetLoad(l *Load) {
 	r.OfferedTPS, r.Committed, r.Rejected = l.OfferedTPS, l.Total.Committed, l.Total.Rejected
 	r.ThroughputTPS, r.LatencyMS = l.Total.ThroughputTPS, l.Total.LatencyMS
 	r.Failed, r.TimedOut, r.Classes = l.Total.Failed, l.Total.TimedOut, l.Classes
-	r.Outages = l.Outages
+	r.GoodputTPS, r.Outages = r.goodput(), l.Outages
 	if r.Load == "open" {
 		r.ArrivalDispersion = l.Dispersion
 	}
 	r.Validity.GeneratorLagP99MS = l.LagP99
+}
+
+// goodput returns the rate of the requests that the application accepted.
+func (r *Result) goodput() Fixed {
+	if r.Rejected == 0 {
+		return r.ThroughputTPS
+	}
+	return perSecond(r.Committed-r.Rejected, int64(r.DurationS))
 }
 
 // Attachment is a further file of a cell, for example trace.jsonl.zst.

@@ -191,7 +191,7 @@ func full() *Result {
 	cpu := Fixed(123456)
 	return &Result{
 		Schema: Schema, Cell: "0123456789ab", ConfigHash: "x", Mode: "sim", Protocol: "pbft", N: 4, F: 1, Clients: 2, Workload: "micro", Load: "closed",
-		Topology: "lan", Costs: "none", Seed: 7, DurationS: 5e9, Committed: 10, ThroughputTPS: 2e6, LatencyMS: Latency{Mean: 1_500_000, P50: 999, Max: 5e9, Count: 10},
+		Topology: "lan", Costs: "none", Seed: 7, DurationS: 5e9, Committed: 10, ThroughputTPS: 2e6, GoodputTPS: 2e6, LatencyMS: Latency{Mean: 1_500_000, P50: 999, Max: 5e9, Count: 10},
 		Classes: []Class{{Name: "all"}}, Switches: []Switch{{AtS: 1, From: "a", To: "b"}}, Faults: []FaultInterval{{"crash 0", 1e9, 2e9}},
 		Safety:   Safety{Agreement: Pass, Integrity: Pass, Validity: Pass, Linearizable: Undecided, Liveness: Fail, Root: Pass, Violations: []Violation{{Invariant: "liveness", AtS: 5e9, Node: 2, Detail: "stalled"}}},
 		Cost:     Cost{MsgsPerReq: 24e6, CPUMSPerReq: &cpu},
