@@ -29,6 +29,15 @@ const PeakThroughput = "peak_tput"
 
 var metrics = []Metric{
 	{"throughput", "Throughput", "ops/s", false, fixed(func(r *result.Result) result.Fixed { return r.ThroughputTPS })},
+	{"goodput", "Goodput", "ops/s", false, fixed(func(r *result.Result) result.Fixed { return r.GoodputTPS })},
+	{"rejected_share", "Share of requests rejected", "", true, fixed((*result.Result).RejectedShare)},
+	{"outcome", "Outcome of the workload", "1/s", false, func(r *result.Result) (float64, bool) {
+		if o := r.MainOutcome(); o != nil {
+			return there(o.PerS.Float())
+		}
+		return 0, false
+	}},
+	{"backup_share", "Share of requests served by the Backup", "", true, fixed(func(r *result.Result) result.Fixed { return r.Share(result.BackupKind) })},
 	{"offered", "Offered load", "ops/s", false, fixed(func(r *result.Result) result.Fixed { return r.OfferedTPS })},
 	{"latency_mean", "Mean latency", "ms", true, latency(func(l result.Latency) result.Millis { return l.Mean })},
 	{"latency_p50", "Median latency", "ms", true, latency(func(l result.Latency) result.Millis { return l.P50 })},
@@ -159,7 +168,7 @@ func (m Metric) lost(r *result.Result) string {
 	switch {
 	case m.Name == "rounds_99" && r.Gossip != nil:
 		return "99 % were never reached"
-	case r.Committed == 0 && (strings.HasPrefix(m.Name, "latency_") || strings.HasSuffix(m.Name, "_per_req") || m.Name == "cpct_usd"):
+	case r.Committed == 0 && (strings.HasPrefix(m.Name, "latency_") || strings.HasSuffix(m.Name, "_per_req") || strings.HasSuffix(m.Name, "_share") || m.Name == "cpct_usd"):
 		return "no request was answered"
 	}
 	return ""
@@ -267,7 +276,7 @@ func (m Metric) Limit(b strict.Bound) (float64, error) {
 	switch m.Unit {
 	case "ms", "ms/op":
 		limit = b.Milliseconds
-	case "ops/s":
+	case "ops/s", "1/s":
 		limit = b.PerSecond
 	case "B/op":
 		limit = b.Size
