@@ -170,10 +170,10 @@ var ledgers = map[string]mix.Config{
 		Weights:      mix.Weights{mix.Register: 10, mix.Auction: 30, mix.Service: 25, mix.Channel: 25, mix.Transfer: 10},
 		BondPermille: 400, DefaultPermille: 200, UnrevealedPermille: 20, FailPermille: 50, Services: 16, EpochTicks: 10,
 	},
-	"w1": {Weights: mix.Weights{mix.Register: 1}},
-	"w3": {Weights: mix.Weights{mix.Auction: 1}, BondPermille: 1000, Explicit: true},
-	"w4": {Weights: mix.Weights{mix.Service: 1}, NoSampling: true, Services: 200, EpochTicks: 20, FailPermille: 50},
-	"w5": {Weights: mix.Weights{mix.Channel: 1}, Explicit: true},
+	"registrations": registrations, "w1": registrations,
+	"auctions": auctions, "w3": auctions,
+	"savs": savs, "w4": savs,
+	"channels": channels, "w5": channels,
 
 	"w2":  {Weights: mix.Weights{mix.Anchor: 1}},
 	"w2d": {Weights: mix.Weights{mix.Reading: 1}},
@@ -198,6 +198,14 @@ var ledgers = map[string]mix.Config{
 		Classes: []string{"anchor", "channel", "service", "energy", "access", "auction", "charging", "supply-chain", "register", "cover", "firmware", "unsent"},
 	},
 }
+
+// The four workloads of the marketplace benchmark.
+var (
+	registrations = mix.Config{Weights: mix.Weights{mix.Register: 1}}
+	auctions      = mix.Config{Weights: mix.Weights{mix.Auction: 1}, BondPermille: 1000, Explicit: true}
+	savs          = mix.Config{Weights: mix.Weights{mix.Service: 1}, NoSampling: true, Services: 200, EpochTicks: 20, FailPermille: 50}
+	channels      = mix.Config{Weights: mix.Weights{mix.Channel: 1}, Explicit: true}
+)
 
 // The workloads of tier 2. Their weights are those of charging, supply chain, energy, cover and firmware.
 var (
@@ -239,15 +247,19 @@ func makeApps() []App {
 		doc            string
 	}{
 		{"market", arrival.Poisson, 20, "the IoT marketplace: registrations, auctions, verified services, channels and transfers at once"},
-		{"w1", arrival.Beta, 0, "marketplace: devices register and check in (an open load is a registration storm of 10 s)"},
+		{"registrations", arrival.Beta, 0, "marketplace: devices register and check in (an open load is a registration storm of 10 s)"},
+		{"auctions", arrival.Poisson, 20, "marketplace: sealed auctions in bond mode from the opening to the key"},
+		{"savs", arrival.Poisson, 10, "marketplace: service verification (SAVS), in which panels vote on the epochs of services"},
+		{"channels", arrival.MMPP, 12, "marketplace: payment channels, open to claim, promises off the ledger (an open load has bursts)"},
+		{"w1", arrival.Beta, 0, "marketplace: another name of registrations"},
 		{"w2", "aligned:period=15s,jitter=1s", 0, "marketplace: gateways anchor the readings of 100 devices each; keys are sites (an open load comes at the edges of slots, time being 60 times as fast)"},
 		{"w2d", "aligned:period=15s,jitter=1s", 0, "marketplace: readings are appended one by one"},
-		{"w3", arrival.Poisson, 20, "marketplace: sealed auctions in bond mode from the opening to the key"},
+		{"w3", arrival.Poisson, 20, "marketplace: another name of auctions"},
 		{"w3b", arrival.Poisson, 75, "marketplace: a crowd bids at the end of a few English auctions"},
 		{"w3c", arrival.Poisson, 0, "marketplace: auctions of about 100 devices are asked for at once"},
-		{"w4", arrival.Poisson, 10, "marketplace: panels vote on the epochs of services"},
+		{"w4", arrival.Poisson, 10, "marketplace: another name of savs"},
 		{"w4u", arrival.Poisson, 10, "marketplace: auditors report the uptime of services"},
-		{"w5", arrival.MMPP, 12, "marketplace: payment channels, open to claim, promises off the ledger (an open load has bursts)"},
+		{"w5", arrival.MMPP, 12, "marketplace: another name of channels"},
 		{"w5x", arrival.Beta, 0, "marketplace: payers of channels want their deposits back all at once; keys are channels (an open load is a storm of 10 s)"},
 		{"w6", arrival.Diurnal, 20, "marketplace: another name of charging"},
 		{"w7", arrival.MMPP, 0, "marketplace: another name of supply-chain"},
