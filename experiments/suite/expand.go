@@ -382,6 +382,9 @@ func (s *Suite) checkMatches() error {
 		if f.By != "" && !slices.Contains(series, f.By) {
 			return s.doc.Errorf(fmt.Sprintf("figures[%d].by", i), "%q is neither an axis nor a field that distinguishes series%s", f.By, strict.Suggest(f.By, series))
 		}
+		if f.PanelBy != "" && f.PanelBy != OnePanel && !slices.Contains(series, f.PanelBy) {
+			return s.doc.Errorf(fmt.Sprintf("figures[%d].panel_by", i), "%q is neither an axis nor a field that distinguishes panels%s", f.PanelBy, strict.Suggest(f.PanelBy, series))
+		}
 	}
 	for i, c := range s.Claims {
 		for _, m := range []Match{c.Check.Of, c.Check.To, c.Check.Where} {

@@ -3,6 +3,7 @@
 package suite
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -21,8 +22,10 @@ type Figure struct {
 	Y     string `key:"y" doc:"metric of the vertical axis, where the kind leaves a choice"`
 	Band  string `key:"band" doc:"second metric, drawn as a thin line"`
 	Where Match  `key:"where" doc:"only cells that match"`
-	// Cap is the latency cap of peak-n: peak without a cap means nothing.
-	Cap   strict.Duration `key:"cap" doc:"latency cap of peak throughput"`
+	// PanelBy is an axis, or OnePanel.
+	PanelBy string `key:"panel_by" doc:"axis with one panel for each value; if left out, the workload and the topology where they differ; none draws one panel"`
+	// Cap is the latency cap of peak-n; 0 is no cap.
+	Cap   strict.Duration `key:"cap" doc:"latency cap of peak throughput; no cap if left out"`
 	Title string          `key:"title" doc:"caption"`
 	// Published are points that others have published.
 	Published Curves `key:"published" doc:"published points [x, y] by series in the units of the axes, drawn as thin lines (tput-latency, metric-axis, gossip-upload)"`
@@ -45,6 +48,9 @@ type Figure struct {
 	Width   strict.Length     `key:"width" min:"40000" max:"600000" doc:"width on paper, for example 85mm; that of the style if left out"`
 	Height  strict.Length     `key:"height" min:"30000" max:"600000" doc:"height on paper; it follows from the width if left out"`
 }
+
+// OnePanel is the value of Figure.PanelBy that keeps all workloads and topologies in one panel.
+const OnePanel = "none"
 
 // Limit is one end of an axis.
 type Limit float64
@@ -125,6 +131,11 @@ func (f *Figure) check() (key, reason string) {
 		return "published", f.Kind + " has no published points; tput-latency, metric-axis and gossip-upload have"
 	case (f.X != "") != (f.Kind == "metric-axis"):
 		return "x", "a figure of kind metric-axis needs x, and no other has it"
+	case f.PanelBy == "" || f.PanelBy == OnePanel:
+	case f.Kind == "disclosure":
+		return "panel_by", "a figure of kind disclosure is calculated without runs, so it has no axis for panels; leave it out"
+	case f.PanelBy == cmp.Or(f.By, "protocol") || f.PanelBy == f.X:
+		return "panel_by", f.PanelBy + " is already shown within each panel; choose another axis for the panels, or change by or x"
 	}
 	if slices.Contains(barred, f.Kind) {
 		for _, x := range []struct {
