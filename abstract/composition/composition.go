@@ -21,7 +21,7 @@ import (
 // lowLoad is how long a single client is left to Chain where Quorum could serve it.
 const lowLoad = 2 * time.Second
 
-// paper is the source of both.
+// paper is the source of all compositions.
 const paper = "Guerraoui, Knežević, Quéma, Vukolić: The Next 700 BFT Protocols, EuroSys 2010"
 
 // Aliph is Quorum, then Chain, then a Backup.
@@ -34,6 +34,19 @@ func Aliph(over protocols.Entry) protocols.Entry {
 func AZyzzyva(over protocols.Entry) protocols.Entry {
 	return abstract.Compose("azyzzyva", "the speculative common case of Zyzzyva, and a Backup over "+over.Name+" when something fails", paper,
 		zlight.Kind(), backup.Over(over, backup.DefaultQuota))
+}
+
+// SingleInstances returns the protocols quorum, chain and zlight: each is the instance of that name, then a Backup.
+func SingleInstances(over protocols.Entry) []protocols.Entry {
+	single := func(k abstract.Kind, doc string) protocols.Entry {
+		doc += ", and a Backup over " + over.Name + " when it aborts"
+		return abstract.Compose(k.Name, doc, paper, k, backup.Over(over, backup.DefaultQuota))
+	}
+	return []protocols.Entry{
+		single(quorum.Kind(), "Quorum: one round trip for one client at a time"),
+		single(chain.Kind(0), "Chain: a pipeline through all replicas for many clients"),
+		single(zlight.Kind(), "ZLight: speculative execution in the order of a primary"),
+	}
 }
 
 // Part is one instance of a composition from data.

@@ -19,13 +19,21 @@ import (
 func Protocols() *protocols.Registry { return protocols.NewRegistry(entries()...) }
 
 func entries() []protocols.Entry {
-	return append([]protocols.Entry{
+	return slices.Concat([]protocols.Entry{
 		composition.Aliph(pbft.Protocol()),
 		composition.AZyzzyva(pbft.Protocol()),
 		pbft.Protocol(),
 		rbft.Protocol(),
 		xpaxos.Protocol(),
-	}, baselines()...)
+	}, singleInstances(), baselines())
+}
+
+func singleInstances() []protocols.Entry { return composition.SingleInstances(pbft.Protocol()) }
+
+// IsSingleInstance reports whether an entry is the built-in quorum, chain or zlight: one of the instances of aliph and
+// azyzzyva, with a Backup. It is false for a program's own protocol of such a name.
+func IsSingleInstance(e *protocols.Entry) bool {
+	return slices.ContainsFunc(singleInstances(), func(s protocols.Entry) bool { return s.Name == e.Name && s.Doc == e.Doc })
 }
 
 // IsRival reports whether a protocol is one that papers compare with. Programs for edge nodes do not have these.

@@ -19,6 +19,7 @@ import (
 // Own holds the protocols, instances, applications and topologies that a program adds to those of edgebft. Nil
 // is nothing. All methods but Check panic on an Own that Check refuses.
 type Own struct {
+	// Protocols need names that no built-in protocol has, except that quorum, chain and zlight may be replaced.
 	Protocols []protocols.Entry
 	// Instances can stand in compositions.
 	Instances []abstract.Kind
@@ -49,11 +50,20 @@ func (o *Own) WithMistakes() *protocols.Registry {
 	return protocols.NewRegistry(o.join(withMistakes())...)
 }
 
+// join adds the program's protocols to the built-in ones. The names quorum, chain and zlight were free in released
+// revisions, so a program's protocol of such a name replaces the built-in one.
 func (o *Own) join(all []protocols.Entry) []protocols.Entry {
-	if o != nil {
-		all = append(all, o.Protocols...)
+	if o == nil {
+		return all
 	}
-	return all
+	return append(o.unreplaced(all), o.Protocols...)
+}
+
+// unreplaced removes from the built-in protocols those that the program replaces.
+func (o *Own) unreplaced(all []protocols.Entry) []protocols.Entry {
+	return slices.DeleteFunc(all, func(e protocols.Entry) bool {
+		return slices.ContainsFunc(o.Protocols, func(p protocols.Entry) bool { return p.Name == e.Name }) && IsSingleInstance(&e)
+	})
 }
 
 // Named is a topology of the program.
@@ -83,7 +93,7 @@ func (o *Own) Check() error {
 	if o.Empty() {
 		return nil
 	}
-	taken := protocols.NewRegistry(withMistakes()...).Names()
+	taken := protocols.NewRegistry(o.unreplaced(withMistakes())...).Names()
 	for i := range o.Protocols {
 		e := &o.Protocols[i]
 		if err := free("protocol", e.Name, &taken); err != nil {
