@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/shares"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/protocols"
@@ -27,6 +28,8 @@ type relay struct {
 	killed  atomic.Bool   // by a fault, at some time
 	said    node.Gateway  // in its present life
 	earlier gateway.Stats // of the others, as far as they were read
+	// earlierServed has the last counts by instance of each earlier incarnation.
+	earlierServed []*shares.Gateway
 }
 
 // relays are those of all gateways, in order.
@@ -56,6 +59,7 @@ func (all relays) count(ctx context.Context) (each []node.Counters, sum gateway.
 			}
 			if r.take(&now.Counters) {
 				r.earlier.Add(r.said.Stats)
+				r.earlierServed = append(r.earlierServed, r.said.Served)
 			}
 			r.said = now
 		})
@@ -67,6 +71,21 @@ func (all relays) count(ctx context.Context) (each []node.Counters, sum gateway.
 		sum.Add(r.said.Stats)
 	}
 	return each, sum
+}
+
+// served adds up the last counts by instance of the correct gateways, for a composition of so many positions.
+func (all relays) served(positions int) *shares.Gateway {
+	sum := shares.NewGateway(positions)
+	for _, r := range all {
+		if r.lies {
+			continue
+		}
+		sum.Merge(r.said.Served)
+		for _, earlier := range r.earlierServed {
+			sum.Merge(earlier)
+		}
+	}
+	return sum
 }
 
 // forgot reports whether a correct gateway has been killed, and took the record of its requests along.

@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/contention"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/shares"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -163,6 +164,8 @@ type drive struct {
 	gateways relays
 	liars    *node.Liars
 
+	instances instances // guarded by mu
+
 	mu       sync.Mutex
 	recorder *result.Recorder
 	meter    *contention.Meter // of the requests, by the time from the start of the load
@@ -214,6 +217,7 @@ func (d *drive) newClients(inner protocols.Load, first protocols.NodeID, r *reco
 			d.open.Add(-1)
 			d.mu.Lock()
 			d.meter.Completed(at-h.begun, client, c.ID)
+			d.countAnswer(at-h.begun, &c)
 			d.mu.Unlock()
 			if r != nil {
 				r.completed(protocols.Time(time.Since(d.origin)), client, c)
@@ -329,6 +333,8 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 	}
 	// This comes before any client, so that nothing is executed in between.
 	since := d.look(ctx)
+	positions := len(x.Entry.Instances)
+	d.instances = instances{d.currentInstance(), make(shares.Counts, positions), make(shares.Counts, positions)}
 	// Replicas of Raft that were started again report position 0 until they have a leader.
 	fresh := since == 0 && (d.c.apart || !nettcp.Lived(d.c.Path(ClientsName(0))))
 	quorum := d.quorum()

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/edgebft/edgebft/experiments/internal/shares"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -57,6 +58,7 @@ type measure struct {
 	asked    uint64 // bytes of submitted operations
 	silent   []int  // replicas that run and did not answer
 	written  []int64
+	served   shares.Counts // transactions of devices, by instance
 }
 
 // of returns the counters of a replica, which are 0 if it came later.
@@ -71,6 +73,7 @@ func (d *drive) measure(ctx context.Context) measure {
 	m := measure{replicas: d.watch.count(ctx)}
 	var relayed gateway.Stats
 	m.gateways, relayed = d.gateways.count(ctx)
+	m.served = d.gateways.served(len(d.x.Entry.Instances)).Transactions
 	m.clients = d.hosts.count()
 	m.machine = d.watch.machineTime(m.replicas)
 	for i := range m.gateways {

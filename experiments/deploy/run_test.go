@@ -101,6 +101,12 @@ func TestRunOfAComposition(t *testing.T) {
 	require.Equal(t, "quorum-chain-backup(k=4)", r.Protocol)
 	require.Equal(t, []result.Part{{Kind: "quorum"}, {Kind: "chain"}, {Kind: "backup", Over: "pbft", K: 4, Growth: 2, Cap: 2048}}, r.Compose)
 	require.Positive(t, r.Committed)
+	require.Len(t, r.Instances, 3)
+	shares := 0.0
+	for _, k := range r.Instances {
+		shares += k.Share.Float()
+	}
+	require.InDelta(t, 1, shares, 1e-5)
 	require.Empty(t, r.Safety.Violations)
 	for _, v := range []result.Verdict{r.Safety.Agreement, r.Safety.Integrity, r.Safety.Validity, r.Safety.Linearizable, r.Safety.Liveness} {
 		require.Equal(t, result.Pass, v, "%+v", r.Safety)

@@ -302,11 +302,19 @@ func instances(r *result.Result) [][]string {
 	if len(r.Instances) == 0 {
 		return nil
 	}
-	var served []string
+	var served, shares []string
 	for _, k := range r.Instances {
 		served = append(served, fmt.Sprintf("%s %d", k.Kind, k.Committed))
+		if k.Share != nil {
+			shares = append(shares, fmt.Sprintf("%s %.1f %%", k.Kind, 100*k.Share.Float()))
+		}
 	}
-	rows := [][]string{{"requests served in the whole run", strings.Join(served, ", ")}, {"switches", fmt.Sprint(r.InstanceChanges)}}
+	var rows [][]string
+	if len(shares) > 0 {
+		rows = append(rows, []string{"share served in the window", strings.Join(shares, ", ")})
+	}
+	rows = append(rows,
+		[]string{"requests served in the whole run", strings.Join(served, ", ")}, []string{"switches", fmt.Sprint(r.InstanceChanges)})
 	for _, s := range r.Switches[:min(len(r.Switches), shownSwitches)] {
 		took := "nothing committed after it"
 		if s.TookMS != nil {

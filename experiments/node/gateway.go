@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/shares"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
@@ -26,6 +27,8 @@ type Gateway struct {
 	Invoked  uint64 `json:"invoked"`
 	Accepted uint64 `json:"accepted"`
 	Sum      uint64 `json:"sum"`
+	// Served counts what each instance of a composition has committed for the gateway.
+	Served *shares.Gateway `json:"served,omitempty"`
 }
 
 // relay is the process of a gateway.
@@ -34,6 +37,7 @@ type relay struct {
 	born   time.Time
 	host   *nettcp.Host
 	config *gateway.Config
+	served *shares.Gateway // used on the event loop only
 
 	mu   sync.Mutex
 	said Gateway
@@ -58,6 +62,8 @@ func (r *relay) answer(w http.ResponseWriter, _ *http.Request) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.said.Stats = r.config.Stats()
+		r.said.Served = shares.NewGateway(len(r.served.Requests))
+		r.said.Served.Merge(r.served)
 		said <- r.said
 	}) {
 		http.Error(w, "this process stops", http.StatusServiceUnavailable)
@@ -87,6 +93,7 @@ func serveGateway(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	var open closers
 	defer func() { err = errors.Join(err, open.Close()) }()
 	r := &relay{id: protocols.NodeID(n.Node), born: time.Now(), config: x.Load.Gateways}
+	r.served = shares.NewGateway(len(x.Entry.Instances))
 	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: logger, Observer: r.observe}
 	c.Judge(&cfg, n)
 	if r.host, err = nettcp.New(cfg); err != nil {
@@ -95,7 +102,12 @@ func serveGateway(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	if err := r.host.AddClients(nettcp.ClientsSpec{
 		First: r.id, Count: 1, Adversary: lies.Of(r.id, x.Config(r.id, s)),
 		New: func(id protocols.NodeID) protocols.Client {
-			return gateway.NewGateway(r.config, id, x.Entry.NewClient(x.Config(id, s)))
+			g := gateway.NewGateway(r.config, id, x.Entry.NewClient(x.Config(id, s)))
+			g.OnCommit = func(instance uint64, transactions int) {
+				r.served.Requests.Add(instance, 1)
+				r.served.Transactions.Add(instance, int64(transactions))
+			}
+			return g
 		},
 	}); err != nil {
 		return wrong(err)

@@ -152,7 +152,7 @@ type Instance struct {
 	Ended     int64  `json:"ended" doc:"instances of the kind that ended"`
 	Committed int64  `json:"committed" doc:"requests that clients have results of from such instances, warm-up included"`
 	// Share is nil if no request was answered in the window.
-	Share *Fixed `json:"share,omitempty" doc:"share of the requests answered in the window that such instances served, from 0 to 1"`
+	Share *Fixed `json:"share,omitempty" doc:"share of the requests answered in the window that such instances served, from 0 to 1; behind gateways, of the transactions of devices"`
 }
 
 // FaultInterval is a fault as it happened. A fault without an end has ToS equal

@@ -161,7 +161,11 @@ func (x *run) build(c *scenario.Catalog) error {
 			if x.history != nil {
 				inner = x.history.Watch(inner, id)
 			}
-			return gateway.NewGateway(g, id, inner)
+			node := gateway.NewGateway(g, id, inner)
+			if !x.Lies(id) {
+				node.OnCommit = func(instance uint64, n int) { x.switches.answered(x.Sim.Now(), instance, n) }
+			}
+			return node
 		}
 	}
 	return x.Build(crew)
@@ -243,6 +247,7 @@ func (x *run) process(i int, p scenario.Process) (assembly.Load, error) {
 			Invoked: x.meter.Invoked,
 			Completed: func(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
 				x.meter.Completed(at, client, c.ID)
+				x.switches.answered(at, c.View, 1) // a device reports no instance; its gateway counts for it
 			},
 			Restarted: x.meter.Restarted,
 		})

@@ -5,6 +5,7 @@ package run
 import (
 	"fmt"
 
+	"github.com/edgebft/edgebft/experiments/internal/shares"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -22,7 +23,8 @@ type switches struct {
 	ended   uint64           // number of the last instance that a correct replica stopped
 	list    []result.Switch
 	waiting int // first of list without a commit after it
-	byKind  []result.Instance
+
+	stops, committed, inWindow shares.Counts
 	// aborts counts instances of the first kind that ended in the window.
 	from, to protocols.Time
 	aborts   int64
@@ -33,26 +35,22 @@ func newSwitches(e *protocols.Entry, correct func(protocols.NodeID) bool, ignore
 	if len(e.Instances) == 0 {
 		return nil
 	}
-	x := &switches{kinds: e.Instances, correct: correct, ignored: ignored, from: from, to: to}
-	for _, k := range e.Instances {
-		if x.at(k) == nil {
-			x.byKind = append(x.byKind, result.Instance{Kind: k})
-		}
+	n := len(e.Instances)
+	return &switches{
+		kinds: e.Instances, correct: correct, ignored: ignored, from: from, to: to,
+		stops: make(shares.Counts, n), committed: make(shares.Counts, n), inWindow: make(shares.Counts, n),
 	}
-	return x
 }
 
 func (x *switches) kind(instance uint64) string {
 	return x.kinds[(instance-1)%uint64(len(x.kinds))]
 }
 
-func (x *switches) at(kind string) *result.Instance {
-	for i := range x.byKind {
-		if x.byKind[i].Kind == kind {
-			return &x.byKind[i]
-		}
+// answered counts n requests of the load that an instance served; behind gateways these are the devices' transactions.
+func (x *switches) answered(at protocols.Time, instance uint64, n int) {
+	if x != nil && at >= x.from && at < x.to {
+		x.inWindow.Add(instance, int64(n))
 	}
-	return nil
 }
 
 // Observe implements protocols.Observer.
@@ -71,7 +69,7 @@ func (x *switches) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 			x.list[x.waiting].TookMS = &took
 		}
 		if node != x.ignored {
-			x.at(x.kind(ev.View)).Committed++
+			x.committed.Add(ev.View, 1)
 		}
 	}
 }
@@ -79,7 +77,7 @@ func (x *switches) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 func (x *switches) stopped(at protocols.Time, e *protocols.InstanceEnded) {
 	x.ended = e.Instance
 	from := x.kind(e.Instance)
-	x.at(from).Ended++
+	x.stops.Add(e.Instance, 1)
 	if from == x.kinds[0] && at >= x.from && at < x.to {
 		x.aborts++
 	}
@@ -98,11 +96,11 @@ func (x *switches) report(r *result.Result) {
 	if x == nil {
 		return
 	}
-	r.Switches, r.Instances = x.list, x.byKind
+	r.Switches, r.Instances = x.list, shares.Instances(x.kinds, x.stops, x.committed, x.inWindow)
 	if r.Contention != nil {
 		r.Contention.Aborts = &x.aborts
 	}
-	for _, k := range x.byKind {
+	for _, k := range r.Instances {
 		r.InstanceChanges += k.Ended
 	}
 	if int(r.InstanceChanges) > len(x.list) {

@@ -33,6 +33,10 @@ func TestSwitchesOfAComposition(t *testing.T) {
 	ended(12, 1, 3, 7, "low load")
 	x.Observe(13, 1, &protocols.Event{Kind: protocols.EventProtocol, Path: "inner", View: 8, Numbers: protocols.InstanceEnded{Instance: 8}})
 
+	x.answered(1, 1, 3)
+	x.answered(4, 2, 1)
+	x.answered(5, 2, 7) // after the window
+
 	r := &result.Result{Contention: new(result.Contention)}
 	x.report(r)
 	require.EqualValues(t, 1, *r.Contention.Aborts, "the other one was later than the window")
@@ -42,7 +46,10 @@ func TestSwitchesOfAComposition(t *testing.T) {
 		{AtS: 7, From: "b", To: "a", Reason: "panic", Instance: 2, History: 5, TookMS: took(2)},
 		{AtS: 12, From: "a", To: "b", Reason: "low load", Instance: 3, History: 7},
 	}, r.Switches)
-	require.Equal(t, []result.Instance{{Kind: "a", Ended: 2, Committed: 3}, {Kind: "b", Ended: 1}}, r.Instances)
+	require.Equal(t, []result.Instance{
+		{Kind: "a", Ended: 2, Committed: 3, Share: new(result.FixedRatio(3, 4))},
+		{Kind: "b", Ended: 1, Share: new(result.FixedRatio(1, 4))},
+	}, r.Instances)
 	require.EqualValues(t, 3, r.InstanceChanges)
 	require.Empty(t, r.Labels)
 

@@ -13,6 +13,10 @@ const MaxBytes = protocols.MaxOperation - len(magic)
 // request at a time, and meanwhile the next one fills up. It implements protocols.Client, but Invoke is never
 // called.
 type Gateway struct {
+	// OnCommit, if set, is called for each committed request with the view or instance that committed it and the
+	// number of the devices' transactions or readings in it.
+	OnCommit func(view uint64, transactions int)
+
 	cfg   *Config
 	inner protocols.Client
 	env   protocols.Env // of Path
@@ -26,6 +30,8 @@ type Gateway struct {
 	timer  protocols.TimerID
 	last   uint64 // request
 	slot   uint64 // of the last anchor
+
+	transactions int // of devices in flight
 }
 
 // question of a device.
@@ -177,10 +183,12 @@ func (g *Gateway) request() []byte {
 			op = e.append(op)
 		}
 	}
+	g.transactions = 0
 	for i := range g.flight {
 		e := &g.flight[i].entry
 		if e.kind == transaction {
 			g.cfg.stats.Transactions++
+			g.transactions++
 		}
 		if e.kind != transaction || !g.cfg.Anchored {
 			op = e.append(op)
@@ -231,6 +239,11 @@ type tap struct {
 	g *Gateway
 }
 
-func (t *tap) Complete(c protocols.Completion) { t.g.completed(c.Result) }
+func (t *tap) Complete(c protocols.Completion) {
+	if g := t.g; g.OnCommit != nil {
+		g.OnCommit(c.View, g.transactions)
+	}
+	t.g.completed(c.Result)
+}
 
 func (t *tap) Sub(label string) protocols.Env { return &tap{t.Env.Sub(label), t.g} }

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"github.com/edgebft/edgebft/experiments/internal/shares"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// instances counts what the instances of a composition served to clients that ask the replicas directly.
+type instances struct {
+	first               uint64 // the current instance when the load began
+	committed, answered shares.Counts
+}
+
+// countAnswer counts a completion at a time from the start of the load. The caller holds d.mu.
+func (d *drive) countAnswer(at protocols.Time, c *protocols.Completion) {
+	d.instances.committed.Add(c.View, 1)
+	if w := d.s.Window; at >= protocols.Time(w.Start()) && at < protocols.Time(w.End()) {
+		d.instances.answered.Add(c.View, 1)
+	}
+}
+
+// currentInstance returns the latest instance that a correct replica has reported.
+func (d *drive) currentInstance() uint64 {
+	latest := uint64(1)
+	for _, f := range d.watch.replicas {
+		if !f.lies {
+			latest = max(latest, f.last.View)
+		}
+	}
+	return latest
+}
+
+// reportInstances fills in the service of each kind of instance. The clients have ended.
+func (d *drive) reportInstances(r *result.Result, p *played) {
+	kinds, x := d.x.Entry.Instances, &d.instances
+	if len(kinds) == 0 {
+		return
+	}
+	x.committed.Merge(d.gateways.served(len(kinds)).Requests, 1)
+	x.answered.Merge(p.to.served, 1)
+	x.answered.Merge(p.from.served, -1)
+	ended := make(shares.Counts, len(kinds))
+	for i, last := x.first, d.currentInstance(); i < last; i++ {
+		ended.Add(i, 1)
+		r.InstanceChanges++
+	}
+	r.Instances = shares.Instances(kinds, ended, x.committed, x.answered)
+}
