@@ -15,11 +15,11 @@ import (
 // Options are the framework's own options, which every composition has.
 func Options() []protocols.Option {
 	return []protocols.Option{
-		{Name: "delta", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(10 * time.Microsecond), Max: int64(time.Hour), Doc: "largest one-way delay to expect; a client waits for as many of them as the common case takes before it panics"},
-		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "bound of a client's wait, which doubles while nothing is committed"},
+		{Name: "delta", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(10 * time.Microsecond), Max: int64(time.Hour), ClientHops: 1, Doc: "largest one-way delay to expect; a client waits for as many of them as the common case takes before it panics"},
+		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "bound of a client's wait, which doubles while nothing is committed"},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 16384, Doc: "requests between two checkpoints"},
 		{Name: "history_max", Kind: protocols.OptionInt, Default: 4096, Min: 2, Max: 32768, Doc: "requests above the last checkpoint that all replicas agree on; further ones wait"},
-		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "period at which a replica asks for what it lacks"},
+		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "period at which a replica asks for what it lacks"},
 		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 1 << 20, Doc: "requests between two durable snapshots"},
 		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "what was executed is durable before it is answered; without, a restarted replica counts as one that lost its disk"},
 	}

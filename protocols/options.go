@@ -37,6 +37,10 @@ type Option struct {
 	// Memory says that the duration is how long something counts or is remembered, and nobody waits for its end: a cluster that
 	// stands still does not go on when it has passed.
 	Memory bool
+	// Hops and ClientHops make a duration follow the topology. Where a scenario leaves the option out, its value is at
+	// least Hops worst-case message delays between replicas plus ClientHops such delays between a client and a replica.
+	// A longer Default stays.
+	Hops, ClientHops int
 }
 
 // Options holds the resolved values of all declared options.

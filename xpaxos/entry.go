@@ -33,7 +33,7 @@ func newOptions(o protocols.Options) options {
 func Options() []protocols.Option {
 	const ms = int64(time.Millisecond)
 	return []protocols.Option{
-		{Name: "delta", Kind: protocols.OptionDuration, Default: 250 * ms, Min: ms / 10, Max: int64(time.Hour), Doc: "the bound Δ within which correct, synchronous replicas deliver and handle a message; a view change waits for 2Δ. With a Byzantine replica safety rests on it"},
+		{Name: "delta", Kind: protocols.OptionDuration, Default: 250 * ms, Min: ms / 10, Max: int64(time.Hour), Hops: 2, Doc: "the bound Δ within which correct, synchronous replicas deliver and handle a message; a view change waits for 2Δ. With a Byzantine replica safety rests on it"},
 		{Name: "batch_max", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: MaxBatch, Doc: "requests per batch"},
 		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: 16 << 20, Doc: "bytes of operations and signatures per batch (one larger request goes alone)"},
 		{Name: "batch_delay", Kind: protocols.OptionDuration, Default: 0, Min: 0, Max: int64(time.Minute), Doc: "how long a batch waits to fill while another is in flight"},
@@ -41,12 +41,12 @@ func Options() []protocols.Option {
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: MaxWindow / 2, Doc: "checkpoint interval CHK in slots; the log window is a multiple of it"},
 		{Name: "windows", Kind: protocols.OptionInt, Default: 2, Min: 2, Max: 8, Doc: "log window in checkpoint intervals"},
 		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that the primary keeps waiting; 16 more get in when they come again"},
-		{Name: "request_timeout", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms, Max: int64(time.Hour), Doc: "timer_req: how long a request that was sent again may take before the view is suspected; doubles while views bring nothing"},
-		{Name: "view_change_timeout", Kind: protocols.OptionDuration, Default: 2000 * ms, Min: ms, Max: int64(time.Hour), Doc: "timer_vc: how long a view may take to begin after VC-FINAL, at least 7Δ; doubles"},
-		{Name: "view_change_timeout_max", Kind: protocols.OptionDuration, Default: 64_000 * ms, Min: ms, Max: int64(24 * time.Hour), Doc: "bound of the doubling"},
-		{Name: "resend", Kind: protocols.OptionDuration, Default: 100 * ms, Min: ms, Max: int64(time.Hour), Doc: "period at which a replica without progress asks for what it lacks"},
-		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: 500 * ms, Min: ms, Max: int64(time.Hour), Doc: "timer_c: wait before a client sends a request again, or four times its usual latency if that is longer; doubles"},
-		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: 8000 * ms, Min: ms, Max: int64(time.Hour), Doc: "bound of the doubling"},
+		{Name: "request_timeout", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms, Max: int64(time.Hour), Hops: 8, Doc: "timer_req: how long a request that was sent again may take before the view is suspected; doubles while views bring nothing"},
+		{Name: "view_change_timeout", Kind: protocols.OptionDuration, Default: 2000 * ms, Min: ms, Max: int64(time.Hour), Hops: 16, Doc: "timer_vc: how long a view may take to begin after VC-FINAL, at least 7Δ; doubles"},
+		{Name: "view_change_timeout_max", Kind: protocols.OptionDuration, Default: 64_000 * ms, Min: ms, Max: int64(24 * time.Hour), Hops: 32, Doc: "bound of the doubling"},
+		{Name: "resend", Kind: protocols.OptionDuration, Default: 100 * ms, Min: ms, Max: int64(time.Hour), Hops: 2, Doc: "period at which a replica without progress asks for what it lacks"},
+		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: 500 * ms, Min: ms, Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "timer_c: wait before a client sends a request again, or four times its usual latency if that is longer; doubles"},
+		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: 8000 * ms, Min: ms, Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "bound of the doubling"},
 		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between two durable snapshots; the log holds what came after the last one"},
 		{Name: "primary", Kind: protocols.OptionChoice, Choices: []string{"lowest", "rotating"}, Doc: "who leads a group: its lowest number, so that the best sites have the lowest ones, or another member in each period of groups"},
 		{Name: "detect", Kind: protocols.OptionBool, Doc: "fault detection: a view change carries prepare logs too, and proves faults that would do harm in anarchy"},

@@ -40,6 +40,7 @@ func Selection(s *scenario.Scenario) string {
 func (sp *Space) members(seed int64, st Strategy) Schedule {
 	d := sp.stream(seed, "members")
 	s := scenario.Default()
+	s.Timing = scenario.TimingFixed // timeouts that are too short are part of the search
 	s.Name = fmt.Sprintf("%s, seed %d", st.Name, seed)
 	s.Protocol, s.Seed = sp.entry.Name, seed
 	s.F, s.N = 1, sp.entry.Replicas(1)

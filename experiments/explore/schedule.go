@@ -50,6 +50,7 @@ func (sp *Space) Draw(seed int64) Schedule {
 	}
 
 	s := scenario.Default()
+	s.Timing = scenario.TimingFixed // timeouts that are too short are part of the search
 	s.Name = fmt.Sprintf("%s, seed %d", st.Name, seed)
 	if s.Compose = sp.compose; s.Compose == nil {
 		s.Protocol = sp.entry.Name

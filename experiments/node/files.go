@@ -165,7 +165,7 @@ func LoadCluster(path string, catalog *scenario.Catalog) (*Cluster, error) {
 		return nil, err
 	}
 	file := filepath.Join(c.Dir, c.Scenario)
-	if c.scenario, err = scenario.Load(file); err != nil {
+	if c.scenario, err = scenario.Load(file, scenario.AsRecorded); err != nil {
 		return nil, err
 	}
 	if err := c.scenario.Resolve(catalog); err != nil {

@@ -351,7 +351,7 @@ func New(s *scenario.Scenario) *Result {
 	r := &Result{
 		Schema: Schema, Cell: s.ID(), ConfigHash: s.Hash(), Mode: s.Mode, Protocol: s.Protocol, N: s.N, F: s.F,
 		Clients: s.Clients, Workload: s.Workload.App, Load: s.Workload.Kind, Topology: s.Topology, Costs: s.Costs,
-		Seed: s.Seed, DurationS: Seconds(s.Window.Measure),
+		Seed: s.Seed, DurationS: Seconds(s.Window.Measure), Derived: s.Derived(),
 		Validity: Validity{Valid: true, GeneratorCPUPermille: -1, BottleneckPermille: -1},
 	}
 	for _, p := range s.Compose {

@@ -25,7 +25,7 @@ func CatalogOf(own *catalog.Own) *scenario.Catalog {
 		Registry: own.Registry(), Attacks: adversary.All(nil), Points: netsim.Points(),
 		Topologies:      topology.Names(),
 		DefaultTopology: "lan", DefaultCosts: scenario.HostProfile,
-		TopologyModel: assembly.TopologyModel, ProfileHash: assembly.ProfileHash,
+		TopologyModel: assembly.TopologyModel, ProfileHash: assembly.ProfileHash, Delays: assembly.Delays,
 		Topology: func(path string, data []byte) error { _, err := topology.Parse(path, data); return err },
 		Apps:     node.Apps(),
 		Profile:  func(path string, data []byte) error { _, err := profile.Parse(path, data); return err },

@@ -69,6 +69,12 @@ func (s *Scenario) Text() strict.Ordered {
 		out = append(out, e)
 	}
 	if !s.resolved {
+		if s.derivesTimeout() {
+			omit(out, "workload", "timeout")
+		}
+		if s.derivesPatience() {
+			omit(out, "gateways", "patience")
+		}
 		w := s.Window.text()
 		if s.followsTrace() {
 			w = slices.DeleteFunc(w, func(e strict.Entry) bool { return e.Key == "measure" })
@@ -76,6 +82,15 @@ func (s *Scenario) Text() strict.Ordered {
 		out = append(out, strict.Entry{Key: "window", Value: w})
 	}
 	return out
+}
+
+// omit removes a key from a section of a scenario's text.
+func omit(text strict.Ordered, section, key string) {
+	for i, e := range text {
+		if inner, ok := e.Value.(strict.Ordered); ok && e.Key == section {
+			text[i].Value = slices.DeleteFunc(inner, func(e strict.Entry) bool { return e.Key == key })
+		}
+	}
 }
 
 // text leaves out what is not known before resolving.

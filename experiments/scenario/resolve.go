@@ -66,6 +66,10 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.resolveNetwork(c); err != nil {
 		return err
 	}
+	if err := s.derive(c, app); err != nil {
+		return err
+	}
+	s.resolveWindow(app)
 	if err := s.checkHosts(app); err != nil {
 		return err
 	}

@@ -39,10 +39,12 @@ type Scenario struct {
 	N int `key:"n" min:"1" max:"16384" doc:"number of replicas; the least that the protocol needs for f if left out"`
 	F int `key:"f" min:"0" max:"8191" doc:"number of tolerated faults; 1, or the most that n allows, if left out"`
 	// Options are the protocol's own.
-	Options     Options `key:"options" doc:"options of the protocol"`
-	Clients     int     `key:"clients" min:"1" max:"1000000" doc:"number of client nodes; if left out 16, 1 beside gossip, as many as phases of the load need, or for an open load one per request of a second, 64 to 4096"`
-	ClientHosts int     `key:"client_hosts" min:"1" max:"4096" doc:"number of hosts that the clients are spread over; at most 4 if left out"`
-	Placement   string  `key:"placement" enum:"spread,shared" doc:"one host per replica, or all nodes on one host"`
+	Options Options `key:"options" doc:"options of the protocol"`
+	// Timing is not hashed, because the values that it causes are.
+	Timing      string `key:"timing" later:"1" hash:"-" enum:"derived,fixed" doc:"timeouts and ledger periods that the scenario leaves out: raised to suit the topology (derived, if left out), or the plain defaults (fixed)"`
+	Clients     int    `key:"clients" min:"1" max:"1000000" doc:"number of client nodes; if left out 16, 1 beside gossip, as many as phases of the load need, or for an open load one per request of a second, 64 to 4096"`
+	ClientHosts int    `key:"client_hosts" min:"1" max:"4096" doc:"number of hosts that the clients are spread over; at most 4 if left out"`
+	Placement   string `key:"placement" enum:"spread,shared" doc:"one host per replica, or all nodes on one host"`
 
 	Gateways *Gateways `key:"gateways" later:"1" doc:"gateways between the clients, which are devices then, and the replicas; {} has all defaults; none if left out"`
 
@@ -95,6 +97,7 @@ type Scenario struct {
 	entry    *protocols.Entry
 	app      *workloads.App // nil if package workloads lists it
 	model    model
+	derived  map[string]string
 }
 
 // Schedule decides when messages arrive, at the beginning of a run that is explored. All other keys are 0

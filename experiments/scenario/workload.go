@@ -122,7 +122,6 @@ func (s *Scenario) resolveWorkload(c *Catalog, e *protocols.Entry) (*App, error)
 			return nil, err
 		}
 	}
-	s.resolveWindow(app)
 	return app, nil
 }
 

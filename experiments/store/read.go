@@ -77,7 +77,7 @@ func (r *Record) Latency() ([]result.Interval, error) {
 // Scenario returns the recorded scenario, resolved again with the files that it ran with.
 func (r *Record) Scenario(c *scenario.Catalog) (*scenario.Scenario, error) {
 	file := filepath.Join(r.Dir, ManifestFile)
-	s, err := scenario.Parse(file, r.Manifest.Scenario)
+	s, err := scenario.Parse(file, r.Manifest.Scenario, scenario.AsRecorded)
 	if err != nil {
 		return nil, err
 	}

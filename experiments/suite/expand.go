@@ -253,7 +253,14 @@ func (e *expander) list() ([]*Cell, error) {
 			cell.Auto = &auto
 		}
 		before := len(e.cells)
-		if err := e.add(cell, strict.Of(l.Scenario.v)); err != nil {
+		doc := strict.Of(l.Scenario.v)
+		if l.ID != "" { // the cell was expanded before, and its scenario has every value that was derived then
+			doc = doc.Clone()
+			if err := doc.Override(scenario.AsRecorded); err != nil {
+				return nil, err
+			}
+		}
+		if err := e.add(cell, doc); err != nil {
 			return nil, err
 		}
 		if len(e.cells) > before && l.ID != "" && l.ID != cell.ID {

@@ -32,10 +32,10 @@ func EtcdOptions() []protocols.Option {
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 1 << 16, Doc: "entries between two checkpoints; the leader goes at most two of these beyond what it has executed"},
 		{Name: "trailing", Kind: protocols.OptionInt, Default: 256, Min: 0, Max: 1 << 16, Doc: "entries kept in memory below the last durable state; a leader keeps more for followers that answer and are behind"},
 		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that a leader keeps waiting; 16 more get in when they come again"},
-		{Name: "election_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "least wait for a leader, drawn up to twice as long; heartbeats come ten times as often"},
-		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "half the wait for the holder of a state"},
-		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: int64(500 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "wait before a client asks all replicas, or four times its usual latency if that is longer; doubles"},
-		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "bound of the doubling"},
+		{Name: "election_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, Doc: "least wait for a leader, drawn up to twice as long; heartbeats come ten times as often"},
+		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "half the wait for the holder of a state"},
+		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: int64(500 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "wait before a client asks all replicas, or four times its usual latency if that is longer; doubles"},
+		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "bound of the doubling"},
 		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between two durable snapshots; the log holds what came after the last one"},
 	}
 }

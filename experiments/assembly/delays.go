@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package assembly
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/netsim/topology"
+)
+
+const (
+	// Quantiles of a path's delay, in parts per million.
+	medianPPM, tailPPM = 500_000, 990_000
+	// minRTO is the shortest retransmission timeout of TCP on Linux.
+	minRTO = 200 * time.Millisecond
+	// requestBytes is the size of a marketplace request with its authenticator, batchBytes the size of a small batch.
+	requestBytes, batchBytes = 256, 4096
+)
+
+// shared caches the embedded topologies and profiles for Delays, which runs for every cell of a suite.
+var shared = struct {
+	sync.Mutex
+	*Parts
+}{Parts: NewParts(nil)}
+
+// Delays estimates the message delays from which a scenario's timeouts are derived. A delay is the sum of:
+//   - the 99th percentile of the slowest path, plus one TCP retransmission timeout if that path loses packets;
+//   - the time to send a copy to every replica through the sender's link;
+//   - one sync of the slowest disk of a replica.
+func Delays(s *scenario.Scenario) (scenario.Delays, error) {
+	shared.Lock()
+	defer shared.Unlock()
+	t, err := shared.topology(s.Topology, s.TopologyFile)
+	if err != nil {
+		return scenario.Delays{}, err
+	}
+	costs, err := shared.costs(s, t, false)
+	if err != nil {
+		return scenario.Delays{}, err
+	}
+	replicas := t.Replicas[:min(len(t.Replicas), s.Machines())]
+	clients := t.Clients
+	if s.Gateways != nil {
+		clients = slices.Concat(t.Gateways, t.Devices)
+	}
+	var fsync time.Duration
+	for _, place := range replicas {
+		if p := costs.Replica(place); p != nil {
+			fsync = max(fsync, time.Duration(p.Fsync/1000)) // from picoseconds
+		}
+	}
+	size := int64(s.Workload.RequestBytes) + requestBytes
+	d := scenario.Delays{Replica: fsync + slowest(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes))}
+	d.Client = max(d.Replica, fsync+slowest(t, clients, replicas, int64(s.N)*size))
+	return d, nil
+}
+
+// slowest returns the longest time in which a sender at one of the places from transmits so many bytes to one of the
+// places to. Both directions of a path count, because every message is answered.
+func slowest(t *topology.Topology, from, to []int, bytes int64) (longest time.Duration) {
+	for _, i := range from {
+		var transmit time.Duration
+		if rate := t.Places[i].Link.Up; rate > 0 {
+			transmit = time.Duration(bytes*8_000_000/rate) * time.Microsecond
+		}
+		for _, j := range to {
+			longest = max(longest, transmit+tail(&t.Paths[i][j]), transmit+tail(&t.Paths[j][i]))
+		}
+	}
+	return longest
+}
+
+// tail returns the one-way delay that a path rarely exceeds.
+func tail(p *topology.Path) time.Duration {
+	d := time.Duration(p.Quantile(tailPPM))
+	if p.LossPPM > 0 {
+		d += minRTO + 2*time.Duration(p.Quantile(medianPPM))
+	}
+	return d
+}

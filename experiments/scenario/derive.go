@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scenario
+
+import (
+	"maps"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
+)
+
+// TimingFixed is the Timing of a scenario in which nothing is derived from the topology.
+const TimingFixed = "fixed"
+
+// AsRecorded is the override for reading the stored scenario of a cluster or a result. Such a scenario already has
+// every value that was derived when it was written; deriving more would change its cell id or its genesis.
+const AsRecorded = "timing=" + TimingFixed
+
+// Delays are pessimistic estimates of the time from sending a message until its receiver has made it durable.
+type Delays struct {
+	// Replica is the delay between two replicas. Client is the delay between a client and a replica, and at least
+	// Replica.
+	Replica, Client time.Duration
+}
+
+// request estimates the latency of a request in an idle cluster: to the replicas, three phases, and back.
+func (d Delays) request() time.Duration { return 3*d.Replica + 2*d.Client }
+
+// Multiples of Delays.request.
+const (
+	requestTimeouts = 4  // workload.timeout
+	livenessBounds  = 16 // checks.liveness_bound
+)
+
+// Derived returns the values that Resolve derived from the topology, by their keys in a scenario file; nil if the
+// defaults were long enough.
+func (s *Scenario) Derived() map[string]string { return maps.Clone(s.derived) }
+
+// derive raises the timeouts that the scenario leaves out to suit its topology, and lets the application choose its
+// periods. The values become part of the scenario as if its author had written them.
+func (s *Scenario) derive(c *Catalog, app *App) error {
+	if s.Timing == TimingFixed || c.Delays == nil {
+		return nil
+	}
+	d, err := c.Delays(s)
+	if err != nil {
+		return s.doc.Errorf("topology", "%v", err)
+	}
+	timeouts := map[string]int64{}
+	for _, o := range s.entry.Options {
+		if t := roundUp(time.Duration(o.Hops)*d.Replica + time.Duration(o.ClientHops)*d.Client); t > 0 && int64(t) > o.Default {
+			timeouts[o.Name] = int64(t)
+		}
+	}
+	if err := s.deriveOptions(&s.Options, "options", timeouts); err != nil {
+		return err
+	}
+	if s.derivesTimeout() {
+		s.raise("workload.timeout", &s.Workload.Timeout, s.Workload.Timeout.Std(), requestTimeouts*d.request())
+	}
+	if s.derivesPatience() {
+		s.raise("gateways.patience", &s.Gateways.Patience, gateway.DefaultPatience, d.request())
+	}
+	if s.Checks.LivenessBound == 0 {
+		s.raise("checks.liveness_bound", &s.Checks.LivenessBound, time.Minute, livenessBounds*d.request())
+	}
+	if app == nil || app.Derive == nil {
+		return nil
+	}
+	return s.deriveOptions(&s.Workload.Options, "workload.options", app.Derive(s, d.request()))
+}
+
+// derivesPatience reports whether the scenario leaves gateways.patience to be derived.
+func (s *Scenario) derivesPatience() bool {
+	return s.Gateways != nil && !s.doc.HasKey("gateways.patience") && s.Gateways.Patience.Std() == gateway.DefaultPatience
+}
+
+// derivesTimeout reports whether the scenario leaves workload.timeout to be derived.
+func (s *Scenario) derivesTimeout() bool {
+	return !s.doc.HasKey("workload.timeout") && s.Workload.Timeout == Default().Workload.Timeout
+}
+
+// raise sets the duration at key to needed, at most an hour, if that is longer than its default.
+func (s *Scenario) raise(key string, to *strict.Duration, def, needed time.Duration) {
+	if needed = min(roundUp(needed), time.Hour); needed > def {
+		*to = strict.Duration(needed)
+		s.noteDerived(key, to.String())
+	}
+}
+
+// deriveOptions sets those of values that o leaves out, within their bounds, and resolves o again.
+func (s *Scenario) deriveOptions(o *Options, path string, values map[string]int64) error {
+	set := map[string]string{}
+	for _, d := range o.decl {
+		v, ok := values[d.Name]
+		if _, given := o.Set[d.Name]; !ok || given {
+			continue
+		}
+		if d.Kind != protocols.OptionBool && d.Kind != protocols.OptionChoice {
+			v = min(max(v, d.Min), d.Max)
+		}
+		if v != d.Default {
+			set[d.Name] = formatOption(d, v)
+			s.noteDerived(path+"."+d.Name, set[d.Name])
+		}
+	}
+	if len(set) == 0 {
+		return nil
+	}
+	maps.Copy(set, o.Set) // o.Set may be shared with a copy of the scenario
+	o.Set = set
+	return o.resolve(o.decl, s.doc, path)
+}
+
+func (s *Scenario) noteDerived(key, value string) {
+	if s.derived == nil {
+		s.derived = map[string]string{}
+	}
+	s.derived[key] = value
+}
+
+// roundUp rounds to whole milliseconds with two significant digits, which are easier to read.
+func roundUp(d time.Duration) time.Duration {
+	unit := time.Millisecond
+	for d > 100*unit {
+		unit *= 10
+	}
+	return (d + unit - 1) / unit * unit
+}
