@@ -154,7 +154,7 @@ func (d *contents) rows(c *draw.Canvas, at func(x, y float64) vg.Point) {
 func (b *builder) switching() ([]Panel, error) {
 	p := Panel{X: Axis{Label: "Requests in the history", FromZero: true}, Y: Axis{Label: "Switching time (ms)", FromZero: true}}
 	at := make(map[string]int)
-	for _, g := range b.groups {
+	for _, g := range stats.Distinct(b.groups) {
 		byLength := make(map[string]map[int64][]float64)
 		for _, r := range g.Records {
 			if r.Result == nil {

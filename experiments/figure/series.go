@@ -61,6 +61,9 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 				name += " " + seriesValue(g, path)
 			}
 			key := name + "\x00" + place(g)
+			if o := taken[key]; o != nil && o.Same(g) { // a cell that two runs share is one point
+				continue
+			}
 			if o := taken[key]; o != nil && more == "" {
 				more = apart(o, g, func(string) bool { return true })
 			}

@@ -81,6 +81,7 @@ func readSide(w IO, path string) (*compareSide, error) {
 		return nil, err
 	}
 	s.claims, _, err = stats.Evaluate(x.suite, s.groups)
+	s.groups = stats.Distinct(s.groups)
 	return s, err
 }
 

@@ -68,12 +68,13 @@ func (x *opened) groups() ([]*store.Record, []*stats.Group, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	mine, err := sweep.Members(x.cells, x.store)
+	positions, err := sweep.Positions(x.cells, x.store)
 	if err != nil {
 		return nil, nil, err
 	}
 	// A later version of the program may expand the suite to other cells; the results belong to the cells that
 	// were run. This version cannot tell which of them are the probes of a search.
+	mine := map[string]bool{}
 	for _, id := range x.ids {
 		mine[id] = true
 	}
@@ -83,11 +84,11 @@ func (x *opened) groups() ([]*store.Record, []*stats.Group, error) {
 	}
 	var records []*store.Record
 	for _, r := range all {
-		if other || mine[r.Manifest.Cell] {
+		if other || mine[r.Manifest.Cell] || positions[r.Manifest.Cell] != nil {
 			records = append(records, r)
 		}
 	}
-	groups, err := stats.Groups(records)
+	groups, err := stats.GroupsAt(records, positions)
 	return records, groups, err
 }
 

@@ -130,7 +130,7 @@ func (p *paper) check(t *suite.Target) (problems []string, n int) {
 	for _, part := range parts {
 		shown := len(t.Claims) == 0 // published numbers have a figure of their own
 		for _, m := range part.Matches {
-			cells := slices.DeleteFunc(slices.Clone(p.cells), func(c *suite.Cell) bool { return !m.Matches(c.Run, c.Axes, c.Scenario) })
+			cells := slices.DeleteFunc(slices.Clone(p.cells), func(c *suite.Cell) bool { return !m.Selects(c) })
 			if len(cells) == 0 {
 				problems = append(problems, part.Name+": no cell belongs to it")
 			}

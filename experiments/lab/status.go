@@ -70,6 +70,7 @@ func writers(w IO, st *store.Store) error {
 type status struct {
 	Cell   string       `json:"cell"`
 	What   string       `json:"what"`
+	Shared []string     `json:"shared,omitempty"`
 	Status store.Status `json:"status"`
 	Stale  bool         `json:"stale"`
 	Reason string       `json:"reason,omitempty"`
@@ -78,7 +79,7 @@ type status struct {
 func statuses(cells []*suite.Cell, list []store.CellStatus) []status {
 	out := make([]status, len(list))
 	for i, c := range list {
-		out[i] = status{c.ID, cells[i].Label(), c.Status, c.Stale, c.Reason}
+		out[i] = status{c.ID, cells[i].Label(), cells[i].SharedLabels(), c.Status, c.Stale, c.Reason}
 	}
 	return out
 }

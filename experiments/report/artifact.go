@@ -184,12 +184,14 @@ func bad(in Input) []badCell {
 // of returns the runs that belong to one of the matches.
 func of(groups []*stats.Group, matches ...suite.Match) []*store.Record {
 	var out []*store.Record
-	seen := map[*stats.Group]bool{}
+	seen := map[string]bool{}
 	for _, m := range matches {
 		for _, g := range stats.Select(groups, m) {
-			if !seen[g] {
-				seen[g] = true
-				out = append(out, g.Records...)
+			for _, r := range g.Records {
+				if !seen[r.Manifest.Cell] {
+					seen[r.Manifest.Cell] = true
+					out = append(out, r)
+				}
 			}
 		}
 	}

@@ -151,7 +151,7 @@ func tables(in Input) []table {
 		header, rows, note := stats.ScoreTable(scores, same)
 		out = append(out, table{Title: "Scorecard", Note: note, Header: header, Rows: rows})
 	}
-	out = append(out, costTable(in.Groups), safetyTable(in.Groups), cellTable(in.Records))
+	out = append(out, costTable(stats.Distinct(in.Groups)), safetyTable(stats.Distinct(in.Groups)), cellTable(in.Records))
 	return out
 }
 

@@ -160,7 +160,7 @@ func Evaluate(s *suite.Suite, groups []*Group) ([]ClaimVerdict, []Breach, error)
 // bySeed returns a metric by seed over the groups that match; several groups are
 // possible only for the peak.
 func bySeed(s *suite.Suite, metric string, m suite.Match, groups []*Group) (map[int64]float64, string, error) {
-	sel := Select(groups, m)
+	sel := Distinct(Select(groups, m))
 	if len(sel) == 0 {
 		return nil, "", fmt.Errorf("no usable cells match %s", matchText(m))
 	}

@@ -5,6 +5,7 @@ package stats
 import (
 	"encoding/json"
 	"sort"
+	"strconv"
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
@@ -20,6 +21,8 @@ type Group struct {
 	Axes     []scenario.Axis // without the seed
 	Scenario *scenario.Scenario
 	Records  []*store.Record
+
+	config string // the scenario without its seed
 }
 
 // Groups puts repetitions together, in the order of store.Order. Records
@@ -29,7 +32,8 @@ func Groups(records []*store.Record) ([]*Group, error) {
 	store.Order(sorted)
 	var out []*Group
 	byKey := map[string]*Group{}
-	seen := map[string]*Group{} // by the text of the manifest, which is faster than parsing it
+	seen := map[string]*Group{}   // by the text of the manifest, which is faster than parsing it
+	copies := map[[2]string]int{} // by run and cell
 	for _, r := range sorted {
 		if r.Result == nil || r.State() == result.Invalid {
 			continue
@@ -38,6 +42,11 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		if err != nil {
 			return nil, err
 		}
+		// A cell that two variants of one run share is in two groups.
+		at := [2]string{r.Manifest.Run, r.Manifest.Cell}
+		nth := strconv.Itoa(copies[at])
+		copies[at]++
+		text += nth
 		if g := seen[text]; g != nil {
 			g.Records = append(g.Records, r)
 			continue
@@ -52,10 +61,10 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		if err != nil {
 			return nil, err
 		}
-		key := r.Manifest.Run + "\x00" + string(canonical)
+		key := r.Manifest.Run + "\x00" + string(canonical) + nth
 		g := byKey[key]
 		if g == nil {
-			g = &Group{Run: r.Manifest.Run, Scenario: s}
+			g = &Group{Run: r.Manifest.Run, Scenario: s, config: string(canonical)}
 			for _, a := range r.Manifest.Axes {
 				if a.Path != "seed" {
 					g.Axes = append(g.Axes, a)

@@ -33,7 +33,9 @@ published:
 	require.NoError(t, err)
 	require.Len(t, list, 10)
 	alpha, gamma, beta := list[0], list[1], list[2]
-	peaks := PeakBySeed(Select(g, suite.Match{"protocol": "alpha"}), metrics[5], 500)
+	p99, err := FindMetric("latency_p99")
+	require.NoError(t, err)
+	peaks := PeakBySeed(Select(g, suite.Match{"protocol": "alpha"}), p99, 500)
 	sum := Summarise(at(peaks, seeds(peaks)))
 	require.Equal(t, []float64{sum.Median, sum.Lo, sum.Hi, 2000}, []float64{alpha.Here, alpha.Lo, alpha.Hi, alpha.Published})
 	require.True(t, alpha.HasCI)

@@ -4,6 +4,7 @@ package stats
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/suite"
@@ -44,6 +45,9 @@ func breachesOf(s *suite.Suite, t suite.Threshold, groups []*Group) ([]Breach, e
 	lost := map[string]bool{} // series and seeds without a peak, once each
 	for _, g := range sel {
 		for _, r := range g.Records {
+			if slices.ContainsFunc(out, func(b Breach) bool { return b.Cell == r.Manifest.Cell }) {
+				continue // reported at another position of the cell
+			}
 			v, ok := m.Of(r.Result)
 			why := m.lost(r.Result)
 			if !ok && why == "" {

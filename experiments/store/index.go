@@ -24,7 +24,7 @@ type indexColumn struct {
 }
 
 // indexColumns are the columns that every index.csv begins with. None depends on the wall clock or
-// on the host. Those of the axes follow.
+// on the host. Those of the axes follow, and then laterColumns.
 var indexColumns = []indexColumn{
 	{"cell", func(r *Record) string { return r.Manifest.Cell }},
 	{"config_hash", func(r *Record) string { return r.Manifest.ConfigHash }},
@@ -77,6 +77,49 @@ var indexColumns = []indexColumn{
 	{"virtual_s", sim(func(s *result.Sim) any { return s.VirtualS })},
 	{"events", sim(func(s *result.Sim) any { return s.Events })},
 	{"trace_hash", sim(func(s *result.Sim) any { return s.TraceHash })},
+}
+
+// laterColumns follow the columns of the axes, so that these keep the places that they had in earlier releases. The
+// last ones give the share of each kind of instance that the records have.
+func laterColumns(sorted []*Record) []indexColumn {
+	outcome := func(f func(*result.WorkloadOutcome) any) func(*Record) string {
+		return of(func(r *result.Result) any {
+			if o := r.MainOutcome(); o != nil {
+				return f(o)
+			}
+			return ""
+		})
+	}
+	columns := []indexColumn{
+		{"goodput_tps", of(func(r *result.Result) any { return r.GoodputTPS })},
+		{"rejected_share", of(func(r *result.Result) any { return r.RejectedShare() })},
+		{"outcome", outcome(func(o *result.WorkloadOutcome) any { return o.Name })},
+		{"outcome_per_s", outcome(func(o *result.WorkloadOutcome) any { return o.PerS })},
+		{"generator_limited", of(func(r *result.Result) any { return r.Validity.GeneratorLimited })},
+		{"shared_with", sharedWith},
+	}
+	var kinds []string
+	for _, r := range sorted {
+		if r.Result != nil {
+			for _, k := range r.Result.Instances {
+				kinds = append(kinds, k.Kind)
+			}
+		}
+	}
+	slices.Sort(kinds)
+	for _, kind := range slices.Compact(kinds) {
+		columns = append(columns, indexColumn{kind + "_share", of(func(r *result.Result) any { return r.Share(kind) })})
+	}
+	return columns
+}
+
+// sharedWith lists the further positions of a cell in its suite.
+func sharedWith(r *Record) string {
+	parts := make([]string, len(r.Manifest.Shared))
+	for i, p := range r.Manifest.Shared {
+		parts[i] = strings.TrimSpace("run=" + p.Run + " " + axesText(p.Axes))
+	}
+	return strings.Join(parts, "; ")
 }
 
 func of(f func(r *result.Result) any) func(*Record) string {
@@ -176,23 +219,21 @@ func IndexCSV(records []*Record) ([]byte, error) {
 	Order(sorted)
 	var buf bytes.Buffer
 	w := csv.NewWriter(&buf)
-	axes := axisColumns(sorted)
-	row := make([]string, 0, len(indexColumns)+len(axes))
-	for _, c := range indexColumns {
-		row = append(row, c.name)
+	columns := slices.Clone(indexColumns)
+	for _, a := range axisColumns(sorted) {
+		columns = append(columns, indexColumn{a.path, a.value})
 	}
-	for _, a := range axes {
-		row = append(row, a.path)
+	columns = append(columns, laterColumns(sorted)...)
+	row := make([]string, len(columns))
+	for i, c := range columns {
+		row[i] = c.name
 	}
 	if err := w.Write(row); err != nil {
 		return nil, err
 	}
 	for _, r := range sorted {
-		for i, c := range indexColumns {
+		for i, c := range columns {
 			row[i] = c.value(r)
-		}
-		for i := range axes {
-			row[len(indexColumns)+i] = axes[i].value(r)
 		}
 		if err := w.Write(row); err != nil {
 			return nil, err

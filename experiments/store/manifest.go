@@ -19,30 +19,31 @@ const ManifestSchema = 1
 
 // Manifest describes the origin of a cell. Hashes of files are in SHA256SUMS only.
 type Manifest struct {
-	Schema     int             `json:"schema"`
-	Command    []string        `json:"command"`
-	Suite      string          `json:"suite"`
-	Cell       string          `json:"cell"`
-	ConfigHash string          `json:"config_hash"`
-	Run        string          `json:"run,omitempty"`
-	Axes       []Axis          `json:"axes"`
-	Seed       int64           `json:"seed"`
-	Mode       string          `json:"mode"`
-	Repetition int             `json:"repetition"`
-	State      string          `json:"state"`
-	Reason     string          `json:"reason,omitempty"`
-	ExitCode   int             `json:"exit_code"`
-	StartUTC   string          `json:"start_utc"`
-	EndUTC     string          `json:"end_utc,omitempty"`
-	WallNS     int64           `json:"wall_ns"`
-	PID        int             `json:"pid"`
-	HostName   string          `json:"host_name"`
-	TraceHash  string          `json:"trace_hash,omitempty"`
-	Revision   Revision        `json:"revision"`
-	Build      Build           `json:"build"`
-	Host       Host            `json:"host"`
-	Emulation  string          `json:"link_emulation"`
-	Scenario   json.RawMessage `json:"scenario"`
+	Schema     int                 `json:"schema"`
+	Command    []string            `json:"command"`
+	Suite      string              `json:"suite"`
+	Cell       string              `json:"cell"`
+	ConfigHash string              `json:"config_hash"`
+	Run        string              `json:"run,omitempty"`
+	Axes       []Axis              `json:"axes"`
+	Shared     []scenario.Position `json:"shared,omitempty"`
+	Seed       int64               `json:"seed"`
+	Mode       string              `json:"mode"`
+	Repetition int                 `json:"repetition"`
+	State      string              `json:"state"`
+	Reason     string              `json:"reason,omitempty"`
+	ExitCode   int                 `json:"exit_code"`
+	StartUTC   string              `json:"start_utc"`
+	EndUTC     string              `json:"end_utc,omitempty"`
+	WallNS     int64               `json:"wall_ns"`
+	PID        int                 `json:"pid"`
+	HostName   string              `json:"host_name"`
+	TraceHash  string              `json:"trace_hash,omitempty"`
+	Revision   Revision            `json:"revision"`
+	Build      Build               `json:"build"`
+	Host       Host                `json:"host"`
+	Emulation  string              `json:"link_emulation"`
+	Scenario   json.RawMessage     `json:"scenario"`
 
 	// inputs are the files that the scenario names.
 	inputs map[string]*scenario.File
@@ -58,7 +59,7 @@ const (
 // Axis is one coordinate of a cell in the matrix of its suite.
 type Axis = scenario.Axis
 
-// NewManifest describes the scenario, the program and the host. The caller may still set Run and Repetition.
+// NewManifest describes the scenario, the program and the host. The caller may still set Run, Shared and Repetition.
 func NewManifest(s *scenario.Scenario, suite string, axes []Axis, env *Environment) *Manifest {
 	text, err := json.Marshal(s)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 )
 
 // MergeReport is the result of a merge.
@@ -130,15 +131,8 @@ func differ(a, b *Record) string {
 		return fmt.Sprintf("trace hashes %.12s and %.12s (revisions %s and %s)", ma.TraceHash, mb.TraceHash, ma.Revision, mb.Revision)
 	}
 	if ma.Mode == "sim" {
-		ra, err := IndexCSV([]*Record{a})
-		if err != nil {
-			return err.Error()
-		}
-		rb, err := IndexCSV([]*Record{b})
-		if err != nil {
-			return err.Error()
-		}
-		if string(ra) != string(rb) {
+		// Records of earlier releases lack the values of laterColumns.
+		if slices.ContainsFunc(indexColumns, func(c indexColumn) bool { return c.value(a) != c.value(b) }) {
 			return "the summaries differ"
 		}
 		return ""

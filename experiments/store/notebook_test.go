@@ -47,10 +47,10 @@ func TestAxesHaveColumnsBehindTheOthers(t *testing.T) {
 	require.NoError(t, err)
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	require.True(t, strings.HasPrefix(lines[0], "cell,config_hash,state,reason,run,axes,mode,seed,protocol,"), lines[0])
-	require.True(t, strings.HasSuffix(lines[0], ",events,trace_hash,variant,workload.rate,options.delay"), lines[0])
+	require.Contains(t, lines[0], ",events,trace_hash,variant,workload.rate,options.delay,")
 	require.Contains(t, lines[1], "protocol=alpha variant=5ms workload.rate=2k/s options.delay=500us", "the old column stays as it is")
-	require.True(t, strings.HasSuffix(lines[1], ",5ms,2000,0.5"), "a name stays one, a rate is in requests per second, a time in milliseconds: %s", lines[1])
-	require.True(t, strings.HasSuffix(lines[2], ",none,500,1000"), lines[2])
+	require.Contains(t, lines[1], ",5ms,2000,0.5,", "a name stays one, a rate is in requests per second, a time in milliseconds")
+	require.Contains(t, lines[2], ",none,500,1000,")
 }
 
 // The units that the page of figures promises are in the names of the columns.

@@ -495,3 +495,24 @@ func TestReadWhileCellsAreReplaced(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, old, 20, "nothing is lost")
 }
+
+func TestIndexAddsColumnsAfterTheAxes(t *testing.T) {
+	record := func(cell string, r *result.Result) *Record {
+		return &Record{Manifest: &Manifest{Cell: cell, Axes: []Axis{{Path: "variant", Value: cell}}}, Result: r}
+	}
+	table, err := IndexCSV([]*Record{
+		record("a", &result.Result{
+			Committed: 8, Rejected: 2, GoodputTPS: 3e6, Outcomes: []result.WorkloadOutcome{{Name: "verdicts", PerS: 1_500_000}},
+			Instances: []result.Instance{{Kind: "quorum", Committed: 1}, {Kind: "backup", Committed: 9}},
+		}),
+		record("b", &result.Result{Committed: 8, GoodputTPS: 4e6}),
+		record("c", nil),
+	})
+	require.NoError(t, err)
+	for _, end := range []string{
+		",trace_hash,variant,goodput_tps,rejected_share,outcome,outcome_per_s,generator_limited,shared_with,backup_share,quorum_share\n",
+		",a,3,0.25,verdicts,1.5,false,,0.9,0.1\n", ",b,4,0,,,false,,,\n", ",c,,,,,,,,\n",
+	} {
+		require.Contains(t, string(table), end)
+	}
+}

@@ -30,6 +30,9 @@ type Cell struct {
 	Axes     []scenario.Axis
 	// Run is the name of the run it belongs to, "" for the main matrix.
 	Run string
+	// Shared are the later positions in the suite that resolve to the same scenario. The cell runs once and
+	// belongs to all of them.
+	Shared []scenario.Position
 	// Repetition counts the values of the axis seed from 1.
 	Repetition int
 	// Auto is set for a search.
@@ -40,11 +43,12 @@ type Cell struct {
 
 // ListCell is a cell as data.
 type ListCell struct {
-	ID       string          `key:"id" doc:"checked against the scenario if given"`
-	Run      string          `key:"run"`
-	Axes     []scenario.Axis `key:"axes"`
-	Auto     bool            `key:"auto" doc:"look for the knee"`
-	Scenario Base            `key:"scenario"`
+	ID       string              `key:"id" doc:"checked against the scenario if given"`
+	Run      string              `key:"run"`
+	Axes     []scenario.Axis     `key:"axes"`
+	Shared   []scenario.Position `key:"shared" doc:"further runs and coordinates that have the same scenario"`
+	Auto     bool                `key:"auto" doc:"look for the knee"`
+	Scenario Base                `key:"scenario"`
 }
 
 // Label describes the cell by its coordinates.
@@ -70,6 +74,20 @@ func (c *Cell) Label() string {
 	return strings.Join(parts, " ")
 }
 
+// Positions returns the cell's own position, followed by the shared ones.
+func (c *Cell) Positions() []scenario.Position {
+	return append([]scenario.Position{{Run: c.Run, Axes: c.Axes}}, c.Shared...)
+}
+
+// SharedLabels returns the Label of each shared position.
+func (c *Cell) SharedLabels() []string {
+	var labels []string
+	for _, p := range c.Shared {
+		labels = append(labels, (&Cell{Run: p.Run, Axes: p.Axes, Scenario: c.Scenario}).Label())
+	}
+	return labels
+}
+
 // At returns the cell of a search at a rate.
 func (c *Cell) At(rate strict.Rate) (*Cell, error) {
 	s, err := c.Scenario.Clone(ratePath + "=" + rate.String())
@@ -79,20 +97,28 @@ func (c *Cell) At(rate strict.Rate) (*Cell, error) {
 	if err := s.Resolve(c.catalog); err != nil {
 		return nil, err
 	}
-	p := &Cell{ID: s.ID(), Scenario: s, Run: c.Run, Repetition: c.Repetition, catalog: c.catalog}
-	for _, a := range c.Axes {
-		if a.Path == ratePath {
-			a.Value = "auto:" + rate.String()
-		}
-		p.Axes = append(p.Axes, a)
+	p := &Cell{ID: s.ID(), Scenario: s, Run: c.Run, Axes: probed(c.Axes, rate), Repetition: c.Repetition, catalog: c.catalog}
+	for _, shared := range c.Shared {
+		p.Shared = append(p.Shared, scenario.Position{Run: shared.Run, Axes: probed(shared.Axes, rate)})
 	}
 	return p, nil
 }
 
+// probed returns the coordinates of a search's probe at a rate.
+func probed(axes []scenario.Axis, rate strict.Rate) []scenario.Axis {
+	axes = slices.Clone(axes)
+	for i := range axes {
+		if axes[i].Path == ratePath {
+			axes[i].Value = "auto:" + rate.String()
+		}
+	}
+	return axes
+}
+
 // Expand returns the cells in the order of the file, without those that are
-// excluded and without repeating any.
+// excluded. A scenario that occurs more than once is one cell: see Cell.Shared.
 func (s *Suite) Expand(c *scenario.Catalog) ([]*Cell, error) {
-	e := expander{s: s, catalog: c, seen: map[string]bool{}}
+	e := expander{s: s, catalog: c, seen: map[string]*Cell{}}
 	return e.expand()
 }
 
@@ -129,7 +155,7 @@ type expander struct {
 	s       *Suite
 	catalog *scenario.Catalog
 	cells   []*Cell
-	seen    map[string]bool
+	seen    map[string]*Cell // by id
 	// refused, if not nil, is given the cells that cannot be resolved, which are no error then.
 	refused func(Cell, error)
 }
@@ -211,20 +237,26 @@ func (e *expander) add(cell *Cell, doc *strict.Document) error {
 	if cell.Auto != nil {
 		cell.ID = searchID(sc, cell.Auto)
 	}
-	if e.seen[cell.ID] {
+	if first := e.seen[cell.ID]; first != nil {
+		for _, p := range cell.Positions() {
+			known := func(q scenario.Position) bool { return q.Run == p.Run && slices.Equal(q.Axes, p.Axes) }
+			if !slices.ContainsFunc(first.Positions(), known) {
+				first.Shared = append(first.Shared, p)
+			}
+		}
 		return nil
 	}
 	if len(e.cells) == MaxCells {
 		return e.s.doc.Errorf("matrix", "the suite has more than %d cells", MaxCells)
 	}
-	e.seen[cell.ID] = true
+	e.seen[cell.ID] = cell
 	e.cells = append(e.cells, cell)
 	return nil
 }
 
 func (e *expander) excluded(c *Cell) bool {
 	for _, m := range e.s.Exclude {
-		if m.matches(c) {
+		if m.Matches(c.Run, c.Axes, c.Scenario) {
 			return true
 		}
 	}
@@ -247,7 +279,7 @@ func (e *expander) list() ([]*Cell, error) {
 		if l.Scenario.v == nil {
 			return nil, e.s.doc.Errorf(at, "a cell needs a scenario")
 		}
-		cell := &Cell{Run: l.Run, Axes: l.Axes, Repetition: 1, catalog: e.catalog}
+		cell := &Cell{Run: l.Run, Axes: l.Axes, Shared: l.Shared, Repetition: 1, catalog: e.catalog}
 		if l.Auto {
 			auto := e.s.Auto
 			cell.Auto = &auto
@@ -333,7 +365,10 @@ func (m Match) Matches(run string, axes []scenario.Axis, s *scenario.Scenario) b
 	return true
 }
 
-func (m Match) matches(c *Cell) bool { return m.Matches(c.Run, c.Axes, c.Scenario) }
+// Selects reports whether one of the positions of a cell matches.
+func (m Match) Selects(c *Cell) bool {
+	return slices.ContainsFunc(c.Positions(), func(p scenario.Position) bool { return m.Matches(p.Run, p.Axes, c.Scenario) })
+}
 
 // checkMatches refuses keys that can never match.
 func (s *Suite) checkMatches() error {
@@ -347,8 +382,10 @@ func (s *Suite) checkMatches() error {
 		}
 	}
 	for _, c := range s.Cells {
-		for _, a := range c.Axes {
-			known[a.Path] = true
+		for _, p := range append([]scenario.Position{{Axes: c.Axes}}, c.Shared...) {
+			for _, a := range p.Axes {
+				known[a.Path] = true
+			}
 		}
 	}
 	names := make([]string, 0, len(known))
@@ -507,11 +544,12 @@ func (s Shard) Has(id string) bool {
 // ExpandJSON prints cells as a suite file that Load reads back.
 func (s *Suite) ExpandJSON(cells []*Cell) ([]byte, error) {
 	type listed struct {
-		ID       string             `json:"id"`
-		Run      string             `json:"run,omitempty"`
-		Axes     []scenario.Axis    `json:"axes"`
-		Auto     bool               `json:"auto,omitempty"`
-		Scenario *scenario.Scenario `json:"scenario"`
+		ID       string              `json:"id"`
+		Run      string              `json:"run,omitempty"`
+		Axes     []scenario.Axis     `json:"axes"`
+		Shared   []scenario.Position `json:"shared,omitempty"`
+		Auto     bool                `json:"auto,omitempty"`
+		Scenario *scenario.Scenario  `json:"scenario"`
 	}
 	out := struct {
 		Suite string   `json:"suite"`
@@ -523,7 +561,7 @@ func (s *Suite) ExpandJSON(cells []*Cell) ([]byte, error) {
 		if axes == nil {
 			axes = []scenario.Axis{}
 		}
-		out.Cells = append(out.Cells, listed{c.ID, c.Run, axes, c.Auto != nil, c.Scenario})
+		out.Cells = append(out.Cells, listed{c.ID, c.Run, axes, c.Shared, c.Auto != nil, c.Scenario})
 	}
 	b, err := json.MarshalIndent(out, "", "  ")
 	if err != nil {

@@ -26,7 +26,7 @@ func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, e
 	}
 	var refused []Refused
 	exclude := slices.Clone(moved.Exclude)
-	e := expander{s: moved, catalog: c, seen: map[string]bool{}, refused: func(cell Cell, why error) {
+	e := expander{s: moved, catalog: c, seen: map[string]*Cell{}, refused: func(cell Cell, why error) {
 		cell.Axes = slices.DeleteFunc(slices.Clone(cell.Axes), func(a scenario.Axis) bool { return a.Path == "seed" })
 		m := Match{"run": cell.Run}
 		for _, a := range cell.Axes {

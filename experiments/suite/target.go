@@ -69,7 +69,7 @@ func (t *Target) Parts() []Part {
 func (t *Target) Needs(c *Cell) bool {
 	for _, p := range t.Parts() {
 		for _, m := range p.Matches {
-			if m.matches(c) {
+			if m.Selects(c) {
 				return true
 			}
 		}
@@ -91,4 +91,4 @@ func (p *Published) Of(name string) Match {
 }
 
 // Shows says whether a figure draws a cell.
-func (f *Figure) Shows(c *Cell) bool { return f.Where.matches(c) }
+func (f *Figure) Shows(c *Cell) bool { return f.Where.Selects(c) }

@@ -110,7 +110,7 @@ func (s *sweeper) one(c *suite.Cell) (CellReport, error) {
 		defer s.memory.Release(need)
 	}
 	m := store.NewManifest(c.Scenario, s.Suite.Name, c.Axes, s.Env)
-	m.Run, m.Repetition = c.Run, c.Repetition
+	m.Run, m.Shared, m.Repetition = c.Run, c.Shared, c.Repetition
 	p, err := s.Store.Begin(m)
 	if err != nil {
 		return CellReport{}, err

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/internal/strict"
@@ -62,11 +63,24 @@ func Statuses(cells []*suite.Cell, st *store.Store, env *store.Environment) ([]s
 // for a search those of the probes that it asks for. Other cells of the store belong
 // to another profile or version of the suite.
 func Members(cells []*suite.Cell, st *store.Store) (map[string]bool, error) {
-	ids := make(map[string]bool, len(cells))
+	positions, err := Positions(cells, st)
+	if err != nil {
+		return nil, err
+	}
+	ids := make(map[string]bool, len(positions))
+	for id := range positions {
+		ids[id] = true
+	}
+	return ids, nil
+}
+
+// Positions returns the positions in the suite of the cells that Members selects, by cell id.
+func Positions(cells []*suite.Cell, st *store.Store) (map[string][]scenario.Position, error) {
+	ids := make(map[string][]scenario.Position, len(cells))
 	missing := errors.New("missing")
 	for _, c := range cells {
 		if c.Auto == nil {
-			ids[c.ID] = true
+			ids[c.ID] = append(ids[c.ID], c.Positions()...)
 			continue
 		}
 		_, err := Search(*c.Auto, func(rate strict.Rate) (bool, error) {
@@ -81,7 +95,7 @@ func Members(cells []*suite.Cell, st *store.Store) (map[string]bool, error) {
 			if r.Record == nil {
 				return false, missing
 			}
-			ids[probe.ID] = true
+			ids[probe.ID] = append(ids[probe.ID], probe.Positions()...)
 			return below(r.Record, *c.Auto), nil
 		})
 		if err != nil && !errors.Is(err, missing) {

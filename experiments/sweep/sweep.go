@@ -170,7 +170,11 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 			mine = append(mine, r)
 		}
 	}
-	if rep.Groups, err = stats.Groups(mine); err != nil {
+	positions, err := Positions(cfg.Cells, s.Store)
+	if err != nil {
+		return nil, err
+	}
+	if rep.Groups, err = stats.GroupsAt(mine, positions); err != nil {
 		return nil, err
 	}
 	card := stats.ScoreFigure(cfg.Suite)

@@ -130,12 +130,19 @@ func WriteResults(w io.Writer, rep *Report) error {
 // WriteStatuses prints the status of every cell and the counts.
 func WriteStatuses(w io.Writer, cells []*suite.Cell, list []store.CellStatus) error {
 	rows := make([][]string, len(list))
+	shared := 0
 	for i, c := range list {
-		rows[i] = []string{c.ID, cells[i].Label(), string(c.Status), c.Reason}
+		what := append([]string{cells[i].Label()}, cells[i].SharedLabels()...)
+		rows[i] = []string{c.ID, strings.Join(what, "\n"), string(c.Status), c.Reason}
+		shared += min(len(cells[i].Shared), 1)
 	}
 	if err := WriteTable(w, []string{"cell", "what", "status", "reason"}, rows); err != nil {
 		return err
 	}
-	fmt.Fprintln(w, Counts(list))
+	counts := Counts(list)
+	if shared > 0 {
+		counts += fmt.Sprintf("; %d shared by several runs or variants, and run once for all of them", shared)
+	}
+	fmt.Fprintln(w, counts)
 	return nil
 }

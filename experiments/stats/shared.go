@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
+)
+
+// GroupsAt is Groups with the positions that a suite gives its cells, by cell id, in place of the recorded ones. A
+// cell with several positions is in several groups. A cell without any keeps the position of its manifest.
+func GroupsAt(records []*store.Record, positions map[string][]scenario.Position) ([]*Group, error) {
+	var placed []*store.Record
+	for _, r := range records {
+		if len(positions[r.Manifest.Cell]) == 0 {
+			placed = append(placed, r)
+		}
+		for _, p := range positions[r.Manifest.Cell] {
+			record, manifest := *r, *r.Manifest
+			manifest.Run, manifest.Axes, record.Manifest = p.Run, p.Axes, &manifest
+			placed = append(placed, &record)
+		}
+	}
+	return Groups(placed)
+}
+
+// Same reports whether two groups are one configuration at two positions of a suite.
+func (g *Group) Same(other *Group) bool {
+	return g == other || g.config != "" && g.config == other.config
+}
+
+// Distinct returns one group of each configuration: the first of those with the most runs.
+func Distinct(groups []*Group) []*Group {
+	var out []*Group
+	for _, g := range groups {
+		switch i := slices.IndexFunc(out, g.Same); {
+		case i < 0:
+			out = append(out, g)
+		case len(g.Records) > len(out[i].Records):
+			out[i] = g
+		}
+	}
+	return out
+}
