@@ -88,6 +88,27 @@ func TestNamesOfOnesOwn(t *testing.T) {
 	require.ErrorContains(t, err, `did you mean "swift"?`)
 }
 
+// The names quorum, chain and zlight were free in released revisions: a program that uses one keeps its protocol.
+func TestOwnProtocolReplacesSingleInstance(t *testing.T) {
+	for _, name := range []string{"quorum", "chain", "zlight"} {
+		p := mine()
+		p.Protocols[0].Name = name
+		out, err := p.Run(context.Background(), "{protocol: "+name+", duration: 20ms}")
+		require.NoError(t, err)
+		require.Positive(t, out.Result.Committed)
+		require.Empty(t, out.Result.Instances, "the built-in composition ran")
+		require.NoError(t, p.Check(context.Background(), name, 2))
+
+		out, err = p.Run(context.Background(), "{compose: ["+name+", backup], duration: 20ms}")
+		require.NoError(t, err)
+		require.Equal(t, name, out.Result.Instances[0].Kind, "the instance keeps its name")
+
+		p.Protocols = append(p.Protocols, p.Protocols[0])
+		_, err = p.Run(context.Background(), "protocol: pbft")
+		require.ErrorContains(t, err, "there is one of this name already")
+	}
+}
+
 // What cannot be added is refused at once, whatever the command.
 func TestNamesThatCannotBeAdded(t *testing.T) {
 	for want, change := range map[string]func(*edgebft.Program){

@@ -21,10 +21,16 @@ var rounds = flag.Int("rounds", 1, "rounds of TestKillCampaign; each kills one r
 
 var settings = flag.String("set", "", "keys of the scenario for TestKillCampaign, with commas between them: topology=ec2,options.delta=1250ms")
 
-var rivals = flag.Bool("rivals", false, "run all campaigns for the protocols that papers compare with, too; otherwise they have one of kills")
+var rivals = flag.Bool("rivals", false, "run all campaigns for all protocols; otherwise the baselines have one of kills, and quorum, chain and zlight none")
 
 // skipsRival reports whether a campaign leaves a protocol out.
 func skipsRival(name string) bool { return !*rivals && catalog.IsRival(name) }
+
+// inCampaigns reports whether any campaign runs a protocol. Those of aliph and azyzzyva run the instances that quorum,
+// chain and zlight consist of.
+func inCampaigns(e *protocols.Entry) bool {
+	return e.Complete && e.Hosts&protocols.OnTCP != 0 && (*rivals || !catalog.IsSingleInstance(e))
+}
 
 // explain says of a test that failed what the replicas say.
 func (c *Cluster) explain(t testing.TB) {
@@ -58,7 +64,7 @@ func TestKillCampaign(t *testing.T) {
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
 		require.NoError(t, err)
-		if !e.Complete || e.Hosts&protocols.OnTCP == 0 {
+		if !inCampaigns(e) {
 			continue
 		}
 		for _, fsync := range []string{"always", "drill"} {

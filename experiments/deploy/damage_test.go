@@ -17,7 +17,6 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/protocols"
 )
 
 // harm is one way to damage what a replica has stored.
@@ -110,7 +109,7 @@ func TestDamageCampaign(t *testing.T) {
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
 		require.NoError(t, err)
-		if !e.Complete || e.Hosts&protocols.OnTCP == 0 || skipsRival(name) {
+		if !inCampaigns(e) || skipsRival(name) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

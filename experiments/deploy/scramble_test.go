@@ -80,7 +80,7 @@ func TestHistoriesUnderKillsAndPartitions(t *testing.T) {
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
 		require.NoError(t, err)
-		if !e.Complete || e.Hosts&protocols.OnTCP == 0 || skipsRival(name) {
+		if !inCampaigns(e) || skipsRival(name) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

@@ -15,7 +15,7 @@ func TestMembersChangeInRandomSchedules(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}
-	for protocol, schedules := range map[string]int{"pbft": 400, "rbft": 100, "etcd-raft": 400, "xpaxos": 400, "aliph": 400, "azyzzyva": 400} {
+	for protocol, schedules := range map[string]int{"pbft": 400, "rbft": 100, "etcd-raft": 400, "xpaxos": 400, "aliph": 400, "azyzzyva": 400, "quorum": 40, "chain": 40} {
 		sum := campaign(t, simCatalog(), protocol, schedules, "members")
 		for _, f := range sum.Findings {
 			t.Errorf("%s, seed %d (%s): %s", protocol, f.Seed, f.Strategy, f.Outcome.String())

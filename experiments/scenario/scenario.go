@@ -50,7 +50,7 @@ type Scenario struct {
 
 	Gossip *Gossip `key:"gossip" later:"1" doc:"members to whom content spreads, beside the committee; {} has all defaults; none if left out"`
 
-	Membership *Membership `key:"membership" later:"1" doc:"replicas that join and leave while the run lasts (pbft, rbft, xpaxos, aliph, azyzzyva, etcd-raft); the first n are members at the beginning"`
+	Membership *Membership `key:"membership" later:"1" doc:"replicas that join and leave while the run lasts (pbft, rbft, xpaxos, aliph, azyzzyva, quorum, chain, zlight, etcd-raft); the first n are members at the beginning"`
 
 	// Hosts, if given, has the host of each replica.
 	Hosts []int `key:"hosts" later:"1" doc:"host of each replica, numbered from 0 without gaps, for example [0, 0, 1, 1]; left out: by placement"`

@@ -331,6 +331,9 @@ func everywhere(t *testing.T, f func(t *testing.T, name string, e *protocols.Ent
 		if !e.Complete || *only != "" && *only != name || *only == "" && testing.Short() && catalog.IsRival(name) { // rivals have one lane and no goroutine
 			continue
 		}
+		if *only == "" && catalog.IsSingleInstance(e) { // aliph and azyzzyva run these instances
+			continue
+		}
 		for _, h := range hosts {
 			if testing.Short() && h.needs == protocols.OnSimulator {
 				continue // a short run looks for data races, and a simulation is one goroutine

@@ -172,7 +172,7 @@ func TestProtocolsSurvive(t *testing.T) {
 			t.Run(sc.name, func(t *testing.T) {
 				t.Parallel()
 				seeds := 3
-				if *only == "" && (catalog.IsRival(e.Name) || strings.HasPrefix(sc.name, "marketplace")) { // the ledger takes most of the time
+				if *only == "" && (catalog.IsRival(e.Name) || catalog.IsSingleInstance(e) || strings.HasPrefix(sc.name, "marketplace")) { // the ledger takes most of the time
 					seeds = 1
 				}
 				for seed := 1; seed <= seeds; seed++ {

@@ -16,7 +16,7 @@
 // A protocol gets it all by its line in the catalog. What it does not have, it says there: its
 // hosts, its fault model, its options.
 //
-//	go test ./test/conformance                  # all protocols; of the rivals a part
+//	go test ./test/conformance                  # all protocols; a sample for the baselines, quorum, chain and zlight
 //	go test ./test/conformance -protocol pbft   # all of one
 //
 // It has no code of its own.
