@@ -4,12 +4,14 @@ package choose
 
 import (
 	"math"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
 )
@@ -84,15 +86,22 @@ func TestExamplesMakeSuitesAndClusters(t *testing.T) {
 	}
 }
 
-// Waits grow with the links, and stay where the defaults are long enough.
-func TestTimeoutsFollowTheLinks(t *testing.T) {
-	options := func(topology string) map[string]string {
-		in, _, err := Candidates(load(t, "", "faults=cross-fault", "topology="+topology), catalog.Protocols())
+func TestClusterTimeoutsFollowTheLinks(t *testing.T) {
+	derived := func(topology string) map[string]string {
+		n := load(t, "", "faults=cross-fault", "topology="+topology)
+		in, _, err := Candidates(n, catalog.Protocols())
 		require.NoError(t, err)
-		return in[len(in)-1].Options // xpaxos
+		text, err := Cluster(n, &in[slices.IndexFunc(in, func(c Candidate) bool { return c.Name == "xpaxos" })])
+		require.NoError(t, err)
+		s, err := scenario.Parse("cluster.yaml", text)
+		require.NoError(t, err)
+		require.NoError(t, s.Resolve(run.Catalog()))
+		return s.Derived()
 	}
-	require.Empty(t, options("lan"))
-	require.Equal(t, map[string]string{"delta": "500ms", "resend": "1s", "client_timeout": "2s", "request_timeout": "2s", "view_change_timeout": "4s"}, options("lte-m"))
+	require.Empty(t, derived("lan"))
+	for _, option := range []string{"delta", "resend", "client_timeout", "request_timeout", "view_change_timeout"} {
+		require.Contains(t, derived("lte-m"), "options."+option)
+	}
 }
 
 // The narrowest requirement decides; where none fits, the smallest change is named.

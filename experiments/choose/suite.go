@@ -5,7 +5,6 @@ package choose
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -24,7 +23,7 @@ type Candidate struct {
 	Entry *protocols.Entry
 	// N replicas are needed.
 	N int
-	// Options that the links require, as a scenario writes them.
+	// Options that the candidate sets, as a scenario writes them. Its timeouts are derived like those of any scenario.
 	Options map[string]string
 }
 
@@ -44,7 +43,7 @@ func Candidates(n *Need, r *protocols.Registry) ([]Candidate, []Unfit, error) {
 
 // CandidatesAt is Candidates on a topology that was read already.
 func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Candidate, []Unfit, error) {
-	trip, lossy := roundTrip(top), clientsLose(top)
+	lossy := clientsLose(top)
 	var in []Candidate
 	var out []Unfit
 	for _, name := range r.Names() {
@@ -60,11 +59,9 @@ func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Can
 		case replicas > n.Nodes:
 			out = append(out, Unfit{name, fmt.Sprintf("needs %d nodes to survive %d, there are %d", replicas, n.Survive, n.Nodes)})
 		default:
-			in = append(in, Candidate{Name: name, Entry: e, N: replicas, Options: timeouts(e, trip)})
+			in = append(in, Candidate{Name: name, Entry: e, N: replicas})
 			if lossy && slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == askAll }) {
-				options := timeouts(e, trip)
-				options[askAll] = "true"
-				in = append(in, Candidate{Name: name + " " + askAll, Entry: e, N: replicas, Options: options})
+				in = append(in, Candidate{Name: name + " " + askAll, Entry: e, N: replicas, Options: map[string]string{askAll: "true"}})
 			}
 		}
 	}
@@ -90,43 +87,6 @@ func clientsLose(t *topology.Topology) bool {
 		}
 	}
 	return false
-}
-
-// roundTrip is the longest of the 99th percentiles of the round trips that replicas and clients
-// meet.
-func roundTrip(t *topology.Topology) time.Duration {
-	const p99 = 990_000
-	longest := int64(0)
-	for _, i := range t.Replicas {
-		for _, j := range slices.Concat(t.Replicas, t.Clients) {
-			longest = max(longest, t.Paths[i][j].Quantile(p99)+t.Paths[j][i].Quantile(p99))
-		}
-	}
-	return time.Duration(longest)
-}
-
-// waits are the time-outs of protocols, in round trips. A default that is longer stays.
-var waits = []struct {
-	option string
-	trips  int
-}{{"delta", 1}, {"resend", 2}, {"client_timeout", 4}, {"request_timeout", 4}, {"election_timeout", 8}, {"view_change_timeout", 8}, {"round_timeout", 8}, {"gather", 1}, {"heartbeat", 4}}
-
-// timeouts returns the options that are too short for the links. Options of inner protocols have
-// their name in front (pbft_resend).
-func timeouts(e *protocols.Entry, trip time.Duration) map[string]string {
-	out := map[string]string{}
-	for _, o := range e.Options {
-		for _, w := range waits {
-			if o.Name != w.option && !strings.HasSuffix(o.Name, "_"+w.option) {
-				continue
-			}
-			// Whole milliseconds are easier to read.
-			if d := (time.Duration(w.trips) * trip).Round(time.Millisecond); o.Kind == protocols.OptionDuration && int64(d) > o.Default {
-				out[o.Name] = strict.Duration(min(int64(d), o.Max)).String()
-			}
-		}
-	}
-	return out
 }
 
 // The leader crashes at crashAt, and may take the rest of afterCrash to be replaced.

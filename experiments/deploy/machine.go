@@ -90,7 +90,7 @@ func judge(r *result.Result, x *result.Real, a, b *machineTime) {
 	if a.known && b.known {
 		x.HostPermille = int(min((b.all-a.all)*1000/machine, 1000))
 		x.OthersPermille = int(max(b.all-a.all-(b.run-a.run), 0) * 1000 / machine)
-		r.Validity.BottleneckPermille = x.HostPermille
+		r.Validity.Bottleneck, r.Validity.BottleneckPermille = "cpu", x.HostPermille
 		if ours < machine {
 			r.Validity.BottleneckPermille = int(min((b.run-a.run)*1000/ours, 1000))
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -85,7 +86,12 @@ func ClusterInit(w IO, o ClusterOptions) error {
 		if !w.Quiet {
 			fmt.Fprintf(w.Err, "links are those between the machines; --topology %s would emulate that of the scenario on top of them\n", s.Topology)
 		}
-		if s, err = s.Clone("topology=lan"); err == nil {
+		keep := []string{"topology=lan"}
+		derived := s.Derived() // the topology still describes the real links, so these values hold
+		for _, key := range slices.Sorted(maps.Keys(derived)) {
+			keep = append(keep, key+"="+derived[key])
+		}
+		if s, err = s.Clone(keep...); err == nil {
 			err = s.Resolve(c)
 		}
 		if err != nil {

@@ -50,6 +50,8 @@ type option struct {
 	Default string `json:"default"`
 	Allowed string `json:"allowed"`
 	Doc     string `json:"doc"`
+	// AtLeast is the rule of a timeout that follows the topology, in the delays R and C of docs/timeouts.md.
+	AtLeast string `json:"at_least,omitempty"`
 }
 
 // Listable are the possible arguments of List.
@@ -223,6 +225,14 @@ func options(decl []protocols.Option) []option {
 		case protocols.OptionChoice:
 			o.Allowed = strings.Join(d.Choices, ", ")
 		}
+		var terms []string
+		if d.Hops > 0 {
+			terms = append(terms, fmt.Sprintf("%dR", d.Hops))
+		}
+		if d.ClientHops > 0 {
+			terms = append(terms, fmt.Sprintf("%dC", d.ClientHops))
+		}
+		o.AtLeast = strings.Join(terms, "+")
 		out = append(out, o)
 	}
 	return out
@@ -250,11 +260,19 @@ func detail(w IO, l listed) error {
 	if len(l.Options) == 0 {
 		return nil
 	}
-	rows := make([][]string, len(l.Options))
+	rows, legend := make([][]string, len(l.Options)), ""
 	for i, o := range l.Options {
+		if o.AtLeast != "" {
+			o.Default = fmt.Sprintf("max(%s, %s)", o.Default, o.AtLeast)
+			legend = "R and C are the topology's worst-case message delays between replicas, and between a client and a replica.\n"
+		}
 		rows[i] = []string{o.Name, o.Default, o.Allowed, o.Doc}
 	}
-	return sweep.WriteTable(w.Out, []string{"option", "default", "allowed", "what it does"}, rows)
+	if err := sweep.WriteTable(w.Out, []string{"option", "default", "allowed", "what it does"}, rows); err != nil {
+		return err
+	}
+	_, err := io.WriteString(w.Out, legend)
+	return err
 }
 
 // UnknownFlag adds the nearest flag to an error about an unknown one.

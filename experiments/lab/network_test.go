@@ -82,6 +82,10 @@ func TestRealMachinesHaveRealLinks(t *testing.T) {
 			_, err := os.Stat(filepath.Join(dir, "topology.yaml"))
 			require.Equal(t, tc.shaped, err == nil)
 			require.Equal(t, tc.shaped, said.Len() == 0, said.String())
+			stored, err := os.ReadFile(filepath.Join(dir, "scenario.yaml"))
+			require.NoError(t, err)
+			require.Contains(t, string(stored), "view_change_timeout", "timeouts suit the links that the file describes")
+			require.NotContains(t, string(stored), "timing", "released daemons do not know the key")
 		})
 	}
 }

@@ -9,9 +9,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -238,8 +240,14 @@ func printResult(w IO, r *result.Result) error {
 	if r.Committed == 0 {
 		rows = append(rows, []string{"note", "no request was answered in the measured window, so that it has no latency and no cost"})
 	}
+	for _, key := range slices.Sorted(maps.Keys(r.Derived)) {
+		rows = append(rows, []string{"derived from the topology", key + ": " + r.Derived[key]})
+	}
 	for _, l := range r.Labels {
 		rows = append(rows, []string{"note", l})
+	}
+	for _, warning := range r.Warnings {
+		rows = append(rows, []string{"warning", warning})
 	}
 	return sweep.WriteTable(w.Out, []string{"", "seed " + fmt.Sprint(r.Seed)}, rows)
 }

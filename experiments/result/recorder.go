@@ -48,6 +48,7 @@ type Recorder struct {
 	second     int64
 	offered    int64
 	stalled    int64
+	resent     int64
 	intended   [3]int64 // requests intended before the start, the middle and the end of the window
 	ended      [3]int64
 	halves     [2]int64
@@ -149,6 +150,9 @@ func (r *Recorder) Add(s protocols.Sample) {
 	r.outages.add(intended, finished, censored)
 	if inWindow {
 		r.offered++
+		if s.Retransmissions > 0 {
+			r.resent++
+		}
 		switch {
 		case s.Outcome == protocols.Dropped && s.Stalled:
 			r.stalled++
@@ -268,6 +272,8 @@ type Load struct {
 	HLog []byte
 	// Window holds the histogram of the window over all classes, in ns.
 	Window *hdrhistogram.Histogram
+
+	resent int64 // requests of the window that their clients retransmitted
 }
 
 // Finish closes the recorder and returns its measurements.
@@ -277,7 +283,7 @@ func (r *Recorder) Finish() *Load {
 	if r.lag.TotalCount() > 0 {
 		l.LagP99 = Millis(Quantile(r.lag, 990))
 	}
-	l.Halves = r.halves
+	l.Halves, l.resent = r.halves, r.resent
 	l.Dispersion = r.dispersion()
 	l.Outages = r.outages.finish(r.all.rows)
 	for i := range l.Backlog {

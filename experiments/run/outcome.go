@@ -173,9 +173,11 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 			busiest = max(busiest, cpu-from.clients[id])
 		}
 		r.Validity.GeneratorCPUPermille = int(busiest * 1000 / max(window, 1))
-		r.Validity.BottleneckPermille = int(x.bottleneck(from, to) * 1000 / max(window, 1))
+		resource, busy := x.bottleneck(from, to)
+		r.Validity.Bottleneck, r.Validity.BottleneckPermille = resource, int(busy*1000/max(window, 1))
 	}
 	x.starved(r, int64(to.held-from.held), l.Offered)
+	r.Warn(s, l)
 	out := &result.Outcome{Result: r, Load: l, Timeline: x.timeline}
 	stats.Judge(out, stats.DefaultGates)
 	for _, a := range []attachment{x.trace, x.requests, &x.types, ChainsOf(x.Sim), proofs{x}} {
@@ -243,27 +245,6 @@ func (x *run) devices(r *result.Result) {
 			Invariant: "liveness", AtS: result.Seconds(x.Sim.Now()), Node: int(protocols.FirstClient), Detail: fmt.Sprintf("%d operations of devices have no answer", n),
 		})
 	}
-}
-
-// bottleneck returns the busy time of the busiest resource of a replica between two counts: a lane, the disk,
-// a direction of the link, or the cores of its host on average.
-func (x *run) bottleneck(from, to counters) int64 {
-	busiest := int64(0)
-	for i := range to.lanes {
-		busiest = max(busiest, to.lanes[i]-from.lanes[i])
-	}
-	through := func(bytes, rate int64) int64 { // in ns; exact to a microsecond
-		if rate == 0 {
-			return 0
-		}
-		return bytes * 8_000_000 / rate * 1000
-	}
-	for i, h := range x.Hosts {
-		link := &x.Topology.Places[x.Place(i)].Link
-		busiest = max(busiest, through(to.sent[h]-from.sent[h], link.Up), through(to.received[h]-from.received[h], link.Down))
-		busiest = max(busiest, (to.hosts[h]-from.hosts[h])/x.Cores[h], to.disks[h]-from.disks[h])
-	}
-	return busiest
 }
 
 // starvedPPM is the share of arrivals for which the generator may have no request.

@@ -60,7 +60,7 @@ func Kauri() protocols.Entry {
 	e.Options = options(
 		protocols.Option{Name: "fanout", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas, Doc: "inner nodes of the tree; 0 is the square root of n, and n-1 makes a star"},
 		protocols.Option{Name: "pipeline", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: 16, Doc: "blocks in flight"},
-		protocols.Option{Name: "gather", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Hops: 2, Doc: "how long an inner node waits for the votes of its children"},
+		protocols.Option{Name: "gather", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Hops: 1, Doc: "how long an inner node waits for the votes of its children"},
 	)
 	e.NewClient = func(c *protocols.Config) protocols.Client {
 		r := overTree.rules(c)

@@ -4,6 +4,7 @@ question: "How much do clients get in each other's way, and what does it cost?"
 mode: sim
 quick_cpu: 53s
 base:
+  timing: fixed # the same timeouts on every topology, as the experiments require
   workload: {app: w11, kind: closed, options: {operation: bid}}
   topology: lan
   window: {warmup: 0s, measure: 500ms, cooldown: 0s}

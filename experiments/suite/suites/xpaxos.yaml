@@ -6,6 +6,7 @@ quick_cpu: 200s
 # As published: closed loops of clients beside the first primary, batches of 20, empty replies, 8 cores. Windows have room for
 # what is under way at these delays, and nobody asks again before an answer can be there, whatever the protocol.
 base:
+  timing: fixed # the published experiments choose their own timeouts
   protocol: xpaxos
   f: 1
   topology: ec2-mean

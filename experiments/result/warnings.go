@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package result
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// manyResent is the share of retransmitted requests, in percent, above which a run gets a warning.
+const manyResent = 5
+
+// The options whose expiry causes each symptom. A protocol inside another one has them with a prefix.
+var (
+	viewOptions   = []string{"view_change_timeout", "round_timeout", "election_timeout", "request_timeout", "heartbeat", "lambda", "omega"}
+	switchOptions = []string{"delta"}
+	resendOptions = []string{"client_timeout"}
+)
+
+// Warn fills in Warnings for a run without faults in which timeouts expired. The texts hold no counts, so that a sweep
+// can print each of them once.
+func (r *Result) Warn(s *scenario.Scenario, l *Load) {
+	if len(s.Faults) > 0 || len(s.Adversaries) > 0 || s.Membership != nil {
+		return
+	}
+	e := s.Entry()
+	warn := func(symptom string, keys []string) {
+		if len(keys) > 0 {
+			symptom += "; if that is not intended, raise " + strings.Join(keys, " or ")
+		}
+		r.Warnings = append(r.Warnings, symptom)
+	}
+	expected := int64(0)
+	if len(durationKeys(e, []string{"election_timeout"})) > 0 {
+		expected = 1 // the first leader is elected too
+	}
+	if r.ViewChanges > expected {
+		warn("view changes without a fault", durationKeys(e, viewOptions))
+	}
+	if r.InstanceChanges > 0 {
+		warn("instance switches without a fault, caused by contention or by a timeout", durationKeys(e, switchOptions))
+	}
+	if l.resent*100 > l.Offered*manyResent {
+		keys := durationKeys(e, resendOptions)
+		switch {
+		case s.Gateways != nil: // the requests that are measured are those of devices
+			keys = []string{"gateways.patience"}
+		case len(e.Instances) > 0:
+			keys = durationKeys(e, switchOptions)
+		}
+		warn("many requests were retransmitted without a fault", keys)
+	}
+	if r.TimedOut > 0 {
+		warn("requests timed out without a fault", []string{"workload.timeout"})
+	}
+}
+
+// durationKeys returns the scenario keys of a protocol's durations that have one of the names.
+func durationKeys(e *protocols.Entry, names []string) (keys []string) {
+	for _, o := range e.Options {
+		named := func(name string) bool { return o.Name == name || strings.HasSuffix(o.Name, "_"+name) }
+		if o.Kind == protocols.OptionDuration && slices.ContainsFunc(names, named) {
+			keys = append(keys, "options."+o.Name)
+		}
+	}
+	return keys
+}

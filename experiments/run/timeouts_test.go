@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func resolveText(t *testing.T, text string, set ...string) *scenario.Scenario {
+	t.Helper()
+	s, err := scenario.Parse("test.yaml", []byte(text), set...)
+	require.NoError(t, err)
+	require.NoError(t, s.Resolve(Catalog()))
+	return s
+}
+
+func TestEveryProtocolAnswersOnNBIoTWithDefaults(t *testing.T) {
+	r := Catalog().Registry
+	for _, name := range r.Names() {
+		if e, _ := r.Lookup(name); e.Hosts&protocols.OnSimulator == 0 {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			got := simulate(t, "{protocol: "+name+", topology: nb-iot, clients: 1, duration: 60s}", Options{}).Result
+			state, reason := got.Judge()
+			require.Equal(t, result.OK, state, reason)
+			require.Zero(t, got.TimedOut)
+			require.Empty(t, got.Warnings)
+			require.Contains(t, got.Derived, "workload.timeout")
+		})
+	}
+}
+
+func TestDerivedTimeoutsFollowLinksDisksAndSize(t *testing.T) {
+	resend := func(set ...string) time.Duration {
+		return resolveText(t, "{protocol: pbft, topology: t1-site}", set...).Options.Resolved.Duration("resend")
+	}
+	// R = 45 ms (p99) + 205 ms (retransmission) + 2 ms (three copies) + 5 ms (sync).
+	require.Equal(t, 520*time.Millisecond, resend())
+	require.Greater(t, resend("n=64"), resend())
+	require.Less(t, resend("costs=server"), resend())
+	require.Greater(t, resend("workload.request_bytes=100kB"), resend())
+	require.Greater(t, resend("topology=lte-m"), resend())
+	for _, set := range []string{"topology=lan", "topology=t2-metro", "timing=fixed", "options.resend=100ms"} {
+		require.Equal(t, 100*time.Millisecond, resend(set), set)
+	}
+}
+
+func TestValuesThatAreSetAreNotDerived(t *testing.T) {
+	s := resolveText(t, "{protocol: pbft, topology: nb-iot, options: {client_timeout: 500ms}, workload: {timeout: 10s}, gateways: {patience: 2s}}")
+	require.Equal(t, 500*time.Millisecond, s.Options.Resolved.Duration("client_timeout"))
+	require.Equal(t, 10*time.Second, s.Workload.Timeout.Std())
+	require.Equal(t, 2*time.Second, s.Gateways.Patience.Std())
+	require.NotContains(t, s.Derived(), "options.client_timeout")
+	require.Contains(t, s.Derived(), "options.resend")
+}
+
+// A scenario that is written out, before or after it is resolved, reads back as the same cell.
+func TestDerivedScenarioReadsBackAsTheSameCell(t *testing.T) {
+	const text = "{protocol: chain, topology: nb-iot, gateways: {count: 1}, workload: {app: savs}}"
+	s := resolveText(t, text)
+	require.Contains(t, s.Derived(), "gateways.patience")
+	require.NotEqual(t, resolveText(t, text, "timing=fixed").ID(), s.ID())
+	unresolved, err := scenario.Parse("test.yaml", []byte(text))
+	require.NoError(t, err)
+	for _, c := range []struct {
+		from *scenario.Scenario
+		set  []string
+	}{{unresolved, nil}, {s, nil}, {s, []string{scenario.AsRecorded}}} {
+		written, err := json.Marshal(c.from)
+		require.NoError(t, err)
+		require.Equal(t, s.ID(), resolveText(t, string(written), c.set...).ID(), "%s", written)
+	}
+}
+
+func TestWarningsNameTheOption(t *testing.T) {
+	for _, c := range []struct{ scenario, symptom, option string }{
+		{"protocol: pbft, options: {view_change_timeout: 50ms}", "view changes", "options.view_change_timeout"},
+		{"protocol: rbft, options: {client_timeout: 1ms, client_timeout_max: 200ms}", "retransmitted", "options.client_timeout"},
+		{"protocol: xpaxos, options: {client_timeout: 1ms, client_timeout_max: 200ms}", "retransmitted", "options.client_timeout"},
+		{"protocol: chain, options: {delta: 10ms}", "switches", "options.delta"},
+		{"protocol: pbft, workload: {timeout: 100ms}", "timed out", "workload.timeout"},
+	} {
+		text := "{topology: lte-m, clients: 4, duration: 5s, " + c.scenario
+		warnings := simulate(t, text+"}", Options{}).Result.Warnings
+		require.Regexp(t, c.symptom+".*raise .*"+c.option, strings.Join(warnings, "\n"), c.scenario)
+		require.Empty(t, simulate(t, text+", faults: [{kind: pause, nodes: [0], at: 1s, for: 1s}]}", Options{}).Result.Warnings, c.scenario)
+	}
+}
+
+func TestBottleneckNamesTheResource(t *testing.T) {
+	for resource, text := range map[string]string{
+		"uplink": "topology: lan-25mbit, clients: 64, workload: {request_bytes: 4kB}",
+		"cpu":    "costs: pi4, clients: 1024, workload: {app: channels}",
+		"disk":   "costs: pi4, clients: 4",
+	} {
+		v := simulate(t, "{protocol: pbft, window: {warmup: 200ms, measure: 300ms}, "+text+"}", Options{}).Result.Validity
+		require.Equal(t, resource, v.Bottleneck, "%d permille", v.BottleneckPermille)
+	}
+}
