@@ -83,8 +83,13 @@ func (w *Workload) gateways(s *Spec, env *Env) error {
 	var err error
 	if w.Gateways, err = gateway.New(gateway.Config{
 		Options: s.Gateways, Devices: devices, Chain: uint64(env.present()), Scheme: env.Scheme, Signed: w.App.Ledger,
+		// Through a single gateway, so that the protocol has one client. With several it does not depend on any of them.
+		Collector: w.Collector != nil && s.Gateways.Count == 1 && env.Collector[0] == protocols.FirstClient+protocols.NodeID(devices),
 	}); err != nil {
 		return err
+	}
+	if collector, id := w.Collector, protocols.FirstClient+protocols.NodeID(devices); w.Gateways.Collector {
+		w.Collector = func(protocols.Client) protocols.Client { return collector(gateway.NewDevice(w.Gateways.Fork(), id)) }
 	}
 	inside := w.NewApplication
 	w.NewApplication = func() protocols.Application { return gateway.NewLedger(w.Gateways, inside()) }

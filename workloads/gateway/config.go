@@ -83,6 +83,9 @@ type Config struct {
 	// Signed says that operations carry signatures of their own, by which the application distinguishes them.
 	// Then devices do not sign them again.
 	Signed bool
+	// Collector says that the client after the last device, which advances ledger time, also sends its operations
+	// through the gateways.
+	Collector bool
 
 	gateways protocols.Group
 	keys     *sync.Map // public keys by kind and number
@@ -124,6 +127,14 @@ func New(c Config) (*Config, error) {
 		c.gateways = append(c.gateways, First+protocols.NodeID(i))
 	}
 	return &c, nil
+}
+
+// senders is the number of clients that ask gateways.
+func (c *Config) senders() int {
+	if c.Collector {
+		return c.Devices + 1
+	}
+	return c.Devices
 }
 
 // Fork returns the same configuration with counters of its own, for the nodes of another goroutine.
@@ -173,7 +184,7 @@ func (c *Config) authentic(e *entry) (check protocols.SigCheck, due, ok bool) {
 	}
 	switch e.kind {
 	case transaction:
-		if e.who >= uint32(c.Devices) {
+		if e.who >= uint32(c.senders()) {
 			return check, false, false
 		}
 		if c.Signed {

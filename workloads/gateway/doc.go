@@ -11,6 +11,13 @@
 //     sign nothing and get the path from their reading to the root, which proves from then on that the
 //     reading existed. Replicas do not see the readings themselves.
 //
+// # One gateway
+//
+// A single gateway is the protocol's only client: the collector of ledger time sends its ticks through it like a device
+// (Config.Collector). Quorum depends on this, because a second client aborts it. The gateway cannot forge a tick, whose
+// readings the replicas' clocks have signed; it can withhold ticks, as it can withhold every other transaction. With
+// several gateways the collector asks the replicas itself.
+//
 // # Gateways that fail or lie
 //
 // A device without an answer asks the next gateway, and stays with it. The ledger knows the last

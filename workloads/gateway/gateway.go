@@ -54,7 +54,7 @@ var (
 
 // NewGateway returns the gateway with this id around the protocol's client.
 func NewGateway(cfg *Config, id protocols.NodeID, inner protocols.Client) *Gateway {
-	return &Gateway{cfg: cfg, inner: inner, index: uint32(id - First), state: make([]asked, cfg.Devices)}
+	return &Gateway{cfg: cfg, inner: inner, index: uint32(id - First), state: make([]asked, cfg.senders())}
 }
 
 // Bounds implements protocols.Bounded.
@@ -63,7 +63,7 @@ func (g *Gateway) Bounds(dst []protocols.Bound) []protocols.Bound {
 		dst = b.Bounds(dst)
 	}
 	return append(dst,
-		protocols.Bound{Quantity: "questions of devices that wait", Value: uint64(len(g.queue)), Max: uint64(g.cfg.Devices)},
+		protocols.Bound{Quantity: "questions of devices that wait", Value: uint64(len(g.queue)), Max: uint64(g.cfg.senders())},
 		protocols.Bound{Quantity: "questions of devices under way", Value: uint64(len(g.flight)), Max: uint64(g.cfg.Batch)})
 }
 
@@ -94,7 +94,7 @@ func (g *Gateway) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		g.inner.Receive(e, m, v)
 		return
 	}
-	if e.From < protocols.FirstClient || int(e.From-protocols.FirstClient) >= g.cfg.Devices {
+	if e.From < protocols.FirstClient || int(e.From-protocols.FirstClient) >= g.cfg.senders() {
 		return
 	}
 	device := uint32(e.From - protocols.FirstClient)
@@ -129,13 +129,13 @@ func (g *Gateway) ask(q question) {
 }
 
 // pump sends the next request if none is under way and it is full, or its first transaction
-// waited long enough. Lookups do not wait for others.
+// waited long enough, or no device is left to wait for. Lookups do not wait for others.
 func (g *Gateway) pump() {
 	if len(g.flight) > 0 || len(g.queue) == 0 {
 		return
 	}
 	wait := g.queue[0].at.Add(g.cfg.Delay).Sub(g.env.Now())
-	due := wait <= 0 || len(g.queue) >= g.cfg.Batch || g.bytes >= MaxBytes
+	due := wait <= 0 || len(g.queue) >= g.cfg.Batch || g.bytes >= MaxBytes || g.allWait()
 	if due {
 		g.env.CancelTimer(g.timer)
 		g.timer = 0
@@ -165,6 +165,15 @@ func (g *Gateway) pump() {
 	g.inner.Invoke(g.last, op)
 }
 
+// allWait reports whether every device has a question in the queue.
+func (g *Gateway) allWait() bool {
+	devices := len(g.queue)
+	if g.cfg.Collector && g.state[g.cfg.Devices].waits != 0 {
+		devices--
+	}
+	return devices >= g.cfg.Devices
+}
+
 // request encodes the questions under way. In anchored mode readings become one root, which comes first.
 func (g *Gateway) request() []byte {
 	op := []byte(magic)
@@ -186,7 +195,7 @@ func (g *Gateway) request() []byte {
 	g.transactions = 0
 	for i := range g.flight {
 		e := &g.flight[i].entry
-		if e.kind == transaction {
+		if e.kind == transaction && int(e.who) < g.cfg.Devices {
 			g.cfg.stats.Transactions++
 			g.transactions++
 		}

@@ -60,3 +60,21 @@ func TestGatewayBatches(t *testing.T) {
 	require.Equal(t, []kind{anchor}, kinds())
 	require.Len(t, inner.asks, 3)
 }
+
+// A gateway does not wait for more transactions when every device has sent one. The collector's are not counted.
+func TestGatewayDoesNotWaitWhenAllDevicesDo(t *testing.T) {
+	cfg := config(t, func(c *Config) { c.Devices, c.Batch, c.Collector = 2, 100, true })
+	inner, served := &client{}, 0
+	g := NewGateway(cfg, First, inner)
+	g.OnCommit = func(_ uint64, transactions int) { served += transactions }
+	g.Start(&host{}, protocols.Boot{})
+	for _, sender := range []protocols.NodeID{2, 0, 1} {
+		require.Empty(t, inner.asks)
+		g.Receive(&protocols.Envelope{From: protocols.FirstClient + sender}, &Submit{Number: 1}, protocols.Verdicts{})
+	}
+	require.Len(t, inner.asks, 1)
+	list, _ := entries(inner.asks[0])
+	require.Len(t, list, 3)
+	inner.env.Complete(protocols.Completion{})
+	require.Equal(t, 2, served)
+}

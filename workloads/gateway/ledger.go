@@ -54,7 +54,7 @@ type changed[T any] struct {
 
 // NewLedger returns the ledger around an application at genesis.
 func NewLedger(cfg *Config, inside protocols.Application) protocols.Application {
-	l := &Ledger{Application: inside, cfg: cfg, sessions: make([]session, cfg.Devices), anchors: make([]record, cfg.Count*Kept)}
+	l := &Ledger{Application: inside, cfg: cfg, sessions: make([]session, cfg.senders()), anchors: make([]record, cfg.Count*Kept)}
 	if a, ok := inside.(protocols.Auditor); ok {
 		return &audited{l, a}
 	}
