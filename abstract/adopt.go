@@ -141,7 +141,7 @@ func (x *Replica) take(ih *History, bodies []protocols.Request) {
 		}
 	}
 	for i := range bodies {
-		x.append(&bodies[i], false)
+		x.append(&bodies[i])
 		x.markHere()
 	}
 	x.settle(ih.Last().Position, false)

@@ -48,16 +48,31 @@ func (b *Batch) Take() ([]Req, []Done) {
 	return waits, b.x.ExecuteAll(waits)
 }
 
-// ExecuteAll executes the requests of a batch. All must be fresh.
-func (x *Replica) ExecuteAll(batch []Req) []Done {
+// Append returns the requests, if there are any, and appends them to the local history as Replica.Append does.
+func (b *Batch) Append(onExecuted func([]Done)) []Req {
+	waits := b.waits
+	b.Reset()
+	b.x.AppendAll(waits, onExecuted)
+	return waits
+}
+
+// AppendAll is Append for the requests of a batch. All must be fresh.
+func (x *Replica) AppendAll(batch []Req, onExecuted func([]Done)) {
+	x.Append(requestsOf(batch), onExecuted)
+}
+
+// ExecuteAll is Execute for the requests of a batch. All must be fresh.
+func (x *Replica) ExecuteAll(batch []Req) []Done { return x.Execute(requestsOf(batch)...) }
+
+func requestsOf(batch []Req) []*protocols.Request {
 	requests := make([]*protocols.Request, len(batch))
 	for i := range batch {
 		requests[i] = &batch[i].Request
 	}
-	return x.Execute(requests...)
+	return requests
 }
 
-// Fresh reports whether none of the requests was executed, or is in the batch twice.
+// Fresh reports whether none of the requests is in the local history, or is in the batch twice.
 func (x *Replica) Fresh(batch []Req) bool {
 	last := make(map[protocols.NodeID]uint64, len(batch))
 	for i := range batch {

@@ -18,6 +18,7 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	history := 2*int(x.opt.historyMax) + batchMost
 	add("messages of replicas that wait for an instance or a checkpoint", len(x.held), maxHeld)
 	add("requests that wait for an instance or a checkpoint", x.waiting.len(), queueMax)
+	add("requests that wait for the verification of their signatures", x.pipeline.requests, history)
 	for i := range x.former {
 		add("clients that got a history or wait for it", len(x.former[i].crowd.told)+len(x.former[i].crowd.waiting), crowdMax)
 	}

@@ -25,7 +25,8 @@ func (x *Replica) markHere() *mark {
 		return nil
 	}
 	state, root := x.exec.Digest()
-	x.lh.marks = append(x.lh.marks, mark{Mark: Mark{Position: n, State: state, History: x.History()}, index: x.exec.Executed(), known: true, root: root})
+	history, _ := x.lh.at(n)
+	x.lh.marks = append(x.lh.marks, mark{Mark: Mark{Position: n, State: state, History: history}, index: x.exec.Executed(), known: true, root: root})
 	return &x.lh.marks[len(x.lh.marks)-1]
 }
 

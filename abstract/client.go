@@ -74,6 +74,10 @@ type Client struct {
 // patience is how many times its usual latency a client waits at least.
 const patience = 4
 
+// bytesPerTimeout is the size of an operation that delta allows for. A larger one, such as a gateway's batch, takes longer
+// to send to all replicas and to verify, and gets one more timeout for each multiple.
+const bytesPerTimeout = 32 << 10
+
 const (
 	timerResend uint32 = 0x4111
 	timerPanic  uint32 = 0x4112
@@ -132,6 +136,7 @@ func (c *Client) call() {
 		c.request.Init = c.proof
 	}
 	first, usual := time.Duration(c.kinds[c.place()].Delays(c.cfg.N, c.cfg.F))*c.delta, patience*c.usual[c.place()]
+	first *= time.Duration(1 + len(c.current.Op)/bytesPerTimeout)
 	c.wait = min(max(first<<min(c.failures/len(c.kinds), 16), usual), c.most)
 	c.panics, c.asked, c.called, c.sent = false, false, c.env.Now(), c.env.Now()
 	clear(c.aborts)

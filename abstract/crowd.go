@@ -37,8 +37,10 @@ var pointCrowd = protocols.Point{Name: "abstract/crowd", Doc: "clients of a stop
 
 // gather begins anew with an instance that has stopped.
 func (x *Replica) gather(h *History) *crowd {
+	// A client brings up to 2f+1 histories to n replicas, so its cost grows with n². The constants are for n = 4.
+	scaled := func(clients int) int { return max(1, clients*16/max(16, x.cfg.N*x.cfg.N)) }
 	c := &crowd{
-		most: max(firstTold, firstEntries/(len(h.Entries)+1)), wait: x.opt.resend * time.Duration(1+len(h.Entries)/moreEntries), raised: x.env.Now(),
+		most: scaled(max(firstTold, firstEntries/(len(h.Entries)+1))), wait: x.opt.resend * time.Duration(1+len(h.Entries)/moreEntries), raised: x.env.Now(),
 		told: make(map[protocols.NodeID]struct{}), waiting: make(map[protocols.NodeID]struct{}),
 	}
 	ids := make([]protocols.NodeID, len(h.Entries))
@@ -47,7 +49,7 @@ func (x *Replica) gather(h *History) *crowd {
 	}
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
-	c.named = slices.Clone(ids[:min(len(ids), firstTold)])
+	c.named = slices.Clone(ids[:min(len(ids), scaled(firstTold))])
 	return c
 }
 

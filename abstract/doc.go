@@ -15,11 +15,11 @@
 // # Writing a kind
 //
 // A replica's part is an [Instance]: it gets the authentic requests of clients and the
-// messages of its own types, orders requests, executes each by Replica.Execute and answers by
+// messages of its own types, orders requests, has them logged and executed by Replica.Append and answers by
 // Replica.Respond or by a message of its own. A client's part is a [Caller]: it sends a
 // request and says when the answers commit it. An instance that cannot go on does nothing;
 // the client's timer ends it. It must keep one promise: a request is committed only if all
-// 3f+1 replicas have executed it, and everything before it, in one order.
+// 3f+1 replicas have appended it, and everything before it, in one order.
 //
 // # The paper's steps
 //
@@ -32,6 +32,7 @@
 //	missing requests           Replica.tryAdopt, onFetch, onFetched
 //	lightweight checkpoint     Replica.checkpoint, onCheckpoint, agreed
 //	Backup                     Replica.Ordered
+//	execution                  Replica.Append, verifyAhead, advance, drain
 //
 // # Decisions
 //
@@ -102,8 +103,19 @@
 //     a short Backup may have ended each time before the client reaches it.
 //  14. Members change in a Backup only, because only what it executes is final. A client that wants a change panics until
 //     it comes to one.
+//  15. The signatures inside operations are verified ahead of execution, on all cores (Env.Check). Replica.Append fixes a
+//     request's place in the local history and logs it at once; the request is executed, in order, when its verdicts have
+//     arrived. This is safe because nothing that others rely on is deferred. The record is durable before any message
+//     about the request leaves. A replica executes all appended requests before it stops an instance, so they are in its
+//     ABORT, and a summary of the log includes them. A verdict is a function of key, message and signature, and a check
+//     without a verdict is made during execution, so results do not depend on timing. A Backup gets its verdicts from
+//     its inner protocol.
+//  16. If Quorum stops with the requests of c > 1 clients and a Backup follows, a replica claims a row of at least
+//     2 log2(c) Backups, so the default quota is about c² at once. The claim is signed in the ABORT, and the quota remains a
+//     function of the proof that the Backup orders first: all correct replicas use the same one.
+//  17. The number of clients that carry a proof (decision 8) falls with n², and a client's first timeout grows with the
+//     size of its operation. Both affect only when an instance ends, not with which history.
 //
 // What it is not: its replicas do not watch the throughput (those of package raliph do), and it has no
-// read-only requests. Requests are executed on the lane that orders them, and the
-// signatures inside operations are checked there.
+// read-only requests. Requests are executed on the lane that orders them.
 package abstract

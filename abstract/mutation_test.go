@@ -66,7 +66,7 @@ func TestMutationsAreCaught(t *testing.T) {
 			return setup{Entry: quorumBackup(), Clients: 1, PerClient: 10, Config: faults(slow(5*hop, nodes{c0}, nodes{2}))}
 		}, abstract.CommitOrder},
 		{"few-aborts", func() setup {
-			return setup{Entry: quorumBackup(), Plan: []shift{{Ops: 40}, {Begin: 20 * hop, Ops: 10}}, Liars: actors{0: deny}}
+			return setup{Entry: shortBackups(), Plan: []shift{{Ops: 40}, {Begin: 20 * hop, Ops: 10}}, Liars: actors{0: deny}}
 		}, abstract.AbortOrder},
 		{"longest", func() setup {
 			return setup{Entry: azyzzyva(), Plan: []shift{{Ops: 40}, {Begin: 20 * hop, Ops: 10}}, Liars: actors{0: hook(

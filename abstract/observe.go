@@ -72,6 +72,15 @@ type follower struct {
 	stopped bool
 	agreed  uint64
 	tail    []seat
+	// appended is the length of the history with the requests that the replica has logged and will execute before it
+	// leaves the instance. They are compared when it does.
+	appended uint64
+}
+
+// holds reports whether the replica has the first length committed requests, or may have them among those that it
+// has not executed yet.
+func (r *follower) holds(length uint64) bool {
+	return r.agreed >= length || len(r.tail) == 0 && r.appended >= length
 }
 
 func (r *follower) len() uint64 { return r.agreed + uint64(len(r.tail)) }
@@ -173,6 +182,8 @@ func (o *histories) Observe(at protocols.Time, node protocols.NodeID, ev *protoc
 		o.stable(at, node, ev)
 	case protocols.EventProtocol:
 		switch {
+		case ev.Note == noteAppended:
+			r.appended = ev.Index
 		case ev.Note == NoteReturns:
 			r.stopped = false
 			if ev.Index < r.agreed {
@@ -183,7 +194,7 @@ func (o *histories) Observe(at protocols.Time, node protocols.NodeID, ev *protoc
 		case strings.HasPrefix(ev.Note, NoteBegins):
 			o.begins(at, node, ev.View)
 		case strings.HasPrefix(ev.Note, NoteStops):
-			r.stopped = true
+			r.stopped, r.appended = true, 0
 		case ev.Note == NoteLost:
 			r.lost = true
 		}
@@ -289,7 +300,7 @@ func (o *histories) committed(at protocols.Time, node protocols.NodeID, ev *prot
 			continue
 		}
 		o.follow(at, id)
-		if (r.number > instance || !o.final(instance)) && r.agreed < length {
+		if (r.number > instance || !o.final(instance)) && !r.holds(length) {
 			o.violate(CommitOrder, at, node, "accepts a result in instance %d with a history of %d requests, of which replica %d, in instance %d, has the first %d", instance, length, i, r.number, r.agreed)
 		}
 	}

@@ -10,6 +10,14 @@ import "github.com/edgebft/edgebft/protocols"
 // the present instance commits. It reports whether the request was dealt with; if not, it
 // has to wait for Instance.Resume.
 func (x *Replica) Ordered(number uint64, r *protocols.Request, instance uint64, init []Abort, quota func() uint64) bool {
+	return x.OrderedVerified(number, r, instance, init, quota, nil)
+}
+
+// OrderedVerified is Ordered for a request whose signatures the inner protocol has verified ahead: verify returns its
+// verdicts. With nil they are verified during execution.
+func (x *Replica) OrderedVerified(
+	number uint64, r *protocols.Request, instance uint64, init []Abort, quota func() uint64, verify protocols.Verify,
+) bool {
 	if x.gone {
 		x.late(r.Client)
 		return true
@@ -45,7 +53,9 @@ func (x *Replica) Ordered(number uint64, r *protocols.Request, instance uint64, 
 	}
 	if !done { // only fresh requests count
 		x.place.fresh++
-		x.Respond(&x.Execute(r)[0], false)
+		requests := []*protocols.Request{r}
+		x.logExecuted(requests)
+		x.Respond(&x.execute(requests, x.verdictsOf(r, verify))[0], false)
 		if x.exec.Ended() {
 			x.end()
 			return true
@@ -81,6 +91,7 @@ func (x *Replica) Lose(instance uint64) {
 	if x.number == instance && x.stopped {
 		return
 	}
+	x.drain()
 	x.number = instance
 	x.leave(&StoppedRecord{StoppedInstance: x.ended(History{}, Overtaken)})
 }

@@ -118,7 +118,7 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		if x.kindOf(x.number).Final {
 			x.place.fresh += uint64(len(requests))
 		}
-		x.execute(requests)
+		x.execute(requests, nil)
 	case *StoppedRecord:
 		if m.Instance != x.number {
 			x.number, x.proof = m.Instance, m.Init
@@ -152,6 +152,9 @@ func (x *Replica) save() {
 	for i := base.Position - x.lh.start(); i < uint64(len(x.lh.items)); i++ {
 		s.Bodies = append(s.Bodies, *x.lh.items[i].request)
 	}
+	for _, b := range x.pipeline.batches { // the summary replaces their records, too
+		s.Bodies = append(s.Bodies, b.requests...)
+	}
 	for i := range x.former {
 		s.Former = append(s.Former, x.former[i].StoppedInstance)
 	}
@@ -173,7 +176,7 @@ func (x *Replica) resume(s *Summary) error {
 	x.number, x.proof, x.stopped, x.streak = s.Instance, s.Init, s.Stopped, s.Streak
 	x.place, x.barrier.barred = place{s.Ordered, s.Fresh}, s.Barred
 	for i := range s.Bodies {
-		x.append(&s.Bodies[i], false)
+		x.append(&s.Bodies[i])
 		x.markHere()
 	}
 	x.former = x.former[:0]

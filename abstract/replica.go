@@ -25,11 +25,12 @@ type Replica struct {
 	slots    []Instance // one per place in the composition
 	inner    int        // the slot with an inner protocol, or -1
 
-	number  uint64  // the latest instance that this replica has begun or stopped; 0: none yet
-	proof   []Abort // that it began with
-	stopped bool
-	streak  uint32
-	lh      local
+	number   uint64  // the latest instance that this replica has begun or stopped; 0: none yet
+	proof    []Abort // that it began with
+	stopped  bool
+	streak   uint32
+	lh       local    // the executed part of the local history
+	pipeline pipeline // the rest of it
 	// What the present instance began with: the length of its init history, its digest, and
 	// the requests executed.
 	begun      uint64
@@ -111,6 +112,7 @@ func newReplica(c *protocols.Config, kinds []Kind) *Replica {
 		},
 		answers: make(map[protocols.NodeID]answer), openPanics: make(map[protocols.NodeID]openPanic), peers: make([]peer, c.N), completed: make([]*Abort, c.N), asked: longAgo, agreedAt: longAgo, sieved: longAgo,
 	}
+	x.pipeline = pipeline{latest: make(map[protocols.NodeID]uint64), chunks: make(map[uint64]chunk)}
 	for i := range kinds {
 		if kinds[i].Inner != nil {
 			x.inner = i
@@ -134,11 +136,15 @@ func (x *Replica) Number() uint64 { return x.number }
 // Proof is what the present instance began with; nil for the first one.
 func (x *Replica) Proof() []Abort { return x.proof }
 
-// Length is the number of requests in the local history, from genesis.
-func (x *Replica) Length() uint64 { return x.lh.len() }
+// Length is the number of requests in the local history, from genesis, whether executed or only appended.
+func (x *Replica) Length() uint64 { return x.lh.len() + uint64(x.pipeline.requests) }
 
 // History is D(LH).
 func (x *Replica) History() protocols.Digest {
+	if pending := x.pipeline.batches; len(pending) > 0 {
+		items := pending[len(pending)-1].items
+		return items[len(items)-1].history
+	}
 	h, _ := x.lh.at(x.lh.len())
 	return h
 }
@@ -169,6 +175,7 @@ func (x *Replica) log(m protocols.WireMessage) {
 
 // Receive implements protocols.Node.
 func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	defer x.advance()
 	if e.Path != x.env.Path() {
 		if x.inner >= 0 {
 			x.slots[x.inner].Inner(e, m, v)
@@ -191,6 +198,8 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		}
 	case *Here:
 		x.onHere(e.From, m)
+	case *protocols.Checked:
+		x.onChecked(m)
 	case *protocols.Notice:
 		if x.inner >= 0 {
 			x.slots[x.inner].Inner(e, m, v)
@@ -231,6 +240,7 @@ func (x *Replica) onPeer(e *protocols.Envelope, m protocols.Message, v protocols
 
 // Timeout implements protocols.Node.
 func (x *Replica) Timeout(t protocols.Timer) {
+	defer x.advance()
 	switch {
 	case t.Path != x.env.Path():
 		if x.inner >= 0 {
@@ -245,7 +255,9 @@ func (x *Replica) Timeout(t protocols.Timer) {
 	case t.Kind == timerBarrier:
 		x.askAround()
 	case t.Kind == timerFlush && t.Arg == x.number && !x.stopped:
-		x.slot().Flush()
+		if x.pipeline.flushDue = x.pipeline.requests > 0; !x.pipeline.flushDue {
+			x.slot().Flush()
+		}
 	}
 }
 
@@ -256,7 +268,7 @@ func (x *Replica) onReq(e *protocols.Envelope, m *Req) {
 		x.late(e.From)
 	case x.changesMembers(&m.Request):
 	case x.present(e, m, protocols.Verdicts{}, m.Instance, m.Init):
-		if x.Full() {
+		if x.busy() {
 			x.hold(e, m, protocols.Verdicts{})
 			return
 		}
@@ -306,11 +318,15 @@ func (x *Replica) release() {
 	for i := range held {
 		x.Receive(&held[i].envelope, held[i].message, held[i].verdicts)
 	}
-	for n := x.waiting.len(); n > 0 && x.waiting.len() > 0 && (x.stopped || !x.Full()); n-- { // some may have to wait again
+	for n := x.waiting.len(); n > 0 && x.waiting.len() > 0 && (x.stopped || !x.busy()); n-- { // some may have to wait again
 		a := x.waiting.take()
 		x.onReq(&a.envelope, a.message.(*Req))
+		x.advance()
 	}
 }
+
+// busy reports whether the requests of clients have to wait.
+func (x *Replica) busy() bool { return x.Full() || x.pipeline.requests >= maxPending }
 
 // Full reports whether so many requests are not stable yet, or are remembered for replicas
 // that do not know them to be, that no further one may be taken from a client.
@@ -321,10 +337,10 @@ func (x *Replica) Full() bool { return x.over(1) }
 // beyond that it stalls, and a client ends the instance.
 func (x *Replica) over(times uint64) bool {
 	most := times * x.opt.historyMax
-	return !x.kindOf(x.number).Final && (x.lh.len()-x.lh.last().Position >= most || uint64(len(x.lh.items)) >= 4*most)
+	return !x.kindOf(x.number).Final && (x.Length()-x.lh.last().Position >= most || x.Length()-x.lh.start() >= 4*most)
 }
 
-// Repeated reports whether a request was executed, or never will be because its client is
+// Repeated reports whether a request is in the local history, or never will be because its client is
 // past it. again says that it can be answered once more, with d.
 func (x *Replica) Repeated(r *protocols.Request) (d Done, again, done bool) {
 	k := r.Key()
@@ -333,7 +349,8 @@ func (x *Replica) Repeated(r *protocols.Request) (d Done, again, done bool) {
 		a, ok := x.answerTo(k)
 		return Done{Request: r, Position: a.position, History: a.history, Reply: reply}, ok, true
 	}
-	return Done{}, false, done
+	latest, pending := x.pipeline.latest[r.Client]
+	return Done{}, false, done || pending && r.Timestamp <= latest
 }
 
 // answerTo returns what to answer a repeated request with: where it stands in this
@@ -348,15 +365,22 @@ func (x *Replica) answerTo(k protocols.RequestKey) (answer, bool) {
 	return answer{}, false
 }
 
-// Execute appends fresh requests to the local history and executes them. All that one
-// message brings goes together: the log takes it as one record.
+// Execute appends fresh requests to the local history and executes them at once, verifying their signatures on this lane;
+// Append uses the other cores. All that one message brings goes together: the log takes it as one record.
 func (x *Replica) Execute(requests ...*protocols.Request) []Done {
+	x.drain()
+	x.logExecuted(requests)
+	return x.execute(requests, nil)
+}
+
+// logExecuted logs requests as the next ones of the local history, and returns the record's copies.
+func (x *Replica) logExecuted(requests []*protocols.Request) []protocols.Request {
 	rec := &ExecutedRecord{Instance: x.number, Requests: make([]protocols.Request, len(requests)), Ordered: x.place.ordered}
 	for i, r := range requests {
 		rec.Requests[i] = *r
 	}
 	x.log(rec)
-	return x.execute(requests)
+	return rec.Requests
 }
 
 // Done is an executed request.
@@ -367,16 +391,43 @@ type Done struct {
 	Reply    []byte
 }
 
-func (x *Replica) execute(requests []*protocols.Request) []Done {
-	done := make([]Done, len(requests))
-	marked := false
+// execute executes logged requests. The pipeline is empty.
+func (x *Replica) execute(requests []*protocols.Request, verdicts *smr.Prechecked) []Done {
+	done, marked := x.executeItems(x.itemsOf(requests), verdicts)
+	if marked { // not before all are executed: the log may be replaced by what is there then
+		x.agreed()
+	}
+	return done
+}
+
+// itemsOf returns the items with which requests extend the local history.
+func (x *Replica) itemsOf(requests []*protocols.Request) []item {
+	items, history := make([]item, len(requests)), x.History()
 	for i, r := range requests {
-		reply := x.append(r, x.kindOf(x.number).Final)
-		done[i] = Done{Request: r, Position: x.lh.len(), History: x.History(), Reply: reply}
+		items[i] = x.itemAfter(history, r)
+		history = items[i].history
+	}
+	return items
+}
+
+func (x *Replica) itemAfter(history protocols.Digest, r *protocols.Request) item {
+	auth := x.env.Auth()
+	e := entryOf(r, auth)
+	return item{Entry: e, request: r, history: extend(auth, history, &e)}
+}
+
+// executeItems executes requests of the present instance, and reports whether the history passed a checkpoint.
+func (x *Replica) executeItems(items []item, verdicts *smr.Prechecked) (done []Done, marked bool) {
+	done = make([]Done, len(items))
+	final := x.kindOf(x.number).Final
+	for i, it := range items {
+		r := it.request
+		reply := x.apply(it, final, verdicts)
+		done[i] = Done{Request: r, Position: x.lh.len(), History: it.history, Reply: reply}
 		_, before := x.answers[r.Client]
 		x.wentOn = x.wentOn || before
 		x.answers[r.Client] = answer{r.Timestamp, done[i].Position, done[i].History}
-		if x.kindOf(x.number).Final {
+		if final {
 			x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: x.exec.Executed()})
 		}
 		if m := x.markHere(); m != nil {
@@ -384,21 +435,19 @@ func (x *Replica) execute(requests []*protocols.Request) []Done {
 			marked = true
 		}
 	}
-	if marked { // not before all are executed: the log may be replaced by what is there then
-		x.agreed()
-	}
-	return done
+	return done, marked
 }
 
-// append executes the next request of the local history. One that is not executed because
+// append executes the next request of an init history or of a summary.
+func (x *Replica) append(r *protocols.Request) { x.apply(x.itemAfter(x.History(), r), false, nil) }
+
+// apply executes the next request of the local history. One that is not executed because
 // its client was past it, which an init history may contain, still has its place there. final says that it may end the epoch.
-func (x *Replica) append(r *protocols.Request, final bool) []byte {
-	auth := x.env.Auth()
-	e := entryOf(r, auth)
-	h := extend(auth, x.History(), &e)
+func (x *Replica) apply(it item, final bool, verdicts *smr.Prechecked) []byte {
 	x.exec.Heed(final)
-	result := x.exec.Apply(r, nil)
-	x.lh.items = append(x.lh.items, item{Entry: e, request: r, history: h, index: x.exec.Executed()})
+	result := x.exec.Apply(it.request, verdicts)
+	it.index = x.exec.Executed()
+	x.lh.items = append(x.lh.items, it)
 	x.executed++
 	return result.Reply
 }
@@ -421,5 +470,5 @@ func (x *Replica) Respond(d *Done, again bool) {
 
 const timerFlush uint32 = 0x4103
 
-// Later has Instance.Flush called when this replica has handled what has come so far.
+// Later has Instance.Flush called when this replica has handled, and executed, what has come so far.
 func (x *Replica) Later() { x.env.SetTimer(1, timerFlush, x.number) }

@@ -4,6 +4,7 @@ package abstract
 
 import (
 	"maps"
+	"math/bits"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -107,6 +108,22 @@ func (x *Replica) othersWait() bool {
 		}
 	}
 	return false
+}
+
+// skipShortBackups lengthens the row when an instance that tolerates no contention stops with c > 1 clients and a Backup
+// follows. The default quota is then about c² at once. The clients would abort each instance between the shorter Backups
+// as well, and these switches cost more than the requests that they commit.
+func (x *Replica) skipShortBackups() {
+	if kind := x.kindOf(x.number); kind.Final || kind.Queues || !x.kindOf(x.number+1).Final {
+		return
+	}
+	clients := make(map[protocols.NodeID]struct{})
+	for i := max(x.begun, x.Stable()) - x.lh.start(); i < uint64(len(x.lh.items)); i++ {
+		clients[x.lh.items[i].Client] = struct{}{}
+	}
+	if len(clients) > 1 {
+		x.streak = max(x.streak, uint32(2*bits.Len(uint(len(clients)-1))))
+	}
 }
 
 // endRow ends a row of Backup instances when another instance has got a checkpoint stable,

@@ -213,7 +213,7 @@ func TestStoppedForEver(t *testing.T) {
 		return m
 	})
 	w := newWorld(t, setup{
-		Entry: quorumBackup(), Clients: 2, PerClient: 20, Taps: actors{0: answer, 1: answer, 2: answer, 3: answer},
+		Entry: shortBackups(), Clients: 2, PerClient: 20, Taps: actors{0: answer, 1: answer, 2: answer, 3: answer},
 		// The client panics for instance 1 with its fifth request, and goes on asking there.
 		Liars: actors{c0: hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if r, ok := m.(*abstract.Req); ok && r.Request.Timestamp >= 5 {

@@ -91,6 +91,8 @@ func (x *Replica) Stop(r Reason) {
 	if x.stopped || x.number == 0 || x.gone {
 		return
 	}
+	x.drain() // other replicas may have got these requests from this one
+	x.skipShortBackups()
 	if r = x.slot().Why(r); r == LowLoad && x.othersWait() {
 		r = Panicked // the client that is served is not the only one that asks
 	}

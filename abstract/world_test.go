@@ -33,6 +33,11 @@ func quorumBackup() protocols.Entry {
 	return abstract.Compose("quorum-backup", "", "", quorum.Kind(), backup.Over(pbft.Protocol(), backup.DefaultQuota))
 }
 
+// shortBackups is quorumBackup with Backups of one request, so that contending clients keep returning to Quorum.
+func shortBackups() protocols.Entry {
+	return abstract.Compose("quorum-backup", "", "", quorum.Kind(), backup.Over(pbft.Protocol(), backup.Quota{First: 1, Growth: 1, Cap: 1}))
+}
+
 // world is a simulated cluster of a composition that also knows which instances began and
 // stopped.
 type world struct {

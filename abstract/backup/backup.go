@@ -87,7 +87,7 @@ type instance struct {
 // Start implements abstract.Instance.
 func (b *instance) Start(env protocols.Env, boot protocols.Boot) {
 	c := nested(b.x.Config(), b.inner, func() protocols.Application {
-		b.latest = &order{ordered: b.ordered, begins: b.begins}
+		b.latest = &order{ordered: b.ordered, begins: b.begins, checks: b.checks}
 		return b.latest
 	})
 	b.node = together(b.inner, b.inner.NewReplica(c))
@@ -150,6 +150,15 @@ func (b *instance) begins(after uint64, op []byte) (uint64, bool) {
 	return m.Instance, b.x.Begins(m.Instance, m.Init)
 }
 
+// checks appends the signature checks of a request, unless its instance has ended.
+func (b *instance) checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
+	m, ok := decode(op)
+	if !ok || m.Instance < b.x.Number() || m.Instance == b.x.Number() && b.x.Stopped() {
+		return dst
+	}
+	return b.x.Executor().Application().Checks(dst, m.Op)
+}
+
 // ordered hands on what the order has more than this replica has dealt with.
 func (b *instance) ordered(o *order) {
 	b.order = o
@@ -173,7 +182,7 @@ func (b *instance) ordered(o *order) {
 		m, _ := decode(a.op) // of no instance if it is bad
 		r := &protocols.Request{Client: a.client, Timestamp: m.Timestamp, Op: m.Op}
 		r.Digest(b.x.Env().Auth())
-		if !b.x.Ordered(next, r, m.Instance, m.Init, b.k) {
+		if !b.x.OrderedVerified(next, r, m.Instance, m.Init, b.k, o.verify) {
 			// A later instance that has begun needs nothing of those before.
 			p := o.last()
 			if p.instance <= m.Instance || p.by <= next || o.at(p.by) == nil {

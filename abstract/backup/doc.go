@@ -17,6 +17,10 @@
 // whatever the service does in other instances meanwhile. The price is one small reply more
 // per replica and request.
 //
+// The order announces the signature checks of the service as its own, so the inner protocol verifies them ahead and in
+// parallel, as it does when it runs alone. A verdict is looked up by key, message and signature, and any other check is
+// verified during execution, so results do not depend on what was announced.
+//
 // A replica whose inner protocol jumped ahead reads the last 4,096 ordered requests. If an
 // instance is longer than that and the replica missed its beginning, it stays silent until
 // the next one.

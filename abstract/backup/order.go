@@ -26,7 +26,12 @@ type order struct {
 	ordered func(*order)
 	// begins reports whether a request begins an instance after another one: it brings a
 	// valid proof.
-	begins   func(after uint64, op []byte) (instance uint64, ok bool)
+	begins func(after uint64, op []byte) (instance uint64, ok bool)
+	// checks appends the signature checks of the operation in a request, so that the inner protocol verifies them ahead.
+	// verify has the verdicts on the last request while ApplyFrom runs. Neither affects the state of the order.
+	checks func(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
+	verify protocols.Verify
+
 	version  uint64
 	released uint64
 	first    point // before the first of asks
@@ -64,7 +69,7 @@ func (o *order) last() point {
 
 // ApplyFrom implements protocols.Attributed. The result is empty: replicas answer for the
 // composition themselves.
-func (o *order) ApplyFrom(client protocols.NodeID, op []byte, _ protocols.Verify) []byte {
+func (o *order) ApplyFrom(client protocols.NodeID, op []byte, verify protocols.Verify) []byte {
 	o.version++
 	p := o.last()
 	p.chain = link(p.chain, client, op)
@@ -72,7 +77,9 @@ func (o *order) ApplyFrom(client protocols.NodeID, op []byte, _ protocols.Verify
 		p.instance, p.by = i, o.version
 	}
 	o.asks = append(o.asks, ask{client, op, p})
+	o.verify = verify
 	o.ordered(o)
+	o.verify = nil
 	return nil
 }
 
@@ -97,7 +104,12 @@ func (o *order) Apply(op []byte, verify protocols.Verify) []byte {
 }
 
 // Checks implements protocols.Application.
-func (o *order) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck { return dst }
+func (o *order) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
+	if o.checks == nil {
+		return dst
+	}
+	return o.checks(dst, op)
+}
 
 // Query implements protocols.Application.
 func (o *order) Query([]byte) []byte { return nil }
@@ -169,7 +181,7 @@ func (o *order) Restore(r io.Reader) error {
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return fmt.Errorf("snapshot of an order: %w", err)
 	}
-	in := order{ordered: o.ordered, begins: o.begins, version: binary.BigEndian.Uint64(head[:]), first: readPoint(head[8:])}
+	in := order{ordered: o.ordered, begins: o.begins, checks: o.checks, version: binary.BigEndian.Uint64(head[:]), first: readPoint(head[8:])}
 	n := binary.BigEndian.Uint32(head[8+pointSize:])
 	if n > recent || uint64(n) > in.version || in.version > 1<<62 {
 		return errOrder

@@ -59,7 +59,7 @@ func (c *instance) Begin(bool) {
 	c.load = load{client: protocols.Nobody}
 }
 
-// served notes whose request was executed.
+// served notes whose request was ordered.
 func (c *instance) served(r *protocols.Request) {
 	if r.Client != c.load.client {
 		c.load = load{client: r.Client, since: c.x.Env().Now(), first: r.Timestamp}
@@ -111,7 +111,7 @@ func (c *instance) Flush() {
 	if m.Position == c.x.Begun() {
 		m.Init = c.x.Proof()
 	}
-	requests, _ := c.batch.Take()
+	requests := c.batch.Append(nil)
 	if len(requests) == 0 {
 		return
 	}
@@ -160,12 +160,24 @@ func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v p
 	if !c.x.Fresh(batch) {
 		return
 	}
-	for i, d := range c.x.ExecuteAll(batch) {
-		c.served(d.Request)
-		c.answer(&out.Items[i], &d, self)
+	for i := range batch {
+		c.served(&batch[i].Request)
 	}
-	c.forward(&out, digest, rest)
+	if !c.answers(self) { // its MACs cover no result, so the successor need not wait for the execution
+		c.x.AppendAll(batch, nil)
+		c.forward(&out, digest, rest)
+		return
+	}
+	c.x.AppendAll(batch, func(done []abstract.Done) {
+		for i := range done {
+			c.answer(&out.Items[i], &done[i], self)
+		}
+		c.forward(&out, digest, rest)
+	})
 }
+
+// answers reports whether a replica is one of the last f+1, which authenticate results for the client.
+func (c *instance) answers(replica int) bool { return replica >= c.n-1-c.f }
 
 // check verifies all MACs of the predecessor set over the same content, and returns the
 // others of the chain authenticator.
@@ -197,7 +209,7 @@ func (c *instance) check(m *Chain, digest protocols.Digest, self int) (rest []by
 
 // answer adds the MAC of one of the last f+1 replicas for the client, or sends RESP.
 func (c *instance) answer(i *Item, d *abstract.Done, self int) {
-	if self < c.n-1-c.f {
+	if !c.answers(self) {
 		return
 	}
 	env := c.x.Env()

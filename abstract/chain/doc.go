@@ -18,6 +18,11 @@
 //
 //   - The chain authenticator covers the digest of the history before the batch, which ties
 //     all replicas to one init history and one order.
+//   - Only the last f+1 replicas execute a batch before they pass it on, because their MACs cover the results. The others
+//     pass it on when they have logged it, and verify its signatures while it travels. This is safe because a commit
+//     needs a request in every correct replica's history, and a logged request is in its ABORT (decision 15 of package
+//     abstract).
+//   - The head sends a batch when it is full, or when the head has executed the previous ones.
 //   - With n > 3f+1 the last f+1 replicas answer, and nothing else changes.
 //   - A message that does not fit is dropped; the client's timer ends the stall.
 //   - Low load: the head ends the instance when only one client has been served for low_load

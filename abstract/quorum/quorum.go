@@ -6,7 +6,8 @@
 // answers; the request is committed if all 3f+1 answers agree. There is no primary, no
 // sequence number and no message between replicas. Requests of several clients get to the
 // replicas in different orders, the digests of the histories differ, and the client panics:
-// Quorum is for one client at a time.
+// Quorum is for one client at a time. That client may be a gateway that batches the transactions of many devices (package
+// gateway); the replicas verify the signatures of a batch in parallel.
 //
 //	REQ to all replicas       caller.Call
 //	execute and RESP          instance.Request
@@ -41,12 +42,11 @@ type instance struct {
 
 // Request handles REQ: execute in the order of arrival, and answer.
 func (q *instance) Request(_ *protocols.Envelope, m *abstract.Req) {
-	d, again, done := q.x.Repeated(&m.Request)
-	if !done {
-		d = q.x.Execute(&m.Request)[0]
-	}
-	if !done || again {
-		q.x.Respond(&d, again)
+	switch d, again, done := q.x.Repeated(&m.Request); {
+	case again:
+		q.x.Respond(&d, true)
+	case !done:
+		q.x.Append([]*protocols.Request{&m.Request}, func(done []abstract.Done) { q.x.Respond(&done[0], false) })
 	}
 }
 

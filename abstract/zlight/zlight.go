@@ -16,6 +16,8 @@
 //   - An ORDER that does not follow the local history is dropped, as is one with a request
 //     whose authenticator is bad here: a client's timer ends the stall.
 //   - Requests that come while the primary works share an ORDER, at most batch of them.
+//   - The primary sends ORDER when it has logged the requests, so that all replicas verify their signatures at the same
+//     time. Each replica responds after execution.
 //   - A client that asks again gets the answer from the primary at once and asks all replicas
 //     for theirs.
 package zlight
@@ -81,11 +83,13 @@ func (z *instance) Flush() {
 	if m.Position == z.x.Begun() {
 		m.Init = z.x.Proof()
 	}
-	requests, done := z.batch.Take()
-	if m.Requests = requests; len(requests) == 0 {
-		return
+	if m.Requests = z.batch.Append(z.respond); len(m.Requests) > 0 {
+		z.x.Env().Multicast(z.x.Config().Replicas, m)
 	}
-	z.x.Env().Multicast(z.x.Config().Replicas, m)
+}
+
+// respond sends RESP for executed requests.
+func (z *instance) respond(done []abstract.Done) {
 	for i := range done {
 		z.x.Respond(&done[i], false)
 	}
@@ -108,10 +112,7 @@ func (z *instance) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 	if o.Position != z.x.Length() || !z.x.Fresh(o.Requests) {
 		return
 	}
-	done := z.x.ExecuteAll(o.Requests)
-	for i := range done {
-		z.x.Respond(&done[i], false)
-	}
+	z.x.AppendAll(o.Requests, z.respond)
 }
 
 type caller struct {
