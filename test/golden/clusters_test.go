@@ -5,7 +5,6 @@ package golden
 import (
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"log/slog"
 	"net"
 	"os"
@@ -21,6 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/ports"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
@@ -36,6 +36,7 @@ const patience = 2 * time.Minute
 type recorded struct {
 	Protocol    string
 	Application string
+	Epoch       uint64
 	Height      uint64
 	RootAt      uint64 `json:"root_at"`
 	Root        string
@@ -46,10 +47,9 @@ type recorded struct {
 // so again after one more restart.
 func TestClusters(t *testing.T) {
 	each(t, "*.tar.zst", func(t *testing.T, archive string) {
+		t.Parallel()
 		var want recorded
-		data, err := os.ReadFile(strings.TrimSuffix(archive, ".tar.zst") + ".json")
-		require.NoError(t, err)
-		require.NoError(t, json.Unmarshal(data, &want))
+		readJSON(t, strings.TrimSuffix(archive, ".tar.zst")+".json", &want)
 		goOn(t, archive, want)
 	})
 }
@@ -57,12 +57,18 @@ func TestClusters(t *testing.T) {
 func goOn(t *testing.T, archive string, want recorded) {
 	program := filepath.Join(programs, node.DaemonName)
 	dir := filepath.Join(unpack(t, archive), "cluster")
-	move(t, dir)
-	catalog := run.Catalog()
-	c, err := deploy.Open(dir, catalog)
+	if want.Epoch == 0 {
+		move(t, dir)
+	}
+	c, err := deploy.Open(dir, run.Catalog())
 	require.NoError(t, err)
 	require.Equal(t, want.Protocol, c.Resolved().Protocol)
 	require.Equal(t, want.Application, c.Resolved().Workload.App)
+	require.Equal(t, want.Epoch, c.Record().Epoch)
+	requireStoredOptions(t, c)
+	if want.Epoch > 0 {
+		lockPorts(t, c)
+	}
 	t.Cleanup(func() { down(t, c) })
 
 	up(t, c, program)
@@ -70,24 +76,41 @@ func goOn(t *testing.T, archive string, want recorded) {
 	whole(t, c)
 	require.Equal(t, want.Root, state.root(want.RootAt), "the state at height %d is another one than the old program had", want.Height)
 
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	_, o, err := c.Load(ctx, catalog, deploy.LoadOptions{
-		Set:    []string{"window.warmup=0s", "window.measure=1s", "window.cooldown=0s"},
-		Logger: slog.New(slog.DiscardHandler), Daemon: program,
-	})
-	require.NoError(t, err)
-	require.Positive(t, o.Result.Committed)
-	require.Zero(t, o.Result.TimedOut)
-	require.Empty(t, o.Result.Safety.Violations)
-	loaded := together(t, c, height+uint64(o.Result.Committed))
-	height, state = ask(t, c, loaded)
+	height, state = ask(t, c, load(t, c, height))
 
 	down(t, c)
 	up(t, c, program)
 	_, again := ask(t, c, height)
 	whole(t, c)
 	require.Equal(t, state.root(height), again.root(height), "the state at height %d is another one after a restart", height)
+}
+
+// requireStoredOptions checks that a cluster runs with the options in its scenario file and no others: a value that a
+// later release derived would differ from that of the members that still run the old program.
+func requireStoredOptions(t *testing.T, c *deploy.Cluster) {
+	stored, err := scenario.Load(c.Path(c.Scenario))
+	require.NoError(t, err)
+	require.Equal(t, stored.Options.Set, c.Resolved().Options.Set)
+	require.Equal(t, stored.Workload.Options.Set, c.Resolved().Workload.Options.Set)
+}
+
+// load runs the cluster's own workload and returns the height afterwards. It leaves out w4, whose services have a fixed
+// number of epochs: they end minutes after the cluster was made, and then there is nothing to submit.
+func load(t *testing.T, c *deploy.Cluster, height uint64) uint64 {
+	if c.Resolved().Workload.App == "w4" {
+		return height
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	_, o, err := c.Load(ctx, run.Catalog(), deploy.LoadOptions{
+		Set:    []string{"window.warmup=0s", "window.measure=1s", "window.cooldown=0s"},
+		Logger: slog.New(slog.DiscardHandler), Daemon: filepath.Join(programs, node.DaemonName),
+	})
+	require.NoError(t, err)
+	require.Positive(t, o.Result.Committed)
+	require.Zero(t, o.Result.TimedOut)
+	require.Empty(t, o.Result.Safety.Violations)
+	return together(t, c, height+uint64(o.Result.Committed))
 }
 
 var address = regexp.MustCompile(`127\.0\.0\.1:\d+`)
@@ -118,6 +141,18 @@ func move(t *testing.T, dir string) {
 	}
 }
 
+// lockPorts keeps other runs of these tests off the ports of a cluster that cannot be moved, because a membership
+// change has put its addresses into a signed record. The lock is a UDP socket, as in package ports.
+func lockPorts(t *testing.T, c *deploy.Cluster) {
+	var lock net.PacketConn
+	require.Eventually(t, func() bool {
+		var err error
+		lock, err = net.ListenPacket("udp", c.Replicas[0].Address)
+		return err == nil
+	}, patience, 10*time.Millisecond, "%s stays in use", c.Replicas[0].Address)
+	t.Cleanup(func() { require.NoError(t, lock.Close()) })
+}
+
 // up starts all replicas, each with an empty log of what it says.
 func up(t *testing.T, c *deploy.Cluster, program string) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -138,6 +173,9 @@ func said(c *deploy.Cluster, replica int) string {
 // would come to the same root. All of them have executed something since they were started.
 func whole(t *testing.T, c *deploy.Cluster) {
 	for i := range c.Replicas {
+		if c.Gone(i) {
+			continue
+		}
 		text, err := os.ReadFile(said(c, i))
 		require.NoError(t, err)
 		require.Contains(t, string(text), `"boot":"recovered"`)
@@ -205,7 +243,7 @@ func ask(t *testing.T, c *deploy.Cluster, height uint64) (uint64, *state) {
 		s.keys = make([]uint64, c.Resolved().Workload.Keys)
 	}
 	begun := height
-	for known := false; !known || height < begun+uint64(len(s.keys)); {
+	for known := false; !known; {
 		require.Less(t, height, begun+10_000, "the replicas say no root: %+v", status(t, c))
 		op := []byte("?") // executed and refused
 		key := int(height-begun) % max(len(s.keys), 1)
@@ -224,7 +262,9 @@ func ask(t *testing.T, c *deploy.Cluster, height uint64) (uint64, *state) {
 		case <-time.After(patience):
 			require.Fail(t, "no answer", "at height %d: %+v", height, status(t, c))
 		}
-		known = time.Since(born) > life
+		if known = time.Since(born) > life && height >= begun+uint64(len(s.keys)); !known {
+			continue
+		}
 		for _, st := range status(t, c) {
 			known = known && st.Said.RootAt > begun
 		}

@@ -4,6 +4,6 @@
 // the present program. What is there is never written again: it stands for what users have on
 // their disks. COMPATIBILITY.md is the promise that these tests keep.
 //
-// make.sh writes the clusters of a revision with the programs of that revision, each as an archive
-// and beside it, as JSON, what its replicas said of themselves before they ended.
+// make.sh writes the files of a revision with the programs of that revision. Each cluster, backup and demo has a JSON
+// file beside it with what the old programs reported about it.
 package golden

@@ -4,6 +4,7 @@ package golden
 
 import (
 	"archive/tar"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -61,6 +62,12 @@ func each(t *testing.T, pattern string, test func(t *testing.T, path string)) {
 		name, _, _ := strings.Cut(filepath.ToSlash(strings.TrimPrefix(path, "testdata"+string(filepath.Separator))), ".")
 		t.Run(name, func(t *testing.T) { test(t, path) })
 	}
+}
+
+func readJSON(t *testing.T, path string, into any) {
+	data, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(data, into))
 }
 
 // unpack writes the files of an archive into a directory of their own.

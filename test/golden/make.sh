@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Writes the golden files of a revision: test/golden/make.sh PROGRAMS OUT [NAME...]
 # PROGRAMS is the directory with edgebft and edgebftd of that revision, OUT where the files go, and NAME what to make: a
-# cluster, results, suites or interface; all of it if left out. It needs jq, GNU tar, zstd, some free ports and a few minutes.
+# cluster, demo, results, market, suites or interface; all of it if left out. It needs curl, jq, GNU tar, zstd and a few minutes.
 set -euo pipefail
 [ $# -ge 2 ] || { sed -n '3,5s/^# //p' "$0" >&2; exit 2; }
 repository=$(cd "$(dirname "$0")/../.." && pwd)
@@ -24,43 +24,80 @@ pack() { # directory, archive
 said() { edgebft cluster status cluster --json | jq -c '[.[].said]'; }
 
 load() { # duration, flags...
-	edgebft load cluster --results "$work/results" --quiet --json --duration "$1" --set window.warmup=0s --set window.cooldown=0s "${@:2}" >load.json
+	edgebft load cluster --results "$work/results" --quiet --json --duration "$1" --set window.warmup=0s --set window.cooldown=0s "${@:2}" >load.json ||
+		[ $? = 7 ] # agreement is undecided while a new member catches up; settle compares the roots
 	jq -e '.committed > 0 and .timed_out == 0 and .safety.violations == []' load.json >/dev/null || { cat load.json >&2; return 1; }
 }
 
-# settle goes on until all replicas are at one height and say the root of the state there. In the marketplace that takes a
-# checkpoint right at the end. Reads of kv change no state, so that any root behind the last write is the one.
+# settle continues until all replicas are at one height and report the root of the state there. In the marketplace that takes a
+# checkpoint right at the end. Reads of kv change no state, so that any root after the last write is the final one.
 settle() { # application
-	local from read=()
+	local from
 	from=$(said | jq 'map(.height) | max')
-	[ "$1" = market ] || read=(--set workload.mix.get=1)
 	for _ in $(seq 100); do
-		load 300ms "${read[@]}"
+		if [ "$1" = kv ]; then load 300ms --set workload.mix.get=1; else sleep 2; fi
 		said | jq -e --argjson from "$from" --arg app "$1" '
 			(map(.height) | unique | length) == 1 and (map(.root) | unique | length) == 1 and
 			all(.root_at >= (if $app == "kv" then $from else .height end))' >/dev/null && return
+		[ "$1" = kv ] || load 1s
 	done
-	echo "the replicas never said the root of their last state: $(said)" >&2
+	echo "the replicas never reported the root of their last state: $(said)" >&2
 	return 1
 }
 
-# make writes one cluster. Its end is down (asked to end) or kill (kill -9 of all replicas).
-make() { # name, protocol, application, duration of the load, end, options of the protocol...
-	local name=$1 protocol=$2 app=$3 duration=$4 end=$5 flags=() state i
+# publish removes the files that belong to this machine from a cluster's directory, and warns of its keys.
+publish() { # directory
+	echo "The keys in this directory are published. They are test data: never run a cluster with them." >"$1/TEST-KEYS"
+	rm -f "$1"/*/pid "$1"/*/control "$1"/*/log
+}
+
+# make writes one cluster. Its history is a list of events, separated by commas:
+#   load          a load of the given duration
+#   replace, add  a membership change
+#   backup        a backup, which is kept in backups/
+#   kill          a view change, and kill -9 of all replicas at the end
+# A protocol in brackets is a composition. A setting is key=value, where a bare key is an option of the protocol.
+# A membership change needs port=N: it puts the addresses into a signed record, so the tests cannot move them. The cluster takes N
+# to N+9; choose them below 12000, where edgebft never picks a free port.
+make() { # name, protocol, application, duration of the load, events, settings...
+	local name=$1 protocol=$2 app=$3 duration=$4 events=$5 end=down flags=() state port event o i
 	shift 5
-	for o in "$@"; do flags+=(--set "options.$o"); done
+	case $protocol in
+	\[*) flags+=(--set "compose=$protocol") protocol=$(tr -d '[]' <<<"$protocol" | tr , -) ;;
+	*) flags+=(--protocol "$protocol") ;;
+	esac
 	# Small states, so that the archives are small.
 	case $app in
-	market) flags+=(--set workload.keys=8 --set workload.options.users=16 --set workload.options.services=1 --set workload.options.epochs=60) ;;
 	kv) flags+=(--set workload.keys=64) ;;
+	*) flags+=(--set workload.keys=8 --set workload.options.users=16) ;;
 	esac
-	edgebft cluster up cluster --protocol "$protocol" --f 1 --workload "$app" --clients 2 --set client_hosts=1 --set workload.think=5ms "${flags[@]}" >/dev/null
-	load "$duration"
-	if [ "$end" = kill ]; then # and a change of the view before
-		edgebft cluster fault kill 0 cluster >/dev/null
-		load 4s
-		edgebft cluster fault start 0 cluster >/dev/null
-	fi
+	case $app in market | w4) flags+=(--set workload.options.services=1) ;; esac
+	for o in "$@"; do
+		case $o in
+		port=*) port=${o#port=} flags+=(--port "${o#port=}") ;;
+		topology=* | workload.*) flags+=(--set "$o") ;;
+		*) flags+=(--set "options.$o") ;;
+		esac
+	done
+	edgebft cluster up cluster --f 1 --workload "$app" --clients 2 --set client_hosts=1 --set workload.think=5ms "${flags[@]}" >/dev/null
+	for event in ${events//,/ }; do
+		case $event in
+		load) load "$duration" ;;
+		replace) edgebft cluster member replace cluster 1 --hosts "127.0.0.1:$((port + 8))" --quiet >/dev/null ;;
+		add) edgebft cluster member add cluster --hosts "127.0.0.1:$((port + 8))" --quiet >/dev/null ;;
+		backup)
+			mkdir -p "$out/backups"
+			edgebft cluster backup cluster "$work/$name.backup" --quiet --json >backup.json
+			install -m 644 "$work/$name.backup" "$out/backups/"
+			;;
+		kill)
+			end=kill
+			edgebft cluster fault kill 0 cluster >/dev/null
+			load 4s
+			edgebft cluster fault start 0 cluster >/dev/null
+			;;
+		esac
+	done
 	settle "$app"
 	state=$(said)
 	if [ "$end" = kill ]; then
@@ -68,25 +105,53 @@ make() { # name, protocol, application, duration of the load, end, options of th
 	else
 		edgebft cluster down cluster >/dev/null
 	fi
-	jq --arg protocol "$protocol" --arg app "$app" --arg stopped "$end" '{
-		protocol: $protocol, application: $app, stopped: $stopped, height: .[0].height, root_at: .[0].root_at, root: .[0].root,
+	edgebft cluster member list cluster --json >members.json 2>/dev/null || echo '{"epoch": 0}' >members.json # raft has no epochs
+	jq --arg protocol "$protocol" --arg app "$app" --arg stopped "$end" --slurpfile members members.json '{
+		protocol: $protocol, application: $app, stopped: $stopped, epoch: $members[0].epoch,
+		height: .[0].height, root_at: .[0].root_at, root: .[0].root,
 		replicas: map({view, height, final, root_at, root})}' <<<"$state" >"$out/$name.json"
-	echo "The keys in this directory are published. They are test data: never run a cluster with them." >cluster/TEST-KEYS
-	rm -f cluster/*/pid cluster/*/control cluster/*/log # of this machine
+	case $events in *backup*) jq '{anchor, height, epoch, state_bytes}' backup.json >"$out/backups/$name.json" ;; esac
+	publish cluster
 	pack cluster "$out/$name.tar.zst"
 }
 
-# Each log but one holds a snapshot and what came after it.
+# The logs of the first group hold a snapshot and what came after it. Those of the second have no snapshot: their replicas derive
+# the genesis from the stored scenario and replay from there, so any change of a workload's genesis gives another root.
 clusters() {
-	make pbft pbft market 2s down checkpoint=4 snapshot_every=150
-	make pbft-young pbft market 300ms down checkpoint=4
-	make pbft-killed pbft kv 2s kill checkpoint=4 snapshot_every=150
-	make aliph aliph kv 2s down checkpoint=4 snapshot_every=150 pbft_checkpoint=4 pbft_snapshot_every=150
-	make azyzzyva azyzzyva market 2s down checkpoint=4 snapshot_every=150 pbft_checkpoint=4 pbft_snapshot_every=150
-	make rbft rbft kv 2s down checkpoint=4 snapshot_every=150
-	make xpaxos xpaxos market 2s down checkpoint=4 snapshot_every=150
-	make etcd-raft etcd-raft kv 2s down checkpoint=4 snapshot_every=150
-	make raft raft kv 2s down snapshot_every=150 snapshot_interval=200ms trailing_logs=64
+	make pbft-replaced pbft kv 1s load,replace,load,backup port=11410 checkpoint=4 snapshot_every=150
+	make rbft-replaced rbft w4 3s replace,load,backup port=11420 checkpoint=1 topology=t1-site
+	make xpaxos-grown xpaxos w3 500ms load,add,load port=11430 checkpoint=1
+	make aliph-replaced aliph market 500ms load,replace,load port=11440 checkpoint=1 pbft_checkpoint=4 workload.options.epochs=60
+	make pbft-killed pbft kv 1s load,kill checkpoint=4 snapshot_every=150
+	make etcd-raft etcd-raft kv 2s load checkpoint=4 snapshot_every=150
+	make raft raft kv 2s load snapshot_every=150 snapshot_interval=200ms trailing_logs=64
+
+	make w1-young '[chain,backup]' w1 2s load checkpoint=1 topology=t1-site
+	make w3-young pbft w3 2s load checkpoint=1 topology=t1-site
+	make w4-young xpaxos w4 3s load checkpoint=1 topology=t1-site
+	make w5-young azyzzyva w5 2s load checkpoint=1 topology=t1-site
+}
+
+# demo writes the directory of a demo marketplace, and what its portal answered shortly before it was interrupted.
+demo() {
+	local pid url=
+	mkdir -p "$out/portal"
+	set -m # a background job ignores SIGINT otherwise
+	edgebft portal demo demo --listen 127.0.0.1:0 --quiet >url 2>demo.log &
+	pid=$!
+	set +m
+	for _ in $(seq 300); do
+		sleep 1
+		url=$(head -1 url)
+		[ -n "$url" ] && curl -sf "$url/v1/devices" | jq -e '.items | length == 6 and all(.checkedIn)' >/dev/null && break
+	done
+	jq -n --argjson status "$(curl -sf "$url/v1/status")" --argjson devices "$(curl -sf "$url/v1/devices")" \
+		'{status: $status, devices: $devices.items}' >"$out/portal/demo.json" || { kill -INT $pid; cat demo.log >&2; return 1; }
+	kill -INT $pid
+	wait $pid
+	publish demo/cluster
+	cp demo/cluster/TEST-KEYS demo/
+	pack demo "$out/portal/demo.tar.zst"
 }
 
 # results writes a store with cells of both modes and what the program says of it.
@@ -120,6 +185,35 @@ results() {
 	pack store "$out/results/store.tar.zst"
 }
 
+# market writes a store of marketplace cells on a slow topology, with a composition and no timeout set.
+market() {
+	mkdir store "$out/results" -p
+	cat >store/market-suite.yaml <<-'EOF'
+		suite: market
+		question: What do two marketplace workloads cost on Raspberry Pis?
+		base:
+		  f: 1
+		  topology: t1-site
+		  workload: {kind: closed, keys: 8}
+		  window: {warmup: 1s, measure: 2s, cooldown: 0s}
+		matrix:
+		  variant:
+		    PBFT: {protocol: pbft}
+		    Quorum: {compose: [quorum, backup]}
+		  workload.app: [w3, w5]
+		  clients: [2, 8]
+		figures:
+		  - {kind: tput-latency, by: variant, title: Two to eight clients}
+		  - {kind: latency-cdf, by: variant, title: Latencies}
+	EOF
+	(
+		cd store
+		edgebft sweep market-suite.yaml --results results --quiet >/dev/null
+		find results \( -name '*.pdf' -o -name '*.png' -o -name '*.svg' -o -name report.html \) -delete
+	)
+	pack store "$out/results/market.tar.zst"
+}
+
 # suites packs the suites that come with the program and the cells that each has, with every default written out.
 suites() {
 	local s
@@ -144,20 +238,19 @@ interface() {
 	local x
 	mkdir -p "$out/interface"
 	{ help edgebft && help edgebftd; } >"$out/interface/help.txt"
-	for x in scenario suite result choose cluster node; do
-		edgebft schema $x >"$x.schema.json" || continue # 2e97fa6 has none of cluster and node
-		mv "$x.schema.json" "$out/interface/"
+	for x in scenario suite result topology choose cluster node genesis founders entry; do
+		edgebft schema $x | jq -c . >"$out/interface/$x.schema.json"
 	done
-	for x in protocols attacks member-attacks faults points workloads topologies profiles suites; do edgebft list $x --json >"$out/interface/$x.json"; done
+	for x in protocols attacks member-attacks faults points workloads topologies profiles suites metrics mistakes; do edgebft list $x --json >"$out/interface/$x.json"; done
 }
 
 if [ $# -eq 0 ]; then
 	clusters
-	set -- results suites interface
+	set -- demo results market suites interface
 fi
 for name in "$@"; do
 	case $name in
-	results | suites | interface) "$name" ;;
+	demo | results | market | suites | interface) "$name" ;;
 	*)
 		line=$(declare -f clusters | grep -E "^ *make $name ") || { echo "there is no cluster $name" >&2; exit 2; }
 		eval "${line%;}"

@@ -47,16 +47,52 @@ func TestResults(t *testing.T) {
 			edgebft(t, dir, "report", said.Store, "--artifact")
 			edgebft(t, dir, "compare", said.Store, said.Store, "--fail-on-regression")
 		}
-		after := tables(t, dir)
-		for name, rows := range before {
-			require.Len(t, after[name], len(rows), name)
-			for i, row := range rows {
-				for column, value := range row {
-					require.Equal(t, value, after[name][i][column], "%s, row %d, column %s", name, i+1, column)
-				}
-			}
+		requireSameTables(t, before, tables(t, dir))
+	})
+}
+
+// TestMarketplaceResults opens recorded marketplace cells on a slow topology: they are drawn and reported with the old
+// numbers. A new run of their suite derives timeouts and so has other cells; with timing: fixed it finds the old ones.
+func TestMarketplaceResults(t *testing.T) {
+	each(t, "results/market.tar.zst", func(t *testing.T, archive string) {
+		dir := filepath.Join(unpack(t, archive), "store")
+		store := filepath.Join("results", "market")
+		before := tables(t, dir)
+		index := before[filepath.Join(dir, store, "index.csv")]
+		require.Len(t, index, 8)
+
+		edgebft(t, dir, "sweep", "index", store)
+		edgebft(t, dir, "plot", store, "--format", "svg")
+		edgebft(t, dir, "report", store)
+		edgebft(t, dir, "compare", store, store, "--fail-on-regression")
+		for _, name := range []string{"report.html", "figures/tput-latency.svg", "figures/latency-cdf.svg"} {
+			require.FileExists(t, filepath.Join(dir, store, name))
+		}
+		requireSameTables(t, before, tables(t, dir))
+
+		suite, err := os.ReadFile(filepath.Join(dir, "market-suite.yaml"))
+		require.NoError(t, err)
+		fixed := strings.Replace(string(suite), "base:\n", "base:\n  timing: fixed\n", 1)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "fixed.yaml"), []byte(fixed), 0o644))
+		var swept struct{ Cells []struct{ Ran bool } }
+		require.NoError(t, json.Unmarshal([]byte(edgebft(t, dir, "sweep", "fixed.yaml", "--results", "results", "--json")), &swept))
+		require.Len(t, swept.Cells, len(index))
+		for _, c := range swept.Cells {
+			require.False(t, c.Ran, "a recorded cell was run again")
 		}
 	})
+}
+
+// requireSameTables checks that tables have kept their rows and values; they may have gained columns.
+func requireSameTables(t *testing.T, before, after map[string][]map[string]string) {
+	for name, rows := range before {
+		require.Len(t, after[name], len(rows), name)
+		for i, row := range rows {
+			for column, value := range row {
+				require.Equal(t, value, after[name][i][column], "%s, row %d, column %s", name, i+1, column)
+			}
+		}
+	}
 }
 
 // tables reads all tables below a directory; a row is its values by the names of their columns.

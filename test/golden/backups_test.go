@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package golden
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/run"
+)
+
+// TestBackups verifies and restores the backups of released revisions. The new cluster continues at the height of the
+// backup; one of kv has the registers that the cluster of the same name ended with.
+func TestBackups(t *testing.T) {
+	type summary struct {
+		Anchor        string
+		Height, Epoch uint64
+		StateBytes    int64 `json:"state_bytes"`
+	}
+	each(t, "backups/*.backup", func(t *testing.T, file string) {
+		t.Parallel()
+		name := strings.TrimSuffix(filepath.Base(file), ".backup") + ".json"
+		var want, got summary
+		var source recorded
+		readJSON(t, filepath.Join(filepath.Dir(file), name), &want)
+		readJSON(t, filepath.Join(filepath.Dir(file), "..", name), &source)
+		verified := edgebft(t, ".", "cluster", "backup", "verify", file, "--anchor", want.Anchor, "--json")
+		require.NoError(t, json.Unmarshal([]byte(verified), &got))
+		require.Equal(t, want, got)
+
+		dir := filepath.Join(t.TempDir(), "cluster")
+		edgebft(t, ".", "cluster", "restore", file, dir, "--anchor", want.Anchor)
+		move(t, dir) // the reservation of its ports ended with the command
+		c, err := deploy.Open(dir, run.Catalog())
+		require.NoError(t, err)
+		require.Equal(t, source.Protocol, c.Resolved().Protocol)
+		requireStoredOptions(t, c)
+		t.Cleanup(func() { down(t, c) })
+		up(t, c, filepath.Join(programs, node.DaemonName))
+		_, state := ask(t, c, want.Height)
+		if source.Application == "kv" { // a restored marketplace has a new chain id, and so another root
+			require.Equal(t, source.Root, state.root(source.RootAt))
+		}
+	})
+}
