@@ -3,7 +3,6 @@
 package figure
 
 import (
-	"fmt"
 	"math"
 	"sort"
 	"strings"
@@ -13,50 +12,31 @@ import (
 )
 
 // againstN draws a metric against n, with guides n^k.
-func (b *builder) againstN(name, band string, scale Scale, guides []float64) ([]Panel, error) {
+func (b *builder) againstN(name string, scale Scale, guides []float64) ([]Panel, error) {
 	m, err := b.metric(name)
 	if err != nil {
 		return nil, err
 	}
 	p := Panel{X: Axis{Label: "Replicas n", Scale: Log2}, Y: Axis{Label: m.Axis(), Scale: scale}}
 	names, series := b.seriesOf(func(g *stats.Group) string { return g.Value("n") }, "n", "f")
+	for _, gs := range series {
+		sort.SliceStable(gs, func(i, j int) bool { return gs[i].Scenario.N < gs[j].Scenario.N })
+	}
+	p.Series, err = b.curves(names, series, m, b.f.Band, func(g *stats.Group) (stats.Summary, string) {
+		return exactly(float64(g.Scenario.N)), ""
+	})
+	if err != nil {
+		return nil, err
+	}
 	var first *Point
 	lastN := 0.0
-	for _, sname := range names {
-		gs := series[sname]
-		sort.SliceStable(gs, func(i, j int) bool { return gs[i].Scenario.N < gs[j].Scenario.N })
-		add := func(m stats.Metric, thin bool) {
-			s := Series{Name: sname, Line: true, Markers: !thin, Thin: thin}
-			for _, g := range gs {
-				y := stats.Summarise(g.Values(m))
-				pt := point(y, y)
-				pt.X = float64(g.Scenario.N)
-				pt.XLo, pt.XHi = pt.X, pt.X
-				pt.Hollow = g.Saturated() && !thin
-				s.Points = append(s.Points, pt)
-				if y.N > 0 && (first == nil || pt.X < first.X) {
-					q := pt
-					first = &q
-				}
-				lastN = math.Max(lastN, pt.X)
+	for _, s := range p.Series {
+		for _, pt := range s.Points {
+			if !s.Thin && pt.N > 0 && (first == nil || pt.X < first.X) {
+				first = &pt
 			}
-			p.Series = append(p.Series, s)
+			lastN = math.Max(lastN, pt.X)
 		}
-		add(m, false)
-		if band != "" {
-			bm, err := b.metric(band)
-			if err != nil {
-				return nil, err
-			}
-			add(bm, true)
-		}
-	}
-	if band != "" {
-		bm, err := b.metric(band)
-		if err != nil {
-			return nil, err
-		}
-		b.notes = append(b.notes, "Thin lines: "+strings.ToLower(bm.Label)+".")
 	}
 	if first != nil && lastN > first.X {
 		for _, k := range guides {
@@ -74,17 +54,18 @@ func (b *builder) againstN(name, band string, scale Scale, guides []float64) ([]
 // bars draws a metric by the axis By, relative to its first value, with the interval of the ratio. Absolute
 // values belong in a table.
 func (b *builder) bars() ([]Panel, error) {
-	m, err := b.metric(orElse(b.f.Y, "throughput"))
+	m, err := b.metric(orElse(b.f.Y, b.rate()))
 	if err != nil {
 		return nil, err
 	}
 	var categories []string
 	cell := map[string]map[string]*stats.Group{}
 	category := func(g *stats.Group) string { return seriesValue(g, b.f.By) }
+	rank := map[string]int{}
 	for _, g := range b.groups {
 		if c := category(g); cell[c] == nil {
 			cell[c] = map[string]*stats.Group{}
-			categories = append(categories, c)
+			categories, rank[c] = append(categories, c), b.d.rank(b.f.By, g.Value(b.f.By))
 		}
 	}
 	names, series := b.seriesOf(category, b.f.By)
@@ -92,24 +73,14 @@ func (b *builder) bars() ([]Panel, error) {
 		for _, g := range series[name] {
 			c := category(g)
 			if o := cell[c][name]; o != nil {
-				b.notes = append(b.notes, fmt.Sprintf("%s in %s: one of several configurations is shown.", name, c))
+				b.notes = append(b.notes, "Where several configurations match a bar, the first is shown.")
 				continue
 			}
 			cell[c][name] = g
 		}
 	}
 	// The order of the file, not that of the index: the first value is the baseline.
-	if order := b.d.order(b.f.By); len(order) > 0 {
-		at := func(c string) int {
-			for i, o := range order {
-				if suite.ValueName(b.f.By, o) == c {
-					return i
-				}
-			}
-			return len(order)
-		}
-		sort.SliceStable(categories, func(i, j int) bool { return at(categories[i]) < at(categories[j]) })
-	}
+	sort.SliceStable(categories, func(i, j int) bool { return rank[categories[i]] < rank[categories[j]] })
 	one := 1.0
 	p := Panel{Y: Axis{Label: m.Label + " relative to baseline", FromZero: true}, Reference: &one}
 	// The common beginning of all categories is the label of the axis.
@@ -132,12 +103,17 @@ func (b *builder) bars() ([]Panel, error) {
 				if g == nil || base == nil {
 					continue
 				}
+				if anyCensored(g, m) || anyCensored(base, m) {
+					b.omit(timedOut, &s)
+					continue
+				}
 				r := stats.Ratio(g.BySeed(m), base.BySeed(m))
 				pt := Point{X: float64(i), Y: r.Ratio, XLo: float64(i), XHi: float64(i), YLo: r.Ratio, YHi: r.Ratio, N: r.N}
 				if r.HasCI && i > 0 {
 					pt.YLo, pt.YHi = r.Lo, r.Hi
 				}
 				pt.Label = stats.Cell(stats.Summarise(g.Values(m))) + " " + m.Unit
+				pt.describe(g)
 				s.Points = append(s.Points, pt)
 			}
 		}

@@ -30,13 +30,12 @@ func axisTitle(path string) string {
 	if title := axisTitles[path]; title != "" {
 		return title
 	}
-	last := strings.ReplaceAll(path[strings.LastIndexByte(path, '.')+1:], "_", " ")
-	return strings.ToUpper(last[:1]) + last[1:]
+	return upperFirst(strings.ReplaceAll(path[strings.LastIndexByte(path, '.')+1:], "_", " "))
 }
 
 // againstAxis draws a metric against an axis whose values are numbers.
 func (b *builder) againstAxis() ([]Panel, error) {
-	m, err := b.metric(orElse(b.f.Y, "throughput"))
+	m, err := b.metric(orElse(b.f.Y, b.rate()))
 	if err != nil {
 		return nil, err
 	}
@@ -58,10 +57,7 @@ func (b *builder) againstAxis() ([]Panel, error) {
 			if err != nil {
 				return nil, err
 			}
-			y := stats.Summarise(g.Values(m))
-			pt := point(y, y)
-			pt.X, pt.XLo, pt.XHi = x, x, x
-			s.Points = append(s.Points, pt)
+			b.add(&s, g, exactly(x), m, "")
 			least, most = min(least, x), max(most, x)
 		}
 		slices.SortFunc(s.Points, func(x, y Point) int { return cmp.Compare(x.X, y.X) })
@@ -88,7 +84,11 @@ func (b *builder) published(p *Panel) {
 		}
 		p.Series = append(p.Series, s)
 	}
-	if len(b.f.Published) > 0 {
+	switch last := len(b.notes) - 1; {
+	case len(b.f.Published) == 0:
+	case last >= 0 && strings.HasPrefix(b.notes[last], "Thin lines: "):
+		b.notes[last] = strings.TrimSuffix(b.notes[last], ".") + ", and as published."
+	default:
 		b.notes = append(b.notes, "Thin lines: as published.")
 	}
 }

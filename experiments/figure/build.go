@@ -51,6 +51,9 @@ func (d *Data) Palette(by string) *Palette {
 		}
 		p = NewPalette(names)
 		p.by = by
+		for _, g := range d.Groups {
+			p.addProtocol(seriesValue(g, by), protocolOf(g.Scenario))
+		}
 		d.palettes[by] = p
 	}
 	return p
@@ -76,7 +79,7 @@ func numberOf(s string) float64 {
 // DefaultFigures are drawn for a suite that names none.
 func DefaultFigures() []suite.Figure {
 	return []suite.Figure{
-		{Name: "tput-latency", Kind: "tput-latency", Y: "latency_p50", Band: "latency_p99", Title: "Throughput and latency"},
+		{Name: "tput-latency", Kind: "tput-latency", Y: "latency_p50", Band: "latency_p99"},
 		{Name: "latency-cdf", Kind: "latency-cdf", Title: "Distribution of latency"},
 	}
 }
@@ -90,63 +93,75 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 	if f.Name == "" {
 		f.Name = f.Kind
 	}
-	groups := stats.Select(d.Groups, f.Where)
-	b := &builder{d: d, f: f, groups: groups}
-	var err error
-	out := &Figure{Name: f.Name, Kind: f.Kind}
-	switch f.Kind {
-	case "tput-latency":
-		out.Panels, err = b.tputLatency()
-	case "peak-n":
-		out.Panels, err = b.peak()
-	case "latency-n":
-		out.Panels, err = b.againstN(orElse(f.Y, "latency_p50"), f.Band, Log, nil)
-	case "messages-n":
-		out.Panels, err = b.againstN("msgs_per_req", "", Log, []float64{1, 2})
-	case "bytes-n":
-		out.Panels, err = b.againstN("bytes_per_req", "", Log, []float64{1, 2})
-	case "latency-cdf", "latency-tail":
-		out.Panels, err = b.distribution(f.Kind == "latency-tail")
-	case "fault-timeline":
-		out.Panels, err = b.timeline()
-	case "load-classes":
-		out.Panels, err = b.classes()
-	case "bars":
-		out.Panels, err = b.bars()
-	case "robustness":
-		out.Panels, err = b.robustness()
-	case "instances":
-		out.Panels, err = b.instances()
-	case "metric-clients":
-		out.Panels, err = b.againstClients()
-	case "ratio":
-		out.Panels, err = b.ratio()
-	case "switching":
-		out.Panels, err = b.switching()
-	case "metric-axis":
-		out.Panels, err = b.againstAxis()
-	case "gossip-upload":
-		out.Panels = b.uploads()
-	case "gossip-causes":
-		out.Panels = b.causes()
-	case "gossip-reached":
-		out.Panels = b.reached()
-	case "gossip-timeline":
-		out.Panels = b.deliveries()
-	case "disclosure":
-		out.Panels, err = b.disclosure()
-	case "scorecard":
-		out.Panels, err = b.scorecard()
-	default:
-		return nil, fmt.Errorf("unknown kind of figure %q", f.Kind)
+	b := &builder{d: d, f: f, groups: stats.Select(d.Groups, f.Where)}
+	b.ledger = slices.ContainsFunc(b.groups, hasLedger)
+	out := &Figure{Name: f.Name, Kind: f.Kind, Columns: b.divide()}
+	if f.Kind == "fault-timeline" {
+		b.keepSameFaults()
 	}
-	if err != nil {
-		return nil, fmt.Errorf("figure %s: %w", f.Name, err)
+	var shown []*stats.Group
+	for _, c := range b.facets {
+		b.groups, b.notes = c.groups, c.notes
+		panels, err := b.panels()
+		if err != nil {
+			return nil, fmt.Errorf("figure %s: %w", f.Name, err)
+		}
+		out.Panels = append(out.Panels, b.presentStack(panels, c.title)...)
+		c.notes, shown = b.notes, append(shown, b.groups...)
 	}
+	b.groups = shown
 	b.present(out)
-	out.Title, out.Remarks = b.caption()
-	out.Caption = strings.Join(append([]string{out.Title}, out.Remarks...), " ")
+	b.caption(out)
 	return out, nil
+}
+
+// panels returns the panels of one facet, from the top down.
+func (b *builder) panels() ([]Panel, error) {
+	switch f := &b.f; f.Kind {
+	case "tput-latency":
+		return b.tputLatency()
+	case "peak-n":
+		return b.peak()
+	case "latency-n":
+		return b.againstN(orElse(f.Y, "latency_p50"), Log, nil)
+	case "messages-n":
+		return b.againstN("msgs_per_req", Log, []float64{1, 2})
+	case "bytes-n":
+		return b.againstN("bytes_per_req", Log, []float64{1, 2})
+	case "latency-cdf", "latency-tail":
+		return b.distribution(f.Kind == "latency-tail")
+	case "fault-timeline":
+		return b.timeline()
+	case "load-classes":
+		return b.classes()
+	case "bars":
+		return b.bars()
+	case "robustness":
+		return b.robustness()
+	case "instances":
+		return b.instances()
+	case "metric-clients":
+		return b.againstClients()
+	case "ratio":
+		return b.ratio()
+	case "switching":
+		return b.switching()
+	case "metric-axis":
+		return b.againstAxis()
+	case "gossip-upload":
+		return b.uploads(), nil
+	case "gossip-causes":
+		return b.causes(), nil
+	case "gossip-reached":
+		return b.reached(), nil
+	case "gossip-timeline":
+		return b.deliveries(), nil
+	case "disclosure":
+		return b.disclosure()
+	case "scorecard":
+		return b.scorecard()
+	}
+	return nil, fmt.Errorf("unknown kind of figure %q", b.f.Kind)
 }
 
 // RenderAll draws the figures of the suite, or DefaultFigures if it names none.
@@ -247,77 +262,19 @@ func orElse[T ~string](s, other T) T {
 }
 
 type builder struct {
-	d      *Data
-	f      suite.Figure
+	d *Data
+	f suite.Figure
+	// groups and notes belong to the facet that is being built. Before and after, groups holds all facets.
 	groups []*stats.Group
 	notes  []string
+	facets []*facet
+	// facetValues are the values of the axes that divide the figure.
+	facetValues []string
+	// ledger is set if a workload of the figure has a ledger.
+	ledger  bool
+	omitted []omission
 	// protocols of the series that have one, by name.
 	protocols map[string]string
-}
-
-// caption returns everything that a reader must know: title, runs, mode, revision, caveats.
-func (b *builder) caption() (title string, parts []string) {
-	title = strings.TrimSuffix(orElse(b.f.Title, b.f.Kind), ".") + "."
-	least, most := math.MaxInt, 0
-	modes, revisions, labels := newSet(), newSet(), newSet()
-	ns := newSet()
-	for _, g := range b.groups {
-		least, most = min(least, len(g.Records)), max(most, len(g.Records))
-		for _, r := range g.Records {
-			modes.add(r.Manifest.Mode)
-			revisions.add(r.Manifest.Revision.String())
-			ns.add(fmt.Sprint(r.Result.N))
-			for _, l := range r.Result.Labels {
-				labels.add(l)
-			}
-		}
-	}
-	if most > 0 {
-		if len(ns.list) == 1 {
-			parts = append(parts, "n = "+ns.list[0]+".")
-		}
-		per := "point"
-		if b.ranges() {
-			per = "line"
-		}
-		runs := fmt.Sprintf("%d runs per %s", most, per)
-		if least != most {
-			runs = fmt.Sprintf("%d to %d runs per %s", least, most, per)
-		}
-		if most == 1 {
-			runs = "One run per " + per
-		}
-		switch {
-		case b.ranges(): // the notes say what the bands are
-		case least >= stats.MinRuns:
-			runs += "; medians with exact 95 % confidence intervals"
-		case most >= stats.MinRuns:
-			runs += "; medians, with exact 95 % confidence intervals where there are at least 6 runs"
-		case most > 1:
-			runs += ", too few for confidence intervals"
-		default:
-			runs += ", hence no confidence intervals"
-		}
-		parts = append(parts, runs+".", "Mode "+strings.Join(modes.list, ", ")+", revision "+strings.Join(revisions.list, ", ")+".")
-		if len(revisions.list) > 1 && !b.d.SameCode {
-			parts = append(parts, "WARNING: revisions are mixed.")
-		}
-		for _, l := range labels.list {
-			parts = append(parts, strings.ToUpper(l[:1])+l[1:]+".")
-		}
-	}
-	parts = append(parts, b.notes...)
-	if b.d.Catalog != nil {
-		if note := stats.FaultNote(b.d.Catalog, b.groups, b.rename); note != "" {
-			parts = append(parts, note)
-		}
-	}
-	return title, append(parts, b.d.Warnings...)
-}
-
-// ranges reports whether the drawn uncertainty is the range of the runs, not an interval for their median.
-func (b *builder) ranges() bool {
-	return b.f.Kind == "latency-cdf" || b.f.Kind == "latency-tail" || b.f.Kind == "fault-timeline"
 }
 
 type set struct {
@@ -334,30 +291,22 @@ func (s *set) add(v string) {
 	}
 }
 
-// point makes a point from two summaries.
-func point(x, y stats.Summary) Point {
-	p := Point{X: x.Median, Y: y.Median, XLo: x.Median, XHi: x.Median, YLo: y.Median, YHi: y.Median, N: max(x.N, y.N)}
-	if x.HasCI {
-		p.XLo, p.XHi = x.Lo, x.Hi
-	}
-	if y.HasCI {
-		p.YLo, p.YHi = y.Lo, y.Hi
-	}
-	return p
-}
-
 func (b *builder) metric(name string) (stats.Metric, error) { return stats.FindMetric(name) }
 
 func shortMetric(name string) string {
 	return strings.TrimPrefix(name, "latency_")
 }
 
-// order returns the values of an axis as the suite lists them.
-func (d *Data) order(by string) []string {
+// rank returns the position of a value among those that the suite lists for an axis; other values come last.
+func (d *Data) rank(axis, value string) int {
 	if d.Suite == nil {
-		return nil
+		return 0
 	}
-	return d.Suite.AxisValues(by)
+	values := d.Suite.AxisValues(axis)
+	if i := slices.Index(values, value); i >= 0 {
+		return i
+	}
+	return len(values)
 }
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {

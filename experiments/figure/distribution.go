@@ -20,10 +20,11 @@ func (b *builder) distribution(tail bool) ([]Panel, error) {
 	if tail {
 		p.Y = Axis{Label: "Share of requests above", Scale: Log}
 	}
-	banded := false
+	banded, cut := false, false
 	names, series := b.seriesOf(func(*stats.Group) string { return "" })
 	for _, name := range names {
 		var hs []*hdrhistogram.Histogram
+		var lost int64
 		for _, g := range series[name] {
 			for _, r := range g.Records {
 				intervals, err := r.Latency()
@@ -31,25 +32,32 @@ func (b *builder) distribution(tail bool) ([]Panel, error) {
 					return nil, err
 				}
 				if h := result.WindowHistogram(intervals); h != nil {
-					hs = append(hs, h)
+					hs, lost = append(hs, h), lost+r.Result.LatencyMS.Censored
 				}
 			}
 		}
 		s := Series{Name: name, Line: true}
-		s.Points = distributionPoints(result.Merge(hs...), tail)
+		s.Points = distributionPoints(result.Merge(hs...), lost, tail)
 		s.Band = len(hs) > 1
-		banded = banded || s.Band
+		banded, cut = banded || s.Band, cut || lost > 0
 		spread(s.Points, hs, tail)
+		s.describe(series[name][0])
+		if lost > 0 && len(s.Points) == 0 {
+			b.omit(timedOut, &s)
+		}
 		p.Series = append(p.Series, s)
 	}
 	if banded {
 		b.notes = append(b.notes, "Lines: all runs of a configuration merged; bands: its lowest and highest run at each latency.")
 	}
-	b.notes = append(b.notes, "Requests that failed or timed out count with the time-out.")
+	if cut {
+		b.notes = append(b.notes, "Requests that failed or timed out count in the shares, but their points are left out: a line ends with the slowest answer.")
+	}
 	return []Panel{p}, nil
 }
 
-func distributionPoints(h *hdrhistogram.Histogram, tail bool) []Point {
+// distributionPoints leaves out the censored requests, which are the highest values of the histogram.
+func distributionPoints(h *hdrhistogram.Histogram, censored int64, tail bool) []Point {
 	if h == nil || h.TotalCount() == 0 {
 		return nil
 	}
@@ -59,6 +67,9 @@ func distributionPoints(h *hdrhistogram.Histogram, tail bool) []Point {
 	for _, bar := range h.Distribution() {
 		if bar.Count == 0 {
 			continue
+		}
+		if seen+bar.Count > h.TotalCount()-censored {
+			break
 		}
 		if len(pts) == 0 && !tail {
 			pts = append(pts, At(float64(max(bar.From, 1))/1e6, 0))

@@ -4,9 +4,11 @@
 // every figure of the project keeps one house style and no data can make drawing
 // panic:
 //
-//   - Okabe-Ito colours plus distinct markers plus dash patterns, legible in grey; a protocol has one look
-//     in all figures of all suites, any other name in those of its suite ([Palette]). Looks that the suite
-//     file sets come before that.
+//   - Every series has a distinct colour and marker, and a dash pattern. A protocol has one look in all figures of
+//     all suites, any other name in those of its suite ([Palette]). Colours that the suite file sets take precedence.
+//   - A series never mixes workloads or topologies: each gets a panel of its own in a grid with one legend.
+//   - Marketplaces are drawn with goodput, a latency that is the timeout is left out, and a point with a caveat
+//     (see [Point]) has a mark that the legend explains.
 //   - Own tickers, units in every label, legend above the axes, two panels instead
 //     of a second axis, widths of one and two columns, 8 pt.
 //   - Values that an axis cannot show (not positive on a logarithmic axis, not a

@@ -31,16 +31,21 @@ func (s Style) text(scale float64) text.Style {
 
 // contents draws everything between the axes of one panel.
 type contents struct {
-	p      *Panel
-	style  Style
-	looks  looks
-	first  bool // the panel that labels the shades
-	bottom bool
-	texts  []inside
+	p     *Panel
+	style Style
+	looks looks
+	first bool // the panel that labels the shades
+	texts []inside
 }
 
-// Plot implements plot.Plotter. All values were cleaned before.
-func (d *contents) Plot(c draw.Canvas, plt *plot.Plot) {
+// within is c.Contains with a tolerance, so that rounding does not hide a point at the end of an axis.
+func within(c *draw.Canvas, p vg.Point) bool {
+	const slack = 1e-6
+	return p.X >= c.Min.X-slack && p.X <= c.Max.X+slack && p.Y >= c.Min.Y-slack && p.Y <= c.Max.Y+slack
+}
+
+// background draws what the axes may cover: shades, grid, guides, bands and bars. All values were cleaned before.
+func (d *contents) background(c draw.Canvas, plt *plot.Plot) {
 	tx, ty := plt.Transforms(&c)
 	at := func(x, y float64) vg.Point { return vg.Point{X: tx(x), Y: ty(y)} }
 	clampX := func(x vg.Length) vg.Length { return min(max(x, c.Min.X), c.Max.X) }
@@ -86,18 +91,27 @@ func (d *contents) Plot(c draw.Canvas, plt *plot.Plot) {
 		}
 	}
 	if len(d.p.Categories) > 0 {
-		d.bars(&c, plt, at)
-		return
-	}
-	if len(d.p.Rows) > 0 {
+		d.bars(&c, at)
+	} else if len(d.p.Rows) > 0 {
 		d.rows(&c, at)
+	}
+}
+
+// foreground draws lines, points and labels.
+func (d *contents) foreground(c draw.Canvas, plt *plot.Plot) {
+	if len(d.p.Categories)+len(d.p.Rows) > 0 {
 		return
 	}
+	tx, ty := plt.Transforms(&c)
+	at := func(x, y float64) vg.Point { return vg.Point{X: tx(x), Y: ty(y)} }
 	for _, s := range d.p.Series {
 		d.line(&c, &s, at)
 	}
-	for _, s := range d.p.Series {
-		d.points(&c, &s, at)
+	// Points with a caveat are drawn last: a line that the Backup served often coincides with that of PBFT.
+	for _, marked := range []bool{false, true} {
+		for _, s := range d.p.Series {
+			d.points(&c, &s, at, marked)
+		}
 	}
 	d.labels(&c, at)
 }
@@ -201,12 +215,12 @@ func scaled(d []vg.Length, by vg.Length) []vg.Length {
 	return out
 }
 
-func (d *contents) points(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point) {
+func (d *contents) points(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point, marked bool) {
 	l := d.looks[s.Name]
 	bar := draw.LineStyle{Color: l.colour, Width: d.style.Line * 0.7}
 	for _, p := range s.Points {
 		v := at(p.X, p.Y)
-		if !c.Contains(v) {
+		if !within(c, v) || p.marked() != marked {
 			continue
 		}
 		if !s.Band && !s.Thin {
@@ -214,11 +228,11 @@ func (d *contents) points(c *draw.Canvas, s *Series, at func(x, y float64) vg.Po
 			d.whiskers(c, bar, at(p.XLo, p.Y), at(p.XHi, p.Y), false)
 		}
 		if s.Markers {
-			drawMarker(c, l.marker, v, d.style.Marker, l.colour, d.style.Line*0.8, p.Hollow)
+			d.style.drawPoint(c, l, v, &p)
 		}
 	}
 	// A line of one point would not be seen at all.
-	if !s.Markers && len(s.Points) == 1 {
+	if !s.Markers && len(s.Points) == 1 && !marked {
 		drawMarker(c, l.marker, at(s.Points[0].X, s.Points[0].Y), d.style.Marker, l.colour, d.style.Line*0.8, false)
 	}
 }
@@ -240,7 +254,7 @@ func (d *contents) whiskers(c *draw.Canvas, sty draw.LineStyle, a, b vg.Point, v
 	}
 }
 
-func (d *contents) bars(c *draw.Canvas, plt *plot.Plot, at func(x, y float64) vg.Point) {
+func (d *contents) bars(c *draw.Canvas, at func(x, y float64) vg.Point) {
 	n := len(d.p.Series)
 	slot := float64(at(1, 0).X - at(0, 0).X)
 	width := vg.Length(slot * 0.76 / float64(max(n, 1)))
@@ -275,6 +289,9 @@ func (d *contents) bars(c *draw.Canvas, plt *plot.Plot, at func(x, y float64) vg
 			}
 			mid := (x0 + x1) / 2
 			d.whiskers(c, draw.LineStyle{Color: color.Black, Width: d.style.Line * 0.7}, vg.Point{X: mid, Y: at(0, p.YLo).Y}, vg.Point{X: mid, Y: at(0, p.YHi).Y}, true)
+			if p.marked() {
+				d.style.drawPoint(c, caveatLook, vg.Point{X: mid, Y: min(max(y, at(0, p.YHi).Y), c.Max.Y) + 2.2*d.style.Marker}, &p)
+			}
 		}
 	}
 }
@@ -286,7 +303,7 @@ func (d *contents) hatch(c *draw.Canvas, kind int, x0, x1, y0, y1 vg.Length) {
 	}
 	sty := draw.LineStyle{Color: color.White, Width: d.style.Line * 0.6}
 	gap := d.style.Font * 0.45
-	for _, direction := range hatches[kind] {
+	for _, direction := range hatches[kind%len(hatches)] {
 		switch direction {
 		case '/':
 			diagonals(c, sty, gap, x0, x1, y0, y1, false)
@@ -305,7 +322,7 @@ func (d *contents) hatch(c *draw.Canvas, kind int, x0, x1, y0, y1 vg.Length) {
 }
 
 // hatches are the directions of the lines on bars, by marker.
-var hatches = [markers]string{"", "/", "-", "\\", "|", "/\\", "-|", "/-"}
+var hatches = [...]string{"", "/", "-", "\\", "|", "/\\", "-|", "/-", "\\|", "/|", "\\-", "/\\-"}
 
 // diagonals fills a rectangle with rising lines, or falling ones.
 func diagonals(c *draw.Canvas, sty draw.LineStyle, gap, x0, x1, y0, y1 vg.Length, falling bool) {

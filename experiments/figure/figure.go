@@ -23,8 +23,8 @@ const (
 	Log2 Scale = "log2"
 )
 
-// Figure is a figure as data: one or more panels above each other that share
-// their horizontal axis.
+// Figure is a figure as data. Consecutive panels with the same title are stacked and share their horizontal axis;
+// stacks with different titles are the cells of a grid.
 type Figure struct {
 	Name    string `json:"name"`
 	Kind    string `json:"kind"`
@@ -36,6 +36,8 @@ type Figure struct {
 	Height vg.Length `json:"height,omitempty"`
 	Panels []Panel   `json:"panels"`
 	Notes  []string  `json:"notes,omitempty"`
+	// Columns is the preferred number of columns of the grid; 0 lets the size of the figure decide.
+	Columns int `json:"columns,omitempty"`
 
 	// Title and Remarks are the sentences of the caption, for pages that print common remarks of several
 	// figures once.
@@ -61,6 +63,8 @@ func (f *Figure) Empty() bool {
 type Panel struct {
 	// Name tells the panels of a figure apart, where they can be left out.
 	Name string `json:"name,omitempty"`
+	// Title is drawn above the panel, for example the name of a workload.
+	Title string `json:"title,omitempty"`
 
 	X Axis `json:"x"`
 	Y Axis `json:"y"`
@@ -138,6 +142,28 @@ type Point struct {
 	N int
 	// Label adds information, for example the offered rate; it is in the CSV and in the read-out.
 	Label string
+	// MostlyBackup marks a point whose requests were mostly served by the Backup of a composition.
+	MostlyBackup bool `json:",omitempty"`
+	// GeneratorLimited marks a point that shows a limit of the load generator and not of the protocol.
+	GeneratorLimited bool `json:",omitempty"`
+	// LowerBound marks a peak whose curve was still rising at the highest load.
+	LowerBound bool `json:",omitempty"`
+	// Shares is nil unless the workload has a ledger or the protocol is a composition.
+	Shares *Shares `json:",omitempty"`
+}
+
+// Shares describes how the answered requests behind a point were served. All shares are from 0 to 1.
+type Shares struct {
+	// Rejected is the share that the ledger rejected, nil for a workload without a ledger.
+	Rejected *float64 `json:",omitempty"`
+	// Instances is in the order of the composition.
+	Instances []InstanceShare `json:",omitempty"`
+}
+
+// InstanceShare is the share of the requests that one kind of instance served.
+type InstanceShare struct {
+	Kind  string
+	Share float64
 }
 
 // At is a point without uncertainty.
@@ -229,10 +255,14 @@ func (f *Figure) clean() *Figure {
 	out.Notes = append([]string(nil), f.Notes...)
 	dropped, clamped, beyond := 0, 0, 0
 	var without []string // series with points that have no value
+	top := 0
 	for i, p := range f.Panels {
-		// Panels share the horizontal axis, and bars stand on a linear zero.
-		p.X.Scale = f.Panels[0].X.Scale
-		if len(f.Panels[0].Categories) > 0 {
+		// The panels of a stack share the horizontal axis, and bars stand on a linear zero.
+		if p.Title != f.Panels[top].Title {
+			top = i
+		}
+		p.X.Scale = f.Panels[top].X.Scale
+		if len(f.Panels[top].Categories) > 0 {
 			p.X.Scale = Linear
 		}
 		if len(p.Categories) > 0 {

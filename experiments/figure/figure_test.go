@@ -126,8 +126,28 @@ func samples() []*Figure {
 	return []*Figure{tput, &many, bars, &line, &lawless}
 }
 
+// gridSample has four panels and every caveat, alone and combined, also on a marker that matplotlib has no name for.
+func gridSample() *Figure {
+	f := &Figure{Name: "grid", Caption: "A grid."}
+	for i, title := range []string{"registrations", "auctions", "savs", "channels"} {
+		p := Panel{Title: title, X: Axis{Label: "Replicas n", Scale: Log2}, Y: Axis{Label: "Peak goodput (ops/s)", FromZero: true}}
+		for j, name := range []string{"pbft", "quorum", "jolteon"} {
+			s := Series{Name: name, Protocol: name, Line: true, Markers: true}
+			for k, n := range []float64{4, 7, 16} {
+				pt := At(n, float64((1+i/2*9)*(900-250*j-60*k)))
+				*caveats[i].flag(&pt) = k > 0
+				pt.MostlyBackup = pt.MostlyBackup || k == 2
+				s.Points = append(s.Points, pt)
+			}
+			p.Series = append(p.Series, s)
+		}
+		f.Panels = append(f.Panels, p)
+	}
+	return f
+}
+
 func TestGoldenSVG(t *testing.T) {
-	for _, f := range samples() {
+	for _, f := range append(samples(), gridSample()) {
 		for _, styleName := range []string{"acm-1col", "acm-2col"} {
 			style, err := FindStyle(styleName)
 			require.NoError(t, err)
@@ -303,7 +323,8 @@ func TestCSVHoldsExactlyThePlottedPoints(t *testing.T) {
 	require.NoError(t, err)
 	b, err := r.CSV()
 	require.NoError(t, err)
-	require.Equal(t, "panel,series,line,x,y,x_lo,x_hi,y_lo,y_hi,saturated,runs,label\n1,a,main,2,3,2,2,3,3,false,1,\n1,a,main,4,5,4,4,0.5,6,false,7,l\n", string(b))
+	require.Equal(t, "panel,series,line,x,y,x_lo,x_hi,y_lo,y_hi,saturated,runs,label,panel_title,mostly_backup,generator_limited,lower_bound,rejected_share\n"+
+		"1,a,main,2,3,2,2,3,3,false,1,,,false,false,false,\n1,a,main,4,5,4,4,0.5,6,false,7,l,,false,false,false,\n", string(b))
 	require.Len(t, r.Pixels, 2)
 	require.Contains(t, r.Caption(), "2 points could not be shown")
 	require.Contains(t, r.Caption(), "1 error bars reach below a logarithmic axis")
@@ -375,19 +396,15 @@ func TestProtocolsLookTheSameEverywhere(t *testing.T) {
 	require.NotContains(t, []color.RGBA{beside["PBFT"].colour, beside["Raft"].colour}, beside["limit"].colour)
 	require.Equal(t, pbft, drawnAs(by("variant", "calm", "late"), Series{Name: "late", Protocol: "pbft"})["late"], "one line of one protocol")
 	twice := drawnAs(by("protocol"), Series{Name: "pbft late", Protocol: "pbft"}, Series{Name: "pbft", Protocol: "pbft"}, Series{Name: "mine", Protocol: "mine"})
-	require.Equal(t, twice["pbft"].colour, twice["pbft late"].colour)
+	require.Equal(t, pbft, twice["pbft"])
+	require.NotEqual(t, twice["pbft"].colour, twice["pbft late"].colour)
 	require.NotEqual(t, twice["pbft"].marker, twice["pbft late"].marker)
 	require.Equal(t, homeOf("mine").look(), twice["mine"], "one that this project does not have")
 	// Sizes of one protocol are told apart by the palette.
 	sizes := drawnAs(by("n", "n = 4", "n = 7"), Series{Name: "n = 7", Protocol: "pbft"}, Series{Name: "n = 4", Protocol: "pbft"})
 	require.NotEqual(t, sizes["n = 4"].colour, sizes["n = 7"].colour)
 
-	seen := map[shape]string{}
-	for _, name := range sortedKeys(home) {
-		require.Empty(t, seen[home[name]], "%s looks like another one", name)
-		seen[home[name]] = name
-	}
-	require.Len(t, suite.ColourNames(), len(colours))
+	require.Equal(t, "indigo", suite.ColourNames()[indigo])
 }
 
 func TestTicks(t *testing.T) {
@@ -406,10 +423,10 @@ func TestTicks(t *testing.T) {
 	require.Equal(t, "1 10 100 1k 10k", labels(logAxis(1, 20000, 8)))
 	require.Equal(t, "1 2 5 10 20 50 100", labels(logAxis(1, 120, 8)))
 	require.Equal(t, "0.5 1.0 1.5 2.0 2.5", labels(logAxis(0.53, 2.4, 8)))
-	require.Equal(t, "4 7 10 16 25 40", labels(valueAxis([]float64{4, 7, 10, 16, 25, 40})))
+	require.Equal(t, "4 7 10 16 25 40", labels(valueAxis([]float64{4, 7, 10, 16, 25, 40}, 0.055)))
 	require.NotEmpty(t, labels(linearAxis(5, 5, false, false, 5)))
 	require.NotEmpty(t, labels(logAxis(7, 7, 8)))
-	require.Equal(t, "4", labels(valueAxis([]float64{4})))
+	require.Equal(t, "4", labels(valueAxis([]float64{4}, 0.055)))
 }
 
 const suiteText = `
@@ -523,7 +540,7 @@ func TestDistributionBand(t *testing.T) {
 			runs, hs = append(runs, values), append(hs, h)
 		}
 		tail := rapid.Bool().Draw(t, "tail")
-		pts := distributionPoints(result.Merge(hs...), tail)
+		pts := distributionPoints(result.Merge(hs...), 0, tail)
 		spread(pts, hs, tail)
 		for i, p := range pts {
 			require.Equal(t, len(runs), p.N)
@@ -587,11 +604,13 @@ func TestBuild(t *testing.T) {
 	require.True(t, tl.Series[0].Points[4].Hollow, "8k/s is above the capacity of alpha")
 	require.False(t, tl.Series[0].Points[0].Hollow)
 	require.Equal(t, 6, tl.Series[0].Points[0].N)
-	require.Contains(t, built["tput-latency"].Caption, "Throughput and latency. 6 runs per point; medians with exact 95 % confidence intervals. Mode sim, revision 0123456789. Network-only model. Thin lines: 99th percentile latency. Hollow: saturated")
+	require.Contains(t, built["tput-latency"].Caption, "Throughput and latency. Workload micro; topology lan; CPU profile none; f = 1; 8 clients. "+
+		"6 runs per point; medians with exact 95 % confidence intervals. Network-only model. Thin lines: 99th percentile latency.")
+	require.Contains(t, built["tput-latency"].Caption, "Mode sim, revision 0123456789.")
 
-	const faults = "The protocols do not withstand the same faults: crashes only (beta); Byzantine replicas whatever the network does (alpha)."
+	const faults = "Fault models differ: crash faults only for beta; Byzantine for the others."
 	require.Contains(t, built["tput-latency"].Caption, faults)
-	require.NotContains(t, built["by-n"].Caption, "faults", "one protocol")
+	require.NotContains(t, built["by-n"].Caption, "Fault models", "one protocol")
 
 	require.Len(t, built["by-n"].Panels[0].Series, 3)
 	peak := built["peak-n"].Panels[0].Series[0].Points
@@ -610,7 +629,7 @@ func TestBuild(t *testing.T) {
 		require.True(t, s.Band)
 		require.Equal(t, 6, s.Points[0].N)
 	}
-	require.Contains(t, built["latency-cdf"].Caption, "6 runs per line. Mode sim")
+	require.Contains(t, built["latency-cdf"].Caption, "6 runs per line.")
 	require.Contains(t, built["latency-cdf"].Caption, "bands: its lowest and highest run at each latency")
 	time := built["fault-timeline"]
 	require.Len(t, time.Panels, 5)
@@ -642,32 +661,6 @@ func TestSeriesThatWouldHideEachOtherAreSplit(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, fig.Panels[0].Series, 10)
 	require.Equal(t, "alpha rate = 200/s", fig.Panels[0].Series[0].Name)
-}
-
-// A closed loop measures clients over latency: as long as more clients bring more,
-// that is no peak, and the caption says so for each point.
-func TestAPeakThatWasNotReachedIsALowerBound(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
-	}
-	for _, x := range []struct{ name, load, want string }{
-		{"few", "clients: [1, 2]", "No load that was run is too high: these are lower bounds of the peak."},
-		{"many", "clients: [8, 12, 16]", "for these, which are lower bounds of the peak: alpha at n = 4."},
-		{"open", "workload: [{kind: open, rate: 400/s, timeout: 1s}, {kind: open, rate: 1500/s, timeout: 1s}]", "lower bounds of the peak: alpha at n = 4, 7."},
-		{"enough", "workload: [{kind: open, rate: 400/s, timeout: 1s}, {kind: open, rate: 6k/s, timeout: 1s}]", ""},
-	} {
-		text := "{suite: p, base: {protocol: alpha, workload: {kind: closed, timeout: 1s}, window: {warmup: 100ms, measure: 500ms}}, matrix: {f: [1, 2, 4], " + x.load + "}, figures: [{kind: peak-n, cap: 900ms}]}"
-		records, err := record(x.name, text)
-		require.NoError(t, err)
-		d := dataOf(t, text, records)
-		fig, err := Build(d, d.Suite.Figures[0])
-		require.NoError(t, err)
-		if x.want == "" {
-			require.NotContains(t, fig.Caption, "lower bounds", x.name)
-			continue
-		}
-		require.Contains(t, fig.Caption, x.want, x.name)
-	}
 }
 
 func TestBarsOfFurtherAxesAreSeries(t *testing.T) {

@@ -13,7 +13,6 @@ import (
 // eachGossip calls do with the first run of each series that has members.
 func (b *builder) eachGossip(do func(name string, r *result.Gossip, g *stats.Group)) {
 	names, series := b.seriesOf(func(*stats.Group) string { return "" })
-	b.inOrder(names)
 	several := false
 	for _, name := range names {
 		g := series[name][0]

@@ -28,6 +28,7 @@ func TestCausesAreStacked(t *testing.T) {
 		spreading("variant", "a", &result.Gossip{Causes: result.CausesKbps{Payload: 500e6, Monitoring: 40e6, Transport: 60e6}}),
 		spreading("variant", "b", &result.Gossip{Causes: result.CausesKbps{Payload: 300e6}}),
 	}}
+	b.divide()
 	p := b.causes()[0]
 	require.Equal(t, []string{"a", "b"}, p.Categories)
 	bounds := map[string][][2]float64{}
@@ -50,6 +51,7 @@ func TestMetricAgainstAnAxis(t *testing.T) {
 		d: NewData(nil, nil), f: suite.Figure{By: "protocol", X: "loss", Y: "delivery", Published: suite.Curves{{Series: "paper", Points: [][2]float64{{1, 0.9}}}}},
 		groups: []*stats.Group{spreading("loss", "5%", share(800_000)), spreading("loss", "0.1%", share(1e6))},
 	}
+	b.divide()
 	panels, err := b.againstAxis()
 	require.NoError(t, err)
 	s := panels[0].Series
@@ -58,6 +60,7 @@ func TestMetricAgainstAnAxis(t *testing.T) {
 	require.True(t, s[1].Thin)
 
 	b.groups = []*stats.Group{spreading("loss", "much", share(0))}
+	b.divide()
 	_, err = b.againstAxis()
 	require.ErrorContains(t, err, `is "much", which is no number`)
 }

@@ -21,7 +21,7 @@ import (
 func (b *builder) instances() ([]Panel, error) {
 	time := Axis{Label: "Time (s)", FromZero: true, Tight: true}
 	panels := []Panel{
-		{X: time, Y: Axis{Label: "ops/s", FromZero: true}, Weight: 0.62},
+		{X: time, Y: Axis{Label: b.perSecondLabel(), FromZero: true}, Weight: 0.62},
 		{X: time, Y: Axis{Label: "p50 (ms)", FromZero: true}, Weight: 0.45},
 		{X: time, Weight: 0.5},
 	}
@@ -46,11 +46,14 @@ func (b *builder) instances() ([]Panel, error) {
 			continue
 		}
 		at := float64(row.Second) + 0.5
-		served.Points = append(served.Points, At(at, float64(row.Committed)))
-		if row.P50 > 0 {
+		served.Points = append(served.Points, At(at, b.perSecond(&row)))
+		if censoredSecond(500, &row) {
+			b.omit(timedOut, &latency)
+		} else if row.P50 > 0 {
 			latency.Points = append(latency.Points, At(at, float64(row.P50)/1e6))
 		}
 	}
+	served.describe(&stats.Group{Scenario: g.Scenario, Records: g.Records[:1]})
 	panels[0].Series, panels[1].Series = []Series{served}, []Series{latency}
 	for i, p := range g.Scenario.Workload.Phases {
 		label := fmt.Sprint(p.Clients)
@@ -179,9 +182,7 @@ func (b *builder) switching() ([]Panel, error) {
 				p.Series = append(p.Series, Series{Name: name, Markers: true})
 			}
 			for _, n := range sortedKeys(byLength[name]) {
-				took := stats.Summarise(byLength[name][n])
-				pt := point(took, took)
-				pt.X, pt.XLo, pt.XHi = float64(n), float64(n), float64(n)
+				pt := point(exactly(float64(n)), summarise(byLength[name][n]))
 				p.Series[i].Points = append(p.Series[i].Points, pt)
 			}
 		}

@@ -84,6 +84,8 @@ func TestRatiosHaveALimit(t *testing.T) {
 		{Scenario: s, Records: []*store.Record{{Result: r}}},
 		{Scenario: s, Records: []*store.Record{{Result: composed()}}}, // monitors nothing
 	}}
+	b.d = NewData(nil, nil)
+	b.divide()
 	panels, err := b.ratio()
 	require.NoError(t, err)
 	require.Len(t, panels[0].Series, 2)

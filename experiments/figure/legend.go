@@ -15,7 +15,8 @@ type legendEntry struct {
 	plain  bool // an area, which has no hatching
 	name   string
 	series Series
-	shade  *Shade // instead of a series
+	shade  *Shade  // instead of a series
+	caveat *caveat // instead of a series
 	width  vg.Length
 	row    int
 	x      vg.Length
@@ -26,8 +27,17 @@ const lineHeight = 1.45
 
 // above is the height of heading and legend, above the axes.
 func (l *layout) above() vg.Length {
-	return vg.Length(l.rows+len(l.heading)) * l.style.Font * lineHeight
+	return vg.Length(len(l.heading))*l.style.Font*lineHeight + l.legendHeight()
 }
+
+func (l *layout) legendFont() vg.Length { return l.style.Font * vg.Length(l.legendSize) }
+
+func (l *layout) legendHeight() vg.Length {
+	return vg.Length(l.legendRows) * l.legendFont() * lineHeight
+}
+
+// caveatLook shows a caveat in the legend and above a bar.
+var caveatLook = look{colour: rgb(0x555555), marker: circle}
 
 // arrangeHeading breaks the heading into lines.
 func (l *layout) arrangeHeading() {
@@ -54,10 +64,9 @@ func (l *layout) drawHeading(c draw.Canvas) {
 	}
 }
 
-// arrangeLegend puts the names above the axes, in as many rows as they need. A
-// single series needs no legend, a shade with a name does.
-func (l *layout) arrangeLegend() {
-	sty := l.style.text(1)
+// listLegend collects the entries of the legend: series, shades with a name, and the caveats that points have. A single
+// series needs no entry.
+func (l *layout) listLegend() {
 	seen := map[string]int{}
 	for _, p := range l.f.Panels {
 		for _, s := range p.Series {
@@ -70,51 +79,120 @@ func (l *layout) arrangeLegend() {
 			}
 			seen[s.Name] = len(l.legend)
 			s.Band = s.Band || len(p.Categories) > 0
-			l.legend = append(l.legend, legendEntry{name: s.Name, series: s, plain: len(p.Categories) == 0, width: sty.Width(s.Name) + l.style.Font*3.4})
+			l.legend = append(l.legend, legendEntry{name: s.Name, series: s, plain: len(p.Categories) == 0})
 		}
 	}
-	if len(l.legend) < 2 {
+	if len(l.legend) < 2 && !l.f.hasEmptySeries() {
 		l.legend = nil
 	}
 	for _, p := range l.f.Panels {
 		for i := range p.Shades {
 			s := &p.Shades[i]
 			if s.Name != "" && !slices.ContainsFunc(l.legend, func(e legendEntry) bool { return e.shade != nil && e.name == s.Name }) {
-				l.legend = append(l.legend, legendEntry{name: s.Name, shade: s, width: sty.Width(s.Name) + l.style.Font*3.4})
+				l.legend = append(l.legend, legendEntry{name: s.Name, shade: s})
 			}
 		}
 	}
-	if len(l.legend) == 0 {
-		return
+	for i := range caveats {
+		if slices.ContainsFunc(l.f.Panels, func(p Panel) bool { return p.has(&caveats[i]) }) {
+			l.legend = append(l.legend, legendEntry{name: caveats[i].text, caveat: &caveats[i]})
+		}
 	}
-	var x vg.Length
+}
+
+// hasEmptySeries reports whether a series has no point left, so that the remaining ones must be named.
+func (f *Figure) hasEmptySeries() bool {
+	return slices.ContainsFunc(f.Panels, func(p Panel) bool {
+		return slices.ContainsFunc(p.Series, func(s Series) bool { return !s.Thin && !s.Silent && len(s.Points) == 0 })
+	})
+}
+
+// has reports whether a panel draws a point with a caveat.
+func (p *Panel) has(c *caveat) bool {
+	return slices.ContainsFunc(p.Series, func(s Series) bool {
+		return (s.Markers || len(p.Categories) > 0) && slices.ContainsFunc(s.Points, func(pt Point) bool { return *c.flag(&pt) })
+	})
+}
+
+// sample is the width of the drawing before the text of an entry, in sizes of the legend's font.
+func (e *legendEntry) sample() vg.Length {
+	if e.caveat != nil {
+		return 1.1
+	}
+	return 2.2
+}
+
+// legendGap is the room between the entries of a row, in sizes of the legend's font.
+const legendGap = 1.1
+
+// arrangeLegend puts the entries above the axes in rows of similar length. The text becomes smaller if the series
+// need more than three rows, or if an entry is wider than the figure.
+func (l *layout) arrangeLegend() {
+	l.listLegend()
+	room := l.style.Width - l.style.Font
+	for l.legendSize = 1; ; l.legendSize -= 0.05 {
+		sty, widest := l.style.text(l.legendSize), vg.Length(0)
+		for i := range l.legend {
+			e := &l.legend[i]
+			e.width = sty.Width(e.name) + (e.sample()+0.4)*l.legendFont()
+			widest = max(widest, e.width)
+		}
+		if l.wrapLegend(room); (l.legendRows <= 3 || l.legendSize < 0.82) && widest <= room || l.legendSize < 0.42 {
+			break
+		}
+	}
+	rows := l.legendRows
+	for rows > 1 && room > 0 {
+		if l.wrapLegend(room - l.style.Font); l.legendRows > rows {
+			break
+		}
+		room -= l.style.Font
+	}
+	l.wrapLegend(room)
+}
+
+// wrapLegend breaks the entries into rows of at most a width. Caveats begin a row of their own, unless all entries
+// fit into one.
+func (l *layout) wrapLegend(room vg.Length) {
+	gap := legendGap * l.legendFont()
+	all, x := -gap, vg.Length(0)
+	for _, e := range l.legend {
+		all += e.width + gap
+	}
+	l.legendRows = 0
 	for i := range l.legend {
 		e := &l.legend[i]
-		if x > 0 && x+e.width > l.style.Width-l.style.Font {
-			l.rows++
-			x = 0
+		if i == 0 || x+e.width > room || all > room && e.caveat != nil && l.legend[i-1].caveat == nil {
+			l.legendRows, x = l.legendRows+1, 0
 		}
-		e.row, e.x = l.rows, x
-		x += e.width
+		e.row, e.x = l.legendRows-1, x
+		x += e.width + gap
 	}
-	l.rows++
 }
 
 func (l *layout) drawLegend(c draw.Canvas) {
-	sty := l.style.text(1)
+	sty, font := l.style.text(l.legendSize), l.legendFont()
 	sty.YAlign = text.YCenter
-	line := l.style.Font * lineHeight
+	top := c.Max.Y - l.style.Font*0.3 - l.above() + l.legendHeight()
 	// Rows are centred, each for itself.
-	widths := make([]vg.Length, l.rows)
+	widths := make([]vg.Length, l.legendRows)
 	for _, e := range l.legend {
 		widths[e.row] = max(widths[e.row], e.x+e.width)
 	}
 	for _, e := range l.legend {
-		x := c.Min.X + (c.Max.X-c.Min.X-widths[e.row])/2 + e.x + l.style.Font*0.5
-		y := c.Max.Y - l.style.Font*0.3 - line*(vg.Length(len(l.heading)+e.row)+0.5)
+		x := c.Min.X + (c.Max.X-c.Min.X-widths[e.row])/2 + e.x
+		y := top - font*lineHeight*(vg.Length(e.row)+0.5)
 		k := l.looks[e.name]
-		end := x + l.style.Font*2
+		end := x + font*e.sample()
 		switch {
+		case e.caveat != nil:
+			var pt Point
+			*e.caveat.flag(&pt) = true
+			at := vg.Point{X: (x + end) / 2, Y: y}
+			if pt.LowerBound {
+				at.Y -= 1.3 * l.style.Marker
+			}
+			l.style.drawPoint(&c, caveatLook, at, &pt)
 		case e.shade != nil:
 			h := l.style.Font * 0.45
 			(&contents{style: l.style}).shade(&c, e.shade.Hatched, x, end, y-h, y+h)
@@ -132,6 +210,6 @@ func (l *layout) drawLegend(c draw.Canvas) {
 		if e.series.Markers {
 			drawMarker(&c, k.marker, vg.Point{X: (x + end) / 2, Y: y}, l.style.Marker, k.colour, l.style.Line*0.8, false)
 		}
-		c.FillText(sty, vg.Point{X: end + l.style.Font*0.4, Y: y}, e.name)
+		c.FillText(sty, vg.Point{X: end + font*0.4, Y: y + 0.1*font}, e.name)
 	}
 }

@@ -11,15 +11,32 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+
+	"gonum.org/v1/plot/vg"
 )
 
 // CSV returns exactly the plotted points, guides and intervals excluded.
 func (r *Rendered) CSV() ([]byte, error) {
 	var buf bytes.Buffer
 	w := csv.NewWriter(&buf)
-	if err := w.Write([]string{"panel", "series", "line", "x", "y", "x_lo", "x_hi", "y_lo", "y_hi", "saturated", "runs", "label"}); err != nil {
+	header := []string{"panel", "series", "line", "x", "y", "x_lo", "x_hi", "y_lo", "y_hi", "saturated", "runs", "label", "panel_title"}
+	for _, c := range caveats[1:] {
+		header = append(header, c.column)
+	}
+	header = append(header, "rejected_share")
+	kinds := newSet()
+	eachShares(r.Figure, func(_ *Panel, _ *Series, shares *Shares) {
+		for _, k := range shares.Instances {
+			kinds.add(k.Kind)
+		}
+	})
+	for _, kind := range kinds.list {
+		header = append(header, kind+"_share")
+	}
+	if err := w.Write(header); err != nil {
 		return nil, err
 	}
 	num := func(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
@@ -34,7 +51,20 @@ func (r *Rendered) CSV() ([]byte, error) {
 				if len(p.Categories) > 0 {
 					x = p.Categories[int(pt.X)]
 				}
-				row := []string{strconv.Itoa(i + 1), s.Name, kind, x, num(pt.Y), num(pt.XLo), num(pt.XHi), num(pt.YLo), num(pt.YHi), strconv.FormatBool(pt.Hollow), strconv.Itoa(pt.N), pt.Label}
+				row := []string{strconv.Itoa(i + 1), s.Name, kind, x, num(pt.Y), num(pt.XLo), num(pt.XHi), num(pt.YLo), num(pt.YHi), strconv.FormatBool(pt.Hollow), strconv.Itoa(pt.N), pt.Label, p.Title}
+				for _, c := range caveats[1:] {
+					row = append(row, strconv.FormatBool(*c.flag(&pt)))
+				}
+				shares := make([]string, 1+len(kinds.list))
+				if pt.Shares != nil {
+					if pt.Shares.Rejected != nil {
+						shares[0] = num(*pt.Shares.Rejected)
+					}
+					for _, k := range pt.Shares.Instances {
+						shares[1+slices.Index(kinds.list, k.Kind)] = num(k.Share)
+					}
+				}
+				row = append(row, shares...)
 				if err := w.Write(row); err != nil {
 					return nil, err
 				}
@@ -69,7 +99,11 @@ var (
 func (r *Rendered) Inline() string {
 	s := svgProlog.ReplaceAllString(string(r.Files["svg"]), "$1")
 	name := html.EscapeString(orElse(r.Figure.Title, r.Figure.Name))
-	return svgSize.ReplaceAllLiteralString(s, `<svg class="figure" role="img" aria-label="`+name+`" style="max-width:`+strconv.FormatFloat(float64(r.Width)*1.9, 'f', 0, 64)+`px"`)
+	wide := ""
+	if r.Width > 5*vg.Inch { // too wide for one column of the page
+		wide = " data-wide"
+	}
+	return svgSize.ReplaceAllLiteralString(s, `<svg class="figure"`+wide+` role="img" aria-label="`+name+`" style="max-width:`+strconv.FormatFloat(float64(r.Width)*1.9, 'f', 0, 64)+`px"`)
 }
 
 // Block returns the data-to-pixel mapping for the page: for every point its place
@@ -101,8 +135,9 @@ func (r *Rendered) Block() ([]byte, error) {
 		if pt.N > 1 {
 			text += fmt.Sprintf("\n%d runs", pt.N)
 		}
-		if pt.Hollow {
-			text += "\nsaturated"
+		text += pt.details()
+		if p.Title != "" {
+			text = p.Title + "\n" + text
 		}
 		pts = append(pts, point{px.X, px.Y, s.Name, text, px.Panel})
 	}
@@ -112,6 +147,24 @@ func (r *Rendered) Block() ([]byte, error) {
 		Areas  []Area  `json:"areas"`
 		Points []point `json:"points"`
 	}{round(r.Width), round(r.Height), r.Areas, pts})
+}
+
+// details returns the shares and caveats of a point for the read-out, each on a new line.
+func (p *Point) details() (text string) {
+	if p.Shares != nil {
+		if p.Shares.Rejected != nil {
+			text += "\nrejected: " + percentSpan([]float64{*p.Shares.Rejected})
+		}
+		for _, k := range p.Shares.Instances {
+			text += "\nserved by " + k.Kind + ": " + percentSpan([]float64{k.Share})
+		}
+	}
+	for _, c := range caveats {
+		if *c.flag(p) {
+			text += "\n" + c.text
+		}
+	}
+	return text
 }
 
 func short(v float64) string { return strconv.FormatFloat(v, 'g', 5, 64) }

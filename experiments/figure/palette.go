@@ -5,37 +5,54 @@ package figure
 import (
 	"hash/fnv"
 	"image/color"
-	"math"
 	"slices"
+	"strings"
 
 	"github.com/edgebft/edgebft/experiments/suite"
 	"gonum.org/v1/plot/vg"
-	"gonum.org/v1/plot/vg/draw"
 )
 
-// The colours of Okabe and Ito, darkest first, so that the first few are also told apart in grey. Yellow comes
-// last: it is pale on white. The last three are for protocols of other programs; people who do not see all
-// colours can tell them from the others. Package suite has the names, in this order.
+// Indexes into colours. Package suite has the names of the first eleven, in this order.
+const (
+	blue = iota
+	vermilion
+	green
+	purple
+	orange
+	sky
+	black
+	yellow
+	wine
+	olive
+	indigo
+	brown
+	midGrey
+	violet
+	lime
+	darkGreen
+	magenta
+	cyan
+	salmon
+	lavender
+	tan
+	red
+	royalBlue
+	slate
+)
+
+// colours begins with the eight of Okabe and Ito, which people with colour vision deficiency can tell apart.
 var colours = []color.RGBA{
-	{0x00, 0x72, 0xB2, 0xFF}, // blue
-	{0xD5, 0x5E, 0x00, 0xFF}, // vermilion
-	{0x00, 0x9E, 0x73, 0xFF}, // bluish green
-	{0xCC, 0x79, 0xA7, 0xFF}, // reddish purple
-	{0xE6, 0x9F, 0x00, 0xFF}, // orange
-	{0x56, 0xB4, 0xE9, 0xFF}, // sky blue
-	{0x00, 0x00, 0x00, 0xFF}, // black
-	{0xF0, 0xE4, 0x42, 0xFF}, // yellow
-	{0x88, 0x22, 0x55, 0xFF}, // wine
-	{0x80, 0x80, 0x20, 0xFF}, // olive
-	{0x33, 0x22, 0x88, 0xFF}, // indigo
+	blue: rgb(0x0072B2), vermilion: rgb(0xD55E00), green: rgb(0x009E73), purple: rgb(0xCC79A7),
+	orange: rgb(0xE69F00), sky: rgb(0x56B4E9), black: rgb(0x000000), yellow: rgb(0xF0E442),
+	wine: rgb(0x882255), olive: rgb(0x808020), indigo: rgb(0x332288), brown: rgb(0x7A4510),
+	midGrey: rgb(0x888888), violet: rgb(0x9440D8), lime: rgb(0x7FBF1F), darkGreen: rgb(0x11632B),
+	magenta: rgb(0xE6199B), cyan: rgb(0x00C2C7), salmon: rgb(0xFF9888), lavender: rgb(0xA79BF0),
+	tan: rgb(0xC2A878), red: rgb(0xCC1122), royalBlue: rgb(0x3355FF), slate: rgb(0x5F7F99),
 }
 
-// okabeIto are the colours of names that are no protocols.
-var okabeIto = colours[:8]
+func rgb(v uint32) color.RGBA { return color.RGBA{uint8(v >> 16), uint8(v >> 8), uint8(v), 0xFF} }
 
-const black = 6
-
-// dashes belong to the markers of the same number.
+// dashes belong to the markers of the same number, and repeat for the second half of the markers.
 var dashes = [][]vg.Length{
 	nil,
 	{4, 1.5},
@@ -45,6 +62,10 @@ var dashes = [][]vg.Length{
 	{3, 1, 1, 1, 1, 1},
 	{2, 2},
 	{6, 1, 2, 1},
+	{3, 3},
+	{1, 2.5},
+	{2.5, 1},
+	{8, 1.5, 1, 1.5, 1, 1.5},
 }
 
 // look is the style in which a name is drawn.
@@ -57,45 +78,43 @@ type look struct {
 // shape is a look by its numbers: a colour, and a marker with its dashes.
 type shape struct{ colour, marker int }
 
-func (s shape) look() look { return look{colours[s.colour], dashes[s.marker], s.marker} }
+func (s shape) look() look { return look{colours[s.colour], dashes[s.marker%len(dashes)], s.marker} }
 
-// home has the looks of the protocols of this project, in every figure of every suite. The last ones are
-// instances, which share colours with complete protocols that they are not compared with.
+// home has the looks of the protocols of this project, in every figure of every suite. No two share a colour or a
+// marker, so any of them can be compared.
 var home = map[string]shape{
-	"pbft":      {0, 0},
-	"rbft":      {1, 1},
-	"xpaxos":    {2, 2},
-	"aliph":     {3, 3},
-	"etcd-raft": {4, 4},
-	"azyzzyva":  {5, 5},
-	"raft":      {black, 6},
-	// The rivals are compared with each other and with the first two.
-	"hotstuff":   {8, 2},
-	"jolteon":    {4, 3},
-	"kauri":      {2, 4},
-	"tendermint": {8, 5},
-	"bullshark":  {10, 6},
-	"aardvark":   {9, 7},
-	"spinning":   {5, 1},
-	"prime":      {black, 0},
-	"r-aliph":    {3, 7},
-
-	"quorum": {1, 2},
-	"zlight": {2, 3},
-	"chain":  {3, 4},
-	"backup": {4, 5},
+	"pbft":       {blue, circle},
+	"rbft":       {vermilion, square},
+	"xpaxos":     {green, triangleUp},
+	"quorum":     {orange, diamond},
+	"chain":      {purple, triangleDown},
+	"zlight":     {sky, pentagon},
+	"raft":       {black, plus},
+	"aliph":      {wine, cross},
+	"azyzzyva":   {olive, triangleLeft},
+	"etcd-raft":  {indigo, triangleRight},
+	"r-aliph":    {magenta, star},
+	"hotstuff":   {violet, thinDiamond},
+	"jolteon":    {lime, bowtie},
+	"kauri":      {darkGreen, hourglass},
+	"tendermint": {brown, fourStar},
+	"bullshark":  {cyan, sixStar},
+	"aardvark":   {salmon, wideBar},
+	"spinning":   {lavender, tallBar},
+	"prime":      {tan, wideDiamond},
+	"backup":     {midGrey, trapezoid},
 }
 
-// homeOf returns the look of a protocol. Protocols that the project does not have keep their looks, too: these
-// follow from their names, in colours that few others have.
+// homeOf returns the look of a protocol. The look of a protocol that the project does not have follows from its name,
+// among the colours and markers that no other protocol has.
 func homeOf(protocol string) shape {
 	if s, known := home[protocol]; known {
 		return s
 	}
 	h := fnv.New32a()
 	h.Write([]byte(protocol))
-	n := int(h.Sum32() % (3 * markers))
-	return shape{len(okabeIto) + n%3, n / 3}
+	n := int(h.Sum32() % 12)
+	return shape{red + n%3, invertedTrapezoid + n/3}
 }
 
 // Palette gives the names on one axis of a suite one look each. Names keep the look of their position in
@@ -103,7 +122,14 @@ func homeOf(protocol string) shape {
 type Palette struct {
 	index map[string]int
 	by    string
+	// named lists the values of the axis with their protocols, in the order of the suite's cells.
+	named []namedProtocol
 }
+
+type namedProtocol struct{ name, protocol string }
+
+// isNamesake reports whether a series is named after its protocol.
+func (n namedProtocol) isNamesake() bool { return strings.EqualFold(n.name, n.protocol) }
 
 // NewPalette returns a palette for names in this order.
 func NewPalette(names []string) *Palette {
@@ -120,6 +146,12 @@ func (p *Palette) add(name string) {
 	}
 }
 
+func (p *Palette) addProtocol(name, protocol string) {
+	if n := (namedProtocol{name, protocol}); !slices.Contains(p.named, n) {
+		p.named = append(p.named, n)
+	}
+}
+
 // include gives every series of a figure its place, so that drawing only reads.
 func (p *Palette) include(f *Figure) {
 	for _, panel := range f.Panels {
@@ -129,142 +161,158 @@ func (p *Palette) include(f *Figure) {
 	}
 }
 
-// position returns the look at a place in a palette. The periods differ, so that the ninth does not look like
-// the first.
-func position(i int) shape { return shape{i % len(okabeIto), (i + i/len(okabeIto)) % markers} }
-
 // looks are the styles of the series of one figure, by name.
 type looks map[string]look
 
-// looks chooses the styles of the series of a figure: those of their protocols if each series is about one,
-// otherwise those of the palette.
+// allocator hands out each colour and each marker once.
+type allocator struct {
+	colours map[color.RGBA]bool
+	markers map[int]bool
+}
+
+func newAllocator() allocator { return allocator{map[color.RGBA]bool{}, map[int]bool{}} }
+
+// spareColours and spareMarkers are the orders in which series without a look of their own get one. Yellow is last
+// because it is pale on white.
+var (
+	spareColours = []int{
+		black, sky, wine, olive, indigo, orange, purple, green, vermilion, blue, brown, violet,
+		lime, magenta, cyan, darkGreen, red, midGrey, royalBlue, salmon, lavender, tan, slate, yellow,
+	}
+	spareMarkers = []int{star, cross, plus, triangleLeft, triangleRight, pentagon, thinDiamond}
+)
+
+// spare returns a shape that is still free, as far as there are any.
+func (a allocator) spare() shape {
+	var s shape
+	if i := slices.IndexFunc(spareColours, func(c int) bool { return !a.colours[colours[c]] }); i >= 0 {
+		s.colour = spareColours[i]
+	}
+	for i := range len(spareMarkers) + len(markers) {
+		if s.marker = i - len(spareMarkers); s.marker < 0 {
+			s.marker = spareMarkers[i]
+		}
+		if !a.markers[s.marker] {
+			return s
+		}
+	}
+	s.marker = len(a.colours) % len(markers)
+	return s
+}
+
+// take returns the wanted look, with a spare colour or marker in place of one that is taken. A colour that the suite
+// gives is used as it is.
+func (a allocator) take(want shape, given *color.RGBA) look {
+	if a.markers[want.marker] {
+		want.marker = a.spare().marker
+	}
+	if a.colours[colours[want.colour]] {
+		want.colour = a.spare().colour
+	}
+	k := want.look()
+	if given != nil {
+		k.colour = *given
+	} else {
+		// All colours of the table are taken: an odd step visits every value of the three channels.
+		for step := uint32(1); a.colours[k.colour]; step++ {
+			k.colour = rgb(step * 0x9E3779 & 0xBFBFBF)
+		}
+	}
+	a.colours[k.colour], a.markers[k.marker] = true, true
+	return k
+}
+
+// looks chooses the styles of the series of a figure: those of their protocols if the figure compares protocols,
+// otherwise those of their positions in the palette. No two series share a colour, or a marker while there are any.
 func (p *Palette) looks(f *Figure) looks {
-	out := looks{}
 	var series []*Series
-	protocols := map[string]bool{}
 	for i := range f.Panels {
 		for j := range f.Panels[i].Series {
 			s := &f.Panels[i].Series[j]
-			if slices.ContainsFunc(series, func(o *Series) bool { return o.Name == s.Name }) {
-				continue
-			}
-			series = append(series, s)
-			if s.Protocol != "" {
-				protocols[s.Protocol] = true
+			if len(f.Panels[i].Rows) == 0 && !slices.ContainsFunc(series, func(o *Series) bool { return o.Name == s.Name }) {
+				series = append(series, s)
 			}
 		}
 	}
-	named := len(series) == 1 && (p.by == suite.Variant || p.by == "run")
-	if len(protocols) > 1 || len(protocols) == 1 && (p.by == "protocol" || named) {
-		p.protocols(series, out)
-	} else {
-		for _, s := range series {
-			out[s.Name] = position(p.index[s.origin()]).look()
+	// Where two series want the same look, the order of the palette decides and not that of the legend.
+	slices.SortStableFunc(series, func(x, y *Series) int { return p.index[x.origin()] - p.index[y.origin()] })
+	a, out := newAllocator(), looks{}
+	for _, c := range f.colours {
+		a.colours[c] = true
+	}
+	assign := func(s *Series, want shape) {
+		if _, done := out[s.Name]; done {
+			return
 		}
+		if c, given := f.colours[s.Name]; given {
+			out[s.Name] = a.take(want, &c)
+		} else {
+			out[s.Name] = a.take(want, nil)
+		}
+	}
+	if p.comparesProtocols(series) {
+		p.assignProtocols(series, assign)
+		for _, s := range series {
+			assign(s, a.spare())
+		}
+		return out
 	}
 	for _, s := range series {
-		if c, given := f.colours[s.Name]; given {
-			l := out[s.Name]
-			l.colour = c
-			out[s.Name] = l
+		i := p.index[s.origin()]
+		assign(s, shape{i % yellow, i % len(markers)})
+	}
+	return out
+}
+
+// comparesProtocols reports whether the series stand for protocols, and not for sizes or loads of one protocol.
+func (p *Palette) comparesProtocols(series []*Series) bool {
+	protocols, variants := newSet(), p.variants()
+	for _, s := range series {
+		if s.Protocol == "" {
+			continue
+		}
+		n := namedProtocol{s.origin(), s.Protocol}
+		if _, isVariant := variants[n]; isVariant || n.isNamesake() {
+			return true
+		}
+		protocols.add(s.Protocol)
+	}
+	alone := len(series) == 1 && (p.by == suite.Variant || p.by == "run")
+	return len(protocols.list) > 1 || len(protocols.list) == 1 && (p.by == "protocol" || alone)
+}
+
+// variants returns the looks of the values whose protocol is the name of another value, such as quorum-gateway beside
+// quorum. They are chosen for the whole suite, so they do not depend on the other series of a figure.
+func (p *Palette) variants() map[namedProtocol]shape {
+	a, out := newAllocator(), map[namedProtocol]shape{}
+	for _, n := range p.named {
+		s := homeOf(n.protocol)
+		a.colours[colours[s.colour]], a.markers[s.marker] = true, true
+	}
+	for _, n := range p.named {
+		if !n.isNamesake() && slices.ContainsFunc(p.named, func(o namedProtocol) bool { return o.protocol == n.protocol && o.isNamesake() }) {
+			out[n] = a.spare()
+			a.take(out[n], nil)
 		}
 	}
 	return out
 }
 
-// protocols gives each protocol its look. Further series of the same protocol have its colour and other
-// markers; series without a protocol, such as a limit, get one of the remaining colours.
-func (p *Palette) protocols(series []*Series, out looks) {
-	taken, used := map[shape]bool{}, map[int]bool{}
-	put := func(s *Series, at shape) {
-		for range markers {
-			if !taken[at] {
-				break
+// assignProtocols gives the look of each protocol to the series that is named after it, or else to its first series.
+func (p *Palette) assignProtocols(series []*Series, assign func(*Series, shape)) {
+	variants, owned := p.variants(), map[string]bool{}
+	for _, namesakes := range []bool{true, false} {
+		for _, s := range series {
+			n := namedProtocol{s.origin(), s.Protocol}
+			if _, isVariant := variants[n]; !isVariant && s.Protocol != "" && !owned[s.Protocol] && n.isNamesake() == namesakes {
+				owned[s.Protocol] = true
+				assign(s, homeOf(s.Protocol))
 			}
-			at.marker = (at.marker + 1) % markers
-		}
-		taken[at], used[at.colour] = true, true
-		out[s.Name] = at.look()
-	}
-	first := map[string]*Series{}
-	for _, s := range series {
-		if s.Protocol != "" && first[s.Protocol] == nil {
-			first[s.Protocol] = s
-			put(s, homeOf(s.Protocol))
 		}
 	}
 	for _, s := range series {
-		if s.Protocol != "" && first[s.Protocol] != s {
-			put(s, homeOf(s.Protocol))
-		}
-	}
-	for _, s := range series {
-		if s.Protocol == "" {
-			c := black
-			for i := 0; used[c] && i < len(okabeIto); i++ {
-				c = i
-			}
-			put(s, shape{c, c % markers})
-		}
-	}
-}
-
-const markers = 8
-
-// drawMarker draws marker number kind, filled or hollow.
-func drawMarker(c *draw.Canvas, kind int, at vg.Point, r vg.Length, col color.Color, width vg.Length, hollow bool) {
-	polygon := func(n int, turn, scale float64) []vg.Point {
-		pts := make([]vg.Point, n)
-		for i := range pts {
-			a := turn + 2*math.Pi*float64(i)/float64(n)
-			pts[i] = vg.Point{X: at.X + vg.Length(float64(r)*scale*math.Cos(a)), Y: at.Y + vg.Length(float64(r)*scale*math.Sin(a))}
-		}
-		return pts
-	}
-	line := draw.LineStyle{Color: col, Width: width}
-	shape := func(pts []vg.Point) {
-		fill := col
-		if hollow {
-			fill = color.White
-		}
-		c.FillPolygon(fill, pts)
-		c.StrokeLines(line, append(pts, pts[0]))
-	}
-	switch kind {
-	case 0:
-		var p vg.Path
-		p.Move(vg.Point{X: at.X + r, Y: at.Y})
-		p.Arc(at, r, 0, 2*math.Pi)
-		p.Close()
-		if hollow {
-			c.SetColor(color.White)
-		} else {
-			c.SetColor(col)
-		}
-		c.Fill(p)
-		c.SetLineStyle(line)
-		c.Stroke(p)
-	case 1:
-		shape(polygon(4, math.Pi/4, 1.25))
-	case 2:
-		shape(polygon(3, math.Pi/2, 1.35))
-	case 3:
-		shape(polygon(4, 0, 1.35))
-	case 4:
-		shape(polygon(3, -math.Pi/2, 1.35))
-	case 5:
-		shape(polygon(5, math.Pi/2, 1.25))
-	default:
-		// Crosses cannot be hollow; a saturated one gets a ring.
-		turn := 0.0
-		if kind == 7 {
-			turn = math.Pi / 4
-		}
-		for _, p := range [][]vg.Point{polygon(2, turn, 1.2), polygon(2, turn+math.Pi/2, 1.2)} {
-			c.StrokeLines(draw.LineStyle{Color: col, Width: width * 1.3}, p)
-		}
-		if hollow {
-			drawMarker(c, 0, at, r*1.4, col, width, true)
+		if want, isVariant := variants[namedProtocol{s.origin(), s.Protocol}]; isVariant {
+			assign(s, want)
 		}
 	}
 }

@@ -46,31 +46,37 @@ func (b *builder) protocolOf(series string) string {
 	return common(slices.DeleteFunc(slices.Clone(b.groups), func(g *stats.Group) bool { return seriesValue(g, seriesAxis(b.f)) != series }))
 }
 
-// present applies the presentation of the suite file: panels, axes, series and size.
-func (b *builder) present(out *Figure) {
+// presentStack applies the presentation of the suite file to the panels of one facet: their choice and their axes.
+func (b *builder) presentStack(panels []Panel, title string) []Panel {
 	f := &b.f
 	names := suite.PanelNames(f.Kind)
-	for i := range out.Panels {
-		if len(names) == len(out.Panels) {
-			out.Panels[i].Name = names[i]
+	for i := range panels {
+		p := &panels[i]
+		if len(names) == len(panels) {
+			p.Name = names[i]
 		}
-		for j := range out.Panels[i].Series {
-			s := &out.Panels[i].Series[j]
-			s.Protocol = b.protocolOf(s.Name)
+		p.Title = orElse(p.Title, title)
+		for j := range p.Series {
+			p.Series[j].Protocol = b.protocolOf(p.Series[j].Name)
 		}
 	}
 	if len(f.Panels) > 0 {
-		out.Panels = slices.DeleteFunc(out.Panels, func(p Panel) bool { return !slices.Contains(f.Panels, p.Name) })
+		panels = slices.DeleteFunc(panels, func(p Panel) bool { return !slices.Contains(f.Panels, p.Name) })
 	}
-	out.Heading = f.Heading
-	out.Width, out.Height = onPaper(f.Width), onPaper(f.Height)
-	for i := range out.Panels {
+	for i := range panels {
 		// The panels share the horizontal axis; keys of the vertical one are about the highest panel.
-		restyle(&out.Panels[i].X, f.XLabel, f.XScale, f.XMin, f.XMax)
+		restyle(&panels[i].X, f.XLabel, f.XScale, f.XMin, f.XMax)
 		if i == 0 {
-			restyle(&out.Panels[i].Y, f.YLabel, f.YScale, f.YMin, f.YMax)
+			restyle(&panels[i].Y, f.YLabel, f.YScale, f.YMin, f.YMax)
 		}
 	}
+	return panels
+}
+
+// present applies the presentation of the suite file to the whole figure: heading, size and series.
+func (b *builder) present(out *Figure) {
+	out.Heading = b.f.Heading
+	out.Width, out.Height = onPaper(b.f.Width), onPaper(b.f.Height)
 	b.arrange(out)
 }
 
@@ -130,7 +136,7 @@ func (b *builder) arrange(out *Figure) {
 	}
 	var strange []string
 	for _, key := range slices.Concat(b.f.Order, sortedKeys(b.f.Names), sortedKeys(b.f.Colours)) {
-		if !find(key) && !slices.Contains(strange, key) {
+		if !find(key) && !slices.Contains(b.facetValues, key) && !slices.Contains(strange, key) {
 			strange = append(strange, key)
 		}
 	}

@@ -7,45 +7,111 @@ import (
 	"slices"
 
 	"gonum.org/v1/plot"
+	"gonum.org/v1/plot/vg"
 )
 
-// ranges finds the ranges of the axes of a panel. Panels share the horizontal one.
-func (l *layout) ranges(p *Panel) (x, y axisRange) {
-	var xs, ys []float64
-	for i := range l.f.Panels {
-		q := &l.f.Panels[i]
-		for _, s := range q.Series {
+// density limits the labelled ticks of an axis to those that fit.
+type density struct {
+	// steps is the number of intervals of a linear axis, labels the number of labels of a logarithmic one.
+	steps, labels int
+	// gap is the least distance between labelled values of the data, as a share of the axis.
+	gap float64
+}
+
+// densityFor returns the density of an axis whose length and whose labels are measured in sizes of the font.
+func densityFor(length, label float64, mostSteps int) density {
+	length = max(length, label)
+	steps := min(max(int(length/(label+0.9)), 3), mostSteps)
+	return density{steps, min(max(int(length/(label+0.3)), 3), steps+3), label * 0.8 / length}
+}
+
+// xValues returns the values that the horizontal axis of a stack must show.
+func (l *layout) xValues(s stackRange) (xs []float64) {
+	for _, p := range l.f.Panels[s.first : s.last+1] {
+		for _, s := range p.Series {
 			for _, pt := range s.Points {
 				xs = append(xs, pt.X, pt.XLo, pt.XHi)
 			}
 		}
-		if q.X.Scale == Linear || q.X.Scale == "" {
-			for _, s := range q.Shades {
+		if p.X.Scale == Linear || p.X.Scale == "" {
+			for _, s := range p.Shades {
 				xs = append(xs, s.From, s.To)
 			}
 		}
 	}
+	return xs
+}
+
+// yValues returns the values that the vertical axis of a panel must show.
+func (p *Panel) yValues() (ys []float64) {
 	for _, s := range p.Series {
 		for _, pt := range s.Points {
 			ys = append(ys, pt.Y)
 			if !s.Thin {
 				ys = append(ys, pt.YLo, pt.YHi)
 			}
+			if pt.LowerBound || pt.marked() && len(p.Categories) > 0 { // room for the mark above it
+				ys = append(ys, pt.Y*1.08)
+			}
 		}
 	}
 	if p.Reference != nil && len(ys) > 0 {
 		ys = append(ys, *p.Reference)
 	}
-	rows := 5
-	if p.Weight > 0 && p.Weight < 0.6 {
-		rows = 3
+	return ys
+}
+
+// shared returns the values of all cells of the grid if they can share an axis, and otherwise those of one cell.
+// Logarithmic axes are always shared. Linear axes are shared if each cell's data spans at least half of the axis.
+func (l *layout) shared(own stackRange, of func(stackRange) (*Axis, []float64)) []float64 {
+	a, mine := of(own)
+	var all []float64
+	shortest := math.Inf(1)
+	extent := func(values []float64) float64 {
+		if a.FromZero {
+			return slices.Max(values)
+		}
+		return slices.Max(values) - slices.Min(values)
 	}
-	x, y = axisFor(p.X, xs, 6), axisFor(p.Y, ys, rows)
+	for _, s := range l.stacks {
+		if s.last-s.first != own.last-own.first {
+			return mine
+		}
+		b, values := of(s)
+		if b.Scale != a.Scale {
+			return mine
+		}
+		if all = append(all, values...); len(values) > 0 {
+			shortest = min(shortest, extent(values))
+		}
+	}
+	if len(all) > 0 && (a.Scale == Log || a.Scale == Log2 || 2*shortest >= extent(all)) {
+		return all
+	}
+	return mine
+}
+
+// ranges finds the ranges of the axes of panel i of a stack.
+func (l *layout) ranges(s stackRange, i int) (x, y axisRange) {
+	p, font := &l.f.Panels[i], l.style.Font
+	xs := l.shared(s, func(o stackRange) (*Axis, []float64) { return &l.f.Panels[o.first].X, l.xValues(o) })
+	ys := l.shared(s, func(o stackRange) (*Axis, []float64) {
+		q := &l.f.Panels[o.first+i-s.first]
+		return &q.Y, q.yValues()
+	})
+	// The exact size of the data area depends on the ticks, so they are chosen for an estimate.
+	wide := l.cellWidth()/font - 3.5
+	high := ((l.height-l.above())/vg.Length(l.rows())/font - 4) * p.weight() / l.weight(s)
+	x, y = axisFor(p.X, xs, densityFor(float64(wide), 1.8, 6)), axisFor(p.Y, ys, densityFor(float64(high), 1.1, 5))
+	if len(l.stacks) > 1 {
+		x.trim(&p.X, xs)
+		y.trim(&p.Y, ys)
+	}
 	if p.Y.Max != nil { // an axis with a given end needs no such room
 		return x, y
 	}
 	// Room for the labels of the faults, and for those of marks that stand above the data.
-	if l.first(p) && slices.ContainsFunc(p.Shades, func(s Shade) bool { return s.Label != "" }) {
+	if i == s.first && slices.ContainsFunc(p.Shades, func(s Shade) bool { return s.Label != "" }) {
 		y.extend(p.Y.Scale, 0.12)
 	}
 	if slices.ContainsFunc(p.Marks, func(m Mark) bool { return m.Top }) {
@@ -54,9 +120,7 @@ func (l *layout) ranges(p *Panel) (x, y axisRange) {
 	return x, y
 }
 
-func (l *layout) first(p *Panel) bool { return p == &l.f.Panels[0] }
-
-func axisFor(a Axis, values []float64, n int) axisRange {
+func axisFor(a Axis, values []float64, n density) axisRange {
 	if len(values) == 0 {
 		if a.Scale == Log || a.Scale == Log2 {
 			return axisRange{min: 1, max: 10, ticks: []plot.Tick{{Value: 1, Label: "1"}, {Value: 10, Label: "10"}}}
@@ -69,11 +133,11 @@ func axisFor(a Axis, values []float64, n int) axisRange {
 	lo, hi := slices.Min(values), slices.Max(values)
 	switch a.Scale {
 	case Log:
-		return logAxis(lo, hi, n+3)
+		return logAxis(lo, hi, n.labels)
 	case Log2:
-		return valueAxis(values)
+		return valueAxis(values, n.gap)
 	}
-	r := linearAxis(lo, hi, a.FromZero, a.Whole, n)
+	r := linearAxis(lo, hi, a.FromZero, a.Whole, n.steps)
 	if a.Tight && lo < hi {
 		r.max = hi
 		if !a.FromZero {
@@ -90,6 +154,18 @@ func axisFor(a Axis, values []float64, n int) axisRange {
 	return r
 }
 
+// trim ends a linear axis shortly after the data instead of at the next tick. A small panel has few ticks, and the
+// last interval could leave a third of it empty.
+func (r *axisRange) trim(a *Axis, values []float64) {
+	if a.Scale == Log || a.Scale == Log2 || a.Max != nil || a.Whole || len(values) == 0 || len(r.ticks) < 4 {
+		return
+	}
+	hi := slices.Max(values)
+	if end := hi + 0.05*(hi-r.min); end > r.min && end < r.max-0.1*(r.max-r.min) {
+		r.max = end
+	}
+}
+
 // extend makes room above the data, a share of the height.
 func (r *axisRange) extend(s Scale, share float64) {
 	if s == Log || s == Log2 {
@@ -100,7 +176,7 @@ func (r *axisRange) extend(s Scale, share float64) {
 }
 
 // limited returns an axis with one or both ends given. The other end follows from the data that is left.
-func limited(a Axis, values []float64, n int) axisRange {
+func limited(a Axis, values []float64, n density) axisRange {
 	var inside []float64
 	for _, v := range values {
 		if !a.beyond(v) {

@@ -28,14 +28,17 @@ func (r *Rendered) Stub() []byte {
 	s := script{r: r}
 	s.line("# Draws %s.csv again, as the figure looks; change what you like. With a name of a file, it draws that:", f.Name)
 	s.line("#   python3 %s.py figure.pdf", f.Name)
-	s.line("import csv\nimport sys\nfrom pathlib import Path\n\nimport matplotlib.pyplot as plt\n")
+	s.line("import csv\nimport sys\nfrom pathlib import Path\n\nimport matplotlib.pyplot as plt\nfrom matplotlib.markers import MarkerStyle\nfrom matplotlib.transforms import Bbox\n")
 	s.line("NAME = %s", quote(f.Name))
 	s.line("WIDTH, HEIGHT = %.3f, %.3f  # inches", r.Width.Points()/72, r.Height.Points()/72)
 	s.line("FONT, LINE, MARKER = %g, %g, %g  # points", l.style.Font.Points(), l.style.Line.Points(), 2*l.style.Marker.Points())
 	s.line("LOOKS = {")
 	for _, name := range r.names() {
-		k := r.looks[name]
-		s.line("    %s: {\"color\": %s, \"marker\": %s, \"dashes\": %s, \"hatch\": %s},", quote(name), hex(k.colour), quote(pyMarkers[k.marker]), pyDashes(k.dash), quote(pyHatches[k.marker]))
+		k, drawn := r.looks[name]
+		if !drawn {
+			continue
+		}
+		s.line("    %s: {\"color\": %s, \"marker\": %s, \"dashes\": %s, \"hatch\": %s},", quote(name), hex(k.colour), pyMarker(k.marker), pyDashes(k.dash), quote(pyHatches[k.marker%len(pyHatches)]))
 	}
 	s.line("}")
 	s.b.WriteString("\n" + helpers + "\n")
@@ -48,18 +51,23 @@ func (r *Rendered) Stub() []byte {
 	for i := range f.Panels {
 		s.panel(i)
 	}
+	s.line("")
 	top := 1 - float64(l.style.Font)*0.3/height
 	for _, line := range l.heading {
 		s.line("fig.text(0.5, %.3f, %s, size=%g * FONT, ha=\"center\", va=\"top\")", top, quote(line), headingSize)
 		top -= float64(l.style.Font) * lineHeight / height
 	}
-	if len(l.legend) > 0 {
-		columns, names := 0, make([]string, len(l.legend))
-		for i, e := range l.legend {
-			names[i] = quote(e.name)
-			columns = max(columns, len(slices.DeleteFunc(slices.Clone(l.legend), func(o legendEntry) bool { return o.row != e.row })))
+	for row := range l.legendRows {
+		var names, marks []string
+		for _, e := range l.legend {
+			if e.row == row && e.caveat != nil {
+				marks = append(marks, quote(e.name)+": "+quote(e.caveat.column))
+			} else if e.row == row {
+				names = append(names, quote(e.name))
+			}
 		}
-		s.line("\nlegend(fig, axes, [%s], columns=%d, top=%.3f)", strings.Join(names, ", "), columns, top)
+		s.line("legend(fig, axes, [%s], {%s}, top=%.3f, size=%.2f)", strings.Join(names, ", "), strings.Join(marks, ", "), top, l.legendSize)
+		top -= float64(l.legendFont()) * lineHeight / height
 	}
 	s.line("\nsave(fig)")
 	return []byte(s.b.String())
@@ -124,23 +132,28 @@ func (s *script) panel(i int) {
 	for _, t := range s.r.drawn.inside[i].texts {
 		s.line("ax.text(%.3f, %.3f, %s, size=%g * FONT, color=%s, ha=%s, va=%s, transform=ax.transAxes)", t.x, t.y, quote(t.text), t.size, hex(t.at.Color), quote(across[t.at.XAlign]), quote(up[t.at.YAlign]))
 	}
-	last := i == len(s.r.Figure.Panels)-1
+	fr := &s.r.drawn.frames[i]
+	if fr.title != "" {
+		s.line("ax.set_title(%s, size=FONT, pad=0.5 * FONT)", quote(fr.title))
+	}
 	for _, a := range []struct {
 		name, label string
 		scale       Scale
 		axis        *plot.Axis
-	}{{"x", p.X.Label, p.X.Scale, &plt.X}, {"y", p.Y.Label, p.Y.Scale, &plt.Y}} {
+		labelled    bool
+	}{{"x", fr.xLabel, p.X.Scale, &plt.X, fr.xTicks}, {"y", fr.yLabel, p.Y.Scale, &plt.Y, fr.yTicks}} {
 		if a.scale == Log || a.scale == Log2 {
 			s.line("ax.set_%sscale(\"log\")", a.name)
 		}
-		if a.name == "x" && !last {
-			a.label = ""
-		}
 		var ticks []string
-		for _, t := range a.axis.Tick.Marker.Ticks(a.axis.Min, a.axis.Max) {
-			if (t.Label != "" || a.name == "x" && !last) && t.Value >= a.axis.Min && t.Value <= a.axis.Max {
-				ticks = append(ticks, number(t.Value)+": "+quote(t.Label))
+		for _, t := range visibleTicks(a.axis) {
+			if t.Label == "" {
+				continue
 			}
+			if !a.labelled {
+				t.Label = ""
+			}
+			ticks = append(ticks, number(t.Value)+": "+quote(t.Label))
 		}
 		names := a.axis.Tick.Label
 		minor := a.scale == Log && slices.ContainsFunc(a.axis.Tick.Marker.Ticks(a.axis.Min, a.axis.Max), func(t plot.Tick) bool { return t.Label == "" })
@@ -158,12 +171,24 @@ func option(name string, needed bool, value string) string {
 }
 
 var (
-	pyMarkers = [markers]string{"o", "s", "^", "D", "v", "p", "P", "X"}
-	pyHatches = [markers]string{"", "////", "----", `\\\\`, "||||", "xxxx", "++++", "//--"}
+	pyHatches = [len(hatches)]string{"", "////", "----", `\\\\`, "||||", "xxxx", "++++", "//--", `\\||`, "//||", `\\--`, "xx--"}
 
 	across = map[text.XAlignment]string{text.XLeft: "left", text.XCenter: "center", text.XRight: "right"}
 	up     = map[text.YAlignment]string{text.YBottom: "bottom", text.YCenter: "center", text.YTop: "top"}
 )
+
+// pyMarker returns matplotlib's name of a marker, or its corners.
+func pyMarker(kind int) string {
+	m := markers[kind]
+	if m.python != "" {
+		return quote(m.python)
+	}
+	var parts []string
+	for _, p := range append(slices.Clone(m.outline), m.outline[0]) {
+		parts = append(parts, "("+number(float64(p.X))+", "+number(float64(p.Y))+")")
+	}
+	return "(" + strings.Join(parts, ", ") + ")"
+}
 
 // pyDashes are dashes in widths of the line, which is also what they are in the figure.
 func pyDashes(d []vg.Length) string {

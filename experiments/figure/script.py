@@ -29,7 +29,41 @@ def points(panel, series, line="main"):
     return mine, {c: [float(r[c]) for r in mine] for c in ("y", "x_lo", "x_hi", "y_lo", "y_hi")}
 
 
-SIZES = {"s": 0.88, "^": 1.15, "v": 1.15, "D": 0.95}  # markers that look equally large
+SIZES = {"o": 1, "s": 0.88, "D": 0.95, "*": 1.4}  # markers that look equally large
+CAVEATS = ("saturated", "mostly_backup", "generator_limited", "lower_bound")
+GREY = {"color": "#555555", "marker": "o"}
+
+
+def size_of(look):
+    return MARKER * SIZES.get(look["marker"], 1.15)
+
+
+def layers(look, caveats):
+    """The markers that make up a point: hollow if saturated, halved if the Backup served it, in a ring if the generator
+    limited it, and with an arrow if it is a lower bound."""
+    color, size, halved = look["color"], size_of(look), "mostly_backup" in caveats
+    fill = "white" if "saturated" in caveats else color
+    out = []
+    if "generator_limited" in caveats:
+        out.append(("o", 2 * MARKER, "none"))
+    if "lower_bound" in caveats:
+        out.append((((0, 0), (0, 2.5), (-0.5, 2.5), (0, 3.6), (0.5, 2.5), (0, 2.5), (0, 0)), 3.6 * MARKER, color))
+    out.append((look["marker"], 1.15 * size, "white" if halved else fill))
+    if halved:
+        style = MarkerStyle(look["marker"])
+        half = style.get_path().transformed(style.get_transform()).to_polygons()[0]
+        if look["marker"] == "o":
+            half = plt.matplotlib.path.Path.unit_regular_polygon(16).vertices / 2
+        half = plt.matplotlib.path.Path(half, closed=True).clip_to_bbox(Bbox([[0, -2], [2, 2]]))
+        out.append((half, 2.3 * size * abs(half.vertices).max(), fill))
+    return [{"marker": m, "markersize": s, "markerfacecolor": f, "markeredgewidth": 0.6 * LINE, "color": color, "linestyle": "none"} for m, s, f in out]
+
+
+def mark(ax, x, y, look, row):
+    """Draws a point again if it has caveats."""
+    caveats = [c for c in CAVEATS if row[c] == "true"]
+    for layer in layers(look, caveats) if caveats else []:
+        ax.plot([x], [y], label="_", zorder=5, **layer)
 
 
 def whiskers(ax, x, y, lo, hi, color, vertical=True):
@@ -66,12 +100,10 @@ def curve(ax, panel, series, line="main", markers=True, joined=True, steps=False
                 y.insert(i, float("nan"))
     dashes = (0, look["dashes"]) if look["dashes"] and not silent else "-"
     ax.plot(x, y, color=look["color"], alpha=0.65 if thin else 1, linewidth=0.5 * LINE if thin else LINE, linestyle=dashes if joined else "none",
-            drawstyle="steps-post" if steps else "default", marker=look["marker"] if markers and not thin or len(rows) == 1 else "", markersize=MARKER * SIZES.get(look["marker"], 1),
+            drawstyle="steps-post" if steps else "default", marker=look["marker"] if markers and not thin or len(rows) == 1 else "", markersize=size_of(look),
             label="_" if thin or silent else series, zorder=4)
-    hollow = [r for r in rows if r["saturated"] == "true"]
-    if markers and hollow:  # the backlog grows
-        ax.plot([float(r["x"]) for r in hollow], [float(r["y"]) for r in hollow], color=look["color"], marker=look["marker"], markersize=MARKER * SIZES.get(look["marker"], 1),
-                markerfacecolor="white", linestyle="none", label="_", zorder=5)
+    for r in rows if markers else []:
+        mark(ax, float(r["x"]), float(r["y"]), look, r)
 
 
 def bars(ax, panel, series, categories, stacked=False):
@@ -87,6 +119,8 @@ def bars(ax, panel, series, categories, stacked=False):
         ax.bar(at, height, 0.94 * width, bottom=low, color="none", edgecolor=look["color"], linewidth=0.7 * LINE, zorder=2)
         if not stacked:
             whiskers(ax, at, p["y"], p["y_lo"], p["y_hi"], "black")
+            for x, r in zip(at, rows):
+                mark(ax, x, 1.05 * float(r["y_hi"]), GREY, r)
 
 
 def spans(ax, panel, series, color):
@@ -113,17 +147,18 @@ def axis(ax, which, label, limits, ticks, minor=False, rotation=0, size=0.92):
         getattr(ax, which + "axis").set_minor_locator(plt.NullLocator())
 
 
-def legend(fig, axes, names, columns, top):
+def legend(fig, axes, names, caveats, top, size):
+    """One row of the legend: series by name, then caveats by their text."""
     known = {}
     for ax in axes:
         for handle, name in zip(*ax.get_legend_handles_labels()):
             known.setdefault(name, handle)
-    names = [names[i] for column in range(columns) for i in range(column, len(names), columns)]  # matplotlib goes down first
-    fig.legend([known[name] for name in names], names, loc="upper center", bbox_to_anchor=(0.5, top), ncol=columns, frameon=False, handlelength=2, handletextpad=0.4, columnspacing=1, labelspacing=0.3, borderaxespad=0, borderpad=0.2)
+    handles = [known[name] for name in names] + [tuple(plt.Line2D([], [], **layer) for layer in layers(GREY, [c])) for c in caveats.values()]
+    fig.legend(handles, names + list(caveats), loc="upper center", bbox_to_anchor=(0.5, top), ncol=len(handles), frameon=False, fontsize=size * FONT,
+               handlelength=2 if names else 1.1, handletextpad=0.4, columnspacing=1, borderaxespad=0, borderpad=0.2)
 
 
 def save(fig):
-    fig.align_ylabels()
     fig.canvas.draw()
     # Where the fonts above are missing, others may need more room than there is.
     texts = [t for ax in fig.axes for t in (ax.xaxis.label, ax.yaxis.label)] + [t for l in fig.legends for t in l.get_texts()]

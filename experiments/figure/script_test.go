@@ -51,7 +51,7 @@ func TestScriptsDrawTheFigureAgain(t *testing.T) {
 		{Name: "content", Points: []Point{{X: 0, YHi: 3, Y: 3}, {X: 1, YHi: 2, Y: 2}}},
 		{Name: "signatures", Points: []Point{{X: 0, YLo: 3, YHi: 4, Y: 4}, {X: 1, YLo: 2, YHi: 5, Y: 5}}},
 	}}}}
-	all := append(samples(), rows, stacked)
+	all := append(samples(), rows, stacked, gridSample())
 	all[0].Width = 60 * vg.Millimeter
 	for _, f := range all {
 		r, err := Render(f, style, nil, "png")

@@ -15,26 +15,34 @@ import (
 // seriesOf divides the groups into series by the axis seriesAxis. Where two groups of a series would share a
 // place on the horizontal axis, the coordinates in which they differ become part of the name, so that no point
 // hides another. The same holds for groups with different faults or attacks: a run with a fault is no point on
-// the curve of those without.
+// the curve of those without. The names are in the order of the suite file.
 func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (names []string, series map[string][]*stats.Group) {
 	by := seriesAxis(b.f)
 	skip := map[string]bool{by: true, "seed": true}
 	for _, a := range along {
 		skip[a] = true
 	}
-	axes := append([]string{"run"}, axesOf(b.groups)...)
+	// Names are chosen for all facets together, so that one legend fits them all.
+	var all []*stats.Group
+	facetOf := map[*stats.Group]string{}
+	for _, f := range b.facets {
+		for _, g := range f.groups {
+			all, facetOf[g] = append(all, g), f.title+"\x00"
+		}
+	}
+	axes := append([]string{"run"}, axesOf(all)...)
 	// A run with other circumstances than most of its series has its run name there.
 	through, usual := map[*stats.Group]string{}, map[string]*stats.Group{}
 	calm := func(g *stats.Group) bool { return len(g.Scenario.Faults)+len(g.Scenario.Adversaries) == 0 }
-	for _, g := range b.groups {
+	for _, g := range all {
 		through[g] = circumstances(g.Scenario)
-		name := seriesValue(g, by)
+		name := facetOf[g] + seriesValue(g, by)
 		if u := usual[name]; u == nil || calm(g) && !calm(u) {
 			usual[name] = g
 		}
 	}
 	odd := func(g *stats.Group) bool {
-		u := usual[seriesValue(g, by)]
+		u := usual[facetOf[g]+seriesValue(g, by)]
 		return g.Run != u.Run && through[g] != through[u]
 	}
 	// apart returns a coordinate that tells two groups apart and that the names do not have yet.
@@ -48,11 +56,10 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 	}
 	var extra []string
 	for {
-		series = map[string][]*stats.Group{}
-		names = nil
-		taken := map[string]*stats.Group{}
+		nameOf, named := map[*stats.Group]string{}, map[string][]*stats.Group{}
+		taken, first := map[string]*stats.Group{}, map[string]*stats.Group{}
 		more := ""
-		for _, g := range b.groups {
+		for _, g := range all {
 			name := seriesValue(g, by)
 			if g.Run != "" && (skip["run"] || odd(g)) && by != "run" { // the matrix has no name
 				name += " " + g.Run
@@ -60,26 +67,37 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 			for _, path := range extra {
 				name += " " + seriesValue(g, path)
 			}
-			key := name + "\x00" + place(g)
+			line := facetOf[g] + name
+			key := line + "\x00" + place(g)
 			if o := taken[key]; o != nil && o.Same(g) { // a cell that two runs share is one point
 				continue
 			}
+			nameOf[g], named[name] = name, append(named[name], g)
 			if o := taken[key]; o != nil && more == "" {
 				more = apart(o, g, func(string) bool { return true })
 			}
 			taken[key] = g
-			if others := series[name]; others == nil {
-				names = append(names, name)
-			} else if more == "" && through[others[0]] != through[g] {
-				more = apart(others[0], g, isCircumstance)
+			if o := first[line]; o == nil {
+				first[line] = g
+			} else if more == "" && through[o] != through[g] {
+				more = apart(o, g, isCircumstance)
 			}
-			series[name] = append(series[name], g)
 		}
 		if more == "" {
-			b.protocols = make(map[string]string, len(names))
-			for _, name := range names {
-				b.protocols[name] = common(series[name])
+			b.protocols, series = map[string]string{}, map[string][]*stats.Group{}
+			for _, g := range b.groups {
+				name, drawn := nameOf[g]
+				if !drawn {
+					continue
+				}
+				if series[name] == nil {
+					names, b.protocols[name] = append(names, name), common(named[name])
+				}
+				series[name] = append(series[name], g)
 			}
+			slices.SortStableFunc(names, func(x, y string) int {
+				return b.d.rank(by, series[x][0].Value(by)) - b.d.rank(by, series[y][0].Value(by))
+			})
 			return names, series
 		}
 		if skip[more] = true; more != "run" {

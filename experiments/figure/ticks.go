@@ -4,8 +4,9 @@ package figure
 
 import (
 	"math"
-	"sort"
+	"slices"
 	"strconv"
+	"strings"
 
 	"gonum.org/v1/plot"
 )
@@ -70,7 +71,7 @@ func logAxis(lo, hi float64, n int) axisRange {
 	switch {
 	case decades <= 0.75:
 		// Too short for 1, 2, 5: round linear ticks are denser.
-		for _, n := range []int{4, 8} {
+		for _, n := range []int{min(4, n), 8} {
 			a.ticks = nil
 			for _, t := range linearAxis(lo, hi, false, false, n).ticks {
 				if t.Value >= a.min && t.Value <= a.max && t.Value > 0 {
@@ -84,6 +85,8 @@ func logAxis(lo, hi float64, n int) axisRange {
 		labelled = []float64{1, 1.5, 2, 3, 5, 7}
 	case decades*3 <= float64(n)+1:
 		labelled = []float64{1, 2, 5}
+	case decades < 2.2 && decades*2 <= float64(n)+1:
+		labelled = []float64{1, 3}
 	default:
 		labelled = []float64{1}
 	}
@@ -108,35 +111,36 @@ func logAxis(lo, hi float64, n int) axisRange {
 	return a
 }
 
-// valueAxis is a logarithmic axis whose ticks are the values of the data.
-func valueAxis(values []float64) axisRange {
-	sorted := append([]float64(nil), values...)
-	sort.Float64s(sorted)
-	uniq := sorted[:0]
-	for i, v := range sorted {
-		if i == 0 || v != sorted[i-1] {
-			uniq = append(uniq, v)
+// valueAxis is a logarithmic axis whose ticks are the values of the data. Labels keep a gap, which is a share of the
+// axis. Values that more points have are labelled first, and among equals the two ends.
+func valueAxis(values []float64, gap float64) axisRange {
+	points := map[float64]int{}
+	for _, v := range values {
+		points[v] += 2
+	}
+	sorted := sortedKeys(points)
+	lo, hi := sorted[0], sorted[len(sorted)-1]
+	points[lo]++
+	points[hi]++
+	a := logAxis(lo, hi, 8)
+	if pad := math.Pow(hi/lo, min(gap/2, 0.1)); lo < hi { // markers keep off the vertical axis in a narrow panel
+		a.min, a.max = min(a.min, lo/pad), max(a.max, hi*pad)
+	}
+	a.ticks = nil
+	var labelled []float64
+	for _, v := range slices.SortedStableFunc(slices.Values(sorted), func(x, y float64) int { return points[y] - points[x] }) {
+		near := func(o float64) bool {
+			digits := float64(len(tickLabel(v, v)) + len(tickLabel(o, o)))
+			return math.Abs(math.Log(v/o)) < gap*(digits+2)/6*math.Log(a.max/a.min)
+		}
+		if !slices.ContainsFunc(labelled, near) {
+			labelled = append(labelled, v)
 		}
 	}
-	a := logAxis(uniq[0], uniq[len(uniq)-1], 8)
-	a.ticks = nil
-	span := math.Log(a.max / a.min)
-	last := math.Inf(-1)
-	for i, v := range uniq {
+	for _, v := range sorted {
 		t := plot.Tick{Value: v}
-		// Labels that would touch the one before are left out; the last one wins.
-		room := math.Log(v/last)/span > 0.075
-		if i == 0 || math.IsInf(last, -1) {
-			room = true
-		}
-		if next := uniq[len(uniq)-1]; i < len(uniq)-1 && math.Log(next/v)/span <= 0.075 {
-			room = false
-		}
-		if room {
+		if slices.Contains(labelled, v) {
 			t.Label = tickLabel(v, v)
-			last = v
-		} else {
-			t.Label = ""
 		}
 		a.ticks = append(a.ticks, t)
 	}
@@ -166,7 +170,11 @@ func tickLabel(v, step float64) string {
 		s *= 10
 		digits++
 	}
-	return strconv.FormatFloat(v/unit, 'f', digits, 64) + suffix
+	text := strconv.FormatFloat(v/unit, 'f', digits, 64)
+	if suffix != "" && digits > 0 { // 800, 1k, 1.2k
+		text = strings.TrimSuffix(strings.TrimRight(text, "0"), ".")
+	}
+	return text + suffix
 }
 
 type fixedTicks []plot.Tick

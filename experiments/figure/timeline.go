@@ -17,7 +17,7 @@ import (
 func (b *builder) timeline() ([]Panel, error) {
 	time := Axis{Label: "Time (s)", FromZero: true, Tight: true}
 	panels := []Panel{
-		{X: time, Y: Axis{Label: "ops/s", FromZero: true}, Weight: 0.62},
+		{X: time, Y: Axis{Label: b.perSecondLabel(), FromZero: true}, Weight: 0.62},
 		{X: time, Y: Axis{Label: "p99 (ms)", Scale: Log}, Weight: 0.45},
 		{X: time, Y: Axis{Label: "msgs/s", FromZero: true}, Weight: 0.4},
 		{X: time, Y: Axis{Label: "Waiting", FromZero: true}, Weight: 0.4},
@@ -26,14 +26,7 @@ func (b *builder) timeline() ([]Panel, error) {
 	if len(b.groups) == 0 {
 		return panels, nil
 	}
-	first := b.groups[0]
-	alike := slices.DeleteFunc(slices.Clone(b.groups), func(g *stats.Group) bool { return when(g) != when(first) })
-	if n := len(b.groups) - len(alike); n > 0 {
-		b.notes = append(b.notes, fmt.Sprintf("Shown are the configurations with the faults of %s; %d configurations with other faults match as well.", first.Label(), n))
-	}
-	b.groups = alike
 	names, series := b.seriesOf(func(*stats.Group) string { return "" })
-	b.inOrder(names)
 	if len(names) > mostLines {
 		b.notes = append(b.notes, fmt.Sprintf("Shown are %d of %d configurations that match.", mostLines, len(names)))
 		names = names[:mostLines]
@@ -41,13 +34,14 @@ func (b *builder) timeline() ([]Panel, error) {
 	several, banded := len(names) > 1, false
 	for _, name := range names {
 		g := series[name][0]
-		values, err := bySecond(g)
+		values, err := b.bySecond(name, g)
 		if err != nil {
 			return nil, err
 		}
 		for i, v := range values {
 			s := v.line(name, i == len(values)-1, len(g.Records))
-			s.Silent = !several
+			s.Silent = !several && len(b.facets) == 1
+			s.describe(g)
 			panels[i].Series = append(panels[i].Series, s)
 		}
 		banded = banded || len(g.Records) > 1
@@ -58,6 +52,17 @@ func (b *builder) timeline() ([]Panel, error) {
 	}
 	b.notes = append(b.notes, "Messages are those that replicas sent; waiting is how many items wait for the lanes of the busiest replica, on average over a second.")
 	return panels, nil
+}
+
+// keepSameFaults reduces each facet to the configurations that have the faults of its first one.
+func (b *builder) keepSameFaults() {
+	for _, f := range b.facets {
+		all := f.groups
+		f.groups = slices.DeleteFunc(slices.Clone(all), func(g *stats.Group) bool { return when(g) != when(all[0]) })
+		if n := len(all) - len(f.groups); n > 0 {
+			f.notes = append(f.notes, fmt.Sprintf("Shown are the configurations with the faults of %s; %d configurations with other faults match as well.", all[0].Label(), n))
+		}
+	}
 }
 
 // mostLines is how many configurations one timeline shows.
@@ -80,8 +85,9 @@ type seconds map[int][]float64
 func (v seconds) add(second int, value float64) { v[second] = append(v[second], value) }
 
 // bySecond reads what the panels of a timeline show, in their order.
-func bySecond(g *stats.Group) ([]seconds, error) {
+func (b *builder) bySecond(name string, g *stats.Group) ([]seconds, error) {
 	perSecond, p99, messages, waiting, views := seconds{}, seconds{}, seconds{}, seconds{}, seconds{}
+	lost := map[int]bool{}
 	whole := int(g.Scenario.Window.Total().Seconds()) // the last second of a run is not whole
 	for _, r := range g.Records {
 		rows, err := r.Load()
@@ -92,8 +98,10 @@ func bySecond(g *stats.Group) ([]seconds, error) {
 			if row.Class != "" || row.Second >= whole {
 				continue
 			}
-			perSecond.add(row.Second, float64(row.Committed))
-			if row.P99 > 0 {
+			perSecond.add(row.Second, b.perSecond(&row))
+			if censoredSecond(990, &row) {
+				lost[row.Second] = true
+			} else if row.P99 > 0 {
 				p99.add(row.Second, float64(row.P99)/1e6)
 			}
 		}
@@ -119,6 +127,12 @@ func bySecond(g *stats.Group) ([]seconds, error) {
 		}
 		for sec, ns := range queued {
 			waiting.add(sec, float64(ns)/1e9)
+		}
+	}
+	for second := range lost {
+		delete(p99, second) // without its worst runs, the median and the band of a second would be too low
+		if len(b.f.Panels) == 0 || slices.Contains(b.f.Panels, "latency") {
+			b.omit(timedOut, &Series{Name: name})
 		}
 	}
 	return []seconds{perSecond, p99, messages, waiting, views}, nil

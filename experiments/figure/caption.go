@@ -1,0 +1,362 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// caption sets the title and the remarks: the setting, the runs, how the requests were served, and caveats.
+func (b *builder) caption(out *Figure) {
+	out.Title = strings.TrimSuffix(orElse(b.f.Title, defaultTitle(out)), ".") + "."
+	var parts []string
+	if len(b.groups) > 0 {
+		parts = append(parts, b.setting(), b.runs())
+		parts = append(parts, b.labels()...)
+	}
+	parts = append(parts, b.facetNotes()...)
+	parts = append(parts, instanceNote(out), rejectedNote(out))
+	parts = append(parts, b.omissions(out)...)
+	parts = append(parts, b.faultModels())
+	if len(b.groups) > 0 {
+		parts = append(parts, b.provenance()...)
+	}
+	out.Remarks = slices.DeleteFunc(append(parts, b.d.Warnings...), func(s string) bool { return s == "" })
+	out.Caption = strings.Join(append([]string{out.Title}, out.Remarks...), " ")
+}
+
+// kindTitles are the default titles of the kinds whose axis labels do not make a title.
+var kindTitles = map[string]string{
+	"fault-timeline": "Service over time",
+	"instances":      "Instances of the composition over time",
+	"latency-cdf":    "Distribution of latency",
+	"latency-tail":   "Tail of the latency distribution",
+	"scorecard":      "Scorecard",
+}
+
+func defaultTitle(f *Figure) string {
+	if title := kindTitles[f.Kind]; title != "" || len(f.Panels) == 0 {
+		return orElse(title, f.Kind)
+	}
+	p := &f.Panels[0]
+	y, _, _ := strings.Cut(p.Y.Label, " (")
+	x, _, _ := strings.Cut(p.X.Label, " (")
+	switch {
+	case len(p.Categories) > 0 || x == "":
+		return y
+	case x == axisTitles["n"]:
+		x = "the number of replicas"
+	}
+	return y + " against " + lowerFirst(x)
+}
+
+// setting names the workloads, topologies and CPU profiles, and the sizes that all runs have in common.
+func (b *builder) setting() string {
+	apps, topologies, profiles, ns, fs, clients := newSet(), newSet(), newSet(), newSet(), newSet(), newSet()
+	for _, g := range b.groups {
+		r := g.Records[0].Result
+		apps.add(r.Workload)
+		topologies.add(filepath.Base(r.Topology))
+		ns.add(strconv.Itoa(r.N))
+		fs.add(strconv.Itoa(r.F))
+		clients.add(count(r.Clients, "client"))
+		if r.Sim == nil || len(r.Sim.Profiles) == 0 {
+			profiles.add(filepath.Base(r.Costs))
+			continue
+		}
+		for _, p := range r.Sim.Profiles {
+			if !p.ClientsOnly {
+				profiles.add(p.Name)
+			}
+		}
+	}
+	named := func(one, several string, s *set) string {
+		if len(s.list) > 1 {
+			one = several
+		}
+		return one + " " + strings.Join(s.list, ", ")
+	}
+	parts := []string{named("Workload", "Workloads", apps), named("topology", "topologies", topologies), named("CPU profile", "CPU profiles", profiles)}
+	switch {
+	case len(ns.list) == 1:
+		parts = append(parts, "n = "+ns.list[0])
+	case len(fs.list) == 1:
+		parts = append(parts, "f = "+fs.list[0])
+	}
+	if len(clients.list) == 1 && len(b.groups[0].Scenario.Workload.Phases) == 0 {
+		parts = append(parts, clients.list[0])
+	}
+	return strings.Join(parts, "; ") + "."
+}
+
+// runs states the number of runs and the meaning of the error bars.
+func (b *builder) runs() string {
+	least, most, five := math.MaxInt, 0, false
+	for _, g := range b.groups {
+		least, most, five = min(least, len(g.Records)), max(most, len(g.Records)), five || len(g.Records) == rangeRuns
+	}
+	// The bands of these kinds are ranges, which their notes explain.
+	banded := slices.Contains([]string{"latency-cdf", "latency-tail", "fault-timeline"}, b.f.Kind)
+	per := " per point"
+	if banded {
+		per = " per line"
+	}
+	runs := span(float64(least), float64(most), plain) + " runs" + per
+	var bars []string
+	switch {
+	case most == 1:
+		return "One run" + per + "."
+	case banded:
+		return runs + "."
+	case most < stats.MinRuns:
+	case b.f.Kind == "bars":
+		bars = append(bars, "95 % bootstrap intervals of the ratio")
+	default:
+		bars = append(bars, "exact 95 % confidence intervals")
+	}
+	if len(bars) > 0 && least < stats.MinRuns {
+		bars[0] += " for 6 runs or more"
+	}
+	if five && b.f.Kind != "bars" && b.f.Kind != "scorecard" {
+		text := "error bars from the minimum to the maximum"
+		if least != most {
+			text += " for 5 runs"
+		}
+		bars = append(bars, text+" (a 93.75 % confidence interval of the median)")
+	}
+	if len(bars) == 0 {
+		return runs + "; medians, too few for confidence intervals."
+	}
+	return runs + "; medians with " + strings.Join(bars, ", and ") + "."
+}
+
+// provenance names the modes and revisions.
+func (b *builder) provenance() []string {
+	modes, revisions := newSet(), newSet()
+	for _, g := range b.groups {
+		for _, r := range g.Records {
+			modes.add(r.Manifest.Mode)
+			revisions.add(r.Manifest.Revision.String())
+		}
+	}
+	parts := []string{"Mode " + strings.Join(modes.list, ", ") + ", revision " + strings.Join(revisions.list, ", ") + "."}
+	if len(revisions.list) > 1 && !b.d.SameCode {
+		parts = append(parts, "WARNING: revisions are mixed.")
+	}
+	return parts
+}
+
+var numberInText = regexp.MustCompile(`\b\d+(\.\d+)?\b`)
+
+// labels returns the caveats of the results. Labels that differ in their numbers only become one sentence with ranges,
+// and a label of some series only names them.
+func (b *builder) labels() []string {
+	patterns, everyone := newSet(), newSet()
+	numbers, series := map[string][][]float64{}, map[string]*set{}
+	for _, g := range b.groups {
+		name := b.rename(seriesValue(g, b.f.By))
+		everyone.add(name)
+		for _, r := range g.Records {
+			for _, label := range r.Result.Labels {
+				pattern, found := numberInText.ReplaceAllString(label, "\x00"), numberInText.FindAllString(label, -1)
+				if patterns.add(pattern); series[pattern] == nil {
+					numbers[pattern], series[pattern] = make([][]float64, len(found)), newSet()
+				}
+				series[pattern].add(name)
+				for i, text := range found {
+					numbers[pattern][i] = append(numbers[pattern][i], numberOf(text))
+				}
+			}
+		}
+	}
+	var out []string
+	for _, pattern := range patterns.list {
+		text := pattern
+		for _, values := range numbers[pattern] {
+			text = strings.Replace(text, "\x00", span(slices.Min(values), slices.Max(values), plain), 1)
+		}
+		if some := series[pattern].list; len(some) < len(everyone.list) {
+			text += " (" + strings.Join(some, ", ") + ")"
+		}
+		out = append(out, upperFirst(text)+".")
+	}
+	return out
+}
+
+// eachShares calls visit for every drawn point that has shares.
+func eachShares(f *Figure, visit func(p *Panel, s *Series, shares *Shares)) {
+	for i := range f.Panels {
+		p := &f.Panels[i]
+		for j := range p.Series {
+			for _, pt := range p.Series[j].Points {
+				if pt.Shares != nil {
+					visit(p, &p.Series[j], pt.Shares)
+				}
+			}
+		}
+	}
+}
+
+// instanceNote gives, for each series of a composition, the range over its points of each instance's share.
+func instanceNote(f *Figure) string {
+	names, kinds, values := newSet(), map[string]*set{}, map[[2]string][]float64{}
+	eachShares(f, func(_ *Panel, s *Series, shares *Shares) {
+		for _, k := range shares.Instances {
+			if names.add(s.Name); kinds[s.Name] == nil {
+				kinds[s.Name] = newSet()
+			}
+			kinds[s.Name].add(k.Kind)
+			values[[2]string{s.Name, k.Kind}] = append(values[[2]string{s.Name, k.Kind}], k.Share)
+		}
+	})
+	var parts []string
+	for _, name := range names.list {
+		var served []string
+		for _, kind := range kinds[name].list {
+			if v := values[[2]string{name, kind}]; slices.Max(v) > 0 {
+				served = append(served, percentSpan(v)+" by "+strings.Replace(upperFirst(kind), "Zlight", "ZLight", 1))
+			}
+		}
+		parts = append(parts, name+": "+strings.Join(served, ", "))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return "Requests served in " + strings.Join(parts, "; in ") + "."
+}
+
+// rejectedNote gives the range over the points of the share that the ledger rejected, by panel where they differ.
+func rejectedNote(f *Figure) string {
+	titles, values := newSet(), map[string][]float64{}
+	var all []float64
+	eachShares(f, func(p *Panel, _ *Series, shares *Shares) {
+		if shares.Rejected != nil {
+			titles.add(p.Title)
+			values[p.Title], all = append(values[p.Title], *shares.Rejected), append(all, *shares.Rejected)
+		}
+	})
+	if len(all) == 0 {
+		return ""
+	}
+	text := "The ledger rejected " + percentSpan(all) + " of the requests"
+	if worst := slices.MaxFunc(titles.list, func(x, y string) int {
+		return cmp.Compare(slices.Max(values[x]), slices.Max(values[y]))
+	}); len(titles.list) > 1 && slices.Max(all) > slices.Min(all) {
+		text += " (most in " + worst + ")"
+	}
+	return text + "."
+}
+
+// omissions returns one sentence for each reason for which points are left out. It names each series once.
+func (b *builder) omissions(f *Figure) []string {
+	reasons, lines := newSet(), map[string][]string{}
+	counts := map[omission]int{}
+	for _, o := range b.omitted {
+		counts[o]++
+	}
+	for _, o := range b.omitted {
+		n := counts[o]
+		if n == 0 {
+			continue
+		}
+		delete(counts, o)
+		text := "all points"
+		for _, p := range f.Panels {
+			if slices.ContainsFunc(p.Series, func(s Series) bool { return s.origin() == o.series && s.Thin == o.thin && len(s.Points) > 0 }) {
+				text = count(n, "point")
+			}
+		}
+		if o.thin {
+			text += " of the thin line"
+		}
+		reasons.add(o.reason)
+		lines[o.reason] = append(lines[o.reason], b.rename(o.series)+" ("+text+")")
+	}
+	var out []string
+	for _, reason := range reasons.list {
+		out = append(out, "Left out because "+reason+": "+strings.Join(lines[reason], ", ")+".")
+	}
+	return out
+}
+
+// faultModels names the protocols with weaker fault models, which need fewer replicas and messages.
+func (b *builder) faultModels() string {
+	if b.d.Catalog == nil {
+		return ""
+	}
+	names := map[protocols.FaultModel]*set{}
+	for _, g := range b.groups {
+		if e, _, err := b.d.Catalog.Select(g.Scenario.Selection()); err == nil {
+			if names[e.FaultModel] == nil {
+				names[e.FaultModel] = newSet()
+			}
+			names[e.FaultModel].add(b.rename(e.Name))
+		}
+	}
+	if len(names) < 2 {
+		return ""
+	}
+	var parts []string
+	if s := names[protocols.Crash]; s != nil {
+		parts = append(parts, "crash faults only for "+strings.Join(s.list, ", "))
+	}
+	if s := names[protocols.CrossFault]; s != nil {
+		parts = append(parts, "cross fault tolerance (XFT) for "+strings.Join(s.list, ", "))
+	}
+	if names[protocols.Byzantine] != nil {
+		parts = append(parts, "Byzantine for the others")
+	}
+	return "Fault models differ: " + strings.Join(parts, "; ") + "."
+}
+
+func plain(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+
+// span formats a range, or one number if both ends print alike.
+func span(lo, hi float64, format func(float64) string) string {
+	if format(lo) == format(hi) {
+		return format(lo)
+	}
+	return format(lo) + " to " + format(hi)
+}
+
+// percentSpan formats the range of shares. Only 0 and 1 themselves print as 0 % and 100 %.
+func percentSpan(shares []float64) string {
+	return span(slices.Min(shares), slices.Max(shares), func(share float64) string {
+		if v := 100 * share; v > 0 && v < 1 || v > 99 && v < 100 {
+			return fmt.Sprintf("%.1f", min(max(v, 0.1), 99.9))
+		}
+		return fmt.Sprintf("%.0f", 100*share)
+	}) + " %"
+}
+
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return strconv.Itoa(n) + " " + noun
+}
+
+func upperFirst(s string) string {
+	if s == "" || s[0] < 'a' || s[0] > 'z' {
+		return s
+	}
+	return strings.ToUpper(s[:1]) + s[1:]
+}
+
+// lowerFirst leaves abbreviations such as CPU as they are.
+func lowerFirst(s string) string {
+	if len(s) < 2 || s[0] < 'A' || s[0] > 'Z' || s[1] < 'a' {
+		return s
+	}
+	return strings.ToLower(s[:1]) + s[1:]
+}

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"image/color"
+	"math"
+
+	"gonum.org/v1/plot"
+	"gonum.org/v1/plot/text"
+	"gonum.org/v1/plot/vg"
+	"gonum.org/v1/plot/vg/draw"
+)
+
+// Sizes of ticks, relative to the font.
+const (
+	tickLength  = 0.35
+	tickPadding = 0.25
+	tickText    = 0.92
+)
+
+// axes returns the ranges and ticks of panel i of a stack.
+func (l *layout) axes(s stackRange, i int) *plot.Plot {
+	p, plt := &l.f.Panels[i], plot.New()
+	xr, yr := l.ranges(s, i)
+	l.setAxis(&plt.X, p.X.Scale, xr)
+	l.setAxis(&plt.Y, p.Y.Scale, yr)
+	plt.X.Tick.Label.XAlign, plt.X.Tick.Label.YAlign = text.XCenter, text.YTop
+	plt.Y.Tick.Label.XAlign, plt.Y.Tick.Label.YAlign = text.XRight, text.YCenter
+	if len(p.Categories) > 0 {
+		l.categoryAxis(plt, p)
+	}
+	if len(p.Rows) > 0 {
+		l.rowAxis(plt, p)
+	}
+	return plt
+}
+
+func (l *layout) setAxis(a *plot.Axis, s Scale, r axisRange) {
+	a.Min, a.Max = r.min, r.max
+	a.Tick.Marker, a.Tick.Label, a.Tick.Length = fixedTicks(r.ticks), l.style.text(tickText), l.style.Font*tickLength
+	if s == Log || s == Log2 {
+		a.Scale = plot.LogScale{}
+	}
+}
+
+// categoryAxis puts names below the bars, slanted or upright where they would touch.
+func (l *layout) categoryAxis(plt *plot.Plot, p *Panel) {
+	var ticks []plot.Tick
+	label := &plt.X.Tick.Label
+	widest := vg.Length(0)
+	for i, c := range p.Categories {
+		ticks = append(ticks, plot.Tick{Value: float64(i), Label: c})
+		widest = max(widest, label.Width(c))
+	}
+	plt.X.Min, plt.X.Max = -0.6, float64(len(p.Categories))-0.4
+	plt.X.Tick.Marker = fixedTicks(ticks)
+	plt.X.Tick.Length = 0
+	room := max(l.cellWidth()-5*l.style.Font, l.style.Font) / vg.Length(len(p.Categories))
+	switch height := label.Font.Size * 1.1; {
+	case widest <= room*0.95:
+	case height <= room*math.Sqrt2/2:
+		label.Rotation = math.Pi / 4
+		label.XAlign, label.YAlign = text.XRight, text.YCenter
+	default: // slanted ones would lie upon each other
+		label.Rotation = math.Pi / 2
+		label.XAlign, label.YAlign = text.XRight, text.YCenter
+		label.Font.Size *= min(1, room/height)
+	}
+}
+
+// visibleTicks returns the ticks within the range of an axis.
+func visibleTicks(a *plot.Axis) []plot.Tick {
+	var out []plot.Tick
+	for _, t := range a.Tick.Marker.Ticks(a.Min, a.Max) {
+		if at := a.Norm(t.Value); at >= -1e-9 && at <= 1+1e-9 {
+			out = append(out, t)
+		}
+	}
+	return out
+}
+
+// tickOffset is the distance between an axis and the anchors of its tick labels.
+func (l *layout) tickOffset(a *plot.Axis) vg.Length {
+	if a.Tick.Label.Rotation != 0 {
+		return l.style.Font * 2 * tickPadding
+	}
+	return a.Tick.Length + l.style.Font*tickPadding
+}
+
+// tickRoom returns the room that ticks and their labels take to the left of panel i and below it.
+func (l *layout) tickRoom(i int) (west, south vg.Length) {
+	plt, fr := l.plots[i], &l.frames[i]
+	west, south = plt.Y.Tick.Length, plt.X.Tick.Length
+	for _, t := range visibleTicks(&plt.Y) {
+		if fr.yTicks {
+			west = max(west, l.tickOffset(&plt.Y)+plt.Y.Tick.Label.Width(t.Label))
+		}
+	}
+	for _, t := range visibleTicks(&plt.X) {
+		if fr.xTicks && t.Label != "" {
+			south = max(south, l.tickOffset(&plt.X)-plt.X.Tick.Label.Rectangle(t.Label).Min.Y)
+		}
+	}
+	return west, south
+}
+
+// margins returns the room that the texts of panel i need to the left of its data area, to the right, and below.
+func (l *layout) margins(i int) (west, east, south vg.Length) {
+	x, fr := &l.plots[i].X, &l.frames[i]
+	west, south = l.tickRoom(i)
+	if fr.yLabel != "" {
+		west += labelHeight * l.style.Font
+	}
+	if fr.xLabel != "" {
+		south += labelHeight * l.style.Font
+	}
+	// Labels near the ends of the horizontal axis reach beyond them.
+	length := max(l.cellWidth()-8*l.style.Font, 0)
+	for _, t := range visibleTicks(x) {
+		if box, at := x.Tick.Label.Rectangle(t.Label), vg.Length(x.Norm(t.Value)); fr.xTicks && t.Label != "" {
+			west, east = max(west, -box.Min.X-at*length), max(east, box.Max.X-(1-at)*length)
+		}
+	}
+	return west, east, south
+}
+
+// drawFrame draws the axes of panel i with their ticks and labels, and its title.
+func (l *layout) drawFrame(c draw.Canvas, i int) {
+	plt, fr, font := l.plots[i], &l.frames[i], l.style.Font
+	data := draw.Canvas{Canvas: c.Canvas, Rectangle: fr.data}
+	lo, hi, centre := fr.data.Min, fr.data.Max, data.Center()
+	line := draw.LineStyle{Color: color.Black, Width: l.style.Line * 0.5}
+	length := func(a *plot.Axis, t plot.Tick) vg.Length {
+		if t.IsMinor() {
+			return a.Tick.Length / 2
+		}
+		return a.Tick.Length
+	}
+	for _, t := range visibleTicks(&plt.X) {
+		x := data.X(plt.X.Norm(t.Value))
+		if n := length(&plt.X, t); n > 0 {
+			c.StrokeLine2(line, x, lo.Y, x, lo.Y-n)
+		}
+		if fr.xTicks {
+			c.FillText(plt.X.Tick.Label, vg.Point{X: x, Y: lo.Y - l.tickOffset(&plt.X)}, t.Label)
+		}
+	}
+	for _, t := range visibleTicks(&plt.Y) {
+		y := data.Y(plt.Y.Norm(t.Value))
+		if n := length(&plt.Y, t); n > 0 {
+			c.StrokeLine2(line, lo.X, y, lo.X-n, y)
+		}
+		if fr.yTicks {
+			c.FillText(plt.Y.Tick.Label, vg.Point{X: lo.X - l.tickOffset(&plt.Y), Y: y + 0.1*font}, t.Label)
+		}
+	}
+	line.Width = l.style.Line * 0.6
+	c.StrokeLines(line, []vg.Point{{X: lo.X, Y: hi.Y}, lo, {X: hi.X, Y: lo.Y}})
+
+	// A text may be a little longer than its side of the data area, but must stay within the figure.
+	write := func(s string, at vg.Point, room vg.Length, rotation float64) {
+		sty := l.style.text(1)
+		sty.XAlign, sty.YAlign, sty.Rotation = text.XCenter, text.YCenter, rotation
+		if w := sty.Width(s); w > room {
+			sty.Font.Size *= max(room/w, 0.6)
+		}
+		c.FillText(sty, at, s)
+	}
+	wide := min(hi.X-lo.X+font, 2*(c.Max.X-centre.X))
+	_, south := l.tickRoom(i)
+	write(fr.title, vg.Point{X: centre.X, Y: hi.Y + titleHeight*font*0.5}, wide, 0)
+	write(fr.xLabel, vg.Point{X: centre.X, Y: lo.Y - south - labelHeight*font*0.5}, wide, 0)
+	tall := hi.Y - lo.Y + stackGap*font
+	if len(l.stacks) == len(l.plots) {
+		tall += 2 * font
+	}
+	write(fr.yLabel, vg.Point{X: lo.X - l.labelIndent(i) - labelHeight*font*0.72, Y: centre.Y}, min(tall, 2*(c.Max.Y-centre.Y)-font/2), math.Pi/2)
+}
+
+// labelIndent is the room of the widest ticks in the column of panel i, so that its vertical labels are aligned.
+func (l *layout) labelIndent(i int) (indent vg.Length) {
+	for j := range l.frames {
+		if west, _ := l.tickRoom(j); l.frames[j].data.Min.X == l.frames[i].data.Min.X && l.frames[j].yLabel != "" {
+			indent = max(indent, west)
+		}
+	}
+	return indent
+}

@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"math"
+
+	"gonum.org/v1/plot"
+	"gonum.org/v1/plot/vg"
+)
+
+// layout places the parts of a figure: heading and legend on top, and below them a grid of stacks of panels.
+type layout struct {
+	f       *Figure
+	style   Style
+	looks   looks
+	heading []string
+	legend  []legendEntry
+	// legendRows and legendSize are the number of rows of the legend and the size of its text relative to other text.
+	legendRows int
+	legendSize float64
+	height     vg.Length
+	stacks     []stackRange
+	columns    int
+	// plots, frames and inside have one element for each panel. A plot holds the ranges and ticks of the axes.
+	plots  []*plot.Plot
+	frames []frame
+	inside []*contents
+}
+
+// stackRange holds the indexes of the panels of one cell of the grid.
+type stackRange struct{ first, last int }
+
+// frame is the data area of a panel with the texts around it. Texts that a neighbour already shows are empty.
+type frame struct {
+	data                  vg.Rectangle
+	title, xLabel, yLabel string
+	// xTicks and yTicks are set if the ticks are labelled.
+	xTicks, yTicks bool
+}
+
+// stacks divides the panels where their titles change.
+func (f *Figure) stacks() []stackRange {
+	var out []stackRange
+	for i := range f.Panels {
+		if i == 0 || f.Panels[i].Title != f.Panels[i-1].Title {
+			out = append(out, stackRange{first: i})
+		}
+		out[len(out)-1].last = i
+	}
+	return out
+}
+
+func (p *Panel) weight() vg.Length {
+	if p.Weight > 0 {
+		return vg.Length(p.Weight)
+	}
+	return 1
+}
+
+// weight is the sum of the weights of the panels of a stack.
+func (l *layout) weight(s stackRange) (sum vg.Length) {
+	for i := s.first; i <= s.last; i++ {
+		sum += l.f.Panels[i].weight()
+	}
+	return sum
+}
+
+func newLayout(f *Figure, style Style, looks looks) *layout {
+	l := &layout{f: f, style: style, looks: looks, stacks: f.stacks()}
+	l.arrangeHeading()
+	l.arrangeLegend()
+	if l.chooseColumns(); l.columns > 1 && l.cellWidth() < 20*style.Font {
+		l.style.Marker, l.style.Line = style.Marker*0.85, style.Line*0.9 // points lie closer in small panels
+	}
+	if l.height = f.Height; l.height == 0 {
+		l.height = l.above() + l.gridHeight()
+	}
+	for _, s := range l.stacks {
+		for i := s.first; i <= s.last; i++ {
+			l.plots = append(l.plots, l.axes(s, i))
+			l.inside = append(l.inside, &contents{p: &f.Panels[i], style: l.style, looks: looks, first: i == s.first})
+		}
+	}
+	for at, s := range l.stacks {
+		for i := s.first; i <= s.last; i++ {
+			l.frames = append(l.frames, l.frame(at, i))
+		}
+	}
+	l.place()
+	return l
+}
+
+// narrowestCell is the least width of a cell of the grid, in sizes of the font.
+const narrowestCell = 14
+
+// chooseColumns takes as few rows as the width allows. If the height is given, it takes the grid whose cells are
+// closest to 4:3.
+func (l *layout) chooseColumns() {
+	n := max(len(l.stacks), 1)
+	most := min(max(int(l.style.Width/(narrowestCell*l.style.Font)), 1), n)
+	if l.f.Columns > 0 && l.f.Columns <= most {
+		l.columns = l.f.Columns
+		return
+	}
+	best := math.Inf(1)
+	for rows := (n + most - 1) / most; rows <= n; rows++ {
+		columns := (n + rows - 1) / rows
+		if (n+columns-1)/columns < rows {
+			continue
+		}
+		if l.f.Height == 0 || n == 1 {
+			l.columns = columns
+			return
+		}
+		high := max(l.f.Height-l.above(), 1) / vg.Length(rows) / l.weight(l.stacks[0])
+		if off := math.Abs(math.Log(float64(l.style.Width / vg.Length(columns) / high * 3 / 4))); off < best {
+			best, l.columns = off, columns
+		}
+	}
+}
+
+func (l *layout) rows() int { return max(len(l.stacks)+l.columns-1, l.columns) / l.columns }
+
+func (l *layout) cellWidth() vg.Length { return l.style.Width / vg.Length(l.columns) }
+
+// gridHeight is the default height of the grid. It grows with a legend of many rows, which then takes a quarter of
+// the figure at most.
+func (l *layout) gridHeight() vg.Length {
+	cell := l.cellWidth() * 0.62
+	switch {
+	case l.columns > 1 && l.rows() == 1:
+		cell = l.cellWidth()*0.42 + 11*l.style.Font
+	case l.columns > 1:
+		cell = l.cellWidth()*0.42 + 8*l.style.Font
+	case l.style.Width > 5*vg.Inch:
+		cell = l.style.Width * 0.42
+	}
+	if len(l.stacks) > 0 {
+		cell *= l.weight(l.stacks[0])
+	}
+	return max(cell*vg.Length(l.rows()), 3*l.legendHeight())
+}
+
+// frame chooses the texts around panel i, which is in stack number at.
+func (l *layout) frame(at, i int) frame {
+	s, p := l.stacks[at], &l.f.Panels[i]
+	fr := frame{xTicks: i == s.last, yTicks: true, yLabel: p.Y.Label}
+	if i == s.first {
+		fr.title = p.Title
+	}
+	if below := at + l.columns; i == s.last && (below >= len(l.stacks) || l.f.Panels[l.stacks[below].last].X.Label != p.X.Label) {
+		fr.xLabel = p.X.Label
+	}
+	if at%l.columns == 0 {
+		return fr
+	}
+	// The other columns repeat the label and the ticks of the first unless all stacks have the same.
+	sameLabel, sameRange := true, len(p.Rows) == 0
+	for _, o := range l.stacks {
+		j := o.first + i - s.first
+		if j > o.last {
+			return fr
+		}
+		sameLabel = sameLabel && l.f.Panels[j].Y.Label == p.Y.Label
+		sameRange = sameRange && l.plots[j].Y.Min == l.plots[i].Y.Min && l.plots[j].Y.Max == l.plots[i].Y.Max
+	}
+	if sameLabel {
+		fr.yLabel, fr.yTicks = "", !sameRange
+	}
+	return fr
+}
+
+// Distances in sizes of the font.
+const (
+	edge        = 0.4 // around the figure
+	labelHeight = 1.4 // of the label of an axis, with its padding
+	titleHeight = 1.8
+	cellGap     = 1.1 // between the cells of the grid
+	stackGap    = 0.9 // between the panels of a stack
+)
+
+// place gives all stacks data areas of equal size, aligned in rows and columns.
+func (l *layout) place() {
+	font := l.style.Font
+	left := make([]vg.Length, l.columns)
+	above, below := make([]vg.Length, l.rows()), make([]vg.Length, l.rows())
+	right := 0.9 * font
+	for at, s := range l.stacks {
+		column, row := at%l.columns, at/l.columns
+		for i := s.first; i <= s.last; i++ {
+			west, east, south := l.margins(i)
+			left[column], below[row] = max(left[column], west), max(below[row], south)
+			if column == l.columns-1 {
+				right = max(right, east+edge*font/2)
+			} else {
+				left[column+1] = max(left[column+1], 2*east-cellGap*font/2)
+			}
+		}
+		if above[row] = max(above[row], 0.5*font); l.frames[s.first].title != "" {
+			above[row] = titleHeight * font
+		}
+	}
+	width := l.style.Width - right
+	for column := range left {
+		if left[column] += edge * font; column > 0 {
+			left[column] += (cellGap - edge) * font
+		}
+		width -= left[column]
+	}
+	height := l.height - l.above() - edge*font
+	for row := range above {
+		below[row] += edge * font
+		height -= above[row] + below[row]
+	}
+	width, height = width/vg.Length(l.columns), height/vg.Length(l.rows())
+	x, y := vg.Length(0), l.height-l.above()-edge*font
+	for at, s := range l.stacks {
+		column, row := at%l.columns, at/l.columns
+		if column == 0 {
+			if x, y = 0, y-above[row]; row > 0 {
+				y -= height + below[row-1]
+			}
+		}
+		x += left[column]
+		top, unit := y, (height-vg.Length(s.last-s.first)*stackGap*font)/l.weight(s)
+		for i := s.first; i <= s.last; i++ {
+			bottom := top - unit*l.f.Panels[i].weight()
+			l.frames[i].data = vg.Rectangle{Min: vg.Point{X: x, Y: bottom}, Max: vg.Point{X: x + width, Y: top}}
+			top = bottom - stackGap*font
+		}
+		x += width
+	}
+}
+
+// lacks returns by how much a figure of a given size is too narrow and too low for its texts, 0 if it is not.
+func (l *layout) lacks() (wide, high vg.Length) {
+	if l.f.Width == 0 && l.f.Height == 0 || len(l.stacks) == 0 {
+		return 0, 0
+	}
+	least, s := 5*l.style.Font, l.stacks[0]
+	for i := s.first; i <= s.last; i++ {
+		high += least - l.frames[i].data.Size().Y
+	}
+	wide = (least - l.frames[0].data.Size().X) * vg.Length(l.columns)
+	// The legend must not take more room than the panels.
+	high = max(high*vg.Length(l.rows()), 2*l.legendHeight()-l.height)
+	const slack = 0.01 // rounding must not ask for another attempt
+	if wide < slack {
+		wide = 0
+	}
+	if high < slack {
+		high = 0
+	}
+	return wide, high
+}

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"image/color"
+	"math"
+
+	"gonum.org/v1/plot/vg"
+	"gonum.org/v1/plot/vg/draw"
+)
+
+// marker is the shape of the points of a series.
+type marker struct {
+	// outline is in units of the style's marker radius; nil is a circle.
+	outline []vg.Point
+	// python is matplotlib's name of the shape, "" if it has none.
+	python string
+}
+
+// regular returns the corners of a polygon or a star: n corners at each of the radii in turn, from an angle in degrees.
+func regular(n int, degrees float64, radii ...float64) []vg.Point {
+	pts := make([]vg.Point, n*len(radii))
+	for i := range pts {
+		a, r := math.Pi*(degrees/180+2*float64(i)/float64(len(pts))), radii[i%len(radii)]
+		// Rounding keeps the drawings equal on all architectures.
+		pts[i] = vg.Point{X: vg.Length(math.Round(1000*r*math.Cos(a)) / 1000), Y: vg.Length(math.Round(1000*r*math.Sin(a)) / 1000)}
+	}
+	return pts
+}
+
+// corners returns a polygon from pairs of coordinates.
+func corners(xy ...vg.Length) []vg.Point {
+	pts := make([]vg.Point, len(xy)/2)
+	for i := range pts {
+		pts[i] = vg.Point{X: xy[2*i], Y: xy[2*i+1]}
+	}
+	return pts
+}
+
+// Indexes into markers.
+const (
+	circle = iota
+	square
+	triangleUp
+	diamond
+	triangleDown
+	pentagon
+	plus
+	cross
+	triangleLeft
+	triangleRight
+	star
+	thinDiamond
+	bowtie
+	hourglass
+	fourStar
+	sixStar
+	wideBar
+	tallBar
+	wideDiamond
+	trapezoid
+	invertedTrapezoid
+	threeStar
+	invertedThreeStar
+	parallelogram
+)
+
+var markers = [...]marker{
+	circle:            {nil, "o"},
+	square:            {regular(4, 45, 1.25), "s"},
+	triangleUp:        {regular(3, 90, 1.35), "^"},
+	diamond:           {regular(4, 0, 1.35), "D"},
+	triangleDown:      {regular(3, -90, 1.35), "v"},
+	pentagon:          {regular(5, 90, 1.2), "p"},
+	plus:              {corners(-.3, 1.2, .3, 1.2, .3, .3, 1.2, .3, 1.2, -.3, .3, -.3, .3, -1.2, -.3, -1.2, -.3, -.3, -1.2, -.3, -1.2, .3, -.3, .3), "P"},
+	cross:             {corners(0, .4, .65, 1.05, 1.05, .65, .4, 0, 1.05, -.65, .65, -1.05, 0, -.4, -.65, -1.05, -1.05, -.65, -.4, 0, -1.05, .65, -.65, 1.05), "X"},
+	triangleLeft:      {regular(3, 180, 1.35), "<"},
+	triangleRight:     {regular(3, 0, 1.35), ">"},
+	star:              {regular(5, 90, 1.4, 0.6), "*"},
+	thinDiamond:       {regular(2, 90, 1.45, 0.75), "d"},
+	bowtie:            {corners(-1.1, .95, 0, .1, 1.1, .95, 1.1, -.95, 0, -.1, -1.1, -.95), ""},
+	hourglass:         {corners(-.95, 1.1, .95, 1.1, .1, 0, .95, -1.1, -.95, -1.1, -.1, 0), ""},
+	fourStar:          {regular(4, 90, 1.5, 0.5), ""},
+	sixStar:           {regular(6, 90, 1.35, 0.7), ""},
+	wideBar:           {corners(-1.3, .45, 1.3, .45, 1.3, -.45, -1.3, -.45), ""},
+	tallBar:           {corners(-.45, 1.3, .45, 1.3, .45, -1.3, -.45, -1.3), ""},
+	wideDiamond:       {regular(2, 0, 1.45, 0.75), ""},
+	trapezoid:         {corners(-.55, .7, .55, .7, 1.25, -.7, -1.25, -.7), ""},
+	invertedTrapezoid: {corners(-1.25, .7, 1.25, .7, .55, -.7, -.55, -.7), ""},
+	threeStar:         {regular(3, 90, 1.5, 0.35), ""},
+	invertedThreeStar: {regular(3, -90, 1.5, 0.35), ""},
+	parallelogram:     {corners(-.4, .75, 1.3, .75, .4, -.75, -1.3, -.75), ""},
+}
+
+// drawMarker draws marker number kind, filled or hollow.
+func drawMarker(c *draw.Canvas, kind int, at vg.Point, r vg.Length, col color.Color, width vg.Length, hollow bool) {
+	var p vg.Path
+	if kind == circle {
+		p.Move(vg.Point{X: at.X + r, Y: at.Y})
+		p.Arc(at, r, 0, 2*math.Pi)
+	} else {
+		p = polygon(placed(markers[kind].outline, at, r))
+	}
+	p.Close()
+	if c.SetColor(col); hollow {
+		c.SetColor(color.White)
+	}
+	c.Fill(p)
+	c.SetLineStyle(draw.LineStyle{Color: col, Width: width})
+	c.Stroke(p)
+}
+
+func placed(outline []vg.Point, at vg.Point, r vg.Length) []vg.Point {
+	pts := make([]vg.Point, len(outline))
+	for i, p := range outline {
+		pts[i] = at.Add(p.Scale(r))
+	}
+	return pts
+}
+
+func polygon(pts []vg.Point) vg.Path {
+	var p vg.Path
+	p.Move(pts[0])
+	for _, pt := range pts[1:] {
+		p.Line(pt)
+	}
+	return p
+}
+
+// caveat is a mark on a point that changes its meaning. The legend explains those that a figure has.
+type caveat struct {
+	// column is its name in the CSV.
+	column, text string
+	flag         func(*Point) *bool
+}
+
+var caveats = []caveat{
+	{"saturated", "saturated", func(p *Point) *bool { return &p.Hollow }},
+	{"mostly_backup", "mostly served by the Backup", func(p *Point) *bool { return &p.MostlyBackup }},
+	{"generator_limited", "limited by the load generator", func(p *Point) *bool { return &p.GeneratorLimited }},
+	{"lower_bound", "lower bound (still rising)", func(p *Point) *bool { return &p.LowerBound }},
+}
+
+// marked reports whether a point has any caveat.
+func (p *Point) marked() bool {
+	return p.Hollow || p.MostlyBackup || p.GeneratorLimited || p.LowerBound
+}
+
+// drawPoint draws the marker of a point with its caveats, which can be combined: hollow if saturated, halved if the
+// Backup served it, in a ring if the generator limited it, and with an arrow if it is a lower bound.
+func (s Style) drawPoint(c *draw.Canvas, k look, at vg.Point, p *Point) {
+	r, line := s.Marker, draw.LineStyle{Color: k.colour, Width: s.Line * 0.6}
+	if p.GeneratorLimited {
+		var ring vg.Path
+		ring.Move(vg.Point{X: at.X + 2*r, Y: at.Y})
+		ring.Arc(at, 2*r, 0, 2*math.Pi)
+		ring.Close()
+		c.SetLineStyle(line)
+		c.Stroke(ring)
+	}
+	if p.LowerBound {
+		c.StrokeLine2(line, at.X, at.Y, at.X, at.Y+2.8*r)
+		c.FillPolygon(k.colour, placed(corners(-.65, 2.5, 0, 3.8, .65, 2.5), at, r))
+	}
+	if !p.MostlyBackup {
+		drawMarker(c, k.marker, at, r, k.colour, s.Line*0.8, p.Hollow)
+		return
+	}
+	r *= 1.15 // a thinner outline around a larger shape keeps the empty half visible
+	drawMarker(c, k.marker, at, r, k.colour, line.Width, true)
+	outline := markers[k.marker].outline
+	if k.marker == circle {
+		outline = regular(16, 90, 1)
+	}
+	right := draw.Canvas{Rectangle: vg.Rectangle{Min: vg.Point{X: at.X}, Max: vg.Point{X: at.X + 2*r}}}
+	half := right.ClipPolygonX(placed(outline, at, r))
+	if p.Hollow {
+		c.StrokeLines(line, append(half, half[0]))
+	} else {
+		c.FillPolygon(k.colour, half)
+	}
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+const workloadAxis = "workload.app"
+
+// facet holds the groups of one cell of the grid. A figure that is not divided has one facet without a title.
+type facet struct {
+	title  string
+	groups []*stats.Group
+	notes  []string
+}
+
+// facetAxes returns the axes that divide a figure, the one that changes fastest last: panel_by, and the topology and
+// the workload if one series would otherwise mix several of them.
+func facetAxes(f suite.Figure, groups []*stats.Group) []string {
+	var axes []string
+	switch {
+	case f.PanelBy == suite.OnePanel || f.Kind == "disclosure":
+		return nil
+	case f.PanelBy != "":
+		axes = []string{f.PanelBy}
+	}
+	for _, axis := range []string{workloadAxis, "topology"} {
+		first := map[string]string{}
+		if slices.ContainsFunc(groups, func(g *stats.Group) bool {
+			key := seriesValue(g, f.By)
+			for _, a := range axes {
+				key += "\x00" + g.Value(a)
+			}
+			if _, seen := first[key]; !seen {
+				first[key] = g.Value(axis)
+			}
+			return first[key] != g.Value(axis)
+		}) {
+			axes = slices.Insert(axes, 0, axis)
+		}
+	}
+	return axes
+}
+
+// divide distributes the groups over facets, in the order of the suite file. It returns the number of columns that
+// gives each value of the last axis its own column, or 0 if the facets do not form such a table.
+func (b *builder) divide() (columns int) {
+	axes := facetAxes(b.f, b.groups)
+	if len(axes) == 0 || len(b.groups) == 0 {
+		b.facets = []*facet{{groups: b.groups}}
+		return 0
+	}
+	sorted := slices.Clone(b.groups)
+	compare := func(x, y *stats.Group) int {
+		for _, axis := range axes {
+			u, v := x.Value(axis), y.Value(axis)
+			if c := cmp.Or(b.d.rank(axis, u)-b.d.rank(axis, v), cmp.Compare(numberOf(u), numberOf(v)), cmp.Compare(u, v)); c != 0 {
+				return c
+			}
+		}
+		return 0
+	}
+	slices.SortStableFunc(sorted, compare)
+	across, down := newSet(), newSet()
+	for i, g := range sorted {
+		if i == 0 || compare(sorted[i-1], g) != 0 {
+			var parts []string
+			for _, axis := range slices.Backward(axes) {
+				parts = append(parts, b.facetTitle(axis, g.Value(axis)))
+			}
+			across.add(parts[0])
+			down.add(strings.Join(parts[1:], ", "))
+			b.facets = append(b.facets, &facet{title: strings.Join(parts, ", ")})
+		}
+		last := b.facets[len(b.facets)-1]
+		last.groups = append(last.groups, g)
+	}
+	if len(down.list) > 1 && len(across.list)*len(down.list) == len(b.facets) {
+		return len(across.list)
+	}
+	return 0
+}
+
+// facetTitle returns the title of the panel of one value, which the key names may replace.
+func (b *builder) facetTitle(axis, value string) string {
+	b.facetValues = append(b.facetValues, value)
+	switch name, renamed := b.f.Names[value]; {
+	case renamed:
+		return name
+	case value == "" && axis == "run":
+		return "matrix"
+	case value == "":
+		return "no " + axis
+	case axis == workloadAxis:
+		return value
+	}
+	return suite.ValueName(axis, value)
+}
+
+// facetNotes returns each note once. A note that applies to some facets only begins with their titles.
+func (b *builder) facetNotes() []string {
+	all, titles := newSet(), map[string][]string{}
+	for _, f := range b.facets {
+		for _, note := range f.notes {
+			if all.add(note); !slices.Contains(titles[note], f.title) {
+				titles[note] = append(titles[note], f.title)
+			}
+		}
+	}
+	for i, note := range all.list {
+		if len(titles[note]) < len(b.facets) {
+			all.list[i] = "[" + strings.Join(titles[note], "; ") + "] " + note
+		}
+	}
+	return all.list
+}
