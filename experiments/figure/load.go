@@ -37,11 +37,7 @@ func (b *builder) tputLatency() ([]Panel, error) {
 		slices.SortStableFunc(gs, func(x, y *stats.Group) int { return cmp.Or(waiting(x)-waiting(y), cmp.Compare(load(x), load(y))) })
 	}
 	p.Series, err = b.curves(names, series, y, b.f.Band, func(g *stats.Group) (stats.Summary, string) {
-		label := "offered " + stats.Number(load(g)) + " ops/s"
-		if waiting(g) > 0 {
-			label += " by " + loadName(g)
-		}
-		return summarise(g.Values(tput)), label
+		return summarise(g.Values(tput)), "offered " + stats.Number(load(g)) + " ops/s"
 	})
 	if err != nil {
 		return nil, err
