@@ -68,7 +68,16 @@ func TestMarketplaceResults(t *testing.T) {
 		for _, name := range []string{"report.html", "figures/tput-latency.svg", "figures/latency-cdf.svg"} {
 			require.FileExists(t, filepath.Join(dir, store, name))
 		}
-		requireSameTables(t, before, tables(t, dir))
+		// The figures now have one panel per workload and show goodput, which changes their series, their order and
+		// their rates. They must keep every point with its latency.
+		after := tables(t, dir)
+		for name, columns := range map[string][]string{"tput-latency.csv": {"y", "label"}, "latency-cdf.csv": {"x", "y"}} {
+			path := filepath.Join(dir, store, "figures", name)
+			require.NotEmpty(t, before[path], name)
+			require.ElementsMatch(t, project(before[path], columns), project(after[path], columns), name)
+			delete(before, path)
+		}
+		requireSameTables(t, before, after)
 
 		suite, err := os.ReadFile(filepath.Join(dir, "market-suite.yaml"))
 		require.NoError(t, err)
@@ -81,6 +90,17 @@ func TestMarketplaceResults(t *testing.T) {
 			require.False(t, c.Ran, "a recorded cell was run again")
 		}
 	})
+}
+
+// project returns the values of some columns, one string for each row.
+func project(rows []map[string]string, columns []string) []string {
+	out := make([]string, len(rows))
+	for i, row := range rows {
+		for _, column := range columns {
+			out[i] += row[column] + ";"
+		}
+	}
+	return out
 }
 
 // requireSameTables checks that tables have kept their rows and values; they may have gained columns.
