@@ -134,4 +134,7 @@ type Sample struct {
 	// Stalled says that the operation was sent late, or never, because all clients were waiting
 	// for a system that answered nobody: the delay is the system's and not the load generator's.
 	Stalled bool
+	// Work is the kind of useful work that the operation completed, such as a settled auction. It counts from 1 in the
+	// workload's list of outcomes; 0 is none.
+	Work uint8
 }

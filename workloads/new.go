@@ -359,7 +359,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 		worlds[i] = worlds[0].Shard(i)
 	}
 	w.NewApplication, w.Genesis = worlds[0].Application, worlds[0].Genesis()
-	w.Due = worlds[0].Due
+	w.Due, w.Outcomes = worlds[0].Due, worlds[0].Outcomes()
 	w.Questions = func(process int) []market.Question { return worlds[process].Questions() }
 	if w.Clock, err = w.clocks(env, cfg.Origin, cfg.Tick, worlds[0].ReplicaKeys(), 1); err != nil {
 		return err

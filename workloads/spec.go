@@ -132,6 +132,8 @@ type Workload struct {
 	NewApplication func() protocols.Application
 	// Genesis of the ledger; nil for other applications.
 	Genesis *market.Genesis
+	// Outcomes names the kinds of useful work that the loads complete, in the order of protocols.Sample.Work.
+	Outcomes []string
 	// Loads has one load per process of Env.Clients.
 	Loads []load.Load
 	// Outstanding is how many operations a client may have open.

@@ -130,7 +130,8 @@ func (c *Cluster) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions
 		return nil, err
 	}
 	if d.recorder, err = result.NewRecorder(result.RecorderConfig{
-		Classes: x.Load.App.Classes, Start: s.Window.Start(), End: s.Window.End(), Timeout: s.Workload.Timeout.Std(),
+		Classes: x.Load.App.Classes, Outcomes: x.Load.Outcomes,
+		Start: s.Window.Start(), End: s.Window.End(), Timeout: s.Workload.Timeout.Std(),
 	}); err != nil {
 		return nil, err
 	}

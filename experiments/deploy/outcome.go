@@ -12,6 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/cost"
+	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
@@ -80,16 +81,7 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 			r.Labels = append(r.Labels, "a gateway and its replica each have the whole rate of their link")
 		}
 	}
-	invalid := func(format string, args ...any) {
-		r.Validity.Valid = false
-		r.Validity.Reasons = append(r.Validity.Reasons, fmt.Sprintf(format, args...))
-	}
-	if held := int64(p.to.held - p.from.held); held*100 > l.Offered {
-		invalid("the workload had nothing to send for %d of %d requests when they were due; at most 1 %% is allowed: lower the rate, or give it more to do (keys, services, a shorter tick, another mix)", held, l.Offered)
-	}
-	if why := idle(r, d.x.Load.App); why != "" {
-		invalid("%s", why)
-	}
+	loadcheck.Apply(r, l, d.x.Load, p.from.generators, p.to.generators)
 	files, err := d.gossip.finish(ctx, r, s.Window.Measure.Std())
 	if err != nil {
 		return nil, err
@@ -101,17 +93,6 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 	out := &result.Outcome{Result: r, Load: l, Timeline: p.timeline, Attachments: files}
 	stats.Judge(out, stats.DefaultGates)
 	return out, nil
-}
-
-// idle returns the reason why the replicas had hardly anything to do but to answer, or "".
-func idle(r *result.Result, app *workloads.App) string {
-	switch {
-	case r.Rejected*2 > r.Committed && !app.Contended:
-		return fmt.Sprintf("%d of %d requests were refused by rule, which leaves most of the work undone; counters in summary.json say why", r.Rejected, r.Committed)
-	case r.Load == workloads.Closed && r.OfferedTPS == 0 && r.Counters["starved"] > 0:
-		return "the workload had nothing to send in the measured time: its channels or epochs of services are used up, or nothing was due; make a new cluster, or one with more keys or epochs"
-	}
-	return ""
 }
 
 // sum adds up counters.

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/internal/shares"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
@@ -50,15 +51,15 @@ type played struct {
 
 // measure holds the counts up to a moment.
 type measure struct {
-	replicas []node.Counters
-	clients  []node.Counters // by host
-	gateways []node.Counters
-	machine  machineTime
-	held     uint64
-	asked    uint64 // bytes of submitted operations
-	silent   []int  // replicas that run and did not answer
-	written  []int64
-	served   shares.Counts // transactions of devices, by instance
+	replicas   []node.Counters
+	clients    []node.Counters // by host
+	gateways   []node.Counters
+	machine    machineTime
+	generators loadcheck.Counts
+	asked      uint64 // bytes of submitted operations
+	silent     []int  // replicas that run and did not answer
+	written    []int64
+	served     shares.Counts // transactions of devices, by instance
 }
 
 // of returns the counters of a replica, which are 0 if it came later.
@@ -85,7 +86,8 @@ func (d *drive) measure(ctx context.Context) measure {
 		}
 		l.do(func(protocols.LoadEnv) {
 			st := d.x.Load.Loads[i].Stats()
-			m.held, m.asked = m.held+st.Held, m.asked+st.Bytes
+			m.generators.Add(&st)
+			m.asked += st.Bytes
 		})
 	}
 	if len(d.gateways) > 0 {

@@ -194,10 +194,13 @@ func printResult(w IO, r *result.Result) error {
 		{"topology, costs", r.Topology + ", " + r.Costs},
 		{"committed", fmt.Sprintf("%d in %s s (%d refused by rule, %d timed out, %d not submitted)", r.Committed, r.DurationS, r.Rejected, r.TimedOut, r.Failed)},
 		{"throughput", short(r.ThroughputTPS) + " requests/s"},
+	}
+	rows = append(rows, usefulWork(r)...)
+	rows = append(rows, [][]string{
 		{"latency p50, p95, p99, max", fmt.Sprintf("%s, %s, %s, %s ms", short(r.LatencyMS.P50), short(r.LatencyMS.P95), short(r.LatencyMS.P99), short(r.LatencyMS.Max))},
 		{"checks", checks(&r.Safety)},
 		{"view changes", fmt.Sprint(r.ViewChanges)},
-	}
+	}...)
 	if c := r.Contention; c != nil {
 		share := func(p *result.Fixed) string {
 			if p == nil {
@@ -250,6 +253,21 @@ func printResult(w IO, r *result.Result) error {
 		rows = append(rows, []string{"warning", warning})
 	}
 	return sweep.WriteTable(w.Out, []string{"", "seed " + fmt.Sprint(r.Seed)}, rows)
+}
+
+// usefulWork returns the rows on the work that the application accepted. A workload that has no outcomes and no
+// rejected requests, such as micro, needs none.
+func usefulWork(r *result.Result) (rows [][]string) {
+	if r.Committed > 0 && (len(r.Outcomes) > 0 || r.Rejected > 0) {
+		rows = append(rows, []string{"goodput", fmt.Sprintf("%s requests/s (%.3g %% rejected)", short(r.GoodputTPS), 100*r.RejectedShare().Float())})
+	}
+	for _, o := range r.Outcomes {
+		rows = append(rows, []string{strings.ReplaceAll(o.Name, "_", " "), fmt.Sprintf("%d (%s/s)", o.Count, short(o.PerS))})
+	}
+	if r.Validity.GeneratorLimited {
+		rows = append(rows, []string{"limited by", "the workload, which left clients idle; the protocol may be faster"})
+	}
+	return rows
 }
 
 // short rounds a number for people; --json has all digits.

@@ -24,6 +24,8 @@ type RecorderConfig struct {
 	// Classes names the classes of operations by their index; at most 64. Empty
 	// means one class, "all".
 	Classes []string
+	// Outcomes names the kinds of useful work, in the order of protocols.Sample.Work.
+	Outcomes []string
 	// Origin is the time at which the run started; all other times count from it.
 	Origin protocols.Time
 	// Start and End bound the measured window.
@@ -53,6 +55,7 @@ type Recorder struct {
 	ended      [3]int64
 	halves     [2]int64
 	outages    outages
+	work       [256]int64 // completed in the window, by protocols.Sample.Work
 }
 
 type classRecorder struct {
@@ -141,6 +144,7 @@ func (r *Recorder) Add(s protocols.Sample) {
 		}
 	}
 	if !censored && finished >= r.start && finished < r.end {
+		r.work[s.Work]++
 		if finished < middle {
 			r.halves[0]++
 		} else {
@@ -247,6 +251,8 @@ type Load struct {
 	Total      Class
 	Classes    []Class
 	OfferedTPS Fixed
+	// Outcomes is the useful work that was completed in the window.
+	Outcomes []WorkloadOutcome
 	// Dropped is the number of intended requests of the window that were never
 	// submitted, Offered all of them.
 	Offered int64
@@ -282,6 +288,10 @@ func (r *Recorder) Finish() *Load {
 	l := &Load{Offered: r.offered, OfferedTPS: perSecond(r.offered, r.end-r.start), Stalled: r.stalled, LagP99: None, Window: r.all.window}
 	if r.lag.TotalCount() > 0 {
 		l.LagP99 = Millis(Quantile(r.lag, 990))
+	}
+	for i, name := range r.cfg.Outcomes {
+		n := r.work[uint8(i+1)]
+		l.Outcomes = append(l.Outcomes, WorkloadOutcome{Name: name, Count: n, PerS: perSecond(n, r.end-r.start)})
 	}
 	l.Halves, l.resent = r.halves, r.resent
 	l.Dispersion = r.dispersion()

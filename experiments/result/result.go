@@ -371,7 +371,7 @@ func (r *Result) SetLoad(l *Load) {
 	r.OfferedTPS, r.Committed, r.Rejected = l.OfferedTPS, l.Total.Committed, l.Total.Rejected
 	r.ThroughputTPS, r.LatencyMS = l.Total.ThroughputTPS, l.Total.LatencyMS
 	r.Failed, r.TimedOut, r.Classes = l.Total.Failed, l.Total.TimedOut, l.Classes
-	r.GoodputTPS, r.Outages = r.goodput(), l.Outages
+	r.GoodputTPS, r.Outcomes, r.Outages = r.goodput(), l.Outcomes, l.Outages
 	if r.Load == "open" {
 		r.ArrivalDispersion = l.Dispersion
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/cost"
 	"github.com/edgebft/edgebft/experiments/internal/gossip"
+	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -31,7 +32,7 @@ type counters struct {
 	disks           map[netsim.HostID]int64 // time that syncs take
 	sent, received  map[netsim.HostID]int64 // bytes on the link
 	clients         map[protocols.NodeID]int64
-	held            uint64 // arrivals for which the generators had no request
+	generators      loadcheck.Counts
 	asked           uint64 // bytes of submitted operations
 	access          uint64 // bytes on the links of clients, in both directions
 	gossip          gossip.Counters
@@ -47,7 +48,8 @@ func (x *run) count() counters {
 	for _, l := range x.loads {
 		if !l.ignored {
 			st := l.Stats()
-			c.held, c.asked = c.held+st.Held, c.asked+st.Bytes
+			c.generators.Add(&st)
+			c.asked += st.Bytes
 		}
 	}
 	if g := x.load.Gateways; g != nil {
@@ -176,7 +178,7 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 		resource, busy := x.bottleneck(from, to)
 		r.Validity.Bottleneck, r.Validity.BottleneckPermille = resource, int(busy*1000/max(window, 1))
 	}
-	x.starved(r, int64(to.held-from.held), l.Offered)
+	loadcheck.Apply(r, l, x.load, from.generators, to.generators)
 	r.Warn(s, l)
 	out := &result.Outcome{Result: r, Load: l, Timeline: x.timeline}
 	stats.Judge(out, stats.DefaultGates)
@@ -245,20 +247,6 @@ func (x *run) devices(r *result.Result) {
 			Invariant: "liveness", AtS: result.Seconds(x.Sim.Now()), Node: int(protocols.FirstClient), Detail: fmt.Sprintf("%d operations of devices have no answer", n),
 		})
 	}
-}
-
-// starvedPPM is the share of arrivals for which the generator may have no request.
-const starvedPPM = 10_000
-
-// starved makes a measurement invalid if the generator had no request for many arrivals: their latency counts
-// from the arrival, and part of it is not the system's.
-func (x *run) starved(r *result.Result, held, offered int64) {
-	if held*1_000_000 <= offered*starvedPPM {
-		return
-	}
-	r.Validity.Valid = false
-	r.Validity.Reasons = append(r.Validity.Reasons, fmt.Sprintf(
-		"the workload had nothing to send for %d of %d requests when they were due; at most 1 %% is allowed: lower the rate, or give it more to do (keys, services, a shorter tick, another mix)", held, offered))
 }
 
 // cost fills in the cost of a request in the measured window.

@@ -125,7 +125,8 @@ func (x *run) build(c *scenario.Catalog) error {
 		return err
 	}
 	if x.recorder, err = result.NewRecorder(result.RecorderConfig{
-		Classes: x.load.App.Classes, Start: s.Window.Start(), End: s.Window.End(), Timeout: s.Workload.Timeout.Std(),
+		Classes: x.load.App.Classes, Outcomes: x.load.Outcomes,
+		Start: s.Window.Start(), End: s.Window.End(), Timeout: s.Workload.Timeout.Std(),
 	}); err != nil {
 		return err
 	}

@@ -43,6 +43,7 @@ type Closed struct {
 	think   heap
 	starved ring[int] // users for whom the generator had no operation
 	retry   protocols.Time
+	counted protocols.Time // Stats.Idle is up to date until then
 	begun   protocols.Time
 	left    int // operations until the load ends, if it goes on by Further; otherwise 0
 }
@@ -90,6 +91,7 @@ func (l *Closed) Start(env protocols.LoadEnv, clients int) {
 // Wake implements protocols.Load.
 func (l *Closed) Wake(now protocols.Time) {
 	l.pending = never
+	l.countIdle(now)
 	l.expire(now)
 	if l.retry <= now {
 		l.retryStarved()
@@ -170,6 +172,12 @@ func (l *Closed) active(user int, now protocols.Time) protocols.Time {
 	return never
 }
 
+// countIdle adds the time that starved users have waited since the last call.
+func (l *Closed) countIdle(now protocols.Time) {
+	l.stats.Idle += now.Sub(l.counted) * time.Duration(l.starved.len())
+	l.counted = now
+}
+
 // retryStarved asks the generator again for every user without an operation, the first of them first.
 func (l *Closed) retryStarved() {
 	l.retry = never
@@ -195,6 +203,7 @@ func (l *Closed) schedule(now protocols.Time) {
 // Completed implements protocols.Load.
 func (l *Closed) Completed(client int, c protocols.Completion) {
 	now := l.env.Now()
+	l.countIdle(now)
 	l.expire(now)
 	user := l.completed(client, c)
 	if user < 0 {

@@ -34,6 +34,12 @@ type Forgetter interface {
 	Forget(user int)
 }
 
+// Worker is a Generator whose operations may complete useful work.
+type Worker interface {
+	// Work returns protocols.Sample.Work for the user's last operation, which the application accepted.
+	Work(user int) uint8
+}
+
 // Counter is what a Generator may implement to have its own counters in the result.
 type Counter interface {
 	// Counters calls add for every counter, in a fixed order. All of them add up.
@@ -114,6 +120,8 @@ type Stats struct {
 	// Starved counts how often the generator had no operation, Held the arrivals of an open loop that could
 	// not be submitted at once for that reason: there was a client, but no operation.
 	Starved, Held uint64
+	// Idle is how long the users of a closed loop have waited for an operation from the generator, in total.
+	Idle time.Duration
 }
 
 // slot is one user.
@@ -200,7 +208,11 @@ func (p *pool) completed(client int, c protocols.Completion) int {
 	now := p.env.Now()
 	outcome := p.gen.Result(user, now, s.op, c.Result)
 	if !s.late {
-		p.env.Record(protocols.Sample{Class: s.class, Intended: s.intended, Sent: s.sent, Finished: now, Outcome: outcome, Retransmissions: c.Retransmissions, Stalled: s.stalled})
+		sample := protocols.Sample{Class: s.class, Intended: s.intended, Sent: s.sent, Finished: now, Outcome: outcome, Retransmissions: c.Retransmissions, Stalled: s.stalled}
+		if w, ok := p.gen.(Worker); ok && outcome == protocols.Done {
+			sample.Work = w.Work(user)
+		}
+		p.env.Record(sample)
 	}
 	*s = slot{}
 	p.stats.Completed++

@@ -49,6 +49,11 @@ func (g *Generator) classify() {
 	for f, name := range familyNames {
 		g.classOfFamily[f] = place(name)
 	}
+	for i, o := range g.cfg.outcomes() {
+		for _, t := range o.types {
+			g.workOfType[t] = uint8(i + 1)
+		}
+	}
 }
 
 // Stats counts the transactions and sessions of the generator.
@@ -123,6 +128,7 @@ type Generator struct {
 
 	classOfType   [256]uint8
 	classOfFamily [allFamilies]uint8
+	workOfType    [256]uint8
 
 	accounts []account
 	devices  []device
@@ -130,7 +136,8 @@ type Generator struct {
 	readyAt  int // ready[:readyAt] is done
 	timed    timers
 	seq      uint64
-	open     []*job // by user
+	open     []*job        // by user
+	types    []market.Type // of each user's last transaction
 	sent     []protocols.Time
 	freed    []protocols.Time // when a user got its last result; 0 once it came back
 	votes    int              // opened so far, or left out
@@ -166,8 +173,8 @@ type Generator struct {
 func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 	g := &Generator{
 		w: w, c: &w.shards[w.cfg.Shard], cfg: &w.cfg, env: env, open: make([]*job, users), sent: make([]protocols.Time, users),
-		freed: make([]protocols.Time, users),
-		tick:  w.cfg.Tick.Milliseconds(), lat: -50_000, idle: -1, stats: Stats{Codes: make(map[market.Code]uint64)},
+		freed: make([]protocols.Time, users), types: make([]market.Type, users),
+		tick: w.cfg.Tick.Milliseconds(), lat: -50_000, idle: -1, stats: Stats{Codes: make(map[market.Code]uint64)},
 	}
 	g.seed1, g.seed2 = env.Stream("market")
 	if r := uint64(w.cfg.Rate); r > 0 {
@@ -381,7 +388,7 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 			g.late = max(clock-j.due, g.late-g.late/16-1, 0)
 		}
 		j.acc.busy = true
-		g.open[user] = j
+		g.open[user], g.types[user] = j, p.Type()
 		g.sent[user] = now
 		g.stats.Sent++
 		g.intended = j.since

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package loadcheck checks that a workload gave the replicas useful work during the measured window. The simulator
+// and real clusters apply the same rules.
+package loadcheck
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/load"
+)
+
+const (
+	// maxHeldPercent bounds the arrivals of an open loop for which the generator had no request. Their latency counts
+	// from the arrival, so part of it is not the system's.
+	maxHeldPercent = 1
+	// maxIdlePercent bounds the time that the clients of a closed loop wait for the generator.
+	maxIdlePercent = 5
+)
+
+// Counts are the sums of the generators' counters over the processes of correct clients, at one moment.
+type Counts struct {
+	held uint64
+	idle time.Duration
+}
+
+// Add adds the counters of one process.
+func (c *Counts) Add(s *load.Stats) {
+	c.held += s.Held
+	c.idle += s.Idle
+}
+
+// Apply fills in the parts of r.Validity that concern the workload. r already has the measurements of l; from and to
+// are the counts at the start and the end of the window.
+func Apply(r *result.Result, l *result.Load, w *workloads.Workload, from, to Counts) {
+	invalid := func(format string, args ...any) {
+		r.Validity.Valid = false
+		r.Validity.Reasons = append(r.Validity.Reasons, fmt.Sprintf(format, args...))
+	}
+	if held := int64(to.held - from.held); held*100 > l.Offered*maxHeldPercent {
+		invalid("the workload had nothing to send for %d of %d requests when they were due; at most %d %% is allowed: "+
+			"lower the rate, or give it more to do (keys, services, a shorter tick, another mix)", held, l.Offered, maxHeldPercent)
+	}
+	if r.Rejected*2 > r.Committed && !w.App.Contended {
+		invalid("%d of %d requests were refused by rule; at most half are allowed: the counters in summary.json give the reasons",
+			r.Rejected, r.Committed)
+	}
+	idlePerUser := (to.idle - from.idle) / time.Duration(max(r.Clients*w.Outstanding, 1))
+	r.Validity.GeneratorLimited = idlePerUser > time.Duration(r.DurationS)/100*maxIdlePercent
+	if r.Validity.GeneratorLimited && l.Offered == 0 {
+		invalid("the workload had nothing to send in the measured window: its channels or epochs of services are used up, " +
+			"or nothing was due; make a new cluster, or one with more keys or epochs")
+	}
+}
