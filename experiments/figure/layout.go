@@ -88,6 +88,11 @@ func newLayout(f *Figure, style Style, looks looks) *layout {
 		}
 	}
 	l.place()
+	if f.Height == 0 && len(l.stacks) > 1 && len(f.Panels[0].Categories) > 0 {
+		// Slanted names below the bars must not take the room of the bars.
+		l.height += max(0, 9*style.Font-l.frames[0].data.Size().Y) * vg.Length(l.rows())
+		l.place()
+	}
 	return l
 }
 

@@ -115,6 +115,18 @@ func TestGridFollowsTheSize(t *testing.T) {
 	}
 }
 
+func TestSlantedNamesLeaveRoomForBarsInAGrid(t *testing.T) {
+	f := &Figure{Name: "x"}
+	for i := range 4 {
+		p := samples()[2].Panels[0]
+		p.Title, p.Categories[0] = fmt.Sprint(i), "security (not measured)"
+		f.Panels = append(f.Panels, p)
+	}
+	r, err := Render(f, styles[0], nil, "svg")
+	require.NoError(t, err)
+	require.Greater(t, r.Areas[3].Y1-r.Areas[3].Y0, 70.0)
+}
+
 func TestEverySeriesHasItsOwnColourAndMarker(t *testing.T) {
 	distinct := func(all looks) {
 		t.Helper()
