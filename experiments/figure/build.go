@@ -109,6 +109,9 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 		out.Panels = append(out.Panels, b.presentStack(panels, c.title)...)
 		c.notes, shown = b.notes, append(shown, b.groups...)
 	}
+	if f.Kind == "scorecard" && len(out.Panels) <= maxScorecardRows {
+		out.Columns = 1
+	}
 	b.groups = shown
 	b.present(out)
 	b.caption(out)

@@ -10,12 +10,31 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
+// maxScorecardRows is the number of panels up to which each gets the full width, which its many bars need.
+const maxScorecardRows = 4
+
 // scorecard draws the five factors of each protocol, each relative to the best: 1 is the best, and a factor
-// that was not measured has no bar.
+// that was not measured has no bar. Each set of conditions has its own panel.
 func (b *builder) scorecard() ([]Panel, error) {
-	scores, same := stats.Scorecard(b.f.By, b.groups)
-	_, _, note := stats.ScoreTable(scores, same)
-	b.notes = append(b.notes, "Higher is better; 1 is the best of each factor, or all of the throughput.", note)
+	cards := stats.Scorecards(b.d.Catalog, b.f.By, b.groups)
+	b.notes = append(b.notes, "Higher is better. The peak, the lowest median latency, and cost and energy at the peak are "+
+		"relative to the best, at the smallest size. Scalability and security are the shares of the peak that the largest size and the worst attack leave.")
+	if len(cards) == 0 {
+		return []Panel{b.scorePanel(stats.Card{})}, nil
+	}
+	var panels []Panel
+	for _, card := range cards {
+		p := b.scorePanel(card)
+		if len(cards) > 1 || b.f.PanelBy == "" {
+			p.Title = card.Title
+		}
+		panels = append(panels, p)
+	}
+	return panels, nil
+}
+
+func (b *builder) scorePanel(card stats.Card) Panel {
+	scores := card.Scores
 	one := 1.0
 	p := Panel{Y: Axis{Label: "Relative to the best", FromZero: true}, Reference: &one}
 	factors := []struct {
@@ -24,7 +43,7 @@ func (b *builder) scorecard() ([]Panel, error) {
 		lower, share bool
 		of           func(*stats.Score) float64
 	}{
-		{"throughput", false, false, func(s *stats.Score) float64 { return s.Throughput }},
+		{card.Rate(), false, false, func(s *stats.Score) float64 { return s.Throughput }},
 		{"latency", true, false, func(s *stats.Score) float64 { return s.LatencyMS }},
 		{"scalability", false, true, func(s *stats.Score) float64 { return s.Scalability }},
 		{"security", false, true, func(s *stats.Score) float64 {
@@ -37,11 +56,11 @@ func (b *builder) scorecard() ([]Panel, error) {
 		{"energy", true, false, func(s *stats.Score) float64 { return s.Energy }},
 	}
 	for _, f := range factors {
-		name := f.name
 		if !slices.ContainsFunc(scores, func(s stats.Score) bool { return !math.IsNaN(f.of(&s)) }) {
-			name += " (not measured)"
+			f.name += " (n/a)"
+			b.notes = append(b.notes, "A factor with n/a was not measured.")
 		}
-		p.Categories = append(p.Categories, name)
+		p.Categories = append(p.Categories, f.name)
 	}
 	for i := range scores {
 		s := Series{Name: suite.ValueName(b.f.By, scores[i].Of)}
@@ -64,10 +83,10 @@ func (b *builder) scorecard() ([]Panel, error) {
 				y = best / value
 			}
 			pt := At(float64(x), y)
-			pt.Label = stats.Number(value)
+			pt.Label, pt.MostlyBackup, pt.LowerBound = stats.Number(value), scores[i].MostlyBackup, x == 0 && scores[i].LowerBound
 			s.Points = append(s.Points, pt)
 		}
 		p.Series = append(p.Series, s)
 	}
-	return []Panel{p}, nil
+	return p
 }

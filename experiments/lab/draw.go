@@ -38,6 +38,11 @@ type DrawOptions struct {
 
 // recorded opens a directory of results with the suite that is recorded there.
 func recorded(w IO, path string) (*opened, error) {
+	return openRecorded(w.catalog(), environment(w.catalog()), path)
+}
+
+// openRecorded is recorded with a catalog, to which it adds the files of the suite.
+func openRecorded(c *scenario.Catalog, env *store.Environment, path string) (*opened, error) {
 	st, err := store.OpenExisting(path)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
@@ -49,7 +54,7 @@ func recorded(w IO, path string) (*opened, error) {
 	if data == nil {
 		return nil, exit.Errorf(exit.Usage, "%s holds no suite.resolved.yaml; give the directory of a suite, for example results/quickstart", path)
 	}
-	x := &opened{catalog: w.catalog(), store: st, env: environment(w.catalog())}
+	x := &opened{catalog: c, store: st, env: env}
 	x.catalog.Files, x.ids = data.Files, data.Cells
 	if x.suite, err = suite.Parse(filepath.Join(st.Dir, "suite.resolved.yaml"), data.Text, ""); err != nil {
 		return nil, err

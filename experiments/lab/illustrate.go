@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/edgebft/edgebft/experiments/figure"
@@ -41,7 +42,11 @@ func (x *opened) identify(records []*store.Record) string {
 	for _, c := range x.cells {
 		fmt.Fprintln(h, c.ID)
 	}
-	for _, r := range records {
+	simulated, _, err := x.recordedTwin()
+	if err != nil {
+		return "" // as below
+	}
+	for _, r := range slices.Concat(records, simulated) {
 		fmt.Fprintln(h, r.Manifest.Cell, r.Files()[store.ManifestFile])
 	}
 	text, err := x.suite.Resolved()

@@ -145,10 +145,14 @@ func (x *opened) report(figures []*figure.Rendered) (*report.Input, error) {
 			return nil, err
 		}
 	}
+	_, simulated, err := x.recordedTwin()
+	if err != nil {
+		return nil, err
+	}
 	lines := commands(x.store.Dir, records)
 	return &report.Input{
 		Suite: x.suite, Cells: x.cells, Statuses: statuses, Records: records, Groups: groups, Claims: claims, Breaches: breaches, Compared: beside,
-		FaultNote: stats.FaultNote(x.catalog, groups, nil),
-		Figures:   figures, Commands: lines, Dir: shellWord(x.store.Dir), Sweep: again(x.suite, lines),
+		FaultNote: stats.FaultNote(x.catalog, groups, nil), Catalog: x.catalog, Simulated: simulated,
+		Figures: figures, Commands: lines, Dir: shellWord(x.store.Dir), Sweep: again(x.suite, lines),
 	}, nil
 }

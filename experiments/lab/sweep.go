@@ -109,12 +109,26 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	if err != nil {
 		return err
 	}
+	twin := x.twin(w)
 	if o.DryRun {
+		if twin != nil {
+			fmt.Fprintf(w.Err, "the same cells are also simulated, into %s, unless they are recorded\n", twin.store.Dir)
+		}
 		return dryRun(w, x, shard, rerun)
 	}
 	rep, err := runSuite(ctx, w, x, o, shard, rerun)
 	if err != nil {
 		return err
+	}
+	if twin != nil && !rep.Interrupted && !rep.Halted {
+		simulated, err := runTwin(ctx, w, x, twin, o, shard, rerun)
+		if err == nil {
+			err = x.store.MarkLatest()
+		}
+		if err != nil {
+			return err
+		}
+		addTwin(rep, simulated)
 	}
 	asked(rep, o.Only)
 	if !w.JSON {
@@ -235,7 +249,7 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 		}
 	}
 	rep, err = sweep.Sweep(ctx, sweep.Config{
-		Suite: x.suite, Cells: x.cells, Store: x.store, Run: cell, Env: x.env, Jobs: jobs, FailFast: o.FailFast,
+		Catalog: x.catalog, Suite: x.suite, Cells: x.cells, Store: x.store, Run: cell, Env: x.env, Jobs: jobs, FailFast: o.FailFast,
 		Shard: shard, Only: x.only, Rerun: rerun, Stop: o.Stop, Stderr: w.Err, Terminal: w.Terminal, Quiet: w.Quiet, Verbose: o.Verbose,
 		Reproduce: func(c *suite.Cell, m *store.Manifest) string { return Reproduce(c.Scenario, m) },
 		Estimate:  func(c *suite.Cell) (float64, int64) { return run.Estimate(c.Scenario) }, Memory: x.env.Host.Usable(),

@@ -7,11 +7,13 @@ import (
 	_ "embed"
 	"fmt"
 	"html/template"
+	"slices"
 	"sort"
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/figure"
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
@@ -41,6 +43,10 @@ type Input struct {
 	Compared []stats.Beside
 	// FaultNote says that the protocols do not withstand the same faults, "" if they do.
 	FaultNote string
+	// Catalog gives the scorecards their fault models; it may be nil.
+	Catalog *scenario.Catalog
+	// Simulated holds the simulated twins of Groups that ran on real processes.
+	Simulated []*stats.Group
 	Figures   []*figure.Rendered
 	// Commands repeat the results.
 	Commands []string
@@ -64,6 +70,12 @@ type table struct {
 	Closed      bool
 }
 
+// conclusion is a scorecard with the sentences that follow from it.
+type conclusion struct {
+	stats.Section
+	Sentences []string
+}
+
 type fact struct{ Name, Value string }
 
 type view struct {
@@ -71,15 +83,20 @@ type view struct {
 	CSS                           template.CSS
 	JS                            template.JS
 	Verdicts                      []verdict
-	Problems                      []problem
-	Claims                        []stats.ClaimVerdict
-	Breaches                      []stats.Breach
-	Figures                       []figureView
-	Common                        string // remarks that all captions have in common
-	Tables                        []table
-	Facts                         []fact
-	Commands                      []string
-	NoJS                          bool
+	Conclusions                   []conclusion
+	// CardNote and SideBySideNote explain the tables of Conclusions and SideBySide.
+	CardNote, SideBySideNote string
+	SideBySide               []stats.Section
+	Problems                 []problem
+	Claims                   []stats.ClaimVerdict
+	Breaches                 []stats.Breach
+	Figures                  []figureView
+	Common                   string // remarks that all captions have in common
+	TableNotes               []string
+	Tables                   []table
+	Facts                    []fact
+	Commands                 []string
+	NoJS                     bool
 }
 
 // mostPoints bounds the CSV of a figure in the page, in bytes. A larger one is of no use there, and would make
@@ -128,7 +145,17 @@ func HTML(in Input) ([]byte, error) {
 		}
 		v.Figures = append(v.Figures, fv)
 	}
-	v.Tables = tables(in)
+	cards := stats.SuiteScorecards(in.Catalog, in.Suite, in.Groups)
+	if slices.ContainsFunc(cards, stats.Card.Compares) {
+		for i, s := range stats.ScoreSections(cards) {
+			v.Conclusions = append(v.Conclusions, conclusion{s, cards[i].Conclusions()})
+		}
+		v.CardNote = strings.TrimSpace(stats.ScoreNote(cards) + " " + in.FaultNote)
+		cards = nil
+	}
+	v.SideBySide, v.SideBySideNote = stats.SideBySide(in.Groups, in.Simulated)
+	v.TableNotes = append([]string{strings.TrimSpace(resultsNote + " " + in.FaultNote)}, stats.Footnotes(in.Groups)...)
+	v.Tables = tables(in, cards)
 	v.Facts = facts(in.Records)
 	var buf bytes.Buffer
 	if err := t.Execute(&buf, v); err != nil {
@@ -137,22 +164,27 @@ func HTML(in Input) ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
-func tables(in Input) []table {
+const resultsNote = "Medians over the runs of a configuration, with their range where there are five runs and an exact 95 % confidence " +
+	"interval where there are more. Latency counts from the intended time of a request, so that waiting before sending is part of it."
+
+// tables returns the tables at the end of the page, among them the scorecards that are not at its top.
+func tables(in Input, cards []stats.Card) []table {
 	var out []table
 	if len(in.Compared) > 0 {
 		header, rows := stats.ComparedTable(in.Compared)
 		out = append(out, table{Title: "Published numbers", Note: "Published numbers beside those of this suite.", Header: header, Rows: rows})
 	}
-	header, rows := stats.Table(in.Groups, in.Suite.Columns...)
-	note := "Medians over the runs of a configuration, with exact 95 % confidence intervals where there are at least six. Latency counts from the intended time of a request, so that waiting before sending is part of it."
-	out = append(out, table{Title: "Results", Note: strings.TrimSpace(note + " " + in.FaultNote), Header: header, Rows: rows})
-	card := stats.ScoreFigure(in.Suite)
-	if scores, same := stats.Scorecard(card.By, stats.Select(in.Groups, card.Where)); len(scores) > 0 {
-		header, rows, note := stats.ScoreTable(scores, same)
-		out = append(out, table{Title: "Scorecard", Note: note, Header: header, Rows: rows})
+	sections := stats.Sections(in.Groups, in.Suite.Columns...)
+	for _, s := range sections {
+		out = append(out, table{Title: strings.TrimSuffix("Results: "+s.Title, ": "), Header: s.Header, Rows: s.Rows, Closed: len(sections) > 1})
 	}
-	out = append(out, costTable(stats.Distinct(in.Groups)), safetyTable(stats.Distinct(in.Groups)), cellTable(in.Records))
-	return out
+	for i, s := range stats.ScoreSections(cards) {
+		out = append(out, table{Title: "Scorecard: " + s.Title, Note: stats.ScoreNote(cards[i : i+1]), Header: s.Header, Rows: s.Rows})
+	}
+	distinct := stats.Distinct(in.Groups)
+	checks := safetyTable(distinct)
+	checks.Closed = len(sections) > 1
+	return append(out, costTable(distinct), checks, cellTable(in.Records))
 }
 
 func costTable(groups []*stats.Group) table {
@@ -202,7 +234,7 @@ func safetyTable(groups []*stats.Group) table {
 }
 
 func cellTable(records []*store.Record) table {
-	t := table{Title: "Cells", Closed: true, Header: []string{"cell", "state", "what", "seed", "throughput ops/s", "p50 ms", "p99 ms", "lost", "revision", "trace hash"}}
+	t := table{Title: "Cells", Closed: true, Header: []string{"cell", "state", "what", "seed", "goodput ops/s", "p50 ms", "p99 ms", "lost", "revision", "trace hash"}}
 	for _, r := range records {
 		c := suite.Cell{Run: r.Manifest.Run, Axes: r.Manifest.Axes}
 		what := ""
@@ -211,7 +243,7 @@ func cellTable(records []*store.Record) table {
 		}
 		row := []string{r.Manifest.Cell, r.Manifest.State, what, fmt.Sprint(r.Manifest.Seed), "-", "-", "-", "-", r.Manifest.Revision.String(), r.Manifest.TraceHash}
 		if x := r.Result; x != nil {
-			row[4], row[5], row[6] = stats.Number(x.ThroughputTPS.Float()), stats.Number(x.LatencyMS.P50.Float()), stats.Number(x.LatencyMS.P99.Float())
+			row[4], row[5], row[6] = stats.Number(x.GoodputTPS.Float()), stats.Number(x.LatencyMS.P50.Float()), stats.Number(x.LatencyMS.P99.Float())
 			row[7] = fmt.Sprint(x.Failed + x.TimedOut)
 		}
 		if len(row[9]) > 16 {

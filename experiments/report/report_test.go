@@ -15,6 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/figure"
 	"github.com/edgebft/edgebft/experiments/internal/testrun"
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
@@ -108,7 +109,7 @@ func TestReport(t *testing.T) {
 
 	// What matters most comes first.
 	at := -1
-	for _, id := range []string{"problems", "claims", "figures", "tables", "provenance", "commands"} {
+	for _, id := range []string{"conclusions", "problems", "claims", "figures", "tables", "provenance", "commands"} {
 		i := strings.Index(page, `<section id="`+id+`">`)
 		require.Greater(t, i, at, id)
 		at = i
@@ -118,7 +119,7 @@ func TestReport(t *testing.T) {
 	require.Contains(t, page, `<a class="tag violation" href="#problems">99 runs: 1 violation, 1 invalid, 1 missing, 96 ok</a>`)
 	require.Contains(t, page, `<a class="tag fails" href="#claims">1 of 2 claims fail</a>`)
 	require.Contains(t, page, "edgebft trace results/demo/cells/"+in.Cells[9].ID+" --around violation --out violation.html")
-	require.Contains(t, page, "edgebft sweep demo.yaml --rerun invalid")
+	require.NotContains(t, page, "--rerun invalid")
 	require.Contains(t, page, "edgebft plot results/demo --figure latency-n")
 	require.Less(t, strings.Index(page, "safety violated"), strings.Index(page, "throttled"), "violations come first")
 	require.NotContains(t, page, "<script>alert(1)", "text from results is escaped")
@@ -224,4 +225,26 @@ func TestEmptySuite(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(b), "no data")
 	require.Contains(t, string(b), "1 missing")
+}
+
+func TestRerunIsAdvisedOnlyWhereItCanChangeTheResult(t *testing.T) {
+	for _, c := range []struct {
+		mode    string
+		state   result.State
+		stale   bool
+		advised bool
+	}{
+		{"sim", result.NoProgress, false, false},
+		{"sim", result.Invalid, false, false},
+		{"sim", result.NoProgress, true, true},
+		{"sim", result.UndecidedState, false, true},
+		{"sim", result.Failed, false, true},
+		{"local", result.NoProgress, false, true},
+	} {
+		found := problems(Input{
+			Sweep: "edgebft sweep s", Cells: []*suite.Cell{{Scenario: &scenario.Scenario{Mode: c.mode}}},
+			Statuses: []store.CellStatus{{Status: store.Status(c.state), Stale: c.stale}},
+		})
+		require.Equal(t, c.advised, strings.Contains(found[0].Fix, "--rerun"), "%+v", c)
+	}
 }

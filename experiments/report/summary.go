@@ -9,6 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/figure"
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
 )
@@ -83,14 +84,14 @@ func problems(in Input) []problem {
 			if s.Status == store.Missing && s.Reason == "" {
 				s.Reason = "not run yet"
 			}
-			r := run{ID: s.ID}
+			r, simulated := run{ID: s.ID}, false
 			if i < len(in.Cells) {
-				r.What = in.Cells[i].Label()
+				r.What, simulated = in.Cells[i].Label(), in.Cells[i].Scenario.Mode == scenario.Sim
 			}
 			at := first + slices.IndexFunc(out[first:], func(p problem) bool { return p.Reason == s.Reason })
 			if at < first {
 				at = len(out)
-				out = append(out, problem{Level: string(want), Status: string(want), Reason: s.Reason, Fix: fix(in, s)})
+				out = append(out, problem{Level: string(want), Status: string(want), Reason: s.Reason, Fix: fix(in, s, simulated)})
 			}
 			if p := &out[at]; len(p.Some) < mostRuns {
 				p.Some = append(p.Some, r)
@@ -102,7 +103,7 @@ func problems(in Input) []problem {
 	return out
 }
 
-func fix(in Input, s store.CellStatus) string {
+func fix(in Input, s store.CellStatus, simulated bool) string {
 	switch {
 	case s.Status == store.Status(result.Violated) && in.Dir != "":
 		return "edgebft trace " + in.Dir + "/cells/" + s.ID + " --around violation --out violation.html"
@@ -110,8 +111,17 @@ func fix(in Input, s store.CellStatus) string {
 		return ""
 	case s.Status == store.Missing:
 		return in.Sweep
+	case repeats(s, simulated):
+		return ""
 	}
 	return in.Sweep + " --rerun " + string(s.Status)
+}
+
+// repeats reports whether running a cell again would give the same verdict, because the simulator is deterministic.
+// A failed run and an undecided check can depend on the machine.
+func repeats(s store.CellStatus, simulated bool) bool {
+	verdict := s.Status == store.Status(result.NoProgress) || s.Status == store.Status(result.Invalid)
+	return verdict && simulated && !s.Stale
 }
 
 // shared returns the remarks that all figures with data have in common.

@@ -10,6 +10,8 @@
 //     figures are byte-stable.
 //   - [Groups] puts repetitions together; [Evaluate] gives the verdicts on the
 //     claims and thresholds of a suite.
+//   - [Sections] and [SideBySide] make the tables of a sweep; [Scorecards] compares protocols under equal conditions,
+//     and [Card.Conclusions] puts that comparison into sentences.
 //
 // Callers' slices are never sorted in place. Percentiles of several runs are
 // never averaged: merge histograms (package result), or take the spread of the

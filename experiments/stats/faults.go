@@ -18,6 +18,18 @@ var withstood = map[protocols.FaultModel]string{
 	protocols.Byzantine:  "Byzantine replicas whatever the network does",
 }
 
+// faultModel returns the short name of the fault model of a group's protocol, or "" if the catalog lacks it.
+func faultModel(c *scenario.Catalog, g *Group) string {
+	if c == nil {
+		return ""
+	}
+	e, _, err := c.Select(g.Scenario.Selection())
+	if err != nil {
+		return ""
+	}
+	return map[protocols.FaultModel]string{protocols.Crash: "CFT", protocols.CrossFault: "XFT", protocols.Byzantine: "BFT"}[e.FaultModel]
+}
+
 // FaultNote says which faults the protocols of a comparison withstand, if they do not all withstand the
 // same: the weaker ones are faster for that reason, too. Otherwise it is empty. rename returns what the
 // comparison calls a protocol; nil keeps the names. Protocols that the catalog does not know are left out.

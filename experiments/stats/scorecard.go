@@ -14,72 +14,236 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// Score has the results of one protocol in a suite, in five factors. Missing numbers are NaN.
+// Card compares systems in five factors under one set of conditions.
+type Card struct {
+	// Title names the conditions, for example "auctions on t1-site, closed loop".
+	Title  string
+	Scores []Score
+	// SameLoads reports whether the latencies were taken at one f and among loads that all rows were run with.
+	SameLoads bool
+}
+
+// Score has the results of one protocol or variant in five factors. Missing numbers are NaN.
 type Score struct {
 	Of string
-	// Replicas of the runs behind throughput, latency and cost: those with the fewest faults
-	// tolerated.
+	// Replicas is the size behind throughput, latency and cost: the smallest one.
 	Replicas int
-	// Throughput is the highest median among runs without faults, LatencyMS the lowest median latency.
+	// Throughput is the peak goodput of the runs without faults, LatencyMS their lowest median latency.
 	Throughput, LatencyMS float64
-	// Scalability is the throughput that is left with the most replicas, as a share of that with
-	// the fewest.
+	// LowerBound is set if the loads did not reach the peak, MostlyBackup if a Backup served most requests there.
+	LowerBound, MostlyBackup bool
+	// Scalability is the peak with MostReplicas as a share of the peak with Replicas, or the same share at one load.
 	Scalability  float64
 	MostReplicas int
 	// Attacks are those that were run beside the same scenario without them, Survived those in which
-	// every run was safe and went on. Kept is the least share of the throughput that one left.
+	// every run was safe and made progress. Kept is the lowest share of the goodput that an attack left.
 	Attacks, Survived int
 	Kept              float64
-	// CPCT is the cost of a million transactions in USD, Energy that of one in joules, both at the
-	// highest throughput.
+	// CPCT is the cost of a million transactions in USD, Energy the energy of one in joules, both at the peak.
 	CPCT, Energy float64
+
+	// largest is nil if only one size was run, latency if every median is the timeout.
+	peak, largest, latency *measurement
+	// equalLoad names the load of Scalability if that does not compare peaks.
+	equalLoad          string
+	faultModel, safety string
+	marketplace        bool
 }
 
-// Scorecard compares protocols, or the values of another axis By. If some conditions (load, network, faults
-// tolerated) are common to all of them only those count, and same is true; otherwise each is judged by its
-// own.
+// SuiteScorecards returns the Scorecards that a suite asks for; see ScoreFigure.
+func SuiteScorecards(c *scenario.Catalog, s *suite.Suite, groups []*Group) []Card {
+	f := ScoreFigure(s)
+	return Scorecards(c, f.By, Select(groups, f.Where))
+}
+
+// Scorecards returns one card for each set of conditions: mode, topology, CPU profile, workload with its loop and
+// sizes, and every other key but the system, load, cluster size, faults and attacks. Rows are systems: a protocol with
+// its options and gateways. If by names an axis other than protocol and variant, rows are the values of that axis.
+// Cards with one row are returned only if no card has more. The catalog gives the fault models and may be nil.
+func Scorecards(c *scenario.Catalog, by string, groups []*Group) []Card {
+	if by == "protocol" || by == suite.Variant {
+		by = ""
+	}
+	all := setups(by, groups)
+	var cards []Card
+	var conditions []map[string]string
+	for _, same := range partition(all, func(s setup) string { return fmt.Sprint(s.conditions) }) {
+		var names []string
+		var rows [][]*Group
+		for _, row := range partition(same, func(s setup) string { return s.system }) {
+			first := slices.IndexFunc(row, func(s setup) bool { return s.faultFree() })
+			if first < 0 {
+				continue
+			}
+			s := row[first]
+			name := s.system
+			if by == "" {
+				name = systemName(s, all)
+			}
+			if slices.Contains(names, name) {
+				name += " (" + s.Label() + ")"
+			}
+			var members []*Group
+			for _, s := range row {
+				members = append(members, s.Group)
+			}
+			names, rows = append(names, name), append(rows, Distinct(members))
+		}
+		if len(rows) > 0 {
+			cards, conditions = append(cards, newCard(c, names, rows)), append(conditions, same[0].conditions)
+		}
+	}
+	for i, title := range conditionTitles(conditions) {
+		cards[i].Title = title
+	}
+	if slices.ContainsFunc(cards, Card.Compares) {
+		cards = slices.DeleteFunc(cards, func(c Card) bool { return !c.Compares() })
+	}
+	return cards
+}
+
+// Compares reports whether the card has more than one row.
+func (c Card) Compares() bool { return len(c.Scores) > 1 }
+
+// Scorecard returns the rows and SameLoads of the first of the Scorecards.
 func Scorecard(by string, groups []*Group) (scores []Score, same bool) {
-	by = cmp.Or(by, "protocol")
-	var names []string
-	of := map[string][]*Group{}
-	for _, g := range groups {
-		name := g.Value(by)
-		if name == "" {
+	cards := Scorecards(nil, by, groups)
+	if len(cards) == 0 {
+		return nil, false
+	}
+	return cards[0].Scores, cards[0].SameLoads
+}
+
+func (g *Group) faultFree() bool { return len(g.Scenario.Faults)+len(g.Scenario.Adversaries) == 0 }
+
+// filter returns the groups that have a property.
+func filter(groups []*Group, keep func(*Group) bool) []*Group {
+	return slices.DeleteFunc(slices.Clone(groups), func(g *Group) bool { return !keep(g) })
+}
+
+// narrow keeps in each row the groups whose key all rows have. If they have none in common, it keeps all groups and
+// returns false.
+func narrow(rows [][]*Group, key func(*Group) int64) ([][]*Group, bool) {
+	out := make([][]*Group, len(rows))
+	for i, row := range rows {
+		out[i] = filter(row, func(g *Group) bool {
+			return !slices.ContainsFunc(rows, func(other []*Group) bool {
+				return !slices.ContainsFunc(other, func(o *Group) bool { return key(o) == key(g) })
+			})
+		})
+		if len(out[i]) == 0 {
+			return rows, false
+		}
+	}
+	return out, true
+}
+
+func bySize(a, b *Group) int {
+	return cmp.Or(cmp.Compare(a.Scenario.N, b.Scenario.N), cmp.Compare(a.Scenario.F, b.Scenario.F))
+}
+
+// sameSize returns the groups of the size of one group.
+func sameSize(groups []*Group, as *Group) []*Group {
+	return filter(groups, func(g *Group) bool { return bySize(g, as) == 0 })
+}
+
+// newCard scores rows that each have a group without faults.
+func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
+	faultFree := make([][]*Group, len(rows))
+	for i, row := range rows {
+		faultFree[i] = filter(row, (*Group).faultFree)
+	}
+	common, sameF := narrow(faultFree, func(g *Group) int64 { return int64(g.Scenario.F) })
+	smallest := make([][]*Group, len(rows))
+	for i, row := range common {
+		smallest[i] = sameSize(row, slices.MinFunc(row, bySize))
+	}
+	sharedLoads, sameLoads := narrow(smallest, (*Group).load)
+	card := Card{SameLoads: sameF && sameLoads}
+	for i, row := range rows {
+		peak, none := peakOf(smallest[i]), math.NaN()
+		s := Score{
+			Of: names[i], Replicas: peak.at.Scenario.N,
+			Throughput: peak.median, LowerBound: peak.lowerBound, MostlyBackup: peak.at.MostlyBackup(),
+			LatencyMS: none, Scalability: none, Kept: none,
+			CPCT: medianOf("cpct_usd", peak.at), Energy: medianOf("energy_j_per_req", peak.at),
+			peak: peak, latency: lowestLatency(sharedLoads[i]),
+			faultModel: faultModel(c, peak.at), safety: safety(row), marketplace: slices.ContainsFunc(row, (*Group).marketplace),
+		}
+		if s.latency != nil {
+			s.LatencyMS = s.latency.median
+		}
+		if most := slices.MaxFunc(faultFree[i], bySize); most.Scenario.N > s.Replicas {
+			s.scale(smallest[i], sameSize(faultFree[i], most))
+		}
+		s.attacks(row)
+		card.Scores = append(card.Scores, s)
+	}
+	return card
+}
+
+// scale compares the peak of the largest size with that of the smallest. Where the largest size did not reach its peak
+// and the ratio would mostly reflect the choice of loads, it compares both at the largest size's heaviest load.
+func (s *Score) scale(smallest, largest []*Group) {
+	s.MostReplicas, s.largest = largest[0].Scenario.N, peakOf(largest)
+	s.Scalability = quotient(s.largest.median, s.peak.median)
+	heaviest := slices.MaxFunc(largest, byLoad)
+	if !s.largest.lowerBound || !s.peak.lowerBound && s.peak.at.load() <= heaviest.load() {
+		return
+	}
+	if i := slices.IndexFunc(smallest, func(g *Group) bool { return g.load() == heaviest.load() }); i >= 0 {
+		s.Scalability, s.equalLoad = quotient(medianOf("goodput", heaviest), medianOf("goodput", smallest[i])), heaviest.loadText()
+	}
+}
+
+// quotient returns a/b, or NaN if b is 0.
+func quotient(a, b float64) float64 {
+	if b == 0 {
+		return math.NaN()
+	}
+	return a / b
+}
+
+const violated = "SAFETY VIOLATED"
+
+// safety sums up the safety checks of all runs, those with faults and attacks included.
+func safety(groups []*Group) string {
+	some := func(has func(*store.Record) bool) bool {
+		return slices.ContainsFunc(groups, func(g *Group) bool { return g.anyRun(has) })
+	}
+	switch {
+	case some(func(r *store.Record) bool { return r.State() == result.Violated }):
+		return violated
+	case some(func(r *store.Record) bool { return r.State() == result.UndecidedState }):
+		return "checks undecided"
+	case some(func(r *store.Record) bool { return len(r.Result.Safety.Excused) > 0 }):
+		return "checks held outside anarchy"
+	}
+	return "checks held"
+}
+
+// attacks compares the runs under attack with the same ones without it.
+func (s *Score) attacks(all []*Group) {
+	faultFree := map[string]*Group{}
+	for _, g := range filter(all, (*Group).faultFree) {
+		faultFree[textOf(g.Scenario)] = g
+	}
+	for _, g := range all {
+		if len(g.Scenario.Adversaries) == 0 || len(g.Scenario.Faults) > 0 {
 			continue
 		}
-		if of[name] == nil {
-			names = append(names, name)
+		without := *g.Scenario
+		without.Adversaries = nil
+		base := faultFree[textOf(&without)]
+		if base == nil {
+			continue
 		}
-		of[name] = append(of[name], g)
-	}
-	shared := sharedConditions(names, of)
-	for _, name := range names {
-		calm := calmGroups(of[name])
-		if len(shared) > 0 {
-			calm = slices.DeleteFunc(calm, func(g *Group) bool { return !shared[condition(g.Scenario)] })
+		s.Attacks++
+		if !g.anyRun(func(r *store.Record) bool { return r.State() != result.OK }) {
+			s.Survived++
 		}
-		scores = append(scores, scoreOf(name, calm, of[name]))
+		s.Kept = lower(s.Kept, quotient(medianOf("goodput", g), medianOf("goodput", base)))
 	}
-	return scores, len(shared) > 0
-}
-
-// calmGroups returns the groups without faults and attacks.
-func calmGroups(groups []*Group) []*Group {
-	var out []*Group
-	for _, g := range groups {
-		if len(g.Scenario.Faults) == 0 && len(g.Scenario.Adversaries) == 0 {
-			out = append(out, g)
-		}
-	}
-	return out
-}
-
-// condition returns the scenario without the keys that belong to the protocol: two groups with the same
-// condition can be compared.
-func condition(s *scenario.Scenario) string {
-	c := *s
-	c.Protocol, c.Compose, c.Options, c.N = "", nil, scenario.Options{}, 0
-	return textOf(&c)
 }
 
 // textOf is a scenario as text, whatever its seed.
@@ -93,117 +257,12 @@ func textOf(s *scenario.Scenario) string {
 	return string(b)
 }
 
-// sharedConditions are those that every protocol was run under without faults.
-func sharedConditions(names []string, of map[string][]*Group) map[string]bool {
-	count, judged := map[string]int{}, 0
-	for _, name := range names {
-		seen := map[string]bool{}
-		calm := calmGroups(of[name])
-		judged += min(len(calm), 1)
-		for _, g := range calm {
-			if c := condition(g.Scenario); !seen[c] {
-				seen[c] = true
-				count[c]++
-			}
-		}
-	}
-	shared := map[string]bool{}
-	for c, n := range count {
-		if n == judged {
-			shared[c] = true
-		}
-	}
-	return shared
-}
-
-// medianOf returns the median of a metric over the runs of a group.
-func medianOf(name string, g *Group) float64 {
-	m, err := FindMetric(name)
-	if err != nil {
-		panic("stats: " + err.Error())
-	}
-	return Summarise(g.Values(m)).Median
-}
-
-func scoreOf(name string, calm, all []*Group) Score {
-	none := math.NaN()
-	s := Score{Of: name, Throughput: none, LatencyMS: none, Scalability: none, Kept: none, CPCT: none, Energy: none}
-	peaks := map[int]*Group{} // by number of replicas
-	for _, g := range calm {
-		if best := peaks[g.Scenario.N]; best == nil || medianOf("throughput", g) > medianOf("throughput", best) {
-			peaks[g.Scenario.N] = g
-		}
-	}
-	if len(peaks) > 0 {
-		least, most := math.MaxInt, 0
-		for n := range peaks {
-			least, most = min(least, n), max(most, n)
-		}
-		best := peaks[least]
-		s.Replicas, s.Throughput = least, medianOf("throughput", best)
-		s.CPCT, s.Energy = medianOf("cpct_usd", best), medianOf("energy_j_per_req", best)
-		for _, g := range calm {
-			if g.Scenario.N == least {
-				s.LatencyMS = lower(s.LatencyMS, medianOf("latency_p50", g))
-			}
-		}
-		if most > least {
-			s.MostReplicas, s.Scalability = most, medianOf("throughput", peaks[most])/s.Throughput
-		}
-	}
-	s.attacks(all)
-	return s
-}
-
-// attacks compares the runs under attack with the same ones without it.
-func (s *Score) attacks(all []*Group) {
-	calm := map[string]*Group{}
-	for _, g := range calmGroups(all) {
-		calm[textOf(g.Scenario)] = g
-	}
-	for _, g := range all {
-		if len(g.Scenario.Adversaries) == 0 || len(g.Scenario.Faults) > 0 {
-			continue
-		}
-		without := *g.Scenario
-		without.Adversaries = nil
-		base := calm[textOf(&without)]
-		if base == nil {
-			continue
-		}
-		s.Attacks++
-		if !slices.ContainsFunc(g.Records, func(r *store.Record) bool { return r.State() != result.OK }) {
-			s.Survived++
-		}
-		s.Kept = lower(s.Kept, medianOf("throughput", g)/medianOf("throughput", base))
-	}
-}
-
 // lower returns the lower of two numbers, or the one that is a number.
 func lower(a, b float64) float64 {
 	if math.IsNaN(a) || b < a {
 		return b
 	}
 	return a
-}
-
-// ScoreTable is the scorecard for people; note says what it does not.
-func ScoreTable(scores []Score, same bool) (header []string, rows [][]string, note string) {
-	for _, s := range scores {
-		scaled, survived := "-", "-"
-		if s.MostReplicas > 0 {
-			scaled = fmt.Sprintf("%.2f (%d to %d)", s.Scalability, s.Replicas, s.MostReplicas)
-		}
-		if s.Attacks > 0 {
-			survived = fmt.Sprintf("%d of %d", s.Survived, s.Attacks)
-		}
-		rows = append(rows, []string{s.Of, Number(s.Throughput), Number(s.LatencyMS), scaled, survived, ratioText(s.Kept), Number(s.CPCT), Number(s.Energy)})
-	}
-	note = "Highest throughput and lowest median latency without faults, under the conditions that all were run under; - was not measured."
-	if !same {
-		note = "Highest throughput and lowest median latency without faults, each under its own conditions: no condition is common to all; - was not measured."
-	}
-	return []string{"protocol", "throughput ops/s", "latency ms", "throughput kept with more replicas", "attacks survived", "throughput kept under the worst", "USD per million", "J per request"}, rows, note
 }
 
 // ScoreFigure is the figure of a suite that draws its scorecard; one of all protocols if it has none.

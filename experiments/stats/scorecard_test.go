@@ -8,7 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/internal/testrun"
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
 )
 
 const scored = `
@@ -19,12 +23,12 @@ matrix:
   f: [1, 2]
   variant: {calm: {}, silent: {adversaries: [{nodes: [0], attack: silent}]}}
 runs:
-  - {name: alone, set: {protocol: beta, workload.rate: 1k/s}}
+  - {name: alone, set: {protocol: beta, workload.rate: 1k/s, topology: metro}}
   - {name: unmatched, set: {protocol: beta, options.batch: 2, adversaries: [{nodes: [0], attack: silent}]}}
   - {name: crash, set: {protocol: beta, faults: [{kind: crash, at: 1s, nodes: [0]}], adversaries: [{nodes: [1], attack: silent}], beyond_f: true}}
 `
 
-// A protocol is judged by what all were run under, and attacks by the same runs without them.
+// Protocols are compared under equal conditions, and attacks with the same runs without them.
 func TestScorecard(t *testing.T) {
 	_, g := groups(t, scored)
 	tput := func(name, run, f, variant string) float64 {
@@ -59,13 +63,166 @@ func TestScorecard(t *testing.T) {
 
 	header, rows, _ := ScoreTable(scores, same)
 	require.Len(t, rows[0], len(header))
-	require.Equal(t, "1 of 2", rows[0][4])
+	require.Contains(t, rows[0][5], "SAFETY VIOLATED, 1 of 2 attacks survived")
+	require.Equal(t, "Safety was violated in runs of alpha.", Card{Scores: scores}.Conclusions()[0])
+}
 
-	// Where nothing is common, each is judged by its own runs.
-	scores, same = Scorecard("workload.rate", g)
-	require.False(t, same)
-	require.Equal(t, []string{"500/s", "1k/s"}, []string{scores[0].Of, scores[1].Of})
-	require.Positive(t, scores[0].Throughput)
-	require.Zero(t, scores[1].Attacks)
-	require.True(t, math.IsNaN(scores[1].Kept))
+// invented returns the groups of a suite with the results that set fills in. Nothing is run or stored.
+func invented(t *testing.T, text string, set func(*suite.Cell, *result.Result)) []*Group {
+	t.Helper()
+	s, err := suite.Parse("s.yaml", []byte(text), "")
+	require.NoError(t, err)
+	cells, err := s.Expand(testrun.Catalog())
+	require.NoError(t, err)
+	var records []*store.Record
+	positions := map[string][]scenario.Position{}
+	for _, c := range cells {
+		r := result.New(c.Scenario)
+		r.Committed, r.GoodputTPS, r.Steady.Steady = 100, 100e6, true
+		r.LatencyMS = result.Latency{P50: 10e6, P99: 20e6, Count: 100}
+		m := store.NewManifest(c.Scenario, s.Name, c.Axes, &store.Environment{})
+		m.State, positions[c.ID] = string(result.OK), c.Positions()
+		set(c, r)
+		records = append(records, &store.Record{Manifest: m, Result: r})
+	}
+	groups, err := GroupsAt(records, positions)
+	require.NoError(t, err)
+	return groups
+}
+
+// outline returns the names of the rows by the title of their card.
+func outline(cards []Card) map[string][]string {
+	out := map[string][]string{}
+	for _, c := range cards {
+		for _, s := range c.Scores {
+			out[c.Title] = append(out[c.Title], s.Of)
+		}
+	}
+	return out
+}
+
+func TestScorecardsNeverMixConditions(t *testing.T) {
+	const micro = "micro on lan, closed loop"
+	both := []string{"alpha", "beta"}
+	for axis, titles := range map[string][]string{
+		"topology: [lan, metro]":           {micro, "micro on metro, closed loop"},
+		"workload.app: [micro, market]":    {micro, "market on lan, closed loop"},
+		"mode: [sim, local]":               {micro, micro + ", mode local"},
+		"workload.request_bytes: [8B, 9B]": {micro + ", request_bytes 8B", micro + ", request_bytes 9B"},
+		"cores: [1, 4]":                    {micro + ", cores 1", micro + ", cores 4"},
+		"window.measure: [1s, 2s]":         {micro + ", window.measure 1s", micro + ", window.measure 2s"},
+		"clients: [1, 4]":                  {micro},
+
+		"variant: {closed: {}, open: {workload: {kind: open, rate: 9/s}}}": {micro, "micro on lan, open loop"},
+	} {
+		want := map[string][]string{}
+		for _, title := range titles {
+			want[title] = both
+		}
+		groups := invented(t, "{suite: s, base: {f: 1}, matrix: {protocol: [alpha, beta], "+axis+"}}", func(*suite.Cell, *result.Result) {})
+		require.Equal(t, want, outline(Scorecards(nil, "", groups)), axis)
+	}
+}
+
+func TestScorecardRows(t *testing.T) {
+	for _, c := range []struct {
+		matrix, by string
+		want       []string
+	}{
+		{"variant: {a: {protocol: alpha}, a-gateway: {protocol: alpha, gateways: {}}, b: {protocol: beta}}", "protocol", []string{"a", "a-gateway", "b"}},
+		{"variant: {plain: {}, small: {options.batch: 1}}", "", []string{"alpha plain", "alpha small"}},
+		{"options.batch: [1, 2]", "", []string{"alpha batch=1", "alpha batch=2"}},
+		{"topology: [lan, metro]", "topology", []string{"lan", "metro"}},
+	} {
+		groups := invented(t, "{suite: s, base: {protocol: alpha}, matrix: {"+c.matrix+"}}", func(*suite.Cell, *result.Result) {})
+		cards := Scorecards(nil, c.by, groups)
+		require.Len(t, cards, 1, c.matrix)
+		require.Equal(t, c.want, outline(cards)[cards[0].Title], c.matrix)
+	}
+}
+
+func TestDerivedValuesAreNoConditions(t *testing.T) {
+	groups := invented(t, `
+suite: s
+base: {f: 1}
+matrix: {protocol: [alpha, beta]}
+runs: [{name: large, set: {f: 2, options.batch: 9, workload.keys: 7, window.measure: 1s}, matrix: {protocol: [alpha, beta]}}]
+`, func(c *suite.Cell, r *result.Result) {
+		if c.Run == "large" {
+			r.Derived = map[string]string{"options.batch": "9", "workload.keys": "7"}
+		}
+	})
+	cards := Scorecards(nil, "", groups)
+	require.Equal(t, map[string][]string{"micro on lan, closed loop": {"alpha", "beta"}}, outline(cards))
+	require.Equal(t, []int{7, 5}, []int{cards[0].Scores[0].MostReplicas, cards[0].Scores[1].MostReplicas})
+}
+
+// curves gives the goodput of each variant at f = 1 and f = 2, for 1, 2 and 3 clients.
+var curves = map[string][2][3]int64{
+	"flat":   {{500, 1000, 990}, {400, 500, 500}},
+	"near":   {{500, 960, 900}, {100, 200, 300}},
+	"rising": {{100, 200, 400}, {50, 100, 200}},
+	"backup": {{300, 600, 600}, {90, 90, 90}},
+}
+
+func curvesCard(t *testing.T, change func(variant string, r *result.Result)) Card {
+	groups := invented(t, `
+suite: s
+base: {protocol: alpha, workload: {app: market}}
+matrix:
+  variant: {flat: {}, near: {protocol: beta}, rising: {options.batch: 1}, backup: {options.batch: 2}}
+  f: [1, 2]
+  clients: [1, 2, 3]
+`, func(c *suite.Cell, r *result.Result) {
+		variant := c.Axes[0].Value
+		r.GoodputTPS, r.ThroughputTPS = result.Fixed(curves[variant][r.F-1][r.Clients-1])*1e6, 5000e6
+		r.Validity.Bottleneck, r.Validity.BottleneckPermille = "disk", 300
+		switch variant {
+		case "flat":
+			r.Validity.Bottleneck, r.Validity.BottleneckPermille = "uplink", 975
+		case "rising":
+			r.LatencyMS.P50 = 5e6
+		case "backup":
+			r.Instances = []result.Instance{{Kind: "quorum", Committed: 2}, {Kind: "backup", Committed: 98}}
+			r.LatencyMS.P50 = 9e6
+		}
+		change(variant, r)
+	})
+	cards := Scorecards(testrun.Catalog(), "", groups)
+	require.Len(t, cards, 1)
+	return cards[0]
+}
+
+func TestScoreTableComparesPeakWithPeak(t *testing.T) {
+	card := curvesCard(t, func(string, *result.Result) {})
+	header, rows, _ := ScoreTable(card.Scores, card.SameLoads)
+	require.Equal(t, "peak goodput ops/s", header[2])
+	require.Equal(t, [][]string{
+		{"backup (backup 98 %)", "4", "600.0", "9.00", "0.15 (n 4 to 7)", "BFT, checks held, no attack run", "-", "-"},
+		{"flat", "4", "1000", "10.00", "0.50 (n 4 to 7)", "BFT, checks held, no attack run", "-", "-"},
+		{"rising", "4", "≥ 400.0", "5.00", "0.50 (n 4 to 7 at 3 clients)", "BFT, checks held, no attack run", "-", "-"},
+		{"near", "3", "960.0", "10.00", "≥ 0.31 (n 3 to 5)", "CFT, checks held, no attack run", "-", "-"},
+	}, rows)
+}
+
+func TestConclusionsFollowFromTheResults(t *testing.T) {
+	require.Equal(t, []string{
+		"Peak goodput (4 replicas, 3 for near): flat (1000 ops/s) and near (960.0 ops/s) tie within noise, ahead of backup (600.0 ops/s, backup 98 %). " +
+			"The loads did not reach the peak of rising, so the order may change.",
+		"Lowest median latency: rising (5.00 ms) leads, ahead of backup (9.00 ms, backup 98 %).",
+		"Peak goodput at the largest size (7 replicas, 5 for near): flat (500.0 ops/s) leads, ahead of near (at least 300.0 ops/s). " +
+			"The loads did not reach the peak of near and rising, so the order may change.",
+		"Limit at the peak: a replica's uplink for flat (97 % busy); round trips and waiting, with no replica near saturation, for " +
+			"near (busiest: disk 30 %) and backup (busiest: disk 30 %); the offered load for rising (busiest: disk 30 %).",
+	}, curvesCard(t, func(string, *result.Result) {}).Conclusions())
+
+	changed := curvesCard(t, func(variant string, r *result.Result) {
+		r.Validity.GeneratorLimited = variant == "near"
+		if variant == "rising" {
+			r.LatencyMS.Censored = 60
+		}
+	}).Conclusions()
+	require.Contains(t, changed[0], "near (at least 960.0 ops/s)")
+	require.NotContains(t, changed[1], "rising", "a timeout is no latency")
+	require.Contains(t, changed[3], "the load generator for near")
 }

@@ -3,9 +3,14 @@
 package stats
 
 import (
+	"cmp"
+"fmt"
+"math"
+"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
+"github.com/edgebft/edgebft/experiments/store"
 )
 
 // Shares returns the mean share of each kind of instance over the runs of a group, in the order of the
@@ -33,13 +38,49 @@ func (g *Group) Shares() []result.InstanceShare {
 }
 
 // MostlyBackup reports whether the Backup of a composition served more than half of the requests.
-func (g *Group) MostlyBackup() bool {
+func (g *Group) MostlyBackup() bool { return g.backupShare() > 0.5 }
+
+func (g *Group) backupShare() float64 {
 	for _, s := range g.Shares() {
 		if s.Kind == result.BackupKind {
-			return s.Share.Float() > 0.5
+			return s.Share.Float()
 		}
 	}
-	return false
+	return 0
+}
+
+func (g *Group) backupText() string { return result.BackupKind + " " + percent(g.backupShare()) }
+
+// servedBy lists the instances that served requests, the largest share first: "backup 98 %, quorum 2 %".
+func (g *Group) servedBy() string {
+	shares := g.Shares()
+	slices.SortStableFunc(shares, func(a, b result.InstanceShare) int { return cmp.Compare(b.Share, a.Share) })
+	var parts []string
+	for _, s := range shares {
+		if s.Share > 0 {
+			parts = append(parts, s.Kind+" "+percent(s.Share.Float()))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// percent prints a share in whole per cent, and as 0 or 100 only if it is exactly that.
+func percent(share float64) string {
+	switch {
+	case math.IsNaN(share):
+		return "-"
+	case share > 0 && share < 0.005:
+		return "<1 %"
+	case share >= 0.995 && share < 1:
+		return ">99 %"
+	}
+	return fmt.Sprintf("%.0f %%", 100*share)
+}
+
+// marketplace reports whether goodput is the measure of a group: its workload has a ledger, or it rejected requests.
+func (g *Group) marketplace() bool {
+	app, err := g.Scenario.Application()
+	return err == nil && app.Ledger || g.anyRun(func(r *store.Record) bool { return r.Result.Rejected > 0 })
 }
 
 // OutcomeName returns the name of the metric "outcome" for the workload of a group in words, such as "auctions

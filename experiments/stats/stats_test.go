@@ -177,7 +177,9 @@ func groups(t *testing.T, text string) (*suite.Suite, []*Group) {
 		out, err := testrun.Run(context.Background(), c.Scenario)
 		require.NoError(t, err)
 		Judge(out, DefaultGates)
-		p, err := st.Begin(store.NewManifest(c.Scenario, "s", c.Axes, &store.Environment{}))
+		m := store.NewManifest(c.Scenario, "s", c.Axes, &store.Environment{})
+		m.Run = c.Run
+		p, err := st.Begin(m)
 		require.NoError(t, err)
 		require.NoError(t, p.Commit(out, result.OK, "", false))
 	}

@@ -5,67 +5,182 @@ package stats
 import (
 	"fmt"
 	"math"
+	"slices"
+	"strconv"
 	"strings"
 
-	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/workloads"
 )
 
-// Table gives one row per group: its coordinates, the number of runs, and the
-// medians over them, those of further metrics last. It panics on an unknown one, which
-// CheckMetrics finds.
-func Table(groups []*Group, columns ...string) (header []string, rows [][]string) {
-	var paths []string
-	seen := map[string]bool{"protocol": true, "n": true, "f": true, "run": true}
-	runs := false
+// Section is a table with a title.
+type Section struct {
+	Title  string
+	Header []string
+	Rows   [][]string
+}
+
+// column is one column of a table of groups.
+type column struct {
+	name string
+	text func(*Group) string
+}
+
+func tabulate(groups []*Group, columns []column) (header []string, rows [][]string) {
+	for _, c := range columns {
+		header = append(header, c.name)
+	}
 	for _, g := range groups {
-		runs = runs || g.Run != ""
-		for _, a := range g.Axes {
-			if !seen[a.Path] {
-				seen[a.Path] = true
-				paths = append(paths, a.Path)
-			}
+		row := make([]string, len(columns))
+		for i, c := range columns {
+			row[i] = c.text(g)
 		}
-	}
-	if runs {
-		header = append(header, "run")
-	}
-	header = append(header, "protocol", "n", "f")
-	for _, p := range paths {
-		header = append(header, p[strings.LastIndexByte(p, '.')+1:])
-	}
-	header = append(header, "runs", "offered ops/s", "throughput ops/s", "p50 ms", "p99 ms", "msgs/op", "view changes")
-	var metrics []Metric
-	for i, name := range append([]string{"offered", "throughput", "latency_p50", "latency_p99", "msgs_per_req", "view_changes"}, columns...) {
-		m, err := FindMetric(name)
-		if err != nil {
-			panic(err)
-		}
-		if metrics = append(metrics, m); i >= 6 {
-			header = append(header, strings.ToLower(m.Label)+" "+m.Unit)
-		}
-	}
-	header = append(header, "notes")
-	for _, g := range groups {
-		var row []string
-		if runs {
-			row = append(row, g.Run)
-		}
-		row = append(row, g.Value("protocol"), g.Value("n"), g.Value("f"))
-		for _, p := range paths {
-			row = append(row, g.Value(p))
-		}
-		row = append(row, fmt.Sprint(len(g.Records)))
-		for _, m := range metrics {
-			row = append(row, g.Cell(m))
-		}
-		rows = append(rows, append(row, g.Notes()))
+		rows = append(rows, row)
 	}
 	return header, rows
 }
 
+// Table gives one row per group: its coordinates, the number of runs, and the medians over them, those of further
+// metrics last. It panics on an unknown metric, which CheckMetrics finds.
+func Table(groups []*Group, columns ...string) (header []string, rows [][]string) {
+	return tabulate(groups, append(coordinates(groups), measurements(groups, columns, nil)...))
+}
+
+// maxRows is the number of groups above which Sections divides the table.
+const maxRows = 40
+
+// Sections is Table for people. Goodput replaces the throughput of marketplace workloads. A long table is divided by
+// run, workload and topology, and the coordinates that a part's rows have in common move to its title.
+func Sections(groups []*Group, columns ...string) []Section {
+	if len(groups) <= maxRows {
+		var s Section
+		s.Header, s.Rows = tabulate(groups, append(coordinates(groups), measurements(groups, columns, redundant(groups, false))...))
+		return []Section{s}
+	}
+	var out []Section
+	for _, part := range byWorkload(groups) {
+		title, varying := titled(part)
+		s := Section{Title: title}
+		s.Header, s.Rows = tabulate(part, append(varying, measurements(part, columns, redundant(part, true))...))
+		out = append(out, s)
+	}
+	return out
+}
+
+// byWorkload divides groups by run, workload and topology. Within a part, the rows of a variant follow each other.
+func byWorkload(groups []*Group) [][]*Group {
+	parts := partition(groups, func(g *Group) string { return g.Run + "\x00" + workloadTitle(g) })
+	for i, part := range parts {
+		parts[i] = slices.Concat(partition(part, func(g *Group) string { return g.protocol() + "\x00" + g.Value(suite.Variant) })...)
+	}
+	return parts
+}
+
+// workloadTitle names the workload and the topology of a group.
+func workloadTitle(g *Group) string { return g.Scenario.Workload.App + " on " + g.Scenario.Topology }
+
+// coordinates returns the columns that tell groups apart, and the number of runs.
+func coordinates(groups []*Group) []column {
+	paths := []string{"protocol", "n", "f"}
+	if slices.ContainsFunc(groups, func(g *Group) bool { return g.Run != "" }) {
+		paths = append([]string{"run"}, paths...)
+	}
+	for _, g := range groups {
+		for _, a := range g.Axes {
+			if !slices.Contains(paths, a.Path) {
+				paths = append(paths, a.Path)
+			}
+		}
+	}
+	var out []column
+	for _, path := range paths {
+		out = append(out, column{lastKey(path), func(g *Group) string { return g.Value(path) }})
+	}
+	return append(out, column{"runs", func(g *Group) string { return strconv.Itoa(len(g.Records)) }})
+}
+
+// titled returns a title with the coordinates that the groups of one run and one workloadTitle share, and the columns
+// of those in which they differ.
+func titled(groups []*Group) (title string, varying []column) {
+	title = workloadTitle(groups[0])
+	if run := groups[0].Run; run != "" {
+		title = run + ": " + title
+	}
+	variants := !slices.ContainsFunc(groups, func(g *Group) bool { return !strings.HasPrefix(g.Value(suite.Variant), g.protocol()) })
+	for _, c := range coordinates(groups) {
+		first := c.text(groups[0])
+		switch {
+		case c.name == "protocol" && variants: // the variant names the protocol
+		case c.name == suite.Variant && variants:
+			varying = slices.Insert(varying, 0, c)
+		case slices.ContainsFunc(groups, func(g *Group) bool { return c.text(g) != first }):
+			varying = append(varying, c)
+		case c.name == "runs":
+			title += ", " + counted(len(groups[0].Records), "run") + " per row"
+		case first != "" && !slices.Contains([]string{"run", "app", "topology"}, c.name):
+			title += ", " + c.name + " = " + first
+		}
+	}
+	return title, varying
+}
+
+// redundant returns the standard metrics that a table for people omits.
+func redundant(groups []*Group, long bool) []string {
+	var omit []string
+	if slices.ContainsFunc(groups, (*Group).marketplace) {
+		omit = append(omit, "throughput")
+	}
+	if long && !slices.ContainsFunc(groups, func(g *Group) bool { return g.Scenario.Workload.Kind != workloads.Closed }) {
+		omit = append(omit, "offered") // a closed loop offers what it gets
+	}
+	return omit
+}
+
+// measurements returns the standard columns that apply to the groups without the omitted ones, then those of further
+// metrics, and then the notes.
+func measurements(groups []*Group, further, omit []string) []column {
+	var out []column
+	add := func(metric, name string, text func(*Group) string) {
+		if m := mustMetric(metric); text == nil {
+			text = func(g *Group) string { return g.Cell(m) }
+		}
+		if !slices.Contains(omit, metric) {
+			out = append(out, column{name, text})
+		}
+	}
+	add("offered", "offered ops/s", nil)
+	add("throughput", "throughput ops/s", nil)
+	if slices.ContainsFunc(groups, (*Group).marketplace) {
+		add("goodput", "goodput ops/s", nil)
+		add("rejected_share", "rejected", func(g *Group) string { return percent(medianOf("rejected_share", g)) })
+	}
+	switch outcomes := partition(filter(groups, func(g *Group) bool { return g.OutcomeName() != "" }), (*Group).OutcomeName); {
+	case len(outcomes) == 1:
+		add("outcome", outcomes[0][0].OutcomeName()+"/s", nil)
+	case len(outcomes) > 1:
+		add("outcome", "outcome/s", func(g *Group) string { return strings.TrimSpace(g.Cell(mustMetric("outcome")) + " " + g.OutcomeName()) })
+	}
+	add("latency_p50", "p50 ms", nil)
+	add("latency_p99", "p99 ms", nil)
+	add("msgs_per_req", "msgs/op", nil)
+	add("view_changes", "view changes", nil)
+	if slices.ContainsFunc(groups, func(g *Group) bool { return g.Shares() != nil }) {
+		add("backup_share", "served by", (*Group).servedBy)
+	}
+	for _, name := range further {
+		m := mustMetric(name)
+		out = append(out, column{strings.ToLower(m.Label) + " " + m.Unit, func(g *Group) string { return g.Cell(m) }})
+	}
+	return append(out, column{"notes", (*Group).Notes})
+}
+
 // Cell prints the median of a metric, and of how many runs it is where some do not have the metric.
 func (g *Group) Cell(m Metric) string {
-	s := Summarise(g.Values(m))
+	values := g.Values(m)
+	s := Summarise(values)
+	if s.N == MinRuns-1 { // the range of five runs covers the median with a probability of 94 %
+		s.Lo, s.Hi, s.HasCI = slices.Min(values), slices.Max(values), true
+	}
 	text := Cell(s)
 	if s.N > 0 && s.N < len(g.Records) {
 		text += fmt.Sprintf(" (%d of %d runs)", s.N, len(g.Records))
@@ -104,35 +219,4 @@ func Number(v float64) string {
 		return fmt.Sprintf("%.4f", v)
 	}
 	return fmt.Sprintf("%.3g", v)
-}
-
-// Notes says what a reader of the numbers must know.
-func (g *Group) Notes() string {
-	var notes []string
-	add := func(s string) {
-		for _, n := range notes {
-			if n == s {
-				return
-			}
-		}
-		notes = append(notes, s)
-	}
-	if g.Saturated() {
-		add("saturated")
-	}
-	for _, r := range g.Records {
-		if s := r.State(); s != result.OK {
-			add(string(s))
-		}
-		if !r.Result.Steady.Steady {
-			add("not steady")
-		}
-		if r.Result.Failed+r.Result.TimedOut > 0 {
-			add("requests lost")
-		}
-		if r.Result.Committed == 0 {
-			add("nothing answered")
-		}
-	}
-	return strings.Join(notes, ", ")
 }

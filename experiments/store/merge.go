@@ -119,6 +119,17 @@ func (s *Store) Merge(from *Store) (*MergeReport, error) {
 	return &rep, nil
 }
 
+// Adopt copies a cell of another store into this one, unless this one has it already.
+func (s *Store) Adopt(r *Record) error {
+	if _, err := os.Stat(s.CellDir(r.Manifest.Cell)); err == nil {
+		return nil
+	}
+	if err := s.copyCell(r); !errors.Is(err, ErrExists) {
+		return err
+	}
+	return nil
+}
+
 // differ describes the difference between two records of one cell, "" if there is none.
 func differ(a, b *Record) string {
 	ma, mb := a.Manifest, b.Manifest

@@ -17,6 +17,7 @@
 //	runs: [{name: x, set: {..}, matrix: {..}}]   cells beside the matrix
 //	exclude: [{protocol: raft, fault_class: byzantine}]
 //	profiles: {laptop: {matrix.seed: {count: 3}, base.window.measure: 1s}}
+//	modes: {local: {matrix.f: [1], runs: []}}    what --mode changes
 //	auto: {cap: 500ms, metric: latency_p99, from: 100/s, precision: 5%}
 //	thresholds: [{metric: latency_p99, max: 500ms}] in a unit of the metric, or plain in its own
 //	claims, published, figures                   see their types

@@ -78,3 +78,45 @@ func TestCellsThatAModeRefuses(t *testing.T) {
 	_, err = s.Expand(c)
 	require.ErrorContains(t, err, "too many")
 }
+
+func TestModesOverrideTheSuite(t *testing.T) {
+	const text = `
+suite: x
+base: {protocol: alpha}
+matrix: {f: [1, 2]}
+runs: [{name: large, set: {f: 5}}]
+claims: [{id: c, text: t, check: {value: throughput, min: 1}}]
+profiles: {full: {matrix.f: [1, 2, 3], matrix.seed: [1, 2]}}
+modes: {local: {matrix.f: [1], runs: [], base.fsync: never}}
+`
+	c := testrun.Catalog()
+	labels := func(s *Suite) (out []string) {
+		cells, err := s.Expand(c)
+		require.NoError(t, err)
+		for _, cell := range cells {
+			out = append(out, cell.Scenario.Mode+cell.Scenario.Fsync+" "+cell.Label())
+		}
+		return out
+	}
+	s, err := Parse("s.yaml", []byte(text), "full")
+	require.NoError(t, err)
+	local, _, err := s.Possible(scenario.Local, c)
+	require.NoError(t, err)
+	require.Equal(t, []string{"localnever f=1 seed=1", "localnever f=1 seed=2"}, labels(local))
+	twin, err := local.Twin(c)
+	require.NoError(t, err)
+	require.Equal(t, local.TwinName(), twin.Name)
+	require.Equal(t, []string{"sim f=1 seed=1", "sim f=1 seed=2"}, labels(twin))
+	require.Empty(t, twin.Claims)
+
+	for _, mode := range []string{scenario.Sim, scenario.Cluster} { // these have no entry
+		other, err := s.In(mode)
+		require.NoError(t, err)
+		require.Len(t, labels(other), 7)
+		twin, err = other.Twin(c)
+		require.NoError(t, err)
+		require.Nil(t, twin)
+	}
+	_, err = Parse("s.yaml", []byte("{suite: x, base: {}, modes: {locl: {}}}"), "")
+	require.ErrorContains(t, err, `unknown mode "locl"; did you mean "local"?`)
+}

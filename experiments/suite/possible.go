@@ -39,7 +39,16 @@ func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, e
 	if _, err := e.expand(); err != nil || len(refused) == 0 {
 		return moved, nil, nil
 	}
-	if _, err := s.Expand(c); err != nil { // it is wrong in its own mode, too
+	own := s
+	if moved.paired { // the entry of the mode may have brought cells of its own
+		if own, err = moved.simulated(); err == nil {
+			own, err = own.In(scenario.Sim)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	if _, err := own.Expand(c); err != nil { // it is wrong in its own mode, too
 		return nil, nil, err
 	}
 	text, err := json.Marshal(exclude)
@@ -54,6 +63,6 @@ func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, e
 	if err != nil {
 		return nil, nil, err
 	}
-	out.profile = s.profile
+	out.profile, out.paired = s.profile, moved.paired
 	return out, refused, nil
 }

@@ -31,6 +31,7 @@ func (s *Suite) Resolved() ([]byte, error) {
 		return nil, err
 	}
 	doc.Delete("profiles")
+	doc.Delete("modes")
 	var buf bytes.Buffer
 	if s.profile != "" {
 		buf.WriteString("# profile " + s.profile + " applied\n")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"slices"
 	"sort"
 	"strings"
 
@@ -29,6 +30,7 @@ type Suite struct {
 	Runs      []Run       `key:"runs" doc:"cells beside the matrix"`
 	Exclude   []Match     `key:"exclude" doc:"cells to leave out: all of the keys must match"`
 	Profiles  Profiles    `key:"profiles" doc:"named overrides of this file, for example laptop and paper"`
+	Modes     Profiles    `key:"modes" doc:"overrides of this file that --mode applies after the profile, by mode; real processes are then compared with the simulator"`
 	Auto      Auto        `key:"auto" doc:"search for the knee, for the rate auto"`
 	Figures   []Figure    `key:"figures" doc:"figures to draw"`
 	Columns   []string    `key:"columns" doc:"metrics in the table of results beside those that it always has, for example energy_j_per_req"`
@@ -41,6 +43,8 @@ type Suite struct {
 
 	doc     *strict.Document
 	profile string
+	// paired is set if In applied an entry of Modes.
+	paired bool
 }
 
 // Base is the raw scenario.
@@ -393,6 +397,11 @@ func (s *Suite) check() error {
 		}
 	} else if s.Base.v == nil {
 		return s.doc.Errorf("", "a suite needs a base")
+	}
+	for _, m := range s.Modes.byName {
+		if modes := []string{scenario.Sim, scenario.Local, scenario.Cluster}; !slices.Contains(modes, m.name) {
+			return s.doc.Errorf("modes."+m.name, "unknown mode %q%s", m.name, strict.Suggest(m.name, modes))
+		}
 	}
 	if s.Auto.To < s.Auto.From {
 		return s.doc.Errorf("auto.to", "%s is below auto.from (%s)", s.Auto.To, s.Auto.From)

@@ -40,8 +40,11 @@ type Report struct {
 	Breaches []stats.Breach
 	// Compared are the published numbers of the suite with the measured ones.
 	Compared []stats.Beside
-	// Scores compare the protocols of the suite; SameConditions says that some conditions are common to all of
-	// them.
+	// Cards compare the protocols of the suite, one for each set of conditions.
+	Cards []stats.Card
+	// Simulated holds the simulated twins of cells that ran on real processes; the caller of Sweep may set it.
+	Simulated []*stats.Group
+	// Scores and SameConditions are the Scores and SameLoads of the first card.
 	Scores         []stats.Score
 	SameConditions bool
 	// FaultNote says that the protocols of the suite do not withstand the same faults, "" if they do.

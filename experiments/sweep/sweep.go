@@ -64,6 +64,8 @@ type Config struct {
 	// that the manifest describes; it may be nil.
 	Reproduce func(*suite.Cell, *store.Manifest) string
 	Gates     *stats.Gates
+	// Catalog gives the scorecards their fault models; it may be nil.
+	Catalog *scenario.Catalog
 }
 
 type sweeper struct {
@@ -177,8 +179,9 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 	if rep.Groups, err = stats.GroupsAt(mine, positions); err != nil {
 		return nil, err
 	}
-	card := stats.ScoreFigure(cfg.Suite)
-	rep.Scores, rep.SameConditions = stats.Scorecard(card.By, stats.Select(rep.Groups, card.Where))
+	if rep.Cards = stats.SuiteScorecards(cfg.Catalog, cfg.Suite, rep.Groups); len(rep.Cards) > 0 {
+		rep.Scores, rep.SameConditions = rep.Cards[0].Scores, rep.Cards[0].SameLoads
+	}
 	if !rep.Interrupted && !rep.Halted && cfg.Shard.N <= 1 {
 		if rep.Claims, rep.Breaches, err = stats.Evaluate(cfg.Suite, rep.Groups); err == nil {
 			rep.Compared, err = stats.Compared(cfg.Suite, rep.Groups)

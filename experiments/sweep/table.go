@@ -10,8 +10,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/olekukonko/tablewriter"
@@ -72,59 +70,26 @@ func narrowed(header []string, rows [][]string, width int) [][]string {
 	out := make([][]string, len(rows))
 	for i, r := range rows {
 		out[i] = slices.Clone(r)
-		var lines []string
-		line := ""
-		for _, word := range strings.Fields(r[last]) {
-			if line != "" && utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > room {
-				lines, line = append(lines, line), ""
-			}
-			if line != "" {
-				line += " "
-			}
-			line += word
-		}
-		out[i][last] = strings.Join(append(lines, line), "\n")
+		out[i][last] = wrap(r[last], room, "")
 	}
 	return out
 }
 
-// WriteResults prints one line per configuration, then the failed cells, the scorecard of several protocols,
-// the published numbers, and the verdicts on the claims.
-func WriteResults(w io.Writer, rep *Report) error {
-	header, rows := stats.Table(rep.Groups, rep.Columns...)
-	if err := WriteTable(w, header, rows); err != nil {
-		return err
-	}
-	if rep.FaultNote != "" {
-		fmt.Fprintln(w, rep.FaultNote)
-	}
-	for _, c := range rep.Cells {
-		if c.State != result.OK {
-			fmt.Fprintf(w, "%s  cell %s (%s): %s\n", c.State, c.ID, c.Label, c.Reason)
+// wrap breaks a text between words into lines of at most width characters, and indents all lines but the first.
+func wrap(text string, width int, indent string) string {
+	var lines []string
+	line := ""
+	for _, word := range strings.Fields(strings.ReplaceAll(text, " %", "\x00%")) { // a number stays with its per cent sign
+		switch {
+		case line == "":
+			line = word
+		case utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > width:
+			lines, line = append(lines, line), indent+word
+		default:
+			line += " " + word
 		}
 	}
-	if len(rep.Scores) > 1 {
-		header, rows, note := stats.ScoreTable(rep.Scores, rep.SameConditions)
-		fmt.Fprintln(w)
-		if err := WriteTable(w, header, rows); err != nil {
-			return err
-		}
-		fmt.Fprintln(w, note)
-	}
-	if len(rep.Compared) > 0 {
-		fmt.Fprintln(w)
-		header, rows := stats.ComparedTable(rep.Compared)
-		if err := WriteTable(w, header, rows); err != nil {
-			return err
-		}
-	}
-	for _, c := range rep.Claims {
-		fmt.Fprintf(w, "claim %s %s: %s (%s)\n", c.Claim.ID, c.Verdict, c.Claim.Text, c.Sentence)
-	}
-	for _, b := range rep.Breaches {
-		fmt.Fprintf(w, "threshold broken: %s\n", b.Sentence)
-	}
-	return nil
+	return strings.ReplaceAll(strings.Join(append(lines, line), "\n"), "\x00", " ")
 }
 
 // WriteStatuses prints the status of every cell and the counts.

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/experiments/sweep"
+)
+
+// twin opens the simulated twin of a suite on real processes. It returns nil if the suite has none, and also, with a
+// message, if the simulator cannot run any of its cells.
+func (x *opened) twin(w IO) *opened {
+	twin := &opened{catalog: x.catalog, env: x.env, only: x.only, store: store.At(x.sibling(x.suite.TwinName()))}
+	var err error
+	if twin.suite, err = x.suite.Twin(x.catalog); twin.suite != nil {
+		twin.cells, err = twin.suite.Expand(x.catalog)
+	}
+	if err != nil {
+		fmt.Fprintln(w.Err, "no comparison with the simulator:", err)
+	}
+	if len(twin.cells) == 0 {
+		return nil
+	}
+	return twin
+}
+
+// sibling returns the directory of another suite's results beside those of x.
+func (x *opened) sibling(name string) string { return filepath.Join(x.store.Dir, "..", name) }
+
+// runTwin records the cells of the twin of x. Cells that the suite already has in the simulator are copied.
+func runTwin(ctx context.Context, w IO, x, twin *opened, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) (*sweep.Report, error) {
+	var err error
+	if twin.store, err = store.Open(twin.store.Dir); err != nil {
+		return nil, err
+	}
+	original := store.At(x.sibling(strings.TrimSuffix(x.suite.Name, "-"+x.suite.Mode)))
+	for _, c := range twin.cells {
+		// A cell that cannot be read there is run here.
+		if st, err := original.StatusIn(c.ID, c.Scenario.Hash(), x.env); err == nil && st.Record != nil && !st.Stale {
+			if err := twin.store.Adopt(st.Record); err != nil {
+				return nil, err
+			}
+		}
+	}
+	o.Jobs, o.NoFigures, o.Machines = 0, true, MachineOptions{}
+	return runSuite(ctx, w, twin, o, shard, rerun)
+}
+
+// addTwin makes the cells of a twin part of the report on the real processes, so that their failures count.
+func addTwin(rep, twin *sweep.Report) {
+	for _, c := range twin.Cells {
+		c.Label = "simulated " + c.Label
+		rep.Cells = append(rep.Cells, c)
+	}
+	rep.Total, rep.Simulated = rep.Total+twin.Total, twin.Groups
+	rep.Interrupted, rep.Halted = twin.Interrupted, twin.Halted
+}
+
+// recordedTwin reads the results of the simulated twin of recorded real processes, if there are any.
+func (x *opened) recordedTwin() ([]*store.Record, []*stats.Group, error) {
+	dir := x.sibling(x.suite.TwinName())
+	if !slices.ContainsFunc(x.cells, func(c *suite.Cell) bool { return c.Scenario.Mode != scenario.Sim }) || !store.IsStore(dir) {
+		return nil, nil, nil
+	}
+	catalog := *x.catalog
+	twin, err := openRecorded(&catalog, x.env, dir)
+	if err != nil {
+		return nil, nil, fmt.Errorf("simulated results for the comparison: %w", err)
+	}
+	return twin.groups()
+}

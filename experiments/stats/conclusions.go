@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
+)
+
+// nearSaturation is the utilisation, in thousandths, from which a resource counts as the limit.
+const nearSaturation = 800
+
+// resources describes the values of result.Validity.Bottleneck.
+var resources = map[string]string{
+	"core": "one core of a replica", "cpu": "all cores of a replica", "disk": "a replica's disk",
+	"uplink": "a replica's uplink", "downlink": "a replica's downlink",
+}
+
+// Conclusions says in a few sentences which row leads in peak, in latency and at the largest size, and what limits
+// each row at its peak. It returns nil for a card with one row.
+func (c Card) Conclusions() []string {
+	if !c.Compares() || slices.ContainsFunc(c.Scores, func(s Score) bool { return s.peak == nil }) {
+		return nil
+	}
+	peaks := c.ranked(func(s *Score) *measurement { return s.peak })
+	latencies := c.ranked(func(s *Score) *measurement { return s.latency })
+	slices.Reverse(latencies)
+	var out []string
+	if unsafe := slices.DeleteFunc(slices.Clone(peaks), func(e entry) bool { return e.score.safety != violated }); len(unsafe) > 0 {
+		out = append(out, "Safety was violated in runs of "+enumerate(names(unsafe))+".")
+	}
+	out = append(out, fmt.Sprintf("Peak %s (%s): %s", c.Rate(), sizes(peaks), ranking(peaks, "ops/s")))
+	if len(latencies) > 1 {
+		loads := ""
+		if !c.SameLoads {
+			loads = ", at different loads or sizes"
+		}
+		out = append(out, "Lowest median latency"+loads+": "+ranking(latencies, "ms"))
+	}
+	if sentence := c.atLargestSize(); sentence != "" {
+		out = append(out, sentence)
+	}
+	if sentence := limits(peaks); sentence != "" {
+		out = append(out, sentence)
+	}
+	return out
+}
+
+// entry is one row's measurement in a ranking.
+type entry struct {
+	score *Score
+	*measurement
+}
+
+// ranked returns the rows that have a measurement, the highest first.
+func (c Card) ranked(of func(*Score) *measurement) []entry {
+	var list []entry
+	for i := range c.Scores {
+		if m := of(&c.Scores[i]); m != nil {
+			list = append(list, entry{&c.Scores[i], m})
+		}
+	}
+	slices.SortStableFunc(list, func(a, b entry) int { return cmp.Compare(b.median, a.median) })
+	return list
+}
+
+// describe names a row with its value.
+func (e entry) describe(unit string) string {
+	value := Number(e.median) + " " + unit
+	if e.lowerBound {
+		value = "at least " + value
+	}
+	if e.at.MostlyBackup() {
+		value += ", " + e.at.backupText()
+	}
+	return e.score.Of + " (" + value + ")"
+}
+
+// ranking names the leaders and the runner-up of a list that has the best entry first.
+func ranking(list []entry, unit string) string {
+	var leaders, open []string
+	next := ""
+	for _, e := range list {
+		if e.ties(list[0].measurement) {
+			leaders = append(leaders, e.describe(unit))
+			continue
+		}
+		next = cmp.Or(next, ", ahead of "+e.describe(unit))
+		if e.lowerBound {
+			open = append(open, e.score.Of)
+		}
+	}
+	text := leaders[0] + " leads" + next + "."
+	if len(leaders) > 1 {
+		text = enumerate(leaders) + " tie within noise" + next + "."
+	}
+	switch {
+	case len(open) == 0:
+	case !slices.ContainsFunc(list, func(e entry) bool { return !e.lowerBound }):
+		text += " The loads reached no peak, so the order may change."
+	default:
+		text += " The loads did not reach the peak of " + enumerate(open) + ", so the order may change."
+	}
+	return text
+}
+
+// sizes names the most common number of replicas, and then the rows that have another.
+func sizes(list []entry) string {
+	parts := partition(list, func(e entry) string { return fmt.Sprint(e.at.Scenario.N) })
+	slices.SortStableFunc(parts, func(a, b []entry) int {
+		return cmp.Or(len(b)-len(a), b[0].at.Scenario.N-a[0].at.Scenario.N)
+	})
+	text := counted(parts[0][0].at.Scenario.N, "replica")
+	for _, part := range parts[1:] {
+		text += fmt.Sprintf(", %d for %s", part[0].at.Scenario.N, enumerate(names(part)))
+	}
+	return text
+}
+
+// atLargestSize compares the rows whose largest size has as many replicas, or tolerates as many faults, as the largest
+// of all. It returns "" if fewer than two have.
+func (c Card) atLargestSize() string {
+	all := c.ranked(func(s *Score) *measurement { return s.largest })
+	if len(all) == 0 {
+		return ""
+	}
+	most := slices.MaxFunc(all, func(a, b entry) int { return bySize(a.at, b.at) }).at.Scenario
+	list := slices.DeleteFunc(all, func(e entry) bool { return e.at.Scenario.N != most.N && e.at.Scenario.F != most.F })
+	if len(list) < 2 {
+		return ""
+	}
+	text := fmt.Sprintf("Peak %s at the largest size (%s): %s", c.Rate(), sizes(list), ranking(list, "ops/s"))
+	var absent []string
+	for _, s := range c.Scores {
+		if !slices.Contains(names(list), s.Of) {
+			absent = append(absent, s.Of)
+		}
+	}
+	if len(absent) > 0 {
+		text += " There is no usable run of " + enumerate(absent) + " at that size."
+	}
+	return text
+}
+
+// limits says what limits each row at its peak.
+func limits(peaks []entry) string {
+	type limited struct{ cause, row string }
+	var list []limited
+	for _, e := range peaks {
+		if cause, detail := e.limit(); cause != "" {
+			list = append(list, limited{cause, e.score.Of + detail})
+		}
+	}
+	var parts []string
+	for _, same := range partition(list, func(l limited) string { return l.cause }) {
+		var rows []string
+		for _, l := range same {
+			rows = append(rows, l.row)
+		}
+		parts = append(parts, same[0].cause+" for "+enumerate(rows))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return "Limit at the peak: " + strings.Join(parts, "; ") + "."
+}
+
+// limit returns what limits a peak, and the utilisation behind that verdict. The cause is "" if it is unknown.
+func (m *measurement) limit() (cause, detail string) {
+	runs := slices.SortedStableFunc(slices.Values(m.at.Records), func(a, b *store.Record) int {
+		return a.Result.Validity.BottleneckPermille - b.Result.Validity.BottleneckPermille
+	})
+	r := runs[len(runs)/2].Result
+	v := &r.Validity
+	if v.BottleneckPermille >= 0 {
+		detail = fmt.Sprintf(" (busiest: %s %d %%)", cmp.Or(v.Bottleneck, "resource"), v.BottleneckPermille/10)
+	}
+	switch {
+	case m.median == 0:
+		return "", ""
+	case v.BottleneckPermille >= nearSaturation && m.at.othersPermille() > busyPermille:
+		return "the cores of a machine that other processes kept busy", ""
+	case v.BottleneckPermille >= nearSaturation:
+		cause = cmp.Or(resources[v.Bottleneck], "the busiest resource of a replica")
+		if r.Mode != scenario.Sim {
+			cause = "the cores of this machine"
+		}
+		return cause, fmt.Sprintf(" (%d %% busy)", v.BottleneckPermille/10)
+	case m.at.generatorLimited():
+		return "the load generator", detail
+	case m.lowerBound:
+		return "the offered load", detail
+	case v.BottleneckPermille >= 0:
+		return "round trips and waiting, with no replica near saturation,", detail
+	}
+	return "", ""
+}
+
+func names(list []entry) []string {
+	out := make([]string, len(list))
+	for i, e := range list {
+		out[i] = e.score.Of
+	}
+	return out
+}
+
+// counted returns a number with its noun: "1 client", "8 clients".
+func counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
+
+// enumerate joins words as in "a, b and c".
+func enumerate(words []string) string {
+	if len(words) < 2 {
+		return strings.Join(words, "")
+	}
+	return strings.Join(words[:len(words)-1], ", ") + " and " + words[len(words)-1]
+}

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// The roles of scenario keys in a comparison. A key that is in none of these lists is a condition, so a new key
+// separates results until it is given a role.
+var (
+	// systemKeys describe the system under test.
+	systemKeys = []string{"protocol", "compose", "options", "gateways"}
+	// variedKeys are varied within a comparison: load, size, faults and attacks.
+	variedKeys = []string{
+		"clients", "client_hosts", "workload.rate", "workload.outstanding", "workload.think", "workload.pauses",
+		"n", "f", "hosts", "faults", "adversaries", "beyond_f",
+	}
+	// measurementKeys only say how a run is measured, unless the suite has them as an axis.
+	measurementKeys = []string{"run", "name", "timing", "window", "checks", "trace", "workload.timeout", "gateways.patience"}
+)
+
+// under reports whether a key is one of the paths or lies below one.
+func under(key string, paths ...string) bool {
+	return slices.ContainsFunc(paths, func(p string) bool {
+		rest, ok := strings.CutPrefix(key, p)
+		return ok && (rest == "" || strings.ContainsAny(rest[:1], ".[ "))
+	})
+}
+
+// setup is the scenario of a group, divided by the roles of its keys.
+type setup struct {
+	*Group
+	// system identifies a row of a comparison.
+	system     string
+	conditions map[string]string
+}
+
+// setups divides the scenarios of groups. Values that were derived from the topology follow from other keys, and
+// are dropped. If by is not empty, its values take the place of the systems, which become conditions.
+func setups(by string, groups []*Group) []setup {
+	derived := map[string]bool{}
+	for _, g := range groups {
+		for key := range g.Records[0].Result.Derived {
+			// Options are recorded only where they were set or derived; every other key is always recorded.
+			derived[key] = !under(key, "options", "workload.options")
+		}
+	}
+	var out []setup
+	for _, g := range groups {
+		system, conditions := map[string]string{}, map[string]string{}
+		for key, value := range scenarioKeys(g) {
+			_, own := g.Records[0].Result.Derived[key]
+			axis := slices.ContainsFunc(g.Axes, func(a scenario.Axis) bool { return a.Path == key })
+			switch {
+			case under(key, variedKeys...), !axis && (own || derived[key] || under(key, measurementKeys...)):
+			case by == "" && under(key, systemKeys...):
+				system[key] = value
+			case by != "" && under(key, by), by == "topology" && !axis && under(key, "costs", "transport"):
+			default:
+				conditions[key] = value
+			}
+		}
+		s := setup{Group: g, system: fmt.Sprint(system), conditions: conditions}
+		if by != "" {
+			if s.system = g.Value(by); s.system == "" {
+				continue
+			}
+		}
+		out = append(out, s)
+	}
+	return out
+}
+
+// partition divides a list by a key, and keeps the order in which the keys first occur.
+func partition[T any](list []T, key func(T) string) [][]T {
+	var parts [][]T
+	at := map[string]int{}
+	for _, x := range list {
+		k := key(x)
+		i, known := at[k]
+		if !known {
+			i, at[k], parts = len(parts), len(parts), append(parts, nil)
+		}
+		parts[i] = append(parts[i], x)
+	}
+	return parts
+}
+
+// systemName names the system of s by its protocol and by the coordinates that change the system within its run.
+func systemName(s setup, all []setup) string {
+	var axes []scenario.Axis
+	for _, a := range s.Axes {
+		if under(a.Path, systemKeys...) {
+			axes = append(axes, a)
+		}
+	}
+	variant, setsSystem, setsProtocol := s.Value(suite.Variant), false, false
+	for _, o := range all {
+		differs := func(a scenario.Axis) bool { return o.Value(a.Path) != a.Value }
+		if variant != "" && o.Run == s.Run && o.Value(suite.Variant) != variant && !slices.ContainsFunc(axes, differs) {
+			setsSystem = setsSystem || o.system != s.system
+			setsProtocol = setsProtocol || o.protocol() != s.protocol()
+		}
+	}
+	var parts []string
+	if !setsProtocol && !(setsSystem && strings.HasPrefix(variant, s.protocol())) {
+		parts = append(parts, s.protocol())
+	}
+	if setsSystem {
+		parts = append(parts, variant)
+	}
+	for _, a := range axes {
+		if a.Path != "protocol" {
+			parts = append(parts, lastKey(a.Path)+"="+a.Value)
+		}
+	}
+	return strings.Join(parts, " ")
+}
+
+// protocol is the name of the protocol or composition that ran.
+func (g *Group) protocol() string { return g.Records[0].Result.Protocol }
+
+// lastKey returns the last part of a path.
+func lastKey(path string) string { return path[strings.LastIndexByte(path, '.')+1:] }
+
+// conditionTitles names each set of conditions by its workload, topology, loop and mode, and then by the keys that
+// tell it apart from others of that name.
+func conditionTitles(sets []map[string]string) []string {
+	names := make([]string, len(sets))
+	for i, c := range sets {
+		names[i] = cmp.Or(c["workload.app"], "all workloads")
+		if topology := c["topology"]; topology != "" {
+			names[i] += " on " + topology
+		}
+		if kind := c["workload.kind"]; kind != "" {
+			names[i] += ", " + kind + " loop"
+		}
+		if mode := c["mode"]; mode != "" && mode != scenario.Sim {
+			names[i] += ", mode " + mode
+		}
+	}
+	titles := slices.Clone(names)
+	for i, c := range sets {
+		differ := map[string]bool{}
+		for j, other := range sets {
+			for key, value := range c {
+				if names[j] == names[i] && other[key] != value {
+					differ[key] = true
+				}
+			}
+		}
+		for _, key := range slices.Sorted(maps.Keys(differ)) {
+			// The content of a file is worth naming only if the name of the file is the same.
+			if name, content := strings.CutSuffix(key, " (content)"); !content || !differ[name] {
+				titles[i] += ", " + strings.TrimPrefix(key, "workload.") + " " + c[key]
+			}
+		}
+	}
+	return titles
+}

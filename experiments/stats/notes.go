@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/store"
+)
+
+// busyPermille is the share of the machine that other processes may use without a note, in thousandths.
+const busyPermille = 100
+
+// Notes says what a reader of the numbers must know. Footnotes explains the notes of a table.
+func (g *Group) Notes() string {
+	var notes []string
+	add := func(applies bool, note string) {
+		if applies && !slices.Contains(notes, note) {
+			notes = append(notes, note)
+		}
+	}
+	add(g.Saturated(), "saturated")
+	for _, r := range g.Records {
+		add(r.State() != result.OK, string(r.State()))
+		add(!r.Result.Steady.Steady, "not steady")
+		add(r.Result.Failed+r.Result.TimedOut > 0, "requests lost")
+		add(r.Result.Committed == 0, "nothing answered")
+	}
+	add(g.censored(50), "p50 is the timeout")
+	add(g.censored(99) && !g.censored(50), "p99 is the timeout")
+	add(g.generatorLimited(), "generator-limited")
+	add(g.othersPermille() > busyPermille, "busy machine")
+	add(g.anyRun(func(r *store.Record) bool { return len(r.Result.Warnings) > 0 }), "warning")
+	return strings.Join(notes, ", ")
+}
+
+// othersPermille returns the largest share of the machine that other processes used during a run on real processes.
+func (g *Group) othersPermille() int {
+	most := 0
+	for _, r := range g.Records {
+		if x := r.Result.Real; x != nil {
+			most = max(most, x.OthersPermille)
+		}
+	}
+	return most
+}
+
+// Footnotes explains the notes of a table of groups, and gives each warning of their runs once.
+func Footnotes(groups []*Group) []string {
+	var out []string
+	if slices.ContainsFunc(groups, (*Group).generatorLimited) {
+		out = append(out, "generator-limited: the workload left clients idle, so the row shows a limit of the load generator and not of the protocol.")
+	}
+	if slices.ContainsFunc(groups, func(g *Group) bool { return g.censored(99) }) {
+		out = append(out, "is the timeout: unanswered requests count with workload.timeout, so that percentile is a lower bound.")
+	}
+	if busy := busyNote(groups); busy != "" {
+		out = append(out, "busy machine: "+busy)
+	}
+	type warned struct {
+		text  string
+		group *Group
+	}
+	var all []warned
+	for _, g := range groups {
+		for _, r := range g.Records {
+			for _, text := range r.Result.Warnings {
+				if w := (warned{text, g}); !slices.Contains(all, w) {
+					all = append(all, w)
+				}
+			}
+		}
+	}
+	for _, same := range partition(all, func(w warned) string { return w.text }) {
+		var protocols []string
+		for _, w := range same {
+			if !slices.Contains(protocols, w.group.protocol()) {
+				protocols = append(protocols, w.group.protocol())
+			}
+		}
+		out = append(out, fmt.Sprintf("warning in %d of %d rows (%s): %s.", len(same), len(groups), strings.Join(protocols, ", "), same[0].text))
+	}
+	return out
+}
+
+// busyNote says how much of the machine other processes used, or returns "" if that was little.
+func busyNote(groups []*Group) string {
+	most := 0
+	for _, g := range groups {
+		most = max(most, g.othersPermille())
+	}
+	if most <= busyPermille {
+		return ""
+	}
+	return fmt.Sprintf("other processes used up to %d %% of the machine; measure again with --rerun all when it is idle.", most/10)
+}

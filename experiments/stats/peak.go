@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// noise is the relative difference up to which two values tie and a curve is flat. Values of fewer than noiseSeeds
+// seeds, whose range says little, tie up to twice that difference.
+const (
+	noise      = 0.05
+	noiseSeeds = 3
+)
+
+// measurement is a value over the seeds of a configuration.
+type measurement struct {
+	// at is the configuration that gave the median.
+	at               *Group
+	median, min, max float64
+	seeds            int
+	// lowerBound is set for a peak that the loads did not reach.
+	lowerBound bool
+}
+
+func measure(at *Group, values []float64) *measurement {
+	return &measurement{at: at, median: median(values), min: slices.Min(values), max: slices.Max(values), seeds: len(values)}
+}
+
+// ties reports whether two values differ by less than the noise, or their ranges over the seeds overlap.
+func (m *measurement) ties(o *measurement) bool {
+	tolerance := noise
+	if min(m.seeds, o.seeds) < noiseSeeds {
+		tolerance *= 2
+	}
+	return math.Abs(m.median-o.median) <= tolerance*min(m.median, o.median) || m.min <= o.max && o.min <= m.max
+}
+
+// load orders the configurations of one loop: the requests in flight of a closed loop, the rate of an open one.
+func (g *Group) load() int64 {
+	if w := &g.Scenario.Workload; w.Kind == workloads.Closed {
+		return int64(g.Scenario.Clients) * int64(max(w.Outstanding, 1))
+	}
+	return int64(g.Scenario.Workload.Rate)
+}
+
+func byLoad(a, b *Group) int { return cmp.Compare(a.load(), b.load()) }
+
+// loadText names the load of a group.
+func (g *Group) loadText() string {
+	if g.Scenario.Workload.Kind == workloads.Closed {
+		return counted(g.Scenario.Clients, "client")
+	}
+	return g.Scenario.Workload.Rate.String()
+}
+
+// peakOf returns the median over the seeds of each seed's highest goodput. The groups differ in their load.
+func peakOf(groups []*Group) *measurement {
+	goodput := mustMetric("goodput")
+	groups = slices.SortedStableFunc(slices.Values(groups), byLoad)
+	heaviest := groups[len(groups)-1]
+	peaks, source := map[int64]float64{}, map[int64]*Group{}
+	lighter := math.Inf(-1) // the best median below the heaviest load
+	for _, g := range groups {
+		for _, r := range g.Records {
+			v, _ := goodput.Of(r.Result)
+			if seed := r.Manifest.Seed; source[seed] == nil || v > peaks[seed] {
+				peaks[seed], source[seed] = v, g
+			}
+		}
+		if g.load() < heaviest.load() {
+			lighter = max(lighter, medianOf("goodput", g))
+		}
+	}
+	order := slices.SortedStableFunc(slices.Values(seeds(peaks)), func(a, b int64) int { return cmp.Compare(peaks[a], peaks[b]) })
+	peak := measure(source[order[len(order)/2]], slices.Collect(maps.Values(peaks)))
+	rising := medianOf("goodput", heaviest) > (1+noise)*lighter
+	peak.lowerBound = peak.median > 0 && !slices.ContainsFunc(groups, (*Group).Saturated) && (rising || heaviest.generatorLimited())
+	return peak
+}
+
+// lowestLatency returns the lowest median latency that is not the timeout, or nil if there is none.
+func lowestLatency(groups []*Group) *measurement {
+	var lowest *measurement
+	for _, g := range groups {
+		if values := g.Values(mustMetric("latency_p50")); len(values) > 0 && !g.censored(50) {
+			if m := measure(g, values); lowest == nil || m.median < lowest.median {
+				lowest = m
+			}
+		}
+	}
+	return lowest
+}
+
+// anyRun reports whether some run of the group has a property.
+func (g *Group) anyRun(has func(*store.Record) bool) bool { return slices.ContainsFunc(g.Records, has) }
+
+func (g *Group) generatorLimited() bool {
+	return g.anyRun(func(r *store.Record) bool { return r.Result.Validity.GeneratorLimited })
+}
+
+// censored reports whether a percentile of the latency is the timeout in some run.
+func (g *Group) censored(percentile int64) bool {
+	return g.anyRun(func(r *store.Record) bool {
+		l := &r.Result.LatencyMS
+		return l.Censored > 0 && percentile*l.Count > 100*(l.Count-l.Censored)
+	})
+}
+
+// mustMetric is FindMetric for a name that is known to exist.
+func mustMetric(name string) Metric {
+	m, err := FindMetric(name)
+	if err != nil {
+		panic("stats: " + err.Error())
+	}
+	return m
+}
+
+// medianOf returns the median of a metric over the runs of a group.
+func medianOf(name string, g *Group) float64 { return Summarise(g.Values(mustMetric(name))).Median }

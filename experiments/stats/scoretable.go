@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// ScoreTable returns one card as a table. The note explains the columns; ScoreNote does that for several cards.
+func ScoreTable(scores []Score, same bool) (header []string, rows [][]string, note string) {
+	for _, s := range scores {
+		peak := Number(s.Throughput)
+		if s.LowerBound {
+			peak = "≥ " + peak
+		}
+		rows = append(rows, []string{
+			s.nameAt(s.peak), strconv.Itoa(s.Replicas), peak, Number(s.LatencyMS) + s.backupAt(s.latency),
+			s.scalabilityText(), s.securityText(), Number(s.CPCT), Number(s.Energy),
+		})
+	}
+	card := Card{Scores: scores, SameLoads: same}
+	header = []string{"protocol", "n", "peak " + card.Rate() + " ops/s", "latency ms", "scalability", "security", "USD per million", "J per request"}
+	return header, rows, ScoreNote([]Card{card})
+}
+
+// ScoreSections returns the ScoreTable of each card under its title.
+func ScoreSections(cards []Card) []Section {
+	out := make([]Section, len(cards))
+	for i, c := range cards {
+		out[i].Title = c.Title
+		out[i].Header, out[i].Rows, _ = ScoreTable(c.Scores, c.SameLoads)
+	}
+	return out
+}
+
+// Rate returns the name of the first factor: goodput for a marketplace, and otherwise throughput, which equals it.
+func (c Card) Rate() string {
+	if slices.ContainsFunc(c.Scores, func(s Score) bool { return s.marketplace }) {
+		return "goodput"
+	}
+	return "throughput"
+}
+
+// ScoreNote explains the tables of some cards.
+func ScoreNote(cards []Card) string {
+	note := "Peak and lowest median latency are of runs without faults with n replicas, costs are at the peak, and a dash was not measured."
+	some := func(has func(Score) bool) bool {
+		return slices.ContainsFunc(cards, func(c Card) bool { return slices.ContainsFunc(c.Scores, has) })
+	}
+	if some(func(s Score) bool { return s.largest != nil }) {
+		note += " Scalability is the peak of the largest size over that of the smallest; where it names a load, a peak was not reached and it compares that load."
+	}
+	if some(func(s Score) bool { return s.LowerBound || s.largest != nil && s.largest.lowerBound }) {
+		note += " ≥ and ≤ mark bounds, where the loads did not reach a peak."
+	}
+	if some(func(s Score) bool { return strings.HasPrefix(s.scalabilityText(), "~") }) {
+		note += " ~ marks a ratio of two lower bounds."
+	}
+	if some(func(s Score) bool { return s.faultModel != "" }) {
+		note += " Security gives the fault model and the verdict of the safety checks."
+	}
+	if slices.ContainsFunc(cards, Card.Compares) {
+		note += fmt.Sprintf(" Values tie if they differ by at most %s (%s with fewer than %d seeds) or their ranges over the seeds overlap.",
+			percent(noise), percent(2*noise), noiseSeeds)
+	}
+	for _, c := range cards {
+		if !c.SameLoads {
+			note += " The rows" + strings.TrimSuffix(" of "+c.Title, " of ") + " have no size and load in common."
+		}
+	}
+	return note
+}
+
+// nameAt returns the name of the row, with the share of the Backup if that served most requests of a measurement.
+func (s *Score) nameAt(m *measurement) string {
+	if m == nil || !m.at.MostlyBackup() {
+		return s.Of
+	}
+	return s.Of + " (" + m.at.backupText() + ")"
+}
+
+// backupAt says who served a measurement if that differs from the peak, which the name of the row describes.
+func (s *Score) backupAt(m *measurement) string {
+	if m == nil || m.at.MostlyBackup() == s.MostlyBackup {
+		return ""
+	}
+	return " (" + m.at.backupText() + ")"
+}
+
+func (s *Score) scalabilityText() string {
+	if s.MostReplicas == 0 || math.IsNaN(s.Scalability) {
+		return "-"
+	}
+	bound, load := "", ""
+	switch above := s.largest != nil && s.largest.lowerBound; {
+	case s.equalLoad != "":
+		load = " at " + s.equalLoad
+	case above && s.LowerBound:
+		bound = "~ "
+	case above:
+		bound = "≥ "
+	case s.LowerBound:
+		bound = "≤ "
+	}
+	return fmt.Sprintf("%s%.2f (n %d to %d%s)%s", bound, s.Scalability, s.Replicas, s.MostReplicas, load, s.backupAt(s.largest))
+}
+
+func (s *Score) securityText() string {
+	attacks := "no attack run"
+	if s.Attacks > 0 {
+		attacks = fmt.Sprintf("%d of %d attacks survived, at least %s kept", s.Survived, s.Attacks, ratioText(s.Kept))
+	}
+	return strings.Join(slices.DeleteFunc([]string{s.faultModel, s.safety, attacks}, func(s string) bool { return s == "" }), ", ")
+}
