@@ -64,6 +64,11 @@ func (x *Replica) onCheckpoint(from protocols.NodeID, m *Checkpoint) {
 	switch own := x.lh.markAt(m.Mark.Position); {
 	case own != nil && own.Mark == m.Mark:
 		p.agrees = max(p.agrees, m.Mark.Position)
+	case own != nil && !x.kindOf(x.number).Queues:
+		// The histories have diverged, so nothing can commit any more. The clients' PANICs may be queued behind
+		// thousands of requests, each of which would lengthen every ABORT.
+		x.Stop(Panicked)
+		return
 	case own == nil && m.Mark.Position > x.lh.len():
 		if len(p.ahead) == maxAhead {
 			p.ahead = slices.Delete(p.ahead, 0, 1)

@@ -115,6 +115,8 @@
 //     function of the proof that the Backup orders first: all correct replicas use the same one.
 //  17. The number of clients that carry a proof (decision 8) falls with n², and a client's first timeout grows with the
 //     size of its operation. Both affect only when an instance ends, not with which history.
+//  18. A replica stops a Quorum when another replica's checkpoint differs from its own, because no request can commit
+//     after the histories have diverged. Stopping is always safe, and a Byzantine replica can end Quorum by silence as well.
 //
 // What it is not: its replicas do not watch the throughput (those of package raliph do), and it has no
 // read-only requests. Requests are executed on the lane that orders them.

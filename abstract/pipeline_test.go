@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/raliph"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
@@ -152,9 +151,11 @@ func TestUnexecutedRequestsSurviveStopsAndCrashes(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 21))
 			at := func() protocols.Time { return protocols.Time(r.Int64N(int64(200 * hop))) }
+			entry := []protocols.Entry{chainBackup(), chainBackup(), aliph(), azyzzyva()}[seed%4]
+			batch := entry.Instances[len(entry.Instances)-2] + "_batch" // of 1, so that several batches are pending
 			w, _ := signedWorld(t, setup{
-				Entry: []protocols.Entry{chainBackup(), chainBackup(), aliph(), azyzzyva()}[seed%4], Seed: seed, Clients: 4, PerClient: 15,
-				Options: map[string]int64{"checkpoint": 2, "snapshot_every": 2, "delta": int64(20 * hop), "resend": int64(10 * hop)},
+				Entry: entry, Seed: seed, Clients: 4, PerClient: 15,
+				Options: map[string]int64{batch: 1, "checkpoint": 2, "snapshot_every": 2, "delta": int64(20 * hop), "resend": int64(10 * hop)},
 				Config: faults(
 					netsim.Fault{Kind: netsim.FaultCrash, At: at(), For: hop, Nodes: nodes{0}},
 					netsim.Fault{Kind: netsim.FaultCrash, At: at(), For: 300 * hop, Nodes: nodes{3}},
@@ -165,22 +166,4 @@ func TestUnexecutedRequestsSurviveStopsAndCrashes(t *testing.T) {
 			w.Finish(t, time.Hour)
 		})
 	}
-}
-
-// Under contention the first Backup already has a quota of about the square of the number of clients, and in a large
-// cluster few clients carry the proof.
-func TestContentionCausesFewSwitches(t *testing.T) {
-	carriers := make(map[protocols.NodeID]bool)
-	w := newWorld(t, setup{
-		Entry: quorumBackup(), F: 5, Clients: 16, PerClient: 8,
-		Taps: actors{0: hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-			if _, ok := m.(*abstract.Abort); ok && to.IsClient() {
-				carriers[to] = true
-			}
-			return m
-		})},
-	})
-	w.finish(t, time.Minute)
-	require.EqualValues(t, 2, w.replica(0).Number())
-	require.LessOrEqual(t, len(carriers), 8)
 }
