@@ -48,5 +48,4 @@ func TestChainKeepsUpWithPBFTOnSignedTransactions(t *testing.T) {
 	chain := simulate(t, fmt.Sprintf(text, "chain"), Options{}).Result
 	requireServes(t, chain)
 	require.GreaterOrEqual(t, 10*chain.Committed, 9*pbft.Committed)
-	t.Log(chain.Committed, pbft.Committed)
 }
