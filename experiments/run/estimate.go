@@ -5,6 +5,7 @@ package run
 import (
 	"math"
 
+	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/workloads"
 )
@@ -34,6 +35,10 @@ func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 	rate := float64(s.Workload.Rate) / 1e6
 	if s.Workload.Kind == workloads.Closed {
 		each := float64(closedRate)
+		// On slow links a client waits for the network. The delay is a tail estimate, about as long as a whole request.
+		if d, err := assembly.Delays(s); err == nil && d.Client > 0 {
+			each = min(each, 1/d.Client.Seconds())
+		}
 		if think := s.Workload.Think.Std().Seconds(); think > 0 {
 			each = min(each, 1/think)
 		}

@@ -33,3 +33,17 @@ func TestEstimateGrowsWithTheRun(t *testing.T) {
 	require.Less(t, w, work)
 	require.Equal(t, memory, m)
 }
+
+// On an edge topology the estimate must order the loads of a closed loop, and let two cells share 1.5 GB.
+func TestEstimateFollowsTheTopology(t *testing.T) {
+	var lighter float64
+	for _, clients := range []string{"16", "128", "1024", "4096"} {
+		s, err := scenario.Parse("test.yaml", []byte("{protocol: pbft, topology: t1-site, duration: 2s, workload: {app: channels}, clients: "+clients+"}"))
+		require.NoError(t, err)
+		require.NoError(t, s.Resolve(Catalog()))
+		work, memory := Estimate(s)
+		require.Greater(t, work, lighter, clients)
+		require.Less(t, memory, int64(750<<20), clients)
+		lighter = work
+	}
+}
