@@ -66,13 +66,18 @@ func (a *App) Warmup(o protocols.Options) time.Duration {
 	if a.warmTicks == 0 {
 		return 0
 	}
-	ticks := a.warmTicks
+	ticks, delay := a.warmTicks, time.Duration(0)
 	for i := range a.Options {
-		if a.Options[i].Name == "epoch_ticks" {
-			ticks = max(ticks, o.Int("epoch_ticks"))
+		switch name := a.Options[i].Name; name {
+		case "epoch_ticks":
+			ticks = max(ticks, o.Int(name))
+		case "tick_delay":
+			delay = o.Duration(name)
 		}
 	}
-	return time.Duration(ticks) * o.Duration("tick")
+	// A session waits for ledger time twice at most. The ticks cover a delay of up to two of them.
+	tick := o.Duration("tick")
+	return time.Duration(ticks)*tick + 2*max(delay-2*tick, 0)
 }
 
 // Messages returns the types of the application's agents, for the message table of
@@ -129,8 +134,19 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 			Doc: "parameter of the marketplace in genesis",
 		})
 	}
+	if defaults.Weights[mix.Auction] > 0 || defaults.Weights[mix.Service] > 0 {
+		options = append(options, protocols.Option{
+			Name: "tick_delay", Kind: protocols.OptionDuration, Max: int64(time.Hour),
+			Doc: "least time that auctions and votes allow a tick to reach the ledger; the measured latency if that is longer",
+		})
+	}
+	if defaults.Weights[mix.Register] > 0 {
+		options = append(options, count("makers", 0, 0, mix.MaxUsers, "accounts that register devices, per process; at least a sixteenth of the users"))
+	}
 	if defaults.Weights[mix.Auction] > 0 {
 		options = append(options,
+			count("spare_devices", 0, 0, mix.MaxDevices, "devices in addition to keys, of all processes together"),
+			count("expiry_batch", 0, 0, 1<<20, "entries of its queue that the ledger handles per tick; 0 depends on the mix"),
 			protocols.Option{Name: "alpha", Kind: protocols.OptionInt, Default: 200, Min: 50, Max: 1000, Doc: "exponent of the power law of late bids, in thousandths"},
 			count("bidders", 5, 1, 16, "bidders of an auction"),
 			count("bidder_zipf", 600, 0, int(arrival.MaxTheta), "exponent of the popularity of bidders, in thousandths"),
@@ -138,6 +154,12 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 			count("default", defaults.DefaultPermille, 0, 1000, "candidates of bond auctions who do not pay, of a thousand"),
 			count("unrevealed", defaults.UnrevealedPermille, 0, 1000, "bids that are never revealed, of a thousand"),
 		)
+	}
+	if defaults.Weights[mix.Auction] > 0 && defaults.Explicit {
+		options = append(options, protocols.Option{
+			Name: "closing", Kind: protocols.OptionChoice, Choices: []string{"queue", "explicit"}, Default: 1,
+			Doc: "what closes auctions: the ledger's queue, or transactions, which are rejected whenever the queue (one entry per tick) comes first",
+		})
 	}
 	if defaults.Weights == (mix.Weights{}) && *defaults.Weight(mix.Supply) == 0 {
 		options = append(options, protocols.Option{
@@ -159,6 +181,13 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 			count("epoch_ticks", defaults.EpochTicks, 10, 10_000, "length of an epoch in ticks"),
 			count("panel", 5, 1, 64, "voters of a panel"),
 			count("fail", defaults.FailPermille, 0, 1000, "verdicts that are FAIL, of a thousand"),
+		)
+	}
+	if defaults.Weights[mix.Service] > 0 {
+		options = append(options,
+			count("voters", 0, 0, mix.MaxUsers, "accounts that sit on panels, per process; at least an eighth of the users"),
+			count("commit_tenths", int(market.CommitTenths.Default()), 1, mix.MaxTenths, "commit window of a vote, in tenths of an epoch"),
+			count("reveal_tenths", int(market.RevealTenths.Default()), 1, mix.MaxTenths, "reveal window of a vote, in tenths of an epoch"),
 		)
 	}
 	return options
@@ -203,7 +232,7 @@ var ledgers = map[string]mix.Config{
 var (
 	registrations = mix.Config{Weights: mix.Weights{mix.Register: 1}}
 	auctions      = mix.Config{Weights: mix.Weights{mix.Auction: 1}, BondPermille: 1000, Explicit: true}
-	savs          = mix.Config{Weights: mix.Weights{mix.Service: 1}, NoSampling: true, Services: 200, EpochTicks: 20, FailPermille: 50}
+	savs          = mix.Config{Weights: mix.Weights{mix.Service: 1}, NoSampling: true, SampleSurplus: true, Services: 200, EpochTicks: 20, FailPermille: 50}
 	channels      = mix.Config{Weights: mix.Weights{mix.Channel: 1}, Explicit: true}
 )
 
@@ -249,7 +278,7 @@ func makeApps() []App {
 		{"market", arrival.Poisson, 20, "the IoT marketplace: registrations, auctions, verified services, channels and transfers at once"},
 		{"registrations", arrival.Beta, 0, "marketplace: devices register and check in (an open load is a registration storm of 10 s)"},
 		{"auctions", arrival.Poisson, 20, "marketplace: sealed auctions in bond mode from the opening to the key"},
-		{"savs", arrival.Poisson, 10, "marketplace: service verification (SAVS), in which panels vote on the epochs of services"},
+		{"savs", arrival.Poisson, 15, "marketplace: service verification (SAVS), in which panels vote on the epochs of services"},
 		{"channels", arrival.MMPP, 12, "marketplace: payment channels, open to claim, promises off the ledger (an open load has bursts)"},
 		{"w1", arrival.Beta, 0, "marketplace: another name of registrations"},
 		{"w2", "aligned:period=15s,jitter=1s", 0, "marketplace: gateways anchor the readings of 100 devices each; keys are sites (an open load comes at the edges of slots, time being 60 times as fast)"},
@@ -257,7 +286,7 @@ func makeApps() []App {
 		{"w3", arrival.Poisson, 20, "marketplace: another name of auctions"},
 		{"w3b", arrival.Poisson, 75, "marketplace: a crowd bids at the end of a few English auctions"},
 		{"w3c", arrival.Poisson, 0, "marketplace: auctions of about 100 devices are asked for at once"},
-		{"w4", arrival.Poisson, 10, "marketplace: another name of savs"},
+		{"w4", arrival.Poisson, 15, "marketplace: another name of savs"},
 		{"w4u", arrival.Poisson, 10, "marketplace: auditors report the uptime of services"},
 		{"w5", arrival.MMPP, 12, "marketplace: another name of channels"},
 		{"w5x", arrival.Beta, 0, "marketplace: payers of channels want their deposits back all at once; keys are channels (an open load is a storm of 10 s)"},

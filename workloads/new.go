@@ -315,6 +315,20 @@ func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options
 			cfg.EpochTicks = v
 		case "panel":
 			cfg.Panel = v
+		case "commit_tenths":
+			cfg.CommitTenths = v
+		case "reveal_tenths":
+			cfg.RevealTenths = v
+		case "tick_delay":
+			cfg.TickDelay = o.Duration(d.Name)
+		case "voters":
+			cfg.Voters = v
+		case "makers":
+			cfg.Makers = v
+		case "spare_devices":
+			cfg.Devices += v
+		case "expiry_batch":
+			cfg.ExpiryBatch = v
 		case "closing":
 			cfg.Explicit = v == 1
 		case "fail":

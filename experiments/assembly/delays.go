@@ -55,6 +55,8 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	size := int64(s.Workload.RequestBytes) + requestBytes
 	d := scenario.Delays{Replica: fsync + slowest(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes))}
 	d.Client = max(d.Replica, fsync+slowest(t, clients, replicas, int64(s.N)*size))
+	d.Expected = estimate(s, t, replicas, costs.Replica(replicas[0]), fsync)
+	d.Expected.Stall = d.Client + d.Replica
 	return d, nil
 }
 

@@ -26,9 +26,6 @@ type App struct {
 	// Warmup, if not nil, returns how long the load takes to become stationary: the least default of
 	// window.warmup.
 	Warmup func(protocols.Options) time.Duration
-	// Derive, if not nil, returns the values of options that suit a cluster whose requests take up to latency. They
-	// apply where the scenario leaves the option out. The window of the scenario is not resolved yet.
-	Derive func(s *Scenario, latency time.Duration) map[string]int64
 	// Sessions says that requests depend on the results of earlier ones, so that a process of clients cannot
 	// crash and go on.
 	Sessions bool

@@ -8,6 +8,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
@@ -23,6 +24,8 @@ type Delays struct {
 	// Replica is the delay between two replicas. Client is the delay between a client and a replica, and at least
 	// Replica.
 	Replica, Client time.Duration
+	// Expected is the performance in the common case, by which a workload is sized.
+	Expected workloads.Estimate
 }
 
 // request estimates the latency of a request in an idle cluster: to the replicas, three phases, and back.
@@ -66,10 +69,31 @@ func (s *Scenario) derive(c *Catalog, app *App) error {
 	if s.Checks.LivenessBound == 0 {
 		s.raise("checks.liveness_bound", &s.Checks.LivenessBound, time.Minute, livenessBounds*d.request())
 	}
-	if app == nil || app.Derive == nil {
+	if app == nil {
 		return nil
 	}
-	return s.deriveOptions(&s.Workload.Options, "workload.options", app.Derive(s, d.request()))
+	return s.deriveOptions(&s.Workload.Options, "workload.options", s.workloadOptions(d.Expected))
+}
+
+// workloadOptions returns the options that the application chooses for the load and the cluster.
+func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
+	w := &s.Workload
+	given := map[string]int64{}
+	for _, d := range w.Options.decl {
+		if text, ok := w.Options.Set[d.Name]; ok {
+			given[d.Name], _ = ParseOption(d, text) // resolveWorkload has checked it
+		}
+	}
+	spec := s.Spec()
+	spec.Until = max(s.Window.Warmup, 0).Std() + s.Window.Measure.Std() + max(s.Window.Cooldown, 0).Std()
+	if s.Window.Warmup < 0 {
+		spec.Until += min(s.Window.Measure.Std()/8, 7*time.Second) // the default warm-up and cool-down
+	}
+	values := spec.Derive(given, s.Spread(), s.entry.Outstanding, e)
+	if s.doc.HasKey("workload.keys") || w.Keys != Default().Workload.Keys {
+		delete(values, "spare_devices")
+	}
+	return values
 }
 
 // derivesPatience reports whether the scenario leaves gateways.patience to be derived.

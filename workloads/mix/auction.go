@@ -4,6 +4,7 @@ package mix
 
 import (
 	"bytes"
+	"slices"
 	"sort"
 	"time"
 
@@ -18,6 +19,7 @@ type auction struct {
 	kind        market.AuctionKind
 	mode        market.AuctionMode
 	commitUntil int64
+	revealFrom  int64 // wall clock
 	revealUntil int64
 	payMS       int64
 	bids        []bid
@@ -47,11 +49,7 @@ const (
 
 // startAuction takes a popular device whose last auction is over.
 func (g *Generator) startAuction() bool {
-	now := g.clock()
-	if now*1000 < g.opens {
-		return false
-	}
-	if len(g.devices) == 0 {
+	if len(g.devices) == 0 || !g.canPlan() {
 		return false
 	}
 	d, old := 0, len(g.c.devices)
@@ -61,14 +59,19 @@ func (g *Generator) startAuction() bool {
 	if extra := len(g.devices) - old; extra > 0 && g.uniform(len(g.devices)) < extra {
 		d = old + g.uniform(extra) // those registered in the run take their share
 	}
+	now := g.clock()
 	for i := 0; g.devices[d].busy || g.devices[d].free > now || g.account(g.c.users, g.devices[d].owner).busy; i++ {
-		if i == 64 || i == len(g.devices) {
+		switch {
+		case i == 256:
 			return false
+		case i < 8:
+			d = (d + 1) % len(g.devices)
+		default: // the popular devices are taken, and the others take turns
+			g.nextDevice = (g.nextDevice + 1) % len(g.devices)
+			d = g.nextDevice
 		}
-		d = (d + 1) % len(g.devices)
 	}
 	g.devices[d].busy = true
-	g.opens = max(g.opens, (now-4*g.tick)*1000) + g.spacing(g.cfg.opsPerSession(Auction))
 	s := &auction{device: d, owner: g.account(g.c.users, g.devices[d].owner), kind: market.FirstPrice, mode: market.Full}
 	switch {
 	case g.chance(g.cfg.BondPermille):
@@ -80,12 +83,29 @@ func (g *Generator) startAuction() bool {
 	return true
 }
 
+// plan chooses the deadlines of an auction whose opening is about to be sent.
+func (s *auction) plan(g *Generator) {
+	// The bids follow the answer to the opening, and queue behind those of earlier auctions.
+	g.unsentBids += g.cfg.Bidders
+	s.commitUntil = g.clock() + g.measured.mean/1000 + g.allowance(g.unsentBids)
+	s.payMS = g.window()
+	if g.planned() {
+		s.commitUntil = g.clock() + g.window()
+	}
+	s.revealFrom = g.auctions.book(g, Auction, g.reached(s.commitUntil))
+	s.revealUntil = s.revealFrom + g.allowance(g.cfg.Bidders)
+	if g.planned() {
+		s.revealUntil += g.window() / 2
+	}
+	if g.cfg.DefaultPermille == 0 { // no session waits for the end of this window
+		s.payMS *= 16
+	}
+}
+
 func (s *auction) payload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer) {
 	switch step {
 	case stepAuctionOpen:
-		s.commitUntil = g.clock() + g.window()
-		s.revealUntil = s.commitUntil + g.window()
-		s.payMS = g.window()
+		s.plan(g)
 		p := &market.AuctionOpen{
 			Device: g.devices[s.device].id, Kind: s.kind, Mode: s.mode, Reserve: floorPrice, Term: g.cfg.term(),
 			CommitUntil: uint64(s.commitUntil), RevealUntil: uint64(s.revealUntil), PayMS: uint32(min(s.payMS, 1<<31)),
@@ -95,6 +115,7 @@ func (s *auction) payload(g *Generator, step uint8, arg int) (market.Payload, []
 		}
 		return p, nil
 	case stepCommit:
+		g.unsentBids--
 		b := &s.bids[arg]
 		return &market.BidCommit{
 			Auction: s.id, Lock: b.lock,
@@ -118,7 +139,9 @@ func (s *auction) result(g *Generator, j *job, code market.Code, result []byte) 
 	now := g.clock()
 	switch j.step {
 	case stepAuctionOpen:
+		g.unsentBids -= g.cfg.Bidders
 		if code != market.OK || len(result) < 18 {
+			g.auctions.pending--
 			s.end(g, now+20*g.tick)
 			g.stats.GivenUp++
 			return
@@ -126,6 +149,9 @@ func (s *auction) result(g *Generator, j *job, code market.Code, result []byte) 
 		s.id = market.ID(result[2:18])
 		s.placeBids(g, now)
 	case stepCommit:
+		if code == expired {
+			g.unsentBids--
+		}
 		if code != market.OK {
 			s.revealDone(g)
 			return
@@ -164,20 +190,17 @@ func (s *auction) result(g *Generator, j *job, code market.Code, result []byte) 
 	}
 }
 
-// placeBids draws the bidders and when each of them bids: late.
+// placeBids draws the bidders. Under a timetable they bid late, by the power law; other loads decide by themselves
+// when transactions are sent, and the bids are next.
 func (s *auction) placeBids(g *Generator, now int64) {
 	guard := 3*g.latency() + 2*g.late + 20
 	span := s.commitUntil - guard - now
 	seen := make([]*account, 0, g.cfg.Bidders+1)
 	seen = append(seen, s.owner)
-	n := g.c.users.n
-	for i := range min(g.cfg.Bidders, n-1) {
-		u := g.w.bidder.Key(g.r.Uint64())
-		acc := g.account(g.c.users, u)
-		for contains(seen, acc) {
-			u = (u + 1) % n
-			acc = g.account(g.c.users, u)
-		}
+	draw := func() int { return g.w.bidder.Key(g.r.Uint64()) }
+	bidsAlready := func(user int) bool { return slices.Contains(seen, g.account(g.c.users, user)) }
+	for i := range min(g.cfg.Bidders, g.c.users.n-1) {
+		acc := g.account(g.c.users, g.pickUser(draw, bidsAlready))
 		seen = append(seen, acc)
 		b := bid{acc: acc, amount: uint64(floorPrice + g.uniform(9*floorPrice)), salt: salt(acc.w.Seed, s.id, uint64(i)), hidden: g.chance(g.cfg.UnrevealedPermille)}
 		b.lock = b.amount + uint64(g.uniform(floorPrice))
@@ -186,35 +209,24 @@ func (s *auction) placeBids(g *Generator, now int64) {
 		}
 		s.bids = append(s.bids, b)
 		s.revealing++
-		due := now
-		if span > 0 {
+		g.unsentBids++
+		due := int64(0)
+		if g.planned() && span > 0 {
 			before := g.w.sniper.Before(g.r.Uint64(), time.Duration(span)*time.Millisecond)
 			due = s.commitUntil - guard - before.Milliseconds()
 		}
-		g.after(due, s, acc, stepCommit, i)
+		g.between(due, s.commitUntil, s, acc, stepCommit, i)
 	}
 }
 
-func contains(list []*account, a *account) bool {
-	for _, b := range list {
-		if a == b {
-			return true
-		}
-	}
-	return false
-}
-
-// scheduleReveal opens a bid in the first half of the window.
+// scheduleReveal opens a bid in the first part of the window.
 func (s *auction) scheduleReveal(g *Generator, i int) {
 	if s.bids[i].hidden {
 		s.revealDone(g)
 		return
 	}
-	due := s.commitUntil + g.lag()
-	if room := (s.revealUntil+s.commitUntil)/2 - due; room > 0 {
-		due += int64(g.uniform(int(min(room, 1<<30))))
-	}
-	g.after(due, s, s.bids[i].acc, stepReveal, i)
+	spread := max((s.revealUntil-s.revealFrom-g.allowance(g.cfg.Bidders))/2, 0)
+	g.between(s.revealFrom+int64(g.uniform(int(min(spread, 1<<30))+1)), s.revealUntil, s, s.bids[i].acc, stepReveal, i)
 }
 
 // revealDone counts the bids that need no further step; after the last one the auction waits for its end.
@@ -222,6 +234,7 @@ func (s *auction) revealDone(g *Generator) {
 	if s.revealing--; s.revealing > 0 {
 		return
 	}
+	g.auctions.pending--
 	for i := range s.bids {
 		if s.bids[i].revealed {
 			s.candidates = append(s.candidates, i)
@@ -235,7 +248,7 @@ func (s *auction) revealDone(g *Generator) {
 		tx, ty := market.TieHash(s.id, x.acc.w.Account), market.TieHash(s.id, y.acc.w.Account)
 		return bytes.Compare(tx[:], ty[:]) < 0
 	})
-	due := s.revealUntil + g.lag()
+	due := g.reached(s.revealUntil)
 	switch {
 	case g.cfg.Explicit:
 		g.after(due, s, s.owner, stepClose, 0)
@@ -267,7 +280,7 @@ func (s *auction) pay(g *Generator, from int64) {
 		i := s.candidates[s.position]
 		s.position++
 		if !g.chance(g.cfg.DefaultPermille) {
-			g.after(from, s, s.bids[i].acc, stepPay, i)
+			g.between(from, from+s.payMS, s, s.bids[i].acc, stepPay, i)
 			return
 		}
 		if g.cfg.Explicit {

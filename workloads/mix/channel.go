@@ -33,9 +33,6 @@ const (
 	stepSettle
 )
 
-// payeeBacklog is how many claims may wait for one payee.
-const payeeBacklog = 32
-
 // promiseEvery is how many payments a channel makes per tick off the ledger: two
 // per second of a one-second tick.
 const promiseEvery = 2
@@ -46,13 +43,7 @@ func (g *Generator) startChannel() bool {
 	if from < 0 {
 		return false
 	}
-	to := g.payee(from)
-	for i := 0; len(g.account(g.c.users, to).waiting) >= payeeBacklog || to == from; i++ {
-		if i == n {
-			return false
-		}
-		to = (to + 1) % n
-	}
+	to := g.pickUser(func() int { return g.payee(from) }, func(user int) bool { return user == from })
 	s := &channel{
 		payer: g.account(g.c.users, from), payee: g.account(g.c.users, to), payeeAccount: g.c.account(g.c.users, to),
 		deposit: 10_000, settle: uint64(4*g.tick + 6*g.latency()), lifetime: g.pause(),

@@ -78,6 +78,9 @@ type Config struct {
 	Seed uint64
 	// Tick is the period of ledger time, 10 ms to 1 h, default 250 ms.
 	Tick time.Duration
+	// TickDelay is the least time that a generator allows a tick to reach the ledger, 0 to 1 h. The latency that it
+	// measures does not show the rare delays of lossy links, which stop ledger time.
+	TickDelay time.Duration
 	// Origin is the wall clock at ledger time 0; clocks that report to the ledger
 	// subtract it.
 	Origin protocols.Time
@@ -88,6 +91,9 @@ type Config struct {
 	// Users are the accounts without a role, per shard: owners, bidders, payers
 	// and clients of services; 8..MaxUsers. 0 stands for 64 plus twice Clients.
 	Users int
+	// Makers are the OEM accounts per shard, Voters the accounts that sit on panels; each 0..MaxUsers. There are at
+	// least a sixteenth and an eighth of Users. More voters come with more providers and auditors.
+	Makers, Voters int
 	// Clients is the number of clients of all shards together; the cast grows with it.
 	Clients int
 	// Rate is the rate of transactions of all shards together, if that is known (an open loop); 0 if not. The
@@ -118,8 +124,14 @@ type Config struct {
 	// They began one after the other, evenly over an epoch, the first of them one
 	// epoch before the load begins; see Lead.
 	Services, Epochs, EpochTicks, Panel int
-	// NoSampling leaves out the services that are posted during the run.
-	NoSampling bool
+	// CommitTenths and RevealTenths are the windows of a vote in tenths of an epoch, each 1..MaxTenths, default 7 and
+	// 2. They may be longer than an epoch.
+	CommitTenths, RevealTenths int
+	// NoSampling leaves out the services that are posted during the run and verified by sampling. With SampleSurplus
+	// they are posted when the generator has nothing else to send.
+	NoSampling, SampleSurplus bool
+	// ExpiryBatch, if not 0, is how many entries of its queue the ledger handles per tick, up to 2^20.
+	ExpiryBatch int
 	// Explicit closes auctions, settles channels, clears slots and ends reservations by transactions instead of
 	// the ledger's queue. It excludes services, which need the queue.
 	Explicit bool
@@ -137,6 +149,7 @@ const (
 	MaxServices = 4096
 	MaxEpochs   = 4096
 	MaxShards   = 256
+	MaxTenths   = 400
 	maxPanels   = 1 << 20
 )
 
@@ -159,6 +172,8 @@ func (c *Config) fill() {
 	setDefault(&c.Epochs, 32)
 	setDefault(&c.EpochTicks, 10)
 	setDefault(&c.Panel, 5)
+	setDefault(&c.CommitTenths, int(market.CommitTenths.Default()))
+	setDefault(&c.RevealTenths, int(market.RevealTenths.Default()))
 	switch {
 	case c.Classes != nil:
 	case c.tier2():
@@ -241,6 +256,9 @@ func (c Config) Check() error {
 	if c.Tick < 10*time.Millisecond || c.Tick > time.Hour || c.Tick%time.Millisecond != 0 {
 		return fmt.Errorf("mix: tick of %v; allowed is 10ms to 1h in whole milliseconds", c.Tick)
 	}
+	if c.TickDelay < 0 || c.TickDelay > time.Hour {
+		return fmt.Errorf("mix: tick delay of %v; allowed is 0s to 1h", c.TickDelay)
+	}
 	for _, b := range []struct {
 		name     string
 		v        int
@@ -264,6 +282,11 @@ func (c Config) Check() error {
 		{"epochs", c.Epochs, 1, MaxEpochs},
 		{"epoch ticks", c.EpochTicks, 10, 10_000},
 		{"panel", c.Panel, 1, 64},
+		{"commit tenths", c.CommitTenths, 1, MaxTenths},
+		{"reveal tenths", c.RevealTenths, 1, MaxTenths},
+		{"makers", c.Makers, 0, MaxUsers},
+		{"voters", c.Voters, 0, MaxUsers},
+		{"expiry batch", c.ExpiryBatch, 0, 1 << 20},
 		{"shards", c.Shards, 1, MaxShards},
 		{"shard", c.Shard, 0, c.Shards - 1},
 	} {
@@ -306,32 +329,48 @@ func (c Config) Check() error {
 // judged reports whether there are services from the start whose epochs are judged.
 func (c *Config) judged() bool { return c.Weights[Service] > 0 || c.Weights[Uptime] > 0 }
 
+// finalTenths is when the ledger gives up on a verdict, in tenths of an epoch after its end.
+func (c *Config) finalTenths() int { return c.CommitTenths + c.RevealTenths + 1 }
+
 // Lead is the ledger time at which the load begins, if there are services under
 // vote: the first epoch of the first of them is over by then, and there is something
 // to judge from the start. Without them it is 0. The wall clock at the start of the
-// load is Origin plus Lead.
+// load is Origin plus Lead. If commit windows are longer than an epoch, the load begins when the first of them
+// ends, so that it finds windows that end at any distance.
 func (c Config) Lead() time.Duration {
 	c.fill()
 	if !c.judged() || c.Services == 0 {
 		return 0
 	}
+	if c.CommitTenths > 10 {
+		return c.epoch() + c.epoch()*time.Duration(c.CommitTenths)/10
+	}
+	return c.epoch()
+}
+
+func (c Config) epoch() time.Duration {
+	c.fill()
 	return c.Tick * time.Duration(c.EpochTicks)
 }
 
 // ResolveEpochs fills in Epochs, if it is 0, so that there are services to vote on as
 // long as the load lasts; a load without an end (0) has the default. Epochs that end
-// before the load does are an error: nothing would be left to do.
+// before the load does are an error if nothing would be left to do.
 func (c *Config) ResolveEpochs(load time.Duration) error {
-	lead := c.Lead()
-	if lead == 0 || load <= 0 {
+	if c.Lead() == 0 || load <= 0 {
 		return nil
 	}
-	need := int((load + lead - 1) / lead)
+	epoch := c.epoch()
+	need := int((load + epoch - 1) / epoch)
 	if c.Epochs == 0 {
 		c.Epochs = need
 	}
+	if !c.has(Uptime) && (c.SampleSurplus || c.whole() > uint64(c.Weights[Service])) {
+		c.Epochs = min(c.Epochs, MaxEpochs)
+		return nil
+	}
 	if c.Epochs < need || c.Epochs > MaxEpochs {
-		return fmt.Errorf("%d epochs of %v for a load of %v; it takes %d and at most %d are allowed: leave epochs out, or give longer epochs (epoch_ticks, tick)", c.Epochs, lead, load, need, MaxEpochs)
+		return fmt.Errorf("%d epochs of %v for a load of %v; it takes %d and at most %d are allowed: leave epochs out, or give longer epochs (epoch_ticks, tick)", c.Epochs, epoch, load, need, MaxEpochs)
 	}
 	return nil
 }

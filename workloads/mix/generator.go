@@ -68,6 +68,8 @@ type Stats struct {
 	Tier2 [allFamilies - numFamilies]uint64
 	// Retried transactions and sessions that were GivenUp.
 	Retried, GivenUp uint64
+	// Expired counts the transactions that were not sent because their deadline had passed.
+	Expired uint64
 	// Promises are the payments that never reached the ledger.
 	Promises uint64
 	// Reads are the checks of access that brokers make meanwhile, which no ledger orders.
@@ -101,10 +103,15 @@ type job struct {
 	family Family
 	since  protocols.Time // when it was put where it is
 	arg    int
-	due    int64 // wall clock in ms
-	seq    uint64
-	r      *rand.PCG // the stream of the session
+	// due and deadline bound when the job is sent, in ms of wall clock; 0 is no bound.
+	due, deadline int64
+	key           int64 // its place in a heap
+	seq           uint64
+	r             *rand.PCG // the stream of the session
 }
+
+// expired is the code that a session gets for a job that missed its deadline and was not sent.
+const expired = ^market.Code(0)
 
 // account is an account of the shard.
 type account struct {
@@ -112,6 +119,8 @@ type account struct {
 	busy bool
 	// waiting jobs, the first to be sent when the account is free.
 	waiting []*job
+	// rested is when pickUser may pick the account again, in ms of wall clock.
+	rested int64
 }
 
 // Generator plays one shard of a world. It implements load.Generator.
@@ -133,8 +142,9 @@ type Generator struct {
 	accounts []account
 	devices  []device
 	ready    []*job
-	readyAt  int // ready[:readyAt] is done
-	timed    timers
+	readyAt  int     // ready[:readyAt] is done
+	urgent   jobHeap // ready jobs that have a deadline, by deadline
+	timed    jobHeap // jobs that are not due yet, by due time
 	seq      uint64
 	open     []*job        // by user
 	types    []market.Type // of each user's last transaction
@@ -154,10 +164,14 @@ type Generator struct {
 	// begin with a guess, kept negative.
 	lat, idle int64
 	late      int64 // how much later than due transactions were sent of late, in ms
-	opens     int64 // when the next auction may open, in microseconds of wall clock
-	judges    int64 // when the next vote may
+	opens     int64 // when the next English auction may open, in microseconds of wall clock
 	service   int64 // transactions of a session of services, in thousandths, on average
 	stats     Stats
+
+	measured             latencyStats
+	auctions, panels     calendar
+	unsentBids           int // of the auctions that were opened
+	nextUser, nextDevice int // where the search goes on when the popular ones are taken
 
 	stations  []station
 	pallets   []pallet
@@ -220,6 +234,7 @@ func (g *Generator) Counters(add func(name string, value uint64)) {
 	s := &g.stats
 	add("retried", s.Retried)
 	add("given_up", s.GivenUp)
+	add("expired", s.Expired)
 	add("promises", s.Promises)
 	add("reads", s.Reads)
 	add("delivered", s.Delivered)
@@ -297,12 +312,9 @@ func (g *Generator) window() int64 {
 	return 4*g.tick + 6*g.latency() + 4*g.late + 2*g.spacing(g.cfg.opsPerSession(Auction))/1000
 }
 
-// spacing is how many microseconds lie between sessions of so many transactions
-// (in thousandths) when the users do nothing else: sessions that wait for time
-// are not opened faster, or their deadlines would come all at once. A tenth faster,
-// because they are opened only when nothing is due and a lack is to be made up.
+// spacing is how many microseconds the users need for so many transactions (in thousandths), less a tenth.
 func (g *Generator) spacing(ops uint64) int64 {
-	if g.cfg.Day != 0 { // steps are sent when they are due, and wait for no arrival
+	if g.planned() { // steps are sent when they are due, and wait for no arrival
 		return 0
 	}
 	return int64(ops) * max(abs(g.lat)+abs(g.idle), 100) / int64(len(g.open)) / 1100
@@ -325,15 +337,30 @@ func (g *Generator) after(due int64, s session, acc *account, step uint8, arg in
 	g.push(&job{s: s, acc: acc, step: step, arg: arg, due: due, r: g.r, family: g.family})
 }
 
+// between schedules a step that the ledger rejects after a deadline.
+func (g *Generator) between(due, deadline int64, s session, acc *account, step uint8, arg int) {
+	g.push(&job{s: s, acc: acc, step: step, arg: arg, due: due, deadline: deadline, r: g.r, family: g.family})
+}
+
 func (g *Generator) push(j *job) {
 	j.since = g.now
 	if j.due == 0 {
+		g.makeReady(j)
+		return
+	}
+	g.seq++
+	j.key, j.seq = j.due, g.seq
+	g.timed.push(j)
+}
+
+func (g *Generator) makeReady(j *job) {
+	if j.deadline == 0 || g.planned() {
 		g.ready = append(g.ready, j)
 		return
 	}
 	g.seq++
-	j.seq = g.seq
-	g.timed.push(j)
+	j.key, j.seq = j.deadline, g.seq
+	g.urgent.push(j)
 }
 
 // retry sends a step again a tick later, a few times; it reports false when that
@@ -358,14 +385,13 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 		smooth(&g.idle, now.Sub(at))
 		g.freed[user] = 0
 	}
-	planned := g.cfg.Day != 0
-	for !planned && len(g.timed) > 0 && g.timed[0].due <= clock {
-		g.ready = append(g.ready, g.timed.pop())
+	for !g.planned() && len(g.timed) > 0 && g.timed[0].due <= clock {
+		g.makeReady(g.timed.pop())
 	}
-	for range 64 {
+	for starts := 0; ; {
 		j := g.pop()
 		if j == nil {
-			if planned || !g.start() {
+			if starts++; g.planned() || starts > maxStarts || !g.start() {
 				return 0, nil, false
 			}
 			continue
@@ -375,6 +401,12 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 			continue
 		}
 		g.r, g.family, g.now = j.r, j.family, now
+		if j.deadline != 0 && clock >= j.deadline {
+			g.stats.Expired++
+			g.release(j.acc)
+			j.s.result(g, j, expired, nil)
+			continue
+		}
 		p, co := j.s.payload(g, j.step, j.arg)
 		if p == nil {
 			g.release(j.acc)
@@ -391,18 +423,21 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 		g.open[user], g.types[user] = j, p.Type()
 		g.sent[user] = now
 		g.stats.Sent++
+		g.measured.sent()
 		g.intended = j.since
 		return min(g.classOfType[p.Type()], g.classOfFamily[j.family]), op, true
 	}
-	return 0, nil, false
 }
+
+// maxStarts bounds the sessions that one call of Next opens if their first steps have to wait.
+const maxStarts = 32
 
 // release lets an account go on with the next job that waits for it.
 func (g *Generator) release(a *account) {
 	a.busy = false
 	if n := len(a.waiting); n > 0 {
 		a.waiting[0].since = g.now
-		g.ready = append(g.ready, a.waiting[0])
+		g.makeReady(a.waiting[0])
 		a.waiting[0] = nil
 		a.waiting = a.waiting[1:]
 		if n == 1 {
@@ -411,8 +446,11 @@ func (g *Generator) release(a *account) {
 	}
 }
 
-// pop takes the first job that is ready.
+// pop takes the ready job with the earliest deadline, or else the oldest.
 func (g *Generator) pop() *job {
+	if len(g.urgent) > 0 {
+		return g.urgent.pop()
+	}
 	if g.readyAt == len(g.ready) {
 		g.ready, g.readyAt = g.ready[:0], 0
 		return nil
@@ -436,6 +474,7 @@ func (g *Generator) Result(user int, now protocols.Time, _, result []byte) proto
 	g.open[user] = nil
 	g.freed[user] = max(now, 1)
 	smooth(&g.lat, now.Sub(g.sent[user]))
+	g.measured.add(now.Sub(g.sent[user]), len(g.open))
 	code := market.CodeOf(result)
 	j.acc.w.Answered(code)
 	g.r, g.family, g.now = j.r, j.family, now
@@ -467,7 +506,7 @@ func (g *Generator) start() bool {
 			}
 		}
 		if total == 0 {
-			return false
+			return g.startSpare()
 		}
 		x := g.choice.Uint64() % total
 		for f := range allFamilies {
@@ -485,6 +524,22 @@ func (g *Generator) start() bool {
 			break
 		}
 	}
+}
+
+// startSpare opens a session when no family can. Auctions and services wait for the latency to be known, which
+// payments measure; a load that exceeds the supply of epochs to vote on may have services sampled.
+func (g *Generator) startSpare() bool {
+	switch {
+	case !g.canPlan():
+		return (g.cfg.has(Auction) || g.cfg.has(Service)) && g.begin(Transfer)
+	case g.cfg.SampleSurplus && g.cfg.has(Service):
+		g.r = g.stream(Service, g.stats.Sessions[Service])
+		if g.family = Service; g.startSampling() {
+			g.stats.Sessions[Service]++
+			return true
+		}
+	}
+	return false
 }
 
 const tried = 1<<64 - 1
@@ -540,45 +595,4 @@ func (g *Generator) startFamily(f Family) bool {
 	default:
 		return g.startTransfer()
 	}
-}
-
-// timers is a binary heap of jobs by due time, then by age.
-type timers []*job
-
-func (t timers) before(i, j int) bool {
-	return t[i].due < t[j].due || t[i].due == t[j].due && t[i].seq < t[j].seq
-}
-
-func (t *timers) push(j *job) {
-	*t = append(*t, j)
-	for i := len(*t) - 1; i > 0; {
-		up := (i - 1) / 2
-		if !t.before(i, up) {
-			return
-		}
-		(*t)[i], (*t)[up] = (*t)[up], (*t)[i]
-		i = up
-	}
-}
-
-func (t *timers) pop() *job {
-	s := *t
-	top, n := s[0], len(s)-1
-	s[0], s[n] = s[n], nil
-	s = s[:n]
-	for i := 0; ; {
-		least := i
-		for c := 2*i + 1; c <= 2*i+2 && c < n; c++ {
-			if s.before(c, least) {
-				least = c
-			}
-		}
-		if least == i {
-			break
-		}
-		s[i], s[least] = s[least], s[i]
-		i = least
-	}
-	*t = s
-	return top
 }

@@ -38,7 +38,7 @@ func (w *World) Due(clock func() protocols.Time) []market.Question {
 		return nil
 	}
 	return []market.Question{market.Ask(market.QueryService, func(v *market.Service) error {
-		if v.State == market.ServiceEnded {
+		if v.State == market.ServiceEnded || v.Epoch == v.Epochs {
 			return nil
 		}
 		return w.behind(clock(), v.NextEdge)

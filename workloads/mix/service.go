@@ -10,16 +10,14 @@ import (
 
 // vote is the judgement of one epoch of a service by a panel.
 type vote struct {
-	id         market.ID
-	service    int
-	epoch      uint32
-	due        int64 // ledger time at which the epoch ended
-	epochMS    int64
-	verdict    market.Verdict
-	seats      []seat
-	committing int
-	revealing  int
-	complete   bool // all voters that committed have revealed
+	id    market.ID
+	epoch uint32
+	// The commit window and the reveal window end at these ledger times; reveals are sent from revealFrom on.
+	commitUntil, revealFrom, revealUntil int64
+	seats                                []seat
+	pending                              int // voters whose commit or reveal is under way
+	revealed                             int
+	sealed                               bool // some voter has committed and failed to reveal
 }
 
 type seat struct {
@@ -37,8 +35,11 @@ const (
 // startService votes on the epoch of a service or has one sampled, each as often as
 // the other while there are epochs to vote on.
 func (g *Generator) startService() bool {
+	if !g.canPlan() {
+		return false
+	}
 	vote := g.chance(500) && g.startVote()
-	if !vote && !g.startSampling() {
+	if !vote && (g.cfg.NoSampling || !g.startSampling()) {
 		if vote = g.startVote(); !vote {
 			return false
 		}
@@ -51,56 +52,50 @@ func (g *Generator) startService() bool {
 	return true
 }
 
-// startVote takes the next epoch that is due and still open for commits. Epochs end
-// one after the other, in the order of their services.
+// startVote takes the next epoch that has ended and whose commit window leaves the panel enough time. Epochs end in
+// the order of their services. With long commit windows many epochs are open at once, and the length of a vote
+// follows the measured latency.
 func (g *Generator) startVote() bool {
-	n := len(g.c.services)
-	if n == 0 {
-		return false
-	}
-	ms, now := int64(g.w.epochMS()), g.clock()
-	if now*1000 < g.judges {
-		return false
-	}
-	// The panel reveals in a short window: there must be room for it, and it takes
-	// half of what the users do at most.
-	room := ms/5 - g.lag() - 3*g.latency()
-	if g.lat >= 0 && 2*g.spacing(uint64(1000*g.cfg.Panel)) > 1000*room { // a guess must not forbid all votes for ever
-		return false
-	}
-	for g.votes/n < g.cfg.Epochs {
+	n, now, allowance := len(g.c.services), g.clock(), g.allowance(g.cfg.Panel)
+	for ; n > 0 && g.votes/n < g.cfg.Epochs; g.votes++ {
 		service, epoch := g.votes%n, g.votes/n
-		due := g.w.began(g.cfg.Shard, service) + int64(epoch+1)*ms
+		due := g.w.began(g.cfg.Shard, service) + int64(epoch+1)*int64(g.w.epochMS())
 		if now < due+g.lag() {
 			return false // ledger time may be behind
 		}
-		g.votes++
-		if now <= due+ms/3 { // most of the commit window is left
-			g.judges = max(g.judges, (now-4*g.tick)*1000) + g.spacing(g.cfg.opsPerVote())
-			g.openVote(service, epoch, due, now)
-			return true
+		s := vote{id: g.c.services[service], epoch: uint32(epoch), commitUntil: due + g.w.tenths(g.cfg.CommitTenths)}
+		if now+allowance > s.commitUntil {
+			continue
 		}
+		s.revealUntil = s.commitUntil + g.w.tenths(g.cfg.RevealTenths)
+		// Reveals go before all other transactions, so a short window needs only half the allowance.
+		if g.panels.next(g, Service, g.reached(s.commitUntil))+allowance/2 > s.revealUntil {
+			return false
+		}
+		s.revealFrom = g.panels.book(g, Service, g.reached(s.commitUntil))
+		g.votes++
+		g.openVote(s, service)
+		return true
 	}
 	return false
 }
 
-func (g *Generator) openVote(service, epoch int, due, now int64) {
-	ms := int64(g.w.epochMS())
-	s := &vote{id: g.c.services[service], service: service, epoch: uint32(epoch), due: due, epochMS: ms, verdict: market.Pass, complete: true}
+func (g *Generator) openVote(s vote, service int) {
+	verdict := market.Pass
 	if g.chance(g.cfg.FailPermille) {
-		s.verdict = market.Fail
+		verdict = market.Fail
 	}
 	for j := range g.cfg.Panel {
-		acc := g.account(g.c.voters, g.w.seat(g.c, service, epoch, j))
-		v := s.verdict
+		acc := g.account(g.c.voters, g.w.seat(g.c, service, int(s.epoch), j))
+		v := verdict
 		// Two mistakes leave a panel of five without a verdict, and the call for one is refused. Mixes of tier 1
 		// have always had that.
 		if g.chance(20) && (j == 4 || !g.cfg.tier2()) {
 			v = market.Pass + market.Fail - v // an honest mistake
 		}
-		s.seats = append(s.seats, seat{acc: acc, verdict: v, salt: salt(acc.w.Seed, s.id, uint64(epoch))})
-		s.committing++
-		g.after(now+int64(g.uniform(int(ms/12)+1)), s, acc, stepVote, j)
+		s.seats = append(s.seats, seat{acc: acc, verdict: v, salt: salt(acc.w.Seed, s.id, uint64(s.epoch))})
+		s.pending++
+		g.between(0, s.commitUntil, &s, acc, stepVote, j)
 	}
 }
 
@@ -125,53 +120,39 @@ func (s *seat) bucket() uint16 {
 }
 
 func (s *vote) result(g *Generator, j *job, code market.Code, _ []byte) {
-	switch j.step {
-	case stepVote:
-		if code == market.ErrWindow && g.clock() < s.due+s.epochMS/3 && g.retry(j) {
-			return // ledger time is not there yet
-		}
-		s.committing--
+	switch {
+	case j.step == stepFinalize && code == market.OK:
+		g.stats.Judged++
+	case j.step == stepFinalize:
+		g.stats.GivenUp++
+	case code == market.ErrWindow && g.clock()+g.tick < j.deadline && g.retry(j): // ledger time is not there yet
+	case j.step == stepVote && code == market.OK:
+		g.between(s.revealFrom, s.revealUntil, s, j.acc, stepOpenVote, j.arg)
+	default:
 		if code == market.OK {
-			s.revealing++
-			// In the middle of the reveal window, allowing for ledger time's lag.
-			begin := s.due + s.epochMS*7/10
-			due := begin + g.lag()
-			if room := begin + s.epochMS/5 - 3*g.latency() - due; room > 1 {
-				due += int64(g.uniform(int(room / 2)))
-			}
-			g.after(due, s, s.seats[j.arg].acc, stepOpenVote, j.arg)
+			s.revealed++
+		} else if j.step == stepOpenVote {
+			s.sealed = true
 		}
-		s.finish(g)
-	case stepOpenVote:
-		if code == market.ErrWindow && g.clock() < s.due+s.epochMS*9/10 && g.retry(j) {
-			return
-		}
-		s.revealing--
-		if code != market.OK {
-			s.complete = false
-		}
-		s.finish(g)
-	case stepFinalize:
-		switch {
-		case code == market.OK:
-			g.stats.Judged++
-		case code == market.ErrWindow && g.clock() < s.due+s.epochMS && g.retry(j):
-		default:
-			g.stats.GivenUp++
+		if s.pending--; s.pending == 0 {
+			s.finish(g)
 		}
 	}
 }
 
-// finish calls for the verdict once no vote is under way.
+// finish calls for the verdict. Without a majority of the panel it leaves the epoch to the ledger's queue.
 func (s *vote) finish(g *Generator) {
-	if s.committing > 0 || s.revealing > 0 {
+	g.panels.pending--
+	if 2*s.revealed <= len(s.seats) {
+		g.stats.GivenUp++
 		return
 	}
-	due := int64(0)
-	if !s.complete {
-		due = s.due + s.epochMS*9/10 + g.lag()
+	caller := g.account(g.c.users, g.uniform(g.c.users.n))
+	if s.sealed { // the ledger waits for the missing reveals until their window ends
+		g.between(g.reached(s.revealUntil), s.revealUntil+g.w.tenths(1), s, caller, stepFinalize, 0)
+		return
 	}
-	g.after(due, s, g.account(g.c.users, g.uniform(g.c.users.n)), stepFinalize, 0)
+	g.after(0, s, caller, stepFinalize, 0)
 }
 
 // sampled is a service that a client posts, providers offer to run, and an auditor
@@ -199,9 +180,6 @@ const (
 )
 
 func (g *Generator) startSampling() bool {
-	if g.cfg.NoSampling {
-		return false
-	}
 	n := g.c.providers.n
 	client := g.free(g.c.users, g.uniform(g.c.users.n))
 	first := g.free(g.c.providers, g.uniform(n))
@@ -276,7 +254,8 @@ func (s *sampled) result(g *Generator, j *job, code market.Code, result []byte) 
 		}
 		s.begin(g, 0)
 	case stepAnchor:
-		g.after(s.edge+int64(j.arg+1)*s.epochMS, s, s.auditor, stepReport, j.arg)
+		due := s.edge + int64(j.arg+1)*s.epochMS
+		g.between(due, due-g.lag()+s.epochMS*int64(g.cfg.finalTenths())/10, s, s.auditor, stepReport, j.arg)
 	case stepReport:
 		switch {
 		case code == market.OK:

@@ -194,6 +194,9 @@ func (w *World) build() {
 	if c.Explicit {
 		queue = 1
 	}
+	if c.ExpiryBatch > 0 {
+		queue = uint64(c.ExpiryBatch)
+	}
 	g.Params = []market.GenesisParam{
 		{Key: market.TickPeriod, Value: tick},
 		{Key: market.ExpiryBatch, Value: queue},
@@ -203,6 +206,15 @@ func (w *World) build() {
 		{Key: market.OpenObjects, Value: 1 << 20},
 		{Key: market.VoterStake, Value: voterStake},
 		{Key: market.PanelSize, Value: uint64(c.Panel)},
+	}
+	for _, p := range []market.GenesisParam{
+		{Key: market.CommitTenths, Value: uint64(c.CommitTenths)},
+		{Key: market.RevealTenths, Value: uint64(c.RevealTenths)},
+		{Key: market.FinalTenths, Value: uint64(c.finalTenths())},
+	} {
+		if p.Value != p.Key.Default() { // a row with the default would change the root of existing ledgers
+			g.Params = append(g.Params, p)
+		}
 	}
 	if c.Weights[English] > 0 {
 		g.Params = append(g.Params,
@@ -251,13 +263,13 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 	}
 	org := func() uint32 { return uint32(orgFirst + len(g.Accounts)) }
 	k.users = add("user", c.Users, func(int, *market.GenesisAccount) {})
-	k.oems = add("oem", some, func(_ int, a *market.GenesisAccount) { a.Roles, a.Org = market.OEM, orgOEMs })
+	k.oems = add("oem", max(some, c.Makers), func(_ int, a *market.GenesisAccount) { a.Roles, a.Org = market.OEM, orgOEMs })
 	if c.judged() {
-		k.providers = add("provider", max(4*some, c.Services), func(_ int, a *market.GenesisAccount) {
+		k.providers = add("provider", max(4*some, c.Services, c.Voters/2), func(_ int, a *market.GenesisAccount) {
 			a.Roles, a.Org, a.FreeStake = market.Provider, org(), 1_000_000_000
 		})
-		k.auditors = add("auditor", 2*some, func(_ int, a *market.GenesisAccount) { a.Roles, a.Org = market.Auditor, org() })
-		k.voters = add("voter", max(2*some, c.Panel), func(_ int, a *market.GenesisAccount) {
+		k.auditors = add("auditor", max(2*some, c.Voters/4), func(_ int, a *market.GenesisAccount) { a.Roles, a.Org = market.Auditor, org() })
+		k.voters = add("voter", max(2*some, c.Panel, c.Voters), func(_ int, a *market.GenesisAccount) {
 			a.Roles, a.Org, a.FreeStake, a.Score = market.Voter, org(), 1_000_000, voterScore
 		})
 	}
@@ -383,6 +395,9 @@ func (w *World) began(shard, service int) int64 {
 func (w *World) epochMS() uint32 {
 	return uint32(w.cfg.Tick.Milliseconds()) * uint32(w.cfg.EpochTicks)
 }
+
+// tenths returns so many tenths of an epoch in ms, rounded as by the ledger.
+func (w *World) tenths(n int) int64 { return int64(w.epochMS()) * int64(n) / 10 }
 
 func modelID(shard, i int) (id market.ID) {
 	binary.BigEndian.PutUint32(id[:], uint32(shard)+1)

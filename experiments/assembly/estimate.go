@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package assembly
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/netsim/profile"
+	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// estimate returns the performance that a workload should expect, from the delays of the links and from the
+// cost of verifying one signature per transaction. replicas are the places of the replicas, host is the profile of
+// the first one (nil without CPU costs), and fsync the time of the slowest disk.
+func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *profile.Profile, fsync time.Duration) workloads.Estimate {
+	phases := 3
+	if slices.Contains(s.Entry().Instances, "chain") {
+		phases = s.N - 1
+	}
+	clients := t.Clients
+	if s.Gateways != nil {
+		clients = t.Gateways
+	}
+	// The clients of a host share a connection, on which a request waits for the slowest of those before it.
+	inFlight := int64(s.Clients)
+	if s.Workload.Kind == workloads.Open {
+		inFlight = min(inFlight, s.Workload.Rate.PerSecond()/4)
+	}
+	quantile := min(1_000_000-1_000_000/(max(inFlight/int64(s.ClientHosts), 1)+1), tailPPM)
+	_, between := delayRange(t, replicas, replicas, medianPPM)
+	nearest, farthest := delayRange(t, clients, replicas, medianPPM)
+	least := 2 * nearest
+	if s.Gateways == nil { // a gateway has one request in flight
+		nearest, farthest = delayRange(t, clients, replicas, quantile)
+	}
+	e := workloads.Estimate{Latency: 2*farthest + time.Duration(phases)*(between+fsync), MinLatency: max(least, nearest) + fsync}
+	if host != nil {
+		cores := int64(max(host.Cores, 1))
+		if s.Cores > 0 {
+			cores = int64(s.Cores)
+		}
+		e.Interval = time.Duration(host.Ops[protocols.OpAppVerify].At(requestBytes) / 1000 * host.ScalePermille / 1000 / cores)
+	}
+	if g := s.Gateways; g != nil {
+		// A transaction waits for its batch, or for the gateway's request before it.
+		nearest, farthest = delayRange(t, t.Devices, t.Gateways, quantile)
+		e.Latency += 2*farthest + max(g.Delay.Std(), e.Latency)
+		e.MinLatency += nearest
+	}
+	return e
+}
+
+// delayRange returns the least and the greatest delay at a quantile, over the places from, to the middle one of the places to.
+func delayRange(t *topology.Topology, from, to []int, ppm int64) (least, greatest time.Duration) {
+	if len(to) == 0 {
+		return 0, 0
+	}
+	for k, i := range from {
+		delays := make([]time.Duration, len(to))
+		for n, j := range to {
+			delays[n] = time.Duration(t.Paths[i][j].Quantile(ppm))
+		}
+		slices.Sort(delays)
+		d := delays[len(delays)/2]
+		if k == 0 || d < least {
+			least = d
+		}
+		greatest = max(greatest, d)
+	}
+	return least, greatest
+}

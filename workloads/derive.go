@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package workloads
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/arrival"
+	"github.com/edgebft/edgebft/workloads/mix"
+)
+
+// Estimate is the expected performance of a cluster.
+type Estimate struct {
+	// Latency is the typical latency of the slowest clients in an idle cluster, MinLatency a lower bound for the
+	// fastest clients.
+	Latency, MinLatency time.Duration
+	// Stall is the longest that a rare delay or loss holds up a request.
+	Stall time.Duration
+	// Interval is a lower bound on the time per transaction in a saturated cluster.
+	Interval time.Duration
+}
+
+const (
+	// minInterval bounds the rate that a genesis provides for, 100,000 transactions a second.
+	minInterval = 10 * time.Microsecond
+	// Derived votes have epochs of voteEpochTicks. The windows are so long that the generator can choose the length
+	// of a vote by the latency that it measures, and that no reveal is too late.
+	voteEpochTicks, voteCommitTenths, voteRevealTenths = 10, 100, 300
+	// The epochs last spareTicks longer than the load, because a vote takes a commit window that ends in the future.
+	spareTicks = 10
+	// maxDerivedPanels bounds the size of a genesis. A load that needs more has services sampled.
+	maxDerivedPanels = 1 << 18
+	// defaultExpiryBatch is the least that the queue of a mix without explicit closing handles per tick.
+	defaultExpiryBatch = 256
+)
+
+// Derive returns values for the options of a marketplace workload that suit the load and the cluster: the period of
+// ledger time, and enough accounts, devices and services to keep all clients busy. given holds the options that the
+// user set, which keep their values. s.Until is the length of the load without its default warm-up. clients and
+// outstanding are as for CheckFor. The result is empty for other workloads and for a timetable.
+func (s *Spec) Derive(given map[string]int64, clients []int, outstanding int, e Estimate) map[string]int64 {
+	app, err := s.application()
+	if err != nil || s.Own != nil || !app.Ledger || s.Arrivals.Kind == arrival.Timetable || len(clients) == 0 {
+		return nil
+	}
+	if s.Kind == Closed || s.Gateways.Count > 0 {
+		outstanding = s.Outstanding
+	}
+	d := derivation{Spec: s, app: app, given: given, values: map[string]int64{}, shards: int64(len(clients))}
+	o, err := protocols.ResolveOptions(app.Options, given)
+	if err != nil {
+		return nil // Check reports it
+	}
+	d.cfg, _ = s.mix(app, clients, max(outstanding, 1), o) // as it does an error about epochs
+	d.estimate(e)
+	d.tick(e.Stall)
+	d.registrations()
+	d.auctions()
+	d.votes()
+	d.uptime()
+	maps.DeleteFunc(d.values, func(name string, _ int64) bool { return d.isGiven(name) || !d.declares(name) })
+	return d.values
+}
+
+// derivation is the state of Spec.Derive.
+type derivation struct {
+	*Spec
+	app           *App
+	given, values map[string]int64
+	cfg           mix.Config
+	shards        int64
+	// rate is an upper bound on the transactions per second, inFlight on those under way at once.
+	rate, inFlight int64
+	// step is the expected time from one transaction of a session to the next.
+	step time.Duration
+}
+
+func (d *derivation) isGiven(name string) bool {
+	_, ok := d.given[name]
+	return ok
+}
+
+func (d *derivation) declares(name string) bool {
+	return slices.ContainsFunc(d.app.Options, func(o protocols.Option) bool { return o.Name == name })
+}
+
+// raise sets an option if the value is above what the mix has without it.
+func (d *derivation) raise(name string, value, without int64) {
+	if value > without {
+		d.values[name] = value
+	}
+}
+
+// share returns the part of n transactions that falls to a family, rounded up.
+func (d *derivation) share(f mix.Family, n int64) int64 {
+	var whole int64
+	for i := range mix.AllFamilies() {
+		whole += int64(*d.cfg.Weight(mix.Family(i)))
+	}
+	return ceilDiv(n*int64(*d.cfg.Weight(f)), max(whole, 1))
+}
+
+func ceilDiv(a, b int64) int64 { return (a + b - 1) / b }
+
+// per returns how many events at a rate per second fall into a duration, rounded up.
+func per(rate int64, d time.Duration) int64 { return ceilDiv(rate*d.Milliseconds(), 1000) }
+
+func (d *derivation) estimate(e Estimate) {
+	users, interval := int64(d.cfg.Clients), max(e.Interval, minInterval)
+	d.rate = min(int64(time.Second/interval), ceilDiv(users*int64(time.Second), int64(max(e.MinLatency+d.Think, interval))))
+	d.inFlight = users
+	if d.Kind == Closed {
+		// Clients that think between requests leave the cluster idle; the others queue.
+		d.step = e.Latency + max(time.Duration(users)*interval-d.Think, 0)
+		d.step = max(d.step, (e.Latency+d.Think)*time.Duration(d.shards)/time.Duration(users)*3/2)
+		return
+	}
+	d.step = e.Latency
+	if mean := ceilDiv(int64(d.Arrivals.Rate), int64(arrival.PerSecond)); mean > 0 {
+		d.step = max(d.step, time.Duration(d.shards)*time.Second/time.Duration(mean)*3/2)
+		d.rate = min(d.rate, 2*mean)
+	}
+}
+
+// tick lets ledger time advance once per step. A tick is a request itself, so a shorter period gains nothing; the
+// warm-up and the lifetimes of sessions are counted in ticks.
+func (d *derivation) tick(stall time.Duration) {
+	timed := false
+	for _, f := range []mix.Family{mix.Auction, mix.English, mix.Batch, mix.Service, mix.Uptime, mix.Channel} {
+		timed = timed || *d.cfg.Weight(f) > 0
+	}
+	if tick := min(d.step.Round(10*time.Millisecond), time.Minute); timed && !d.isGiven("tick") && tick > d.cfg.Tick {
+		d.values["tick"], d.cfg.Tick = int64(tick), tick
+	}
+	if stall = min(stall.Round(10*time.Millisecond), time.Minute); !d.isGiven("tick_delay") && stall > d.cfg.Tick {
+		d.values["tick_delay"], d.cfg.TickDelay = int64(stall), stall
+	}
+}
+
+// accounts returns how many accounts of a shard a family needs for its transactions in flight.
+func (d *derivation) accounts(f mix.Family) int64 { return ceilDiv(d.share(f, d.inFlight), d.shards) }
+
+// minRole is the least number of accounts that a mix has in a role.
+const minRole = 8
+
+func (d *derivation) registrations() { d.raise("makers", d.accounts(mix.Register)*5/4, minRole) }
+
+func (d *derivation) auctions() {
+	if d.cfg.Weights[mix.Auction] == 0 {
+		return
+	}
+	// An auction lasts some 20 latencies and 6 ticks, and has 13 transactions.
+	perTick := per(d.share(mix.Auction, d.rate), d.cfg.Tick)
+	d.raise("spare_devices", min(2*d.share(mix.Auction, d.inFlight)+perTick/2, mix.MaxDevices)-int64(d.Keys), 0)
+	if d.cfg.Explicit && d.isGiven("closing") {
+		return
+	}
+	// At low rates the queue closes every auction before a transaction can, so that 7 % of the load would be rejected.
+	d.values["closing"] = 0
+	d.raise("expiry_batch", perTick, max(defaultExpiryBatch, 4*int64(d.cfg.Services)*d.shards))
+}
+
+// votes supplies epochs to vote on at the highest rate that the load can reach.
+func (d *derivation) votes() {
+	if d.cfg.Weights[mix.Service] == 0 {
+		return
+	}
+	d.raise("voters", 2*d.accounts(mix.Service), 2*minRole)
+	if d.isGiven("epoch_ticks") || d.cfg.Weights[mix.Uptime] > 0 { // uptime is reported within one epoch
+		return
+	}
+	d.values["epoch_ticks"], d.values["commit_tenths"], d.values["reveal_tenths"] = voteEpochTicks, voteCommitTenths, voteRevealTenths
+	epoch := voteEpochTicks * d.cfg.Tick
+	load := d.Until + time.Duration(d.app.warmTicks+spareTicks)*d.cfg.Tick + 2*d.cfg.TickDelay
+	epochs := min(ceilDiv(int64(load), int64(epoch)), mix.MaxEpochs)
+	if v := d.given["epochs"]; v > 0 {
+		epochs = v
+	}
+	services := ceilDiv(per(d.share(mix.Service, d.rate), epoch), int64(2*d.cfg.Panel+1)*d.shards)
+	d.values["epochs"] = epochs
+	// With at least one service per tick no vote waits long for a commit window to end.
+	d.values["services"] = min(max(services, voteEpochTicks), mix.MaxServices, max(maxDerivedPanels/(epochs*d.shards), 1))
+	if v, ok := d.values["expiry_batch"]; ok && !d.isGiven("services") {
+		d.values["expiry_batch"] = v + 4*d.values["services"]*d.shards
+	}
+}
+
+// uptime supplies epochs to report on; each takes one transaction.
+func (d *derivation) uptime() {
+	if d.cfg.Weights[mix.Uptime] > 0 && d.cfg.Weights[mix.Service] == 0 {
+		epoch := time.Duration(d.cfg.EpochTicks) * d.cfg.Tick
+		d.raise("services", min(ceilDiv(per(d.share(mix.Uptime, d.rate), epoch), d.shards), mix.MaxServices), int64(d.cfg.Services))
+	}
+}
