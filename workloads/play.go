@@ -4,6 +4,7 @@ package workloads
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/load"
@@ -32,8 +33,16 @@ func (p *player) Play(arrival int) { p.now = arrival }
 // Next implements load.Generator.
 func (p *player) Next(user int, _ protocols.Time) (uint8, []byte, bool) {
 	e := p.events[p.now]
-	class := uint8(max(slices.Index(p.app.Classes, e.Class), 0))
+	class := uint8(max(classIndex(p.app.Classes, e.Class), 0))
 	return class, p.Make(user, class, e.Key, e.Size), true
+}
+
+// classIndex finds the class that a trace names, in any letter case; -1 if there is none.
+func classIndex(classes []string, name string) int {
+	if i := slices.Index(classes, name); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(classes, func(class string) bool { return strings.EqualFold(class, name) })
 }
 
 // checkTrace refuses traces that the application or the clients cannot play.
@@ -45,7 +54,7 @@ func (s *Spec) checkTrace(a *App) error {
 	for i := range s.Trace.Events {
 		e := &s.Trace.Events[i]
 		switch {
-		case e.Class != "" && !slices.Contains(classes, e.Class):
+		case e.Class != "" && classIndex(classes, e.Class) < 0:
 			return wrong("trace", "%w", s.Trace.Errorf(e, "%s has no class %q%s", a.Name, e.Class, protocols.Suggest(e.Class, classes)))
 		case e.Key != replay.Left && !a.Replays.Keys:
 			return wrong("trace", "%w", s.Trace.Errorf(e, "%s has no keys; leave key out", a.Name))

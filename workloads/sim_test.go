@@ -202,7 +202,7 @@ func TestPlainApplicationsOverPBFT(t *testing.T) {
 
 // A trace gives the operations that it names, in all processes.
 func TestTracedOperations(t *testing.T) {
-	text := "t_ms,client,class,key\n0,0,put,3\n1,1,get,3\n2,4,cas,2\n"
+	text := "t_ms,client,class,key\n0,0,put,3\n1,1,get,3\n2,4,CAS,2\n"
 	x, err := replay.Parse("t.csv", []byte(text))
 	require.NoError(t, err)
 	out := simulate(t, workloads.Spec{App: "kv", Kind: workloads.Open, Keys: 5, Trace: x}, 100*time.Millisecond, 1)

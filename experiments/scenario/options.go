@@ -4,6 +4,7 @@ package scenario
 
 import (
 	"fmt"
+	"maps"
 	"sort"
 	"strings"
 
@@ -86,6 +87,10 @@ func (o *Options) resolve(decl []protocols.Option, doc *strict.Document, path st
 			return doc.Errorf(at, "%v", err)
 		}
 		values[name] = v
+		if word := formatOption(d, v); d.Kind == protocols.OptionBool && word != o.Set[name] { // FALSE is stored as false
+			o.Set = maps.Clone(o.Set) // it may be shared with a copy of the scenario
+			o.Set[name] = word
+		}
 	}
 	r, err := protocols.ResolveOptions(decl, values)
 	if err != nil {
@@ -124,13 +129,11 @@ func ParseOption(d protocols.Option, text string) (int64, error) {
 		err := v.ParseScalar(text)
 		return int64(v), err
 	case protocols.OptionBool:
-		switch text {
-		case "true":
+		on, err := strict.ParseBool(text)
+		if on {
 			return 1, nil
-		case "false":
-			return 0, nil
 		}
-		return 0, fmt.Errorf("%q is not allowed; write true or false", text)
+		return 0, err
 	case protocols.OptionChoice:
 		for i, c := range d.Choices {
 			if c == text {

@@ -580,5 +580,5 @@ func TestTopologiesFromPings(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, s.ID(), same.ID(), "however it was saved")
 	_, err = resolve("site,a,b\na,0,\nb,,0\n")
-	require.ErrorContains(t, err, "pings.csv: there is no ping between a and b")
+	require.ErrorContains(t, err, `pings.csv: there is no ping between "a" and "b"`)
 }

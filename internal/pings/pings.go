@@ -7,6 +7,9 @@
 // a site with itself is the round trip between two of its hosts; where it is empty or 0, that is assumed. A list may
 // have several pings of a pair, whose median counts, and the column at_s: from that second of a run on.
 //
+// Site names are compared without regard to letter case and Unicode normalization. Package sheet has the rules for titles
+// and for the order of columns and extra ones.
+//
 // The topology leaves open what pings cannot tell: rates are unlimited, nothing is lost, replicas and
 // clients go to the sites in their order. It is a file to be changed.
 package pings
@@ -51,79 +54,36 @@ type trips map[pair][]int64
 
 // Topology returns the file of a topology with these round trips. file is named in errors.
 func Topology(file string, data []byte) ([]byte, error) {
-	r, names, err := sheet.NewMatrix(file, data)
+	if sheet.CountColumns(data, "from", "to", "rtt_ms") >= 2 {
+		return list(file, data)
+	}
+	return matrix(file, data)
+}
+
+func matrix(file string, data []byte) ([]byte, error) {
+	r, names, err := sheet.NewMatrix(file, data, siteKey)
 	if err != nil {
 		return nil, err
 	}
-	lower := make([]string, len(names))
-	for i := range names {
-		lower[i] = strings.ToLower(strings.TrimSpace(names[i]))
-	}
-	if slices.Contains(lower, "from") && slices.Contains(lower, "to") {
-		if !slices.Contains(lower, "rtt_ms") && !slices.Contains(lower, "rtt ms") {
-			return nil, fmt.Errorf("%s:%d: the column rtt_ms is missing, which has round trips in milliseconds; there are: %s", file, r.Line(), strings.Join(lower, ", "))
-		}
-		return list(file, data)
-	}
-	return matrix(file, r, names)
-}
-
-// sites are the places by their names.
-type sites struct {
-	names []string // as topologies have them
-	at    map[string]int
-}
-
-// add returns the place of a site, by the name that the table has for it.
-func (s *sites) add(name string) (int, error) {
-	name = strings.TrimSpace(name)
-	if at, known := s.at[name]; known {
-		return at, nil
-	}
-	plain := strings.Trim(strings.Map(func(c rune) rune {
-		if c >= 'a' && c <= 'z' || c >= '0' && c <= '9' {
-			return c
-		}
-		return '-'
-	}, strings.ToLower(name)), "-")
-	for strings.Contains(plain, "--") {
-		plain = strings.ReplaceAll(plain, "--", "-")
-	}
-	switch {
-	case !strict.IsName(plain):
-		return 0, fmt.Errorf("%q cannot be the name of a site; use letters and digits", name)
-	case slices.Contains(s.names, plain):
-		return 0, fmt.Errorf("%q would be the second site called %s; give it another name", name, plain)
-	case len(s.names) == mostSites:
-		return 0, fmt.Errorf("%q would be site %d; a topology has %d at most", name, mostSites+1, mostSites)
-	}
-	s.names = append(s.names, plain)
-	s.at[name] = len(s.names) - 1
-	return len(s.names) - 1, nil
-}
-
-func matrix(file string, r *sheet.Reader, names []string) ([]byte, error) {
-	for len(names) > 1 && names[len(names)-1] == "" { // some programs end each line with a separator
-		names = names[:len(names)-1]
-	}
-	if len(names) < 3 {
-		return nil, fmt.Errorf("%s:%d: the first line names %d sites; two or more are needed, each with a column and a row, separated by commas, semicolons or tabs", file, r.Line(), max(len(names)-1, 0))
-	}
+	header := r.Line()
 	s := sites{at: map[string]int{}}
 	for i, name := range names[1:] {
-		if _, twice := s.at[strings.TrimSpace(name)]; twice {
-			return nil, fmt.Errorf("%s:%d: two columns are called %s", file, r.Line(), name)
+		if _, twice := s.at[siteKey(name)]; twice {
+			return nil, fmt.Errorf("%s:%d: two columns are called %s; rename or remove one", file, header, name)
 		}
 		if _, err := s.add(name); err != nil {
-			return nil, fmt.Errorf("%s:%d: column %d: %w", file, r.Line(), i+2, err)
+			return nil, fmt.Errorf("%s:%d: column %d: %w", file, header, r.Position(i+1), err)
 		}
+	}
+	if len(s.names) < 2 {
+		return nil, fmt.Errorf("%s:%d: the header names %d sites; two or more are needed, each with a column and a row, separated by commas, semicolons or tabs", file, header, len(s.names))
 	}
 	measured, rows := trips{}, map[int]bool{}
 	for r.Next() {
-		from, known := s.at[r.Text(0)]
+		from, known := s.at[siteKey(r.Text(0))]
 		switch {
 		case !known:
-			r.Failf(0, "is %q, which no column is called; the first column names the sites as the first line does", r.Text(0))
+			r.Failf(0, "is %q, which no column is called; spell each site the same in its row and in the header", r.Text(0))
 		case rows[from]:
 			r.Failf(0, "is %q, which has a row already", r.Text(0))
 		}
@@ -148,9 +108,18 @@ func matrix(file string, r *sheet.Reader, names []string) ([]byte, error) {
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
+	twoWay := 0
 	for path, both := range measured {
 		if len(both) == 2 {
 			measured[path] = []int64{(both[0] + both[1]) / 2}
+			twoWay++
+		}
+	}
+	// Only a triangular matrix lacks a row, and only one. Any other column without a row may be a site or extra data.
+	full := twoWay > 0 && twoWay == len(rows)*(len(rows)-1)/2
+	for at := range s.names {
+		if !rows[at] && (full || len(rows) < len(s.names)-1) {
+			return nil, fmt.Errorf("%s:%d: %q (column %d) has no row; if it is a site, add its row, which may have empty cells; otherwise remove the column", file, header, names[at+1], r.Position(at+1))
 		}
 	}
 	return write(file, &s, []int64{0}, map[int64]trips{0: measured})
@@ -161,6 +130,12 @@ func list(file string, data []byte) ([]byte, error) {
 	r, err := sheet.NewReader(file, data, sheet.Column{Name: "from"}, sheet.Column{Name: "to"}, sheet.Column{Name: "rtt_ms", Number: true}, sheet.Column{Name: "at_s", Number: true})
 	if err != nil {
 		return nil, err
+	}
+	if r.Position(rtt) == 0 {
+		return nil, fmt.Errorf("%s:%d: the column rtt_ms is missing, which has round trips in milliseconds", file, r.Line())
+	}
+	if r.Position(to) == 0 {
+		return nil, fmt.Errorf("%s:%d: the column to is missing, which names the site that was pinged", file, r.Line())
 	}
 	s := sites{at: map[string]int{}}
 	moments := map[int64]trips{}
@@ -217,10 +192,10 @@ func write(file string, s *sites, times []int64, moments map[int64]trips) ([]byt
 		return nil, fmt.Errorf("%s: pings of %d sites; two or more are needed", file, len(s.names))
 	}
 	var b strings.Builder
-	name := sites{at: map[string]int{}}
 	base := filepath.Base(file)
-	if _, err := name.add(strings.TrimSuffix(base, filepath.Ext(base))); err != nil {
-		name.names = []string{"pings"}
+	name := asciiName(strings.TrimSuffix(base, filepath.Ext(base)))
+	if !strict.IsName(name) {
+		name = "pings"
 	}
 	fmt.Fprintf(&b, `# From a table of pings, which say nothing about rates and losses: links have up, down and queue, paths loss_ppm.
 schema: 1
@@ -229,9 +204,13 @@ doc: "%d sites with measured round trips"
 links:
   access: {up: unlimited, down: unlimited}
 places:
-`, name.names[0], len(s.names))
-	for _, n := range s.names {
-		fmt.Fprintf(&b, "  - {name: %s, link: access}\n", n)
+`, name, len(s.names))
+	for at, n := range s.names {
+		fmt.Fprintf(&b, "  - {name: %s, link: access}", n)
+		if n != asciiName(s.given[at]) {
+			fmt.Fprintf(&b, " # %q", s.given[at])
+		}
+		b.WriteByte('\n')
 	}
 	fmt.Fprintf(&b, "within: {rtt: {median: %s}} # assumed where it was not measured\npaths:\n", strict.Duration(within))
 	for i, at := range times {
@@ -247,7 +226,7 @@ places:
 				case len(measured) > 0:
 					fmt.Fprintf(&b, "  - {at: %s, between: [%s, %s], rtt: %s}\n", strict.Duration(at*int64(time.Millisecond)), s.names[x], s.names[y], delay(measured))
 				case i == 0 && x != y:
-					return nil, fmt.Errorf("%s: there is no ping between %s and %s, in either direction", file, s.names[x], s.names[y])
+					return nil, fmt.Errorf("%s: there is no ping between %q and %q, in either direction", file, s.given[x], s.given[y])
 				}
 			}
 		}

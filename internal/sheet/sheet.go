@@ -2,8 +2,10 @@
 
 // Package sheet reads tables from users: CSV as spreadsheets, data frames and scripts save it.
 //
-// The names of the columns stand in the first line, in any case, or below a title. The text is UTF-8 or
-// UTF-16. Commas, semicolons, tabs or bars separate the cells: the one that divides the names of the
+// The header names the columns in any order and letter case, and may follow title lines. Extra columns are ignored, unless
+// one resembles a known column that the table lacks: that is likely a misspelling, and an error.
+//
+// The text is UTF-8 or UTF-16. Commas, semicolons, tabs or bars separate the cells: the one that divides the names of the
 // columns, or the one in a line "sep=;". Numbers may have a decimal comma, groups of thousands, an exponent
 // or a useless ".0"; NaN and the like are empty cells. Empty lines and columns are ignored, and so is a
 // first column without a name that only numbers the rows.
@@ -17,10 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
-
-	"github.com/edgebft/edgebft/protocols"
 )
 
 // Column is one that a table may have.
@@ -48,58 +47,37 @@ type Reader struct {
 // errors.
 func NewReader(file string, data []byte, columns ...Column) (*Reader, error) {
 	r := &Reader{file: file, columns: columns, line: 1, numbers: -1, decimal: '.'}
-	text, line, err := decode(data)
+	s, err := r.open(data, namedColumns(r.known()))
 	if err != nil {
-		r.line = line
-		return nil, r.errorf("%v", err)
+		return nil, err
 	}
-	text, separator := r.begin(text)
-	r.csv = parser(text, separator)
-	if !r.next() {
-		if r.err != nil {
-			return nil, r.err
-		}
+	if r.cells == nil {
 		return nil, r.errorf("a first line is needed that names the columns, for example %s", strings.Join(r.known(), ","))
 	}
 	if err := r.header(); err != nil {
 		return nil, err
 	}
-	if separator != ',' || strings.ContainsRune(text, '"') { // else no number has a comma
-		r.decimal = r.mark(text, separator)
-	}
+	r.findDecimalMark(s)
 	return r, nil
 }
 
-// NewMatrix reads a table whose first line names the columns freely, and whose first column names the rows. It returns
-// the names: that of column i of the reader is names[i], and column 0 holds the names of the rows.
-func NewMatrix(file string, data []byte) (r *Reader, names []string, err error) {
-	r = &Reader{file: file, line: 1, numbers: -1, decimal: '.'}
+// open decodes a file and reads its header, the line with the highest score, into r.cells; nil if the file is empty.
+func (r *Reader) open(data []byte, score func(start) int) (start, error) {
 	text, line, err := decode(data)
 	if err != nil {
 		r.line = line
-		return nil, nil, r.errorf("%v", err)
+		return start{}, r.errorf("%v", err)
 	}
-	text, separator := r.begin(text)
-	r.csv = parser(text, separator)
-	if !r.next() {
-		if r.err != nil {
-			return nil, nil, r.err
-		}
-		return nil, nil, r.errorf("the table is empty; its first line names the columns, and the first cell of each other line that row")
+	s, _ := findStart(text, score)
+	r.csv = parser(s.text, s.separator)
+	r.next()
+	return s, r.err
+}
+
+func (r *Reader) findDecimalMark(s start) {
+	if s.separator != ',' || strings.ContainsRune(s.text, '"') { // else no number has a comma
+		r.decimal = r.mark(s.text, s.separator)
 	}
-	for i, cell := range r.cells {
-		cell = strings.Clone(cell)
-		names = append(names, cell)
-		if i == 0 && cell == "" { // the corner of a table needs no name
-			cell = "row"
-		}
-		r.columns = append(r.columns, Column{Name: cell, Number: i > 0})
-		r.place, r.names = append(r.place, i), append(r.names, cell)
-	}
-	if separator != ',' || strings.ContainsRune(text, '"') {
-		r.decimal = r.mark(text, separator)
-	}
-	return r, names, nil
 }
 
 func parser(text string, separator rune) *csv.Reader {
@@ -114,93 +92,6 @@ func (r *Reader) known() []string {
 		names[i] = c.Name
 	}
 	return names
-}
-
-// separators that a table may have, the most likely first.
-const separators = ",;\t|"
-
-// titles bounds the lines that may stand above the names of the columns.
-const titles = 20
-
-// begin finds out what divides the cells, and empties the lines above the names of the columns, so that those
-// below keep their numbers.
-func (r *Reader) begin(text string) (string, rune) {
-	possible := separators
-	line, rest, _ := strings.Cut(text, "\n")
-	if mark, ok := strings.CutPrefix(strings.ToLower(strings.Trim(line, `" `)), "sep="); ok {
-		for _, s := range mark + "," {
-			possible = string(s)
-			break
-		}
-		text = "\n" + rest
-	}
-	if len(r.columns) == 0 { // whatever divides the first line into most cells
-		line = strings.TrimLeft(text, "\n \t")
-		line, _, _ = strings.Cut(line, "\n")
-		best := []rune(possible)[0]
-		for _, s := range possible {
-			if strings.Count(line, string(s)) > strings.Count(line, string(best)) {
-				best = s
-			}
-		}
-		return text, best
-	}
-	above, first := 0, ""
-	for rest = text; rest != "" && above < titles; above++ {
-		line, after, _ := strings.Cut(rest, "\n")
-		for _, s := range possible {
-			if slices.ContainsFunc(strings.Split(line, string(s)), func(cell string) bool {
-				return name(strings.Trim(cell, "\" \t")) == r.columns[0].Name
-			}) {
-				return strings.Repeat("\n", above) + rest, s
-			}
-		}
-		if first == "" {
-			first = strings.TrimSpace(line)
-		}
-		rest = after
-	}
-	// The column that must be there is not. The error will say so of the first line with text.
-	for _, s := range possible {
-		if strings.ContainsRune(first, s) {
-			return text, s
-		}
-	}
-	return text, []rune(possible)[0]
-}
-
-// name is that of a column whatever its case, and with blanks for underscores.
-func name(s string) string {
-	return strings.Join(strings.FieldsFunc(strings.ToLower(s), func(c rune) bool { return c == ' ' || c == '_' || c == '-' || c == '\u00a0' }), "_")
-}
-
-// header places the columns.
-func (r *Reader) header() error {
-	known := r.known()
-	r.place = make([]int, len(r.columns))
-	for i := range r.place {
-		r.place[i] = -1
-	}
-	r.names = make([]string, len(r.cells))
-	for at, cell := range r.cells {
-		is := name(cell)
-		i := slices.Index(known, is)
-		switch {
-		case at == 0 && (is == "" || is == "unnamed:_0" || is == "index"):
-			r.numbers = 0
-		case is == "":
-		case i < 0:
-			return r.errorf("unknown column %q%s", cell, protocols.Suggest(is, known))
-		case r.place[i] >= 0:
-			return r.errorf("column %q is there twice", cell)
-		default:
-			r.place[i], r.names[at] = at, strings.Clone(cell)
-		}
-	}
-	if r.place[0] < 0 {
-		return r.errorf("the column %s is missing", r.columns[0].Name)
-	}
-	return nil
 }
 
 // next reads the next line that is not empty.
@@ -273,6 +164,9 @@ func (r *Reader) Text(column int) string {
 	}
 	return r.cells[at]
 }
+
+// Position returns the position of a column in the file, counted from 1; 0 if the table does not have the column.
+func (r *Reader) Position(column int) int { return r.place[column] + 1 }
 
 // Failf notes an error about a cell of the present row, unless there is one already.
 func (r *Reader) Failf(column int, format string, args ...any) {

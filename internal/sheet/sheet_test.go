@@ -86,6 +86,9 @@ func TestOrdinaryFormsAreReadLikeCleanOnes(t *testing.T) {
 		"empty lines":                 "\n,,,\n" + strings.ReplaceAll(clean, "\n", "\n\n") + ",,,\n   \n",
 		"title":                       "\"Load of Monday; both shifts\"\n\n" + clean,
 		"other order":                 "key,class,client,t_ms\n17,put,0,0\n17,get,1,12.5\n4000,get,,1200\n",
+		"extra columns":               "Remarks,t_ms,client,client_ip,class,key,Remarks\nfirst,0,0,a,put,17,\n\"1,5\",12.5,1,b,get,17,x\n,1200,,,get,4000,3\n",
+		"unit in brackets":            strings.Replace(clean, "t_ms", "T (ms)", 1),
+		"title that names a column":   "Sorted by,t_ms\nLoad of \"Monday\"\n" + clean,
 		"words for nothing":           strings.Replace(clean, ",,", ",NULL,", 1),
 	} {
 		rows, err := read(text)
@@ -105,7 +108,11 @@ func TestRefusalsNameThePlaceAndTheCause(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                "t.csv:1: a first line is needed that names the columns, for example t_ms,client,class,key",
 		"t_ms,clint\n":                    `t.csv:1: unknown column "clint"; did you mean "client"?`,
-		"time;client\n5;1\n":              `t.csv:1: unknown column "time"`,
+		"time;client\n5;1\n":              "t.csv:1: the column t_ms is missing; there are: time, client",
+		"t_ms,clinet\n":                   `unknown column "clinet"; did you mean "client"? Rename it`,
+		"t_ms,Client ID\n":                `unknown column "Client ID"; did you mean "client"?`,
+		"t_ms,kye\n":                      `did you mean "key"?`,
+		"Monday\nt_s,client\n":            `t.csv:2: unknown column "t_s"; did you mean "t_ms"?`,
 		"t_ms,key,Key\n":                  `t.csv:1: column "Key" is there twice`,
 		"client\n1\n":                     "t.csv:1: the column t_ms is missing",
 		"t_ms,key\n1,2\n1,x\n":            `t.csv:3: key (column 2) is "x"; a number is needed`,

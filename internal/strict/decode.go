@@ -317,11 +317,12 @@ func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag refle
 		if !ok {
 			return
 		}
-		if text != "true" && text != "false" {
-			d.fail(n, path, "%q is not allowed; write true or false", text)
+		v, err := ParseBool(text)
+		if err != nil {
+			d.fail(n, path, "%v", err)
 			return
 		}
-		into.SetBool(text == "true")
+		into.SetBool(v)
 	case reflect.Int, reflect.Int64:
 		text, ok := d.scalar(n, path)
 		if !ok {
@@ -402,6 +403,17 @@ func ParseInt(text string) (int64, error) {
 		return 0, fmt.Errorf("%q is too large for a whole number", text)
 	}
 	return v, nil
+}
+
+// ParseBool reads true or false in any letter case. It refuses yes, no, on and off, which YAML versions disagree on.
+func ParseBool(text string) (bool, error) {
+	switch strings.ToLower(text) {
+	case "true":
+		return true, nil
+	case "false":
+		return false, nil
+	}
+	return false, fmt.Errorf("%q is not allowed; write true or false", text)
 }
 
 // Suggest returns the nearest of the allowed names and the whole list, to be

@@ -121,8 +121,22 @@ func Parse(file string, data []byte) (*Document, error) {
 		}
 		return nil, &Error{File: file, Line: root.Line, Column: root.Column, Msg: "the file must be a mapping (key: value), not " + kindName(root)}
 	}
+	lowerBooleans(root)
 	d.Root = root
 	return d, nil
+}
+
+// lowerBooleans writes the unquoted values TRUE, True, FALSE and False in lower case, so that code that compares or
+// prints values as text, such as the axes of a suite, sees one spelling.
+func lowerBooleans(n *yaml.Node) {
+	if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!bool" {
+		n.Value = strings.ToLower(n.Value)
+	}
+	for i, child := range n.Content {
+		if isKey := n.Kind == yaml.MappingNode && i%2 == 0; !isKey {
+			lowerBooleans(child)
+		}
+	}
 }
 
 // Clone copies the document, so that overrides of one cell leave the others
@@ -200,6 +214,7 @@ func (d *Document) Set(path, value, origin string) error {
 	if len(doc.Content) == 0 {
 		return &Error{File: origin, Path: path, Msg: "the value is empty"}
 	}
+	lowerBooleans(&doc)
 	return d.SetNode(path, doc.Content[0], origin)
 }
 

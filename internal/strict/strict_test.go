@@ -262,3 +262,14 @@ func FuzzDecode(f *testing.F) {
 		require.Equal(t, string(a), string(b))
 	})
 }
+
+func TestBooleansHaveOneSpelling(t *testing.T) {
+	d, err := Parse("f.yaml", []byte(`{axis: [TRUE, False], text: "TRUE"}`))
+	require.NoError(t, err)
+	require.NoError(t, d.Override("set=FALSE"))
+	for path, want := range map[string]string{"axis[0]": "true", "axis[1]": "false", "text": "TRUE", "set": "false"} {
+		got, err := d.At(path).Text()
+		require.NoError(t, err)
+		require.Equal(t, want, got, path)
+	}
+}
