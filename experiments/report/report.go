@@ -86,17 +86,19 @@ type view struct {
 	Conclusions                   []conclusion
 	// CardNote and SideBySideNote explain the tables of Conclusions and SideBySide.
 	CardNote, SideBySideNote string
-	SideBySide               []stats.Section
-	Problems                 []problem
-	Claims                   []stats.ClaimVerdict
-	Breaches                 []stats.Breach
-	Figures                  []figureView
-	Common                   string // remarks that all captions have in common
-	TableNotes               []string
-	Tables                   []table
-	Facts                    []fact
-	Commands                 []string
-	NoJS                     bool
+	// Unusable counts the cells that the conclusions omit.
+	Unusable   int
+	SideBySide []stats.Section
+	Problems   []problem
+	Claims     []stats.ClaimVerdict
+	Breaches   []stats.Breach
+	Figures    []figureView
+	Common     string // remarks that all captions have in common
+	TableNotes []string
+	Tables     []table
+	Facts      []fact
+	Commands   []string
+	NoJS       bool
 }
 
 // mostPoints bounds the CSV of a figure in the page, in bytes. A larger one is of no use there, and would make
@@ -151,6 +153,11 @@ func HTML(in Input) ([]byte, error) {
 			v.Conclusions = append(v.Conclusions, conclusion{s, cards[i].Conclusions()})
 		}
 		v.CardNote = strings.TrimSpace(stats.ScoreNote(cards) + " " + in.FaultNote)
+		for _, s := range in.Statuses {
+			if slices.Contains([]store.Status{store.Status(result.Invalid), store.Status(result.Failed), store.Missing, store.Corrupt}, s.Status) {
+				v.Unusable++
+			}
+		}
 		cards = nil
 	}
 	v.SideBySide, v.SideBySideNote = stats.SideBySide(in.Groups, in.Simulated)

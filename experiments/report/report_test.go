@@ -116,6 +116,7 @@ func TestReport(t *testing.T) {
 	}
 	require.Equal(t, 6, strings.Count(page, `<svg class="figure"`))
 	require.Contains(t, page, "safety violated: agreement")
+	require.Contains(t, page, "invalid, failed or missing (2) are not part of these conclusions")
 	require.Contains(t, page, `<a class="tag violation" href="#problems">99 runs: 1 violation, 1 invalid, 1 missing, 96 ok</a>`)
 	require.Contains(t, page, `<a class="tag fails" href="#claims">1 of 2 claims fail</a>`)
 	require.Contains(t, page, "edgebft trace results/demo/cells/"+in.Cells[9].ID+" --around violation --out violation.html")

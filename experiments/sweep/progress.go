@@ -3,6 +3,7 @@
 package sweep
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -116,8 +117,19 @@ func (p *progress) end(string) {
 	p.running--
 }
 
+// barWidth is the number of columns that the bar needs with its percentage, counts and times.
+const barWidth = 54
+
+// describe sets the text before the bar. A line that is wider than the terminal wraps and cannot be redrawn, so the
+// text is cut, and failures come first.
 func (p *progress) describe() {
-	p.bar.Describe(fmt.Sprintf("%s  %d running  %d failed  %d invalid  [%s]", p.name, p.running, p.failed, p.invalid, p.current))
+	text := p.name
+	if p.failed+p.invalid > 0 {
+		text = fmt.Sprintf("%d failed  %d invalid  %s", p.failed, p.invalid, p.name)
+	}
+	text += "  " + p.current
+	room := max(cmp.Or(terminalWidth(p.w), 80)-barWidth, 0)
+	p.bar.Describe(fmt.Sprintf("%-*.*s", room, room, text))
 }
 
 // cell counts a finished cell and prints the reason if it failed.

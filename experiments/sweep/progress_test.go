@@ -3,10 +3,14 @@
 package sweep
 
 import (
+	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/result"
 )
 
 // The time that is left is that of the cells that are still to be run, wherever the recorded ones stand.
@@ -32,4 +36,17 @@ func TestTimeThatIsLeft(t *testing.T) {
 			require.Contains(t, p.line(), c.left, c.name)
 		}
 	}
+}
+
+func TestProgressBarFitsEightyColumns(t *testing.T) {
+	var out strings.Builder
+	p := newProgress("marketplace", 1000, &out, true, false)
+	p.begin("scale quorum-gateway app=registrations n=16 clients=1024")
+	p.cell(CellReport{State: result.Invalid}, "")
+	require.NoError(t, p.bar.RenderBlank())
+	require.Contains(t, out.String(), "|")
+	for _, line := range strings.Split(out.String(), "\r") {
+		require.Less(t, utf8.RuneCountInString(line), 80, line)
+	}
+	p.finish()
 }

@@ -61,6 +61,10 @@ func WriteResults(w io.Writer, rep *Report) error {
 	}
 	if compares && !rep.Interrupted && !rep.Halted {
 		writeConclusions(w, cards)
+		unusable := slices.DeleteFunc(slices.Clone(rep.Cells), func(c CellReport) bool { return c.State != result.Invalid && c.State != result.Failed })
+		if len(unusable) > 0 {
+			fmt.Fprintf(w, "\nThe conclusions omit %d of %d cells, which are invalid or failed.\n", len(unusable), len(rep.Cells))
+		}
 	}
 	return nil
 }

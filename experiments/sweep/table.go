@@ -21,10 +21,8 @@ import (
 // WriteTable prints a table for people. If w is a terminal that is too narrow, the texts in the last column
 // are wrapped.
 func WriteTable(w io.Writer, header []string, rows [][]string) error {
-	if f, ok := w.(*os.File); ok {
-		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
-			rows = narrowed(header, rows, width)
-		}
+	if width := terminalWidth(w); width > 0 {
+		rows = narrowed(header, rows, width)
 	}
 	t := tablewriter.NewTable(w,
 		tablewriter.WithHeaderAutoFormat(tw.Off),
@@ -47,6 +45,16 @@ func WriteTable(w io.Writer, header []string, rows [][]string) error {
 		}
 	}
 	return t.Render()
+}
+
+// terminalWidth returns the number of columns of w, or 0 if it is not a terminal.
+func terminalWidth(w io.Writer) int {
+	if f, ok := w.(*os.File); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
+			return width
+		}
+	}
+	return 0
 }
 
 // least is the minimal width of the last column.
