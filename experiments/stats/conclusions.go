@@ -190,7 +190,7 @@ func (m *measurement) limit() (cause, detail string) {
 		if r.Mode != scenario.Sim {
 			cause = "the cores of this machine"
 		}
-		return cause, fmt.Sprintf(" (%d %% busy)", v.BottleneckPermille/10)
+		return cause, fmt.Sprintf(" (%d %% busy)", min(v.BottleneckPermille/10, 100))
 	case m.at.generatorLimited():
 		return "the load generator", detail
 	case m.lowerBound:
