@@ -4,13 +4,13 @@ package stats
 
 import (
 	"cmp"
-"fmt"
-"math"
-"slices"
+	"fmt"
+	"math"
+	"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
-"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/store"
 )
 
 // Shares returns the mean share of each kind of instance over the runs of a group, in the order of the
