@@ -101,7 +101,7 @@ func (d *drive) safety(r *result.Result, p *played, together bool) {
 		}
 	case d.requests.explains(x.sum):
 		sure = true
-	case x.unseen > 0 || w.running() < d.quorum() || len(d.c.Clients) > 1 && !d.c.apart:
+	case x.unseen > 0 || w.incomparable(x.height) || w.running() < d.quorum() || len(d.c.Clients) > 1 && !d.c.apart:
 		looked = false
 		note("integrity and validity were not checked: not all executions for these clients are known")
 	case together || len(w.behind()) == 0:

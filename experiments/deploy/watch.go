@@ -226,13 +226,42 @@ func (w *watch) settle(ctx context.Context, since uint64, done func() bool) bool
 // reached returns the position up to which the total order is known. Above the last final position it counts
 // what a majority of the answering replicas has there; the ledger gets these blocks for the time being.
 func (w *watch) reached() uint64 {
-	height, top := uint64(0), uint64(0)
+	final := uint64(0)
 	for _, f := range w.replicas {
-		height = max(height, f.open.To)
-		if f.witness() {
-			top = max(top, f.open.From)
+		final = max(final, f.open.To)
+	}
+	clear(w.ledger.ahead)
+	for _, top := range slices.Backward(w.beginnings()) {
+		if height, ok := w.commonTail(top, final); ok {
+			return height
 		}
 	}
+	return final
+}
+
+// beginnings returns the distinct positions at which the open blocks of the answering replicas begin, in ascending
+// order. That of a new member or a restarted replica begins in the middle of the others' block.
+func (w *watch) beginnings() (list []uint64) {
+	for _, f := range w.replicas {
+		if f.witness() {
+			list = append(list, f.open.From)
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// incomparable reports whether replicas have executed more than height, in blocks that cannot be compared because
+// they begin at different positions.
+func (w *watch) incomparable(height uint64) bool {
+	list := w.beginnings()
+	return len(list) > 1 && slices.ContainsFunc(list, func(at uint64) bool { return at%node.BlockLength != 0 }) &&
+		slices.ContainsFunc(w.replicas, func(f *follower) bool { return f.witness() && f.tail.To > height })
+}
+
+// commonTail looks for a majority of the answering replicas with the same executions from top to at least height. It
+// gives their blocks to the ledger, and returns where they end.
+func (w *watch) commonTail(top, height uint64) (uint64, bool) {
 	// Replicas may have different parts of the order as final, and agree on the rest.
 	type end struct{ to, length, hash uint64 }
 	ends := make(map[end][]int)
@@ -250,19 +279,18 @@ func (w *watch) reached() uint64 {
 			ends[e] = append(ends[e], i)
 		}
 	}
-	clear(w.ledger.ahead)
 	for e, by := range ends { //lint:allow determinism at most one has most of them
 		if 2*len(by) <= w.running() {
 			continue
 		}
-		height = e.to
 		for _, b := range w.replicas[by[0]].ahead {
 			if b.From >= top && b.To > b.From {
 				w.ledger.ahead[b.To] = &block{Block: b, by: by}
 			}
 		}
+		return e.to, true
 	}
-	return height
+	return 0, false
 }
 
 // together reports whether all replicas that answer are at one position, and agree on the last root if there

@@ -202,6 +202,11 @@ func TestTailsCountWhereMostHaveThem(t *testing.T) {
 	at := func(up bool, final, to, fork uint64) *follower {
 		return &follower{up: up, open: did(0, final, 1, 0), tail: did(final, to, 1, fork), ahead: []node.Block{did(0, to, 1, fork)}}
 	}
+	joined := func(from, to uint64) *follower {
+		return &follower{up: true, open: did(from, 10, 1, 0), tail: did(10, to, 1, 0), ahead: []node.Block{did(from, to, 1, 0)}}
+	}
+	split := &watch{ledger: newLedger(), replicas: []*follower{at(true, 10, 13, 0), at(true, 10, 13, 0), joined(1, 13), joined(2, 13)}}
+	require.True(t, split.incomparable(split.reached()), "no majority has blocks that begin at one position")
 	for _, tc := range []struct {
 		name             string
 		replicas         []*follower
@@ -210,6 +215,7 @@ func TestTailsCountWhereMostHaveThem(t *testing.T) {
 		{"none", []*follower{at(true, 10, 10, 0), at(true, 10, 10, 0)}, 10, 10},
 		{"the same", []*follower{at(true, 10, 13, 0), at(true, 10, 13, 0), at(true, 10, 12, 0)}, 13, 13},
 		{"final at one of them", []*follower{at(true, 13, 13, 0), at(true, 10, 13, 0), at(true, 10, 12, 0)}, 13, 13},
+		{"a new member", []*follower{at(true, 10, 13, 0), at(true, 10, 13, 0), at(true, 10, 13, 0), joined(1, 13)}, 13, 13},
 		{"half", []*follower{at(true, 10, 13, 0), at(true, 10, 13, 0), at(true, 10, 12, 0), at(true, 10, 13, 12)}, 10, 0},
 		{"those that are down do not count", []*follower{at(false, 10, 13, 0), at(true, 10, 13, 0), at(true, 10, 12, 0)}, 10, 0},
 	} {
@@ -219,6 +225,7 @@ func TestTailsCountWhereMostHaveThem(t *testing.T) {
 				require.Equal(t, tc.height, w.reached())
 			}
 			require.Equal(t, tc.compared, w.ledger.between(0, tc.height, 1).compared)
+			require.False(t, w.incomparable(tc.height))
 		})
 	}
 }
