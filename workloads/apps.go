@@ -134,10 +134,10 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 			Doc: "parameter of the marketplace in genesis",
 		})
 	}
-	if defaults.Weights[mix.Auction] > 0 || defaults.Weights[mix.Service] > 0 {
+	if defaults.Weights[mix.Auction] > 0 || defaults.Weights[mix.Service] > 0 || defaults.Weights[mix.Uptime] > 0 {
 		options = append(options, protocols.Option{
 			Name: "tick_delay", Kind: protocols.OptionDuration, Max: int64(time.Hour),
-			Doc: "least time that auctions and votes allow a tick to reach the ledger; the measured latency if that is longer",
+			Doc: "least time that auctions and services allow a tick to reach the ledger; the measured latency if that is longer",
 		})
 	}
 	if defaults.Weights[mix.Register] > 0 {
@@ -255,6 +255,9 @@ func retain(d time.Duration) []market.GenesisParam {
 	return []market.GenesisParam{{Key: market.TRetain, Value: uint64(d.Milliseconds())}}
 }
 
+// storms follow each other, so that a load of any length has arrivals.
+const storms = arrival.Beta + ":every=10s"
+
 // energyDay has slots of 15 s, as w2 has them.
 const energyDay = arrival.Timetable + ":day=24m"
 
@@ -276,11 +279,11 @@ func makeApps() []App {
 		doc            string
 	}{
 		{"market", arrival.Poisson, 20, "the IoT marketplace: registrations, auctions, verified services, channels and transfers at once"},
-		{"registrations", arrival.Beta, 0, "marketplace: devices register and check in (an open load is a registration storm of 10 s)"},
+		{"registrations", storms, 4, "marketplace: devices register and check in (an open load is a registration storm every 10 s)"},
 		{"auctions", arrival.Poisson, 20, "marketplace: sealed auctions in bond mode from the opening to the key"},
 		{"savs", arrival.Poisson, 15, "marketplace: service verification (SAVS), in which panels vote on the epochs of services"},
 		{"channels", arrival.MMPP, 12, "marketplace: payment channels, open to claim, promises off the ledger (an open load has bursts)"},
-		{"w1", arrival.Beta, 0, "marketplace: another name of registrations"},
+		{"w1", storms, 4, "marketplace: another name of registrations"},
 		{"w2", "aligned:period=15s,jitter=1s", 0, "marketplace: gateways anchor the readings of 100 devices each; keys are sites (an open load comes at the edges of slots, time being 60 times as fast)"},
 		{"w2d", "aligned:period=15s,jitter=1s", 0, "marketplace: readings are appended one by one"},
 		{"w3", arrival.Poisson, 20, "marketplace: another name of auctions"},

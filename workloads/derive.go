@@ -115,12 +115,13 @@ func (d *derivation) estimate(e Estimate) {
 	if d.Kind == Closed {
 		// Clients that think between requests leave the cluster idle; the others queue.
 		d.step = e.Latency + max(time.Duration(users)*interval-d.Think, 0)
-		d.step = max(d.step, (e.Latency+d.Think)*time.Duration(d.shards)/time.Duration(users)*3/2)
+		// With few clients per process the transactions of a session follow each other.
+		d.step += (e.Latency + d.Think) * time.Duration(d.shards) / time.Duration(users)
 		return
 	}
 	d.step = e.Latency
 	if mean := ceilDiv(int64(d.Arrivals.Rate), int64(arrival.PerSecond)); mean > 0 {
-		d.step = max(d.step, time.Duration(d.shards)*time.Second/time.Duration(mean)*3/2)
+		d.step += time.Duration(d.shards) * time.Second / time.Duration(mean) * 3 / 2
 		d.rate = min(d.rate, 2*mean)
 	}
 }
@@ -129,7 +130,7 @@ func (d *derivation) estimate(e Estimate) {
 // warm-up and the lifetimes of sessions are counted in ticks.
 func (d *derivation) tick(stall time.Duration) {
 	timed := false
-	for _, f := range []mix.Family{mix.Auction, mix.English, mix.Batch, mix.Service, mix.Uptime, mix.Channel} {
+	for _, f := range []mix.Family{mix.Register, mix.Auction, mix.English, mix.Batch, mix.Service, mix.Uptime, mix.Channel} {
 		timed = timed || *d.cfg.Weight(f) > 0
 	}
 	if tick := min(d.step.Round(10*time.Millisecond), time.Minute); timed && !d.isGiven("tick") && tick > d.cfg.Tick {
@@ -191,6 +192,9 @@ func (d *derivation) votes() {
 // uptime supplies epochs to report on; each takes one transaction.
 func (d *derivation) uptime() {
 	if d.cfg.Weights[mix.Uptime] > 0 && d.cfg.Weights[mix.Service] == 0 {
+		if ticks := int(4 + 4*d.cfg.TickDelay/d.cfg.Tick); !d.isGiven("epoch_ticks") && ticks > d.cfg.EpochTicks {
+			d.values["epoch_ticks"], d.cfg.EpochTicks = int64(ticks), ticks // reports are sent in the first half
+		}
 		epoch := time.Duration(d.cfg.EpochTicks) * d.cfg.Tick
 		d.raise("services", min(ceilDiv(per(d.share(mix.Uptime, d.rate), epoch), d.shards), mix.MaxServices), int64(d.cfg.Services))
 	}

@@ -31,7 +31,7 @@ func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *
 		inFlight = min(inFlight, s.Workload.Rate.PerSecond()/4)
 	}
 	quantile := min(1_000_000-1_000_000/(max(inFlight/int64(s.ClientHosts), 1)+1), tailPPM)
-	_, between := delayRange(t, replicas, replicas, medianPPM)
+	_, between := delayRange(t, replicas, replicas, 900_000) // a phase waits for the slower of its messages
 	nearest, farthest := delayRange(t, clients, replicas, medianPPM)
 	least := 2 * nearest
 	if s.Gateways == nil { // a gateway has one request in flight

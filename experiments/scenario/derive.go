@@ -4,11 +4,13 @@ package scenario
 
 import (
 	"maps"
+	"strconv"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/arrival"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
@@ -43,7 +45,7 @@ func (s *Scenario) Derived() map[string]string { return maps.Clone(s.derived) }
 
 // derive raises the timeouts that the scenario leaves out to suit its topology, and lets the application choose its
 // periods. The values become part of the scenario as if its author had written them.
-func (s *Scenario) derive(c *Catalog, app *App) error {
+func (s *Scenario) derive(c *Catalog, app *App, defaultClients bool) error {
 	if s.Timing == TimingFixed || c.Delays == nil {
 		return nil
 	}
@@ -72,7 +74,28 @@ func (s *Scenario) derive(c *Catalog, app *App) error {
 	if app == nil {
 		return nil
 	}
+	if defaultClients && app.Sessions && s.Workload.Kind == workloads.Open {
+		s.raiseClients(max(d.request(), 2*d.Expected.Latency))
+	}
 	return s.deriveOptions(&s.Workload.Options, "workload.options", s.workloadOptions(d.Expected))
+}
+
+// maxDefaultClients bounds the clients of an open load that leaves them out.
+const maxDefaultClients = 4096
+
+// raiseClients gives an open load enough clients for its peak rate, if each request takes up to latency.
+func (s *Scenario) raiseClients(latency time.Duration) {
+	peak := int64(min(s.Workload.Rate.PerSecond(), maxDefaultClients))
+	switch s.Workload.Process.Kind {
+	case arrival.Beta:
+		peak *= 2
+	case arrival.MMPP:
+		peak *= 8
+	}
+	if n := int(min(peak*latency.Milliseconds()/1000, maxDefaultClients)); n > s.Clients {
+		s.Clients = n
+		s.noteDerived("clients", strconv.Itoa(n))
+	}
 }
 
 // workloadOptions returns the options that the application chooses for the load and the cluster.

@@ -32,13 +32,14 @@ func (s *Scenario) Resolve(c *Catalog) error {
 		return err
 	}
 	s.Gossip.resolve()
-	if s.Clients == 0 {
+	defaultClients := s.Clients == 0
+	if defaultClients {
 		s.Clients = 16
 		if s.Gossip != nil && !s.Gossip.Blocks() { // the gossip is measured, not the committee
 			s.Clients = 1
 		}
 		if s.Workload.Kind == "open" {
-			s.Clients = int(min(max(s.Workload.Rate.PerSecond(), 64), 4096))
+			s.Clients = int(min(max(s.Workload.Rate.PerSecond(), 64), maxDefaultClients))
 		}
 		if t := s.Workload.trace; t != nil && t.Clients() > 0 {
 			s.Clients = t.Clients()
@@ -66,7 +67,7 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.resolveNetwork(c); err != nil {
 		return err
 	}
-	if err := s.derive(c, app); err != nil {
+	if err := s.derive(c, app, defaultClients); err != nil {
 		return err
 	}
 	s.resolveWindow(app)

@@ -68,6 +68,9 @@ func (s *channel) payload(g *Generator, step uint8, _ int) (market.Payload, []ma
 	case stepDeposit:
 		return &market.ChannelDeposit{Channel: s.id, Amount: 1_000}, nil
 	case stepClaim:
+		if s.way == wayClaim {
+			g.claims.pending--
+		}
 		return g.promise(s).Claim(), nil
 	case stepStartSettle:
 		return &market.ChannelStartSettle{Channel: s.id}, nil
@@ -114,7 +117,7 @@ func (s *channel) result(g *Generator, j *job, code market.Code, result []byte) 
 		end := now + s.lifetime
 		switch s.way {
 		case wayClaim:
-			g.after(end, s, s.payee, stepClaim, 0)
+			g.after(g.claims.spread(g, Channel, end), s, s.payee, stepClaim, 0)
 		case wayDeposit:
 			g.after(now+s.lifetime/2, s, s.payer, stepDeposit, 0)
 		default:

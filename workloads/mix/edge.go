@@ -145,7 +145,7 @@ func (g *Generator) startUptime() bool {
 	for n > 0 && g.reports/n < g.cfg.Epochs {
 		service, epoch := g.reports%n, g.reports/n
 		due := g.w.began(g.cfg.Shard, service) + int64(epoch+1)*ms
-		if now < due+g.lag() {
+		if now < g.reached(due) {
 			return false
 		}
 		g.reports++
@@ -310,7 +310,7 @@ func (s *english) snipe(g *Generator, now int64) {
 			due = end - g.w.sniper.Before(g.r.Uint64(), time.Duration(end-now)*time.Millisecond).Milliseconds()
 		}
 		s.bids++
-		g.after(due, s, g.account(g.c.users, u), stepBid, 0)
+		g.between(due, s.until-englishOvertime*g.tick, s, g.account(g.c.users, u), stepBid, 0)
 	}
 }
 

@@ -170,6 +170,7 @@ type Generator struct {
 
 	measured             latencyStats
 	auctions, panels     calendar
+	checkIns, claims     calendar
 	unsentBids           int // of the auctions that were opened
 	nextUser, nextDevice int // where the search goes on when the popular ones are taken
 
@@ -320,11 +321,13 @@ func (g *Generator) spacing(ops uint64) int64 {
 	return int64(ops) * max(abs(g.lat)+abs(g.idle), 100) / int64(len(g.open)) / 1100
 }
 
-// free finds an account of the group that has nothing to send, from the given one
-// on; -1 if the next few are all busy.
+// free finds an account of the group that has nothing to send. It tries the next few from the given one on, then a
+// few across the group, and returns -1 if all of these are busy.
 func (g *Generator) free(gr group, from int) int {
-	for k := range min(gr.n, 32) {
-		i := (from + k) % gr.n
+	const near = 32
+	skip := max(gr.n-2*near, 0) / near
+	for k := range min(gr.n, 2*near) {
+		i := (from + k + max(k-near, 0)*skip) % gr.n
 		if a := g.account(gr, i); !a.busy && len(a.waiting) == 0 {
 			return i
 		}

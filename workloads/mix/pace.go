@@ -65,16 +65,16 @@ func (g *Generator) reached(t int64) int64 {
 	return t + (period+delay)/1000 + 10
 }
 
-// calendar spaces the reveals of one family's sessions. A generator opens a session whenever it has nothing else to
-// send, so it opens too many before the first reveals are due. If all sessions took equally long, their later steps
+// calendar spaces the later steps of one family's sessions. A generator opens a session whenever it has nothing else to
+// send, so it opens too many before the first of these steps are due. If all sessions took equally long, their later steps
 // would come in waves and miss their deadlines. With the calendar the surplus sessions take longer, and the mix of
 // transactions is stationary from the end of the first session on.
 type calendar struct {
 	last    int64 // the latest slot, in microseconds of wall clock
-	pending int64 // sessions that are booked and have not revealed yet
+	pending int64 // sessions that are booked and have not taken the step yet
 }
 
-// next returns when a session may reveal, in ms of wall clock and not before earliest. It changes nothing.
+// next returns when a session may take the step, in ms of wall clock and not before earliest. It changes nothing.
 func (c *calendar) next(g *Generator, f Family, earliest int64) int64 {
 	return max(c.slot(g, f, earliest)/1000, earliest)
 }
@@ -84,6 +84,15 @@ func (c *calendar) book(g *Generator, f Family, earliest int64) int64 {
 	c.last = c.slot(g, f, earliest)
 	c.pending++
 	return max(c.last/1000, earliest)
+}
+
+// spread is book for a step that has no deadline. Only a closed loop needs it: arrivals do not come in rounds, and
+// their bursts should not hold the step back.
+func (c *calendar) spread(g *Generator, f Family, earliest int64) int64 {
+	if due := c.book(g, f, earliest); g.cfg.Rate == 0 {
+		return due
+	}
+	return earliest
 }
 
 func (c *calendar) slot(g *Generator, f Family, earliest int64) int64 {

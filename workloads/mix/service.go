@@ -158,15 +158,16 @@ func (s *vote) finish(g *Generator) {
 // sampled is a service that a client posts, providers offer to run, and an auditor
 // verifies by sampling.
 type sampled struct {
-	id       market.ID
-	client   *account
-	offers   [2]int // providers
-	accepted int
-	pending  int
-	auditor  *account
-	epochMS  int64
-	edge     int64 // by then the first epoch has begun, wall clock
-	failed   bool
+	id         market.ID
+	client     *account
+	offers     [2]int // providers
+	accepted   int
+	pending    int
+	auditor    *account
+	epochMS    int64
+	offerUntil int64 // wall clock
+	edge       int64 // by then the first epoch has begun, wall clock
+	failed     bool
 }
 
 // sampledEpochs is the number of epochs of such a service. They are short, because no session waits in them.
@@ -192,7 +193,7 @@ func (g *Generator) startSampling() bool {
 	}
 	s := &sampled{
 		client: g.account(g.c.users, client), auditor: g.account(g.c.auditors, g.uniform(g.c.auditors.n)), offers: [2]int{first, second},
-		epochMS: g.window(),
+		epochMS: max(g.window(), 2*(g.reached(0)+g.latency())),
 	}
 	g.after(0, s, s.client, stepPost, 0)
 	return true
@@ -236,7 +237,8 @@ func (s *sampled) result(g *Generator, j *job, code market.Code, result []byte) 
 			return
 		}
 		s.id = market.ID(result[2:18])
-		s.edge = now + s.epochMS + g.lag()
+		s.offerUntil = now + s.epochMS
+		s.edge = g.reached(s.offerUntil)
 		s.pending = len(s.offers)
 		for i, p := range s.offers {
 			g.after(0, s, g.account(g.c.providers, p), stepOffer, i)
@@ -248,14 +250,14 @@ func (s *sampled) result(g *Generator, j *job, code market.Code, result []byte) 
 		if s.pending--; s.pending > 0 {
 			return
 		}
-		if s.accepted == 0 || now >= s.edge-g.lag() { // too late for the first edge
+		if s.accepted == 0 || now >= s.offerUntil { // too late for the first edge
 			g.stats.GivenUp++
 			return
 		}
 		s.begin(g, 0)
 	case stepAnchor:
 		due := s.edge + int64(j.arg+1)*s.epochMS
-		g.between(due, due-g.lag()+s.epochMS*int64(g.cfg.finalTenths())/10, s, s.auditor, stepReport, j.arg)
+		g.between(due, s.offerUntil+s.epochMS*int64(10*(j.arg+1)+g.cfg.finalTenths())/10, s, s.auditor, stepReport, j.arg)
 	case stepReport:
 		switch {
 		case code == market.OK:
@@ -279,6 +281,6 @@ func (s *sampled) begin(g *Generator, epoch int) {
 	if s.accepted&1 == 0 {
 		active = 1
 	}
-	at := s.edge + int64(epoch)*s.epochMS + s.epochMS/2
+	at := s.edge + int64(epoch)*s.epochMS
 	g.after(at, s, g.account(g.c.providers, s.offers[active]), stepAnchor, epoch)
 }

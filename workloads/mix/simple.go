@@ -84,6 +84,7 @@ func (g *Generator) startRegistration() bool {
 
 func (s *registration) payload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
 	if step == stepCheckIn {
+		g.checkIns.pending--
 		return &market.DeviceCheckIn{Device: market.DeviceID(s.key), MinPrice: floorPrice, HourPrice: 100, Term: 3_600_000}, nil
 	}
 	p := &market.DeviceRegister{
@@ -102,7 +103,7 @@ func (s *registration) result(g *Generator, j *job, code market.Code, _ []byte) 
 	case code != market.OK:
 		g.stats.GivenUp++
 	case j.step == stepRegister:
-		g.after(0, s, g.account(g.c.users, s.owner), stepCheckIn, 0)
+		g.after(g.checkIns.spread(g, Register, g.clock()), s, g.account(g.c.users, s.owner), stepCheckIn, 0)
 	case len(g.devices) < MaxDevices:
 		g.devices = append(g.devices, device{id: market.DeviceID(s.key), owner: s.owner})
 	}
