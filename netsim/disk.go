@@ -30,8 +30,11 @@ type laneLog struct {
 	covered  uint64      // last record under the sync that is going on
 	durable  uint64
 	fresh    []logRecord // of the present step
-	queue    []uint64    // numbers to be appended by evAppend, in order
+	queue    []logStep   // to be appended by evAppend, in order
 }
+
+// logStep holds laneLog.logged and laneLog.needed as they were at the end of a step.
+type logStep struct{ logged, needed uint64 }
 
 // logRecord is small: a protocol keeps tens of thousands between two summaries.
 type logRecord struct {
@@ -100,7 +103,7 @@ func (s *Sim) logged(l *lane, done int64) {
 		s.fail(fmt.Errorf("netsim: the log of node %d lane %d has more than %d records; the protocol must call Env.Compact at its checkpoints", l.proc.node, l.idx, s.cfg.Log))
 		return
 	}
-	g.queue = append(g.queue, g.logged)
+	g.queue = append(g.queue, logStep{g.logged, g.needed})
 	if done <= s.now {
 		s.onAppend(l, l.proc.inc)
 		return
@@ -116,16 +119,10 @@ func (s *Sim) onAppend(l *lane, inc uint32) {
 	if inc != p.inc || p.down {
 		return
 	}
-	g.appended = g.queue[0]
+	g.appended, g.forced = g.queue[0].logged, g.queue[0].needed
 	g.queue = append(g.queue[:0], g.queue[1:]...)
 	if len(p.lanes) > 1 {
 		p.order(g)
-	}
-	for i := len(g.records) - 1; i >= 0 && g.records[i].seq > g.forced; i-- {
-		if r := &g.records[i]; r.seq <= g.appended && r.kind != logLazy {
-			g.forced = r.seq
-			break
-		}
 	}
 	if p.diskRoom < unlimited && p.logBytes() > p.diskRoom {
 		s.diskStops(p)
