@@ -149,6 +149,10 @@ func (o *Orderer) onPrePrepare(from protocols.NodeID, m *PrePrepare, v protocols
 		}
 	}
 	o.heldSlots++
+	if o.heldFrom > o.heldTo {
+		o.heldFrom, o.heldTo = m.Seq, m.Seq
+	}
+	o.heldFrom, o.heldTo = min(o.heldFrom, m.Seq), max(o.heldTo, m.Seq)
 	o.reconsider(s)
 	o.watch()
 	o.armResend()
@@ -197,7 +201,17 @@ func (o *Orderer) Recheck() {
 	if o.heldSlots == 0 {
 		return
 	}
-	o.log.each(o.h, o.reconsider)
+	first, last := max(o.heldFrom, o.h+1), min(o.heldTo, o.h+o.log.window)
+	for seq := first; seq <= last; seq++ {
+		s := o.log.peek(seq)
+		if s != nil {
+			o.reconsider(s)
+		}
+		if seq == first && (s == nil || s.held == nil) {
+			first++
+			o.heldFrom = first
+		}
+	}
 }
 
 // prepare sends PREPARE for the slot's proposal.

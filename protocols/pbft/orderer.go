@@ -85,6 +85,8 @@ type Orderer struct {
 	pending   *smr.Pending
 	inFlight  map[protocols.RequestKey]struct{}
 	heldSlots int
+	// No proposal is held outside of this range of slots, which is empty if heldFrom > heldTo.
+	heldFrom, heldTo uint64
 
 	// Checkpoints.
 	own         []CheckpointEntry     // above h, ascending
