@@ -40,6 +40,9 @@ const (
 	livenessBound = time.Minute
 	chain         = 7
 	cluster       = 1
+	// ledgerAuditGap is the minimum number of transactions between two audits of the marketplace. A large ledger has
+	// far more rows than a checkpoint interval changes, so an audit at every checkpoint would dominate the run.
+	ledgerAuditGap = 10_000
 )
 
 // netsim tells the checker of new lives, which Config.Restarts relies on.
@@ -203,6 +206,9 @@ func (x *run) observers() []protocols.Observer {
 			// Once the faults are over, no client may wait longer than that.
 			oc.Calm, oc.Stall = x.calm(), x.bound()
 		}
+	}
+	if x.load.Genesis != nil {
+		oc.AuditGap = ledgerAuditGap
 	}
 	if s.Checks.Linearizability {
 		scheme := netsim.AppSchemeOf(&x.Kernel)

@@ -10,6 +10,7 @@ type audits struct {
 	now   protocols.Time // of the last event
 	last  []*audited     // the application that executed last, by replica
 	seen  uint64         // the greatest version that was audited
+	gap   uint64         // see Config.AuditGap
 }
 
 // audited is the application of one replica. It behaves as the one inside, and has
@@ -24,8 +25,9 @@ type audited struct {
 }
 
 // Audit makes the Checker judge the application of a replica by its own invariants
-// ([protocols.Auditor]), at every checkpoint that the replica is the first to reach,
-// and at the end of the run. It returns what the replica shall use instead of
+// ([protocols.Auditor]), at every checkpoint that the replica is the first to reach
+// (but see [Config.AuditGap]), and at the end of the run.
+// It returns what the replica shall use instead of
 // newApplication. Applications without invariants and replicas that are not
 // correct stay as they are.
 func (c *Checker) Audit(node protocols.NodeID, newApplication func() protocols.Application) func() protocols.Application {
@@ -56,7 +58,7 @@ func (a *audited) Apply(op []byte, verify protocols.Verify) []byte {
 // Root implements protocols.Application. The replicas that come later to the same
 // version have the same state, or the observer of roots says that they have not.
 func (a *audited) Root() protocols.Digest {
-	if v := a.Version(); a.fresh && v > a.all.seen {
+	if v := a.Version(); a.fresh && v > a.all.seen && (a.all.seen == 0 || v-a.all.seen >= a.all.gap) {
 		a.all.seen = v
 		a.audit()
 	}

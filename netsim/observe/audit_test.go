@@ -41,6 +41,7 @@ func TestApplicationsAreAudited(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		breaks uint64
+		gap    uint64
 		lies   bool // replica 0 is not correct
 		play   func(apps []protocols.Application)
 		asked  []uint64
@@ -58,6 +59,16 @@ func TestApplicationsAreAudited(t *testing.T) {
 					}
 				}
 				apps[1].Apply(nil, nil)
+			},
+		},
+		{
+			name: "a gap skips checkpoints but not the first one or the end", gap: 3, breaks: 8, found: False,
+			asked: []uint64{1, 4, 7, 9}, want: []string{"application 0: after 9 operations: money from nothing"},
+			play: func(apps []protocols.Application) {
+				for range 9 {
+					apps[0].Apply(nil, nil)
+					apps[0].Root()
+				}
 			},
 		},
 		{
@@ -96,7 +107,7 @@ func TestApplicationsAreAudited(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newRun(Config{N: 2, Correct: func(id protocols.NodeID) bool { return !c.lies || id != 0 }})
+			r := newRun(Config{N: 2, AuditGap: c.gap, Correct: func(id protocols.NodeID) bool { return !c.lies || id != 0 }})
 			var asked []uint64
 			fresh := func() protocols.Application { return &purse{breaks: c.breaks, asked: &asked} }
 			c.play([]protocols.Application{r.Audit(0, fresh)(), r.Audit(1, fresh)()})

@@ -24,6 +24,9 @@ type Config struct {
 	Restarts bool
 	// StopAtFirst makes the host stop at the first violation.
 	StopAtFirst bool
+	// AuditGap is the minimum number of operations between two audits of the application at checkpoints; each audit
+	// reads the whole state. The first checkpoint and the final states are always audited. 0 audits every checkpoint.
+	AuditGap uint64
 
 	// Deadline: operations invoked before it by correct clients must be accepted
 	// by the end. 0 switches the check off.
@@ -81,7 +84,7 @@ func New(cfg Config) *Checker {
 	c.vows = newPromises(cfg.N, c.found)
 	c.broke = make(map[breach]bool)
 	c.live = newLiveness(&c.cfg, c.found)
-	c.audits = &audits{found: c.found, last: make([]*audited, cfg.N)}
+	c.audits = &audits{found: c.found, last: make([]*audited, cfg.N), gap: cfg.AuditGap}
 	if cfg.History != nil {
 		cfg.History.bind(c.found, &c.cfg)
 		c.order.listener = cfg.History
