@@ -102,6 +102,9 @@ type Env struct {
 	Collector protocols.Group
 	// Committee, if not nil, returns the present validators of a ledger, or nil for those of its genesis. Collectors ask their clocks.
 	Committee func() *market.Committee
+	// CopyGenesis makes NewApplication copy one first state of the ledger instead of building each from its
+	// description. That is faster where one process runs many replicas, and keeps one more state in memory.
+	CopyGenesis bool
 }
 
 // present is the chain id that transactions are signed for.

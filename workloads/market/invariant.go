@@ -352,6 +352,7 @@ func (c *checker) services() {
 		}
 	}
 	pending := make(map[ID]uint32)
+	checked := make(map[*uint64]int) // the length of each checked panel by its first element: many epochs share a panel
 	for k, r := range s.verdicts.rows {
 		j := &r.val
 		v := s.services.get(k.service)
@@ -364,8 +365,11 @@ func (c *checker) services() {
 		if !slices.IsSorted(j.Panel) {
 			c.fail("panel of service %x epoch %d does not ascend", k.service, k.epoch)
 		}
-		for _, voter := range j.Panel {
-			c.account(voter, "panel")
+		if n := len(j.Panel); n > 0 && checked[&j.Panel[0]] != n {
+			checked[&j.Panel[0]] = n
+			for _, voter := range j.Panel {
+				c.account(voter, "panel")
+			}
 		}
 		if j.Provider != 0 {
 			c.account(j.Provider, "judgement")

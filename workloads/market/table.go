@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 	"sort"
 )
 
@@ -97,9 +98,18 @@ func (t *table[K, V]) journal(k K, r *row[K, V]) {
 	if r.step == *t.step {
 		return
 	}
-	t.undo = append(t.undo, undo[K, V]{k, *t.step, changed, r.val})
+	t.record(undo[K, V]{k, *t.step, changed, r.val})
 	r.step = *t.step
 	t.mark(k, r)
+}
+
+// record appends a journal entry. A full journal doubles: entries are large, and append grows a large slice by only a
+// quarter, which copies each entry four times on average.
+func (t *table[K, V]) record(u undo[K, V]) {
+	if len(t.undo) == cap(t.undo) {
+		t.undo = slices.Grow(t.undo, len(t.undo))
+	}
+	t.undo = append(t.undo, u)
 }
 
 func (t *table[K, V]) mark(k K, r *row[K, V]) {
@@ -118,7 +128,9 @@ func (t *table[K, V]) put(k K, v V) *V {
 	}
 	r := t.insert(k, v)
 	r.step = *t.step
-	t.undo = append(t.undo, undo[K, V]{key: k, step: *t.step, kind: created})
+	if *t.step > 0 { // step 0 builds the genesis state, which is never rolled back
+		t.record(undo[K, V]{key: k, step: *t.step, kind: created})
+	}
 	return &r.val
 }
 
@@ -134,7 +146,7 @@ func (t *table[K, V]) del(k K) {
 	if r == nil {
 		return
 	}
-	t.undo = append(t.undo, undo[K, V]{k, *t.step, deleted, r.val})
+	t.record(undo[K, V]{k, *t.step, deleted, r.val})
 	t.drop(k, r)
 }
 
@@ -369,6 +381,7 @@ type anyTable interface {
 	flush(tree *Tree, scratch []byte) []byte
 	write(w *bufio.Writer, c *codec) error
 	read(r *bufio.Reader, buf []byte) error
+	copyTo(empty anyTable)
 	clear()
 	unreleased() int
 	trim()
