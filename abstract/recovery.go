@@ -66,6 +66,12 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	case x.number > 0 && !x.stopped:
 		x.announce()
 		x.slot().Begin(true)
+	case x.number > 0:
+		// The next instance begins only with a client's request, and the host must report the replica ready before.
+		env.Emit(protocols.Event{
+			Kind: protocols.EventProtocol, View: x.number, Note: noteRestartsStopped,
+			Numbers: protocols.InstanceBegun{Instance: x.number, Out: x.bars(x.number)},
+		})
 	}
 	if boot.Kind != protocols.Fresh && !x.barrier.up {
 		env.Multicast(x.cfg.Replicas, &Where{Instance: x.number}) // the others may have gone on

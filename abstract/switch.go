@@ -20,6 +20,8 @@ const (
 	// NoteStaysOut: the replica may have taken part in this instance before it lost its disk, and does
 	// not do so now.
 	NoteStaysOut = "stays out"
+	// noteRestartsStopped: the replica restarted after it had stopped this instance.
+	noteRestartsStopped = "restarts between instances"
 )
 
 // former is an instance that this replica has stopped. Its history never changes, so
