@@ -4,6 +4,7 @@ package run
 
 import (
 	"math"
+	"time"
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -37,7 +38,11 @@ func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 		each := float64(closedRate)
 		// On slow links a client waits for the network. The delay is a tail estimate, about as long as a whole request.
 		if d, err := assembly.Delays(s); err == nil && d.Client > 0 {
-			each = min(each, 1/d.Client.Seconds())
+			wait := d.Client
+			if app, err := s.Application(); err == nil && app.Ledger { // signatures queue for the cores
+				wait += time.Duration(s.Clients) * d.Expected.Interval
+			}
+			each = min(each, 1/wait.Seconds())
 		}
 		if think := s.Workload.Think.Std().Seconds(); think > 0 {
 			each = min(each, 1/think)

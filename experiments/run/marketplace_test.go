@@ -4,6 +4,7 @@ package run
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -79,6 +80,7 @@ func TestBenchmarkWorkloadsDoNotRunDry(t *testing.T) {
 // When the epochs of its genesis are used up, savs has services sampled.
 func TestSAVSOutlastsItsEpochs(t *testing.T) {
 	r := requireUsefulWork(t, "{protocol: xpaxos, topology: t1-site, window: {warmup: 8s, measure: 4s}, workload: {app: savs, options: {epochs: 1}}}", "verdicts").Result
+	require.Contains(t, strings.Join(r.Labels, "; "), "services were sampled")
 	for _, class := range r.Classes {
 		if class.Name == "SampleReport" {
 			require.Equal(t, r.Outcomes[0].Count, class.Committed-class.Rejected)

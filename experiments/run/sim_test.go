@@ -36,10 +36,9 @@ func simulate(t *testing.T, text string, opt Options) *result.Outcome {
 }
 
 func TestEveryWorkloadRuns(t *testing.T) {
-	// w3 and w4 wait for auctions and voting epochs most of the time, so that a short
-	// run of them says nothing about throughput; nor do w2 and w2d, which come fifteen times as
-	// fast as on average at the edge of a slot.
-	scarce := map[string]bool{"auctions": true, "savs": true, "w2": true, "w2d": true, "w3": true, "w3b": true, "w3c": true, "w4": true}
+	// w3b and w3c wait for their auctions most of the time, so that a short run of them says nothing about
+	// throughput; nor do w2 and w2d, which come fifteen times as fast as on average at the edge of a slot.
+	scarce := map[string]bool{"w2": true, "w2d": true, "w3b": true, "w3c": true}
 	for _, app := range Catalog().Apps {
 		t.Run(app.Name, func(t *testing.T) {
 			out := simulate(t, "{protocol: pbft, clients: 12, seed: 7, duration: 500ms, workload: {app: "+app.Name+", kind: open, rate: 300/s}}", Options{})

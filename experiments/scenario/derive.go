@@ -98,6 +98,13 @@ func (s *Scenario) raiseClients(latency time.Duration) {
 	}
 }
 
+// Assumptions about real processes.
+const (
+	realStart       = 20 * time.Second
+	realMinLatency  = 2 * time.Millisecond
+	realMinInterval = 50 * time.Microsecond
+)
+
 // workloadOptions returns the options that the application chooses for the load and the cluster.
 func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	w := &s.Workload
@@ -111,6 +118,11 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	spec.Until = max(s.Window.Warmup, 0).Std() + s.Window.Measure.Std() + max(s.Window.Cooldown, 0).Std()
 	if s.Window.Warmup < 0 {
 		spec.Until += min(s.Window.Measure.Std()/8, 7*time.Second) // the default warm-up and cool-down
+	}
+	if s.Mode != Sim {
+		// Ledger time runs while real processes start. They are also slower than the bounds from links and profiles.
+		spec.Until += realStart
+		e.MinLatency, e.Interval = max(e.MinLatency, realMinLatency), max(e.Interval, realMinInterval)
 	}
 	values := spec.Derive(given, s.Spread(), s.entry.Outstanding, e)
 	if s.doc.HasKey("workload.keys") || w.Keys != Default().Workload.Keys {

@@ -137,7 +137,7 @@ type Workload struct {
 	App  string `key:"app" doc:"the replicated application and its clients"`
 	Kind string `key:"kind" enum:"open,closed" doc:"open: requests arrive whatever happens; closed: each client waits for its answers"`
 	// Arrivals is the text form of package workloads/arrival.
-	Arrivals string `key:"arrivals" doc:"arrival process of an open load; poisson if left out, or that of the row of the workload table (w1 beta, w5 mmpp); for example poisson, constant, mmpp:ratio=20,quiet=110s,burst=10s or beta:devices=1000,over=10s"`
+	Arrivals string `key:"arrivals" doc:"arrival process of an open load; poisson if left out, or that of the row of the workload table (registrations beta, channels mmpp); for example poisson, constant, mmpp:ratio=20,quiet=110s,burst=10s or beta:devices=1000,over=10s"`
 	// Rate is the offered load of all clients together.
 	Rate        strict.Rate     `key:"rate" min:"1" max:"1000000000000000" doc:"offered requests of all clients together (open)"`
 	Outstanding int             `key:"outstanding" min:"1" max:"1000000" doc:"requests that each client keeps open (closed)"`

@@ -11,10 +11,11 @@
 // # Order of transactions
 //
 // An account has at most one transaction under way, so that its nonces are always right; any client may
-// send it. Transactions whose account is busy queue behind it. Transactions that are due are sent first; if
-// there are none, a new session is opened. The family of a session is drawn such that the weights of the
-// mix are shares of the ordered transactions. If a family cannot open a session now (every device has a
-// live auction), another one does.
+// send it. Transactions whose account is busy queue behind it. Of the transactions that are due, the one with the
+// earliest deadline is sent first, and one that has missed its deadline is not sent. If none is due, a new session
+// is opened, so that no client is idle. The family of a session is drawn such that the weights of the mix are shares
+// of the ordered transactions. If a family cannot open a session now (every device has a live auction), another one
+// does.
 //
 // The random choices of a session (parties, amounts, how it ends) depend only on the seed and on its number
 // in its family. Results drive the rest. A transaction that came too early is sent again a tick later, a
@@ -23,16 +24,16 @@
 //
 // # Time
 //
-// Deadlines are ledger time, which follows the wall clock at a distance of up to a
-// tick and the way of the tick through the protocol. The generator reads its own
-// wall clock and keeps margins of a tick plus multiples of the latency that it
-// sees, so windows grow under overload. (The clocks of clients have to agree with
-// those of replicas to within a tick.) Auctions are not opened faster than the users
-// can serve them, or their deadlines would come all at once. Edge benchmarks compress time; here
-// everything scales with [Config.Tick].
+// Deadlines are ledger time, which follows the wall clock at a distance of up to a tick and the way of the tick
+// through the protocol. The generator reads its own wall clock, and plans each session by the mean and the deviation
+// of the latency that it measures, so windows grow under overload. (The clocks of clients have to agree with those
+// of replicas to within a tick.) Auctions and services start once the latency is known; until then a mix that has
+// nothing else sends payments. A calendar spaces the later steps of sessions, which would otherwise come in waves.
+// Edge benchmarks compress time; here everything scales with [Config.Tick].
 //
-// Services under vote began before the load and one after the other, so that there
-// are epochs to judge at any time of it; see [Config.Lead].
+// Services under vote began before the load and one after the other, so that there are epochs to judge at any time
+// of it; see [Config.Lead]. Their windows are fixed in genesis. If commit windows are several epochs long, a vote
+// takes the epoch whose window ends soonest among those that leave it enough time.
 //
 // # Tier 2
 //
@@ -47,8 +48,10 @@
 //
 // # Choices
 //
-// Auction bids are placed by the power law of late bidding, reveals uniformly in
-// the first half of their window. Where the mix contains the closing transactions
+// Under a timetable, auction bids are placed by the power law of late bidding, and reveals uniformly in the first part
+// of their window. Other loads decide when transactions are sent, and bids follow the opening at once.
+//
+// Where the mix contains the closing transactions
 // of the workload table (AuctionClose, ChannelSettle), genesis sets k_exp to 1: the
 // ledger's queue otherwise acts first, at the tick itself, and every one of them
 // would be refused.
@@ -57,8 +60,8 @@
 // from the ledger which voters were drawn. Services that are posted during the run are verified by
 // sampling.
 //
-// A payee of Zipf popularity has to claim its channels one by one. When a payee has
-// a backlog, the next one takes its place, so the skew flattens under saturation.
+// A bidder or payee of Zipf popularity sends its transactions one by one. It is drawn at most once in two latencies,
+// and others take its place meanwhile, so the skew flattens under load.
 //
 // Off-ledger promises are counted; the last one of each channel is signed and
 // checked by the receiver's rules.

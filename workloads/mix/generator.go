@@ -70,6 +70,8 @@ type Stats struct {
 	Retried, GivenUp uint64
 	// Expired counts the transactions that were not sent because their deadline had passed.
 	Expired uint64
+	// Surplus counts the services that were sampled because there was no epoch to vote on.
+	Surplus uint64
 	// Promises are the payments that never reached the ledger.
 	Promises uint64
 	// Reads are the checks of access that brokers make meanwhile, which no ledger orders.
@@ -240,6 +242,9 @@ func (g *Generator) Counters(add func(name string, value uint64)) {
 	add("reads", s.Reads)
 	add("delivered", s.Delivered)
 	add("judged", s.Judged)
+	if s.Surplus > 0 {
+		add("sampled_surplus", s.Surplus)
+	}
 	for f := range allFamilies {
 		if n := *s.sessions(f); n > 0 {
 			add("sessions_"+f.String(), n)
@@ -539,6 +544,7 @@ func (g *Generator) startSpare() bool {
 		g.r = g.stream(Service, g.stats.Sessions[Service])
 		if g.family = Service; g.startSampling() {
 			g.stats.Sessions[Service]++
+			g.stats.Surplus++
 			return true
 		}
 	}

@@ -6,11 +6,13 @@ package loadcheck
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/load"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 const (
@@ -33,8 +35,12 @@ func (c *Counts) Add(s *load.Stats) {
 	c.idle += s.Idle
 }
 
-// Apply fills in the parts of r.Validity that concern the workload. r already has the measurements of l; from and to
-// are the counts at the start and the end of the window.
+func postsServices(c result.Class) bool {
+	return c.Name == market.TypeServicePost.String() && c.Committed > 0
+}
+
+// Apply fills in the parts of r.Validity that concern the workload. r already has the measurements of l and the
+// counters; from and to are the counts at the start and the end of the window.
 func Apply(r *result.Result, l *result.Load, w *workloads.Workload, from, to Counts) {
 	invalid := func(format string, args ...any) {
 		r.Validity.Valid = false
@@ -47,6 +53,9 @@ func Apply(r *result.Result, l *result.Load, w *workloads.Workload, from, to Cou
 	if r.Rejected*2 > r.Committed && !w.App.Contended {
 		invalid("%d of %d requests were refused by rule; at most half are allowed: the counters in summary.json give the reasons",
 			r.Rejected, r.Committed)
+	}
+	if r.Counters["sampled_surplus"] > 0 && slices.ContainsFunc(r.Classes, postsServices) {
+		r.Labels = append(r.Labels, "services were sampled for lack of epochs to vote on; raise workload.options.services or epochs")
 	}
 	idlePerUser := (to.idle - from.idle) / time.Duration(max(r.Clients*w.Outstanding, 1))
 	r.Validity.GeneratorLimited = idlePerUser > time.Duration(r.DurationS)/100*maxIdlePercent
