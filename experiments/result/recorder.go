@@ -383,28 +383,21 @@ func Summarise(h *hdrhistogram.Histogram, sum, maximum, censored int64) Latency 
 }
 
 // Quantile returns the value below which permille/1000 of the recorded values
-// lie, to the precision of the histogram; 0 if it is empty. It uses integers
-// only, so that every architecture returns the same.
+// lie, to the precision of the histogram; 0 if it is empty. The rank is computed
+// with integers, so that every architecture returns the same.
 func Quantile(h *hdrhistogram.Histogram, permille int64) int64 { return Quantiles(h, permille)[0] }
 
-// Quantiles is Quantile for several ascending shares in one pass.
+// Quantiles is Quantile for several shares.
 func Quantiles(h *hdrhistogram.Histogram, permilles ...int64) []int64 {
 	out := make([]int64, len(permilles))
 	total := h.TotalCount()
 	if total == 0 {
 		return out
 	}
-	var seen int64
-	i := 0
-	for _, b := range h.Distribution() {
-		if b.Count == 0 {
-			continue
-		}
-		seen += b.Count
-		for i < len(permilles) && seen >= max((total*permilles[i]+999)/1000, 1) {
-			out[i] = b.To
-			i++
-		}
+	for i, permille := range permilles {
+		// The histogram rounds the percentage to the nearest rank, so floating-point error cannot select another one.
+		rank := max((total*permille+999)/1000, 1)
+		out[i] = h.ValueAtPercentile(100 * float64(rank) / float64(total))
 	}
 	return out
 }

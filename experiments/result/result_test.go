@@ -146,6 +146,7 @@ func TestQuantileIsExactToThreeDigits(t *testing.T) {
 			rank := max((int64(len(values))*permille+999)/1000, 1)
 			want := float64(values[rank-1])
 			require.InEpsilon(rt, want, float64(Quantile(h, permille)), 0.0011)
+			require.True(rt, h.ValuesAreEquivalent(values[rank-1], Quantile(h, permille)), "rank %d", rank)
 		}
 	})
 }
