@@ -16,8 +16,15 @@ import (
 type marks map[protocols.NodeID]*mark
 
 type mark struct {
-	runs  []run // ascending, with gaps between them
-	count int   // of timestamps in them
+	runs  []run  // ascending, with gaps between them
+	count int    // of timestamps in them
+	first [1]run // backs runs until there are two, which saves a cache miss in each lookup
+}
+
+func newMark() *mark {
+	c := new(mark)
+	c.runs = c.first[:0]
+	return c
 }
 
 // run holds timestamps without a gap, both ends included.
@@ -36,7 +43,7 @@ func (m marks) has(k protocols.RequestKey) bool {
 func (m marks) add(k protocols.RequestKey) {
 	c := m[k.Client]
 	if c == nil {
-		c = new(mark)
+		c = newMark()
 		m[k.Client] = c
 	}
 	c.add(k.Timestamp)
@@ -47,7 +54,7 @@ func (m marks) merge(other marks) {
 	for id, c := range other { //lint:allow determinism each client's marks are merged by themselves
 		own := m[id]
 		if own == nil {
-			m[id] = &mark{slices.Clone(c.runs), c.count}
+			m[id] = &mark{runs: slices.Clone(c.runs), count: c.count}
 			continue
 		}
 		for _, r := range c.runs {
