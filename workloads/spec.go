@@ -103,7 +103,7 @@ type Env struct {
 	// Committee, if not nil, returns the present validators of a ledger, or nil for those of its genesis. Collectors ask their clocks.
 	Committee func() *market.Committee
 	// CopyGenesis makes NewApplication copy one first state of the ledger instead of building each from its
-	// description. That is faster where one process runs many replicas, and keeps one more state in memory.
+	// description. That is faster where one goroutine runs all replicas, and only allowed there: see market.Template.
 	CopyGenesis bool
 }
 

@@ -4,9 +4,11 @@ package market
 
 import "slices"
 
-// Template is a genesis state that is built, hashed and checked once and then copied. It is safe for concurrent use.
+// Template is a genesis state that is built, hashed and checked once and then copied. A template and all its
+// copies must be used by one goroutine at a time.
 type Template struct {
 	state *State // never changed
+	memo  *hashMemo
 }
 
 // NewTemplate builds the state of a genesis, or returns the error of New.
@@ -15,12 +17,12 @@ func NewTemplate(g *Genesis) (*Template, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Template{s}, nil
+	return &Template{s, newHashMemo()}, nil
 }
 
-// New returns an independent state that equals the one that the function New builds from the genesis. Copies share only
-// the slices and pointers inside rows and the configuration, which are replaced and never changed in place; the undo
-// journal relies on the same rule.
+// New returns an independent state that equals the one that the function New builds from the genesis. Copies share a
+// hashMemo, the configuration, and the slices and pointers inside rows. Those are replaced and never changed in place;
+// the undo journal relies on the same rule.
 func (t *Template) New() *State {
 	from := t.state
 	s := newState(from.config)
@@ -30,6 +32,7 @@ func (t *Template) New() *State {
 		table.copyTo(s.tables[i])
 	}
 	s.tree = from.tree.clone()
+	s.tree.hasher.memo = t.memo
 	return s
 }
 
