@@ -24,7 +24,12 @@ func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
 		consider("uplink", through(to.sent[h]-from.sent[h], link.Up))
 		consider("downlink", through(to.received[h]-from.received[h], link.Down))
 		consider("cpu", (to.hosts[h]-from.hosts[h])/x.Cores[h])
-		consider("disk", to.disks[h]-from.disks[h])
+	}
+	// Group commit keeps a disk busy at any load, and lets it take more. Another resource that is saturated is the limit.
+	if busy*10 < int64(x.s.Window.Measure)*9 {
+		for _, h := range x.Hosts {
+			consider("disk", to.disks[h]-from.disks[h])
+		}
 	}
 	return resource, busy
 }
