@@ -12,9 +12,6 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// rising is the factor by which the highest load must exceed all others for the curve to count as still rising.
-const rising = 1.05
-
 // peakRule selects the peak among the loads of one series and size.
 type peakRule struct {
 	rate stats.Metric
@@ -38,7 +35,6 @@ func (p *peakRule) find(n int, groups []*stats.Group) (Point, bool) {
 		return cmp.Or(waiting(x)-waiting(y), cmp.Compare(x.Scenario.Workload.Rate, y.Scenario.Workload.Rate))
 	})
 	peaks, source := map[int64]float64{}, map[int64]int{}
-	medians := make([]float64, len(groups))
 	overloaded := false
 	for i, g := range groups {
 		admitted := 0
@@ -52,7 +48,6 @@ func (p *peakRule) find(n int, groups []*stats.Group) (Point, bool) {
 				peaks[r.Manifest.Seed], source[r.Manifest.Seed] = v, i
 			}
 		}
-		medians[i] = stats.Summarise(g.Values(p.rate)).Median
 		overloaded = overloaded || g.Saturated() || 2*admitted < len(g.Records)
 	}
 	if len(peaks) == 0 {
@@ -65,7 +60,7 @@ func (p *peakRule) find(n int, groups []*stats.Group) (Point, bool) {
 	at, last := groups[source[seeds[len(seeds)/2]]], len(groups)-1
 	pt.describe(at)
 	pt.Hollow, pt.Label = at.Saturated(), "at "+loadName(at)
-	pt.LowerBound = !overloaded && (last == 0 || medians[last] > rising*slices.Max(medians[:last]))
+	pt.LowerBound = !overloaded && stats.StillRising(groups, p.rate)
 	if !overloaded {
 		// If the generator limited the highest load, the curve may be flat for that reason alone.
 		var highest Point

@@ -185,7 +185,7 @@ func (m *measurement) limit() (cause, detail string) {
 		return "", ""
 	case v.BottleneckPermille >= nearSaturation && m.at.othersPermille() > busyPermille:
 		return "the cores of a machine that other processes kept busy", ""
-	case v.BottleneckPermille >= nearSaturation:
+	case v.BottleneckPermille >= nearSaturation && (v.Bottleneck != "disk" || !m.lowerBound):
 		cause = cmp.Or(resources[v.Bottleneck], "the busiest resource of a replica")
 		if r.Mode != scenario.Sim {
 			cause = "the cores of this machine"

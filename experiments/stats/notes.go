@@ -32,9 +32,18 @@ func (g *Group) Notes() string {
 	add(g.censored(50), "p50 is the timeout")
 	add(g.censored(99) && !g.censored(50), "p99 is the timeout")
 	add(g.generatorLimited(), "generator-limited")
+	add(g.noOutcome(), "no outcome")
 	add(g.othersPermille() > busyPermille, "busy machine")
 	add(g.anyRun(func(r *store.Record) bool { return len(r.Result.Warnings) > 0 }), "warning")
 	return strings.Join(notes, ", ")
+}
+
+// noOutcome reports whether a run answered requests and completed none of its workload's outcomes.
+func (g *Group) noOutcome() bool {
+	return g.anyRun(func(r *store.Record) bool {
+		list := r.Result.Outcomes
+		return r.Result.Committed > 0 && len(list) > 0 && !slices.ContainsFunc(list, func(o result.WorkloadOutcome) bool { return o.Count > 0 })
+	})
 }
 
 // othersPermille returns the largest share of the machine that other processes used during a run on real processes.
@@ -53,6 +62,9 @@ func Footnotes(groups []*Group) []string {
 	var out []string
 	if slices.ContainsFunc(groups, (*Group).generatorLimited) {
 		out = append(out, "generator-limited: the workload left clients idle, so the row shows a limit of the load generator and not of the protocol.")
+	}
+	if slices.ContainsFunc(groups, (*Group).noOutcome) {
+		out = append(out, "no outcome: a session takes longer than the run at this latency, so the row covers only its first transactions; raise window.warmup.")
 	}
 	if slices.ContainsFunc(groups, func(g *Group) bool { return g.censored(99) }) {
 		out = append(out, "is the timeout: unanswered requests count with workload.timeout, so that percentile is a lower bound.")

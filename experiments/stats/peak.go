@@ -19,6 +19,9 @@ const (
 	noiseSeeds = 3
 )
 
+// exhaustedPermille is the utilisation from which a resource allows no higher rate worth measuring.
+const exhaustedPermille = 900
+
 // measurement is a value over the seeds of a configuration.
 type measurement struct {
 	// at is the configuration that gave the median.
@@ -66,7 +69,6 @@ func peakOf(groups []*Group) *measurement {
 	groups = slices.SortedStableFunc(slices.Values(groups), byLoad)
 	heaviest := groups[len(groups)-1]
 	peaks, source := map[int64]float64{}, map[int64]*Group{}
-	lighter := math.Inf(-1) // the best median below the heaviest load
 	for _, g := range groups {
 		for _, r := range g.Records {
 			v, _ := goodput.Of(r.Result)
@@ -74,15 +76,30 @@ func peakOf(groups []*Group) *measurement {
 				peaks[seed], source[seed] = v, g
 			}
 		}
-		if g.load() < heaviest.load() {
-			lighter = max(lighter, medianOf("goodput", g))
-		}
 	}
 	order := slices.SortedStableFunc(slices.Values(seeds(peaks)), func(a, b int64) int { return cmp.Compare(peaks[a], peaks[b]) })
 	peak := measure(source[order[len(order)/2]], slices.Collect(maps.Values(peaks)))
-	rising := medianOf("goodput", heaviest) > (1+noise)*lighter
-	peak.lowerBound = peak.median > 0 && !slices.ContainsFunc(groups, (*Group).Saturated) && (rising || heaviest.generatorLimited())
+	peak.lowerBound = peak.median > 0 && !slices.ContainsFunc(groups, (*Group).Saturated) &&
+		(StillRising(groups, goodput) || heaviest.generatorLimited())
 	return peak
+}
+
+// StillRising reports whether a heavier load than those of the groups might give a higher rate: the heaviest one gave
+// clearly more than all others, and it exhausted no resource of a replica.
+func StillRising(groups []*Group, rate Metric) bool {
+	heaviest := slices.MaxFunc(groups, byLoad)
+	lighter := math.Inf(-1)
+	for _, g := range groups {
+		if g.load() < heaviest.load() {
+			lighter = max(lighter, Summarise(g.Values(rate)).Median)
+		}
+	}
+	// Group commit keeps a disk busy at any load.
+	exhausted := !heaviest.anyRun(func(r *store.Record) bool {
+		v := &r.Result.Validity
+		return v.BottleneckPermille < exhaustedPermille || v.Bottleneck == "" || v.Bottleneck == "disk"
+	})
+	return !exhausted && Summarise(heaviest.Values(rate)).Median > (1+noise)*lighter
 }
 
 // lowestLatency returns the lowest median latency that is not the timeout, or nil if there is none.

@@ -4,6 +4,7 @@ package stats
 
 import (
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -203,6 +204,15 @@ func TestScoreTableComparesPeakWithPeak(t *testing.T) {
 		{"rising", "4", "≥ 400.0", "5.00", "0.50 (n 4 to 7 at 3 clients)", "BFT, checks held, no attack run", "-", "-"},
 		{"near", "3", "960.0", "10.00", "≥ 0.31 (n 3 to 5)", "CFT, checks held, no attack run", "-", "-"},
 	}, rows)
+}
+
+func TestExhaustedResourceEndsARisingCurve(t *testing.T) {
+	for resource, rising := range map[string]bool{"uplink": false, "cpu": false, "disk": true} {
+		card := curvesCard(t, func(_ string, r *result.Result) { r.Validity.Bottleneck, r.Validity.BottleneckPermille = resource, 950 })
+		text := strings.Join(card.Conclusions(), " ")
+		require.Equal(t, rising, strings.Contains(text, "did not reach the peak of rising"), text)
+		require.Equal(t, rising, strings.Contains(text, "the offered load for rising"), text)
+	}
 }
 
 func TestConclusionsFollowFromTheResults(t *testing.T) {

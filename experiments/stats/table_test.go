@@ -39,6 +39,7 @@ func TestNotesMarkDoubtfulRows(t *testing.T) {
 		{func(r *result.Result) { r.LatencyMS.Censored = 2 }, "p99 is the timeout", "lower bound"},
 		{func(r *result.Result) { r.LatencyMS.Censored = 51 }, "p50 is the timeout", "lower bound"},
 		{func(r *result.Result) { r.Validity.GeneratorLimited = true }, "generator-limited", "load generator"},
+		{func(r *result.Result) { r.Outcomes = []result.WorkloadOutcome{{Name: "verdicts"}} }, "no outcome", "window.warmup"},
 		{func(r *result.Result) { r.Real = &result.Real{OthersPermille: 100} }, "", ""},
 		{func(r *result.Result) { r.Real = &result.Real{OthersPermille: 870} }, "busy machine", "up to 87 %"},
 		{func(r *result.Result) { r.Warnings = []string{"raise options.delta"} }, "warning", "2 of 2 rows (alpha, beta): raise options.delta"},

@@ -3,14 +3,14 @@ doc: "goodput, latency and node scalability of Quorum, Chain, RBFT and XPaxos, w
 question: "What do Quorum, Chain, RBFT and XPaxos deliver for the marketplace on Raspberry Pis?"
 mode: sim
 quick_cpu: 200s
-# No protocol or workload option is set: timeouts, ledger periods and the warm-up are derived from the topology.
+# No protocol or workload option is set: timeouts and ledger periods are derived from the topology.
 base:
   protocol: pbft
+  topology: t1-site
   client_hosts: 16
   workload: {kind: closed}
-  window: {measure: 2s, cooldown: 0s}
+  window: {warmup: 2500ms, measure: 1500ms, cooldown: 0s}
 matrix:
-  topology: [t1-site]
   workload.app: [registrations, auctions, savs, channels]
   variant:
     quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}}
@@ -19,13 +19,37 @@ matrix:
     rbft: {protocol: rbft}
     xpaxos: {protocol: xpaxos}
     pbft: {protocol: pbft}
-  n: [4, 7, 16]
-  clients: [16, 128, 1024, 4096]
+  n: [4]
+  clients: [16, 64, 256, 1024, 4096]
 exclude:
-  - {n: 7, clients: 128}
-  - {n: 16, clients: 128}
-  - {n: 7, clients: 4096}
-  - {n: 16, clients: 4096}
+  # Far past their knees, which are below 1,024 clients.
+  - {variant: rbft, clients: 4096}
+  - {variant: quorum, clients: 4096}
+runs:
+  - name: latency
+    set: {clients: 16}
+    matrix:
+      workload.app: [registrations, auctions, savs, channels]
+      variant:
+        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}}
+        quorum: {protocol: quorum}
+        chain: {protocol: chain}
+        rbft: {protocol: rbft}
+        xpaxos: {protocol: xpaxos}
+        pbft: {protocol: pbft}
+      n: [7, 16]
+  # One load near the knee of each protocol.
+  - name: peak
+    matrix:
+      workload.app: [registrations, auctions, savs, channels]
+      variant:
+        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 4096}
+        quorum: {protocol: quorum, clients: 512}
+        chain: {protocol: chain, clients: 4096}
+        rbft: {protocol: rbft, clients: 512}
+        xpaxos: {protocol: xpaxos, clients: 4096}
+        pbft: {protocol: pbft, clients: 1024}
+      n: [7, 16]
 figures:
   - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4}, width: 7in, height: 4.4in}
   - {kind: peak-n, name: peak-replicas, by: variant, panel_by: workload.app, width: 7in, height: 4.4in}
