@@ -7,7 +7,7 @@ quick_cpu: 200s
 base:
   protocol: pbft
   topology: t1-site
-  client_hosts: 16
+  client_hosts: 64
   workload: {kind: closed}
   window: {warmup: 2500ms, measure: 1500ms, cooldown: 0s}
 matrix:
@@ -20,14 +20,14 @@ matrix:
     xpaxos: {protocol: xpaxos}
     pbft: {protocol: pbft}
   n: [4]
-  clients: [16, 64, 256, 1024, 4096]
+  clients: [64, 256, 1024, 2048]
 exclude:
   # Far past their knees, which are below 1,024 clients.
-  - {variant: rbft, clients: 4096}
-  - {variant: quorum, clients: 4096}
+  - {variant: rbft, clients: 2048}
+  - {variant: quorum, clients: 2048}
 runs:
   - name: latency
-    set: {clients: 16}
+    set: {clients: 16, client_hosts: 16}
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
@@ -37,18 +37,18 @@ runs:
         rbft: {protocol: rbft}
         xpaxos: {protocol: xpaxos}
         pbft: {protocol: pbft}
-      n: [7, 16]
+      n: [4, 7, 16]
   # One load near the knee of each protocol.
   - name: peak
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
-        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 4096}
-        quorum: {protocol: quorum, clients: 512}
-        chain: {protocol: chain, clients: 4096}
-        rbft: {protocol: rbft, clients: 512}
-        xpaxos: {protocol: xpaxos, clients: 4096}
-        pbft: {protocol: pbft, clients: 1024}
+        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 2048}
+        quorum: {protocol: quorum, clients: 256}
+        chain: {protocol: chain, clients: 2048}
+        rbft: {protocol: rbft, clients: 384}
+        xpaxos: {protocol: xpaxos, clients: 1024}
+        pbft: {protocol: pbft, clients: 768}
       n: [7, 16]
 figures:
   - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4}, width: 7in, height: 4.4in}
