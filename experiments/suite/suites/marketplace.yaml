@@ -70,6 +70,87 @@ runs:
         xpaxos: {protocol: xpaxos, clients: 1536}
         pbft: {protocol: pbft, clients: 384}
 figures:
-  - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4}, width: 7in, height: 4.4in}
-  - {kind: peak-n, name: peak-replicas, by: variant, panel_by: workload.app, width: 7in, height: 4.4in}
-  - {kind: latency-n, name: latency-replicas, by: variant, panel_by: workload.app, where: {clients: 16}, width: 7in, height: 4.4in}
+  - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4}, width: 7in, height: 4.4in, title: Median latency against goodput with four replicas}
+  - {kind: peak-n, name: peak-replicas, by: variant, panel_by: workload.app, width: 7in, height: 4.4in, title: Peak goodput against the number of replicas}
+  - {kind: latency-n, name: latency-replicas, by: variant, panel_by: workload.app, where: {clients: 16}, width: 7in, height: 4.4in, title: Median latency of 16 clients against the number of replicas}
+claims:
+  - id: gateway
+    text: behind one gateway, Quorum and not its Backup serves at least 95 % of the requests
+    check: {value: backup_share, where: {variant: quorum-gateway}, max: 0.05}
+profiles:
+  full:
+    base.window: {warmup: 15s, measure: 5s, cooldown: 0s}
+    matrix.topology: [t1-site, t2-metro, t3-edge-cloud]
+    matrix.n: [4, 7, 16]
+    matrix.clients: [64, 256, 1024, 4096]
+    matrix.seed: {count: 5}
+    exclude:
+      - {topology: t2-metro, n: 7}
+      - {topology: t2-metro, n: 16}
+      - {topology: t3-edge-cloud, n: 7}
+      - {topology: t3-edge-cloud, n: 16}
+      # Far past the knee.
+      - {variant: quorum, clients: 4096}
+      - {variant: rbft, clients: 4096}
+      - {variant: xpaxos, clients: 4096}
+      - {variant: pbft, n: 16, clients: 4096}
+      - {variant: quorum, n: 16, clients: 1024}
+      - {variant: rbft, n: 16, clients: 1024}
+      - {variant: quorum, workload.rate: 1600/s}
+    runs:
+      - name: light
+        set: {clients: 16, client_hosts: 16}
+        matrix:
+          workload.app: [registrations, auctions, savs, channels]
+          variant:
+            quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}}
+            quorum: {protocol: quorum}
+            chain: {protocol: chain}
+            rbft: {protocol: rbft}
+            xpaxos: {protocol: xpaxos}
+            pbft: {protocol: pbft}
+          n: [4, 7, 16, 31, 64]
+          seed: {count: 5}
+      - name: large
+        matrix:
+          workload.app: [registrations, auctions, savs, channels]
+          variant:
+            quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 1024}
+            quorum: {protocol: quorum, clients: 128}
+            chain: {protocol: chain, clients: 4096}
+            rbft: {protocol: rbft, clients: 128}
+            xpaxos: {protocol: xpaxos, clients: 512}
+            pbft: {protocol: pbft, clients: 256}
+          n: [31, 64]
+          seed: {count: 5}
+      - name: open
+        set: {workload: {kind: open, arrivals: poisson}}
+        matrix:
+          workload.app: [registrations, auctions, savs, channels]
+          variant:
+            quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}}
+            quorum: {protocol: quorum}
+            chain: {protocol: chain}
+            rbft: {protocol: rbft}
+            xpaxos: {protocol: xpaxos}
+            pbft: {protocol: pbft}
+          workload.rate: [100/s, 400/s, 1600/s]
+          seed: {count: 5}
+    figures:
+      - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4, topology: t1-site, workload.kind: closed}, width: 7in, height: 4.4in, title: Median latency against goodput with four replicas}
+      - {kind: peak-n, name: peak-replicas, by: variant, panel_by: workload.app, where: {topology: t1-site, workload.kind: closed}, width: 7in, height: 4.4in, title: Peak goodput against the number of replicas}
+      - {kind: latency-n, name: latency-replicas, by: variant, panel_by: workload.app, where: {run: light}, width: 7in, height: 4.4in, title: Median latency of 16 clients against the number of replicas}
+      - {kind: tput-latency, name: open-loop, by: variant, panel_by: workload.app, where: {run: open}, width: 7in, height: 4.4in, title: Median latency against goodput with Poisson arrivals}
+      - {kind: tput-latency, name: metro, by: variant, panel_by: workload.app, where: {topology: t2-metro}, width: 7in, height: 4.4in, title: Median latency against goodput in a city}
+      - {kind: tput-latency, name: edge-cloud, by: variant, panel_by: workload.app, where: {topology: t3-edge-cloud}, width: 7in, height: 4.4in, title: Median latency against goodput between three sites and a cloud}
+modes:
+  # All processes share this machine, so the loads are light.
+  local:
+    base.client_hosts: 16
+    matrix.topology: [t1-site]
+    matrix.n: [4]
+    matrix.clients: [16, 128]
+    runs: []
+    exclude: []
+    figures:
+      - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, width: 7in, height: 4.4in, title: Median latency against goodput with four replicas}
