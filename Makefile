@@ -18,11 +18,10 @@ build: ## build the lab tool into bin/
 # Such code sorts with sort.Slice: each type that slices.SortFunc meets costs 9 kB.
 cold = go.yaml.in/yaml/v3 github.com/VictoriaMetrics/... regexp/... net/http/... mime/... encoding/json encoding/csv \
 	crypto/x509/... math/big encoding/asn1 encoding/pem vendor/golang.org/x/crypto/cryptobyte crypto/elliptic crypto/ecdsa crypto/hpke \
-	crypto/internal/fips140/ecdsa crypto/internal/fips140/rsa crypto/internal/fips140/bigmod crypto/rsa crypto/ecdh crypto/internal/fips140/mlkem os internal/poll context vendor/golang.org/x/text/... vendor/golang.org/x/net/... \
+	crypto/internal/fips140/ecdsa crypto/internal/fips140/rsa vendor/golang.org/x/text/... vendor/golang.org/x/net/... \
 	net/url net/textproto runtime/pprof compress/... log/slog flag text/tabwriter crypto/tls net reflect fmt \
 	$(addprefix github.com/edgebft/edgebft/,experiments/scenario experiments/evidence internal/strict netsim/topology workloads workloads/mix workloads/replay workloads/market/founding \
-		internal/sheet workloads/load workloads/arrival workloads/gateway experiments/node \
-		workloads/agents workloads/ladder workloads/market/journal protocols/adversary abstract/composition pag/roster experiments/catalog experiments/result experiments/internal/...)
+		internal/sheet workloads/load workloads/arrival workloads/gateway experiments/node)
 # The name of a generic function spells out every field of its types. Beyond this length a hash stands for them: the code is the
 # same, and so are stack traces, which leave these types out.
 short = -d=maxshapelen=48 -dwarf=false

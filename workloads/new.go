@@ -373,7 +373,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 		worlds[i] = worlds[0].Shard(i)
 	}
 	w.NewApplication, w.Genesis = worlds[0].Application, worlds[0].Genesis()
-	if canCopyGenesis && env.CopyGenesis {
+	if env.CopyGenesis {
 		first, err := market.NewTemplate(w.Genesis)
 		if err != nil {
 			return err

@@ -9,7 +9,6 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/pings"
-	"github.com/edgebft/edgebft/internal/sheet"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
@@ -57,7 +56,7 @@ func ProfileHash(name string, file *scenario.File) (string, error) {
 
 // LoadTopology returns an embedded topology, or that of a file, which may be a table of pings.
 func LoadTopology(name string, file *scenario.File) (*topology.Topology, error) {
-	if file == nil && sheet.IsTable(name) {
+	if file == nil && pings.IsTable(name) {
 		data, err := os.ReadFile(name)
 		if err != nil {
 			return nil, err

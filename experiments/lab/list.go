@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/experiments/sweep"
 	"github.com/edgebft/edgebft/internal/founders"
-	"github.com/edgebft/edgebft/internal/sheet"
+	roundtrips "github.com/edgebft/edgebft/internal/pings"
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
@@ -59,7 +59,7 @@ var Listable = []string{"protocols", "attacks", "member-attacks", "faults", "poi
 
 // List prints the names of one kind, one line each. With a name it prints the details.
 func List(w IO, what, name string) error {
-	if what == "topologies" && sheet.IsTable(name) {
+	if what == "topologies" && roundtrips.IsTable(name) {
 		return measured(w, name)
 	}
 	var all []listed

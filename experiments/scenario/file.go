@@ -8,13 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/sheet"
+	"github.com/edgebft/edgebft/internal/pings"
 	"github.com/edgebft/edgebft/internal/strict"
 )
 
 // resolveName checks an embedded name, or reads a file.
 func (s *Scenario) resolveName(c *Catalog, key, name string, known []string, parse func(string, []byte) error) (*File, error) {
-	table := key == "topology" && sheet.IsTable(name)
+	table := key == "topology" && pings.IsTable(name)
 	if !strings.ContainsAny(name, `/\`) && !strings.HasSuffix(name, ".yaml") && !strings.HasSuffix(name, ".yml") && !table {
 		var own *File
 		if key == "topology" {
@@ -62,7 +62,7 @@ func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []b
 		}
 		return nil, s.doc.Errorf(key, "cannot read %s: %v", path, err)
 	}
-	if key == "topology" && sheet.IsTable(path) {
+	if key == "topology" && pings.IsTable(path) {
 		if data, err = topologyOfPings(path, data); err != nil { // the recorded file is the topology
 			return nil, s.doc.Errorf(key, "%v", err)
 		}

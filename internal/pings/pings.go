@@ -39,6 +39,11 @@ const (
 	steepest = 22
 )
 
+// IsTable reports whether a file is a table, by its name.
+func IsTable(name string) bool {
+	return slices.Contains([]string{".csv", ".tsv"}, strings.ToLower(filepath.Ext(name)))
+}
+
 // pair is a path by the places of its ends; the first is not above the second.
 type pair struct{ a, b int }
 

@@ -19,15 +19,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
-	"slices"
 	"strings"
 )
-
-// IsTable reports whether a file is a table, by its name.
-func IsTable(name string) bool {
-	return slices.Contains([]string{".csv", ".tsv"}, strings.ToLower(filepath.Ext(name)))
-}
 
 // Column is one that a table may have.
 type Column struct {
