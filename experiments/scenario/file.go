@@ -63,7 +63,7 @@ func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []b
 		return nil, s.doc.Errorf(key, "cannot read %s: %v", path, err)
 	}
 	if key == "topology" && pings.IsTable(path) {
-		if data, err = topologyOfPings(path, data); err != nil { // the recorded file is the topology
+		if data, err = pings.Topology(path, data); err != nil { // the recorded file is the topology
 			return nil, s.doc.Errorf(key, "%v", err)
 		}
 	}
