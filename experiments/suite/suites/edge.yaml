@@ -21,9 +21,6 @@ matrix:
   topology: [t1-site, t2-metro, t3-edge-cloud]
   clients: [32, 128, 512]
   seed: {count: 3}
-exclude:
-  # The clients of Aliph carry the history from one instance to the next: minutes, for hundreds of them behind LTE-M.
-  - {run: "", variant: aliph, topology: t2-metro, clients: 512}
 runs:
   # One load through clients of the protocol, and through gateways on the boards of the replicas.
   - name: gateways
