@@ -21,6 +21,8 @@ type Estimate struct {
 	Stall time.Duration
 	// Interval is a lower bound on the time per transaction in a saturated cluster.
 	Interval time.Duration
+	// MaxStep, if not 0, bounds the time that a step of a session is expected to take, and with it the tick.
+	MaxStep time.Duration
 }
 
 const (
@@ -56,6 +58,9 @@ func (s *Spec) Derive(given map[string]int64, clients []int, outstanding int, e 
 	}
 	d.cfg, _ = s.mix(app, clients, max(outstanding, 1), o) // as it does an error about epochs
 	d.estimate(e)
+	if e.MaxStep > 0 {
+		d.step = min(d.step, e.MaxStep)
+	}
 	d.tick(e.Stall)
 	d.registrations()
 	d.auctions()

@@ -105,6 +105,9 @@ const (
 	realMinInterval = 50 * time.Microsecond
 )
 
+// warmupSteps is the number of steps of the longest session, which a warm-up should cover.
+const warmupSteps = 20
+
 // workloadOptions returns the options that the application chooses for the load and the cluster.
 func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	w := &s.Workload
@@ -118,6 +121,9 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	spec.Until = max(s.Window.Warmup, 0).Std() + s.Window.Measure.Std() + max(s.Window.Cooldown, 0).Std()
 	if s.Window.Warmup < 0 {
 		spec.Until += min(s.Window.Measure.Std()/8, 7*time.Second) // the default warm-up and cool-down
+	} else {
+		// A long tick only serves to lengthen the default warm-up, and the genesis grows with it.
+		e.MaxStep = max(e.Latency, s.Window.Warmup.Std()/warmupSteps)
 	}
 	if s.Mode != Sim {
 		// Ledger time runs while real processes start. They are also slower than the bounds from links and profiles.

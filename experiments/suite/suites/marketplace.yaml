@@ -20,10 +20,10 @@ matrix:
     rbft: {protocol: rbft}
     xpaxos: {protocol: xpaxos}
     pbft: {protocol: pbft}
-  clients: [128, 512]
+  clients: [96, 384]
 runs:
   - name: light
-    set: {clients: 16, client_hosts: 16}
+    set: {clients: 16, client_hosts: 16, window.measure: 5s}
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
@@ -44,7 +44,7 @@ runs:
         quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 4096, window.measure: 4s}
         quorum: {protocol: quorum, clients: 1536}
         chain: {protocol: chain, clients: 4096}
-        rbft: {protocol: rbft, clients: 1024}
+        rbft: {protocol: rbft, clients: 768}
         xpaxos: {protocol: xpaxos, clients: 2048}
         pbft: {protocol: pbft, clients: 3072}
   - name: heavy-7
