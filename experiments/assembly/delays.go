@@ -16,6 +16,9 @@ const (
 	medianPPM, tailPPM = 500_000, 990_000
 	// minRTO is the shortest retransmission timeout of TCP on Linux.
 	minRTO = 200 * time.Millisecond
+	// frequentLossPPM is the loss from which the delay between replicas includes a retransmission. Timeouts of replicas
+	// span several delays, which is enough for a rarer loss.
+	frequentLossPPM = 1000
 	// requestBytes is the size of a marketplace request with its authenticator, batchBytes the size of a small batch.
 	requestBytes, batchBytes = 256, 4096
 )
@@ -53,8 +56,8 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 		}
 	}
 	size := int64(s.Workload.RequestBytes) + requestBytes
-	d := scenario.Delays{Replica: fsync + slowest(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes))}
-	d.Client = max(d.Replica, fsync+slowest(t, clients, replicas, int64(s.N)*size))
+	d := scenario.Delays{Replica: fsync + slowest(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes), frequentLossPPM)}
+	d.Client = max(d.Replica, fsync+slowest(t, clients, replicas, int64(s.N)*size, 1))
 	d.Expected = estimate(s, t, replicas, costs.Replica(replicas[0]), fsync)
 	d.Expected.Stall = d.Client + d.Replica
 	return d, nil
@@ -62,23 +65,24 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 
 // slowest returns the longest time in which a sender at one of the places from transmits so many bytes to one of the
 // places to. Both directions of a path count, because every message is answered.
-func slowest(t *topology.Topology, from, to []int, bytes int64) (longest time.Duration) {
+func slowest(t *topology.Topology, from, to []int, bytes, lossPPM int64) (longest time.Duration) {
 	for _, i := range from {
 		var transmit time.Duration
 		if rate := t.Places[i].Link.Up; rate > 0 {
 			transmit = time.Duration(bytes*8_000_000/rate) * time.Microsecond
 		}
 		for _, j := range to {
-			longest = max(longest, transmit+tail(&t.Paths[i][j]), transmit+tail(&t.Paths[j][i]))
+			longest = max(longest, transmit+tail(&t.Paths[i][j], lossPPM), transmit+tail(&t.Paths[j][i], lossPPM))
 		}
 	}
 	return longest
 }
 
-// tail returns the one-way delay that a path rarely exceeds.
-func tail(p *topology.Path) time.Duration {
+// tail returns the one-way delay that a path rarely exceeds. It includes a retransmission if the path loses at least
+// lossPPM of its packets.
+func tail(p *topology.Path, lossPPM int64) time.Duration {
 	d := time.Duration(p.Quantile(tailPPM))
-	if p.LossPPM > 0 {
+	if p.LossPPM >= lossPPM {
 		d += minRTO + 2*time.Duration(p.Quantile(medianPPM))
 	}
 	return d

@@ -88,7 +88,11 @@ func (c *Check) broken() string {
 	if math.IsNaN(c.Got) || math.IsInf(c.Got, 0) {
 		return "no " + c.What
 	}
-	return fmt.Sprintf("%s %s%s, asked %.4g%s", c.What, stats.Number(c.Got), c.Unit, c.Asked, c.Unit)
+	asked := fmt.Sprintf("%.4g", c.Asked)
+	if c.Asked >= 1000 { // no exponent
+		asked = fmt.Sprintf("%.0f", c.Asked)
+	}
+	return fmt.Sprintf("%s %s%s, asked %s%s", c.What, stats.Number(c.Got), c.Unit, asked, c.Unit)
 }
 
 // Advice is the outcome.
