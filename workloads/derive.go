@@ -21,7 +21,8 @@ type Estimate struct {
 	Stall time.Duration
 	// Interval is a lower bound on the time per transaction in a saturated cluster.
 	Interval time.Duration
-	// MaxStep, if not 0, bounds the time that a step of a session is expected to take, and with it the tick.
+	// MaxStep is set if the load has a warm-up of its own instead of the default one. It bounds the time that a step of
+	// a session is expected to take, and with it the tick.
 	MaxStep time.Duration
 }
 
@@ -32,7 +33,7 @@ const (
 	// of a vote by the latency that it measures, and that no reveal is too late.
 	voteEpochTicks, voteCommitTenths, voteRevealTenths = 10, 100, 300
 	// The epochs last spareTicks longer than the load, because a vote takes a commit window that ends in the future.
-	spareTicks = 10
+	spareTicks = 20
 	// maxDerivedPanels bounds the size of a genesis. A load that needs more has services sampled.
 	maxDerivedPanels = 1 << 18
 	// defaultExpiryBatch is the least that the queue of a mix without explicit closing handles per tick.
@@ -58,8 +59,8 @@ func (s *Spec) Derive(given map[string]int64, clients []int, outstanding int, e 
 	}
 	d.cfg, _ = s.mix(app, clients, max(outstanding, 1), o) // as it does an error about epochs
 	d.estimate(e)
-	if e.MaxStep > 0 {
-		d.step = min(d.step, e.MaxStep)
+	if d.warmTicks = app.warmTicks; e.MaxStep > 0 {
+		d.step, d.warmTicks = min(d.step, e.MaxStep), 0
 	}
 	d.tick(e.Stall)
 	d.registrations()
@@ -81,6 +82,8 @@ type derivation struct {
 	rate, inFlight int64
 	// step is the expected time from one transaction of a session to the next.
 	step time.Duration
+	// warmTicks pass before Until begins to count.
+	warmTicks int
 }
 
 func (d *derivation) isGiven(name string) bool {
@@ -180,7 +183,7 @@ func (d *derivation) votes() {
 	}
 	d.values["epoch_ticks"], d.values["commit_tenths"], d.values["reveal_tenths"] = voteEpochTicks, voteCommitTenths, voteRevealTenths
 	epoch := voteEpochTicks * d.cfg.Tick
-	load := d.Until + time.Duration(d.app.warmTicks+spareTicks)*d.cfg.Tick + 2*d.cfg.TickDelay
+	load := d.Until + time.Duration(d.warmTicks+spareTicks)*d.cfg.Tick + 2*d.cfg.TickDelay
 	epochs := min(ceilDiv(int64(load), int64(epoch)), mix.MaxEpochs)
 	if v := d.given["epochs"]; v > 0 {
 		epochs = v

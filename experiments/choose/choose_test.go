@@ -98,8 +98,8 @@ func TestClusterTimeoutsFollowTheLinks(t *testing.T) {
 		require.NoError(t, s.Resolve(run.Catalog()))
 		return s.Derived()
 	}
-	require.Empty(t, derived("lan"))
 	for _, option := range []string{"delta", "resend", "client_timeout", "request_timeout", "view_change_timeout"} {
+		require.NotContains(t, derived("lan"), "options."+option)
 		require.Contains(t, derived("lte-m"), "options."+option)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -247,6 +248,9 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 			go func() { _ = prepare() }() // while the cells run; drawing reports its error
 			return simulate(ctx, c)
 		}
+	}
+	if usable := x.env.Host.Usable(); usable > 0 { // on a small machine the collector must run before the heap has doubled
+		defer debug.SetMemoryLimit(debug.SetMemoryLimit(min(usable, debug.SetMemoryLimit(-1))))
 	}
 	rep, err = sweep.Sweep(ctx, sweep.Config{
 		Catalog: x.catalog, Suite: x.suite, Cells: x.cells, Store: x.store, Run: cell, Env: x.env, Jobs: jobs, FailFast: o.FailFast,

@@ -123,7 +123,7 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 		spec.Until += min(s.Window.Measure.Std()/8, 7*time.Second) // the default warm-up and cool-down
 	} else {
 		// A long tick only serves to lengthen the default warm-up, and the genesis grows with it.
-		e.MaxStep = max(2*e.MinLatency, s.Window.Warmup.Std()/warmupSteps)
+		e.MaxStep = max(e.MinLatency, s.Window.Warmup.Std()/warmupSteps)
 	}
 	if s.Mode != Sim {
 		// Ledger time runs while real processes start. They are also slower than the bounds from links and profiles.

@@ -82,5 +82,5 @@ func Judge(out *result.Outcome, g Gates) {
 // systemBound reports whether the busiest lane, host, disk or link of a replica worked for nine tenths of the
 // window: then clients that are all waiting are the fault of the system under test.
 func systemBound(out *result.Outcome) bool {
-	return out.Result.Validity.BottleneckPermille >= exhaustedPermille
+	return out.Result.Validity.BottleneckPermille >= 900
 }

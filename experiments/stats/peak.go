@@ -19,8 +19,9 @@ const (
 	noiseSeeds = 3
 )
 
-// exhaustedPermille is the utilisation from which a resource allows no higher rate worth measuring.
-const exhaustedPermille = 900
+// queueingFactor is the multiple of the lowest latency from which a closed loop is past its knee. Its requests then
+// queue for four fifths of their time, so by Little's law the bottleneck is about as busy as nearSaturation says.
+const queueingFactor = 5
 
 // measurement is a value over the seeds of a configuration.
 type measurement struct {
@@ -85,7 +86,7 @@ func peakOf(groups []*Group) *measurement {
 }
 
 // StillRising reports whether a heavier load than those of the groups might give a higher rate: the heaviest one gave
-// clearly more than all others, and it exhausted no resource of a replica.
+// clearly more than all others, kept no resource of a replica near saturation, and did not spend its time queueing.
 func StillRising(groups []*Group, rate Metric) bool {
 	heaviest := slices.MaxFunc(groups, byLoad)
 	lighter := math.Inf(-1)
@@ -97,9 +98,12 @@ func StillRising(groups []*Group, rate Metric) bool {
 	// Group commit keeps a disk busy at any load.
 	exhausted := !heaviest.anyRun(func(r *store.Record) bool {
 		v := &r.Result.Validity
-		return v.BottleneckPermille < exhaustedPermille || v.Bottleneck == "" || v.Bottleneck == "disk"
+		return v.BottleneckPermille < nearSaturation || v.Bottleneck == "" || v.Bottleneck == "disk"
 	})
-	return !exhausted && Summarise(heaviest.Values(rate)).Median > (1+noise)*lighter
+	lowest := lowestLatency(groups)
+	queueing := lowest != nil && heaviest.Scenario.Workload.Kind == workloads.Closed && heaviest.Scenario.Workload.Think == 0 &&
+		medianOf("latency_p50", heaviest) >= queueingFactor*lowest.median
+	return !exhausted && !queueing && Summarise(heaviest.Values(rate)).Median > (1+noise)*lighter
 }
 
 // lowestLatency returns the lowest median latency that is not the timeout, or nil if there is none.

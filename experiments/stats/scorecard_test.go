@@ -215,6 +215,17 @@ func TestExhaustedResourceEndsARisingCurve(t *testing.T) {
 	}
 }
 
+func TestQueueingEndsARisingCurve(t *testing.T) {
+	for latency, rising := range map[result.Millis]bool{24e6: true, 25e6: false} {
+		card := curvesCard(t, func(variant string, r *result.Result) {
+			if variant == "rising" && r.Clients == 3 {
+				r.LatencyMS.P50 = latency // the lighter loads have 5 ms
+			}
+		})
+		require.Equal(t, rising, strings.Contains(card.Conclusions()[0], "did not reach the peak of rising"), card.Conclusions()[0])
+	}
+}
+
 func TestConclusionsFollowFromTheResults(t *testing.T) {
 	require.Equal(t, []string{
 		"Peak goodput (4 replicas, 3 for near): flat (1000 ops/s) and near (960.0 ops/s) tie within noise, ahead of backup (600.0 ops/s, backup 98 %). " +

@@ -72,7 +72,7 @@ var layers = []layer{
 	{"internal/strict", []string{"protocols"}, []string{"go.yaml.in/yaml/v3"}},
 	{"internal/founders", []string{"protocols", "protocols/auth", "nettcp", "workloads/...", "internal/strict"}, []string{"go.yaml.in/yaml/v3"}},
 	{"internal/sheet", []string{"protocols"}, none},
-	{"internal/pings", []string{"internal/sheet", "internal/strict"}, none},
+	{"internal/pings", []string{"internal/sheet", "internal/strict"}, []string{"golang.org/x/text"}},
 	{"internal/model", []string{"protocols", "protocols/auth", "workloads/..."}, none},
 	{"internal/canonical", none, []string{msgp}},
 	{"internal/bls", none, []string{"github.com/cloudflare/circl"}},

@@ -41,18 +41,18 @@ runs:
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
-        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 4096, window.measure: 4s}
-        quorum: {protocol: quorum, clients: 1536}
+        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 4096, window.measure: 3s}
+        quorum: {protocol: quorum, clients: 1280}
         chain: {protocol: chain, clients: 4096}
-        rbft: {protocol: rbft, clients: 768}
+        rbft: {protocol: rbft, clients: 1024}
         xpaxos: {protocol: xpaxos, clients: 2048}
-        pbft: {protocol: pbft, clients: 3072}
+        pbft: {protocol: pbft, clients: 2560}
   - name: heavy-7
     set: {n: 7, window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}}
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
-        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 2048, window.measure: 4s}
+        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 2048, window.measure: 3s}
         quorum: {protocol: quorum, clients: 512}
         chain: {protocol: chain, clients: 4096}
         rbft: {protocol: rbft, clients: 768, window.warmup: 1s, window.measure: 1s}
@@ -63,7 +63,7 @@ runs:
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
-        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 2048, window.measure: 4s}
+        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 2048, window.measure: 3s}
         quorum: {protocol: quorum, clients: 256}
         chain: {protocol: chain, clients: 4096}
         rbft: {protocol: rbft, clients: 256, window.warmup: 700ms, window.measure: 1s}
@@ -73,10 +73,9 @@ figures:
   - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4}, width: 7in, height: 4.4in, title: Median latency against goodput with four replicas}
   - {kind: peak-n, name: peak-replicas, by: variant, panel_by: workload.app, width: 7in, height: 4.4in, title: Peak goodput against the number of replicas}
   - {kind: latency-n, name: latency-replicas, by: variant, panel_by: workload.app, where: {clients: 16}, width: 7in, height: 4.4in, title: Median latency of 16 clients against the number of replicas}
-claims:
-  - id: gateway
-    text: behind one gateway, Quorum and not its Backup serves at least 95 % of the requests
-    check: {value: backup_share, where: {variant: quorum-gateway}, max: 0.05}
+thresholds:
+  - {metric: backup_share, max: 0.05, where: {variant: quorum-gateway}}
+  - {metric: rejected_share, max: 0.05}
 profiles:
   full:
     base.window: {warmup: 15s, measure: 5s, cooldown: 0s}
