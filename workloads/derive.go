@@ -183,7 +183,7 @@ func (d *derivation) votes() {
 	}
 	d.values["epoch_ticks"], d.values["commit_tenths"], d.values["reveal_tenths"] = voteEpochTicks, voteCommitTenths, voteRevealTenths
 	epoch := voteEpochTicks * d.cfg.Tick
-	load := d.Until + time.Duration(d.warmTicks+spareTicks)*d.cfg.Tick + 2*d.cfg.TickDelay
+	load := d.Until + time.Duration(d.warmTicks+spareTicks)*d.cfg.Tick + 4*d.cfg.TickDelay
 	epochs := min(ceilDiv(int64(load), int64(epoch)), mix.MaxEpochs)
 	if v := d.given["epochs"]; v > 0 {
 		epochs = v

@@ -45,8 +45,8 @@ runs:
         quorum: {protocol: quorum, clients: 1280}
         chain: {protocol: chain, clients: 4096}
         rbft: {protocol: rbft, clients: 1024}
-        xpaxos: {protocol: xpaxos, clients: 2048}
-        pbft: {protocol: pbft, clients: 2560}
+        xpaxos: {protocol: xpaxos, clients: 2048, window.warmup: 2500ms}
+        pbft: {protocol: pbft, clients: 2048, window.warmup: 2500ms}
   - name: heavy-7
     set: {n: 7, window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}}
     matrix:
@@ -56,7 +56,7 @@ runs:
         quorum: {protocol: quorum, clients: 512}
         chain: {protocol: chain, clients: 4096}
         rbft: {protocol: rbft, clients: 768, window.warmup: 1s, window.measure: 1s}
-        xpaxos: {protocol: xpaxos, clients: 2048}
+        xpaxos: {protocol: xpaxos, clients: 2048, window.warmup: 2500ms}
         pbft: {protocol: pbft, clients: 1024}
   - name: heavy-16
     set: {n: 16, window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}}
@@ -65,9 +65,9 @@ runs:
       variant:
         quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 2048, window.measure: 3s}
         quorum: {protocol: quorum, clients: 256}
-        chain: {protocol: chain, clients: 4096}
+        chain: {protocol: chain, clients: 4096, window.warmup: 3s, window.measure: 3s}
         rbft: {protocol: rbft, clients: 256, window.warmup: 700ms, window.measure: 1s}
-        xpaxos: {protocol: xpaxos, clients: 1536}
+        xpaxos: {protocol: xpaxos, clients: 1536, window.warmup: 2500ms}
         pbft: {protocol: pbft, clients: 384}
 figures:
   - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4}, width: 7in, height: 4.4in, title: Median latency against goodput with four replicas}
