@@ -10,13 +10,13 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/heap"
 	"github.com/edgebft/edgebft/experiments/internal/runner"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
@@ -249,9 +249,7 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 			return simulate(ctx, c)
 		}
 	}
-	if usable := x.env.Host.Usable(); usable > 0 { // on a small machine the collector must run before the heap has doubled
-		defer debug.SetMemoryLimit(debug.SetMemoryLimit(min(usable, debug.SetMemoryLimit(-1))))
-	}
+	defer heap.Limit(x.env.Host.Usable())()
 	rep, err = sweep.Sweep(ctx, sweep.Config{
 		Catalog: x.catalog, Suite: x.suite, Cells: x.cells, Store: x.store, Run: cell, Env: x.env, Jobs: jobs, FailFast: o.FailFast,
 		Shard: shard, Only: x.only, Rerun: rerun, Stop: o.Stop, Stderr: w.Err, Terminal: w.Terminal, Quiet: w.Quiet, Verbose: o.Verbose,

@@ -15,7 +15,7 @@ func sweepCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "sweep SUITE", Short: "run a suite: an embedded one by name, all of them, a file, or that of a directory of results",
 		Long:    "Runs the cells of a suite that are not recorded yet, prints the table, draws the figures and writes report.html. Interrupted sweeps go on where they stopped; nothing is overwritten.",
-		Example: "  edgebft sweep quickstart\n  edgebft sweep all --profile quick\n  edgebft sweep experiments/peak.yaml --profile laptop --jobs 2",
+		Example: "  edgebft sweep marketplace\n  edgebft sweep quickstart\n  edgebft sweep all --profile quick\n  edgebft sweep experiments/peak.yaml --profile laptop --jobs 2",
 		Args:    cobra.ExactArgs(1),
 	}
 	p := cmd.PersistentFlags()

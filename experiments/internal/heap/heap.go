@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package heap keeps the garbage collector from running all the time where much is
-// allocated and little is kept, as in a sweep of small cells or an exploration of short
-// schedules. It is not a limit of memory.
+// Package heap paces the garbage collector for sweeps and explorations, whose runs range from many that allocate much
+// and keep little to a few that keep gigabytes.
 package heap
 
-import "runtime"
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+)
 
 // floor is how much may be allocated between two collections at least, in bytes.
 const floor = 64 << 20
@@ -17,4 +20,23 @@ const floor = 64 << 20
 func Floor() (release func()) {
 	ballast := make([]byte, floor)
 	return func() { runtime.KeepAlive(ballast) }
+}
+
+// growthPercent is how much a large heap may grow between two collections.
+const growthPercent = 75
+
+// Limit makes the collector run before the heap has doubled, and as often as it takes to stay below usable bytes (0 is
+// unknown), until the returned function is called. GOGC and a lower GOMEMLIMIT take precedence.
+func Limit(usable int64) (restore func()) {
+	percent, limit := debug.SetGCPercent(growthPercent), debug.SetMemoryLimit(-1)
+	if os.Getenv("GOGC") != "" {
+		debug.SetGCPercent(percent)
+	}
+	if usable > 0 {
+		debug.SetMemoryLimit(min(usable, limit))
+	}
+	return func() {
+		debug.SetGCPercent(percent)
+		debug.SetMemoryLimit(limit)
+	}
 }

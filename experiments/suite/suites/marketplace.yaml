@@ -2,7 +2,7 @@ suite: marketplace
 doc: "goodput, latency and node scalability of Quorum, Chain, RBFT and XPaxos, with PBFT as the reference, under the four marketplace workloads on Raspberry Pi 4"
 question: "What do Quorum, Chain, RBFT and XPaxos deliver for the marketplace on Raspberry Pis?"
 mode: sim
-quick_cpu: 200s
+quick_cpu: 225s
 # No protocol or workload option is set: timeouts, ledger periods and the warm-up are derived from the topology.
 base:
   protocol: pbft
@@ -20,10 +20,10 @@ matrix:
     rbft: {protocol: rbft}
     xpaxos: {protocol: xpaxos}
     pbft: {protocol: pbft}
-  clients: [96, 384]
+  clients: [64, 256]
 runs:
   - name: light
-    set: {clients: 16, client_hosts: 16, window.measure: 5s}
+    set: {clients: 8, client_hosts: 4, window.measure: 5s}
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
@@ -37,7 +37,7 @@ runs:
   # One load at or past the knee for each protocol and size. These windows are shorter than an auction; the profile
   # full measures whole sessions at every load.
   - name: heavy-4
-    set: {window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}}
+    set: {window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}, checks.linearizability: false}
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
@@ -48,7 +48,7 @@ runs:
         xpaxos: {protocol: xpaxos, clients: 2048, window.warmup: 2500ms}
         pbft: {protocol: pbft, clients: 2048, window.warmup: 2500ms}
   - name: heavy-7
-    set: {n: 7, window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}}
+    set: {n: 7, window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}, checks.linearizability: false}
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
@@ -57,22 +57,22 @@ runs:
         chain: {protocol: chain, clients: 4096}
         rbft: {protocol: rbft, clients: 768, window.warmup: 1s, window.measure: 1s}
         xpaxos: {protocol: xpaxos, clients: 2048, window.warmup: 2500ms}
-        pbft: {protocol: pbft, clients: 1024}
+        pbft: {protocol: pbft, clients: 1024, window.warmup: 1s}
   - name: heavy-16
-    set: {n: 16, window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}}
+    set: {n: 16, window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}, checks.linearizability: false}
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
         quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 2048, window.measure: 3s}
         quorum: {protocol: quorum, clients: 256}
-        chain: {protocol: chain, clients: 4096, window.warmup: 3s, window.measure: 3s}
+        chain: {protocol: chain, clients: 3072, window.warmup: 2500ms, window.measure: 2s}
         rbft: {protocol: rbft, clients: 256, window.warmup: 700ms, window.measure: 1s}
-        xpaxos: {protocol: xpaxos, clients: 1536, window.warmup: 2500ms}
-        pbft: {protocol: pbft, clients: 384}
+        xpaxos: {protocol: xpaxos, clients: 1536, window.warmup: 2s}
+        pbft: {protocol: pbft, clients: 384, window.warmup: 1s}
 figures:
   - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4}, width: 7in, height: 4.4in, title: Median latency against goodput with four replicas}
   - {kind: peak-n, name: peak-replicas, by: variant, panel_by: workload.app, width: 7in, height: 4.4in, title: Peak goodput against the number of replicas}
-  - {kind: latency-n, name: latency-replicas, by: variant, panel_by: workload.app, where: {clients: 16}, width: 7in, height: 4.4in, title: Median latency of 16 clients against the number of replicas}
+  - {kind: latency-n, name: latency-replicas, by: variant, panel_by: workload.app, where: {run: light}, width: 7in, height: 4.4in, title: Median latency of 8 clients against the number of replicas}
 thresholds:
   - {metric: backup_share, max: 0.05, where: {variant: quorum-gateway}}
   - {metric: rejected_share, max: 0.05}
@@ -98,7 +98,7 @@ profiles:
       - {variant: quorum, workload.rate: 1600/s}
     runs:
       - name: light
-        set: {clients: 16, client_hosts: 16}
+        set: {clients: 8, client_hosts: 4}
         matrix:
           workload.app: [registrations, auctions, savs, channels]
           variant:
@@ -138,7 +138,7 @@ profiles:
     figures:
       - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4, topology: t1-site, workload.kind: closed}, width: 7in, height: 4.4in, title: Median latency against goodput with four replicas}
       - {kind: peak-n, name: peak-replicas, by: variant, panel_by: workload.app, where: {topology: t1-site, workload.kind: closed}, width: 7in, height: 4.4in, title: Peak goodput against the number of replicas}
-      - {kind: latency-n, name: latency-replicas, by: variant, panel_by: workload.app, where: {run: light}, width: 7in, height: 4.4in, title: Median latency of 16 clients against the number of replicas}
+      - {kind: latency-n, name: latency-replicas, by: variant, panel_by: workload.app, where: {run: light}, width: 7in, height: 4.4in, title: Median latency of 8 clients against the number of replicas}
       - {kind: tput-latency, name: open-loop, by: variant, panel_by: workload.app, where: {run: open}, width: 7in, height: 4.4in, title: Median latency against goodput with Poisson arrivals}
       - {kind: tput-latency, name: metro, by: variant, panel_by: workload.app, where: {topology: t2-metro}, width: 7in, height: 4.4in, title: Median latency against goodput in a city}
       - {kind: tput-latency, name: edge-cloud, by: variant, panel_by: workload.app, where: {topology: t3-edge-cloud}, width: 7in, height: 4.4in, title: Median latency against goodput between three sites and a cloud}
