@@ -3,12 +3,14 @@
 package stats
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
 )
 
 // busyPermille is the share of the machine that other processes may use without a note, in thousandths.
@@ -89,8 +91,8 @@ func Footnotes(groups []*Group) []string {
 	for _, same := range partition(all, func(w warned) string { return w.text }) {
 		var protocols []string
 		for _, w := range same {
-			if !slices.Contains(protocols, w.group.protocol()) {
-				protocols = append(protocols, w.group.protocol())
+			if name := cmp.Or(w.group.Value(suite.Variant), w.group.protocol()); !slices.Contains(protocols, name) {
+				protocols = append(protocols, name)
 			}
 		}
 		out = append(out, fmt.Sprintf("warning in %d of %d rows (%s): %s.", len(same), len(groups), strings.Join(protocols, ", "), same[0].text))

@@ -89,6 +89,9 @@ func peakOf(groups []*Group) *measurement {
 // clearly more than all others, kept no resource of a replica near saturation, and did not spend its time queueing.
 func StillRising(groups []*Group, rate Metric) bool {
 	heaviest := slices.MaxFunc(groups, byLoad)
+	if rate.Name == "outcome" && heaviest.noOutcome() { // the run was too short to tell
+		return true
+	}
 	lighter := math.Inf(-1)
 	for _, g := range groups {
 		if g.load() < heaviest.load() {

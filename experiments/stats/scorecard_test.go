@@ -226,6 +226,16 @@ func TestQueueingEndsARisingCurve(t *testing.T) {
 	}
 }
 
+func TestPeakOutcomeIsOpenIfTheHeaviestRunWasTooShort(t *testing.T) {
+	for count, rising := range map[int64]bool{0: true, 5: false} {
+		groups := invented(t, "{suite: s, base: {protocol: alpha, workload: {app: market}}, matrix: {clients: [1, 2]}}", func(_ *suite.Cell, r *result.Result) {
+			n := map[int]int64{1: 5, 2: count}[r.Clients]
+			r.Committed, r.Outcomes = 100, []result.WorkloadOutcome{{Name: "verdicts", Count: n, PerS: result.Fixed(n) * 1e6}}
+		})
+		require.Equal(t, rising, StillRising(groups, mustMetric("outcome")))
+	}
+}
+
 func TestConclusionsFollowFromTheResults(t *testing.T) {
 	require.Equal(t, []string{
 		"Peak goodput (4 replicas, 3 for near): flat (1000 ops/s) and near (960.0 ops/s) tie within noise, ahead of backup (600.0 ops/s, backup 98 %). " +

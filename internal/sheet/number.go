@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// Blank reports whether a cell holds no value: it is empty, or has one of the words that data frames and
-// databases write there.
+// Blank reports whether a cell holds no value: it is empty, or has a dash or one of the words that data frames
+// and databases write there.
 func Blank(cell string) bool {
 	switch strings.ToLower(cell) {
-	case "", "nan", "na", "n/a", "<na>", "#n/a", "null", "none", "nat":
+	case "", "-", "–", "nan", "na", "n/a", "<na>", "#n/a", "null", "none", "nat":
 		return true
 	}
 	return false

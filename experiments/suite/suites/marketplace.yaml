@@ -70,9 +70,9 @@ runs:
         xpaxos: {protocol: xpaxos, clients: 1536, window.warmup: 2s}
         pbft: {protocol: pbft, clients: 384, window.warmup: 1s}
 figures:
-  - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4}, width: 7in, height: 4.4in, title: Median latency against goodput with four replicas}
-  - {kind: peak-n, name: peak-replicas, by: variant, panel_by: workload.app, width: 7in, height: 4.4in, title: Peak goodput against the number of replicas}
-  - {kind: latency-n, name: latency-replicas, by: variant, panel_by: workload.app, where: {run: light}, width: 7in, height: 4.4in, title: Median latency of 8 clients against the number of replicas}
+  - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4}, width: 7in, height: 4.4in}
+  - {kind: peak-n, name: peak-replicas, by: variant, panel_by: workload.app, width: 7in, height: 4.4in}
+  - {kind: latency-n, name: latency-replicas, by: variant, panel_by: workload.app, where: {run: light}, width: 7in, height: 4.4in}
 thresholds:
   - {metric: backup_share, max: 0.05, where: {variant: quorum-gateway}}
   - {metric: rejected_share, max: 0.05}
@@ -136,12 +136,12 @@ profiles:
           workload.rate: [100/s, 400/s, 1600/s]
           seed: {count: 5}
     figures:
-      - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4, topology: t1-site, workload.kind: closed}, width: 7in, height: 4.4in, title: Median latency against goodput with four replicas}
-      - {kind: peak-n, name: peak-replicas, by: variant, panel_by: workload.app, where: {topology: t1-site, workload.kind: closed}, width: 7in, height: 4.4in, title: Peak goodput against the number of replicas}
-      - {kind: latency-n, name: latency-replicas, by: variant, panel_by: workload.app, where: {run: light}, width: 7in, height: 4.4in, title: Median latency of 8 clients against the number of replicas}
-      - {kind: tput-latency, name: open-loop, by: variant, panel_by: workload.app, where: {run: open}, width: 7in, height: 4.4in, title: Median latency against goodput with Poisson arrivals}
-      - {kind: tput-latency, name: metro, by: variant, panel_by: workload.app, where: {topology: t2-metro}, width: 7in, height: 4.4in, title: Median latency against goodput in a city}
-      - {kind: tput-latency, name: edge-cloud, by: variant, panel_by: workload.app, where: {topology: t3-edge-cloud}, width: 7in, height: 4.4in, title: Median latency against goodput between three sites and a cloud}
+      - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4, topology: t1-site, workload.kind: closed}, width: 7in, height: 4.4in}
+      - {kind: peak-n, name: peak-replicas, by: variant, panel_by: workload.app, where: {topology: t1-site, workload.kind: closed}, width: 7in, height: 4.4in}
+      - {kind: latency-n, name: latency-replicas, by: variant, panel_by: workload.app, where: {run: light}, width: 7in, height: 4.4in}
+      - {kind: tput-latency, name: open-loop, by: variant, panel_by: workload.app, where: {run: open}, width: 7in, height: 4.4in}
+      - {kind: tput-latency, name: metro, by: variant, panel_by: workload.app, where: {topology: t2-metro}, width: 7in, height: 4.4in}
+      - {kind: tput-latency, name: edge-cloud, by: variant, panel_by: workload.app, where: {topology: t3-edge-cloud}, width: 7in, height: 4.4in}
 modes:
   # All processes share this machine, so the loads are light.
   local:
@@ -152,4 +152,4 @@ modes:
     runs: []
     exclude: []
     figures:
-      - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, width: 7in, height: 4.4in, title: Median latency against goodput with four replicas}
+      - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, width: 7in, height: 4.4in}
