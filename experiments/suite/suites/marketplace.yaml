@@ -115,11 +115,11 @@ profiles:
           workload.app: [registrations, auctions, savs, channels]
           variant:
             quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 1024}
-            quorum: {protocol: quorum, clients: 128}
+            quorum: {protocol: quorum, clients: 32, client_hosts: 32}
             chain: {protocol: chain, clients: 4096}
             rbft: {protocol: rbft, clients: 128}
             xpaxos: {protocol: xpaxos, clients: 512}
-            pbft: {protocol: pbft, clients: 256}
+            pbft: {protocol: pbft, clients: 64}
           n: [31, 64]
           seed: {count: 5}
       - name: open
