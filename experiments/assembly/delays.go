@@ -16,8 +16,8 @@ const (
 	medianPPM, tailPPM = 500_000, 990_000
 	// minRTO is the shortest retransmission timeout of TCP on Linux.
 	minRTO = 200 * time.Millisecond
-	// frequentLossPPM is the loss from which the delay between replicas includes a retransmission. Timeouts of replicas
-	// span several delays, which is enough for a rarer loss.
+	// frequentLossPPM is the loss from which the delay between replicas includes a whole retransmission. Timeouts of
+	// replicas span several delays, which is enough for a rarer loss.
 	frequentLossPPM = 1000
 	// requestBytes is the size of a marketplace request with its authenticator, batchBytes the size of a small batch.
 	requestBytes, batchBytes = 256, 4096
@@ -78,12 +78,15 @@ func slowest(t *topology.Topology, from, to []int, bytes, lossPPM int64) (longes
 	return longest
 }
 
-// tail returns the one-way delay that a path rarely exceeds. It includes a retransmission if the path loses at least
-// lossPPM of its packets.
+// tail returns the one-way delay that a path rarely exceeds. Any loss adds minRTO; a loss of lossPPM or more adds the
+// rest of a retransmission timeout, one round trip.
 func tail(p *topology.Path, lossPPM int64) time.Duration {
 	d := time.Duration(p.Quantile(tailPPM))
+	if p.LossPPM > 0 {
+		d += minRTO
+	}
 	if p.LossPPM >= lossPPM {
-		d += minRTO + 2*time.Duration(p.Quantile(medianPPM))
+		d += 2 * time.Duration(p.Quantile(medianPPM))
 	}
 	return d
 }

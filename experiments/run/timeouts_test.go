@@ -46,7 +46,7 @@ func TestDerivedTimeoutsFollowLinksDisksAndSize(t *testing.T) {
 	}
 	// R = 45 ms (p99) + 205 ms (retransmission) + 2 ms (three copies) + 5 ms (sync).
 	require.Equal(t, 520*time.Millisecond, resend())
-	require.Less(t, resend("topology=wan"), 600*time.Millisecond, "a rare loss does not count for every hop")
+	require.Less(t, resend("topology=wan"), time.Second, "a rare loss does not add a round trip to every hop")
 	require.Greater(t, resend("n=64"), resend())
 	require.Less(t, resend("costs=server"), resend())
 	require.Greater(t, resend("workload.request_bytes=100kB"), resend())

@@ -83,6 +83,9 @@ profiles:
     matrix.n: [4, 7, 16]
     matrix.clients: [64, 256, 1024, 4096]
     matrix.seed: {count: 5}
+    thresholds:
+      - {metric: backup_share, max: 0.05, where: {variant: quorum-gateway}}
+      - {metric: rejected_share, max: 0.05, where: {run: open}}
     exclude:
       - {topology: t2-metro, n: 7}
       - {topology: t2-metro, n: 16}
@@ -123,7 +126,7 @@ profiles:
           n: [31, 64]
           seed: {count: 5}
       - name: open
-        set: {workload: {kind: open, arrivals: poisson}}
+        set: {client_hosts: 8, workload: {kind: open, arrivals: poisson}}
         matrix:
           workload.app: [registrations, auctions, savs, channels]
           variant:
