@@ -480,8 +480,24 @@ func (c *Cluster) fault(kind, name, daemon string) error {
 		defer cancel()
 		return p.gone(end)
 	case Pause:
-		return p.signal(syscall.SIGSTOP)
+		return p.signalAndLeave(syscall.SIGSTOP, "up")
 	default:
-		return p.signal(syscall.SIGCONT)
+		return p.signalAndLeave(syscall.SIGCONT, "paused")
+	}
+}
+
+// signalAndLeave sends a signal and waits until the process has left a state. On a busy machine a signal takes effect
+// only when the process is next scheduled.
+func (p *process) signalAndLeave(signal syscall.Signal, state string) error {
+	if err := p.signal(signal); err != nil {
+		return err
+	}
+	for end := time.Now().Add(node.Stopping); ; time.Sleep(time.Millisecond) {
+		if now, _ := p.look(); now != state {
+			return nil
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("process %d is still %s %v after the signal %q", p.pid, state, node.Stopping, signal)
+		}
 	}
 }
