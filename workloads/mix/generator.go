@@ -174,7 +174,7 @@ type Generator struct {
 	auctions, panels     calendar
 	checkIns, claims     calendar
 	unsentBids           int // of the auctions that were opened
-	nextUser, nextDevice int // where the search goes on when the popular ones are taken
+	nextUser, nextDevice int // where the search resumes when the popular ones are taken
 
 	stations  []station
 	pallets   []pallet
