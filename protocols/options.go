@@ -41,6 +41,9 @@ type Option struct {
 	// least Hops worst-case message delays between replicas plus ClientHops such delays between a client and a replica.
 	// A longer Default stays.
 	Hops, ClientHops int
+	// Legacy is set for a choice whose Default differs from what a released revision did without the option, and names
+	// that revision's behaviour. Scenarios write the default out; a stored one that lacks the option means Legacy.
+	Legacy string
 }
 
 // Options holds the resolved values of all declared options.

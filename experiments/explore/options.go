@@ -49,7 +49,7 @@ func options(decl []protocols.Option, scale int64, d draw) map[string]string {
 				change, v = true, d.spread(o.Min, min(o.Max, o.Min+500))
 			}
 		}
-		if change && v != o.Default {
+		if change && v != o.Default || o.Legacy != "" { // schedules have fixed timing, where leaving it out is not the default
 			set[o.Name] = word(o, v)
 		}
 	}

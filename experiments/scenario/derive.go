@@ -4,6 +4,7 @@ package scenario
 
 import (
 	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -14,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// TimingFixed is the Timing of a scenario in which nothing is derived from the topology.
+// TimingFixed is the Timing of a scenario in which nothing is derived from the topology, and in which options that
+// are left out have their legacy choice (protocols.Option.Legacy).
 const TimingFixed = "fixed"
 
 // AsRecorded is the override for reading the stored scenario of a cluster or a result. Such a scenario already has
@@ -78,6 +80,24 @@ func (s *Scenario) derive(c *Catalog, app *App, defaultClients bool) error {
 		s.raiseClients(max(d.request(), 2*d.Expected.Latency))
 	}
 	return s.deriveOptions(&s.Workload.Options, "workload.options", s.workloadOptions(d.Expected))
+}
+
+// resolveOptions resolves the options of the protocol. An option with a legacy choice has that choice in stored
+// scenarios that lack it, and keeps their cell ids. Other scenarios get its default as if their author had written it.
+func (s *Scenario) resolveOptions(decl []protocols.Option) error {
+	decl = slices.Clone(decl)
+	for i, d := range decl {
+		if d.Legacy == "" {
+			continue
+		}
+		if _, given := s.Options.Set[d.Name]; !given && s.Timing != TimingFixed {
+			set := map[string]string{d.Name: d.Format(d.Default)}
+			maps.Copy(set, s.Options.Set) // it may be shared with a copy of the scenario
+			s.Options.Set = set
+		}
+		decl[i].Default = int64(slices.Index(d.Choices, d.Legacy))
+	}
+	return s.Options.resolve(decl, s.doc, "options")
 }
 
 // maxDefaultClients bounds the clients of an open load that leaves them out.

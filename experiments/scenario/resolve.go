@@ -25,7 +25,7 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.resolveSize(entry); err != nil {
 		return err
 	}
-	if err := s.Options.resolve(entry.Options, s.doc, "options"); err != nil {
+	if err := s.resolveOptions(entry.Options); err != nil {
 		return err
 	}
 	if err := s.resolveTrace(c); err != nil {

@@ -52,6 +52,20 @@ func Options(timeout string, more ...protocols.Option) []protocols.Option {
 	}, more...)
 }
 
+// Choices of option leaders.
+const (
+	Reputation = "reputation"
+	RoundRobin = "round-robin"
+)
+
+// LeadersOption returns option leaders, for protocols whose leaders rotate. doc describes what reputation does.
+func LeadersOption(doc string) protocols.Option {
+	return protocols.Option{
+		Name: "leaders", Kind: protocols.OptionChoice, Choices: []string{Reputation, RoundRobin}, Legacy: RoundRobin,
+		Doc: doc + "; round-robin is the published rotation, and the default with timing: fixed",
+	}
+}
+
 // Config is what a Base is built from.
 type Config struct {
 	*protocols.Config
