@@ -35,7 +35,7 @@ func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
 		return
 	}
 	if o.timedOut >= o.view {
-		own := o.timeouts[o.Self]
+		own := o.timeouts[o.Self].Timeout
 		o.Env.Send(to, &own)
 	}
 	if n := len(o.offers); n > 0 && o.at.children.Index(to) >= 0 {

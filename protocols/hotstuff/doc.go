@@ -40,8 +40,13 @@
 //  8. Leaders propose empty blocks until the last full one is committed everywhere, and then nothing.
 //  9. Kauri's trees follow from the number of the turn: one for each group of fanout+1 replicas, then f+1 stars, and so on. An inner node that has
 //     sent its sum sends it again with each late vote. A leaf that hears of QCs and gets no proposals asks another inner node (ADOPT). A root is
-//     left, too, when one request has been the oldest for eight time-outs.
+//     left, too, when one request has been the oldest for eight time-outs. An inner node does not wait for adopted
+//     leaves, nor for a child that has missed option gather, until that child votes again and 16 times gather have
+//     passed. Waiting only saves messages, since late votes are passed on.
 //  10. A replica that lost its disk votes again when a block is committed whose view lies above all that it can have voted in.
+//  11. Under HotStuff and Kauri a replica that has timed out with fewer than f+1 others votes again when a later QC of
+//     the turn arrives, unless a request is being censored. Their safety rests on the lock and on one vote per view,
+//     never on a TIMEOUT. Jolteon's does, so there a TIMEOUT is final.
 //
 // # Limits
 //

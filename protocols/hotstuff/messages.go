@@ -97,7 +97,8 @@ type Aggregate struct {
 // Adopt (ADOPT) asks an inner node for the proposals of a turn.
 type Adopt struct{ Turn uint64 }
 
-// Timeout (TIMEOUT) says that its sender votes no more up to a view. High is the view of its highest QC then.
+// Timeout (TIMEOUT) gives up the turn that ends with a view. High is the view of its sender's highest QC then. Under
+// Jolteon it is a promise not to vote in that turn any more.
 type Timeout struct {
 	View, High uint64
 	Signature  []byte `msg:",zerocopy,limit=64"`

@@ -28,7 +28,7 @@ type Orderer struct {
 	chain
 	offers   []*offer  // proposals of the last views, ascending
 	polls    []*poll   // votes of the views that it collects, ascending
-	timeouts []Timeout // the last one of each replica
+	timeouts []timeout // the last one of each replica
 	recount  bool      // they, or the highest QC, have changed
 	timer    slots.Timer
 	entered  protocols.Time // the turn
@@ -53,7 +53,7 @@ var (
 )
 
 func newOrderer(c *protocols.Config, r *rules) *Orderer {
-	o := &Orderer{rules: r, view: 1, at: r.layoutOf(0, c.Self, c.Replicas), timeouts: make([]Timeout, c.N)}
+	o := &Orderer{rules: r, view: 1, at: r.layoutOf(0, c.Self, c.Replicas), timeouts: make([]timeout, c.N)}
 	o.blocks, o.root = make(map[protocols.Digest]*node), &node{Block: new(Block)}
 	cfg := slots.Configure(c, 1)
 	cfg.NoteMax, cfg.Relay = noteSize, r.kind == overTree
@@ -82,7 +82,7 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	}
 	o.advance()
 	if o.changed = true; o.timedOut >= o.view {
-		o.timeouts[o.Self] = *o.ownTimeout()
+		o.timeouts[o.Self] = timeout{*o.ownTimeout(), env.Now()}
 	}
 	o.Started(boot, o.View(), o.Primary())
 }
@@ -134,7 +134,7 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 		o.patience.Stop(o.Env)
 		o.fetch()
 	case timerGather:
-		o.sendUp(t.Arg, false)
+		o.onDeadline(t.Arg)
 	}
 	o.Step()
 }

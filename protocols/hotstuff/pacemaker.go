@@ -15,6 +15,12 @@ const (
 	fairness = 8
 )
 
+// timeout is a TIMEOUT with the time of its arrival.
+type timeout struct {
+	Timeout
+	at protocols.Time
+}
+
 func (o *Orderer) timeout() time.Duration {
 	turns := o.at.turn - min(o.at.turn, o.turnOf(o.root.View))
 	return o.Doubled(turns - min(turns, grace/o.turn))
@@ -33,7 +39,32 @@ func (o *Orderer) advance() {
 	if turn := o.turnOf(view); turn != o.at.turn {
 		o.at, o.entered, o.owed = o.layoutOf(turn, o.Self, o.Replicas), o.Env.Now(), false
 		o.starved, o.adoptions = 0, 0
+	} else if o.kind != twoChain {
+		o.resume()
 	}
+}
+
+// resume is called when a QC shows that the turn continues. It drops old TIMEOUTs, or those of unrelated partitions
+// would add up to f+1, and lets a replica vote again that has timed out with fewer than f+1 others.
+func (o *Orderer) resume() {
+	last, others, oldest := o.last(o.view), 0, o.Env.Now().Add(-o.timeout())
+	for i := range o.timeouts {
+		switch m := &o.timeouts[i]; {
+		case m.View < last || protocols.NodeID(i) == o.Self:
+		case m.View == last && m.High < o.qc.Block.View && m.at < oldest:
+			*m = timeout{}
+		default:
+			others++
+		}
+	}
+	if o.timedOut >= o.view && others <= o.F && !o.censored() {
+		o.timedOut, o.timeouts[o.Self] = 0, timeout{}
+	}
+}
+
+// censored reports whether the leader has passed over one request for too long.
+func (o *Orderer) censored() bool {
+	return min(o.Starved(), o.Env.Now().Sub(o.entered)) > fairness*o.timeout()
 }
 
 // timeOut gives up the present turn.
@@ -49,7 +80,7 @@ func (o *Orderer) timeOut() {
 		o.Env.Send(next, &Sync{QC: o.qc})
 	}
 	o.Env.Multicast(o.Replicas, m)
-	o.timeouts[o.Self], o.recount = *m, true
+	o.timeouts[o.Self], o.recount = timeout{*m, o.Env.Now()}, true
 }
 
 func (o *Orderer) ownTimeout() *Timeout {
@@ -58,11 +89,13 @@ func (o *Orderer) ownTimeout() *Timeout {
 
 // onTimeout handles TIMEOUT.
 func (o *Orderer) onTimeout(from protocols.NodeID, m *Timeout) {
-	if m.View < o.view || m.View <= o.timeouts[from].View || m.View != o.last(m.View) ||
+	old := &o.timeouts[from]
+	repeated := m.View == old.View && (o.kind == twoChain || m.High <= old.High) // a replica that resumed may time out again
+	if m.View < o.view || m.View < old.View || repeated || m.View != o.last(m.View) ||
 		!o.Signed(TagTimeout, from, timeoutSubject(o.Env.Auth(), m.View, m.High), m.Signature) {
 		return
 	}
-	o.timeouts[from], o.recount = *m, true
+	*old, o.recount = timeout{*m, o.Env.Now()}, true
 	if m.View > o.last(o.view) || m.High > o.qc.Block.View {
 		o.Ask(from)
 	}
@@ -117,7 +150,7 @@ func (o *Orderer) enter(tc TC) {
 
 // tick goes on with what is stuck, and leaves a leader that makes blocks and passes over a request.
 func (o *Orderer) tick() {
-	if min(o.Starved(), o.Env.Now().Sub(o.entered)) > fairness*o.timeout() {
+	if o.censored() {
 		o.timeOut()
 	}
 	if o.Lost() { // blocks that a correct replica has committed come as a state

@@ -77,6 +77,7 @@ type layout struct {
 	inner    protocols.Group // empty in a star
 	parent   protocols.NodeID
 	children protocols.Group // of the root in a star: all replicas
+	voters   []voter         // of an inner node: itself and its children, without adopted ones
 }
 
 func (l *layout) isInner(id protocols.NodeID) bool { return slices.Contains(l.inner, id) }
@@ -101,6 +102,11 @@ func (r *rules) layoutOf(turn uint64, self protocols.NodeID, all protocols.Group
 			l.parent = parent
 		case parent:
 			l.children = append(l.children, leaf)
+		}
+	}
+	if l.isInner(self) {
+		for _, id := range append(protocols.Group{self}, l.children...) {
+			l.voters = append(l.voters, voter{id: id})
 		}
 	}
 	return l

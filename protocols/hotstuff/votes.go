@@ -25,6 +25,7 @@ type tally struct {
 	ballot  slots.Ballot
 	parts   []part // whose signers are apart
 	signers int
+	voters  slots.Set // replicas whose own VOTE was counted
 }
 
 // part is a share or a sum. One that a replica sent for itself is not checked until the whole sum is found wrong.
@@ -55,6 +56,7 @@ func (o *Orderer) sendVote(block Ref, via protocols.NodeID) {
 
 // onVote handles VOTE.
 func (o *Orderer) onVote(from protocols.NodeID, m *Vote) {
+	o.noteVote(from)
 	p, t := o.tallyFor(from, m.Block)
 	switch {
 	case t == nil:
@@ -71,6 +73,7 @@ func (o *Orderer) onVote(from protocols.NodeID, m *Vote) {
 		t.ballot.Add(from, m.Signature)
 		t.signers++
 	}
+	t.voters.Add(from)
 	o.count(p, t)
 }
 
