@@ -20,7 +20,8 @@
 //  2. One matrix is ordered at a time, and only when it has news: an idle cluster is silent. A matrix covers all that came meanwhile.
 //  3. A replica votes for a matrix when it has the requests that this makes eligible, and the vote covers them. One slot takes 8,192 requests or 8 MiB and
 //     then the rest of a batch, from all originators alike; what remains is the first of the next slot.
-//  4. PRE-PREPARE is not forwarded: a replica that is left out gets DECISION. Missing requests are fetched whole, without erasure codes.
+//  4. PRE-PREPARE is not forwarded: a replica that is left out gets DECISION. Missing requests are fetched whole, without erasure codes,
+//     from f+1 replicas whose summaries cover them: one of these is correct, so a withheld batch costs one round trip.
 //  5. A replica sends its matrix to the leader if no proposal covers it within a period, and measures the turnaround from there to the decision. It allows
 //     tolerance times four round trips, and one period: the leader may have to finish a slot first.
 //  6. Pre-ordering has eras. A replica that lost its disk cannot know what it has acknowledged, so the others ask for a new era in their summaries. f+1 such

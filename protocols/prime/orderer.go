@@ -245,7 +245,7 @@ func (o *Orderer) expand(reach []uint64) (upTo []uint64, requests []protocols.Re
 				continue
 			}
 			if upTo[i] >= o.ordered[i] {
-				o.miss()
+				o.miss(Name{o.state.Era, protocols.NodeID(i), upTo[i] + 1})
 				return nil, nil, false
 			}
 			b := o.streams[i][upTo[i]-o.state.Executed[i]]
@@ -306,6 +306,9 @@ func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
 	upTo, requests, ok := o.expand(reach)
 	switch {
 	case !ok:
+		for i := range order.Matrix.Rows { // they name the replicas to fetch from
+			o.onSummary(&order.Matrix.Rows[i])
+		}
 		return phases.Later
 	case !slices.Equal(upTo, order.UpTo):
 		return phases.Bad

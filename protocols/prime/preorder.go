@@ -20,7 +20,8 @@ type preordering struct {
 	records int // since the last compaction
 
 	lacks    bool // a matrix needs a batch that is not here
-	hint     protocols.NodeID
+	missing  Name // of that batch
+	hint     int  // the replica that is asked first
 	patience slots.Timer
 }
 
@@ -196,23 +197,31 @@ func (o *Orderer) execute(upTo []uint64) {
 }
 
 // miss notes that a batch is needed, and asks for it after a moment.
-func (o *Orderer) miss() {
-	if !o.lacks {
-		o.lacks, o.hint = true, o.Primary()
+func (o *Orderer) miss(n Name) {
+	if !o.lacks || o.missing != n {
+		o.lacks, o.missing = true, n
 		o.patience.Set(o.Env, min(o.Resend/8, o.period), timerFetch)
 	}
 }
 
-// fetch asks one replica after the other, while something lacks.
+// fetch asks f+1 replicas whose summaries cover the missing batch. One of them is correct, so Byzantine replicas cannot
+// hold up a leader that is measured by its turnaround. The next call asks other replicas first.
 func (o *Orderer) fetch() {
-	if !o.lacks {
+	n := o.missing
+	if !o.lacks || n.Era != o.state.Era || o.ordered[n.Origin] >= n.Seq {
 		return
 	}
-	if o.hint == o.Self {
-		o.hint = (o.hint + 1) % protocols.NodeID(o.N)
+	var holders protocols.Group
+	for range o.N {
+		o.hint = (o.hint + 1) % o.N
+		if r := o.rows[o.hint]; r != nil && r.By != o.Self && r.Seqs[n.Origin] >= n.Seq {
+			if holders = append(holders, r.By); len(holders) > o.F {
+				break
+			}
+		}
 	}
-	o.Env.Send(o.hint, &Fetch{o.state.Era, slices.Clone(o.ordered)})
-	o.hint = (o.hint + 1) % protocols.NodeID(o.N)
+	slices.Sort(holders)
+	o.Env.Multicast(holders, &Fetch{o.state.Era, slices.Clone(o.ordered)})
 }
 
 // onFetch handles FETCH: it sends what is pre-ordered here, what this replica has said of other batches, and its summary.

@@ -109,3 +109,25 @@ func TestPaddingDoesNotMoveTheEndOfASlot(t *testing.T) {
 	require.True(t, ok)
 	require.Equal(t, o.ordered, upTo)
 }
+
+// A Byzantine replica withholds its batches from the leader, also when asked. The leader fetches them in time.
+func TestWithheldBatchesDoNotDeposeTheLeader(t *testing.T) {
+	withhold := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		measured := env.Now() > protocols.Time(600*cluster.Hop) // the round trips are known by then
+		if to == 0 && measured && (m.Tag() == TagPORequest || m.Tag() == TagPreordered) {
+			return nil
+		}
+		return m
+	})
+	for byzantine := protocols.NodeID(1); byzantine < 4; byzantine++ {
+		var log cluster.Events
+		w := cluster.New(t, cluster.Setup{
+			Entry: Protocol(), Clients: 4, PerClient: 100, Liars: nodes{byzantine: withhold}, Config: log.Watch,
+		})
+		w.Finish(t, time.Minute)
+		require.Empty(t, log.Of(protocols.EventSuspect), "replica %d", byzantine)
+		for _, s := range w.Samples {
+			require.Less(t, s.Finished.Sub(s.Sent), 40*cluster.Hop, "replica %d", byzantine)
+		}
+	}
+}
