@@ -146,3 +146,20 @@ func TestCertificateWithoutBatches(t *testing.T) {
 	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 2, PerClient: 1, Liars: map[protocols.NodeID]protocols.Adversary{0: liar}})
 	w.Finish(t, time.Minute)
 }
+
+// A Byzantine author names a batch that does not exist in each header but its anchors. Rounds linger for it only once.
+func TestLingerIgnoresAnOverdueAuthor(t *testing.T) {
+	phantom := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if h, ok := m.(*Header); ok && h.Round%8 != 7 {
+			forged := *h
+			forged.Batches = []protocols.Digest{{1}}
+			return &forged
+		}
+		return m
+	})
+	w := cluster.New(t, cluster.Setup{
+		Entry: Protocol(), Clients: 1, PerClient: 10, Liars: map[protocols.NodeID]protocols.Adversary{3: phantom},
+	})
+	w.Finish(t, time.Minute)
+	require.Less(t, time.Duration(w.Samples[9].Finished), 300*cluster.Hop)
+}

@@ -25,7 +25,8 @@
 //  4. When an anchor of round R is delivered, all replicas ignore headers below R - depth. An author puts its requests into another header when the
 //     one that had them lies below that; the client table drops what is ordered twice.
 //  5. Weak links lead to late headers with requests; they count for histories, and not for anchors. A round also waits a little for such headers
-//     (option linger). There is no reputation: a dead author costs a time-out every 2n rounds.
+//     (option linger), but not for an author whose last header outlasted that wait and is still not certified. So a
+//     Byzantine author whose batches never come delays one round in depth, and not every round.
 //  6. A client sends to one replica, and to all when it waits for too long; then it moves on to the next. A replica leaves out requests that it sees in the header of another one, once.
 //  7. Full batches leave at once, up to option batches for the next header. The rest leaves with the header, which does not wait for more. An author
 //     has one header with requests at a time that is not certified.
@@ -33,6 +34,9 @@
 //     a later round. So an idle cluster is silent. One that is late skips rounds, but not one that the others cannot leave.
 //  9. Certificates are logged before the ACK that rests on them. Otherwise a power cut could leave a certified header whose parent nobody can prove.
 //  10. A replica that lost its disk makes and acknowledges headers only in rounds that are more than two above the horizon.
+//  11. Fast skip (option leaders): a replica does not wait for the anchor of an author that has sent no header since it
+//     last missed its turn. That only ends a timer early; the schedule of anchors, on which safety rests, is unchanged.
+//     With round-robin a dead author costs a timeout every 2n rounds.
 //
 // # Limits
 //

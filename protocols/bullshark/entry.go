@@ -20,7 +20,8 @@ func Protocol() protocols.Entry {
 	e.Options = slots.Options("wait for an anchor, and for the links to it; doubles while no anchor commits",
 		protocols.Option{Name: "batches", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: maxBatches, Doc: "batches per header"},
 		protocols.Option{Name: "linger", Kind: protocols.OptionDuration, Default: int64(50 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Doc: "how long a round that could be left waits for headers with requests to be certified"},
-		protocols.Option{Name: "depth", Kind: protocols.OptionInt, Default: 50, Min: 2, Max: 1000, Doc: "rounds below an anchor whose headers are delivered with it"})
+		protocols.Option{Name: "depth", Kind: protocols.OptionInt, Default: 50, Min: 2, Max: 1000, Doc: "rounds below an anchor whose headers are delivered with it"},
+		slots.LeadersOption("reputation does not wait for the anchor of an author that has been silent since it missed a turn"))
 	e.Messages, e.Attacks = messages, attacks()
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
 		o := newOrderer(c)

@@ -24,6 +24,8 @@ type author struct {
 	waitsIn, waited     uint64 // the round for which it runs, and the last one for which it ran out
 	linger              slots.Timer
 	lingersIn, lingered uint64
+	overdue             []uint64 // for each author, the round of its last header that outlasted the linger timer
+	skipper             slots.Skipper
 }
 
 // Rounds: how far headers may be ahead of the last complete one, and for how long the header of another author is a reason to go on, and to leave out its requests.
@@ -84,7 +86,8 @@ func (o *Orderer) seal(all bool) {
 // mayLeave is the rule for leaving a round that has a quorum of certificates, before its time is up.
 func (o *Orderer) mayLeave(r *round) bool {
 	if r.number%2 == 1 {
-		return r.known.Has(o.anchorOf(r.number))
+		author := o.anchorOf(r.number)
+		return r.known.Has(author) || o.skipper.Skips(author)
 	}
 	return r.linking >= o.links || r.count-r.linking >= o.Quorum
 }
@@ -94,14 +97,35 @@ func (o *Orderer) lingers(r *round) bool {
 	if o.lingersIn != o.complete {
 		o.linger.Stop(o.Env)
 	}
-	if r == nil || r.full == 0 || o.lingered == r.number ||
-		!slices.ContainsFunc(r.vertices, func(v *vertex) bool { return v != nil && len(v.Batches) > 0 && !v.certified() }) {
+	if r == nil || r.full == 0 || o.lingered == r.number || !slices.ContainsFunc(r.vertices, o.awaited) {
 		o.linger.Stop(o.Env)
 		return false
 	}
 	o.lingersIn = r.number
 	o.linger.Set(o.Env, o.Options.Duration("linger"), timerLinger)
 	return true
+}
+
+// awaited reports whether a round lingers for a header. It does not while an earlier header of the same author is
+// overdue: a correct author makes no further header with requests in that time (see burdened).
+func (o *Orderer) awaited(v *vertex) bool {
+	if v == nil || len(v.Batches) == 0 || v.certified() {
+		return false
+	}
+	r := o.peek(o.overdue[v.Author])
+	return r == nil || r.known.Has(v.Author) || r.number < o.cut() || r.number+o.behindMost() <= o.complete
+}
+
+// stopLingering handles the expiry of the linger timer.
+func (o *Orderer) stopLingering() {
+	o.lingered = o.lingersIn
+	if r := o.peek(o.lingered); r != nil {
+		for _, v := range r.vertices {
+			if o.awaited(v) {
+				o.overdue[v.Author] = r.number
+			}
+		}
+	}
 }
 
 // unreached returns the weak links of a header whose parents are those of a round: to headers with requests that these do not lead to.
@@ -181,6 +205,7 @@ func (o *Orderer) onHeader(from protocols.NodeID, h *Header) {
 	if h.Author != from || !o.wellFormed(h) || h.Round+o.behindMost() <= o.complete {
 		return
 	}
+	o.skipper.Heard(from)
 	if h.Round > o.complete+ahead {
 		o.behind(from)
 		return

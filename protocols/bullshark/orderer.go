@@ -38,7 +38,7 @@ var (
 
 func newOrderer(c *protocols.Config) *Orderer {
 	o := &Orderer{depth: uint64(c.Options.Int("depth")), batches: c.Options.Int("batches"), loose: make([][]sealed, c.N)}
-	o.carried = make(map[protocols.RequestKey]uint64)
+	o.carried, o.skipper, o.overdue = make(map[protocols.RequestKey]uint64), slots.NewSkipper(c), make([]uint64, c.N)
 	cfg := slots.Configure(c, c.N)
 	cfg.SlotMax, cfg.NoteMax = cfg.BatchMax*o.batches, 1<<18
 	o.links = c.N - cfg.Quorum + 1
@@ -114,11 +114,14 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 		o.waited = o.waitsIn
 		if o.waited%2 == 1 {
 			o.Suspect(o.anchorOf(o.waited), o.View(), "no anchor in time")
+			if author := o.anchorOf(o.waited); author != o.Self {
+				o.skipper.Missed(author)
+			}
 			o.Entered(o.View()+1, o.anchorOf(o.waited+2))
 		}
 	case timerLinger:
 		o.linger.Stop(o.Env)
-		o.lingered = o.lingersIn
+		o.stopLingering()
 	case timerFetch:
 		o.patience.Stop(o.Env)
 		o.fetch()

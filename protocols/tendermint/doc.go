@@ -9,6 +9,7 @@
 //	PREVOTE, the rules for locks      Orderer.prevote
 //	polka, valid value, PRECOMMIT     Orderer.precommit
 //	the three time-outs               Orderer.wait, Timeout
+//	fast skip (not in the paper)      Orderer.skip
 //	decision in any round             Orderer.tryDecide, onDecision
 //	f+1 in a later round              Orderer.hear
 //	in place of gossip                Orderer.help, tellProposer, onPolka (POLKA, DECISION)
@@ -26,4 +27,7 @@
 //  7. Requests are checked where a value is new. One with a polka was checked by a correct replica.
 //  8. A proposer that restarts does not propose again in that round.
 //  9. A replica that lost its disk votes again two heights above the horizon: its earlier life was at most one ahead of that.
+//  10. Fast skip (option leaders): a replica sends PREVOTE for nil at once if the proposer has sent no vote since it last
+//     missed a turn, and leaves that round on a quorum of nil PRECOMMITs. Both only end a timer early, so safety is not
+//     affected. A dead proposer costs two message delays per turn, and leads again after its first vote.
 package tendermint

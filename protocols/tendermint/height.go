@@ -96,6 +96,7 @@ func (o *Orderer) follow() {
 
 // onProposal handles PROPOSAL.
 func (o *Orderer) onProposal(from protocols.NodeID, m *Proposal) {
+	o.skipper.Heard(from)
 	o.hear(from, m.Height, m.Round)
 	r := o.place(m.Height, m.Round)
 	if r == nil || r.proposal != nil || from != proposer(m.Height, m.Round, o.N) || m.Valid >= m.Round || !o.Fits(m.Requests) {
@@ -109,6 +110,7 @@ func (o *Orderer) onProposal(from protocols.NodeID, m *Proposal) {
 
 // onVote handles PREVOTE and PRECOMMIT. One that can change nothing is not checked.
 func (o *Orderer) onVote(from protocols.NodeID, t protocols.Tag, v *Vote) {
+	o.skipper.Heard(from)
 	o.hear(from, v.Height, v.Round)
 	r := o.place(v.Height, v.Round)
 	if r == nil || r.poll(t).Has(from) {

@@ -21,6 +21,7 @@ type Orderer struct {
 	earlier Promise // of an earlier life, for a height that this one has not reached
 	timers  [steps]slots.Timer
 	pause   slots.Timer
+	skipper slots.Skipper
 }
 
 // Steps of a round.
@@ -46,7 +47,7 @@ var (
 )
 
 func newOrderer(c *protocols.Config) *Orderer {
-	o := &Orderer{now: Promise{Height: 1, Round: 1}, at: newHeight(c.N), next: newHeight(c.N)}
+	o := &Orderer{now: Promise{Height: 1, Round: 1}, at: newHeight(c.N), next: newHeight(c.N), skipper: slots.NewSkipper(c)}
 	o.Init(slots.Configure(c, 1), (*protocol)(o))
 	return o
 }

@@ -17,7 +17,7 @@ func (o *Orderer) step() {
 	for !o.pause.Runs() {
 		o.graduate()
 		r := o.place(o.now.Height, o.now.Round)
-		if o.mute() || !o.propose(r) && !o.prevote(r) && !o.precommit(r) && !o.tryDecide() {
+		if o.mute() || !o.propose(r) && !o.prevote(r) && !o.precommit(r) && !o.tryDecide() && !o.skip(r) {
 			o.wait(r)
 			return
 		}
@@ -160,6 +160,23 @@ func (o *Orderer) decide(m *Decision, id protocols.Digest) {
 	o.begin(m.Value.Height + 1)
 }
 
+// skip ends the two waits that the round of a silent proposer costs: for its proposal, and for further PRECOMMITs once
+// a quorum has sent nil. Other rounds keep the second wait, in which a polka reaches the next proposer.
+func (o *Orderer) skip(r *round) bool {
+	if r.proposal != nil || !o.skipper.Skips(o.Primary()) {
+		return false
+	}
+	if o.now.Step == stepPropose && (o.Wanted() || o.begun()) {
+		o.vote(stepPrevote, protocols.Digest{})
+		return true
+	}
+	if id, votes := r.precommits.Winner(o.Quorum); votes != nil && id.IsZero() {
+		o.enter(r.number + 1)
+		return true
+	}
+	return false
+}
+
 // wait starts the timers that are due.
 func (o *Orderer) wait(r *round) {
 	if o.mute() {
@@ -204,6 +221,9 @@ func (o *Orderer) expire(step uint8) {
 	switch step {
 	case stepPropose:
 		o.Suspect(o.Primary(), o.View(), "no proposal in time")
+		if o.Primary() != o.Self {
+			o.skipper.Missed(o.Primary())
+		}
 		o.vote(stepPrevote, protocols.Digest{})
 	case stepPrevote:
 		o.vote(stepPrecommit, protocols.Digest{})

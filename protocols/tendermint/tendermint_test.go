@@ -14,10 +14,10 @@ import (
 
 type nodes = map[protocols.NodeID]protocols.Adversary
 
-// A silent proposer costs one wait for a proposal and one for PRECOMMITs, and the next round decides.
+// As published, a silent proposer costs one wait for a proposal and one for PRECOMMITs, and the next round decides.
 func TestSilentProposer(t *testing.T) {
 	var log cluster.Events
-	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 1, PerClient: 1, Config: log.With(cluster.Crash(0, 0, 0))})
+	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 1, PerClient: 1, Options: map[string]int64{"leaders": 1}, Config: log.With(cluster.Crash(0, 0, 0))})
 	w.Finish(t, time.Minute)
 	first := log.Of(protocols.EventCommitted)[0]
 	require.EqualValues(t, 2, first.View)

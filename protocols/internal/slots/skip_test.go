@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package slots
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func TestSkipperListsTheLastFSilentLeaders(t *testing.T) {
+	s := Skipper{max: 2}
+	for _, leader := range []protocols.NodeID{1, 2, 1, 3} {
+		s.Missed(leader)
+	}
+	require.Equal(t, protocols.Group{1, 3}, s.silent)
+	s.Heard(1)
+	require.False(t, s.Skips(1))
+	require.True(t, s.Skips(3))
+}
