@@ -79,7 +79,7 @@ func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols
 // see remembers a proposal, and may vote for it whatever the rules say.
 func (t *traitor) see(a *adversary.Actor, env protocols.Env, m *Propose) {
 	b, auth := &m.Block, env.Auth()
-	id := b.id(auth, slots.BatchDigest(auth, b.Requests))
+	id := t.proposed(auth, m, b.id(auth, slots.BatchDigest(auth, b.Requests))).id
 	if at := slices.IndexFunc(t.heights, func(h Block) bool { return h.Parent == b.Justify.ID }); at >= 0 {
 		t.seen = append(t.seen[max(len(t.seen)-remembered, 0):], certified{QC{b.Justify, m.Votes}, t.heights[at].Height})
 	}
@@ -93,7 +93,11 @@ func (t *traitor) see(a *adversary.Actor, env protocols.Env, m *Propose) {
 	} else {
 		v.Signature = auth.Sign(TagVote, v.Block.subject(auth))
 	}
-	env.Send(t.leader(b.View+1), v)
+	if t.reputation { // any replica may be the next leader
+		env.Multicast(a.Config().Replicas, v)
+	} else {
+		env.Send(t.leader(b.View+1), v)
+	}
 }
 
 // Send implements adversary.Behaviour.

@@ -49,7 +49,9 @@ func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
 	if to == o.at.root && o.at.isInner(o.Self) {
 		o.sendVote(o.voted, to) // it may have restarted
 		o.sendUp(o.voted.View, true)
-	} else if len(o.at.inner) == 0 && to == o.leader(o.voted.View+1) || o.at.isInner(to) && o.at.root != o.Self && !o.at.isInner(o.Self) {
+	} else if len(o.at.inner) == 0 && o.collectors(o.voted).Index(to) >= 0 {
+		o.Env.Send(to, o.vote(o.voted))
+	} else if o.at.isInner(to) && o.at.root != o.Self && !o.at.isInner(o.Self) {
 		o.sendVote(o.voted, to)
 	}
 }
@@ -102,10 +104,12 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 		return
 	}
 	answer, size, height := new(Blocks), 0, o.Decided()
+	var credits []Credit
 	for id := m.ID; len(answer.Blocks) < maxBlocks && size < maxBlocksBytes; {
 		var b *Block
+		var credit Credit
 		if n := o.blocks[id]; n != nil {
-			b = n.Block
+			b, credit = n.Block, n.credit
 		}
 		for ; b == nil && height > m.Above; height-- {
 			record, digest := o.Kept(height)
@@ -113,25 +117,33 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 				break
 			}
 			if digest == id {
-				b = record.(*Block)
+				b, credit = recorded(record)
 			}
 		}
 		if b == nil || b.Height <= m.Above {
 			break
 		}
 		answer.Blocks, size, id = append(answer.Blocks, *b), size+b.Msgsize(), b.Parent
+		credits = append(credits, credit)
 	}
-	if len(answer.Blocks) > 0 {
+	switch {
+	case len(answer.Blocks) == 0:
+	case o.reputation:
+		o.Env.Send(from, &CreditedBlocks{*answer, credits})
+	default:
 		o.Env.Send(from, answer)
 	}
 }
 
 // onBlocks handles BLOCKS. Ancestors of a certified block prove themselves by their ids. Of a proposal that nobody has vouched for one is taken at a time.
-func (o *Orderer) onBlocks(from protocols.NodeID, m *Blocks) {
+func (o *Orderer) onBlocks(from protocols.NodeID, m *Blocks, credits []Credit) {
 	id, certified, taken := o.missing(), !o.lacks.IsZero(), 0
 	for i := range m.Blocks {
 		b := &m.Blocks[i]
-		if id.IsZero() || !certified && taken > 0 || !o.Fits(b.Requests) || o.hash(b) != id || o.add(b, id) == nil {
+		if id.IsZero() || !certified && taken > 0 || !o.Fits(b.Requests) {
+			break
+		}
+		if n := o.nodeOf(b, creditAt(credits, i)); n.id != id || o.add(n) == nil {
 			break
 		}
 		id = b.Parent

@@ -25,6 +25,9 @@ type chain struct {
 type node struct {
 	*Block
 	id protocols.Digest
+	// credit and standing are zero under round-robin. standing is computed when it is first needed.
+	credit   Credit
+	standing *standing
 	// checked says that its clients asked for its requests, logged that a promise holds it.
 	checked, logged bool
 }
@@ -33,22 +36,50 @@ func (n *node) ref() Ref { return Ref{n.View, n.id} }
 
 const noteSize = 8 + protocols.DigestSize
 
-func (n *node) note() []byte { return append(binary.BigEndian.AppendUint64(nil, n.View), n.id[:]...) }
-
-func (o *Orderer) hash(b *Block) protocols.Digest {
-	return b.id(o.Env.Auth(), slots.BatchDigest(o.Env.Auth(), b.Requests))
+func (n *node) note() []byte {
+	return n.standing.appendTo(append(binary.BigEndian.AppendUint64(nil, n.View), n.id[:]...))
 }
 
-// add keeps a block, unless it cannot be committed any more.
-func (o *Orderer) add(b *Block, id protocols.Digest) *node {
-	if b.View <= o.root.View || b.Height <= o.root.Height {
+// nodeOf hashes a block that was fetched or read from the log.
+func (o *Orderer) nodeOf(b *Block, c Credit) *node {
+	h := o.Env.Auth()
+	return &node{Block: b, credit: c, id: o.credited(h, b.id(h, slots.BatchDigest(h, b.Requests)), c)}
+}
+
+// record returns the log record of a committed block.
+func (o *Orderer) record(n *node) protocols.WireMessage {
+	if o.reputation {
+		return &CreditedBlock{*n.Block, n.credit}
+	}
+	return n.Block
+}
+
+// recorded is the inverse of record. The block is nil for records of other types.
+func recorded(record protocols.WireMessage) (*Block, Credit) {
+	if m, ok := record.(*CreditedBlock); ok {
+		return &m.Block, m.Credit
+	}
+	b, _ := record.(*Block)
+	return b, Credit{}
+}
+
+// creditAt returns a credit of a list that is empty under round-robin, and may be too short in a faulty message.
+func creditAt(credits []Credit, i int) Credit {
+	if i < len(credits) {
+		return credits[i]
+	}
+	return Credit{}
+}
+
+// add keeps a block and returns the node that has it; nil if it cannot be committed any more.
+func (o *Orderer) add(n *node) *node {
+	if n.View <= o.root.View || n.Height <= o.root.Height {
 		return nil
 	}
-	n := o.blocks[id]
-	if n == nil {
-		n = &node{Block: b, id: id}
-		o.blocks[id], o.order, o.changed = n, append(o.order, n), true
+	if known := o.blocks[n.id]; known != nil {
+		return known
 	}
+	o.blocks[n.id], o.order, o.changed = n, append(o.order, n), true
 	return n
 }
 
@@ -103,8 +134,11 @@ func (o *Orderer) commit() {
 }
 
 func (o *Orderer) decide(n *node) {
+	if o.reputation && n.standing == nil {
+		n.standing = o.elect(o.root, n)
+	}
 	o.root = n
-	o.Decide(n.View, n.id, n.Requests, n.Block)
+	o.Decide(n.View, n.id, n.Requests, o.record(n))
 }
 
 // prune drops the blocks up to a height or a view.
@@ -120,10 +154,11 @@ func (o *Orderer) prune(height, view uint64) {
 
 // skip goes on from a committed block that it knows by its note.
 func (o *Orderer) skip(note []byte) {
-	if len(note) != noteSize {
+	s := readStanding(note[min(noteSize, len(note)):])
+	if len(note) < noteSize || o.reputation != (s != nil) {
 		return
 	}
-	o.root = &node{Block: &Block{View: binary.BigEndian.Uint64(note), Height: o.Decided()}, id: protocols.Digest(note[8:])}
+	o.root = &node{Block: &Block{View: binary.BigEndian.Uint64(note), Height: o.Decided()}, id: protocols.Digest(note[8:]), standing: s}
 	o.prune(o.root.Height, o.root.View)
 	o.changed = true
 }

@@ -18,17 +18,40 @@
 //	VOTE, QC                  Orderer.voteAll, sendVote, onVote, count, onQC
 //	the rule for commits      Orderer.commit
 //	TIMEOUT, TC               Orderer.timeOut, onTimeout, countTimeouts, onTC
+//	leader reputation         rules.elect, Orderer.leaderAfter, follow, collectors
 //	catching up               Orderer.help, onSync (SYNC), fetch, onFetch, onBlocks
 //	Kauri's tree, AGGREGATE   layoutOf, Orderer.forward, gather, onAggregate, onAdopt
 //	restart, lost disk        Orderer.Start, graduate
+//
+// # Leader reputation
+//
+// With option leaders: reputation, HotStuff and Jolteon skip dead replicas as in Carousel (Cohen et al.: "Be Aware of
+// Your Leaders", FC 2022). The id of a block then covers its [Credit]: its author and the signers of its QC, which
+// replicas check before they vote. The last block of a turn gives the next turn to the first replica after its author
+// that signed its QC and is not among the last f authors. The leader is chosen round-robin instead after a TC, after a
+// block whose QC is not of the view before, and from the second gap in the chain's views until the next commit. Votes
+// for a leader by round-robin then go to all replicas, so that a crash costs one or two timeouts, once. Unlike
+// Carousel, the election reads the block that the next leader extends, not the last committed one. It is thus a
+// function of that block's ancestry, which every voter has, whatever it has committed. The note of a checkpoint holds
+// the state of the election.
+//
+// A view can have two leaders: one elected with the QC of the view before, and one by round-robin after a TC. That is
+// safe, because neither the rule for votes nor the rule for commits asks who proposed, and a replica votes once per
+// view. Byzantine replicas cannot keep the lead: f+1 turns in a row that reputation assigns have f+1 leaders, and
+// without commits the rotation takes over. A replica that returns leads again once its vote is in a QC; one that is
+// always among the f slowest leads only by round-robin.
+//
+// With leaders: round-robin the ids, messages, records and notes are those without credits. All replicas of a cluster
+// need the same value, and it can change only with an epoch.
 //
 // # Decisions
 //
 //  1. All three have Jolteon's pacemaker, so that a comparison does not measure pacemakers. The time-out doubles with each turn without a
 //     commit, after a grace of six views.
-//  2. A leader has a turn of several views (option turn). TIMEOUT gives up the rest of the turn, so a dead leader costs one time-out, and
-//     that of the view before, whose votes went to it. With turns of one view HotStuff commits nothing when one of four is down. With two,
-//     some correct leaders in a row always have the four views that a commit takes.
+//  2. A leader has a turn of several views (option turn). TIMEOUT gives up the rest of the turn, so under round-robin a
+//     dead leader costs one time-out, and that of the view before, whose votes went to it. With turns of one view
+//     HotStuff commits nothing when one of four is down. With two, some correct leaders in a row always have the four
+//     views that a commit takes.
 //  3. Kauri's view is a turn of 2^32 views here, and its heights within a view are views. A replica votes only for a block that extends the last one
 //     that it voted for in the turn, and whose QC is at most option pipeline views back. All blocks that are certified in one turn then lie
 //     on one chain, so three that are linked by their QCs count as being in a row.
@@ -50,6 +73,7 @@
 //
 // # Limits
 //
-// While nothing commits, a replica keeps up to two blocks for each view that it enters. Blocks hold the requests themselves. The published
+// While nothing commits, a replica keeps up to two blocks for each view that it enters; with reputation, and while it
+// lacks ancestors, one for each replica that claims to lead. Blocks hold the requests themselves. The published
 // prototypes have names of 32 bytes there: requests of that size with option requests: unchecked come to the same.
 package hotstuff

@@ -34,14 +34,18 @@ func options(more ...protocols.Option) []protocols.Option {
 	})...)
 }
 
+func leadersOption() protocols.Option {
+	return slots.LeadersOption("how leaders are chosen: reputation (Carousel) skips replicas that did not sign the last QC")
+}
+
 // HotStuff registers chained HotStuff.
 func HotStuff() protocols.Entry {
 	e := threeChain.entry("hotstuff", "chained agreement with rotating leaders and linear cost, which commits after three certified blocks in a row",
 		"Yin, Malkhi, Reiter, Gueta, Abraham: HotStuff: BFT Consensus with Linearity and Responsiveness, PODC 2019")
 	e.Options = options(protocols.Option{
 		Name: "turn", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: stays, Weakens: true,
-		Doc: "views in a row that one replica leads; with 1, as in the paper, one dead replica of four stops all commits",
-	})
+		Doc: "views in a row that one replica leads; with 1, as in the paper, one dead replica of four stops all commits under round-robin",
+	}, leadersOption())
 	return e
 }
 
@@ -49,7 +53,10 @@ func HotStuff() protocols.Entry {
 func Jolteon() protocols.Entry {
 	e := twoChain.entry("jolteon", "chained agreement that commits after two certified blocks in a row, for a quadratic change of leaders",
 		"Gelashvili, Kokoris-Kogias, Sonnino, Spiegelman, Xiang: Jolteon and Ditto, FC 2022")
-	e.Options = options(protocols.Option{Name: "turn", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: 1024, Doc: "views in a row that one replica leads"})
+	e.Options = options(
+		protocols.Option{Name: "turn", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: 1024, Doc: "views in a row that one replica leads"},
+		leadersOption(),
+	)
 	return e
 }
 

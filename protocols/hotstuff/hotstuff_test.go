@@ -61,7 +61,7 @@ func TestDeadLeader(t *testing.T) {
 	var s seen
 	var log cluster.Events
 	w := cluster.New(t, cluster.Setup{
-		Entry: Jolteon(), Plan: []cluster.Shift{{Ops: 1}, {Begin: 3 * cluster.Hop, Ops: 1}}, Taps: s.taps(4), Config: log.With(cluster.Crash(0, 0, 3)),
+		Entry: published(Jolteon()), Plan: []cluster.Shift{{Ops: 1}, {Begin: 3 * cluster.Hop, Ops: 1}}, Taps: s.taps(4), Config: log.With(cluster.Crash(0, 0, 3)),
 	})
 	w.Finish(t, time.Minute)
 	require.Len(t, s.proposals[2].Block.Requests, 1)
@@ -78,7 +78,7 @@ func TestDeadLeaderOfHotStuff(t *testing.T) {
 	var s seen
 	var log cluster.Events
 	w := cluster.New(t, cluster.Setup{
-		Entry: HotStuff(), Clients: 6, PerClient: 1, Options: map[string]int64{"batch_max": 1}, Taps: s.taps(4), Config: log.With(cluster.Crash(0, 0, 3)),
+		Entry: published(HotStuff()), Clients: 6, PerClient: 1, Options: map[string]int64{"batch_max": 1}, Taps: s.taps(4), Config: log.With(cluster.Crash(0, 0, 3)),
 	})
 	w.Finish(t, time.Minute)
 	require.Len(t, s.proposals[5].Block.Requests, 1)
@@ -94,7 +94,7 @@ func TestDeadLeaderOfHotStuff(t *testing.T) {
 func TestTurns(t *testing.T) {
 	for turn, answered := range map[int64]bool{1: false, 2: true} {
 		var log cluster.Events
-		w := cluster.New(t, cluster.Setup{Entry: HotStuff(), Clients: 1, PerClient: 3, Options: map[string]int64{"turn": turn}, Config: log.With(cluster.Crash(0, 0, 3))})
+		w := cluster.New(t, cluster.Setup{Entry: published(HotStuff()), Clients: 1, PerClient: 3, Options: map[string]int64{"turn": turn}, Config: log.With(cluster.Crash(0, 0, 3))})
 		require.Equal(t, answered, w.Answered(t, 5*time.Minute, 3), "turns of %d", turn)
 	}
 }
@@ -141,7 +141,7 @@ func TestHiddenQC(t *testing.T) {
 	})
 	var log cluster.Events
 	w := cluster.New(t, cluster.Setup{
-		Entry: Jolteon(), Plan: []cluster.Shift{{Ops: 1}, {Begin: 3 * cluster.Hop, Ops: 1}}, Taps: taps, Liars: nodes{0: liar},
+		Entry: published(Jolteon()), Plan: []cluster.Shift{{Ops: 1}, {Begin: 3 * cluster.Hop, Ops: 1}}, Taps: taps, Liars: nodes{0: liar},
 		Config: log.With(cluster.Crash(0, 2500*time.Millisecond, 3)),
 	})
 	w.Finish(t, time.Minute)
@@ -167,7 +167,7 @@ func TestHiddenLock(t *testing.T) {
 		})
 		var log cluster.Events
 		w := cluster.New(t, cluster.Setup{
-			Entry: HotStuff(), Clients: 6, PerClient: 1, Options: map[string]int64{"batch_max": 1}, Taps: s.taps(4), Liars: nodes{0: liar}, Config: log.With(cluster.Crash(0, 0, 3)),
+			Entry: published(HotStuff()), Clients: 6, PerClient: 1, Options: map[string]int64{"batch_max": 1}, Taps: s.taps(4), Liars: nodes{0: liar}, Config: log.With(cluster.Crash(0, 0, 3)),
 		})
 		w.Run(t, 2500*time.Millisecond)
 		require.NotZero(t, fork)
@@ -190,8 +190,9 @@ func TestKillBetweenLogAndVote(t *testing.T) {
 				}
 				if to == 2 && orderer != nil && env.Now() > protocols.Time(at+cluster.Hop) {
 					second := &Propose{Block: Block{View: 1, Height: 1}}
-					empty = Ref{1, second.Block.id(orderer.Auth(), protocols.Digest{})}
-					second.Signature = orderer.Auth().Sign(TagPropose, empty.ID)
+					signed := second.Block.id(orderer.Auth(), protocols.Digest{})
+					empty = Ref{1, (&rules{reputation: true}).proposed(orderer.Auth(), second, signed).id}
+					second.Signature = orderer.Auth().Sign(TagPropose, signed)
 					orderer.Send(to, second)
 				}
 				return nil

@@ -19,6 +19,10 @@ package hotstuff
 //msgp:tuple Fetch
 //msgp:tuple Blocks
 //msgp:tuple Promise
+//msgp:tuple Credit
+//msgp:tuple CreditedBlock
+//msgp:tuple CreditedBlocks
+//msgp:tuple CreditedPromise
 //msgp:limit arrays:65536 maps:0
 //msgp:replace protocols.Digest with:[32]byte
 //msgp:replace protocols.NodeID with:int32
@@ -41,6 +45,9 @@ const (
 	TagBlocks
 	TagBlock
 	TagPromise
+	TagCreditedBlocks
+	TagCreditedBlock
+	TagCreditedPromise
 )
 
 // Ref names a block. The zero value is the genesis; views count from 1.
@@ -130,6 +137,31 @@ type Promise struct {
 	Blocks         []Block
 }
 
+// Credit names the author of a block and the signers of its QC. With leader reputation the id of a block covers its
+// credit, and the three types below replace Block, Blocks and Promise. A PROPOSE has both fields anyway.
+type Credit struct {
+	Author  protocols.NodeID
+	Signers []byte `msg:",zerocopy,limit=2048"` // a slots.Set
+}
+
+// CreditedBlock is the record of a committed block with its credit.
+type CreditedBlock struct {
+	Block  Block
+	Credit Credit
+}
+
+// CreditedBlocks (CREDITED-BLOCKS) is Blocks with one credit for each block.
+type CreditedBlocks struct {
+	Blocks  Blocks
+	Credits []Credit `msg:",limit=32"`
+}
+
+// CreditedPromise is Promise with one credit for each block.
+type CreditedPromise struct {
+	Promise Promise
+	Credits []Credit
+}
+
 // Tag implements protocols.Message.
 func (*Propose) Tag() protocols.Tag { return TagPropose }
 
@@ -162,3 +194,12 @@ func (*Block) Tag() protocols.Tag { return TagBlock }
 
 // Tag implements protocols.Message.
 func (*Promise) Tag() protocols.Tag { return TagPromise }
+
+// Tag implements protocols.Message.
+func (*CreditedBlocks) Tag() protocols.Tag { return TagCreditedBlocks }
+
+// Tag implements protocols.Message.
+func (*CreditedBlock) Tag() protocols.Tag { return TagCreditedBlock }
+
+// Tag implements protocols.Message.
+func (*CreditedPromise) Tag() protocols.Tag { return TagCreditedPromise }

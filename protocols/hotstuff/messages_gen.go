@@ -283,6 +283,382 @@ func (z *Blocks) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
+func (z *Credit) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 2
+	o = append(o, 0x92)
+	o = msgp.AppendInt32(o, int32(z.Author))
+	o = msgp.AppendBytes(o, z.Signers)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Credit) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 2 {
+		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
+		return
+	}
+	{
+		var zb0002 int32
+		zb0002, bts, err = canonical.ReadInt32Bytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Author")
+			return
+		}
+		z.Author = protocols.NodeID(zb0002)
+	}
+	var zb0003 uint32
+	zb0003, bts, err = canonical.ReadBytesHeader(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Signers")
+		return
+	}
+	if zb0003 > 2048 {
+		err = msgp.ErrLimitExceeded
+		return
+	}
+	if uint32(len(bts)) < zb0003 {
+		err = msgp.ErrShortBytes
+		return
+	}
+	z.Signers = bts[:zb0003]
+	bts = bts[zb0003:]
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *Credit) Msgsize() (s int) {
+	s = 1 + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signers)
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *CreditedBlock) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 2
+	o = append(o, 0x92)
+	o, err = z.Block.MarshalMsg(o)
+	if err != nil {
+		err = msgp.WrapError(err, "Block")
+		return
+	}
+	// array header, size 2
+	o = append(o, 0x92)
+	o = msgp.AppendInt32(o, int32(z.Credit.Author))
+	o = msgp.AppendBytes(o, z.Credit.Signers)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *CreditedBlock) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 2 {
+		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
+		return
+	}
+	bts, err = z.Block.UnmarshalMsg(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Block")
+		return
+	}
+	var zb0002 uint32
+	zb0002, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Credit")
+		return
+	}
+	if zb0002 != 2 {
+		err = msgp.ArrayError{Wanted: 2, Got: zb0002}
+		return
+	}
+	{
+		var zb0003 int32
+		zb0003, bts, err = canonical.ReadInt32Bytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Credit", "Author")
+			return
+		}
+		z.Credit.Author = protocols.NodeID(zb0003)
+	}
+	var zb0004 uint32
+	zb0004, bts, err = canonical.ReadBytesHeader(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Credit", "Signers")
+		return
+	}
+	if zb0004 > 2048 {
+		err = msgp.ErrLimitExceeded
+		return
+	}
+	if uint32(len(bts)) < zb0004 {
+		err = msgp.ErrShortBytes
+		return
+	}
+	z.Credit.Signers = bts[:zb0004]
+	bts = bts[zb0004:]
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *CreditedBlock) Msgsize() (s int) {
+	s = 1 + z.Block.Msgsize() + 1 + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Credit.Signers)
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *CreditedBlocks) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 2
+	o = append(o, 0x92)
+	// array header, size 1
+	o = append(o, 0x91)
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Blocks.Blocks)))
+	for za0001 := range z.Blocks.Blocks {
+		o, err = z.Blocks.Blocks[za0001].MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Blocks", "Blocks", za0001)
+			return
+		}
+	}
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Credits)))
+	for za0002 := range z.Credits {
+		// array header, size 2
+		o = append(o, 0x92)
+		o = msgp.AppendInt32(o, int32(z.Credits[za0002].Author))
+		o = msgp.AppendBytes(o, z.Credits[za0002].Signers)
+	}
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *CreditedBlocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 2 {
+		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
+		return
+	}
+	var zb0002 uint32
+	zb0002, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Blocks")
+		return
+	}
+	if zb0002 != 1 {
+		err = msgp.ArrayError{Wanted: 1, Got: zb0002}
+		return
+	}
+	var zb0003 uint32
+	zb0003, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Blocks", "Blocks")
+		return
+	}
+	if zb0003 > 32 {
+		err = msgp.ErrLimitExceeded
+		return
+	}
+	if cap(z.Blocks.Blocks) >= int(zb0003) {
+		z.Blocks.Blocks = (z.Blocks.Blocks)[:zb0003]
+	} else {
+		z.Blocks.Blocks = make([]Block, zb0003)
+	}
+	for za0001 := range z.Blocks.Blocks {
+		bts, err = z.Blocks.Blocks[za0001].UnmarshalMsg(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Blocks", "Blocks", za0001)
+			return
+		}
+	}
+	var zb0004 uint32
+	zb0004, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Credits")
+		return
+	}
+	if zb0004 > 32 {
+		err = msgp.ErrLimitExceeded
+		return
+	}
+	if cap(z.Credits) >= int(zb0004) {
+		z.Credits = (z.Credits)[:zb0004]
+	} else {
+		z.Credits = make([]Credit, zb0004)
+	}
+	for za0002 := range z.Credits {
+		var zb0005 uint32
+		zb0005, bts, err = canonical.ReadArrayHeaderBytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Credits", za0002)
+			return
+		}
+		if zb0005 != 2 {
+			err = msgp.ArrayError{Wanted: 2, Got: zb0005}
+			return
+		}
+		{
+			var zb0006 int32
+			zb0006, bts, err = canonical.ReadInt32Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Credits", za0002, "Author")
+				return
+			}
+			z.Credits[za0002].Author = protocols.NodeID(zb0006)
+		}
+		var zb0007 uint32
+		zb0007, bts, err = canonical.ReadBytesHeader(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Credits", za0002, "Signers")
+			return
+		}
+		if zb0007 > 2048 {
+			err = msgp.ErrLimitExceeded
+			return
+		}
+		if uint32(len(bts)) < zb0007 {
+			err = msgp.ErrShortBytes
+			return
+		}
+		z.Credits[za0002].Signers = bts[:zb0007]
+		bts = bts[zb0007:]
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *CreditedBlocks) Msgsize() (s int) {
+	s = 1 + 1 + msgp.ArrayHeaderSize
+	for za0001 := range z.Blocks.Blocks {
+		s += z.Blocks.Blocks[za0001].Msgsize()
+	}
+	s += msgp.ArrayHeaderSize
+	for za0002 := range z.Credits {
+		s += 1 + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Credits[za0002].Signers)
+	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *CreditedPromise) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 2
+	o = append(o, 0x92)
+	o, err = z.Promise.MarshalMsg(o)
+	if err != nil {
+		err = msgp.WrapError(err, "Promise")
+		return
+	}
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Credits)))
+	for za0001 := range z.Credits {
+		// array header, size 2
+		o = append(o, 0x92)
+		o = msgp.AppendInt32(o, int32(z.Credits[za0001].Author))
+		o = msgp.AppendBytes(o, z.Credits[za0001].Signers)
+	}
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *CreditedPromise) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 2 {
+		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
+		return
+	}
+	bts, err = z.Promise.UnmarshalMsg(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Promise")
+		return
+	}
+	var zb0002 uint32
+	zb0002, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Credits")
+		return
+	}
+	if zb0002 > z2c18a699limitArrays {
+		err = msgp.ErrLimitExceeded
+		return
+	}
+	if cap(z.Credits) >= int(zb0002) {
+		z.Credits = (z.Credits)[:zb0002]
+	} else {
+		z.Credits = make([]Credit, zb0002)
+	}
+	for za0001 := range z.Credits {
+		var zb0003 uint32
+		zb0003, bts, err = canonical.ReadArrayHeaderBytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Credits", za0001)
+			return
+		}
+		if zb0003 != 2 {
+			err = msgp.ArrayError{Wanted: 2, Got: zb0003}
+			return
+		}
+		{
+			var zb0004 int32
+			zb0004, bts, err = canonical.ReadInt32Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Credits", za0001, "Author")
+				return
+			}
+			z.Credits[za0001].Author = protocols.NodeID(zb0004)
+		}
+		var zb0005 uint32
+		zb0005, bts, err = canonical.ReadBytesHeader(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Credits", za0001, "Signers")
+			return
+		}
+		if zb0005 > 2048 {
+			err = msgp.ErrLimitExceeded
+			return
+		}
+		if uint32(len(bts)) < zb0005 {
+			err = msgp.ErrShortBytes
+			return
+		}
+		z.Credits[za0001].Signers = bts[:zb0005]
+		bts = bts[zb0005:]
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *CreditedPromise) Msgsize() (s int) {
+	s = 1 + z.Promise.Msgsize() + msgp.ArrayHeaderSize
+	for za0001 := range z.Credits {
+		s += 1 + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Credits[za0001].Signers)
+	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
 func (z *Fetch) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// array header, size 2
@@ -945,6 +1321,18 @@ func (z *Block) Canonical() any { return z }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Blocks) Canonical() any { return z }
+
+// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
+func (z *Credit) Canonical() any { return z }
+
+// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
+func (z *CreditedBlock) Canonical() any { return z }
+
+// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
+func (z *CreditedBlocks) Canonical() any { return z }
+
+// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
+func (z *CreditedPromise) Canonical() any { return z }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Fetch) Canonical() any { return z }

@@ -57,6 +57,10 @@ func newOrderer(c *protocols.Config, r *rules) *Orderer {
 	o.blocks, o.root = make(map[protocols.Digest]*node), &node{Block: new(Block)}
 	cfg := slots.Configure(c, 1)
 	cfg.NoteMax, cfg.Relay = noteSize, r.kind == overTree
+	if r.reputation {
+		o.root.standing = &standing{next: r.leader(1)}
+		cfg.NoteMax += standingSize(c.F)
+	}
 	cfg.Slack += 4 * r.pipeline
 	o.Init(cfg, (*protocol)(o))
 	return o
@@ -65,13 +69,17 @@ func newOrderer(c *protocols.Config, r *rules) *Orderer {
 // Start implements protocols.Node.
 func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	for _, r := range o.Open(env, boot) {
-		if m, ok := r.Message.(*Promise); ok {
-			o.voted, o.lock, o.timedOut, o.high, o.qc, o.tc = m.Voted, m.Lock, m.TimedOut, m.High, m.Sync.QC, m.Sync.TC
-			for i := range m.Blocks {
-				if n := o.add(&m.Blocks[i], o.hash(&m.Blocks[i])); n != nil {
-					n.logged = true
-				}
-			}
+		switch m := r.Message.(type) {
+		case *Promise:
+			o.restore(m, nil)
+		case *CreditedPromise:
+			o.restore(&m.Promise, m.Credits)
+		default:
+			continue
+		}
+		if o.reputation != (r.Message.Tag() == TagCreditedPromise) {
+			env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: "the log was written with another value of option leaders; restore that value"})
+			return
 		}
 	}
 	if o.Options.Choice("votes") == summed {
@@ -81,10 +89,21 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 		}
 	}
 	o.advance()
+	o.follow()
 	if o.changed = true; o.timedOut >= o.view {
 		o.timeouts[o.Self] = timeout{*o.ownTimeout(), env.Now()}
 	}
 	o.Started(boot, o.View(), o.Primary())
+}
+
+// restore reads a promise of an earlier incarnation.
+func (o *Orderer) restore(m *Promise, credits []Credit) {
+	o.voted, o.lock, o.timedOut, o.high, o.qc, o.tc = m.Voted, m.Lock, m.TimedOut, m.High, m.Sync.QC, m.Sync.TC
+	for i := range m.Blocks {
+		if n := o.add(o.nodeOf(&m.Blocks[i], creditAt(credits, i))); n != nil {
+			n.logged = true
+		}
+	}
 }
 
 // View implements smr.Orderer. It is the number of the turn.
@@ -116,7 +135,9 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	case *Fetch:
 		o.onFetch(e.From, m)
 	case *Blocks:
-		o.onBlocks(e.From, m)
+		o.onBlocks(e.From, m, nil)
+	case *CreditedBlocks:
+		o.onBlocks(e.From, &m.Blocks, m.Credits)
 	}
 	o.Step()
 }
@@ -144,6 +165,7 @@ func (o *Orderer) step() {
 	for more := true; more; {
 		o.countTimeouts()
 		if o.changed {
+			o.follow()
 			o.commit()
 		}
 		o.graduate()
@@ -162,21 +184,21 @@ func (o *Orderer) busy() bool { return o.open || o.lacks != (protocols.Digest{})
 
 // promise logs what this replica is about to sign, with blocks that it has not logged yet.
 func (o *Orderer) promise(path []*node) {
-	m := &Promise{Voted: o.voted, Lock: o.lock, TimedOut: o.timedOut, High: o.high, Sync: Sync{o.qc, o.tc}}
-	for _, n := range path {
-		if !n.logged {
-			n.logged, m.Blocks = true, append(m.Blocks, *n.Block)
+	o.Promise(o.promiseRecord(path, false), func() protocols.WireMessage { return o.promiseRecord(o.order, true) })
+}
+
+// promiseRecord returns a promise with those of the blocks that are logged already, or with the others.
+func (o *Orderer) promiseRecord(blocks []*node, logged bool) protocols.WireMessage {
+	m := &CreditedPromise{Promise: Promise{Voted: o.voted, Lock: o.lock, TimedOut: o.timedOut, High: o.high, Sync: Sync{o.qc, o.tc}}}
+	for _, n := range blocks {
+		if n.logged == logged {
+			n.logged, m.Promise.Blocks, m.Credits = true, append(m.Promise.Blocks, *n.Block), append(m.Credits, n.credit)
 		}
 	}
-	o.Promise(m, func() protocols.WireMessage {
-		m.Blocks = nil
-		for _, n := range o.order {
-			if n.logged {
-				m.Blocks = append(m.Blocks, *n.Block)
-			}
-		}
+	if o.reputation {
 		return m
-	})
+	}
+	return &m.Promise
 }
 
 // graduate ends the silence of a replica that lost its disk. Whoever enters a view holds a certificate of the one before, and a correct signer of that
@@ -206,7 +228,11 @@ func (o *Orderer) graduate() {
 // Bounds implements protocols.Bounded.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	views := 2*int(o.pipeline) + reach
-	return append(o.Base.Bounds(dst), slots.Bound("proposals", len(o.offers), views), slots.Bound("views with votes", len(o.polls), views))
+	proposals := views
+	if o.reputation { // while ancestors are missing, any replica may turn out to lead
+		proposals *= o.N
+	}
+	return append(o.Base.Bounds(dst), slots.Bound("proposals", len(o.offers), proposals), slots.Bound("views with votes", len(o.polls), views))
 }
 
 // protocol is the Orderer as its Base sees it.
@@ -227,11 +253,13 @@ func (p *protocol) Position() (uint64, [2]uint64) {
 func (p *protocol) Help(to protocols.NodeID, s *slots.Status) { (*Orderer)(p).help(to, s) }
 func (p *protocol) Note() []byte                              { return p.root.note() }
 func (p *protocol) Skip(note []byte)                          { (*Orderer)(p).skip(note) }
-func (p *protocol) NewRecord() protocols.WireMessage          { return new(Block) }
+func (p *protocol) NewRecord() protocols.WireMessage {
+	return (*Orderer)(p).record(&node{Block: new(Block)})
+}
 
 func (p *protocol) Recall(record protocols.WireMessage) {
-	if b, ok := record.(*Block); ok && b.Height == p.Decided()+1 {
+	if b, credit := recorded(record); b != nil && b.Height == p.Decided()+1 {
 		o := (*Orderer)(p)
-		o.decide(&node{Block: b, id: o.hash(b)})
+		o.decide(o.nodeOf(b, credit))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// offer is the first valid proposal of a view.
+// offer is the first valid proposal of a leader in a view.
 type offer struct {
 	*node
 	m    *Propose
@@ -50,15 +50,17 @@ func (o *Orderer) propose() bool {
 		return false
 	}
 	auth := o.Env.Auth()
-	x := &offer{node: &node{Block: b, id: b.id(auth, slots.KnownDigest(auth, b.Requests)), checked: true}, from: o.Self, at: o.Env.Now(), shown: true}
+	m, signed := &Propose{Block: *b, Votes: o.qc.Votes, Leader: o.Self}, b.id(auth, slots.KnownDigest(auth, b.Requests))
+	x := &offer{node: o.proposed(auth, m, signed), m: m, from: o.Self, at: o.Env.Now(), shown: true}
+	x.checked = true
 	if path = append([]*node{x.node}, path...); !o.safe(x, path) {
 		return false
 	}
-	x.m = &Propose{Block: *b, Votes: o.qc.Votes, Leader: o.Self, Signature: o.Sign(TagPropose, x.id)}
+	m.Signature = o.Sign(TagPropose, signed)
 	if o.tc.View > o.qc.Block.View {
 		x.m.TC = o.tc
 	}
-	x.node = o.add(b, x.id)
+	x.node = o.add(x.node)
 	x.checked, path[0], o.owed = true, x.node, false
 	o.keep(x)
 	o.promiseVote(x, path)
@@ -70,13 +72,13 @@ func (o *Orderer) propose() bool {
 // onPropose handles PROPOSE, whose signatures admission has checked.
 func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 	b := &m.Block
-	if b.View <= b.Justify.View || m.Leader != o.leader(b.View) || !o.mayHand(from, b.View) || !o.Fits(b.Requests) || !o.genuine(&QC{b.Justify, m.Votes}, true) {
+	if b.View <= b.Justify.View || !o.mayLead(m) || !o.mayHand(from, m) || !o.Fits(b.Requests) || !o.genuine(&QC{b.Justify, m.Votes}, true) {
 		return
 	}
 	o.hint = from
 	o.onQC(QC{b.Justify, m.Votes})
 	tc := o.onTC(&m.TC)
-	if b.View >= o.view+o.pipeline || b.View+o.pipeline+reach < o.view || o.offerOf(b.View) != nil {
+	if b.View >= o.view+o.pipeline || b.View+o.pipeline+reach < o.view || o.offered(m) {
 		return
 	}
 	admitted := o.kind == overTree && o.Admitted(b.Requests)
@@ -84,7 +86,7 @@ func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 		return
 	}
 	auth := o.Env.Auth()
-	n := o.add(b, b.id(auth, slots.KnownDigest(auth, b.Requests)))
+	n := o.add(o.proposed(auth, m, b.id(auth, slots.KnownDigest(auth, b.Requests))))
 	if n == nil {
 		return
 	}
@@ -99,19 +101,17 @@ func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 
 // mayHand reports whether a replica may send this one the proposal of a view. The leader's signature covers neither the TC nor the clients' signatures,
 // so others could spoil a copy.
-func (o *Orderer) mayHand(from protocols.NodeID, view uint64) bool {
-	leader, first := o.groupOf(o.turnOf(view))
+func (o *Orderer) mayHand(from protocols.NodeID, m *Propose) bool {
+	_, first := o.groupOf(o.turnOf(m.Block.View))
 	inGroup := func(id protocols.NodeID) bool {
 		return first != protocols.Nobody && id >= first && int(id-first) <= o.fanout
 	}
-	return from == leader || inGroup(from) && !inGroup(o.Self)
+	return from == m.Leader || inGroup(from) && !inGroup(o.Self)
 }
 
-func (o *Orderer) offerOf(view uint64) *offer {
-	if at, ok := slices.BinarySearchFunc(o.offers, view, offerByView); ok {
-		return o.offers[at]
-	}
-	return nil
+// offered reports whether the leader of a proposal has made one in that view before.
+func (o *Orderer) offered(m *Propose) bool {
+	return slices.ContainsFunc(o.offers, func(x *offer) bool { return x.View == m.Block.View && x.m.Leader == m.Leader })
 }
 
 func offerByView(x *offer, view uint64) int { return cmp.Compare(x.View, view) }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
 // rules is what follows from the options: who leads when, and which blocks are in a row.
@@ -15,6 +16,8 @@ type rules struct {
 	turn     uint64 // views
 	pipeline uint64 // blocks in flight
 	fanout   int    // of the trees; 0 if there are none
+	// reputation lets the chain elect leaders; leader and leaderOf are then the fallback.
+	reputation bool
 	// inRow reports whether a certified block follows the one whose QC it has closely enough for a commit.
 	inRow func(justify, view uint64) bool
 }
@@ -25,7 +28,7 @@ func (k kind) rules(c *protocols.Config) *rules {
 		return view == justify+1 || justify > 0 && r.turnOf(justify) == r.turnOf(view)
 	}
 	if k != overTree {
-		r.turn = uint64(c.Options.Int("turn"))
+		r.turn, r.reputation = uint64(c.Options.Int("turn")), c.Options.Choice("leaders") == slots.Reputation
 		return r
 	}
 	r.pipeline = uint64(c.Options.Int("pipeline"))
@@ -82,16 +85,22 @@ type layout struct {
 
 func (l *layout) isInner(id protocols.NodeID) bool { return slices.Contains(l.inner, id) }
 
+// star is the layout without inner nodes.
+func star(turn uint64, root, self protocols.NodeID, all protocols.Group) layout {
+	l := layout{turn: turn, root: root, parent: root}
+	if self == root {
+		l.children = all
+	}
+	return l
+}
+
 // layoutOf spreads the leaves evenly over the inner nodes.
 func (r *rules) layoutOf(turn uint64, self protocols.NodeID, all protocols.Group) layout {
 	root, first := r.groupOf(turn)
-	l := layout{turn: turn, root: root, parent: root}
 	if first == protocols.Nobody {
-		if self == root {
-			l.children = all
-		}
-		return l
+		return star(turn, root, self, all)
 	}
+	l := layout{turn: turn, root: root, parent: root}
 	l.inner = all[first:][:r.fanout+1].Without(root)
 	if self == root {
 		l.children = l.inner

@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// id returns the id of a block whose batch has this digest.
+// id returns the digest that the leader signs for a block whose batch has this digest. Under round-robin it is the id
+// of the block; see rules.credited.
 func (b *Block) id(h protocols.Hasher, batch protocols.Digest) protocols.Digest {
 	head := slices.Concat(b.Parent[:], b.Justify.ID[:], batch[:])
 	for _, n := range [...]uint64{b.View, b.Height, b.Justify.View} {
@@ -102,6 +103,16 @@ func (k kind) messages() *protocols.MessageTable {
 					m.Blocks[0].Requests = slots.Shorter(m.Blocks[0].Requests)
 				}
 			}))),
+		slots.Bulk(slots.Type("CREDITED-BLOCKS", func(m *CreditedBlocks) (round, digest) {
+			return round{Seq: uint64(len(m.Blocks.Blocks)), Phase: phaseRepair}, digest{}
+		},
+			slots.Lie("no credits", func(m *CreditedBlocks) { m.Credits = nil }),
+			slots.Lie("author+1", func(m *CreditedBlocks) {
+				if m.Credits = slices.Clone(m.Credits); len(m.Credits) > 0 {
+					m.Credits[0].Author++
+				}
+			}))),
 		slots.Record[Block]("committed block"), slots.Record[Promise]("promise record"),
+		slots.Record[CreditedBlock]("credited block"), slots.Record[CreditedPromise]("credited promise record"),
 	)
 }

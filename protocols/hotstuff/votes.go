@@ -3,6 +3,7 @@
 package hotstuff
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 
@@ -34,19 +35,25 @@ type part struct {
 	checked bool
 }
 
-// sendVote signs a block, and sends the vote to whoever collects it. via is the replica that the proposal came from.
-func (o *Orderer) sendVote(block Ref, via protocols.NodeID) {
-	m := &Vote{Block: block}
-	if subject := block.subject(o.Env.Auth()); o.sums != nil {
-		m.Signature = o.sums.Share(TagVote, subject)
-	} else {
-		m.Signature = o.Sign(TagVote, subject)
+func (o *Orderer) vote(block Ref) *Vote {
+	subject := block.subject(o.Env.Auth())
+	if o.sums != nil {
+		return &Vote{block, o.sums.Share(TagVote, subject)}
 	}
-	switch to := o.leader(block.View + 1); {
-	case to == o.Self || o.at.isInner(o.Self):
+	return &Vote{block, o.Sign(TagVote, subject)}
+}
+
+// sendVote signs a block, and sends the vote to its collectors. via is the replica that the proposal came from.
+func (o *Orderer) sendVote(block Ref, via protocols.NodeID) {
+	m := o.vote(block)
+	switch to := o.collectors(block); {
+	case len(to) > 1:
+		o.Env.Multicast(to, m)
+		o.onVote(o.Self, m)
+	case to[0] == o.Self || o.at.isInner(o.Self):
 		o.onVote(o.Self, m)
 	case len(o.at.inner) == 0:
-		o.Env.Send(to, m)
+		o.Env.Send(to[0], m)
 	case o.at.isInner(via):
 		o.Env.Send(via, m)
 	default:
@@ -107,11 +114,15 @@ func (o *Orderer) onAggregate(from protocols.NodeID, m *Aggregate) {
 	o.count(p, t)
 }
 
+// collects reports whether this replica makes a QC of the votes of a view. With reputation votes may arrive before the
+// block that elects their collector, so every replica counts those that it gets.
+func (o *Orderer) collects(view uint64) bool { return o.reputation || o.leader(view+1) == o.Self }
+
 // tallyFor returns where votes for a block are counted; nil if this replica has no use for them.
 func (o *Orderer) tallyFor(from protocols.NodeID, block Ref) (*poll, *tally) {
 	view := block.View
 	inner := o.turnOf(view) == o.at.turn && o.at.isInner(o.Self)
-	if view <= o.qc.Block.View || view+1 < o.view || view >= o.view+o.pipeline+reach || !inner && o.leader(view+1) != o.Self {
+	if view <= o.qc.Block.View || view+1 < o.view || view >= o.view+o.pipeline+reach || !inner && !o.collects(view) {
 		return nil, nil
 	}
 	at, ok := slices.BinarySearchFunc(o.polls, view, func(p *poll, view uint64) int { return cmp.Compare(p.view, view) })
@@ -134,7 +145,7 @@ func (o *Orderer) tallyFor(from protocols.NodeID, block Ref) (*poll, *tally) {
 
 // count makes a QC of a quorum of votes. An inner node passes them up instead.
 func (o *Orderer) count(p *poll, t *tally) {
-	if o.leader(p.view+1) != o.Self {
+	if !o.collects(p.view) {
 		o.gather(p, t)
 		return
 	}
@@ -219,10 +230,13 @@ func (t *tally) put(p part) bool {
 	return true
 }
 
-// genuine reports whether a quorum has voted for the block of a QC. Listed votes of a PROPOSE were admitted; the highest QC is not checked again.
+// genuine reports whether a quorum has voted for the block of a QC. Listed votes of a PROPOSE were admitted; the highest QC is not checked again,
+// unless it names other signers and those decide who leads.
 func (o *Orderer) genuine(qc *QC, admitted bool) bool {
 	switch {
-	case qc.Block == o.qc.Block || qc.Block == Ref{}:
+	case qc.Block == Ref{}:
+		return !o.reputation || len(qc.Votes.Signers) == 0
+	case qc.Block == o.qc.Block && (!o.reputation || bytes.Equal(qc.Votes.Signers, o.qc.Votes.Signers)):
 		return true
 	case !o.Enough(&qc.Votes):
 		return false

@@ -3,8 +3,11 @@
 package hotstuff
 
 import (
+	"slices"
+
 	"github.com/edgebft/edgebft/internal/zoo"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
 // Mistakes are HotStuff, Jolteon and Kauri with one rule broken.
@@ -15,35 +18,35 @@ func Mistakes() []zoo.Mistake {
 	}
 	return []zoo.Mistake{
 		{
-			Name: "jolteon-any-link", Of: Jolteon(), Wrong: "two certified blocks commit the first although their views do not follow each other",
+			Name: "jolteon-any-link", Of: published(Jolteon()), Wrong: "two certified blocks commit the first although their views do not follow each other",
 			Breaks: "agreement", Source: "Bano et al., Twins, OPODIS 2021 (the first Fast-HotStuff)", NewReplica: twoChain.mistaken(1, anyLink),
 		},
 		{
-			Name: "jolteon-hidden-qc", Of: Jolteon(), Wrong: "a proposal after a TC gets votes although its QC is older than one that the TC names",
+			Name: "jolteon-hidden-qc", Of: published(Jolteon()), Wrong: "a proposal after a TC gets votes although its QC is older than one that the TC names",
 			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.mistaken(0, hiddenQC),
 		},
 		{
-			Name: "jolteon-two-votes", Of: Jolteon(), Wrong: "a replica that restarts has forgotten its last vote",
+			Name: "jolteon-two-votes", Of: published(Jolteon()), Wrong: "a replica that restarts has forgotten its last vote",
 			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.mistaken(0, forgottenVote),
 		},
 		{
-			Name: "hotstuff-parent-links", Of: HotStuff(), Wrong: "three certified blocks commit the first although their views do not follow each other",
+			Name: "hotstuff-parent-links", Of: published(HotStuff()), Wrong: "three certified blocks commit the first although their views do not follow each other",
 			Breaks: "agreement", Source: "relab/hotstuff, issue 249", NewReplica: threeChain.mistaken(1, anyLink),
 		},
 		{
-			Name: "hotstuff-short-turns", Of: HotStuff(), Wrong: "every view has another leader, so that three QCs in a row need four correct ones",
+			Name: "hotstuff-short-turns", Of: published(HotStuff()), Wrong: "every view has another leader, so that three QCs in a row need four correct ones",
 			Breaks: "liveness", Source: "Giridharan et al., BeeGees, PODC 2023", NewReplica: threeChain.mistaken(1, func(*Orderer) zoo.Rule { return zoo.Rule{} }),
 		},
 		{
-			Name: "hotstuff-no-lock", Of: HotStuff(), Wrong: "a replica votes for a block whose QC is older than its lock",
+			Name: "hotstuff-no-lock", Of: published(HotStuff()), Wrong: "a replica votes for a block whose QC is older than its lock",
 			Breaks: "agreement", Source: zoo.Own, NewReplica: threeChain.mistaken(0, noLock),
 		},
 		{
-			Name: "hotstuff-two-phases", Of: HotStuff(), Wrong: "a replica locks the highest QC that it has seen, and a leader does not hear of those of others",
+			Name: "hotstuff-two-phases", Of: published(HotStuff()), Wrong: "a replica locks the highest QC that it has seen, and a leader does not hear of those of others",
 			Breaks: "liveness", Source: "Malkhi, Nayak: HotStuff-2, 2023", NewReplica: threeChain.mistaken(0, twoPhases),
 		},
 		{
-			Name: "hotstuff-own-timers", Of: HotStuff(), Wrong: "a replica goes on to the next leader when its own timer runs out, without a TC",
+			Name: "hotstuff-own-timers", Of: published(HotStuff()), Wrong: "a replica goes on to the next leader when its own timer runs out, without a TC",
 			Breaks: "liveness", Source: "Guo et al., The Computer Journal, 2024", NewReplica: threeChain.mistaken(0, ownTimers),
 			Hidden: "it takes a network that keeps the replicas in different views for ever; in a calm one the next QC brings them together",
 		},
@@ -52,6 +55,14 @@ func Mistakes() []zoo.Mistake {
 			Breaks: "agreement", Source: zoo.Own, NewReplica: overTree.mistaken(0, noLock),
 		},
 	}
+}
+
+// published makes round-robin the default of an entry, and keeps random schedules from changing it. Several of the
+// bugs, such as short turns, are bugs of that rotation only.
+func published(e protocols.Entry) protocols.Entry {
+	o := &e.Options[slices.IndexFunc(e.Options, func(o protocols.Option) bool { return o.Name == "leaders" })]
+	o.Default, o.Legacy, o.Weakens = int64(slices.Index(o.Choices, slots.RoundRobin)), "", true
+	return e
 }
 
 // mistaken returns a constructor of replicas whose orderers break a rule. turn replaces the option, unless it is 0.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -193,7 +194,8 @@ func TestProtocolsSurvive(t *testing.T) {
 					if r.Workload == "market" {
 						require.Equal(t, result.Pass, r.Safety.Application, "money and the other invariants of the marketplace")
 					}
-					if sc.moves {
+					// Reputation may skip a leader that crashed just after its proposal, without any view change.
+					if sc.moves && !slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == "leaders" }) {
 						require.NotZero(t, r.ViewChanges+r.InstanceChanges)
 					}
 				}

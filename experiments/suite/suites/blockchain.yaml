@@ -7,7 +7,7 @@ quick_cpu: 250s
 # HotStuff and Kauri put names of 32 bytes into blocks: a request of 18 bytes takes as many here. Bodies are 500 bytes.
 # Checkpoints are frequent because a replica remembers how to undo all requests since the last one, and a run holds all replicas.
 base:
-  timing: fixed # the published experiments choose their own timeouts
+  timing: fixed # the published experiments choose their own timeouts, and rotate their leaders round-robin
   protocol: hotstuff
   topology: aws-21-derived
   costs: none
