@@ -35,6 +35,8 @@
 // years are 36 years.
 // Outputs leave when the work of the step is done, never during the handler.
 //
+// protocols.QueueDelay is an estimate from what the process has sent and the rate of its link (type uplink).
+//
 // Work of one step is never preempted. A step that waits for a core runs its
 // handler at once, with the later time as Now: nothing can come between. A host's cores are shared by all lanes and
 // processes on it. On a host with one core, or without costs, admission (seals,

@@ -29,6 +29,7 @@ var (
 	_ protocols.Env      = (*env)(nil)
 	_ protocols.Tamper   = (*env)(nil)
 	_ protocols.PointEnv = (*env)(nil)
+	_ protocols.QueueEnv = (*env)(nil)
 )
 
 func newEnv(s *Sim, l *lane, ep int32, keys auth.Keys) *env {

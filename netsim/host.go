@@ -82,6 +82,7 @@ type proc struct {
 	written    uint64                      // records of all lanes, if there are several
 	lastDep    [protocols.NumClasses]int64 // departure of the last packet so far
 	clamps     [protocols.NumClasses]int64 // copies held back to keep order since nothing was under way
+	uplink     uplink
 	digests    digestTable
 	chain      chain
 	stats      NodeStats

@@ -119,6 +119,7 @@ func (s *Sim) crash(p *proc, torn bool) {
 			t.n = 0
 		}
 	}
+	p.uplink = uplink{}
 	if len(h.procs) == 1 {
 		h.tx.busy, h.tx.rem = min(h.tx.busy, s.now), 0
 		for i := range h.cores {

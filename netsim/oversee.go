@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -48,6 +49,11 @@ func (o *overseer) Multicast(to protocols.Group, m protocols.WireMessage) {
 }
 
 func (o *overseer) Sub(label string) protocols.Env { return &overseer{Env: o.Env.Sub(label), s: o.s} }
+
+// QueueDelay implements protocols.QueueEnv.
+func (o *overseer) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(o.Env, to)
+}
 
 // Points implements protocols.PointEnv.
 func (o *overseer) Points() *protocols.Points {

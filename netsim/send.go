@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/edgebft/edgebft/netsim/internal/arith"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -53,6 +54,7 @@ func (s *Sim) prepare(e *env, to protocols.NodeID, m protocols.WireMessage, copi
 		first, _ := serial(packet, rate)
 		pl.gap = int64(pl.upQ - first)
 	}
+	p.uplink.add(s.cur.start, int64(min(arith.MulDiv(pl.upQ, uint64(copies), 1), uint64(endOfTime))), l.host.txLimit)
 	pl.trace = s.contentOf(p, mt, m, len(body))
 	if s.cfg.Wire {
 		pl.check = hashBytes(body)

@@ -36,7 +36,8 @@ func alike(list []frame) int {
 	for i := range list {
 		pl := list[i].pl
 		bytes += entryHead + len(pl.body)
-		if !bundled(pl.mt) || pl.bad != nil || pl.from != first.from || pl.path != first.path || list[i].to.IsReplica() || bytes > maxBundle {
+		if !bundled(pl.mt) || pl.bad != nil || pl.from != first.from || pl.path != first.path || pl.mt.Since != first.mt.Since ||
+			list[i].to.IsReplica() || bytes > maxBundle {
 			return max(i, 1)
 		}
 	}

@@ -36,7 +36,7 @@ func (h *Host) introduce(ctx context.Context, raw net.Conn, p *peer, class proto
 	}
 	c, err := h.newConn(t, p, class)
 	if err == nil {
-		c.knowsLast, c.knowsBundles = x.knowsLast, x.knowsBundles
+		c.knowsLast, c.knowsBundles, c.version = x.knowsLast, x.knowsBundles, h.speaks.common(x.versions)
 	}
 	return c, err
 }
@@ -209,6 +209,8 @@ type conn struct {
 	// takes the place of an open one.
 	accepted, knowsLast, follows bool
 	knowsBundles                 bool // the peer does
+	// version is the newest one that both ends speak.
+	version uint16
 	// leaving says that the writer of the link has to write the last word, and left that it did; next is what it goes on with. They are
 	// guarded by the link.
 	leaving, left bool

@@ -75,7 +75,8 @@
 // # Releases
 //
 // Each release speaks a range of [Versions], and two processes speak the newest one that both know.
-// Replicas of neighbouring releases work together, so that a cluster is upgraded one by one.
+// Replicas of neighbouring releases work together, so that a cluster is upgraded one by one. A message of a type that
+// the peer's version lacks (protocols.MessageType.Since) is not sent to it.
 //
 // # Shaping
 //

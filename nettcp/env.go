@@ -30,6 +30,7 @@ var (
 	_ protocols.Tamper = (*env)(nil)
 
 	_ protocols.StateEnv = (*env)(nil)
+	_ protocols.QueueEnv = (*env)(nil)
 )
 
 func newEnv(l *lane, sub int32, self protocols.NodeID, keys auth.Keys, path string) *env {

@@ -160,8 +160,8 @@ func TestHellosThatAreRefused(t *testing.T) {
 		{"another cluster", func(x *hello) { x.cluster = 8 }, "it belongs to cluster 8, this is cluster 7"},
 		{"another node", func(x *hello) { x.first++ }, "but its key is that of clients 1048576 to 1048576"},
 		{"more clients than granted", func(x *hello) { x.count = 100 }, "it says it is node 1048576 and 99 more"},
-		{"another protocol", func(x *hello) { x.schemas[0]++ }, "it runs another protocol"},
-		{"a later release", func(x *hello) { x.versions = Versions{2, 2} }, "it speaks version 2, this process speaks version 1: a release in between has to come first"},
+		{"another protocol", func(x *hello) { x.schemas[len(x.schemas)-1]++ }, "it runs another protocol"},
+		{"a later release", func(x *hello) { x.versions = Versions{3, 4} }, "it speaks versions 3 to 4, this process speaks versions 1 to 2: a release in between has to come first"},
 		{"no such class", func(x *hello) { x.class = 17 }, "traffic class 17"},
 		{"a class that nothing travels in", func(x *hello) { x.class = byte(protocols.ClassGossip) }, "does not use"},
 	} {

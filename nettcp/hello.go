@@ -24,7 +24,7 @@ import (
 type Versions struct{ Oldest, Newest uint16 }
 
 // Speaks is the range of this release.
-var Speaks = Versions{1, 1}
+var Speaks = Versions{1, 2}
 
 // maxVersions bounds a range.
 const maxVersions = 16
@@ -160,12 +160,12 @@ func parseHello(b []byte) (x hello, err error) {
 	return x, nil
 }
 
-// schemaOf is a hash of all message types, which both ends of a connection must share. The encoding
+// schemaOf is a hash of all message types of a version, which both ends of a connection must share. The encoding
 // of an empty message says how many fields it has, and of what kind.
-func schemaOf(t *protocols.MessageTable) uint64 {
+func schemaOf(t *protocols.MessageTable, version uint16) uint64 {
 	f := fnv.New64a()
 	for _, mt := range t.Types() {
-		if mt.Record {
+		if mt.Record || mt.Since > version {
 			continue
 		}
 		empty, err := mt.New().MarshalMsg(nil)
@@ -357,5 +357,6 @@ func (h *Host) letIn(raw net.Conn) (*conn, *peer, string) {
 		return nil, nil, err.Error()
 	}
 	c.nonce, c.accepted, c.knowsLast, c.follows, c.knowsBundles = x.nonce, true, x.knowsLast, x.follows, x.knowsBundles
+	c.version = h.speaks.common(x.versions)
 	return c, p, ""
 }

@@ -231,8 +231,8 @@ func New(cfg Config) (*Host, error) {
 	if h.speaks = cfg.Speaks; h.speaks == (Versions{}) {
 		h.speaks = Speaks
 	}
-	for range int(h.speaks.Newest) - int(h.speaks.Oldest) + 1 {
-		schema := schemaOf(cfg.Table) // no type came later than the first
+	for i := range int(h.speaks.Newest) - int(h.speaks.Oldest) + 1 {
+		schema := schemaOf(cfg.Table, h.speaks.Oldest+uint16(i))
 		if cfg.Directory.algorithms().Signatures == auth.Batch {
 			schema = ^schema // the rule of the signatures in them is another one
 		}

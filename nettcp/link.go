@@ -139,6 +139,7 @@ type link struct {
 	cut    bool // by a fault
 	word   bool // the host has something to say
 	wake   chan struct{}
+	writes writeLog
 
 	charge auth.Charge // of the writer
 
@@ -161,6 +162,9 @@ func (k *link) add(pl *payload, to protocols.NodeID) bool {
 		return false
 	}
 	pl.refs.Add(1)
+	if len(k.queue) == 0 {
+		k.writes.queued = k.h.elapsed()
+	}
 	k.queue = append(k.queue, frame{pl, to})
 	k.bytes += n
 	k.count++
@@ -246,6 +250,7 @@ func (k *link) write() {
 	var buf []byte
 	for {
 		k.mu.Lock()
+		k.writes.writing = false
 		for !k.ended && (k.conn == nil || len(k.queue) == 0 && k.lost == 0 && !k.word && !k.conn.leaving) {
 			k.asleep = true
 			k.mu.Unlock()
@@ -263,6 +268,7 @@ func (k *link) write() {
 		c, lost := k.conn, k.lost
 		last := c.leaving
 		taken, k.queue = k.queue, taken[:0]
+		k.writes.begin(k.bytes)
 		k.bytes, k.count, k.lost, k.word = 0, 0, 0, false
 		k.mu.Unlock()
 
@@ -282,7 +288,7 @@ func (k *link) write() {
 			if bundles {
 				n = alike(rest)
 			}
-			if err == nil {
+			if err == nil && rest[0].pl.mt.Since <= c.version { // an older peer would take it for garbage
 				if n > 1 {
 					buf = appendBundle(buf, rest[:n], k.charge)
 				} else {

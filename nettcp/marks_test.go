@@ -93,7 +93,7 @@ func TestMarksAreProven(t *testing.T) {
 
 // TestMixedReleases has replicas of neighbouring releases in one cluster, and restarts them one by one.
 func TestMixedReleases(t *testing.T) {
-	later := func(cfg *Config) { cfg.Speaks = Versions{1, 2} }
+	later := func(cfg *Config) { cfg.Speaks = Versions{Speaks.Oldest, Speaks.Newest + 1} }
 	c := newCluster(t, 4, nil, 8)
 	c.storage = t.TempDir()
 	for i := range c.n {

@@ -16,6 +16,23 @@ const recently = 1000
 
 // roundTrip returns the smoothed round trip of a connection, if something was acknowledged in the last second.
 func roundTrip(c net.Conn) (time.Duration, bool) {
+	info := tcpInfo(c)
+	if info == nil {
+		return 0, false
+	}
+	return time.Duration(info.Rtt) * time.Microsecond, info.Last_ack_recv <= recently && info.Rtt > 0
+}
+
+// unsentBytes returns how many bytes of a connection the kernel has not transmitted yet.
+func unsentBytes(c net.Conn) int {
+	if info := tcpInfo(c); info != nil {
+		return int(info.Notsent_bytes)
+	}
+	return 0
+}
+
+// tcpInfo returns the kernel's statistics of a connection, or nil.
+func tcpInfo(c net.Conn) *unix.TCPInfo {
 	if s, ok := c.(*stream); ok {
 		c = s.Conn
 	}
@@ -24,15 +41,15 @@ func roundTrip(c net.Conn) (time.Duration, bool) {
 	}
 	s, ok := c.(syscall.Conn)
 	if !ok {
-		return 0, false
+		return nil
 	}
 	raw, err := s.SyscallConn()
 	if err != nil {
-		return 0, false
+		return nil
 	}
 	var info *unix.TCPInfo
 	if e := raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) }); e != nil || err != nil {
-		return 0, false
+		return nil
 	}
-	return time.Duration(info.Rtt) * time.Microsecond, info.Last_ack_recv <= recently && info.Rtt > 0
+	return info
 }

@@ -11,3 +11,6 @@ import (
 
 // roundTrip is known on Linux only.
 func roundTrip(net.Conn) (time.Duration, bool) { return 0, false }
+
+// unsentBytes is known on Linux only.
+func unsentBytes(net.Conn) int { return 0 }

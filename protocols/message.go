@@ -206,6 +206,9 @@ type MessageType struct {
 	Asks bool
 	// Record marks a type that is only logged, never sent.
 	Record bool
+	// Since is the version of the wire protocol that introduced the type; 0 stands for the first. During a rolling
+	// upgrade a host silently drops such a message for a peer of an older version, so a protocol has to be live without it.
+	Since uint16
 }
 
 // MessageTable holds the message types of a complete protocol.

@@ -14,11 +14,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestDecoratorsPassStatesOn looks through the source of the module for Envs around other Envs. One that
-// forgets NewState would have its replica keep large states in memory, and nobody would notice.
-func TestDecoratorsPassStatesOn(t *testing.T) {
-	// Those of clients and agents, which have no states.
-	without := map[string]bool{"watchedEnv": true, "tap": true}
+// TestDecoratorsPassOptionalMethodsOn searches the source of the module for Envs around other Envs. Without NewState a
+// replica would keep large states in memory, and without QueueDelay a node would retransmit into a full queue, both
+// without any error.
+func TestDecoratorsPassOptionalMethodsOn(t *testing.T) {
+	exempt := map[string]bool{
+		"../netsim/observe.watchedEnv.NewState": true, "../workloads/gateway.tap.NewState": true, // clients have no states
+		"../pag/roster.tap.NewState": true, "../workloads/agents.tap.NewState": true, // nor have agents
+		"../protocols/smr.alone.QueueDelay": true, // sends nothing
+	}
 	root, decorators, passing := "..", map[string]string{}, map[string]bool{}
 	require.NoError(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -38,16 +42,18 @@ func TestDecoratorsPassStatesOn(t *testing.T) {
 		ast.Inspect(f, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.TypeSpec:
-				if s, ok := n.Type.(*ast.StructType); ok && embedsEnv(s) && !without[n.Name.Name] {
+				if s, ok := n.Type.(*ast.StructType); ok && embedsEnv(s) {
 					decorators[key(n.Name.Name)] = path
 				}
 			case *ast.FuncDecl:
-				if n.Recv != nil && n.Name.Name == "NewState" {
+				if n.Recv != nil {
 					of := n.Recv.List[0].Type
 					if p, ok := of.(*ast.StarExpr); ok {
 						of = p.X
 					}
-					passing[key(of.(*ast.Ident).Name)] = true
+					if id, ok := of.(*ast.Ident); ok {
+						passing[key(id.Name)+"."+n.Name.Name] = true
+					}
 				}
 			}
 			return true
@@ -56,7 +62,9 @@ func TestDecoratorsPassStatesOn(t *testing.T) {
 	}))
 	require.Greater(t, len(decorators), 3, "the walk found them")
 	for name, path := range decorators {
-		require.True(t, passing[name], "%s in %s is an Env around another one without NewState", name, path)
+		for _, method := range []string{name + ".NewState", name + ".QueueDelay"} {
+			require.True(t, passing[method] || exempt[method], "%s has an Env around another one, and lacks %s", path, method)
+		}
 	}
 }
 

@@ -421,3 +421,8 @@ func (w watched) Points() *protocols.Points { return protocols.PointsOf(w.Env) }
 
 // NewState implements protocols.StateEnv.
 func (w watched) NewState() protocols.State { return protocols.NewState(w.Env) }
+
+// QueueDelay implements protocols.QueueEnv.
+func (w watched) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(w.Env, to)
+}

@@ -236,6 +236,11 @@ func (e *forgetting) Send(to protocols.NodeID, m protocols.WireMessage) {
 // NewState implements protocols.StateEnv.
 func (e *forgetting) NewState() protocols.State { return protocols.NewState(e.Env) }
 
+// QueueDelay implements protocols.QueueEnv.
+func (e *forgetting) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(e.Env, to)
+}
+
 // Check implements protocols.Env.
 func (e *forgetting) Check(id uint64, checks []protocols.SigCheck) {
 	e.Env.Check(e.life<<32|id, checks)

@@ -4,6 +4,7 @@ package backup
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/protocols"
@@ -228,6 +229,11 @@ func (q quiet) Complete(c protocols.Completion) { q.done(c) }
 
 // Sub implements protocols.Env.
 func (q quiet) Sub(label string) protocols.Env { return quiet{q.Env.Sub(label), q.done, q.moved} }
+
+// QueueDelay implements protocols.QueueEnv.
+func (q quiet) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(q.Env, to)
+}
 
 // Points implements protocols.PointEnv.
 func (q quiet) Points() *protocols.Points { return protocols.PointsOf(q.Env) }

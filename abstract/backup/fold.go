@@ -171,3 +171,8 @@ func (e *folded) Points() *protocols.Points { return protocols.PointsOf(e.Env) }
 
 // NewState implements protocols.StateEnv.
 func (e *folded) NewState() protocols.State { return protocols.NewState(e.Env) }
+
+// QueueDelay implements protocols.QueueEnv.
+func (e *folded) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(e.Env, to)
+}

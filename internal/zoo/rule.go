@@ -2,7 +2,11 @@
 
 package zoo
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // Rule is a deviation of a node from the correct protocol, in one life. Where a function is nil the node
 // behaves correctly. Functions obey the determinism rules of a node, and are called inside handlers.
@@ -174,6 +178,11 @@ func (e *env) Emit(ev protocols.Event) {
 
 // Sub implements protocols.Env.
 func (e *env) Sub(label string) protocols.Env { return &env{e.Env.Sub(label), e.rule} }
+
+// QueueDelay implements protocols.QueueEnv.
+func (e *env) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(e.Env, to)
+}
 
 // Points implements protocols.PointEnv.
 func (e *env) Points() *protocols.Points { return protocols.PointsOf(e.Env) }

@@ -2,7 +2,11 @@
 
 package observe
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // Watch returns a client that tells the history what it invokes. It is for clients
 // without a load, which nobody else reports.
@@ -43,3 +47,8 @@ func (e *watchedEnv) Complete(c protocols.Completion) {
 
 // Sub implements protocols.Env.
 func (e *watchedEnv) Sub(label string) protocols.Env { return &watchedEnv{e.Env.Sub(label), e.w} }
+
+// QueueDelay implements protocols.QueueEnv.
+func (e *watchedEnv) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(e.Env, to)
+}

@@ -3,6 +3,8 @@
 package roster
 
 import (
+	"time"
+
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -172,3 +174,6 @@ func (t *tap) Complete(r protocols.Completion) { t.a.complete(r) }
 
 // Sub implements protocols.Env.
 func (t *tap) Sub(label string) protocols.Env { return &tap{t.Env.Sub(label), t.a} }
+
+// QueueDelay implements protocols.QueueEnv.
+func (t *tap) QueueDelay(to protocols.NodeID) time.Duration { return protocols.QueueDelay(t.Env, to) }

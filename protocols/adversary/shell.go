@@ -176,6 +176,11 @@ func (e *env) MulticastBad(to protocols.Group, m protocols.WireMessage, bad func
 // NewState implements protocols.StateEnv.
 func (e *env) NewState() protocols.State { return protocols.NewState(e.Env) }
 
+// QueueDelay implements protocols.QueueEnv.
+func (e *env) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(e.Env, to)
+}
+
 // Sub implements protocols.Env: inner instances are decorated too.
 func (e *env) Sub(label string) protocols.Env {
 	if s := e.subs[label]; s != nil {

@@ -142,6 +142,11 @@ type finisher struct {
 
 func (f *finisher) Sub(label string) protocols.Env { return &finisher{f.Env.Sub(label), f.o} }
 
+// QueueDelay implements protocols.QueueEnv.
+func (f *finisher) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(f.Env, to)
+}
+
 // Admit implements protocols.PeerEnv.
 func (f *finisher) Admit(peers []protocols.Peer) { protocols.Admit(f.Env, peers) }
 

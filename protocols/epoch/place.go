@@ -4,6 +4,7 @@ package epoch
 
 import (
 	"strings"
+	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -81,6 +82,14 @@ func (p *place) Self() protocols.NodeID    { return p.self }
 func (p *place) Auth() protocols.Auth      { return &p.auth }
 func (p *place) Points() *protocols.Points { return protocols.PointsOf(p.Env) }
 func (p *place) NewState() protocols.State { return protocols.NewState(p.Env) }
+
+// QueueDelay implements protocols.QueueEnv.
+func (p *place) QueueDelay(to protocols.NodeID) time.Duration {
+	if id := memberAt(p.tenure.group, to); id != protocols.Nobody {
+		return protocols.QueueDelay(p.Env, id)
+	}
+	return 0
+}
 
 func (p *place) Send(to protocols.NodeID, m protocols.WireMessage) {
 	if id := memberAt(p.tenure.group, to); id != protocols.Nobody {

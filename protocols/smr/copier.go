@@ -289,6 +289,11 @@ type unhurried struct {
 // NewState implements protocols.StateEnv.
 func (e *unhurried) NewState() protocols.State { return e.c.NewState() }
 
+// QueueDelay implements protocols.QueueEnv.
+func (e *unhurried) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(e.Env, to)
+}
+
 // Send implements protocols.Env. A transfer sends nothing but FETCH-STATE, to its holder.
 func (e *unhurried) Send(_ protocols.NodeID, m protocols.WireMessage) {
 	c, waits := e.c, e.c.next != nil

@@ -2,7 +2,11 @@
 
 package cluster
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // Hook is called for each copy of what a node sends, and returns what is sent in its place;
 // nil loses it. It serves as a liar and as a tap.
@@ -34,3 +38,8 @@ func (e hooked) Multicast(to protocols.Group, m protocols.WireMessage) {
 }
 
 func (e hooked) Sub(label string) protocols.Env { return hooked{e.Env.Sub(label), e.hook} }
+
+// QueueDelay implements protocols.QueueEnv.
+func (e hooked) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(e.Env, to)
+}

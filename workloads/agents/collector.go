@@ -445,3 +445,6 @@ func (t *tap) Sub(label string) protocols.Env { return &tap{t.Env.Sub(label), t.
 
 // Admit implements protocols.PeerEnv.
 func (t *tap) Admit(peers []protocols.Peer) { protocols.Admit(t.Env, peers) }
+
+// QueueDelay implements protocols.QueueEnv.
+func (t *tap) QueueDelay(to protocols.NodeID) time.Duration { return protocols.QueueDelay(t.Env, to) }

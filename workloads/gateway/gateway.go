@@ -3,6 +3,8 @@
 package gateway
 
 import (
+	"time"
+
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -256,3 +258,8 @@ func (t *tap) Complete(c protocols.Completion) {
 }
 
 func (t *tap) Sub(label string) protocols.Env { return &tap{t.Env.Sub(label), t.g} }
+
+// QueueDelay implements protocols.QueueEnv.
+func (t *tap) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(t.Env, to)
+}
