@@ -51,7 +51,7 @@ func NewReplica(c *protocols.Config) *smr.Replica {
 func NewClient(c *protocols.Config) *smr.Client {
 	wait := c.Options.Duration("client_timeout")
 	return smr.NewClient(c, smr.ClientOptions{
-		Quorum: protocols.WeakQuorum(c.F), AskAll: true, Sign: true,
+		Quorum: protocols.WeakQuorum(c.F), AskAll: true, Sign: true, Probe: true,
 		Timeout: wait, MaxTimeout: max(wait, c.Options.Duration("client_timeout_max")),
 	})
 }

@@ -25,7 +25,7 @@ func TestClientIsPatientUnderLoad(t *testing.T) {
 		timestamp++
 		c.Invoke(timestamp, op)
 		require.Len(t, a.timers, 1)
-		wait = a.timers[0].at.Sub(s.now)
+		wait = 2 * a.timers[0].at.Sub(s.now) // the first timer is that of the probe
 		s.now = s.now.Add(latency)
 		for id := range protocols.NodeID(2) {
 			c.Receive(&protocols.Envelope{From: id}, &protocols.Reply{Client: a.id, Timestamp: timestamp, Replica: id}, protocols.Verdicts{})

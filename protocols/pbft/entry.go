@@ -90,6 +90,7 @@ func clientOptions(c *protocols.Config) smr.ClientOptions {
 	n := uint64(c.N)
 	return smr.ClientOptions{
 		Quorum:     protocols.WeakQuorum(c.F),
+		Probe:      true,
 		AskAll:     c.Options.Bool("ask_all"),
 		Timeout:    c.Options.Duration("client_timeout"),
 		MaxTimeout: max(c.Options.Duration("client_timeout"), c.Options.Duration("client_timeout_max")),

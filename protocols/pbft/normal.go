@@ -3,6 +3,8 @@
 package pbft
 
 import (
+	"time"
+
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -32,7 +34,10 @@ func (o *Orderer) propose(due bool) {
 			return
 		}
 		due = false
-		size := 0
+		size, room := 0, o.cfg.BatchBytes
+		if o.pending.Len() > 1 {
+			room = o.pacer.Limit(o.env, o.cfg.Replicas, o.cfg.F, o.ProgressTimeout(), room)
+		}
 		most := min(o.pending.Len(), o.cfg.BatchMax)
 		if most > 1 && o.points.Hit(&pointSplitBatch) {
 			most /= 2
@@ -40,7 +45,7 @@ func (o *Orderer) propose(due bool) {
 		batch := make([]protocols.Request, 0, most)
 		for len(batch) < most {
 			r := o.nextRequest()
-			if r == nil || len(batch) > 0 && size+weight(r) > o.cfg.BatchBytes {
+			if r == nil || len(batch) > 0 && size+weight(r) > room {
 				break
 			}
 			o.pending.Remove(r.Key())
@@ -54,6 +59,7 @@ func (o *Orderer) propose(due bool) {
 		if len(batch) == 0 {
 			return
 		}
+		o.pacer.Sent(o.env.Now(), size)
 		o.put(batch)
 	}
 }
@@ -87,7 +93,7 @@ func (o *Orderer) waits(inFlight int) bool {
 // preparing, and a client that leaves one at every replica could spoil view after view;
 // a signature is good everywhere, and clients that still wait have signed by then.
 func (o *Orderer) nextRequest() *protocols.Request {
-	if o.failed < 2 {
+	if o.timeouts.Failures() < 2 {
 		return o.pending.Oldest()
 	}
 	r, _ := o.pending.OldestAwaited()
@@ -366,7 +372,7 @@ func (o *Orderer) putBack(batch []protocols.Request) {
 
 // deliver hands decided slots to the shell, in order.
 func (o *Orderer) deliver() {
-	progress := false
+	progress, waited := false, time.Duration(0)
 	for {
 		s := o.log.peek(o.delivered + 1)
 		if s == nil || !s.committed || !o.inWindow(o.delivered+1) || o.awaits {
@@ -380,7 +386,12 @@ func (o *Orderer) deliver() {
 			delete(o.inFlight, k)
 			// Requests that were executed before are no progress: a primary that orders them again
 			// and again serves nobody.
-			progress = progress || !o.shell.Done(k)
+			if !o.shell.Done(k) {
+				if !progress {
+					progress, waited = true, o.waited(s)
+				}
+				o.served.Served(o.env.Now(), k.Client, len(s.batch[i].Op))
+			}
 		}
 		if len(s.batch) == 0 && o.pending.Awaited() == 0 { // nobody is served later for it
 			o.waitingSince = o.env.Now()
@@ -391,11 +402,7 @@ func (o *Orderer) deliver() {
 		}
 	}
 	if progress {
-		if o.failed > 0 { // the timer runs for a doubled wait
-			o.failed = 0
-			o.cancel(&o.progressTimer)
-		}
-		o.waitingSince = o.env.Now()
+		o.noteProgress(waited)
 	}
 	o.next = max(o.next, o.delivered)
 	o.tryPropose()

@@ -5,6 +5,8 @@ package pbft
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/backoff"
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -34,11 +36,11 @@ type OrdererConfig struct {
 	// PendingMax bounds the queue, PendingPerClient what one client may have in it.
 	PendingMax, PendingPerClient int
 	// Timeout is the base wait for progress before the primary is suspected; it
-	// doubles with every view change that brings none, up to MaxTimeout. A single
-	// request may be passed over for Fairness times that long.
+	// doubles with every view change that brings none, up to MaxTimeout, and stays raised
+	// while progress is slow. A single request may be passed over for Fairness times that long.
 	Timeout, MaxTimeout time.Duration
 	Fairness            int
-	// Resend is the period at which a replica without progress asks for what it
+	// Resend is the period at which a replica without progress first asks for what it
 	// lacks.
 	Resend time.Duration
 	// Log makes votes durable before they are sent.
@@ -112,19 +114,25 @@ type Orderer struct {
 	claimed         uint64     // f+1 of them have delivered that much
 	asking          bool       // send STATUS at each tick in any case; see ask
 	askingSince     protocols.Time
-	failed          uint // consecutive view changes without progress
 	future          []futureMessage
 	futureCount     []int // per sender; of them proposals:
 	futureProposals []int
 	vcTimer         protocols.TimerID
 
 	// Progress.
+	timeouts      backoff.Timeout
+	resends       backoff.Interval
+	pacer         backoff.Pacer
+	served        probe.Progress
 	waitingSince  protocols.Time
+	progressAt    protocols.Time
 	waiting       bool
 	progressTimer protocols.TimerID
 	batchTimer    protocols.TimerID
 	batchAt       protocols.Time // when it fires
 	resendTimer   protocols.TimerID
+	resendAt      protocols.Time   // when it fires
+	askedAt       protocols.Time   // when it last asked at a tick
 	lastTick      uint64           // delivered at the last tick
 	answered      []protocols.Time // per replica: when its STATUS was last answered
 	answers       []allowance      // per replica: what it was sent on request
@@ -208,6 +216,7 @@ func NewOrderer(cfg OrdererConfig) *Orderer {
 	o := &Orderer{
 		cfg: cfg, quorum: protocols.Quorum(cfg.N, cfg.F), weak: protocols.WeakQuorum(cfg.F), decide: decide,
 		active:          true,
+		timeouts:        backoff.Timeout{Base: cfg.Timeout, Max: cfg.MaxTimeout},
 		log:             newLog(cfg.Window),
 		pending:         smr.NewFairPending(cfg.PendingMax, cfg.PendingPerClient),
 		inFlight:        make(map[protocols.RequestKey]struct{}),
@@ -286,6 +295,12 @@ func (o *Orderer) isPrimary() bool { return o.Primary() == o.cfg.Self }
 
 // Pending implements smr.Orderer.
 func (o *Orderer) Pending(k protocols.RequestKey) *protocols.Request { return o.pending.Get(k) }
+
+// Holds reports whether a request waits to be ordered, in the queue or in a slot that this replica has proposed.
+func (o *Orderer) Holds(k protocols.RequestKey) bool {
+	_, proposed := o.inFlight[k]
+	return proposed || o.pending.Get(k) != nil
+}
 
 // Submit implements smr.Orderer.
 func (o *Orderer) Submit(r *protocols.Request) {
@@ -374,11 +389,5 @@ func (o *Orderer) record(m protocols.WireMessage) {
 	}
 }
 
-// timeout is the present wait for progress.
-func (o *Orderer) timeout() time.Duration {
-	d := o.cfg.Timeout
-	for i := uint(0); i < o.failed && d < o.cfg.MaxTimeout; i++ {
-		d *= 2
-	}
-	return min(d, o.cfg.MaxTimeout)
-}
+// ProgressTimeout returns how long this replica currently waits for progress before it suspects the primary.
+func (o *Orderer) ProgressTimeout() time.Duration { return o.timeouts.Get() }

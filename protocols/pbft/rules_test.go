@@ -228,7 +228,7 @@ func TestSilentNewPrimaries(t *testing.T) {
 		require.Equal(t, 2*time.Second, a.left[1].Sub(a.left[0]))
 		require.Equal(t, 4*time.Second, a.left[2].Sub(a.left[1]))
 		require.Len(t, a.executed, 1)
-		require.Zero(t, s.o(id).failed, "progress ends the doubling")
+		require.Zero(t, s.o(id).timeouts.Failures(), "progress ends the doubling")
 	}
 }
 

@@ -25,6 +25,7 @@ type slot struct {
 	prepared    bool
 	committed   bool
 	fetching    bool
+	fetches     uint8 // how often the batch was asked for, up to fetchFrom
 	acceptedAt  protocols.Time
 	held        *PrePrepare // waits until its requests are ready
 	heldUnready smr.Bitset  // requests whose authenticator failed here

@@ -3,8 +3,10 @@
 package pbft
 
 import (
+	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/backoff"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -26,8 +28,8 @@ func (o *Orderer) watch() {
 		o.waitingSince = o.env.Now()
 	}
 	if o.progressTimer == 0 {
-		wait, arg := o.timeout(), uint64(0)
-		if o.failed == 0 && o.points.Hit(&pointSuspectEarly) { // later ones back off as they must
+		wait, arg := o.ProgressTimeout(), uint64(0)
+		if o.timeouts.Failures() == 0 && o.points.Hit(&pointSuspectEarly) { // later ones back off as they must
 			wait, arg = wait/2, early
 		}
 		o.progressTimer = o.env.SetTimer(wait, timerProgress, arg)
@@ -55,22 +57,25 @@ func (o *Orderer) peekInWindow(seq uint64) *slot {
 }
 
 // onProgressTimeout suspects the primary if nothing was delivered for the timeout
-// while something was waiting, or if one request has been passed over for Fairness
-// times as long.
+// while something was waiting, or if one request has waited Fairness
+// times as long and a long queue does not explain that.
 func (o *Orderer) onProgressTimeout(hasty bool) {
 	o.forgetDone()
 	o.watch()
 	if !o.waiting {
 		return
 	}
-	now, wait := o.env.Now(), o.timeout()
+	now, wait := o.env.Now(), o.ProgressTimeout()
 	if hasty {
 		wait /= 2
 	}
 	deadline := o.waitingSince.Add(wait)
 	if r, since := o.pending.OldestAwaited(); r != nil && o.cfg.Fairness > 0 {
 		// Each primary has its own chance: the time under earlier ones does not count.
-		deadline = min(deadline, max(since, o.entered).Add(wait*time.Duration(o.cfg.Fairness)))
+		since, limit := max(since, o.entered), wait*time.Duration(o.cfg.Fairness)
+		if o.served.Unfair(now, now.Sub(since), limit, wait, o.cfg.BatchMax) || now.Sub(since) < limit {
+			deadline = min(deadline, since.Add(limit))
+		}
 	}
 	if now >= deadline {
 		o.env.Emit(protocols.Event{Kind: protocols.EventSuspect, View: o.view, Peer: o.Primary(), Note: "no progress"})
@@ -80,6 +85,29 @@ func (o *Orderer) onProgressTimeout(hasty bool) {
 	}
 	o.cancel(&o.progressTimer)
 	o.progressTimer = o.env.SetTimer(deadline.Sub(now), timerProgress, 0)
+}
+
+// waited returns how long this replica has waited for the slot that it delivers now, since the last progress.
+func (o *Orderer) waited(s *slot) time.Duration {
+	since := max(s.acceptedAt, o.progressAt)
+	if o.waiting {
+		since = o.waitingSince
+	}
+	if !o.active || o.recovering || since == 0 {
+		return 0
+	}
+	return o.env.Now().Sub(since)
+}
+
+// noteProgress adapts the timeouts to a delivery of new requests.
+func (o *Orderer) noteProgress(waited time.Duration) {
+	now, before := o.env.Now(), o.ProgressTimeout()
+	o.timeouts.Progress(now, waited)
+	o.resetResend()
+	if o.ProgressTimeout() < before { // the timer runs for the longer wait
+		o.cancel(&o.progressTimer)
+	}
+	o.waitingSince, o.progressAt = now, now
 }
 
 // forgetDone drops what does not wait to be ordered any more.
@@ -101,16 +129,42 @@ func (o *Orderer) unfinished() bool {
 
 // ask has STATUS sent at each tick until a whole resend period has passed. The others ignore one that comes too soon after their last
 // answer, and in an idle cluster nothing else would tell this replica that it lacks something.
-func (o *Orderer) ask() { o.asking, o.askingSince = true, o.env.Now() }
+func (o *Orderer) ask() {
+	o.asking, o.askingSince = true, o.env.Now()
+	o.resetResend()
+}
+
+// resetResend ends the backoff of the resend timer, and a wait that it has lengthened.
+func (o *Orderer) resetResend() {
+	o.resends.Reset()
+	if o.resendTimer != 0 && o.resendAt.Sub(o.env.Now()) > o.cfg.Resend {
+		o.cancel(&o.resendTimer)
+		o.armResend()
+	}
+}
 
 func (o *Orderer) armResend() {
 	if o.resendTimer == 0 && o.unfinished() {
-		period := o.cfg.Resend
+		period := o.resendPeriod()
 		if o.points.Hit(&pointResendEarly) {
 			period /= 8
 		}
-		o.resendTimer = o.env.SetTimer(period, timerResend, 0)
+		o.resendTimer, o.resendAt = o.env.SetTimer(period, timerResend, 0), o.env.Now().Add(period)
 	}
+}
+
+// resendPeriod returns the time until this replica next asks for what it lacks. While it takes part in a view, the period
+// follows the usual wait for progress and backs off, but leaves room for several attempts before the primary is
+// suspected. Otherwise it does so only as far as the timeout has been raised.
+func (o *Orderer) resendPeriod() time.Duration {
+	limit := max(o.cfg.Resend, o.ProgressTimeout()/4)
+	switch {
+	case o.asking || o.learner != nil || o.awaits || o.claimed > o.delivered || o.target.Seq > o.delivered:
+		return o.cfg.Resend // it is known to lack something
+	case !o.active:
+		limit = max(o.cfg.Resend, limit/4)
+	}
+	return o.resends.Next(o.env.Rand(), min(max(o.cfg.Resend, 2*o.timeouts.Usual()), limit), limit)
 }
 
 // onResend asks the others for what is missing if the last period brought nothing.
@@ -126,8 +180,12 @@ func (o *Orderer) onResend() {
 		o.lastTick = o.delivered
 		return
 	}
-	o.asking = o.asking && o.env.Now().Sub(o.askingSince) < o.cfg.Resend
 	o.lastTick = o.delivered
+	if backoff.Congestion(o.env, o.cfg.Replicas, max(o.cfg.N-2, 0), o.env.Now().Sub(o.askedAt)) > 0 {
+		return // the last questions have not left yet
+	}
+	o.askedAt = o.env.Now()
+	o.asking = o.asking && o.env.Now().Sub(o.askingSince) < o.cfg.Resend
 	if o.learner != nil {
 		o.learner.ask(o)
 	}
@@ -238,7 +296,7 @@ func (o *Orderer) repeatViewChange(to protocols.NodeID) {
 		*r = repetition{view: o.view, at: o.left, wait: o.cfg.Resend}
 	}
 	if now := o.env.Now(); now.Sub(r.at) >= r.wait {
-		r.at, r.wait = now, min(2*r.wait, o.timeout())
+		r.at, r.wait = now, min(2*r.wait, o.ProgressTimeout())
 		o.env.Send(to, o.myVC)
 	}
 }
@@ -301,14 +359,17 @@ func (o *Orderer) countClaims() {
 
 // resendVotes sends this replica's part in the slots that the peer lacks.
 func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
-	low := max(m.Delivered, o.h)
+	low, queued := max(m.Delivered, o.h), protocols.QueueDelay(o.env, to)
 	for seq := low + 1; seq <= low+resendSlots; seq++ {
 		s := o.peekInWindow(seq)
 		if s == nil || !s.accepted {
 			continue
 		}
+		if age := o.env.Now().Sub(s.acceptedAt); queued > 0 && age <= queued {
+			continue // the first copies are still queued
+		}
 		o.voteLate(s)
-		if o.active && seq > o.chosenTop && s.voted && o.cfg.Primary(o.voteView) == o.cfg.Self && s.hasBody {
+		if o.active && seq > o.chosenTop && s.voted && o.cfg.Primary(o.voteView) == o.cfg.Self && s.hasBody && !o.hasProposal(to, s) {
 			if !o.mayAnswer(to, batchBytes(s.batch)) {
 				return
 			}
@@ -322,7 +383,13 @@ func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
 	}
 }
 
-// fetchFrom is how many replicas are asked for a batch at a time.
+// hasProposal reports whether a peer has shown by its vote that it holds the proposal of a slot. A vote says nothing
+// about a peer that has ever lost its disk.
+func (o *Orderer) hasProposal(peer protocols.NodeID, s *slot) bool {
+	return o.lives[peer].life == 0 && slices.Contains(s.prepares.Voters(s.digest), int(peer))
+}
+
+// fetchFrom is the most replicas that are asked for a batch at a time. One is asked first, since each answers with a copy.
 const fetchFrom = 3
 
 // fetchBatch asks a few replicas, other ones each time, for the body of a batch
@@ -331,7 +398,7 @@ func (o *Orderer) fetchBatch(s *slot, d protocols.Digest) {
 	if s.fetching {
 		return
 	}
-	s.fetching = true
+	s.fetching, s.fetches = true, min(s.fetches+1, fetchFrom)
 	o.armResend()
 	holders := s.commits.Voters(d)
 	if len(holders) == 0 {
@@ -340,7 +407,7 @@ func (o *Orderer) fetchBatch(s *slot, d protocols.Digest) {
 		}
 	}
 	r := o.env.Rand()
-	for asked := 0; asked < fetchFrom && len(holders) > 0; {
+	for asked := 0; asked < min(int(s.fetches), fetchFrom) && len(holders) > 0; {
 		i := r.IntN(len(holders))
 		if to := protocols.NodeID(holders[i]); to != o.cfg.Self {
 			o.env.Send(to, &FetchBatch{Digest: d})

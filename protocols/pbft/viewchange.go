@@ -29,7 +29,7 @@ func (o *Orderer) startViewChange(v uint64) {
 			}
 		})
 	}
-	o.failed = min(o.failed+1, 32)
+	o.timeouts.Fail(o.env.Now())
 	o.view, o.active, o.left = v, false, o.env.Now()
 	o.cancel(&o.vcTimer)
 	o.cancel(&o.progressTimer)
@@ -42,6 +42,7 @@ func (o *Orderer) startViewChange(v uint64) {
 	o.compactViews()
 	o.storeViewChange(o.myVC)
 	o.env.Multicast(o.cfg.Replicas, o.myVC)
+	o.resetResend()
 	o.armResend()
 	o.watchViewChange()
 	o.tryNewView()
@@ -213,7 +214,7 @@ func (o *Orderer) watchViewChange() {
 		}
 	}
 	if leaving >= o.quorum {
-		o.vcTimer = o.env.SetTimer(o.timeout(), timerNewView, o.view)
+		o.vcTimer = o.env.SetTimer(o.ProgressTimeout(), timerNewView, o.view)
 	}
 }
 
@@ -499,6 +500,7 @@ func (o *Orderer) adoptView(nv *NewView) {
 		o.shell.Behind(nv.Stable, nv.StableDigest, o.holders(nv.Stable, nv.StableDigest))
 	}
 	o.applyChosen()
+	o.resetResend()
 	o.armResend()
 }
 

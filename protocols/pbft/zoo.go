@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/backoff"
 	"github.com/edgebft/edgebft/internal/zoo"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -287,8 +288,8 @@ func unsigned(c *protocols.Config) []protocols.Node {
 			if o.delivered > delivered {
 				failed, delivered = 0, o.delivered
 			}
-			failed += o.failed
-			o.failed, o.cfg.Timeout = 0, min(oc.Timeout<<min(failed, 16), oc.MaxTimeout) // it backs off as ever
+			failed += o.timeouts.Failures()
+			o.timeouts = backoff.Timeout{Base: backoff.Doubled(oc.Timeout, failed, oc.MaxTimeout), Max: oc.MaxTimeout} // it backs off as ever
 		}}
 	})
 }

@@ -92,5 +92,6 @@ func NewClient(c *protocols.Config) *smr.Client {
 		MaxTimeout: max(c.Options.Duration("client_timeout"), c.Options.Duration("client_timeout_max")),
 		Primary:    func(view uint64) protocols.NodeID { return protocols.NodeID(view % n) },
 		Trusting:   true,
+		Probe:      true,
 	})
 }

@@ -191,6 +191,12 @@ func (o *Orderer) Primary() protocols.NodeID {
 // Pending implements smr.Orderer.
 func (o *Orderer) Pending(k protocols.RequestKey) *protocols.Request { return o.pending.Get(k) }
 
+// Holds reports whether a request waits to be ordered, in the queue or in an entry that this replica has appended.
+func (o *Orderer) Holds(k protocols.RequestKey) bool {
+	_, appended := o.inFlight[k]
+	return appended || o.pending.Get(k) != nil
+}
+
 // Submit implements smr.Orderer. A follower keeps nothing: the shell passes the request
 // on, and its client sends it again if that was in vain.
 func (o *Orderer) Submit(r *protocols.Request) {

@@ -17,7 +17,7 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	table := x.exec.clients
 	add("clients in the client table", table.Len(), table.maxClients)
 	add("bytes of cached replies", table.bytes, table.maxBytes)
-	add("retransmissions that wait to be relayed", len(x.relays), relayMax)
+	add("retransmissions that wait to be relayed", len(x.relays.waiting), relayMax)
 	add("clients that have to sign", max(len(x.mustSign), len(x.signFIFO)), mustSignMax)
 	add("blocks with votes for a certificate", len(x.certs.pending), 2*int(x.certs.span()))
 	add("certificates", len(x.certs.kept), x.certs.limit())

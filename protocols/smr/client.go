@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -16,8 +17,8 @@ type ClientOptions struct {
 	// result.
 	Quorum int
 	// Timeout is the least wait before the first retransmission, beside SendTime; it doubles
-	// up to MaxTimeout. A client whose requests usually take long waits patience times as
-	// long: retransmissions are signed, and a service that is just overloaded would
+	// up to MaxTimeout, with jitter. A client whose requests usually take long waits four times
+	// as long: retransmissions are signed, and a service that is just overloaded would
 	// spend its time on checking them.
 	Timeout, MaxTimeout time.Duration
 	// Primary gives the replica that a new request is sent to, unless AskAll sends it to all of them.
@@ -29,16 +30,19 @@ type ClientOptions struct {
 	Sign bool
 	// Trusting leaves authenticators out: see ReplicaOptions.
 	Trusting bool
+	// Probe has the client ask whether the cluster is only busy before it retransmits. The protocol's message table must
+	// contain MessageTypes, and its replicas should be of type Replica, which answers.
+	Probe bool
 }
 
 // Client is the client of a protocol with a primary: it sends a request to the
 // primary it knows, accepts a result that Quorum replicas agree on, and
 // retransmits, signed, to all replicas. It has one request open at a time.
 type Client struct {
-	cfg    *protocols.Config
-	opt    ClientOptions
-	env    protocols.Env
-	points *protocols.Points
+	cfg   *protocols.Config
+	opt   ClientOptions
+	env   protocols.Env
+	retry probe.Retry
 
 	view    uint64
 	moves   uint64
@@ -48,14 +52,8 @@ type Client struct {
 	current *protocols.Request
 	votes   []replyVote // of the replicas that have answered
 	resent  int
-	wait    time.Duration
-	timer   protocols.TimerID
-	sent    protocols.Time
-	usual   time.Duration // from sending to the result, smoothed
+	moved   bool // for this request
 }
-
-// patience is how many times its usual latency a client waits.
-const patience = 4
 
 // SendTime is how much longer a client waits because a request has so many bytes: 4 µs for each. All
 // replicas have to get the request, and a retransmission delays everything else on the links.
@@ -76,8 +74,14 @@ func NewClient(cfg *protocols.Config, opt ClientOptions) *Client {
 
 // Start implements protocols.Node.
 func (c *Client) Start(env protocols.Env, boot protocols.Boot) {
-	c.env, c.points = env, protocols.PointsOf(env)
-	c.counter = boot.Timestamp()
+	cfg := probe.Config{
+		Replicas: c.cfg.Replicas, Timeout: c.opt.Timeout, Max: c.opt.MaxTimeout, Strict: c.opt.Moves,
+		Timer: timerRetransmit, Early: &pointImpatient,
+	}
+	if c.opt.Probe {
+		cfg.Need = c.opt.Quorum
+	}
+	c.env, c.retry, c.counter = env, probe.NewRetry(env, cfg), boot.Timestamp()
 }
 
 // Invoke implements protocols.Client.
@@ -92,35 +96,36 @@ func (c *Client) Invoke(id uint64, op []byte) {
 	case !c.opt.Trusting:
 		r.Auth = auth.MACs(protocols.TagRequest, c.cfg.Replicas, d)
 	}
-	c.id, c.current, c.resent, c.sent = id, r, 0, c.env.Now()
-	c.wait = min(max(c.opt.Timeout+SendTime(len(op)), patience*c.usual), c.opt.MaxTimeout)
+	c.id, c.current, c.resent, c.moved = id, r, 0, false
 	clear(c.votes)
 	c.votes = c.votes[:0]
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: c.env.Self(), Timestamp: r.Timestamp, Digest: d})
+	to := protocols.Nobody
 	switch {
 	case c.opt.AskAll:
 		c.env.Multicast(c.cfg.Replicas, r)
 	case c.opt.Moves:
-		c.env.Send(c.opt.Primary(c.moves), r)
+		to = c.opt.Primary(c.moves)
+		c.env.Send(to, r)
 	default:
-		c.env.Send(c.opt.Primary(c.view), r)
+		to = c.opt.Primary(c.view)
+		c.env.Send(to, r)
 	}
-	c.watch(r.Timestamp)
-}
-
-// watch sets the timer for the next retransmission.
-func (c *Client) watch(timestamp uint64) {
-	wait := c.wait
-	if c.points.Hit(&pointImpatient) {
-		wait /= 4
-	}
-	c.timer = c.env.SetTimer(wait, timerRetransmit, timestamp)
+	c.retry.Start(r.Timestamp, to, SendTime(len(op)))
 }
 
 // Receive implements protocols.Node.
 func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
-	if r, ok := m.(*protocols.Reply); ok && e.From.IsReplica() && int(e.From) < c.cfg.N && r.Replica == e.From {
-		c.onReply(r)
+	switch m := m.(type) {
+	case *protocols.Reply:
+		if e.From.IsReplica() && int(e.From) < c.cfg.N && m.Replica == e.From {
+			c.onReply(m)
+		}
+	case *probe.Busy:
+		if c.retry.OnBusy(e.From, m) {
+			c.resent++
+			c.env.Send(e.From, c.current)
+		}
 	}
 }
 
@@ -154,17 +159,17 @@ func (c *Client) onReply(r *protocols.Reply) {
 		low = min(low, v)
 	}
 	c.view = max(c.view, low)
-	c.env.CancelTimer(c.timer)
-	c.usual = (c.usual + c.env.Now().Sub(c.sent)) / 2
+	c.retry.Stop(true)
 	c.env.Emit(protocols.Event{Kind: protocols.EventAccepted, View: c.view, Client: c.env.Self(), Timestamp: c.current.Timestamp, Digest: c.current.Known(c.env.Auth())})
 	c.current = nil
 	c.env.Complete(protocols.Completion{ID: c.id, Result: r.Result, View: c.view, Retransmissions: c.resent})
 }
 
-// Timeout implements protocols.Node: it retransmits to all replicas. The
+// Timeout implements protocols.Node: unless the cluster is only busy, it retransmits to all replicas. The
 // retransmission is signed, so that it convinces every replica or none.
 func (c *Client) Timeout(t protocols.Timer) {
-	if t.Kind != timerRetransmit || c.current == nil || t.Arg != c.current.Timestamp {
+	to := c.retry.OnTimeout(t, c.cfg.Replicas)
+	if len(to) == 0 {
 		return
 	}
 	if !c.current.Signed && !c.opt.Trusting {
@@ -173,10 +178,8 @@ func (c *Client) Timeout(t protocols.Timer) {
 		r.Auth = c.env.Auth().Sign(protocols.TagRequest, r.Known(c.env.Auth()))
 		c.current = &r
 	}
-	if c.resent++; c.resent == 1 {
-		c.moves++
+	if c.resent++; !c.moved {
+		c.moves, c.moved = c.moves+1, true
 	}
-	c.env.Multicast(c.cfg.Replicas, c.current)
-	c.wait = min(2*c.wait, c.opt.MaxTimeout)
-	c.watch(t.Arg)
+	c.env.Multicast(to, c.current)
 }

@@ -20,6 +20,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -125,9 +126,9 @@ func (*FetchBlock) Tag() protocols.Tag { return TagFetchBlock }
 func (*Block) Tag() protocols.Tag { return TagBlock }
 
 // MessageTypes returns the types that every replica shell uses: REQUEST, REPLY,
-// CERTIFY, state transfer, certified blocks and the records of states.
+// probes, CERTIFY, state transfer, certified blocks and the records of states.
 func MessageTypes() []protocols.MessageType {
-	return []protocols.MessageType{
+	return append([]protocols.MessageType{
 		protocols.RequestType(),
 		protocols.ReplyType(),
 		certifyType(),
@@ -199,7 +200,8 @@ func MessageTypes() []protocols.MessageType {
 			Tag: TagBatches, Name: "batches record", Class: protocols.ClassBulk, Record: true,
 			New: func() protocols.WireMessage { return new(BatchesRecord) },
 		},
-	}
+		probe.OfferType(),
+	}, probe.MessageTypes()...)
 }
 
 // StateRecordTypes returns the types of the records that a replica may begin with: see Changes.

@@ -9,7 +9,7 @@ import "github.com/edgebft/edgebft/protocols"
 // leads must get it ordered: such requests are awaited. One with a MAC vector may be
 // good here and bad at the primary; it waits too, but nobody can be blamed for it.
 //
-// It is bounded by a number of requests and, per client, by the number a correct
+// It is bounded by a number of requests, by 256 MiB of operations and, per client, by the number a correct
 // client may have open. A client at its bound drops its oldest; a full queue drops
 // its oldest request that is not awaited for one that is; what exceeds the bounds
 // even so is refused and comes back when the client retransmits. Every operation
@@ -22,6 +22,7 @@ type Pending struct {
 	byKind                 [2]chain // not awaited, awaited
 	items                  []pendingRequest
 	free                   []int32
+	bytes                  int // of the operations
 
 	reserve int                         // places beyond maxTotal, for requests that come again
 	refused map[protocols.NodeID]uint64 // the timestamp of each client's last request that found the queue full
@@ -32,6 +33,9 @@ const (
 	pendingReserve = 16
 	refusedMax     = 4096
 )
+
+// pendingBytes bounds the operations in a queue, apart from its reserve.
+const pendingBytes = 256 << 20
 
 // pendingRequest is an element of three chains: of all requests, of those of its
 // kind, of those of its client.
@@ -88,10 +92,11 @@ func (p *Pending) Awaited() int { return p.byKind[1].len }
 func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 	k, c := r.Key(), p.clients[r.Client]
 	if i, ok := p.find(c, k); ok {
-		if !r.Signed || p.items[i].req.Signed {
+		if !r.Signed || p.items[i].req.Signed || len(r.Op) > len(p.items[i].req.Op) && p.bytes > pendingBytes {
 			return false
 		}
 		p.unlink(&p.byKind[0], chainKind, i)
+		p.bytes += len(r.Op) - len(p.items[i].req.Op)
 		p.items[i].req, p.items[i].since = r, now
 		p.push(&p.byKind[1], chainKind, i)
 		return true
@@ -103,6 +108,9 @@ func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 			return false
 		}
 		p.Remove(oldest.Key()) // a correct client has given it up
+	}
+	if over := p.bytes + len(r.Op) - pendingBytes; over > 0 && (over > p.reserve*protocols.MaxOperation || !p.reserved(r)) {
+		return false
 	}
 	if p.all.len >= p.maxTotal {
 		if r.Signed && p.byKind[0].len > 0 {
@@ -121,6 +129,7 @@ func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 		p.items = append(p.items, pendingRequest{})
 	}
 	p.items[i].req, p.items[i].timestamp, p.items[i].since = r, r.Timestamp, now
+	p.bytes += len(r.Op)
 	if c.len > 0 {
 		p.later[k] = i
 	}
@@ -210,6 +219,7 @@ func (p *Pending) Remove(k protocols.RequestKey) {
 		delete(p.later, k)
 		p.clients[k.Client] = c
 	}
+	p.bytes -= len(p.items[i].req.Op)
 	p.items[i] = pendingRequest{}
 	if p.all.len == 0 {
 		p.items, p.free = p.items[:0], p.free[:0]

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -59,7 +60,8 @@ type Replica struct {
 	copies      []copying // by keeper; nil before one asked
 	mustSign    map[protocols.NodeID]protocols.Time
 	signFIFO    []protocols.NodeID
-	relays      []relay  // ascending due
+	relays      relays
+	progress    probe.Progress
 	changes     *Changes // nil: there are none
 	over        bool     // a change ended the work of this replica
 	replaying   bool
@@ -86,8 +88,8 @@ type ReplicaOptions struct {
 	// Certificates is how many of the last certificates are kept, and, where there are readers,
 	// half as many blocks more; less than CertificatesKept stands for that.
 	Certificates int
-	// RelayAfter is how long a retransmission waits before it is relayed to the
-	// primary; 0 is not at all.
+	// RelayAfter is how long a retransmission waits before it is offered to the
+	// primary; with 0 it is relayed at once.
 	RelayAfter time.Duration
 	// NoRelay is for orderers whose replicas all put requests forward: none is passed on to a primary.
 	NoRelay bool
@@ -225,6 +227,10 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	switch m := m.(type) {
 	case *protocols.Request:
 		x.onRequest(e.From, m, v.OK(0) || x.opt.Trusting) // no authenticator is a bad one to admission
+	case *probe.Probe:
+		x.onProbe(e.From, m)
+	case *probe.Offer:
+		x.onOffer(e.From, m)
 	case *FetchState:
 		if e.From.IsReplica() && int(e.From) < x.cfg.N {
 			x.onFetchState(e.From, m)
@@ -279,6 +285,9 @@ func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request, authent
 	}
 	known := x.orderer.Pending(k)
 	x.orderer.Submit(r)
+	if from == r.Client && x.refuses(k) {
+		x.env.Send(from, &probe.Busy{Timestamp: r.Timestamp, Full: true})
+	}
 	// The primary has to learn of every request that this replica begins to wait for.
 	news := known == nil || r.Signed && !known.Signed
 	if news && from == r.Client {
@@ -431,6 +440,9 @@ func (x *Replica) execute() {
 				x.reply(r, res.Reply)
 			}
 			if !res.Duplicate {
+				if !d.replayed {
+					x.progress.Served(x.env.Now(), r.Client, len(r.Op))
+				}
 				x.blocks.add(r, x.exec.Executed())
 				x.certifyBlock(d.replayed)
 				if x.exec.Ended() {

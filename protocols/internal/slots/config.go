@@ -131,7 +131,7 @@ func NewHomedClient(c *protocols.Config) protocols.Client {
 func clientOptions(c *protocols.Config, first func(uint64) protocols.NodeID) smr.ClientOptions {
 	o := c.Options
 	opt := smr.ClientOptions{
-		Quorum: protocols.WeakQuorum(c.F), Primary: first, AskAll: first == nil, Sign: o.Choice("requests") == Signed,
+		Quorum: protocols.WeakQuorum(c.F), Primary: first, AskAll: first == nil, Probe: true, Sign: o.Choice("requests") == Signed,
 		Timeout: o.Duration("client_timeout"), MaxTimeout: max(o.Duration("client_timeout"), o.Duration("client_timeout_max")),
 	}
 	if o.Choice("requests") == Unchecked {

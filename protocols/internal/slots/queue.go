@@ -32,6 +32,9 @@ func (b *Base) Submit(r *protocols.Request) {
 // Pending implements smr.Orderer.
 func (b *Base) Pending(k protocols.RequestKey) *protocols.Request { return b.pending.Get(k) }
 
+// Holds reports whether a request waits to be decided, so that the shell can tell a client that the queue is full.
+func (b *Base) Holds(k protocols.RequestKey) bool { return b.pending.Get(k) != nil }
+
 // Recheck implements smr.Orderer. No vote waits for a request to come from its client.
 func (*Base) Recheck() {}
 

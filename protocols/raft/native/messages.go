@@ -9,7 +9,10 @@ package native
 //msgp:tuple LifeRecord
 //msgp:limit arrays:65536 maps:0
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // Tags of this package: messages, and what the goroutines of the library tell the lane.
 const (
@@ -34,13 +37,17 @@ func (*Join) Tag() protocols.Tag { return TagJoin }
 // Tag implements protocols.Message.
 func (*LifeRecord) Tag() protocols.Tag { return TagLifeRecord }
 
-// Messages returns the message types: requests and replies without seals, as those of
+// Messages returns the message types: requests, replies and probes without seals, as those of
 // etcd-raft, and JOIN. What the library says goes through streams of its own.
 func Messages() *protocols.MessageTable {
 	request, reply := protocols.RequestType(), protocols.ReplyType()
 	request.Seal, request.Parts = protocols.SealNone, nil
 	reply.Seal = protocols.SealNone
-	return protocols.NewMessageTable([]protocols.MessageType{
+	probes := probe.MessageTypes()
+	for i := range probes {
+		probes[i].Seal = protocols.SealNone
+	}
+	return protocols.NewMessageTable(probes, []protocols.MessageType{
 		request, reply,
 		{
 			Tag: TagJoin, Name: "JOIN", Class: protocols.ClassOrder, Seal: protocols.SealNone,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -39,6 +41,7 @@ type Replica struct {
 	leads    bool
 	learns   bool // it lost its disk, and is no server yet
 	pending  *smr.Pending
+	progress probe.Progress
 	inFlight map[protocols.RequestKey]struct{}
 
 	entry  []byte // requests that go to the library next, encoded one after the other
@@ -174,6 +177,8 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 	switch m := m.(type) {
 	case *protocols.Request:
 		x.onRequest(e.From, m)
+	case *probe.Probe:
+		x.onProbe(e.From, m)
 	case *Join:
 		if e.From.IsReplica() && int(e.From) < x.cfg.N && x.leads {
 			x.lib.admit(e.From, m.Life)
@@ -228,6 +233,18 @@ func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request) {
 		}
 	case from == r.Client:
 		x.env.Send(x.leader, r)
+	}
+}
+
+// onProbe handles PROBE. The leader sends BUSY if its queue moves.
+func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
+	if !x.leads || !client.IsClient() {
+		return
+	}
+	k := protocols.RequestKey{Client: client, Timestamp: m.Timestamp}
+	_, proposed := x.inFlight[k]
+	if b := x.progress.Answer(x.env.Now(), m, math.MaxInt64, proposed || x.pending.Get(k) != nil, true); b != nil {
+		x.env.Send(client, b)
 	}
 }
 
@@ -328,6 +345,9 @@ func (x *Replica) execute(r *protocols.Request) {
 	k := r.Key()
 	res := x.exec.Apply(r, nil)
 	delete(x.inFlight, k)
+	if !res.Duplicate {
+		x.progress.Served(x.env.Now(), r.Client, len(r.Op))
+	}
 	if x.leads && (!res.Duplicate || res.Reply != nil) {
 		x.reply(k, res.Reply)
 	}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package backoff
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// margin is the ratio of the timeout to the measured wait for progress.
+	margin = 4
+	// ceilingLife is after how many of its own lengths the ceiling is halved.
+	ceilingLife = 32
+)
+
+// Timeout is how long a replica waits for progress before it suspects the leader.
+//
+// It doubles with each leader that fails. After progress it returns to four times the recent waits, but not below Base
+// and not above a ceiling. On a fast network it is therefore Base again after the first decision, while on a slow one it
+// stays long enough for the next. Only the failure of a leader raises the ceiling, and the ceiling decays. So a leader
+// cannot gain time by being slow, and one that inherits a long timeout cannot keep it.
+type Timeout struct {
+	Base, Max time.Duration
+
+	failed  uint // leaders since the last progress
+	ceiling time.Duration
+	raised  protocols.Time // when the ceiling last changed
+	waits   [8]time.Duration
+	last    int           // index of the latest wait
+	usual   time.Duration // see Usual
+}
+
+// Get returns the current timeout.
+func (t *Timeout) Get() time.Duration {
+	return Doubled(max(t.Base, min(margin*t.usual, t.ceiling)), t.failed, t.Max)
+}
+
+// Usual returns how long progress has recently taken: the latest wait, or the second longest of the last eight if that
+// is longer. A single outlier thus counts only until the next progress.
+func (t *Timeout) Usual() time.Duration { return t.usual }
+
+// Failures returns the number of leaders that failed since the last progress.
+func (t *Timeout) Failures() uint { return t.failed }
+
+// Fail notes that a leader is replaced, and doubles the timeout.
+func (t *Timeout) Fail(now protocols.Time) {
+	t.failed = min(t.failed+1, 32)
+	t.ceiling, t.raised = max(t.ceiling, t.Get()), now
+}
+
+// Progress notes a decision for which the replica has waited so long under the current leader.
+func (t *Timeout) Progress(now protocols.Time, waited time.Duration) {
+	t.failed = 0
+	t.last = (t.last + 1) % len(t.waits)
+	t.waits[t.last] = min(waited, t.Max)
+	var first, second time.Duration
+	for _, w := range t.waits {
+		first, second = max(first, w), max(second, min(first, w))
+	}
+	t.usual = max(t.waits[t.last], second)
+	for t.ceiling > t.Base && now.Sub(t.raised)/ceilingLife >= t.ceiling {
+		t.raised = t.raised.Add(ceilingLife * t.ceiling)
+		t.ceiling /= 2
+	}
+}

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package probe lets clients and replicas tell a long queue from a failure without sending requests again.
+//
+// A client embeds a [Retry], which owns its retransmission timer. A replica keeps a [Progress] and answers with it.
+//
+//	PROBE   after half of its timeout a client names its open request to all replicas    Retry.OnTimeout
+//	BUSY    a replica that sees requests executed in order says so; others stay silent   Progress.Answer, Retry.OnBusy
+//	OFFER   a backup names retransmitted requests to the primary                         package smr
+//	WANT    the primary asks for those that it lacks, by an OFFER with a flag            package smr
+//
+// With BUSY from f+1 replicas the client doubles its timeout instead of retransmitting. Without them it retransmits
+// when the timeout ends, as the protocol's paper has it, so a crashed leader is noticed no later than without probes. A
+// replica whose queue is full sends BUSY at once, and the client backs off.
+//
+// # Why it is safe and live
+//
+// These messages only delay or cause retransmissions, which every protocol has to tolerate anyway. One of f+1 replicas
+// is correct, so a faulty leader alone cannot keep a client waiting. A correct replica stops answering when another
+// client has been served twice during the second half of the wait, because a queue that is served in order does not
+// allow that. If censorship leaves no such evidence, the client still retransmits after Config.Max, or after four times
+// its usual latency, but at most eight times Config.Max. Peers of an older release never get these messages; their
+// silence leads to plain retransmissions.
+package probe

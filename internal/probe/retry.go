@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package probe
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/internal/backoff"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// margin is how many times its usual latency a client waits.
+	margin = 4
+	// maxDeferral bounds, in multiples of Config.Max, how long BUSY can put off a retransmission.
+	maxDeferral = 8
+)
+
+// Config configures a Retry.
+type Config struct {
+	// Replicas is the group 0..n-1.
+	Replicas protocols.Group
+	// Timeout is the minimum wait before a retransmission, and Max the bound of its doubling.
+	Timeout, Max time.Duration
+	// Need is the number of replicas whose BUSY puts off a retransmission: f+1. With 0 no probes are sent.
+	Need int
+	// Strict also demands, each time, that a replica confirms that it holds the request. It is for protocols that make
+	// progress although the replica that got the request is down. Otherwise one confirmation in two may be missing,
+	// because the answers of a leader wait behind its proposals.
+	Strict bool
+	// Timer is the kind of the timer; its argument is the timestamp of the request.
+	Timer uint32
+	// Early is a point at which the timer fires after a quarter of its time; may be nil.
+	Early *protocols.Point
+}
+
+// Retry decides when the client of a protocol retransmits its one open request, and to which replicas.
+type Retry struct {
+	cfg    Config
+	env    protocols.Env
+	points *protocols.Points
+	usual  time.Duration // from sending to the result, smoothed
+
+	timestamp uint64
+	first     protocols.NodeID // got the first copy; Nobody is all replicas
+	began     protocols.Time
+	sent      protocols.Time // of the first copy or the last retransmission
+	timer     protocols.TimerID
+	peers     []peer // by replica; empty until the request is late
+
+	// The current round: a wait, with a probe in its middle.
+	wait        time.Duration
+	rest        time.Duration // of the wait after the probe; 0 once that is sent
+	busy        int
+	held        bool // confirmed by a replica
+	unconfirmed bool // the previous round was not
+	full        bool // the round was lengthened because a queue was full
+}
+
+type peer struct {
+	sent     protocols.Time // its last copy, if it has one
+	has      bool
+	answered bool // in this round
+}
+
+// NewRetry returns the Retry of a client that has started in env.
+func NewRetry(env protocols.Env, cfg Config) Retry {
+	return Retry{cfg: cfg, env: env, points: protocols.PointsOf(env)}
+}
+
+// Start sets the timer for a request that has just been sent to one replica, or with protocols.Nobody to all of them.
+// extra lengthens the minimum wait, for a large request.
+func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration) {
+	now := r.env.Now()
+	r.timestamp, r.first, r.began, r.sent, r.peers, r.unconfirmed = timestamp, to, now, now, r.peers[:0], false
+	r.wait = min(max(r.cfg.Timeout+extra, margin*r.usual), r.cfg.Max)
+	r.round(r.wait)
+}
+
+// Redirect notes that the client has sent the request to another replica on its own, and restarts the current wait.
+func (r *Retry) Redirect(to protocols.NodeID) {
+	r.env.CancelTimer(r.timer)
+	r.first, r.sent, r.peers = to, r.env.Now(), r.peers[:0]
+	r.round(r.wait)
+}
+
+// Stop ends the request. measure says whether its latency counts for later timeouts.
+func (r *Retry) Stop(measure bool) {
+	r.env.CancelTimer(r.timer)
+	r.timer = 0
+	if measure {
+		r.usual = (r.usual + r.env.Now().Sub(r.began)) / 2
+	}
+}
+
+// round begins a wait.
+func (r *Retry) round(wait time.Duration) {
+	if r.cfg.Early != nil && r.points.Hit(r.cfg.Early) {
+		wait /= 4
+	}
+	r.rest, r.busy, r.held, r.full = 0, 0, false, false
+	for i := range r.peers {
+		r.peers[i].answered = false
+	}
+	if r.cfg.Need > 0 {
+		r.rest = wait / 2
+	}
+	r.timer = r.env.SetTimer(wait-r.rest, r.cfg.Timer, r.timestamp)
+}
+
+// backOff begins the next round, which is twice as long.
+func (r *Retry) backOff() {
+	r.wait = backoff.Doubled(r.wait, 1, r.cfg.Max)
+	r.round(backoff.Jitter(r.env.Rand(), r.wait))
+}
+
+// late makes the table of peers, which a request that is answered in time never needs.
+func (r *Retry) late() {
+	for id := protocols.NodeID(len(r.peers)); int(id) < len(r.cfg.Replicas); id++ {
+		r.peers = append(r.peers, peer{sent: r.sent, has: r.first == protocols.Nobody || r.first == id})
+	}
+}
+
+// queued reports whether the queue to a replica has not moved beyond the last copy that the replica was sent, or, if it
+// was sent none, beyond the time of the first copy.
+func (r *Retry) queued(id protocols.NodeID) bool {
+	d := protocols.QueueDelay(r.env, id)
+	return d > 0 && d >= r.env.Now().Sub(r.peers[id].sent)
+}
+
+// OnTimeout handles a timer. It returns the replicas to which the client has to retransmit now: none, or those of the
+// given ones for which no earlier copy is queued.
+func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group {
+	if t.Kind != r.cfg.Timer || t.Arg != r.timestamp || r.timer == 0 {
+		return nil
+	}
+	r.late()
+	now := r.env.Now()
+	if r.rest > 0 {
+		r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(min(now.Sub(r.began), r.wait))})
+		r.timer, r.rest = r.env.SetTimer(r.rest, r.cfg.Timer, r.timestamp), 0
+		return nil
+	}
+	if r.deferred(now) {
+		r.backOff()
+		return nil
+	}
+	r.backOff()
+	all := to
+	for _, id := range all {
+		if r.queued(id) {
+			to = to.Without(id)
+		} else {
+			r.peers[id].sent, r.peers[id].has, r.sent = now, true, now
+		}
+	}
+	return to
+}
+
+// deferred reports, at the end of a round, whether a retransmission would be useless.
+func (r *Retry) deferred(now protocols.Time) bool {
+	waited := now.Sub(r.sent)
+	sending := r.first != protocols.Nobody && r.queued(r.first)
+	if sending && now.Sub(r.began) < r.cfg.Max { // a copy for each other replica would only slow this one down
+		return true
+	}
+	limit := maxDeferral * r.cfg.Max
+	if r.usual > 0 {
+		limit = min(max(margin*r.usual, r.cfg.Max), limit)
+	}
+	confirmed := r.held || sending
+	excused := confirmed || !r.cfg.Strict && !r.unconfirmed
+	r.unconfirmed = !confirmed
+	return r.cfg.Need > 0 && r.busy >= r.cfg.Need && excused && waited < limit
+}
+
+// OnBusy handles BUSY. It reports whether the client has to send the request, as it is, to that replica: one that should
+// have it and does not. A replica gets at most one such copy in a round.
+func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
+	if r.timer == 0 || m.Timestamp != r.timestamp || !from.IsReplica() || int(from) >= len(r.cfg.Replicas) {
+		return false
+	}
+	r.late()
+	p := &r.peers[from]
+	if m.Full {
+		// Only before the probe, and only where the request depends on that replica: a faulty one then gains one round.
+		if from == r.first && !r.full && r.rest > 0 {
+			r.env.CancelTimer(r.timer)
+			r.backOff()
+			r.full = true
+		}
+		return false
+	}
+	r.held = r.held || m.Held
+	if p.answered {
+		return false
+	}
+	p.answered = true
+	r.busy++
+	if m.Held || !p.has && !m.Leads || r.queued(from) {
+		return false
+	}
+	p.sent, p.has = r.env.Now(), true
+	return true
+}
