@@ -89,6 +89,7 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 	if p.profile != nil {
 		files = append(files, result.Attachment{Name: ProfileFile, Data: p.profile})
 	}
+	r.SetSpike(s, l)
 	r.Warn(s, l)
 	out := &result.Outcome{Result: r, Load: l, Timeline: p.timeline, Attachments: files}
 	stats.Judge(out, stats.DefaultGates)

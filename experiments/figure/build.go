@@ -94,6 +94,12 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 		f.Name = f.Kind
 	}
 	b := &builder{d: d, f: f, groups: stats.Select(d.Groups, f.Where)}
+	if f.Kind == "claims" {
+		if d.Suite == nil || len(d.Suite.ClaimsOf(&f)) == 0 {
+			return nil, fmt.Errorf("figure %s: the suite has none of the claims %v", f.Name, f.Claims)
+		}
+		b.selectCases()
+	}
 	b.ledger = slices.ContainsFunc(b.groups, hasLedger)
 	out := &Figure{Name: f.Name, Kind: f.Kind, Columns: b.divide()}
 	if f.Kind == "fault-timeline" {
@@ -109,7 +115,7 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 		out.Panels = append(out.Panels, b.presentStack(panels, c.title)...)
 		c.notes, shown = b.notes, append(shown, b.groups...)
 	}
-	if f.Kind == "scorecard" && len(out.Panels) <= maxScorecardRows {
+	if f.Kind == "claims" || f.Kind == "scorecard" && len(out.Panels) <= maxScorecardRows {
 		out.Columns = 1
 	}
 	b.groups = shown
@@ -163,6 +169,8 @@ func (b *builder) panels() ([]Panel, error) {
 		return b.disclosure()
 	case "scorecard":
 		return b.scorecard()
+	case "claims":
+		return b.claims()
 	}
 	return nil, fmt.Errorf("unknown kind of figure %q", b.f.Kind)
 }
@@ -278,6 +286,8 @@ type builder struct {
 	omitted []omission
 	// protocols of the series that have one, by name.
 	protocols map[string]string
+	// cases are the values of a figure of kind claims.
+	cases map[*stats.Group]stats.Case
 }
 
 type set struct {

@@ -46,7 +46,7 @@ func openSuite(w IO, o SweepOptions) (*opened, error) {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	x.store = store.At(filepath.Join(o.Results, x.suite.Name))
-	return x, x.narrow(o.Only)
+	return x, x.narrow(o.Only, o.Where)
 }
 
 // openAgain reads the suite of a directory of results, with the files that it was run with, for
@@ -66,17 +66,27 @@ func openAgain(w IO, o SweepOptions) (*opened, error) {
 	if same(x.store.Dir, o.Suite) {
 		return nil, exit.Errorf(exit.Usage, "%s would be compared with itself; give another directory, for example --results again", o.Suite)
 	}
-	return x, x.narrow(o.Only)
+	return x, x.narrow(o.Only, o.Where)
 }
 
-// narrow selects the cells that some claims and figures need; without names it is all.
-func (x *opened) narrow(names []string) error {
-	if len(names) == 0 {
+// narrow selects the cells that some claims and figures need and that meet the conditions; without either it is all.
+func (x *opened) narrow(names, conditions []string) error {
+	if len(names) > 0 {
+		var err error
+		if x.only, err = x.suite.Needed(names); err != nil {
+			return exit.Wrap(exit.Usage, err)
+		}
+	}
+	if len(conditions) == 0 {
 		return nil
 	}
-	var err error
-	x.only, err = x.suite.Needed(names)
-	return exit.Wrap(exit.Usage, err)
+	where, err := suite.Where(conditions, x.cells)
+	if err != nil {
+		return exit.Wrap(exit.Usage, err)
+	}
+	needed := x.only
+	x.only = func(c *suite.Cell) bool { return where.Selects(c) && (needed == nil || needed(c)) }
+	return nil
 }
 
 // loadSuite reads a suite, and applies the mode of the options. It says which cells that mode cannot run.

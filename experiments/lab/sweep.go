@@ -36,6 +36,8 @@ type SweepOptions struct {
 	Suite, Profile string
 	// Only names claims, figures and published tables; cells that none of them needs are left out.
 	Only []string
+	// Where holds conditions of the form key=value[,value...]; cells that do not meet all of them are left out.
+	Where []string
 	// Mode, if not empty, takes the place of that of the suite.
 	Mode string
 	// Machines run the cells of mode cluster.
@@ -132,6 +134,11 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		addTwin(rep, simulated)
 	}
 	asked(rep, o.Only)
+	if len(o.Where) > 0 { // claims about other cells were not asked for either
+		rep.Claims = slices.DeleteFunc(rep.Claims, func(c stats.ClaimVerdict) bool {
+			return len(stats.Select(rep.Groups, c.Claim.Check.Subject())) == 0
+		})
+	}
 	if !w.JSON {
 		if err := sweep.WriteResults(w.Out, rep); err != nil {
 			return err
@@ -175,6 +182,9 @@ const (
 func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 	if len(o.Only) > 0 {
 		return exit.Errorf(exit.Usage, "--only is for one suite; name it instead of %s", o.Suite)
+	}
+	if len(o.Where) > 0 {
+		return exit.Errorf(exit.Usage, "--where is for one suite; name it instead of %s", o.Suite)
 	}
 	var all []*paper
 	var total time.Duration

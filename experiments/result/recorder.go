@@ -55,6 +55,7 @@ type Recorder struct {
 	ended      [3]int64
 	halves     [2]int64
 	outages    outages
+	service    service
 	work       [256]int64 // completed in the window, by protocols.Sample.Work
 }
 
@@ -151,6 +152,9 @@ func (r *Recorder) Add(s protocols.Sample) {
 			r.halves[1]++
 		}
 	}
+	if !censored {
+		r.service.add(s.Finished.Sub(s.Sent))
+	}
 	r.outages.add(intended, finished, censored)
 	if inWindow {
 		r.offered++
@@ -167,6 +171,20 @@ func (r *Recorder) Add(s protocols.Sample) {
 			_ = r.lag.RecordValue(min(max(int64(s.Sent-s.Intended), 0), r.highest))
 		}
 	}
+}
+
+// service summarises the times from sending a request to its answer, over the whole run.
+type service struct {
+	count, sumMicros int64
+	fastest          time.Duration
+}
+
+func (s *service) add(d time.Duration) {
+	if s.count == 0 || d < s.fastest {
+		s.fastest = d
+	}
+	s.count++
+	s.sumMicros += d.Microseconds()
 }
 
 func (c *classRecorder) add(o protocols.Outcome, latency, intended, finished, second int64, inWindow, doneInWindow, censored bool) {
@@ -271,6 +289,9 @@ type Load struct {
 	// LagP99 is how late requests were sent. Requests that waited because no client got an answer count as
 	// sent in time. It is None if all requests were dropped, or there was none.
 	LagP99 Millis
+	// MeanService and MinService are times from sending a request to its answer, over the whole run; 0 if no request
+	// was answered.
+	MeanService, MinService time.Duration
 	// Rows has one row per second and class (class "" is all), ordered by class
 	// as in Classes with "" first, then by second.
 	Rows []LoadRow
@@ -294,6 +315,7 @@ func (r *Recorder) Finish() *Load {
 		l.Outcomes = append(l.Outcomes, WorkloadOutcome{Name: name, Count: n, PerS: perSecond(n, r.end-r.start)})
 	}
 	l.Halves, l.resent = r.halves, r.resent
+	l.MeanService, l.MinService = time.Duration(r.service.sumMicros/max(r.service.count, 1))*time.Microsecond, r.service.fastest
 	l.Dispersion = r.dispersion()
 	l.Outages = r.outages.finish(r.all.rows)
 	for i := range l.Backlog {

@@ -60,6 +60,8 @@ type Result struct {
 	Faults []FaultInterval `json:"faults" doc:"when faults were active"`
 	// Outages are empty as long as the service never paused.
 	Outages []Outage `json:"outages,omitempty" doc:"times of a second or more within the window in which requests waited and none was answered"`
+	// Spike is nil unless the load is piecewise, with its highest step inside the window.
+	Spike *Spike `json:"spike,omitempty" doc:"recovery from the highest step of a piecewise open load"`
 	// Anarchy is there for protocols whose promises depend on it.
 	Anarchy []Anarchy `json:"anarchy,omitempty" doc:"when there were more faults than a cross-fault protocol withstands: some replica was Byzantine, or had lost its log, and no majority was correct and in time"`
 

@@ -179,6 +179,7 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 		r.Validity.Bottleneck, r.Validity.BottleneckPermille = resource, int(busy*1000/max(window, 1))
 	}
 	loadcheck.Apply(r, l, x.load, from.generators, to.generators)
+	r.SetSpike(s, l)
 	r.Warn(s, l)
 	out := &result.Outcome{Result: r, Load: l, Timeline: x.timeline}
 	stats.Judge(out, stats.DefaultGates)

@@ -56,6 +56,17 @@ func TestDerivedTimeoutsFollowLinksDisksAndSize(t *testing.T) {
 	}
 }
 
+func TestLongTimingMultipliesOnlyTimeoutsThatAreLeftOut(t *testing.T) {
+	o := resolveText(t, "{protocol: rbft, topology: t1-site, timing: long, options: {client_timeout: 1s}}").Options.Resolved
+	require.Equal(t, 64*520*time.Millisecond, o.Duration("resend"))
+	require.Equal(t, time.Second, o.Duration("client_timeout"))
+	require.Equal(t, time.Minute, o.Duration("blacklist"), "not a timeout")
+	o = resolveText(t, "{protocol: pbft, topology: lan, timing: long}").Options.Resolved
+	require.Equal(t, 64*time.Second, o.Duration("view_change_timeout"))
+	o = resolveText(t, "{protocol: pbft, topology: nb-iot, timing: long}").Options.Resolved
+	require.Equal(t, time.Hour, o.Duration("client_timeout_max"), "the maximum of the option")
+}
+
 func TestValuesThatAreSetAreNotDerived(t *testing.T) {
 	s := resolveText(t, "{protocol: pbft, topology: nb-iot, options: {client_timeout: 500ms}, workload: {timeout: 10s}, gateways: {patience: 2s}}")
 	require.Equal(t, 500*time.Millisecond, s.Options.Resolved.Duration("client_timeout"))

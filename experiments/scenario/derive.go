@@ -4,6 +4,7 @@ package scenario
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -18,6 +19,12 @@ import (
 // TimingFixed is the Timing of a scenario in which nothing is derived from the topology, and in which options that
 // are left out have their legacy choice (protocols.Option.Legacy).
 const TimingFixed = "fixed"
+
+// TimingLong is the Timing of a scenario whose protocol timeouts are longFactor times the derived ones. Without
+// faults none of them expires, so the run shows what the protocol delivers without retransmissions and view changes.
+const TimingLong = "long"
+
+const longFactor = 64
 
 // AsRecorded is the override for reading the stored scenario of a cluster or a result. Such a scenario already has
 // every value that was derived when it was written; deriving more would change its cell id or its genesis.
@@ -57,8 +64,12 @@ func (s *Scenario) derive(c *Catalog, app *App, defaultClients bool) error {
 	}
 	timeouts := map[string]int64{}
 	for _, o := range s.entry.Options {
-		if t := roundUp(time.Duration(o.Hops)*d.Replica + time.Duration(o.ClientHops)*d.Client); t > 0 && int64(t) > o.Default {
-			timeouts[o.Name] = int64(t)
+		t := int64(roundUp(time.Duration(o.Hops)*d.Replica + time.Duration(o.ClientHops)*d.Client))
+		if s.Timing == TimingLong && o.Hops+o.ClientHops > 0 {
+			t = longFactor * min(max(t, o.Default), math.MaxInt64/longFactor)
+		}
+		if t > 0 && t > o.Default {
+			timeouts[o.Name] = t
 		}
 	}
 	if err := s.deriveOptions(&s.Options, "options", timeouts); err != nil {

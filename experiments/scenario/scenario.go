@@ -41,7 +41,7 @@ type Scenario struct {
 	// Options are the protocol's own.
 	Options Options `key:"options" doc:"options of the protocol"`
 	// Timing is not hashed, because the values that it causes are.
-	Timing      string `key:"timing" later:"1" hash:"-" enum:"derived,fixed" doc:"timeouts and ledger periods that the scenario leaves out: raised to suit the topology (derived, if left out), or the plain defaults (fixed)"`
+	Timing      string `key:"timing" later:"1" hash:"-" enum:"derived,fixed,long" doc:"timeouts and ledger periods that the scenario leaves out: raised to suit the topology (derived, if left out), the plain defaults (fixed), or derived with the timeouts of the protocol 64 times as long, as a reference in which none expires (long)"`
 	Clients     int    `key:"clients" min:"1" max:"1000000" doc:"number of client nodes; if left out 16, 1 beside gossip, as many as phases of the load need, or for an open load one per request of a second, 64 to 4096"`
 	ClientHosts int    `key:"client_hosts" min:"1" max:"4096" doc:"number of hosts that the clients are spread over; at most 4 if left out"`
 	Placement   string `key:"placement" enum:"spread,shared" doc:"one host per replica, or all nodes on one host"`

@@ -3,6 +3,8 @@
 package stats
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -75,6 +77,9 @@ func CheckMetrics(s *suite.Suite) error {
 	for i, c := range s.Claims {
 		at := fmt.Sprintf("claims[%d].check", i)
 		if err := check(at, c.Check.Ratio, true); err != nil {
+			return err
+		}
+		if err := check(at+".over", c.Check.Over, true); err != nil {
 			return err
 		}
 		if err := check(at, c.Check.Value, true); err != nil {
@@ -244,70 +249,88 @@ func spoken(metric string) string {
 	return m.Label
 }
 
-func evaluate(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
-	v := ClaimVerdict{Claim: c, Verdict: Open}
-	var value, lo, hi float64
-	var what string
-	if c.Check.Ratio != "" {
-		of, _, err := bySeed(s, c.Check.Ratio, c.Check.Of, groups)
-		if err != nil {
-			v.Sentence = err.Error()
-			return v
-		}
-		to, _, err := bySeed(s, c.Check.Ratio, c.Check.To, groups)
-		if err != nil {
-			v.Sentence = err.Error()
-			return v
-		}
-		r := Ratio(of, to)
-		value, lo, hi = r.Ratio, r.Lo, r.Hi
-		both, left, right := apart(c.Check.Of, c.Check.To)
-		what = fmt.Sprintf("%s%s of %s is %s times that of %s", both, spoken(c.Check.Ratio), left, short(value), right)
-		what += interval(lo, hi, r.HasCI, r.N)
+// checked is the number that a check bounds, with its interval and a description.
+type checked struct {
+	value, lo, hi float64
+	text          string
+}
+
+// checkedValue takes the value or the numerator of a check from subjects, and the denominator from groups.
+func checkedValue(s *suite.Suite, c suite.Check, subjects, groups []*Group) (checked, error) {
+	of, unit, err := bySeed(s, c.Ratio+c.Value, c.Subject(), subjects)
+	if err != nil {
+		return checked{}, err
+	}
+	var m checked
+	if c.Ratio == "" {
+		sum := Summarise(at(of, seeds(of)))
+		what := strings.TrimSpace(fmt.Sprintf("%s of %s is %s %s", spoken(c.Value), matchText(c.Where), short(sum.Median), unit))
+		m = checked{sum.Median, sum.Lo, sum.Hi, what + interval(sum.Lo, sum.Hi, sum.HasCI, sum.N)}
 	} else {
-		values, unit, err := bySeed(s, c.Check.Value, c.Check.Where, groups)
+		to, _, err := bySeed(s, cmp.Or(c.Over, c.Ratio), c.To, groups)
 		if err != nil {
-			v.Sentence = err.Error()
-			return v
+			return checked{}, err
 		}
-		sum := Summarise(at(values, seeds(values)))
-		value, lo, hi = sum.Median, sum.Lo, sum.Hi
-		what = strings.TrimSpace(fmt.Sprintf("%s of %s is %s %s", spoken(c.Check.Value), matchText(c.Check.Where), short(value), unit))
-		what += interval(lo, hi, sum.HasCI, sum.N)
+		r, other := Ratio(of, to), "that"
+		if c.Over != "" {
+			other = "the " + spoken(c.Over)
+		}
+		both, left, right := apart(c.Of, c.To)
+		what := fmt.Sprintf("%s%s of %s is %s times %s of %s", both, spoken(c.Ratio), left, short(r.Ratio), other, right)
+		m = checked{r.Ratio, r.Lo, r.Hi, what + interval(r.Lo, r.Hi, r.HasCI, r.N)}
 	}
-	if math.IsNaN(value) || math.IsInf(value, 0) {
-		v.Sentence = "there are no data"
-		return v
+	if math.IsNaN(m.value) || math.IsInf(m.value, 0) {
+		return m, errors.New("there are no data")
 	}
-	v.Verdict = Holds
-	bound := func(limit *strict.Bound, below bool) {
-		if limit == nil {
-			return
-		}
-		b, err := limitOf(c.Check.Value, c.Check.Ratio != "", *limit)
-		if err != nil { // CheckMetrics has checked it
-			panic("stats: " + err.Error())
-		}
-		bad, good := lo >= b, hi < b
-		word := "at least"
-		if below {
-			bad, good = hi <= b, lo > b
-			word = "at most"
-		}
-		// bad means that the whole interval keeps the bound, good that it breaks it.
-		switch {
-		case bad:
-		case good:
-			v.Verdict = Fails
-		case v.Verdict != Fails:
-			v.Verdict = Open
-		}
-		what += fmt.Sprintf("; claimed is %s %s", word, *limit)
+	return m, nil
+}
+
+func evaluate(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
+	if len(c.Check.ForEach) > 0 {
+		return evaluateEach(s, c, groups)
 	}
-	bound(c.Check.Min, false)
-	bound(c.Check.Max, true)
-	v.Sentence = what
+	m, err := checkedValue(s, c.Check, groups, groups)
+	if err != nil {
+		return ClaimVerdict{Claim: c, Verdict: Open, Sentence: err.Error()}
+	}
+	return ClaimVerdict{Claim: c, Verdict: verdictOn(c.Check, m), Sentence: m.text + claimed(c.Check)}
+}
+
+// Bound returns the lower bound of a check in the unit of its metric, or else its upper bound; NaN if CheckMetrics
+// rejects it.
+func Bound(c suite.Check) float64 { return limit(c, cmp.Or(c.Min, c.Max), math.NaN()) }
+
+// limit returns one bound of a check, or absent if the check has none.
+func limit(c suite.Check, b *strict.Bound, absent float64) float64 {
+	if b == nil {
+		return absent
+	}
+	v, err := limitOf(c.Value, c.Ratio != "", *b)
+	if err != nil {
+		return math.NaN()
+	}
 	return v
+}
+
+func verdictOn(c suite.Check, m checked) Verdict {
+	switch lower, upper := limit(c, c.Min, math.Inf(-1)), limit(c, c.Max, math.Inf(1)); {
+	case m.hi < lower || m.lo > upper:
+		return Fails
+	case m.lo >= lower && m.hi <= upper:
+		return Holds
+	}
+	return Open
+}
+
+// claimed describes the bounds of a check, as the end of a sentence.
+func claimed(c suite.Check) (text string) {
+	if c.Min != nil {
+		text += fmt.Sprintf("; claimed is at least %s", *c.Min)
+	}
+	if c.Max != nil {
+		text += fmt.Sprintf("; claimed is at most %s", *c.Max)
+	}
+	return text
 }
 
 func interval(lo, hi float64, has bool, n int) string {

@@ -59,7 +59,7 @@ func Judge(out *result.Outcome, g Gates) {
 	if v.GeneratorCPUPermille > g.CPUPermille {
 		fail("the generator's host was busy for %d %% of the time; at most %d %% is allowed: use more client hosts", v.GeneratorCPUPermille/10, g.CPUPermille/10)
 	}
-	excused := r.Mode == "sim" && r.Steady.Saturated && systemBound(out)
+	excused := r.Mode == "sim" && (r.Steady.Saturated || r.Spike != nil) && systemBound(out)
 	if r.Load == "open" && !excused {
 		lag := int64(v.GeneratorLagP99MS)
 		if lag > g.LagNS {
@@ -79,8 +79,13 @@ func Judge(out *result.Outcome, g Gates) {
 	}
 }
 
-// systemBound reports whether the busiest lane, host, disk or link of a replica worked for nine tenths of the
-// window: then clients that are all waiting are the fault of the system under test.
+// queueing is the multiple of the fastest answer from which requests spend most of their time in queues.
+const queueing = 4
+
+// systemBound reports whether more clients would only lengthen the queues of the system under test: the busiest lane,
+// host, disk or link of a replica worked for nine tenths of the window, or requests already queue inside the system.
+// Then it is not the generator's fault that all its clients are busy.
 func systemBound(out *result.Outcome) bool {
-	return out.Result.Validity.BottleneckPermille >= 900
+	l := out.Load
+	return out.Result.Validity.BottleneckPermille >= 900 || l.MinService > 0 && l.MeanService >= queueing*l.MinService
 }

@@ -57,6 +57,14 @@ var metrics = []Metric{
 	}},
 	{"timed_out", "Timed-out requests", "requests", true, count(func(r *result.Result) int64 { return r.TimedOut })},
 	{"view_changes", "View changes", "", true, count(func(r *result.Result) int64 { return r.ViewChanges })},
+	{"spike_rate", "Offered load of the spike", "ops/s", false, ofSpike(func(s *result.Spike) float64 { return s.OfferedTPS.Float() })},
+	{"spike_recovery", "Recovery time after the spike", "ms", true, ofSpike(func(s *result.Spike) float64 {
+		if s.RecoveryS == nil {
+			return math.NaN()
+		}
+		return s.RecoveryS.Float() * 1000
+	})},
+	{"spike_drain", "Backlog of the spike over the recovery time", "ops/s", false, ofSpike(func(s *result.Spike) float64 { return s.DrainTPS().Float() })},
 	{"msgs_per_req", "Messages", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.MsgsPerReq })},
 	{"bytes_per_req", "Bytes sent", "B/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.BytesPerReq })},
 	{"client_bytes_per_req", "Bytes on the links of clients", "B/op", true, known(func(r *result.Result) *result.Fixed { return r.Cost.ClientBytesPerReq })},
@@ -168,6 +176,8 @@ func (m Metric) lost(r *result.Result) string {
 	switch {
 	case m.Name == "rounds_99" && r.Gossip != nil:
 		return "99 % were never reached"
+	case m.Name == "spike_recovery" && r.Spike != nil:
+		return "latency did not return to normal"
 	case r.Committed == 0 && (strings.HasPrefix(m.Name, "latency_") || strings.HasSuffix(m.Name, "_per_req") || strings.HasSuffix(m.Name, "_share") || m.Name == "cpct_usd"):
 		return "no request was answered"
 	}
@@ -204,6 +214,15 @@ func contention(f func(*result.Contention) *result.Fixed) func(*result.Result) (
 			return there(p.Float())
 		}
 		return 0, false
+	}
+}
+
+func ofSpike(f func(*result.Spike) float64) func(*result.Result) (float64, bool) {
+	return func(r *result.Result) (float64, bool) {
+		if r.Spike == nil {
+			return 0, false
+		}
+		return there(f(r.Spike))
 	}
 }
 

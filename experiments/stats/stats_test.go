@@ -127,6 +127,18 @@ func TestJudge(t *testing.T) {
 			o.Result.Mode, o.Load.Backlog, o.Result.Validity.GeneratorLagP99MS = "sim", [3]int64{5, 100, 200}, 5e6
 			o.Result.Validity.BottleneckPermille = 899
 		}, true, true, "use more clients"},
+		{"late because requests queue in the simulated system", func(o *result.Outcome) {
+			o.Result.Mode, o.Load.Backlog, o.Result.Validity.GeneratorLagP99MS = "sim", [3]int64{5, 100, 200}, 5e6
+			o.Load.MinService, o.Load.MeanService = 1e6, 4e6
+		}, true, true, ""},
+		{"late during a spike that queues", func(o *result.Outcome) {
+			o.Result.Mode, o.Result.Spike, o.Result.Validity.GeneratorLagP99MS = "sim", new(result.Spike), 5e6
+			o.Load.MinService, o.Load.MeanService = 1e6, 4e6
+		}, true, false, ""},
+		{"late during a spike with too few clients", func(o *result.Outcome) {
+			o.Result.Mode, o.Result.Spike, o.Result.Validity.GeneratorLagP99MS = "sim", new(result.Spike), 5e6
+			o.Load.MinService, o.Load.MeanService = 1e6, 2e6
+		}, true, false, "use more clients"},
 		{"the simulated clients are the bottleneck", func(o *result.Outcome) {
 			o.Result.Mode, o.Load.Backlog, o.Result.Validity.GeneratorCPUPermille = "sim", [3]int64{5, 100, 200}, 900
 		}, true, true, "busy"},

@@ -26,7 +26,7 @@ func cells(t *testing.T, name, profile string) []*suite.Cell {
 
 // The embedded suites name what exists: protocols, options, attacks, topologies.
 func TestEmbeddedSuites(t *testing.T) {
-	require.Equal(t, []string{"aliph", "blockchain", "city-day", "contention", "edge", "faults", "marketplace", "pag", "quickstart", "rbft", "rbft-calm", "resilience", "rivals", "scalability", "turnover", "xpaxos"}, suite.Names())
+	require.Equal(t, []string{"aliph", "blockchain", "city-day", "contention", "edge", "faults", "marketplace", "pag", "quickstart", "rbft", "rbft-calm", "resilience", "rivals", "scalability", "stress", "turnover", "xpaxos"}, suite.Names())
 	for _, name := range suite.Names() {
 		cells(t, name, "")
 		s, err := suite.Load(name, "")

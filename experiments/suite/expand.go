@@ -315,18 +315,19 @@ func faultClass(s *scenario.Scenario) string {
 
 // fields of the scenario that a Match can name.
 var fields = map[string]func(s *scenario.Scenario) string{
-	"protocol":      func(s *scenario.Scenario) string { return s.Protocol },
-	"mode":          func(s *scenario.Scenario) string { return s.Mode },
-	"n":             func(s *scenario.Scenario) string { return strconv.Itoa(s.N) },
-	"f":             func(s *scenario.Scenario) string { return strconv.Itoa(s.F) },
-	"clients":       func(s *scenario.Scenario) string { return strconv.Itoa(s.Clients) },
-	"topology":      func(s *scenario.Scenario) string { return s.Topology },
-	"costs":         func(s *scenario.Scenario) string { return s.Costs },
-	"transport":     func(s *scenario.Scenario) string { return s.Transport },
-	"seed":          func(s *scenario.Scenario) string { return strconv.FormatInt(s.Seed, 10) },
-	"workload.app":  func(s *scenario.Scenario) string { return s.Workload.App },
-	"workload.kind": func(s *scenario.Scenario) string { return s.Workload.Kind },
-	"fault_class":   faultClass,
+	"protocol":               func(s *scenario.Scenario) string { return s.Protocol },
+	"mode":                   func(s *scenario.Scenario) string { return s.Mode },
+	"n":                      func(s *scenario.Scenario) string { return strconv.Itoa(s.N) },
+	"f":                      func(s *scenario.Scenario) string { return strconv.Itoa(s.F) },
+	"clients":                func(s *scenario.Scenario) string { return strconv.Itoa(s.Clients) },
+	"topology":               func(s *scenario.Scenario) string { return s.Topology },
+	"costs":                  func(s *scenario.Scenario) string { return s.Costs },
+	"transport":              func(s *scenario.Scenario) string { return s.Transport },
+	"seed":                   func(s *scenario.Scenario) string { return strconv.FormatInt(s.Seed, 10) },
+	"workload.app":           func(s *scenario.Scenario) string { return s.Workload.App },
+	"workload.kind":          func(s *scenario.Scenario) string { return s.Workload.Kind },
+	"workload.request_bytes": func(s *scenario.Scenario) string { return s.Workload.RequestBytes.String() },
+	"fault_class":            faultClass,
 }
 
 // Field returns a plain field of a scenario that a Match can name, "" for others.
@@ -341,7 +342,7 @@ func Field(path string, s *scenario.Scenario) string {
 func (m Match) Matches(run string, axes []scenario.Axis, s *scenario.Scenario) bool {
 	for key, want := range m {
 		if key == "run" {
-			if run != want {
+			if !accepts(want, run) {
 				return false
 			}
 			continue
@@ -358,7 +359,7 @@ func (m Match) Matches(run string, axes []scenario.Axis, s *scenario.Scenario) b
 		if f := fields[key]; !ok && f != nil && s != nil {
 			got = f(s)
 		}
-		if got != want {
+		if !accepts(want, got) {
 			return false
 		}
 	}
@@ -431,8 +432,18 @@ func (s *Suite) checkMatches() error {
 		}
 	}
 	for i, c := range s.Claims {
-		for _, m := range []Match{c.Check.Of, c.Check.To, c.Check.Where} {
-			if err := check(fmt.Sprintf("claims[%d].check", i), m); err != nil {
+		at := fmt.Sprintf("claims[%d].check", i)
+		for _, key := range c.Check.ForEach {
+			if !slices.Contains(series, key) {
+				return s.doc.Errorf(at+".for_each", "%q is neither an axis nor a field that distinguishes configurations%s", key, strict.Suggest(key, series))
+			}
+		}
+		for _, m := range append([]Match{c.Check.Of, c.Check.To, c.Check.Where}, c.Check.Except...) {
+			err := check(at, m)
+			if err == nil && len(c.Check.ForEach) > 0 {
+				err = s.checkValues(at, m)
+			}
+			if err != nil {
 				return err
 			}
 		}

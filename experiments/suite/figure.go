@@ -16,12 +16,14 @@ import (
 // Figure is one figure of a suite: first its content, then its looks.
 type Figure struct {
 	Name  string `key:"name" doc:"file name; the kind if left out"`
-	Kind  string `key:"kind" enum:"tput-latency,peak-n,latency-n,messages-n,bytes-n,latency-cdf,latency-tail,fault-timeline,load-classes,bars,robustness,instances,switching,ratio,metric-clients,metric-axis,gossip-upload,gossip-causes,gossip-reached,gossip-timeline,disclosure,scorecard" doc:"kind of figure"`
+	Kind  string `key:"kind" enum:"tput-latency,peak-n,latency-n,messages-n,bytes-n,latency-cdf,latency-tail,fault-timeline,load-classes,bars,robustness,instances,switching,ratio,metric-clients,metric-axis,gossip-upload,gossip-causes,gossip-reached,gossip-timeline,disclosure,scorecard,claims" doc:"kind of figure"`
 	By    string `key:"by" doc:"axis that makes the series; protocol if left out"`
 	X     string `key:"x" doc:"axis of the suite whose values are numbers, for example gossip.nodes (metric-axis)"`
 	Y     string `key:"y" doc:"metric of the vertical axis, where the kind leaves a choice"`
 	Band  string `key:"band" doc:"second metric, drawn as a thin line"`
 	Where Match  `key:"where" doc:"only cells that match"`
+	// Claims are ids.
+	Claims []string `key:"claims" doc:"claims with for_each whose values are drawn, over the protocols (claims)"`
 	// PanelBy is an axis, or OnePanel.
 	PanelBy string `key:"panel_by" doc:"axis with one panel for each value; if left out, the workload and the topology where they differ; none draws one panel"`
 	// Cap is the latency cap of peak-n; 0 is no cap.
@@ -118,7 +120,7 @@ func ValueName(axis, value string) string {
 }
 
 // barred are the kinds whose bars stand on a linear zero, above names instead of numbers.
-var barred = []string{"bars", "gossip-causes", "scorecard"}
+var barred = []string{"bars", "gossip-causes", "scorecard", "claims"}
 
 // check returns the key that is wrong, and the reason; "" if nothing is.
 func (f *Figure) check() (key, reason string) {
@@ -131,6 +133,8 @@ func (f *Figure) check() (key, reason string) {
 		return "published", f.Kind + " has no published points; tput-latency, metric-axis and gossip-upload have"
 	case (f.X != "") != (f.Kind == "metric-axis"):
 		return "x", "a figure of kind metric-axis needs x, and no other has it"
+	case (len(f.Claims) > 0) != (f.Kind == "claims"):
+		return "claims", "a figure of kind claims needs the ids of claims, and no other kind has them"
 	case f.PanelBy == "" || f.PanelBy == OnePanel:
 	case f.Kind == "disclosure":
 		return "panel_by", "a figure of kind disclosure is calculated without runs, so it has no axis for panels; leave it out"
@@ -187,6 +191,12 @@ func (f *Figure) check() (key, reason string) {
 
 // checkFigures names figures that have no name, and returns the names.
 func (s *Suite) checkFigures() (map[string]bool, error) {
+	var drawable []string
+	for _, c := range s.Claims {
+		if len(c.Check.ForEach) > 0 {
+			drawable = append(drawable, c.ID)
+		}
+	}
 	names := map[string]bool{}
 	for i := range s.Figures {
 		f, at := &s.Figures[i], fmt.Sprintf("figures[%d]", i)
@@ -196,12 +206,22 @@ func (s *Suite) checkFigures() (map[string]bool, error) {
 			}
 			return nil, s.doc.Errorf(at, "%s", reason)
 		}
+		for _, id := range f.Claims {
+			if !slices.Contains(drawable, id) {
+				return nil, s.doc.Errorf(at+".claims", "the suite has no claim %q with for_each%s", id, strict.Suggest(id, drawable))
+			}
+		}
 		if f.Name = f.FigureName(); names[f.Name] {
 			return nil, s.doc.Errorf(at+".name", "two figures are called %s; give one another name", f.Name)
 		}
 		names[f.Name] = true
 	}
 	return names, nil
+}
+
+// ClaimsOf returns the claims that a figure of kind claims draws.
+func (s *Suite) ClaimsOf(f *Figure) []Claim {
+	return slices.DeleteFunc(slices.Clone(s.Claims), func(c Claim) bool { return !slices.Contains(f.Claims, c.ID) })
 }
 
 // Restyle returns the suite with other figures: each of overrides, key=value, is applied to the one called name, or

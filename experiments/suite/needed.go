@@ -35,7 +35,12 @@ func (s *Suite) Needed(names []string) (func(*Cell) bool, error) {
 		add(c.ID, (&Target{Claims: []Claim{c}}).Needs)
 	}
 	for i := range s.Figures {
-		add(s.Figures[i].FigureName(), s.Figures[i].Shows)
+		f := &s.Figures[i]
+		needs := f.Shows
+		if len(f.Claims) > 0 {
+			needs = (&Target{Claims: s.ClaimsOf(f)}).Needs
+		}
+		add(f.FigureName(), needs)
 	}
 	for _, name := range names {
 		if !slices.Contains(known, name) {

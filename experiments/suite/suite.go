@@ -225,10 +225,6 @@ func (p Profiles) JSONSchema() map[string]any {
 	return map[string]any{"type": "object", "additionalProperties": map[string]any{"type": "object", "description": "paths in this file, for example matrix.seed or base.window.measure"}}
 }
 
-// Match selects cells: every key must have the value. Keys are axes, run,
-// fault_class (none, crash or byzantine), or plain fields of the scenario.
-type Match map[string]string
-
 // Claim is a sentence that the results are to support.
 type Claim struct {
 	ID    string `key:"id"`
@@ -246,6 +242,18 @@ type Check struct {
 	Where Match         `key:"where" doc:"cells of value"`
 	Min   *strict.Bound `key:"min" doc:"least ratio, or least value: with its unit (10k/s, 5ms, 4kB), or a plain number in the unit of the metric (ops/s, ms, B, 1)"`
 	Max   *strict.Bound `key:"max" doc:"most ratio or value, written as min is"`
+	Over  string        `key:"over" doc:"metric of the denominator, if it differs from that of ratio; for example peak_tput"`
+	// ForEach turns the check into one check per configuration.
+	ForEach []string `key:"for_each" doc:"axes or fields, for example [protocol, f]: every configuration that of or where selects is checked, a ratio against the cells of to that have the same values of these keys"`
+	Except  []Match  `key:"except" doc:"configurations that for_each leaves out"`
+}
+
+// Subject selects the cells whose value or ratio is bounded.
+func (c *Check) Subject() Match {
+	if c.Ratio != "" {
+		return c.Of
+	}
+	return c.Where
 }
 
 // Threshold bounds a metric of every matching cell.
@@ -432,6 +440,12 @@ func (s *Suite) check() error {
 		}
 		if c.Check.Min == nil && c.Check.Max == nil {
 			return s.doc.Errorf(at+".check", "a check needs min or max")
+		}
+		if c.Check.Over != "" && c.Check.Ratio == "" {
+			return s.doc.Errorf(at+".check.over", "over names the denominator of a ratio; write ratio instead of value, or leave it out")
+		}
+		if len(c.Check.Except) > 0 && len(c.Check.ForEach) == 0 {
+			return s.doc.Errorf(at+".check.except", "except needs for_each, for example for_each: [protocol]")
 		}
 	}
 	for i, p := range s.Published {

@@ -29,6 +29,7 @@ func sweepCommand(c *common) *cobra.Command {
 	f.StringVar(&o.Rerun, "rerun", "", "run recorded cells with these statuses again: failed, invalid, undecided, stale (comma-separated)")
 	f.BoolVar(&o.FailFast, "fail-fast", false, "stop at the first cell that fails")
 	f.StringSliceVar(&o.Only, "only", nil, "run only the cells that these claims, figures or published tables of the suite need (comma-separated names)")
+	f.StringArrayVar(&o.Where, "where", nil, "run only the cells with this value of an axis, a field or run: key=value or key=value,value (repeatable)")
 	f.BoolVar(&o.NoFigures, "no-figures", false, "draw nothing and write no report")
 	f.BoolVarP(&o.Verbose, "verbose", "v", false, "one line on stderr for every cell that ends")
 	f.BoolVar(&o.DryRun, "dry-run", false, "print the cells that would run, and run nothing")

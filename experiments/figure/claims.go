@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/stats"
+)
+
+// selectCases reduces the groups to those that the claims of the figure check.
+func (b *builder) selectCases() {
+	b.cases = map[*stats.Group]stats.Case{}
+	for _, c := range b.d.Suite.ClaimsOf(&b.f) {
+		for _, x := range stats.Cases(b.d.Suite, c.Check, b.d.Groups) {
+			b.cases[x.Group] = x
+		}
+	}
+	b.groups = slices.DeleteFunc(b.groups, func(g *stats.Group) bool { return b.cases[g].Group == nil })
+}
+
+// claims draws the values that claims with for_each check as bars over the protocols, one series for each value of
+// the axis By. The bound of the first claim is a horizontal line.
+func (b *builder) claims() ([]Panel, error) {
+	check := b.d.Suite.ClaimsOf(&b.f)[0].Check
+	m, err := b.metric(strings.Replace(check.Ratio+check.Value, stats.PeakThroughput, "throughput", 1))
+	if err != nil {
+		return nil, err
+	}
+	p := Panel{Y: Axis{Label: m.Axis(), FromZero: true}}
+	if check.Ratio != "" {
+		p.Y.Label = m.Label + " (ratio)"
+	}
+	bound := stats.Bound(check)
+	p.Reference = &bound
+	b.notes = append(b.notes, "The horizontal line is the claimed bound.")
+
+	// Every panel has all protocols, so that they line up.
+	for _, f := range b.facets {
+		for _, g := range f.groups {
+			if name := g.Value("protocol"); !slices.Contains(p.Categories, name) {
+				p.Categories = append(p.Categories, name)
+			}
+		}
+	}
+	slices.SortStableFunc(p.Categories, func(x, y string) int { return b.d.rank("protocol", x) - b.d.rank("protocol", y) })
+	names, series := b.seriesOf(func(g *stats.Group) string { return g.Value("protocol") }, "protocol")
+	if b.f.By == "protocol" { // the categories name the bars
+		names, series = []string{m.Label}, map[string][]*stats.Group{m.Label: b.groups}
+	}
+	for _, name := range names {
+		s := Series{Name: name, Silent: b.f.By == "protocol"}
+		for _, g := range series[name] {
+			c := b.cases[g]
+			if math.IsNaN(c.Value) {
+				b.omit("the claim has no value there", &s)
+				continue
+			}
+			pt := At(float64(slices.Index(p.Categories, g.Value("protocol"))), c.Value)
+			pt.YLo, pt.YHi, pt.N, pt.Label = c.Lo, c.Hi, len(g.Records), string(c.Verdict)
+			pt.describe(g)
+			s.Points = append(s.Points, pt)
+		}
+		p.Series = append(p.Series, s)
+	}
+	return []Panel{p}, nil
+}

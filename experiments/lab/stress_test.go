@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A sample of the suite stress: a few cells of a claim, with the suite's own settings and bounds.
+func TestStressSample(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long, and no goroutine that other tests do not start")
+	}
+	for _, c := range []struct {
+		claim string
+		where []string
+	}{
+		{"dead", []string{"protocol=tendermint", "variant=none,replica 1"}},
+		{"thin", []string{"protocol=etcd-raft", "variant=lte-m-17kB"}},
+	} {
+		w, out := capture()
+		o := SweepOptions{Suite: "stress", Only: []string{c.claim}, Where: c.where, Results: t.TempDir(), NoFigures: true}
+		require.NoError(t, Sweep(context.Background(), w, o), c.where)
+		require.Contains(t, out.String(), "claim "+c.claim+" holds", c.where)
+	}
+}

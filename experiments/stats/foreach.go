@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// Case is one configuration that a claim with for_each checks.
+type Case struct {
+	Group *Group
+	// Value is the ratio or the value, NaN if there is none. Lo and Hi bound its interval, or equal it.
+	Value, Lo, Hi float64
+	Verdict       Verdict
+
+	problem string // why there is no value
+}
+
+// Cases checks a claim with for_each for each configuration that it selects, in the order of the groups.
+func Cases(s *suite.Suite, c suite.Check, groups []*Group) []Case {
+	var cases []Case
+	for _, g := range Distinct(Select(groups, c.Subject())) {
+		if slices.ContainsFunc(c.Except, func(m suite.Match) bool { return m.Matches(g.Run, g.Axes, g.Scenario) }) {
+			continue
+		}
+		one := c
+		one.To = suite.Match{}
+		for _, key := range c.ForEach {
+			one.To[key] = g.Value(key)
+		}
+		maps.Copy(one.To, c.To)
+		x := Case{Group: g, Value: math.NaN(), Verdict: Open}
+		if m, err := checkedValue(s, one, []*Group{g}, groups); err != nil {
+			x.problem = err.Error()
+		} else {
+			x.Value, x.Lo, x.Hi, x.Verdict = m.value, m.lo, m.hi, verdictOn(c, m)
+		}
+		cases = append(cases, x)
+	}
+	return cases
+}
+
+// maxNamedCases bounds the configurations that the sentence of a verdict lists.
+const maxNamedCases = 40
+
+// evaluateEach gives the verdict on a claim with for_each: it fails if it fails for one configuration, and holds if it
+// holds for all.
+func evaluateEach(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
+	v := ClaimVerdict{Claim: c, Verdict: Open}
+	cases := Cases(s, c.Check, groups)
+	if len(cases) == 0 {
+		v.Sentence = "no usable cells match " + matchText(c.Check.Subject())
+		return v
+	}
+	named := map[Verdict][]string{}
+	lo, hi := math.Inf(1), math.Inf(-1)
+	for _, x := range cases {
+		what := x.problem
+		if what == "" {
+			what, lo, hi = short(x.Value), min(lo, x.Value), max(hi, x.Value)
+		}
+		named[x.Verdict] = append(named[x.Verdict], strings.TrimPrefix(x.Group.Label(), x.Group.Run+" ")+": "+what)
+	}
+	v.Verdict, v.Sentence = Holds, fmt.Sprintf("holds for %d of %d configurations", len(named[Holds]), len(cases))
+	if lo <= hi {
+		v.Sentence += fmt.Sprintf(", values %s to %s", short(lo), short(hi))
+	}
+	v.Sentence += claimed(c.Check)
+	for _, verdict := range []Verdict{Fails, Open} {
+		list := named[verdict]
+		if len(list) == 0 {
+			continue
+		}
+		if v.Verdict == Holds {
+			v.Verdict = verdict
+		}
+		if more := len(list) - maxNamedCases; more > 0 {
+			list = append(list[:maxNamedCases], fmt.Sprintf("and %d more", more))
+		}
+		v.Sentence += fmt.Sprintf("; %s for %s", verdict, strings.Join(list, ", "))
+	}
+	return v
+}

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package suite
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/strict"
+)
+
+// Match selects cells: every key must have the value, or one of the values of a list. Keys are axes, run,
+// fault_class (none, crash or byzantine), or plain fields of the scenario.
+type Match map[string]string
+
+// or joins the values of a list into one value of a Match.
+const or = " or "
+
+// accepts reports whether a value of a Match, which may be a list, accepts the value of a cell.
+func accepts(want, got string) bool {
+	return want == got || strings.Contains(want, or) && slices.Contains(strings.Split(want, or), got)
+}
+
+// DecodeNode implements strict.NodeDecoder.
+func (m *Match) DecodeNode(v *strict.Value) error {
+	pairs, err := v.Pairs()
+	if err != nil {
+		return err
+	}
+	*m = Match{}
+	for _, p := range pairs {
+		values := make([]string, 1)
+		if p.Value.IsList() {
+			err = p.Value.Decode(&values)
+		} else {
+			err = p.Value.Decode(&values[0])
+		}
+		if err != nil {
+			return err
+		}
+		if len(values) == 0 {
+			return p.Value.Errorf("an empty list matches no cell; give at least one value")
+		}
+		(*m)[p.Key] = strings.Join(values, or)
+	}
+	return nil
+}
+
+// JSONSchema implements strict.Schematic.
+func (Match) JSONSchema() map[string]any {
+	value := map[string]any{"type": []any{"string", "number", "boolean"}}
+	list := map[string]any{"type": "array", "items": value, "minItems": 1}
+	return map[string]any{"type": "object", "additionalProperties": map[string]any{"anyOf": []any{value, list}}}
+}
+
+// Where parses conditions of the form key=value or key=value,value,... and returns the Match of the cells that meet
+// all of them. It rejects a value that none of the cells has.
+func Where(conditions []string, cells []*Cell) (Match, error) {
+	have := map[string][]string{}
+	note := func(key, value string) {
+		if !slices.Contains(have[key], value) {
+			have[key] = append(have[key], value)
+		}
+	}
+	for _, c := range cells {
+		for key, field := range fields {
+			note(key, field(c.Scenario))
+		}
+		for _, p := range c.Positions() {
+			note("run", p.Run)
+			for _, a := range p.Axes {
+				note(a.Path, a.Value)
+			}
+		}
+	}
+	m := Match{}
+	for _, condition := range conditions {
+		fail := func(format string, args ...any) (Match, error) {
+			return nil, &strict.Error{File: "--where " + condition, Msg: fmt.Sprintf(format, args...)}
+		}
+		key, list, ok := strings.Cut(condition, "=")
+		if !ok {
+			return fail("a condition is written key=value, for example protocol=pbft or protocol=pbft,rbft")
+		}
+		if have[key] == nil {
+			return fail("%q is neither an axis nor a field%s", key, strict.Suggest(key, slices.Sorted(maps.Keys(have))))
+		}
+		if _, repeated := m[key]; repeated {
+			return fail("%s is given twice; list its values with commas", key)
+		}
+		values := []string{list}
+		if !slices.Contains(have[key], list) {
+			values = strings.Split(list, ",")
+		}
+		for _, v := range values {
+			if !slices.Contains(have[key], v) {
+				return fail("no cell has %s %q%s", key, v, strict.Suggest(v, have[key]))
+			}
+		}
+		m[key] = strings.Join(values, or)
+	}
+	if !slices.ContainsFunc(cells, m.Selects) {
+		return nil, &strict.Error{File: "--where", Msg: "no cell meets all of " + strings.Join(conditions, ", ")}
+	}
+	return m, nil
+}
+
+// checkValues rejects names of runs and values of axes that the suite does not have. A claim with for_each would
+// otherwise hold for fewer configurations than its author meant.
+func (s *Suite) checkValues(path string, m Match) error {
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		have := s.AxisValues(key)
+		if key == "run" && len(s.Cells) == 0 {
+			have = []string{""}
+			for _, r := range s.Runs {
+				have = append(have, r.Name)
+			}
+		}
+		// A field such as clients also has values that are derived or set outside of the axes.
+		if len(have) == 0 || fields[key] != nil && key != "protocol" || slices.Contains(have, m[key]) {
+			continue
+		}
+		if key == "protocol" {
+			have = append(have, s.setValues(key)...)
+		}
+		for v := range strings.SplitSeq(m[key], or) {
+			if !slices.Contains(have, v) {
+				return s.doc.Errorf(path, "no cell has %s %q%s", key, v, strict.Suggest(v, have))
+			}
+		}
+	}
+	return nil
+}
+
+// setValues returns the values that the base, the runs and the variants give to a top-level key of the scenario.
+func (s *Suite) setValues(key string) []string {
+	var pairs []strict.Pair
+	if s.Base.v != nil {
+		pairs, _ = s.Base.v.Pairs() // DecodeNode has checked that it is a mapping
+	}
+	for _, r := range s.Runs {
+		pairs = append(pairs, r.Set.pairs...)
+	}
+	for _, m := range append(runMatrices(s.Runs), s.Matrix) {
+		for _, a := range m.axes {
+			for _, v := range a.values {
+				pairs = append(pairs, v.set...)
+			}
+		}
+	}
+	var values []string
+	for _, p := range pairs {
+		if text, err := p.Value.Text(); p.Key == key && err == nil {
+			values = append(values, text)
+		}
+	}
+	return values
+}

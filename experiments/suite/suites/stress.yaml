@@ -1,0 +1,185 @@
+suite: stress
+doc: "every protocol with no option set, under overload, on thin links, after a load spike and with each choice of dead replica"
+question: "Does any protocol collapse under overload, on thin links, after a load spike or with a dead replica?"
+mode: sim
+quick_cpu: 60s
+base:
+  f: 1
+  client_hosts: 16
+  topology: lan
+  costs: pi4
+  workload: {app: micro, kind: closed, timeout: 1h}
+  window: {warmup: 1s, measure: 2s, cooldown: 0s}
+  checks: {linearizability: false}
+# Closed loops. Most protocols reach their knee between 512 and 2,048 clients. A window covers at least one round of
+# requests of the slowest protocol, and begins when the first timeouts have had the time to expire.
+matrix:
+  protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
+  variant:
+    n4-512: {clients: 512, window.measure: 1s}
+    n4-2048: {clients: 2048}
+    n4-8192: {clients: 8192, window.warmup: 3s, window.measure: 3s}
+    n16-1024: {f: 5, clients: 1024}
+    n16-8192: {f: 5, clients: 8192, window.warmup: 3s, window.measure: 3s}
+runs:
+  # An open loop far above every peak. Its backlog only grows, so the run does not wait for it.
+  - name: open
+    set: {clients: 8192, workload.kind: open, window.warmup: 2s, window.measure: 3s, checks.liveness: false, checks.liveness_bound: 1ms}
+    matrix:
+      protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
+      variant:
+        n4-200k: {workload.rate: 200k/s}
+  # A window covers about ten rounds of requests, or more.
+  - name: thin
+    set: {clients: 16}
+    matrix:
+      protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
+      timing: [derived, long]
+      variant:
+        4g-128B: {topology: 4g, workload.request_bytes: 128B, window.warmup: 5s, window.measure: 20s}
+        4g-17kB: {topology: 4g, workload.request_bytes: 17kB, window.warmup: 5s, window.measure: 20s}
+        lte-m-1kB: {topology: lte-m, workload.request_bytes: 1kB, window.warmup: 15s, window.measure: 60s}
+        lte-m-17kB: {topology: lte-m, workload.request_bytes: 17kB, window.warmup: 60s, window.measure: 300s}
+        nb-iot-128B: {topology: nb-iot, workload.request_bytes: 128B, window.warmup: 120s, window.measure: 600s}
+        nb-iot-17kB: {topology: nb-iot, workload.request_bytes: 17kB, window.warmup: 20m, window.measure: 2h}
+  # A spike at ten times the peak leaves 90 s of work, so this setting has low peaks: 4 kB over 25 Mbit/s.
+  - name: spike-peak
+    set: {topology: lan-25mbit, workload.request_bytes: 4kB, timing: long, window.warmup: 3s, window.measure: 10s}
+    matrix:
+      protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
+      clients: [32, 128]
+  # A tenth of the peak, and in between 11 times the peak. The claim spike-size fails if a peak outgrows its rate.
+  - name: spike
+    set: {topology: lan-25mbit, workload.request_bytes: 4kB, workload.kind: open, clients: 1024, window.warmup: 3s, window.measure: 350s}
+    matrix:
+      variant:
+        pbft: {protocol: pbft, workload.arrivals: "piecewise:0s=24/s,10s=2640/s,20s=24/s"}
+        rbft: {protocol: rbft, workload.arrivals: "piecewise:0s=17/s,10s=1870/s,20s=17/s"}
+        aardvark: {protocol: aardvark, workload.arrivals: "piecewise:0s=24/s,10s=2640/s,20s=24/s"}
+        xpaxos: {protocol: xpaxos, workload.arrivals: "piecewise:0s=43/s,10s=4730/s,20s=43/s"}
+        etcd-raft: {protocol: etcd-raft, workload.arrivals: "piecewise:0s=30/s,10s=3300/s,20s=30/s"}
+        aliph: {protocol: aliph, workload.arrivals: "piecewise:0s=71/s,10s=7810/s,20s=71/s"}
+        azyzzyva: {protocol: azyzzyva, workload.arrivals: "piecewise:0s=24/s,10s=2640/s,20s=24/s"}
+        quorum: {protocol: quorum, workload.arrivals: "piecewise:0s=24/s,10s=2640/s,20s=24/s"}
+        chain: {protocol: chain, workload.arrivals: "piecewise:0s=71/s,10s=7810/s,20s=71/s"}
+        zlight: {protocol: zlight, workload.arrivals: "piecewise:0s=24/s,10s=2640/s,20s=24/s"}
+        r-aliph: {protocol: r-aliph, workload.arrivals: "piecewise:0s=71/s,10s=7810/s,20s=71/s"}
+        hotstuff: {protocol: hotstuff, workload.arrivals: "piecewise:0s=19/s,10s=2090/s,20s=19/s"}
+        jolteon: {protocol: jolteon, workload.arrivals: "piecewise:0s=19/s,10s=2090/s,20s=19/s"}
+        kauri: {protocol: kauri, workload.arrivals: "piecewise:0s=18/s,10s=1980/s,20s=18/s"}
+        tendermint: {protocol: tendermint, workload.arrivals: "piecewise:0s=16/s,10s=1760/s,20s=16/s"}
+        bullshark: {protocol: bullshark, workload.arrivals: "piecewise:0s=42/s,10s=4620/s,20s=42/s"}
+        spinning: {protocol: spinning, workload.arrivals: "piecewise:0s=16/s,10s=1760/s,20s=16/s"}
+        prime: {protocol: prime, workload.arrivals: "piecewise:0s=35/s,10s=3850/s,20s=35/s"}
+  # The setting of the run dead of the suite rivals.
+  - name: dead
+    set: {costs: server, clients: 16, client_hosts: 4, workload.request_bytes: 8B, workload.reply_bytes: 8B, workload.think: 50ms, window.warmup: 8s, window.measure: 12s}
+    matrix:
+      protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
+      variant:
+        none: {}
+        replica 0: {faults: [{kind: crash, at: 0s, nodes: [0]}]}
+        replica 1: {faults: [{kind: crash, at: 0s, nodes: [1]}]}
+        replica 2: {faults: [{kind: crash, at: 0s, nodes: [2]}]}
+        replica 3: {faults: [{kind: crash, at: 0s, nodes: [3]}]}
+exclude:
+  - {protocol: [xpaxos, etcd-raft], variant: replica 3} # they have three replicas
+  - {protocol: [azyzzyva, quorum, chain, r-aliph], f: 5} # costly, and close to zlight, pbft and aliph; see the profile full
+auto: {cap: 1h} # peak_tput at any latency
+profiles:
+  quick: # four protocols at the smaller size
+    exclude:
+      - {protocol: [rbft, aardvark, aliph, azyzzyva, quorum, chain, zlight, r-aliph, jolteon, kauri, tendermint, bullshark, spinning, prime]}
+      - {protocol: [xpaxos, etcd-raft], variant: replica 3}
+      - {f: 5}
+  full:
+    exclude: [{protocol: [xpaxos, etcd-raft], variant: replica 3}]
+    matrix.variant:
+      n4-128: {clients: 128, window.warmup: 2s, window.measure: 4s}
+      n4-512: {clients: 512, window.warmup: 2s, window.measure: 4s}
+      n4-1024: {clients: 1024, window.warmup: 2s, window.measure: 4s}
+      n4-2048: {clients: 2048, window.warmup: 5s, window.measure: 10s}
+      n4-4096: {clients: 4096, window.warmup: 5s, window.measure: 10s}
+      n4-8192: {clients: 8192, window.warmup: 5s, window.measure: 10s}
+      n16-128: {f: 5, clients: 128, window.warmup: 2s, window.measure: 4s}
+      n16-512: {f: 5, clients: 512, window.warmup: 2s, window.measure: 4s}
+      n16-1024: {f: 5, clients: 1024, window.warmup: 2s, window.measure: 4s}
+      n16-2048: {f: 5, clients: 2048, window.warmup: 5s, window.measure: 10s}
+      n16-4096: {f: 5, clients: 4096, window.warmup: 5s, window.measure: 10s}
+      n16-8192: {f: 5, clients: 8192, window.warmup: 5s, window.measure: 10s}
+    runs[0].matrix.variant:
+      n4-50k: {workload.rate: 50k/s, window.warmup: 5s, window.measure: 5s}
+      n4-200k: {workload.rate: 200k/s, window.warmup: 5s, window.measure: 5s}
+      n4-800k: {workload.rate: 800k/s, window.warmup: 5s, window.measure: 5s}
+      n16-50k: {f: 5, workload.rate: 50k/s, window.warmup: 5s, window.measure: 5s}
+      n16-200k: {f: 5, workload.rate: 200k/s, window.warmup: 5s, window.measure: 5s}
+      n16-800k: {f: 5, workload.rate: 800k/s, window.warmup: 5s, window.measure: 5s}
+    runs[1].matrix.variant:
+      4g-128B: {topology: 4g, workload.request_bytes: 128B, window.warmup: 5s, window.measure: 60s}
+      4g-1kB: {topology: 4g, workload.request_bytes: 1kB, window.warmup: 5s, window.measure: 60s}
+      4g-4kB: {topology: 4g, workload.request_bytes: 4kB, window.warmup: 5s, window.measure: 60s}
+      4g-17kB: {topology: 4g, workload.request_bytes: 17kB, window.warmup: 5s, window.measure: 60s}
+      lte-m-128B: {topology: lte-m, workload.request_bytes: 128B, window.warmup: 15s, window.measure: 120s}
+      lte-m-1kB: {topology: lte-m, workload.request_bytes: 1kB, window.warmup: 15s, window.measure: 120s}
+      lte-m-4kB: {topology: lte-m, workload.request_bytes: 4kB, window.warmup: 30s, window.measure: 300s}
+      lte-m-17kB: {topology: lte-m, workload.request_bytes: 17kB, window.warmup: 60s, window.measure: 20m}
+      nb-iot-128B: {topology: nb-iot, workload.request_bytes: 128B, window.warmup: 2m, window.measure: 20m}
+      nb-iot-1kB: {topology: nb-iot, workload.request_bytes: 1kB, window.warmup: 5m, window.measure: 1h}
+      nb-iot-4kB: {topology: nb-iot, workload.request_bytes: 4kB, window.warmup: 10m, window.measure: 2h}
+      nb-iot-17kB: {topology: nb-iot, workload.request_bytes: 17kB, window.warmup: 20m, window.measure: 6h}
+figures:
+  - {kind: metric-clients, name: load, where: {run: ""}, panel_by: f, y_scale: log, width: 180mm, title: "Throughput of closed loops up to 8,192 clients"}
+  - {kind: claims, name: overload, claims: [overload, overload-open], by: workload.kind, panel_by: f, width: 240mm, y_label: "Share of the peak", title: "Throughput under overload, as a share of the peak"}
+  - {kind: claims, name: thin, claims: [thin], by: workload.request_bytes, order: [128B, 1kB, 4kB, 17kB], panel_by: topology, width: 240mm, height: 170mm, y_label: "Default / long timeouts", title: "Throughput on thin links with the default timeouts, as a share of that with very long ones"}
+  - {kind: claims, name: spike, where: {run: spike}, claims: [spike], width: 240mm, y_label: "Time needed / recovery time", title: "Recovery from a spike of 10 s at 10 times the peak: the time that the backlog needs at the peak rate, over the time until latency is back to normal"}
+  - {kind: claims, name: dead, where: {run: dead}, claims: [dead, dead-backup, dead-r-aliph], by: variant, width: 240mm, y_label: "Share of the fault-free rate", title: "Throughput with one dead replica, as a share of the fault-free rate (compositions: of their Backup)"}
+claims:
+  - id: overload
+    text: with 8,192 clients every protocol keeps 85 % of its peak
+    check: {ratio: throughput, of: {run: "", clients: 8192}, over: peak_tput, to: {run: ""}, for_each: [protocol, f], min: 0.85}
+  - id: overload-rising
+    text: with 2,048 clients every protocol keeps 85 % of its throughput with 512
+    check: {ratio: throughput, of: {run: "", clients: 2048}, to: {run: "", clients: 512}, for_each: [protocol, f], min: 0.85}
+  - id: overload-open
+    text: under an open load far above the knee every protocol keeps 85 % of its peak
+    check: {ratio: throughput, of: {run: open}, over: peak_tput, to: {run: ""}, for_each: [protocol, f], min: 0.85}
+  - id: overload-views
+    text: overload causes no view change (Aardvark, also as the Backup of R-Aliph, changes views by design)
+    check: {value: view_changes, where: {run: ["", open]}, for_each: [protocol], except: [{protocol: [aardvark, r-aliph, etcd-raft]}], max: 0}
+  - id: overload-elections
+    text: overload causes no election in Raft after the first
+    check: {value: view_changes, where: {run: ["", open], protocol: etcd-raft}, for_each: [protocol], max: 1}
+  - id: thin
+    text: on thin links the default timeouts give 80 % of what very long ones give
+    check: {ratio: throughput, of: {run: thin, timing: derived}, to: {run: thin, timing: long}, for_each: [protocol, variant], min: 0.8}
+  - id: spike
+    text: after the spike latency is back to normal within three times the time that the backlog needs at the peak rate
+    check: {ratio: spike_drain, of: {run: spike}, over: peak_tput, to: {run: spike-peak}, for_each: [protocol], min: 0.334}
+  - id: spike-size
+    text: the spike is at least 10 times the peak
+    check: {ratio: spike_rate, of: {run: spike}, over: peak_tput, to: {run: spike-peak}, for_each: [protocol], min: 10}
+  - id: dead
+    text: with any one replica dead a protocol keeps 70 % of its fault-free rate
+    check:
+      ratio: throughput
+      of: {run: dead, fault_class: crash}
+      to: {run: dead, variant: none}
+      for_each: [protocol]
+      except: [{protocol: [aliph, azyzzyva, quorum, chain, zlight, r-aliph]}]
+      min: 0.7
+  - id: dead-backup
+    text: with any one replica dead a composition keeps 70 % of the fault-free rate of PBFT, its Backup
+    check:
+      ratio: throughput
+      of: {run: dead, fault_class: crash, protocol: [aliph, azyzzyva, quorum, chain, zlight]}
+      to: {run: dead, variant: none, protocol: pbft}
+      for_each: [protocol]
+      min: 0.7
+  - id: dead-r-aliph
+    text: with any one replica dead R-Aliph keeps 70 % of the fault-free rate of Aardvark, its Backup
+    check:
+      ratio: throughput
+      of: {run: dead, fault_class: crash, protocol: r-aliph}
+      to: {run: dead, variant: none, protocol: aardvark}
+      for_each: [protocol]
+      min: 0.7
