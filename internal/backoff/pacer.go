@@ -26,6 +26,10 @@ type proposal struct {
 	bytes int
 }
 
+// FirstBatch is the bytes that a batch of a new leader should have until its first decision. It starts with a backlog
+// and no estimate of its link, and the link may be why its predecessor failed.
+const FirstBatch = 16 << 10
+
 // estimateLife is for how many timeouts an estimate of the link's rate is used after the queue has drained.
 const estimateLife = 8
 

@@ -27,7 +27,7 @@ type Timeout struct {
 	failed  uint // leaders since the last progress
 	ceiling time.Duration
 	raised  protocols.Time // when the ceiling last changed
-	waits   [8]time.Duration
+	waits   [32]time.Duration
 	last    int           // index of the latest wait
 	usual   time.Duration // see Usual
 }
@@ -37,8 +37,8 @@ func (t *Timeout) Get() time.Duration {
 	return Doubled(max(t.Base, min(margin*t.usual, t.ceiling)), t.failed, t.Max)
 }
 
-// Usual returns how long progress has recently taken: the latest wait, or the second longest of the last eight if that
-// is longer. A single outlier thus counts only until the next progress.
+// Usual returns how long progress has recently taken: the latest wait, or the second longest of the last 32 if that
+// is longer. A timeout that ran out is a wait, too. A single outlier, such as a crash, counts only until the next progress.
 func (t *Timeout) Usual() time.Duration { return t.usual }
 
 // Failures returns the number of leaders that failed since the last progress.
@@ -46,6 +46,7 @@ func (t *Timeout) Failures() uint { return t.failed }
 
 // Fail notes that a leader is replaced, and doubles the timeout.
 func (t *Timeout) Fail(now protocols.Time) {
+	t.note(t.Get())
 	t.failed = min(t.failed+1, 32)
 	t.ceiling, t.raised = max(t.ceiling, t.Get()), now
 }
@@ -53,8 +54,7 @@ func (t *Timeout) Fail(now protocols.Time) {
 // Progress notes a decision for which the replica has waited so long under the current leader.
 func (t *Timeout) Progress(now protocols.Time, waited time.Duration) {
 	t.failed = 0
-	t.last = (t.last + 1) % len(t.waits)
-	t.waits[t.last] = min(waited, t.Max)
+	t.note(waited)
 	var first, second time.Duration
 	for _, w := range t.waits {
 		first, second = max(first, w), max(second, min(first, w))
@@ -64,4 +64,9 @@ func (t *Timeout) Progress(now protocols.Time, waited time.Duration) {
 		t.raised = t.raised.Add(ceilingLife * t.ceiling)
 		t.ceiling /= 2
 	}
+}
+
+func (t *Timeout) note(waited time.Duration) {
+	t.last = (t.last + 1) % len(t.waits)
+	t.waits[t.last] = min(waited, t.Max)
 }

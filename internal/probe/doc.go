@@ -5,7 +5,7 @@
 // A client embeds a [Retry], which owns its retransmission timer. A replica keeps a [Progress] and answers with it.
 //
 //	PROBE   after half of its timeout a client names its open request to all replicas    Retry.OnTimeout
-//	BUSY    a replica that sees requests executed in order says so; others stay silent   Progress.Answer, Retry.OnBusy
+//	BUSY    a replica that sees requests executed in order says so                       Progress.Report, Retry.OnBusy
 //	OFFER   a backup names retransmitted requests to the primary                         package smr
 //	WANT    the primary asks for those that it lacks, by an OFFER with a flag            package smr
 //

@@ -41,6 +41,10 @@ type Probe struct {
 // Busy (BUSY) tells a client that the cluster works through its queue, or that the sender's queue is full.
 type Busy struct {
 	Timestamp uint64
+	// Stalled says that it does not, as far as the sender sees: the message only reports on the request.
+	Stalled bool
+	// Final says that the sender has the request in such a form that a retransmission would change nothing.
+	Final bool
 	// Held says that the sender has the request, and Leads that it is the replica that has to order it.
 	Held, Leads bool
 	// Full says that the sender refused the request. Such a message answers the request and not a Probe.
@@ -82,7 +86,7 @@ func MessageTypes() []protocols.MessageType {
 			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{Seq: m.(*Busy).Timestamp} },
 			Mutations: []protocols.Mutation{{Name: "flags", Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
 				b := m.(*Busy)
-				return &Busy{Timestamp: b.Timestamp, Held: !b.Held, Leads: r.IntN(2) == 0, Full: r.IntN(2) == 0}
+				return &Busy{Timestamp: b.Timestamp, Stalled: !b.Stalled, Final: !b.Final, Held: !b.Held, Leads: r.IntN(2) == 0, Full: r.IntN(2) == 0}
 			}}},
 		},
 	}

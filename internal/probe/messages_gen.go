@@ -17,9 +17,11 @@ const (
 // MarshalMsg implements msgp.Marshaler
 func (z *Busy) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// array header, size 4
-	o = append(o, 0x94)
+	// array header, size 6
+	o = append(o, 0x96)
 	o = msgp.AppendUint64(o, z.Timestamp)
+	o = msgp.AppendBool(o, z.Stalled)
+	o = msgp.AppendBool(o, z.Final)
 	o = msgp.AppendBool(o, z.Held)
 	o = msgp.AppendBool(o, z.Leads)
 	o = msgp.AppendBool(o, z.Full)
@@ -34,13 +36,23 @@ func (z *Busy) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err)
 		return
 	}
-	if zb0001 != 4 {
-		err = msgp.ArrayError{Wanted: 4, Got: zb0001}
+	if zb0001 != 6 {
+		err = msgp.ArrayError{Wanted: 6, Got: zb0001}
 		return
 	}
 	z.Timestamp, bts, err = canonical.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Timestamp")
+		return
+	}
+	z.Stalled, bts, err = msgp.ReadBoolBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Stalled")
+		return
+	}
+	z.Final, bts, err = msgp.ReadBoolBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Final")
 		return
 	}
 	z.Held, bts, err = msgp.ReadBoolBytes(bts)
@@ -64,7 +76,7 @@ func (z *Busy) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Busy) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.BoolSize + msgp.BoolSize + msgp.BoolSize
+	s = 1 + msgp.Uint64Size + msgp.BoolSize + msgp.BoolSize + msgp.BoolSize + msgp.BoolSize + msgp.BoolSize
 	return
 }
 

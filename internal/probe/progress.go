@@ -93,3 +93,13 @@ func (p *Progress) Answer(now protocols.Time, m *Probe, timeout time.Duration, h
 	}
 	return &Busy{Timestamp: m.Timestamp, Held: held, Leads: leads}
 }
+
+// Report is Answer for a replica that answers every probe (Config.Reports). final is that of Busy.
+func (p *Progress) Report(now protocols.Time, m *Probe, timeout time.Duration, held, leads, final bool) *Busy {
+	b := p.Answer(now, m, timeout, held, leads)
+	if b == nil {
+		b = &Busy{Timestamp: m.Timestamp, Stalled: true, Held: held, Leads: leads}
+	}
+	b.Final = final
+	return b
+}

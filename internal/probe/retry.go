@@ -28,6 +28,9 @@ type Config struct {
 	// progress although the replica that got the request is down. Otherwise one confirmation in two may be missing,
 	// because the answers of a leader wait behind its proposals.
 	Strict bool
+	// Reports says that a replica answers every probe (Progress.Report). Then silence means that the network or the
+	// replicas' inboxes are slower than the timeout, and the first two rounds may end without a retransmission.
+	Reports bool
 	// Timer is the kind of the timer; its argument is the timestamp of the request.
 	Timer uint32
 	// Early is a point at which the timer fires after a quarter of its time; may be nil.
@@ -45,22 +48,25 @@ type Retry struct {
 	first     protocols.NodeID // got the first copy; Nobody is all replicas
 	began     protocols.Time
 	sent      protocols.Time // of the first copy or the last retransmission
+	quiet     protocols.Time // no retransmission before this, because the last one took long to leave
 	timer     protocols.TimerID
 	peers     []peer // by replica; empty until the request is late
 
 	// The current round: a wait, with a probe in its middle.
-	wait        time.Duration
-	rest        time.Duration // of the wait after the probe; 0 once that is sent
-	busy        int
-	held        bool // confirmed by a replica
-	unconfirmed bool // the previous round was not
-	full        bool // the round was lengthened because a queue was full
+	wait          time.Duration
+	rest          time.Duration // of the wait after the probe; 0 once that is sent
+	rounds        int           // that have begun
+	answers, busy int
+	held          bool // confirmed by a replica
+	unconfirmed   bool // the previous round was not
+	full          bool // the round was lengthened because a queue was full
 }
 
 type peer struct {
 	sent     protocols.Time // its last copy, if it has one
 	has      bool
 	answered bool // in this round
+	final    int  // the last round in which it needed no copy
 }
 
 // NewRetry returns the Retry of a client that has started in env.
@@ -73,6 +79,7 @@ func NewRetry(env protocols.Env, cfg Config) Retry {
 func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration) {
 	now := r.env.Now()
 	r.timestamp, r.first, r.began, r.sent, r.peers, r.unconfirmed = timestamp, to, now, now, r.peers[:0], false
+	r.rounds, r.quiet = 0, 0
 	r.wait = min(max(r.cfg.Timeout+extra, margin*r.usual), r.cfg.Max)
 	r.round(r.wait)
 }
@@ -98,7 +105,8 @@ func (r *Retry) round(wait time.Duration) {
 	if r.cfg.Early != nil && r.points.Hit(r.cfg.Early) {
 		wait /= 4
 	}
-	r.rest, r.busy, r.held, r.full = 0, 0, false, false
+	r.rounds++
+	r.rest, r.answers, r.busy, r.held, r.full = 0, 0, 0, false, false
 	for i := range r.peers {
 		r.peers[i].answered = false
 	}
@@ -128,8 +136,19 @@ func (r *Retry) queued(id protocols.NodeID) bool {
 	return d > 0 && d >= r.env.Now().Sub(r.peers[id].sent)
 }
 
+// congested reports whether copies for so many replicas are still queued that the client's own link must be the cause.
+func (r *Retry) congested() bool {
+	n := 0
+	for _, id := range r.cfg.Replicas {
+		if r.peers[id].has && r.queued(id) {
+			n++
+		}
+	}
+	return r.cfg.Need > 0 && n >= max(r.cfg.Need, 2)
+}
+
 // OnTimeout handles a timer. It returns the replicas to which the client has to retransmit now: none, or those of the
-// given ones for which no earlier copy is queued.
+// given ones that have not just confirmed an earlier copy, and for which none is queued.
 func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group {
 	if t.Kind != r.cfg.Timer || t.Arg != r.timestamp || r.timer == 0 {
 		return nil
@@ -145,15 +164,15 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 		r.backOff()
 		return nil
 	}
-	r.backOff()
 	all := to
 	for _, id := range all {
-		if r.queued(id) {
+		if final := r.peers[id].final; final > 0 && final >= r.rounds-1 || r.queued(id) {
 			to = to.Without(id)
 		} else {
 			r.peers[id].sent, r.peers[id].has, r.sent = now, true, now
 		}
 	}
+	r.backOff()
 	return to
 }
 
@@ -162,6 +181,15 @@ func (r *Retry) deferred(now protocols.Time) bool {
 	waited := now.Sub(r.sent)
 	sending := r.first != protocols.Nobody && r.queued(r.first)
 	if sending && now.Sub(r.began) < r.cfg.Max { // a copy for each other replica would only slow this one down
+		return true
+	}
+	if r.congested() {
+		r.quiet = r.sent.Add(min(margin*waited, maxDeferral*r.cfg.Max))
+	}
+	if now < r.quiet {
+		return true
+	}
+	if r.cfg.Reports && r.answers < r.cfg.Need && r.rounds <= 2 && r.wait < r.cfg.Max {
 		return true
 	}
 	limit := maxDeferral * r.cfg.Max
@@ -192,10 +220,16 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 		return false
 	}
 	r.held = r.held || m.Held
+	if p.final = 0; m.Final {
+		p.final = r.rounds
+	}
 	if p.answered {
 		return false
 	}
 	p.answered = true
+	if r.answers++; m.Stalled {
+		return false
+	}
 	r.busy++
 	if m.Held || !p.has && !m.Leads || r.queued(from) {
 		return false

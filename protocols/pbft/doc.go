@@ -55,11 +55,12 @@
 //  9. f+1 replicas that claim, in STATUS, to take part in a view on the strength of a
 //     NEW-VIEW with this digest are accepted in place of the VIEW-CHANGEs behind it:
 //     one of them is correct and has checked them. Laggards get in this way.
-//  10. Suspicion: nothing was delivered for the time-out while something waited, or
-//     one request waited Fairness times as long although others were served. The
-//     time-out doubles with each view change that brings no progress. Requests that
-//     were executed before are no progress, and the time that a request waited under
-//     earlier primaries is not held against the next.
+//  10. Suspicion: nothing was delivered for the timeout while something waited, or one request waited Fairness times as
+//     long. A long queue excuses the latter, for up to 16 times as long, if the primary serves it in order and at a real
+//     pace (probe.Progress.Unfair). The timeout doubles with each view change that brings no progress, and stays raised
+//     only while progress is slow; a primary cannot raise it (backoff.Timeout). A primary does not suspect itself
+//     while its proposals are still queued. Requests that were executed before are no progress, and the time that a
+//     request waited under earlier primaries is not held against the next. Safety depends on none of these timers.
 //  11. A replica that lost its disk counts as faulty until its own stable checkpoint is a
 //     full window above what any replica that it asked had executed. Until then it
 //     follows and executes but sends no vote (type learner). It ignores answers that
@@ -104,15 +105,21 @@
 //  20. After two views in a row without progress a primary puts signed requests forward
 //     only: one unsigned request with an authenticator that is bad elsewhere keeps its
 //     whole batch from preparing.
-//  21. A client that is used to long latencies waits four times as long before it
-//     retransmits, and backups relay a retransmission only if it still waits after one
-//     resend period: otherwise an overloaded cluster does nothing but check signatures.
+//  21. A client asks whether the cluster is only busy before it retransmits, and backups name a retransmission to the
+//     primary before they relay it (package smr). Otherwise an overloaded cluster does nothing but verify signatures.
 //  22. A replica that left a view alone is followed into the next one after a while: it could
 //     not come back by itself (followLoner). The paper leaves it there until others leave, too.
 //  23. A batch may wait to fill while none is in flight (option idle_delay), so that fewer are synced. The paper lets a primary propose when it
 //     likes; the wait is half of the time-out at most, so that no backup suspects it for that.
 //  24. An idle replica sends no STATUS. After a restart, a fetched state or lost messages it asks for a whole resend period (Orderer.ask), since the others
 //     answer once in half a period. If all of these STATUS messages are lost, it stays behind until the next request.
+//  25. The period of STATUS follows the measured wait for progress and backs off (resendPeriod). The messages of a slot
+//     are not repeated while they are probably still under way, nor its proposal to a replica that has voted for it or
+//     left the view. All of them are repeated later if the peer keeps asking, so this delays nothing for long.
+//  26. A primary whose uplink is the bottleneck makes smaller batches (backoff.Pacer), so that the backups see progress
+//     within their timeout. The paper lets a primary choose its batches.
+//  27. A replica that has left a view keeps the batch of a late proposal, without voting for it, because it still counts
+//     that view's COMMITs (decision 3) and would have to fetch the batch. Only 2f+1 COMMITs for its digest deliver it.
 //
 // What it is not: no read-only optimisation, no proactive key refreshment. Members and their keys change through package epoch.
 package pbft

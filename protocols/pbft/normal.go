@@ -5,6 +5,7 @@ package pbft
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/backoff"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -37,6 +38,9 @@ func (o *Orderer) propose(due bool) {
 		size, room := 0, o.cfg.BatchBytes
 		if o.pending.Len() > 1 {
 			room = o.pacer.Limit(o.env, o.cfg.Replicas, o.cfg.F, o.ProgressTimeout(), room)
+		}
+		if o.timeouts.Failures() > 0 {
+			room = min(room, backoff.FirstBatch)
 		}
 		most := min(o.pending.Len(), o.cfg.BatchMax)
 		if most > 1 && o.points.Hit(&pointSplitBatch) {
@@ -126,11 +130,19 @@ func (o *Orderer) onPrePrepare(from protocols.NodeID, m *PrePrepare, v protocols
 		o.hold(from, m.View, m, v)
 		return
 	}
-	if m.View != o.voteView || !o.active && o.learner == nil || from != o.cfg.Primary(m.View) || from == o.cfg.Self ||
+	if m.View != o.voteView || from != o.cfg.Primary(m.View) || from == o.cfg.Self ||
 		!o.inWindow(m.Seq) || m.Seq <= o.chosenTop || !o.fits(m.Requests) {
 		return
 	}
 	s := o.log.at(m.Seq)
+	if !o.active && o.learner == nil {
+		// This replica has left the view and votes no more, but it counts COMMITs, and would have to fetch the batch.
+		if len(s.bodies) == 0 && o.batchDigest(m.Requests) == m.Digest {
+			s.keepDecided(m.Digest, m.Requests)
+			o.advance(s)
+		}
+		return
+	}
 	if s.accepted || s.held != nil {
 		first := s.digest
 		if s.held != nil {
@@ -379,6 +391,9 @@ func (o *Orderer) deliver() {
 			break
 		}
 		o.delivered++
+		if s.acceptedAt > 0 && !o.recovering {
+			o.latency += (min(o.env.Now().Sub(s.acceptedAt), o.ProgressTimeout()) - o.latency) / 8
+		}
 		o.env.Emit(protocols.Event{Kind: protocols.EventCommitted, View: o.voteView, Seq: s.seq, Digest: s.digest})
 		for i := range s.batch {
 			k := s.batch[i].Key()

@@ -126,6 +126,7 @@ type Orderer struct {
 	served        probe.Progress
 	waitingSince  protocols.Time
 	progressAt    protocols.Time
+	latency       time.Duration // from accepting a proposal to delivering it, smoothed
 	waiting       bool
 	progressTimer protocols.TimerID
 	batchTimer    protocols.TimerID

@@ -69,6 +69,9 @@ func (o *Orderer) onProgressTimeout(hasty bool) {
 	if hasty {
 		wait /= 2
 	}
+	if o.isPrimary() && backoff.Congestion(o.env, o.cfg.Replicas, o.cfg.F, wait/8) > 0 && now.Sub(max(o.progressAt, o.entered)) < o.cfg.MaxTimeout {
+		o.waitingSince = now // nobody can have answered what has not left; the backups watch this primary, too
+	}
 	deadline := o.waitingSince.Add(wait)
 	if r, since := o.pending.OldestAwaited(); r != nil && o.cfg.Fairness > 0 {
 		// Each primary has its own chance: the time under earlier ones does not count.
@@ -93,7 +96,7 @@ func (o *Orderer) waited(s *slot) time.Duration {
 	if o.waiting {
 		since = o.waitingSince
 	}
-	if !o.active || o.recovering || since == 0 {
+	if o.recovering || since == 0 {
 		return 0
 	}
 	return o.env.Now().Sub(since)
@@ -153,18 +156,20 @@ func (o *Orderer) armResend() {
 	}
 }
 
-// resendPeriod returns the time until this replica next asks for what it lacks. While it takes part in a view, the period
-// follows the usual wait for progress and backs off, but leaves room for several attempts before the primary is
-// suspected. Otherwise it does so only as far as the timeout has been raised.
+// resendPeriod returns the time until this replica next asks for what it lacks. The period follows the usual wait for
+// progress and backs off, but leaves room for several attempts before the primary is suspected.
 func (o *Orderer) resendPeriod() time.Duration {
-	limit := max(o.cfg.Resend, o.ProgressTimeout()/4)
-	switch {
-	case o.asking || o.learner != nil || o.awaits || o.claimed > o.delivered || o.target.Seq > o.delivered:
-		return o.cfg.Resend // it is known to lack something
-	case !o.active:
-		limit = max(o.cfg.Resend, limit/4)
+	if o.asking || o.learner != nil || o.awaits {
+		return o.cfg.Resend
 	}
+	limit := max(o.cfg.Resend, o.ProgressTimeout()/4)
 	return o.resends.Next(o.env.Rand(), min(max(o.cfg.Resend, 2*o.timeouts.Usual()), limit), limit)
+}
+
+// underWay reports whether the messages of a slot are probably still on their way to a peer: they are queued, which
+// queued says, or the slot is younger than slots usually are when they are decided.
+func (o *Orderer) underWay(s *slot, queued time.Duration) bool {
+	return s.acceptedAt > 0 && o.env.Now().Sub(s.acceptedAt) < queued+min(2*o.latency, o.ProgressTimeout()/2)
 }
 
 // onResend asks the others for what is missing if the last period brought nothing.
@@ -293,9 +298,9 @@ func (o *Orderer) repeatViewChange(to protocols.NodeID) {
 	}
 	r := &o.repeats[to]
 	if r.view != o.view {
-		*r = repetition{view: o.view, at: o.left, wait: o.cfg.Resend}
+		*r = repetition{view: o.view, at: o.left, wait: max(o.cfg.Resend, min(2*o.latency, o.ProgressTimeout()/4))}
 	}
-	if now := o.env.Now(); now.Sub(r.at) >= r.wait {
+	if now := o.env.Now(); now.Sub(r.at) >= r.wait+protocols.QueueDelay(o.env, to) {
 		r.at, r.wait = now, min(2*r.wait, o.ProgressTimeout())
 		o.env.Send(to, o.myVC)
 	}
@@ -365,11 +370,12 @@ func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
 		if s == nil || !s.accepted {
 			continue
 		}
-		if age := o.env.Now().Sub(s.acceptedAt); queued > 0 && age <= queued {
-			continue // the first copies are still queued
+		if o.underWay(s, queued) {
+			continue
 		}
 		o.voteLate(s)
-		if o.active && seq > o.chosenTop && s.voted && o.cfg.Primary(o.voteView) == o.cfg.Self && s.hasBody && !o.hasProposal(to, s) {
+		if o.active && seq > o.chosenTop && s.voted && o.cfg.Primary(o.voteView) == o.cfg.Self && s.hasBody &&
+			m.View <= o.voteView && !o.hasProposal(to, s) {
 			if !o.mayAnswer(to, batchBytes(s.batch)) {
 				return
 			}

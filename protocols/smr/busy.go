@@ -39,8 +39,8 @@ func (x *Replica) refuses(k protocols.RequestKey) bool {
 	return known && (x.opt.NoRelay || x.leads()) && !x.holds(k) && !x.Done(k)
 }
 
-// onProbe handles PROBE: a client whose request is executed gets the reply again, and one whose request waits in a
-// queue that moves gets BUSY.
+// onProbe handles PROBE: a client whose request is executed gets the reply again, and any other gets
+// BUSY, which says whether the queue moves.
 func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	if !client.IsClient() {
 		return
@@ -51,11 +51,15 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 		x.Repeat(k)
 		return
 	}
+	if x.over && !done {
+		x.changes.Late(client)
+		return
+	}
 	timeout := time.Duration(math.MaxInt64)
 	if w, ok := x.orderer.(watcher); ok {
 		timeout = w.ProgressTimeout()
 	}
-	if b := x.progress.Answer(x.env.Now(), m, timeout, done || x.holds(k), x.leads()); b != nil && !x.over {
-		x.env.Send(client, b)
-	}
+	r, held := x.orderer.Pending(k), x.holds(k)
+	final := held && (r == nil || r.Signed || x.opt.Trusting)
+	x.env.Send(client, x.progress.Report(x.env.Now(), m, timeout, done || held, x.leads(), final))
 }

@@ -79,7 +79,7 @@ func (c *Client) Start(env protocols.Env, boot protocols.Boot) {
 		Timer: timerRetransmit, Early: &pointImpatient,
 	}
 	if c.opt.Probe {
-		cfg.Need = c.opt.Quorum
+		cfg.Need, cfg.Reports = c.opt.Quorum, true
 	}
 	c.env, c.retry, c.counter = env, probe.NewRetry(env, cfg), boot.Timestamp()
 }

@@ -65,6 +65,13 @@
 //     proposal was abandoned asks the clients in it for signatures for a while
 //     (Replica.mustSign, ReplicaOptions.SignFor), so that such a client costs at most
 //     one view change per primary and while.
+//   - Overload is not a failure. After half of its timeout a client sends PROBE, which names the request without its
+//     body. If f+1 replicas answer BUSY, because they execute requests in order, it backs off instead of retransmitting.
+//     One of them is correct, so a faulty primary cannot silence a client alone, and the deferral is bounded. A replica
+//     whose queue is full (pending_max requests or 256 MiB) sends BUSY at once; admitted requests stay admitted, except
+//     that a signed one displaces an unsigned one. Backups name retransmitted requests to the primary in an OFFER and send
+//     a body only if it is wanted or the request stays unordered. All this changes only when requests are sent, never
+//     what is executed; internal/probe has the details.
 //   - A client has at most window requests open (ReplicaOptions.Window). What is older
 //     than its window latest executed requests is not executed any more and not waited
 //     for: its client has given it up.

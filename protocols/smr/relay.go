@@ -3,6 +3,7 @@
 package smr
 
 import (
+	"github.com/edgebft/edgebft/internal/backoff"
 	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -14,7 +15,8 @@ import (
 // asks for it if it has to.
 //
 // An OFFER may be lost, and a primary of an older release does not get it. Before the backup blames the primary for a
-// request, it therefore relays the request itself: the oldest offered one, whenever that stays the oldest for two periods.
+// request, it therefore relays the request itself: the oldest offered one, when that has stayed the oldest for half of
+// the timeout. That wait doubles until a request is executed without it.
 
 const timerRelay uint32 = 0x5303
 
@@ -32,6 +34,7 @@ type relays struct {
 	offered int              // the first so many have been offered
 	to      protocols.NodeID // to this primary
 	oldest  relay            // the first offered one, and when it is relayed in full
+	waits   backoff.Interval
 
 	wanted   map[protocols.RequestKey]bool // at the primary: asked for since wantedAt, so that one backup sends each
 	wantedAt protocols.Time
@@ -76,10 +79,15 @@ func (x *Replica) onRelayTime() {
 		k := q.waiting[0].key
 		r := x.orderer.Pending(k)
 		if r == nil {
+			q.waits.Reset()
 			continue
 		}
 		if k != q.oldest.key {
-			q.oldest = relay{k, now.Add(2 * x.opt.RelayAfter)}
+			wait := 2 * x.opt.RelayAfter
+			if w, ok := x.orderer.(watcher); ok {
+				wait = w.ProgressTimeout() / 2
+			}
+			q.oldest = relay{k, now.Add(q.waits.Next(x.env.Rand(), wait, 4*wait) - x.opt.RelayAfter)}
 		}
 		if now < q.oldest.due || protocols.QueueDelay(x.env, primary) >= x.opt.RelayAfter {
 			break
@@ -88,6 +96,7 @@ func (x *Replica) onRelayTime() {
 	}
 	if len(q.waiting) == 0 {
 		q.waiting = nil
+		q.waits.Reset()
 		return
 	}
 	x.env.SetTimer(x.opt.RelayAfter, timerRelay, 0)

@@ -236,16 +236,15 @@ func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request) {
 	}
 }
 
-// onProbe handles PROBE. The leader sends BUSY if its queue moves.
+// onProbe handles PROBE: BUSY says whether the queue moves.
 func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
-	if !x.leads || !client.IsClient() {
+	if !client.IsClient() {
 		return
 	}
 	k := protocols.RequestKey{Client: client, Timestamp: m.Timestamp}
 	_, proposed := x.inFlight[k]
-	if b := x.progress.Answer(x.env.Now(), m, math.MaxInt64, proposed || x.pending.Get(k) != nil, true); b != nil {
-		x.env.Send(client, b)
-	}
+	held := proposed || x.pending.Get(k) != nil
+	x.env.Send(client, x.progress.Report(x.env.Now(), m, math.MaxInt64, held, x.leads, held && x.leads))
 }
 
 func (x *Replica) reply(k protocols.RequestKey, result []byte) {
