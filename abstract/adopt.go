@@ -5,6 +5,7 @@ package abstract
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -195,7 +196,7 @@ func (x *Replica) onAdoptionTime(instance uint64) {
 func (x *Replica) onFetch(from protocols.NodeID, m *Fetch) {
 	out, size := &Fetched{}, 0
 	for i := range m.Entries {
-		if r := x.body(&m.Entries[i]); r != nil && size < fetchBytes {
+		if r := x.body(&m.Entries[i]); r != nil && size < fetchBytes && x.budget.Allow(from, budget.Of(TagFetched, m.Entries[i].Digest), r.Msgsize()) {
 			out.Requests = append(out.Requests, *r)
 			size += len(r.Op)
 		}
@@ -235,12 +236,19 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *smr.FetchState) {
 		return
 	}
 	if x.served != at.Mark {
+		// Making a snapshot is charged too, or a peer could have one made for each question by alternating between marks.
+		if x.snapshot != nil && !x.budget.Allow(from, budget.Item{Tag: smr.TagFetchState, A: at.Position}, int(x.snapshot.Size())) {
+			return
+		}
 		snapshot, err := x.exec.SnapshotTo(x.env, at.index)
 		if err != nil { // released: there is a later instance, and its state is of use
 			return
 		}
 		x.snapshot.Release()
 		x.served, x.snapshot = at.Mark, snapshot
+	}
+	if !x.budget.AllowState(from, at.Position, m.Chunk, x.snapshot.Size()) {
+		return
 	}
 	if err := x.transfer.SendState(from, m.Chunk, at.Position, at.State, x.snapshot); err != nil {
 		x.refuse(protocols.Nobody, err)

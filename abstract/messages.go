@@ -443,7 +443,7 @@ func MessageTypes() []protocols.MessageType {
 			},
 		},
 		{
-			Tag: TagAbort, Name: "ABORT", Class: protocols.ClassClient, Seal: protocols.SealNone,
+			Tag: TagAbort, Name: "ABORT", Class: protocols.ClassClient, Seal: protocols.SealNone, Questions: abortQuestions,
 			New: func() protocols.WireMessage { return new(Abort) },
 			Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 				return append(dst, m.(*Abort).Part(h, e.Path))
@@ -475,7 +475,7 @@ func MessageTypes() []protocols.MessageType {
 			},
 		},
 		{
-			Tag: TagCheckpoint, Name: "CHECKPOINT", Class: protocols.ClassOrder, Seal: protocols.SealMAC,
+			Tag: TagCheckpoint, Name: "CHECKPOINT", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Questions: checkpointQuestions,
 			New: func() protocols.WireMessage { return new(Checkpoint) },
 			Round: func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{View: m.(*Checkpoint).Instance, Seq: m.(*Checkpoint).Mark.Position, Phase: 7}

@@ -5,6 +5,7 @@ package abstract
 import (
 	"fmt"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -12,7 +13,7 @@ import (
 // Start implements protocols.Node. A replica that restarts with its log goes on where it
 // was. One that lost it may have promised anything: see barrier.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
-	x.env = env
+	x.env, x.budget = env, budget.New(env, x.cfg.N, x.opt.resend)
 	x.exec = smr.NewExecutor(env, x.cfg.NewApplication, 1, true, 0)
 	if x.changes != nil {
 		x.exec.Follow(x.changes)

@@ -5,6 +5,7 @@ package abstract
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -55,7 +56,8 @@ type Replica struct {
 	// completed has the last ABORT of each replica for a Backup that did not end here.
 	completed []*Abort
 
-	served    Mark // the state that was handed out last
+	budget    *budget.Budget // for what peers are sent on request
+	served    Mark           // the state that was handed out last
 	snapshot  *smr.State
 	barrier   barrier
 	asked     protocols.Time
@@ -445,6 +447,7 @@ func (x *Replica) append(r *protocols.Request) { x.apply(x.itemAfter(x.History()
 // its client was past it, which an init history may contain, still has its place there. final says that it may end the epoch.
 func (x *Replica) apply(it item, final bool, verdicts *smr.Prechecked) []byte {
 	x.exec.Heed(final)
+	x.budget.Ordered(*it.request)
 	result := x.exec.Apply(it.request, verdicts)
 	it.index = x.exec.Executed()
 	x.lh.items = append(x.lh.items, it)
@@ -457,6 +460,9 @@ func (x *Replica) apply(it item, final bool, verdicts *smr.Prechecked) []byte {
 // and if the client asks again, all send it.
 func (x *Replica) Respond(d *Done, again bool) {
 	if again && !x.kindOf(x.number).Final && x.recall(d.Request.Key()) {
+		return
+	}
+	if again && !x.budget.AllowReply(d.Request.Key(), d.Reply) {
 		return
 	}
 	m := &Resp{Instance: x.number, Timestamp: d.Request.Timestamp, Position: d.Position, History: d.History, Result: d.Reply}

@@ -27,7 +27,9 @@ func (x *Replica) recall(k protocols.RequestKey) bool {
 	if at := x.exec.ExecutedAt(k); !cached || at == 0 || at > x.ending.index {
 		return false
 	}
-	x.env.Send(k.Client, &Resp{Instance: x.ending.instance, Timestamp: k.Timestamp, Position: x.ending.length, History: x.ending.history, Result: reply})
+	if x.budget.AllowReply(k, reply) {
+		x.env.Send(k.Client, &Resp{Instance: x.ending.instance, Timestamp: k.Timestamp, Position: x.ending.length, History: x.ending.history, Result: reply})
+	}
 	return true
 }
 

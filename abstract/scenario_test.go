@@ -227,7 +227,7 @@ func TestStoppedForEver(t *testing.T) {
 	})
 	w.finish(t, time.Minute)
 	for i := range aborts {
-		require.Greater(t, len(aborts[i]), 5)
+		require.GreaterOrEqual(t, len(aborts[i]), 3, "the budget of the client allows three in a row")
 		for _, d := range aborts[i] {
 			require.Equal(t, aborts[i][0], d, "replica %d", i)
 		}

@@ -171,12 +171,12 @@ func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
 			x.env.Multicast(x.cfg.Replicas, x.signed(f))
 		}
 		if !f.crowd.defers(x, to, f) {
-			x.env.Send(to, x.signed(f))
+			x.budget.Send(to, x.signed(f), instance, 0)
 		} else if instance < x.number {
 			x.env.Send(to, &Here{Instance: x.number})
 		}
 	case instance < x.number:
-		x.env.Send(to, &Here{Instance: x.number, Init: x.proof})
+		x.budget.Send(to, &Here{Instance: x.number, Init: x.proof}, x.number, 0)
 	}
 }
 
@@ -319,7 +319,7 @@ func (x *Replica) ask(who protocols.NodeID) {
 // onWhere handles WHERE.
 func (x *Replica) onWhere(from protocols.NodeID, m *Where) {
 	if x.number > m.Instance {
-		x.env.Send(from, &Here{Instance: x.number, Init: x.proof})
+		x.budget.Send(from, &Here{Instance: x.number, Init: x.proof}, x.number, 0)
 	}
 }
 

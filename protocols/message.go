@@ -169,6 +169,13 @@ type Mutation struct {
 	Apply func(m WireMessage, r *rand.Rand) WireMessage
 }
 
+// Question is a message that makes its receiver send data, such as a request for a missing block.
+type Question struct {
+	Message WireMessage
+	// Outer says that it belongs to the instance around the one whose message it was derived from.
+	Outer bool
+}
+
 // MessageType declares one message type. All functions are pure: they depend on
 // their arguments alone.
 type MessageType struct {
@@ -201,6 +208,10 @@ type MessageType struct {
 	Once func(m WireMessage) Round
 	// Mutations lists plausible lies; may be empty.
 	Mutations []Mutation
+	// Questions returns the expensive questions that one of n replicas can derive from a message of this type that it
+	// sent or received, in the same order for each message. The attack "questions" floods the others with them, to test
+	// that the answers are limited. nil is none.
+	Questions func(m WireMessage, n int) []Question
 	// Asks marks the message with which a client makes a request. Its Round names the request,
 	// and as the view the instance that it is for, if it is for one.
 	Asks bool

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -36,6 +37,7 @@ type propagation struct {
 	late     protocols.TimerID
 	fetched  map[Ident]inquiry
 	answered []protocols.Time // FETCH-REQUESTS of each node
+	budget   *budget.Budget   // for the answers
 
 	passed []executed // in order, not released yet
 	stable uint64     // last state that all can be at
@@ -94,7 +96,7 @@ func newPropagation(c *protocols.Config) *propagation {
 
 // Start implements protocols.Node.
 func (x *propagation) Start(env protocols.Env, boot protocols.Boot) {
-	x.env = env
+	x.env, x.budget = env, budget.New(env, x.cfg.N, x.resend)
 	for i := range x.answered {
 		x.answered[i] = never
 	}
@@ -432,6 +434,7 @@ func (x *propagation) onWanted(m *wanted) {
 func (x *propagation) onFetch(from protocols.NodeID, m *Fetch) {
 	now := x.env.Now()
 	if now.Sub(x.answered[from]) < x.resend/16 {
+		x.budget.Refused(from)
 		return
 	}
 	x.answered[from] = now
@@ -442,7 +445,9 @@ func (x *propagation) onFetch(from protocols.NodeID, m *Fetch) {
 			if size += len(q.body.Op) + len(q.body.Auth); len(out) > 0 && size > 16*propagateBytes {
 				break
 			}
-			out = append(out, *q.body)
+			if x.budget.Allow(from, budget.Of(TagPropagate, q.id.Digest), q.body.Msgsize()) {
+				out = append(out, *q.body)
+			}
 		}
 	}
 	if len(out) > 0 {
@@ -454,6 +459,9 @@ func (x *propagation) onExecuted(m *executed) {
 	for _, id := range m.idents {
 		if q := x.get(id); q != nil && q.executed == 0 {
 			q.executed = m.slot
+			if q.body != nil {
+				x.budget.Ordered(*q.body)
+			}
 			x.closed(q)
 		}
 	}

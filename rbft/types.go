@@ -45,6 +45,7 @@ func Messages() *protocols.MessageTable {
 		}
 		if t.Tag == pbft.TagPrePrepare {
 			t.Parts = nil // identifiers: the node has checked the clients' signatures
+			t.Questions = proposalQuestions
 		}
 		types = append(types, t)
 	}

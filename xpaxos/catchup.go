@@ -5,6 +5,7 @@ package xpaxos
 import (
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -124,7 +125,7 @@ func (x *Replica) sendChain(who protocols.NodeID, view uint64) {
 		m.Suspects = slices.Clone(x.chain[i:])
 	}
 	if m.Proof.Seq > 0 || len(m.Suspects) > 0 {
-		x.send(who, m)
+		x.serve(who, m, x.view, 0)
 	}
 }
 
@@ -175,6 +176,7 @@ func (x *Replica) onStatus(from protocols.NodeID, m *Status) {
 		return
 	}
 	if !x.mayTell(from) {
+		x.budget.Refused(from)
 		return
 	}
 	if m.View < x.view {
@@ -183,7 +185,7 @@ func (x *Replica) onStatus(from protocols.NodeID, m *Status) {
 		x.recall(from)
 	}
 	if m.Stable < x.base.Seq {
-		x.send(from, &LazyCheckpoint{Proof: x.base})
+		x.serve(from, &LazyCheckpoint{Proof: x.base}, x.base.Seq, 0)
 	}
 	if m.View < x.view || x.lost.up {
 		return
@@ -191,16 +193,16 @@ func (x *Replica) onStatus(from protocols.NodeID, m *Status) {
 	if c := x.change; c != nil && x.group.Has(from) {
 		self := x.env.Self()
 		if slices.Contains(m.Changes, self) {
-			x.send(from, x.withBatches(c.own))
+			x.serve(from, x.withBatches(c.own), x.view, 0)
 		}
 		if slices.Contains(m.Finals, self) && c.final != nil {
-			x.send(from, c.final)
+			x.serve(from, c.final, x.view, 0)
 			if c.said != nil {
-				x.send(from, c.said)
+				x.serve(from, c.said, x.view, 0)
 			}
 		}
 		if m.NewView && x.leads() && x.phase != changing && c.newView != nil {
-			x.send(from, c.newView)
+			x.serve(from, c.newView, x.view, 0)
 		}
 	}
 	switch {
@@ -219,10 +221,13 @@ func (x *Replica) sendEntries(to protocols.NodeID, above uint64) {
 		if s == nil || s.entry == nil || !x.have(s.entry.Digest) || x.active() && seq > x.committed {
 			break
 		}
-		batch := x.requests(s.entry.Digest)
-		l.Entries, l.Batches = append(l.Entries, *s.entry), append(l.Batches, Batch{Requests: batch})
-		for i := range batch {
-			size += len(batch[i].Op) + len(batch[i].Auth)
+		batch := Batch{Requests: x.requests(s.entry.Digest)}
+		if !x.budget.Allow(to, budget.Item{Tag: TagLazy, A: s.entry.View, B: seq}, s.entry.Msgsize()+batch.Msgsize()) {
+			break
+		}
+		l.Entries, l.Batches = append(l.Entries, *s.entry), append(l.Batches, batch)
+		for i := range batch.Requests {
+			size += len(batch.Requests[i].Op) + len(batch.Requests[i].Auth)
 		}
 	}
 	if len(l.Entries) > 0 {
@@ -240,11 +245,13 @@ func (x *Replica) sendVotes(to protocols.NodeID, m *Status) {
 			for i := range p.Requests {
 				size += len(p.Requests[i].Op) + len(p.Requests[i].Auth)
 			}
-			x.send(to, p)
+			if !x.serve(to, p, x.view, seq) {
+				break
+			}
 		}
 		if k := x.group.Followers.Index(x.env.Self()); k >= 0 && s.votes != nil && s.votes[k] != nil {
 			size += 256
-			x.send(to, s.votes[k])
+			x.serve(to, s.votes[k], x.view, seq)
 		}
 	}
 	self := x.group.Members.Index(x.env.Self())

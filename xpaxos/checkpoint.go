@@ -286,6 +286,9 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *smr.FetchState) {
 			}
 		}
 	}
+	if !x.budget.AllowState(from, x.served.Seq, m.Chunk, x.snapshot.Size()) {
+		return
+	}
 	x.askedAt = now
 	if m.Chunk == 0 && x.served.Seq > 0 { // it may know of another one only
 		x.send(from, &LazyCheckpoint{Proof: x.served})

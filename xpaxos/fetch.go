@@ -3,6 +3,7 @@
 package xpaxos
 
 import (
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -24,8 +25,9 @@ func (x *Replica) onFetch(from protocols.NodeID, m *Fetch) {
 		if c := x.change; c != nil && batch == nil {
 			batch = c.offered[d]
 		}
-		if batch != nil && size < fetchedBytes && len(out.Batches) < MaxBatch {
-			out.Batches = append(out.Batches, Batch{Requests: batch})
+		b := Batch{Requests: batch}
+		if batch != nil && size < fetchedBytes && len(out.Batches) < MaxBatch && x.budget.Allow(from, budget.Of(TagFetched, d), b.Msgsize()) {
+			out.Batches = append(out.Batches, b)
 			for i := range batch {
 				size += len(batch[i].Op)
 			}

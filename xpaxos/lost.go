@@ -109,7 +109,7 @@ func (x *Replica) untold() (out []protocols.NodeID) {
 
 // recall answers a replica that lost its disk.
 func (x *Replica) recall(to protocols.NodeID) {
-	x.send(to, &Recall{Change: *x.withBatches(x.account(x.view + 1)), Last: max(x.view+1, x.lost.from) - 1})
+	x.serve(to, &Recall{Change: *x.withBatches(x.account(x.view + 1)), Last: max(x.view+1, x.lost.from) - 1}, x.view, x.base.Seq)
 }
 
 // onRecall handles RECALL.

@@ -28,8 +28,10 @@ func (x *Replica) onReplicate(from protocols.NodeID, r *protocols.Request) {
 	if !proper(r) {
 		return
 	}
-	if _, _, done := x.exec.Lookup(r.Key()); done {
-		x.answerAgain(r.Key())
+	if result, _, done := x.exec.Lookup(r.Key()); done {
+		if x.budget.AllowReply(r.Key(), result) {
+			x.answerAgain(r.Key())
+		}
 		return
 	}
 	if x.tooLate(r) {
@@ -379,6 +381,7 @@ func (x *Replica) execute(s *slot, d protocols.Digest) bool {
 		}
 		for i := range b.requests {
 			r := &b.requests[i]
+			x.budget.Ordered(*r)
 			res := x.exec.Apply(r, b.known)
 			if x.fast() {
 				leaves[i] = leaf(auth, r, r.Known(auth), res.Reply)

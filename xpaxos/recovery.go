@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -15,6 +16,7 @@ import (
 // One that lost it may have promised anything: see lost.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.points = env, protocols.PointsOf(env)
+	x.budget = budget.New(env, x.cfg.N, x.opt.resend)
 	x.exec = smr.NewExecutor(env, x.cfg.NewApplication, 1, true, 0)
 	if x.changes != nil {
 		x.exec.Follow(x.changes)

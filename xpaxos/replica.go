@@ -5,6 +5,7 @@ package xpaxos
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -68,6 +69,7 @@ type Replica struct {
 	quiet                 uint   // looks in a row without any
 	statusLeft            int    // STATUS to send although nothing seems to be missing
 	answered              []protocols.Time
+	budget                *budget.Budget // for what peers are sent on request
 	replaying             bool
 	work, saved           uint64 // requests executed in this life, and at the last Summary
 	// The state that was handed out last, and when somebody asked for it.
@@ -197,6 +199,11 @@ func (x *Replica) send(to protocols.NodeID, m protocols.WireMessage) {
 	if !x.replaying && to != x.env.Self() {
 		x.env.Send(to, m)
 	}
+}
+
+// serve is send within the budget of the peer. a and b identify m among the messages of its type.
+func (x *Replica) serve(to protocols.NodeID, m protocols.WireMessage, a, b uint64) bool {
+	return !x.replaying && to != x.env.Self() && x.budget.Send(to, m, a, b)
 }
 
 func (x *Replica) multicast(to protocols.Group, m protocols.WireMessage) {

@@ -193,7 +193,9 @@ func (x *Replica) deliver(q *resend) {
 	q.told = true
 	x.env.CancelTimer(q.timer)
 	q.timer = 0
-	x.send(q.client, out)
+	if x.budget.AllowReply(protocols.RequestKey{Client: q.client, Timestamp: q.timestamp}, result) {
+		x.send(q.client, out)
+	}
 }
 
 // onRequestTime ends a view that did not serve a request in time.

@@ -430,7 +430,7 @@ func MessageTypes() []protocols.MessageType {
 
 // Messages returns the table of XPaxos, with the types of state transfer.
 func Messages() *protocols.MessageTable {
-	types := MessageTypes()
+	types := asking(MessageTypes())
 	for _, t := range smr.MessageTypes() {
 		if t.Tag == smr.TagFetchState || t.Tag == smr.TagStateChunk {
 			types = append(types, t)

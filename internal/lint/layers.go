@@ -48,7 +48,7 @@ var layers = []layer{
 	{"protocols", []string{"internal/canonical"}, []string{msgp}},
 	{"protocols/...", ground, []string{msgp}}, // a protocol without an entry of its own
 	{"protocols/auth", []string{"protocols"}, []string{msgp, "filippo.io/edwards25519"}},
-	{"protocols/smr", []string{"internal/backoff", "internal/probe", "internal/canonical", "protocols", "protocols/auth"}, []string{msgp}},
+	{"protocols/smr", []string{"internal/backoff", "internal/budget", "internal/probe", "internal/canonical", "protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/adversary", []string{"protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/pbft", ground, []string{msgp}},
 	{"protocols/aardvark", append([]string{"protocols/pbft"}, ground...), []string{msgp}},
@@ -82,6 +82,7 @@ var layers = []layer{
 	{"internal/backoff", []string{"protocols"}, none},
 	{"internal/probe", []string{"protocols", "internal/backoff", "internal/canonical"}, []string{msgp}},
 	{"internal/zoo", []string{"protocols"}, none},
+	{"internal/budget", []string{"protocols"}, none},
 	{"internal/tap", []string{"protocols"}, none},
 	{"internal/browser", none, []string{"github.com/stretchr/testify"}},
 	{"internal/python", none, []string{"github.com/stretchr/testify"}},
@@ -94,8 +95,8 @@ var layers = []layer{
 }
 
 var (
-	ground        = []string{"internal/canonical", "protocols", "protocols/auth", "protocols/smr", "protocols/adversary", "internal/zoo", "internal/backoff", "internal/probe"}
-	protocolRooms = []string{"internal/backoff", "internal/probe", "internal/canonical", "protocols/...", "abstract/...", "internal/zoo"}
+	ground        = []string{"internal/canonical", "protocols", "protocols/auth", "protocols/smr", "protocols/adversary", "internal/zoo", "internal/backoff", "internal/budget", "internal/probe"}
+	protocolRooms = []string{"internal/backoff", "internal/budget", "internal/probe", "internal/canonical", "protocols/...", "abstract/...", "internal/zoo"}
 )
 
 // layerOf returns the layer of a package, or nil.

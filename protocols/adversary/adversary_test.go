@@ -35,7 +35,7 @@ func TestNames(t *testing.T) {
 		}
 		require.Panics(t, func() { a.New(&protocols.Config{}, protocols.Options{}, nil) }, "a table is needed to build one")
 	}
-	require.Equal(t, []string{"silent", "silent-to", "selective", "delay", "bad-macs", "equivocate", "double-vote", "mutate", "wrong-replies", "byzzfuzz", "stale", "replay", "flood", "twins"}, names)
+	require.Equal(t, []string{"silent", "silent-to", "selective", "delay", "bad-macs", "equivocate", "double-vote", "mutate", "wrong-replies", "byzzfuzz", "stale", "replay", "flood", "twins", "questions"}, names)
 }
 
 func TestSilent(t *testing.T) {
@@ -408,7 +408,7 @@ func TestAnyAttack(t *testing.T) {
 			}
 			require.Equal(t, before, encode(t, m))
 		}
-		if a.Name != "flood" { // its timers may go on for hours
+		if a.Name != "flood" && a.Name != "questions" { // their timers may go on for hours
 			b.advance(2 * time.Hour)
 			require.Len(t, b.in.timeouts, ownTimers)
 		}

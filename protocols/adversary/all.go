@@ -31,6 +31,7 @@ func All(table *protocols.MessageTable) []protocols.Attack {
 		{"replay", "sends on what it received from others, as its own where it is sealed (remembers 64)", []protocols.Option{rateOption(200, "received messages answered by a replay, in 1,000")}, newReplay},
 		{"flood", "sends copies of recent messages to all replicas without end (remembers 16)", floodOptions(), newFlood},
 		{"twins", "two correct replicas with one identity, each of which talks with a part of the others; the parts are drawn anew every period", twinsOptions(), newTwins},
+		{"questions", "follows the protocol, and keeps asking all replicas for old and recent decisions, batches and states, by the questions of the message table (remembers 256 of each of 16 kinds)", questionOptions(), newQuestions},
 	}
 	out := make([]protocols.Attack, len(list))
 	for i := range list {

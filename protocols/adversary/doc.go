@@ -12,6 +12,9 @@
 // what the liar had itself vouched for inside the message (a signature or an
 // authenticator of its own) is made anew too, so that it gets past admission.
 //
+// A type also declares the questions that can be derived from its messages (MessageType.Questions). The attack
+// "questions" sends them without end, and shows whether a protocol limits what it serves on request.
+//
 // Common rules:
 //
 //   - Messages to oneself, posts between lanes, logs and events are left alone.

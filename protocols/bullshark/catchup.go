@@ -89,13 +89,13 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 			}
 			if !v.stored() { // those who have the batches may lack just this
 				cert := v.Cert
-				o.Env.Send(from, &cert)
+				o.Budget.Send(from, &cert, r.number, uint64(id))
 				continue
 			}
 			answer := v.whole()
 			sent, size = sent+1, size+answer.Msgsize()
 			answer.Last = sent == maxAnswer*o.N || size >= maxAnswerBytes
-			if o.Env.Send(from, &answer); answer.Last {
+			if !o.Budget.Send(from, &answer, r.number, uint64(id)) || answer.Last {
 				return
 			}
 		}
@@ -150,13 +150,13 @@ func (o *Orderer) repeat(to protocols.NodeID, s *slots.Status, v *vertex) {
 	case v.certified():
 		if s.Position < o.made {
 			cert := v.Cert
-			o.Env.Send(to, &cert)
+			o.Budget.Send(to, &cert, v.Header.Round, uint64(o.Self))
 		}
 	case v.acked && !v.acks.Has(to):
 		for i := range v.batches {
-			o.Env.Send(to, &v.batches[i])
+			o.Budget.Send(to, &v.batches[i], v.Header.Round, uint64(i))
 		}
 		header := *v.Header
-		o.Env.Send(to, &header)
+		o.Budget.Send(to, &header, header.Round, 0)
 	}
 }

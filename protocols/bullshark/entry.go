@@ -73,7 +73,7 @@ func messages() *protocols.MessageTable {
 	batch.Sealed = func(dst []byte, m protocols.WireMessage) []byte { // a header binds the rest
 		return binary.BigEndian.AppendUint32(dst, uint32(len(m.(*Batch).Requests)))
 	}
-	return slots.Table(
+	table := slots.Table(
 		slots.Admitting(batch), header, cert,
 		slots.Promise(slots.Type("ACK", func(m *Ack) (round, digest) {
 			return round{View: m.Round, Seq: uint64(uint32(m.Author)), Phase: 2}, m.ID
@@ -85,4 +85,7 @@ func messages() *protocols.MessageTable {
 			slots.Lie("no batches", func(m *Vertex) { m.Batches = nil }), slots.Lie("round+1", func(m *Vertex) { m.Cert.Header.Round++ }))),
 		slots.Record[Delivered]("delivered header"), slots.Record[Promise]("promise record"),
 	)
+	return slots.Asking(table, func(m *Header, _ int) []protocols.Question {
+		return []protocols.Question{{Message: &Fetch{First: max(m.Round, maxAnswer) - maxAnswer}}, {Message: &slots.Status{}}}
+	})
 }

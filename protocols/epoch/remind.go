@@ -52,7 +52,7 @@ func (x *Replica) meet(node protocols.NodeID, epoch uint64) {
 // bring sends somebody who is behind the links that it lacks.
 func (x *Replica) bring(to protocols.NodeID, epoch uint64) {
 	if list := x.from(epoch); len(list) > 0 && x.mayTell(to, list[len(list)-1].Record.Epoch) {
-		x.own.Send(to, &Links{Links: list})
+		x.budget.Send(to, &Links{Links: list}, x.record.Epoch, epoch/maxLinks)
 	}
 }
 

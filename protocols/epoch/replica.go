@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -49,6 +50,7 @@ type Replica struct {
 	learns  bool // the replica of the protocol has said that it may not vote yet
 	quiet   int  // ticks so far
 	told    map[protocols.NodeID]telling
+	budget  *budget.Budget // for the links that others ask for
 	wait    time.Duration
 	waiting protocols.TimerID
 }
@@ -81,7 +83,7 @@ var (
 // Start implements protocols.Node.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.own, x.boot = env, env.Sub(Path), boot
-	x.told = make(map[protocols.NodeID]telling)
+	x.told, x.budget = make(map[protocols.NodeID]telling), budget.New(x.own, 1, tick)
 	x.enter(x.founding, x.founding.Digest(env.Auth()))
 	x.lost = boot.Kind == protocols.Wiped
 	for _, r := range boot.For(x.own.Path()).Records {

@@ -3,6 +3,7 @@
 package hotstuff
 
 import (
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
@@ -29,21 +30,25 @@ func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
 		if o.tc.View > o.qc.Block.View {
 			m.TC = o.tc
 		}
-		o.Env.Send(to, m)
+		o.Budget.Send(to, m, m.QC.Block.View, m.TC.View)
 	}
 	if s.Position > o.last(o.view) {
 		return
 	}
 	if o.timedOut >= o.view {
 		own := o.timeouts[o.Self].Timeout
-		o.Env.Send(to, &own)
+		o.Budget.Send(to, &own, o.timedOut, 0)
 	}
 	if n := len(o.offers); n > 0 && o.at.children.Index(to) >= 0 {
-		if x := o.offers[n-1]; x.View >= o.view && x.View > s.Detail[1] && o.Env.Now().Sub(x.at) >= o.Resend/2 {
+		if x := o.offers[n-1]; x.View >= o.view && x.View > s.Detail[1] && o.Env.Now().Sub(x.at) >= o.Resend/2 &&
+			o.Budget.Allow(to, budget.Item{Tag: TagPropose, A: x.View}, x.Msgsize()) {
 			o.pass(protocols.Group{to}, x)
 		}
 	}
 	if o.voted.View < o.view || o.voted.View <= s.Detail[0] {
+		return
+	}
+	if !o.Budget.Allow(to, budget.Item{Tag: TagVote, A: o.voted.View}, new(Vote).Msgsize()) {
 		return
 	}
 	if to == o.at.root && o.at.isInner(o.Self) {
@@ -120,7 +125,7 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 				b, credit = recorded(record)
 			}
 		}
-		if b == nil || b.Height <= m.Above {
+		if b == nil || b.Height <= m.Above || !o.Budget.Allow(from, budget.Of(TagBlocks, id), b.Msgsize()) {
 			break
 		}
 		answer.Blocks, size, id = append(answer.Blocks, *b), size+b.Msgsize(), b.Parent

@@ -84,7 +84,7 @@ func (k kind) messages() *protocols.MessageTable {
 	if k == twoChain {
 		timeout = slots.Promise(timeout)
 	}
-	return slots.Table(
+	table := slots.Table(
 		propose, forward, timeout,
 		slots.Promise(slots.Type("VOTE", func(m *Vote) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
 			slots.Lie("view+1", func(m *Vote) { m.Block.View++ }), slots.Lie("id", func(m *Vote) { m.Block.ID[0] ^= 1 }))),
@@ -115,4 +115,7 @@ func (k kind) messages() *protocols.MessageTable {
 		slots.Record[Block]("committed block"), slots.Record[Promise]("promise record"),
 		slots.Record[CreditedBlock]("credited block"), slots.Record[CreditedPromise]("credited promise record"),
 	)
+	return slots.Asking(table, func(m *Propose, _ int) []protocols.Question {
+		return []protocols.Question{{Message: &Fetch{ID: m.Block.Parent}}, {Message: &slots.Status{}}}
+	})
 }

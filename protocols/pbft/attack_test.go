@@ -473,9 +473,11 @@ func TestAnswersAreLimited(t *testing.T) {
 		}
 		return answers
 	}
-	require.Equal(t, 1, ask())
+	require.Equal(t, 3, ask(), "the first copy, and two on credit")
 	s.pass(time.Second)
-	require.Equal(t, 1, ask(), "somebody who comes again is served")
+	require.Zero(t, ask())
+	s.pass(3 * time.Second)
+	require.Equal(t, 1, ask(), "a replica that asks again later is served")
 }
 
 // Q holds many small batches per slot, and of large ones no more than before.

@@ -411,6 +411,7 @@ func (o *Orderer) deliver() {
 		if len(s.batch) == 0 && o.pending.Awaited() == 0 { // nobody is served later for it
 			o.waitingSince = o.env.Now()
 		}
+		o.budget.Ordered(s.batch...)
 		o.shell.Deliver(s.seq, o.voteView, s.digest, s.batch)
 		if s.seq%uint64(o.cfg.Interval) == 0 {
 			o.shell.CheckpointDue(s.seq)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/backoff"
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -136,7 +137,7 @@ type Orderer struct {
 	askedAt       protocols.Time   // when it last asked at a tick
 	lastTick      uint64           // delivered at the last tick
 	answered      []protocols.Time // per replica: when its STATUS was last answered
-	answers       []allowance      // per replica: what it was sent on request
+	budget        *budget.Budget   // for what replicas are sent on request
 	repeats       []repetition     // per replica: of this replica's VIEW-CHANGE
 	entered, left protocols.Time   // when this replica entered its last view, and left it
 
@@ -176,12 +177,6 @@ type lifeSeen struct {
 	left     int
 	leftAt   protocols.Time
 	leftView uint64
-}
-
-// allowance is what a peer was sent on request since then.
-type allowance struct {
-	since protocols.Time
-	bytes int
 }
 
 // repetition is when the VIEW-CHANGE for a view was sent again, and the wait before
@@ -234,11 +229,10 @@ func NewOrderer(cfg OrdererConfig) *Orderer {
 		futureCount:     make([]int, cfg.N),
 		futureProposals: make([]int, cfg.N),
 		answered:        make([]protocols.Time, cfg.N),
-		answers:         make([]allowance, cfg.N),
 		repeats:         make([]repetition, cfg.N),
 	}
 	for i := range o.answered {
-		o.answered[i], o.answers[i].since = -1<<62, -1<<62
+		o.answered[i] = -1 << 62
 	}
 	return o
 }
@@ -273,6 +267,7 @@ func (o *Orderer) EachPending(f func(*protocols.Request)) {
 // Start implements protocols.Node.
 func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	o.env, o.points = env, protocols.PointsOf(env)
+	o.budget = budget.New(env, o.cfg.N, o.cfg.Resend)
 	o.recover(boot)
 	if boot.Kind != protocols.Fresh {
 		o.tellView()

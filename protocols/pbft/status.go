@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/backoff"
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -257,6 +258,7 @@ func (o *Orderer) onStatus(from protocols.NodeID, m *Status) {
 		o.learner.follow(o)
 	}
 	if o.env.Now().Sub(o.answered[from]) < o.cfg.Resend/2 {
+		o.budget.Refused(from)
 		return
 	}
 	o.answered[from] = o.env.Now()
@@ -279,7 +281,7 @@ func (o *Orderer) onStatus(from protocols.NodeID, m *Status) {
 		o.env.Send(from, o.status())
 		o.repeatViewChange(from)
 		if o.active && o.isPrimary() && o.newView != nil && o.newView.View == o.view {
-			o.env.Send(from, o.newView)
+			o.budget.Send(from, o.newView, o.view, 0)
 		}
 	case m.View == o.view && !o.active:
 		o.repeatViewChange(from)
@@ -302,7 +304,7 @@ func (o *Orderer) repeatViewChange(to protocols.NodeID) {
 	}
 	if now := o.env.Now(); now.Sub(r.at) >= r.wait+protocols.QueueDelay(o.env, to) {
 		r.at, r.wait = now, min(2*r.wait, o.ProgressTimeout())
-		o.env.Send(to, o.myVC)
+		o.budget.Send(to, o.myVC, o.view, 0)
 	}
 }
 
@@ -337,24 +339,6 @@ func (o *Orderer) followCommits() {
 	}
 }
 
-// mayAnswer accounts for size bytes that a request of a peer costs this replica. In
-// each resend period a peer gets one answer whatever its size, and more while they
-// stay within the size of a batch: asking costs the asker next to nothing.
-func (o *Orderer) mayAnswer(to protocols.NodeID, size int) bool {
-	a := &o.answers[to]
-	if now := o.env.Now(); now.Sub(a.since) >= o.cfg.Resend {
-		*a = allowance{since: now}
-	}
-	if a.bytes > 0 && a.bytes+size > max(o.cfg.BatchBytes, 1<<16) {
-		return false
-	}
-	a.bytes += max(size, 1)
-	return true
-}
-
-// entryBytes is the size of an element of P or Q in a message, about.
-const entryBytes = 48
-
 // countClaims finds the highest slot that f+1 replicas say they delivered: one of
 // them is correct, so it can be reached.
 func (o *Orderer) countClaims() {
@@ -374,17 +358,17 @@ func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
 			continue
 		}
 		o.voteLate(s)
+		send := func(m protocols.WireMessage) bool { return o.budget.Send(to, m, o.voteView, seq) }
 		if o.active && seq > o.chosenTop && s.voted && o.cfg.Primary(o.voteView) == o.cfg.Self && s.hasBody &&
 			m.View <= o.voteView && !o.hasProposal(to, s) {
-			if !o.mayAnswer(to, batchBytes(s.batch)) {
+			if !send(&PrePrepare{View: o.voteView, Seq: seq, Digest: s.digest, Requests: s.batch}) {
 				return
 			}
-			o.env.Send(to, &PrePrepare{View: o.voteView, Seq: seq, Digest: s.digest, Requests: s.batch})
 		} else if o.active && s.voted && o.cfg.Primary(o.voteView) != o.cfg.Self {
-			o.env.Send(to, &Prepare{View: o.voteView, Seq: seq, Digest: s.digest})
+			send(&Prepare{View: o.voteView, Seq: seq, Digest: s.digest})
 		}
 		if s.prepared {
-			o.env.Send(to, &Commit{View: o.voteView, Seq: seq, Digest: s.digest})
+			send(&Commit{View: o.voteView, Seq: seq, Digest: s.digest})
 		}
 	}
 }
@@ -437,7 +421,7 @@ func (o *Orderer) onFetchBatch(from protocols.NodeID, m *FetchBatch) {
 		}
 		if ok {
 			done = true
-			if o.mayAnswer(from, batchBytes(batch)) {
+			if o.budget.Allow(from, budget.Of(TagBatch, m.Digest), batchBytes(batch)) {
 				o.env.Send(from, &Batch{Requests: batch})
 			}
 		}

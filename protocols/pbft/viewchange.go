@@ -410,8 +410,8 @@ func (o *Orderer) askForViewChanges() {
 }
 
 func (o *Orderer) onFetchViewChange(from protocols.NodeID, m *FetchViewChange) {
-	if e, ok := o.vcs[vcKey{m.View, m.Replica}]; ok && e.digest == m.Digest && o.mayAnswer(from, entryBytes*(len(e.vc.Prepared)+len(e.vc.PrePrepared))) {
-		o.env.Send(from, &ViewChangeCopy{ViewChange: *e.vc})
+	if e, ok := o.vcs[vcKey{m.View, m.Replica}]; ok && e.digest == m.Digest {
+		o.budget.Send(from, &ViewChangeCopy{ViewChange: *e.vc}, m.View, uint64(m.Replica))
 	}
 }
 

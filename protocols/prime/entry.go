@@ -56,7 +56,7 @@ func messages() *protocols.MessageTable {
 	type round = protocols.Round
 	type digest = protocols.Digest
 	named := func(n Name) round { return round{View: n.Era<<14 | uint64(n.Origin)&(1<<14-1), Seq: n.Seq, Phase: 6} }
-	return slots.Table(append(
+	table := slots.Table(append(
 		phases.MessageTypes("VIEW-CHANGE"),
 		slots.Admitting(slots.Carrying(slots.Promise(slots.Type("PO-REQUEST", func(m *PORequest) (round, digest) { return named(m.Name), digest{} },
 			slots.Lie("seq+1", func(m *PORequest) { m.Name.Seq++ }), slots.Lie("drop request", func(m *PORequest) { m.Requests = slots.Shorter(m.Requests) }),
@@ -76,4 +76,7 @@ func messages() *protocols.MessageTable {
 		slots.Type("PONG", func(*Pong) (round, digest) { return round{Phase: 8}, digest{} }, slots.Lie("early", func(m *Pong) { m.At = 0 })),
 		slots.Record[Kept]("kept batches"),
 	)...)
+	return slots.Asking(table, func(m *PORequest, n int) []protocols.Question {
+		return []protocols.Question{{Message: &Fetch{Era: m.Name.Era, Seqs: make([]uint64, n)}}}
+	})
 }

@@ -177,7 +177,9 @@ func (o *Orderer) Assist(to protocols.NodeID, s *slots.Status) {
 		wait := renewEvery * o.Patience
 		o.renews, *next = true, max(*next, o.Env.Now().Add(-wait)).Add(wait)
 	}
-	o.Env.Send(to, &Fetch{o.state.Era, slices.Clone(o.ordered)})
+	if max(s.Decided, o.Decided())-min(s.Decided, o.Decided()) < slots.Burst { // otherwise decisions carry the batches
+		o.Budget.SendCharged(to, &Fetch{o.state.Era, slices.Clone(o.ordered)})
+	}
 }
 
 // summarise sends PO-SUMMARY if there is news, once in a period.

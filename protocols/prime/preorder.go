@@ -232,24 +232,27 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 	for i, s := range o.streams {
 		size := 0 // of each by itself: one with a gap that nobody can fill must not take all
 		for _, b := range s {
+			send := func(answer protocols.WireMessage) {
+				o.Budget.Send(from, answer, m.Era*uint64(o.N)+uint64(i), b.Name.Seq)
+			}
 			switch {
 			case b.Name.Seq <= m.Seqs[i] || size > slotBytes/o.N:
 			case b.done():
 				whole := b.Preordered
 				size += whole.Msgsize()
-				o.Env.Send(from, &whole)
+				send(&whole)
 			case b.own == nil:
 			case i != int(o.Self):
-				o.Env.Send(from, b.own)
+				send(b.own)
 			case !b.poll.Has(from):
-				o.Env.Send(from, &PORequest{b.Name, b.Requests, b.own.Signature})
+				send(&PORequest{b.Name, b.Requests, b.own.Signature})
 			default:
-				o.Env.Send(from, b.own)
+				send(b.own)
 			}
 		}
 	}
 	if own := o.rows[o.Self]; own != nil {
-		o.Env.Send(from, own)
+		o.Budget.SendCharged(from, own)
 	}
 }
 

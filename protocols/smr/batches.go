@@ -85,7 +85,7 @@ func (x *Replica) sendBatches(to protocols.NodeID, first uint32, s span) bool {
 	if have := x.transfer.snapshot; first == 0 && have != nil && x.transfer.slot > s.after && have.Size() < int64(size) {
 		return false
 	}
-	if !x.mayServe(int(to), s.to, first) {
+	if !x.budget.AllowState(to, s.to, first, int64(size)) {
 		return true
 	}
 	x.transfer.askedAt = x.env.Now()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sort"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -143,9 +144,24 @@ func (x *Replica) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 		x.stream(i)
 	default:
 		if answer := x.blockAfter(m.After, m.From); answer.Certificate.Applied > 0 {
-			x.env.Send(from, &answer)
+			x.sendBlock(from, &answer)
 		}
 	}
+}
+
+// sendBlock sends a piece of a block if the budget of the reader allows it, and reports whether it did. Pieces that
+// begin close to each other count as the same item.
+func (x *Replica) sendBlock(to protocols.NodeID, m *Block) bool {
+	requests, offset := x.blocks.at(m.Certificate.Applied), 0
+	for i := range min(uint64(m.From), uint64(len(requests))) {
+		offset += len(requests[i].Op)
+	}
+	item := budget.Item{Tag: TagBlock, A: m.Certificate.Applied, B: uint64(offset / (pieceBytes / 2))}
+	ok := x.budget.AllowReader(to, item, m.Msgsize())
+	if ok {
+		x.env.Send(to, m)
+	}
+	return ok
 }
 
 // blockAfter returns the oldest block that ends after so many requests, from one of its requests on, or a certificate without
@@ -185,7 +201,9 @@ func (x *Replica) stream(i int) {
 		if at == 0 || len(b.Requests) == 0 && at > x.exec.Executed() {
 			return // until there is more
 		}
-		x.env.Send(x.cfg.Readers[i], &b)
+		if !x.sendBlock(x.cfg.Readers[i], &b) {
+			return // the next certificate or question resumes the stream
+		}
 		if uint64(len(b.Requests)) < x.opt.Block { // it asks for the rest, or another replica
 			s.most = 0
 		}

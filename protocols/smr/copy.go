@@ -64,7 +64,7 @@ func (x *Replica) onKeeperFetchState(from protocols.NodeID, i int, m *FetchState
 	case dropState:
 		c.drop()
 	default:
-		if c.snapshot == nil || m.Slot != c.applied || !x.mayServe(x.cfg.N+len(x.cfg.Readers)+i, c.applied, m.Chunk) {
+		if c.snapshot == nil || m.Slot != c.applied || !x.budget.AllowState(from, c.applied, m.Chunk, c.snapshot.Size()) {
 			return
 		}
 		c.asked = now

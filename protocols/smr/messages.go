@@ -20,6 +20,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -39,8 +40,8 @@ const (
 // chunkSize is the size of one piece of a snapshot on the wire, in bytes;
 // chunksPerFetch how many of them one FETCH-STATE asks for.
 const (
-	chunkSize      = 64 << 10
-	chunksPerFetch = 16
+	chunkSize      = budget.StateChunk
+	chunksPerFetch = budget.StateChunks
 	maxSnapshot    = 1 << 31
 )
 

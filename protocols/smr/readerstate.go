@@ -16,10 +16,10 @@ type readerState struct {
 	asked    protocols.Time
 }
 
-// onReaderFetchState handles FETCH-STATE from a reader that no replica has the next block for: i is its place among the peers.
+// onReaderFetchState handles FETCH-STATE from a reader that no replica has the next block for.
 // Slots mean nothing to readers; Slot is the number of requests that it has, plus one. The answer is BLOCK with the
 // certificate of a later state, without requests, and the state.
-func (x *Replica) onReaderFetchState(from protocols.NodeID, i int, m *FetchState) {
+func (x *Replica) onReaderFetchState(from protocols.NodeID, m *FetchState) {
 	s, now := &x.forReaders, x.env.Now()
 	if s.snapshot == nil || s.cert.Applied < m.Slot {
 		c := x.certs.whole
@@ -36,7 +36,7 @@ func (x *Replica) onReaderFetchState(from protocols.NodeID, i int, m *FetchState
 		*s = readerState{cert: c, snapshot: snapshot}
 	}
 	index := s.cert.Applied
-	if !x.mayServe(i, index, m.Chunk) {
+	if !x.budget.AllowState(from, index, m.Chunk, s.snapshot.Size()) {
 		return
 	}
 	s.asked = now

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -34,7 +35,7 @@ type Replica struct {
 	inner    string // path of the orderer
 	exec     *Executor
 	transfer Transfer
-	serving  []serving      // per replica, and behind them per reader and per keeper
+	budget   *budget.Budget // for states, blocks and cached replies
 	made     protocols.Time // when a snapshot was last made because somebody asked
 
 	slot      uint64      // the last one delivered
@@ -150,10 +151,7 @@ func NewReplica(cfg *protocols.Config, orderer Orderer, opt ReplicaOptions) *Rep
 // Start implements protocols.Node.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.points = env, protocols.PointsOf(env)
-	x.serving, x.made = make([]serving, x.cfg.N+len(x.cfg.Readers)+len(x.cfg.Keepers)), longAgo
-	for i := range x.serving {
-		x.serving[i].at = longAgo
-	}
+	x.budget, x.made = budget.New(env, x.cfg.N, x.opt.TransferTimeout), longAgo
 	x.exec = NewExecutor(env, x.cfg.NewApplication, x.opt.Window, true, x.opt.Block)
 	if x.changes != nil {
 		x.exec.Follow(x.changes)
@@ -234,8 +232,8 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	case *FetchState:
 		if e.From.IsReplica() && int(e.From) < x.cfg.N {
 			x.onFetchState(e.From, m)
-		} else if i := x.cfg.Readers.Index(e.From); i >= 0 {
-			x.onReaderFetchState(e.From, x.cfg.N+i, m)
+		} else if x.cfg.Readers.Index(e.From) >= 0 {
+			x.onReaderFetchState(e.From, m)
 		} else if i := x.cfg.Keepers.Index(e.From); i >= 0 {
 			x.onKeeperFetchState(e.From, i, m)
 		}
@@ -271,7 +269,7 @@ func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request, authent
 	}
 	k := r.Key()
 	if reply, cached, done := x.exec.Lookup(k); done {
-		if cached && !x.points.Hit(&pointForgetReply) {
+		if cached && !x.points.Hit(&pointForgetReply) && x.budget.AllowReply(k, reply) {
 			x.reply(r, reply)
 		}
 		return
@@ -298,7 +296,7 @@ func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request, authent
 
 // Repeat sends the reply to an executed request once more, if it is still kept.
 func (x *Replica) Repeat(k protocols.RequestKey) {
-	if reply, cached, _ := x.exec.Lookup(k); cached {
+	if reply, cached, _ := x.exec.Lookup(k); cached && x.budget.AllowReply(k, reply) {
 		x.reply(&protocols.Request{Client: k.Client, Timestamp: k.Timestamp}, reply)
 	}
 }
@@ -381,6 +379,7 @@ func (x *Replica) Deliver(slot, view uint64, digest protocols.Digest, batch []pr
 		x.check(slot, digest, batch)
 	}
 	x.slot = slot
+	x.budget.Ordered(batch...)
 	x.queue = append(x.queue, delivered{slot: slot, view: view, digest: digest, batch: batch, replayed: x.replaying})
 	x.execute()
 	if n := len(x.queue); n > x.head {

@@ -9,20 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// serving is what a replica was last given of a state.
-type serving struct {
-	at   protocols.Time
-	slot uint64
-	next uint64 // the chunk after those
-	// again counts the answers that were not news, in the present series of answers
-	// that are less than half a TransferTimeout apart.
-	again int
-}
-
-// onFetchState handles FETCH-STATE: it sends the oldest state of use that it has. A
-// peer is given each chunk of a state once. It may ask again, or for an older state,
-// serveAgain times in half a TransferTimeout, since datagrams get lost: that bounds what
-// a flood can cost.
+// onFetchState handles FETCH-STATE: it sends the oldest usable state that it has, within the budget of the peer.
 func (x *Replica) onFetchState(from protocols.NodeID, m *FetchState) {
 	least, chunk := m.Slot, m.Chunk&^withBatches
 	if x.points.Hit(&pointServeLater) {
@@ -38,7 +25,7 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *FetchState) {
 		}
 	}
 	c := x.stateFrom(least)
-	if c.snapshot == nil || !x.mayServe(int(from), c.slot, chunk) {
+	if c.snapshot == nil || !x.budget.AllowState(from, c.slot, chunk, c.snapshot.Size()) {
 		return
 	}
 	x.transfer.asked, x.transfer.askedAt = c.slot, x.env.Now()
@@ -46,26 +33,6 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *FetchState) {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: c.slot, Note: fmt.Sprintf("the state at slot %d cannot be read: %v", c.slot, err)})
 	}
 }
-
-// mayServe reports whether peer i is given a chunk of a state now, and notes it.
-func (x *Replica) mayServe(i int, slot uint64, chunk uint32) bool {
-	s, now := &x.serving[i], x.env.Now()
-	fresh := slot > s.slot || slot == s.slot && uint64(chunk) >= s.next
-	again := s.again + 1
-	switch {
-	case now.Sub(s.at) >= x.opt.TransferTimeout/2:
-		again = 0
-	case fresh:
-		again = s.again
-	case again > serveAgain:
-		return false
-	}
-	s.at, s.slot, s.next, s.again = now, slot, uint64(chunk)+chunksPerFetch, again
-	return true
-}
-
-// serveAgain: see onFetchState.
-const serveAgain = 2
 
 // makeEvery is the least time between two snapshots that are made because somebody
 // asks, in TransferTimeouts: the replica executes again what came after them.

@@ -48,7 +48,7 @@ func messages() *protocols.MessageTable {
 		slots.Lie("new", func(m *Proposal) { m.Valid = 0 }),
 	)), func(m *Proposal) []protocols.Request { return m.Requests })
 	proposal.Seal = protocols.SealSignature
-	return slots.Table(
+	table := slots.Table(
 		proposal,
 		slots.Promise(slots.Type("PREVOTE", func(m *Prevote) (round, digest) { return vote(&m.Vote, 2) },
 			slots.Lie("round+1", func(m *Prevote) { m.Vote.Round++ }), slots.Lie("nil", func(m *Prevote) { m.Vote.ID = digest{} }))),
@@ -61,4 +61,5 @@ func messages() *protocols.MessageTable {
 			slots.Lie("drop request", func(m *Decision) { m.Value.Requests = slots.Shorter(m.Value.Requests) })),
 		slots.Record[Promise]("promise record"),
 	)
+	return slots.Asking(table, func(m *Precommit, _ int) []protocols.Question { return slots.SlotQuestions(m.Vote.Height) })
 }

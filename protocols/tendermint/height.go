@@ -173,12 +173,12 @@ func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
 		return
 	}
 	if r.proposal != nil && o.Primary() == o.Self && (s.Detail[0] < r.number || s.Detail[1] == 0) {
-		o.Env.Send(to, r.proposal)
+		o.Budget.Send(to, r.proposal, s.Position, r.number)
 	}
 	if v := r.own[0]; v != nil {
-		o.Env.Send(to, &Prevote{*v})
+		o.Budget.Send(to, &Prevote{*v}, s.Position, r.number)
 	}
 	if v := r.own[1]; v != nil {
-		o.Env.Send(to, &Precommit{*v})
+		o.Budget.Send(to, &Precommit{*v}, s.Position, r.number)
 	}
 }

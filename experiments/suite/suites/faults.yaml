@@ -55,6 +55,7 @@ matrix:
     replay: {adversaries: [{nodes: [2], attack: replay}]}
     flood: {adversaries: [{nodes: [3], attack: flood}]}
     twins: {adversaries: [{nodes: [0], attack: twins}]}
+    questions: {adversaries: [{nodes: [3], attack: questions}]}
   seed: {count: 7}
 profiles:
   quick: {matrix.seed: {count: 1}}

@@ -5,6 +5,7 @@ package phases
 import (
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
@@ -218,16 +219,25 @@ func (x *Engine) help(to protocols.NodeID, s *slots.Status) {
 	if r == nil || s.Detail[0] > r.number {
 		return
 	}
-	if x.now.Merged && r.proposal == nil {
+	if x.now.Merged && r.proposal == nil && x.mayRepeatMerge(to) {
 		x.sendMerge(protocols.Group{to})
 	}
 	if r.proposal != nil && x.Primary() == x.Self && (s.Detail[0] < r.number || s.Detail[1] == 0) {
-		x.Env.Send(to, r.proposal)
+		x.Budget.Send(to, r.proposal, s.Position, r.number)
 	}
 	if v := r.own[0]; v != nil {
-		x.Env.Send(to, &Prepare{*v})
+		x.Budget.Send(to, &Prepare{*v}, s.Position, r.number)
 	}
 	if v := r.own[1]; v != nil {
-		x.Env.Send(to, &Commit{*v})
+		x.Budget.Send(to, &Commit{*v}, s.Position, r.number)
 	}
+}
+
+// mayRepeatMerge charges the budget of a replica for the own MERGE. The copy for the primary carries the prepared value.
+func (x *Engine) mayRepeatMerge(to protocols.NodeID) bool {
+	size := new(Merge).Msgsize() + protocols.SignatureSize
+	if to == x.Primary() && x.prepared != nil {
+		size += x.prepared.Msgsize()
+	}
+	return x.Budget.Allow(to, budget.Item{Tag: TagMerge, A: x.now.Slot, B: x.now.Round}, size)
 }

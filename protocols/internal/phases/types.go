@@ -31,6 +31,11 @@ func MessageTypes(merge string) []protocols.MessageType {
 	vote := func(v *Vote, phase uint8) (round, digest) {
 		return round{View: v.Round, Seq: v.Slot, Phase: phase}, v.ID
 	}
+	commit := slots.Promise(slots.Type("COMMIT", func(m *Commit) (round, digest) { return vote(&m.Vote, 3) },
+		slots.Lie("id", func(m *Commit) { m.Vote.ID[0] ^= 1 }), slots.Lie("slot+2", func(m *Commit) { m.Vote.Slot += 2 })))
+	commit.Questions = func(m protocols.WireMessage, _ int) []protocols.Question {
+		return slots.SlotQuestions(m.(*Commit).Vote.Slot)
+	}
 	return []protocols.MessageType{
 		slots.Carrying(slots.Promise(slots.Type("PRE-PREPARE", func(m *PrePrepare) (round, digest) { return round{View: m.Round, Seq: m.Slot, Phase: 1}, digest{} },
 			slots.Lie("round+1", func(m *PrePrepare) { m.Round++ }),
@@ -42,8 +47,7 @@ func MessageTypes(merge string) []protocols.MessageType {
 		)), func(m *PrePrepare) []protocols.Request { return m.Value.Requests }),
 		slots.Promise(slots.Type("PREPARE", func(m *Prepare) (round, digest) { return vote(&m.Vote, 2) },
 			slots.Lie("id", func(m *Prepare) { m.Vote.ID[0] ^= 1 }), slots.Lie("round+1", func(m *Prepare) { m.Vote.Round++ }))),
-		slots.Promise(slots.Type("COMMIT", func(m *Commit) (round, digest) { return vote(&m.Vote, 3) },
-			slots.Lie("id", func(m *Commit) { m.Vote.ID[0] ^= 1 }), slots.Lie("slot+2", func(m *Commit) { m.Vote.Slot += 2 }))),
+		commit,
 		slots.Promise(slots.Type(merge, func(m *Merge) (round, digest) {
 			var prepared digest
 			binary.BigEndian.PutUint64(prepared[:], m.Prepared)

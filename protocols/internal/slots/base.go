@@ -5,6 +5,7 @@ package slots
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -35,10 +36,12 @@ type Protocol interface {
 type Base struct {
 	Config
 	// Env is that of the orderer; its records are the protocol's promises.
-	Env   protocols.Env
-	p     Protocol
-	shell smr.Shell
-	log   protocols.Env // of decisions and checkpoints
+	Env protocols.Env
+	// Budget limits what each replica is sent on request. Every answer to a question goes through it.
+	Budget *budget.Budget
+	p      Protocol
+	shell  smr.Shell
+	log    protocols.Env // of decisions and checkpoints
 
 	queue
 	journal
@@ -73,6 +76,7 @@ func (b *Base) Begin(shell smr.Shell, slot uint64, _ protocols.Digest) {
 // Open begins a life: it decides again what the log holds, and returns the promises of earlier lives. Started ends it.
 func (b *Base) Open(env protocols.Env, boot protocols.Boot) []protocols.Record {
 	b.Env, b.log, b.life = env, env.Sub(logPath), boot.Incarnation
+	b.Budget = budget.New(env, b.N, b.Resend)
 	if boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !b.Log {
 		b.learns = true
 		b.compact()

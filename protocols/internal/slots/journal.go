@@ -76,6 +76,7 @@ func (b *Base) Decide(view uint64, digest protocols.Digest, batch []protocols.Re
 		if b.Log {
 			b.log.LogLazily(record) // a quorum has logged what leads to it
 		}
+		b.Budget.Ordered(batch...)
 		b.hurry()
 	}
 	b.deliver()

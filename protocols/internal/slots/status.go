@@ -56,13 +56,16 @@ const (
 	maxAnswers    = 64
 )
 
-// Allow reports whether a question of a replica is answered, and counts it.
+// Allow reports whether a question of a replica is processed, and counts it. It bounds the work; Budget bounds the bytes.
 func (b *Base) Allow(from protocols.NodeID) bool {
 	p, now := &b.peers[from], b.Env.Now()
 	if p.answers == 0 || now.Sub(p.since) >= b.Resend {
 		p.answers, p.since = 0, now
 	}
 	p.answers++
+	if p.answers > maxAnswers {
+		b.Budget.Refused(from)
+	}
 	return p.answers <= maxAnswers
 }
 
@@ -144,13 +147,13 @@ func (b *Base) CatchUp(with protocols.NodeID) {
 	}
 }
 
-// burst is how many decisions are sent for one question, at most.
-const burst = 8
+// Burst is how many decisions are sent for one question, at most.
+const Burst = 8
 
 // SendDecided sends the next decisions to a replica that is behind. It is for protocols whose records prove themselves.
 func (b *Base) SendDecided(to protocols.NodeID, after uint64) {
 	for slot := after + 1; b.at(slot) != nil; slot++ {
-		if b.Env.Send(to, b.at(slot).record); slot%burst == 0 {
+		if !b.Budget.Send(to, b.at(slot).record, slot, 0) || slot%Burst == 0 {
 			return
 		}
 	}
@@ -158,7 +161,7 @@ func (b *Base) SendDecided(to protocols.NodeID, after uint64) {
 
 // GotDecided asks for more after the last decision that SendDecided has sent.
 func (b *Base) GotDecided(from protocols.NodeID) {
-	if b.decided%burst == 0 {
+	if b.decided%Burst == 0 {
 		b.Ask(from)
 	}
 }
@@ -194,7 +197,7 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 			answer.Marks = append(answer.Marks, own)
 		}
 	}
-	b.Env.Send(from, answer)
+	b.Budget.SendCharged(from, answer)
 }
 
 // Learns reports whether this replica lost its disk and may promise nothing yet.

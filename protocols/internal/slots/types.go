@@ -98,7 +98,7 @@ func Shorter(batch []protocols.Request) []protocols.Request { return batch[:max(
 // Table returns the message types of a protocol with those of this package and of its shell.
 func Table(own ...protocols.MessageType) *protocols.MessageTable {
 	var none protocols.Digest
-	return protocols.NewMessageTable(smr.MessageTypes(), own, []protocols.MessageType{
+	table := protocols.NewMessageTable(smr.MessageTypes(), own, []protocols.MessageType{
 		Type("CHECKPOINT", func(m *Mark) (protocols.Round, protocols.Digest) { return protocols.Round{Seq: m.Slot}, m.Digest },
 			Lie("slot*2", func(m *Mark) { m.Slot *= 2 }),
 			Lie("digest", func(m *Mark) { m.Digest[0] ^= 1 }),
@@ -117,4 +117,5 @@ func Table(own ...protocols.MessageType) *protocols.MessageTable {
 			Lie("timestamp+1", func(m *Reminder) { m.Request = *m.Request.Clone(); m.Request.Timestamp++ }))),
 		Record[Stable]("stable record"), Record[Standing]("standing record"), Record[Summary]("summary record"),
 	})
+	return Asking(table, stateQuestions)
 }

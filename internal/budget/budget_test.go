@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package budget
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	period = 100 * time.Millisecond
+	mib    = 1 << 20
+)
+
+// host is an Env with a clock and a send queue that the test sets.
+type host struct {
+	protocols.Env
+	now    protocols.Time
+	queued time.Duration
+}
+
+func (h *host) Now() protocols.Time                       { return h.now }
+func (h *host) QueueDelay(protocols.NodeID) time.Duration { return h.queued }
+func (h *host) pass(d time.Duration)                      { h.now = h.now.Add(d) }
+
+func setup() (*host, *Budget) {
+	h := new(host)
+	return h, New(h, 4, period)
+}
+
+func item(i int) Item { return Item{Tag: 1, A: uint64(i)} }
+
+func TestFirstCopiesAreFree(t *testing.T) {
+	h, b := setup()
+	for i := range 2 * maxItems {
+		h.pass(time.Microsecond)
+		require.True(t, b.Allow(1, item(i), mib))
+	}
+	require.LessOrEqual(t, len(b.accounts[1].items), maxItems)
+}
+
+func TestFurtherCopiesArePaidByOrderingOrTime(t *testing.T) {
+	h, b := setup()
+	again := func(peer protocols.NodeID) bool {
+		h.pass(period)
+		return b.Allow(peer, item(0), mib)
+	}
+	require.True(t, again(1), "the first copy")
+	require.True(t, again(1), "the initial credit")
+	require.False(t, again(1))
+	require.True(t, again(2), "another peer has its own account")
+	b.Ordered(protocols.Request{Op: make([]byte, 8*mib)})
+	require.False(t, again(1), "half of the debt is left")
+	b.Ordered(protocols.Request{Op: make([]byte, 8*mib)})
+	require.True(t, again(1))
+	require.False(t, again(1))
+	h.pass(reliefPeriods * period)
+	require.True(t, again(1), "an idle cluster still answers")
+	require.False(t, again(1))
+	require.True(t, b.Allow(1, item(1), 100), "a debt does not hold back a vote")
+}
+
+func TestFloodPaysForFirstCopiesUntilItStops(t *testing.T) {
+	h, b := setup()
+	for range 2 * floodRefusals {
+		h.pass(time.Millisecond)
+		b.Allow(1, item(0), mib)
+	}
+	require.False(t, b.Allow(1, item(1), mib))
+	require.False(t, b.AllowState(1, 1, 0, 100))
+	for range floodRefusals { // as a correct replica retries
+		h.pass(period)
+		b.Refused(1)
+	}
+	require.True(t, b.Allow(1, item(1), mib))
+	require.True(t, b.AllowState(1, 1, 0, 100))
+}
+
+func TestAnswersWaitForTheQueue(t *testing.T) {
+	h, b := setup()
+	require.True(t, b.Allow(1, item(0), maxQueued/2))
+	h.pass(period)
+	h.queued = period
+	require.False(t, b.Allow(1, item(0), maxQueued/2), "its first copy is still queued")
+	require.True(t, b.Allow(1, item(1), maxQueued/2))
+	require.False(t, b.Allow(1, item(2), maxQueued/2), "the queue is full")
+	h.pass(2 * period)
+	require.True(t, b.Allow(1, item(0), maxQueued/2), "only later messages are queued")
+}
+
+func TestStateTransferIsWholeOrNotStarted(t *testing.T) {
+	const size = 100 * mib
+	h, b := setup()
+	transfer := func(slot uint64) bool {
+		for chunk := uint32(0); chunk < size/StateChunk; chunk += StateChunks {
+			if h.pass(time.Millisecond); !b.AllowState(1, slot, chunk, size) {
+				require.Zero(t, chunk)
+				return false
+			}
+		}
+		return true
+	}
+	slot := uint64(1)
+	for ; slot < 100 && transfer(slot); slot++ {
+	}
+	require.Equal(t, uint64(reserveStates), slot)
+	h.pass(reservePeriods / reserveStates * period)
+	require.True(t, transfer(slot))
+}
+
+func TestLargeRepliesAreLimitedAndAccountsBounded(t *testing.T) {
+	h, b := setup()
+	result := make([]byte, mib)
+	for i := range protocols.NodeID(2 * maxAccounts) {
+		k := protocols.RequestKey{Client: protocols.FirstClient + i, Timestamp: 1}
+		for _, want := range []bool{true, true, false} {
+			h.pass(period)
+			require.Equal(t, want, b.AllowReply(k, result))
+		}
+		require.True(t, b.AllowReply(k, result[:smallBytes]))
+	}
+	require.LessOrEqual(t, len(b.accounts), maxAccounts)
+}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package xpaxos
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// asking declares the questions that can be derived from the types in a list.
+func asking(types []protocols.MessageType) []protocols.MessageType {
+	for i := range types {
+		if tag := types[i].Tag; tag == TagPrepare || tag == TagLazy || tag == TagLazyCheckpoint || tag == TagCheckpoint {
+			types[i].Questions = questions
+		}
+	}
+	return types
+}
+
+func questions(m protocols.WireMessage, _ int) []protocols.Question {
+	slot := func(view uint64, d protocols.Digest) []protocols.Question {
+		return []protocols.Question{{Message: &Status{View: view}}, {Message: &Fetch{Digests: []protocols.Digest{d}}}}
+	}
+	switch m := m.(type) {
+	case *Prepare:
+		return slot(m.View, m.Digest)
+	case *Lazy:
+		if len(m.Entries) > 0 {
+			return slot(m.Entries[0].View, m.Entries[0].Digest)
+		}
+	case *Checkpoint, *LazyCheckpoint:
+		return []protocols.Question{{Message: &smr.FetchState{}}}
+	}
+	return nil
+}
