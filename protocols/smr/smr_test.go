@@ -415,3 +415,20 @@ func BenchmarkPendingClientAtItsBound(b *testing.B) {
 		p.Add(request(0, i+1), 0)
 	}
 }
+
+func TestPendingIsBoundedInBytes(t *testing.T) {
+	p, op := NewFairPending(1000, 1), make([]byte, protocols.MaxOperation)
+	add := func(client protocols.NodeID) bool {
+		return p.Add(&protocols.Request{Client: protocols.FirstClient + client, Timestamp: 1, Op: op}, 0)
+	}
+	for range 2 { // the second time, refused requests get the reserve
+		for i := range protocols.NodeID(300) {
+			add(i)
+		}
+	}
+	require.Equal(t, pendingBytes/len(op)+pendingReserve, p.Len())
+	for p.Len() > 0 {
+		p.Remove(p.Oldest().Key())
+	}
+	require.True(t, add(500))
+}

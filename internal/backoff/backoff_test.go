@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package backoff
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const ms = time.Millisecond
+
+func TestIntervalDoublesWithJitterUpToItsLimit(t *testing.T) {
+	r, seen := rand.New(rand.NewPCG(1, 2)), map[time.Duration]bool{}
+	var i Interval
+	require.Equal(t, 100*ms, i.Next(r, 100*ms, time.Second))
+	for _, want := range []time.Duration{200 * ms, 400 * ms, 800 * ms, time.Second, time.Second, time.Second} {
+		got := i.Next(r, 100*ms, time.Second)
+		require.True(t, got > want*3/4 && got <= want, "%v for %v", got, want)
+		seen[got] = true
+	}
+	require.Len(t, seen, 6)
+	i.Reset()
+	require.Equal(t, 100*ms, i.Next(r, 100*ms, time.Second))
+}
+
+func TestTimeout(t *testing.T) {
+	const fail = -1
+	repeat := func(n int, d time.Duration) (waits []time.Duration) {
+		for range n {
+			waits = append(waits, d)
+		}
+		return waits
+	}
+	for _, c := range []struct {
+		name  string
+		waits []time.Duration
+		want  time.Duration
+	}{
+		{"doubles with each failure", repeat(3, fail), 8 * time.Second},
+		{"is bounded", repeat(40, fail), time.Minute},
+		{"returns to the base after a crash", []time.Duration{ms, fail, ms}, time.Second},
+		{"stays raised on a slow network", []time.Duration{fail, fail, 700 * ms, 700 * ms, ms}, 4 * time.Second},
+		{"follows the waits", append(repeat(3, fail), repeat(32, 400*ms)...), 1600 * ms},
+		{"cannot be raised by a slow leader", repeat(100, 990*ms), time.Second},
+		{"cannot be kept by a slow leader", append(repeat(3, fail), repeat(500, 990*ms)...), time.Second},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			timeout, now := Timeout{Base: time.Second, Max: time.Minute}, protocols.Time(0)
+			for _, w := range c.waits {
+				if w == fail {
+					now = now.Add(timeout.Get())
+					timeout.Fail(now)
+				} else {
+					now = now.Add(w)
+					timeout.Progress(now, w)
+				}
+			}
+			require.Equal(t, c.want, timeout.Get())
+		})
+	}
+}
+
+// queues is the Env of replica 0 with a queue delay for each peer.
+type queues struct {
+	protocols.Env
+	now    protocols.Time
+	delays [4]time.Duration
+}
+
+func (*queues) Self() protocols.NodeID                         { return 0 }
+func (q *queues) Now() protocols.Time                          { return q.now }
+func (q *queues) QueueDelay(to protocols.NodeID) time.Duration { return q.delays[to] }
+
+func TestPacerFollowsTheLinkAndIgnoresFaultyPeers(t *testing.T) {
+	var p Pacer
+	env, peers := new(queues), protocols.Replicas(4)
+	limit := func() int { return p.Limit(env, peers, 1, time.Second, 1<<20) }
+	p.Sent(0, 40_000)
+	env.now = protocols.Time(2 * time.Second)
+	require.Equal(t, 1<<20, limit(), "nothing is queued")
+	env.delays[3] = 2 * time.Second
+	require.Equal(t, 1<<20, limit(), "one peer does not read")
+	env.delays[2] = 2 * time.Second
+	require.Equal(t, 5_000, limit(), "20 kB/s for a quarter of the timeout")
+	env.delays = [4]time.Duration{}
+	require.Equal(t, 5_000, limit(), "the estimate outlasts the queue")
+	env.now = protocols.Time(time.Minute)
+	require.Equal(t, 1<<20, limit())
+}
