@@ -62,7 +62,7 @@ func TestRetransmissionsInALongQueueAreNotRelayedOrHeldAgainstThePrimary(t *test
 	w.Finish(t, 2*time.Second)
 	stats := w.Sim.Stats()
 	require.Positive(t, stats.Type("OFFER").Sent)
-	require.Less(t, bodies, 10)
+	require.Less(t, bodies, w.Want()/10)
 	require.Empty(t, log.Of(protocols.EventViewChange))
 }
 
