@@ -26,6 +26,9 @@ const (
 	maxQueued     = 256 << 10
 	burstCopies   = 3
 
+	repairBytes  = 8 << 20
+	repairCopies = 4
+
 	reserveStates  = 16
 	reservePeriods = 8192
 
@@ -63,6 +66,7 @@ type Budget struct {
 type account struct {
 	credit   int64
 	drawn    int64 // from the reserve for states
+	repaired int64 // from the reserve for repairs
 	small    int   // bytes of small messages in this period
 	refusals int64
 	items    map[Item]copies
@@ -150,6 +154,8 @@ func (b *Budget) allow(to protocols.NodeID, item Item, size int, free int32, bou
 	case c.total < free && a.refusals <= floodRefusals:
 	case a.credit > 0:
 		a.credit -= int64(size)
+	case c.total < repairCopies && a.refusals <= floodRefusals && a.repaired < repairBytes:
+		a.repaired += int64(size)
 	default:
 		return b.refuse(a)
 	}
@@ -218,12 +224,14 @@ func (b *Budget) account(peer protocols.NodeID) *account {
 	}
 	if peer.IsReplica() {
 		gain := earned - a.earned
-		a.credit, a.drawn, a.earned = min(a.credit+gain, maxCredit), max(a.drawn-gain, 0), earned
+		a.credit, a.earned = min(a.credit+gain, maxCredit), earned
+		a.drawn, a.repaired = max(a.drawn-gain, 0), max(a.repaired-gain, 0)
 	}
 	if periods := int64(now.Sub(a.periodAt) / b.period); periods > 0 {
 		a.periodAt, a.small = a.periodAt.Add(time.Duration(periods)*b.period), 0
 		periods = min(periods, reservePeriods)
 		a.refusals = max(a.refusals-periods*refusalsPerPeriod, 0)
+		a.repaired = max(a.repaired-periods*repairBytes/reservePeriods, 0)
 		a.drawn = max(a.drawn-periods*max(b.reserve()/reservePeriods+1, smallBytes), 0)
 	}
 	if now.Sub(a.reliefAt) >= reliefPeriods*b.period {

@@ -51,6 +51,7 @@ func TestFurtherCopiesArePaidByOrderingOrTime(t *testing.T) {
 	}
 	require.True(t, again(1), "the first copy")
 	require.True(t, again(1), "the initial credit")
+	require.True(t, again(1) && again(1), "the reserve for repairs")
 	require.False(t, again(1))
 	require.True(t, again(2), "another peer has its own account")
 	b.Ordered(protocols.Request{Op: make([]byte, 8*mib)})
@@ -62,6 +63,20 @@ func TestFurtherCopiesArePaidByOrderingOrTime(t *testing.T) {
 	require.True(t, again(1), "an idle cluster still answers")
 	require.False(t, again(1))
 	require.True(t, b.Allow(1, item(1), 100), "a debt does not hold back a vote")
+}
+
+func TestDiscardedAnswerIsRepeatedFromABoundedReserve(t *testing.T) {
+	const size, count = 8 << 10, 2048
+	h, b := setup()
+	answer := func() (sent int) {
+		h.pass(period)
+		for sent < count && b.Allow(1, item(sent), size) {
+			sent++
+		}
+		return sent
+	}
+	require.Equal(t, count, answer())
+	require.Equal(t, (initialCredit+repairBytes)/size, answer())
 }
 
 func TestFloodPaysForFirstCopiesUntilItStops(t *testing.T) {
@@ -117,7 +132,7 @@ func TestLargeRepliesAreLimitedAndAccountsBounded(t *testing.T) {
 	result := make([]byte, mib)
 	for i := range protocols.NodeID(2 * maxAccounts) {
 		k := protocols.RequestKey{Client: protocols.FirstClient + i, Timestamp: 1}
-		for _, want := range []bool{true, true, false} {
+		for _, want := range []bool{true, true, true, true, false} {
 			h.pass(period)
 			require.Equal(t, want, b.AllowReply(k, result))
 		}

@@ -475,8 +475,10 @@ func TestAnswersAreLimited(t *testing.T) {
 	}
 	require.Equal(t, 3, ask(), "the first copy, and two on credit")
 	s.pass(time.Second)
+	require.Equal(t, 1, ask(), "the last copy from the reserve")
+	s.pass(time.Second)
 	require.Zero(t, ask())
-	s.pass(3 * time.Second)
+	s.pass(2 * time.Second)
 	require.Equal(t, 1, ask(), "a replica that asks again later is served")
 }
 

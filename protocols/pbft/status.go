@@ -349,6 +349,7 @@ func (o *Orderer) countClaims() {
 // resendVotes sends this replica's part in the slots that the peer lacks.
 func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
 	low, queued := max(m.Delivered, o.h), protocols.QueueDelay(o.env, to)
+	room := max(o.cfg.BatchBytes, 1<<16) // for the batches in one answer
 	for seq := low + 1; seq <= low+resendSlots; seq++ {
 		s := o.peekInWindow(seq)
 		if s == nil || !s.accepted {
@@ -357,11 +358,14 @@ func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
 		if o.underWay(s, queued) {
 			continue
 		}
+		if room <= 0 {
+			return
+		}
 		o.voteLate(s)
 		send := func(m protocols.WireMessage) bool { return o.budget.Send(to, m, o.voteView, seq) }
 		if o.active && seq > o.chosenTop && s.voted && o.cfg.Primary(o.voteView) == o.cfg.Self && s.hasBody &&
 			m.View <= o.voteView && !o.hasProposal(to, s) {
-			if !send(&PrePrepare{View: o.voteView, Seq: seq, Digest: s.digest, Requests: s.batch}) {
+			if room -= batchBytes(s.batch); !send(&PrePrepare{View: o.voteView, Seq: seq, Digest: s.digest, Requests: s.batch}) {
 				return
 			}
 		} else if o.active && s.voted && o.cfg.Primary(o.voteView) != o.cfg.Self {
