@@ -3,6 +3,8 @@
 package bullshark
 
 import (
+	"time"
+
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
@@ -31,11 +33,14 @@ func (o *Orderer) behind(of protocols.NodeID) { o.late, o.hint = true, of }
 // watchLacking asks after a moment, and once in a period.
 func (o *Orderer) watchLacking() {
 	if (o.lacks || o.parentless || o.late) && !o.asked {
-		o.patience.Set(o.Env, o.Resend/4, timerFetch)
+		o.patience.Set(o.Env, o.fetchDelay(), timerFetch)
 	} else {
 		o.patience.Stop(o.Env)
 	}
 }
+
+// fetchDelay is how long a missing header may still be on its way.
+func (o *Orderer) fetchDelay() time.Duration { return max(o.Resend/4, o.RoundTrip()) }
 
 func (o *Orderer) tick() {
 	if o.asked {

@@ -5,6 +5,7 @@ package bullshark
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
@@ -147,6 +148,12 @@ func (o *Orderer) unreached(before *round) (late []Link) {
 	return late
 }
 
+// timeout returns the wait for an anchor. It doubles once more than f+1 anchors in a row were not delivered.
+func (o *Orderer) timeout() time.Duration {
+	anchors := (o.complete - min(o.complete, o.anchor)) / 2
+	return o.RoundTimeout(anchors - min(anchors, uint64(o.F)+1))
+}
+
 // advance makes the next header, if it is wanted and due, and reports whether it did.
 func (o *Orderer) advance() bool {
 	if o.Learns() {
@@ -166,9 +173,8 @@ func (o *Orderer) advance() bool {
 	if earlier := o.peek(o.complete - 1); stays && max(o.made, o.mute) < o.complete && (o.complete == 1 || earlier != nil && earlier.count >= o.Quorum) {
 		number, before = o.complete, earlier // the round was complete before this replica came, and may be waiting for it
 	} else if stays {
-		anchors := (o.complete - min(o.complete, o.anchor)) / 2
 		o.waitsIn = o.complete
-		o.timer.Set(o.Env, o.Doubled(anchors-min(anchors, uint64(o.F)+1)), timerRound)
+		o.timer.Set(o.Env, o.timeout(), timerRound)
 		return false
 	}
 	if o.timer.Stop(o.Env); number > o.complete && o.lingers(before) {

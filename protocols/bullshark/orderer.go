@@ -40,7 +40,7 @@ func newOrderer(c *protocols.Config) *Orderer {
 	o := &Orderer{depth: uint64(c.Options.Int("depth")), batches: c.Options.Int("batches"), loose: make([][]sealed, c.N)}
 	o.carried, o.skipper, o.overdue = make(map[protocols.RequestKey]uint64), slots.NewSkipper(c), make([]uint64, c.N)
 	cfg := slots.Configure(c, c.N)
-	cfg.SlotMax, cfg.NoteMax = cfg.BatchMax*o.batches, 1<<18
+	cfg.SlotMax, cfg.NoteMax, cfg.TurnSlots = cfg.BatchMax*o.batches, 1<<18, 2*c.N
 	o.links = c.N - cfg.Quorum + 1
 	o.Init(cfg, (*protocol)(o))
 	return o
@@ -110,7 +110,9 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 	}
 	switch t.Kind {
 	case timerRound:
-		o.timer.Stop(o.Env)
+		if o.Extend(&o.timer, timerRound, o.timeout) {
+			break
+		}
 		o.waited = o.waitsIn
 		if o.waited%2 == 1 {
 			o.Suspect(o.anchorOf(o.waited), o.View(), "no anchor in time")
@@ -123,8 +125,9 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 		o.linger.Stop(o.Env)
 		o.stopLingering()
 	case timerFetch:
-		o.patience.Stop(o.Env)
-		o.fetch()
+		if !o.Extend(&o.patience, timerFetch, o.fetchDelay) {
+			o.fetch()
+		}
 	}
 	o.Step()
 }

@@ -22,8 +22,11 @@
 //     then the rest of a batch, from all originators alike; what remains is the first of the next slot.
 //  4. PRE-PREPARE is not forwarded: a replica that is left out gets DECISION. Missing requests are fetched whole, without erasure codes,
 //     from f+1 replicas whose summaries cover them: one of these is correct, so a withheld batch costs one round trip.
+//     A replica first waits a round trip for the original, unless the last batch of that originator had to be fetched too.
 //  5. A replica sends its matrix to the leader if no proposal covers it within a period, and measures the turnaround from there to the decision. It allows
-//     tolerance times four round trips, and one period: the leader may have to finish a slot first.
+//     tolerance times four round trips, and one period: the leader may have to finish a slot first. A round trip is that of a
+//     PING or, if longer, the time in which an own batch has recently been pre-ordered, so that a burst of work or a full
+//     link is not blamed on the leader. Turnarounds count for two periods of STATUS, round trips for four.
 //  6. Pre-ordering has eras. A replica that lost its disk cannot know what it has acknowledged, so the others ask for a new era in their summaries. f+1 such
 //     summaries in a matrix end the old one: all numbers begin again, and requests that were not executed are introduced anew. A replica can have that
 //     done once in eight time-outs.

@@ -93,7 +93,7 @@ type Preordered struct {
 	Acks     slots.Signatures
 }
 
-// Ping (PING) measures a round trip. It tells the longest turnaround that its sender has seen in a view, and the one that it would allow, in ns.
+// Ping (PING) measures a round trip. It tells the longest turnaround that its sender has recently seen in a view, and the one that it would allow, in ns.
 type Ping struct {
 	At                   int64
 	View, Worst, Allowed uint64

@@ -5,6 +5,7 @@ package prime
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
@@ -19,6 +20,9 @@ type monitor struct {
 	// What each replica has said of the present view.
 	worst, allowed []uint64
 	suspects       bool
+	// The longest turnaround, and the longest pre-ordering of an own batch, in this period and the ones before.
+	turnarounds [2]uint64
+	preorders   [4]uint64
 
 	// target is what this replica waits for the leader to cover; it measures since then, if challenged.
 	target     []uint64
@@ -34,6 +38,7 @@ func newMonitor(n int) monitor {
 
 func (o *Orderer) forgetLeader() {
 	clear(o.worst)
+	clear(o.turnarounds[:])
 	o.suspects, o.target, o.challenged = false, nil, false
 }
 
@@ -72,16 +77,39 @@ func (o *Orderer) covered(reach []uint64) {
 
 func (o *Orderer) measure() {
 	if o.target != nil && o.challenged {
-		o.worst[o.Self] = max(o.worst[o.Self], uint64(o.Env.Now().Sub(o.since)))
+		o.turnarounds[0] = max(o.turnarounds[0], uint64(o.Env.Now().Sub(o.since)))
 	}
+}
+
+// timeBatch records how long an own batch has waited for a quorum of PO-ACKs. That is a round trip under the current load,
+// which a PING between two bursts of work misses. The correct replicas are a quorum, so the leader cannot lengthen it.
+func (o *Orderer) timeBatch(b *batch) {
+	if b.sentAt > 0 && !b.done() {
+		o.preorders[0] = max(o.preorders[0], uint64(o.Env.Now().Sub(b.sentAt)))
+	}
+}
+
+// age begins the next period of a window of measurements, and returns the longest one.
+func age(window []uint64) uint64 {
+	longest := slices.Max(window)
+	copy(window[1:], window)
+	window[0] = 0
+	return longest
 }
 
 // Period implements phases.Rules: the replica tells what it has seen and would allow, and measures its round trips anew.
 func (o *Orderer) Period() {
-	o.fetch()
+	if !o.patience.Runs() {
+		o.fetch()
+	}
 	o.measure()
+	for _, b := range o.streams[o.Self] {
+		o.timeBatch(b)
+	}
 	o.trips[o.Self] = 0
-	o.allowed[o.Self] = min(unknown, uint64(4*o.Options.Int("tolerance"))*slots.Reached(o.trips, o.F+1)+uint64(o.period))
+	trip := max(slots.Reached(o.trips, o.F+1), age(o.preorders[:]))
+	o.worst[o.Self] = age(o.turnarounds[:])
+	o.allowed[o.Self] = min(unknown, uint64(4*o.Options.Int("tolerance"))*trip+uint64(o.period))
 	if o.Due() || o.Active() || o.Backlog() > 0 {
 		o.Env.Multicast(o.Replicas, &Ping{At: int64(o.Env.Now()), View: o.state.View, Worst: o.worst[o.Self], Allowed: o.allowed[o.Self]})
 	}
@@ -105,4 +133,7 @@ func (o *Orderer) onPing(from protocols.NodeID, m *Ping) {
 // onPong handles PONG.
 func (o *Orderer) onPong(from protocols.NodeID, m *Pong) {
 	o.trips[from] = min(unknown, uint64(int64(o.Env.Now())-m.At))
+	if o.trips[from] < unknown {
+		o.Measured(from, time.Duration(o.trips[from]))
+	}
 }

@@ -54,7 +54,7 @@ var (
 
 func newOrderer(c *protocols.Config) *Orderer {
 	o := &Orderer{period: c.Options.Duration("period"), window: uint64(c.Options.Int("window")), monitor: newMonitor(c.N)}
-	o.renewals = slices.Repeat([]protocols.Time{-1 << 62}, c.N)
+	o.renewals, o.withholds = slices.Repeat([]protocols.Time{-1 << 62}, c.N), make([]bool, c.N)
 	cfg := slots.Configure(c, 1)
 	cfg.SlotMax, cfg.NoteMax = slotRequests+cfg.BatchMax, 32+9*c.N
 	o.Prepare(cfg, o)
@@ -114,8 +114,9 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 		o.grace.Stop(o.Env)
 		o.challenge()
 	case timerFetch:
-		o.patience.Stop(o.Env)
-		o.fetch()
+		if !o.Extend(&o.patience, timerFetch, o.fetchDelay) {
+			o.fetch()
+		}
 	}
 	o.Step()
 }

@@ -4,6 +4,7 @@ package prime
 
 import (
 	"slices"
+	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
@@ -23,6 +24,8 @@ type preordering struct {
 	missing  Name // of that batch
 	hint     int  // the replica that is asked first
 	patience slots.Timer
+	// withholds marks the originators from which no PO-REQUEST has come since one of their batches was fetched.
+	withholds []bool
 }
 
 // batch is one place of a stream. Its requests are the pre-ordered ones, or else the first that came.
@@ -31,6 +34,7 @@ type batch struct {
 	digest protocols.Digest // zero without requests
 	poll   slots.Poll
 	own    *POAck
+	sentAt protocols.Time // of a batch that this incarnation introduced; otherwise 0
 }
 
 func (b *batch) done() bool { return len(b.Acks.Signers) > 0 }
@@ -119,7 +123,7 @@ func (o *Orderer) introduce() {
 			o.carried[requests[i].Key()] = true
 		}
 		b := o.place(Name{o.state.Era, o.Self, seq})
-		b.Requests, b.digest = requests, slots.KnownDigest(o.Env.Auth(), requests)
+		b.Requests, b.digest, b.sentAt = requests, slots.KnownDigest(o.Env.Auth(), requests), o.Env.Now()
 		o.sign(b)
 		o.keep(b, true)
 		o.Env.Multicast(o.Replicas, &PORequest{b.Name, requests, b.own.Signature})
@@ -132,6 +136,7 @@ func (o *Orderer) onPORequest(from protocols.NodeID, m *PORequest) {
 	if m.Name.Origin != from || len(m.Requests) == 0 || !o.Fits(m.Requests) {
 		return
 	}
+	o.withholds[from] = false
 	b := o.place(m.Name)
 	if b == nil || b.own != nil || b.done() {
 		return
@@ -164,6 +169,7 @@ func (o *Orderer) onPOAck(from protocols.NodeID, m *POAck) {
 // count finds out whether a quorum has acknowledged a batch that is here.
 func (o *Orderer) count(b *batch) {
 	if digest, acks := b.poll.Winner(o.Quorum); acks != nil && digest == b.digest && !digest.IsZero() {
+		o.timeBatch(b)
 		b.Acks, b.poll = acks.Signatures(o.Quorum), slots.Poll{}
 		o.keep(b, false)
 		o.preorder(b.Name.Origin)
@@ -200,8 +206,18 @@ func (o *Orderer) execute(upTo []uint64) {
 func (o *Orderer) miss(n Name) {
 	if !o.lacks || o.missing != n {
 		o.lacks, o.missing = true, n
-		o.patience.Set(o.Env, min(o.Resend/8, o.period), timerFetch)
+		o.patience.Stop(o.Env)
+		o.patience.Set(o.Env, o.fetchDelay(), timerFetch)
 	}
+}
+
+// fetchDelay is how long the missing batch may still be on its way. There is no wait for an originator whose last batch
+// had to be fetched, too.
+func (o *Orderer) fetchDelay() time.Duration {
+	if o.withholds[o.missing.Origin] {
+		return 0
+	}
+	return max(min(o.Resend/8, o.period), o.RoundTrip(), time.Duration(slices.Max(o.preorders[:])))
 }
 
 // fetch asks f+1 replicas whose summaries cover the missing batch. One of them is correct, so Byzantine replicas cannot
@@ -266,6 +282,7 @@ func (o *Orderer) onPreordered(m *Preordered) {
 		return
 	}
 	if digest := slots.BatchDigest(o.Env.Auth(), m.Requests); o.Certifies(TagPOAck, m.Name.subject(o.Env.Auth(), digest), &m.Acks) {
+		o.withholds[m.Name.Origin] = b.digest != digest
 		b.Preordered, b.digest, b.poll = *m, digest, slots.Poll{}
 		o.keep(b, false)
 		o.preorder(m.Name.Origin)

@@ -22,6 +22,12 @@ type watcher interface {
 	ProgressTimeout() time.Duration
 }
 
+// worker is implemented by an Orderer that can tell a long round from a stall.
+type worker interface {
+	// Working reports whether a decision is under way that takes long, but is not overdue.
+	Working() bool
+}
+
 // holds reports whether this replica has a request that is not executed yet.
 func (x *Replica) holds(k protocols.RequestKey) bool {
 	if h, ok := x.orderer.(holder); ok && h.Holds(k) {
@@ -61,5 +67,9 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	}
 	r, held := x.orderer.Pending(k), x.holds(k)
 	final := held && (r == nil || r.Signed || x.opt.Trusting)
-	x.env.Send(client, x.progress.Report(x.env.Now(), m, timeout, done || held, x.leads(), final))
+	b := x.progress.Report(x.env.Now(), m, timeout, done || held, x.leads(), final)
+	if w, ok := x.orderer.(worker); ok && b.Stalled && w.Working() {
+		b.Stalled = x.progress.Overtaken(x.env.Now(), time.Duration(m.Waited))
+	}
+	x.env.Send(client, b)
 }

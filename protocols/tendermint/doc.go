@@ -23,6 +23,7 @@
 //  3. A polka for nil unlocks nothing, and a replica that is locked on another value sends PREVOTE for nil. CometBFT's older rules must not be mixed in.
 //  4. A height begins when a request waits, or when f+1 others have begun it. Option pause is CometBFT's wait after a decision; its default is 0, not 1 s.
 //  5. The wait for a proposal grows by a sixth of round_timeout with each round, and those for votes are a third of it and grow as much.
+//     On a slow network the adaptive timeout of package slots takes the place of round_timeout.
 //  6. Votes are kept for the last four rounds, the next one, and the first two rounds of the next height. Who needs others gets DECISION, or decides in a later round.
 //  7. Requests are checked where a value is new. One with a polka was checked by a correct replica.
 //  8. A proposer that restarts does not propose again in that round.

@@ -3,6 +3,8 @@
 package tendermint
 
 import (
+	"time"
+
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -122,8 +124,9 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 	if t.Kind == timerPause {
 		o.pause.Stop(o.Env)
 	} else if step := t.Kind - slots.FirstTimer; step < uint32(steps) {
-		o.timers[step].Stop(o.Env)
-		o.expire(uint8(step))
+		if !o.Extend(&o.timers[step], t.Kind, func() time.Duration { return o.timeout(uint8(step)) }) {
+			o.expire(uint8(step))
+		}
 	}
 	o.Step()
 }

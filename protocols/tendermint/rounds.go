@@ -183,23 +183,31 @@ func (o *Orderer) wait(r *round) {
 		return
 	}
 	if o.now.Step == stepPropose && (o.Wanted() || o.begun()) {
-		o.start(stepPropose, o.Patience)
+		o.start(stepPropose)
 	} else {
 		o.timers[stepPropose].Stop(o.Env)
 	}
 	if o.now.Step == stepPrevote && o.passed(&r.prevotes) {
-		o.start(stepPrevote, o.Patience/3)
+		o.start(stepPrevote)
 	}
 	if o.passed(&r.precommits) {
-		o.start(stepPrecommit, o.Patience/3)
+		o.start(stepPrecommit)
 		o.tellProposer(r.number + 1)
 	}
 }
 
-func (o *Orderer) start(step uint8, first time.Duration) {
-	each := o.Patience / 6
-	more := time.Duration(min(o.now.Round-1, uint64(o.MaxPatience/each))) * each
-	o.timers[step].Set(o.Env, min(first+more, o.MaxPatience), slots.FirstTimer+uint32(step))
+func (o *Orderer) start(step uint8) {
+	o.timers[step].Set(o.Env, o.timeout(step), slots.FirstTimer+uint32(step))
+}
+
+// timeout returns the wait of a step in the current round.
+func (o *Orderer) timeout(step uint8) time.Duration {
+	first, limit := o.RoundTimeout(0), o.MaxRoundTimeout()
+	each := first / 6
+	if step != stepPropose {
+		first /= 3
+	}
+	return min(first+time.Duration(min(o.now.Round-1, uint64(limit/each)))*each, limit)
 }
 
 // passed reports whether a quorum has voted, for whatever, or is in a later round.

@@ -18,5 +18,6 @@
 //  3. MERGE names the round of what its sender has prepared, and carries that to the next primary only. PRE-PREPARE of a later round shows the signed
 //     rounds of a quorum, and a value that was prepared in the highest of them or later.
 //  4. The timer of a later round starts when a quorum is there, and doubles with each round. A replica that left alone decides by the COMMITs of the others.
+//     Its first value is the adaptive timeout of package slots, which a slow primary cannot raise.
 //  5. A replica that lost its disk votes again two slots above the horizon: its earlier life was at most one ahead of that.
 package phases

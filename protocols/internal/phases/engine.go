@@ -151,7 +151,9 @@ func (x *Engine) Fired(t protocols.Timer) bool {
 	if t.Kind != timerRound {
 		return x.Expire(t)
 	}
-	x.Leave("no decision in time")
+	if !x.Extend(&x.timer, timerRound, x.timeout) {
+		x.Leave("no decision in time")
+	}
 	x.Step()
 	return true
 }

@@ -4,6 +4,7 @@ package phases
 
 import (
 	"slices"
+	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
@@ -33,9 +34,11 @@ func (x *Engine) wait(r *round) {
 		x.timer.Stop(x.Env)
 	case x.timer.Runs():
 	case r.number == 0 || r.proposal != nil || slots.Reached(x.at.reached, x.Quorum) > r.number:
-		x.timer.Set(x.Env, x.Doubled(r.number), timerRound)
+		x.timer.Set(x.Env, x.timeout(), timerRound)
 	}
 }
+
+func (x *Engine) timeout() time.Duration { return x.RoundTimeout(x.now.Round) }
 
 // begin begins a slot.
 func (x *Engine) begin(number uint64) {

@@ -47,6 +47,7 @@ type Base struct {
 	journal
 	checkpoints
 	status
+	roundTrips
 	promises int // records since the last compaction
 }
 
@@ -65,7 +66,7 @@ func (b *Base) Init(c Config, p Protocol) {
 	b.Config, b.p = c, p
 	b.pending = smr.NewFairPending(c.Options.Int("pending_max"), 1)
 	b.peers, b.tallies = make([]peer, c.N), make(map[protocols.Digest]*tally)
-	b.period = c.Resend
+	b.probes = make([]probe, c.N)
 }
 
 // Begin implements smr.Orderer.
@@ -122,6 +123,7 @@ func (b *Base) Step() {
 // Handle takes the messages of this package, and those that no replica has sent. It reports whether m was one of these.
 func (b *Base) Handle(e *protocols.Envelope, m protocols.Message) bool {
 	if n, ok := m.(*protocols.Notice); ok && e.Local && n.Kind == protocols.Lost && n.Peer.IsReplica() {
+		b.probeLost(n.Peer)
 		b.doubt()
 		b.watch()
 	}
@@ -183,12 +185,15 @@ func (b *Base) Keep(record protocols.WireMessage) {
 }
 
 // Timer is one timer of a protocol. The zero value does not run.
-type Timer struct{ id protocols.TimerID }
+type Timer struct {
+	id       protocols.TimerID
+	duration time.Duration
+}
 
 // Set starts it, unless it runs.
 func (t *Timer) Set(env protocols.Env, d time.Duration, kind uint32) {
 	if t.id == 0 {
-		t.id = env.SetTimer(max(d, 1), kind, 0)
+		t.id, t.duration = env.SetTimer(max(d, 1), kind, 0), d
 	}
 }
 

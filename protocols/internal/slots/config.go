@@ -41,8 +41,8 @@ func Options(timeout string, more ...protocols.Option) []protocols.Option {
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 4096, Doc: "checkpoint interval in blocks, heights or rounds"},
 		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that a replica keeps waiting; 16 more get in when they come again"},
 		{Name: "round_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, Doc: timeout},
-		{Name: "round_timeout_max", Kind: protocols.OptionDuration, Default: int64(64 * time.Second), Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Hops: 32, Doc: "bound of its growth"},
-		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(250 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "period after which a replica without progress asks all others for what it lacks; keep it above the time of a round"},
+		{Name: "round_timeout_max", Kind: protocols.OptionDuration, Default: int64(64 * time.Second), Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Hops: 32, Doc: "bound of its growth, unless three measured round trips are longer; equal to round_timeout, it keeps the timeout fixed"},
+		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(250 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "period after which a replica without progress asks all others for what it lacks, or two measured round trips if that is longer"},
 		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "wait before a client retransmits, or four times its usual latency if that is longer; doubles"},
 		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "bound of the doubling"},
 		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between two durable snapshots; the log holds what came after the last one"},
@@ -77,6 +77,8 @@ type Config struct {
 	// Interval is the distance of checkpoints, and Window how many slots are delivered above the stable one. Slack more may be
 	// decided if they are empty, so that a protocol which commits by later slots is not stuck.
 	Interval, Window, Slack uint64
+	// TurnSlots is how many slots are decided in the turn of one leader.
+	TurnSlots int
 	// NoteMax bounds the note of a checkpoint, in bytes.
 	NoteMax                       int
 	Patience, MaxPatience, Resend time.Duration // options round_timeout, round_timeout_max and resend
@@ -91,7 +93,7 @@ func Configure(c *protocols.Config, unit int) Config {
 	interval := uint64(o.Int("checkpoint"))
 	return Config{
 		Config: c, Quorum: protocols.Quorum(c.N, c.F), BatchMax: o.Int("batch_max"), BatchBytes: o.Int("batch_bytes"), SlotMax: o.Int("batch_max"),
-		Requests: o.Choice("requests"), Interval: interval * u, Window: max(2*interval, 16) * u, Slack: 64 * u,
+		Requests: o.Choice("requests"), Interval: interval * u, Window: max(2*interval, 16) * u, Slack: 64 * u, TurnSlots: 1,
 		Patience: o.Duration("round_timeout"), MaxPatience: max(o.Duration("round_timeout"), o.Duration("round_timeout_max")),
 		Resend: o.Duration("resend"), Log: o.Bool("log"),
 	}

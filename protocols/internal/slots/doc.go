@@ -8,6 +8,8 @@
 //	STATUS, retransmission         Base.onTick, onStatus, Protocol.Help
 //	REMINDER                       Base.remind, onReminder
 //	lost disk                      Base.Horizon, Graduate
+//	adaptive timers                Base.RoundTrip, RoundTimeout, Extend, inFlight
+//	fast skip                      Skipper
 //	signatures, certificates       Base.Sign, Ballot, Base.Certifies
 //
 // # Decisions
@@ -25,4 +27,18 @@
 //   - A replica that lost its disk asks the others how far they are, and believes the lowest position that a quorum does not exceed. Any quorum of
 //     answers is enough for safety, and liars cannot raise that one.
 //   - A replica whose state differs from one that f+1 others vouch for executes nothing more, and fetches a later state.
+//
+// # Adaptive timers
+//
+// Options resend and round_timeout are lower bounds. A replica estimates the round trip to each peer, queues included,
+// from the answers to its STATUS messages and from its own send queues. The (f+1)th highest estimate is its round trip:
+// the STATUS period is at least twice that, and the round timeout at least eight times. A replica does not repeat a
+// message while its send queue is backed up or the first copy is younger than a round trip. None of this affects safety,
+// since it only moves local timers.
+//
+//   - Byzantine replicas cannot raise the round trip above that of a correct peer. The duration of slots would not do
+//     as a measure, because a leader or a client can make a slot wait for the very timers that it would then lengthen.
+//   - The duration of slots does lower the estimates, by half every n-f turns. The f longest turns are ignored, so a
+//     slow leader cannot keep a timeout that an outage has raised.
+//   - On a fast network no estimate is raised, so a crashed leader is replaced after round_timeout.
 package slots

@@ -77,6 +77,7 @@ func (b *Base) Decide(view uint64, digest protocols.Digest, batch []protocols.Re
 			b.log.LogLazily(record) // a quorum has logged what leads to it
 		}
 		b.Budget.Ordered(batch...)
+		b.timeSlot()
 		b.hurry()
 	}
 	b.deliver()

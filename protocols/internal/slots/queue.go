@@ -187,11 +187,11 @@ func (b *Base) remind() {
 		b.oldest = protocols.RequestKey{}
 	case r.Key() != b.oldest:
 		b.oldest, b.since, b.due = r.Key(), b.Env.Now(), b.Patience/2
-	case b.Starved() < b.due:
+	case b.Starved() < max(b.due, b.RoundTimeout(0)/2):
 	case b.Requests == MACs && !r.Signed:
 		b.pending.Remove(b.oldest)
 	default:
-		b.due = b.Starved() + min(b.Starved(), b.MaxPatience)
+		b.due = b.Starved() + min(b.Starved(), b.MaxRoundTimeout())
 		b.Env.Multicast(b.Replicas, &Reminder{Request: *r})
 	}
 }

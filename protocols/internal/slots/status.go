@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/backoff"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -23,7 +24,7 @@ type status struct {
 	caughtAt protocols.Time // when CatchUp may ask next
 
 	tick   Timer
-	period time.Duration
+	stalls uint // periods without progress
 	// How far the replica was when the period began.
 	wasAt, wasDecided, wasDelivered uint64
 }
@@ -80,18 +81,35 @@ func (b *Base) waits() bool { return b.Wanted() || b.learns || b.p.Busy() }
 
 // watch begins a period, if there is work.
 func (b *Base) watch() {
-	if b.tick.Runs() || !b.waits() && !b.doubts && len(b.own) == 0 && b.delivered == b.decided && b.Ahead().Slot <= b.delivered {
+	wasIdle := b.idle
+	if b.idle = !b.waits(); wasIdle && !b.idle {
+		b.began = b.Env.Now()
+	}
+	if b.tick.Runs() || b.idle && !b.doubts && len(b.own) == 0 && b.delivered == b.decided && b.Ahead().Slot <= b.delivered {
 		return
 	}
 	b.wasAt, _ = b.p.Position()
 	b.wasDecided, b.wasDelivered = b.decided, b.delivered
-	b.tick.Set(b.Env, b.period, timerTick)
+	period := backoff.Doubled(b.basePeriod(), b.stalls, b.maxPeriod())
+	if b.stalls > 0 {
+		period = max(backoff.Jitter(b.Env.Rand(), period), b.Resend)
+	}
+	b.tick.Set(b.Env, period, timerTick)
+}
+
+// basePeriod is option resend, or a multiple of the round trip if that is longer.
+func (b *Base) basePeriod() time.Duration {
+	return min(max(b.Resend, periodTrips*b.trip), b.maxPeriod())
+}
+
+func (b *Base) maxPeriod() time.Duration {
+	return min(longestPeriod*b.Resend, max(b.MaxPatience, b.Resend))
 }
 
 // hurry ends a long period when things move again.
 func (b *Base) hurry() {
-	if b.period > b.Resend {
-		b.period = b.Resend
+	if b.stalls > 0 {
+		b.stalls = 0
 		b.tick.Stop(b.Env)
 	}
 }
@@ -100,6 +118,7 @@ func (b *Base) hurry() {
 func (b *Base) onTick() {
 	b.tick.Stop(b.Env)
 	at, _ := b.p.Position()
+	b.measureQueues()
 	b.remind()
 	b.p.Tick()
 	if b.delivered == b.wasDelivered {
@@ -111,9 +130,9 @@ func (b *Base) onTick() {
 		b.askAll()
 	}
 	if stuck {
-		b.period = min(2*b.period, longestPeriod*b.Resend, max(b.MaxPatience, b.Resend))
+		b.stalls = min(b.stalls+1, longestPeriod)
 	} else {
-		b.period = b.Resend
+		b.stalls = 0
 	}
 }
 
@@ -126,13 +145,15 @@ func (b *Base) standing() *Status {
 func (b *Base) askAll() {
 	s := b.standing()
 	s.Urges = b.waits()
-	b.Env.Multicast(b.Replicas, s)
+	b.Env.Multicast(slices.DeleteFunc(slices.Clone(b.Replicas), func(to protocols.NodeID) bool {
+		return to != b.Self && !b.mayProbe(to)
+	}), s)
 }
 
 // Ask asks a replica that seems to be ahead: once in a period, and again after each own decision.
 func (b *Base) Ask(of protocols.NodeID) {
 	p, now := &b.peers[of], b.Env.Now()
-	if p.asked && p.askedWith == b.decided && now.Sub(p.askedAt) < b.Resend {
+	if p.asked && p.askedWith == b.decided && now.Sub(p.askedAt) < b.basePeriod() || !b.mayProbe(of) {
 		return
 	}
 	p.asked, p.askedAt, p.askedWith = true, now, b.decided
@@ -142,7 +163,7 @@ func (b *Base) Ask(of protocols.NodeID) {
 // CatchUp asks one of the replicas that seem to be ahead, four times in a period at most.
 func (b *Base) CatchUp(with protocols.NodeID) {
 	if now := b.Env.Now(); now >= b.caughtAt {
-		b.caughtAt = now.Add(b.Resend / 4)
+		b.caughtAt = now.Add(b.basePeriod() / 4)
 		b.Ask(with)
 	}
 }
@@ -172,6 +193,7 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 		b.onMark(from, &m.Marks[i])
 	}
 	if m.Answer && m.Life == b.life {
+		b.probeAnswered(from)
 		if b.heard.Add(int(from)); b.heard.Len()+1 >= b.N-b.F {
 			b.doubts = false
 		}
@@ -182,7 +204,10 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 	if !b.Allow(from) {
 		return
 	}
-	b.p.Help(from, m)
+	if !b.inFlight(from, m) {
+		b.probes[from].helpedAt = b.Env.Now()
+		b.p.Help(from, m)
+	}
 	if m.Answer {
 		return
 	}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package slots
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// clock is an Env with a time and a send queue that the test sets.
+type clock struct {
+	protocols.Env
+	now   protocols.Time
+	queue time.Duration
+}
+
+func (c *clock) Now() protocols.Time                       { return c.now }
+func (c *clock) QueueDelay(protocols.NodeID) time.Duration { return c.queue }
+func (c *clock) pass(d time.Duration)                      { c.now = c.now.Add(d) }
+
+func timedBase(t *testing.T, set map[string]int64) (*Base, *clock) {
+	options, err := protocols.ResolveOptions(Options(""), set)
+	require.NoError(t, err)
+	b, c := new(Base), new(clock)
+	b.Init(Configure(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}, 1), nil)
+	b.Env = c
+	return b, c
+}
+
+func TestRoundTimeoutFollowsFPlusOnePeers(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		options map[string]int64
+		trips   []time.Duration
+		want    time.Duration
+	}{
+		{"fast network", nil, []time.Duration{time.Millisecond, time.Millisecond}, time.Second},
+		{"f slow peers", nil, []time.Duration{time.Hour}, time.Second},
+		{"f+1 slow peers", nil, []time.Duration{time.Hour, 2 * time.Second}, 16 * time.Second},
+		{"at the bound", nil, []time.Duration{time.Hour, 10 * time.Second}, 64 * time.Second},
+		{"bound too short for a round", nil, []time.Duration{time.Hour, time.Minute}, 3 * time.Minute},
+		{"fixed", map[string]int64{"round_timeout_max": int64(time.Second)}, []time.Duration{time.Hour, time.Hour}, time.Second},
+	} {
+		b, _ := timedBase(t, c.options)
+		for i, trip := range c.trips {
+			b.Measured(protocols.NodeID(i+1), trip)
+		}
+		require.Equal(t, c.want, b.RoundTimeout(0), c.name)
+	}
+}
+
+func TestProbeTellsDelayFromLoss(t *testing.T) {
+	for answers, want := range []time.Duration{0, 0, 2 * time.Second} {
+		b, c := timedBase(t, nil)
+		for range 2 {
+			require.True(t, b.mayProbe(1))
+			c.pass(time.Second)
+		}
+		for range answers {
+			b.probeAnswered(1)
+		}
+		require.Equal(t, want, b.probes[1].estimate, "%d of 2 answered", answers)
+	}
+}
+
+func TestNothingIsRepeatedWhileQueued(t *testing.T) {
+	b, c := timedBase(t, nil)
+	require.True(t, b.mayProbe(1))
+	c.pass(time.Second)
+	c.queue = time.Second
+	require.False(t, b.mayProbe(1))
+	require.True(t, b.inFlight(1, new(Status)))
+	c.queue = 0
+	require.True(t, b.mayProbe(1))
+	require.False(t, b.inFlight(1, new(Status)))
+}
+
+// After an outage one leader in four uses most of the raised timeout in each of its turns.
+func TestSlowLeaderCannotKeepARaisedTimeout(t *testing.T) {
+	b, c := timedBase(t, nil)
+	for _, id := range b.Replicas[1:] {
+		b.Measured(id, 8*time.Second)
+	}
+	for slot := range 20 {
+		if c.pass(time.Millisecond); slot%4 == 0 {
+			c.pass(b.RoundTimeout(0) / 10 * 9)
+		}
+		b.timeSlot()
+	}
+	require.Equal(t, time.Second, b.RoundTimeout(0))
+}
