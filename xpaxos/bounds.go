@@ -20,6 +20,8 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	add("views to come that are suspected", len(x.future), maxFuture+1)
 	add("requests that wait to be proposed", x.pending.Len(), x.pending.Max())
 	add("clients that had to send a request again", len(x.resent.by), maxResends)
+	add("requests for which timer_req runs", x.watched.waiting.Len(), maxResends)
+	add("of these, requests that found the queue full", len(x.watched.refused), maxResends)
 	checkpoints := slots/int(x.opt.interval) + 1
 	add("own states at checkpoints that are not stable", len(x.marks), checkpoints+1)
 	if x.changes != nil { // there may be one at any slot

@@ -4,7 +4,9 @@ package xpaxos
 
 import (
 	"slices"
+	"time"
 
+	"github.com/edgebft/edgebft/internal/backoff"
 	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -28,8 +30,27 @@ func (x *Replica) lacks() bool {
 // wake has this replica look around in a while if it lacks something.
 func (x *Replica) wake() {
 	if x.wakeTimer == 0 && x.wants() {
-		x.wakeTimer = x.env.SetTimer(x.opt.resend<<min(x.quiet, 4), timerWake, 0)
+		x.wakeTimer = x.env.SetTimer(x.wakePeriod(), timerWake, 0)
 	}
+}
+
+// wakePeriod follows the usual wait for progress, and backs off while nothing arrives. It leaves room for several
+// attempts before a view ends.
+func (x *Replica) wakePeriod() time.Duration {
+	period := x.opt.resend
+	if x.statusLeft == 0 && !x.lost.partly() && x.phase == running && len(x.future) == 0 {
+		period = max(period, min(2*x.timeouts.Usual(), x.requestTimeout()/4))
+	}
+	if x.quiet == 0 {
+		return period
+	}
+	return backoff.Jitter(x.env.Rand(), period<<min(x.quiet, 4))
+}
+
+// queued reports whether what this replica sent to a peer at a given time has not left the host yet.
+func (x *Replica) queued(to protocols.NodeID, sent protocols.Time) bool {
+	d := protocols.QueueDelay(x.env, to)
+	return d > 0 && d >= x.env.Now().Sub(sent)
 }
 
 // onWake asks for what is missing if nothing has come by itself.
@@ -44,6 +65,10 @@ func (x *Replica) onWake() {
 		return
 	}
 	x.quiet++
+	if backoff.Congestion(x.env, x.cfg.Replicas, max(x.cfg.N-2, 0), x.env.Now().Sub(x.statusAt)) > 0 {
+		return // the last questions have not left yet
+	}
+	x.statusAt = x.env.Now()
 	s := x.status()
 	if !x.lacks() {
 		if x.quiet > 4 {
@@ -190,7 +215,7 @@ func (x *Replica) onStatus(from protocols.NodeID, m *Status) {
 	if m.View < x.view || x.lost.up {
 		return
 	}
-	if c := x.change; c != nil && x.group.Has(from) {
+	if c := x.change; c != nil && x.group.Has(from) && !x.queued(from, c.sentAt) {
 		self := x.env.Self()
 		if slices.Contains(m.Changes, self) {
 			x.serve(from, x.withBatches(c.own), x.view, 0)
@@ -218,7 +243,7 @@ func (x *Replica) sendEntries(to protocols.NodeID, above uint64) {
 	l, size := &Lazy{}, 0
 	for seq := max(above, x.base.Seq) + 1; size < lazyBytes; seq++ {
 		s := x.at(seq)
-		if s == nil || s.entry == nil || !x.have(s.entry.Digest) || x.active() && seq > x.committed {
+		if s == nil || s.entry == nil || !x.have(s.entry.Digest) || x.active() && seq > x.committed || x.queued(to, s.enteredAt) {
 			break
 		}
 		batch := Batch{Requests: x.requests(s.entry.Digest)}
@@ -240,6 +265,9 @@ func (x *Replica) sendVotes(to protocols.NodeID, m *Status) {
 	size := 0
 	for seq := max(m.Committed, x.base.Seq) + 1; seq <= x.prepared && size < lazyBytes; seq++ {
 		s := x.at(seq)
+		if x.queued(to, s.sentAt) {
+			break
+		}
 		if x.leads() && seq > m.Prepared && seq > x.resumed {
 			p := &Prepare{View: x.view, Seq: seq, Digest: s.digest, Primary: x.env.Self(), Signature: s.proposal, Requests: x.requests(s.digest)}
 			for i := range p.Requests {

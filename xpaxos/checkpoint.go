@@ -51,7 +51,7 @@ func (x *Replica) markCommitted(seq uint64) {
 	}
 	m.settled = true
 	if x.exec.Ended() && !x.replaying { // no request of a client would end the view
-		x.env.SetTimer(x.patience(x.opt.request), timerLast, x.view)
+		x.env.SetTimer(x.requestTimeout(), timerLast, x.view)
 	}
 	x.tellMark(m)
 	x.tally(seq)

@@ -4,8 +4,8 @@ package xpaxos
 
 import (
 	"slices"
-	"time"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -15,6 +15,7 @@ type client struct {
 	opt    options
 	groups Groups
 	env    protocols.Env
+	retry  probe.Retry
 
 	view    uint64
 	counter uint64 // incarnation in the upper half
@@ -23,16 +24,13 @@ type client struct {
 	request *protocols.Request
 	replies []*Reply // per replica, where t >= 2
 	resent  int
-	sent    protocols.Time
-	wait    time.Duration
-	usual   time.Duration // from sending to the result, smoothed
-	timer   protocols.TimerID
+	// Of the open request: how often the timer has fired, whether RE-SEND was sent, and whether any replica and whether
+	// the primary has answered a probe.
+	fired                         int
+	repeated, reported, primaryUp bool
 }
 
 const timerClient uint32 = 0x0610
-
-// slack is how many times its usual latency a client waits.
-const slack = 4
 
 func newClient(c *protocols.Config) *client {
 	opt := newOptions(c.Options)
@@ -42,6 +40,10 @@ func newClient(c *protocols.Config) *client {
 // Start implements protocols.Node.
 func (c *client) Start(env protocols.Env, boot protocols.Boot) {
 	c.env, c.counter = env, boot.Timestamp()
+	c.retry = probe.NewRetry(env, probe.Config{
+		Replicas: c.cfg.Replicas, Timeout: c.opt.client, Max: c.opt.clientMost, Need: c.cfg.F + 1, Reports: true,
+		Timer: timerClient,
+	})
 }
 
 // Invoke implements protocols.Client: REPLICATE goes to the primary.
@@ -51,37 +53,44 @@ func (c *client) Invoke(id uint64, op []byte) {
 	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.counter, Op: op, Signed: true}
 	d := r.Digest(auth)
 	r.Auth = auth.Sign(protocols.TagRequest, d)
-	c.id, c.request, c.resent, c.sent = id, r, 0, c.env.Now()
-	c.wait = min(max(c.opt.client, slack*c.usual), c.opt.clientMost)
+	c.id, c.request, c.resent = id, r, 0
+	c.fired, c.repeated, c.reported, c.primaryUp = 0, false, false, false
 	clear(c.replies)
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: r.Client, Timestamp: r.Timestamp, Digest: d})
-	c.replicate()
+	primary := c.groups.At(c.view).Primary
+	c.env.Send(primary, r)
+	c.retry.Start(r.Timestamp, primary, 0)
 }
 
-// replicate sends the open request to the primary of the view that the client knows.
-func (c *client) replicate() {
-	c.env.Send(c.groups.At(c.view).Primary, c.request)
-	c.watch()
+// redirect sends the open request to the primary of a view that the client has just learned of.
+func (c *client) redirect() {
+	primary := c.groups.At(c.view).Primary
+	c.env.Send(primary, c.request)
+	c.retry.Redirect(primary)
 }
 
-func (c *client) watch() {
-	c.env.CancelTimer(c.timer)
-	c.timer = c.env.SetTimer(c.wait, timerClient, c.request.Timestamp)
-}
-
-// Timeout implements protocols.Node: RE-SEND goes to all active replicas, and from the second
-// time on to all, since the view may be an old one.
+// Timeout implements protocols.Node: it sends PROBE, and RE-SEND unless the cluster is only busy.
 func (c *client) Timeout(t protocols.Timer) {
-	if t.Kind != timerClient || c.request == nil || t.Arg != c.request.Timestamp {
-		return
+	c.fired++
+	if to := c.retry.OnTimeout(t, c.receivers()); len(to) > 0 {
+		c.resent++
+		c.repeated = true
+		c.env.Multicast(to, &ReSend{View: c.view, Request: *c.request})
 	}
-	to := c.groups.At(c.view).Members
-	if c.resent++; c.resent > 1 {
-		to = c.cfg.Replicas
+}
+
+// receivers returns the replicas that may get RE-SEND. The first one goes to the active replicas and later ones to all,
+// since the view may be an old one. Replicas that answer probes say themselves whether they need it.
+func (c *client) receivers() protocols.Group {
+	const twoRounds = 4 // the timer fires twice in each
+	switch g := c.groups.At(c.view); {
+	case !c.repeated && !c.reported:
+		return g.Members
+	case !c.repeated && !c.primaryUp && c.fired <= twoRounds:
+		// The primary is down or has not got through its inbox yet. A second copy would help in neither case.
+		return c.cfg.Replicas.Without(g.Primary)
 	}
-	c.env.Multicast(to, &ReSend{View: c.view, Request: *c.request})
-	c.wait = min(2*c.wait, c.opt.clientMost)
-	c.watch()
+	return c.cfg.Replicas
 }
 
 // Receive implements protocols.Node.
@@ -102,6 +111,15 @@ func (c *client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	case *Chain:
 		if v.All() {
 			c.onChain(m)
+		}
+	case *probe.Busy:
+		if c.request != nil && m.Timestamp == c.request.Timestamp {
+			c.reported, c.primaryUp = true, c.primaryUp || e.From == c.groups.At(c.view).Primary
+		}
+		// Only a primary that lacks the request gets it: a follower would forward another copy.
+		if c.retry.OnBusy(e.From, m) && m.Leads {
+			c.resent++
+			c.env.Send(e.From, c.request)
 		}
 	}
 }
@@ -157,10 +175,7 @@ func (c *client) onSignedReply(m *SignedReply) {
 // accept ends the open request. seq is 0 if the result came by SIGNED-REPLY.
 func (c *client) accept(view, seq uint64, result []byte) {
 	c.view = max(c.view, view)
-	c.env.CancelTimer(c.timer)
-	if seq > 0 { // with SIGNED-REPLY it has waited in vain, and a faulty primary would have it wait ever longer
-		c.usual = (c.usual + c.env.Now().Sub(c.sent)) / 2
-	}
+	c.retry.Stop(seq > 0) // with SIGNED-REPLY it has waited in vain, and a faulty primary would have it wait ever longer
 	c.env.Emit(protocols.Event{Kind: protocols.EventAccepted, View: view, Seq: seq, Client: c.env.Self(), Timestamp: c.request.Timestamp, Digest: c.request.Known(c.env.Auth())})
 	c.request = nil
 	c.env.Complete(protocols.Completion{ID: c.id, Result: result, View: view, Retransmissions: c.resent})
@@ -175,7 +190,7 @@ func (c *client) onSuspect(s *Suspect) {
 	c.view++
 	c.env.Multicast(c.groups.At(c.view).Members, s)
 	if c.request != nil {
-		c.replicate()
+		c.redirect()
 	}
 }
 
@@ -191,6 +206,6 @@ func (c *client) onChain(m *Chain) {
 		}
 	}
 	if c.view > before && c.request != nil {
-		c.replicate()
+		c.redirect()
 	}
 }

@@ -93,7 +93,7 @@ func TestWrongReplyOfThePrimary(t *testing.T) {
 	w.finish(t, time.Minute)
 	require.GreaterOrEqual(t, w.sent("SIGNED-REPLY"), 10)
 	for _, s := range w.Samples { // clients do not get used to waiting
-		require.Equal(t, patience+3*hop, s.Finished.Sub(s.Sent), "time-out, RE-SEND, signed REPLY, SIGNED-REPLY")
+		require.Equal(t, patience+4*hop, s.Finished.Sub(s.Sent), "timeout, RE-SEND, signed REPLY of each, SIGNED-REPLY")
 	}
 }
 

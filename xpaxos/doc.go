@@ -15,6 +15,7 @@
 //	COMMIT, m1  followers vote; the only one executes first   vote, onCommit
 //	REPLY       the primary with m1, or all active replicas   answer, client.onReply
 //	RE-SEND     active replicas sign their replies            onReSend, sign, onSigned, deliver
+//	PROBE, OFFER, WANT; not in the paper                      onProbe, offer, onOffer
 //	lazy replication, PRECHK, CHKPT, LAZYCHK                  commit, onLazy, tally, onLazyCheckpoint
 //	RECALL      after a lost disk; not in the paper           recall, onRecall, regain, rejoin
 //
@@ -25,6 +26,27 @@
 //	VC-FINAL    after all n, or 2Δ and n-t                    collect, onVCFinal
 //	[VC-CONFIRM after looking for faults                      judge, confirm, onConfirm]
 //	NEW-VIEW    what the logs select, committed again         choose, onNewView, adopt, resumedAll
+//
+// # Overload and thin links
+//
+// In the paper a request that is late ends the view. A long queue then causes retransmissions, each with its own
+// signatures, and these make the queue longer. This implementation differs as follows.
+//
+//   - A client sends PROBE first, and no RE-SEND while t+1 replicas see requests served in order (package probe). The
+//     body goes only to replicas that need it. A primary whose queue is full answers BUSY, and the client backs off.
+//   - A follower names a re-sent request in an OFFER, and forwards it if the primary asks (WANT) or before it blames
+//     the primary. Replies are signed only if RE-SEND finds the request executed; otherwise the usual REPLY is enough.
+//   - timer_req ends the view if nothing was executed while it ran, or if a later request overtook the re-sent one.
+//     After five times as long it also ends the view unless the primary works at a real pace, and after 50 times as
+//     long in any case (onRequestTime). Time that the replica's own queues explain does not count, up to 8 timer_req.
+//   - timer_req and timer_vc stay raised after a view change while progress is slow, and grow with the delay of the
+//     replica's own link. A primary cannot raise them by being slow (backoff.Timeout, sampleLag).
+//   - The primary keeps a batch to what its link carries in a quarter of timer_req. STATUS backs off, and its answer
+//     leaves out whatever is still queued.
+//
+// These rules only decide when a view ends and when a message is repeated. Safety depends on neither: it needs the wait
+// of 2Δ in a view change, which never adapts. Every wait has a bound, so a view that does not serve a correct client
+// still ends. Replicas of an older release get no PROBE or OFFER; with them RE-SEND and forwarding do the same work.
 //
 // # Decisions
 //

@@ -107,6 +107,9 @@ func (x *Replica) learn() {
 		if !x.execute(s, s.entry.Digest) {
 			break
 		}
+		for _, r := range x.requests(s.entry.Digest) {
+			x.onServed(r.Key())
+		}
 		if s.entry.View == x.view { // it works
 			x.fails = 0
 		}

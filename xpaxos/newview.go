@@ -181,6 +181,7 @@ func (x *Replica) adopt() {
 		x.began(x.view, rec.Confirms)
 	}
 	x.record(rec)
+	c.sentAt = x.env.Now()
 	x.install(c.newView)
 	if x.leads() { // only now: what it signs is in its prepare log, whatever comes
 		x.multicast(x.group.Followers, c.newView)

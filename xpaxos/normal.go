@@ -3,6 +3,7 @@
 package xpaxos
 
 import (
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -44,6 +45,9 @@ func (x *Replica) onReplicate(from protocols.NodeID, r *protocols.Request) {
 		return
 	}
 	x.submit(r)
+	if from == r.Client && !x.queues(r.Key()) && !x.done(r.Key()) {
+		x.send(from, &probe.Busy{Timestamp: r.Timestamp, Full: true})
+	}
 }
 
 // submit has a fresh request ordered.
@@ -79,22 +83,27 @@ func (x *Replica) propose(waited bool) {
 // nextBatch takes requests out of the queue.
 func (x *Replica) nextBatch() []protocols.Request {
 	var batch []protocols.Request
-	size := 0
+	size, room := 0, x.opt.batchBytes
+	if x.pending.Len() > 1 { // every follower has to get the batch, so the slowest link counts
+		room = x.pacer.Limit(x.env, x.group.Followers, 0, x.requestTimeout(), room)
+	}
 	x.pending.Each(func(r *protocols.Request) bool {
 		k := r.Key()
 		if _, _, done := x.exec.Lookup(k); done {
 			x.pending.Remove(k)
 			return true
 		}
-		size += len(r.Op) + len(r.Auth)
-		if len(batch) > 0 && size > x.opt.batchBytes {
+		if len(batch) > 0 && size+len(r.Op)+len(r.Auth) > room {
 			return false
 		}
+		size += len(r.Op) + len(r.Auth)
 		x.pending.Remove(k)
 		x.flight[k] = true
 		batch = append(batch, *r)
 		return len(batch) < x.opt.batchMax
 	})
+	x.pacer.Sent(x.env.Now(), size)
+	x.readmit()
 	return batch
 }
 
@@ -112,7 +121,7 @@ func (x *Replica) prepare(p *Prepare) {
 func (x *Replica) place(s *slot, view uint64, d protocols.Digest, signature []byte) {
 	old := s.digest
 	had := s.proposed
-	s.proposed, s.view, s.digest, s.proposal = true, view, d, signature
+	s.proposed, s.view, s.digest, s.proposal, s.sentAt = true, view, d, signature, x.env.Now()
 	if had && old != d {
 		x.forget(old)
 	}
@@ -308,6 +317,9 @@ func (x *Replica) proceed() {
 	if x.committed > x.resumed {
 		x.fails = 0
 	}
+	if x.phase == resuming { // committing again executes nothing new
+		x.progressAt = x.env.Now()
+	}
 	x.resumedAll()
 	x.propose(false)
 }
@@ -346,7 +358,7 @@ func (x *Replica) commit(s *slot) {
 // enter puts an entry of a higher view into the commit log.
 func (x *Replica) enter(s *slot, e *Entry) {
 	old := s.entry
-	s.entry, s.bare = e, !x.have(e.Digest)
+	s.entry, s.bare, s.enteredAt = e, !x.have(e.Digest), x.env.Now()
 	if old != nil && old.Digest != e.Digest {
 		x.forget(old.Digest)
 	}
@@ -373,6 +385,7 @@ func (x *Replica) execute(s *slot, d protocols.Digest) bool {
 		return false
 	}
 	s.ran, s.did, s.replies = true, d, nil
+	before := x.exec.Executed()
 	if b != nil {
 		auth := x.env.Auth()
 		var leaves []protocols.Digest
@@ -383,6 +396,9 @@ func (x *Replica) execute(s *slot, d protocols.Digest) bool {
 			r := &b.requests[i]
 			x.budget.Ordered(*r)
 			res := x.exec.Apply(r, b.known)
+			if !res.Duplicate && !x.replaying {
+				x.progress.Served(x.env.Now(), r.Client, len(r.Op))
+			}
 			if x.fast() {
 				leaves[i] = leaf(auth, r, r.Known(auth), res.Reply)
 			}
@@ -398,7 +414,9 @@ func (x *Replica) execute(s *slot, d protocols.Digest) bool {
 		s.replies = tree(auth, leaves)
 		x.work += uint64(len(b.requests))
 	}
-	s.index = x.exec.Executed()
+	if s.index = x.exec.Executed(); s.index > before {
+		x.noteProgress()
+	}
 	x.executed = s.seq
 	x.news++
 	x.markExecuted(s)
@@ -438,9 +456,7 @@ func (x *Replica) answer(s *slot) {
 		if !x.fast() || x.leads() {
 			x.reply(s, i, false)
 		}
-		if q := x.resent.by[batch[i].Client]; q != nil && q.timestamp == batch[i].Timestamp {
-			x.sign(q)
-		}
+		x.onServed(batch[i].Key())
 	}
 }
 

@@ -103,6 +103,7 @@ func (x *Replica) goOn() {
 		return
 	}
 	x.env.SetTimer(2*x.opt.delta, timerNet, x.view)
+	x.enteredAt = x.env.Now()
 	if f := c.final; f != nil {
 		x.sentFinal(f)
 		return

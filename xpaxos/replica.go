@@ -5,7 +5,9 @@ package xpaxos
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/backoff"
 	"github.com/edgebft/edgebft/internal/budget"
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -63,6 +65,16 @@ type Replica struct {
 	held    []arrival
 	holds   []int // how many of them each replica has sent
 
+	watched             watchList
+	progress            probe.Progress
+	progressAt          protocols.Time // when a new request was last executed
+	lag                 time.Duration  // the longest delay in the own send queues since a view failed; see sampleLag
+	lagAt               protocols.Time // when it last changed
+	timeouts            backoff.Timeout
+	pacer               backoff.Pacer
+	enteredAt, changeAt protocols.Time // when timer_net and timer_vc of the current view began
+	statusAt            protocols.Time // when onWake last asked
+
 	batchTimer, wakeTimer protocols.TimerID
 	news                  uint64 // counts what brings this replica on
 	heard                 uint64 // news when it last looked
@@ -101,6 +113,8 @@ type slot struct {
 	votes []*Commit
 	entry *Entry // CommitLog[seq], of the highest view
 	bare  bool   // the own log has the entry, and not its batch
+	// When the proposal and the entry were made or arrived: what this replica sends for them is queued from then on.
+	sentAt, enteredAt protocols.Time
 	// What was executed here, if anything: the batch, the requests up to its end, and, where
 	// t = 1, the tree over its replies.
 	ran     bool
@@ -142,7 +156,7 @@ const (
 const (
 	timerNet     uint32 = 0x0600 + iota // 2 delta of a view change
 	timerChange                         // timer_vc
-	timerRequest                        // timer_req of a client
+	timerRequest                        // timer_req of the oldest request that was sent again
 	timerBatch
 	timerWake
 	timerFork    // 2 delta for answers to FORK-II-QUERY
@@ -155,7 +169,8 @@ func NewReplica(c *protocols.Config) *Replica {
 	opt := newOptions(c.Options)
 	return &Replica{
 		cfg: c, opt: opt, groups: Groups{N: c.N, T: c.F, Rotate: opt.rotate},
-		future: make(map[uint64]*Suspect), bodies: make(map[protocols.Digest]*body), checks: make(map[uint64]*body),
+		timeouts: backoff.Timeout{Base: opt.request, Max: max(opt.request, opt.most)},
+		future:   make(map[uint64]*Suspect), bodies: make(map[protocols.Digest]*body), checks: make(map[uint64]*body),
 		pending: smr.NewFairPending(opt.pendingMax, 1), flight: make(map[protocols.RequestKey]bool), early: make(map[uint64]*Prepare),
 		resent: resends{by: make(map[protocols.NodeID]*resend)}, tallies: make(map[uint64]*tally), answered: make([]protocols.Time, c.N), met: make([]uint64, c.N), silence: newSilence(c.N), holds: make([]int, c.N), charges: make(map[accusationKey]bool),
 	}
@@ -233,6 +248,9 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 			x.onReSend(m)
 		}
 		return
+	case *probe.Probe:
+		x.onProbe(e.From, m)
+		return
 	case *protocols.Checked:
 		x.onChecked(m)
 		return
@@ -261,6 +279,8 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 		if v.OK(0) && m.View == x.view {
 			x.onSigned(m)
 		}
+	case *probe.Offer:
+		x.onOffer(e.From, m)
 	case *ViewChange:
 		if !v.All() {
 			return
@@ -367,28 +387,24 @@ func (x *Replica) Timeout(t protocols.Timer) {
 	if t.Path != x.env.Path() {
 		return
 	}
+	x.sampleLag()
 	switch {
 	case x.transfer.IsTimer(t):
 		x.transfer.OnTimeout()
 	case t.Kind == timerNet && t.Arg == x.view && x.change != nil:
 		x.change.expired = true
-		if more := x.patience(2*x.opt.delta) - 2*x.opt.delta; more > 0 {
-			x.env.SetTimer(more, timerSilence, x.view)
-		} else {
-			x.listened()
-		}
+		x.onSilenceTime()
 		x.collect()
 	case t.Kind == timerSilence && t.Arg == x.view:
-		x.listened()
+		x.onSilenceTime()
 	case t.Kind == timerChange && t.Arg == x.view && x.phase != running:
-		x.waited()
-		x.suspect("the view change took too long", protocols.Nobody)
+		x.onChangeTime()
 	case t.Kind == timerLast && t.Arg == x.view && x.exec.Ended() && !x.over && x.phase != changing:
 		x.suspect("the last checkpoint takes too long", protocols.Nobody)
 	case t.Kind == timerFork && t.Arg == x.view:
 		x.confirm()
 	case t.Kind == timerRequest:
-		x.onRequestTime(protocols.NodeID(t.Arg))
+		x.onRequestTime()
 	case t.Kind == timerBatch:
 		x.batchTimer = 0
 		x.propose(true)
@@ -397,13 +413,6 @@ func (x *Replica) Timeout(t protocols.Timer) {
 		x.onWake()
 	}
 	x.wake()
-}
-
-// patience is how long something may take that began with a time-out of d. It doubles when all
-// groups have had their turn and committed nothing new: with t faulty replicas nearly all of
-// them may have to go by.
-func (x *Replica) patience(d time.Duration) time.Duration {
-	return min(d<<min(x.fails/x.groups.Period(), 16), max(d, x.opt.most))
 }
 
 // Executor returns the executor, for reads by tests and by queries of the host.

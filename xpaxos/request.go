@@ -3,6 +3,8 @@
 package xpaxos
 
 import (
+	"container/list"
+
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -10,12 +12,20 @@ import (
 type resend struct {
 	client    protocols.NodeID
 	timestamp uint64
-	request   *protocols.Request // nil if only others were asked
-	timer     protocols.TimerID
-	view      uint64 // that signed is of
-	own       bool   // this replica has signed in that view
-	told      bool   // the client has all signatures
+	request   *protocols.Request // nil if only others were asked, or if it is served
+	again     bool               // an earlier RE-SEND of it has arrived
+	needed    bool               // the REPLY has not been enough: signed replies are due
+	view      uint64             // that signed is of
+	own       bool               // this replica has signed in that view
+	told      bool               // the client has been sent all signatures
 	signed    []*Signed
+
+	// While timer_req runs for it: its place in watchList.waiting, and since when the view owes the next step.
+	place *list.Element
+	since protocols.Time
+	relay relayState
+	// refused says that the entry is in watchList.refused.
+	refused bool
 }
 
 // resends are those of all clients that had to.
@@ -27,20 +37,22 @@ type resends struct {
 // maxResends bounds the clients in it; the one that has been there longest goes.
 const maxResends = 1 << 16
 
-// of returns the entry for a request, or nil if its client is past it. Only the client itself can say
+// resendOf returns the entry for a request, or nil if its client is past it. Only the client itself can say
 // that it is past one that it has sent again: a faulty active replica may sign anything (told).
-func (l *resends) of(k protocols.RequestKey, view uint64, told bool) *resend {
+func (x *Replica) resendOf(k protocols.RequestKey, told bool) *resend {
+	l := &x.resent
 	q := l.by[k.Client]
 	switch {
 	case q == nil && told && len(l.order) == maxResends:
 		return nil
-	case q != nil && q.request == nil && k.Timestamp < q.timestamp && (!told || q.view != view):
-		*q = resend{client: k.Client}
-	case q != nil && q.request != nil && !q.told && told && k.Timestamp > q.timestamp:
+	case q != nil && q.request == nil && k.Timestamp < q.timestamp && (!told || q.view != x.view):
+		*q = resend{client: k.Client, refused: q.refused}
+	case q != nil && q.request != nil && told && k.Timestamp > q.timestamp:
 		return nil
 	}
 	if q == nil {
 		if len(l.order) == maxResends {
+			x.unwatch(l.by[l.order[0]])
 			delete(l.by, l.order[0])
 			l.order = l.order[1:]
 		}
@@ -56,16 +68,16 @@ func (l *resends) of(k protocols.RequestKey, view uint64, told bool) *resend {
 // renew makes the entry one of a later request.
 func (x *Replica) renew(q *resend, timestamp uint64) {
 	if timestamp > q.timestamp {
-		x.env.CancelTimer(q.timer)
-		*q = resend{client: q.client, timestamp: timestamp}
+		x.unwatch(q)
+		*q = resend{client: q.client, timestamp: timestamp, refused: q.refused}
 	}
 	if q.view != x.view || q.signed == nil {
 		q.view, q.own, q.signed = x.view, false, make([]*Signed, len(x.group.Members))
 	}
 }
 
-// onReSend handles RE-SEND: the request goes to the primary, all active replicas are to
-// sign their replies, and if that takes too long the view ends.
+// onReSend handles RE-SEND: the primary has to learn of the request, and the view ends if it is not served in time. If
+// it has been executed already, its REPLY was not enough, and all active replicas are to sign theirs.
 func (x *Replica) onReSend(m *ReSend) {
 	r := &m.Request
 	if !proper(r) {
@@ -74,57 +86,85 @@ func (x *Replica) onReSend(m *ReSend) {
 	if m.View < x.view {
 		x.sendChain(r.Client, m.View)
 	}
-	if x.tooLate(r) {
+	if x.tooLate(r) || !x.attends() {
 		return
 	}
-	if !x.active() {
-		if !x.group.Has(x.env.Self()) {
-			x.send(x.group.Primary, r)
-		}
-		return
-	}
-	q := x.resent.of(r.Key(), x.view, false)
+	q := x.resendOf(r.Key(), false)
 	if q == nil {
 		return
 	}
 	x.renew(q, r.Timestamp)
-	q.request, q.own, q.told = r, false, false
-	x.sign(q)
+	first := !q.again
+	q.again = true
+	if x.done(r.Key()) {
+		// A busy primary handles the first RE-SEND late, when the REPLY is on its way. It signs if a follower asks.
+		if first && x.leads() || !x.active() {
+			return
+		}
+		q.needed = true
+	}
+	if q.own, q.told = false, false; q.request == nil {
+		q.request = r
+	}
 	x.pursue(q)
 }
 
-// pursue has a request ordered that was sent again, and watches that it is answered by all
-// active replicas.
+// attends reports whether this replica keeps the requests that are sent again. A passive one does while views fail: it
+// may be active in the next one, long before the client's next attempt.
+func (x *Replica) attends() bool { return x.active() || x.fails > 0 }
+
+// done reports whether a request has been executed.
+func (x *Replica) done(k protocols.RequestKey) bool {
+	_, _, done := x.exec.Lookup(k)
+	return done
+}
+
+// pursue has a request that was sent again ordered or its replies signed, and starts timer_req for it.
 func (x *Replica) pursue(q *resend) {
-	if q.told || x.phase == changing { // see resume
+	if !x.active() || x.phase == changing { // see resume
 		return
 	}
-	if q.timer == 0 {
-		q.timer = x.env.SetTimer(x.patience(x.opt.request), timerRequest, uint64(q.client))
+	if q.place == nil {
+		x.watch(q)
 	}
-	if _, _, done := x.exec.Lookup(q.request.Key()); done {
-		return
-	}
-	if x.leads() {
-		x.submit(q.request)
-	} else {
-		x.send(x.group.Primary, q.request)
+	switch r := q.request; {
+	case x.done(r.Key()):
+		x.sign(q)
+	case x.leads():
+		x.admit(q)
 	}
 }
 
-// resume goes on with what was sent again when the view has begun.
+// resume continues with the requests that were sent again, when the view has begun.
 func (x *Replica) resume() {
 	for _, c := range x.resent.order {
 		q := x.resent.by[c]
-		x.env.CancelTimer(q.timer)
-		q.timer = 0
-		if q.request == nil || q.told || !x.active() {
+		x.unwatch(q)
+		if q.request == nil || !x.active() {
 			continue
 		}
 		x.renew(q, q.timestamp)
-		x.sign(q)
+		q.needed = q.needed || x.done(q.request.Key())
 		x.pursue(q)
 	}
+	x.offer()
+}
+
+// onServed notes that a request has been committed in the current view, and its REPLY sent.
+func (x *Replica) onServed(k protocols.RequestKey) {
+	switch q := x.resent.by[k.Client]; {
+	case q == nil || q.timestamp != k.Timestamp:
+	case q.needed && x.active():
+		x.sign(q)
+	default:
+		x.drop(q)
+	}
+}
+
+// drop ends timer_req for a request and releases its body. A further RE-SEND brings both back.
+func (x *Replica) drop(q *resend) {
+	x.unwatch(q)
+	q.request = nil
 }
 
 // sign sends the signed reply to a request that is committed in the present view, or below
@@ -159,12 +199,12 @@ func (x *Replica) onSigned(m *Signed) {
 	if !x.active() || x.phase == changing || i < 0 {
 		return
 	}
-	q := x.resent.of(protocols.RequestKey{Client: m.Client, Timestamp: m.Timestamp}, x.view, true)
+	q := x.resendOf(protocols.RequestKey{Client: m.Client, Timestamp: m.Timestamp}, true)
 	if q == nil {
 		return
 	}
 	x.renew(q, m.Timestamp)
-	q.signed[i] = m
+	q.signed[i], q.needed = m, true
 	if !q.own {
 		x.sign(q)
 	} else {
@@ -191,25 +231,8 @@ func (x *Replica) deliver(q *resend) {
 	}
 	out.Result = result
 	q.told = true
-	x.env.CancelTimer(q.timer)
-	q.timer = 0
+	x.drop(q)
 	if x.budget.AllowReply(protocols.RequestKey{Client: q.client, Timestamp: q.timestamp}, result) {
 		x.send(q.client, out)
 	}
-}
-
-// onRequestTime ends a view that did not serve a request in time.
-func (x *Replica) onRequestTime(client protocols.NodeID) {
-	q := x.resent.by[client]
-	if q == nil {
-		return
-	}
-	q.timer = 0
-	if q.told || q.request == nil || !x.active() || x.phase == changing || x.tooLate(q.request) {
-		return
-	}
-	if _, cached, done := x.exec.Lookup(q.request.Key()); done && !cached {
-		return // its client is past it
-	}
-	x.suspect("a request took too long", client)
 }

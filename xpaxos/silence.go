@@ -52,8 +52,12 @@ func (l *silence) absent(who protocols.NodeID, view, period uint64) bool {
 	return l.spoken[who] < l.since && view-l.since < period || l.idle[who] > 0 && view-l.idle[who] < period
 }
 
-// listened ends the time in which everybody should have spoken of the present view.
-func (x *Replica) listened() {
+// onSilenceTime ends the time in which everybody should have spoken of the present view, unless that has grown.
+func (x *Replica) onSilenceTime() {
+	if left := x.silenceTimeout() - x.env.Now().Sub(x.enteredAt); left > 0 {
+		x.env.SetTimer(left, timerSilence, x.view)
+		return
+	}
 	x.silence.since, x.silence.until = x.view, x.env.Now().Add(2*x.opt.delta)
 	x.avoid()
 }

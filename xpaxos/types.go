@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -428,9 +429,9 @@ func MessageTypes() []protocols.MessageType {
 	}
 }
 
-// Messages returns the table of XPaxos, with the types of state transfer.
+// Messages returns the table of XPaxos, with the types of probes and of state transfer.
 func Messages() *protocols.MessageTable {
-	types := asking(MessageTypes())
+	types := append(append(asking(MessageTypes()), probe.OfferType()), probe.MessageTypes()...)
 	for _, t := range smr.MessageTypes() {
 		if t.Tag == smr.TagFetchState || t.Tag == smr.TagStateChunk {
 			types = append(types, t)

@@ -11,9 +11,10 @@ import (
 // change is what an active replica knows of how its view begins.
 type change struct {
 	own     *ViewChange
-	expired bool          // 2 delta are over
-	watched bool          // timer_vc runs
-	set     []*ViewChange // VCSet, by sender
+	sentAt  protocols.Time // of the last message that this replica has sent for the change
+	expired bool           // 2 delta are over
+	watched bool           // timer_vc runs
+	set     []*ViewChange  // VCSet, by sender
 	known   map[protocols.Digest]bool
 	final   *VCFinal   // what this replica has sent
 	finals  []*VCFinal // by member
@@ -115,6 +116,8 @@ func (x *Replica) meet(who protocols.NodeID, view uint64) {
 func (x *Replica) enterView(rec *ViewRecord) {
 	x.group = x.groups.At(x.view)
 	x.phase = running
+	x.timeouts.Raise(x.env.Now(), 2*x.requestTimeout())
+	x.unwatchAll()
 	x.env.CancelTimer(x.batchTimer)
 	x.batchTimer = 0
 	if !x.awaits() { // in any view it needs a state to begin with
@@ -190,12 +193,13 @@ func (x *Replica) begin(own *ViewChange) {
 	}
 	// Only now that the SUSPECT is on its way to everybody.
 	x.env.SetTimer(2*x.opt.delta, timerNet, x.view)
+	x.enteredAt = x.env.Now()
 	x.silence.enters(x.env.Now(), x.opt.delta)
 }
 
 func (x *Replica) newChange(own *ViewChange) *change {
 	n := len(x.group.Members)
-	return &change{own: own, set: make([]*ViewChange, x.cfg.N), known: make(map[protocols.Digest]bool), offered: make(map[protocols.Digest][]protocols.Request), finals: make([]*VCFinal, n), confirms: make([]*Confirm, n)}
+	return &change{own: own, sentAt: x.env.Now(), set: make([]*ViewChange, x.cfg.N), known: make(map[protocols.Digest]bool), offered: make(map[protocols.Digest][]protocols.Request), finals: make([]*VCFinal, n), confirms: make([]*Confirm, n)}
 }
 
 // valid reports whether a VIEW-CHANGE whose signatures are good is one that a replica may
@@ -267,6 +271,7 @@ func (x *Replica) collect() {
 	f.Signature = auth.Sign(TagVCFinal, f.digest(auth))
 	x.record(&ViewRecord{View: x.view, Final: []VCFinal{*f}})
 	x.sentFinal(f)
+	c.sentAt = x.env.Now()
 	x.multicast(x.group.Members, f)
 	x.merge()
 }
@@ -278,18 +283,26 @@ func (x *Replica) sentFinal(f *VCFinal) {
 	x.watchChange()
 }
 
-// watchChange starts timer_vc. One replica may have all VIEW-CHANGEs at once where another begins up to
-// delta later and waits for 2 delta; VC-FINAL, NEW-VIEW and the new COMMITs take one delta each. That is 6, and
-// 7 leaves some room. Fault detection takes a VC-CONFIRM and the answers to a query more.
+// watchChange starts timer_vc, unless it runs already.
 func (x *Replica) watchChange() {
-	least := 7 * x.opt.delta
-	if x.opt.detect {
-		least += 3 * x.opt.delta
-	}
 	if c := x.change; c != nil {
+		if c.watched {
+			return
+		}
 		c.watched = true
 	}
-	x.env.SetTimer(x.patience(max(x.opt.change, least)), timerChange, x.view)
+	x.changeAt = x.env.Now()
+	x.env.SetTimer(x.changeTimeout(), timerChange, x.view)
+}
+
+// onChangeTime ends a view that has not begun within timer_vc, which may have grown since it was started.
+func (x *Replica) onChangeTime() {
+	if left := x.changeTimeout() - x.env.Now().Sub(x.changeAt); left > 0 {
+		x.env.SetTimer(left, timerChange, x.view)
+		return
+	}
+	x.waited()
+	x.suspect("the view change took too long", protocols.Nobody)
 }
 
 // onVCFinal handles VC-FINAL.

@@ -51,6 +51,12 @@ func (t *Timeout) Fail(now protocols.Time) {
 	t.ceiling, t.raised = max(t.ceiling, t.Get()), now
 }
 
+// Raise lifts the ceiling to d without lengthening the timeout itself. It replaces Fail in a protocol that has to try
+// many leaders in a row.
+func (t *Timeout) Raise(now protocols.Time, d time.Duration) {
+	t.ceiling, t.raised = max(t.ceiling, min(d, t.Max)), now
+}
+
 // Progress notes a decision for which the replica has waited so long under the current leader.
 func (t *Timeout) Progress(now protocols.Time, waited time.Duration) {
 	t.failed = 0

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package xpaxos
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/profile"
+	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+// losing loses the messages of some types that the first so many clients and all of 2f+1 replicas send.
+func losing(f, clients int, tags ...protocols.Tag) actors {
+	lose := hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if slices.Contains(tags, m.Tag()) {
+			return nil
+		}
+		return m
+	})
+	taps := actors{}
+	for i := range protocols.NodeID(2*f + 1) {
+		taps[i] = lose
+	}
+	for i := range protocols.NodeID(clients) {
+		taps[c0+i] = lose
+	}
+	return taps
+}
+
+// serial are options with which a cluster serves one request in two hops, so that 100 clients wait ten timeouts.
+func serial() map[string]int64 {
+	return map[string]int64{
+		"batch_max": 1, "pipeline": 1, "checkpoint": 32, "client_timeout": int64(20 * hop), "request_timeout": int64(20 * hop),
+	}
+}
+
+func TestLongQueueKeepsTheView(t *testing.T) {
+	const clients = 100
+	for _, c := range []struct {
+		name    string
+		f       int
+		taps    actors
+		pending int64
+	}{
+		{"probes", 1, nil, clients},
+		{"probes, t = 2", 2, nil, clients},
+		{"no probes", 1, losing(1, clients, probe.TagProbe), clients},
+		{"no probes, t = 2", 2, losing(2, clients, probe.TagProbe), clients},
+		{"full queue", 1, nil, 8},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			options := serial()
+			options["pending_max"] = c.pending
+			w := play(t, setup{F: c.f, Clients: clients, PerClient: 2, Options: options, Taps: c.taps})
+			w.finish(t, time.Minute)
+			require.Empty(t, w.suspects)
+			if c.pending < clients {
+				return
+			}
+			require.Equal(t, w.Want(), w.sent("REPLICATE"), "no follower forwards a body")
+			require.Less(t, w.sent("SIGNED-REPLY"), clients/10)
+			if c.taps == nil {
+				require.Less(t, w.sent("RE-SEND"), clients/10)
+			}
+		})
+	}
+}
+
+// censor hides all requests of a client from the replica.
+type censor struct {
+	protocols.Node
+	victim protocols.NodeID
+}
+
+func (c censor) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if again, ok := m.(*ReSend); ok && again.Request.Client == c.victim {
+		return
+	}
+	if r, ok := m.(*protocols.Request); !ok || r.Client != c.victim {
+		c.Node.Receive(e, m, v)
+	}
+}
+
+func TestCensorshipUnderLoadEndsTheView(t *testing.T) {
+	liars := actors{0: around(func(n protocols.Node) protocols.Node { return censor{n, c0} })}
+	plan := append([]shift{{Ops: 1}}, slices.Repeat([]shift{{Ops: 30}}, 5)...)
+	w := play(t, setup{Plan: plan, Options: serial(), Liars: liars})
+	w.Run(t, 100*hop)
+	require.Contains(t, w.suspects, "replica 1, view 0: a request took too long")
+	require.Less(t, len(w.Samples), w.Want()/2, "while others were served")
+	w.finish(t, time.Minute)
+}
+
+// The primary serves its queue in order, and something within every timer_req, but far less than it could.
+func TestSlowPrimaryEndsTheView(t *testing.T) {
+	options := serial()
+	options["batch_max"], options["client_timeout_max"] = 64, int64(20*hop)
+	options["batch_bytes"] = 1
+	late := slow(8*hop, nodes{0}, nodes{1})
+	w := play(t, setup{Clients: 50, PerClient: 1, Options: options}, late)
+	w.Run(t, 300*hop)
+	require.Contains(t, w.suspects, "replica 1, view 0: a request took too long")
+	w.finish(t, time.Minute)
+}
+
+// A client that reaches the followers only cannot end the view, whether or not the primary gets OFFER.
+func TestFollowerForwardsWhatThePrimaryLacks(t *testing.T) {
+	for _, lost := range [][]protocols.Tag{nil, {probe.TagOffer, probe.TagProbe}} {
+		taps := losing(1, 0, lost...)
+		taps[c0] = hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			if to == 0 || slices.Contains(lost, m.Tag()) {
+				return nil
+			}
+			return m
+		})
+		w := play(t, setup{Clients: 1, PerClient: 3, Taps: taps})
+		w.finish(t, time.Minute)
+		require.Empty(t, w.suspects)
+		require.Equal(t, 3, w.sent("REPLICATE"))
+	}
+}
+
+// All clients begin at once, and the active replicas need several timeouts to verify their signatures.
+func TestBurstOfRequestsKeepsTheView(t *testing.T) {
+	pi, err := profile.Load("pi4")
+	require.NoError(t, err)
+	options := map[string]int64{"batch_max": 16, "client_timeout": int64(12 * hop), "request_timeout": int64(24 * hop)}
+	w := play(t, setup{Clients: 256, PerClient: 2, Options: options, Config: func(c *netsim.Config) { c.Profile = pi }})
+	w.finish(t, time.Minute)
+	require.Empty(t, w.suspects)
+}
+
+// With timeouts for a LAN, a link on which one request takes half of them is used nearly as well as with long ones.
+func TestThinLink(t *testing.T) {
+	thin := cluster.OneHop()
+	thin.Places[0].Link = topology.Link{Up: 600_000, Down: 600_000, Queue: 4 << 20}
+	takes := func(options map[string]int64) protocols.Time {
+		w := play(t, setup{Clients: 8, PerClient: 20, OpBytes: 17_000, Topology: thin, Options: options})
+		w.finish(t, time.Hour)
+		return w.Samples[len(w.Samples)-1].Finished
+	}
+	const long = int64(time.Hour)
+	best := takes(map[string]int64{"client_timeout": long, "request_timeout": long, "resend": long})
+	require.Less(t, takes(nil), best*5/4)
+}
