@@ -3,6 +3,7 @@
 package hotstuff
 
 import (
+	"github.com/edgebft/edgebft/internal/backoff"
 	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
@@ -15,7 +16,13 @@ type fetching struct {
 	hint     protocols.NodeID // who probably has it
 	retried  protocols.NodeID // who was asked last when none had answered
 	patience slots.Timer      // it may be on its way
+
+	retries          backoff.Interval
+	askedAt, retryAt protocols.Time // of the first FETCH for that block, and of the next one at the earliest
 }
+
+// maxFetchBackoff bounds the wait between two FETCHes for one block, in multiples of the first wait.
+const maxFetchBackoff = 8
 
 // Bounds of one BLOCKS; a single block may have more bytes.
 const (
@@ -85,7 +92,7 @@ func (o *Orderer) watchLacking() {
 		o.asked = id
 		o.patience.Stop(o.Env)
 	case id != o.asked:
-		o.patience.Set(o.Env, o.Resend/8, timerFetch)
+		o.patience.Set(o.Env, max(o.Resend/8, o.RoundTrip()), timerFetch)
 	}
 }
 
@@ -93,14 +100,27 @@ func (o *Orderer) after(id protocols.NodeID) protocols.NodeID {
 	return (id + 1) % protocols.NodeID(o.N)
 }
 
+// fetch asks for the missing block. Repetitions back off, since each can bring another copy, and pass over a replica
+// whose queue has not moved since the first FETCH.
 func (o *Orderer) fetch() {
-	if o.asked = o.missing(); o.asked.IsZero() {
+	id, now := o.missing(), o.Env.Now()
+	repeated := id == o.asked
+	if o.asked = id; id.IsZero() {
 		return
+	}
+	if !repeated {
+		o.askedAt = now
+		o.retries.Reset()
 	}
 	if o.hint == o.Self {
 		o.hint = o.after(o.hint)
 	}
-	o.Env.Send(o.hint, &Fetch{ID: o.asked, Above: o.root.Height})
+	if repeated && now > o.askedAt && protocols.QueueDelay(o.Env, o.hint) >= now.Sub(o.askedAt) {
+		return
+	}
+	first := max(o.Resend/2, 2*o.RoundTrip())
+	o.retryAt = now.Add(o.retries.Next(o.Env.Rand(), first, maxFetchBackoff*first))
+	o.Env.Send(o.hint, &Fetch{ID: id, Above: o.root.Height})
 }
 
 // onFetch handles FETCH.

@@ -46,8 +46,10 @@
 //
 // # Decisions
 //
-//  1. All three have Jolteon's pacemaker, so that a comparison does not measure pacemakers. The time-out doubles with each turn without a
-//     commit, after a grace of six views.
+//  1. All three have Jolteon's pacemaker, so that a comparison does not measure pacemakers. The time-out is
+//     option round_timeout, or a multiple of the round trip that package slots measures if that is longer. It doubles
+//     with each turn without a commit, after a grace of six views. A missing block is fetched when it has had a round
+//     trip to arrive, and again with exponential backoff. These waits affect only liveness.
 //  2. A leader has a turn of several views (option turn). TIMEOUT gives up the rest of the turn, so under round-robin a
 //     dead leader costs one time-out, and that of the view before, whose votes went to it. With turns of one view
 //     HotStuff commits nothing when one of four is down. With two, some correct leaders in a row always have the four
@@ -70,6 +72,8 @@
 //  11. Under HotStuff and Kauri a replica that has timed out with fewer than f+1 others votes again when a later QC of
 //     the turn arrives, unless a request is being censored. Their safety rests on the lock and on one vote per view,
 //     never on a TIMEOUT. Jolteon's does, so there a TIMEOUT is final.
+//  12. Kauri gives up a star for the next tree if the measured timeout has doubled since the last tree failed. Otherwise
+//     one early timeout on a thin link would cost the tree for good. This is an ordinary TIMEOUT, which is always safe.
 //
 // # Limits
 //

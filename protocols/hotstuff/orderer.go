@@ -3,6 +3,8 @@
 package hotstuff
 
 import (
+	"time"
+
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -33,6 +35,10 @@ type Orderer struct {
 	timer    slots.Timer
 	entered  protocols.Time // the turn
 
+	// When it last left a tree, and its timeout then.
+	leftTree    protocols.Time
+	treeTimeout time.Duration
+
 	fetching
 	starved, adoptions int // QCs that came without a proposal since the last one, and inner nodes that were asked in this turn
 }
@@ -61,6 +67,7 @@ func newOrderer(c *protocols.Config, r *rules) *Orderer {
 		o.root.standing = &standing{next: r.leader(1)}
 		cfg.NoteMax += standingSize(c.F)
 	}
+	cfg.TurnSlots = int(min(r.turn, measuredViews))
 	cfg.Slack += 4 * r.pipeline
 	o.Init(cfg, (*protocol)(o))
 	return o
@@ -149,8 +156,9 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 	}
 	switch t.Kind {
 	case timerView:
-		o.timer.Stop(o.Env)
-		o.timeOut()
+		if !o.Extend(&o.timer, timerView, o.timeout) {
+			o.timeOut()
+		}
 	case timerFetch:
 		o.patience.Stop(o.Env)
 		o.fetch()

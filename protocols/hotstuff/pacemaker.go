@@ -15,15 +15,20 @@ const (
 	fairness = 8
 )
 
+// measuredViews is how many views of a leader that stays count as one turn when the round trip is estimated. They span
+// several pipelines, in which empty blocks are decided quickly and full ones slowly.
+const measuredViews = 32
+
 // timeout is a TIMEOUT with the time of its arrival.
 type timeout struct {
 	Timeout
 	at protocols.Time
 }
 
+// timeout returns the wait for the next QC. It follows the measured round trip; see package slots.
 func (o *Orderer) timeout() time.Duration {
 	turns := o.at.turn - min(o.at.turn, o.turnOf(o.root.View))
-	return o.Doubled(turns - min(turns, grace/o.turn))
+	return o.RoundTimeout(turns - min(turns, grace/o.turn))
 }
 
 // advance enters the view after the highest certificate.
@@ -37,6 +42,9 @@ func (o *Orderer) advance() {
 	o.offers = slices.DeleteFunc(o.offers, func(x *offer) bool { return x.View+o.pipeline+reach < view })
 	o.polls = slices.DeleteFunc(o.polls, func(p *poll) bool { return p.view <= o.qc.Block.View || p.view+1 < view })
 	if turn := o.turnOf(view); turn != o.at.turn {
+		if len(o.at.inner) > 0 {
+			o.leftTree, o.treeTimeout = o.Env.Now(), o.RoundTimeout(0)
+		}
 		o.at, o.entered, o.owed = o.layoutOf(turn, o.Self, o.Replicas), o.Env.Now(), false
 		o.starved, o.adoptions = 0, 0
 	} else if o.kind != twoChain {
@@ -57,7 +65,7 @@ func (o *Orderer) resume() {
 			others++
 		}
 	}
-	if o.timedOut >= o.view && others <= o.F && !o.censored() {
+	if o.timedOut >= o.view && others <= o.F && !o.censored() && !o.retriesTree() {
 		o.timedOut, o.timeouts[o.Self] = 0, timeout{}
 	}
 }
@@ -148,16 +156,16 @@ func (o *Orderer) enter(tc TC) {
 	o.Entered(o.View(), o.Primary())
 }
 
-// tick goes on with what is stuck, and leaves a leader that makes blocks and passes over a request.
+// tick retries a stuck fetch, and gives up a turn that makes progress but censors a request or should be a tree.
 func (o *Orderer) tick() {
-	if o.censored() {
+	if o.censored() || o.retriesTree() {
 		o.timeOut()
 	}
 	if o.Lost() { // blocks that a correct replica has committed come as a state
 		o.prune(o.Ahead().Slot-o.Window, 0)
 		o.changed = true
 	}
-	if !o.asked.IsZero() {
+	if !o.asked.IsZero() && o.Env.Now() >= o.retryAt {
 		o.retried = o.after(o.retried) // a liar can set the hint
 		o.hint = o.retried
 		o.fetch()

@@ -90,6 +90,14 @@ func (o *Orderer) sendUp(view uint64, again bool) {
 	}
 }
 
+// retriesTree reports whether a star is given up because the last tree had too little time: the timeout has doubled
+// since then, and has stayed up. On such links a star is much slower than a tree. Each further retry needs another
+// doubling, so a tree that is really broken is retried a few times only.
+func (o *Orderer) retriesTree() bool {
+	timeout := o.RoundTimeout(0)
+	return len(o.at.inner) == 0 && o.treeTimeout > 0 && timeout >= 2*o.treeTimeout && o.Env.Now().Sub(o.leftTree) > 2*timeout
+}
+
 // hunger lets a leaf that hears of QCs and gets no proposals ask another inner node.
 func (o *Orderer) hunger() {
 	if o.starved++; o.starved < 2 || !o.at.isInner(o.at.parent) {

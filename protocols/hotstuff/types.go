@@ -84,6 +84,16 @@ func (k kind) messages() *protocols.MessageTable {
 	if k == twoChain {
 		timeout = slots.Promise(timeout)
 	}
+	credited := slots.Bulk(slots.Type("CREDITED-BLOCKS", func(m *CreditedBlocks) (round, digest) {
+		return round{Seq: uint64(len(m.Blocks.Blocks)), Phase: phaseRepair}, digest{}
+	},
+		slots.Lie("no credits", func(m *CreditedBlocks) { m.Credits = nil }),
+		slots.Lie("author+1", func(m *CreditedBlocks) {
+			if m.Credits = slices.Clone(m.Credits); len(m.Credits) > 0 {
+				m.Credits[0].Author++
+			}
+		})))
+	credited.Since = 2
 	table := slots.Table(
 		propose, forward, timeout,
 		slots.Promise(slots.Type("VOTE", func(m *Vote) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
@@ -103,15 +113,7 @@ func (k kind) messages() *protocols.MessageTable {
 					m.Blocks[0].Requests = slots.Shorter(m.Blocks[0].Requests)
 				}
 			}))),
-		slots.Bulk(slots.Type("CREDITED-BLOCKS", func(m *CreditedBlocks) (round, digest) {
-			return round{Seq: uint64(len(m.Blocks.Blocks)), Phase: phaseRepair}, digest{}
-		},
-			slots.Lie("no credits", func(m *CreditedBlocks) { m.Credits = nil }),
-			slots.Lie("author+1", func(m *CreditedBlocks) {
-				if m.Credits = slices.Clone(m.Credits); len(m.Credits) > 0 {
-					m.Credits[0].Author++
-				}
-			}))),
+		credited,
 		slots.Record[Block]("committed block"), slots.Record[Promise]("promise record"),
 		slots.Record[CreditedBlock]("credited block"), slots.Record[CreditedPromise]("credited promise record"),
 	)

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+// One block occupies the leader's uplink for several times the default timeout. The first burst costs Kauri its tree,
+// to which it has to return.
+func TestTimeoutAdaptsToThinLinks(t *testing.T) {
+	for _, e := range []protocols.Entry{HotStuff(), Jolteon(), Kauri()} {
+		answers := func(options map[string]int64) int {
+			net := cluster.OneHop()
+			net.Places[0].Link = topology.Link{Up: 600e3, Down: 600e3, MTU: 1500}
+			w := cluster.New(t, cluster.Setup{Entry: e, Clients: 16, PerClient: 1 << 20, OpBytes: 17000, Topology: net, Options: options})
+			w.Run(t, 240*time.Second)
+			return answersIn(t, w, 120*time.Second)
+		}
+		const hour = int64(time.Hour)
+		patient := answers(map[string]int64{"round_timeout": hour, "resend": hour, "client_timeout": hour})
+		require.Greater(t, answers(nil), patient*8/10, e.Name)
+	}
+}
+
+// Replica 3 gets no blocks while the others continue.
+func TestFetchBacksOff(t *testing.T) {
+	asked := map[protocols.Digest]int{}
+	tap := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		switch m := m.(type) {
+		case *Fetch:
+			asked[m.ID]++
+		case *Propose:
+			if to == 3 && m.Block.View == 2 {
+				return nil
+			}
+		case *CreditedBlocks:
+			return nil
+		}
+		return m
+	})
+	options := brisk(Jolteon())
+	options["checkpoint"] = 4096 // no state transfer
+	w := cluster.New(t, cluster.Setup{Entry: Jolteon(), Clients: 1, PerClient: 1 << 20, Options: options, Taps: nodes{0: tap, 1: tap, 2: tap, 3: tap}})
+	w.Run(t, time.Second)
+	require.Len(t, asked, 1)
+	for _, times := range asked { //lint:allow determinism one entry
+		require.InDelta(t, 15, times, 5, "without backoff one in each of 50 periods")
+	}
+}
