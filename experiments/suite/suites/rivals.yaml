@@ -67,7 +67,7 @@ published:
     where: {run: prime}
     to: {run: prime, variant: none}
     by: variant
-    reason: heavy requests hardly lengthen the round trips here, because they keep a replica busy for a small part of the time only
+    reason: heavy requests lengthen the round trips less here, because they keep a replica busy for a small part of the time only
     values: {prime: 0.22}
   - id: table1
     text: "throughput kept under the worst attack, steady load"
