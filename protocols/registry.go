@@ -87,6 +87,32 @@ const (
 	Native
 )
 
+// ThroughputShare declares how much of its own fault-free rate a protocol reaches with its default options, in percent.
+// edgebft check verifies it. A share of 0 declares nothing, and is not checked.
+type ThroughputShare struct {
+	// AfterGST holds once all faults have ended. It also holds beside a replica that follows the protocol but keeps
+	// asking for data (the attack "questions").
+	AfterGST int
+	// Byzantine holds beside up to f replicas with any other attack, none of which is the first leader.
+	Byzantine int
+	// Reason explains a share that is low by design.
+	Reason string
+}
+
+func (t ThroughputShare) String() string {
+	if t.AfterGST == 0 {
+		return "not declared, so not checked"
+	}
+	text := fmt.Sprintf("at least %d %% of the fault-free rate after GST", t.AfterGST)
+	if t.Byzantine > 0 {
+		text += fmt.Sprintf(", %d %% beside Byzantine replicas", t.Byzantine)
+	}
+	if t.Reason != "" {
+		text += " (" + t.Reason + ")"
+	}
+	return text
+}
+
 // Entry describes a registered protocol.
 type Entry struct {
 	// Name as used on the command line; Doc is one line.
@@ -126,6 +152,8 @@ type Entry struct {
 	Attacks []Attack
 	// ClientAttacks are those that only a client can make.
 	ClientAttacks []Attack
+	// Throughput is optional.
+	Throughput ThroughputShare
 }
 
 // Check says what is wrong with a cluster of n replicas and f faults.
@@ -153,6 +181,9 @@ func NewRegistry(entries ...Entry) *Registry {
 		e := entries[i]
 		if e.Name == "" || e.Replicas == nil || e.Messages == nil || e.NewReplica == nil || e.NewClient == nil {
 			panic(fmt.Sprintf("protocols: entry %q needs Name, Replicas, Messages, NewReplica and NewClient", e.Name))
+		}
+		if t := e.Throughput; min(t.AfterGST, t.Byzantine) < 0 || t.AfterGST > 100 || t.Byzantine > t.AfterGST {
+			panic(fmt.Sprintf("protocols: entry %q needs 0 <= Throughput.Byzantine <= Throughput.AfterGST <= 100", e.Name))
 		}
 		if r.entries[e.Name] != nil {
 			panic(fmt.Sprintf("protocols: %q is registered twice", e.Name))

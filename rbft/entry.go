@@ -81,6 +81,7 @@ func Protocol() protocols.Entry {
 		Paper:      "Aublin, Ben Mokhtar, Quéma: RBFT: Redundant Byzantine Fault Tolerance, ICDCS 2013",
 		Replicas:   func(f int) int { return 3*f + 1 },
 		FaultModel: protocols.Byzantine, Finality: protocols.Immediate, Complete: true,
+		Throughput:  protocols.ThroughputShare{AfterGST: 60, Byzantine: 30},
 		Hosts:       protocols.OnSimulator | protocols.OnTCP,
 		Lanes:       lanes,
 		Outstanding: Outstanding,

@@ -61,6 +61,10 @@ func Protocol() protocols.Entry {
 		Paper:      "Liu, Viotti, Cachin, Quéma, Vukolić: XFT: Practical Fault Tolerance beyond Crashes, OSDI 2016",
 		Replicas:   func(f int) int { return 2*f + 1 },
 		FaultModel: protocols.CrossFault, Finality: protocols.Speculative, Complete: true,
+		Throughput: protocols.ThroughputShare{
+			AfterGST: 60, Byzantine: 2,
+			Reason: "every request waits for the whole synchronous group, and a member that stays below the timeouts is not replaced",
+		},
 		Hosts:       protocols.OnSimulator | protocols.OnTCP,
 		Outstanding: 1,
 		Options:     Options(),

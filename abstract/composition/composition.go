@@ -24,26 +24,43 @@ const lowLoad = 2 * time.Second
 // paper is the source of all compositions.
 const paper = "Guerraoui, Knežević, Quéma, Vukolić: The Next 700 BFT Protocols, EuroSys 2010"
 
+// named composes one of the published protocols. Its throughput share is known if that of the Backup's protocol is.
+func named(name, doc string, over *protocols.Entry, kinds ...abstract.Kind) protocols.Entry {
+	e := abstract.Compose(name, doc, paper, append(kinds, backup.Over(*over, backup.DefaultQuota))...)
+	if over.Throughput.AfterGST > 0 {
+		e.Throughput = protocols.ThroughputShare{
+			AfterGST: 40, Byzantine: 2,
+			Reason: "a fault makes it fall back to the Backup for a while, and its fast" +
+				" instances wait for every replica, so one that stays below the timeouts sets their pace",
+		}
+	}
+	return e
+}
+
 // Aliph is Quorum, then Chain, then a Backup.
 func Aliph(over protocols.Entry) protocols.Entry {
-	return abstract.Compose("aliph", "Quorum for one client at a time, Chain for many, a Backup over "+over.Name+" when something fails", paper,
-		quorum.Kind(), chain.Kind(lowLoad), backup.Over(over, backup.DefaultQuota))
+	return named("aliph", "Quorum for one client at a time, Chain for many, a Backup over "+over.Name+" when something fails", &over,
+		quorum.Kind(), chain.Kind(lowLoad))
 }
 
 // AZyzzyva is ZLight, then a Backup.
 func AZyzzyva(over protocols.Entry) protocols.Entry {
-	return abstract.Compose("azyzzyva", "the speculative common case of Zyzzyva, and a Backup over "+over.Name+" when something fails", paper,
-		zlight.Kind(), backup.Over(over, backup.DefaultQuota))
+	return named("azyzzyva", "the speculative common case of Zyzzyva, and a Backup over "+over.Name+" when something fails", &over,
+		zlight.Kind())
 }
 
 // SingleInstances returns the protocols quorum, chain and zlight: each is the instance of that name, then a Backup.
 func SingleInstances(over protocols.Entry) []protocols.Entry {
 	single := func(k abstract.Kind, doc string) protocols.Entry {
 		doc += ", and a Backup over " + over.Name + " when it aborts"
-		return abstract.Compose(k.Name, doc, paper, k, backup.Over(over, backup.DefaultQuota))
+		return named(k.Name, doc, &over, k)
+	}
+	q := single(quorum.Kind(), "Quorum: one round trip for one client at a time")
+	if t := &q.Throughput; t.AfterGST > 0 {
+		t.AfterGST, t.Reason = 10, "clients that a fault has brought into contention keep aborting Quorum; "+t.Reason
 	}
 	return []protocols.Entry{
-		single(quorum.Kind(), "Quorum: one round trip for one client at a time"),
+		q,
 		single(chain.Kind(0), "Chain: a pipeline through all replicas for many clients"),
 		single(zlight.Kind(), "ZLight: speculative execution in the order of a primary"),
 	}

@@ -40,6 +40,11 @@ func Protocol() protocols.Entry {
 		x := compose(kinds(inner, r)).NewReplica(c)[0].(*abstract.Replica)
 		return []protocols.Node{&replica{Replica: x, row: r, limits: limitsOf(c.Options)}}
 	}
+	e.Throughput = protocols.ThroughputShare{
+		AfterGST: 15, Byzantine: 2,
+		Reason: "any fault starts a long Backup, whose primary sends each request to all replicas where Chain sends it " +
+			"once; a slow replica in Chain is tolerated during the grace period",
+	}
 	return e
 }
 

@@ -9,6 +9,7 @@ import (
 	"math"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sort"
 	"sync"
 	"time"
@@ -62,6 +63,8 @@ type Summary struct {
 	Ran   int   `json:"ran"`
 	// Strategies in their fixed order.
 	Strategies []Counts `json:"strategies"`
+	// Unchecked names the invariants that the protocol makes no statement about.
+	Unchecked []string `json:"unchecked,omitempty"`
 	// Events, Requests and Virtual are totals over all runs.
 	Events   uint64        `json:"events"`
 	Requests int           `json:"requests"`
@@ -170,7 +173,14 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 	begin := time.Now()
 	r := &tour{c: c, next: c.First, end: c.First + int64(c.Seeds), begin: begin}
 	r.sum = Summary{Protocol: c.Space.Name(), First: c.First, Seeds: c.Seeds}
-	for _, st := range c.Space.chosen {
+	drawn := c.Space.chosen
+	if st, ok := c.Space.periodic(); ok {
+		drawn = append(slices.Clip(drawn), st)
+	}
+	if !c.Space.gossip && c.Space.entry.Throughput.AfterGST == 0 {
+		r.sum.Unchecked = []string{Throughput}
+	}
+	for _, st := range drawn {
 		r.sum.Strategies = append(r.sum.Strategies, Counts{Strategy: st.Name, Excused: make(map[string]int)})
 	}
 	for _, name := range c.Space.points {

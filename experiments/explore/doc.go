@@ -45,6 +45,11 @@
 // on which they act. Leaders fail repeatedly in some strategies, and faults may wait for an event; a part
 // of the schedules has many requests and small windows, and a few run the marketplace with its clocks.
 //
+// Throughput is an invariant, too, for protocols that declare a [protocols.ThroughputShare]. Every 200th seed has a
+// schedule of its own kind for it: default options, a steady load, and either faults that end or Byzantine replicas
+// other than the first leader. It runs once without them and once with them, and the second run must reach the declared
+// share of the first one's rate. Otherwise the verdict is no-progress, with the invariant [Throughput].
+//
 // The gossip is explored under its own name (pag): its members crash, pause, leave, come back and lie
 // beside a committee that has next to nothing to do, and [observe.Gossip] judges them.
 //

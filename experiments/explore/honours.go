@@ -23,6 +23,7 @@ func honours(s *scenario.Scenario) error {
 		{"workload.phases", "exploring has all clients of kv and micro at work: leave phases out", !isMarket(w.App) && len(w.Phases) > 0},
 		{"workload.options", "exploring gives kv and micro no options: leave them out", !isMarket(w.App) && len(w.Options.Values) > 0},
 		{"checks.liveness", "exploring always judges liveness: leave checks.liveness out", !s.Checks.Liveness},
+		{"checks.throughput", "throughput is checked with kv and micro, without gossip and changes of members", s.Checks.Throughput && (isMarket(w.App) || s.Gossip != nil || s.Membership != nil)},
 		{"trace", "exploring records no trace: leave trace out", s.Trace.Record != "none" || s.Trace.Requests},
 	} {
 		if x.bad {

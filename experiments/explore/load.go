@@ -48,7 +48,7 @@ func (x *simulation) newLoad(process, first int) (*load.Closed, error) {
 	w := &x.s.Workload
 	outstanding := max(w.Outstanding, 1)
 	return load.NewClosed(load.ClosedConfig{Think: w.Think.Std(), Exponential: x.s.Spec().ThinkExponential, Ramp: w.Think.Std(), Config: load.Config{
-		Outstanding: outstanding, Until: x.s.Window.Total(),
+		Outstanding: outstanding, Until: loadEnd(x.s),
 		Generator: func(env protocols.LoadEnv, users int) load.Generator {
 			a, b := env.Stream("operations")
 			var g load.Generator

@@ -23,7 +23,7 @@ const (
 	Excused
 	// Undecided: a checker ran out of its budget.
 	Undecided
-	// NoProgress: requests stayed unanswered although the network had calmed.
+	// NoProgress: requests stayed unanswered although the network had calmed, or throughput stayed too low.
 	NoProgress
 	// Violation: an invariant broke.
 	Violation
@@ -49,7 +49,7 @@ const (
 type Outcome struct {
 	Verdict Verdict
 	// Invariant is the broken one (agreement, integrity, ..., panic), "liveness"
-	// for no-progress, the name of the excuse for excused runs.
+	// or "throughput" for no-progress, the name of the excuse for excused runs.
 	Invariant string
 	// At and Node say when and where it was seen; Detail is one line for people.
 	At     protocols.Time
@@ -66,6 +66,8 @@ type Outcome struct {
 	Offered int
 	// Changes of the members that took effect.
 	Changes int `json:",omitempty"`
+	// Share is the share of the fault-free rate, in percent, in the best window that a throughput schedule ran.
+	Share int `json:",omitempty"`
 	// Anarchy says that a cross-fault protocol was freed of its promises during the run.
 	Anarchy bool `json:",omitempty"`
 	// Points that were on, and how often each fired.

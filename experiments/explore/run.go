@@ -47,6 +47,9 @@ type simulation struct {
 
 // Run implements Runner.
 func (r *Simulator) Run(s *scenario.Scenario) (Outcome, error) {
+	if s.Checks.Throughput {
+		return r.runThroughput(s)
+	}
 	x := &simulation{s: s, harm: r.Harm, progress: newProgress(s)}
 	if err := x.build(r.parts); err != nil {
 		return Outcome{}, err
@@ -132,32 +135,8 @@ func (x *simulation) run() (Outcome, error) {
 		step = max(firstSlice, min(2*step, bound/64))
 		exhausted = slice%8 == 7 && x.Sim.Stats().Events > overrun*Budget
 	}
-	stats := x.Sim.Stats()
-	out := Outcome{Node: protocols.Nobody, At: stats.Now, Virtual: time.Duration(stats.Now), Events: stats.Events, TraceHash: stats.TraceHash, Points: x.Sim.PointStats()}
-	out.Requests, out.Answered = x.requests()
-	out.Changes = x.Changed()
-	if out.Offered = x.offered; out.Offered == 0 {
-		out.Offered = out.Requests
-	}
-	if err != nil {
-		out.Verdict, out.Invariant, out.Detail = Violation, "contract", err.Error()
-		return out, nil
-	}
-	found := x.Sim.Finish()
-	void := never
-	if x.anarchy != nil {
-		if at, ok := x.anarchy.Void(); ok {
-			out.Anarchy, void = true, at
-		}
-	}
-	if len(found) > 0 {
-		i := slices.IndexFunc(found, func(v protocols.Violation) bool { return v.At < void || observe.Personal(v.Invariant) })
-		v := found[max(i, 0)]
-		out.Verdict, out.Invariant, out.At, out.Node, out.Detail = Violation, v.Invariant, v.At, v.Node, v.Detail
-		if i < 0 {
-			out.Verdict, out.Invariant = Excused, ExcuseAnarchy
-			out.Detail = fmt.Sprintf("%s at %s, node %d: %s; anarchy since %s", v.Invariant, time.Duration(v.At), v.Node, v.Detail, time.Duration(void))
-		}
+	out, ended := x.outcome(err)
+	if ended {
 		return out, nil
 	}
 	switch {
@@ -177,6 +156,40 @@ func (x *simulation) run() (Outcome, error) {
 		out.Verdict, out.Invariant = Excused, ExcuseAnarchyStalled
 	}
 	return out, nil
+}
+
+// outcome ends the simulation, which failed with err if that is not nil, and checks safety. ended reports that the
+// verdict is final.
+func (x *simulation) outcome(err error) (out Outcome, ended bool) {
+	stats := x.Sim.Stats()
+	out = Outcome{Node: protocols.Nobody, At: stats.Now, Virtual: time.Duration(stats.Now), Events: stats.Events, TraceHash: stats.TraceHash, Points: x.Sim.PointStats()}
+	out.Requests, out.Answered = x.requests()
+	out.Changes = x.Changed()
+	if out.Offered = x.offered; out.Offered == 0 {
+		out.Offered = out.Requests
+	}
+	if err != nil {
+		out.Verdict, out.Invariant, out.Detail = Violation, "contract", err.Error()
+		return out, true
+	}
+	found := x.Sim.Finish()
+	void := never
+	if x.anarchy != nil {
+		if at, ok := x.anarchy.Void(); ok {
+			out.Anarchy, void = true, at
+		}
+	}
+	if len(found) > 0 {
+		i := slices.IndexFunc(found, func(v protocols.Violation) bool { return v.At < void || observe.Personal(v.Invariant) })
+		v := found[max(i, 0)]
+		out.Verdict, out.Invariant, out.At, out.Node, out.Detail = Violation, v.Invariant, v.At, v.Node, v.Detail
+		if i < 0 {
+			out.Verdict, out.Invariant = Excused, ExcuseAnarchy
+			out.Detail = fmt.Sprintf("%s at %s, node %d: %s; anarchy since %s", v.Invariant, time.Duration(v.At), v.Node, v.Detail, time.Duration(void))
+		}
+		return out, true
+	}
+	return out, false
 }
 
 // never is later than every run.

@@ -37,6 +37,12 @@ func (sp *Space) Draw(seed int64) Schedule {
 	if sp.gossip {
 		return sp.members(seed, st)
 	}
+	if periodic, ok := sp.periodic(); ok && seed > 0 && seed%throughputEvery == 0 {
+		st = periodic
+	}
+	if st.throughput {
+		return sp.drawThroughput(seed, st)
+	}
 
 	if st.priorities {
 		st.leaders = d.oneIn(2)

@@ -26,12 +26,16 @@ type Shrunk struct {
 func Shrink(sp *Space, runner Runner, f *Finding, budget int) Shrunk {
 	sh := &shrinker{sp: sp, runner: runner, goal: f.Outcome, budget: budget}
 	sh.best = Shrunk{Scenario: clone(f.Schedule.Scenario), Outcome: f.Outcome}
+	passes := []func() bool{
+		sh.faults, sh.points, sh.adversaries, sh.network, sh.schedule, sh.clients, sh.requests,
+		sh.options, sh.size, sh.members, sh.withinFaults,
+	}
+	if sh.best.Scenario.Checks.Throughput { // a declared share does not hold for any network, load and window
+		passes = []func() bool{sh.faults, sh.adversaries, sh.size, sh.withinFaults}
+	}
 	for changed := true; changed && !sh.spent(); {
 		changed = false
-		for _, pass := range []func() bool{
-			sh.faults, sh.points, sh.adversaries, sh.network, sh.schedule, sh.clients, sh.requests,
-			sh.options, sh.size, sh.members, sh.withinFaults,
-		} {
+		for _, pass := range passes {
 			changed = pass() || changed
 		}
 	}

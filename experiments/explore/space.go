@@ -157,7 +157,7 @@ func (sp *Space) choose(names []string) error {
 	for _, s := range strategies {
 		if why := sp.unusable(s); why == "" {
 			usable = append(usable, s.Name)
-			if !s.members {
+			if !s.members && !s.throughput {
 				usual = append(usual, s.Name)
 			}
 		}
@@ -193,10 +193,20 @@ func (sp *Space) choose(names []string) error {
 	return nil
 }
 
+// periodic returns the strategy throughput if it takes its share of the seeds. It does not if strategies are named, or
+// if options are fixed, because a protocol declares its shares for the default options.
+func (sp *Space) periodic() (Strategy, bool) {
+	st := strategies[slices.IndexFunc(strategies, func(s Strategy) bool { return s.throughput })]
+	return st, !sp.gossip && sp.restricted == "" && len(sp.fixed) == 0 && sp.unusable(st) == ""
+}
+
 // unusable returns the reason why a strategy does not apply, "" if it does.
 func (sp *Space) unusable(s Strategy) string {
 	if s.priorities || sp.gossip { // worth something without Byzantine replicas, too
 		return ""
+	}
+	if s.throughput && sp.entry.Throughput.AfterGST == 0 {
+		return "it declares no share of its fault-free throughput (Entry.Throughput)"
 	}
 	if s.members {
 		if _, err := epoch.Of(sp.entry, epoch.Founding(sp.entry.FaultModel, make([]epoch.Member, sp.entry.Replicas(1)), 1, 1, nil), epoch.Options{}); err != nil {

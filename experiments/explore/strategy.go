@@ -30,6 +30,9 @@ type Strategy struct {
 	cut bool
 	// members join and leave. Such schedules are drawn only if the strategy is named, so that seeds keep their schedules.
 	members bool
+	// throughput schedules check the declared share of the fault-free rate. Unless strategies are named, they take
+	// every throughputEvery-th seed, so that the other seeds keep their schedules.
+	throughput bool
 }
 
 var (
@@ -54,6 +57,7 @@ var strategies = []Strategy{
 	{Name: "links", Doc: "links between replicas fail for good, but a majority goes on to hear each other; for protocols that withstand crashes only", weight: 10, faults: []string{"crash", "slow-link"}, cut: true},
 	{Name: "members", Doc: "replicas join and leave, one after the other or many at once, under crashes, cuts and a few liars; only if it is named", weight: 10, faults: []string{"crash", "pause", "isolate", "partition", "slow-link", "loss", "clog"}, byzantine: 1, members: true},
 	{Name: "delays", Doc: "no faults: random delays and contention, and timers of any length", weight: 4, faults: []string{"slow-link"}},
+	{Name: Throughput, Doc: "default options and a steady load: after faults, or beside Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, throughput: true},
 }
 
 // Strategies lists all strategies.

@@ -262,6 +262,9 @@ func printSummary(w IO, s explore.Summary) error {
 		fmt.Fprintf(w.Out, "anarchy: %d of %d schedules, in which the protocol promises nothing; %d lost consistency, %d made no progress\n",
 			t.Anarchy, t.Ran, t.Excused[explore.ExcuseAnarchy], t.Excused[explore.ExcuseAnarchyStalled])
 	}
+	for _, name := range s.Unchecked {
+		fmt.Fprintf(w.Out, "%s: not checked, because %s declares no share of it (Entry.Throughput)\n", name, s.Protocol)
+	}
 	if s.Changes > 0 {
 		fmt.Fprintf(w.Out, "members changed %d times\n", s.Changes)
 	}

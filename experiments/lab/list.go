@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -35,6 +36,8 @@ type listed struct {
 	Finality   string   `json:"finality,omitempty"`
 	Hosts      []string `json:"hosts,omitempty"`
 	Paper      string   `json:"paper,omitempty"`
+	// Throughput is nil if the protocol declares no share.
+	Throughput *throughputShare `json:"throughput,omitempty"`
 	// For mistakes only: Of is the correct protocol, Breaks the property that does not hold any more.
 	Of     string `json:"of,omitempty"`
 	Breaks string `json:"breaks,omitempty"`
@@ -43,6 +46,13 @@ type listed struct {
 	Options  []option `json:"options,omitempty"`
 	// Source of a topology or profile is its file, to be changed and given back.
 	Source string `json:"source,omitempty"`
+}
+
+// throughputShare is protocols.ThroughputShare with the keys of the JSON output.
+type throughputShare struct {
+	AfterGST  int    `json:"after_gst_percent"`
+	Byzantine int    `json:"byzantine_percent,omitempty"`
+	Reason    string `json:"reason,omitempty"`
 }
 
 type option struct {
@@ -199,6 +209,9 @@ func listProtocols(reg *protocols.Registry) []listed {
 			continue
 		}
 		l := listed{Name: name, Doc: e.Doc, FaultModel: e.FaultModel.String(), Finality: e.Finality.String(), Paper: e.Paper, Options: options(e.Options)}
+		if e.Throughput.AfterGST > 0 {
+			l.Throughput = (*throughputShare)(&e.Throughput)
+		}
 		// The number of replicas is linear in f.
 		per := e.Replicas(2) - e.Replicas(1)
 		l.Replicas = fmt.Sprintf("%df+%d", per, e.Replicas(1)-per)
@@ -256,6 +269,7 @@ func detail(w IO, l listed) error {
 	}
 	if l.Paper != "" {
 		fmt.Fprintf(w.Out, "%s; %s replicas, %s faults, %s finality\n", l.Paper, l.Replicas, l.FaultModel, l.Finality)
+		fmt.Fprintf(w.Out, "throughput: %s\n", protocols.ThroughputShare(*cmp.Or(l.Throughput, new(throughputShare))))
 	}
 	if len(l.Options) == 0 {
 		return nil

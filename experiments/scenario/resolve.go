@@ -98,6 +98,9 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.resolveAdversaries(c, entry); err != nil {
 		return err
 	}
+	if s.Checks.Throughput && !c.Explores {
+		return s.doc.Errorf("checks.throughput", "only edgebft check compares a run with a fault-free one; use edgebft check --scenario, or set it to false")
+	}
 	if err := s.checkPoints(c, entry); err != nil {
 		return err
 	}

@@ -235,6 +235,7 @@ type Checks struct {
 	Timeout         strict.Duration `key:"timeout" min:"1" max:"3600000000000000" doc:"budget of the linearizability check; beyond it the verdict is undecided"`
 	Liveness        bool            `key:"liveness" doc:"all requests must be answered after the network calms"`
 	LivenessBound   strict.Duration `key:"liveness_bound" max:"3600000000000000" doc:"how long that may take, and how long all clients may wait in calm; 0 is a minute"`
+	Throughput      bool            `key:"throughput" later:"1" doc:"after the faults and a warm-up, one of 16 windows must reach the share of the fault-free rate that the protocol declares; for edgebft check only"`
 }
 
 // Adversary makes nodes Byzantine.

@@ -28,6 +28,7 @@ func Protocol() protocols.Entry {
 		return []protocols.Node{o.Replica(o)}
 	}
 	e.NewClient = slots.NewHomedClient
+	e.Throughput = slots.RotatingThroughput()
 	return e
 }
 

@@ -46,6 +46,7 @@ func HotStuff() protocols.Entry {
 		Name: "turn", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: stays, Weakens: true,
 		Doc: "views in a row that one replica leads; with 1, as in the paper, one dead replica of four stops all commits under round-robin",
 	}, leadersOption())
+	e.Throughput = slots.RotatingThroughput()
 	return e
 }
 
@@ -57,6 +58,7 @@ func Jolteon() protocols.Entry {
 		protocols.Option{Name: "turn", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: 1024, Doc: "views in a row that one replica leads"},
 		leadersOption(),
 	)
+	e.Throughput = slots.RotatingThroughput()
 	return e
 }
 
@@ -72,6 +74,11 @@ func Kauri() protocols.Entry {
 	e.NewClient = func(c *protocols.Config) protocols.Client {
 		r := overTree.rules(c)
 		return slots.NewClient(c, r.leaderOf)
+	}
+	e.Throughput = protocols.ThroughputShare{
+		AfterGST: 35, Byzantine: 2,
+		Reason: "after failed trees it falls back to a star, whose root sends every block to all replicas; a Byzantine inner node " +
+			"can delay every block without causing a new tree",
 	}
 	return e
 }

@@ -41,6 +41,7 @@ func Protocol() protocols.Entry {
 		Paper:      "Castro, Liskov: Practical Byzantine Fault Tolerance and Proactive Recovery, TOCS 2002",
 		Replicas:   func(f int) int { return 3*f + 1 },
 		FaultModel: protocols.Byzantine, Finality: protocols.Immediate, Complete: true,
+		Throughput:  protocols.ThroughputShare{AfterGST: 70, Byzantine: 40},
 		Hosts:       protocols.OnSimulator | protocols.OnTCP,
 		Outstanding: 1,
 		Options:     Options(),

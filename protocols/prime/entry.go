@@ -25,6 +25,7 @@ func Protocol() protocols.Entry {
 		return []protocols.Node{o.Replica(o)}
 	}
 	e.NewClient = slots.NewHomedClient
+	e.Throughput = protocols.ThroughputShare{AfterGST: 50, Byzantine: 20}
 	return e
 }
 

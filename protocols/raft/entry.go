@@ -47,6 +47,7 @@ func EtcdProtocol() protocols.Entry {
 		Paper:      "Ongaro, Ousterhout: In Search of an Understandable Consensus Algorithm, USENIX ATC 2014",
 		Replicas:   func(f int) int { return 2*f + 1 },
 		FaultModel: protocols.Crash, Finality: protocols.Immediate, Complete: true,
+		Throughput:  protocols.ThroughputShare{AfterGST: 60},
 		Hosts:       protocols.OnSimulator | protocols.OnTCP,
 		Outstanding: 1,
 		Options:     EtcdOptions(),

@@ -52,6 +52,7 @@ func Protocol() protocols.Entry {
 				return &phases.Traitor{Rate: o.Int("rate")}
 			}),
 	}
+	e.Throughput = slots.RotatingThroughput()
 	return e
 }
 

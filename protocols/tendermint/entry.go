@@ -21,6 +21,7 @@ func Protocol() protocols.Entry {
 		o := newOrderer(c)
 		return []protocols.Node{o.Replica(o)}
 	}
+	e.Throughput = slots.RotatingThroughput()
 	return e
 }
 

@@ -151,3 +151,11 @@ func Entry(name, doc, paper string) protocols.Entry {
 		NewClient: func(c *protocols.Config) protocols.Client { return NewClient(c, nil) },
 	}
 }
+
+// RotatingThroughput is the share of their fault-free rate that protocols with rotating leaders declare.
+func RotatingThroughput() protocols.ThroughputShare {
+	return protocols.ThroughputShare{
+		AfterGST: 60, Byzantine: 2,
+		Reason: "leaders rotate, so a Byzantine replica that is not silent leads in its turn and can waste a round timeout each time",
+	}
+}

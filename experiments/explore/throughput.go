@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Throughput is the name of the invariant that a protocol reaches its declared share of its fault-free rate
+// ([protocols.ThroughputShare]), and of the strategy whose schedules check it.
+const Throughput = "throughput"
+
+const (
+	// throughputEvery is the distance between the seeds that have a throughput schedule in a campaign of all
+	// strategies. Such a schedule costs as much as about 25 of the others.
+	throughputEvery = 200
+	// maxWindows bounds the consecutive windows in which a protocol may reach its share.
+	maxWindows = 16
+	// greedyAttack follows the protocol and only adds questions, so no design excuses a loss of throughput.
+	greedyAttack = "questions"
+)
+
+// transientFaults end by themselves and leave every replica correct.
+var transientFaults = []string{"isolate", "isolate", "partition", "crash", "pause", "slow-link", "clog"}
+
+// declaredShare returns the share, in percent, that a protocol has to reach in a scenario; 0 if it declares none.
+func declaredShare(e *protocols.Entry, s *scenario.Scenario) int {
+	if slices.ContainsFunc(s.Adversaries, func(a scenario.Adversary) bool { return a.Attack != greedyAttack }) {
+		return e.Throughput.Byzantine
+	}
+	return e.Throughput.AfterGST
+}
+
+// drawThroughput returns a schedule that checks throughput. Unlike the others it has default options, a steady load
+// and one kind of trouble: either faults that end, or Byzantine replicas other than the first leader. With both, a
+// view change could make a Byzantine replica the leader, which may slow most protocols down as it likes.
+func (sp *Space) drawThroughput(seed int64, st Strategy) Schedule {
+	d := sp.stream(seed, Throughput)
+	s := scenario.Default()
+	s.Name, s.Seed, s.F = fmt.Sprintf("%s, seed %d", st.Name, seed), seed, 1
+	if s.Compose = sp.compose; s.Compose == nil {
+		s.Protocol = sp.entry.Name
+	}
+	if d.oneIn(8) {
+		s.F = 2
+	}
+	s.N = sp.entry.Replicas(s.F)
+	sp.fix(&s.Options)
+	s.Transport, s.Costs, s.Clients, s.ClientHosts = "stream", scenario.CostsNone, 4, 2
+	s.Window = scenario.Window{Warmup: strict.Duration(time.Second), Measure: strict.Duration(2 * time.Second)}
+	s.Checks.Linearizability, s.Checks.Liveness, s.Checks.Throughput = false, true, true
+	w := &s.Workload
+	w.App, w.Kind, w.Outstanding, w.Timeout = "micro", "closed", 1, strict.Duration(time.Hour)
+
+	// Both settings serve about a hundred requests per second. In the first, every timeout that a request waits for
+	// costs throughput; in the second, every byte that is sent in vain does.
+	s.Topology, w.Think = "lan-1ms", strict.Duration(30*time.Millisecond)
+	thinLinks := d.oneIn(2)
+	if thinLinks {
+		s.Topology, w.Think, w.RequestBytes = "lan-25mbit", 0, 12_000
+	}
+
+	var attack *protocols.Attack
+	if sp.entry.FaultModel != protocols.Crash && !sp.benign && len(sp.attacks) > 0 && d.oneIn(2) {
+		attack = &sp.attacks[d.IntN(len(sp.attacks))]
+		if greedy := sp.attack(greedyAttack); greedy != nil && thinLinks && d.oneIn(3) {
+			attack = greedy
+		}
+		backups := d.subset(s.N-1, s.F)
+		for i := range backups {
+			backups[i]++
+		}
+		s.Adversaries = []scenario.Adversary{{Attack: attack.Name, Nodes: nodes(backups)}}
+	}
+	if attack == nil || declaredShare(sp.entry, s) == 0 {
+		s.Adversaries = nil
+		transient(s, d)
+	}
+	return sp.schedule(seed, st, s)
+}
+
+// transient draws up to three faults, most of which outlast the default timeouts.
+func transient(s *scenario.Scenario, d draw) {
+	f := faultDraw{draw: d, s: s, horizon: time.Second, volatile: s.Volatile()}
+	for count := int(d.between(1, 3)); len(s.Faults) < count; {
+		if fault, ok := f.one(transientFaults[d.IntN(len(transientFaults))]); ok {
+			fault.For = strict.Duration(time.Duration(d.between(500, 3000)) * time.Millisecond)
+			s.Faults = append(s.Faults, fault)
+		}
+	}
+	f.sort()
+}
+
+// runThroughput runs a scenario with checks.throughput twice. The first run has no faults and no adversaries, and
+// counts the answers in the window. In the second, the warm-up begins when the last fault ends, and one of the next
+// maxWindows windows must have the declared share of that count. So a slow recovery passes, and a lasting loss fails.
+func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
+	faultFree := clone(s)
+	faultFree.Faults, faultFree.Adversaries, faultFree.Points, faultFree.Schedule = nil, nil, nil, scenario.Schedule{}
+	reference := &simulation{s: faultFree, harm: r.Harm, progress: newProgress(s)}
+	if err := reference.build(r.parts); err != nil {
+		return Outcome{}, err
+	}
+	share := declaredShare(reference.Entry, s)
+	if share == 0 {
+		return Outcome{}, s.Document().Errorf("checks.throughput", "%s declares no share of its throughput for such a scenario (Entry.Throughput); leave the check out", reference.Entry.Name)
+	}
+	want, err := reference.bestWindow(1, 0)
+	first, ended := reference.outcome(err)
+	if ended {
+		return first, nil
+	}
+	if want == 0 {
+		first.Verdict, first.Invariant = NoProgress, "liveness"
+		first.Detail = fmt.Sprintf("no request was answered in %s without any fault (%s)", s.Window.Measure, reference.progress)
+		return first, nil
+	}
+
+	x := &simulation{s: s, harm: r.Harm, progress: newProgress(s)}
+	if err := x.build(r.parts); err != nil {
+		return Outcome{}, err
+	}
+	enough := (want*share + 99) / 100
+	got, err := x.bestWindow(maxWindows, enough)
+	out, ended := x.outcome(err)
+	out.Events += first.Events
+	if ended {
+		return out, nil
+	}
+	out.Share = 100 * got / want
+	if got >= enough {
+		return out, nil
+	}
+	out.Verdict, out.Invariant = NoProgress, Throughput
+	out.Detail = fmt.Sprintf("at most %d answers in %s, against %d without faults: %d %%, and %s declares %d %% (%s)",
+		got, s.Window.Measure, want, out.Share, x.Entry.Name, share, x.progress)
+	if out.Anarchy {
+		out.Verdict, out.Invariant = Excused, ExcuseAnarchyStalled
+	}
+	return out, nil
+}
+
+// loadEnd returns when the clients of a scenario stop submitting requests.
+func loadEnd(s *scenario.Scenario) time.Duration {
+	if s.Checks.Throughput {
+		return CalmAt(s) + s.Window.Warmup.Std() + maxWindows*s.Window.Measure.Std()
+	}
+	return s.Window.Total()
+}
+
+// bestWindow returns the most answers in one of several consecutive windows after the faults and the warm-up. It stops
+// at the first window that has enough.
+func (x *simulation) bestWindow(windows, enough int) (best int, err error) {
+	err = x.advance(protocols.Time(CalmAt(x.s) + x.s.Window.Warmup.Std()))
+	for ; err == nil && !x.stopped && windows > 0; windows-- {
+		_, before := x.requests()
+		err = x.advance(x.Sim.Now().Add(x.s.Window.Measure.Std()))
+		_, after := x.requests()
+		if best = max(best, after-before); best >= enough {
+			break
+		}
+	}
+	return best, err
+}
