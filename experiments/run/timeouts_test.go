@@ -126,3 +126,19 @@ func TestBottleneckNamesTheResource(t *testing.T) {
 		require.Equal(t, resource, v.Bottleneck, "%d permille", v.BottleneckPermille)
 	}
 }
+
+// A stored scenario that lacks an option with a legacy choice is the cell, and the cluster, that it was.
+func TestLegacyChoiceOfStoredScenarios(t *testing.T) {
+	const text = "{protocol: jolteon}"
+	stored, fresh := resolveText(t, text, scenario.AsRecorded), resolveText(t, text)
+	require.Equal(t, "round-robin", stored.Options.Resolved.Choice("leaders"))
+	require.Empty(t, stored.Options.Values, "the cell id covers these")
+	require.Equal(t, stored.ID(), resolveText(t, text, "options.leaders=round-robin").ID())
+
+	written, err := json.Marshal(fresh)
+	require.NoError(t, err)
+	again := resolveText(t, string(written), scenario.AsRecorded)
+	require.Equal(t, "reputation", again.Options.Resolved.Choice("leaders"))
+	require.Equal(t, fresh.ID(), again.ID())
+	require.NotEqual(t, stored.ID(), fresh.ID())
+}
