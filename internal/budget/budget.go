@@ -28,6 +28,7 @@ const (
 
 	repairBytes  = 8 << 20
 	repairCopies = 4
+	idlePeriods  = 3
 
 	reserveStates  = 16
 	reservePeriods = 8192
@@ -59,7 +60,8 @@ type Budget struct {
 	period   time.Duration
 	divisor  int64 // of the ordered bytes
 	ordered  int64
-	maxState int64 // the largest state that was requested
+	idleAt   protocols.Time // from when the replica counts as idle, unless it orders more
+	maxState int64          // the largest state that was requested
 	accounts map[protocols.NodeID]*account
 }
 
@@ -92,6 +94,9 @@ func New(env protocols.Env, n int, period time.Duration) *Budget {
 
 // Ordered credits all replicas for requests that were ordered.
 func (b *Budget) Ordered(requests ...protocols.Request) {
+	if len(requests) > 0 {
+		b.idleAt = b.env.Now().Add(idlePeriods * b.period)
+	}
 	for i := range requests {
 		b.ordered += int64(len(requests[i].Op) + len(requests[i].Auth))
 	}
@@ -150,11 +155,11 @@ func (b *Budget) allow(to protocols.NodeID, item Item, size int, free int32, bou
 		a.record(item, c, bound)
 		return true
 	case b.congested(to, a, c):
-		return false
+		return b.refuse(a)
 	case c.total < free && a.refusals <= floodRefusals:
 	case a.credit > 0:
 		a.credit -= int64(size)
-	case c.total < repairCopies && a.refusals <= floodRefusals && a.repaired < repairBytes:
+	case c.total < repairCopies && a.refusals <= floodRefusals && a.repaired < repairBytes && b.env.Now() >= b.idleAt:
 		a.repaired += int64(size)
 	default:
 		return b.refuse(a)

@@ -11,9 +11,9 @@
 //   - Further copies are paid from a credit. It starts at 64 KiB and, for replicas, grows by 1/(4n) of the ordered bytes
 //     up to 4 MiB. An answer of any size is sent while the credit is positive. Every 32 periods a credit below 16 KiB
 //     is raised to that, which cancels any debt.
-//   - When the credit is spent, the second to fourth copy of an item are paid from a reserve of 8 MiB: a correct replica
-//     may lose a whole answer, or discard it because it came too early. A reserve refills like the credit, and also
-//     completely in 8,192 periods.
+//   - A replica that has ordered nothing for three periods earns its peers no credit, yet a correct one may lose a whole
+//     answer, or discard it because it came too early. The second to fourth copy of an item are then paid from a
+//     reserve of 8 MiB. A reserve refills like the credit, and also completely in 8,192 periods.
 //   - Small messages, such as votes, have a separate allowance of 1 KiB per period.
 //   - A state is paid from a second reserve, of 16 times its size. A transfer starts only if that covers all of it.
 //   - An item is sent at most three times in half a period. It is not sent again while the previous answer is still
