@@ -19,7 +19,7 @@ func (x *Replica) patience(d time.Duration) time.Duration {
 
 // stretched returns patience(d), lengthened by so many times the lag of the own link.
 func (x *Replica) stretched(d time.Duration, lags time.Duration) time.Duration {
-	return min(x.patience(d)+lags*x.lag, max(d, x.opt.most))
+	return x.patience(d) + lags*min(x.lag, x.opt.most)
 }
 
 // requestTimeout is timer_req: how long the view may go without progress while a request that was sent again waits.
@@ -65,6 +65,9 @@ func (x *Replica) noteProgress() {
 		return
 	}
 	now := x.env.Now()
+	if x.timeouts.Get() > x.opt.request && backoff.Congestion(x.env, x.cfg.Replicas, x.cfg.F, x.opt.delta/8) > 0 {
+		x.timeouts.Raise(now, x.timeouts.Get()) // the own link is slow, not only the primary: the ceiling must not decay
+	}
 	x.timeouts.Progress(now, now.Sub(x.progressAt))
 	x.progressAt = now
 }
