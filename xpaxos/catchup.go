@@ -53,6 +53,15 @@ func (x *Replica) queued(to protocols.NodeID, sent protocols.Time) bool {
 	return d > 0 && d >= x.env.Now().Sub(sent)
 }
 
+// underWay reports whether the entry of a slot is probably still on its way to a passive replica. Lazy replication
+// takes about as long as the slot took to be committed.
+func (x *Replica) underWay(to protocols.NodeID, s *slot) bool {
+	if x.active() && x.env.Now().Sub(s.enteredAt) < min(2*s.enteredAt.Sub(s.sentAt), x.requestTimeout()) {
+		return true
+	}
+	return x.queued(to, s.enteredAt)
+}
+
 // onWake asks for what is missing if nothing has come by itself.
 func (x *Replica) onWake() {
 	if x.heard != x.news {
@@ -243,7 +252,7 @@ func (x *Replica) sendEntries(to protocols.NodeID, above uint64) {
 	l, size := &Lazy{}, 0
 	for seq := max(above, x.base.Seq) + 1; size < lazyBytes; seq++ {
 		s := x.at(seq)
-		if s == nil || s.entry == nil || !x.have(s.entry.Digest) || x.active() && seq > x.committed || x.queued(to, s.enteredAt) {
+		if s == nil || s.entry == nil || !x.have(s.entry.Digest) || x.active() && seq > x.committed || x.underWay(to, s) {
 			break
 		}
 		batch := Batch{Requests: x.requests(s.entry.Digest)}

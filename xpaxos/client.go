@@ -24,10 +24,11 @@ type client struct {
 	request *protocols.Request
 	replies []*Reply // per replica, where t >= 2
 	resent  int
-	// Of the open request: how often the timer has fired, whether RE-SEND was sent, and whether any replica and whether
-	// the primary has answered a probe.
-	fired                         int
-	repeated, reported, primaryUp bool
+	// Of the open request: how often the timer has fired, whether any replica and whether the primary has answered a
+	// probe, and which replicas were sent RE-SEND.
+	fired               int
+	reported, primaryUp bool
+	repeated            protocols.Group
 }
 
 const timerClient uint32 = 0x0610
@@ -41,8 +42,8 @@ func newClient(c *protocols.Config) *client {
 func (c *client) Start(env protocols.Env, boot protocols.Boot) {
 	c.env, c.counter = env, boot.Timestamp()
 	c.retry = probe.NewRetry(env, probe.Config{
-		Replicas: c.cfg.Replicas, Timeout: c.opt.client, Max: c.opt.clientMost, Need: c.cfg.F + 1, Reports: true,
-		Timer: timerClient,
+		Replicas: c.cfg.Replicas, Timeout: c.opt.client, Max: c.opt.clientMost, Need: c.cfg.F + 1,
+		Reports: true, Patient: true, Timer: timerClient,
 	})
 }
 
@@ -54,7 +55,7 @@ func (c *client) Invoke(id uint64, op []byte) {
 	d := r.Digest(auth)
 	r.Auth = auth.Sign(protocols.TagRequest, d)
 	c.id, c.request, c.resent = id, r, 0
-	c.fired, c.repeated, c.reported, c.primaryUp = 0, false, false, false
+	c.fired, c.repeated, c.reported, c.primaryUp = 0, nil, false, false
 	clear(c.replies)
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: r.Client, Timestamp: r.Timestamp, Digest: d})
 	primary := c.groups.At(c.view).Primary
@@ -62,11 +63,13 @@ func (c *client) Invoke(id uint64, op []byte) {
 	c.retry.Start(r.Timestamp, primary, 0)
 }
 
-// redirect sends the open request to the primary of a view that the client has just learned of.
+// redirect sends the open request to the primary of a view that the client has just learned of, unless that replica has
+// it by RE-SEND.
 func (c *client) redirect() {
-	primary := c.groups.At(c.view).Primary
-	c.env.Send(primary, c.request)
-	c.retry.Redirect(primary)
+	if primary := c.groups.At(c.view).Primary; !slices.Contains(c.repeated, primary) {
+		c.env.Send(primary, c.request)
+		c.retry.Redirect(primary)
+	}
 }
 
 // Timeout implements protocols.Node: it sends PROBE, and RE-SEND unless the cluster is only busy.
@@ -74,7 +77,11 @@ func (c *client) Timeout(t protocols.Timer) {
 	c.fired++
 	if to := c.retry.OnTimeout(t, c.receivers()); len(to) > 0 {
 		c.resent++
-		c.repeated = true
+		for _, id := range to {
+			if !slices.Contains(c.repeated, id) {
+				c.repeated = append(c.repeated, id)
+			}
+		}
 		c.env.Multicast(to, &ReSend{View: c.view, Request: *c.request})
 	}
 }
@@ -84,9 +91,9 @@ func (c *client) Timeout(t protocols.Timer) {
 func (c *client) receivers() protocols.Group {
 	const twoRounds = 4 // the timer fires twice in each
 	switch g := c.groups.At(c.view); {
-	case !c.repeated && !c.reported:
+	case c.repeated == nil && !c.reported:
 		return g.Members
-	case !c.repeated && !c.primaryUp && c.fired <= twoRounds:
+	case c.repeated == nil && !c.primaryUp && c.fired <= twoRounds:
 		// The primary is down or has not got through its inbox yet. A second copy would help in neither case.
 		return c.cfg.Replicas.Without(g.Primary)
 	}

@@ -33,11 +33,12 @@
 // signatures, and these make the queue longer. This implementation differs as follows.
 //
 //   - A client sends PROBE first, and no RE-SEND while t+1 replicas see requests served in order (package probe). The
-//     body goes only to replicas that need it. A primary whose queue is full answers BUSY, and the client backs off.
+//     body goes only to replicas that need it, and again only after they have answered a later PROBE. A primary whose
+//     queue is full answers BUSY, and the client backs off.
 //   - A follower names a re-sent request in an OFFER, and forwards it if the primary asks (WANT) or before it blames
 //     the primary. Replies are signed only if RE-SEND finds the request executed; otherwise the usual REPLY is enough.
 //   - timer_req ends the view if nothing was executed while it ran, or if a later request overtook the re-sent one.
-//     After five times as long it also ends the view unless the primary works at a real pace, and after 50 times as
+//     After three times as long it also ends the view unless the primary works at a real pace, and after 48 times as
 //     long in any case (onRequestTime). Time that the replica's own queues explain does not count, up to 8 timer_req.
 //   - timer_req and timer_vc stay raised after a view change while progress is slow, and grow with the delay of the
 //     replica's own link. A primary cannot raise them by being slow (backoff.Timeout, sampleLag).

@@ -15,8 +15,9 @@ import (
 const (
 	// ticks is how often per timer_req a replica looks at the requests that it watches.
 	ticks = 4
-	// slowAfter is after how many timer_req the primary has to justify a wait by its pace.
-	slowAfter = 3
+	// slowAfter is after how many timer_req the primary has to justify a wait by its pace, and maxWait after how many
+	// nothing does.
+	slowAfter, maxWait = 3, 48
 	// maxGrace bounds, in multiples of timer_req, how much longer a replica waits because of its own queues.
 	maxGrace = 8
 )
@@ -27,7 +28,6 @@ type watchList struct {
 	timer   protocols.TimerID
 	due     protocols.Time // of the timer
 	late    time.Duration  // by how much it has fired late in total; decays while there is progress
-	fairAt  protocols.Time // when the pace of the primary last explained the wait
 	refused []*resend      // at the primary: those that found its queue full, oldest first
 }
 
@@ -117,11 +117,8 @@ func (x *Replica) onRequestTime() {
 	if x.progress.Overtaken(now, waited) {
 		overdue = waited
 	}
-	if !x.progress.Unfair(now, waited, slowAfter*timeout, timeout, x.opt.batchMax) {
-		w.fairAt = now
-	}
-	// The pace is sampled once per timeout, and a single stall can spoil one sample.
-	if overdue >= timeout || now.Sub(max(w.fairAt, q.since))-grace >= 2*timeout {
+	slow := waited >= slowAfter*timeout && x.progress.Slow(now, timeout+grace, x.opt.batchMax)
+	if overdue >= timeout || slow || waited >= maxWait*timeout {
 		x.suspect("a request took too long", q.client)
 		return
 	}
@@ -216,8 +213,12 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 		x.answerAgain(k)
 	}
 	q := x.resent.by[client]
-	watched := x.active() && q != nil && q.request != nil && q.timestamp == k.Timestamp
+	watched := x.attends() && q != nil && q.request != nil && q.timestamp == k.Timestamp
 	held := done || watched || x.leads() && x.queues(k)
 	final := !x.attends() || watched && !done
-	x.send(client, x.progress.Report(x.env.Now(), m, x.requestTimeout(), held, x.leads(), final))
+	now, timeout := x.env.Now(), x.requestTimeout()
+	b := x.progress.Report(now, m, timeout, held, x.leads(), final)
+	// Without this a client would get used to a primary that slows down step by step.
+	b.Stalled = b.Stalled || time.Duration(m.Waited) >= timeout && x.progress.Slow(now, timeout, x.opt.batchMax)
+	x.send(client, b)
 }

@@ -102,11 +102,10 @@ func TestCensorshipUnderLoadEndsTheView(t *testing.T) {
 // The primary serves its queue in order, and something within every timer_req, but far less than it could.
 func TestSlowPrimaryEndsTheView(t *testing.T) {
 	options := serial()
-	options["batch_max"], options["client_timeout_max"] = 64, int64(20*hop)
-	options["batch_bytes"] = 1
+	options["batch_max"], options["batch_bytes"] = 64, 1
 	late := slow(8*hop, nodes{0}, nodes{1})
 	w := play(t, setup{Clients: 50, PerClient: 1, Options: options}, late)
-	w.Run(t, 300*hop)
+	w.Run(t, 160*hop)
 	require.Contains(t, w.suspects, "replica 1, view 0: a request took too long")
 	w.finish(t, time.Minute)
 }
@@ -138,16 +137,22 @@ func TestBurstOfRequestsKeepsTheView(t *testing.T) {
 	require.Empty(t, w.suspects)
 }
 
-// With timeouts for a LAN, a link on which one request takes half of them is used nearly as well as with long ones.
+// With timeouts for a LAN, a thin link is used nearly as well as with long ones.
 func TestThinLink(t *testing.T) {
-	thin := cluster.OneHop()
-	thin.Places[0].Link = topology.Link{Up: 600_000, Down: 600_000, Queue: 4 << 20}
-	takes := func(options map[string]int64) protocols.Time {
-		w := play(t, setup{Clients: 8, PerClient: 20, OpBytes: 17_000, Topology: thin, Options: options})
-		w.finish(t, time.Hour)
-		return w.Samples[len(w.Samples)-1].Finished
+	for _, c := range []struct {
+		rate, percent int64
+		bytes         int
+	}{{600_000, 80, 17_000}, {20_000, 50, 4000}} {
+		thin := cluster.OneHop()
+		thin.Places[0].Link = topology.Link{Up: c.rate, Down: c.rate, Queue: 4 << 20}
+		takes := func(options map[string]int64) int64 {
+			options["checkpoint"] = 128
+			w := play(t, setup{Clients: 12, PerClient: 20, OpBytes: c.bytes, Topology: thin, Options: options})
+			w.finish(t, time.Hour)
+			return int64(w.Samples[len(w.Samples)-1].Finished)
+		}
+		const long = int64(time.Hour)
+		best := takes(map[string]int64{"client_timeout": long, "request_timeout": long, "resend": long})
+		require.GreaterOrEqual(t, 100*best/takes(map[string]int64{}), c.percent, "%d bit/s", c.rate)
 	}
-	const long = int64(time.Hour)
-	best := takes(map[string]int64{"client_timeout": long, "request_timeout": long, "resend": long})
-	require.Less(t, takes(nil), best*5/4)
 }

@@ -21,4 +21,7 @@
 // allow that. If censorship leaves no such evidence, the client still retransmits after Config.Max, or after four times
 // its usual latency, but at most eight times Config.Max. Peers of an older release never get these messages; their
 // silence leads to plain retransmissions.
+//
+// With Config.Patient a client also waits for a replica to get through its inbox, for at most 64 times Config.Max. A
+// faulty replica can thereby put off only its own copies, because the correct ones are enough to answer a probe.
 package probe

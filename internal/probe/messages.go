@@ -34,13 +34,17 @@ const since = 2
 // Probe (PROBE) is a retransmission without the body: its sender still waits for the result of a request.
 type Probe struct {
 	Timestamp uint64
-	// Waited is for how long, in nanoseconds, but at most the client's current timeout.
+	// Waited is for how long, in nanoseconds, but at most the client's current timeout or its usual latency.
 	Waited int64
+	// Round counts the probes for this request.
+	Round uint32
 }
 
 // Busy (BUSY) tells a client that the cluster works through its queue, or that the sender's queue is full.
 type Busy struct {
 	Timestamp uint64
+	// Round is that of the Probe that this message answers.
+	Round uint32
 	// Stalled says that it does not, as far as the sender sees: the message only reports on the request.
 	Stalled bool
 	// Final says that the sender has the request in such a form that a retransmission would change nothing.
@@ -86,7 +90,7 @@ func MessageTypes() []protocols.MessageType {
 			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{Seq: m.(*Busy).Timestamp} },
 			Mutations: []protocols.Mutation{{Name: "flags", Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
 				b := m.(*Busy)
-				return &Busy{Timestamp: b.Timestamp, Stalled: !b.Stalled, Final: !b.Final, Held: !b.Held, Leads: r.IntN(2) == 0, Full: r.IntN(2) == 0}
+				return &Busy{Timestamp: b.Timestamp, Round: b.Round, Stalled: !b.Stalled, Final: !b.Final, Held: !b.Held, Leads: r.IntN(2) == 0, Full: r.IntN(2) == 0}
 			}}},
 		},
 	}

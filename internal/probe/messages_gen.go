@@ -17,9 +17,10 @@ const (
 // MarshalMsg implements msgp.Marshaler
 func (z *Busy) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// array header, size 6
-	o = append(o, 0x96)
+	// array header, size 7
+	o = append(o, 0x97)
 	o = msgp.AppendUint64(o, z.Timestamp)
+	o = msgp.AppendUint32(o, z.Round)
 	o = msgp.AppendBool(o, z.Stalled)
 	o = msgp.AppendBool(o, z.Final)
 	o = msgp.AppendBool(o, z.Held)
@@ -36,13 +37,18 @@ func (z *Busy) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err)
 		return
 	}
-	if zb0001 != 6 {
-		err = msgp.ArrayError{Wanted: 6, Got: zb0001}
+	if zb0001 != 7 {
+		err = msgp.ArrayError{Wanted: 7, Got: zb0001}
 		return
 	}
 	z.Timestamp, bts, err = canonical.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Timestamp")
+		return
+	}
+	z.Round, bts, err = canonical.ReadUint32Bytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Round")
 		return
 	}
 	z.Stalled, bts, err = msgp.ReadBoolBytes(bts)
@@ -76,7 +82,7 @@ func (z *Busy) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Busy) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.BoolSize + msgp.BoolSize + msgp.BoolSize + msgp.BoolSize + msgp.BoolSize
+	s = 1 + msgp.Uint64Size + msgp.Uint32Size + msgp.BoolSize + msgp.BoolSize + msgp.BoolSize + msgp.BoolSize + msgp.BoolSize
 	return
 }
 
@@ -213,10 +219,11 @@ func (z *Offer) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z Probe) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// array header, size 2
-	o = append(o, 0x92)
+	// array header, size 3
+	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.Timestamp)
 	o = msgp.AppendInt64(o, z.Waited)
+	o = msgp.AppendUint32(o, z.Round)
 	return
 }
 
@@ -228,8 +235,8 @@ func (z *Probe) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err)
 		return
 	}
-	if zb0001 != 2 {
-		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
+	if zb0001 != 3 {
+		err = msgp.ArrayError{Wanted: 3, Got: zb0001}
 		return
 	}
 	z.Timestamp, bts, err = msgp.ReadUint64Bytes(bts)
@@ -242,13 +249,18 @@ func (z *Probe) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Waited")
 		return
 	}
+	z.Round, bts, err = msgp.ReadUint32Bytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Round")
+		return
+	}
 	o = bts
 	return
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z Probe) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Int64Size
+	s = 1 + msgp.Uint64Size + msgp.Int64Size + msgp.Uint32Size
 	return
 }
 

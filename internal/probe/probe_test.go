@@ -100,6 +100,26 @@ func TestRetrySendsOneCopyToALeaderThatLacksTheRequest(t *testing.T) {
 	require.False(t, r.OnBusy(1, &Busy{Timestamp: 7, Leads: true}), "once in a round")
 }
 
+func TestPatientRetryRepeatsOnlyAfterALaterProbeIsAnswered(t *testing.T) {
+	all := protocols.Replicas(3)
+	env := &client{rand: rand.New(rand.NewPCG(1, 2))}
+	r := NewRetry(env, Config{Replicas: all, Timeout: time.Second, Max: time.Second, Need: 2, Reports: true, Patient: true})
+	r.Start(0, 0, 0)
+	round := func(answered ...uint32) (to protocols.Group) { // by replica: the round of the probe that it answers
+		for half := range 2 {
+			env.now = env.due
+			to = r.OnTimeout(protocols.Timer{}, all)
+			for id, n := range answered[:len(answered)*(1-half)] {
+				r.OnBusy(protocols.NodeID(id), &Busy{Stalled: true, Round: n})
+			}
+		}
+		return to
+	}
+	require.Equal(t, all, round(1, 1, 1))
+	require.Equal(t, protocols.Group{1}, round(1, 2), "the answer of replica 0 is an old one, and replica 2 is silent")
+	require.Equal(t, protocols.Group{0}, round(2, 2))
+}
+
 // A request has waited since time 0. The timeout is 1 s and the limit of fairness 8 s.
 func TestProgressTellsOverloadFromUnfairness(t *testing.T) {
 	for _, c := range []struct {

@@ -33,6 +33,10 @@ type Progress struct {
 	work      uint64         // one unit per request, and one more per unitBytes
 	clients   *[sampled]served
 
+	// Of Slow: when another minWork was last complete, and work at that time.
+	pacedAt   protocols.Time
+	pacedWork uint64
+
 	// Of Unfair: work when it last took a sample, and whether enough had been done since the sample before.
 	sampledAt   protocols.Time
 	sampledWork uint64
@@ -51,6 +55,9 @@ func (p *Progress) Served(now protocols.Time, client protocols.NodeID, bytes int
 	}
 	p.last = now
 	p.work += 1 + uint64(bytes/unitBytes)
+	if p.work-p.pacedWork >= minWork {
+		p.pacedAt, p.pacedWork = now, p.work
+	}
 	switch s := &p.clients[uint32(client)%sampled]; {
 	case s.client == client:
 		p.overtaken, s.at = max(p.overtaken, s.at), now
@@ -68,6 +75,12 @@ func (p *Progress) Within(now protocols.Time, d time.Duration) bool {
 // second half of that time. The first half is tolerance for paths of different lengths.
 func (p *Progress) Overtaken(now protocols.Time, waited time.Duration) bool {
 	return p.overtaken > 0 && now.Sub(p.overtaken) < waited/2
+}
+
+// Slow reports whether the leader is below the pace that Unfair demands. It needs no regular calls. An idle cluster is
+// slow too, so the caller has to know that a request has waited for at least the timeout.
+func (p *Progress) Slow(now protocols.Time, timeout time.Duration, batchMax int) bool {
+	return now.Sub(p.pacedAt) >= timeout*minWork/time.Duration(min(batchMax, minWork))
 }
 
 // Unfair reports whether the leader is to blame for the oldest request, which has waited so long under it. It is not
@@ -91,14 +104,14 @@ func (p *Progress) Answer(now protocols.Time, m *Probe, timeout time.Duration, h
 	if !p.Within(now, min(waited-waited/4, timeout)) || p.Overtaken(now, waited) {
 		return nil
 	}
-	return &Busy{Timestamp: m.Timestamp, Held: held, Leads: leads}
+	return &Busy{Timestamp: m.Timestamp, Round: m.Round, Held: held, Leads: leads}
 }
 
 // Report is Answer for a replica that answers every probe (Config.Reports). final is that of Busy.
 func (p *Progress) Report(now protocols.Time, m *Probe, timeout time.Duration, held, leads, final bool) *Busy {
 	b := p.Answer(now, m, timeout, held, leads)
 	if b == nil {
-		b = &Busy{Timestamp: m.Timestamp, Stalled: true, Held: held, Leads: leads}
+		b = &Busy{Timestamp: m.Timestamp, Round: m.Round, Stalled: true, Held: held, Leads: leads}
 	}
 	b.Final = final
 	return b

@@ -14,6 +14,8 @@ const (
 	margin = 4
 	// maxDeferral bounds, in multiples of Config.Max, how long BUSY can put off a retransmission.
 	maxDeferral = 8
+	// maxUnderWay bounds, in multiples of Config.Max, how long a retransmission is taken to be on its way.
+	maxUnderWay = 64
 )
 
 // Config configures a Retry.
@@ -31,6 +33,10 @@ type Config struct {
 	// Reports says that a replica answers every probe (Progress.Report). Then silence means that the network or the
 	// replicas' inboxes are slower than the timeout, and the first two rounds may end without a retransmission.
 	Reports bool
+	// Patient, with Reports, takes a missing answer for a long queue in front of the replica, which more copies would
+	// lengthen: see Retry.underWay. It also puts off the first retransmission for four times the usual latency while
+	// fewer than Need replicas answer.
+	Patient bool
 	// Timer is the kind of the timer; its argument is the timestamp of the request.
 	Timer uint32
 	// Early is a point at which the timer fires after a quarter of its time; may be nil.
@@ -63,10 +69,11 @@ type Retry struct {
 }
 
 type peer struct {
-	sent     protocols.Time // its last copy, if it has one
-	has      bool
-	answered bool // in this round
-	final    int  // the last round in which it needed no copy
+	sent           protocols.Time // its last copy, if it has one
+	has            bool
+	answered       bool // in this round
+	copied, probed int  // the round in which it was last sent a retransmission, and the latest whose probe it has answered
+	final          int  // the last round in which it needed no copy
 }
 
 // NewRetry returns the Retry of a client that has started in env.
@@ -136,6 +143,23 @@ func (r *Retry) queued(id protocols.NodeID) bool {
 	return d > 0 && d >= r.env.Now().Sub(r.peers[id].sent)
 }
 
+// confirmed reports whether a replica has recently said that it needs no copy.
+func (r *Retry) confirmed(id protocols.NodeID) bool {
+	final := r.peers[id].final
+	return final > 0 && (final >= r.rounds-1 || r.cfg.Patient && final >= r.rounds-maxUnderWay)
+}
+
+// underWay reports whether the last retransmission to a replica may not have been handled yet: the replica has not
+// answered a probe that followed it. A replica that has answered none may be of an older release. It gets copies at
+// intervals that grow with the age of the request.
+func (r *Retry) underWay(id protocols.NodeID) bool {
+	p, limit := &r.peers[id], maxUnderWay*r.cfg.Max
+	if p.probed == 0 {
+		limit = min(limit, 2*p.sent.Sub(r.began))
+	}
+	return r.cfg.Patient && p.copied > 0 && p.probed <= p.copied && r.env.Now().Sub(p.sent) < limit
+}
+
 // congested reports whether copies for so many replicas are still queued that the client's own link must be the cause.
 func (r *Retry) congested() bool {
 	n := 0
@@ -156,7 +180,11 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 	r.late()
 	now := r.env.Now()
 	if r.rest > 0 {
-		r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(min(now.Sub(r.began), r.wait))})
+		waited := min(now.Sub(r.began), r.wait)
+		if r.cfg.Patient { // Max may be less than one request takes on the link
+			waited = max(waited, min(now.Sub(r.began), r.usual))
+		}
+		r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(waited), Round: uint32(r.rounds)})
 		r.timer, r.rest = r.env.SetTimer(r.rest, r.cfg.Timer, r.timestamp), 0
 		return nil
 	}
@@ -166,10 +194,10 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 	}
 	all := to
 	for _, id := range all {
-		if final := r.peers[id].final; final > 0 && final >= r.rounds-1 || r.queued(id) {
+		if r.confirmed(id) || r.underWay(id) || r.queued(id) {
 			to = to.Without(id)
 		} else {
-			r.peers[id].sent, r.peers[id].has, r.sent = now, true, now
+			r.peers[id].sent, r.peers[id].has, r.peers[id].copied, r.sent = now, true, r.rounds, now
 		}
 	}
 	r.backOff()
@@ -196,6 +224,9 @@ func (r *Retry) deferred(now protocols.Time) bool {
 	if r.usual > 0 {
 		limit = min(max(margin*r.usual, r.cfg.Max), limit)
 	}
+	if r.cfg.Patient && r.answers < r.cfg.Need && now.Sub(r.began) < min(margin*r.usual, maxUnderWay*r.cfg.Max) {
+		return true
+	}
 	confirmed := r.held || sending
 	excused := confirmed || !r.cfg.Strict && !r.unconfirmed
 	r.unconfirmed = !confirmed
@@ -219,7 +250,7 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 		}
 		return false
 	}
-	r.held = r.held || m.Held
+	r.held, p.probed = r.held || m.Held, max(p.probed, int(m.Round))
 	if p.final = 0; m.Final {
 		p.final = r.rounds
 	}
@@ -231,9 +262,9 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 		return false
 	}
 	r.busy++
-	if m.Held || !p.has && !m.Leads || r.queued(from) {
+	if m.Held || !p.has && !m.Leads || r.underWay(from) || r.queued(from) {
 		return false
 	}
-	p.sent, p.has = r.env.Now(), true
+	p.sent, p.has, p.copied = r.env.Now(), true, r.rounds
 	return true
 }
