@@ -22,7 +22,7 @@
 //     then the rest of a batch, from all originators alike; what remains is the first of the next slot.
 //  4. PRE-PREPARE is not forwarded: a replica that is left out gets DECISION. Missing requests are fetched whole, without erasure codes,
 //     from f+1 replicas whose summaries cover them: one of these is correct, so a withheld batch costs one round trip.
-//     A replica first waits a round trip for the original, unless the last batch of that originator had to be fetched too.
+//     A replica first waits up to two round trips for the original: see Orderer.fetchDelay.
 //  5. A replica sends its matrix to the leader if no proposal covers it within a period, and measures the turnaround from there to the decision. It allows
 //     tolerance times four round trips, and one period: the leader may have to finish a slot first. A round trip is that of a
 //     PING or, if longer, the time in which an own batch has recently been pre-ordered, so that a burst of work or a full

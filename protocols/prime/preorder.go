@@ -211,13 +211,17 @@ func (o *Orderer) miss(n Name) {
 	}
 }
 
-// fetchDelay is how long the missing batch may still be on its way. There is no wait for an originator whose last batch
-// had to be fetched, too.
+// fetchDelay is how long the missing batch may still be on its way. On a slow network needless copies cost more than
+// waiting. On a fast one there is no wait for an originator whose last batch had to be fetched, too.
 func (o *Orderer) fetchDelay() time.Duration {
-	if o.withholds[o.missing.Origin] {
+	trip := max(o.RoundTrip(), time.Duration(slices.Max(o.preorders[:])))
+	switch {
+	case o.Slow():
+		return 2 * trip
+	case o.withholds[o.missing.Origin]:
 		return 0
 	}
-	return max(min(o.Resend/8, o.period), o.RoundTrip(), time.Duration(slices.Max(o.preorders[:])))
+	return max(min(o.Resend/8, o.period), trip)
 }
 
 // fetch asks f+1 replicas whose summaries cover the missing batch. One of them is correct, so Byzantine replicas cannot

@@ -68,8 +68,8 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	r, held := x.orderer.Pending(k), x.holds(k)
 	final := held && (r == nil || r.Signed || x.opt.Trusting)
 	b := x.progress.Report(x.env.Now(), m, timeout, done || held, x.leads(), final)
-	if w, ok := x.orderer.(worker); ok && b.Stalled && w.Working() {
-		b.Stalled = x.progress.Overtaken(x.env.Now(), time.Duration(m.Waited))
+	if w, ok := x.orderer.(worker); ok && w.Working() {
+		b.Stalled = false // the client bounds how long it is put off
 	}
 	x.env.Send(client, b)
 }

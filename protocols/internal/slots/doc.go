@@ -33,8 +33,8 @@
 // Options resend and round_timeout are lower bounds. A replica estimates the round trip to each peer, queues included,
 // from the answers to its STATUS messages and from its own send queues. The (f+1)th highest estimate is its round trip:
 // the STATUS period is at least twice that, and the round timeout at least eight times. A replica does not repeat a
-// message while its send queue is backed up or the first copy is younger than a round trip. None of this affects safety,
-// since it only moves local timers.
+// message while its send queue is backed up or, on a slow network, before the peer has been stuck for a round trip.
+// None of this affects safety, since it only moves local timers.
 //
 //   - Byzantine replicas cannot raise the round trip above that of a correct peer. The duration of slots would not do
 //     as a measure, because a leader or a client can make a slot wait for the very timers that it would then lengthen.

@@ -187,7 +187,7 @@ func (b *Base) remind() {
 		b.oldest = protocols.RequestKey{}
 	case r.Key() != b.oldest:
 		b.oldest, b.since, b.due = r.Key(), b.Env.Now(), b.Patience/2
-	case b.Starved() < max(b.due, b.RoundTimeout(0)/2):
+	case b.Starved() < max(b.due, timeoutTrips*b.trip): // on a slow link a copy for each replica is costly
 	case b.Requests == MACs && !r.Signed:
 		b.pending.Remove(b.oldest)
 	default:

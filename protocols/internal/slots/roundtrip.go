@@ -38,6 +38,8 @@ type probe struct {
 	first           time.Duration
 	sent, answered  int
 	helpedAt        protocols.Time // when the replica was last sent what it lacks
+	stuckAt         uint64         // the decided slot that it last reported, and since when
+	stuckSince      protocols.Time
 }
 
 // RoundTrip returns a time that the round trip to a correct replica has recently taken; 0 before a measurement.
@@ -174,12 +176,21 @@ func (b *Base) Extend(t *Timer, kind uint32, duration func() time.Duration) bool
 	return grown > 0
 }
 
-// inFlight reports whether the messages that a STATUS asks for are probably still on their way to its sender. A replica
-// that stays stuck asks again, and gets them when the queue has drained and a round trip has passed without a decision.
+// inFlight reports whether the messages that a STATUS asks for are probably still on their way to its sender. On a slow
+// network that is assumed until the sender has reported the same slot for a round trip. Every replica has the decisions,
+// so the sender's successor sends them first, and the next replicas only if that has not helped.
 func (b *Base) inFlight(to protocols.NodeID, s *Status) bool {
-	helpedAt := b.probes[to].helpedAt
-	if s.Learns || max(s.Decided, b.decided)-min(s.Decided, b.decided) > 2*uint64(b.TurnSlots) {
-		return b.queued(to, helpedAt)
+	p, now := &b.probes[to], b.Env.Now()
+	if p.stuckSince == 0 || p.stuckAt != s.Decided {
+		p.stuckAt, p.stuckSince = s.Decided, now
 	}
-	return protocols.QueueDelay(b.Env, to) >= b.Resend/8 || b.Slow() && b.Env.Now().Sub(max(b.began, helpedAt)) < b.trip
+	if s.Learns || max(s.Decided, b.decided)-min(s.Decided, b.decided) > uint64(max(Burst, 2*b.TurnSlots)) {
+		return b.queued(to, p.helpedAt)
+	}
+	trips := 1
+	if s.Decided < b.decided {
+		trips += 2 * min((int(b.Self-to)+b.N-1)%b.N, b.F+1)
+	}
+	return protocols.QueueDelay(b.Env, to) >= b.Resend/8 ||
+		b.Slow() && now.Sub(max(p.stuckSince, p.helpedAt)) < time.Duration(trips)*b.trip
 }
