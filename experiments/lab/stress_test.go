@@ -19,7 +19,8 @@ func TestStressSample(t *testing.T) {
 		where []string
 	}{
 		{"dead", []string{"protocol=tendermint", "variant=none,replica 1"}},
-		{"thin", []string{"protocol=etcd-raft", "variant=lte-m-17kB"}},
+		{"thin", []string{"protocol=pbft", "variant=lte-m-17kB"}},
+		{"overload-views", []string{"protocol=xpaxos", "variant=n4-8192"}},
 	} {
 		w, out := capture()
 		o := SweepOptions{Suite: "stress", Only: []string{c.claim}, Where: c.where, Results: t.TempDir(), NoFigures: true}

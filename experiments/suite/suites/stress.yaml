@@ -2,7 +2,7 @@ suite: stress
 doc: "every protocol with no option set, under overload, on thin links, after a load spike and with each choice of dead replica"
 question: "Does any protocol collapse under overload, on thin links, after a load spike or with a dead replica?"
 mode: sim
-quick_cpu: 60s
+quick_cpu: 75s
 base:
   f: 1
   client_hosts: 16
@@ -22,13 +22,14 @@ matrix:
     n16-1024: {f: 5, clients: 1024}
     n16-8192: {f: 5, clients: 8192, window.warmup: 3s, window.measure: 3s}
 runs:
-  # An open loop far above every peak. Its backlog only grows, so the run does not wait for it.
+  # An open loop far above every peak. Its backlog only grows, so the run does not wait for it. The quiet start measures
+  # the latency without queues, which shows that the protocol is the limit and not the number of clients.
   - name: open
-    set: {clients: 8192, workload.kind: open, window.warmup: 2s, window.measure: 3s, checks.liveness: false, checks.liveness_bound: 1ms}
+    set: {clients: 8192, workload.kind: open, window.warmup: 3s, window.measure: 3s, checks.liveness: false, checks.liveness_bound: 1ms}
     matrix:
       protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
       variant:
-        n4-200k: {workload.rate: 200k/s}
+        n4-200k: {workload.arrivals: "piecewise:0s=100/s,300ms=200k/s"}
   # A window covers about ten rounds of requests, or more.
   - name: thin
     set: {clients: 16}
@@ -108,12 +109,12 @@ profiles:
       n16-4096: {f: 5, clients: 4096, window.warmup: 5s, window.measure: 10s}
       n16-8192: {f: 5, clients: 8192, window.warmup: 5s, window.measure: 10s}
     runs[0].matrix.variant:
-      n4-50k: {workload.rate: 50k/s, window.warmup: 5s, window.measure: 5s}
-      n4-200k: {workload.rate: 200k/s, window.warmup: 5s, window.measure: 5s}
-      n4-800k: {workload.rate: 800k/s, window.warmup: 5s, window.measure: 5s}
-      n16-50k: {f: 5, workload.rate: 50k/s, window.warmup: 5s, window.measure: 5s}
-      n16-200k: {f: 5, workload.rate: 200k/s, window.warmup: 5s, window.measure: 5s}
-      n16-800k: {f: 5, workload.rate: 800k/s, window.warmup: 5s, window.measure: 5s}
+      n4-50k: {workload.arrivals: "piecewise:0s=100/s,300ms=50k/s", window.warmup: 5s, window.measure: 5s}
+      n4-200k: {workload.arrivals: "piecewise:0s=100/s,300ms=200k/s", window.warmup: 5s, window.measure: 5s}
+      n4-800k: {workload.arrivals: "piecewise:0s=100/s,300ms=800k/s", window.warmup: 5s, window.measure: 5s}
+      n16-50k: {f: 5, workload.arrivals: "piecewise:0s=100/s,300ms=50k/s", window.warmup: 5s, window.measure: 5s}
+      n16-200k: {f: 5, workload.arrivals: "piecewise:0s=100/s,300ms=200k/s", window.warmup: 5s, window.measure: 5s}
+      n16-800k: {f: 5, workload.arrivals: "piecewise:0s=100/s,300ms=800k/s", window.warmup: 5s, window.measure: 5s}
     runs[1].matrix.variant:
       4g-128B: {topology: 4g, workload.request_bytes: 128B, window.warmup: 5s, window.measure: 60s}
       4g-1kB: {topology: 4g, workload.request_bytes: 1kB, window.warmup: 5s, window.measure: 60s}
