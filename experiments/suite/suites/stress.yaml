@@ -131,7 +131,7 @@ profiles:
 figures:
   - {kind: metric-clients, name: load, where: {run: ""}, panel_by: f, y_scale: log, width: 180mm, title: "Throughput of closed loops up to 8,192 clients"}
   - {kind: claims, name: overload, claims: [overload, overload-open], by: workload.kind, panel_by: f, width: 240mm, y_label: "Share of the peak", title: "Throughput under overload, as a share of the peak"}
-  - {kind: claims, name: thin, claims: [thin], by: workload.request_bytes, order: [128B, 1kB, 4kB, 17kB], panel_by: topology, width: 240mm, height: 170mm, y_label: "Default / long timeouts", title: "Throughput on thin links with the default timeouts, as a share of that with very long ones"}
+  - {kind: claims, name: thin, claims: [thin], by: workload.request_bytes, order: [128B, 1kB], panel_by: topology, width: 240mm, height: 170mm, y_label: "Default / long timeouts", title: "Throughput on thin links with the default timeouts, as a share of that with very long ones"}
   - {kind: claims, name: spike, where: {run: spike}, claims: [spike], width: 240mm, y_label: "Time needed / recovery time", title: "Recovery from a spike of 10 s at 10 times the peak: the time that the backlog needs at the peak rate, over the time until latency is back to normal"}
   - {kind: claims, name: dead, where: {run: dead}, claims: [dead, dead-backup, dead-r-aliph], by: variant, width: 240mm, y_label: "Share of the fault-free rate", title: "Throughput with one dead replica, as a share of the fault-free rate (compositions: of their Backup)"}
 claims:
