@@ -17,6 +17,17 @@ func NewAnswers(n, need int) Answers { return Answers{need: need, votes: make([]
 // Reset forgets all answers.
 func (a *Answers) Reset() { clear(a.votes) }
 
+// Missing returns the replicas that have not answered.
+func (a *Answers) Missing() protocols.Group {
+	var missing protocols.Group
+	for id, v := range a.votes {
+		if v == nil {
+			missing = append(missing, protocols.NodeID(id))
+		}
+	}
+	return missing
+}
+
 // Add counts RESP of a replica to request r of an instance; its last answer counts.
 func (a *Answers) Add(h protocols.Hasher, from protocols.NodeID, m *Resp, r *Req) Outcome {
 	if m.Instance != r.Instance || m.Timestamp != r.Request.Timestamp || m.Short && len(m.Result) != protocols.DigestSize {

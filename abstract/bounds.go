@@ -22,6 +22,7 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	for i := range x.former {
 		add("clients that got a history or wait for it", len(x.former[i].crowd.told)+len(x.former[i].crowd.waiting), crowdMax)
 	}
+	add("clients that wait to be told of the current instance", len(x.lobby.order), crowdMax)
 	add("clients that panicked and wait for a place", len(x.openPanics), crowdMax)
 	add("histories of stopped instances", len(x.former), maxFormer)
 	add("requests of the local history that are remembered", len(x.lh.items), 4*history)

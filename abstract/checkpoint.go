@@ -97,9 +97,10 @@ func (x *Replica) agreed() {
 	before := x.lh.last().Position
 	if position > before {
 		x.endRow()
-		x.agreedAt = x.env.Now()
+		x.agreedAt, x.wasted = x.env.Now(), 0
 		x.log(&StableRecord{Position: position})
 		x.settle(position, false)
+		x.admit()
 		if len(x.held)+x.waiting.len() > 0 {
 			x.release()
 		}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/backoff"
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -57,38 +59,34 @@ type Client struct {
 	id      uint64
 	current *protocols.Request
 	request *Req
-	aborts  []*Abort       // of the present instance, per replica
-	settled Answers        // of a Backup that has ended, whatever the present instance is
-	further []uint64       // the latest instance that each replica says to be in
-	asked   bool           // the present instance once more, because a replica says to be further
-	shown   []bool         // replicas that got the proof because they asked for it
+	aborts  []*Abort // of the present instance, per replica
+	settled Answers  // of a Backup that has ended, whatever the present instance is
+	further []uint64 // the latest instance that each replica says to be in
+	asked   bool     // the present instance once more, because a replica says to be further
+	shown   []bool   // replicas that got the proof because they asked for it
+	invoked protocols.Time
 	called  protocols.Time // when the request was sent to the present instance
 	sent    protocols.Time // when it, or the last PANIC, was
-	wait    time.Duration
-	timer   protocols.TimerID
 	panics  bool
 	resent  int
-	usual   []time.Duration // per place of the composition, from sending to the result, smoothed
+	silent  []bool // replicas that have sent nothing since this client last entered a Backup
+
+	retry     probe.Retry // runs until the request is sent again, while probing is set; then timer runs
+	probing   bool
+	probed    bool // in the current round of retry
+	unheard   int  // probes of this call that at most f replicas answered
+	timer     protocols.TimerID
+	wait      time.Duration // until the first PANIC, and then between two
+	latencies latencies
 }
-
-// patience is how many times its usual latency a client waits at least.
-const patience = 4
-
-// bytesPerTimeout is the size of an operation that delta allows for. A larger one, such as a gateway's batch, takes longer
-// to send to all replicas and to verify, and gets one more timeout for each multiple.
-const bytesPerTimeout = 32 << 10
-
-const (
-	timerResend uint32 = 0x4111
-	timerPanic  uint32 = 0x4112
-)
 
 func newClient(c *protocols.Config, kinds []Kind) *Client {
 	x := &Client{
 		cfg: c, kinds: kinds, inner: -1, number: 1, delta: c.Options.Duration("delta"), most: c.Options.Duration("client_timeout_max"),
-		aborts: make([]*Abort, c.N), further: make([]uint64, c.N), shown: make([]bool, c.N), usual: make([]time.Duration, len(kinds)),
-		proofs:  correctly,
-		settled: NewAnswers(c.N, protocols.WeakQuorum(c.F)),
+		aborts: make([]*Abort, c.N), further: make([]uint64, c.N), shown: make([]bool, c.N), silent: make([]bool, c.N),
+		latencies: latencies{usual: make([]time.Duration, len(kinds)), answered: make([]bool, c.N)},
+		proofs:    correctly,
+		settled:   NewAnswers(c.N, protocols.WeakQuorum(c.F)),
 	}
 	for i := range kinds {
 		if kinds[i].Inner != nil {
@@ -122,7 +120,7 @@ func (c *Client) placeOf(instance uint64) int { return int((instance - 1) % uint
 func (c *Client) Invoke(id uint64, op []byte) {
 	c.counter++
 	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.counter, Op: op}
-	c.id, c.current, c.resent = id, r, 0
+	c.id, c.current, c.resent, c.invoked = id, r, 0, c.env.Now()
 	c.settled.Reset()
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: r.Client, Timestamp: r.Timestamp, Digest: r.Digest(c.env.Auth())})
 	c.call()
@@ -135,25 +133,25 @@ func (c *Client) call() {
 	if !c.committed {
 		c.request.Init = c.proof
 	}
-	first, usual := time.Duration(c.kinds[c.place()].Delays(c.cfg.N, c.cfg.F))*c.delta, patience*c.usual[c.place()]
-	first *= time.Duration(1 + len(c.current.Op)/bytesPerTimeout)
-	c.wait = min(max(first<<min(c.failures/len(c.kinds), 16), usual), c.most)
 	c.panics, c.asked, c.called, c.sent = false, false, c.env.Now(), c.env.Now()
 	clear(c.aborts)
 	c.callers[c.place()].Call(c.request, false)
-	c.env.CancelTimer(c.timer)
-	c.timer = c.env.SetTimer(min(max(first, usual), c.wait)/2, timerResend, c.current.Timestamp)
+	c.arm()
 }
 
 // Receive implements protocols.Node.
 func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	replica := e.From.IsReplica() && int(e.From) < c.cfg.N
+	if replica {
+		c.silent[e.From] = false
+	}
 	if e.Path != c.env.Path() {
 		if c.inner >= 0 {
 			c.outcome(c.callers[c.inner].Receive(e, m, v))
 		}
 		return
 	}
-	if !e.From.IsReplica() || int(e.From) >= c.cfg.N {
+	if !replica {
 		return
 	}
 	switch m := m.(type) {
@@ -165,6 +163,8 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 		c.onHere(e.From, m)
 	case *Where:
 		c.onWhere(e.From, m)
+	case *probe.Busy:
+		c.onBusy(e.From, m)
 	case *Resp:
 		c.onResp(e, m, v)
 	default:
@@ -200,16 +200,11 @@ func (c *Client) onResp(e *protocols.Envelope, m *Resp, v protocols.Verdicts) {
 
 // commit ends the request with its result, which an instance gave.
 func (c *Client) commit(o Outcome, instance uint64) {
-	c.env.CancelTimer(c.timer)
+	c.disarm()
 	c.failures = 0
 	if instance == c.number {
 		c.committed = true
-		usual := &c.usual[c.place()]
-		if latency := c.env.Now().Sub(c.called); *usual == 0 {
-			*usual = latency
-		} else {
-			*usual = (*usual + latency) / 2
-		}
+		c.measure()
 	}
 	r := c.current
 	c.current = nil
@@ -229,12 +224,10 @@ func (c *Client) Timeout(t protocols.Timer) {
 		return
 	}
 	switch t.Kind {
-	case timerResend: // a message may have been lost; then there is no need to switch
-		c.resent++
-		c.callers[c.place()].Call(c.request, true)
-		c.timer = c.env.SetTimer(c.sent.Add(c.wait).Sub(c.env.Now()), timerPanic, t.Arg)
+	case timerResend:
+		c.onResendTime(t)
 	case timerPanic:
-		c.giveUp(false)
+		c.onPanicTime()
 	}
 }
 
@@ -257,14 +250,16 @@ func (c *Client) giveUp(sure bool) {
 	} else {
 		m.Init = c.request.Init
 	}
+	to, wait := c.cfg.Replicas, c.wait
 	if c.panics {
-		c.wait = min(2*c.wait, c.most)
+		c.wait = backoff.Doubled(c.wait, 1, c.most)
+		to, wait = c.drained(c.sent), backoff.Jitter(c.env.Rand(), c.wait)
 	}
-	c.env.Multicast(c.cfg.Replicas, m)
+	c.env.Multicast(to, m)
 	clear(c.shown)
 	c.panics, c.sent = true, c.env.Now()
-	c.env.CancelTimer(c.timer)
-	c.timer = c.env.SetTimer(c.wait, timerPanic, c.current.Timestamp)
+	c.disarm()
+	c.timer = c.env.SetTimer(wait, timerPanic, c.current.Timestamp)
 }
 
 // onAbort handles ABORT: with 2f+1 of them the client knows what the next instance begins
@@ -319,7 +314,7 @@ func (c *Client) onHere(from protocols.NodeID, m *Here) {
 			return
 		}
 	}
-	if !c.asked && !c.panics {
+	if !c.asked && !c.panics && len(c.drained(c.called)) == c.cfg.N {
 		c.asked = true
 		// The replicas that can check the request: all, or the first f+1 of a chain. A Backup tells all by itself.
 		c.env.Multicast(c.cfg.Replicas[:len(c.request.Auth)/protocols.MACSize], c.request)
@@ -346,6 +341,13 @@ func (c *Client) onWhere(from protocols.NodeID, m *Where) {
 func (c *Client) goTo(instance uint64, proof []Abort) {
 	c.number, c.proof, c.committed = instance, proof, false
 	c.failures++
+	if c.kinds[c.place()].Final {
+		for i := range c.silent {
+			c.silent[i] = true
+		}
+	} else if slices.Contains(c.silent, true) {
+		c.env.Multicast(c.cfg.Replicas, &Panic{Instance: instance, Init: proof}) // conditional: it has no timestamp
+	}
 	c.call()
 }
 

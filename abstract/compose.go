@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -16,7 +17,7 @@ import (
 func Options() []protocols.Option {
 	return []protocols.Option{
 		{Name: "delta", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(10 * time.Microsecond), Max: int64(time.Hour), ClientHops: 1, Doc: "largest one-way delay to expect; a client waits for as many of them as the common case takes before it panics"},
-		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "bound of a client's wait, which doubles while nothing is committed"},
+		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "bound of a client's wait, which doubles while nothing is committed; measured latency may raise the wait to eight times this"},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 16384, Doc: "requests between two checkpoints"},
 		{Name: "history_max", Kind: protocols.OptionInt, Default: 4096, Min: 2, Max: 32768, Doc: "requests above the last checkpoint that all replicas agree on; further ones wait"},
 		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "period at which a replica asks for what it lacks"},
@@ -107,6 +108,9 @@ func messages(kinds []Kind) *protocols.MessageTable {
 		}
 	}
 	for _, t := range MessageTypes() {
+		add(t)
+	}
+	for _, t := range probe.MessageTypes() {
 		add(t)
 	}
 	for _, t := range smr.MessageTypes() {

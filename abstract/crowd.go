@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/backoff"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -23,10 +24,12 @@ type crowd struct {
 	wait    time.Duration  // until the next ones get it
 	raised  protocols.Time // when most was raised for clients that do not wait
 	timer   protocols.TimerID
+	thin    bool // a history has had to wait for the link
 }
 
 const (
 	firstTold    = 8
+	thinTold     = 2    // named clients that do not wait if the link is thin
 	firstEntries = 2048 // of 50 bytes or so: with a short history more clients get it at first
 	moreEntries  = 512  // make the next clients wait once more as long
 	crowdMax     = 1 << 16
@@ -58,13 +61,16 @@ func (c *crowd) defers(x *Replica, to protocols.NodeID, f *former) bool {
 	if _, ok := c.told[to]; ok || len(c.told)+len(c.waiting) >= crowdMax {
 		return false
 	}
+	if !c.thin && len(c.told) > 0 && protocols.QueueDelay(x.env, to) > 0 {
+		c.thin, c.most, c.named = true, 1, c.named[:min(len(c.named), thinTold)]
+	}
 	if !protocols.PointsOf(x.env).Hit(&pointCrowd) && (len(c.told) < c.most || slices.Contains(c.named, to)) {
 		delete(c.waiting, to)
 		c.told[to] = struct{}{}
 		return false
 	}
 	if f.Instance < x.number { // HERE leads it on; if not, it asks again
-		if now := x.env.Now(); now.Sub(c.raised) >= c.wait {
+		if now := x.env.Now(); now.Sub(c.raised) >= c.wait && !x.congested(c.raised) {
 			c.raised = now
 			c.raise(x)
 		}
@@ -77,9 +83,15 @@ func (c *crowd) defers(x *Replica, to protocols.NodeID, f *former) bool {
 	return true
 }
 
-// raise says that twice as many clients may get the history next, after twice the time.
+// raise says that twice as many clients may get the history next, after twice the time; on a thin link, where each
+// further proof delays the first ones, after four times the time.
 func (c *crowd) raise(x *Replica) {
-	c.most, c.wait = min(2*c.most, crowdMax), min(2*c.wait, max(c.wait, 64*x.opt.resend))
+	c.most = min(2*c.most, crowdMax)
+	if c.thin {
+		c.wait = backoff.Doubled(c.wait, 2, maxStretch*x.opt.clientMost)
+	} else {
+		c.wait = backoff.Doubled(c.wait, 1, 64*x.opt.resend)
+	}
 }
 
 // take removes up to n of the waiting clients, the lowest first.
@@ -96,15 +108,6 @@ func (c *crowd) take(n int) protocols.Group {
 	return ids
 }
 
-// dissolve tells all waiting clients of stopped instances that a later one has begun.
-func (x *Replica) dissolve() {
-	for i := range x.former {
-		if f := &x.former[i]; f.Instance < x.number && len(f.crowd.waiting) > 0 {
-			x.env.Multicast(f.crowd.take(crowdMax), &Here{Instance: x.number})
-		}
-	}
-}
-
 // tellMore gives the history of a stopped instance to more of the clients that wait for it: to twice as many
 // after twice the time.
 func (x *Replica) tellMore(instance uint64) {
@@ -114,6 +117,12 @@ func (x *Replica) tellMore(instance uint64) {
 	}
 	f, c := &x.former[i], x.former[i].crowd
 	c.timer = 0
+	if limit := maxStretch * x.opt.clientMost; c.thin && c.wait < limit && x.congested(x.env.Now()) {
+		// The first clients need about as long again to pass on what they get.
+		c.wait = min(2*c.wait, limit)
+		c.timer = x.env.SetTimer(c.wait, timerCrowd, instance)
+		return
+	}
 	ids := c.take(c.most)
 	for _, id := range ids {
 		c.told[id] = struct{}{}

@@ -24,7 +24,7 @@
 // # The paper's steps
 //
 //	Invoke, Commit             Client.Invoke, call, commit
-//	PANIC                      Client.giveUp, Replica.onPanic
+//	PANIC                      Client.giveUp, Replica.onPanic, stopFor
 //	stop, ABORT                Replica.Stop, leave, sendAbort
 //	abort history from 2f+1    Client.onAbort, Extract
 //	Invoke with init history   Client.goTo, call
@@ -117,6 +117,22 @@
 //     size of its operation. Both affect only when an instance ends, not with which history.
 //  18. A replica stops a Quorum when another replica's checkpoint differs from its own, because no request can commit
 //     after the histories have diverged. Stopping is always safe, and a Byzantine replica can end Quorum by silence as well.
+//  19. A client measures its timeouts. It waits four times the longest of: its usual latency in this kind of instance, the
+//     latency of the Backup's inner protocol, and what the round trip of its probes implies; at most eight times
+//     client_timeout_max. Before it sends a request again it sends PROBE (package probe), which every replica answers. It
+//     doubles its wait instead of repeating the request if the instance serves requests in order, if its own copy is still
+//     queued, or, three times, if fewer than f+1 replicas answer. Outside a Backup all replicas but the one that orders
+//     must report progress, so a crash is noticed as early as without probes, and a correct replica stops reporting it
+//     when later requests overtake this one. This only delays PANICs, and by a bounded time.
+//  20. A request names its instance, so those in flight at a switch are wasted. Clients of earlier instances therefore wait
+//     in a lobby, and replicas tell them of the current instance in groups, oldest first: as many as a Backup's quota
+//     but at most 1,024, and in other instances a few, twice as many with each stable checkpoint. A timer admits more if
+//     the cluster runs out of work, and after 32 times the option resend in any case. Where a history has to wait for the
+//     link, only two clients carry it at first. Both only delay HERE and ABORT.
+//  21. While a replica is down, only Backups commit. A client that has not heard from some replica during the last Backup
+//     sends a conditional PANIC, which has no timestamp, as it enters the next instance. A replica obeys it only if it
+//     has not heard from some replica either. So the instances between two Backups cost no timeout, and the first message
+//     of the missing replica ends this. Stopping is always safe; a replica of an older release obeys without the condition.
 //
 // What it is not: its replicas do not watch the throughput (those of package raliph do), and it has no
 // read-only requests. Requests are executed on the lane that orders them.

@@ -28,6 +28,9 @@ type Kind struct {
 	// Queues says that one replica orders the requests of all clients, so that a client may wait for its
 	// answer while all is well.
 	Queues bool
+	// Responds says that every replica answers clients by Replica.Respond, so that it can repeat a lost answer without
+	// getting the request again.
+	Responds bool
 	// Inner is the protocol that instances contain, if any; its nodes run at the path
 	// InnerPath.
 	Inner *protocols.Entry

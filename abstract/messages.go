@@ -161,7 +161,8 @@ func (*Resp) Tag() protocols.Tag { return TagResp }
 // Panic (PANIC) asks all replicas to stop an instance and to sign what they executed. Again
 // says that the client has asked before in vain: then replicas that are in a later instance answer with
 // ABORT, too, and Init comes along. In a first PANIC it says that the client does not only wait behind others: it has answers
-// that can never agree, or an ABORT. A client sends Init at once to a replica that asks for it.
+// that can never agree, or an ABORT. A client sends Init at once to a replica that asks for it. A PANIC whose
+// Timestamp is 0 is conditional: it counts only at a replica that misses another one.
 type Panic struct {
 	Instance  uint64
 	Timestamp uint64 // of the request that did not get through

@@ -18,6 +18,7 @@ func (x *Replica) Ordered(number uint64, r *protocols.Request, instance uint64, 
 func (x *Replica) OrderedVerified(
 	number uint64, r *protocols.Request, instance uint64, init []Abort, quota func() uint64, verify protocols.Verify,
 ) bool {
+	x.quota = quota
 	if x.gone {
 		x.late(r.Client)
 		return true
@@ -42,6 +43,7 @@ func (x *Replica) OrderedVerified(
 	}
 	x.Enough(quota)
 	if instance < x.number || x.stopped {
+		x.work, x.wasted = x.work+1, x.wasted+len(r.Op)
 		if !x.recall(r.Key()) {
 			x.sendAbort(r.Client, instance, false)
 		}

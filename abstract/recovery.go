@@ -188,7 +188,7 @@ func (x *Replica) resume(s *Summary) error {
 	}
 	x.former = x.former[:0]
 	for i := range s.Former {
-		x.former = append(x.former, former{StoppedInstance: s.Former[i], told: x.env.Now(), crowd: x.gather(&s.Former[i].History)})
+		x.former = append(x.former, former{StoppedInstance: s.Former[i], told: x.pause(), crowd: x.gather(&s.Former[i].History)})
 	}
 	x.begun, x.begunAt = s.Begun, x.env.Now()
 	if s.Begun >= x.lh.start() {

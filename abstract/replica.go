@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/budget"
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -47,6 +48,14 @@ type Replica struct {
 	// When the present instance began here, and when its last checkpoint became stable.
 	begunAt, agreedAt protocols.Time
 
+	progress probe.Progress
+	work     uint64           // requests that were executed, or ordered in vain
+	wasted   int              // bytes of requests that came too late for their instance, since the last sign of health
+	heard    []protocols.Time // the last message of each replica
+	backupAt protocols.Time   // when the last Backup began here
+	lobby    lobby
+	quota    func() uint64 // of the current instance, if it is a Backup
+
 	former   []former // stopped instances, oldest first
 	adoption *adoption
 	held     []arrival
@@ -60,7 +69,7 @@ type Replica struct {
 	served    Mark           // the state that was handed out last
 	snapshot  *smr.State
 	barrier   barrier
-	asked     protocols.Time
+	asked     repeater     // of WHERE
 	changes   *smr.Changes // of the members; nil: there are none
 	gone      bool         // the epoch has ended
 	executed  uint64       // requests in this life
@@ -112,8 +121,9 @@ func newReplica(c *protocols.Config, kinds []Kind) *Replica {
 			interval: uint64(o.Int("checkpoint")), historyMax: uint64(max(o.Int("history_max"), 2*o.Int("checkpoint"))),
 			resend: o.Duration("resend"), clientMost: o.Duration("client_timeout_max"), saveEvery: uint64(o.Int("snapshot_every")), log: o.Bool("log"),
 		},
-		answers: make(map[protocols.NodeID]answer), openPanics: make(map[protocols.NodeID]openPanic), peers: make([]peer, c.N), completed: make([]*Abort, c.N), asked: longAgo, agreedAt: longAgo, sieved: longAgo,
+		answers: make(map[protocols.NodeID]answer), openPanics: make(map[protocols.NodeID]openPanic), peers: make([]peer, c.N), completed: make([]*Abort, c.N), agreedAt: longAgo, sieved: longAgo,
 	}
+	x.heard = make([]protocols.Time, c.N)
 	x.pipeline = pipeline{latest: make(map[protocols.NodeID]uint64), chunks: make(map[uint64]chunk)}
 	for i := range kinds {
 		if kinds[i].Inner != nil {
@@ -178,6 +188,9 @@ func (x *Replica) log(m protocols.WireMessage) {
 // Receive implements protocols.Node.
 func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	defer x.advance()
+	if e.From.IsReplica() && int(e.From) < x.cfg.N {
+		x.heard[e.From] = x.env.Now()
+	}
 	if e.Path != x.env.Path() {
 		if x.inner >= 0 {
 			x.slots[x.inner].Inner(e, m, v)
@@ -197,6 +210,10 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		// primary that keeps it back.
 		if e.From.IsClient() && (!x.gone || m.Instance < x.number) {
 			x.onPanic(e.From, m)
+		}
+	case *probe.Probe:
+		if e.From.IsClient() {
+			x.onProbe(e.From, m)
 		}
 	case *Here:
 		x.onHere(e.From, m)
@@ -254,6 +271,8 @@ func (x *Replica) Timeout(t protocols.Timer) {
 		x.onAdoptionTime(t.Arg)
 	case t.Kind == timerCrowd:
 		x.tellMore(t.Arg)
+	case t.Kind == timerLobby:
+		x.onLobbyTime()
 	case t.Kind == timerBarrier:
 		x.askAround()
 	case t.Kind == timerFlush && t.Arg == x.number && !x.stopped:
@@ -276,6 +295,7 @@ func (x *Replica) onReq(e *protocols.Envelope, m *Req) {
 		}
 		x.slot().Request(e, m)
 	case m.Instance <= x.number:
+		x.wasted += len(m.Request.Op)
 		if !x.recall(m.Request.Key()) {
 			x.sendAbort(e.From, m.Instance, false)
 		}
@@ -426,6 +446,8 @@ func (x *Replica) executeItems(items []item, verdicts *smr.Prechecked) (done []D
 		r := it.request
 		reply := x.apply(it, final, verdicts)
 		done[i] = Done{Request: r, Position: x.lh.len(), History: it.history, Reply: reply}
+		x.progress.Served(x.env.Now(), r.Client, len(r.Op))
+		x.work++
 		_, before := x.answers[r.Client]
 		x.wentOn = x.wentOn || before
 		x.answers[r.Client] = answer{r.Timestamp, done[i].Position, done[i].History}

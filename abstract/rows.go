@@ -73,13 +73,22 @@ func (x *Replica) notePanic(k protocols.RequestKey, instance uint64) (p openPani
 // goes on, and the client panics again. But it ends if the first PANIC was longer ago than clients wait at first,
 // twice over, since a liar may serve all clients but one.
 func (x *Replica) queues(instance uint64, p *openPanic) bool {
-	kind, now, crowd := x.kindOf(instance), x.env.Now(), time.Duration(len(x.openPanics))*x.opt.delta/perDelay
-	patience := time.Duration(kind.Delays(x.cfg.N, x.cfg.F)) * x.opt.delta // of clients, at first
+	kind, now, crowd := x.kindOf(instance), x.env.Now(), x.crowdDelay()
+	patience := kind.patience(x.cfg, x.opt.delta)
 	if !kind.Queues || p.timestamp == 0 || now.Sub(p.since) >= 2*patience+crowd {
 		return false
 	}
 	return instance > x.number || now.Sub(x.agreedAt) < patience/2 || now.Sub(x.begunAt) < crowd
 }
+
+// crowdDelay is how long the messages that clients sent to earlier instances may still occupy a replica or its link.
+func (x *Replica) crowdDelay() time.Duration {
+	messages := max(len(x.openPanics), min(x.wasted/bytesPerMessage, crowdMax/2))
+	return time.Duration(messages) * x.opt.delta / perDelay
+}
+
+// bytesPerMessage is how many bytes of operations take as long as one PANIC.
+const bytesPerMessage = 200
 
 // perDelay is how many clients that panicked a replica is sure to handle in the largest one-way delay: 200 µs for each,
 // if that is 100 ms.

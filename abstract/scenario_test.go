@@ -513,6 +513,9 @@ func TestTwoBodiesOfAnExecutedRequest(t *testing.T) {
 	w := newWorld(t, setup{
 		Entry: azyzzyva(), Plan: []shift{{Ops: 10}, {Begin: 5 * time.Second, Ops: 10}}, Config: crash(0, time.Second, 3),
 		Liars: actors{c0: hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			if p, ok := m.(*abstract.Panic); ok && p.Timestamp == 0 {
+				return nil // instance 3 has to begin although a replica is down
+			}
 			r, ok := m.(*abstract.Req)
 			if !ok || r.Instance != 3 || len(r.Init) == 0 || to != 0 {
 				return m
@@ -652,7 +655,7 @@ func TestFewClientsCarryTheProof(t *testing.T) {
 	for i, who := range carriers {
 		require.LessOrEqual(t, len(who), 24, "instance %d, which %d clients asked", i, len(seen[i]))
 	}
-	require.Greater(t, len(seen[2]), clients*9/10, "a few hear their answers first")
+	require.Greater(t, len(seen[2]), 32, "the carriers, and the first group of the lobby")
 	require.NotEmpty(t, carriers[2])
 }
 

@@ -29,7 +29,7 @@ const (
 type former struct {
 	StoppedInstance
 	abort *Abort
-	told  protocols.Time // when it ended, or when the other replicas were told of the ABORT
+	told  repeater // of the ABORT to the other replicas
 	crowd *crowd
 }
 
@@ -38,12 +38,26 @@ type former struct {
 // message, and without one stays silent: an ABORT with less could outvote what the instance
 // before has committed. It does not touch the service for that.
 func (x *Replica) onPanic(from protocols.NodeID, m *Panic) {
+	if m.Timestamp == 0 {
+		x.onConditionalPanic(from, m)
+		return
+	}
 	k := protocols.RequestKey{Client: from, Timestamp: m.Timestamp}
 	p, first := x.notePanic(k, m.Instance)
 	sure := m.Again && first // that waiting does not help
 	if x.recall(k) && (sure || !m.Again) {
 		return // with f+1 such answers it need not stop anything
 	}
+	if sure {
+		x.stopFor(from, m, nil)
+	} else {
+		x.stopFor(from, m, &p)
+	}
+}
+
+// stopFor stops the instance that a PANIC names, and answers the client. If p is set, the client may only be waiting
+// in a queue, and the instance may continue.
+func (x *Replica) stopFor(from protocols.NodeID, m *Panic, p *openPanic) {
 	switch {
 	case x.bars(m.Instance):
 		return
@@ -60,7 +74,7 @@ func (x *Replica) onPanic(from protocols.NodeID, m *Panic) {
 		if m.Init[0].Next != m.Instance {
 			return
 		}
-		if len(x.openPanics) > perDelay && !sure && x.queues(m.Instance, &p) {
+		if x.crowdDelay() > x.opt.delta && p != nil && x.queues(m.Instance, p) {
 			return // the one that orders brings its own proof: with another one nothing could be committed
 		}
 		ih, err := x.proofs.check(x.env.Auth(), x.env.Path(), m.Init, x.cfg.N, x.cfg.F)
@@ -74,7 +88,7 @@ func (x *Replica) onPanic(from protocols.NodeID, m *Panic) {
 		x.leave(&StoppedRecord{x.ended(ih, Panicked), m.Init})
 		x.release()
 	case m.Instance == x.number && !x.stopped && !x.kindOf(x.number).Final:
-		if !sure && x.queues(m.Instance, &p) {
+		if p != nil && x.queues(m.Instance, p) {
 			return
 		}
 		x.Stop(Panicked)
@@ -130,7 +144,7 @@ func (x *Replica) leave(r *StoppedRecord) {
 	if len(x.former) == maxFormer {
 		x.former = slices.Delete(x.former, 0, 1)
 	}
-	x.former = append(x.former, former{StoppedInstance: r.StoppedInstance, told: x.env.Now(), crowd: x.gather(&r.History)})
+	x.former = append(x.former, former{StoppedInstance: r.StoppedInstance, told: x.pause(), crowd: x.gather(&r.History)})
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventProtocol, View: r.Instance, Index: r.History.Len(), Note: NoteStops + ": " + ReasonName(r.Reason),
 		Numbers: protocols.InstanceEnded{Instance: r.Instance, Reason: ReasonName(r.Reason), History: r.History.Len()},
@@ -162,18 +176,17 @@ func streakOf(a *Abort) uint32 { return a.Streak }
 func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
 	i := slices.IndexFunc(x.former, func(f former) bool { return f.Instance == instance })
 	switch {
-	case instance < x.number && !again:
-		x.env.Send(to, &Here{Instance: x.number})
+	case instance < x.number && (!again || x.lobby.has(to)):
+		x.redirect(to)
 	case i >= 0:
 		f := &x.former[i]
-		if x.kindOf(instance).Final && x.env.Now().Sub(f.told) >= x.opt.resend {
-			f.told = x.env.Now() // somebody still needs it: another replica may lack its own
+		if x.kindOf(instance).Final && f.told.due(x) { // a client still needs it, so another replica may lack its own
 			x.env.Multicast(x.cfg.Replicas, x.signed(f))
 		}
 		if !f.crowd.defers(x, to, f) {
 			x.budget.Send(to, x.signed(f), instance, 0)
 		} else if instance < x.number {
-			x.env.Send(to, &Here{Instance: x.number})
+			x.redirect(to)
 		}
 	case instance < x.number:
 		x.budget.Send(to, &Here{Instance: x.number, Init: x.proof}, x.number, 0)
@@ -222,6 +235,8 @@ func (x *Replica) begins(proof []Abort) {
 	x.place.fresh, x.wentOn, x.begunAt, x.agreedAt = 0, false, x.env.Now(), longAgo
 	clear(x.answers)
 	clear(x.peers)
+	x.asked.interval.Reset()
+	x.asked.next = min(x.asked.next, x.asked.sent.Add(x.opt.resend))
 	if after.Final || x.kindOf(x.number).Final {
 		// One history has come out of the Backup, or goes into it, at all correct replicas.
 		x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: x.exec.Executed()})
@@ -229,9 +244,12 @@ func (x *Replica) begins(proof []Abort) {
 	if x.Full() { // it cannot order anything
 		x.begunAt = longAgo
 	}
-	x.dissolve()
+	if x.kindOf(x.number).Final {
+		x.backupAt, x.wasted = x.env.Now(), x.wasted/2
+	}
 	x.announce()
 	x.slot().Begin(false)
+	x.dissolve()
 	x.save()
 }
 
@@ -304,11 +322,9 @@ func (x *Replica) onAbort(from protocols.NodeID, m *Abort) {
 // ask asks a replica that seems to be further than this one, or all if a client is, for the
 // proof of its instance.
 func (x *Replica) ask(who protocols.NodeID) {
-	now := x.env.Now()
-	if now.Sub(x.asked) < x.opt.resend {
+	if !x.asked.due(x) {
 		return
 	}
-	x.asked = now
 	if who.IsReplica() {
 		x.env.Send(who, &Where{Instance: x.number})
 		return

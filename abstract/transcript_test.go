@@ -15,6 +15,7 @@ import (
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/chain"
 	"github.com/edgebft/edgebft/abstract/zlight"
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -95,6 +96,10 @@ func (x *transcriber) say(m protocols.WireMessage) string {
 		return s
 	case *chain.Resp:
 		return fmt.Sprintf("RESP i%d p%d %s", m.Instance, m.Position, x.h(m.History))
+	case *probe.Probe:
+		return "PROBE"
+	case *probe.Busy:
+		return map[bool]string{false: "BUSY", true: "BUSY stalled"}[m.Stalled]
 	case *zlight.Order:
 		s := fmt.Sprintf("ORDER%s i%d p%d", plus(m.Init), m.Instance, m.Position)
 		for i := range m.Requests {

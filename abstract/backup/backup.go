@@ -251,6 +251,7 @@ type caller struct {
 	busy    bool // the inner client has a request open
 	again   bool // and is to get another one then
 	id      uint64
+	invoked protocols.Time
 }
 
 func newCaller(c *abstract.Client, inner *protocols.Entry) *caller {
@@ -280,12 +281,13 @@ func (b *caller) Call(m *abstract.Req, again bool) {
 		panic("backup: a request does not encode: " + err.Error())
 	}
 	b.busy, b.again = true, false
-	b.id++
+	b.id, b.invoked = b.id+1, b.c.Env().Now()
 	b.inner.Invoke(b.id, op)
 }
 
 func (b *caller) completed(protocols.Completion) {
 	b.busy = false
+	b.c.NoteInnerLatency(b.c.Env().Now().Sub(b.invoked))
 	if b.again {
 		b.Call(b.request, true)
 	}

@@ -27,6 +27,7 @@ func Kind() abstract.Kind {
 	return abstract.Kind{
 		Name: "quorum", Doc: "clients ask all replicas and compare the answers: two delays for one client at a time",
 		Delays:      func(int, int) int { return 2 },
+		Responds:    true,
 		NewInstance: func(x *abstract.Replica) abstract.Instance { return &instance{x: x} },
 		NewCaller: func(c *abstract.Client) abstract.Caller {
 			n := c.Config().N
@@ -57,15 +58,17 @@ type caller struct {
 	request *abstract.Req
 }
 
-// Call sends REQ to all replicas with a MAC for each.
+// Call sends REQ to all replicas with a MAC for each, and again only to those that have not answered.
 func (q *caller) Call(m *abstract.Req, again bool) {
 	if !again {
 		q.answers.Reset()
 		auth := q.c.Env().Auth()
 		m.Auth = auth.MACs(abstract.TagReq, q.c.Config().Replicas, m.Digest(auth))
 		q.request = m
+		q.c.Env().Multicast(q.c.Config().Replicas, m)
+		return
 	}
-	q.c.Env().Multicast(q.c.Config().Replicas, m)
+	q.c.Env().Multicast(q.answers.Missing(), m)
 }
 
 // Receive handles RESP.

@@ -33,7 +33,7 @@ const primary protocols.NodeID = 0
 func Kind() abstract.Kind {
 	return abstract.Kind{
 		Name: "zlight", Doc: "a primary orders, clients compare the answers of all replicas: three delays with any number of clients",
-		Queues: true, Delays: func(int, int) int { return 3 }, Messages: messages(),
+		Queues: true, Responds: true, Delays: func(int, int) int { return 3 }, Messages: messages(),
 		Options: []protocols.Option{
 			{Name: "zlight_batch", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: 4096, Doc: "most requests per ORDER; 1 sends each at once"},
 		},

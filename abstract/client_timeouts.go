@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package abstract
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// margin is how many times its usual latency a client waits before it panics.
+	margin = 4
+	// maxStretch bounds, in multiples of client_timeout_max, a wait that follows from measured latency.
+	maxStretch = 8
+	// maxUnheard is how often a client doubles its wait because its probe is not answered. Replicas of an older release
+	// answer none.
+	maxUnheard = 3
+	// bytesPerTimeout is the size of an operation that delta allows for. A larger one, such as a gateway's batch, takes
+	// longer to send to all replicas and to verify, and gets one more timeout for each multiple.
+	bytesPerTimeout = 32 << 10
+
+	timerResend uint32 = 0x4111
+	timerPanic  uint32 = 0x4112
+)
+
+// latencies is what a client has measured.
+type latencies struct {
+	usual []time.Duration // per place of the composition, smoothed
+	// backup has the last two latencies of the inner protocol. The shorter one stands in for the latency of instances
+	// that have not committed since, which on a slow network would never get the time to be measured. One sample is
+	// not enough, because it may include a view change.
+	backup [2]time.Duration
+
+	// roundTrip is how long f+1 replicas took to answer a probe, which no f faults can lengthen. It includes the
+	// queues of their links, and is known before anything commits.
+	roundTrip time.Duration
+	// The measurement that is under way, if timestamp is not 0.
+	timestamp uint64
+	probedAt  protocols.Time
+	answered  []bool
+}
+
+// noteProbe starts a measurement of the round trip, unless one is under way for this request.
+func (l *latencies) noteProbe(now protocols.Time, timestamp uint64) {
+	if l.timestamp != timestamp {
+		l.timestamp, l.probedAt = timestamp, now
+		clear(l.answered)
+	}
+}
+
+// noteAnswer counts the answer of a replica to a probe; need of them end the measurement.
+func (l *latencies) noteAnswer(now protocols.Time, from protocols.NodeID, timestamp uint64, need int) {
+	if timestamp != l.timestamp || timestamp == 0 {
+		return
+	}
+	l.answered[from] = true
+	for _, answered := range l.answered {
+		if answered {
+			need--
+		}
+	}
+	if need <= 0 {
+		l.timestamp, l.roundTrip = 0, now.Sub(l.probedAt)
+	}
+}
+
+// expected returns the latency to expect in the current instance.
+func (c *Client) expected() time.Duration {
+	l := &c.latencies
+	network := c.kinds[c.place()].patience(c.cfg, l.roundTrip/2)
+	return min(max(l.usual[c.place()], min(l.backup[0], l.backup[1]), network), maxStretch*c.most/margin)
+}
+
+// NoteInnerLatency tells the client how long the inner protocol took to order a request, whether or not that request
+// came in time for its instance.
+func (c *Client) NoteInnerLatency(d time.Duration) {
+	c.latencies.backup = [2]time.Duration{c.latencies.backup[1], d}
+}
+
+// measure notes the latency of a request that the current instance has committed.
+func (c *Client) measure() {
+	l, now, place := &c.latencies, c.env.Now(), c.place()
+	latency := now.Sub(c.called)
+	l.roundTrip = min(l.roundTrip, latency)
+	if c.kinds[place].Final {
+		// Long waits in the lobby alternate with short ones, so the estimate follows the peaks. Time that was lost to
+		// timeouts in earlier instances does not count, or each timeout would lengthen the next one.
+		if c.resent == 0 {
+			latency = now.Sub(c.invoked)
+		}
+		l.usual[place] = max(latency, l.usual[place]-l.usual[place]/4)
+		return
+	}
+	if before := c.expected(); before > 0 {
+		latency = (before + latency) / 2
+	}
+	l.usual[place], l.backup, l.roundTrip = latency, [2]time.Duration{}, 0
+}
+
+// timeouts returns after how long a call is repeated, and after how long the client panics.
+func (c *Client) timeouts() (resend, giveUp time.Duration) {
+	usual := c.expected()
+	first := c.kinds[c.place()].patience(c.cfg, c.delta) * time.Duration(1+len(c.current.Op)/bytesPerTimeout)
+	doubled := min(first<<min(c.failures/len(c.kinds), 16), c.most)
+	return max(min(first, c.most)/2, (margin-1)*usual), max(doubled, margin*usual)
+}
+
+// arm sets the timers of a request that has just been sent to the current instance.
+func (c *Client) arm() {
+	c.disarm()
+	kind := &c.kinds[c.place()]
+	resend, giveUp := c.timeouts()
+	c.wait = giveUp
+
+	// An instance that needs all replicas is alive only if all of them say so. Where one replica orders, its answer
+	// waits in the very queue that is in question, and the progress of the others shows that it is up.
+	need, to := c.cfg.N, protocols.Nobody
+	switch {
+	case kind.Final:
+		need = protocols.WeakQuorum(c.cfg.F)
+	case kind.Queues:
+		need, to = c.cfg.N-1, 0
+	}
+	c.retry = probe.NewRetry(c.env, probe.Config{
+		Replicas: c.cfg.Replicas, Timeout: resend, Max: max(c.most, c.wait), Need: need, Timer: timerResend,
+	})
+	c.retry.Start(c.current.Timestamp, to, 0)
+	c.probing, c.probed, c.unheard = true, false, 0
+}
+
+// disarm cancels the timers of the open request.
+func (c *Client) disarm() {
+	if c.probing {
+		c.probing = false
+		c.retry.Stop(false)
+	} else {
+		c.env.CancelTimer(c.timer)
+	}
+}
+
+// onBusy handles BUSY.
+func (c *Client) onBusy(from protocols.NodeID, m *probe.Busy) {
+	c.latencies.noteAnswer(c.env.Now(), from, m.Timestamp, protocols.WeakQuorum(c.cfg.F))
+	if c.probing && (from != 0 || !c.kinds[c.place()].Queues) {
+		c.retry.OnBusy(from, &probe.Busy{Timestamp: m.Timestamp, Stalled: m.Stalled, Held: true})
+	}
+}
+
+// onResendTime probes, or sends the request once more if the probe has shown no progress: a message may have been lost,
+// and then there is no need to switch.
+func (c *Client) onResendTime(t protocols.Timer) {
+	if !c.probing {
+		return
+	}
+	to, now := c.retry.OnTimeout(t, c.cfg.Replicas), c.env.Now()
+	if c.probed = !c.probed; c.probed {
+		c.latencies.noteProbe(now, t.Arg)
+	}
+	resend, giveUp := c.timeouts()
+	switch waited := now.Sub(c.called); {
+	case len(to) == 0 || waited < (margin-1)*c.expected():
+	case c.latencies.timestamp != 0 && c.unheard < maxUnheard: // the network is slower than the timeout
+		c.unheard++
+	default:
+		c.disarm()
+		if len(to) == c.cfg.N { // no copy is queued
+			c.resent++
+			c.callers[c.place()].Call(c.request, true)
+		}
+		c.timer = c.env.SetTimer(max(giveUp-resend, waited/(margin-1)), timerPanic, t.Arg)
+	}
+}
+
+// onPanicTime panics, unless a probe has shown meanwhile that the first PANIC would be early.
+func (c *Client) onPanicTime() {
+	if !c.panics {
+		c.wait = max(c.wait, margin*c.expected())
+		if left := margin*c.expected() - c.env.Now().Sub(c.called); left > 0 {
+			c.timer = c.env.SetTimer(left, timerPanic, c.current.Timestamp)
+			return
+		}
+	}
+	c.giveUp(false)
+}
+
+// drained returns the replicas for which nothing is queued that was sent at a time or earlier.
+func (c *Client) drained(since protocols.Time) protocols.Group {
+	return slices.DeleteFunc(slices.Clone(c.cfg.Replicas), func(id protocols.NodeID) bool {
+		d := protocols.QueueDelay(c.env, id)
+		return d > 0 && d >= c.env.Now().Sub(since)
+	})
+}
