@@ -45,7 +45,7 @@ var behaviours = []behaviour{
 			require.Less(c.t, slots, j.executed[0], "every request has a slot of its own, though 64 clients ask at the same time")
 		}
 	}},
-	{"requests are executed once, however often they are sent", spec{}, func(c *cluster) {
+	{"requests are executed once, however often they are sent", spec{hasty: true}, func(c *cluster) {
 		c.do(2)
 		// The replicas hear the clients, and not the other way round: everything is
 		// executed, and everything is sent again.
