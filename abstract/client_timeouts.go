@@ -17,7 +17,7 @@ const (
 	maxStretch = 8
 	// maxUnheard is how often a client doubles its wait because its probe is not answered. Replicas of an older release
 	// answer none.
-	maxUnheard = 3
+	maxUnheard = 2
 	// bytesPerTimeout is the size of an operation that delta allows for. A larger one, such as a gateway's batch, takes
 	// longer to send to all replicas and to verify, and gets one more timeout for each multiple.
 	bytesPerTimeout = 32 << 10

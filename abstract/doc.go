@@ -121,7 +121,7 @@
 //     latency of the Backup's inner protocol, and what the round trip of its probes implies; at most eight times
 //     client_timeout_max. Before it sends a request again it sends PROBE (package probe), which every replica answers. It
 //     doubles its wait instead of repeating the request if the instance serves requests in order, if its own copy is still
-//     queued, or, three times, if fewer than f+1 replicas answer. Outside a Backup all replicas but the one that orders
+//     queued, or, twice, if fewer than f+1 replicas answer. Outside a Backup all replicas but the one that orders
 //     must report progress, so a crash is noticed as early as without probes, and a correct replica stops reporting it
 //     when later requests overtake this one. This only delays PANICs, and by a bounded time.
 //  20. A request names its instance, so those in flight at a switch are wasted. Clients of earlier instances therefore wait

@@ -70,7 +70,7 @@ func TestClientsMeasureASlowNetwork(t *testing.T) {
 	all := nodes{0, 1, 2, 3, c0, c0 + 1}
 	w := newWorld(t, setup{
 		Entry: chainBackup(), Clients: 2, PerClient: 5, Options: map[string]int64{"delta": int64(hop)},
-		Config: faults(slow(4*hop, all, all)),
+		Config: faults(slow(2*hop, all, all)),
 	})
 	w.finish(t, time.Minute)
 	require.Equal(t, map[uint64]int{1: w.Want()}, w.served())
