@@ -162,6 +162,9 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		x.proceed()
 		x.resumedAll()
 	case *LazyCheckpoint:
+		if !x.active() && x.executed < m.Proof.Seq { // an earlier checkpoint may have confirmed what entries waited for
+			x.learn()
+		}
 		if s := x.at(x.executed + 1); s != nil && s.seq <= m.Proof.Seq && s.bare {
 			return errGap
 		}
