@@ -13,6 +13,8 @@
 // when the timeout ends, as the protocol's paper has it, so a crashed leader is noticed no later than without probes. A
 // replica whose queue is full sends BUSY at once, and the client backs off.
 //
+// A replica that is known to answer probes gets no second copy merely because its answer is late.
+//
 // # Why it is safe and live
 //
 // These messages only delay or cause retransmissions, which every protocol has to tolerate anyway. One of f+1 replicas

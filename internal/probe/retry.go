@@ -45,16 +45,18 @@ type Config struct {
 
 // Retry decides when the client of a protocol retransmits its one open request, and to which replicas.
 type Retry struct {
-	cfg    Config
-	env    protocols.Env
-	points *protocols.Points
-	usual  time.Duration // from sending to the result, smoothed
+	cfg     Config
+	env     protocols.Env
+	points  *protocols.Points
+	usual   time.Duration // from sending to the result, smoothed
+	reports []bool        // by replica: it has answered a probe, of any request
 
 	timestamp uint64
 	first     protocols.NodeID // got the first copy; Nobody is all replicas
 	began     protocols.Time
 	sent      protocols.Time // of the first copy or the last retransmission
 	quiet     protocols.Time // no retransmission before this, because the last one took long to leave
+	silent    bool           // see Unanswered
 	timer     protocols.TimerID
 	peers     []peer // by replica; empty until the request is late
 
@@ -65,6 +67,7 @@ type Retry struct {
 	answers, busy int
 	held          bool // confirmed by a replica
 	unconfirmed   bool // the previous round was not
+	refusals      int  // replicas whose queue was full
 	full          bool // the round was lengthened because a queue was full
 }
 
@@ -74,6 +77,7 @@ type peer struct {
 	answered       bool // in this round
 	copied, probed int  // the round in which it was last sent a retransmission, and the latest whose probe it has answered
 	final          int  // the last round in which it needed no copy
+	refused        bool // in this round
 }
 
 // NewRetry returns the Retry of a client that has started in env.
@@ -86,7 +90,7 @@ func NewRetry(env protocols.Env, cfg Config) Retry {
 func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration) {
 	now := r.env.Now()
 	r.timestamp, r.first, r.began, r.sent, r.peers, r.unconfirmed = timestamp, to, now, now, r.peers[:0], false
-	r.rounds, r.quiet = 0, 0
+	r.rounds, r.quiet, r.silent = 0, 0, false
 	r.wait = min(max(r.cfg.Timeout+extra, margin*r.usual), r.cfg.Max)
 	r.round(r.wait)
 }
@@ -107,15 +111,19 @@ func (r *Retry) Stop(measure bool) {
 	}
 }
 
+// Unanswered reports whether a round of the current request has ended with fewer than Config.Need answers to its probe.
+// With Config.Reports this means that the path to the replicas, or their inboxes, are congested or down.
+func (r *Retry) Unanswered() bool { return r.silent }
+
 // round begins a wait.
 func (r *Retry) round(wait time.Duration) {
 	if r.cfg.Early != nil && r.points.Hit(r.cfg.Early) {
 		wait /= 4
 	}
 	r.rounds++
-	r.rest, r.answers, r.busy, r.held, r.full = 0, 0, 0, false, false
+	r.rest, r.answers, r.busy, r.refusals, r.held, r.full = 0, 0, 0, 0, false, false
 	for i := range r.peers {
-		r.peers[i].answered = false
+		r.peers[i].answered, r.peers[i].refused = false, false
 	}
 	if r.cfg.Need > 0 {
 		r.rest = wait / 2
@@ -131,6 +139,9 @@ func (r *Retry) backOff() {
 
 // late makes the table of peers, which a request that is answered in time never needs.
 func (r *Retry) late() {
+	if r.reports == nil {
+		r.reports = make([]bool, len(r.cfg.Replicas))
+	}
 	for id := protocols.NodeID(len(r.peers)); int(id) < len(r.cfg.Replicas); id++ {
 		r.peers = append(r.peers, peer{sent: r.sent, has: r.first == protocols.Nobody || r.first == id})
 	}
@@ -158,6 +169,13 @@ func (r *Retry) underWay(id protocols.NodeID) bool {
 		limit = min(limit, 2*p.sent.Sub(r.began))
 	}
 	return r.cfg.Patient && p.copied > 0 && p.probed <= p.copied && r.env.Now().Sub(p.sent) < limit
+}
+
+// awaited reports whether a replica that was sent a copy has yet to answer this round's probe, and is known to answer
+// probes. Its answer is then late or it is down, and another copy helps in neither case.
+func (r *Retry) awaited(id protocols.NodeID) bool {
+	p := &r.peers[id]
+	return r.cfg.Reports && r.reports[id] && p.has && !p.answered && r.env.Now().Sub(p.sent) < max(maxDeferral*r.cfg.Max, margin*r.usual)
 }
 
 // congested reports whether copies for so many replicas are still queued that the client's own link must be the cause.
@@ -188,13 +206,14 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 		r.timer, r.rest = r.env.SetTimer(r.rest, r.cfg.Timer, r.timestamp), 0
 		return nil
 	}
+	r.silent = r.silent || r.answers < r.cfg.Need
 	if r.deferred(now) {
 		r.backOff()
 		return nil
 	}
 	all := to
 	for _, id := range all {
-		if r.confirmed(id) || r.underWay(id) || r.queued(id) {
+		if r.confirmed(id) || r.underWay(id) || r.awaited(id) || r.queued(id) {
 			to = to.Without(id)
 		} else {
 			r.peers[id].sent, r.peers[id].has, r.peers[id].copied, r.sent = now, true, r.rounds, now
@@ -243,7 +262,12 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 	p := &r.peers[from]
 	if m.Full {
 		// Only before the probe, and only where the request depends on that replica: a faulty one then gains one round.
-		if from == r.first && !r.full && r.rest > 0 {
+		// A request that was sent to all depends on any f+1.
+		if !p.refused {
+			p.refused = true
+			r.refusals++
+		}
+		if (from == r.first || r.first == protocols.Nobody && r.refusals >= r.cfg.Need) && !r.full && r.rest > 0 {
 			r.env.CancelTimer(r.timer)
 			r.backOff()
 			r.full = true
@@ -251,6 +275,7 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 		return false
 	}
 	r.held, p.probed = r.held || m.Held, max(p.probed, int(m.Round))
+	r.reports[from] = true
 	if p.final = 0; m.Final {
 		p.final = r.rounds
 	}
