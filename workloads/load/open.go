@@ -73,8 +73,11 @@ func (o *Open) Start(env protocols.LoadEnv, clients int) {
 		panic("load: checked configuration: " + err.Error())
 	}
 	o.process, o.base = process, env.Now()
-	for u := range o.slots {
-		o.idle.push(u)
+	// Every client gets one arrival before any gets a second.
+	for k := range o.pool.cfg.Outstanding {
+		for u := k; u < len(o.slots); u += o.pool.cfg.Outstanding {
+			o.idle.push(u)
+		}
 	}
 	o.advance()
 	o.Wake(o.base)
