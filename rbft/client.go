@@ -4,25 +4,29 @@ package rbft
 
 import (
 	"bytes"
-	"time"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // client sends signed requests to all nodes, several at a time, and takes a result that f+1
 // of them agree on.
+//
+// Nodes cannot refuse what is queued on the path to them, so the client limits its open requests as TCP limits its
+// segments: a request whose probes go unanswered halves the limit, and any other raises it by one if more are waiting.
+// A master that is only slow does not lower the limit, since the nodes still answer probes.
 type client struct {
-	cfg           *protocols.Config
-	env           protocols.Env
-	quorum        int
-	timeout, most time.Duration
+	cfg    *protocols.Config
+	env    protocols.Env
+	quorum int
 
 	counter uint64 // incarnation in the upper half
 	oldest  uint64 // no request below it is open
 	open    map[uint64]*asked
-	queue   []*asked // not sent yet: the nodes remember window requests of a client
-	usual   time.Duration
+	queue   []*asked       // not sent yet: the nodes remember window requests of a client
+	limit   int            // of the open requests
+	idle    []*probe.Retry // of finished requests, with the latency that they measured; at most window
 }
 
 // asked is an open request.
@@ -30,10 +34,9 @@ type asked struct {
 	id      uint64
 	message *Signed
 	replies []answer // per node
-	sent    protocols.Time
-	wait    time.Duration
+	retry   *probe.Retry
 	resent  int
-	timer   protocols.TimerID
+	late    bool // it has lowered the limit
 }
 
 type answer struct {
@@ -44,15 +47,14 @@ type answer struct {
 
 const timerClient uint32 = 0x0540
 
+// initialLimit is the limit of open requests with which a client starts.
+const initialLimit = 2
+
 // Outstanding is how many requests a client may have open.
 const Outstanding = 64
 
 func newClient(c *protocols.Config) *client {
-	first := c.Options.Duration("client_timeout")
-	return &client{
-		cfg: c, quorum: protocols.WeakQuorum(c.F), timeout: first, most: max(first, c.Options.Duration("client_timeout_max")),
-		open: make(map[uint64]*asked),
-	}
+	return &client{cfg: c, quorum: protocols.WeakQuorum(c.F), open: make(map[uint64]*asked), limit: initialLimit}
 }
 
 // Start implements protocols.Node.
@@ -85,21 +87,44 @@ func (x *client) Resume(id, timestamp uint64, op []byte) {
 
 // send sends what the window allows.
 func (x *client) send() {
-	for len(x.queue) > 0 && x.queue[0].message.Request.Timestamp-x.oldest < window {
+	for len(x.queue) > 0 && len(x.open) < x.limit && x.queue[0].message.Request.Timestamp-x.oldest < window {
 		q := x.queue[0]
 		x.queue = x.queue[1:]
 		t := q.message.Request.Timestamp
 		x.open[t] = q
-		q.sent, q.wait = x.env.Now(), min(max(x.timeout+smr.SendTime(len(q.message.Request.Op)), 4*x.usual), x.most)
 		x.env.Multicast(x.cfg.Replicas, q.message)
-		q.timer = x.env.SetTimer(q.wait, timerClient, t)
+		q.retry = x.takeRetry()
+		q.retry.Start(t, protocols.Nobody, smr.SendTime(len(q.message.Request.Op)))
 	}
+}
+
+// takeRetry returns the Retry that was used last, or a new one if all are in use.
+func (x *client) takeRetry() *probe.Retry {
+	if n := len(x.idle); n > 0 {
+		r := x.idle[n-1]
+		x.idle = x.idle[:n-1]
+		return r
+	}
+	timeout := x.cfg.Options.Duration("client_timeout")
+	r := probe.NewRetry(x.env, probe.Config{
+		Replicas: x.cfg.Replicas, Timeout: timeout, Max: max(timeout, x.cfg.Options.Duration("client_timeout_max")),
+		Need: x.quorum, Reports: true, Timer: timerClient,
+	})
+	return &r
 }
 
 // Receive implements protocols.Node.
 func (x *client) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
-	if r, ok := m.(*protocols.Reply); ok && e.From.IsReplica() && int(e.From) < x.cfg.N && r.Replica == e.From && r.Client == x.env.Self() {
-		x.onReply(r)
+	switch m := m.(type) {
+	case *protocols.Reply:
+		if e.From.IsReplica() && int(e.From) < x.cfg.N && m.Replica == e.From && m.Client == x.env.Self() {
+			x.onReply(m)
+		}
+	case *probe.Busy:
+		if q := x.open[m.Timestamp]; q != nil && q.retry.OnBusy(e.From, m) {
+			q.resent++
+			x.env.Send(e.From, q.message)
+		}
 	}
 }
 
@@ -120,25 +145,31 @@ func (x *client) onReply(r *protocols.Reply) {
 	if equal < x.quorum {
 		return
 	}
-	x.env.CancelTimer(q.timer)
+	q.retry.Stop(true)
+	x.idle = append(x.idle, q.retry)
+	if !q.late && len(x.queue) > 0 {
+		x.limit = min(x.limit+1, window)
+	}
 	delete(x.open, r.Timestamp)
 	for x.oldest <= x.counter && x.open[x.oldest] == nil && (len(x.queue) == 0 || x.oldest < x.queue[0].message.Request.Timestamp) {
 		x.oldest++
 	}
-	x.usual = (x.usual + x.env.Now().Sub(q.sent)) / 2
 	x.env.Emit(protocols.Event{Kind: protocols.EventAccepted, View: view, Client: r.Client, Timestamp: r.Timestamp, Digest: q.message.Request.Known(x.env.Auth())})
 	x.env.Complete(protocols.Completion{ID: q.id, Result: r.Result, View: view, Retransmissions: q.resent})
 	x.send()
 }
 
-// Timeout implements protocols.Node: the request goes to all nodes once more.
+// Timeout implements protocols.Node: it probes, or retransmits to the nodes that may lack the request.
 func (x *client) Timeout(t protocols.Timer) {
 	q := x.open[t.Arg]
 	if t.Kind != timerClient || q == nil {
 		return
 	}
-	q.resent++
-	x.env.Multicast(x.cfg.Replicas, q.message)
-	q.wait = min(2*q.wait, x.most)
-	q.timer = x.env.SetTimer(q.wait, timerClient, t.Arg)
+	if to := q.retry.OnTimeout(t, x.cfg.Replicas); len(to) > 0 {
+		q.resent++
+		x.env.Multicast(to, q.message)
+	}
+	if !q.late && q.retry.Unanswered() {
+		q.late, x.limit = true, max(min(x.limit, len(x.open))/2, 1)
+	}
 }

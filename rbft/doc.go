@@ -51,7 +51,7 @@
 //  7. A period says something about throughput if the best backup has ordered 72 requests. With
 //     few requests Δ is relaxed by three standard deviations of the ratio, and by one batch at the
 //     edge of the period: monitor.limit. At 20,000 requests the limit is option delta.
-//  8. Λ blames the master only for a request that a backup ordered within Λ, while it waits as
+//  8. Λ blames the master only for a request that a backup has ordered, while it waits as
 //     well as when it is ordered. Ω compares a client's average with that of the best backup,
 //     after 20 requests. Option omega_ratio, which the published prototype has, too, compares the latencies
 //     of each client and of all together: where clients wait for their answers the master sets the
@@ -81,13 +81,31 @@
 //     while others propose. So if it leads an instance, all nodes vote for a view in which it
 //     leads none. Each node can cause one change in this way before it leads again.
 //  16. PROPAGATE carries a request once. Copies that are missing are asked for and counted by
-//     name, HAVE-REQUESTS, and a body is fetched from f+1 nodes at a time.
+//     name, HAVE-REQUESTS, and f+1 nodes at a time are asked for a missing body.
 //  17. With n > 3f+1 quorums follow n and f as in package pbft.
 //  18. Members change by package epoch. The master's order decides: all instances end with the change, and f+1
 //     new ones begin empty. What only a backup had ordered is ordered again. A new member votes in all
 //     instances at once, and executes when it has a state.
 //  19. A node checks a client's signature once, though verification and propagation both ask: its host remembers good signatures by signer
 //     and digest (auth.Known). A request with another body has another digest, and a bad signature is never remembered.
+//
+// # Overload and thin links
+//
+// These rules only decide when a node or client sends or votes, so safety does not depend on them. Every wait has a bound.
+//
+//   - The options lambda, omega and period are lower bounds (pace.go). Λ is at least twice what a backup took for the
+//     request, plus four of that backup's usual pauses between decisions; Ω is at least the backup's latency; a period
+//     lasts at least 32 pauses. The master's own latency raises none of them, and one backup has a correct primary while
+//     the master's is faulty. So censorship and a slow master are detected at any load, and a long queue is not.
+//   - If no instance orders anything, the cause is the network rather than f primaries. A node then waits four usual
+//     pauses, and longer while copies keep arriving or its send queues are long, up to 64 times new_view_timeout.
+//   - A missing body is asked for by name first, QUERY-REQUESTS. The answer travels behind the peer's PROPAGATE, so a node
+//     fetches only what is not under way (inquire.go). Peers of an older release get FETCH-REQUESTS from the fourth
+//     attempt on. Questions and votes are repeated at the measured pace, and not while the last one is queued.
+//   - A client probes instead of retransmitting (package probe). A node that holds a request gets it ordered or votes
+//     against the master, so only nodes that lack it get the body again. A node that holds pending_max requests or
+//     256 MiB refuses more with BUSY (intake.go).
+//   - A client with several requests to make starts with two open ones, and adapts that limit (type client).
 //
 // What it is not: there are no separate network interfaces (hosts give each peer a queue and
 // a budget of its own), and no change of the master instance.

@@ -12,9 +12,9 @@ import (
 )
 
 // given are the options of PBFT that have one value here: no instance suspects its primary by
-// itself.
+// itself. Their timeout only bounds the backoff of their retransmissions.
 var given = map[string]int64{
-	"view_change_timeout": int64(time.Second), "view_change_timeout_max": int64(time.Minute), "fairness": 8, "batch_bytes": 16 << 20, "ask_all": 0, "idle_delay": 0,
+	"view_change_timeout": int64(16 * time.Second), "view_change_timeout_max": int64(time.Minute), "fairness": 8, "batch_bytes": 16 << 20, "ask_all": 0, "idle_delay": 0,
 }
 
 // Options are those of the protocol, and of PBFT for its instances.
@@ -36,7 +36,7 @@ func Options() []protocols.Option {
 	return append(list, []protocols.Option{
 		{Name: "instances", Kind: protocols.OptionInt, Default: 0, Min: 0, Max: 64, Weakens: true, Doc: "parallel instances; 0 is f+1, and 1 a control without a yardstick"},
 		{Name: "delta", Kind: protocols.OptionInt, Default: 970, Min: 0, Max: 1000, Doc: "least throughput of the master, in thousandths of the best backup's; less where the period has too few requests to tell"},
-		{Name: "lambda", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms / 1000, Max: hour, Hops: 8, Doc: "longest latency of a request in the master, if a backup was faster"},
+		{Name: "lambda", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms / 1000, Max: hour, Hops: 8, Doc: "longest latency of a request in the master, or twice that of a backup if that is longer"},
 		{Name: "omega", Kind: protocols.OptionDuration, Default: 500 * ms, Min: ms / 1000, Max: hour, Hops: 4, Doc: "most that the master may take longer than a backup for the requests of one client, on average"},
 		{Name: "omega_ratio", Kind: protocols.OptionInt, Default: 2000, Min: 1000, Max: 1 << 20, Doc: "most that the master's latency may be, in thousandths of the best backup's, on average over the requests of one client or of all"},
 		{Name: "period", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms, Max: hour, Hops: 8, Doc: "time between two comparisons of throughput, and of latency"},

@@ -304,12 +304,13 @@ func (r *remote) Begin(shell smr.Shell, slot uint64, _ protocols.Digest) {
 // Start implements protocols.Node: the instance starts by itself.
 func (r *remote) Start(protocols.Env, protocols.Boot) {}
 
-// Receive implements protocols.Node: notices of lost messages concern the instances.
+// Receive implements protocols.Node: notices of lost messages concern the instances and the propagation.
 func (r *remote) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	if n, ok := m.(*protocols.Notice); ok {
 		for k := range instances(r.cfg) {
 			r.env.Post(laneInstances+k, n)
 		}
+		r.env.Post(lanePropagation, n)
 	}
 }
 

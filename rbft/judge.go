@@ -215,7 +215,7 @@ func (x *monitor) Bounds(dst []protocols.Bound) []protocols.Bound {
 	if !x.votes.voted && !x.changing && x.looked >= x.grace {
 		for _, k := range x.pending[:min(len(x.pending), 64)] {
 			t := x.requests[k]
-			if t != nil && t.quick && t.by&1 == 0 && x.looked.Sub(t.at) > x.limits.lambda && !x.master.has(k) {
+			if t != nil && t.by&1 == 0 && t.overdue(x.looked) && !x.master.has(k) {
 				passed++
 			}
 		}

@@ -32,6 +32,8 @@ type (
 	// accepted, from verification to propagation: the client itself has sent this request,
 	// and the signature is good.
 	accepted struct{ request *protocols.Request }
+	// probed, from verification to propagation: a client still waits for the result of this request.
+	probed struct{ key protocols.RequestKey }
 	// begin, from execution to every instance: go on with the log, or without it.
 	begin struct{ lost bool }
 	// noted, from an instance to execution: it will remember the loss.
@@ -46,6 +48,8 @@ type (
 		idents   []Ident
 		requests []*protocols.Request
 	}
+	// receiving, from propagation to monitoring: copies of open requests keep arriving.
+	receiving struct{}
 	// dispatched, from monitoring to every instance: order these.
 	dispatched struct{ idents []Ident }
 	// wanted, from instances and execution to propagation: these are missing here.
@@ -123,6 +127,8 @@ type (
 
 // Tag implements protocols.Message.
 func (*accepted) Tag() protocols.Tag    { return 0 }
+func (*probed) Tag() protocols.Tag      { return 0 }
+func (*receiving) Tag() protocols.Tag   { return 0 }
 func (*begin) Tag() protocols.Tag       { return 0 }
 func (*noted) Tag() protocols.Tag       { return 0 }
 func (*able) Tag() protocols.Tag        { return 0 }

@@ -72,7 +72,7 @@ func (x *monitor) time(l *latencies, instance int, took time.Duration, now proto
 		return
 	}
 	both := func(k int) latency { return l.now[k].plus(l.last[k]) }
-	if master, backup, ok := compare(leastLatencies, both, x.instances); ok && master-backup > x.limits.omega {
+	if master, backup, ok := compare(leastLatencies, both, x.instances); ok && master-backup > x.omega(backup) {
 		x.suspect(why)
 	}
 	if l.now[0].count < leastLatencies/2 || now.Sub(l.began) < x.limits.period {

@@ -2,7 +2,7 @@
 
 package rbft
 
-//go:generate go tool -modfile=../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
+//go:generate go tool -modfile=../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false -unexported
 //go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
 
 //msgp:tuple Ident
@@ -10,6 +10,7 @@ package rbft
 //msgp:tuple Propagate
 //msgp:tuple Have
 //msgp:tuple Fetch
+//msgp:tuple query
 //msgp:tuple InstanceChange
 //msgp:tuple BodiesRecord
 //msgp:tuple VoteRecord
@@ -31,6 +32,7 @@ const (
 	TagFetch          protocols.Tag = 0x0502
 	TagInstanceChange protocols.Tag = 0x0503
 	TagHave           protocols.Tag = 0x0504
+	tagQuery          protocols.Tag = 0x0505
 	TagBodies         protocols.Tag = 0x0510
 	TagVote           protocols.Tag = 0x0511
 	TagOrdered        protocols.Tag = 0x0512
@@ -98,6 +100,11 @@ type Fetch struct {
 	Idents []Ident `msg:",limit=4096"`
 }
 
+// query (QUERY-REQUESTS) asks which of these requests the receiver has. The answer is a HAVE-REQUESTS, also if it has none.
+type query struct {
+	Idents []Ident `msg:",limit=4096"`
+}
+
 // InstanceChange (INSTANCE_CHANGE) says that its sender is at CPI and wants to leave it, or
 // Again, that it has left it, or Stays, that it thinks better of it.
 type InstanceChange struct {
@@ -150,6 +157,9 @@ func (*Have) Tag() protocols.Tag { return TagHave }
 
 // Tag implements protocols.Message.
 func (*Fetch) Tag() protocols.Tag { return TagFetch }
+
+// Tag implements protocols.Message.
+func (*query) Tag() protocols.Tag { return tagQuery }
 
 // Tag implements protocols.Message.
 func (*InstanceChange) Tag() protocols.Tag { return TagInstanceChange }

@@ -37,6 +37,10 @@ type monitor struct {
 	everybody *latencies
 	clients   map[protocols.NodeID]*latencies
 
+	// The pauses between the decisions of each instance, and of all together, while requests wait.
+	paces []pace
+	any   pace
+
 	tick     protocols.TimerID
 	looked   protocols.Time // when it judged last
 	doubted  protocols.Time // up to when it had a reason to leave the master
@@ -44,6 +48,7 @@ type monitor struct {
 	changing bool           // the master has not begun the present view
 	idle     protocols.Time // since when the master has ordered nothing although it could
 	silent   protocols.Time // likewise all instances
+	received protocols.Time // when copies of open requests last arrived
 	fresh    bool           // the master has ordered something in this view
 	failed   uint           // views in a row in which it has not
 
@@ -68,7 +73,7 @@ type timed struct {
 	given  bool           // they got it
 	by     uint64         // the instances that have ordered it, a bit each
 	master protocols.Time // when the master did
-	quick  bool           // a backup took no longer than lambda
+	limit  time.Duration  // how long the master may take; 0 until a backup has ordered it
 }
 
 // Bounds of the monitor.
@@ -93,7 +98,7 @@ func newMonitor(c *protocols.Config) *monitor {
 		},
 		votes:    newVotes(c),
 		requests: make(map[protocols.RequestKey]*timed), done: make(marks), master: make(marks), counts: make([]uint64, n), clients: make(map[protocols.NodeID]*latencies),
-		ahead: make([]int, n), most: o.Int("pending_max") / 2,
+		paces: make([]pace, n), ahead: make([]int, n), most: o.Int("pending_max") / 2,
 		allowed: uint64(max(1, o.Int("checkpoint")*(o.Int("windows")-1)/2)),
 	}
 }
@@ -123,6 +128,8 @@ func (x *monitor) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 		}
 	case *ready:
 		x.onReady(m.idents)
+	case *receiving:
+		x.received = x.env.Now()
 	case *ordered:
 		x.onOrdered(m)
 	case *executed:
@@ -198,6 +205,7 @@ func (x *monitor) throttle() {
 // is and its execution makes of it.
 func (x *monitor) onOrdered(m *ordered) {
 	now, bit := x.env.Now(), uint64(1)<<m.instance
+	x.measurePause(m, now)
 	x.silent = now
 	if m.instance == 0 {
 		x.ordered = m.slot
@@ -229,14 +237,16 @@ func (x *monitor) onOrdered(m *ordered) {
 			t.master = now
 			x.idle, x.fresh, x.failed = now, true, 0
 			x.served = append(x.served, k)
-			if took > x.limits.lambda && t.quick {
+			if t.limit > 0 && took > t.limit {
 				x.suspect("a request took the master longer than lambda")
 			}
 		} else {
 			if t.by&1 == 0 {
 				x.ahead[m.instance]++
 			}
-			t.quick = t.quick || took <= x.limits.lambda
+			if limit := x.lambda(m.instance, took); t.limit == 0 || limit < t.limit {
+				t.limit = limit
+			}
 			if t.by&1 == 0 || t.master >= x.began { // no backlog of what the master did long ago
 				x.counts[m.instance]++
 			}
@@ -284,9 +294,10 @@ func (x *monitor) watch() {
 func (x *monitor) onTick() {
 	now := x.env.Now()
 	x.looked = now
+	x.votes.period = x.votePeriod(now)
 	x.checkAges(now)
 	x.checkSilence(now)
-	if now.Sub(x.began) >= x.limits.period {
+	if now.Sub(x.began) >= max(x.limits.period, periodPauses*x.backupPause()) {
 		x.endPeriod(now)
 	}
 	x.watch()
@@ -309,7 +320,7 @@ func (x *monitor) checkAges(now protocols.Time) {
 			keep = append(keep, x.pending[i:]...)
 			break
 		}
-		if t.quick {
+		if t.overdue(now) {
 			x.suspect("the master passes over a request")
 		}
 		keep = append(keep, k)
@@ -320,8 +331,8 @@ func (x *monitor) checkAges(now protocols.Time) {
 // checkSilence blames a new master primary that orders nothing, and after a long time of
 // nobody ordering anything the view itself. The wait doubles with each view that fails.
 func (x *monitor) checkSilence(now protocols.Time) {
-	wait := x.limits.stall << min(x.failed, 6)
-	if x.open == 0 || now.Sub(x.idle) < wait || x.fresh && now.Sub(x.silent) < wait {
+	wait := x.silenceTimeout()
+	if x.open == 0 || now.Sub(x.idle) < wait || x.fresh && now.Sub(x.silent) < wait || x.congested(now) {
 		return
 	}
 	for _, k := range x.pending {

@@ -198,6 +198,14 @@ func (x show) instance(k int) *puppet {
 
 func constant(n int) func(time.Duration) int { return func(time.Duration) int { return n } }
 
+// sparse makes a request ready every 20 ms, too few for a comparison of throughput.
+func sparse(at time.Duration) int {
+	if at%(20*ms) == 0 {
+		return 1
+	}
+	return 0
+}
+
 // What makes nodes leave a master primary, and what does not. Each row says how long it takes:
 // the change comes in that time at all nodes, or not at all.
 func TestWhatIsMonitored(t *testing.T) {
@@ -259,6 +267,16 @@ func TestWhatIsMonitored(t *testing.T) {
 		"everybody is overloaded": {
 			show:  show{arrive: constant(1), hold: func(int, uint64, Ident) time.Duration { return 1500 * ms }},
 			lasts: 8 * time.Second,
+		},
+		"everybody is slow, and the master a little more": {
+			show: show{arrive: sparse, clients: 2, hold: func(k int, _ uint64, _ Ident) time.Duration {
+				return []time.Duration{1500 * ms, 900 * ms}[k]
+			}}, lasts: 3 * time.Second,
+		},
+		"one client is starved while everybody is slow": {
+			show: show{arrive: sparse, clients: 500, hold: func(k int, view uint64, id Ident) time.Duration {
+				return 1100*ms + late(forever, client(7))(k, view, id)
+			}}, lasts: 3500 * ms, changes: 3 * time.Second, why: "the master passes over a request",
 		},
 		"an unfair master below lambda": {
 			show: show{

@@ -28,6 +28,7 @@ type propagation struct {
 	requests map[protocols.RequestKey]*request
 	open     int                      // of them, those that are not executed
 	clients  map[protocols.NodeID]int // likewise, by client
+	bytes    int                      // of their operations
 	done     marks
 
 	out      []protocols.Request // of the next PROPAGATE
@@ -36,6 +37,9 @@ type propagation struct {
 	waiting  []*request        // for copies, oldest first
 	late     protocols.TimerID
 	fetched  map[Ident]inquiry
+	lag      time.Duration    // how long requests have recently waited for their copies, at most
+	reported protocols.Time   // when the monitor was last told that copies arrive
+	queried  smr.Bitset       // nodes that are known to answer QUERY-REQUESTS
 	answered []protocols.Time // FETCH-REQUESTS of each node
 	budget   *budget.Budget   // for the answers
 
@@ -43,9 +47,9 @@ type propagation struct {
 	stable uint64     // last state that all can be at
 	blames []uint64   // requests with bad signatures, by the node that handed them on
 
-	throttled bool                 // the execution is behind
-	parked    []*protocols.Request // what clients have sent since, oldest first
-	hold      bool                 // until the execution has said what is done
+	throttled bool         // the execution is behind
+	parked    *smr.Pending // what clients have sent since
+	hold      bool         // until the execution has said what is done
 	recovered []protocols.Request
 }
 
@@ -56,18 +60,13 @@ type request struct {
 	body     *protocols.Request // nil while only the name is known
 	other    *request           // body for the same timestamp
 	copies   smr.Bitset
-	since    protocols.Time
+	size     int            // what it counts for in propagation.bytes
+	sent     protocols.Time // when this node propagated it, or the reply once it is executed
+	reminded inquiry
 	ready    bool
 	logged   bool
 	wanted   bool // the master has ordered it
 	executed uint64
-}
-
-// inquiry is when a request was asked for last, and how long that is enough. The wait doubles: most of
-// what is missing is on its way, and large requests take their time.
-type inquiry struct {
-	at   protocols.Time
-	wait time.Duration
 }
 
 const (
@@ -81,8 +80,6 @@ const (
 	// recordMax and recordBytes bound what one record holds.
 	recordMax   = 1 << 12
 	recordBytes = 4 << 20
-	// handedMax requests of others find room where clients find none.
-	handedMax = 16 * window
 )
 
 func newPropagation(c *protocols.Config) *propagation {
@@ -90,6 +87,7 @@ func newPropagation(c *protocols.Config) *propagation {
 		cfg: c, weak: protocols.WeakQuorum(c.F), others: c.Replicas.Without(c.Self), log: c.Options.Bool("log"),
 		delay: c.Options.Duration("propagate_delay"), resend: c.Options.Duration("resend"), most: c.Options.Int("pending_max"),
 		requests: make(map[protocols.RequestKey]*request), clients: make(map[protocols.NodeID]int), done: make(marks),
+		parked:  smr.NewPending(c.Options.Int("pending_max"), window),
 		fetched: make(map[Ident]inquiry), answered: make([]protocols.Time, c.N), blames: make([]uint64, c.N),
 	}
 }
@@ -120,6 +118,12 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 		x.onHave(int(e.From), m)
 	case *Fetch:
 		x.onFetch(e.From, m)
+	case *query:
+		x.onQuery(e.From, m)
+	case *protocols.Notice:
+		x.onNotice(m)
+	case *probed:
+		x.onProbe(m.key)
 	case *accepted:
 		x.onAccepted(m.request)
 	case *wanted:
@@ -134,9 +138,9 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 		x.onKnown(m)
 	case *throttle:
 		x.throttled = m.on
-		for !x.throttled && len(x.parked) > 0 {
-			r := x.parked[0]
-			x.parked = x.parked[1:]
+		for !x.throttled && x.parked.Len() > 0 {
+			r := x.parked.Oldest()
+			x.parked.Remove(r.Key())
 			x.onAccepted(r)
 		}
 	}
@@ -164,7 +168,7 @@ func (x *propagation) get(id Ident) *request {
 
 func (x *propagation) add(id Ident) *request {
 	k := id.key()
-	q := &request{id: id, since: x.env.Now(), other: x.requests[k]}
+	q := &request{id: id, other: x.requests[k]}
 	x.requests[k] = q
 	x.open++
 	x.clients[id.Client]++
@@ -174,6 +178,7 @@ func (x *propagation) add(id Ident) *request {
 // closed notes that a request does not count as open any more.
 func (x *propagation) closed(q *request) {
 	x.open--
+	x.bytes -= q.size
 	if x.clients[q.id.Client]--; x.clients[q.id.Client] == 0 {
 		delete(x.clients, q.id.Client)
 	}
@@ -193,34 +198,13 @@ func (x *propagation) drop(k protocols.RequestKey, dst []Ident) []Ident {
 	return dst
 }
 
-// onAccepted handles a request that the client itself has sent (step 2).
-func (x *propagation) onAccepted(r *protocols.Request) {
-	id := ident(r, x.env.Auth())
-	q := x.get(id)
-	switch {
-	case x.done.has(r.Key()) || q != nil && q.executed > 0:
-		x.env.Post(laneExecution, &repeat{r.Key()})
-	case q != nil && q.body != nil:
-		if !q.ready {
-			x.env.Multicast(x.others, &Have{Idents: []Ident{id}})
-		}
-	case q == nil && x.throttled:
-		if len(x.parked) < x.most {
-			x.parked = append(x.parked, r)
-		}
-	case q == nil && (x.open >= x.most || x.clients[r.Client] >= window):
-		// Others hand it on if they have room, and the client asks again.
-	default:
-		x.verified(id, q, r)
-	}
-}
-
 // verified notes a body with a good signature: this node has a copy, and tells the others.
 func (x *propagation) verified(id Ident, q *request, r *protocols.Request) *request {
 	if q == nil {
 		q = x.add(id)
 	}
-	q.body = r
+	x.setBody(q, r)
+	q.sent, q.reminded.at = x.env.Now(), x.env.Now()
 	x.propagate(q)
 	x.waiting = append(x.waiting, q)
 	x.remindLater()
@@ -231,14 +215,27 @@ func (x *propagation) verified(id Ident, q *request, r *protocols.Request) *requ
 	return q
 }
 
+func (x *propagation) setBody(q *request, r *protocols.Request) {
+	if q.body == nil && q.executed == 0 {
+		q.size = len(r.Op)
+		x.bytes += q.size
+	}
+	q.body = r
+}
+
 // copy counts a node that has the request. With f+1, this node among them, it goes to the
 // instances, once.
 func (x *propagation) copy(q *request, node int) {
+	if now := x.env.Now(); !q.copies.Has(node) && q.executed == 0 && now.Sub(x.reported) >= x.resend {
+		x.reported = now
+		x.env.Post(laneMonitor, &receiving{})
+	}
 	q.copies.Add(node)
 	if q.ready || q.body == nil || q.copies.Len() < x.weak {
 		return
 	}
 	q.ready = true
+	x.lag = min(max(x.env.Now().Sub(q.sent), x.lag-x.lag/32), maxLag*x.resend)
 	delete(x.fetched, q.id)
 	x.keep(q)
 	x.announce(q)
@@ -320,112 +317,9 @@ func (x *propagation) onPropagate(from int, m *Propagate) {
 	}
 }
 
-// room reports whether the node takes another request that others hand on. Others may have taken
-// it: there is much more room than for what clients send here.
-func (x *propagation) room(client protocols.NodeID) bool {
-	return x.open < 2*x.most+handedMax && x.clients[client] < 2*window
-}
-
-// onHave handles HAVE-REQUESTS: it counts the copies of what this node has too, says so, and asks
-// for the rest.
-func (x *propagation) onHave(from int, m *Have) {
-	var own, missing []Ident
-	for _, id := range m.Idents[:min(len(m.Idents), propagateMax)] {
-		if !id.Client.IsClient() || x.done.has(id.key()) {
-			continue
-		}
-		if q := x.get(id); q != nil && q.body != nil {
-			own = append(own, id)
-			x.copy(q, from)
-		} else if q != nil || x.room(id.Client) {
-			missing = append(missing, id)
-		}
-	}
-	if len(own) > 0 && !m.Again {
-		x.env.Send(protocols.NodeID(from), &Have{Again: true, Idents: own})
-	}
-	if len(missing) > 0 {
-		x.env.Send(protocols.NodeID(from), &Fetch{Idents: missing})
-	}
-}
-
 func (x *propagation) blame(from int) {
 	if x.blames[from]++; x.blames[from]&(x.blames[from]-1) == 0 { // 1, 2, 4, 8, ...
 		x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: protocols.NodeID(from), Seq: x.blames[from], Note: "forwards requests with bad signatures"})
-	}
-}
-
-// remindLater sets the timer for requests that lack copies.
-func (x *propagation) remindLater() {
-	if x.late == 0 && len(x.waiting) > 0 {
-		x.late = x.env.SetTimer(x.resend, timerLate, 0)
-	}
-}
-
-// remind names to the others what has waited for its copies too long. What they lack they ask for:
-// to send large requests again to a network that is busy with them would only keep it busy.
-func (x *propagation) remind() {
-	now := x.env.Now()
-	var late []Ident
-	x.waiting = slices.DeleteFunc(x.waiting, func(q *request) bool {
-		if !q.ready && now.Sub(q.since) >= x.resend {
-			q.since = now
-			late = append(late, q.id)
-		}
-		return q.ready
-	})
-	for part := range slices.Chunk(late, propagateMax) {
-		x.env.Multicast(x.others, &Have{Idents: part})
-	}
-	x.remindLater()
-}
-
-// onWanted answers what an instance or the execution lacks, or asks the other nodes.
-func (x *propagation) onWanted(m *wanted) {
-	var ask, vouch []Ident // vouch: they are here, and lack copies
-	now := x.env.Now()
-	for _, id := range m.idents {
-		q := x.get(id)
-		if m.order {
-			if q == nil {
-				q = x.add(id)
-			}
-			q.wanted = true
-			if q.body != nil {
-				x.supply(q)
-				continue
-			}
-		} else if q != nil && q.ready || x.done.has(id.key()) { // on its way, or of no use
-			continue
-		}
-		last, again := x.fetched[id]
-		if again && now.Sub(last.at) < last.wait {
-			continue
-		}
-		if len(x.fetched) >= fetchedMax {
-			clear(x.fetched)
-		}
-		x.fetched[id] = inquiry{now, min(max(2*last.wait, x.resend/8), 8*x.resend)}
-		if q != nil && q.body != nil {
-			vouch = append(vouch, id)
-		} else {
-			ask = append(ask, id)
-		}
-	}
-	for part := range slices.Chunk(vouch, propagateMax) {
-		x.env.Multicast(x.others, &Have{Idents: part})
-	}
-	if len(ask) == 0 {
-		return
-	}
-	// Of f+1 nodes one is correct; other ones are asked each time.
-	first := x.env.Rand().IntN(len(x.others))
-	var some protocols.Group
-	for i := range min(x.weak, len(x.others)) {
-		some = append(some, x.others[(first+i)%len(x.others)])
-	}
-	for part := range slices.Chunk(ask, propagateMax) {
-		x.env.Multicast(some, &Fetch{Idents: part})
 	}
 }
 
@@ -458,7 +352,7 @@ func (x *propagation) onFetch(from protocols.NodeID, m *Fetch) {
 func (x *propagation) onExecuted(m *executed) {
 	for _, id := range m.idents {
 		if q := x.get(id); q != nil && q.executed == 0 {
-			q.executed = m.slot
+			q.executed, q.sent = m.slot, x.env.Now()
 			if q.body != nil {
 				x.budget.Ordered(*q.body)
 			}
@@ -568,7 +462,8 @@ func (x *propagation) onKnown(m *known) {
 		if q == nil {
 			q = x.add(id)
 		}
-		q.body, q.ready = r, true
+		x.setBody(q, r)
+		q.ready = true
 		q.copies.Add(int(x.cfg.Self))
 		if !x.done.has(r.Key()) {
 			x.announce(q)
@@ -604,6 +499,6 @@ func (x *propagation) keys() []protocols.RequestKey {
 func (x *propagation) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst,
 		protocols.Bound{Quantity: "requests that nodes were asked for", Value: uint64(len(x.fetched)), Max: fetchedMax},
-		protocols.Bound{Quantity: "requests that wait for the execution to catch up", Value: uint64(len(x.parked)), Max: uint64(x.most)},
+		protocols.Bound{Quantity: "requests that wait for the execution to catch up", Value: uint64(x.parked.Len()), Max: uint64(x.most)},
 	)
 }

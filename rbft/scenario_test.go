@@ -531,6 +531,9 @@ func TestNodesAreNotFlattened(t *testing.T) {
 		w, n := play(t, cluster.Setup{
 			Clients: 3, PerClient: 900, Options: map[string]int64{"checkpoint": 8},
 			Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+				if m.Tag() != TagSigned {
+					return m
+				}
 				at := func(timestamp uint64) *Signed {
 					return changed(env, m.(*Signed), func(r *protocols.Request) {
 						r.Timestamp = timestamp
@@ -559,7 +562,7 @@ func TestNodesAreNotFlattened(t *testing.T) {
 	// A signature that was good is none for the next copy.
 	t.Run("another signature for a request that was checked", func(t *testing.T) {
 		w, _ := play(t, cluster.Setup{Clients: 1, PerClient: 3, Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-			if to != 0 {
+			if to != 0 || m.Tag() != TagSigned {
 				return m
 			}
 			env.Send(to, m)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -35,9 +36,13 @@ func on(lane int) func(*protocols.Envelope, protocols.Message) int {
 func Messages() *protocols.MessageTable {
 	types := own()
 	for _, t := range smr.MessageTypes() {
-		if t.Tag != protocols.TagRequest { // comes as Signed
-			types = append(types, t)
+		switch t.Tag {
+		case protocols.TagRequest, probe.TagOffer: // requests come as Signed, and PROPAGATE relays them
+			continue
+		case probe.TagProbe:
+			t.Lane = on(laneVerification)
 		}
+		types = append(types, t)
 	}
 	for _, t := range pbft.MessageTypes() {
 		if !t.Record {
@@ -129,6 +134,15 @@ func own() []protocols.MessageType {
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(uint64(len(m.(*Fetch).Idents))) },
 			Mutations: []protocols.Mutation{
 				{Name: "digest", Apply: mutate(func(f *Fetch, _ *rand.Rand) { f.Idents = others(f.Idents) })},
+			},
+		},
+		{
+			// It has the class of PROPAGATE, and so has its answer, which therefore follows the bodies that are under way.
+			Tag: tagQuery, Name: "QUERY-REQUESTS", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: on(lanePropagation), Since: 2,
+			New:   func() protocols.WireMessage { return new(query) },
+			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(uint64(len(m.(*query).Idents))) },
+			Mutations: []protocols.Mutation{
+				{Name: "digest", Apply: mutate(func(q *query, _ *rand.Rand) { q.Idents = others(q.Idents) })},
 			},
 		},
 		{

@@ -5,6 +5,7 @@ package rbft
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -44,8 +45,16 @@ func (x *verification) Timeout(protocols.Timer) {}
 
 // Receive implements protocols.Node.
 func (x *verification) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if m, ok := m.(*Signed); ok && e.Path == x.env.Path() {
+	if e.Path != x.env.Path() {
+		return
+	}
+	switch m := m.(type) {
+	case *Signed:
 		x.onRequest(e.From, m, v.OK(0))
+	case *probe.Probe: // takes the same path as the request, so that it cannot overtake it
+		if e.From.IsClient() && !x.isBanned(e.From) {
+			x.env.Post(lanePropagation, &probed{protocols.RequestKey{Client: e.From, Timestamp: m.Timestamp}})
+		}
 	}
 }
 

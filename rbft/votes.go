@@ -15,6 +15,8 @@ type votes struct {
 	quorum         int
 	log            bool
 	resend, expiry time.Duration
+	period         time.Duration // between two repetitions of a vote, if that is longer than resend
+	castAt         protocols.Time
 
 	cpi   uint64
 	voted bool // this node wants to leave cpi
@@ -99,6 +101,7 @@ func (v *votes) voteFurther(skip int) {
 }
 
 func (v *votes) cast() {
+	v.castAt = v.env.Now()
 	if v.voted && v.still {
 		v.sets[0][v.cfg.Self] = v.env.Now()
 		v.env.Multicast(v.cfg.Replicas, &InstanceChange{CPI: v.cpi})
@@ -112,10 +115,14 @@ func (v *votes) cast() {
 	}
 }
 
-// again repeats the vote while there is a reason for it.
+// again repeats the vote while there is a reason for it, but not while the last copy is queued.
 func (v *votes) again() {
 	v.timer = 0
-	if v.voted && v.still || v.skip > 0 {
+	switch {
+	case !(v.voted && v.still) && v.skip == 0:
+	case v.env.Now().Sub(v.castAt) < max(v.period, 2*congestion(v.env, v.cfg)):
+		v.timer = v.env.SetTimer(v.resend, timerVote, 0)
+	default:
 		v.cast()
 	}
 }
@@ -181,7 +188,7 @@ func (v *votes) add(node int, cpi uint64) (leave uint64, ok bool) {
 func (v *votes) fresh() bool {
 	count, now := 0, v.env.Now()
 	for node, at := range v.sets[0] {
-		if node != int(v.cfg.Self) && at != never && now.Sub(at) < 8*v.resend {
+		if node != int(v.cfg.Self) && at != never && now.Sub(at) < 8*max(v.resend, v.period) {
 			count++
 		}
 	}
@@ -320,7 +327,7 @@ func (x *monitor) reset(now protocols.Time) {
 	x.batch, x.began, x.idle, x.silent, x.doubted = 0, now, now, now, now
 	for _, k := range x.pending {
 		if t := x.requests[k]; t != nil && t.by&1 == 0 {
-			t.at, t.quick = now, false
+			t.at, t.limit = now, 0
 		}
 	}
 }

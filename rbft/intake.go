@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rbft
+
+import (
+	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// intakeBytes bounds the operations of the open requests, as option pending_max bounds their number.
+	intakeBytes = 256 << 20
+	// handedMax requests of other nodes find room where those of clients find none.
+	handedMax = 16 * window
+)
+
+// onAccepted handles a request that the client itself has sent (step 2).
+func (x *propagation) onAccepted(r *protocols.Request) {
+	id := ident(r, x.env.Auth())
+	q := x.get(id)
+	switch {
+	case x.done.has(r.Key()) || q != nil && q.executed > 0:
+		x.onProbe(r.Key())
+	case q != nil && q.body != nil: // remind asks for the missing copies
+	case q == nil && x.throttled:
+		if !x.parked.Add(r, x.env.Now()) && x.parked.Get(r.Key()) == nil {
+			x.refuse(r)
+		}
+	case q == nil && (x.open >= x.most || x.bytes >= intakeBytes || x.clients[r.Client] >= window):
+		x.refuse(r) // others hand it on if they have room
+	default:
+		x.verified(id, q, r)
+	}
+}
+
+// refuse tells a client that the queue is full, so that it backs off.
+func (x *propagation) refuse(r *protocols.Request) {
+	x.env.Send(r.Client, &probe.Busy{Timestamp: r.Timestamp, Full: true})
+}
+
+// room reports whether the node takes another request that others hand on. Others may have taken
+// it: there is much more room than for what clients send here.
+func (x *propagation) room(client protocols.NodeID) bool {
+	return x.open < 2*x.most+handedMax && x.bytes < 2*intakeBytes && x.clients[client] < 2*window
+}
+
+// onProbe handles PROBE. A node that holds a request propagates it and monitors the master for it, so another copy would
+// change nothing, whether or not the master makes progress. The reply to an executed request is repeated, unless the
+// first one is still queued.
+func (x *propagation) onProbe(k protocols.RequestKey) {
+	held, executed := x.parked.Get(k) != nil, x.done.has(k)
+	for q := x.requests[k]; q != nil; q = q.other {
+		held = held || q.body != nil
+		executed = executed || q.executed > 0 && !stillQueued(x.env, k.Client, q.sent)
+	}
+	if executed {
+		x.env.Post(laneExecution, &repeat{k})
+		return
+	}
+	x.env.Send(k.Client, &probe.Busy{Timestamp: k.Timestamp, Held: held, Final: held, Stalled: !held})
+}

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rbft
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/test/cluster"
+	"github.com/edgebft/edgebft/workloads/load"
+	"github.com/edgebft/edgebft/workloads/micro"
+)
+
+// thin returns a LAN with links of 600 kbit/s.
+func thin(t *testing.T) *topology.Topology {
+	lan, err := topology.Load("lan")
+	require.NoError(t, err)
+	lan.Places[0].Link.Up, lan.Places[0].Link.Down = 600_000, 600_000
+	return lan
+}
+
+// A round of requests takes many times as long as every timeout.
+func TestThinLinksCarryEachBodyOnce(t *testing.T) {
+	w, n := play(t, cluster.Setup{Clients: 6, PerClient: 6, OpBytes: 17_000, Topology: thin(t)})
+	w.Finish(t, 45*time.Second)
+	require.Empty(t, n.changes)
+	stats := w.Sim.Stats()
+	require.EqualValues(t, w.Want()*w.N*(w.N-1), stats.Type("PROPAGATE").Sent)
+	require.Less(t, int(stats.Type("REQUEST").Sent), w.Want()*w.N*5/4, "only while a client has not heard from a node")
+}
+
+func TestMissingBodyIsFetched(t *testing.T) {
+	for name, older := range map[string]bool{"after a query": false, "from peers that do not know queries": true} {
+		t.Run(name, func(t *testing.T) {
+			asked := make(map[protocols.NodeID]bool)
+			w, n := play(t, cluster.Setup{Clients: 1, PerClient: 1, Taps: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+				switch tag := m.Tag(); {
+				case tag == TagFetch:
+					asked[to] = true
+				case tag == tagQuery && older, to == 3 && (tag == TagSigned || tag == TagPropagate && !asked[env.Self()]):
+					return nil
+				}
+				return m
+			}, 0, 1, 2, 3, c0)})
+			w.Run(t, 300*ms)
+			require.Equal(t, !older, n.executed[3] == 1)
+			w.Run(t, 3*time.Second)
+			require.Equal(t, 1, n.executed[3])
+		})
+	}
+}
+
+func TestProbes(t *testing.T) {
+	for name, c := range map[string]struct {
+		lost     protocols.Tag // for the first 100 ms
+		crash    bool
+		requests int
+	}{
+		"a lost reply is repeated without the request":  {lost: protocols.TagReply, requests: 4},
+		"a lost request is retransmitted":               {lost: TagSigned, requests: 4},
+		"a held request waits for the next master only": {crash: true, requests: 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var faults []netsim.Fault
+			if c.crash {
+				faults = append(faults, netsim.Fault{Kind: netsim.FaultCrash, For: time.Hour, Nodes: []protocols.NodeID{0}})
+			}
+			requests := 0
+			w, _ := play(t, cluster.Setup{Clients: 1, PerClient: 1, Taps: taps(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+				if m.Tag() == c.lost && time.Duration(env.Now()) < 100*ms {
+					return nil
+				}
+				if m.Tag() == TagSigned {
+					requests++
+				}
+				return m
+			}, 0, 1, 2, 3, c0)}, faults...)
+			w.Finish(t, 1500*ms)
+			require.Equal(t, c.requests, requests)
+		})
+	}
+}
+
+func TestFullNodesTellClientsToBackOff(t *testing.T) {
+	refused := 0
+	w, n := play(t, cluster.Setup{
+		Clients: window + 8, PerClient: 1, Options: map[string]int64{"pending_max": window},
+		Taps: taps(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			if b, ok := m.(*probe.Busy); ok && b.Full {
+				refused++
+			}
+			return m
+		}, 0),
+	})
+	w.Finish(t, 2*time.Second)
+	require.Equal(t, 8, refused)
+	require.Empty(t, n.suspects)
+}
+
+// One client has 64 requests to make, and the links need a minute for them.
+func TestClientLimitsItsOpenRequests(t *testing.T) {
+	w, n := play(t, cluster.Setup{Topology: thin(t)})
+	host, err := w.Sim.AddHost(netsim.HostSpec{})
+	require.NoError(t, err)
+	closed, err := load.NewClosed(load.ClosedConfig{Config: load.Config{Outstanding: Outstanding, Generator: func(_ protocols.LoadEnv, users int) load.Generator {
+		g, err := micro.NewGenerator(17_000, 0, users, 1, 2)
+		require.NoError(t, err)
+		return g
+	}}})
+	require.NoError(t, err)
+	options, err := protocols.ResolveOptions(Options(), nil)
+	require.NoError(t, err)
+	x, done := newClient(&protocols.Config{Cluster: cluster.ID, Self: c0, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}), 0
+	require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{
+		Host: host, First: c0, Count: 1, Outstanding: Outstanding, Load: closed,
+		New:    func(protocols.NodeID) protocols.Client { return x },
+		Record: func(protocols.Sample) { done++ },
+	}))
+	for range 30 {
+		w.Run(t, time.Second)
+		require.LessOrEqual(t, len(x.open), 16)
+	}
+	require.Greater(t, done, 20, "the links allow 32, and some are still open")
+	require.Empty(t, n.changes)
+}
