@@ -30,10 +30,13 @@
 //  3. Clients send to all replicas, so that backups know when something waits. The heartbeat runs only then:
 //     an idle cluster sends nothing and sets no timer. A proposal and a decision are both beats.
 //  4. Half a heartbeat before a backup blames the primary for a request it hands that over (FORWARD). Otherwise
-//     a client that leaves out the primary could end every view.
+//     a client that leaves out the primary could end every view. It does so only if the primary seems to lack the request:
+//     another client was served twice meanwhile, or nothing is in flight for half a heartbeat. A request that waits in a
+//     long queue is thus neither sent again nor held against the primary, and no primary is called unfair without FORWARD.
 //  5. The heartbeat doubles whenever it runs out, up to view_change_timeout_max. It halves after a view of at least
 //     one checkpoint interval in which a quarter would have been enough. So a wide-area cluster finds its own
-//     value, for a few view changes at its beginning.
+//     value, for a few view changes at its beginning. A backup whose own timers run late, because a burst of requests
+//     occupies its cores, extends the current heartbeat by as much. PBFT's timers bound that.
 //  6. The throughput of a view is its mean since its first decision, judged at checkpoints once a whole interval
 //     has passed. Single intervals vary by more than a tenth under a steady load. Requests that were executed
 //     before do not count, nor do pauses that are longer than the grace.

@@ -13,6 +13,7 @@ type heartbeat struct {
 	least, most time.Duration
 	period      time.Duration
 	last        protocols.Time // beat, or when the wait for one began
+	excused     protocols.Time // no beat is missed before
 	longest     time.Duration  // pause in this view
 }
 
@@ -26,9 +27,17 @@ func (h *heartbeat) beat(now protocols.Time) {
 	h.longest, h.last = max(h.longest, now.Sub(h.last)), now
 }
 
+// late notes by how much a tick was delayed. A replica that is too busy for its timers may have the beat in its inbox, and
+// the primary has the same requests to check. So the primary gets that time again, and a whole period.
+func (h *heartbeat) late(now protocols.Time, by time.Duration) {
+	if by > h.period/4 {
+		h.excused = max(h.excused, now.Add(by+h.period))
+	}
+}
+
 // missed reports whether the time has run out, and then allows twice as much: the network may just be that slow.
 func (h *heartbeat) missed(now protocols.Time) bool {
-	if now.Sub(h.last) < h.period {
+	if now.Sub(h.last) < h.period || now < h.excused {
 		return false
 	}
 	h.beat(now)

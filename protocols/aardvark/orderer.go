@@ -25,10 +25,13 @@ type Orderer struct {
 	view     uint64       // that is monitored: the last one that this replica took part in
 	waiting  *smr.Pending // until they are delivered
 	timer    protocols.TimerID
+	tickAt   protocols.Time // when it is due
 	expected expectation
 	heart    heartbeat
 	suspect  suspect
 	fresh    map[protocols.RequestKey]bool // of the last batch, which a liar may fill with copies of one
+
+	accepted, delivered uint64 // the last slots in this view
 
 	wants []uint64 // per replica: the view that it wants at least
 	news  bool     // in wants, since the last tally
@@ -130,6 +133,7 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 func (o *Orderer) review() {
 	if o.Active() && o.View() != o.view {
 		o.view, o.suspect, o.news = o.View(), suspect{}, true
+		o.accepted = 0
 		o.heart.nextView(o.env.Now(), o.expected.measured)
 		o.expected.nextView()
 		o.env.CancelTimer(o.timer)
@@ -139,7 +143,7 @@ func (o *Orderer) review() {
 		o.tally()
 	}
 	if o.timer == 0 && o.waiting.Len() > 0 && o.monitorsAnother() {
-		o.timer = o.env.SetTimer(o.heart.period/4, timerTick, 0)
+		o.timer, o.tickAt = o.env.SetTimer(o.heart.period/4, timerTick, 0), o.env.Now().Add(o.heart.period/4)
 	}
 }
 
@@ -166,17 +170,28 @@ func (o *Orderer) oldest() *protocols.Request {
 // onTick looks at the oldest request four times in a heartbeat.
 func (o *Orderer) onTick() {
 	o.timer = 0
+	o.heart.late(o.env.Now(), o.env.Now().Sub(o.tickAt))
 	if !o.monitorsAnother() || o.oldest() == nil {
 		return
 	}
 	now, half := o.env.Now(), o.heart.period/2
-	if r, since := o.waiting.OldestAwaited(); now.Sub(since) >= half && !o.suspect.is(r.Key()) {
+	r, since := o.waiting.OldestAwaited()
+	if !o.suspect.is(r.Key()) {
+		o.suspect.watch(r.Key())
+	}
+	if now.Sub(since) >= half && !o.suspect.forwarded && o.missing(now) {
 		o.env.Send(o.Primary(), &Forward{Request: *r})
-		o.suspect.watch(r.Key(), now.Add(half))
+		o.suspect.forward(now.Add(half))
 	}
 	if o.heart.missed(now) {
 		o.complain(NotePause)
 	}
+}
+
+// missing reports whether the primary seems to lack the oldest request: it serves later ones, or it pauses with no
+// proposal in flight. A request that only waits in a long queue is not forwarded, since the copy would lengthen that queue.
+func (o *Orderer) missing(now protocols.Time) bool {
+	return o.suspect.passed || now.Sub(o.heart.last) >= o.heart.period/2 && o.accepted <= o.delivered
 }
 
 // Bounds implements protocols.Bounded.

@@ -21,6 +21,7 @@ func (s shell) Ready(r *protocols.Request, sealed bool) bool {
 // Accepted implements smr.Shell.
 func (s shell) Accepted(slot uint64, digest protocols.Digest, batch []protocols.Request) {
 	s.o.beat()
+	s.o.accepted = max(s.o.accepted, slot)
 	s.Shell.Accepted(slot, digest, batch)
 }
 
@@ -28,6 +29,7 @@ func (s shell) Accepted(slot uint64, digest protocols.Digest, batch []protocols.
 func (s shell) Deliver(slot, view uint64, digest protocols.Digest, batch []protocols.Request) {
 	o, now := s.o, s.o.env.Now()
 	o.beat()
+	o.delivered = slot
 	clear(o.fresh)
 	ahead := 0
 	for i := range batch {
