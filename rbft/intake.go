@@ -20,7 +20,7 @@ func (x *propagation) onAccepted(r *protocols.Request) {
 	q := x.get(id)
 	switch {
 	case x.done.has(r.Key()) || q != nil && q.executed > 0:
-		x.onProbe(r.Key())
+		x.onProbe(r.Key(), 0)
 	case q != nil && q.body != nil: // remind asks for the missing copies
 	case q == nil && x.throttled:
 		if !x.parked.Add(r, x.env.Now()) && x.parked.Get(r.Key()) == nil {
@@ -47,7 +47,7 @@ func (x *propagation) room(client protocols.NodeID) bool {
 // onProbe handles PROBE. A node that holds a request propagates it and monitors the master for it, so another copy would
 // change nothing, whether or not the master makes progress. The reply to an executed request is repeated, unless the
 // first one is still queued.
-func (x *propagation) onProbe(k protocols.RequestKey) {
+func (x *propagation) onProbe(k protocols.RequestKey, round uint32) {
 	held, executed := x.parked.Get(k) != nil, x.done.has(k)
 	for q := x.requests[k]; q != nil; q = q.other {
 		held = held || q.body != nil
@@ -57,5 +57,5 @@ func (x *propagation) onProbe(k protocols.RequestKey) {
 		x.env.Post(laneExecution, &repeat{k})
 		return
 	}
-	x.env.Send(k.Client, &probe.Busy{Timestamp: k.Timestamp, Held: held, Final: held, Stalled: !held})
+	x.env.Send(k.Client, &probe.Busy{Timestamp: k.Timestamp, Round: round, Held: held, Final: held, Stalled: !held})
 }

@@ -33,7 +33,10 @@ type (
 	// and the signature is good.
 	accepted struct{ request *protocols.Request }
 	// probed, from verification to propagation: a client still waits for the result of this request.
-	probed struct{ key protocols.RequestKey }
+	probed struct {
+		key   protocols.RequestKey
+		round uint32
+	}
 	// begin, from execution to every instance: go on with the log, or without it.
 	begin struct{ lost bool }
 	// noted, from an instance to execution: it will remember the loss.

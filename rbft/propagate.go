@@ -123,7 +123,7 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 	case *protocols.Notice:
 		x.onNotice(m)
 	case *probed:
-		x.onProbe(m.key)
+		x.onProbe(m.key, m.round)
 	case *accepted:
 		x.onAccepted(m.request)
 	case *wanted:

@@ -53,7 +53,7 @@ func (x *verification) Receive(e *protocols.Envelope, m protocols.Message, v pro
 		x.onRequest(e.From, m, v.OK(0))
 	case *probe.Probe: // takes the same path as the request, so that it cannot overtake it
 		if e.From.IsClient() && !x.isBanned(e.From) {
-			x.env.Post(lanePropagation, &probed{protocols.RequestKey{Client: e.From, Timestamp: m.Timestamp}})
+			x.env.Post(lanePropagation, &probed{protocols.RequestKey{Client: e.From, Timestamp: m.Timestamp}, m.Round})
 		}
 	}
 }
