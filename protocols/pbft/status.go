@@ -141,7 +141,8 @@ func (o *Orderer) ask() {
 // resetResend ends the backoff of the resend timer, and a wait that it has lengthened.
 func (o *Orderer) resetResend() {
 	o.resends.Reset()
-	if o.resendTimer != 0 && o.resendAt.Sub(o.env.Now()) > o.cfg.Resend {
+	// The timer never moves to a later time: view changes in quick succession would keep it from firing.
+	if left := o.resendAt.Sub(o.env.Now()); o.resendTimer != 0 && left > o.cfg.Resend && left > 2*o.timeouts.Usual() {
 		o.cancel(&o.resendTimer)
 		o.armResend()
 	}

@@ -29,7 +29,9 @@ func (o *Orderer) startViewChange(v uint64) {
 			}
 		})
 	}
-	o.timeouts.Fail(o.env.Now())
+	if !o.cfg.ExternalTrigger { // otherwise no timeout of this orderer has run out
+		o.timeouts.Fail(o.env.Now())
+	}
 	o.view, o.active, o.left = v, false, o.env.Now()
 	o.cancel(&o.vcTimer)
 	o.cancel(&o.progressTimer)
