@@ -32,7 +32,6 @@ func TestRandomSchedules(t *testing.T) {
 			Entry: entry, Seed: seed, Topology: lossy, Clients: 1 + r.IntN(4), PerClient: 10,
 			Options: map[string]int64{
 				"checkpoint": 1 + r.Int64N(8), "delta": int64(10 * time.Millisecond), "resend": int64(10 * time.Millisecond),
-				"pbft_view_change_timeout_max": int64(4 * time.Second), // at this loss rate PBFT backs off to its bound
 			},
 			Config: func(c *netsim.Config) {
 				c.Transport = netsim.Datagram

@@ -43,7 +43,7 @@ func (c *client) Start(env protocols.Env, boot protocols.Boot) {
 	c.env, c.counter = env, boot.Timestamp()
 	c.retry = probe.NewRetry(env, probe.Config{
 		Replicas: c.cfg.Replicas, Timeout: c.opt.client, Max: c.opt.clientMost, Need: c.cfg.F + 1,
-		Reports: true, Patient: true, Timer: timerClient,
+		Reports: true, Timer: timerClient,
 	})
 }
 

@@ -24,6 +24,6 @@
 // its usual latency, but at most eight times Config.Max. Peers of an older release never get these messages; their
 // silence leads to plain retransmissions.
 //
-// With Config.Patient a client also waits for a replica to get through its inbox, for at most 64 times Config.Max. A
+// With Config.Reports a client also waits for a replica to get through its inbox, for at most 64 times Config.Max. A
 // faulty replica can thereby put off only its own copies, because the correct ones are enough to answer a probe.
 package probe

@@ -100,10 +100,10 @@ func TestRetrySendsOneCopyToALeaderThatLacksTheRequest(t *testing.T) {
 	require.False(t, r.OnBusy(1, &Busy{Timestamp: 7, Leads: true}), "once in a round")
 }
 
-func TestPatientRetryRepeatsOnlyAfterALaterProbeIsAnswered(t *testing.T) {
+func TestRetryRepeatsOnlyAfterALaterProbeIsAnswered(t *testing.T) {
 	all := protocols.Replicas(3)
 	env := &client{rand: rand.New(rand.NewPCG(1, 2))}
-	r := NewRetry(env, Config{Replicas: all, Timeout: time.Second, Max: time.Second, Need: 2, Reports: true, Patient: true})
+	r := NewRetry(env, Config{Replicas: all, Timeout: time.Second, Max: time.Second, Need: 2, Reports: true})
 	r.Start(0, 0, 0)
 	round := func(answered ...uint32) (to protocols.Group) { // by replica: the round of the probe that it answers
 		for half := range 2 {

@@ -31,12 +31,9 @@ type Config struct {
 	// because the answers of a leader wait behind its proposals.
 	Strict bool
 	// Reports says that a replica answers every probe (Progress.Report). Then silence means that the network or the
-	// replicas' inboxes are slower than the timeout, and the first two rounds may end without a retransmission.
+	// replicas' inboxes are slower than the timeout, and the first two rounds may end without a retransmission, as may all
+	// within four times the usual latency. More copies would lengthen the queue: see Retry.underWay and Retry.awaited.
 	Reports bool
-	// Patient, with Reports, takes a missing answer for a long queue in front of the replica, which more copies would
-	// lengthen: see Retry.underWay. It also puts off the first retransmission for four times the usual latency while
-	// fewer than Need replicas answer.
-	Patient bool
 	// Timer is the kind of the timer; its argument is the timestamp of the request.
 	Timer uint32
 	// Early is a point at which the timer fires after a quarter of its time; may be nil.
@@ -157,7 +154,7 @@ func (r *Retry) queued(id protocols.NodeID) bool {
 // confirmed reports whether a replica has recently said that it needs no copy.
 func (r *Retry) confirmed(id protocols.NodeID) bool {
 	final := r.peers[id].final
-	return final > 0 && (final >= r.rounds-1 || r.cfg.Patient && final >= r.rounds-maxUnderWay)
+	return final > 0 && (final >= r.rounds-1 || r.cfg.Reports && final >= r.rounds-maxUnderWay)
 }
 
 // underWay reports whether the last retransmission to a replica may not have been handled yet: the replica has not
@@ -168,7 +165,7 @@ func (r *Retry) underWay(id protocols.NodeID) bool {
 	if p.probed == 0 {
 		limit = min(limit, 2*p.sent.Sub(r.began))
 	}
-	return r.cfg.Patient && p.copied > 0 && p.probed <= p.copied && r.env.Now().Sub(p.sent) < limit
+	return r.cfg.Reports && p.copied > 0 && p.probed <= p.copied && r.env.Now().Sub(p.sent) < limit
 }
 
 // awaited reports whether a replica that was sent a copy has yet to answer this round's probe, and is known to answer
@@ -199,7 +196,7 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 	now := r.env.Now()
 	if r.rest > 0 {
 		waited := min(now.Sub(r.began), r.wait)
-		if r.cfg.Patient { // Max may be less than one request takes on the link
+		if r.cfg.Reports { // Max may be less than one request takes on the link
 			waited = max(waited, min(now.Sub(r.began), r.usual))
 		}
 		r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(waited), Round: uint32(r.rounds)})
@@ -243,7 +240,7 @@ func (r *Retry) deferred(now protocols.Time) bool {
 	if r.usual > 0 {
 		limit = min(max(margin*r.usual, r.cfg.Max), limit)
 	}
-	if r.cfg.Patient && r.answers < r.cfg.Need && now.Sub(r.began) < min(margin*r.usual, maxUnderWay*r.cfg.Max) {
+	if r.cfg.Reports && r.answers < r.cfg.Need && now.Sub(r.began) < min(margin*r.usual, maxUnderWay*r.cfg.Max) {
 		return true
 	}
 	confirmed := r.held || sending

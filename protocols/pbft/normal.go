@@ -391,9 +391,7 @@ func (o *Orderer) deliver() {
 			break
 		}
 		o.delivered++
-		if s.acceptedAt > 0 && !o.recovering {
-			o.latency += (min(o.env.Now().Sub(s.acceptedAt), o.ProgressTimeout()) - o.latency) / 8
-		}
+		o.timeSlot(s)
 		o.env.Emit(protocols.Event{Kind: protocols.EventCommitted, View: o.voteView, Seq: s.seq, Digest: s.digest})
 		for i := range s.batch {
 			k := s.batch[i].Key()

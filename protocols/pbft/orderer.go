@@ -128,6 +128,7 @@ type Orderer struct {
 	waitingSince  protocols.Time
 	progressAt    protocols.Time
 	latency       time.Duration // from accepting a proposal to delivering it, smoothed
+	fastest       time.Duration // the recent minimum of that
 	waiting       bool
 	progressTimer protocols.TimerID
 	batchTimer    protocols.TimerID

@@ -124,3 +124,14 @@ func TestTimeoutsAdaptToAThinLink(t *testing.T) {
 		})
 	}
 }
+
+// With one replica down every message counts, and each lost one costs a resend period. That must not be taken for a slow link.
+func TestLostMessagesDoNotLengthenTheResendPeriod(t *testing.T) {
+	net := cluster.OneHop()
+	net.Paths[0][0].LossPPM = 50_000
+	w := cluster.New(t, cluster.Setup{Entry: pbft.Protocol(), Clients: 2, PerClient: 1 << 20, Topology: net, Config: func(c *netsim.Config) {
+		c.Transport, c.Faults = netsim.Datagram, []netsim.Fault{cluster.Crash(0, 0, 3)}
+	}})
+	w.Run(t, 60*time.Second)
+	require.Greater(t, len(w.Samples), 550)
+}

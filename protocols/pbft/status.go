@@ -141,10 +141,12 @@ func (o *Orderer) ask() {
 // resetResend ends the backoff of the resend timer, and a wait that it has lengthened.
 func (o *Orderer) resetResend() {
 	o.resends.Reset()
-	// The timer never moves to a later time: view changes in quick succession would keep it from firing.
-	if left := o.resendAt.Sub(o.env.Now()); o.resendTimer != 0 && left > o.cfg.Resend && left > 2*o.timeouts.Usual() {
+	if o.resendTimer == 0 || o.resendAt.Sub(o.env.Now()) <= o.cfg.Resend {
+		return
+	}
+	if period := o.resendPeriod(); o.env.Now().Add(period) < o.resendAt { // never later, or frequent resets would stop it
 		o.cancel(&o.resendTimer)
-		o.armResend()
+		o.resendTimer, o.resendAt = o.env.SetTimer(period, timerResend, 0), o.env.Now().Add(period)
 	}
 }
 
@@ -164,14 +166,36 @@ func (o *Orderer) resendPeriod() time.Duration {
 	if o.asking || o.learner != nil || o.awaits {
 		return o.cfg.Resend
 	}
-	limit := max(o.cfg.Resend, o.ProgressTimeout()/4)
-	return o.resends.Next(o.env.Rand(), min(max(o.cfg.Resend, 2*o.timeouts.Usual()), limit), limit)
+	limit := max(o.cfg.Resend, min(o.ProgressTimeout()/4, o.linkBound()))
+	usual := min(o.timeouts.Usual(), o.latency) // the former counts failed views, too
+	return o.resends.Next(o.env.Rand(), min(max(o.cfg.Resend, 2*usual), limit), limit)
+}
+
+// linkBound returns how much of a wait the network can explain: a few times what the fastest recent slot took. The rest
+// is due to lost messages, and waiting longer for those would feed on itself.
+func (o *Orderer) linkBound() time.Duration {
+	if o.fastest == 0 {
+		return o.cfg.MaxTimeout
+	}
+	return 8 * o.fastest
+}
+
+// timeSlot measures a slot that is being delivered.
+func (o *Orderer) timeSlot(s *slot) {
+	took := min(o.env.Now().Sub(s.acceptedAt), o.ProgressTimeout())
+	if s.acceptedAt == 0 || o.recovering || took <= 0 {
+		return
+	}
+	o.latency += (took - o.latency) / 8
+	if o.fastest += o.fastest / 16; o.fastest == 0 || took < o.fastest {
+		o.fastest = took
+	}
 }
 
 // underWay reports whether the messages of a slot are probably still on their way to a peer: they are queued, which
 // queued says, or the slot is younger than slots usually are when they are decided.
 func (o *Orderer) underWay(s *slot, queued time.Duration) bool {
-	return s.acceptedAt > 0 && o.env.Now().Sub(s.acceptedAt) < queued+min(2*o.latency, o.ProgressTimeout()/2)
+	return s.acceptedAt > 0 && o.env.Now().Sub(s.acceptedAt) < queued+min(2*o.latency, o.linkBound(), o.ProgressTimeout()/2)
 }
 
 // onResend asks the others for what is missing if the last period brought nothing.
@@ -301,7 +325,7 @@ func (o *Orderer) repeatViewChange(to protocols.NodeID) {
 	}
 	r := &o.repeats[to]
 	if r.view != o.view {
-		*r = repetition{view: o.view, at: o.left, wait: max(o.cfg.Resend, min(2*o.latency, o.ProgressTimeout()/4))}
+		*r = repetition{view: o.view, at: o.left, wait: max(o.cfg.Resend, min(2*o.latency, o.linkBound(), o.ProgressTimeout()/4))}
 	}
 	if now := o.env.Now(); now.Sub(r.at) >= r.wait+protocols.QueueDelay(o.env, to) {
 		r.at, r.wait = now, min(2*r.wait, o.ProgressTimeout())
