@@ -46,9 +46,8 @@ var behaviours = []behaviour{
 		}
 	}},
 	{"requests are executed once, however often they are sent", spec{hasty: true}, func(c *cluster) {
-		c.do(2)
-		// The replicas hear the clients, and not the other way round: everything is
-		// executed, and everything is sent again.
+		// The replicas hear the clients, and not the other way round: everything is executed, and everything is sent
+		// again. The partition comes first, because a client only probes a silent replica that has once answered a probe.
 		c.cut(c.everybody(), []protocols.NodeID{crowdFirst}, true)
 		c.begin(10)
 		c.pass(1200 * time.Millisecond)
