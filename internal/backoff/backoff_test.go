@@ -44,6 +44,7 @@ func TestTimeout(t *testing.T) {
 		{"doubles with each failure", repeat(3, fail), 8 * time.Second},
 		{"is bounded", repeat(40, fail), time.Minute},
 		{"returns to the base after a crash", []time.Duration{ms, fail, ms}, time.Second},
+		{"returns to the base after several crashes", []time.Duration{fail, fail, fail, ms}, time.Second},
 		{"stays raised on a slow network", []time.Duration{fail, fail, 700 * ms, 700 * ms, ms}, 4 * time.Second},
 		{"follows the waits", append(repeat(3, fail), repeat(32, 400*ms)...), 1600 * ms},
 		{"cannot be raised by a slow leader", repeat(100, 990*ms), time.Second},

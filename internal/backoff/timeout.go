@@ -3,6 +3,7 @@
 package backoff
 
 import (
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -27,9 +28,15 @@ type Timeout struct {
 	failed  uint // leaders since the last progress
 	ceiling time.Duration
 	raised  protocols.Time // when the ceiling last changed
-	waits   [32]time.Duration
+	waits   [32]wait
 	last    int           // index of the latest wait
 	usual   time.Duration // see Usual
+}
+
+// wait is a time without progress, which ended with progress or when the timeout expired.
+type wait struct {
+	took    time.Duration
+	expired bool
 }
 
 // Get returns the current timeout.
@@ -38,7 +45,8 @@ func (t *Timeout) Get() time.Duration {
 }
 
 // Usual returns how long progress has recently taken: the latest wait, or the second longest of the last 32 if that
-// is longer. A timeout that ran out is a wait, too. A single outlier, such as a crash, counts only until the next progress.
+// is longer. A single outlier thus counts only until the next progress. Timeouts that expired count as waits, too, unless
+// all progress has been fast: then the leaders were faulty, and the network is not slow.
 func (t *Timeout) Usual() time.Duration { return t.usual }
 
 // Failures returns the number of leaders that failed since the last progress.
@@ -46,7 +54,7 @@ func (t *Timeout) Failures() uint { return t.failed }
 
 // Fail notes that a leader is replaced, and doubles the timeout.
 func (t *Timeout) Fail(now protocols.Time) {
-	t.note(t.Get())
+	t.note(wait{t.Get(), true})
 	t.failed = min(t.failed+1, 32)
 	t.ceiling, t.raised = max(t.ceiling, t.Get()), now
 }
@@ -60,19 +68,22 @@ func (t *Timeout) Raise(now protocols.Time, d time.Duration) {
 // Progress notes a decision for which the replica has waited so long under the current leader.
 func (t *Timeout) Progress(now protocols.Time, waited time.Duration) {
 	t.failed = 0
-	t.note(waited)
+	t.note(wait{took: min(waited, t.Max)})
+	slow := slices.ContainsFunc(t.waits[:], func(w wait) bool { return !w.expired && w.took >= t.Base/8 })
 	var first, second time.Duration
 	for _, w := range t.waits {
-		first, second = max(first, w), max(second, min(first, w))
+		if slow || !w.expired {
+			first, second = max(first, w.took), max(second, min(first, w.took))
+		}
 	}
-	t.usual = max(t.waits[t.last], second)
+	t.usual = max(t.waits[t.last].took, second)
 	for t.ceiling > t.Base && now.Sub(t.raised)/ceilingLife >= t.ceiling {
 		t.raised = t.raised.Add(ceilingLife * t.ceiling)
 		t.ceiling /= 2
 	}
 }
 
-func (t *Timeout) note(waited time.Duration) {
+func (t *Timeout) note(w wait) {
 	t.last = (t.last + 1) % len(t.waits)
-	t.waits[t.last] = min(waited, t.Max)
+	t.waits[t.last] = w
 }

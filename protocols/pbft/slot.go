@@ -24,6 +24,7 @@ type slot struct {
 	spent       bool // the vote was for another digest than the one decided, and there is no second vote in a view
 	prepared    bool
 	committed   bool
+	timed       bool // the proposal came before any vote, so its latency is that of both phases
 	fetching    bool
 	fetches     uint8 // how often the batch was asked for, up to fetchFrom
 	acceptedAt  protocols.Time

@@ -106,7 +106,7 @@ func (o *Orderer) waited(s *slot) time.Duration {
 // noteProgress adapts the timeouts to a delivery of new requests.
 func (o *Orderer) noteProgress(waited time.Duration) {
 	now, before := o.env.Now(), o.ProgressTimeout()
-	o.timeouts.Progress(now, waited)
+	o.timeouts.Progress(now, min(waited, o.linkBound()))
 	o.resetResend()
 	if o.ProgressTimeout() < before { // the timer runs for the longer wait
 		o.cancel(&o.progressTimer)
@@ -172,7 +172,7 @@ func (o *Orderer) resendPeriod() time.Duration {
 }
 
 // linkBound returns how much of a wait the network can explain: a few times what the fastest recent slot took. The rest
-// is due to lost messages, and waiting longer for those would feed on itself.
+// is due to lost messages or faulty nodes, and waiting longer for those would feed on itself.
 func (o *Orderer) linkBound() time.Duration {
 	if o.fastest == 0 {
 		return o.cfg.MaxTimeout
@@ -182,11 +182,14 @@ func (o *Orderer) linkBound() time.Duration {
 
 // timeSlot measures a slot that is being delivered.
 func (o *Orderer) timeSlot(s *slot) {
-	took := min(o.env.Now().Sub(s.acceptedAt), o.ProgressTimeout())
-	if s.acceptedAt == 0 || o.recovering || took <= 0 {
+	if s.acceptedAt == 0 || o.recovering {
 		return
 	}
+	took := min(max(o.env.Now().Sub(s.acceptedAt), time.Microsecond), o.ProgressTimeout())
 	o.latency += (took - o.latency) / 8
+	if !s.timed {
+		return
+	}
 	if o.fastest += o.fastest / 16; o.fastest == 0 || took < o.fastest {
 		o.fastest = took
 	}
