@@ -88,9 +88,10 @@ exclude:
   - {protocol: [azyzzyva, quorum, chain, r-aliph], f: 5} # costly, and close to zlight, pbft and aliph; see the profile full
 auto: {cap: 1h} # peak_tput at any latency
 profiles:
-  quick: # four protocols at the smaller size
+  quick: # four protocols at the smaller size, and two compositions with a dead replica
     exclude:
-      - {protocol: [rbft, aardvark, aliph, azyzzyva, quorum, chain, zlight, r-aliph, jolteon, kauri, tendermint, bullshark, spinning, prime]}
+      - {protocol: [aardvark, chain, r-aliph], costs: pi4}
+      - {protocol: [rbft, aliph, azyzzyva, quorum, zlight, jolteon, kauri, tendermint, bullshark, spinning, prime]}
       - {protocol: [xpaxos, etcd-raft], variant: replica 3}
       - {f: 5}
   full:
