@@ -16,7 +16,7 @@ func TestCrowdsAreServed(t *testing.T) {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
 			r := simulate(t, fmt.Sprintf("{%s, f: 1, clients: 8192, costs: a53, duration: 3s}", protocol), Options{}).Result
-			require.Greater(t, int(r.Committed), 30_000)
+			require.Greater(t, r.Steady.SecondHalfTPS.Float(), 10_000.0, "the first half includes the switch")
 		})
 	}
 }

@@ -104,9 +104,9 @@ func TestGivenWarmupBoundsTheTickAndTheGenesis(t *testing.T) {
 func TestWarningsNameTheOption(t *testing.T) {
 	for _, c := range []struct{ scenario, symptom, option string }{
 		{"protocol: pbft, options: {view_change_timeout: 50ms}", "view changes", "options.view_change_timeout"},
-		{"protocol: rbft, options: {client_timeout: 1ms, client_timeout_max: 200ms}", "retransmitted", "options.client_timeout"},
+		{"protocol: pbft, options: {client_timeout: 1ms, client_timeout_max: 200ms}", "retransmitted", "options.client_timeout"},
 		{"protocol: xpaxos, options: {client_timeout: 1ms, client_timeout_max: 200ms}", "retransmitted", "options.client_timeout"},
-		{"protocol: chain, options: {delta: 10ms}", "switches", "options.delta"},
+		{"protocol: chain, options: {delta: 1ms}", "switches", "options.delta"},
 		{"protocol: pbft, workload: {timeout: 100ms}", "timed out", "workload.timeout"},
 	} {
 		text := "{topology: lte-m, clients: 4, duration: 5s, " + c.scenario
