@@ -17,12 +17,15 @@ import (
 // to which it has to return.
 func TestTimeoutAdaptsToThinLinks(t *testing.T) {
 	for _, e := range []protocols.Entry{HotStuff(), Jolteon(), Kauri()} {
-		answers := func(options map[string]int64) int {
-			net := cluster.OneHop()
-			net.Places[0].Link = topology.Link{Up: 600e3, Down: 600e3, MTU: 1500}
-			w := cluster.New(t, cluster.Setup{Entry: e, Clients: 16, PerClient: 1 << 20, OpBytes: 17000, Topology: net, Options: options})
-			w.Run(t, 240*time.Second)
-			return answersIn(t, w, 120*time.Second)
+		answers := func(options map[string]int64) (n int) {
+			for seed := range uint64(3) { // one run has only about ten full blocks
+				net := cluster.OneHop()
+				net.Places[0].Link = topology.Link{Up: 600e3, Down: 600e3, MTU: 1500}
+				w := cluster.New(t, cluster.Setup{Entry: e, Seed: seed, Clients: 16, PerClient: 1 << 20, OpBytes: 17000, Topology: net, Options: options})
+				w.Run(t, 240*time.Second)
+				n += answersIn(t, w, 120*time.Second)
+			}
+			return n
 		}
 		const hour = int64(time.Hour)
 		patient := answers(map[string]int64{"round_timeout": hour, "resend": hour, "client_timeout": hour})
