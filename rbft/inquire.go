@@ -61,7 +61,7 @@ func (x *propagation) onNotice(n *protocols.Notice) {
 	for _, q := range x.waiting {
 		q.reminded.tries = 0
 	}
-	for id, i := range x.fetched { //lint:allow determinism each entry is changed by itself
+	for id, i := range x.fetched {
 		i.at = never
 		x.fetched[id] = i
 	}
