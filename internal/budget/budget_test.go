@@ -51,7 +51,9 @@ func TestFurtherCopiesArePaidByOrderingOrTime(t *testing.T) {
 	}
 	require.True(t, again(1), "the first copy")
 	require.True(t, again(1), "the initial credit")
-	require.True(t, again(1) && again(1), "the reserve for repairs")
+	for range 2 {
+		require.True(t, again(1), "the reserve for repairs")
+	}
 	require.False(t, again(1))
 	require.True(t, again(2), "another peer has its own account")
 	b.Ordered(protocols.Request{Op: make([]byte, 8*mib)})
