@@ -212,6 +212,9 @@ func (x *Executor) verifyApp(c protocols.SigCheck) bool {
 func (x *Executor) replay(requests []protocols.Request, want protocols.Digest) error {
 	begin := x.ordered
 	var got protocols.Digest
+	for i := range requests { // a simulated request may bring its digest along, and must cost as much as a decoded one
+		requests[i].Digest(x.env.Auth())
+	}
 	defer func() { x.trusts = false }()
 	for x.trusts, x.trusted = true, false; ; x.trusts = false {
 		for i := range requests {
