@@ -37,7 +37,7 @@ func (x *Replica) wake() {
 // wakePeriod follows the usual wait for progress, and backs off while nothing arrives. It leaves room for several
 // attempts before a view ends.
 func (x *Replica) wakePeriod() time.Duration {
-	period := x.opt.resend
+	period := max(x.opt.resend, 2*x.meter.Trip())
 	if x.statusLeft == 0 && !x.lost.partly() && x.phase == running && len(x.future) == 0 {
 		period = max(period, min(2*x.timeouts.Usual(), x.requestTimeout()/4))
 	}
@@ -85,6 +85,7 @@ func (x *Replica) onWake() {
 		}
 		return
 	}
+	defer x.meter.Measure() // its ECHO must not delay STATUS
 	x.statusLeft = max(x.statusLeft-1, 0)
 	switch {
 	case x.active() && x.phase == running && x.statusLeft == 0 && len(x.future) == 0:
@@ -249,8 +250,9 @@ func (x *Replica) onStatus(from protocols.NodeID, m *Status) {
 
 // sendEntries sends the commit log above a slot.
 func (x *Replica) sendEntries(to protocols.NodeID, above uint64) {
-	l, size := &Lazy{}, 0
-	for seq := max(above, x.base.Seq) + 1; size < lazyBytes; seq++ {
+	// On a thin link a full answer would block the commits for minutes, and its receiver may lack only the first entry.
+	l, size, limit := &Lazy{}, 0, lazyBytes/max(int(timeoutTrips*x.meter.Trip()/x.opt.request), 1)
+	for seq := max(above, x.base.Seq) + 1; size <= limit; seq++ {
 		s := x.at(seq)
 		if s == nil || s.entry == nil || !x.have(s.entry.Digest) || x.active() && seq > x.committed || x.underWay(to, s) {
 			break

@@ -42,12 +42,13 @@
 //     long in any case (onRequestTime). Time that the replica's own queues explain does not count, up to 8 timer_req.
 //   - timer_req and timer_vc stay raised after a view change while progress is slow, and grow with the delay of the
 //     replica's own link. A primary cannot raise them by being slow (backoff.Timeout, sampleLag).
+//   - timer_req is at least eight measured round trips to t other replicas, and the period of STATUS two (probe.Meter).
 //   - The primary keeps a batch to what its link carries in a quarter of timer_req. STATUS backs off, and its answer
 //     leaves out whatever is still queued.
 //
 // These rules only decide when a view ends and when a message is repeated. Safety depends on neither: it needs the wait
 // of 2Δ in a view change, which never adapts. Every wait has a bound, so a view that does not serve a correct client
-// still ends. Replicas of an older release get no PROBE or OFFER; with them RE-SEND and forwarding do the same work.
+// still ends. Replicas of an older release get no PROBE, OFFER or ECHO; with them RE-SEND and forwarding do the work.
 //
 // # Decisions
 //

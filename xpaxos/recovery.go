@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/internal/budget"
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -17,6 +18,9 @@ import (
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.points = env, protocols.PointsOf(env)
 	x.budget = budget.New(env, x.cfg.N, x.opt.resend)
+	x.meter = probe.NewMeter(env, probe.MeterConfig{
+		Replicas: x.cfg.Replicas, F: x.cfg.F, Min: x.opt.request / timeoutTrips, Max: x.opt.most - x.opt.request,
+	})
 	x.exec = smr.NewExecutor(env, x.cfg.NewApplication, 1, true, 0)
 	if x.changes != nil {
 		x.exec.Follow(x.changes)

@@ -72,6 +72,7 @@ type Replica struct {
 	lagAt               protocols.Time // when it last changed
 	timeouts            backoff.Timeout
 	pacer               backoff.Pacer
+	meter               probe.Meter
 	enteredAt, changeAt protocols.Time // when timer_net and timer_vc of the current view began
 	statusAt            protocols.Time // when onWake last asked
 
@@ -279,6 +280,8 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 		if v.OK(0) && m.View == x.view {
 			x.onSigned(m)
 		}
+	case *probe.Echo:
+		x.onEcho(e.From, m)
 	case *probe.Offer:
 		x.onOffer(e.From, m)
 	case *ViewChange:

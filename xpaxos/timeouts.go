@@ -23,10 +23,18 @@ func (x *Replica) stretched(d time.Duration, lags time.Duration) time.Duration {
 }
 
 // requestTimeout is timer_req: how long the view may go without progress while a request that was sent again waits.
-func (x *Replica) requestTimeout() time.Duration { return x.stretched(x.timeouts.Get(), 4) }
+func (x *Replica) requestTimeout() time.Duration { return x.stretched(x.adapted(), 4) }
+
+// timeoutTrips is the minimum of timer_req in measured round trips.
+const timeoutTrips = 8
+
+// adapted returns the option request_timeout, raised for a slow network.
+func (x *Replica) adapted() time.Duration { return x.timeouts.AtLeast(timeoutTrips * x.meter.Trip()) }
 
 // silenceTimeout is the time in which every correct replica should have spoken of a view.
-func (x *Replica) silenceTimeout() time.Duration { return x.stretched(2*x.opt.delta, 4) }
+func (x *Replica) silenceTimeout() time.Duration {
+	return x.stretched(2*max(x.opt.delta, x.meter.Trip()), 4)
+}
 
 // changeTimeout is timer_vc. One replica may have all VIEW-CHANGEs at once where another begins up to Δ later and waits
 // for 2Δ; VC-FINAL, NEW-VIEW and the new COMMITs take one Δ each. That is 6, and 7 leaves some room. Fault detection
@@ -36,7 +44,7 @@ func (x *Replica) changeTimeout() time.Duration {
 	if x.opt.detect {
 		least += 3 * x.opt.delta
 	}
-	return x.stretched(max(x.opt.change, least)+2*(x.timeouts.Get()-x.opt.request), 8)
+	return x.stretched(max(x.opt.change, least)+2*(x.adapted()-x.opt.request), 8)
 }
 
 // lagLife is after how many of its own lengths the lag is halved.
@@ -69,5 +77,6 @@ func (x *Replica) noteProgress() {
 		x.timeouts.Raise(now, x.timeouts.Get()) // the own link is slow, not only the primary: the ceiling must not decay
 	}
 	x.timeouts.Progress(now, now.Sub(x.progressAt))
+	x.meter.NoteProgress()
 	x.progressAt = now
 }

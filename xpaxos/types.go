@@ -431,7 +431,7 @@ func MessageTypes() []protocols.MessageType {
 
 // Messages returns the table of XPaxos, with the types of probes and of state transfer.
 func Messages() *protocols.MessageTable {
-	types := append(append(asking(MessageTypes()), probe.OfferType()), probe.MessageTypes()...)
+	types := append(append(asking(MessageTypes()), probe.OfferType(), probe.EchoType()), probe.MessageTypes()...)
 	for _, t := range smr.MessageTypes() {
 		if t.Tag == smr.TagFetchState || t.Tag == smr.TagStateChunk {
 			types = append(types, t)

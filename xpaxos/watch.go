@@ -58,6 +58,14 @@ func (x *Replica) armWatch(d time.Duration) {
 	x.watched.timer, x.watched.due = x.env.SetTimer(d, timerRequest, 0), x.env.Now().Add(d)
 }
 
+// onEcho handles ECHO, and restarts the timer if it was set for a slower network.
+func (x *Replica) onEcho(from protocols.NodeID, m *probe.Echo) {
+	if x.meter.OnEcho(from, m) && x.watched.timer != 0 {
+		x.env.CancelTimer(x.watched.timer)
+		x.armWatch(0)
+	}
+}
+
 // unwatchAll stops timer_req for all requests: each view has its own chance to serve them.
 func (x *Replica) unwatchAll() {
 	for l := &x.watched.waiting; l.Len() > 0; {
@@ -111,6 +119,8 @@ func (x *Replica) onRequestTime() {
 	if q == nil {
 		return
 	}
+	x.meter.NoteRequest(len(q.request.Op))
+	x.meter.Measure()
 	now, timeout := x.env.Now(), x.requestTimeout()
 	waited, grace := now.Sub(q.since), x.grace(timeout)
 	overdue := min(waited, now.Sub(x.progressAt)) - grace

@@ -142,7 +142,7 @@ func TestThinLink(t *testing.T) {
 	for _, c := range []struct {
 		rate, percent int64
 		bytes         int
-	}{{600_000, 80, 17_000}, {20_000, 50, 4000}} {
+	}{{600_000, 80, 17_000}, {20_000, 80, 4000}} {
 		thin := cluster.OneHop()
 		thin.Places[0].Link = topology.Link{Up: c.rate, Down: c.rate, Queue: 4 << 20}
 		takes := func(options map[string]int64) int64 {

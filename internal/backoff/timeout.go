@@ -44,6 +44,11 @@ func (t *Timeout) Get() time.Duration {
 	return Doubled(max(t.Base, min(margin*t.usual, t.ceiling)), t.failed, t.Max)
 }
 
+// AtLeast returns the current timeout on a network that needs floor instead of Base.
+func (t *Timeout) AtLeast(floor time.Duration) time.Duration {
+	return max(t.Get(), Doubled(floor, t.failed, t.Max))
+}
+
 // Usual returns how long progress has recently taken: the latest wait, or the second longest of the last 32 if that
 // is longer. A single outlier thus counts only until the next progress. Timeouts that expired count as waits, too, unless
 // all progress has been fast: then the leaders were faulty, and the network is not slow.

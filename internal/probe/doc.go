@@ -2,12 +2,14 @@
 
 // Package probe lets clients and replicas tell a long queue from a failure without sending requests again.
 //
-// A client embeds a [Retry], which owns its retransmission timer. A replica keeps a [Progress] and answers with it.
+// A client embeds a [Retry], which owns its retransmission timer. A replica keeps a [Progress] and answers with it. With a
+// [Meter] it measures the round trip that its own timeouts have to allow for.
 //
 //	PROBE   after half of its timeout a client names its open request to all replicas    Retry.OnTimeout
 //	BUSY    a replica that sees requests executed in order says so                       Progress.Report, Retry.OnBusy
 //	OFFER   a backup names retransmitted requests to the primary                         package smr
 //	WANT    the primary asks for those that it lacks, by an OFFER with a flag            package smr
+//	ECHO    a replica that waits for progress times the replies of the others            Meter.Measure, Meter.OnEcho
 //
 // With BUSY from f+1 replicas the client doubles its timeout instead of retransmitting. Without them it retransmits
 // when the timeout ends, as the protocol's paper has it, so a crashed leader is noticed no later than without probes. A
@@ -26,4 +28,16 @@
 //
 // With Config.Reports a client also waits for a replica to get through its inbox, for at most 64 times Config.Max. A
 // faulty replica can thereby put off only its own copies, because the correct ones are enough to answer a probe.
+//
+// # Measured round trips
+//
+// A client times its probes until Config.Need replicas have answered. It does not retransmit within eight such round
+// trips, and raises Config.Max to 64 of them. A replica times an ECHO, padded to the size of a request, until n-f-1
+// others have replied. Both quorums can be formed without any faulty replica, the leader included, so faulty replicas
+// cannot lengthen a measurement. A leader whose link is busy does not measure, and adopts what f+1 replicas report.
+//
+// An outage inflates one sample. The replica then measures again at once, and the estimate is at most eight times the
+// latest sample. A raised estimate is also checked every 128 decisions. Estimates are bounded, and only lengthen timers,
+// on which safety does not depend. Peers of an older release get no ECHO; without a quorum of replies the configured
+// timeouts apply.
 package probe

@@ -12,6 +12,8 @@ import (
 const (
 	// margin is how many times its usual latency a client waits.
 	margin = 4
+	// minTrips is for how many round trips a client waits in any case.
+	minTrips = 8
 	// maxDeferral bounds, in multiples of Config.Max, how long BUSY can put off a retransmission.
 	maxDeferral = 8
 	// maxUnderWay bounds, in multiples of Config.Max, how long a retransmission is taken to be on its way.
@@ -22,7 +24,8 @@ const (
 type Config struct {
 	// Replicas is the group 0..n-1.
 	Replicas protocols.Group
-	// Timeout is the minimum wait before a retransmission, and Max the bound of its doubling.
+	// Timeout is the minimum wait before a retransmission, and Max the bound of its doubling. Both grow with the
+	// measured round trip, unless they are equal.
 	Timeout, Max time.Duration
 	// Need is the number of replicas whose BUSY puts off a retransmission: f+1. With 0 no probes are sent.
 	Need int
@@ -46,7 +49,8 @@ type Retry struct {
 	env     protocols.Env
 	points  *protocols.Points
 	usual   time.Duration // from sending to the result, smoothed
-	reports []bool        // by replica: it has answered a probe, of any request
+	trip    roundTrip
+	reports []bool // by replica: it has answered a probe, of any request
 
 	timestamp uint64
 	first     protocols.NodeID // got the first copy; Nobody is all replicas
@@ -88,7 +92,7 @@ func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration
 	now := r.env.Now()
 	r.timestamp, r.first, r.began, r.sent, r.peers, r.unconfirmed = timestamp, to, now, now, r.peers[:0], false
 	r.rounds, r.quiet, r.silent = 0, 0, false
-	r.wait = min(max(r.cfg.Timeout+extra, margin*r.usual), r.cfg.Max)
+	r.wait = min(max(r.cfg.Timeout+extra, margin*r.usual), r.bound())
 	r.round(r.wait)
 }
 
@@ -102,15 +106,25 @@ func (r *Retry) Redirect(to protocols.NodeID) {
 // Stop ends the request. measure says whether its latency counts for later timeouts.
 func (r *Retry) Stop(measure bool) {
 	r.env.CancelTimer(r.timer)
-	r.timer = 0
+	latency := r.env.Now().Sub(r.began)
+	r.timer, r.trip.estimate = 0, min(r.trip.estimate, latency)
 	if measure {
-		r.usual = (r.usual + r.env.Now().Sub(r.began)) / 2
+		r.usual = (r.usual + latency) / 2
 	}
 }
 
 // Unanswered reports whether a round of the current request has ended with fewer than Config.Need answers to its probe.
 // With Config.Reports this means that the path to the replicas, or their inboxes, are congested or down.
 func (r *Retry) Unanswered() bool { return r.silent }
+
+// Round returns the number that the probe of the current round carries.
+func (r *Retry) Round() uint32 { return uint32(r.rounds) }
+
+// bound returns Config.Max, raised for a slow network.
+func (r *Retry) bound() time.Duration { return Bound(r.cfg.Max, r.roundTrip()) }
+
+// roundTrip returns the measured round trip, up to the room for growth that Config.Max leaves.
+func (r *Retry) roundTrip() time.Duration { return min(r.trip.estimate, r.cfg.Max-r.cfg.Timeout) }
 
 // round begins a wait.
 func (r *Retry) round(wait time.Duration) {
@@ -130,7 +144,7 @@ func (r *Retry) round(wait time.Duration) {
 
 // backOff begins the next round, which is twice as long.
 func (r *Retry) backOff() {
-	r.wait = backoff.Doubled(r.wait, 1, r.cfg.Max)
+	r.wait = backoff.Doubled(r.wait, 1, r.bound())
 	r.round(backoff.Jitter(r.env.Rand(), r.wait))
 }
 
@@ -161,7 +175,7 @@ func (r *Retry) confirmed(id protocols.NodeID) bool {
 // answered a probe that followed it. A replica that has answered none may be of an older release. It gets copies at
 // intervals that grow with the age of the request.
 func (r *Retry) underWay(id protocols.NodeID) bool {
-	p, limit := &r.peers[id], maxUnderWay*r.cfg.Max
+	p, limit := &r.peers[id], maxUnderWay*r.bound()
 	if p.probed == 0 {
 		limit = min(limit, 2*p.sent.Sub(r.began))
 	}
@@ -172,7 +186,7 @@ func (r *Retry) underWay(id protocols.NodeID) bool {
 // probes. Its answer is then late or it is down, and another copy helps in neither case.
 func (r *Retry) awaited(id protocols.NodeID) bool {
 	p := &r.peers[id]
-	return r.cfg.Reports && r.reports[id] && p.has && !p.answered && r.env.Now().Sub(p.sent) < max(maxDeferral*r.cfg.Max, margin*r.usual)
+	return r.cfg.Reports && r.reports[id] && p.has && !p.answered && r.env.Now().Sub(p.sent) < max(maxDeferral*r.bound(), margin*r.usual)
 }
 
 // congested reports whether copies for so many replicas are still queued that the client's own link must be the cause.
@@ -199,7 +213,8 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 		if r.cfg.Reports { // Max may be less than one request takes on the link
 			waited = max(waited, min(now.Sub(r.began), r.usual))
 		}
-		r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(waited), Round: uint32(r.rounds)})
+		r.trip.sent(now, r.Round(), len(r.cfg.Replicas))
+		r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(waited), Round: r.Round()})
 		r.timer, r.rest = r.env.SetTimer(r.rest, r.cfg.Timer, r.timestamp), 0
 		return nil
 	}
@@ -224,23 +239,26 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 func (r *Retry) deferred(now protocols.Time) bool {
 	waited := now.Sub(r.sent)
 	sending := r.first != protocols.Nobody && r.queued(r.first)
-	if sending && now.Sub(r.began) < r.cfg.Max { // a copy for each other replica would only slow this one down
+	if sending && now.Sub(r.began) < r.bound() { // a copy for each other replica would only slow this one down
 		return true
 	}
 	if r.congested() {
-		r.quiet = r.sent.Add(min(margin*waited, maxDeferral*r.cfg.Max))
+		r.quiet = r.sent.Add(min(margin*waited, maxDeferral*r.bound()))
 	}
 	if now < r.quiet {
 		return true
 	}
-	if r.cfg.Reports && r.answers < r.cfg.Need && r.rounds <= 2 && r.wait < r.cfg.Max {
+	if r.cfg.Reports && r.answers < r.cfg.Need && r.rounds <= 2 && r.wait < r.bound() {
 		return true
 	}
-	limit := maxDeferral * r.cfg.Max
-	if r.usual > 0 {
-		limit = min(max(margin*r.usual, r.cfg.Max), limit)
+	if now.Sub(r.began) < minTrips*r.roundTrip() {
+		return true
 	}
-	if r.cfg.Reports && r.answers < r.cfg.Need && now.Sub(r.began) < min(margin*r.usual, maxUnderWay*r.cfg.Max) {
+	limit := maxDeferral * r.bound()
+	if r.usual > 0 {
+		limit = min(max(margin*r.usual, r.bound()), limit)
+	}
+	if r.cfg.Reports && r.answers < r.cfg.Need && now.Sub(r.began) < min(margin*r.usual, maxUnderWay*r.bound()) {
 		return true
 	}
 	confirmed := r.held || sending
@@ -255,6 +273,7 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 	if r.timer == 0 || m.Timestamp != r.timestamp || !from.IsReplica() || int(from) >= len(r.cfg.Replicas) {
 		return false
 	}
+	r.trip.answer(r.env.Now(), from, m.Round, r.cfg.Need)
 	r.late()
 	p := &r.peers[from]
 	if m.Full {

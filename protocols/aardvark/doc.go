@@ -36,7 +36,8 @@
 //  5. The heartbeat doubles whenever it runs out, up to view_change_timeout_max. It halves after a view of at least
 //     one checkpoint interval in which a quarter would have been enough. So a wide-area cluster finds its own
 //     value, for a few view changes at its beginning. A backup whose own timers run late, because a burst of requests
-//     occupies its cores, extends the current heartbeat by as much. PBFT's timers bound that.
+//     occupies its cores, extends the current heartbeat by as much. PBFT's timers bound that. The heartbeat is at least
+//     four of the round trips that PBFT measures, which the primary cannot influence.
 //  6. The throughput of a view is its mean since its first decision, judged at checkpoints once a whole interval
 //     has passed. Single intervals vary by more than a tenth under a steady load. Requests that were executed
 //     before do not count, nor do pauses that are longer than the grace.

@@ -39,6 +39,9 @@ type Orderer struct {
 
 const timerTick uint32 = 0x0F01
 
+// heartbeatTrips is the minimum heartbeat in measured round trips.
+const heartbeatTrips = 4
+
 // NewOrderer returns an orderer for a configuration with the options of this package.
 func NewOrderer(c *protocols.Config) *Orderer {
 	oc, least := pbft.Configure(c), leastHeartbeat(c.Options, "")
@@ -131,6 +134,10 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 // review follows PBFT into a new view and acts on complaints. It runs when PBFT's handler has
 // returned: a view must not be left in the middle of a delivery.
 func (o *Orderer) review() {
+	if floor := heartbeatTrips * o.RoundTrip(); floor != o.heart.floor {
+		o.env.CancelTimer(o.timer)
+		o.heart.floor, o.timer = floor, 0
+	}
 	if o.Active() && o.View() != o.view {
 		o.view, o.suspect, o.news = o.View(), suspect{}, true
 		o.accepted = 0
@@ -143,7 +150,7 @@ func (o *Orderer) review() {
 		o.tally()
 	}
 	if o.timer == 0 && o.waiting.Len() > 0 && o.monitorsAnother() {
-		o.timer, o.tickAt = o.env.SetTimer(o.heart.period/4, timerTick, 0), o.env.Now().Add(o.heart.period/4)
+		o.timer, o.tickAt = o.env.SetTimer(o.heart.wait()/4, timerTick, 0), o.env.Now().Add(o.heart.wait()/4)
 	}
 }
 
@@ -174,7 +181,7 @@ func (o *Orderer) onTick() {
 	if !o.monitorsAnother() || o.oldest() == nil {
 		return
 	}
-	now, half := o.env.Now(), o.heart.period/2
+	now, half := o.env.Now(), o.heart.wait()/2
 	r, since := o.waiting.OldestAwaited()
 	if !o.suspect.is(r.Key()) {
 		o.suspect.watch(r.Key())
@@ -191,7 +198,7 @@ func (o *Orderer) onTick() {
 // missing reports whether the primary seems to lack the oldest request: it serves later ones, or it pauses with no
 // proposal in flight. A request that only waits in a long queue is not forwarded, since the copy would lengthen that queue.
 func (o *Orderer) missing(now protocols.Time) bool {
-	return o.suspect.passed || now.Sub(o.heart.last) >= o.heart.period/2 && o.accepted <= o.delivered
+	return o.suspect.passed || now.Sub(o.heart.last) >= o.heart.wait()/2 && o.accepted <= o.delivered
 }
 
 // Bounds implements protocols.Bounded.

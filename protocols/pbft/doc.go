@@ -120,6 +120,9 @@
 //     within their timeout. The paper lets a primary choose its batches.
 //  27. A replica that has left a view keeps the batch of a late proposal, without voting for it, because it still counts
 //     that view's COMMITs (decision 3) and would have to fetch the batch. Only 2f+1 COMMITs for its digest deliver it.
+//  28. A replica without progress measures the round trip to a quorum with ECHO (probe.Meter). The timeout is at least
+//     eight round trips, even above view_change_timeout_max, and the period of STATUS at least two. Neither the primary
+//     nor f replicas can lengthen that measurement, and it only delays suspicions and repetitions.
 //
 // What it is not: no read-only optimisation, no proactive key refreshment. Members and their keys change through package epoch.
 package pbft

@@ -109,6 +109,9 @@ func (o *Orderer) accept(s *slot, d protocols.Digest, batch []protocols.Request)
 	s.accepted, s.digest, s.batch, s.hasBody = true, d, batch, true
 	s.held = nil
 	s.acceptedAt, s.timed = o.env.Now(), s.prepares.Len() == 0 && s.commits.Len() == 0
+	if len(batch) > 0 {
+		o.meter.NoteRequest(len(batch[0].Op))
+	}
 	s.keepBody(d, batch)
 	o.notePrePrepared(s, d, o.voteView)
 	o.highest = max(o.highest, s.seq)

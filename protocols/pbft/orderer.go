@@ -119,12 +119,14 @@ type Orderer struct {
 	futureCount     []int // per sender; of them proposals:
 	futureProposals []int
 	vcTimer         protocols.TimerID
+	vcSince         protocols.Time // when it was first set
 
 	// Progress.
 	timeouts      backoff.Timeout
 	resends       backoff.Interval
 	pacer         backoff.Pacer
 	served        probe.Progress
+	meter         probe.Meter
 	waitingSince  protocols.Time
 	progressAt    protocols.Time
 	latency       time.Duration // from accepting a proposal to delivering it, smoothed
@@ -269,6 +271,10 @@ func (o *Orderer) EachPending(f func(*protocols.Request)) {
 func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	o.env, o.points = env, protocols.PointsOf(env)
 	o.budget = budget.New(env, o.cfg.N, o.cfg.Resend)
+	o.meter = probe.NewMeter(env, probe.MeterConfig{
+		Replicas: o.cfg.Replicas, F: o.cfg.F, Min: o.cfg.Resend / periodTrips, Max: o.cfg.MaxTimeout - o.cfg.Timeout,
+		Symmetric: o.cfg.ExternalTrigger, // the shell disseminates the requests
+	})
 	o.recover(boot)
 	if boot.Kind != protocols.Fresh {
 		o.tellView()
@@ -303,6 +309,10 @@ func (o *Orderer) Holds(k protocols.RequestKey) bool {
 func (o *Orderer) Submit(r *protocols.Request) {
 	if _, ok := o.inFlight[r.Key()]; ok {
 		return
+	}
+	o.meter.NoteRequest(len(r.Op))
+	if o.meter.Trip() > 0 && o.resendTimer == 0 && !o.isPrimary() { // after an idle time the estimate may be outdated
+		o.meter.Measure()
 	}
 	o.pending.Add(r, o.env.Now())
 	o.tryPropose()
@@ -352,6 +362,8 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		o.onQueryStable(e.From, m)
 	case *ReplyStable:
 		o.onReplyStable(e.From, m)
+	case *probe.Echo:
+		o.onEcho(e.From, m)
 	}
 }
 
@@ -363,8 +375,7 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 		o.onProgressTimeout(t.Arg == early)
 	case timerNewView:
 		if t.Arg == o.view && !o.active {
-			o.vcTimer = 0
-			o.startViewChange(o.view + 1)
+			o.onNewViewTimeout()
 		}
 	case timerResend:
 		o.resendTimer = 0
@@ -387,4 +398,10 @@ func (o *Orderer) record(m protocols.WireMessage) {
 }
 
 // ProgressTimeout returns how long this replica currently waits for progress before it suspects the primary.
-func (o *Orderer) ProgressTimeout() time.Duration { return o.timeouts.Get() }
+func (o *Orderer) ProgressTimeout() time.Duration {
+	return o.timeouts.AtLeast(timeoutTrips * o.meter.Trip())
+}
+
+// RoundTrip returns the measured time to send a request to all replicas and to get the answers of a quorum. It is 0 if
+// that is at most half of OrdererConfig.Resend.
+func (o *Orderer) RoundTrip() time.Duration { return o.meter.Trip() }

@@ -8,11 +8,34 @@ import (
 
 	"github.com/edgebft/edgebft/internal/backoff"
 	"github.com/edgebft/edgebft/internal/budget"
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // resendSlots bounds the slots whose votes are sent again on one STATUS.
 const resendSlots = 64
+
+// The resend period and the timeout are at least so many measured round trips.
+const periodTrips, timeoutTrips = 2, 8
+
+// onEcho handles ECHO, and restarts the timers if they were set for a slower network.
+func (o *Orderer) onEcho(from protocols.NodeID, m *probe.Echo) {
+	if !o.meter.OnEcho(from, m) {
+		return
+	}
+	o.resetResend()
+	if o.progressTimer != 0 { // it fires at once, and onProgressTimeout sets it for the rest
+		o.cancel(&o.progressTimer)
+		o.progressTimer = o.env.SetTimer(0, timerProgress, 0)
+	}
+	if o.vcTimer != 0 {
+		o.cancel(&o.vcTimer)
+		o.vcTimer = o.env.SetTimer(max(o.vcSince.Add(o.ProgressTimeout()).Sub(o.env.Now()), 0), timerNewView, o.view)
+	}
+}
+
+// minResend returns the option Resend, raised for a slow network.
+func (o *Orderer) minResend() time.Duration { return max(o.cfg.Resend, periodTrips*o.meter.Trip()) }
 
 // watch keeps the progress timer running while this replica waits for something
 // that the view should bring about. A primary watches too: when the others have
@@ -106,6 +129,7 @@ func (o *Orderer) waited(s *slot) time.Duration {
 // noteProgress adapts the timeouts to a delivery of new requests.
 func (o *Orderer) noteProgress(waited time.Duration) {
 	now, before := o.env.Now(), o.ProgressTimeout()
+	o.meter.NoteProgress()
 	o.timeouts.Progress(now, min(waited, o.linkBound()))
 	o.resetResend()
 	if o.ProgressTimeout() < before { // the timer runs for the longer wait
@@ -164,11 +188,11 @@ func (o *Orderer) armResend() {
 // progress and backs off, but leaves room for several attempts before the primary is suspected.
 func (o *Orderer) resendPeriod() time.Duration {
 	if o.asking || o.learner != nil || o.awaits {
-		return o.cfg.Resend
+		return o.minResend()
 	}
-	limit := max(o.cfg.Resend, min(o.ProgressTimeout()/4, o.linkBound()))
+	limit := max(o.minResend(), min(o.ProgressTimeout()/4, o.linkBound()))
 	usual := min(o.timeouts.Usual(), o.latency) // the former counts failed views, too
-	return o.resends.Next(o.env.Rand(), min(max(o.cfg.Resend, 2*usual), limit), limit)
+	return o.resends.Next(o.env.Rand(), min(max(o.minResend(), 2*usual), limit), limit)
 }
 
 // linkBound returns how much of a wait the network can explain: a few times what the fastest recent slot took. The rest
@@ -198,7 +222,7 @@ func (o *Orderer) timeSlot(s *slot) {
 // underWay reports whether the messages of a slot are probably still on their way to a peer: they are queued, which
 // queued says, or the slot is younger than slots usually are when they are decided.
 func (o *Orderer) underWay(s *slot, queued time.Duration) bool {
-	return s.acceptedAt > 0 && o.env.Now().Sub(s.acceptedAt) < queued+min(2*o.latency, o.linkBound(), o.ProgressTimeout()/2)
+	return s.acceptedAt > 0 && o.env.Now().Sub(s.acceptedAt) < queued+max(periodTrips*o.meter.Trip(), min(2*o.latency, o.linkBound(), o.ProgressTimeout()/2))
 }
 
 // onResend asks the others for what is missing if the last period brought nothing.
@@ -215,6 +239,7 @@ func (o *Orderer) onResend() {
 		return
 	}
 	o.lastTick = o.delivered
+	defer o.meter.Measure() // its ECHO must not delay STATUS
 	if backoff.Congestion(o.env, o.cfg.Replicas, max(o.cfg.N-2, 0), o.env.Now().Sub(o.askedAt)) > 0 {
 		return // the last questions have not left yet
 	}
@@ -328,7 +353,7 @@ func (o *Orderer) repeatViewChange(to protocols.NodeID) {
 	}
 	r := &o.repeats[to]
 	if r.view != o.view {
-		*r = repetition{view: o.view, at: o.left, wait: max(o.cfg.Resend, min(2*o.latency, o.linkBound(), o.ProgressTimeout()/4))}
+		*r = repetition{view: o.view, at: o.left, wait: max(o.minResend(), min(2*o.latency, o.linkBound(), o.ProgressTimeout()/4))}
 	}
 	if now := o.env.Now(); now.Sub(r.at) >= r.wait+protocols.QueueDelay(o.env, to) {
 		r.at, r.wait = now, min(2*r.wait, o.ProgressTimeout())

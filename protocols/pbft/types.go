@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -84,6 +85,7 @@ func MessageTypes() []protocols.MessageType {
 		return dst
 	}
 	return asking(promises([]protocols.MessageType{
+		probe.EchoType(),
 		prePrepare,
 		order(TagPrepare, "PREPARE", func() wire { return new(Prepare) },
 			func(m wire) protocols.Round {

@@ -216,8 +216,18 @@ func (o *Orderer) watchViewChange() {
 		}
 	}
 	if leaving >= o.quorum {
-		o.vcTimer = o.env.SetTimer(o.ProgressTimeout(), timerNewView, o.view)
+		o.vcTimer, o.vcSince = o.env.SetTimer(o.ProgressTimeout(), timerNewView, o.view), o.env.Now()
 	}
+}
+
+// onNewViewTimeout gives up a view that has not begun, unless the round trip has lengthened the timeout meanwhile.
+func (o *Orderer) onNewViewTimeout() {
+	if left := timeoutTrips*o.meter.Trip() - o.env.Now().Sub(o.vcSince); left > 0 {
+		o.vcTimer = o.env.SetTimer(left, timerNewView, o.view)
+		return
+	}
+	o.vcTimer = 0
+	o.startViewChange(o.view + 1)
 }
 
 // onViewChangeAck handles VIEW-CHANGE-ACK at the primary of a view that is being

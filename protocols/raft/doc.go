@@ -49,9 +49,10 @@
 //     nobody else does; it takes the first state, or any later one whose entry it has applied, and keeps all entries in memory until then.
 //  9. A message that contradicts what is committed makes the replica stop, with an event:
 //     it cannot know which side is right. Raft withstands no lies.
-//  10. Clients probe before they retransmit (package smr), but the election timeout does not adapt: the library ties the
-//     leader's heartbeats and its quorum check to one fixed tick. On a link where an entry or a round trip takes longer
-//     than that, set election_timeout, or let the topology derive it.
+//  10. Clients probe before they retransmit (package smr). A follower that has missed heartbeats measures the round trip to
+//     a majority (probe.Meter). The election timeout is at least eight round trips, and the leader's tick follows what
+//     the followers report. A leader on a thin link makes smaller entries (backoff.Pacer), because heartbeats wait behind
+//     them. Raft's safety depends on no timer.
 //
 // What it is not: no reads beside the log, no leases, no transfer of leadership.
 package raft

@@ -13,6 +13,18 @@ import (
 // majority answers. How long a follower waits for its leader is drawn here: Raft would
 // draw it from outside the seed.
 
+const (
+	// electionTrips is the minimum election timeout in measured round trips.
+	electionTrips = 8
+	// maxTrip bounds the measured round trip, in multiples of OrdererConfig.Election.
+	maxTrip = 64
+)
+
+// electionTimeout returns OrdererConfig.Election, raised for a slow network.
+func (o *Orderer) electionTimeout() time.Duration {
+	return max(o.cfg.Election, electionTrips*o.meter.Trip())
+}
+
 // draw draws how long this replica waits for a leader.
 func (o *Orderer) draw() {
 	o.patience = o.cfg.Election + time.Duration(o.env.Rand().Int64N(int64(o.cfg.Election)))
@@ -23,15 +35,18 @@ func (o *Orderer) draw() {
 
 // wait is how long this replica waits for a leader. Who has no state yet could not serve: it leads only where the others do not.
 func (o *Orderer) wait() time.Duration {
+	wait := o.patience * (16 * o.electionTimeout() / o.cfg.Election) / 16 // scaled in sixteenths
 	if o.awaits {
-		return 4 * o.patience
+		return 4 * wait
 	}
-	return o.patience
+	return wait
 }
 
-// watch sets the timer for the moment when patience ends.
+// watch sets the timer for the end of the wait, or for the next measurement if that is earlier.
 func (o *Orderer) watch() {
-	o.env.SetTimer(max(o.heard.Add(o.wait()).Sub(o.env.Now()), 1), timerElection, 0)
+	silent, step := o.env.Now().Sub(o.heard), o.electionTimeout()/4
+	o.env.CancelTimer(o.electionTimer)
+	o.electionTimer = o.env.SetTimer(max(min(o.wait()-silent, step-silent%step), 1), timerElection, 0)
 }
 
 // onElectionTime campaigns if no leader was heard of.
@@ -39,6 +54,11 @@ func (o *Orderer) onElectionTime() {
 	now := o.env.Now()
 	if o.leads {
 		o.heard = now
+	}
+	if now.Sub(o.heard) >= o.electionTimeout()/4 {
+		o.meter.Measure()
+	} else {
+		o.meter.NoteProgress()
 	}
 	if now.Sub(o.heard) >= o.wait() {
 		o.heard = now
@@ -55,7 +75,7 @@ func (o *Orderer) onTick() {
 		o.ticking = false
 		return
 	}
-	o.env.SetTimer(o.cfg.Election/ticks, timerTick, 0)
+	o.env.SetTimer(o.electionTimeout()/ticks, timerTick, 0)
 	o.node.Tick()
 	var again []uint64
 	o.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {

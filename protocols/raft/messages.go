@@ -27,6 +27,7 @@ package raft
 import (
 	"math/rand/v2"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -224,7 +225,7 @@ func bit(b bool) uint64 {
 // certificates and without seals, and those of Raft. TLS says who sent a message, as it
 // does where Raft is deployed; the parts of a network that tolerates no lies need no more.
 func Messages() *protocols.MessageTable {
-	shell := smr.MessageTypes()
+	shell := append(smr.MessageTypes(), probe.EchoType())
 	plain := shell[:0:0]
 	for _, mt := range shell {
 		if mt.Tag == smr.TagCertify {

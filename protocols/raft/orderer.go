@@ -13,6 +13,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/edgebft/edgebft/internal/backoff"
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -82,6 +84,9 @@ type Orderer struct {
 
 	heard         protocols.Time // from a leader, or when a vote was given
 	patience      time.Duration  // until an election
+	electionTimer protocols.TimerID
+	meter         probe.Meter
+	pacer         backoff.Pacer
 	ticking       bool
 	durableDigest protocols.Digest
 	learns        bool   // observers were told that this replica may not vote yet
@@ -142,6 +147,9 @@ func (o *Orderer) EachPending(f func(*protocols.Request)) {
 // Start implements protocols.Node.
 func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	o.env, o.points = env, protocols.PointsOf(env)
+	o.meter = probe.NewMeter(env, probe.MeterConfig{
+		Replicas: o.cfg.Replicas, F: (o.cfg.N - 1) / 2, Min: o.cfg.Election / electionTrips, Max: maxTrip * o.cfg.Election,
+	})
 	o.recover(boot)
 	o.rebuild()
 	if !o.joined() {
@@ -200,6 +208,7 @@ func (o *Orderer) Holds(k protocols.RequestKey) bool {
 // Submit implements smr.Orderer. A follower keeps nothing: the shell passes the request
 // on, and its client sends it again if that was in vain.
 func (o *Orderer) Submit(r *protocols.Request) {
+	o.meter.NoteRequest(len(r.Op))
 	if _, ok := o.inFlight[r.Key()]; ok || o.leader != protocols.Nobody && !o.leads {
 		return
 	}
@@ -258,6 +267,12 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 	if e.Local || !e.From.IsReplica() || int(e.From) >= o.cfg.N {
 		return
 	}
+	if echo, ok := m.(*probe.Echo); ok {
+		if o.meter.OnEcho(e.From, echo) {
+			o.watch()
+		}
+		return
+	}
 	if j, ok := m.(*Join); ok {
 		o.onJoin(e.From, j)
 		o.pump()
@@ -288,7 +303,7 @@ func (o *Orderer) step(in *raftpb.Message) {
 	if t := in.GetType(); t == raftpb.MsgVote || t == raftpb.MsgPreVote {
 		// A replica that hears its leader votes for no other one; Raft's own clock for that does not run
 		// in followers.
-		if o.env.Now().Sub(o.heard) >= o.cfg.Election {
+		if o.env.Now().Sub(o.heard) >= o.electionTimeout() {
 			_ = o.node.ForgetLeader()
 		}
 	}
@@ -431,8 +446,10 @@ func (o *Orderer) deliver(e *raftpb.Entry) {
 	}
 	o.env.Emit(protocols.Event{Kind: protocols.EventCommitted, View: o.view, Seq: slot, Digest: digest})
 	o.shell.Deliver(slot, o.view, digest, batch)
+	o.meter.NoteProgress()
 	for i := range batch {
 		k := batch[i].Key()
+		o.meter.NoteRequest(len(batch[i].Op))
 		delete(o.inFlight, k)
 		o.pending.Remove(k)
 	}
@@ -480,7 +497,7 @@ func (o *Orderer) follow(rd *raft.Ready) {
 		clear(o.snapshots)
 		if !o.ticking {
 			o.ticking = true
-			o.env.SetTimer(o.cfg.Election/ticks, timerTick, 0)
+			o.env.SetTimer(o.electionTimeout()/ticks, timerTick, 0)
 		}
 		return
 	}
@@ -501,12 +518,15 @@ func (o *Orderer) propose() bool {
 		return false
 	}
 	var b Batch
-	size, most := 0, o.cfg.BatchMax
+	size, most, room := 0, o.cfg.BatchMax, o.cfg.BatchBytes
+	if o.pending.Len() > 1 {
+		room = o.pacer.Limit(o.env, o.cfg.Replicas, (o.cfg.N-1)/2, o.electionTimeout(), room)
+	}
 	if o.points.Hit(&pointSplitBatch) {
 		most = (most + 1) / 2
 	}
 	o.pending.Each(func(r *protocols.Request) bool {
-		if len(b.Requests) > 0 && (len(b.Requests) >= most || size+len(r.Op) > o.cfg.BatchBytes) {
+		if len(b.Requests) > 0 && (len(b.Requests) >= most || size+len(r.Op) > room) {
 			return false
 		}
 		o.pending.Remove(r.Key())
@@ -524,6 +544,7 @@ func (o *Orderer) propose() bool {
 	if err != nil || o.node.Propose(data) != nil {
 		return false // their clients will send them again
 	}
+	o.pacer.Sent(o.env.Now(), size)
 	for i := range b.Requests {
 		o.inFlight[b.Requests[i].Key()] = struct{}{}
 	}
