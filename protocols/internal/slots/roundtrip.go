@@ -184,12 +184,19 @@ func (b *Base) inFlight(to protocols.NodeID, s *Status) bool {
 	if p.stuckSince == 0 || p.stuckAt != s.Decided {
 		p.stuckAt, p.stuckSince = s.Decided, now
 	}
-	if s.Learns || max(s.Decided, b.decided)-min(s.Decided, b.decided) > uint64(max(Burst, 2*b.TurnSlots)) {
+	far := max(s.Decided, b.decided)-min(s.Decided, b.decided) > uint64(max(Burst, 2*b.TurnSlots))
+	if s.Learns || far && (!b.Slow() || s.Decided > b.decided) {
 		return b.queued(to, p.helpedAt)
 	}
 	trips := 1
-	if s.Decided < b.decided {
-		trips += 2 * min((int(b.Self-to)+b.N-1)%b.N, b.F+1)
+	if s.Decided < b.decided { // each decision of an answer may take two round trips
+		turns := min((int(b.Self-to)+b.N-1)%b.N, b.F+1)
+		if p.helpedAt >= p.stuckSince {
+			turns++
+		} else if far && turns == 0 {
+			return false
+		}
+		trips += 2 * turns * int(min(b.decided-s.Decided, Burst))
 	}
 	return protocols.QueueDelay(b.Env, to) >= b.Resend/8 ||
 		b.Slow() && now.Sub(max(p.stuckSince, p.helpedAt)) < time.Duration(trips)*b.trip

@@ -93,3 +93,16 @@ func TestSlowLeaderCannotKeepARaisedTimeout(t *testing.T) {
 	}
 	require.Equal(t, time.Second, b.RoundTimeout(0))
 }
+
+// Replica 0 is the successor of replica 3, and the third choice of replica 1.
+func TestReplicasHelpALaggardInTurnOnASlowNetwork(t *testing.T) {
+	b, c := timedBase(t, nil)
+	b.Measured(1, time.Second)
+	b.Measured(2, time.Second)
+	b.decided = 100
+	c.pass(time.Minute)
+	require.False(t, b.inFlight(3, &Status{}))
+	require.True(t, b.inFlight(1, &Status{}))
+	c.pass(time.Minute)
+	require.False(t, b.inFlight(1, &Status{}), "the others have not helped")
+}
