@@ -99,6 +99,10 @@
 //     the master's is faulty. So censorship and a slow master are detected at any load, and a long queue is not.
 //   - If no instance orders anything, the cause is the network rather than f primaries. A node then waits four usual
 //     pauses, and longer while copies keep arriving or its send queues are long, up to 64 times new_view_timeout.
+//   - Proposals and votes wait behind propagated requests. So that wait is also at least four times the delay of the
+//     node's own link. And while that link has a backlog and the open requests fill an instance's pipeline twice, a node
+//     parks the requests of clients (linkBusy). Only a backlog to more than f peers counts, which a slow master cannot
+//     cause, so the backups still get the requests with which they outrun it.
 //   - A missing body is asked for by name first, QUERY-REQUESTS. The answer travels behind the peer's PROPAGATE, so a node
 //     fetches only what is not under way (inquire.go). Peers of an older release get FETCH-REQUESTS from the fourth
 //     attempt on. Questions and votes are repeated at the measured pace, and not while the last one is queued.

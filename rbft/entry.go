@@ -12,9 +12,9 @@ import (
 )
 
 // given are the options of PBFT that have one value here: no instance suspects its primary by
-// itself. Their timeout only bounds the backoff of their retransmissions.
+// itself. Their timeouts only bound the backoff of their retransmissions.
 var given = map[string]int64{
-	"view_change_timeout": int64(time.Minute), "view_change_timeout_max": int64(time.Minute), "fairness": 8, "batch_bytes": 16 << 20, "ask_all": 0, "idle_delay": 0,
+	"view_change_timeout": int64(time.Minute), "view_change_timeout_max": int64(10 * time.Minute), "fairness": 8, "batch_bytes": 16 << 20, "ask_all": 0, "idle_delay": 0,
 }
 
 // Options are those of the protocol, and of PBFT for its instances.

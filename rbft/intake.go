@@ -3,6 +3,8 @@
 package rbft
 
 import (
+	"time"
+
 	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -22,14 +24,59 @@ func (x *propagation) onAccepted(r *protocols.Request) {
 	case x.done.has(r.Key()) || q != nil && q.executed > 0:
 		x.onProbe(r.Key(), 0)
 	case q != nil && q.body != nil: // remind asks for the missing copies
-	case q == nil && x.throttled:
+	case q == nil && (x.throttled || x.parked.Len() > 0 || x.linkBusy()):
 		if !x.parked.Add(r, x.env.Now()) && x.parked.Get(r.Key()) == nil {
 			x.refuse(r)
 		}
-	case q == nil && (x.open >= x.most || x.bytes >= intakeBytes || x.clients[r.Client] >= window):
-		x.refuse(r) // others hand it on if they have room
+		x.admitLater()
 	default:
-		x.verified(id, q, r)
+		x.admit(id, q, r)
+	}
+}
+
+// admit propagates a request of a client, if there is room for it.
+func (x *propagation) admit(id Ident, q *request, r *protocols.Request) {
+	if q == nil && (x.open >= x.most || x.bytes >= intakeBytes || x.clients[r.Client] >= window) {
+		x.refuse(r) // others hand it on if they have room
+		return
+	}
+	x.verified(id, q, r)
+}
+
+// intakeTick is the period at which a node with many open requests samples its link.
+func (x *propagation) intakeTick() time.Duration { return x.resend / 8 }
+
+// linkBusy reports whether another PROPAGATE would only delay the votes behind it: the instances have enough to order,
+// and the link has a backlog.
+func (x *propagation) linkBusy() bool {
+	if x.open < x.enough {
+		return false
+	}
+	if now := x.env.Now(); now.Sub(x.sampled) >= x.intakeTick() {
+		x.sampled, x.congested = now, congestion(x.env, x.cfg) >= x.intakeTick()
+	}
+	return x.congested
+}
+
+// admitParked admits parked requests until the instances have enough to order, and at most so many more.
+func (x *propagation) admitParked(more int) {
+	for !x.throttled && x.parked.Len() > 0 && (x.open < x.enough || more > 0 && !x.linkBusy()) {
+		r := x.parked.Oldest()
+		x.parked.Remove(r.Key())
+		id := ident(r, x.env.Auth())
+		if q := x.get(id); !x.done.has(r.Key()) && (q == nil || q.body == nil) { // not handed on by others meanwhile
+			x.admit(id, q, r)
+			more--
+		}
+	}
+	x.admitLater()
+}
+
+// admitLater sets the timer for parked requests. They must not depend on the master's progress alone, or the backups
+// could not show that they are faster.
+func (x *propagation) admitLater() {
+	if x.intake == 0 && x.parked.Len() > 0 && !x.throttled {
+		x.intake = x.env.SetTimer(x.intakeTick(), timerIntake, 0)
 	}
 }
 

@@ -40,6 +40,8 @@ type monitor struct {
 	// The pauses between the decisions of each instance, and of all together, while requests wait.
 	paces []pace
 	any   pace
+	// lag is the longest delay of the own link during a silence. A decision lowers it to the usual pause.
+	lag time.Duration
 
 	tick     protocols.TimerID
 	looked   protocols.Time // when it judged last
@@ -331,6 +333,9 @@ func (x *monitor) checkAges(now protocols.Time) {
 // checkSilence blames a new master primary that orders nothing, and after a long time of
 // nobody ordering anything the view itself. The wait doubles with each view that fails.
 func (x *monitor) checkSilence(now protocols.Time) {
+	if x.open > 0 && now.Sub(x.silent) >= x.limits.stall/2 {
+		x.lag = max(x.lag, congestion(x.env, x.cfg))
+	}
 	wait := x.silenceTimeout()
 	if x.open == 0 || now.Sub(x.idle) < wait || x.fresh && now.Sub(x.silent) < wait || x.congested(now) {
 		return

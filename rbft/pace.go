@@ -54,6 +54,7 @@ func (x *monitor) measurePause(m *ordered, now protocols.Time) {
 	}
 	if first > 0 {
 		x.any.decided(now, first)
+		x.lag = min(x.lag, x.any.usual())
 	}
 }
 
@@ -81,26 +82,26 @@ func (t *timed) overdue(now protocols.Time) bool { return t.limit > 0 && now.Sub
 
 // silenceTimeout returns how long a node waits for a decision. It doubles with each view that fails.
 func (x *monitor) silenceTimeout() time.Duration {
-	return backoff.Doubled(max(x.limits.stall, min(margin*x.any.usual(), maxStall*x.limits.stall)), x.failed, maxStall*x.limits.stall)
+	return backoff.Doubled(max(x.limits.stall, margin*x.lag, min(margin*x.any.usual(), x.maxSilence())), x.failed, x.maxSilence())
 }
+
+// maxSilence bounds the wait for any decision. On a thin link the votes wait behind all propagated requests.
+func (x *monitor) maxSilence() time.Duration { return max(maxStall*x.limits.stall, margin*x.lag) }
 
 // congested reports whether long queues explain that no instance orders anything. f faulty nodes cannot silence f+1
 // instances, so a change is rarely the remedy, and it adds to the queues.
 func (x *monitor) congested(now protocols.Time) bool {
 	silence, wait := now.Sub(x.silent), x.silenceTimeout()
-	switch {
-	case x.instances <= x.cfg.F || silence < wait || silence >= maxStall*x.limits.stall:
+	if x.instances <= x.cfg.F || silence < wait || silence >= x.maxSilence() {
 		return false
-	case now.Sub(x.received) < wait && silence < busyStall*wait:
-		return true
 	}
-	return congestion(x.env, x.cfg) > wait/busyStall
+	return congestion(x.env, x.cfg) > wait/busyStall || now.Sub(x.received) < wait && silence < busyStall*wait
 }
 
 // votePeriod returns the time between two repetitions of a vote: the usual pause, as long as the master makes progress.
 func (x *monitor) votePeriod(now protocols.Time) time.Duration {
 	if now.Sub(x.idle) >= x.silenceTimeout() {
-		return 0
+		return x.lag
 	}
 	return x.any.usual()
 }

@@ -48,8 +48,12 @@ type propagation struct {
 	blames []uint64   // requests with bad signatures, by the node that handed them on
 
 	throttled bool         // the execution is behind
-	parked    *smr.Pending // what clients have sent since
-	hold      bool         // until the execution has said what is done
+	parked    *smr.Pending // what clients have sent since, or while the link is busy
+	enough    int          // open requests that fill the pipeline of an instance twice
+	congested bool         // the link, when it was sampled
+	sampled   protocols.Time
+	intake    protocols.TimerID
+	hold      bool // until the execution has said what is done
 	recovered []protocols.Request
 }
 
@@ -72,6 +76,7 @@ type request struct {
 const (
 	timerPropagate uint32 = 0x0501
 	timerLate      uint32 = 0x0502
+	timerIntake    uint32 = 0x0503
 
 	// propagateMax bounds PROPAGATE and FETCH-REQUESTS in requests, propagateBytes in bytes.
 	propagateMax   = 256
@@ -87,6 +92,7 @@ func newPropagation(c *protocols.Config) *propagation {
 		cfg: c, weak: protocols.WeakQuorum(c.F), others: c.Replicas.Without(c.Self), log: c.Options.Bool("log"),
 		delay: c.Options.Duration("propagate_delay"), resend: c.Options.Duration("resend"), most: c.Options.Int("pending_max"),
 		requests: make(map[protocols.RequestKey]*request), clients: make(map[protocols.NodeID]int), done: make(marks),
+		enough:  2 * c.Options.Int("pipeline") * c.Options.Int("batch_max"),
 		parked:  smr.NewPending(c.Options.Int("pending_max"), window),
 		fetched: make(map[Ident]inquiry), answered: make([]protocols.Time, c.N), blames: make([]uint64, c.N),
 	}
@@ -130,6 +136,7 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 		x.onWanted(m)
 	case *executed:
 		x.onExecuted(m)
+		x.admitParked(0)
 	case *stable:
 		x.onStable(m.slot)
 	case *saved:
@@ -138,11 +145,7 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 		x.onKnown(m)
 	case *throttle:
 		x.throttled = m.on
-		for !x.throttled && x.parked.Len() > 0 {
-			r := x.parked.Oldest()
-			x.parked.Remove(r.Key())
-			x.onAccepted(r)
-		}
+		x.admitParked(x.parked.Len())
 	}
 }
 
@@ -155,6 +158,9 @@ func (x *propagation) Timeout(t protocols.Timer) {
 	case timerLate:
 		x.late = 0
 		x.remind()
+	case timerIntake:
+		x.intake = 0
+		x.admitParked(1 + x.enough/8)
 	}
 }
 
@@ -499,6 +505,6 @@ func (x *propagation) keys() []protocols.RequestKey {
 func (x *propagation) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst,
 		protocols.Bound{Quantity: "requests that nodes were asked for", Value: uint64(len(x.fetched)), Max: fetchedMax},
-		protocols.Bound{Quantity: "requests that wait for the execution to catch up", Value: uint64(x.parked.Len()), Max: uint64(x.most)},
+		protocols.Bound{Quantity: "requests that wait for the execution or the link", Value: uint64(x.parked.Len()), Max: uint64(x.most)},
 	)
 }
