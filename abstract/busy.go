@@ -12,7 +12,7 @@ import (
 
 // onProbe handles PROBE. Every probe is answered, so that a client can tell a slow network from a stalled instance.
 func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
-	x.env.Send(client, &probe.Busy{Timestamp: m.Timestamp, Held: true, Stalled: !x.inLine(client, m)})
+	x.env.Send(client, &probe.Busy{Timestamp: m.Timestamp, Round: m.Round, Held: true, Stalled: !x.inLine(client, m)})
 }
 
 // inLine reports whether a client only waits for its turn: in the lobby, for the history of a stopped instance, or in
@@ -33,6 +33,9 @@ func (x *Replica) inLine(client protocols.NodeID, m *probe.Probe) bool {
 		if d, again, _ := x.Repeated(&protocols.Request{Client: client, Timestamp: m.Timestamp}); again {
 			x.Respond(&d, true)
 		}
+	}
+	if !kind.Final && time.Duration(m.Waited) < x.wasteDelay() { // the request may be behind those of earlier instances
+		return true
 	}
 	return x.progress.Answer(x.env.Now(), m, x.opt.clientMost, true, false) != nil
 }

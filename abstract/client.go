@@ -252,7 +252,7 @@ func (c *Client) giveUp(sure bool) {
 	}
 	to, wait := c.cfg.Replicas, c.wait
 	if c.panics {
-		c.wait = backoff.Doubled(c.wait, 1, c.most)
+		c.wait = backoff.Doubled(c.wait, 1, c.bound())
 		to, wait = c.drained(c.sent), backoff.Jitter(c.env.Rand(), c.wait)
 	}
 	c.env.Multicast(to, m)
@@ -314,10 +314,10 @@ func (c *Client) onHere(from protocols.NodeID, m *Here) {
 			return
 		}
 	}
-	if !c.asked && !c.panics && len(c.drained(c.called)) == c.cfg.N {
+	if !c.asked && !c.panics && c.kinds[c.place()].Queues && len(c.drained(c.called)) == c.cfg.N {
 		c.asked = true
-		// The replicas that can check the request: all, or the first f+1 of a chain. A Backup tells all by itself.
-		c.env.Multicast(c.cfg.Replicas[:len(c.request.Auth)/protocols.MACSize], c.request)
+		// The replicas that can check the request: all, or the first f+1 of a chain. In other kinds all have it already.
+		c.env.Multicast(c.cfg.Replicas[:len(c.request.Auth)/protocols.MACSize].Without(from), c.request)
 	}
 }
 

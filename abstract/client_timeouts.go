@@ -37,23 +37,26 @@ type latencies struct {
 	// roundTrip is how long f+1 replicas took to answer a probe, which no f faults can lengthen. It includes the
 	// queues of their links, and is known before anything commits.
 	roundTrip time.Duration
+	// lastTrip is the same, but is kept after an instance has been measured.
+	lastTrip time.Duration
 	// The measurement that is under way, if timestamp is not 0.
 	timestamp uint64
+	round     uint32
 	probedAt  protocols.Time
 	answered  []bool
 }
 
 // noteProbe starts a measurement of the round trip, unless one is under way for this request.
-func (l *latencies) noteProbe(now protocols.Time, timestamp uint64) {
+func (l *latencies) noteProbe(now protocols.Time, timestamp uint64, round uint32) {
 	if l.timestamp != timestamp {
-		l.timestamp, l.probedAt = timestamp, now
+		l.timestamp, l.round, l.probedAt = timestamp, round, now
 		clear(l.answered)
 	}
 }
 
 // noteAnswer counts the answer of a replica to a probe; need of them end the measurement.
-func (l *latencies) noteAnswer(now protocols.Time, from protocols.NodeID, timestamp uint64, need int) {
-	if timestamp != l.timestamp || timestamp == 0 {
+func (l *latencies) noteAnswer(now protocols.Time, from protocols.NodeID, m *probe.Busy, need int) {
+	if m.Timestamp != l.timestamp || m.Timestamp == 0 || m.Round < l.round {
 		return
 	}
 	l.answered[from] = true
@@ -62,16 +65,25 @@ func (l *latencies) noteAnswer(now protocols.Time, from protocols.NodeID, timest
 			need--
 		}
 	}
-	if need <= 0 {
-		l.timestamp, l.roundTrip = 0, now.Sub(l.probedAt)
+	if need > 0 {
+		return
+	}
+	// With the answer to a later probe the sample would include the wait after a loss.
+	if l.timestamp = 0; m.Round == l.round {
+		sample := now.Sub(l.probedAt)
+		l.roundTrip = min(max(l.roundTrip, sample), maxStretch*sample)
+		l.lastTrip = l.roundTrip
 	}
 }
+
+// bound returns the option client_timeout_max, raised for a slow network.
+func (c *Client) bound() time.Duration { return probe.Bound(c.most, c.latencies.lastTrip) }
 
 // expected returns the latency to expect in the current instance.
 func (c *Client) expected() time.Duration {
 	l := &c.latencies
 	network := c.kinds[c.place()].patience(c.cfg, l.roundTrip/2)
-	return min(max(l.usual[c.place()], min(l.backup[0], l.backup[1]), network), maxStretch*c.most/margin)
+	return min(max(l.usual[c.place()], min(l.backup[0], l.backup[1]), network), maxStretch*c.bound()/margin)
 }
 
 // NoteInnerLatency tells the client how long the inner protocol took to order a request, whether or not that request
@@ -84,7 +96,7 @@ func (c *Client) NoteInnerLatency(d time.Duration) {
 func (c *Client) measure() {
 	l, now, place := &c.latencies, c.env.Now(), c.place()
 	latency := now.Sub(c.called)
-	l.roundTrip = min(l.roundTrip, latency)
+	l.roundTrip, l.lastTrip = min(l.roundTrip, latency), min(l.lastTrip, latency)
 	if c.kinds[place].Final {
 		// Long waits in the lobby alternate with short ones, so the estimate follows the peaks. Time that was lost to
 		// timeouts in earlier instances does not count, or each timeout would lengthen the next one.
@@ -94,7 +106,10 @@ func (c *Client) measure() {
 		l.usual[place] = max(latency, l.usual[place]-l.usual[place]/4)
 		return
 	}
-	if before := c.expected(); before > 0 {
+	// An abort is costly and radio links have long tails, so the estimate falls slowly unless the latency is far below it.
+	if before := c.expected(); before > latency {
+		latency = min(before-(before-latency)/32, maxStretch*latency)
+	} else if before > 0 {
 		latency = (before + latency) / 2
 	}
 	l.usual[place], l.backup, l.roundTrip = latency, [2]time.Duration{}, 0
@@ -125,7 +140,7 @@ func (c *Client) arm() {
 		need, to = c.cfg.N-1, 0
 	}
 	c.retry = probe.NewRetry(c.env, probe.Config{
-		Replicas: c.cfg.Replicas, Timeout: resend, Max: max(c.most, c.wait), Need: need, Timer: timerResend,
+		Replicas: c.cfg.Replicas, Timeout: resend, Max: max(c.bound(), c.wait), Need: need, Timer: timerResend,
 	})
 	c.retry.Start(c.current.Timestamp, to, 0)
 	c.probing, c.probed, c.unheard = true, false, 0
@@ -143,7 +158,7 @@ func (c *Client) disarm() {
 
 // onBusy handles BUSY.
 func (c *Client) onBusy(from protocols.NodeID, m *probe.Busy) {
-	c.latencies.noteAnswer(c.env.Now(), from, m.Timestamp, protocols.WeakQuorum(c.cfg.F))
+	c.latencies.noteAnswer(c.env.Now(), from, m, protocols.WeakQuorum(c.cfg.F))
 	if c.probing && (from != 0 || !c.kinds[c.place()].Queues) {
 		c.retry.OnBusy(from, &probe.Busy{Timestamp: m.Timestamp, Stalled: m.Stalled, Held: true})
 	}
@@ -157,7 +172,7 @@ func (c *Client) onResendTime(t protocols.Timer) {
 	}
 	to, now := c.retry.OnTimeout(t, c.cfg.Replicas), c.env.Now()
 	if c.probed = !c.probed; c.probed {
-		c.latencies.noteProbe(now, t.Arg)
+		c.latencies.noteProbe(now, t.Arg, c.retry.Round())
 	}
 	resend, giveUp := c.timeouts()
 	switch waited := now.Sub(c.called); {

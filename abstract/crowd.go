@@ -3,6 +3,7 @@
 package abstract
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -50,7 +51,7 @@ func (x *Replica) gather(h *History) *crowd {
 	for i := range h.Entries {
 		ids[i] = h.Entries[i].Client
 	}
-	slices.Sort(ids)
+	scatter(ids)
 	ids = slices.Compact(ids)
 	c.named = slices.Clone(ids[:min(len(ids), scaled(firstTold))])
 	return c
@@ -94,13 +95,20 @@ func (c *crowd) raise(x *Replica) {
 	}
 }
 
-// take removes up to n of the waiting clients, the lowest first.
+// scatter sorts clients into an order that is the same at all replicas and keeps consecutive ids apart. Such clients
+// usually share a host and a connection, so one lost packet would stall all of the first ones.
+func scatter(ids []protocols.NodeID) {
+	const golden = 0x9E3779B1 // odd, so the product is a permutation
+	slices.SortFunc(ids, func(a, b protocols.NodeID) int { return cmp.Compare(golden*uint32(a), golden*uint32(b)) })
+}
+
+// take removes up to n of the waiting clients.
 func (c *crowd) take(n int) protocols.Group {
 	ids := make(protocols.Group, 0, len(c.waiting))
 	for id := range c.waiting {
 		ids = append(ids, id)
 	}
-	slices.Sort(ids)
+	scatter(ids)
 	ids = ids[:min(n, len(ids))]
 	for _, id := range ids {
 		delete(c.waiting, id)

@@ -119,7 +119,8 @@
 //     after the histories have diverged. Stopping is always safe, and a Byzantine replica can end Quorum by silence as well.
 //  19. A client measures its timeouts. It waits four times the longest of: its usual latency in this kind of instance, the
 //     latency of the Backup's inner protocol, and what the round trip of its probes implies; at most eight times
-//     client_timeout_max. Before it sends a request again it sends PROBE (package probe), which every replica answers. It
+//     client_timeout_max, which itself grows with that round trip (probe.Bound).
+//     Before it sends a request again it sends PROBE (package probe), which every replica answers. It
 //     doubles its wait instead of repeating the request if the instance serves requests in order, if its own copy is still
 //     queued, or, twice, if fewer than f+1 replicas answer. Outside a Backup all replicas but the one that orders
 //     must report progress, so a crash is noticed as early as without probes, and a correct replica stops reporting it
@@ -128,7 +129,9 @@
 //     in a lobby, and replicas tell them of the current instance in groups, oldest first: as many as a Backup's quota
 //     but at most 1,024, and in other instances a few, twice as many with each stable checkpoint. A timer admits more if
 //     the cluster runs out of work, and after 32 times the option resend in any case. Where a history has to wait for the
-//     link, only two clients carry it at first. Both only delay HERE and ABORT.
+//     link, only two clients carry it at first. Waiting clients are taken in an order that spreads them over their hosts
+//     (scatter). While wasted requests may still fill a replica's link, it admits no further group to a fast instance and
+//     answers probes as if the instance made progress; for at most 66 times delta. All this only delays HERE, ABORT and PANIC.
 //  21. While a replica is down, only Backups commit. A client that has not heard from some replica during the last Backup
 //     sends a conditional PANIC, which has no timestamp, as it enters the next instance. A replica obeys it only if it
 //     has not heard from some replica either. So the instances between two Backups cost no timeout, and the first message

@@ -2,7 +2,11 @@
 
 package abstract
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // lobby is the admission control of a switch: the clients of earlier instances that this replica has not yet told of
 // the current one, oldest first. A request names its instance, so every request that is in flight when an instance ends
@@ -130,7 +134,11 @@ func (x *Replica) onLobbyTime() {
 	l := &x.lobby
 	done := x.work - l.work
 	l.timer, l.ticks, l.best = 0, l.ticks+1, max(l.best, done)
-	if done <= l.best/4 || l.ticks >= maxLobbyTicks || !x.stopped && !x.kindOf(x.number).Final {
+	idle := done <= l.best/4
+	if !x.kindOf(x.number).Final { // requests for a stopped instance, or behind wasted ones, would only delay the others
+		idle = (idle || !x.stopped) && time.Duration(l.ticks)*2*x.opt.resend >= x.wasteDelay()
+	}
+	if idle || l.ticks >= maxLobbyTicks {
 		x.admit()
 		return
 	}

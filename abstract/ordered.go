@@ -43,7 +43,8 @@ func (x *Replica) OrderedVerified(
 	}
 	x.Enough(quota)
 	if instance < x.number || x.stopped {
-		x.work, x.wasted = x.work+1, x.wasted+len(r.Op)
+		x.work++
+		x.noteWasted(r)
 		if !x.recall(r.Key()) {
 			x.sendAbort(r.Client, instance, false)
 		}

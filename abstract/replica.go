@@ -51,6 +51,7 @@ type Replica struct {
 	progress probe.Progress
 	work     uint64           // requests that were executed, or ordered in vain
 	wasted   int              // bytes of requests that came too late for their instance, since the last sign of health
+	wastedAt protocols.Time   // of the last one
 	heard    []protocols.Time // the last message of each replica
 	backupAt protocols.Time   // when the last Backup began here
 	lobby    lobby
@@ -295,7 +296,7 @@ func (x *Replica) onReq(e *protocols.Envelope, m *Req) {
 		}
 		x.slot().Request(e, m)
 	case m.Instance <= x.number:
-		x.wasted += len(m.Request.Op)
+		x.noteWasted(&m.Request)
 		if !x.recall(m.Request.Key()) {
 			x.sendAbort(e.From, m.Instance, false)
 		}

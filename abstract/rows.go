@@ -83,8 +83,20 @@ func (x *Replica) queues(instance uint64, p *openPanic) bool {
 
 // crowdDelay is how long the messages that clients sent to earlier instances may still occupy a replica or its link.
 func (x *Replica) crowdDelay() time.Duration {
-	messages := max(len(x.openPanics), min(x.wasted/bytesPerMessage, crowdMax/2))
-	return time.Duration(messages) * x.opt.delta / perDelay
+	return max(time.Duration(len(x.openPanics))*x.opt.delta/perDelay, x.wastedTime())
+}
+
+// wastedTime is crowdDelay for the requests alone.
+func (x *Replica) wastedTime() time.Duration {
+	return time.Duration(min(x.wasted/bytesPerMessage, crowdMax/2)) * x.opt.delta / perDelay
+}
+
+// wasteDelay is what remains of wastedTime since the last such request arrived.
+func (x *Replica) wasteDelay() time.Duration { return x.wastedTime() - x.env.Now().Sub(x.wastedAt) }
+
+// noteWasted records a request that came too late for its instance.
+func (x *Replica) noteWasted(r *protocols.Request) {
+	x.wasted, x.wastedAt = x.wasted+len(r.Op), x.env.Now()
 }
 
 // bytesPerMessage is how many bytes of operations take as long as one PANIC.

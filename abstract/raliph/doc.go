@@ -44,6 +44,10 @@
 //  8. Monitors run on feedback and on checkpoints, and set no timer. After a pause as long as the grace they begin anew.
 //  9. Feedback counts only for requests that are executed here, once for five, and for no more than the history has grown. A client
 //     that lies can end a fast instance, as it can by PANIC.
+//  10. During a Chain the replicas measure their round trip (probe.Meter). Above 20 ms the trial would take minutes to
+//     hours, so it waits until Chain has served 16 times as many requests as a trial has, or serves less than one
+//     request in n round trips. Until then only the clients' timeouts limit a slow head, as in Aliph. The options
+//     checkpoint_timeout and starvation are at least 32 and 16 round trips.
 //
 // What it is not: replicas have no links of their own for switching, beyond the traffic classes of the host, and the Backup
 // is as package aardvark says.

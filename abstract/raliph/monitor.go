@@ -33,6 +33,8 @@ const (
 	deviations = 4
 	// leastMean is how many answers busy clients must have told of on average to be compared.
 	leastMean = 10
+	// checkpointTrips and starvationTrips are the minimums of these options in measured round trips.
+	checkpointTrips, starvationTrips = 32, 16
 )
 
 // monitor watches one fast instance, by what clients tell.
@@ -42,6 +44,9 @@ type monitor struct {
 	bar      uint64 // requests per 1,000 s
 	executed func(protocols.RequestKey) bool
 	heard    protocols.Time // the last feedback
+	began    protocols.Time // the first one
+	trip     time.Duration  // between the replicas; 0 on a fast network
+	first    uint64         // length of the history then
 
 	counted protocols.Time // when the period of the throughput begins
 	answers uint64         // told of in it
@@ -74,7 +79,7 @@ type account struct {
 func newMonitor(l limits, instance uint64, now protocols.Time, bar uint64, executed func(protocols.RequestKey) bool) *monitor {
 	return &monitor{
 		limits: l, instance: instance, bar: bar, executed: executed,
-		heard: now, counted: now.Add(l.grace), calm: now, compared: now, clients: make(map[protocols.NodeID]*account),
+		began: now, heard: now, counted: now.Add(l.grace), calm: now, compared: now, clients: make(map[protocols.NodeID]*account),
 	}
 }
 
@@ -138,11 +143,13 @@ func (w *monitor) verdict(now protocols.Time, length, stable uint64) string {
 // an answer, and it has had five more since.
 func (w *monitor) starves(since protocols.Time) bool {
 	w.forgetServed()
-	return len(w.open) > 0 && since.Sub(w.open[0].at) >= w.starvation
+	return len(w.open) > 0 && since.Sub(w.open[0].at) >= max(w.starvation, starvationTrips*w.trip)
 }
 
 // stuck reports whether a checkpoint has been due for too long, while clients went on.
-func (w *monitor) stuck() bool { return w.heard.Sub(w.calm) >= w.checkpoint }
+func (w *monitor) stuck() bool {
+	return w.heard.Sub(w.calm) >= max(w.checkpoint, checkpointTrips*w.trip)
+}
 
 // slow judges a period of the throughput if it is time, and reports whether it was too low. Periods end with feedback, so
 // that the silence after the last request is not in them.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -22,9 +23,25 @@ const (
 // replica is a replica of the composition with its monitors.
 type replica struct {
 	*abstract.Replica
-	row     *row
-	limits  limits
-	monitor *monitor // of the present instance, from its first feedback on
+	row       *row
+	limits    limits
+	monitor   *monitor // of the present instance, from its first feedback on
+	meter     probe.Meter
+	measureAt protocols.Time
+}
+
+const (
+	// slowTrip is the round trip above which the trial is put off, because it would take minutes to hours.
+	slowTrip = 20 * time.Millisecond
+	// trialParts is how many times the requests of a trial a Chain serves before it on such a network.
+	trialParts = 16
+)
+
+// Start implements protocols.Node.
+func (r *replica) Start(env protocols.Env, boot protocols.Boot) {
+	c := r.Config()
+	r.meter = probe.NewMeter(env, probe.MeterConfig{Replicas: c.Replicas, F: c.F, Min: slowTrip, Max: time.Minute, Symmetric: true})
+	r.Replica.Start(env, boot)
 }
 
 // Receive implements protocols.Node.
@@ -38,6 +55,12 @@ func (r *replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	case *Panic:
 		if here && e.From.IsReplica() && int(e.From) < r.Config().N {
 			r.onPanic(m)
+		}
+	case *probe.Echo:
+		if !here {
+			r.Replica.Receive(e, m, v)
+		} else if e.From.IsReplica() && int(e.From) < r.Config().N {
+			r.meter.OnEcho(e.From, m)
 		}
 	default:
 		r.Replica.Receive(e, m, v)
@@ -68,6 +91,11 @@ func (r *replica) onFeedback(e *protocols.Envelope, m *Feedback) {
 	now, k := r.Env().Now(), protocols.RequestKey{Client: e.From, Timestamp: m.Timestamp}
 	if w := r.monitor; w == nil || w.instance != m.Instance || now.Sub(w.heard) >= r.limits.grace {
 		r.monitor = newMonitor(r.limits, m.Instance, now, r.required(), r.executed)
+		r.monitor.first = r.Length()
+	}
+	if isChain(m.Instance) && now >= r.measureAt {
+		r.meter.Measure()
+		r.measureAt = now.Add(r.limits.grace / periods)
 	}
 	if !m.Answered {
 		r.monitor.sent(k, now)
@@ -95,6 +123,16 @@ func (r *replica) unmeasured() bool {
 	return r.limits.required > 0 && r.limits.expected == 0 && r.row.last == 0
 }
 
+// trialDue reports whether a Chain has to end so that Aardvark is measured. On a slow network that waits until the
+// trial is a small share of the requests, unless Chain serves too few for the round trip.
+func (r *replica) trialDue(w *monitor) bool {
+	if w.heard < w.counted || !isChain(w.instance) || !r.unmeasured() {
+		return false
+	}
+	served, age := r.Length()-w.first, w.heard.Sub(w.began)-r.limits.grace
+	return served >= trialParts*r.row.part || age >= time.Duration(served+trialParts)*time.Duration(r.Config().N)*w.trip
+}
+
 // review measures a Backup, or asks the monitors about a fast instance.
 func (r *replica) review() {
 	w := r.monitor
@@ -105,8 +143,9 @@ func (r *replica) review() {
 		}
 		return
 	}
+	w.trip = r.meter.Trip()
 	note := w.verdict(r.Env().Now(), r.Length(), r.Stable())
-	if note == "" && w.heard >= w.counted && isChain(w.instance) && r.unmeasured() {
+	if note == "" && r.trialDue(w) {
 		note = NoteTrial
 	}
 	if note != "" {

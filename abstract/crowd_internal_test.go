@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package abstract
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func TestCrowdTakesClientsOfDifferentHosts(t *testing.T) {
+	const hosts, perHost = 64, 128
+	c := crowd{waiting: make(map[protocols.NodeID]struct{})}
+	for i := range protocols.NodeID(hosts * perHost) {
+		c.waiting[protocols.FirstClient+i] = struct{}{}
+	}
+	seen := make(map[protocols.NodeID]bool)
+	for _, id := range c.take(firstTold) {
+		seen[id/perHost] = true
+	}
+	require.Len(t, seen, firstTold)
+}
