@@ -18,24 +18,25 @@ matrix:
   variant:
     n4-512: {clients: 512, window.measure: 1s}
     n4-2048: {clients: 2048}
-    n4-8192: {clients: 8192, window.warmup: 3s, window.measure: 3s}
+    n4-8192: {clients: 8192, window.warmup: 2s, window.measure: 6s}
     n16-1024: {f: 5, clients: 1024}
     n16-8192: {f: 5, clients: 8192, window.warmup: 3s, window.measure: 3s}
 runs:
   # An open loop far above every peak. Its backlog only grows, so the run does not wait for it. The quiet start measures
   # the latency without queues, which shows that the protocol is the limit and not the number of clients.
   - name: open
-    set: {clients: 8192, workload.kind: open, window.warmup: 3s, window.measure: 3s, checks.liveness: false, checks.liveness_bound: 1ms}
+    set: {clients: 8192, workload.kind: open, window.warmup: 2s, window.measure: 6s, checks.liveness: false, checks.liveness_bound: 1ms}
     matrix:
       protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
       variant:
         n4-200k: {workload.arrivals: "piecewise:0s=100/s,300ms=200k/s"}
-  # A window covers about ten rounds of requests, or more.
+  # A window covers about ten rounds of requests, or more. With fixed timing the nodes start from the timeouts of a LAN,
+  # as in a deployed cluster.
   - name: thin
     set: {clients: 16}
     matrix:
       protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
-      timing: [derived, long]
+      timing: [derived, fixed, long]
       variant:
         4g-128B: {topology: 4g, workload.request_bytes: 128B, window.warmup: 5s, window.measure: 20s}
         4g-17kB: {topology: 4g, workload.request_bytes: 17kB, window.warmup: 5s, window.measure: 20s}
@@ -50,6 +51,7 @@ runs:
       protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
       clients: [32, 128]
   # A tenth of the peak, and in between 11 times the peak. The claim spike-size fails if a peak outgrows its rate.
+  # Aliph and R-Aliph begin with a short burst, which takes them to Chain: with several clients they never return to Quorum.
   - name: spike
     set: {topology: lan-25mbit, workload.request_bytes: 4kB, workload.kind: open, clients: 1024, window.warmup: 3s, window.measure: 350s}
     matrix:
@@ -59,12 +61,12 @@ runs:
         aardvark: {protocol: aardvark, workload.arrivals: "piecewise:0s=24/s,10s=2640/s,20s=24/s"}
         xpaxos: {protocol: xpaxos, workload.arrivals: "piecewise:0s=43/s,10s=4730/s,20s=43/s"}
         etcd-raft: {protocol: etcd-raft, workload.arrivals: "piecewise:0s=30/s,10s=3300/s,20s=30/s"}
-        aliph: {protocol: aliph, workload.arrivals: "piecewise:0s=71/s,10s=7810/s,20s=71/s"}
+        aliph: {protocol: aliph, workload.arrivals: "piecewise:0s=5k/s,20ms=71/s,10s=7810/s,20s=71/s"}
         azyzzyva: {protocol: azyzzyva, workload.arrivals: "piecewise:0s=24/s,10s=2640/s,20s=24/s"}
-        quorum: {protocol: quorum, workload.arrivals: "piecewise:0s=24/s,10s=2640/s,20s=24/s"}
+        quorum: {protocol: quorum, workload.arrivals: "piecewise:0s=71/s,10s=7810/s,20s=71/s"}
         chain: {protocol: chain, workload.arrivals: "piecewise:0s=71/s,10s=7810/s,20s=71/s"}
         zlight: {protocol: zlight, workload.arrivals: "piecewise:0s=24/s,10s=2640/s,20s=24/s"}
-        r-aliph: {protocol: r-aliph, workload.arrivals: "piecewise:0s=71/s,10s=7810/s,20s=71/s"}
+        r-aliph: {protocol: r-aliph, workload.arrivals: "piecewise:0s=5k/s,20ms=71/s,10s=7810/s,20s=71/s"}
         hotstuff: {protocol: hotstuff, workload.arrivals: "piecewise:0s=19/s,10s=2090/s,20s=19/s"}
         jolteon: {protocol: jolteon, workload.arrivals: "piecewise:0s=19/s,10s=2090/s,20s=19/s"}
         kauri: {protocol: kauri, workload.arrivals: "piecewise:0s=18/s,10s=1980/s,20s=18/s"}
@@ -83,9 +85,17 @@ runs:
         replica 1: {faults: [{kind: crash, at: 0s, nodes: [1]}]}
         replica 2: {faults: [{kind: crash, at: 0s, nodes: [2]}]}
         replica 3: {faults: [{kind: crash, at: 0s, nodes: [3]}]}
+  # The marketplace on Wi-Fi, as in the suite marketplace, with about 1 and 4 times the clients of the knee.
+  - name: market
+    set: {topology: t1-site, client_hosts: 64, workload.app: channels}
+    matrix:
+      protocol: [quorum, chain, rbft, xpaxos]
+      variant:
+        n4-2048: {clients: 2048, window.warmup: 3s, window.measure: 4s}
+        n4-8192: {clients: 8192, window.warmup: 8s, window.measure: 6s}
 exclude:
   - {protocol: [xpaxos, etcd-raft], variant: replica 3} # they have three replicas
-  - {protocol: [azyzzyva, quorum, chain, r-aliph], f: 5} # costly, and close to zlight, pbft and aliph; see the profile full
+  - {protocol: [azyzzyva, r-aliph], f: 5} # costly, and close to zlight and aliph; see the profile full
 auto: {cap: 1h} # peak_tput at any latency
 profiles:
   quick: # four protocols at the smaller size, and two compositions with a dead replica
@@ -133,6 +143,7 @@ figures:
   - {kind: metric-clients, name: load, where: {run: ""}, panel_by: f, y_scale: log, width: 180mm, title: "Throughput of closed loops up to 8,192 clients"}
   - {kind: claims, name: overload, claims: [overload, overload-open], by: workload.kind, panel_by: f, width: 240mm, y_label: "Share of the peak", title: "Throughput under overload, as a share of the peak"}
   - {kind: claims, name: thin, claims: [thin], by: workload.request_bytes, order: [128B, 1kB], panel_by: topology, width: 240mm, height: 170mm, y_label: "Default / long timeouts", title: "Throughput on thin links with the default timeouts, as a share of that with very long ones"}
+  - {kind: claims, name: thin-measured, claims: [thin-measured], by: workload.request_bytes, order: [128B, 1kB], panel_by: topology, width: 240mm, height: 170mm, y_label: "Measured / long timeouts", title: "Throughput on thin links without a known topology, as a share of that with very long timeouts"}
   - {kind: claims, name: spike, where: {run: spike}, claims: [spike], width: 240mm, y_label: "Time needed / recovery time", title: "Recovery from a spike of 10 s at 10 times the peak: the time that the backlog needs at the peak rate, over the time until latency is back to normal"}
   - {kind: claims, name: dead, where: {run: dead}, claims: [dead, dead-backup, dead-r-aliph], by: variant, width: 240mm, y_label: "Share of the fault-free rate", title: "Throughput with one dead replica, as a share of the fault-free rate (compositions: of their Backup)"}
 claims:
@@ -145,15 +156,21 @@ claims:
   - id: overload-open
     text: under an open load far above the knee every protocol keeps 85 % of its peak
     check: {ratio: throughput, of: {run: open}, over: peak_tput, to: {run: ""}, for_each: [protocol, f], min: 0.85}
+  - id: overload-market
+    text: with 8,192 devices the marketplace keeps 85 % of its peak
+    check: {ratio: throughput, of: {run: market, clients: 8192}, over: peak_tput, to: {run: market}, for_each: [protocol], min: 0.85}
   - id: overload-views
     text: overload causes no view change (Aardvark, also as the Backup of R-Aliph, changes views by design)
-    check: {value: view_changes, where: {run: ["", open]}, for_each: [protocol], except: [{protocol: [aardvark, r-aliph, etcd-raft]}], max: 0}
+    check: {value: view_changes, where: {run: ["", open, market]}, for_each: [protocol], except: [{protocol: [aardvark, r-aliph, etcd-raft]}], max: 0}
   - id: overload-elections
     text: overload causes no election in Raft after the first
     check: {value: view_changes, where: {run: ["", open], protocol: etcd-raft}, for_each: [protocol], max: 1}
   - id: thin
     text: on thin links the default timeouts give 80 % of what very long ones give
     check: {ratio: throughput, of: {run: thin, timing: derived}, to: {run: thin, timing: long}, for_each: [protocol, variant], min: 0.8}
+  - id: thin-measured
+    text: on thin links nodes that start from the timeouts of a LAN reach 80 % of what very long ones give
+    check: {ratio: throughput, of: {run: thin, timing: fixed}, to: {run: thin, timing: long}, for_each: [protocol, variant], min: 0.8}
   - id: spike
     text: after the spike latency is back to normal within three times the time that the backlog needs at the peak rate
     check: {ratio: spike_drain, of: {run: spike}, over: peak_tput, to: {run: spike-peak}, for_each: [protocol], min: 0.334}

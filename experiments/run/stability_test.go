@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/result"
+)
+
+// stressed runs a protocol on Raspberry Pis with further keys in YAML. It does not wait for a backlog at the end.
+func stressed(t *testing.T, protocol string, keys ...string) *result.Result {
+	t.Helper()
+	return simulate(t, "{protocol: "+protocol+", costs: pi4, client_hosts: 16, "+strings.Join(keys, ", ")+
+		", checks: {linearizability: false, liveness: false, liveness_bound: 1ms}}", Options{}).Result
+}
+
+// With fixed timing the nodes start from the timeouts of a LAN, as in a deployed cluster.
+func TestTimeoutsAdaptToNBIoT(t *testing.T) {
+	const (
+		small = "workload: {request_bytes: 128B, timeout: 1h}, window: {warmup: 2m, measure: 8m, cooldown: 0s}"
+		large = "workload: {request_bytes: 17kB, timeout: 1h}, window: {warmup: 20m, measure: 1h, cooldown: 0s}"
+	)
+	for _, c := range []struct{ protocol, load string }{
+		{"pbft", large}, {"rbft", large}, {"xpaxos", large}, {"quorum", large},
+		{"chain", small}, {"aardvark", small}, {"etcd-raft", small}, {"r-aliph", small},
+	} {
+		t.Run(c.protocol, func(t *testing.T) {
+			committed := func(timing string) int64 {
+				return stressed(t, c.protocol, "topology: nb-iot, clients: 16", c.load, "timing: "+timing).Committed
+			}
+			require.Greater(t, committed("fixed"), committed("long")*8/10)
+		})
+	}
+}
+
+// Most clients of the spike still name Quorum, so their first requests are wasted and delay those of Chain.
+func TestAliphKeepsChainInASpike(t *testing.T) {
+	got := stressed(t, "aliph", "topology: lan-25mbit, clients: 1024, window: {warmup: 3s, measure: 10s, cooldown: 0s}",
+		`workload: {kind: open, request_bytes: 4kB, timeout: 1h, arrivals: "piecewise:0s=5k/s,20ms=71/s,3s=7810/s"}`)
+	require.Len(t, got.Switches, 1)
+	require.Greater(t, got.Committed, int64(5000))
+}
+
+// A slow phase raises the measured round trips. That must not delay the recovery from a later crash.
+func TestSlowPhaseDoesNotDelayTheNextViewChange(t *testing.T) {
+	for _, protocol := range []string{"pbft", "aardvark", "rbft", "xpaxos", "etcd-raft"} {
+		t.Run(protocol, func(t *testing.T) {
+			for _, victim := range []string{"0", "1", "2"} {
+				got := stressed(t, protocol, "clients: 16, workload: {think: 1s, timeout: 1h}, window: {warmup: 79s, measure: 8s, cooldown: 0s}",
+					"faults: [{kind: slow-link, at: 1s, for: 20s, from: [0, 1, 2], to: [0, 1, 2], delay: 1s}, {kind: crash, at: 80s, nodes: ["+victim+"]}]")
+				require.Greater(t, got.Committed, int64(80), "of 128, with replica %s down", victim)
+			}
+		})
+	}
+}
+
+// If the nodes propagated all requests at once, the first votes would wait behind them.
+func TestRBFTOrdersWhileABurstIsPropagated(t *testing.T) {
+	got := stressed(t, "rbft", "f: 2, topology: t1-site, clients: 4096, workload: {request_bytes: 300B, timeout: 1h}",
+		"window: {warmup: 0s, measure: 2s, cooldown: 0s}")
+	require.Greater(t, got.Committed, int64(2000))
+	require.Zero(t, got.ViewChanges)
+}
