@@ -65,3 +65,10 @@ func TestRBFTOrdersWhileABurstIsPropagated(t *testing.T) {
 	require.Greater(t, got.Committed, int64(2000))
 	require.Zero(t, got.ViewChanges)
 }
+
+// Only the crashed root had the open requests, so the clients must retransmit while the replicas still wait for it.
+func TestKauriServesAllClientsOneTimeoutAfterACrash(t *testing.T) {
+	got := stressed(t, "kauri", "clients: 16, workload: {think: 50ms, timeout: 1h}, faults: [{kind: crash, at: 2s, nodes: [0]}]",
+		"window: {warmup: 3200ms, measure: 1s, cooldown: 0s}")
+	require.Greater(t, got.Committed, int64(100))
+}

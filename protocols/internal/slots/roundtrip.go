@@ -143,10 +143,11 @@ func (b *Base) timeSlot() {
 func (b *Base) Slow() bool { return periodTrips*b.trip > b.Resend }
 
 // Working reports whether a decision takes long, but is not overdue. The shell then tells clients to wait: where a request
-// goes to one replica, a retransmission to all of them would have it verified and disseminated n times.
+// goes to one replica, a retransmission to all of them would have it verified and disseminated n times. Where only
+// the leader has the requests, its successor needs the retransmissions, so only a slow network puts them off.
 func (b *Base) Working() bool {
 	waited := b.Env.Now().Sub(b.began)
-	return !b.idle && (b.Slow() || waited >= b.Resend) && waited < b.RoundTimeout(0)
+	return !b.idle && (b.Slow() || !b.Relay && waited >= b.Resend) && waited < b.RoundTimeout(0)
 }
 
 // RoundTimeout returns option round_timeout, or a multiple of the round trip if that is longer, after it has doubled so
