@@ -97,6 +97,8 @@
 //     request, plus four of that backup's usual pauses between decisions; Ω is at least the backup's latency; a period
 //     lasts at least 32 pauses. The master's own latency raises none of them, and one backup has a correct primary while
 //     the master's is faulty. So censorship and a slow master are detected at any load, and a long queue is not.
+//   - A master that misses Δ by less than the requests of one resend period gets two such periods to catch up
+//     (mayCatchUp). It still has to reach Δ over the whole time, so a slow master is only replaced that much later.
 //   - If no instance orders anything, the cause is the network rather than f primaries. A node then waits four usual
 //     pauses, and longer while copies keep arriving or its send queues are long, up to 64 times new_view_timeout.
 //   - Proposals and votes wait behind propagated requests. So that wait is also at least four times the delay of the

@@ -33,6 +33,7 @@ type monitor struct {
 	most    int
 	batch   int // the largest batch of the period
 	began   protocols.Time
+	short   protocols.Time // when the master was last found short of Δ; see mayCatchUp
 	// Latencies of everybody's requests, and of each client's.
 	everybody *latencies
 	clients   map[protocols.NodeID]*latencies
@@ -358,6 +359,9 @@ func (x *monitor) endPeriod(now protocols.Time) {
 	}
 	if reference >= leastSample {
 		limit := x.limit(reference)
+		if x.counts[0]*1000 < limit*reference && x.mayCatchUp(now, reference) {
+			return
+		}
 		x.env.Emit(protocols.Event{
 			Kind: protocols.EventProtocol, View: x.votes.cpi, Seq: x.counts[0], Index: reference, Timestamp: limit, Note: NoteRatio,
 			Numbers: protocols.InstancesCompared{View: x.votes.cpi, Master: x.counts[0], Backup: reference, Limit: limit},

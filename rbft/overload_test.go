@@ -129,3 +129,14 @@ func TestClientLimitsItsOpenRequests(t *testing.T) {
 	require.Greater(t, done, 20, "the links allow 32, and some are still open")
 	require.Empty(t, n.changes)
 }
+
+// A backup has ordered 1,000 requests in a second, and option resend is 100 ms.
+func TestMasterMayCatchUpOnceAfterAShortStall(t *testing.T) {
+	x := monitor{votes: votes{resend: 100 * ms}, counts: []uint64{800}}
+	at := protocols.Time(time.Second)
+	require.False(t, x.mayCatchUp(at, 1000), "200 ms behind")
+	x.counts[0] = 940
+	require.True(t, x.mayCatchUp(at, 1000))
+	require.True(t, x.mayCatchUp(at.Add(199*ms), 1000))
+	require.False(t, x.mayCatchUp(at.Add(200*ms), 1000))
+}

@@ -69,6 +69,19 @@ func (x *monitor) backupPause() (pause time.Duration) {
 	return pause
 }
 
+// mayCatchUp reports whether a period continues although the master has ordered too little. One lost packet at the end of
+// a period stalls an instance for less than option resend. If that explains the shortfall, the master has twice that
+// time, once, to reach Δ over the whole period.
+func (x *monitor) mayCatchUp(now protocols.Time, reference uint64) bool {
+	if now.Sub(x.began)/time.Duration(reference)*time.Duration(reference-x.counts[0]) > x.votes.resend {
+		return false
+	}
+	if x.short <= x.began {
+		x.short = now
+	}
+	return now.Sub(x.short) < 2*x.votes.resend
+}
+
 // lambda returns Λ for a request for which a backup took so long.
 func (x *monitor) lambda(backup int, took time.Duration) time.Duration {
 	return max(x.limits.lambda, 2*took+margin*x.paces[backup].usual())
