@@ -16,6 +16,9 @@ import (
 const (
 	// electionTrips is the minimum election timeout in measured round trips.
 	electionTrips = 8
+	// minSilence is the shortest silence after which a follower measures. An election timeout far below the default is
+	// set for a quick failover, and stays as it is.
+	minSilence = 250 * time.Millisecond
 	// maxTrip bounds the measured round trip, in multiples of OrdererConfig.Election.
 	maxTrip = 64
 )
@@ -24,6 +27,9 @@ const (
 func (o *Orderer) electionTimeout() time.Duration {
 	return max(o.cfg.Election, electionTrips*o.meter.Trip())
 }
+
+// measureAfter returns the silence of the leader after which a follower measures the round trip.
+func (o *Orderer) measureAfter() time.Duration { return max(o.electionTimeout()/4, minSilence) }
 
 // draw draws how long this replica waits for a leader.
 func (o *Orderer) draw() {
@@ -44,7 +50,7 @@ func (o *Orderer) wait() time.Duration {
 
 // watch sets the timer for the end of the wait, or for the next measurement if that is earlier.
 func (o *Orderer) watch() {
-	silent, step := o.env.Now().Sub(o.heard), o.electionTimeout()/4
+	silent, step := o.env.Now().Sub(o.heard), o.measureAfter()
 	o.env.CancelTimer(o.electionTimer)
 	o.electionTimer = o.env.SetTimer(max(min(o.wait()-silent, step-silent%step), 1), timerElection, 0)
 }
@@ -55,7 +61,7 @@ func (o *Orderer) onElectionTime() {
 	if o.leads {
 		o.heard = now
 	}
-	if now.Sub(o.heard) >= o.electionTimeout()/4 {
+	if now.Sub(o.heard) >= o.measureAfter() {
 		o.meter.Measure()
 	} else {
 		o.meter.NoteProgress()

@@ -34,11 +34,7 @@ func TestExplorationFindsMistakes(t *testing.T) {
 				if m.Name != name {
 					continue
 				}
-				first := int64(1)
-				if name == "etcd-raft-old-terms" { // only one of a few thousand schedules shows it
-					first = 2500
-				}
-				h := explore.Hunt{Catalog: c, Mistake: &m, Strategies: []string{within.strategy}, First: first, Seeds: within.seeds}
+				h := explore.Hunt{Catalog: c, Mistake: &m, Strategies: []string{within.strategy}, First: 1, Seeds: within.seeds}
 				got, err := h.Run(context.Background())
 				require.NoError(t, err)
 				require.True(t, got.Found, "nothing shows it in %d schedules", got.Schedules)

@@ -93,7 +93,7 @@ func hasty(o *Orderer) zoo.Rule {
 }
 
 // oldTerms shows only while a majority has the old entries and no entry of the new term. A leader may take its time:
-// this one sends one entry at a time, and none of its own term for half an election time-out.
+// this one sends one entry at a time, and none of its own term for four election timeouts.
 func oldTerms(o *Orderer) zoo.Rule {
 	term, since := uint64(0), protocols.Time(0)
 	return zoo.Rule{
@@ -106,7 +106,7 @@ func oldTerms(o *Orderer) zoo.Rule {
 				term, since = a.Head.Term, env.Now()
 			}
 			c := *a
-			if c.Entries = a.Entries[:1]; c.Entries[0].Term == term && env.Now().Sub(since) < o.cfg.Election/2 {
+			if c.Entries = a.Entries[:1]; c.Entries[0].Term == term && env.Now().Sub(since) < 4*o.cfg.Election {
 				c.Entries = nil
 			}
 			return &c

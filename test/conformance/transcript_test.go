@@ -162,6 +162,9 @@ func (p *play) show(v reflect.Value) string {
 	case protocols.NodeID:
 		return id(x)
 	case []byte:
+		if len(x) >= 1024 { // padding
+			return strconv.Itoa(len(x)) + "B"
+		}
 		return hex.EncodeToString(x)
 	case protocols.EventKind:
 		return x.String()
