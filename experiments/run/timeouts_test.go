@@ -104,8 +104,8 @@ func TestGivenWarmupBoundsTheTickAndTheGenesis(t *testing.T) {
 func TestWarningsNameTheOption(t *testing.T) {
 	for _, c := range []struct{ scenario, symptom, option string }{
 		{"protocol: pbft, options: {view_change_timeout: 50ms}", "view changes", "options.view_change_timeout"},
-		{"protocol: pbft, options: {client_timeout: 1ms, client_timeout_max: 200ms}", "retransmitted", "options.client_timeout"},
-		{"protocol: xpaxos, options: {client_timeout: 1ms, client_timeout_max: 200ms}", "retransmitted", "options.client_timeout"},
+		{"protocol: pbft, options: {client_timeout: 100ms, client_timeout_max: 100ms}", "retransmitted", "options.client_timeout"},
+		{"protocol: xpaxos, options: {client_timeout: 100ms, client_timeout_max: 100ms}", "retransmitted", "options.client_timeout"},
 		{"protocol: chain, options: {delta: 1ms}", "switches", "options.delta"},
 		{"protocol: pbft, workload: {timeout: 100ms}", "timed out", "workload.timeout"},
 	} {
