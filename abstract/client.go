@@ -204,7 +204,7 @@ func (c *Client) commit(o Outcome, instance uint64) {
 	c.failures = 0
 	if instance == c.number {
 		c.committed = true
-		c.measure()
+		c.measure(o.Position)
 	}
 	r := c.current
 	c.current = nil

@@ -21,6 +21,9 @@ const (
 	// bytesPerTimeout is the size of an operation that delta allows for. A larger one, such as a gateway's batch, takes
 	// longer to send to all replicas and to verify, and gets one more timeout for each multiple.
 	bytesPerTimeout = 32 << 10
+	// A correct fast instance serves at least requestsPerDelta queued requests in delta, or answers within explainedTrips
+	// round trips.
+	requestsPerDelta, explainedTrips = 8, 64
 
 	timerResend uint32 = 0x4111
 	timerPanic  uint32 = 0x4112
@@ -28,7 +31,8 @@ const (
 
 // latencies is what a client has measured.
 type latencies struct {
-	usual []time.Duration // per place of the composition, smoothed
+	usual    []time.Duration // per place of the composition, smoothed
+	position uint64          // of the last request that was measured
 	// backup has the last two latencies of the inner protocol. The shorter one stands in for the latency of instances
 	// that have not committed since, which on a slow network would never get the time to be measured. One sample is
 	// not enough, because it may include a view change.
@@ -92,10 +96,11 @@ func (c *Client) NoteInnerLatency(d time.Duration) {
 	c.latencies.backup = [2]time.Duration{c.latencies.backup[1], d}
 }
 
-// measure notes the latency of a request that the current instance has committed.
-func (c *Client) measure() {
+// measure notes the latency of a request that the current instance has committed at a position of the history.
+func (c *Client) measure(position uint64) {
 	l, now, place := &c.latencies, c.env.Now(), c.place()
-	latency := now.Sub(c.called)
+	latency, served := now.Sub(c.called), position-min(position, l.position)
+	l.position = position
 	l.roundTrip, l.lastTrip = min(l.roundTrip, latency), min(l.lastTrip, latency)
 	if c.kinds[place].Final {
 		// Long waits in the lobby alternate with short ones, so the estimate follows the peaks. Time that was lost to
@@ -112,7 +117,14 @@ func (c *Client) measure() {
 	} else if before > 0 {
 		latency = (before + latency) / 2
 	}
-	l.usual[place], l.backup, l.roundTrip = latency, [2]time.Duration{}, 0
+	l.usual[place], l.backup, l.roundTrip = min(latency, c.explained(served)), [2]time.Duration{}, 0
+}
+
+// explained returns the latency that the network and a queue of so many requests account for. Without this bound one
+// Byzantine replica could slow a fast instance down step by step, and the timeouts would follow.
+func (c *Client) explained(queued uint64) time.Duration {
+	size := uint64(1 + len(c.current.Op)/bytesPerTimeout)
+	return c.delta/requestsPerDelta*time.Duration(min(queued*size, crowdMax)) + explainedTrips*c.latencies.lastTrip
 }
 
 // timeouts returns after how long a call is repeated, and after how long the client panics.

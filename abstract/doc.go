@@ -119,7 +119,8 @@
 //     after the histories have diverged. Stopping is always safe, and a Byzantine replica can end Quorum by silence as well.
 //  19. A client measures its timeouts. It waits four times the longest of: its usual latency in this kind of instance, the
 //     latency of the Backup's inner protocol, and what the round trip of its probes implies; at most eight times
-//     client_timeout_max, which itself grows with that round trip (probe.Bound).
+//     client_timeout_max, which itself grows with that round trip (probe.Bound). In a fast instance a latency counts only as
+//     far as the round trip and the requests served meanwhile explain it, so a slow replica cannot raise it (explained).
 //     Before it sends a request again it sends PROBE (package probe), which every replica answers. It
 //     doubles its wait instead of repeating the request if the instance serves requests in order, if its own copy is still
 //     queued, or, twice, if fewer than f+1 replicas answer. Outside a Backup all replicas but the one that orders

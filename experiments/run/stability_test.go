@@ -72,3 +72,11 @@ func TestKauriServesAllClientsOneTimeoutAfterACrash(t *testing.T) {
 		"window: {warmup: 3200ms, measure: 1s, cooldown: 0s}")
 	require.Greater(t, got.Committed, int64(100))
 }
+
+// The tail fills its own link, so that its answers come later and later. The clients must not get used to that.
+func TestChainLeavesATailThatSlowsDownGradually(t *testing.T) {
+	got := simulate(t, `{protocol: chain, topology: lan-25mbit, costs: none, clients: 4, client_hosts: 2, seed: 10000,
+  workload: {request_bytes: 12kB, timeout: 1h}, window: {warmup: 0s, measure: 6s, cooldown: 0s},
+  adversaries: [{nodes: [3], attack: flood}], checks: {linearizability: false, liveness: false, liveness_bound: 1ms}}`, Options{}).Result
+	require.NotEmpty(t, got.Switches)
+}
