@@ -134,9 +134,10 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 // review follows PBFT into a new view and acts on complaints. It runs when PBFT's handler has
 // returned: a view must not be left in the middle of a delivery.
 func (o *Orderer) review() {
-	if floor := heartbeatTrips * o.RoundTrip(); floor != o.heart.floor {
+	o.heart.floor = heartbeatTrips * o.RoundTrip()
+	if o.timer != 0 && o.tickAt.Sub(o.env.Now()) > o.heart.wait()/4 { // the tick was set for a slower network
 		o.env.CancelTimer(o.timer)
-		o.heart.floor, o.timer = floor, 0
+		o.timer = 0
 	}
 	if o.Active() && o.View() != o.view {
 		o.view, o.suspect, o.news = o.View(), suspect{}, true
