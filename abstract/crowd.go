@@ -51,7 +51,7 @@ func (x *Replica) gather(h *History) *crowd {
 	for i := range h.Entries {
 		ids[i] = h.Entries[i].Client
 	}
-	scatter(ids)
+	slices.SortFunc(ids, scattered)
 	ids = slices.Compact(ids)
 	c.named = slices.Clone(ids[:min(len(ids), scaled(firstTold))])
 	return c
@@ -95,11 +95,11 @@ func (c *crowd) raise(x *Replica) {
 	}
 }
 
-// scatter sorts clients into an order that is the same at all replicas and keeps consecutive ids apart. Such clients
+// scattered is an order of clients that is the same at all replicas and keeps consecutive ids apart. Such clients
 // usually share a host and a connection, so one lost packet would stall all of the first ones.
-func scatter(ids []protocols.NodeID) {
+func scattered(a, b protocols.NodeID) int {
 	const golden = 0x9E3779B1 // odd, so the product is a permutation
-	slices.SortFunc(ids, func(a, b protocols.NodeID) int { return cmp.Compare(golden*uint32(a), golden*uint32(b)) })
+	return cmp.Compare(golden*uint32(a), golden*uint32(b))
 }
 
 // take removes up to n of the waiting clients.
@@ -108,7 +108,7 @@ func (c *crowd) take(n int) protocols.Group {
 	for id := range c.waiting {
 		ids = append(ids, id)
 	}
-	scatter(ids)
+	slices.SortFunc(ids, scattered)
 	ids = ids[:min(n, len(ids))]
 	for _, id := range ids {
 		delete(c.waiting, id)

@@ -131,7 +131,7 @@
 //     but at most 1,024, and in other instances a few, twice as many with each stable checkpoint. A timer admits more if
 //     the cluster runs out of work, and after 32 times the option resend in any case. Where a history has to wait for the
 //     link, only two clients carry it at first. Waiting clients are taken in an order that spreads them over their hosts
-//     (scatter). While wasted requests may still fill a replica's link, it admits no further group to a fast instance and
+//     (scattered). While wasted requests may still fill a replica's link, it admits no further group to a fast instance and
 //     answers probes as if the instance made progress; for at most 66 times delta. All this only delays HERE, ABORT and PANIC.
 //  21. While a replica is down, only Backups commit. A client that has not heard from some replica during the last Backup
 //     sends a conditional PANIC, which has no timestamp, as it enters the next instance. A replica obeys it only if it

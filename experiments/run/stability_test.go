@@ -25,8 +25,14 @@ func TestTimeoutsAdaptToNBIoT(t *testing.T) {
 		large = "workload: {request_bytes: 17kB, timeout: 1h}, window: {warmup: 20m, measure: 1h, cooldown: 0s}"
 	)
 	for _, c := range []struct{ protocol, load string }{
-		{"pbft", large}, {"rbft", large}, {"xpaxos", large}, {"quorum", large},
-		{"chain", small}, {"aardvark", small}, {"etcd-raft", small}, {"r-aliph", small},
+		{"pbft", large},
+		{"rbft", large},
+		{"xpaxos", large},
+		{"quorum", large},
+		{"chain", small},
+		{"aardvark", small},
+		{"etcd-raft", small},
+		{"r-aliph", small},
 	} {
 		t.Run(c.protocol, func(t *testing.T) {
 			committed := func(timing string) int64 {
