@@ -25,7 +25,7 @@ type replica struct {
 	*abstract.Replica
 	row       *row
 	limits    limits
-	monitor   *monitor // of the present instance, from its first feedback on
+	monitor   *monitor // of the current instance, from its first feedback on
 	meter     probe.Meter
 	measureAt protocols.Time
 }
