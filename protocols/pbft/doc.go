@@ -113,7 +113,8 @@
 //     likes; the wait is half of the time-out at most, so that no backup suspects it for that.
 //  24. An idle replica sends no STATUS. After a restart, a fetched state or lost messages it asks for a whole resend period (Orderer.ask), since the others
 //     answer once in half a period. If all of these STATUS messages are lost, it stays behind until the next request.
-//  25. The period of STATUS follows the measured wait for progress and backs off (resendPeriod). The messages of a slot
+//  25. The period of STATUS follows the measured wait for progress and backs off (resendPeriod), up to a multiple
+//     of the round trip, because lost messages lengthen that wait too (maxResend). The messages of a slot
 //     are not repeated while they are probably still under way, nor its proposal to a replica that has voted for it or
 //     left the view. All of them are repeated later if the peer keeps asking, so this delays nothing for long.
 //  26. A primary whose uplink is the bottleneck makes smaller batches (backoff.Pacer), so that the backups see progress
@@ -123,6 +124,10 @@
 //  28. A replica without progress measures the round trip to a quorum with ECHO (probe.Meter). The timeout is at least
 //     eight round trips, even above view_change_timeout_max, and the period of STATUS at least two. Neither the primary
 //     nor f replicas can lengthen that measurement, and it only delays suspicions and repetitions.
+//  29. A replica that executed a slot in an earlier view never asks for its PREPAREs in a new one, although a lagging
+//     replica may need its COMMIT. So for the slots of NEW-VIEW, the sender of a STATUS and those that answer it
+//     repeat their PREPARE to the replicas whose COMMIT is missing. It is the same vote again, and the budget of the
+//     asking replica bounds how often it is sent.
 //
 // What it is not: no read-only optimisation, no proactive key refreshment. Members and their keys change through package epoch.
 package pbft

@@ -54,3 +54,22 @@ func TestAskingOutlastsTheLimitOfAnswers(t *testing.T) {
 	s.pass(20 * time.Second)
 	require.Equal(t, uint64(19), s.o(3).delivered)
 }
+
+// With one replica down, a lagging replica needs the COMMIT of every other one. Replica 2 executed the slot in view 0, so
+// it has no reason of its own to ask for the PREPAREs that it lost in view 1.
+func TestLaggingReplicaGetsCommitsOfReplicasThatExecutedEarlier(t *testing.T) {
+	s := newScript(t, 4, 1, nil)
+	s.lost = func(p packet) bool { return p.to == 3 && p.m.Tag() == TagCommit }
+	s.ask(request(1, 1, 4), 0)
+	s.run()
+	s.crash(0)
+	s.lost = func(p packet) bool { return p.to == 2 && p.m.Tag() == TagPrepare }
+	s.suspect(1, 2, 3)
+	s.run()
+	require.Zero(t, s.o(3).delivered)
+
+	s.lost = nil
+	s.pass(10 * time.Second)
+	require.Equal(t, uint64(1), s.o(3).delivered)
+	require.Equal(t, uint64(1), s.o(3).View())
+}

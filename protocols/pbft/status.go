@@ -37,6 +37,15 @@ func (o *Orderer) onEcho(from protocols.NodeID, m *probe.Echo) {
 // minResend returns the option Resend, raised for a slow network.
 func (o *Orderer) minResend() time.Duration { return max(o.cfg.Resend, periodTrips*o.meter.Trip()) }
 
+// maxResend bounds the backoff of retransmissions. It follows the round trip alone, which lost messages do not raise,
+// so a longer timeout always leaves room for more attempts.
+func (o *Orderer) maxResend() time.Duration {
+	if o.cfg.ExternalTrigger { // its timeout does not grow with ProgressTimeout
+		return 4 * o.minResend()
+	}
+	return 16 * o.minResend()
+}
+
 // watch keeps the progress timer running while this replica waits for something
 // that the view should bring about. A primary watches too: when the others have
 // left, or refuse what it proposes, it must leave as well.
@@ -190,7 +199,7 @@ func (o *Orderer) resendPeriod() time.Duration {
 	if o.asking || o.learner != nil || o.awaits {
 		return o.minResend()
 	}
-	limit := max(o.minResend(), min(o.ProgressTimeout()/4, o.linkBound()))
+	limit := max(o.minResend(), min(o.ProgressTimeout()/4, o.linkBound(), o.maxResend()))
 	usual := min(o.timeouts.Usual(), o.latency) // the former counts failed views, too
 	return o.resends.Next(o.env.Rand(), min(max(o.minResend(), 2*usual), limit), limit)
 }
@@ -222,7 +231,7 @@ func (o *Orderer) timeSlot(s *slot) {
 // underWay reports whether the messages of a slot are probably still on their way to a peer: they are queued, which
 // queued says, or the slot is younger than slots usually are when they are decided.
 func (o *Orderer) underWay(s *slot, queued time.Duration) bool {
-	return s.acceptedAt > 0 && o.env.Now().Sub(s.acceptedAt) < queued+max(periodTrips*o.meter.Trip(), min(2*o.latency, o.linkBound(), o.ProgressTimeout()/2))
+	return s.acceptedAt > 0 && o.env.Now().Sub(s.acceptedAt) < queued+max(periodTrips*o.meter.Trip(), min(2*o.latency, o.linkBound(), o.ProgressTimeout()/2, 2*o.maxResend()))
 }
 
 // onResend asks the others for what is missing if the last period brought nothing.
@@ -255,6 +264,9 @@ func (o *Orderer) onResend() {
 	}
 	o.askForViewChanges()
 	o.log.each(o.h, func(s *slot) {
+		if !s.committed && s.seq <= o.delivered+resendSlots && !o.underWay(s, 0) {
+			o.resendToUnprepared(s, o.cfg.Self)
+		}
 		d, missing := s.digest, s.accepted && !s.hasBody
 		if lead, count := s.commits.Leader(); !s.committed && count >= o.quorum {
 			d = lead
@@ -356,7 +368,7 @@ func (o *Orderer) repeatViewChange(to protocols.NodeID) {
 		*r = repetition{view: o.view, at: o.left, wait: max(o.minResend(), min(2*o.latency, o.linkBound(), o.ProgressTimeout()/4))}
 	}
 	if now := o.env.Now(); now.Sub(r.at) >= r.wait+protocols.QueueDelay(o.env, to) {
-		r.at, r.wait = now, min(2*r.wait, o.ProgressTimeout())
+		r.at, r.wait = now, min(2*r.wait, o.ProgressTimeout(), o.maxResend())
 		o.budget.Send(to, o.myVC, o.view, 0)
 	}
 }
@@ -422,10 +434,25 @@ func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
 				return
 			}
 		} else if o.active && s.voted && o.cfg.Primary(o.voteView) != o.cfg.Self {
-			send(&Prepare{View: o.voteView, Seq: seq, Digest: s.digest})
+			if send(&Prepare{View: o.voteView, Seq: seq, Digest: s.digest}) {
+				o.resendToUnprepared(s, to)
+			}
 		}
 		if s.prepared {
 			send(&Commit{View: o.voteView, Seq: seq, Digest: s.digest})
+		}
+	}
+}
+
+// resendToUnprepared repeats a PREPARE to the other replicas whose COMMIT the asking replica may need (decision 29).
+func (o *Orderer) resendToUnprepared(s *slot, asker protocols.NodeID) {
+	if s.seq > o.chosenTop || !o.active || !s.voted || o.isPrimary() {
+		return
+	}
+	committed := s.commits.Voters(s.digest)
+	for _, id := range o.cfg.Replicas {
+		if id != o.cfg.Self && id != asker && !slices.Contains(committed, int(id)) && protocols.QueueDelay(o.env, id) < o.cfg.Resend {
+			o.env.Send(id, &Prepare{View: o.voteView, Seq: s.seq, Digest: s.digest})
 		}
 	}
 }
