@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/ports"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/workloads/load"
@@ -202,12 +203,17 @@ func (c *cluster) drive(process, perClient, bytes int, change ...func(*ClientsSp
 
 // wait waits until every operation has ended.
 func (d *driver) wait(t testing.TB) {
-	select {
-	case <-d.all:
-	case <-time.After(60 * time.Second): // a deadline for a test that hangs, no measure
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		require.FailNow(t, "operations are missing", "%d ended", len(d.got))
+	for before, done := 0, false; !done; {
+		select {
+		case <-d.all:
+			done = true
+		case <-time.After(testenv.Hang):
+			d.mu.Lock()
+			ended := len(d.got)
+			d.mu.Unlock()
+			require.Greater(t, ended, before, "no operation ends any more")
+			before = ended
+		}
 	}
 	for _, x := range d.got {
 		require.Equal(t, protocols.Done, x.Outcome)

@@ -25,7 +25,11 @@ func TestConnectionsFollowEachOther(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, 4, nil, 8)
-			short := func(cfg *Config) { cfg.Limits.Life = 100 * time.Millisecond }
+			life := 100 * time.Millisecond
+			if testing.Short() { // under the race detector so many handshakes would leave no time for requests
+				life = time.Second
+			}
+			short := func(cfg *Config) { cfg.Limits.Life = life }
 			c.ofClients = short
 			for i := range c.n {
 				h := c.start(i, short)

@@ -17,6 +17,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // A backup is taken under load, which does not notice it. A new cluster has the data, and goes on with them. Neither takes the data of
@@ -67,11 +68,16 @@ func TestBackupAndRestore(t *testing.T) {
 			_, err = Verify(file, next.Anchor(), catalog)
 			require.ErrorContains(t, err, "another cluster")
 			next.up(t, program)
-			list, err := next.Status(ctx)
-			require.NoError(t, err)
-			for _, st := range list {
-				require.Equal(t, b.Height, st.Said.Height)
-			}
+			testenv.Eventually(t, "all replicas are at the height of the backup", func() bool { // up waits only for a quorum
+				list, err := next.Status(ctx)
+				require.NoError(t, err)
+				for _, st := range list {
+					if st.Said.Height != b.Height {
+						return false
+					}
+				}
+				return true
+			})
 			r := next.used(t)
 			require.Less(t, r.Rejected, r.Committed/10, "the application refuses what it gets: %v", r.Counters)
 			require.NoError(t, next.Down(ctx, false))

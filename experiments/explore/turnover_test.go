@@ -58,7 +58,7 @@ func badMoments(t *testing.T, impatient string, protocol ...string) {
 			set := []string{"f=1", "clients=3", "topology=lan", "costs=none", "workload.app=kv", "workload.keys=4", "workload.think=3ms", "window.warmup=0s", "window.measure=100ms", "membership=" + tc.membership, "faults=" + tc.faults}
 			if set = append(set, protocol...); tc.more != "" {
 				// A run ends with the load and does not wait for the administrator, so the load has to outlast the view change.
-				set = append(set, tc.more, "window.measure=400ms")
+				set = append(set, "window.measure=400ms", tc.more)
 			}
 			s, err := scenario.Parse("test", []byte("{}"), set...)
 			require.NoError(t, err)
