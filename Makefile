@@ -21,7 +21,7 @@ cold = go.yaml.in/yaml/v3 github.com/VictoriaMetrics/... regexp/... net/http/...
 	crypto/internal/fips140/ecdsa crypto/internal/fips140/rsa vendor/golang.org/x/text/... vendor/golang.org/x/net/... \
 	net/url net/textproto runtime/pprof compress/... log/slog flag text/tabwriter crypto/tls net reflect fmt \
 	$(addprefix github.com/edgebft/edgebft/,experiments/scenario experiments/evidence internal/strict netsim/topology workloads workloads/mix workloads/replay workloads/market/founding \
-		internal/sheet workloads/load workloads/arrival workloads/gateway experiments/node)
+		internal/csvtable workloads/load workloads/arrival workloads/gateway experiments/node)
 # The name of a generic function spells out every field of its types. Beyond this length a hash stands for them: the code is the
 # same, and so are stack traces, which leave these types out.
 short = -d=maxshapelen=48 -dwarf=false

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/vast"
+	"github.com/edgebft/edgebft/internal/largestate"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/micro"
@@ -57,12 +57,12 @@ func (s onDisk) Release() { _ = s.Close() }
 
 // copyLarge copies a state of so many bytes under a load of so many requests for each client, which it measures for a while before.
 func copyLarge(t testing.TB, size, requests int, measure time.Duration) (most int64, took time.Duration, before, during float64) {
-	vast.AwaitRest()
+	largestate.AwaitRest()
 	var used atomic.Int64
 	c := newCluster(t, 4, map[string]int64{"snapshot_every": 100_000}, 8, 1)
 	c.storage = t.TempDir()
 	c.app = func() protocols.Application {
-		return vast.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: &used}
+		return largestate.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: &used}
 	}
 	keeper := c.dir.Clients[1].First
 	c.keepers = protocols.Group{keeper}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/vast"
+	"github.com/edgebft/edgebft/internal/largestate"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/micro"
 )
@@ -39,7 +39,7 @@ func newcomer(t testing.TB, size, clients int) (seconds, share float64) {
 	c := newCluster(t, 4, nil, clients)
 	c.storage = t.TempDir()
 	c.app = func() protocols.Application {
-		return vast.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: new(atomic.Int64)}
+		return largestate.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: new(atomic.Int64)}
 	}
 	var reached atomic.Uint64
 	for i := range 3 {

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/abstract/composition"
-	"github.com/edgebft/edgebft/internal/vast"
+	"github.com/edgebft/edgebft/internal/largestate"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/workloads/micro"
@@ -62,12 +62,12 @@ func TestLargeStatesEverywhere(t *testing.T) {
 		{&xft, map[string]int64{"checkpoint": 64, "snapshot_every": 2048}},
 	} {
 		t.Run(tc.entry.Name, func(t *testing.T) {
-			vast.AwaitRest()
+			largestate.AwaitRest()
 			var most atomic.Int64
 			c := newClusterOf(t, tc.entry, tc.entry.Replicas(1), 1, tc.set, 1)
 			c.storage = t.TempDir()
 			c.app = func() protocols.Application {
-				return vast.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: &most}
+				return largestate.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: &most}
 			}
 			// reaches starts a replica, and waits until it has executed a request beyond an index.
 			reaches := func(i int, index uint64) {
@@ -107,12 +107,12 @@ func TestLargeStatesEverywhere(t *testing.T) {
 // them to a replica that lost its disk and to one whose state is damaged. It returns how many bytes were
 // in use at most.
 func largeStates(t testing.TB, size int) int64 {
-	vast.AwaitRest()
+	largestate.AwaitRest()
 	var most atomic.Int64
 	c := newCluster(t, 4, map[string]int64{"checkpoint": 8, "snapshot_every": 64, "batch_max": 1}, 1, 1)
 	c.storage = t.TempDir()
 	c.app = func() protocols.Application {
-		return vast.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: &most}
+		return largestate.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: &most}
 	}
 	c.startAll()
 	c.drive(0, 100, 88_000).wait(t) // more than replicas keep of batches: whoever has nothing needs the state

@@ -7,8 +7,8 @@
     alice = Portal("http://127.0.0.1:8080").account(bytes.fromhex(Path("alice.key").read_text()))
     alice.send("Transfer", 13, 250, b"rent")
 
-Keys stay here. Amounts are in base units, times in ms of the ledger's time, and ids, keys and hashes are bytes. docs/portal-api.md
-describes what a portal is asked, docs/marketplace.md what the ledger understands.
+Keys stay here. Amounts are in base units, times in ms of the ledger's time, and ids, keys and hashes are bytes. docs/reference/http-api.md
+describes what a portal is asked, docs/reference/transactions.md what the ledger understands.
 """
 import hashlib, hmac, http.client, io, json, re, secrets, struct, time, urllib.error, urllib.parse, urllib.request
 from pathlib import Path
@@ -20,7 +20,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 SIZES = {"u8": "B", "u16": "H", "u32": "I", "u64": "Q", "i16": "h", "i32": "i", "i64": "q", "id": "16s", "h32": "32s", "pk": "32s", "sig": "64s"}
-TYPES = {  # code and fields; copy what else you need from docs/marketplace.md
+TYPES = {  # code and fields; copy what else you need from docs/reference/transactions.md
     "AccountOpen": "01 pk u8 u16 u32", "Transfer": "02 u64 u64 bytes", "DeviceRegister": "11 pk id h32 i32 i32 u32 u16,u32",
     "DeviceCheckIn": "12 id u8 u64 u64 u64", "DeviceCheckOut": "13 id", "DeviceDescribe": "19 id h32 i32 i32 u32 u16,u32",
     "ReadingAppend": "21 id u64 u64 i64 u16", "AuctionOpen": "30 id u8 u8 u64 u64 u64 u64 u64 u32", "BidCommit": "32 id h32 u64",

@@ -49,7 +49,7 @@ func rounded(n int) int {
 }
 
 // Quorum, Chain and ZLight each take less than a quarter of the lines of PBFT, which is what the
-// framework is for, and docs/architecture.md says how many. Counts are rounded up there, so that
+// framework is for, and docs/concepts/architecture.md says how many. Counts are rounded up there, so that
 // not every change of a protocol is one of that page too.
 func TestInstancesAreSmall(t *testing.T) {
 	all := linesOf(t, "protocols/pbft")
@@ -62,7 +62,7 @@ func TestInstancesAreSmall(t *testing.T) {
 		}
 		fmt.Fprintf(&rows, "| `%s` | %d | %d %% |\n", dir, rounded(n), 100*rounded(n)/rounded(all))
 	}
-	const file, begin, end = "../docs/architecture.md", "<!-- lines of code -->\n", "<!-- end -->"
+	const file, begin, end = "../docs/concepts/architecture.md", "<!-- lines of code -->\n", "<!-- end -->"
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	before, rest, found := strings.Cut(string(text), begin)

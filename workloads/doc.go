@@ -14,7 +14,7 @@
 // The applications are listed by [Apps]: micro (no operation), kv (registers whose
 // histories can be judged), market (the IoT marketplace with all families of
 // transactions at once) and the marketplace workloads w1 to w11 of the edge table and the whole city, which
-// docs/workloads.md lists.
+// docs/research/workloads.md lists.
 //
 // The parts are packages of their own: arrival (times of requests), load (open and closed loops, recorded
 // loads), replay (files of recorded loads), micro, kv, market (applications), mix (sessions in the

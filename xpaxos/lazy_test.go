@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/vast"
+	"github.com/edgebft/edgebft/internal/largestate"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/test/cluster"
 	"github.com/edgebft/edgebft/workloads/micro"
@@ -54,7 +54,7 @@ func TestCatchingUpUnderLoad(t *testing.T) {
 	wiped := cluster.Crash(200*time.Millisecond, 100*time.Millisecond, 2)
 	wiped.Wipe = true
 	app := func() protocols.Application {
-		return vast.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: 24 << 20, Most: new(atomic.Int64)}
+		return largestate.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: 24 << 20, Most: new(atomic.Int64)}
 	}
 	for _, interval := range []int64{1, 4} { // with 1 the transfer also outlasts the checkpoints that it aims at
 		log = nil

@@ -9,7 +9,7 @@
 #   docker compose -f deploy/container/compose.yaml down
 #
 # All containers see all of EDGE, the keys of all replicas included: it is one machine. Replicas on machines of their
-# own get their own directory only; docs/deploy.md says how.
+# own get their own directory only; docs/operations/deployment.md says how.
 x-node: &node
   image: edgebft
   user: ${OWNER:?the user and group that made the cluster, as in 1000:1000}

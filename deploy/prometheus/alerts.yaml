@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alerts for clusters of edgebft. Each cluster is a job of its own whose name begins with edgebft (docs/watching.md says what to
+# Alerts for clusters of edgebft. Each cluster is a job of its own whose name begins with edgebft (docs/operations/monitoring.md says what to
 # do). alerts_test.yaml tests them.
 groups:
   - name: edgebft

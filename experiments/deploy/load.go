@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/tap"
+	"github.com/edgebft/edgebft/internal/clienttap"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
@@ -202,7 +202,7 @@ func (d *drive) newClients(inner protocols.Load, first protocols.NodeID, r *reco
 	if l.lies {
 		return l
 	}
-	l.Load = tap.Load(inner, first, tap.Listener{
+	l.Load = clienttap.Load(inner, first, clienttap.Listener{
 		Invoked: func(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
 			l.open++
 			d.open.Add(1)

@@ -229,7 +229,7 @@ func (c *Cluster) elsewhere(i int) bool {
 func (c *Cluster) Up(ctx context.Context, daemon string) error {
 	for _, i := range c.present() {
 		if c.elsewhere(i) {
-			return exit.Errorf(exit.Usage, "%s belongs to %s, and up starts replicas on this machine only; docs/deploy.md says how to start them there; status and load also work from here", ReplicaName(i), c.Replicas[i].Address)
+			return exit.Errorf(exit.Usage, "%s belongs to %s, and up starts replicas on this machine only; docs/operations/deployment.md says how to start them there; status and load also work from here", ReplicaName(i), c.Replicas[i].Address)
 		}
 	}
 	if err := c.vacant(c.processes()...); err != nil {

@@ -46,7 +46,7 @@ type Meaning struct {
 }
 
 // Meanings returns the codes in ascending order. This is the only table of them: the command prints it, and a
-// test compares docs/commands.md with it.
+// test compares docs/reference/commands.md with it.
 func Meanings() []Meaning {
 	return []Meaning{
 		{OK, "all checks passed", "-"},

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/model"
+	"github.com/edgebft/edgebft/internal/marketmodel"
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
@@ -39,7 +39,7 @@ func drawMarket(s *scenario.Scenario, horizon time.Duration, tier2 bool) {
 type market struct {
 	*workloads.Workload
 	scheme protocols.AppScheme
-	judge  *model.Judge // copy on which the agreed order is replayed
+	judge  *marketmodel.Judge // copy on which the agreed order is replayed
 }
 
 func (x *simulation) newMarket() (*market, error) {
@@ -57,7 +57,7 @@ func (x *simulation) newMarket() (*market, error) {
 // witness returns a marketplace that is compared with its model while the agreed order is replayed.
 func (m *market) witness() protocols.Application {
 	var err error
-	if m.judge, err = model.NewJudge(m.Genesis); err != nil {
+	if m.judge, err = marketmodel.NewJudge(m.Genesis); err != nil {
 		panic(err) // workloads.New has checked it
 	}
 	return m.judge

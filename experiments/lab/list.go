@@ -60,7 +60,7 @@ type option struct {
 	Default string `json:"default"`
 	Allowed string `json:"allowed"`
 	Doc     string `json:"doc"`
-	// AtLeast is the rule of a timeout that follows the topology, in the delays R and C of docs/timeouts.md.
+	// AtLeast is the rule of a timeout that follows the topology, in the delays R and C of docs/concepts/timeouts.md.
 	AtLeast string `json:"at_least,omitempty"`
 }
 

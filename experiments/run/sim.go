@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/gossip"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/tap"
+	"github.com/edgebft/edgebft/internal/clienttap"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
@@ -251,7 +251,7 @@ func (x *run) process(i int, p scenario.Process) (assembly.Load, error) {
 		driver = x.history.LoadFrom(first, driver)
 	}
 	if !l.ignored {
-		driver = tap.Load(driver, first, tap.Listener{
+		driver = clienttap.Load(driver, first, clienttap.Listener{
 			Invoked: x.meter.Invoked,
 			Completed: func(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
 				x.meter.Completed(at, client, c.ID)

@@ -55,7 +55,7 @@ func TestAxesHaveColumnsBehindTheOthers(t *testing.T) {
 
 // The units that the page of figures promises are in the names of the columns.
 func TestColumnsNameTheirUnits(t *testing.T) {
-	text, err := os.ReadFile("../../docs/figures.md")
+	text, err := os.ReadFile("../../docs/research/figures.md")
 	require.NoError(t, err)
 	plain := []string{
 		"cell", "config_hash", "state", "reason", "run", "axes", "mode", "seed", "protocol", "n", "f", "clients", "workload", "load", "topology", "costs", "trace_hash",
@@ -70,7 +70,7 @@ func TestColumnsNameTheirUnits(t *testing.T) {
 		for _, unit := range []string{"_tps", "_ms", "_s", "_usd", "_per_req"} {
 			named = named || strings.HasSuffix(c.name, unit) && strings.Contains(string(text), "`"+unit+"`")
 		}
-		require.True(t, named, "%s has no unit that docs/figures.md explains", c.name)
+		require.True(t, named, "%s has no unit that docs/research/figures.md explains", c.name)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 // The page of figures has every kind and every key, and its example is one.
 func TestThePageOfFiguresIsComplete(t *testing.T) {
-	data, err := os.ReadFile("../../docs/figures.md")
+	data, err := os.ReadFile("../../docs/research/figures.md")
 	require.NoError(t, err)
 	text := string(data)
 	keys := JSONSchema()["properties"].(map[string]any)["figures"].(map[string]any)["items"].(map[string]any)["properties"].(map[string]any)

@@ -22,7 +22,7 @@ import (
 
 // The page of commands says what package exit says.
 func TestThePageOfCommandsHasTheExitCodes(t *testing.T) {
-	text, err := os.ReadFile("../../docs/commands.md")
+	text, err := os.ReadFile("../../docs/reference/commands.md")
 	require.NoError(t, err)
 	var rows []string
 	for _, m := range exit.Meanings() {
@@ -33,7 +33,7 @@ func TestThePageOfCommandsHasTheExitCodes(t *testing.T) {
 
 // The page of suites has what the suites say of themselves.
 func TestThePageOfSuitesIsComplete(t *testing.T) {
-	text, err := os.ReadFile("../../docs/suites.md")
+	text, err := os.ReadFile("../../docs/research/suites.md")
 	require.NoError(t, err)
 	for _, name := range suite.Names() {
 		s, err := suite.Load(name, "")
@@ -90,7 +90,7 @@ var (
 func examples(t *testing.T) []string {
 	t.Helper()
 	var calls []string
-	whole := []string{"README.md", "CONTRIBUTING.md", "docs/commands.md", "docs/deploy.md"}
+	whole := []string{"README.md", "CONTRIBUTING.md", "docs/reference/commands.md", "docs/operations/deployment.md"}
 	for _, name := range whole {
 		text, err := os.ReadFile("../../" + name)
 		require.NoError(t, err)

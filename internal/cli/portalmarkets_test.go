@@ -71,7 +71,7 @@ func TestThePageOfMarkets(t *testing.T) {
 	if testing.Short() {
 		t.Skip("its goroutines are in other processes")
 	}
-	text, err := os.ReadFile("../../docs/markets.md")
+	text, err := os.ReadFile("../../docs/marketplace/markets.md")
 	require.NoError(t, err)
 	// By the words behind "edgebft portal": what is added, what the first line stands for, and what is printed.
 	steps := map[string]struct{ more, names, says string }{

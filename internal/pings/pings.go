@@ -21,7 +21,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/sheet"
+	"github.com/edgebft/edgebft/internal/csvtable"
 	"github.com/edgebft/edgebft/internal/strict"
 )
 
@@ -54,14 +54,14 @@ type trips map[pair][]int64
 
 // Topology returns the file of a topology with these round trips. file is named in errors.
 func Topology(file string, data []byte) ([]byte, error) {
-	if sheet.CountColumns(data, "from", "to", "rtt_ms") >= 2 {
+	if csvtable.CountColumns(data, "from", "to", "rtt_ms") >= 2 {
 		return list(file, data)
 	}
 	return matrix(file, data)
 }
 
 func matrix(file string, data []byte) ([]byte, error) {
-	r, names, err := sheet.NewMatrix(file, data, siteKey)
+	r, names, err := csvtable.NewMatrix(file, data, siteKey)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func matrix(file string, data []byte) ([]byte, error) {
 
 func list(file string, data []byte) ([]byte, error) {
 	const from, to, rtt, at = 0, 1, 2, 3
-	r, err := sheet.NewReader(file, data, sheet.Column{Name: "from"}, sheet.Column{Name: "to"}, sheet.Column{Name: "rtt_ms", Number: true}, sheet.Column{Name: "at_s", Number: true})
+	r, err := csvtable.NewReader(file, data, csvtable.Column{Name: "from"}, csvtable.Column{Name: "to"}, csvtable.Column{Name: "rtt_ms", Number: true}, csvtable.Column{Name: "at_s", Number: true})
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func list(file string, data []byte) ([]byte, error) {
 	for r.Next() {
 		var ends [2]int
 		for i, column := range []int{from, to} {
-			if sheet.Blank(r.Text(column)) {
+			if csvtable.Blank(r.Text(column)) {
 				r.Failf(column, "is empty; both ends of a ping are needed")
 				continue
 			}

@@ -5,7 +5,7 @@ package observe
 import (
 	"sort"
 
-	"github.com/edgebft/edgebft/internal/tap"
+	"github.com/edgebft/edgebft/internal/clienttap"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -104,7 +104,7 @@ func (h *History) Load(inner protocols.Load) protocols.Load { return h.LoadFrom(
 
 // LoadFrom wraps the Load of one process of clients, of which first is the first.
 func (h *History) LoadFrom(first protocols.NodeID, inner protocols.Load) protocols.Load {
-	return tap.Load(inner, first, tap.Listener{
+	return clienttap.Load(inner, first, clienttap.Listener{
 		Invoked: h.Invoked,
 		Completed: func(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
 			h.Completed(at, client, c.ID, c.Result)

@@ -86,7 +86,7 @@
 // parameter RulesVersion and is looked up for each transaction; a [Committee]
 // can raise it. A ledger of version 1 has the codes, records, roots and
 // snapshots that it had before there was another version. Fields that version 2 has added to a
-// record are encoded only if they have a value (see extended). docs/marketplace.md says what it
+// record are encoded only if they have a value (see extended). docs/reference/transactions.md says what it
 // does; decided were besides:
 //
 // A receipt is of the sender only, and of a transaction that used up its nonce.

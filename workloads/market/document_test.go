@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var update = flag.Bool("update", false, "write the tables of docs/marketplace.md")
+var update = flag.Bool("update", false, "write the tables of docs/reference/transactions.md")
 
 var signedBy = map[Role]string{
 	RoleSender: "sender", RoleNewKey: "new key", RoleOwner: "owner", RoleDevice: "device key", RoleCounterparty: "counterparty", RoleAdmin: "administrators",
@@ -104,7 +104,7 @@ func TestDocumentation(t *testing.T) {
 		number, name, _ := strings.Cut(c.String(), " ")
 		fmt.Fprintf(&codes, "| %s | %s |\n", number, name)
 	}
-	const file = "../../docs/marketplace.md"
+	const file = "../../docs/reference/transactions.md"
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	for mark, table := range map[string]string{"<!-- transactions -->\n": types.String(), "<!-- codes -->\n": codes.String()} {

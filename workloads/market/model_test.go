@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/model"
+	"github.com/edgebft/edgebft/internal/marketmodel"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -30,7 +30,7 @@ func TestTheModelAgrees(t *testing.T) {
 		for seed, rules := range []uint8{1, 2, 3, 4, 4, 4, 4, 3} {
 			t.Run(fmt.Sprintf("%s, version %d, seed %d", name, rules, seed), func(t *testing.T) {
 				t.Parallel()
-				judge, err := model.NewJudge(market.ChanceGenesis(rules, c.params...))
+				judge, err := marketmodel.NewJudge(market.ChanceGenesis(rules, c.params...))
 				require.NoError(t, err)
 				w := market.NewChance(t, 1000+uint64(seed), c.grid, judge.State)
 				for range 2500 {

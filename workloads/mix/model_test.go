@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/model"
+	"github.com/edgebft/edgebft/internal/marketmodel"
 	"github.com/edgebft/edgebft/workloads/load"
 )
 
@@ -23,7 +23,7 @@ func TestSessionsKeepToTheModel(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cfg.Devices, cfg.Services, cfg.Users, cfg.Hot = 20, min(cfg.Services, 4), 20, 0
 			s := newStage(t, cfg, modelled())
-			judge, err := model.NewJudge(s.world.Genesis())
+			judge, err := marketmodel.NewJudge(s.world.Genesis())
 			require.NoError(t, err)
 			n := 0
 			s.applied = func(op, result []byte) {

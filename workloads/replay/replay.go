@@ -23,7 +23,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/sheet"
+	"github.com/edgebft/edgebft/internal/csvtable"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -62,11 +62,11 @@ const (
 	size
 )
 
-var columns = [...]sheet.Column{at: {Name: "t_ms", Number: true}, client: {Name: "client", Number: true}, class: {Name: "class"}, key: {Name: "key", Number: true}, size: {Name: "size", Number: true}}
+var columns = [...]csvtable.Column{at: {Name: "t_ms", Number: true}, client: {Name: "client", Number: true}, class: {Name: "class"}, key: {Name: "key", Number: true}, size: {Name: "size", Number: true}}
 
 // Parse reads a trace. file appears in errors, with the line.
 func Parse(file string, data []byte) (*Trace, error) {
-	r, err := sheet.NewReader(file, data, columns[:]...)
+	r, err := csvtable.NewReader(file, data, columns[:]...)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func Parse(file string, data []byte) (*Trace, error) {
 				*x.v = int(v)
 			}
 		}
-		if text := r.Text(class); !sheet.Blank(text) {
+		if text := r.Text(class); !csvtable.Blank(text) {
 			e.Class = strings.Clone(text)
 		}
 		switch n := len(t.Events); {

@@ -27,7 +27,7 @@ import (
 
 // blocks returns the examples of the page in a language.
 func blocks(t *testing.T, language string) []string {
-	page, err := os.ReadFile("../../../docs/portal-api.md")
+	page, err := os.ReadFile("../../../docs/reference/http-api.md")
 	require.NoError(t, err)
 	var list []string
 	for _, m := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```$").FindAllStringSubmatch(string(page), -1) {

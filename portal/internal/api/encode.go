@@ -144,7 +144,7 @@ func (s *server) addEncodings() {
 	huma.Register(s.api, huma.Operation{
 		OperationID: "encode", Method: http.MethodPost, Path: "/v1/encode", Summary: "Make the bytes to sign",
 		Description: "The answer is envelope and payload. Each signature covers the ASCII text BFTMKT/tx/v1 and these bytes. " +
-			"Who does not trust this portal makes the bytes themselves, as docs/marketplace.md describes.",
+			"Who does not trust this portal makes the bytes themselves, as docs/reference/transactions.md describes.",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, SkipValidateBody: true,
 		Responses: map[string]*huma.Response{"200": {Description: "Envelope and payload.", Content: map[string]*huma.MediaType{octets: {}}}},
 	}, func(_ context.Context, in *struct{ Body wish }) (*file, error) {

@@ -98,7 +98,7 @@ func (e *enrolments) look(f func(map[market.Key]*enrolment)) <-chan struct{} {
 // newcomer is somebody with a new key.
 type newcomer struct {
 	Key        market.Key
-	Invitation string `minLength:"1" maxLength:"256" doc:"What the registrar wants to see, made from the invitation and the key: docs/portal-api.md."`
+	Invitation string `minLength:"1" maxLength:"256" doc:"What the registrar wants to see, made from the invitation and the key: docs/reference/http-api.md."`
 }
 
 // admitted answers a newcomer.

@@ -11,7 +11,7 @@ import (
 // maxLinks bounds the links in an answer. One has about 1 kB.
 const maxLinks = 64
 
-// epochs is how the validators have changed. How it is checked stands in docs/portal-api.md.
+// epochs is how the validators have changed. How it is checked stands in docs/reference/http-api.md.
 type epochs struct {
 	Epoch    uint64     `doc:"The last one that this portal knows."`
 	Founders founders   `doc:"The validators of epoch 0. They are those of the genesis, unless the marketplace was restored from a backup after they had changed."`

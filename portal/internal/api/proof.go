@@ -11,7 +11,7 @@ import (
 )
 
 // proof shows to somebody who knows the validators' keys that a record stands in the ledger, or that there is none. How it is
-// checked stands in docs/portal-api.md.
+// checked stands in docs/reference/http-api.md.
 type proof struct {
 	Table    uint8
 	Key      plain.Hex

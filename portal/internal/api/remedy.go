@@ -7,7 +7,7 @@ import "github.com/edgebft/edgebft/workloads/market"
 // remedies say for each code with which a transaction can be refused what happened, and what to do now. They hold for any type of
 // transaction; explain knows better where it has the type.
 var remedies = map[market.Code]string{
-	market.ErrEncoding:         "The bytes are no transaction that the marketplace knows: build them anew as docs/marketplace.md describes, or let POST /v1/encode do it. Those of tier 2 also get this code while tier is 1 in GET /v1/params.",
+	market.ErrEncoding:         "The bytes are no transaction that the marketplace knows: build them anew as docs/reference/transactions.md describes, or let POST /v1/encode do it. Those of tier 2 also get this code while tier is 1 in GET /v1/params.",
 	market.ErrVersion:          "Only version 1 of the envelope is in use: set it to 1 and sign again.",
 	market.ErrChain:            "The transaction is for another marketplace: take the chain from GET /v1/status and sign again.",
 	market.ErrSignature:        "A signature does not fit its key: sign BFTMKT/tx/v1, envelope and payload with the key that belongs to the signer, after the last change to them.",

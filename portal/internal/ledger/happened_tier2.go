@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Types of the events of tier 2. docs/portal-api.md says what their fields hold.
+// Types of the events of tier 2. docs/reference/http-api.md says what their fields hold.
 const (
 	TariffSet       = "tariffSet"
 	SessionReserved = "sessionReserved"

@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-var update = flag.Bool("update", false, "write the table of names in docs/marketplace.md")
+var update = flag.Bool("update", false, "write the table of names in docs/reference/transactions.md")
 
 // The page that describes transactions says which number stands for which name, in all fields that people send.
 func TestNamesOfThePage(t *testing.T) {
@@ -35,7 +35,7 @@ func TestNamesOfThePage(t *testing.T) {
 			table = append(table, " |\n"...)
 		}
 	}
-	const file = "../../../docs/marketplace.md"
+	const file = "../../../docs/reference/transactions.md"
 	page, err := os.ReadFile(file)
 	require.NoError(t, err)
 	before, rest, found := bytes.Cut(page, []byte("<!-- names -->\n"))

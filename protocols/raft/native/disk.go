@@ -20,7 +20,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/edgebft/edgebft/internal/disk"
-	"github.com/edgebft/edgebft/internal/walfiles"
+	"github.com/edgebft/edgebft/protocols/raft/native/internal/walfiles"
 )
 
 // folder is what a replica finds on its disk. Until the library has it nothing there changes.

@@ -18,8 +18,8 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/edgebft/edgebft/internal/nosync"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/raft/native/internal/nosync"
 )
 
 // Sizes of what the library keeps on disk: of a segment of the log, allocated in advance,

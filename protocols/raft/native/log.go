@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftwal "github.com/hashicorp/raft-wal"
 
-	"github.com/edgebft/edgebft/internal/walfiles"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/raft/native/internal/walfiles"
 )
 
 // The place of a log is the number of its last entry, or of the last one in a snapshot if that is

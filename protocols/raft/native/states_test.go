@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/vast"
+	"github.com/edgebft/edgebft/internal/largestate"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -48,13 +48,13 @@ func BenchmarkLargeStates(b *testing.B) {
 // send them to one that was away for longer than the log reaches back, with its disk and without. It
 // returns how many bytes were in use at most.
 func largeStates(t testing.TB, size int) int64 {
-	vast.AwaitRest()
+	largestate.AwaitRest()
 	var most atomic.Int64
 	c := newCluster(t, 3, 1, t.TempDir(), map[string]int64{
 		"batch_max": 1, "snapshot_every": 100, "trailing_logs": 64, "snapshot_interval": int64(5 * time.Millisecond), "election_timeout": int64(calm),
 	})
 	c.wrap = func(a protocols.Application) protocols.Application {
-		return vast.App{Application: a, Size: size, Most: &most}
+		return largestate.App{Application: a, Size: size, Most: &most}
 	}
 	c.prepare()
 	for i := range c.n {

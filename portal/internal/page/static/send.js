@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Transactions: written down as docs/marketplace.md says, signed here, and sent until there is an answer.
+// Transactions: written down as docs/reference/transactions.md says, signed here, and sent until there is an answer.
 
 import { forget, hex, load, save, unhex } from './keys.js';
 import { join } from './seal.js';

@@ -10,7 +10,7 @@ import { get, number, Problem } from './send.js';
 const digest = async (...parts) => hex(await crypto.subtle.digest('SHA-256', join(...parts)));
 const devices = 3; // table of the ledger
 
-// recordOf reads what is needed from the bytes of a device's record, whose order docs/portal-api.md describes.
+// recordOf reads what is needed from the bytes of a device's record, whose order docs/reference/http-api.md describes.
 function recordOf(bytes) {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const part = (from, size) => hex(bytes.slice(from, from + size));

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package clienttap passes the requests and results of the clients of one process to a listener: a history that is
+// judged, or a meter. The load and its host do not notice.
+package clienttap
+
+import "github.com/edgebft/edgebft/protocols"
+
+// Listener holds functions that are called on the event loop of the clients, before the load or its host gets
+// the same event. Each may be nil.
+type Listener struct {
+	// Invoked: a client gets an operation.
+	Invoked func(at protocols.Time, client protocols.NodeID, id uint64, op []byte)
+	// Completed: a client has the result of one.
+	Completed func(at protocols.Time, client protocols.NodeID, c protocols.Completion)
+	// Restarted: a client has lost its open operations.
+	Restarted func(at protocols.Time, client protocols.NodeID)
+}
+
+// Load returns a load that does the same as inner and calls the listener. first is the first client of the
+// process.
+func Load(inner protocols.Load, first protocols.NodeID, l Listener) protocols.Load {
+	t := &tapped{Load: inner, listener: l, first: first}
+	if _, ok := inner.(protocols.Restarter); ok {
+		return restartable{t}
+	}
+	return t
+}
+
+type tapped struct {
+	protocols.Load
+	listener Listener
+	first    protocols.NodeID
+	env      protocols.LoadEnv
+	clients  int
+}
+
+// Start implements protocols.Load.
+func (t *tapped) Start(env protocols.LoadEnv, clients int) {
+	t.env, t.clients = env, clients
+	t.Load.Start(&tappedEnv{env, t}, clients)
+}
+
+// Completed implements protocols.Load.
+func (t *tapped) Completed(client int, c protocols.Completion) {
+	if t.listener.Completed != nil {
+		t.listener.Completed(t.env.Now(), t.first+protocols.NodeID(client), c)
+	}
+	t.Load.Completed(client, c)
+}
+
+// restartable is a load that goes on after a crash of its clients.
+type restartable struct{ *tapped }
+
+// Restarted implements protocols.Restarter.
+func (t restartable) Restarted() error {
+	if t.listener.Restarted != nil {
+		for i := range t.clients {
+			t.listener.Restarted(t.env.Now(), t.first+protocols.NodeID(i))
+		}
+	}
+	return t.Load.(protocols.Restarter).Restarted()
+}
+
+// tappedEnv is the host as the load sees it.
+type tappedEnv struct {
+	protocols.LoadEnv
+	t *tapped
+}
+
+// Invoke implements protocols.LoadEnv.
+func (e *tappedEnv) Invoke(client int, id uint64, op []byte) {
+	if e.t.listener.Invoked != nil {
+		e.t.listener.Invoked(e.Now(), e.t.first+protocols.NodeID(client), id, op)
+	}
+	e.LoadEnv.Invoke(client, id, op)
+}

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package csvtable reads tables from users: CSV as spreadsheets, data frames and scripts save it.
+//
+// The header names the columns in any order and letter case, and may follow title lines. Extra columns are ignored, unless
+// one resembles a known column that the table lacks: that is likely a misspelling, and an error.
+//
+// The text is UTF-8 or UTF-16. Commas, semicolons, tabs or bars separate the cells: the one that divides the names of the
+// columns, or the one in a line "sep=;". Numbers may have a decimal comma, groups of thousands, an exponent
+// or a useless ".0"; NaN and the like are empty cells. Empty lines and columns are ignored, and so is a
+// first column without a name that only numbers the rows.
+//
+// Ambiguous values are errors, which name line, column and value. Tables that this program writes itself
+// have one form, and are read without this package.
+package csvtable
+
+import (
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// Column is one that a table may have.
+type Column struct {
+	Name string
+	// Number says that cells are read by Reader.Number.
+	Number bool
+}
+
+// Reader reads the rows of a table, one after the other. The first error ends the table.
+type Reader struct {
+	file    string
+	columns []Column
+	csv     *csv.Reader
+	cells   []string // of the present row
+	line    int
+	place   []int    // of each of columns in a row, -1 if the table does not have it
+	names   []string // by place, as the table has them; "" for a column that is to be empty
+	numbers int      // place of a column that only numbers the rows, or -1
+	decimal byte     // mark before the decimals, 0 if the table does not tell
+	err     error
+}
+
+// NewReader reads the names of the columns. The first of columns must be there. file is named in
+// errors.
+func NewReader(file string, data []byte, columns ...Column) (*Reader, error) {
+	r := &Reader{file: file, columns: columns, line: 1, numbers: -1, decimal: '.'}
+	s, err := r.open(data, namedColumns(r.known()))
+	if err != nil {
+		return nil, err
+	}
+	if r.cells == nil {
+		return nil, r.errorf("a first line is needed that names the columns, for example %s", strings.Join(r.known(), ","))
+	}
+	if err := r.header(); err != nil {
+		return nil, err
+	}
+	r.findDecimalMark(s)
+	return r, nil
+}
+
+// open decodes a file and reads its header, the line with the highest score, into r.cells; nil if the file is empty.
+func (r *Reader) open(data []byte, score func(start) int) (start, error) {
+	text, line, err := decode(data)
+	if err != nil {
+		r.line = line
+		return start{}, r.errorf("%v", err)
+	}
+	s, _ := findStart(text, score)
+	r.csv = parser(s.text, s.separator)
+	r.next()
+	return s, r.err
+}
+
+func (r *Reader) findDecimalMark(s start) {
+	if s.separator != ',' || strings.ContainsRune(s.text, '"') { // else no number has a comma
+		r.decimal = r.mark(s.text, s.separator)
+	}
+}
+
+func parser(text string, separator rune) *csv.Reader {
+	c := csv.NewReader(strings.NewReader(text))
+	c.Comma, c.ReuseRecord, c.FieldsPerRecord = separator, true, -1
+	return c
+}
+
+func (r *Reader) known() []string {
+	names := make([]string, len(r.columns))
+	for i, c := range r.columns {
+		names[i] = c.Name
+	}
+	return names
+}
+
+// next reads the next line that is not empty.
+func (r *Reader) next() bool {
+	for r.err == nil {
+		cells, err := r.csv.Read()
+		if errors.Is(err, io.EOF) {
+			return false
+		}
+		var bad *csv.ParseError
+		if errors.As(err, &bad) {
+			r.line = bad.StartLine
+			r.err = r.errorf("%s", quoting(bad))
+			return false
+		} else if err != nil { // a reader of text has no other
+			r.err = r.errorf("%v", err)
+			return false
+		}
+		r.line, _ = r.csv.FieldPos(0)
+		empty := true
+		for i, c := range cells {
+			cells[i] = strings.TrimSpace(c)
+			empty = empty && cells[i] == ""
+		}
+		if !empty {
+			r.cells = cells
+			return true
+		}
+	}
+	return false
+}
+
+func quoting(e *csv.ParseError) string {
+	if errors.Is(e.Err, csv.ErrBareQuote) {
+		return fmt.Sprintf(`a quotation mark stands within a cell, at character %d; put the whole cell between two, and write " within it twice`, e.Column)
+	}
+	return `a cell that begins with a quotation mark does not end with one; write " within it twice`
+}
+
+// Next goes to the next row. It returns false at the end, and where Err says why.
+func (r *Reader) Next() bool {
+	if !r.next() {
+		return false
+	}
+	for at, cell := range r.cells {
+		switch {
+		case cell == "" || at < len(r.names) && r.names[at] != "":
+		case at == r.numbers && strings.Trim(cell, "0123456789") == "":
+		case at == r.numbers:
+			r.err = r.errorf("%q stands in the first column, which has no name and is no number of a row", cell)
+		default:
+			r.err = r.errorf("%q stands in column %d, which the first line does not name", cell, at+1)
+		}
+	}
+	return r.err == nil
+}
+
+// Err is the first error, with file and line; nil at the end of the table.
+func (r *Reader) Err() error { return r.err }
+
+// Line is where the present row begins, counted from 1.
+func (r *Reader) Line() int { return r.line }
+
+// Text returns the cell in the column with this number among those of NewReader; "" if it is empty or the
+// table does not have the column. It is valid until the next row.
+func (r *Reader) Text(column int) string {
+	at := r.place[column]
+	if at < 0 || at >= len(r.cells) {
+		return ""
+	}
+	return r.cells[at]
+}
+
+// Position returns the position of a column in the file, counted from 1; 0 if the table does not have the column.
+func (r *Reader) Position(column int) int { return r.place[column] + 1 }
+
+// Failf notes an error about a cell of the present row, unless there is one already.
+func (r *Reader) Failf(column int, format string, args ...any) {
+	if r.err != nil {
+		return
+	}
+	where := r.columns[column].Name
+	if at := r.place[column]; at >= 0 {
+		where = fmt.Sprintf("%s (column %d)", r.names[at], at+1)
+	}
+	r.err = r.errorf("%s %s", where, fmt.Sprintf(format, args...))
+}
+
+func (r *Reader) errorf(format string, args ...any) error {
+	return fmt.Errorf("%s:%d: %s", r.file, r.line, fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package csvtable
+
+import (
+	"slices"
+	"strings"
+)
+
+// separators that a table may have, the most likely first.
+const separators = ",;\t|"
+
+// titles bounds the lines that may precede the header.
+const titles = 20
+
+// A start is a possible beginning of a table.
+type start struct {
+	// text has the lines above the header emptied, so that the other lines keep their numbers.
+	text      string
+	separator rune
+}
+
+// findStart returns the line and separator with the highest score, the earliest of equals, and that score. score gets
+// the text from the line on. If all scores are 0, the table starts at the top, with the separator that divides its
+// first line into the most cells.
+func findStart(text string, score func(start) int) (best start, highest int) {
+	possible := separators
+	line, rest, _ := strings.Cut(text, "\n")
+	if mark, ok := strings.CutPrefix(strings.ToLower(strings.Trim(line, `" `)), "sep="); ok {
+		possible = string([]rune(mark + ",")[0])
+		text = "\n" + rest
+	}
+	line, _, _ = strings.Cut(strings.TrimLeft(text, "\n \t"), "\n")
+	best = start{text, []rune(possible)[0]}
+	for _, s := range possible {
+		if strings.Count(line, string(s)) > strings.Count(line, string(best.separator)) {
+			best.separator = s
+		}
+	}
+	skipped := 0
+	rest = text
+	for above, tried := 0, 0; rest != "" && tried <= titles; above++ {
+		line, after, _ := strings.Cut(rest, "\n")
+		if strings.Trim(line, separators+" ") != "" {
+			tried++
+			for _, s := range possible {
+				if n := score(start{rest, s}); n > highest {
+					best, highest, skipped = start{rest, s}, n, above
+				}
+			}
+		}
+		rest = after
+	}
+	best.text = strings.Repeat("\n", skipped) + best.text
+	return best, highest
+}
+
+// namedColumns returns a score that counts how many of the known names a line has.
+func namedColumns(known []string) func(start) int {
+	return func(s start) (n int) {
+		line, _, _ := strings.Cut(s.text, "\n")
+		cells := strings.Split(line, string(s.separator))
+		for _, k := range known {
+			if slices.ContainsFunc(cells, func(cell string) bool { return name(strings.Trim(cell, "\" \t")) == k }) {
+				n++
+			}
+		}
+		return n
+	}
+}
+
+// CountColumns returns how many of the given column names the header of a table has.
+func CountColumns(data []byte, names ...string) int {
+	text, _, err := decode(data)
+	if err != nil {
+		return 0
+	}
+	_, n := findStart(text, namedColumns(names))
+	return n
+}
+
+// name returns a column name in lower case with underscores between its words: "RTT (ms)" is rtt_ms.
+func name(s string) string {
+	return strings.Join(strings.FieldsFunc(strings.ToLower(s), func(c rune) bool { return strings.ContainsRune(" _-\u00a0()[]", c) }), "_")
+}
+
+// header places the known columns; other named columns are ignored.
+func (r *Reader) header() error {
+	known := r.known()
+	r.place = slices.Repeat([]int{-1}, len(known))
+	r.names = slices.Clone(r.cells)
+	for at, cell := range r.cells {
+		is := name(cell)
+		switch i := slices.Index(known, is); {
+		case is == "":
+			if r.names[at] = ""; at == 0 {
+				r.numbers = 0
+			}
+		case i < 0:
+		case r.place[i] >= 0:
+			return r.errorf("column %q is there twice", cell)
+		default:
+			r.place[i] = at
+		}
+	}
+	for at, cell := range r.cells {
+		for i, k := range known {
+			if r.place[i] < 0 && !slices.Contains(r.place, at) && resembles(name(cell), k) {
+				return r.errorf("unknown column %q; did you mean %q? Rename it to that, or to an unrelated name to have it ignored", cell, k)
+			}
+		}
+	}
+	if r.place[0] < 0 {
+		return r.errorf("the column %s is missing; there are: %s", known[0], strings.Join(r.cells, ", "))
+	}
+	return nil
+}
+
+// resembles reports whether a column name may be meant as a known one: it is misspelled (clinet), has more words
+// (client_id), or has another unit or none (at_ms for at_s).
+func resembles(got, known string) bool {
+	words := strings.Split(got, "_")
+	if stem, _, hasUnit := strings.Cut(known, "_"); hasUnit && words[0] == stem || slices.Contains(words, known) {
+		return true
+	}
+	a, b := []rune(got), []rune(known)
+	if len(b) < 6 {
+		return withinEdits(a, b, 1)
+	}
+	return withinEdits(a, b, 2)
+}
+
+// withinEdits reports whether at most n insertions, deletions, substitutions or swaps of neighbours turn a into b.
+func withinEdits(a, b []rune, n int) bool {
+	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	switch {
+	case len(a) == 0 || len(b) == 0:
+		return len(a)+len(b) <= n
+	case n == 0:
+		return false
+	}
+	swapped := len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0]
+	return withinEdits(a[1:], b, n-1) || withinEdits(a, b[1:], n-1) || withinEdits(a[1:], b[1:], n-1) ||
+		swapped && withinEdits(a[2:], b[2:], n-1)
+}

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package largestate makes the state of an application large without using memory for it, so that a test measures
+// the memory of everything else.
+package largestate
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const blockSize = 64 << 10
+
+// App is an application with Size more bytes of state, a multiple of 64 KiB.
+type App struct {
+	protocols.Application
+	Size int
+	// Most is how many bytes of memory were in use at most when a state had been written or read.
+	Most *atomic.Int64
+}
+
+// AwaitRest returns when the memory of earlier tests is free, or after five seconds. Hosts that have stopped keep theirs for up to a
+// second, and App.Most would count it.
+func AwaitRest() {
+	for end := time.Now().Add(5 * time.Second); inUse() > 12<<20 && time.Now().Before(end); {
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+// inUse is the heap that is alive, in bytes.
+func inUse() int64 {
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+func (a App) each(f func(block []byte) error) error {
+	b := bytes.Repeat([]byte("state"), blockSize/5+1)[:blockSize]
+	for i := range uint64(a.Size / blockSize) {
+		binary.BigEndian.PutUint64(b, i)
+		if err := f(b); err != nil {
+			return err
+		}
+	}
+	for now := inUse(); ; {
+		if old := a.Most.Load(); now <= old || a.Most.CompareAndSwap(old, now) {
+			return nil
+		}
+	}
+}
+
+// Snapshot implements protocols.Application.
+func (a App) Snapshot(w io.Writer) error {
+	if err := a.each(func(b []byte) error { _, err := w.Write(b); return err }); err != nil {
+		return err
+	}
+	return a.Application.Snapshot(w)
+}
+
+// Restore implements protocols.Application.
+func (a App) Restore(r io.Reader) error {
+	got := make([]byte, blockSize)
+	if err := a.each(func(b []byte) error {
+		if _, err := io.ReadFull(r, got); err != nil {
+			return err
+		}
+		if !bytes.Equal(b, got) {
+			return errors.New("another state")
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	return a.Application.Restore(r)
+}

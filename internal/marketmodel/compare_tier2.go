@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marketmodel
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// locked returns the money in the objects of tier 2.
+func (l *Ledger) locked() (sessions, orders, shipments, covers uint64) {
+	for _, v := range ordered(l.sessions) {
+		if v.live() {
+			sessions += v.most
+		}
+	}
+	for _, v := range ordered(l.slots) {
+		for _, who := range v.accounts() {
+			if v.state == market.SlotOpened {
+				orders += v.traders[who].buy.lock()
+			}
+		}
+	}
+	for _, v := range ordered(l.shipments) {
+		if v.state == market.ShipmentLocked {
+			shipments += v.terms.Amount
+		}
+	}
+	for _, v := range ordered(l.covers) {
+		if v.live() {
+			covers += v.terms.Sum
+		}
+	}
+	return sessions, orders, shipments, covers
+}
+
+// compareTier2 returns the first difference in the rows of tier 2. Of each it takes the fields that the model knows.
+func (l *Ledger) compareTier2(s *market.State) error {
+	var first error
+	same := func(what string, id market.ID, got, want any) {
+		if first == nil && got != want {
+			first = fmt.Errorf("%s %x is %+v; it should be %+v", what, id, got, want)
+		}
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(l.models), compare) {
+		got, _ := s.Announced(id)
+		same("the firmware of model", id, got, l.announced[id])
+	}
+	for _, d := range ordered(l.devices) {
+		firmware, _ := s.Installed(d.id)
+		same("the firmware of device", d.id, firmware, d.firmware)
+		tariff, _ := s.Tariff(d.id)
+		same("the tariff of station", d.id, tariff, d.tariff)
+		for _, n := range slices.Sorted(maps.Keys(d.features)) {
+			got, _ := s.Feature(d.id, n)
+			same("a feature of device", d.id, got, d.features[n])
+		}
+	}
+	for _, v := range ordered(l.sessions) {
+		got, _ := s.Session(v.id)
+		want := market.Session{
+			Station: v.station.id, Connector: v.connector, Driver: v.driver, Operator: v.operator, Tariff: v.tariff, Opened: v.opened,
+			State: v.state, MaxCost: v.most, StartWh: v.start.MeterWh, StartTime: v.start.Time,
+			StopWh: v.stop.MeterWh, StopTime: v.stop.Time, RecordHash: v.stop.RecordHash, Due: v.until,
+		}
+		if v.state == market.SessionStopped || v.state == market.SessionClosed {
+			want.Cost, want.Overrun = v.bill()
+		}
+		same("session", v.id, got, want)
+		at, _ := s.SessionAt(v.station.id, v.connector)
+		same("at its connector, session", v.id, at == v.id, v.plugged())
+	}
+	for _, v := range ordered(l.slots) {
+		got, _ := s.Slot(v.id)
+		want := got
+		want.Operator, want.Gate, want.Floor, want.Cap = v.operator, v.terms.Gate, v.terms.Floor, v.terms.Cap
+		want.State, want.Price, want.Due = v.state, v.price, v.until
+		same("slot", v.id, got, want)
+		same("the number of traders in slot", v.id, len(s.Traders(v.id)), len(v.traders))
+		for _, who := range v.accounts() {
+			o, _ := s.Order(v.id, who)
+			same("an order in slot", v.id,
+				trader{order{o.Buy.Wh, o.Buy.Price, o.Buy.FilledWh}, order{o.Sell.Wh, o.Sell.Price, o.Sell.FilledWh}, o.Metered}, *v.traders[who])
+		}
+	}
+	for _, v := range ordered(l.parcels) {
+		got, _ := s.Parcel(v.id)
+		want := got
+		want.Custodian, want.Receiver, want.Sensor, want.Head = v.custodian, v.receiver, v.sensor, v.head
+		want.EpcRoot, want.EpcCount, want.Events = v.contents.root, v.contents.count, got.Kept+uint64(len(v.events))
+		same("parcel", v.id, got, want)
+	}
+	for _, v := range ordered(l.shipments) {
+		got, _ := s.Shipment(v.terms.Parcel)
+		want := got
+		want.Buyer, want.Consignee, want.Shipper, want.Amount = v.buyer, v.terms.Consignee, v.shipper, v.terms.Amount
+		want.State, want.Excursions = v.state, v.excursions
+		same("the escrow of parcel", v.terms.Parcel, got, want)
+	}
+	for _, v := range ordered(l.covers) {
+		got, _ := s.Cover(v.id)
+		want := got
+		want.Insurer, want.Insured, want.Sum, want.State, want.PaidUntil = v.insurer, v.terms.Insured, v.terms.Sum, v.state, v.paid
+		same("cover", v.id, got, want)
+	}
+	return cmp.Or(first, l.compareForgotten(s))
+}
+
+// compareForgotten looks for rows that the marketplace keeps longer than the model.
+func (l *Ledger) compareForgotten(s *market.State) (err error) {
+	known := func(what string, id market.ID, yes bool) {
+		if !yes && err == nil {
+			err = fmt.Errorf("%s %x is there; it should be forgotten", what, id)
+		}
+	}
+	s.Rows(&market.Watcher{
+		Session:  func(id market.ID, _, _ *market.Session) { known("session", id, l.sessions[id] != nil) },
+		Slot:     func(id market.ID, _, _ *market.Slot) { known("slot", id, l.slots[id] != nil) },
+		Shipment: func(id market.ID, _, _ *market.Shipment) { known("the escrow of parcel", id, l.shipments[id] != nil) },
+		Cover:    func(id market.ID, _, _ *market.Cover) { known("cover", id, l.covers[id] != nil) },
+	})
+	return err
+}

@@ -1,0 +1,276 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marketmodel
+
+import (
+	"encoding/binary"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+type device struct {
+	id        market.ID
+	key       market.Key
+	model     market.ID
+	oem       uint64
+	owner     uint64
+	link      market.Hash // head of the chain of owners
+	floor     uint64
+	hourly    uint64 // price of an hour at least
+	term      uint64 // ms, for which it may be auctioned; 0 for the usual
+	about     about
+	open      bool // checked in
+	revoked   bool
+	auction   market.ID // that is live
+	readings  uint64
+	readUntil uint64
+	firmware  market.Firmware
+	features  map[uint16]market.Feature
+	tariff    market.Tariff // of revision 0 if there is none
+}
+
+// about is what is said about a device.
+type about struct {
+	description market.Hash
+	lat, lon    int32
+	caps        uint32
+	attrs       []market.Attr
+}
+
+func (l *Ledger) modelPut(p *market.ModelPut) market.Code {
+	if !l.sender().has(market.OEM) {
+		return market.ErrRole
+	}
+	if oem, known := l.models[p.Model]; known && oem != l.tx.Sender {
+		return market.ErrModel
+	}
+	l.models[p.Model] = l.tx.Sender
+	return market.OK
+}
+
+func (l *Ledger) deviceRegister(p *market.DeviceRegister) market.Code {
+	oem, known := l.models[p.Model]
+	id := name("", p.DeviceKey)
+	switch {
+	case !l.sender().has(market.OEM):
+		return market.ErrRole
+	case !known:
+		return market.ErrModel
+	case oem != l.tx.Sender:
+		return market.ErrOEMMismatch
+	case l.devices[id] != nil:
+		return market.ErrDeviceExists
+	}
+	l.register(p.DeviceKey, p.Model, l.tx.Signatures[1].Signer).about = about{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
+	l.body = id[:]
+	return market.OK
+}
+
+// register enters a device, whose first owner is the maker or has it from there.
+func (l *Ledger) register(key market.Key, model market.ID, owner uint64) *device {
+	oem := l.models[model]
+	d := &device{id: name("", key), key: key, model: model, oem: oem, owner: oem, features: make(map[uint16]market.Feature)}
+	d.link = hash("BFTMKT/link/v1", l.chain, d.id, oem)
+	if owner != oem {
+		l.hand(d, owner)
+	}
+	l.devices[d.id] = d
+	return d
+}
+
+// hand gives a device to its next owner.
+func (l *Ledger) hand(d *device, to uint64) {
+	d.link = hash("", d.link, d.owner, to, l.now)
+	d.owner, d.open = to, false
+}
+
+func (l *Ledger) deviceCheckIn(p *market.DeviceCheckIn) market.Code {
+	d := l.devices[p.Device]
+	switch {
+	case d == nil:
+		return market.ErrDeviceUnknown
+	case d.owner != l.tx.Sender:
+		return market.ErrNotOwner
+	case d.revoked:
+		return market.ErrRevoked
+	}
+	d.open, d.floor, d.hourly, d.term = true, p.MinPrice, p.HourPrice, p.Term
+	return market.OK
+}
+
+func (l *Ledger) deviceCheckOut(p *market.DeviceCheckOut) market.Code {
+	d := l.devices[p.Device]
+	switch {
+	case d == nil:
+		return market.ErrDeviceUnknown
+	case d.owner != l.tx.Sender:
+		return market.ErrNotOwner
+	}
+	if a := l.auctions[d.auction]; a != nil {
+		if l.rules == 1 || len(a.bids) > 0 {
+			return market.ErrBusy
+		}
+		l.abandon(a)
+	}
+	d.open = false
+	return market.OK
+}
+
+func (l *Ledger) deviceDescribe(p *market.DeviceDescribe) market.Code {
+	d := l.devices[p.Device]
+	switch {
+	case d == nil:
+		return market.ErrDeviceUnknown
+	case d.owner != l.tx.Sender:
+		return market.ErrNotOwner
+	case d.revoked:
+		return market.ErrRevoked
+	case d.auction != market.ID{}:
+		return market.ErrBusy
+	}
+	d.about = about{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
+	return market.OK
+}
+
+func (l *Ledger) ownershipTransfer(p *market.OwnershipTransfer) market.Code {
+	d := l.devices[p.Device]
+	switch {
+	case d == nil:
+		return market.ErrDeviceUnknown
+	case d.link != p.PrevLink: // before the owner: a second sale is stale
+		return market.ErrStaleLink
+	case d.owner != l.tx.Sender:
+		return market.ErrNotOwner
+	case d.revoked:
+		return market.ErrRevoked
+	case d.auction != market.ID{}:
+		return market.ErrBusy
+	case l.accounts[p.To].balance < p.Price:
+		return market.ErrFunds
+	}
+	l.accounts[p.To].balance -= p.Price
+	l.sender().balance += p.Price
+	l.hand(d, p.To)
+	return market.OK
+}
+
+func (l *Ledger) deviceRevoke(p *market.DeviceRevoke) market.Code {
+	d := l.devices[p.Device]
+	switch {
+	case d == nil:
+		return market.ErrDeviceUnknown
+	case d.oem != l.tx.Sender && !l.sender().has(market.Registrar):
+		return market.ErrRole
+	}
+	if a := l.auctions[d.auction]; a != nil && !d.revoked {
+		l.abandon(a)
+	}
+	d.revoked, d.open = true, false
+	return market.OK
+}
+
+func (l *Ledger) anchorReadings(p *market.AnchorReadings) market.Code {
+	if a := l.sender(); !a.has(market.Gateway) || a.org != p.Site {
+		// The provider of a service may anchor the data of its present epoch.
+		provides, present := false, false
+		for _, v := range ordered(l.services) {
+			if binary.BigEndian.Uint32(v.id[:]) == p.Site && v.state == market.ServiceActive && v.active == l.tx.Sender {
+				provides = true
+				present = present || uint64(v.epoch) == p.Slot
+			}
+		}
+		if !provides {
+			return market.ErrRole
+		}
+		if !present {
+			return market.ErrSlotReplay
+		}
+	}
+	if last, begun := l.sites[p.Site]; begun && p.Slot <= last {
+		return market.ErrSlotReplay
+	}
+	l.sites[p.Site] = p.Slot
+	return market.OK
+}
+
+func (l *Ledger) readingAppend(p *market.ReadingAppend) market.Code {
+	d := l.devices[p.Device]
+	switch {
+	case d == nil:
+		return market.ErrDeviceUnknown
+	case l.sender().key != d.key && !l.sender().has(market.Gateway):
+		return market.ErrRole
+	case d.revoked:
+		return market.ErrRevoked
+	case p.Seq != d.readings+1:
+		return market.ErrSequence
+	case d.readings > 0 && p.Time <= d.readUntil || p.Time > after(l.now, l.present(market.ReadingDrift)):
+		return market.ErrTimestamp
+	}
+	d.readings, d.readUntil = p.Seq, p.Time
+	if l.rules > 1 {
+		all := append(l.readings[d.id], market.Reading{Seq: p.Seq, Time: p.Time, Value: p.Value, Unit: p.Unit})
+		l.readings[d.id] = all[len(all)-min(len(all), int(l.present(market.ReadingsKept))):]
+	}
+	l.claim(p)
+	return market.OK
+}
+
+func (l *Ledger) topicPut(p *market.TopicPut) market.Code {
+	d := l.devices[p.Device]
+	switch {
+	case d == nil:
+		return market.ErrDeviceUnknown
+	case d.owner != l.tx.Sender:
+		return market.ErrNotOwner
+	case p.Kind != market.Public && p.Kind != market.Live:
+		return market.ErrTopicKind
+	}
+	id := name("BFTMKT/topic/v1", l.chain, p.Device, p.Topic)
+	l.topics[id] = market.Topic{Device: p.Device, Kind: p.Kind, UnitPrice: p.UnitPrice, UnitMS: p.UnitMS, MinUnits: p.MinUnits}
+	l.body = id[:]
+	return market.OK
+}
+
+func (l *Ledger) accessBuy(p *market.AccessBuy) market.Code {
+	t, known := l.topics[p.Topic]
+	if !known || t.Kind != market.Live {
+		return market.ErrTopicKind
+	}
+	d := l.devices[t.Device]
+	price, time := portion(t.UnitPrice, uint64(p.Units), 1), portion(t.UnitMS, uint64(p.Units), 1)
+	g := l.access(p.Topic, l.tx.Sender)
+	switch {
+	case d.revoked:
+		return market.ErrRevoked
+	case p.Units == 0 || p.Units < uint32(t.MinUnits):
+		return market.ErrUnits
+	case !fits(t.UnitPrice, uint64(p.Units)) || price > p.MaxTotal:
+		return market.ErrMaximumTotal
+	case l.sender().balance < price:
+		return market.ErrFunds
+	case l.rules > 1 && len(p.Cred) != 0 && len(p.Cred) != 80:
+		return market.ErrSealed
+	case !fits(t.UnitMS, uint64(p.Units)) || g.end+time < g.end:
+		return market.ErrOverflow
+	}
+	l.sender().balance -= price
+	l.accounts[d.owner].balance += price
+	g.end += time
+	if l.rules > 1 && len(p.Cred) > 0 {
+		g.sealed = string(p.Cred)
+	}
+	l.grants[holding{p.Topic, l.tx.Sender}] = g
+	return market.OK
+}
+
+// access returns the present access of a consumer: one that is over counts as none, which begins and ends now.
+func (l *Ledger) access(object market.ID, consumer uint64) span {
+	g := l.grants[holding{object, consumer}]
+	if g.end > l.now {
+		return g
+	}
+	return span{l.now, l.now, g.sealed}
+}
+
+func fits(a, b uint64) bool { return b == 0 || a <= ^uint64(0)/b }

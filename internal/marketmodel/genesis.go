@@ -1,0 +1,245 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marketmodel
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// New returns the model of a marketplace that package market has accepted.
+func New(g *market.Genesis) *Ledger {
+	l := &Ledger{
+		rules: max(uint64(g.Rules), 1), readings: make(map[market.ID][]market.Reading),
+		chain: g.Chain, replicas: g.Replicas, f: g.F, minimum: g.Minimum, quorum: max(g.AdminQuorum, 1), kitty: g.Kitty, next: g.FirstAccount,
+		measured: make(map[market.GenesisMeasurement]bool), params: make(map[market.Param][]setting),
+		accounts: make(map[uint64]*account), models: make(map[market.ID]uint64), devices: make(map[market.ID]*device), sites: make(map[uint32]uint64),
+		auctions: make(map[market.ID]*auction), grants: make(map[holding]span), topics: make(map[market.ID]market.Topic),
+		services: make(map[market.ID]*service), channels: make(map[market.ID]*channel), enclaves: make(map[market.Key]uint64),
+		announced: make(map[market.ID]market.Firmware), sessions: make(map[market.ID]*session), slots: make(map[market.ID]*slot),
+		parcels: make(map[market.ID]*parcel), shipments: make(map[market.ID]*shipment), covers: make(map[market.ID]*cover),
+		queue:  make(map[expiry]bool),
+		beacon: beacon{commits: make(map[commitment]market.Hash), reveals: make(map[uint16]market.Hash)},
+	}
+	if l.rules >= 4 {
+		l.params[market.Tier] = []setting{{0, 2}} // unless one of the following says otherwise
+	}
+	for _, p := range g.Params {
+		l.params[p.Key] = append(l.params[p.Key], setting{0, p.Value})
+	}
+	for i := range g.Accounts {
+		a := &g.Accounts[i]
+		rep := uint64(a.Rep)
+		if rep == 0 {
+			rep = l.present(market.RepInit)
+		}
+		l.accounts[a.ID] = &account{key: a.Key, first: a.Key, roles: a.Roles, org: a.Org, balance: a.Balance, stake: a.FreeStake, score: a.Score, rep: rep}
+		if a.Roles&market.Admin != 0 {
+			l.admins++
+		}
+		if g.FirstAccount == 0 {
+			l.next = max(l.next, a.ID+1)
+		}
+	}
+	l.next = max(l.next, 1)
+	for _, r := range g.Replicas {
+		l.accounts[r].roles |= market.Replica
+	}
+	l.expect(l.present(market.BeaconEpoch), market.ExpireBeaconEpoch, market.ID{})
+	for _, b := range g.Brokers {
+		l.brokers = append(l.brokers, broker{b.Account, b.From, b.Until})
+	}
+	for _, m := range g.Measurements {
+		l.measured[m] = true
+	}
+	for _, m := range g.Models {
+		l.models[m.ID] = m.Model.OEM
+	}
+	for i := range g.Devices {
+		x := &g.Devices[i]
+		d := l.register(x.Key, x.Model, x.Owner)
+		d.open, d.floor = x.CheckedIn, x.MinPrice
+		d.about = about{x.TDHash, x.Lat, x.Lon, x.Caps, x.Attrs}
+	}
+	for i := range g.Services {
+		x := &g.Services[i]
+		v := &service{
+			id: x.ID, client: x.Client, terms: x.Post, state: market.ServiceActive, budget: (x.Post.PriceMax + x.Post.PanelFee) * uint64(x.Post.Epochs),
+			active: x.Provider, verdicts: make(map[uint32]*verdict),
+			offers: map[uint64]*offer{x.Provider: {price: x.Price, next: x.Price, stake: x.Stake, till: uint64(x.Post.Epochs), quality: []uint64{uint64(x.Q)}}},
+		}
+		l.services[x.ID] = v
+		l.expect(x.Start+uint64(x.Post.EpochMS), market.ExpireServiceEpoch, x.ID)
+	}
+	for _, p := range g.Panels {
+		voters := slices.Compact(slices.Sorted(slices.Values(p.Voters)))
+		if v := l.services[p.Service]; v != nil {
+			v.verdicts[p.Epoch] = &verdict{epoch: p.Epoch, panel: voters, votes: make(map[uint64]*vote)}
+		}
+	}
+	for i := range g.Auctions {
+		x := &g.Auctions[i]
+		d := l.devices[x.Device]
+		term, _, _ := l.asks(d, 0)
+		l.begin(auction{device: d, requester: d.owner, kind: x.Kind, mode: market.Full, reserve: x.Reserve, term: term, commit: x.CommitUntil, reveal: x.RevealUntil}, 0, 0)
+	}
+	for i := range g.Topics {
+		t := g.Topics[i].Topic
+		t.Device = g.Topics[i].Device
+		l.topics[name("BFTMKT/topic/v1", l.chain, t.Device, g.Topics[i].Name)] = t
+	}
+	for _, x := range g.Channels {
+		id := name("BFTMKT/chan/v1", l.chain, x.Payer, x.Payee, uint64(0))
+		l.channels[id] = &channel{id: id, payer: x.Payer, payee: x.Payee, key: l.accounts[x.Payer].key, deposit: x.Deposit, settle: x.Settle, state: market.ChannelOpened}
+	}
+	for i := range g.Tariffs {
+		l.devices[g.Tariffs[i].Station].charge(&g.Tariffs[i])
+	}
+	return l
+}
+
+// Compare returns the first difference between a marketplace and the model: in time, in a pot, or in the state of an
+// account or an object.
+func (l *Ledger) Compare(s *market.State) error {
+	if s.Now() != l.now {
+		return fmt.Errorf("it is %d ms; it should be %d", s.Now(), l.now)
+	}
+	var bids, awards, deposits, budgets, offers, votes uint64
+	for _, a := range ordered(l.auctions) {
+		awards += a.escrow
+		for _, who := range a.bidders() {
+			bids += a.bids[who].locked
+		}
+	}
+	for _, c := range ordered(l.channels) {
+		deposits += c.deposit
+	}
+	for _, v := range ordered(l.services) {
+		budgets += v.budget
+		for _, who := range slices.Sorted(maps.Keys(v.offers)) {
+			offers += v.offers[who].stake
+		}
+		for _, e := range slices.Sorted(maps.Keys(v.verdicts)) {
+			for _, who := range v.verdicts[e].cast() {
+				votes += v.verdicts[e].votes[who].stake
+			}
+		}
+	}
+	sessions, orders, shipments, covers := l.locked()
+	for _, x := range []struct {
+		pot  market.Pot
+		want uint64
+	}{
+		{market.Kitty, l.kitty},
+		{market.Fees, l.fees},
+		{market.PotBids, bids},
+		{market.PotAwards, awards},
+		{market.PotChannels, deposits},
+		{market.PotBudgets, budgets},
+		{market.PotOffers, offers},
+		{market.PotVotes, votes},
+		{market.PotSessions, sessions},
+		{market.PotOrders, orders},
+		{market.PotShipments, shipments},
+		{market.PotCovers, covers},
+	} {
+		if got := s.Pot(x.pot); got != x.want {
+			return fmt.Errorf("%s has %d; it should have %d", x.pot, got, x.want)
+		}
+	}
+	for _, who := range slices.Sorted(maps.Keys(l.accounts)) {
+		a := l.accounts[who]
+		got, _ := s.Account(who)
+		want := market.Account{
+			Key: a.key, Balance: a.balance, Nonce: a.nonce, Roles: a.roles, Org: a.org, FreeStake: a.stake, Score: a.score, Rep: uint16(a.rep),
+			Open: got.Open, Unbonds: uint8(len(a.withdrawn)),
+		}
+		keys := market.KeyChange{Next: a.next.key, At: a.next.at}
+		if a.changed {
+			keys.First = a.first
+		}
+		if got.Keys != nil && *got.Keys == keys || got.Keys == nil && keys == (market.KeyChange{}) {
+			want.Keys = got.Keys
+		} else {
+			want.Keys = &keys
+		}
+		if got.Last != nil && *got.Last == a.last || got.Last == nil && a.last == (market.Receipt{}) {
+			want.Last = got.Last
+		}
+		for i, w := range a.withdrawn {
+			want.Unbonding[i] = market.Unbonding{Amount: w.amount, Until: w.until}
+		}
+		if got != want {
+			return fmt.Errorf("account %d is %+v; it should be %+v", who, got, want)
+		}
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(l.grants), func(a, b holding) int {
+		return cmp.Or(compare(a.object, b.object), cmp.Compare(a.consumer, b.consumer))
+	}) {
+		if got, _ := s.Grant(k.object, k.consumer); (span{got.Start, got.End, got.Sealed}) != l.grants[k] {
+			return fmt.Errorf("account %d may read %x from %d to %d with %x; it should be from %d to %d with %x",
+				k.consumer, k.object, got.Start, got.End, got.Sealed, l.grants[k].start, l.grants[k].end, l.grants[k].sealed)
+		}
+	}
+	for _, d := range ordered(l.devices) {
+		got, _ := s.Device(d.id)
+		if x := (about{got.TDHash, got.Lat, got.Lon, got.Caps, got.Attrs}); x.description != d.about.description || x.lat != d.about.lat || x.lon != d.about.lon ||
+			x.caps != d.about.caps || !slices.Equal(x.attrs, d.about.attrs) {
+			return fmt.Errorf("device %x is described by %+v; it should be %+v", d.id, x, d.about)
+		}
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(l.readings), compare) {
+		if got := s.Readings(id); !slices.Equal(got, l.readings[id]) {
+			return fmt.Errorf("the last readings of device %x are %v; they should be %v", id, got, l.readings[id])
+		}
+	}
+	return l.compareTier2(s)
+}
+
+// Judge is a marketplace that compares everything it does with the model.
+type Judge struct {
+	*market.State
+	model *Ledger
+	err   error
+}
+
+// NewJudge returns the marketplace of a genesis that package market has accepted.
+func NewJudge(g *market.Genesis) (*Judge, error) {
+	s, err := market.New(g)
+	return &Judge{State: s, model: New(g)}, err
+}
+
+// Apply implements protocols.Application.
+func (j *Judge) Apply(op []byte, verify protocols.Verify) []byte {
+	result := j.State.Apply(op, verify)
+	if j.err != nil {
+		return result
+	}
+	want, known := j.model.Apply(op, verify)
+	if known && string(result) != string(want) {
+		j.err = fmt.Errorf("operation %d results in %v (%x); it should be %v (%x)", j.Version(), market.CodeOf(result), result, market.CodeOf(want), want)
+	} else if err := j.model.Compare(j.State); err != nil {
+		j.err = fmt.Errorf("after operation %d %w", j.Version(), err)
+	}
+	if x, _, err := market.DecodeTx(op); j.err != nil && err == nil {
+		j.err = fmt.Errorf("%s: %w", x.Type, j.err)
+	}
+	return result
+}
+
+// Err returns the first difference; nothing is compared after it.
+func (j *Judge) Err() error { return j.err }
+
+// Rollback implements protocols.Application. The model does not go back.
+func (j *Judge) Rollback(v uint64) error {
+	if v == j.Version() {
+		return nil
+	}
+	return errors.New("a marketplace that is compared with its model cannot go back")
+}
