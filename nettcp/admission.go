@@ -54,12 +54,12 @@ func (c *conn) admit(b []byte, size int) error {
 // receiver counts a message and returns whom it is for.
 func (c *conn) receiver(f *protocols.Frame, size int) (to destination, err error) {
 	if f.Type.Class != c.class {
-		return to, violated("a %s came in traffic class %s; it belongs to %s", f.Type.Name, c.class, f.Type.Class)
+		return to, violated("a %s arrived in traffic class %s; it belongs to %s", f.Type.Name, c.class, f.Type.Class)
 	}
 	c.inFrames++
 	c.inBytes += uint64(size)
 	if to = c.h.destination(f.To); to.keys == nil {
-		return to, violated("a %s is for node %d, which is not here", f.Type.Name, f.To)
+		return to, violated("a %s is for node %d, which is not in this process", f.Type.Name, f.To)
 	}
 	return to, nil
 }
@@ -338,7 +338,7 @@ func (n *notices) add(k noticeKey, count uint64) {
 		st = new(noticeState)
 		n.all[k] = st
 		if k.kind == protocols.BadSeal {
-			n.h.logger.Warn("messages of a peer fail their check", "peer", k.peer, "node", n.h.self.String())
+			n.h.logger.Warn("messages from a peer failed authentication", "peer", k.peer, "node", n.h.self.String())
 		}
 	}
 	st.count += count

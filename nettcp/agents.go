@@ -29,15 +29,15 @@ type agent struct {
 func (h *Host) AddAgent(spec AgentSpec) error {
 	switch {
 	case h.started:
-		return fmt.Errorf("nettcp: agents are added before Start")
+		return fmt.Errorf("nettcp: agents must be added before Start")
 	case spec.ID < protocols.FirstAgent || Home(spec.ID) != h.self.First:
-		return fmt.Errorf("nettcp: agent %d does not stand beside %s; it would have the id %d and a multiple of %d", spec.ID, h.self, protocols.FirstAgent+h.self.First, protocols.MaxReplicas)
+		return fmt.Errorf("nettcp: agent %d does not belong to %s; its id must be %d plus a multiple of %d", spec.ID, h.self, protocols.FirstAgent+h.self.First, protocols.MaxReplicas)
 	case spec.New == nil:
 		return fmt.Errorf("nettcp: AgentSpec.New is missing")
 	}
 	for _, a := range h.agents {
 		if a.spec.ID == spec.ID {
-			return fmt.Errorf("nettcp: agent %d exists already", spec.ID)
+			return fmt.Errorf("nettcp: agent %d already exists", spec.ID)
 		}
 	}
 	keys, err := h.keysOf()

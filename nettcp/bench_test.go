@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -74,7 +75,7 @@ func BenchmarkPBFTInProcess(b *testing.B) {
 				s := newSubmitter(c, x.clients)
 				c.start(0, func(cfg *Config) { cfg.Observer = s.observe })
 				s.host = c.hosts[0]
-				eventually(b, "replica 0 is connected", func() bool { return s.host.Connected() == c.n-1 })
+				testenv.Eventually(b, "replica 0 is connected", func() bool { return s.host.Connected() == c.n-1 })
 				go s.run()
 				s.meter.run(b)
 				s.end()

@@ -110,7 +110,7 @@ func (x *bundle) next() (e enclosed, ok bool) {
 func (c *conn) unbundle(b []byte) error {
 	x, ok := parseBundle(b)
 	if !ok {
-		return violated("a bundle is cut short")
+		return violated("truncated bundle")
 	}
 	if !c.peer.member.Has(x.from) {
 		return violated("a bundle names node %d as its sender", x.from)
@@ -118,18 +118,18 @@ func (c *conn) unbundle(b []byte) error {
 	first := protocols.NodeID(binary.BigEndian.Uint32(x.entries))
 	to := c.h.destination(first)
 	if to.keys == nil {
-		return violated("a bundle is for node %d, which is not here", first)
+		return violated("a bundle is for node %d, which is not in this process", first)
 	}
 	sum := auth.SealSum(to.keys, c.charge, protocols.SealMAC, x.entries)
 	good := auth.CheckSeal(to.keys, c.charge, &bundleType, x.path, x.from, sum, x.mac)
 	for len(x.entries) > 0 {
 		e, ok := x.next()
 		if !ok {
-			return violated("a message in a bundle is cut short")
+			return violated("truncated message in a bundle")
 		}
 		mt := c.h.cfg.Table.Lookup(e.tag)
 		if mt == nil || mt.Record || !bundled(mt) {
-			return violated("a bundle has a message with tag %#04x, which does not belong there", uint16(e.tag))
+			return violated("a bundle contains a message with tag %#04x, which cannot be bundled", uint16(e.tag))
 		}
 		f := protocols.Frame{From: x.from, To: e.to, Path: x.path, Type: mt, Body: e.body}
 		size := entryHead + len(e.body)

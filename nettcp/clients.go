@@ -57,17 +57,17 @@ func (h *Host) AddClients(spec ClientsSpec) error {
 	last := spec.First + protocols.NodeID(spec.Count) - 1
 	switch {
 	case h.started:
-		return fmt.Errorf("nettcp: clients are added before Start")
+		return fmt.Errorf("nettcp: clients must be added before Start")
 	case h.self.First.IsReplica():
-		return fmt.Errorf("nettcp: this is the process of %s; it runs no clients", h.self)
+		return fmt.Errorf("nettcp: the process of %s cannot run clients", h.self)
 	case spec.Count < 1 || !h.self.Has(spec.First) || !h.self.Has(last):
-		return fmt.Errorf("nettcp: clients %d to %d; this process was granted %s", spec.First, last, h.self)
+		return fmt.Errorf("nettcp: clients %d to %d are out of range; this process was granted %s", spec.First, last, h.self)
 	case spec.New == nil:
 		return fmt.Errorf("nettcp: ClientsSpec.New is missing")
 	}
 	for _, p := range h.pools {
 		if spec.First < p.spec.First+protocols.NodeID(p.spec.Count) && p.spec.First <= last {
-			return fmt.Errorf("nettcp: clients %d to %d: some of them exist already", spec.First, last)
+			return fmt.Errorf("nettcp: some of the clients %d to %d already exist", spec.First, last)
 		}
 	}
 	if spec.Outstanding == 0 {

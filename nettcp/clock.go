@@ -46,7 +46,7 @@ func (h *Host) watchClock() {
 		}
 		if by := now - last; by.Abs() >= clockJump {
 			h.count.clockJumps.Add(1)
-			h.logger.Warn("the wall clock jumped; what this node reports of the time may be wrong, and its certificates may seem to be", "by", by.String())
+			h.logger.Warn("the wall clock jumped; this node may report wrong times, and its certificates may appear invalid", "by", by.String())
 		}
 		last = now
 	}

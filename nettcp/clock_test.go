@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -38,7 +39,7 @@ func TestClockJumps(t *testing.T) {
 	d := c.drive(0, 1<<30, 64)
 	goOn := func(what string) {
 		before := x.all()
-		eventually(t, what, func() bool {
+		testenv.Eventually(t, what, func() bool {
 			for i, at := range x.all() {
 				if at <= before[i] {
 					return false
@@ -53,12 +54,12 @@ func TestClockJumps(t *testing.T) {
 	for i, jump := range []time.Duration{time.Hour, -2 * time.Hour} {
 		off.Add(int64(jump))
 		require.InDelta(t, time.Duration(off.Load()), env.Clock().Sub(protocols.Time(time.Now().UnixNano())), float64(time.Minute), "nodes read that clock")
-		eventually(t, "it is noticed", func() bool { return h.Stats().ClockJumps == uint64(i+1) })
+		testenv.Eventually(t, "it is noticed", func() bool { return h.Stats().ClockJumps == uint64(i+1) })
 		goOn("all go on")
 		c.stop(c.hosts[3])
 		c.start(3, x.observe)
 		goOn("all go on, the restarted one among them")
-		eventually(t, "it is let in", func() bool { return c.hosts[3].Connected() == 3 })
+		testenv.Eventually(t, "it is let in", func() bool { return c.hosts[3].Connected() == 3 })
 	}
 	c.stop(d.host)
 	require.Zero(t, h.Stats().Refused, "certificates are good for longer than that")

@@ -73,7 +73,7 @@ func (h *Host) accept(ln net.Listener) {
 			continue
 		}
 		if other := h.strangers.add(raw); other != nil {
-			h.refuse(other, "too many connections without a greeting")
+			h.refuse(other, "too many pending handshakes")
 		}
 		if !h.conns.add(raw) {
 			h.strangers.remove(raw)
@@ -142,7 +142,7 @@ func (h *Host) enter(m *Member, x *hello) (*peer, string) {
 		p = h.other(m.First)
 	} else if p = h.clients[m.First]; p == nil {
 		if h.stop.IsSet() {
-			return nil, "this process stops"
+			return nil, "the process is shutting down"
 		}
 		p = newPeer(h, m)
 		p.run(h)
@@ -153,9 +153,9 @@ func (h *Host) enter(m *Member, x *hello) (*peer, string) {
 	defer p.mu.Unlock()
 	if p.open > 0 && p.nonce != x.nonce {
 		if x.life < p.life {
-			return nil, fmt.Sprintf("another process with the identity of %s began later and is connected; every process needs its own identity", m)
+			return nil, fmt.Sprintf("a newer process with the identity of %s is connected; every process needs its own identity", m)
 		}
-		h.logger.Warn("a newer process took the place of a connected one with the same identity", "peer", m.String())
+		h.logger.Warn("a newer process replaced a connected process with the same identity", "peer", m.String())
 		for _, k := range p.links {
 			if k != nil {
 				k.drop(errReplaced)
@@ -260,7 +260,7 @@ func (h *Host) newConn(t net.Conn, p *peer, class protocols.Class) (*conn, error
 	return c, nil
 }
 
-var errStopping = errors.New("this process stops")
+var errStopping = errors.New("the process is shutting down")
 
 // Close implements io.Closer.
 func (c *conn) Close() error {
@@ -279,9 +279,9 @@ func (c *conn) close(why error) {
 	_ = c.net.Close() // whatever it says, the connection is gone
 	switch {
 	case errors.Is(why, errStopping), errors.Is(why, errReplaced), errors.Is(why, errCut), errors.Is(why, errLast), errors.Is(why, errAged), errors.Is(why, io.EOF):
-		c.h.logger.Debug("a connection ended", "peer", c.peer.member.String(), "class", c.class.String(), "reason", why)
+		c.h.logger.Debug("connection closed", "peer", c.peer.member.String(), "class", c.class.String(), "reason", why)
 	default:
-		c.h.logger.Warn("a connection was ended", "peer", c.peer.member.String(), "class", c.class.String(), "reason", why)
+		c.h.logger.Warn("connection closed after an error", "peer", c.peer.member.String(), "class", c.class.String(), "reason", why)
 	}
 }
 
@@ -360,7 +360,7 @@ func (c *conn) frames() error {
 		if end-start >= 4 {
 			n := binary.BigEndian.Uint32(buf[start:])
 			if n > protocols.MaxFrame-4 || n < 2 {
-				return violated("a frame says it has %d bytes; 2 to %d are allowed", n, protocols.MaxFrame-4)
+				return violated("invalid frame length of %d bytes; 2 to %d are allowed", n, protocols.MaxFrame-4)
 			}
 			whole = 4 + int(n)
 		}
@@ -408,7 +408,7 @@ func (c *conn) frames() error {
 		if err != nil && n == 0 {
 			var ne net.Error
 			if limited >= 0 && errors.As(err, &ne) && ne.Timeout() {
-				return violated("a frame did not come to its end in time: %d bytes of %d", end-start, whole)
+				return violated("timed out reading a frame: %d bytes of %d", end-start, whole)
 			}
 			if end > start && errors.Is(err, io.EOF) {
 				return fmt.Errorf("in the middle of a frame: %w", io.ErrUnexpectedEOF)

@@ -65,7 +65,7 @@ func (c *Controller) Settle(ctx context.Context) error {
 	defer c.mu.Unlock()
 	for c.busy > 0 {
 		if ctx.Err() != nil {
-			return fmt.Errorf("nettcp: %d messages or steps are still under way: %w", c.busy, ctx.Err())
+			return fmt.Errorf("nettcp: %d messages or steps are still in progress: %w", c.busy, ctx.Err())
 		}
 		c.moved.Wait()
 	}

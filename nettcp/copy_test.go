@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/largestate"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/micro"
@@ -81,9 +82,7 @@ func copyLarge(t testing.TB, size, requests int, measure time.Duration) (most in
 		d := time.Since(begin)
 		return float64(count()-n) / d.Seconds(), d
 	}
-	for count() == 0 {
-		time.Sleep(time.Millisecond)
-	}
+	testenv.Eventually(t, "the load has started", func() bool { return count() != 0 })
 	begin := time.Now()
 	before, _ = rate(func() bool { return time.Since(begin) >= measure })
 

@@ -51,17 +51,17 @@ func (h *Host) judged() time.Time {
 // changes nothing.
 func (h *Host) Renew(own *x509.Certificate, authorities []*x509.Certificate) error {
 	if len(authorities) == 0 {
-		return errors.New("nettcp: there is no certificate of an authority")
+		return errors.New("nettcp: no CA certificate")
 	}
 	if key, _ := own.PublicKey.(ed25519.PublicKey); string(key) != string(h.self.TLS[:]) {
-		return fmt.Errorf("nettcp: the certificate is not for the key of %s", h.self)
+		return fmt.Errorf("nettcp: the certificate does not match the key of %s", h.self)
 	}
 	c, err := newCredentials(tls.Certificate{Certificate: [][]byte{own.Raw}, PrivateKey: h.cfg.Identity.Certificate.PrivateKey}, authorities)
 	if err != nil {
 		return fmt.Errorf("nettcp: %w", err)
 	}
 	if _, err := own.Verify(x509.VerifyOptions{Roots: c.pool, DNSName: serverName, CurrentTime: h.judged()}); err != nil {
-		return fmt.Errorf("nettcp: the other processes would refuse the certificate: %w", err)
+		return fmt.Errorf("nettcp: peers would reject the certificate: %w", err)
 	}
 	h.credentials.Store(c)
 	return nil

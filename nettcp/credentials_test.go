@@ -66,8 +66,8 @@ func TestRenew(t *testing.T) {
 		trust []*x509.Certificate
 		wrong string
 	}{
-		{"no authority", certificate(c.authority, 0, now), nil, "no certificate of an authority"},
-		{"another key", certificate(c.authority, 1, now), old, "not for the key of replica 0"},
+		{"no authority", certificate(c.authority, 0, now), nil, "no CA certificate"},
+		{"another key", certificate(c.authority, 1, now), old, "does not match the key of replica 0"},
 		{"unknown authority", certificate(next, 0, now), old, "unknown authority"},
 		{"ended", certificate(c.authority, 0, now.Add(-2*time.Hour)), old, "expired"},
 		{"renewed", certificate(c.authority, 0, now), both, ""},

@@ -50,7 +50,7 @@ func (e *env) Rand() *rand.Rand {
 	if e.rand == nil {
 		var seed [32]byte
 		if _, err := crand.Read(seed[:]); err != nil {
-			e.l.fail("no randomness: %v", err)
+			e.l.fail("cannot read random bytes: %v", err)
 		}
 		e.rand = rand.New(rand.NewChaCha8(seed))
 	}
@@ -171,7 +171,7 @@ func (e *env) record(m protocols.WireMessage, kind wal.Kind) {
 	r := wal.Record{Lane: uint8(e.l.idx), Path: e.path, Tag: m.Tag(), Kind: kind, Body: body}
 	if x, ok := m.(protocols.StateHolder); ok && x.Held() != nil {
 		if r.State, ok = x.Held().(*wal.State); !ok {
-			e.l.fail("node %d logs a record with tag %#04x whose state is not of its Env", e.self, uint16(m.Tag()))
+			e.l.fail("node %d logs a record with tag %#04x whose state was not created by its Env", e.self, uint16(m.Tag()))
 		}
 	}
 	var lsn uint64
@@ -195,7 +195,7 @@ func (e *env) Emit(ev protocols.Event) {
 		for _, l := range e.l.h.lanes {
 			l.end()
 		}
-		e.l.h.onFailed(&Unfit{fmt.Sprintf("the log is whole, but this replica cannot go on with it: %s. Nothing was changed: start the program that wrote it, with the scenario that the cluster had then", ev.Note)})
+		e.l.h.onFailed(&Unfit{fmt.Sprintf("the log is intact, but this replica cannot recover from it: %s. Nothing was changed: start the program that wrote it, with the scenario that the cluster had then", ev.Note)})
 	}
 	if r := e.l.h.requests; r != nil && ev.Kind == protocols.EventExecuted && e.self.IsReplica() {
 		if came, ok := r.take(protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}); ok {
@@ -211,7 +211,7 @@ func (e *env) Emit(ev protocols.Event) {
 
 func (e *env) Complete(c protocols.Completion) {
 	if e.l.pool == nil {
-		e.l.fail("node %d completes operation %d but is no client", e.self, c.ID)
+		e.l.fail("node %d completes operation %d but is not a client", e.self, c.ID)
 	}
 	e.l.pool.complete(e.sub, c)
 }

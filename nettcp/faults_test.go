@@ -19,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -38,18 +39,6 @@ func (l *lines) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.String()
-}
-
-// eventually waits for something that another goroutine brings about. The deadline is for
-// a test that hangs, no measure.
-func eventually(t testing.TB, what string, f func() bool) {
-	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !f(); {
-		if time.Now().After(end) {
-			require.FailNow(t, "never: "+what)
-		}
-		time.Sleep(time.Millisecond)
-	}
 }
 
 // stranger speaks to a replica by hand.
@@ -144,8 +133,8 @@ func TestStrangersAreRefused(t *testing.T) {
 			if err == nil { // in TLS 1.3 the client hears of it when it reads
 				s.ended()
 			}
-			eventually(t, tc.log, func() bool { return strings.Contains(log.String(), tc.log) })
-			eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused == 1 })
+			testenv.Eventually(t, tc.log, func() bool { return strings.Contains(log.String(), tc.log) })
+			testenv.Eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused == 1 })
 			c.works(1)
 		})
 	}
@@ -158,10 +147,10 @@ func TestHellosThatAreRefused(t *testing.T) {
 		answer string
 	}{
 		{"another cluster", func(x *hello) { x.cluster = 8 }, "it belongs to cluster 8, this is cluster 7"},
-		{"another node", func(x *hello) { x.first++ }, "but its key is that of clients 1048576 to 1048576"},
-		{"more clients than granted", func(x *hello) { x.count = 100 }, "it says it is node 1048576 and 99 more"},
+		{"another node", func(x *hello) { x.first++ }, "but its key belongs to clients 1048576 to 1048576"},
+		{"more clients than granted", func(x *hello) { x.count = 100 }, "it claims to be node 1048576 and 99 more"},
 		{"another protocol", func(x *hello) { x.schemas[len(x.schemas)-1]++ }, "it runs another protocol"},
-		{"a later release", func(x *hello) { x.versions = Versions{3, 4} }, "it speaks versions 3 to 4, this process speaks versions 1 to 2: a release in between has to come first"},
+		{"a later release", func(x *hello) { x.versions = Versions{3, 4} }, "it supports versions 3 to 4, this process supports versions 1 to 2: upgrade to an intermediate release first"},
 		{"no such class", func(x *hello) { x.class = 17 }, "traffic class 17"},
 		{"a class that nothing travels in", func(x *hello) { x.class = byte(protocols.ClassGossip) }, "does not use"},
 	} {
@@ -174,7 +163,7 @@ func TestHellosThatAreRefused(t *testing.T) {
 			tc.change(&x)
 			require.Contains(t, s.hello(x), tc.answer)
 			s.ended()
-			eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused == 1 })
+			testenv.Eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused == 1 })
 			c.works(1)
 		})
 	}
@@ -196,8 +185,8 @@ func TestBadFrames(t *testing.T) {
 		send func(t *testing.T) []byte
 		log  string
 	}{
-		{"too long", func(*testing.T) []byte { return u32(protocols.MaxFrame) }, "a frame says it has 67108864 bytes"},
-		{"too short", func(*testing.T) []byte { return u32(1) }, "a frame says it has 1 bytes"},
+		{"too long", func(*testing.T) []byte { return u32(protocols.MaxFrame) }, "invalid frame length of 67108864 bytes"},
+		{"too short", func(*testing.T) []byte { return u32(1) }, "invalid frame length of 1 bytes"},
 		{"garbage", func(*testing.T) []byte { return append(u32(64), bytes.Repeat([]byte{0xa5}, 64)...) }, "unknown message tag 0xa5a5"},
 		{"trailing bytes", func(t *testing.T) []byte {
 			b := append(frame(t, protocols.FirstClient, 0, request), 0)
@@ -205,12 +194,12 @@ func TestBadFrames(t *testing.T) {
 			return b
 		}, "1 bytes after the message"},
 		{"another sender", func(t *testing.T) []byte { return frame(t, 2, 0, request) }, "a REQUEST names node 2 as its sender"},
-		{"another receiver", func(t *testing.T) []byte { return frame(t, protocols.FirstClient, 3, request) }, "is for node 3, which is not here"},
+		{"another receiver", func(t *testing.T) []byte { return frame(t, protocols.FirstClient, 3, request) }, "is for node 3, which is not in this process"},
 		{"another class", func(t *testing.T) []byte {
 			return frame(t, protocols.FirstClient, 0, entry.Messages().Types()[orderType(t)].New())
 		}, "it belongs to order"},
-		{"bad gap", func(*testing.T) []byte { return append(u32(5), 0, 0, wordGap, 2, 3) }, "a word of kind 1 has 2 bytes, not 8"},
-		{"unknown word", func(*testing.T) []byte { return append(u32(11), 0, 0, 99, 1, 2, 3, 4, 5, 6, 7, 8) }, "a word of a host is of kind 99"},
+		{"bad gap", func(*testing.T) []byte { return append(u32(5), 0, 0, wordGap, 2, 3) }, "a control frame of kind 1 has 2 bytes, not 8"},
+		{"unknown word", func(*testing.T) []byte { return append(u32(11), 0, 0, 99, 1, 2, 3, 4, 5, 6, 7, 8) }, "control frame of unknown kind 99"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, 4, nil, 1, 1)
@@ -222,7 +211,7 @@ func TestBadFrames(t *testing.T) {
 			_, err = s.tls.Write(tc.send(t))
 			require.NoError(t, err)
 			s.ended()
-			eventually(t, tc.log, func() bool { return strings.Contains(log.String(), tc.log) })
+			testenv.Eventually(t, tc.log, func() bool { return strings.Contains(log.String(), tc.log) })
 			require.EqualValues(t, 1, c.hosts[0].Stats().BadFrame)
 			c.works(1)
 		})
@@ -257,7 +246,7 @@ func TestReplayedRequest(t *testing.T) {
 		_, err = s.tls.Write(b)
 		require.NoError(t, err)
 	}
-	eventually(t, "arrived", func() bool { return c.hosts[0].Stats().FramesIn[protocols.ClassClient] >= 50 })
+	testenv.Eventually(t, "arrived", func() bool { return c.hosts[0].Stats().FramesIn[protocols.ClassClient] >= 50 })
 	c.works(1)
 }
 
@@ -277,15 +266,15 @@ func TestSlowFrames(t *testing.T) {
 	_, err = s.tls.Write([]byte{0, 0, 1, 0, 1, 2, 3})
 	require.NoError(t, err)
 	s.ended()
-	eventually(t, "ended", func() bool {
-		return strings.Contains(log.String(), "did not come to its end in time: 7 bytes of 260")
+	testenv.Eventually(t, "ended", func() bool {
+		return strings.Contains(log.String(), "timed out reading a frame: 7 bytes of 260")
 	})
 	require.EqualValues(t, 1, c.hosts[0].Stats().BadFrame)
 
 	s, err = c.meet(0, c.identity(protocols.FirstClient))
 	require.NoError(t, err)
 	s.ended()
-	eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused == 1 })
+	testenv.Eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused == 1 })
 
 	raw, err := net.Dial("tcp", c.dir.Replicas[0].Address)
 	require.NoError(t, err)
@@ -301,14 +290,14 @@ func TestTooManyStrangers(t *testing.T) {
 	for i := range 4 {
 		c.start(i, func(cfg *Config) { cfg.Limits = Limits{Pending: 8, Handshake: 200 * time.Millisecond} })
 	}
-	eventually(t, "all replicas are connected", func() bool { return c.hosts[0].Stats().Connects >= 3*3 })
-	eventually(t, "some are refused, and the log says why", func() bool {
+	testenv.Eventually(t, "all replicas are connected", func() bool { return c.hosts[0].Stats().Connects >= 3*3 })
+	testenv.Eventually(t, "some are refused, and the log says why", func() bool {
 		for range 40 { // again and again: where accepting takes long, the first ones have left
 			raw, err := net.Dial("tcp", c.dir.Replicas[0].Address)
 			require.NoError(t, err)
 			t.Cleanup(func() { _ = raw.Close() })
 		}
-		return c.hosts[0].Stats().Refused >= 30 && strings.Contains(log.String(), "too many connections without a greeting")
+		return c.hosts[0].Stats().Refused >= 30 && strings.Contains(log.String(), "too many pending handshakes")
 	})
 	c.works(0)
 }
@@ -327,7 +316,7 @@ func TestPeerThatStopsReading(t *testing.T) {
 	h := c.hosts[0]
 	reply := &protocols.Reply{Client: protocols.FirstClient, Result: make([]byte, 200<<10)}
 	e := newEnv(h.replica.lanes[0], 0, 0, h.keys, "")
-	eventually(t, "the connection is ended", func() bool {
+	testenv.Eventually(t, "the connection is ended", func() bool {
 		pl := e.payload(reply, nil)
 		if k := h.route(protocols.FirstClient, protocols.ClassClient); k != nil {
 			k.add(pl, protocols.FirstClient)
@@ -353,12 +342,12 @@ func TestTwoProcessesWithOneIdentity(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, second.hello(c.helloOf(protocols.FirstClient, 20)))
 	first.ended()
-	require.Contains(t, log.String(), "a newer process took the place")
+	require.Contains(t, log.String(), "a newer process replaced")
 	again, err := c.meet(0, id)
 	require.NoError(t, err)
-	require.Contains(t, again.hello(c.helloOf(protocols.FirstClient, 10)), "another process with the identity of clients 1048576 to 1048576 began later")
+	require.Contains(t, again.hello(c.helloOf(protocols.FirstClient, 10)), "a newer process with the identity of clients 1048576 to 1048576 is connected")
 	require.NoError(t, second.raw.Close())
-	eventually(t, "the later one is gone", func() bool { return c.hosts[0].route(protocols.FirstClient, protocols.ClassClient) == nil })
+	testenv.Eventually(t, "the later one is gone", func() bool { return c.hosts[0].route(protocols.FirstClient, protocols.ClassClient) == nil })
 	again, err = c.meet(0, id)
 	require.NoError(t, err)
 	require.Empty(t, again.hello(c.helloOf(protocols.FirstClient, 10)), "a clock that was set back keeps nobody out")

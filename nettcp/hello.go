@@ -125,7 +125,7 @@ func (x *hello) append(dst []byte) []byte {
 // fixedHello is the size of a hello up to the number of schemas, without magic and size.
 const fixedHello = 2 + 2 + 8 + 8 + 8 + protocols.DigestSize + 1 + 4 + 4 + 8 + 8 + markSize + 1
 
-var errHello = errors.New("its greeting is cut short")
+var errHello = errors.New("truncated handshake")
 
 func parseHello(b []byte) (x hello, err error) {
 	if len(b) < fixedHello {
@@ -198,17 +198,17 @@ func (h *Host) check(x *hello, m *Member) string {
 	version := h.speaks.common(x.versions)
 	switch {
 	case version == 0:
-		return fmt.Sprintf("it speaks %v, this process speaks %v: a release in between has to come first", x.versions, h.speaks)
+		return fmt.Sprintf("it supports %v, this process supports %v: upgrade to an intermediate release first", x.versions, h.speaks)
 	case x.first != m.First || int64(x.count) != int64(m.Count):
-		return fmt.Sprintf("it says it is node %d and %d more, but its key is that of %s", x.first, int64(x.count)-1, m)
+		return fmt.Sprintf("it claims to be node %d and %d more, but its key belongs to %s", x.first, int64(x.count)-1, m)
 	case x.schemas[version-x.versions.Oldest] != h.schemas[version-h.speaks.Oldest]:
-		return "its message types, or the rule for the signatures in them, differ: it runs another protocol, or its cluster file is not the same"
+		return "its message types or its signature verification rule differ: it runs another protocol or has a different cluster file"
 	}
 	if own := h.hello(nil, 0).genesis; x.genesis != own && x.genesis != (protocols.Digest{}) && own != (protocols.Digest{}) {
-		return fmt.Sprintf("its ledger began with genesis %s, that of this process with %s: their scenarios or their files of the genesis differ", hex.EncodeToString(x.genesis[:8]), hex.EncodeToString(own[:8]))
+		return fmt.Sprintf("its ledger has genesis %s, this process has %s: their scenarios or genesis files differ", hex.EncodeToString(x.genesis[:8]), hex.EncodeToString(own[:8]))
 	}
 	if m == h.self {
-		return "it has the identity of this very process"
+		return "it has the same identity as this process"
 	}
 	return ""
 }
@@ -218,16 +218,16 @@ func (h *Host) checkClass(class byte, m *Member) string {
 	switch {
 	case class == classStream:
 		if h.nativeStreams() == nil || !m.First.IsReplica() {
-			return "it asks for a stream; those are for replicas of native protocols"
+			return "it requests a stream, which only replicas of native protocols may do"
 		}
 	case protocols.Class(class) >= protocols.NumClasses || !h.uses(protocols.Class(class)):
-		return fmt.Sprintf("it asks for traffic class %d, which this protocol does not use", class)
+		return fmt.Sprintf("it requests traffic class %d, which this protocol does not use", class)
 	}
 	return ""
 }
 
 // upgradeAdvice says how to upgrade between releases that cannot speak to each other.
-const upgradeAdvice = "stop all replicas and clients of the cluster once, and start them with one release"
+const upgradeAdvice = "stop all replicas and clients of the cluster, then start them on the same release"
 
 // readHello reads what the other side says. former says that it is of a release without versions,
 // which waits for an answer in its own form.
@@ -244,14 +244,14 @@ func readHello(r io.Reader) (x hello, former bool, err error) {
 		}
 		return x, true, nil
 	default:
-		return x, false, fmt.Errorf("it does not speak this protocol: it begins with %q", head[:4])
+		return x, false, fmt.Errorf("unknown wire protocol: the handshake begins with %q", head[:4])
 	}
 	if _, err := io.ReadFull(r, head[4:]); err != nil {
 		return x, false, err
 	}
 	n := binary.BigEndian.Uint16(head[4:])
 	if n > maxHello {
-		return x, false, fmt.Errorf("its greeting has %d bytes; at most %d are allowed", n, maxHello)
+		return x, false, fmt.Errorf("its handshake has %d bytes; at most %d are allowed", n, maxHello)
 	}
 	b := make([]byte, n)
 	if _, err := io.ReadFull(r, b); err != nil {
@@ -287,7 +287,7 @@ func (h *Host) greet(ctx context.Context, raw net.Conn, p *peer, class byte, fol
 	x, former, err := readHello(t)
 	switch {
 	case errors.Is(err, io.EOF) || former:
-		return fail(fmt.Errorf("%s ended the connection at the greeting: it is stopping, or it runs a release without versions, and then %s", p.member, upgradeAdvice))
+		return fail(fmt.Errorf("%s closed the connection during the handshake: it is shutting down, or it runs a release without version negotiation; in that case, %s", p.member, upgradeAdvice))
 	case err != nil:
 		return fail(err)
 	case x.refusal != "":
@@ -320,12 +320,12 @@ func (h *Host) letIn(raw net.Conn) (*conn, *peer, string) {
 	}
 	x, former, err := readHello(t)
 	if err != nil {
-		return nil, nil, fmt.Sprintf("%s sent no valid greeting: %v", m, err)
+		return nil, nil, fmt.Sprintf("%s sent an invalid handshake: %v", m, err)
 	}
 	if former {
 		why := "this replica runs a later release: " + upgradeAdvice
 		_, _ = t.Write(append([]byte{1, byte(len(why))}, why...)) // it is refused in any case
-		return nil, nil, fmt.Sprintf("%s runs a release without versions: %s", m, upgradeAdvice)
+		return nil, nil, fmt.Sprintf("%s runs a release without version negotiation: %s", m, upgradeAdvice)
 	}
 	why := h.check(&x, m)
 	if why == "" {

@@ -205,7 +205,7 @@ func New(cfg Config) (*Host, error) {
 	}
 	h := &Host{cfg: cfg, limits: cfg.Limits.withDefaults(), logger: cfg.Logger, clients: make(map[protocols.NodeID]*peer)}
 	if h.self = cfg.Directory.Member(cfg.Identity.First); h.self == nil || h.self.First != cfg.Identity.First {
-		return nil, fmt.Errorf("nettcp: the identity is of node %d, which is no member of the cluster", cfg.Identity.First)
+		return nil, fmt.Errorf("nettcp: the identity belongs to node %d, which is not a member of the cluster", cfg.Identity.First)
 	}
 	if err := cfg.Identity.check(h.self); err != nil {
 		return nil, fmt.Errorf("nettcp: %w", err)
@@ -275,9 +275,9 @@ type replica struct {
 func (h *Host) AddReplica(spec ReplicaSpec) error {
 	switch {
 	case h.started || h.replica != nil:
-		return errors.New("nettcp: a host has one replica, added before Start")
+		return errors.New("nettcp: a host has at most one replica, which must be added before Start")
 	case !h.self.First.IsReplica():
-		return fmt.Errorf("nettcp: this is the process of %s; it runs no replica", h.self)
+		return fmt.Errorf("nettcp: the process of %s cannot run a replica", h.self)
 	case spec.New == nil:
 		return errors.New("nettcp: ReplicaSpec.New is missing")
 	}
@@ -489,7 +489,7 @@ func (h *Host) scrub() {
 			return
 		}
 		if err := h.log.Verify(scrubPause, h.stop.Done()); err != nil {
-			h.logger.Error("the log is damaged under this replica: replace the disk, and let it come back without its data", "error", err)
+			h.logger.Error("the log of this running replica is corrupt: replace the disk and restart the replica without its data", "error", err)
 			h.damaged("running")
 		}
 	}
@@ -508,11 +508,11 @@ func (h *Host) startReplica(boot protocols.Boot, records []wal.Record) error {
 		r := &records[i]
 		mt := h.cfg.Table.Lookup(r.Tag)
 		if int(r.Lane) >= len(nodes) || mt == nil {
-			return &Unfit{fmt.Sprintf("the log holds a record with tag %#04x of lane %d, which this protocol does not know: start the protocol, and the release, that wrote it, or a later one", uint16(r.Tag), r.Lane)}
+			return &Unfit{fmt.Sprintf("the log contains a record with tag %#04x of lane %d, which is unknown to this protocol: run the protocol that wrote it, on the same or a later release", uint16(r.Tag), r.Lane)}
 		}
 		m, err := decodeRecord(mt, r.Body)
 		if err != nil {
-			return &Unfit{fmt.Sprintf("a record of the log does not decode (%v): start the release that wrote it, or a later one", err)}
+			return &Unfit{fmt.Sprintf("cannot decode a log record (%v): start the release that wrote it, or a later one", err)}
 		}
 		if x, ok := m.(protocols.StateHolder); ok && r.State != nil {
 			x.Hold(r.State)
@@ -559,7 +559,7 @@ func decodeRecord(mt *protocols.MessageType, body []byte) (protocols.WireMessage
 	m := mt.New()
 	rest, err := m.UnmarshalMsg(body)
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%d bytes are left", len(rest))
+		err = fmt.Errorf("%d trailing bytes", len(rest))
 	}
 	return m, err
 }
@@ -589,12 +589,12 @@ func (h *Host) onFailed(err error) {
 	if h.failed.Swap(true) {
 		return
 	}
-	text := "the disk failed: nothing that depends on it leaves this process any more"
+	text := "the disk failed: this process no longer sends messages that depend on it"
 	switch {
 	case errors.As(err, new(*Unfit)):
-		text = "the data are not those of this replica as it is configured"
+		text = "the stored data does not match this replica's configuration"
 	case errors.Is(err, errLost):
-		text = "this replica begins again as one that lost its disk"
+		text = "this replica restarts as a node that lost its disk"
 	}
 	h.logger.Error(text, "error", err)
 	if h.cfg.Failed != nil {

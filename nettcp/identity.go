@@ -137,7 +137,7 @@ func (d *Directory) owner(key ed25519.PublicKey) *Member {
 // Check says what is wrong with a directory.
 func (d *Directory) Check() error {
 	if d.Authority == nil {
-		return errors.New("the directory has no authority; give the certificate that signed those of the nodes")
+		return errors.New("the directory has no authority; set it to the CA certificate that signed the node certificates")
 	}
 	seen := map[[32]byte]string{}
 	last := protocols.FirstClient
@@ -150,7 +150,7 @@ func (d *Directory) Check() error {
 		m := &d.Clients[i]
 		end := int64(m.First) + int64(m.Count)
 		if m.Count < 1 || m.First < last || end > int64(protocols.FirstAgent) {
-			return fmt.Errorf("the range of %s: ids of clients are %d to %d, and ranges ascend without overlap", m, protocols.FirstClient, protocols.FirstAgent-1)
+			return fmt.Errorf("invalid range of %s: client ids are %d to %d, and ranges must ascend without overlap", m, protocols.FirstClient, protocols.FirstAgent-1)
 		}
 		last = protocols.NodeID(end)
 	}
@@ -161,7 +161,7 @@ func (d *Directory) Check() error {
 				return fmt.Errorf("%s has no TLS key", m)
 			}
 			if other := seen[m.TLS]; other != "" {
-				return fmt.Errorf("%s and %s have one TLS key; every process needs its own", other, m)
+				return fmt.Errorf("%s and %s have the same TLS key; every process needs its own", other, m)
 			}
 			seen[m.TLS] = m.String()
 		}
@@ -186,7 +186,7 @@ type Identity struct {
 // check says what is wrong with an identity.
 func (id *Identity) check(m *Member) error {
 	if [32]byte(TLSKey(id.Seed).Public().(ed25519.PublicKey)) != m.TLS {
-		return fmt.Errorf("the seed is not that of %s: its key is not the one in the directory", m)
+		return fmt.Errorf("the seed does not belong to %s: its key differs from the key in the directory", m)
 	}
 	if len(id.Certificate.Certificate) == 0 {
 		return fmt.Errorf("the identity of %s has no certificate", m)
@@ -196,7 +196,7 @@ func (id *Identity) check(m *Member) error {
 		return fmt.Errorf("the certificate of %s: %w", m, err)
 	}
 	if key, _ := c.PublicKey.(ed25519.PublicKey); string(key) != string(m.TLS[:]) {
-		return fmt.Errorf("the certificate is not for the key of %s", m)
+		return fmt.Errorf("the certificate does not match the key of %s", m)
 	}
 	return nil
 }
@@ -253,7 +253,7 @@ func NewAuthorityBetween(name string, from, to time.Time) (*Authority, error) {
 func LoadAuthority(key []byte, among []*x509.Certificate) (*Authority, error) {
 	block, _ := pem.Decode(key)
 	if block == nil || block.Type != "PRIVATE KEY" {
-		return nil, errors.New("it holds no secret key; it must be a PEM block of type PRIVATE KEY")
+		return nil, errors.New("no private key found; expected a PEM block of type PRIVATE KEY")
 	}
 	x, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
@@ -261,14 +261,14 @@ func LoadAuthority(key []byte, among []*x509.Certificate) (*Authority, error) {
 	}
 	k, ok := x.(ed25519.PrivateKey)
 	if !ok {
-		return nil, fmt.Errorf("it holds a key of type %T, not an Ed25519 key", x)
+		return nil, fmt.Errorf("found a key of type %T, not an Ed25519 key", x)
 	}
 	for _, c := range slices.Backward(among) {
 		if k.Public().(ed25519.PublicKey).Equal(c.PublicKey) {
 			return &Authority{Certificate: c, key: k}, nil
 		}
 	}
-	return nil, errors.New("it holds the key of no authority that the cluster trusts")
+	return nil, errors.New("the key does not belong to any CA that the cluster trusts")
 }
 
 // CertificatePEM returns the certificate of the authority in PEM.

@@ -337,7 +337,7 @@ func (k *link) write() {
 func (k *link) tell(lost uint64) {
 	if now := time.Now(); now.Sub(k.told) >= time.Second {
 		k.told = now
-		k.h.logger.Warn("messages were lost on the way to a peer", "peer", k.peer.member.String(), "class", k.class.String(), "messages", lost)
+		k.h.logger.Warn("messages to a peer were dropped", "peer", k.peer.member.String(), "class", k.class.String(), "messages", lost)
 	}
 }
 

@@ -51,7 +51,7 @@ func lifeAt(at time.Time) protocols.Boot {
 func countLife(dir string, now time.Time) (boot protocols.Boot, lock *os.File, err error) {
 	boot = lifeAt(now)
 	if lock, err = disk.Lock(filepath.Join(dir, lockFile)); errors.Is(err, disk.ErrLocked) {
-		return boot, nil, fmt.Errorf("the clients of %s are in use by another process (%w); wait until it has ended, or give this one an identity of its own", dir, err)
+		return boot, nil, fmt.Errorf("the clients of %s are in use by another process (%w); wait until it has exited, or give this process its own identity", dir, err)
 	} else if err != nil {
 		return boot, nil, err
 	}
@@ -70,7 +70,7 @@ func countLife(dir string, now time.Time) (boot protocols.Boot, lock *os.File, e
 	default:
 		last, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 32)
 		if err != nil || last == math.MaxUint32 {
-			return boot, lock, fmt.Errorf("%s holds %q, not the number of the last life of these clients; remove it if the clock was never set back since", path, data)
+			return boot, lock, fmt.Errorf("%s contains %q, which is not a valid incarnation number; remove the file if the clock has not been set back since these clients last ran", path, data)
 		}
 		boot.Incarnation = max(boot.Incarnation, uint32(last)+1)
 	}
@@ -101,7 +101,7 @@ func (h *Host) beginLife() (boot protocols.Boot, err error) {
 	}
 	boot, h.lives, err = countLife(dir, h.clock())
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
-		h.logger.Warn("the lives of these clients cannot be counted; only the clock tells their requests from those of earlier ones", "error", err)
+		h.logger.Warn("cannot store the incarnation number of these clients; only the clock distinguishes their requests from earlier ones", "error", err)
 		return boot, nil
 	}
 	return boot, err

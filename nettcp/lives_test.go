@@ -61,7 +61,7 @@ func TestLivesThatCannotBeRead(t *testing.T) {
 	for _, text := range []string{"", "many", "-1", "4294967295"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, livesFile), []byte(text), 0o600))
 		_, _, err := countLife(dir, time.Now())
-		require.ErrorContains(t, err, "not the number of the last life")
+		require.ErrorContains(t, err, "not a valid incarnation number")
 	}
 }
 

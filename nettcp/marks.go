@@ -143,7 +143,7 @@ func (x *marks) recall(b []byte) {
 }
 
 // errLost ends a replica that has to start again as one without its disk.
-var errLost = errors.New("this replica has promised more than its log holds")
+var errLost = errors.New("this replica's log lacks records that its earlier messages depended on")
 
 // hear looks at what a member remembers of this replica. An error says that its log lacks something:
 // then it has to begin again, without it.
@@ -189,7 +189,7 @@ func (h *Host) judge(from protocols.NodeID, m mark) error {
 		return errLost
 	}
 	if refuted {
-		err := fmt.Errorf("%w: replica %d remembers record %d of life %d, and the log ends with %d", errLost, from, m.record, m.life, whole)
+		err := fmt.Errorf("%w: replica %d has a watermark for record %d of incarnation %d, but the log ends at %d", errLost, from, m.record, m.life, whole)
 		if e := h.cfg.Storage.lose(uint32(max(m.life, m.birth, life)) + 1); e != nil {
 			err = errors.Join(err, e)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -39,7 +40,7 @@ func TestOthersRememberThePast(t *testing.T) {
 			require.NoError(t, os.CopyFS(copied, os.DirFS(s.Dir)))
 			c.start(2)
 			c.drive(1, 50, 16).wait(t)
-			eventually(t, "others know of the log", func() bool {
+			testenv.Eventually(t, "others know of the log", func() bool {
 				return c.hosts[0].marks.of(2).record > 0 && c.hosts[2].confirmed.IsSet()
 			})
 			// All stop, so that what they remember has to be on their disks.
@@ -62,7 +63,7 @@ func TestOthersRememberThePast(t *testing.T) {
 			c.start(2)
 			require.Contains(t, log.String(), "boot=wiped")
 			c.drive(2, 50, 16).wait(t)
-			eventually(t, "it takes part", func() bool { return c.hosts[2].confirmed.IsSet() })
+			testenv.Eventually(t, "it takes part", func() bool { return c.hosts[2].confirmed.IsSet() })
 		})
 	}
 }
@@ -104,7 +105,7 @@ func TestMixedReleases(t *testing.T) {
 	for i := range c.n {
 		c.stop(c.hosts[i])
 		c.start(i, later)
-		eventually(t, "it is connected again", func() bool { return c.hosts[i].Connected() == c.n-1 })
+		testenv.Eventually(t, "it is connected again", func() bool { return c.hosts[i].Connected() == c.n-1 })
 	}
 	d.wait(t)
 }
@@ -164,7 +165,7 @@ func TestProofThatComesLate(t *testing.T) {
 	failed := make(chan error, 1)
 	h := c.start(0, func(cfg *Config) { cfg.Confirm, cfg.Failed = 1, func(err error) { failed <- err } })
 	c.greet(t, 0, 3, mark{})
-	eventually(t, "it speaks", h.confirmed.IsSet)
+	testenv.Eventually(t, "it speaks", h.confirmed.IsSet)
 	m := mark{birth: h.marks.birth, life: h.marks.life, record: 1 << 30}
 	m.proof = h.marks.prove(&m)
 	c.greet(t, 0, 2, m)
@@ -180,7 +181,7 @@ func TestWaitingConnections(t *testing.T) {
 	for range 100 {
 		require.NoError(t, c.greet(t, 0, 3, mark{}).raw.Close())
 	}
-	eventually(t, "one of them waits", func() bool {
+	testenv.Eventually(t, "one of them waits", func() bool {
 		p := h.others()[3]
 		p.mu.Lock()
 		defer p.mu.Unlock()

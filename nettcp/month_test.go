@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -146,7 +147,7 @@ func TestAMonth(t *testing.T) {
 			members.replace(dead)
 		}
 		least, from := answered.Load()+eachDay, slices.Max(x.among(c.hosts))
-		eventually(t, "a day is over", func() bool { return answered.Load() >= least && lowest() > from })
+		testenv.Eventually(t, "a day is over", func() bool { return answered.Load() >= least && lowest() > from })
 
 		runtime.GC()
 		var m runtime.MemStats
@@ -243,7 +244,7 @@ func (x *turnover) replace(oldest protocols.NodeID) {
 	}))
 	require.NoError(x.t, h.Start())
 	h.Do(self, func(env protocols.LoadEnv) { env.Invoke(0, 0, nil) })
-	eventually(x.t, "the members change", func() bool { return len(x.answer) > 0 })
+	testenv.Eventually(x.t, "the members change", func() bool { return len(x.answer) > 0 })
 	x.stop(h)
 	require.NoError(x.t, epoch.Verdict(<-x.answer))
 	links := o.Links()

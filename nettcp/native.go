@@ -194,7 +194,7 @@ func (n *native) Tell(m protocols.Message) {
 func (n *native) Dial(to protocols.NodeID, timeout time.Duration) (io.ReadWriteCloser, error) {
 	h := n.h
 	if h.other(to) == nil {
-		return nil, fmt.Errorf("nettcp: a stream to node %d; allowed are the other replicas, of 0 to %d", to, len(h.others())-1)
+		return nil, fmt.Errorf("nettcp: cannot open a stream to node %d; the target must be another replica in 0 to %d", to, len(h.others())-1)
 	}
 	p := h.other(to)
 	if p.way.cut() {
@@ -250,7 +250,7 @@ func (n *native) OnStop(f func()) {
 // Fail implements protocols.NativeHost.
 func (n *native) Fail(err error) {
 	n.l.unfit.Store(true) // what others remember is not compared with a log that it could not open
-	n.h.logger.Error("the replica cannot go on", "error", err)
+	n.h.logger.Error("the replica cannot continue", "error", err)
 	if n.h.cfg.Failed != nil {
 		n.h.cfg.Failed(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -82,7 +83,7 @@ func TestBrokenConnectionsAreAnnounced(t *testing.T) {
 		before += h.Stats().Gaps
 	}
 	var broken *conn
-	eventually(t, "both ends have written", func() bool {
+	testenv.Eventually(t, "both ends have written", func() bool {
 		wrote := 0
 		for i, j := range map[int]int{1: 3, 3: 1} {
 			k := c.hosts[i].others()[j].links[protocols.ClassOrder]
@@ -96,7 +97,7 @@ func TestBrokenConnectionsAreAnnounced(t *testing.T) {
 		return wrote == 2
 	})
 	require.NoError(t, broken.net.Close())
-	eventually(t, "both ends are told", func() bool {
+	testenv.Eventually(t, "both ends are told", func() bool {
 		var gaps uint64
 		for _, h := range c.hosts {
 			gaps += h.Stats().Gaps
@@ -126,6 +127,6 @@ func TestLargeFramesHaveTimeToArrive(t *testing.T) {
 			<-time.After(50 * time.Millisecond) // longer than a frame may take without its size
 		}
 	}
-	eventually(t, "it arrived", func() bool { return c.hosts[0].Stats().FramesIn[protocols.ClassClient] == 1 })
+	testenv.Eventually(t, "it arrived", func() bool { return c.hosts[0].Stats().FramesIn[protocols.ClassClient] == 1 })
 	require.Zero(t, c.hosts[0].Stats().BadFrame)
 }

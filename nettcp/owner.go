@@ -47,11 +47,11 @@ func (o owner) check(in *owner, dir string) error {
 	}
 	switch {
 	case in.cluster != o.cluster:
-		return wrong("cluster", "Give this replica the directory of its own data, or the files of the other cluster", in.cluster, o.cluster)
+		return wrong("cluster", "Give this replica its own data directory, or the configuration files of the other cluster", in.cluster, o.cluster)
 	case in.member != o.member:
-		return wrong("member", "Every replica has a directory of its own: give each the one with its number", in.member, o.member)
+		return wrong("member", "Every replica has its own data directory: use the one with this replica's id", in.member, o.member)
 	case in.genesis != o.genesis && in.genesis != protocols.Digest{} && o.genesis != protocols.Digest{}:
-		return wrong("the ledger with genesis", "What the ledger began with has changed (the file of its genesis, or in the scenario the application, its options or the number of clients): put it back as it was, at all replicas; a new ledger needs a new cluster",
+		return wrong("the ledger with genesis", "The ledger's initial state has changed (the genesis file, or the scenario's application, its options or the number of clients): revert the change on all replicas; a new ledger needs a new cluster",
 			hex.EncodeToString(in.genesis[:8]), hex.EncodeToString(o.genesis[:8]))
 	}
 	return nil
@@ -91,7 +91,7 @@ func readOwner(path string) (*owner, error) {
 }
 
 func laterData(path string, version int) error {
-	return &Unfit{fmt.Sprintf("%s: the data have format %d, and this release knows formats up to %d; start the release that wrote them, or a later one", path, version, ownerVersion)}
+	return &Unfit{fmt.Sprintf("%s: the data has format %d, but this release supports formats up to %d; start the release that wrote it, or a later one", path, version, ownerVersion)}
 }
 
 // append appends the owner as the log has it: version u8, cluster u64, member u64, genesis.

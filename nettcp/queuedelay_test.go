@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -31,16 +32,16 @@ func TestWriteLogFindsTheOldestUnsentWrite(t *testing.T) {
 
 func TestQueueDelayShowsASlowUplink(t *testing.T) {
 	c, _ := parted(t, 1)
-	eventually(t, "connected", func() bool { return c.hosts[0].Connected() == 3 })
+	testenv.Eventually(t, "connected", func() bool { return c.hosts[0].Connected() == 3 })
 	delay := func() time.Duration {
 		return c.hosts[0].route(1, protocols.ClassOrder).queueDelay(c.hosts[0].elapsed())
 	}
 	require.NoError(t, c.hosts[0].Shape(Shape{Up: 8000}))
 	d := c.drive(0, 1, 50_000)
-	eventually(t, "the proposal is queued", func() bool { return delay() > 20*time.Millisecond })
+	testenv.Eventually(t, "the proposal is queued", func() bool { return delay() > 20*time.Millisecond })
 	require.NoError(t, c.hosts[0].Shape(Shape{}))
 	d.wait(t)
-	eventually(t, "the queue is empty", func() bool { return delay() == 0 })
+	testenv.Eventually(t, "the queue is empty", func() bool { return delay() == 0 })
 }
 
 // The replicas speak the first version only and do not know the later message types. The clients probe at once.

@@ -17,11 +17,11 @@ func (h *Host) Reach(to protocols.NodeID) (connected func() bool, err error) {
 	defer h.mu.Unlock()
 	switch {
 	case h.phase < connects:
-		return nil, fmt.Errorf("nettcp: other clients are reached after Start")
+		return nil, fmt.Errorf("nettcp: Reach must be called after Start")
 	case !h.self.First.IsClient() || h.self.Address != "":
-		return nil, fmt.Errorf("nettcp: this is the process of %s, which listens; only clients without an address reach others", h.self)
+		return nil, fmt.Errorf("nettcp: the process of %s listens for connections; only clients without an address can call Reach", h.self)
 	case m == nil || !m.First.IsClient() || m.Address == "":
-		return nil, fmt.Errorf("nettcp: node %d is no client with an address in the directory", to)
+		return nil, fmt.Errorf("nettcp: node %d is not a client with an address in the directory", to)
 	case !h.uses(protocols.ClassClient):
 		return nil, fmt.Errorf("nettcp: the table has no message of traffic class %s", protocols.ClassClient)
 	}

@@ -172,7 +172,7 @@ func (s *shaper) changed() <-chan struct{} {
 }
 
 // errCut is why a connection ends, or cannot begin, when its path is cut.
-var errCut = errors.New("the path is cut by a fault")
+var errCut = errors.New("the path is blocked by an injected partition")
 
 // Shape replaces the shape of the process, at any time. What is on its way arrives no later
 // than it would if it left now: when a path is fast again, it is for what waits, too. An error
@@ -190,7 +190,7 @@ func (h *Host) Shape(s Shape) error {
 	for _, id := range ids {
 		m, p := h.member(id), s.Paths[id]
 		if m == nil || m == h.self {
-			return fmt.Errorf("nettcp: a path from %s to node %d; paths lead to other processes of the cluster", h.self, id)
+			return fmt.Errorf("nettcp: invalid path from %s to node %d; the target must be another process of the cluster", h.self, id)
 		}
 		if _, twice := paths[m.First]; twice {
 			return fmt.Errorf("nettcp: two paths from %s to %s; give one", h.self, m)

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -133,7 +134,7 @@ func TestSlowPathsEnd(t *testing.T) {
 				arrived <- err
 			}()
 			go func() { _, _ = from.Write(make([]byte, n)) }() // what went wrong the reader misses
-			eventually(t, "it is on its way", func() bool {
+			testenv.Eventually(t, "it is on its way", func() bool {
 				streams[0].mu.Lock()
 				defer streams[0].mu.Unlock()
 				h.shaper.down.mu.Lock()
@@ -141,7 +142,7 @@ func TestSlowPathsEnd(t *testing.T) {
 				return streams[0].bytes > 0 || h.shaper.down.busy > 0
 			})
 			require.NoError(t, h.Shape(tc.fast))
-			eventually(t, "it arrives", func() bool { return len(arrived) == 1 })
+			testenv.Eventually(t, "it arrives", func() bool { return len(arrived) == 1 })
 			require.NoError(t, <-arrived)
 		})
 	}
@@ -249,7 +250,7 @@ func TestShapedBytesKeepTheirOrder(t *testing.T) {
 		require.NoError(rt, err)
 		group.Wait()
 		require.True(rt, bytes.Equal(sent, got))
-		eventually(t, "what is not shaped any more costs nothing", func() bool {
+		testenv.Eventually(t, "what is not shaped any more costs nothing", func() bool {
 			_, err = streams[0].Write([]byte("last"))
 			require.NoError(rt, err)
 			return !streams[0].active.Load()
@@ -277,7 +278,7 @@ func TestStalledPaths(t *testing.T) {
 		defer s.mu.Unlock()
 		return s.bytes
 	}
-	eventually(t, "the path is full", func() bool { return held() == 256<<10 })
+	testenv.Eventually(t, "the path is full", func() bool { return held() == 256<<10 })
 	require.NoError(t, end.SetReadDeadline(time.Now().Add(20*time.Millisecond)))
 	_, err := end.Read(make([]byte, 1))
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
@@ -297,7 +298,7 @@ func TestStalledPaths(t *testing.T) {
 		}
 		done <- err
 	}()
-	eventually(t, "the path is full again", func() bool { return held() == 256<<10 })
+	testenv.Eventually(t, "the path is full again", func() bool { return held() == 256<<10 })
 	require.NoError(t, s.Close())
 	require.ErrorIs(t, <-done, net.ErrClosed)
 }
@@ -331,8 +332,8 @@ func TestBadShapes(t *testing.T) {
 		want  string
 	}{
 		{Shape{Up: -1}, "rates of -1 bit/s up and 0 bit/s down"},
-		{one(9, Path{}), "a path from replica 0 to node 9; paths lead to other processes"},
-		{one(0, Path{}), "a path from replica 0 to node 0; paths lead to other processes"},
+		{one(9, Path{}), "invalid path from replica 0 to node 9; the target must be another process"},
+		{one(0, Path{}), "invalid path from replica 0 to node 0; the target must be another process"},
 		{one(1, Path{Delay: -1}), "replica 1 has a delay of -1ns; 0 to 10m0s are allowed"},
 		{one(1, Path{Uniform: time.Hour}), "a jitter of 1h0m0s; 0 to 10m0s"},
 		{one(1, Path{Rate: -5}), "a rate of -5 bit/s"},
@@ -439,23 +440,23 @@ func TestPartitions(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			c, x := parted(t, 8)
 			d := c.drive(0, 1<<30, 64)
-			eventually(t, "the load is under way", func() bool { return d.ended() > 100 && x.of(3) > 0 })
+			testenv.Eventually(t, "the load is under way", func() bool { return d.ended() > 100 && x.of(3) > 0 })
 			c.part([]*Host{d.host}, tc.groups...)
 			// What had arrived before the cut is done with when the others have gone on, or
 			// when all clients have asked again.
 			goOn := func() {
 				if len(tc.moves) == 0 {
 					timers := d.host.Stats().Timers
-					eventually(t, "the clients ask again", func() bool { return d.host.Stats().Timers >= timers+8 })
+					testenv.Eventually(t, "the clients ask again", func() bool { return d.host.Stats().Timers >= timers+8 })
 					return
 				}
 				before := x.of(tc.moves[0])
-				eventually(t, "the majority goes on", func() bool { return x.of(tc.moves[0]) > before+20 })
+				testenv.Eventually(t, "the majority goes on", func() bool { return x.of(tc.moves[0]) > before+20 })
 			}
 			goOn()
 			if tc.view {
 				// Hosts are cut off one after the other, so some of it is of the old view.
-				eventually(t, "a later view", func() bool { return x.view(tc.moves[0]) > 0 })
+				testenv.Eventually(t, "a later view", func() bool { return x.view(tc.moves[0]) > 0 })
 			}
 			// Who does not go on may still end, in a later view, what was proposed before the cut.
 			stay := func(before, after [4]uint64) bool {
@@ -474,16 +475,16 @@ func TestPartitions(t *testing.T) {
 				after = x.all()
 			}
 			for _, id := range tc.moves {
-				eventually(t, "all of the majority go on", func() bool { return x.of(id) > before[id] })
+				testenv.Eventually(t, "all of the majority go on", func() bool { return x.of(id) > before[id] })
 			}
 			c.part([]*Host{d.host})
 			ended := d.ended()
-			eventually(t, "everybody goes on", func() bool { return d.ended() > ended+100 })
+			testenv.Eventually(t, "everybody goes on", func() bool { return d.ended() > ended+100 })
 			c.stop(d.host)
 			for _, s := range d.got {
 				require.Equal(t, protocols.Done, s.Outcome)
 			}
-			eventually(t, "all come together", func() bool {
+			testenv.Eventually(t, "all come together", func() bool {
 				at := x.all()
 				return at[0] == at[1] && at[1] == at[2] && at[2] == at[3]
 			})
@@ -496,18 +497,18 @@ func TestPartitions(t *testing.T) {
 func TestCutsAreAnnounced(t *testing.T) {
 	c, _ := parted(t, 4)
 	d := c.drive(0, 100, 64)
-	eventually(t, "the load is under way", func() bool { return d.ended() > 50 })
+	testenv.Eventually(t, "the load is under way", func() bool { return d.ended() > 50 })
 	// One side is enough: only replica 0 knows, and replicas 1 to 3 dial it.
 	before := c.hosts[0].Stats()
 	require.NoError(t, c.hosts[0].Shape(Shape{Paths: map[protocols.NodeID]Path{3: {Cut: true}}}))
-	eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused > before.Refused })
-	eventually(t, "lost", func() bool { return c.hosts[0].Stats().Dropped > before.Dropped })
+	testenv.Eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused > before.Refused })
+	testenv.Eventually(t, "lost", func() bool { return c.hosts[0].Stats().Dropped > before.Dropped })
 	require.Equal(t, 2, c.hosts[0].Connected())
 	gaps := c.hosts[3].Stats().Gaps
 	require.NoError(t, c.hosts[0].Shape(Shape{}))
-	eventually(t, "told", func() bool { return c.hosts[3].Stats().Gaps > gaps })
+	testenv.Eventually(t, "told", func() bool { return c.hosts[3].Stats().Gaps > gaps })
 	d.wait(t)
-	eventually(t, "connected again", func() bool { return c.hosts[0].Connected() == 3 })
+	testenv.Eventually(t, "connected again", func() bool { return c.hosts[0].Connected() == 3 })
 	k := c.hosts[0].others()[3].links[protocols.ClassOrder]
 	k.mu.Lock()
 	defer k.mu.Unlock()

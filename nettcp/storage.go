@@ -50,7 +50,7 @@ func (s *Storage) Prepare() error {
 	}
 	for _, name := range []string{livesFile, logDir} {
 		if s.has(name) {
-			return fmt.Errorf("%s holds the log of a node that ran; remove it if its promises may be forgotten", s.Dir)
+			return fmt.Errorf("%s contains the log of a node that has already run; remove it only if that node's votes may safely be lost", s.Dir)
 		}
 	}
 	return os.WriteFile(filepath.Join(s.Dir, freshFile), []byte("remove this file only with the whole directory\n"), 0o600)
@@ -92,7 +92,7 @@ func (s *Storage) open(now int64, who owner, opt wal.Options) (o *opened, err er
 	}
 	o = new(opened)
 	if o.lock, err = disk.Lock(filepath.Join(s.Dir, lockFile)); errors.Is(err, disk.ErrLocked) {
-		return nil, fmt.Errorf("%s is in use by another process (%w); every node needs a directory of its own", s.Dir, err)
+		return nil, fmt.Errorf("%s is in use by another process (%w); every node needs its own directory", s.Dir, err)
 	} else if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func (s *Storage) open(now int64, who owner, opt wal.Options) (o *opened, err er
 		}
 	}
 	if lost {
-		opt.Lost = errors.New("this node lost its disk, and has promised nothing since")
+		opt.Lost = errors.New("this node lost its disk and has not voted since")
 	}
 	opt.Check = func(rec *wal.Recovery) error {
 		if rec.Last == 0 || rec.Damaged != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -34,7 +35,7 @@ func TestBootKinds(t *testing.T) {
 	}
 	require.NoError(t, s.Prepare())
 	require.Equal(t, protocols.Boot{Kind: protocols.Fresh}, boot(false))
-	require.ErrorContains(t, s.Prepare(), "holds the log of a node that ran")
+	require.ErrorContains(t, s.Prepare(), "contains the log of a node that has already run")
 	require.Equal(t, protocols.Boot{Kind: protocols.Recovered, Incarnation: 1}, boot(false), "it ran, and logged nothing")
 	require.Equal(t, protocols.Boot{Kind: protocols.Recovered, Incarnation: 2}, boot(true))
 
@@ -189,7 +190,7 @@ func TestFailingDisks(t *testing.T) {
 			cfg.Storage.Log.Disk, cfg.Storage.Log.Segment = bad, 32<<10
 			cfg.Failed = func(err error) { failed <- err }
 		})
-		eventually(t, "it takes part", func() bool { return c.hosts[i].confirmed.IsSet() })
+		testenv.Eventually(t, "it takes part", func() bool { return c.hosts[i].confirmed.IsSet() })
 		bad.Fail(func(op string) error {
 			if op == fault.op {
 				return fault.why

@@ -23,8 +23,8 @@ import (
 
 var (
 	// errLast says that the peer wrote its last word to a connection.
-	errLast = errors.New("the peer goes on with a newer connection")
-	errAged = errors.New("it has lasted long enough")
+	errLast = errors.New("the peer switched to a newer connection")
+	errAged = errors.New("the connection reached its maximum age")
 )
 
 // succeed opens the successor of a connection that this side opened, when its time has come.
@@ -51,7 +51,7 @@ func (h *Host) succeed(c *conn) {
 		}
 		// Perhaps the peer refuses this process from now on; then it ends the old connection, too.
 		if !failed {
-			h.logger.Info("a connection has no successor yet", "peer", c.peer.member.String(), "class", c.class.String(), "error", err)
+			h.logger.Info("cannot open a replacement connection yet", "peer", c.peer.member.String(), "class", c.class.String(), "error", err)
 		}
 		t.Reset(dialMost)
 	}
@@ -101,7 +101,7 @@ func (c *conn) part() error {
 	}
 	switch n, err := c.net.Read(make([]byte, 1)); {
 	case n > 0:
-		return violated("something came after the last word")
+		return violated("data after the final control frame")
 	case errors.Is(err, io.EOF):
 		return errLast
 	default:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -47,7 +48,7 @@ func TestConnectionsFollowEachOther(t *testing.T) {
 			d.wait(t)
 			all := append([]*Host{d.host}, c.hosts...)
 			for _, h := range all {
-				eventually(t, "connections end", func() bool { return h.Stats().Disconnects >= 20 })
+				testenv.Eventually(t, "connections end", func() bool { return h.Stats().Disconnects >= 20 })
 			}
 			for _, h := range all {
 				s := h.Stats()
@@ -66,7 +67,7 @@ func TestConnectionsEndInAnyCase(t *testing.T) {
 		c.start(i, func(cfg *Config) { cfg.Limits.Stay = time.Second })
 	}
 	d := c.drive(0, 200, 16)
-	eventually(t, "connections end", func() bool { return d.host.Stats().Disconnects >= 12 })
+	testenv.Eventually(t, "connections end", func() bool { return d.host.Stats().Disconnects >= 12 })
 	d.wait(t)
 	c.works(1)
 }
@@ -90,7 +91,7 @@ func TestConnectionsToOlderReleases(t *testing.T) {
 		c.start(i, short, func(cfg *Config) { cfg.former = i%2 == 0 })
 	}
 	d := c.drive(0, 200, 16)
-	eventually(t, "connections end", func() bool { return d.host.Stats().Disconnects >= 12 })
+	testenv.Eventually(t, "connections end", func() bool { return d.host.Stats().Disconnects >= 12 })
 	d.wait(t)
 	c.works(1)
 }

@@ -59,7 +59,7 @@ func (k *link) appendWords(buf []byte, c *conn) []byte {
 // onWord handles a word of another host.
 func (c *conn) onWord(b []byte) error {
 	if len(b) == 0 {
-		return violated("a word of a host is empty")
+		return violated("empty control frame")
 	}
 	kind, b := b[0], b[1:]
 	if kind == wordBundle {
@@ -73,7 +73,7 @@ func (c *conn) onWord(b []byte) error {
 		size = 0
 	}
 	if len(b) != size {
-		return violated("a word of kind %d has %d bytes, not %d", kind, len(b), size)
+		return violated("a control frame of kind %d has %d bytes, not %d", kind, len(b), size)
 	}
 	switch kind {
 	case wordGap:
@@ -86,7 +86,7 @@ func (c *conn) onWord(b []byte) error {
 	case wordLast:
 		return errLast
 	default:
-		return violated("a word of a host is of kind %d, which this release does not know", kind)
+		return violated("control frame of unknown kind %d", kind)
 	}
 	return nil
 }

@@ -159,10 +159,10 @@ func Open(f io.ReadSeeker) (*Reader, error) {
 func whole(f io.ReadSeeker) error {
 	head := make([]byte, len(magic)+1)
 	if _, err := io.ReadFull(f, head); err != nil || string(head[:len(magic)]) != magic {
-		return errors.New("this is no backup of a cluster: it does not begin like one")
+		return errors.New("not a cluster backup: the file header is missing")
 	}
 	if v := head[len(magic)]; v != version {
-		return fmt.Errorf("the backup has format %d, and this release knows format %d; take a later release", v, version)
+		return fmt.Errorf("the backup has format %d, but this release supports format %d; use a later release", v, version)
 	}
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
@@ -179,7 +179,7 @@ func whole(f io.ReadSeeker) error {
 		}
 	}
 	if string(tail[sha256.Size:]) != ending {
-		return errors.New("the end of the backup is missing: it was not written or not copied to its end")
+		return errors.New("the backup is truncated: it was not written or copied completely")
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
@@ -189,7 +189,7 @@ func whole(f io.ReadSeeker) error {
 		return err
 	}
 	if string(sum.Sum(nil)) != string(tail[:sha256.Size]) {
-		return errors.New("the backup is damaged: its content does not have the sum that stands at its end")
+		return errors.New("the backup is corrupt: checksum mismatch")
 	}
 	return nil
 }
@@ -238,13 +238,13 @@ func (r *Reader) head() error {
 		at := stage(name)
 		switch {
 		case at < 0:
-			return fmt.Errorf("it has a part %q, which this release does not know", name)
+			return fmt.Errorf("part %q is unknown to this release", name)
 		case at < last || at == last && at != 1 && at != 3 || at > last+1 && !(last == 2 && at == 4):
-			return fmt.Errorf("the part %q stands in the wrong place", name)
+			return fmt.Errorf("part %q is out of order", name)
 		case at == 4 && size > maxState:
-			return fmt.Errorf("a state of %d bytes; at most %d are possible", size, int64(maxState))
+			return fmt.Errorf("the state has %d bytes; the maximum is %d", size, int64(maxState))
 		case at < 4 && size > left:
-			return fmt.Errorf("the part %q has %d bytes, which is too much", name, size)
+			return fmt.Errorf("part %q is too large (%d bytes)", name, size)
 		}
 		last = at
 		r.sum, r.left = sha256.New(), size
@@ -261,7 +261,7 @@ func (r *Reader) head() error {
 			return err
 		}
 	}
-	return errors.New("it has too many parts")
+	return errors.New("too many parts")
 }
 
 // next reads name and size of a part.
@@ -280,7 +280,7 @@ func (r *Reader) next() (name string, size int64, err error) {
 	}
 	n := binary.BigEndian.Uint64(b[:])
 	if n > maxState {
-		return "", 0, fmt.Errorf("the part %q has %d bytes, which is too much", name, n)
+		return "", 0, fmt.Errorf("part %q is too large (%d bytes)", name, n)
 	}
 	return name, int64(n), nil
 }
@@ -300,7 +300,7 @@ func (r *Reader) take(at int, name string, data []byte) error {
 		// The names become those of files.
 		name = strings.TrimPrefix(name, filePart)
 		if !filepath.IsLocal(name) || name != filepath.Base(name) {
-			return fmt.Errorf("it has a file with the name %q", name)
+			return fmt.Errorf("invalid file name %q", name)
 		}
 		r.Files = append(r.Files, File{name, data})
 	case 2:
@@ -342,13 +342,13 @@ func (r *Reader) end() error {
 		return unexpected(err)
 	}
 	if string(r.sum.Sum(nil)) != string(want[:]) {
-		return errors.New("its content does not have the sum that stands behind it")
+		return errors.New("checksum mismatch")
 	}
 	if r.Size == 0 {
 		return nil
 	}
 	if n, err := io.ReadFull(r.z, want[:1]); n > 0 || !errors.Is(err, io.EOF) {
-		return errors.New("something follows on the state")
+		return errors.New("unexpected data after the state")
 	}
 	return nil
 }

@@ -68,12 +68,12 @@ func TestDamage(t *testing.T) {
 		name, says string
 		file       []byte
 	}{
-		{"empty", "no backup", nil},
-		{"foreign", "no backup", []byte("PK\x03\x04 and so on, for long enough")},
+		{"empty", "not a cluster backup", nil},
+		{"foreign", "not a cluster backup", []byte("PK\x03\x04 and so on, for long enough")},
 		{"future", "format 2", append([]byte(magic+"\x02"), file[len(magic)+1:]...)},
-		{"cut off", "the end of the backup is missing", file[:len(file)-1000]},
-		{"longer", "the end of the backup is missing", append(bytes.Clone(file), "more"...)},
-		{"damaged", "the backup is damaged", append(append(bytes.Clone(file[:100]), file[100]^1), file[101:]...)},
+		{"cut off", "the backup is truncated", file[:len(file)-1000]},
+		{"longer", "the backup is truncated", append(bytes.Clone(file), "more"...)},
+		{"damaged", "the backup is corrupt", append(append(bytes.Clone(file[:100]), file[100]^1), file[101:]...)},
 	} {
 		_, err := Open(bytes.NewReader(tc.file))
 		require.ErrorContains(t, err, tc.says, tc.name)
@@ -95,13 +95,13 @@ func TestParts(t *testing.T) {
 		{"all", "", []func(*bytes.Buffer){about, file, cert, state}},
 		{"none", "unexpected EOF", nil},
 		{"no state", "unexpected EOF", []func(*bytes.Buffer){about, file, cert}},
-		{"no certificate", "wrong place", []func(*bytes.Buffer){about, file, state}},
-		{"two certificates", "wrong place", []func(*bytes.Buffer){about, file, cert, cert, state}},
-		{"unknown", "does not know", []func(*bytes.Buffer){about, part("votes", "")}},
-		{"a file elsewhere", "the name", []func(*bytes.Buffer){about, part(filePart+"../seed", "")}},
-		{"an absolute file", "the name", []func(*bytes.Buffer){about, part(filePart+"/etc/passwd", "")}},
-		{"something behind", "follows on the state", []func(*bytes.Buffer){about, file, cert, state, state}},
-		{"a size without content", "too much", []func(*bytes.Buffer){about, func(b *bytes.Buffer) { b.WriteString("\x06file/a\xff\xff\xff\xff\xff\xff\xff\xff") }}},
+		{"no certificate", "out of order", []func(*bytes.Buffer){about, file, state}},
+		{"two certificates", "out of order", []func(*bytes.Buffer){about, file, cert, cert, state}},
+		{"unknown", "unknown to this release", []func(*bytes.Buffer){about, part("votes", "")}},
+		{"a file elsewhere", "invalid file name", []func(*bytes.Buffer){about, part(filePart+"../seed", "")}},
+		{"an absolute file", "invalid file name", []func(*bytes.Buffer){about, part(filePart+"/etc/passwd", "")}},
+		{"something behind", "data after the state", []func(*bytes.Buffer){about, file, cert, state, state}},
+		{"a size without content", "too large", []func(*bytes.Buffer){about, func(b *bytes.Buffer) { b.WriteString("\x06file/a\xff\xff\xff\xff\xff\xff\xff\xff") }}},
 	} {
 		var b bytes.Buffer
 		for _, p := range tc.parts {

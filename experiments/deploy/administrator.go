@@ -36,7 +36,7 @@ func ReadSecret(path string) (secret node.Key, err error) {
 	}
 	// The error of the parser would show the secret.
 	if secret.ParseScalar(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))) != nil {
-		return secret, exit.Errorf(exit.Usage, "%s holds no secret of an administrator: that is one line of 64 hexadecimal digits, in ASCII", path)
+		return secret, exit.Errorf(exit.Usage, "%s is not a valid administrator private key: expected one line of 64 hexadecimal digits, in ASCII", path)
 	}
 	return secret, nil
 }
@@ -77,7 +77,7 @@ func administer(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions)
 // settled says why the members of a cluster can never change, nil if they can.
 func (c *Cluster) settled() error {
 	if s := c.Resolved(); !node.Changing(s.Entry()) {
-		return exit.Errorf(exit.Usage, "the members of a cluster of %s cannot change; those of pbft, rbft, xpaxos, aliph, azyzzyva, quorum, chain, zlight and etcd-raft can", s.Protocol)
+		return exit.Errorf(exit.Usage, "%s does not support reconfiguration; pbft, rbft, xpaxos, aliph, azyzzyva, quorum, chain, zlight and etcd-raft do", s.Protocol)
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func (c *Cluster) MayChange() error {
 		return err
 	}
 	if len(c.Operators) == 0 || len(c.Administrators) == 0 {
-		return exit.Errorf(exit.Usage, "%[1]s is of a release in which nobody could change the members; edgebft cluster member admin %[1]s appoints somebody", c.Dir)
+		return exit.Errorf(exit.Usage, "%[1]s was created by a release without reconfiguration and has no administrator; appoint one with: edgebft cluster member admin %[1]s", c.Dir)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func (c *Cluster) MayChange() error {
 // can change.
 func (c *Cluster) Appoint(now time.Time) error {
 	if len(c.Administrators) > 0 {
-		return exit.Errorf(exit.Usage, "%[1]s has an administrator already; edgebft cluster admin list %[1]s says who may change the members", c.Dir)
+		return exit.Errorf(exit.Usage, "%[1]s already has an administrator; see: edgebft cluster admin list %[1]s", c.Dir)
 	}
 	if err := c.settled(); err != nil {
 		return err

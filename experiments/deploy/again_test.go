@@ -118,7 +118,7 @@ func TestPortsOfAnotherCluster(t *testing.T) {
 		require.NoError(t, err)
 		edit(mine, a.Metrics, b.Metrics)
 		require.NoError(t, node.Check(its, node.Alive))
-		require.ErrorContains(t, node.Check(mine, node.Alive), "a replica of another cluster, or with another number, answers")
+		require.ErrorContains(t, node.Check(mine, node.Alive), "a replica of another cluster, or with another id, answers")
 	}
 	two, err := Open(two.Dir, run.Catalog())
 	require.NoError(t, err)

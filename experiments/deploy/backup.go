@@ -59,10 +59,10 @@ const (
 // that can be avoided, writes its state to its disk and sends it.
 func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Backup, error) {
 	if !c.Resolved().Certifies() {
-		return nil, exit.Errorf(exit.Usage, "replicas of %s do not sign their state, and without signatures nobody could tell a good backup from a bad one; pbft and rbft can be backed up", c.Resolved().Protocol)
+		return nil, exit.Errorf(exit.Usage, "replicas of %s do not sign their state, so a backup could not be verified; pbft and rbft can be backed up", c.Resolved().Protocol)
 	}
 	if _, err := os.Lstat(path); err == nil {
-		return nil, exit.Errorf(exit.Usage, "%s exists already; give every backup a name of its own, such as one with the date", path)
+		return nil, exit.Errorf(exit.Usage, "%s already exists; give each backup a unique name, for example with the date", path)
 	}
 	v, err := c.newVerifier()
 	if err != nil {
@@ -129,7 +129,7 @@ func linksOf(parts [][]byte) ([]epoch.Link, error) {
 	case 1:
 		return epoch.Saved(parts[0])
 	}
-	return nil, errors.New("it says twice who the members were")
+	return nil, errors.New("the backup contains more than one membership history")
 }
 
 // copyState gets the present state, which has the certified digest, by way of a file in dir.
@@ -144,7 +144,7 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 		name = ClientsName(0)
 	}
 	if !ok {
-		return nil, exit.Errorf(exit.Usage, "%s grants no client id for backups: an earlier release made the cluster", c.Path(node.ClusterFile))
+		return nil, exit.Errorf(exit.Usage, "%s grants no client id for backups: the cluster was created by an earlier release", c.Path(node.ClusterFile))
 	}
 	n, err := node.LoadNode(filepath.Join(c.Path(name), node.NodeFile))
 	if err != nil {
@@ -155,7 +155,7 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	if identity.First != first {
-		return nil, exit.Errorf(exit.Usage, "%s is for client %d, and backups are taken by client %d", c.Path(name), identity.First, first)
+		return nil, exit.Errorf(exit.Usage, "%s is for client %d, but backups are taken by client %d", c.Path(name), identity.First, first)
 	}
 	came, news := make(chan *copied, 1), make(chan int64, 1)
 	// These two belong to the client's lane.
@@ -219,12 +219,12 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 			need := f + 1
 			switch up := host.Connected(); {
 			case up < need:
-				return nil, exit.Errorf(exit.Infrastructure, "%d replicas can be reached, and %d have to sign the state; edgebft cluster status says more", up, need)
+				return nil, exit.Errorf(exit.Infrastructure, "%d replicas are reachable, but %d must sign the state; see edgebft cluster status", up, need)
 			case time.Since(last) < backupPatience:
 			case bad != nil:
-				return nil, exit.Errorf(exit.Infrastructure, "no replica gives a state that has the certified digest: %w", bad)
+				return nil, exit.Errorf(exit.Infrastructure, "no replica returned a state with the certified digest: %w", bad)
 			default:
-				return nil, exit.Errorf(exit.Infrastructure, "%d replicas are connected, and for %v they have given no certified state; %d have to, of a release that knows backups", up, backupPatience, need)
+				return nil, exit.Errorf(exit.Infrastructure, "%d replicas are connected but returned no certified state within %v; %d replicas on a release that supports backups are needed", up, backupPatience, need)
 			}
 		}
 	}
@@ -248,7 +248,7 @@ func (c *Cluster) spare(ctx context.Context) (protocols.NodeID, error) {
 		}
 	}
 	if up == len(list) && height == 0 {
-		return 0, exit.Errorf(exit.Usage, "the cluster has not executed any request yet, so that there is nothing to keep")
+		return 0, exit.Errorf(exit.Usage, "nothing to back up: the cluster has not executed any request yet")
 	}
 	return protocols.NodeID(best), nil
 }

@@ -52,7 +52,7 @@ func TestBackupAndRestore(t *testing.T) {
 			<-loaded
 			require.Positive(t, b.Height)
 			_, err = old.Backup(ctx, file, BackupOptions{Logger: quiet()})
-			require.ErrorContains(t, err, "exists already")
+			require.ErrorContains(t, err, "already exists")
 
 			checked, err := Verify(file, old.Anchor(), catalog)
 			require.NoError(t, err)

@@ -116,7 +116,7 @@ func (c *Cluster) Certificates(ctx context.Context, now time.Time, good Lifetime
 	}
 	newest := &s.Authorities[len(list)-1]
 	if due(newest.x, now, good.authority()) {
-		newest.Due = "a new authority is needed: edgebft cluster cert authority"
+		newest.Due = "a new CA is needed: edgebft cluster cert authority"
 	}
 	for _, i := range c.present() {
 		s.add(ReplicaName(i), protocols.NodeID(i), c.Replicas[i].TLS)
@@ -185,13 +185,13 @@ func (s *Certificates) look(x *Certificate, authorities []*x509.Certificate) err
 	key, _ := x.x.PublicKey.(ed25519.PublicKey)
 	switch {
 	case !bytes.Equal(key, x.key[:]):
-		x.Due = "it is for another key than that of the node"
+		x.Due = "it does not match the node's key"
 	case issuer == nil:
-		x.Due = "no authority of the cluster signed it"
+		x.Due = "it is not signed by any CA of the cluster"
 	case s.issuer != nil && !issuer.Equal(s.issuer.Certificate):
-		x.Due = "it is of an older authority"
+		x.Due = "it was issued by an older CA"
 	case due(x.x, s.now, s.good.node()):
-		x.Due = "two thirds of its life are over"
+		x.Due = "two thirds of its lifetime have passed"
 	}
 	return nil
 }
@@ -212,7 +212,7 @@ func (x *Certificate) ask(ctx context.Context) {
 	case err == nil && json.Unmarshal(data, said) == nil:
 		x.said = said
 		if x.x == nil || said.Own != node.Name(x.x) {
-			x.Waits = "its process still uses one that ends on " + said.Ends.UTC().Format(time.DateOnly)
+			x.Waits = "the process still uses a certificate that expires on " + said.Ends.UTC().Format(time.DateOnly)
 		}
 	}
 }
@@ -244,7 +244,7 @@ func (s *Certificates) Tell(ctx context.Context) error {
 		for x.ask(ctx); x.said != nil && (x.Waits != "" || s.Behind(x)); x.ask(ctx) {
 			select {
 			case <-ctx.Done():
-				return exit.Errorf(exit.Infrastructure, "%s does not take its new files; its log says why: %s", x.Name, s.c.Path(filepath.Join(x.Name, logFile)))
+				return exit.Errorf(exit.Infrastructure, "%s did not load its new certificate files; see its log: %s", x.Name, s.c.Path(filepath.Join(x.Name, logFile)))
 			case <-time.After(20 * time.Millisecond):
 			}
 		}
@@ -293,7 +293,7 @@ const early = "%s %s; copy %s there if it runs on another machine, and wait a mi
 // process would not trust the authority it changes nothing.
 func (s *Certificates) Renew(all bool) error {
 	if s.issuer == nil {
-		return exit.Errorf(exit.Usage, "certificates are issued where the key of the authority is: %w", s.noKey)
+		return exit.Errorf(exit.Usage, "issuing certificates requires the CA's private key: %w", s.noKey)
 	}
 	todo := slices.ContainsFunc(s.Nodes, func(x Certificate) bool { return all || x.Due != "" })
 	for i := range s.Nodes {
@@ -301,9 +301,9 @@ func (s *Certificates) Renew(all bool) error {
 		switch {
 		case !todo:
 		case x.older && !s.issuer.Certificate.Equal(s.Authorities[0].x):
-			return exit.Errorf(exit.Infrastructure, "%s runs a release that trusts one authority only; install this release there first", x.Name)
+			return exit.Errorf(exit.Infrastructure, "%s runs a release that trusts only one CA; install this release there first", x.Name)
 		case x.said != nil && !slices.Contains(x.said.Trusts, name):
-			return exit.Errorf(exit.Infrastructure, early, x.Name, "does not trust the newest authority yet", s.c.AuthorityFile())
+			return exit.Errorf(exit.Infrastructure, early, x.Name, "does not trust the newest CA yet", s.c.AuthorityFile())
 		}
 	}
 	for i := range s.Nodes {
@@ -339,7 +339,7 @@ func replacePublic(path string, data []byte) error {
 // the last one is not retired yet, there is nothing to do.
 func (s *Certificates) AddAuthority() (bool, error) {
 	if s.issuer == nil {
-		return false, exit.Errorf(exit.Usage, "a new authority is made where the key of the present one is: %w", s.noKey)
+		return false, exit.Errorf(exit.Usage, "creating a new CA requires the current CA's private key: %w", s.noKey)
 	}
 	list := s.authorities()
 	at := slices.IndexFunc(list, s.issuer.Certificate.Equal)
@@ -384,14 +384,14 @@ func (s *Certificates) write(list []*x509.Certificate) error {
 // Retire removes all authorities but the newest, and returns how many. It refuses while a certificate depends on one of them.
 func (s *Certificates) Retire() (int, error) {
 	if s.issuer == nil {
-		return 0, exit.Errorf(exit.Usage, "authorities are retired where the key of the newest one is: %w", s.noKey)
+		return 0, exit.Errorf(exit.Usage, "retiring old CAs requires the newest CA's private key: %w", s.noKey)
 	}
 	for _, x := range s.Nodes {
 		if x.x == nil || node.Issuer(x.x, []*x509.Certificate{s.issuer.Certificate}) == nil {
-			return 0, exit.Errorf(exit.Usage, "the certificate of %s depends on an old authority; renew it first: edgebft cluster cert renew %s", x.Name, s.c.Dir)
+			return 0, exit.Errorf(exit.Usage, "the certificate of %s depends on an old CA; renew it first: edgebft cluster cert renew %s", x.Name, s.c.Dir)
 		}
 		if x.said != nil && x.said.Authority != node.Name(s.issuer.Certificate) {
-			return 0, exit.Errorf(exit.Infrastructure, early, x.Name, "still uses a certificate of an old authority", x.File)
+			return 0, exit.Errorf(exit.Infrastructure, early, x.Name, "still uses a certificate from an old CA", x.File)
 		}
 	}
 	gone := len(s.Authorities) - 1

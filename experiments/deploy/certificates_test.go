@@ -5,6 +5,7 @@ package deploy
 import (
 	"context"
 	"crypto/x509"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/nettcp/wal"
 )
@@ -107,7 +109,7 @@ func TestAuthorityFiles(t *testing.T) {
 	require.True(t, first.Equal(s.Authorities[0].x), "earlier releases know the first")
 	require.Equal(t, len(c.Replicas)+len(c.Clients)+len(c.Operators)+len(c.Backups), s.Due())
 	_, err = s.Retire()
-	require.ErrorContains(t, err, "depends on an old authority")
+	require.ErrorContains(t, err, "depends on an old CA")
 	require.NoError(t, s.Renew(false))
 	for _, want := range []int{1, 0} {
 		gone, err := c.certificates(t, Lifetimes{}).Retire()
@@ -135,13 +137,10 @@ func (c *Cluster) reconnect(t testing.TB, l *ladder, replica int) {
 	_, want := heights()
 	_, err = c.NetworkFault(context.Background(), Heal, nil)
 	require.NoError(t, err)
-	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	testenv.Eventually(t, fmt.Sprintf("replica %d has executed more than %d requests", replica, want), func() bool {
 		own, _ := heights()
-		if own > want {
-			return
-		}
-		require.True(t, time.Now().Before(end), "replica %d has executed %d requests, and the others had %d when it was let in again", replica, own, want)
-	}
+		return own > want
+	})
 }
 
 // All certificates end under load and are renewed, and then the authority is replaced, while no process is started again
@@ -209,15 +208,11 @@ func (h *heard) Write(b []byte) (int, error) {
 }
 
 func (h *heard) await(t testing.TB, text string) {
-	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+	testenv.Eventually(t, "the log contains: "+text, func() bool {
 		h.mu.Lock()
-		found := strings.Contains(h.text.String(), text)
-		h.mu.Unlock()
-		if found {
-			return
-		}
-		require.True(t, time.Now().Before(end), "never logged: %s", text)
-	}
+		defer h.mu.Unlock()
+		return strings.Contains(h.text.String(), text)
+	})
 }
 
 // Files that are of no use are refused and logged, and the old certificates stay in use.
@@ -245,9 +240,9 @@ func TestWrongFilesAreNotTaken(t *testing.T) {
 	certificate, err := os.ReadFile(filepath.Join(other.Path(ReplicaName(0)), node.TLSFile))
 	require.NoError(t, err)
 	for _, tc := range []struct{ path, text, says string }{
-		{c.AuthorityFile(), "half a fi", "holds no certificate"},
-		{c.AuthorityFile(), string(foreign), "the other processes would refuse the certificate"},
-		{n.CertificateFile(), string(certificate), "not for the key of replica 0"},
+		{c.AuthorityFile(), "half a fi", "contains no certificate"},
+		{c.AuthorityFile(), string(foreign), "peers would reject the certificate"},
+		{n.CertificateFile(), string(certificate), "does not match the key of replica 0"},
 	} {
 		good, err := os.ReadFile(tc.path)
 		require.NoError(t, err)
@@ -263,5 +258,5 @@ func TestWrongFilesAreNotTaken(t *testing.T) {
 	require.NoError(t, s.Renew(true))
 	look <- os.Interrupt
 	log.await(t, "new certificates are in use")
-	log.await(t, "ends soon")
+	log.await(t, "expires soon")
 }

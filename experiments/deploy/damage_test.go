@@ -17,6 +17,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // harm is one way to damage what a replica has stored.
@@ -86,13 +87,7 @@ func stored(t testing.TB, dir string) (files []string) {
 // serves waits until a replica takes part again.
 func (c *Cluster) serves(t testing.TB, replica int) {
 	path := filepath.Join(c.Path(ReplicaName(replica)), node.NodeFile)
-	for end := time.Now().Add(90 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		err := node.Check(path, node.CanServe)
-		if err == nil {
-			return
-		}
-		require.True(t, time.Now().Before(end), "replica %d does not take part again: %v", replica, err)
-	}
+	testenv.Eventually(t, ReplicaName(replica)+" is ready", func() bool { return node.Check(path, node.CanServe) == nil })
 }
 
 // TestDamageCampaign kills all replicas under load, damages a random place in the data of one of them,
@@ -158,7 +153,7 @@ func TestDamageCampaign(t *testing.T) {
 				after, err := os.ReadFile(log)
 				require.NoError(t, err)
 				what := "as if nothing had happened"
-				if news := string(after[len(before):]); strings.Contains(news, `"boot":"wiped"`) || strings.Contains(news, "goes on as one that lost its disk") {
+				if news := string(after[len(before):]); strings.Contains(news, `"boot":"wiped"`) || strings.Contains(news, "continues as one that lost its disk") {
 					what = "as one that lost its disk"
 				}
 				seen[what]++

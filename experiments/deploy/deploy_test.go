@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -24,6 +23,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/kv"
@@ -143,9 +143,7 @@ func (c *Cluster) drivenBy(t testing.TB, l protocols.Load) {
 
 // reach waits until so many operations were acknowledged.
 func (l *ladder) reach(t testing.TB, n int64) {
-	for end := time.Now().Add(90 * time.Second); l.acked.Load() < n; time.Sleep(time.Millisecond) {
-		require.True(t, time.Now().Before(end), "%d of %d operations were acknowledged", l.acked.Load(), n)
-	}
+	testenv.Eventually(t, fmt.Sprintf("%d operations are acknowledged", n), func() bool { return l.acked.Load() >= n })
 }
 
 // agree waits until all replicas have executed as much and have one root at one height. A
@@ -155,7 +153,7 @@ func (c *Cluster) agree(t testing.TB) {
 	require.NoError(t, err)
 	rootless := e.Hosts&protocols.Native != 0
 	var list []Status
-	for end := time.Now().Add(60 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	testenv.Eventually(t, "all replicas are at the same height", func() bool {
 		var err error
 		list, err = c.Status(context.Background())
 		require.NoError(t, err)
@@ -163,11 +161,8 @@ func (c *Cluster) agree(t testing.TB) {
 		for _, st := range list {
 			equal = equal && st.State == "up" && (rootless || st.Said.RootAt > 0 && st.Said.RootAt == list[0].Said.RootAt) && st.Said.Height == list[0].Said.Height
 		}
-		if equal {
-			break
-		}
-		require.True(t, time.Now().Before(end), "the replicas do not come together: %+v", list)
-	}
+		return equal
+	})
 	for _, st := range list {
 		if st.Said.RootAt == list[0].Said.RootAt {
 			require.Equal(t, list[0].Said.Root, st.Said.Root)
@@ -245,15 +240,15 @@ func TestMarketLoad(t *testing.T) {
 	require.Zero(t, out.Result.Counters["code "+market.ErrNonceReplay.String()])
 
 	_, _, err = c.Load(context.Background(), catalog, LoadOptions{Set: []string{"clients=9"}})
-	require.ErrorContains(t, err, "clients differs from that of the cluster")
+	require.ErrorContains(t, err, "clients differs from the cluster's setting")
 	_, _, err = c.Load(context.Background(), catalog, LoadOptions{Set: []string{"workload.keys=17"}})
-	require.ErrorContains(t, err, "begins in another state")
+	require.ErrorContains(t, err, "initial state differs")
 	require.Equal(t, exit.Usage, exit.Code(err))
 }
 
 func TestInitRefusesWhatIsThere(t *testing.T) {
 	c := newCluster(t, "never")
-	require.ErrorContains(t, Init(c.Dir, InitOptions{Scenario: c.Resolved(), Host: "127.0.0.1", Fsync: "never", Log: "info", Now: time.Now()}), "holds a cluster already")
+	require.ErrorContains(t, Init(c.Dir, InitOptions{Scenario: c.Resolved(), Host: "127.0.0.1", Fsync: "never", Log: "info", Now: time.Now()}), "already contains a cluster")
 	info, err := os.Stat(filepath.Join(c.Dir, node.CAKeyFile))
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), info.Mode().Perm())
@@ -288,9 +283,7 @@ func TestUpWaitsForAQuorum(t *testing.T) {
 	}()
 	for i := range c.Replicas {
 		path := filepath.Join(c.Path(ReplicaName(i)), node.NodeFile)
-		for node.Check(path, node.Alive) != nil {
-			runtime.Gosched()
-		}
+		testenv.Eventually(t, ReplicaName(i)+" is alive", func() bool { return node.Check(path, node.Alive) == nil })
 		require.Error(t, node.Check(path, node.CanServe))
 	}
 	healed.Store(true)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // onSmallDisk starts a replica whose log lies on a file system of its own with 9 MiB, as root of
@@ -43,18 +44,15 @@ func TestFullDisk(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, pidFile), []byte(strconv.Itoa(cmd.Process.Pid)+"\n"), 0o644))
 	wait, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	for { // until it is the daemon
-		if p, err := find(dir); err == nil && p.pid != 0 {
-			break
-		}
-		require.NoError(t, wait.Err())
-		time.Sleep(time.Millisecond)
-	}
+	testenv.Eventually(t, "the process runs the daemon", func() bool {
+		p, err := find(dir)
+		return err == nil && p.pid != 0
+	})
 	c.up(t, program)
 	_, out, err := c.Load(wait, run.Catalog(), LoadOptions{Logger: quiet(), Daemon: program})
 	require.NoError(t, err)
 	said := ""
-	for !strings.Contains(said, "trying again") { // a slow machine takes several loads to fill it
+	for !strings.Contains(said, "retrying") { // a slow machine takes several loads to fill it
 		_, out, err = c.Load(wait, run.Catalog(), LoadOptions{Logger: quiet(), Daemon: program})
 		require.NoError(t, err, "the disk never filled")
 		text, err := os.ReadFile(filepath.Join(dir, logFile))

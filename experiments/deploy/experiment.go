@@ -123,7 +123,7 @@ func (d *drive) misled() bool {
 // Those of a simulation are left out of a cluster, like its faults.
 func checkLasting(s *scenario.Scenario) error {
 	if s.Mode != scenario.Sim && (s.Gateways != nil || len(s.Adversaries) > 0) {
-		return exit.Errorf(exit.Usage, "a cluster that stays has neither gateways nor adversaries; leave them out, or run the scenario on a cluster of its own: edgebft sim --mode local")
+		return exit.Errorf(exit.Usage, "a persistent cluster supports neither gateways nor adversaries; remove them, or run the scenario on a temporary cluster: edgebft sim --mode local")
 	}
 	return nil
 }

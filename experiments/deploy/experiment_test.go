@@ -161,8 +161,8 @@ func TestDaemonsDoNotLieByAccident(t *testing.T) {
 	correct, err := c.lying(ReplicaName(1))
 	require.NoError(t, err)
 	require.Empty(t, correct)
-	refuses(program, c, "for processes that an experiment starts", node.Adversaries, file)
-	refuses(program, onceCluster(t, "0.0.0.0", silent), "no loopback address", node.Adversaries, file, node.WithParent)
+	refuses(program, c, "for processes managed by an experiment", node.Adversaries, file)
+	refuses(program, onceCluster(t, "0.0.0.0", silent), "not a loopback address", node.Adversaries, file, node.WithParent)
 
 	small := daemon(t, "-tags", "nobaselines")
 	refuses(small, c, "built for edge nodes", node.Adversaries, file, node.WithParent)

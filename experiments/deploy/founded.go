@@ -31,7 +31,7 @@ func FoundedScenario(catalog *scenario.Catalog, f *founding.File, set []string) 
 			return nil, err
 		}
 		if credulous(catalog, s) {
-			return nil, fmt.Errorf("the replicas of %s trust each other, so that one validator could take everybody's money; take pbft or rbft", s.Protocol)
+			return nil, fmt.Errorf("the replicas of %s trust each other, so a single validator could steal all funds; use pbft or rbft", s.Protocol)
 		} else if !s.Certifies() {
 			break // it has none of the options for that
 		}
@@ -56,19 +56,19 @@ func (o *InitOptions) checkFounded() error {
 	}
 	switch {
 	case s.Workload.App != "market":
-		return fmt.Errorf("the application is %s; a genesis of its own has only the application market", s.Workload.App)
+		return fmt.Errorf("the application is %s; only the application market supports a genesis file", s.Workload.App)
 	case s.Entry().FaultModel == protocols.Crash:
-		return fmt.Errorf("the replicas of %s trust each other, and validators must not", s.Protocol)
+		return fmt.Errorf("the replicas of %s trust each other (crash faults only); validators need a Byzantine fault tolerant protocol", s.Protocol)
 	case s.Certifies() && s.Options.Resolved.Int(scenario.BlockOption) == 0:
-		return fmt.Errorf("options.block is 0, so there would be no certificates, and portals live on them; write 1 or more")
+		return fmt.Errorf("options.block is 0, which disables the block certificates that portals need; set it to 1 or more")
 	case s.N != len(f.Validators) || s.F != f.F:
-		return fmt.Errorf("n = %d and f = %d, and the genesis has %d validators with f = %d; leave n and f out", s.N, s.F, len(f.Validators), f.F)
+		return fmt.Errorf("n = %d and f = %d, but the genesis has %d validators with f = %d; omit n and f", s.N, s.F, len(f.Validators), f.F)
 	case s.AddsVotes():
-		return fmt.Errorf("options.votes is bls, and a genesis has no such keys of its validators; write votes: ed25519")
+		return fmt.Errorf("options.votes is bls, but a genesis has no BLS keys for its validators; set votes: ed25519")
 	case s.Gossip != nil:
-		return fmt.Errorf("a marketplace with a genesis of its own has no gossip; leave that out")
+		return fmt.Errorf("a marketplace with a genesis file does not support gossip; remove gossip from the scenario")
 	case o.Portals < 0 || o.Portals > node.MaxPortals:
-		return fmt.Errorf("%d portals; 0 to %d are possible", o.Portals, node.MaxPortals)
+		return fmt.Errorf("%d portals requested; the allowed range is 0 to %d", o.Portals, node.MaxPortals)
 	}
 	return nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/internal/founders"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -218,15 +219,13 @@ func (d *door) balance(w *market.Wallet) uint64 {
 // heights returns how much each replica has executed, when all have executed as much.
 func (x *founded) heights(t testing.TB) (height uint64) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	testenv.Eventually(t, "all replicas are at the same height", func() bool {
 		list, err := x.Status(context.Background())
 		require.NoError(t, err)
 		height = list[0].Said.Height
-		if !slices.ContainsFunc(list, func(s Status) bool { return s.State != "up" || s.Said.Height != height }) {
-			return height
-		}
-		require.True(t, time.Now().Before(end), "%+v", list)
-	}
+		return !slices.ContainsFunc(list, func(s Status) bool { return s.State != "up" || s.Said.Height != height })
+	})
+	return height
 }
 
 // The people of a marketplace found it: nobody else can sign the time of its ledger, and replicas go on with
@@ -304,6 +303,6 @@ func TestTheGenesisIsTheirs(t *testing.T) {
 	require.EqualValues(t, 57_000, d.balance(bob))
 
 	_, _, err = x.Load(context.Background(), run.Catalog(), LoadOptions{})
-	require.ErrorContains(t, err, "belong to people")
+	require.ErrorContains(t, err, "belong to users")
 	require.Equal(t, exit.Usage, exit.Code(err))
 }

@@ -62,7 +62,7 @@ func (d *drive) openHosts(ctx context.Context) error {
 			return err
 		}
 		if h.control, err = node.OpenControl(d.c.Cluster, h.Host, h.first, dir, logger); errors.Is(err, node.ErrRunning) {
-			return fmt.Errorf("another load of this cluster is under way: %w", err)
+			return fmt.Errorf("another load is already running against this cluster: %w", err)
 		} else if err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}

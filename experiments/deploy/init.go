@@ -250,7 +250,7 @@ func shape(s *scenario.Scenario, apart bool) ([]byte, error) {
 		return nil, err
 	}
 	if places := slices.Compact(slices.Sorted(slices.Values(t.Clients))); len(places) > 1 && len(s.Spread()) > 1 && !apart {
-		return nil, fmt.Errorf("topology %s has clients at %d places, and client_hosts: %d would spread them; the clients of real processes are one process at one place: write client_hosts: 1", s.Topology, len(places), len(s.Spread()))
+		return nil, fmt.Errorf("topology %s has clients at %d locations, and client_hosts: %d would spread them, but real clients run in one process at one location; set client_hosts: 1", s.Topology, len(places), len(s.Spread()))
 	}
 	return data, nil
 }
@@ -297,10 +297,10 @@ func placesOf(o InitOptions) ([]place, error) {
 		return out, nil
 	}
 	if members > 0 {
-		return nil, fmt.Errorf("the members of a gossip run on this machine only; leave the hosts out, or the gossip")
+		return nil, fmt.Errorf("gossip members can run on this machine only; omit either the hosts or the gossip")
 	}
 	if len(o.Hosts) != len(out) {
-		return nil, fmt.Errorf("%d hosts for %d replicas; name one for each, in order", len(o.Hosts), len(out))
+		return nil, fmt.Errorf("%d hosts for %d replicas; give one host per replica, in order", len(o.Hosts), len(out))
 	}
 	taken := map[string]bool{}
 	for i, h := range o.Hosts {
@@ -312,12 +312,12 @@ func placesOf(o InitOptions) ([]place, error) {
 			port = 0
 		}
 		if host == "" || strings.ContainsAny(host, "/ ") || port < 1 || port > 65534 {
-			return nil, fmt.Errorf("host %q; write a name or an address, with :PORT (1 to 65534) behind it if that is not the common one", h)
+			return nil, fmt.Errorf("invalid host %q; give a name or an address, optionally followed by :PORT (1 to 65534)", h)
 		}
 		out[i] = place{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}
 		for _, a := range []string{out[i].node, out[i].metrics} {
 			if taken[a] {
-				return nil, fmt.Errorf("two replicas would listen at %s; give one of them another port, two away: host:port", a)
+				return nil, fmt.Errorf("two replicas would listen at %s; give one of them a port that differs by at least 2: host:port", a)
 			}
 			taken[a] = true
 		}
@@ -339,7 +339,7 @@ func portsOf(o InitOptions, n int) ([]int, error) {
 		return o.free(o.Host, n)
 	}
 	if o.Port+n > 65536 {
-		return nil, fmt.Errorf("ports %d to %d; the last is 65535", o.Port, o.Port+n-1)
+		return nil, fmt.Errorf("ports %d to %d are out of range; the maximum is 65535", o.Port, o.Port+n-1)
 	}
 	out := make([]int, n)
 	for i := range out {

@@ -22,9 +22,9 @@ const intentFile = "unfinished.yaml"
 // intent is intentFile: the last command that has members join and leave, and the last one that gives them new keys.
 type intent struct {
 	Schema int      `key:"schema" min:"1" max:"1" doc:"version of this file format"`
-	Hosts  []string `key:"hosts" doc:"machines of the new members; an empty name is this one"`
-	Remove []int    `key:"remove" doc:"members that leave"`
-	Join   []int    `key:"join" doc:"replicas that were made for it"`
+	Hosts  []string `key:"hosts" doc:"hosts of the new members; an empty name means this machine"`
+	Remove []int    `key:"remove" doc:"members to remove"`
+	Join   []int    `key:"join" doc:"replicas created for this reconfiguration"`
 	Rotate []int    `key:"rotate" doc:"members that get new keys, in order"`
 }
 

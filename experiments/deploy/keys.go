@@ -46,7 +46,7 @@ func (c *Cluster) NeverRan() (bool, error) {
 func (c *Cluster) SetKeys(ctx context.Context, keys []node.Keys, now time.Time) error {
 	for i, k := range keys {
 		if other := slices.IndexFunc(keys, func(x node.Keys) bool { return x.TLS == k.TLS }); other < i {
-			return exit.Errorf(exit.Usage, "the machines of replicas %d and %d have one secret, as copies of one disk do; remove the file %s on one of them", other, i, node.SeedFile)
+			return exit.Errorf(exit.Usage, "the machines of replicas %d and %d have the same private key, as cloned disks do; remove the file %s on one of them", other, i, node.SeedFile)
 		}
 	}
 	changed := false
@@ -63,7 +63,7 @@ func (c *Cluster) SetKeys(ctx context.Context, keys []node.Keys, now time.Time) 
 		return err
 	}
 	if s.issuer == nil {
-		return exit.Errorf(exit.Usage, "the keys of the machines need certificates: %w", s.noKey)
+		return exit.Errorf(exit.Usage, "cannot issue certificates for the machines' keys: %w", s.noKey)
 	}
 	if changed {
 		text, err := yaml.Marshal(strict.Text(*c.Cluster, nil))

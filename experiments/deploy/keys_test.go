@@ -32,7 +32,7 @@ func TestSetKeys(t *testing.T) {
 		keys = append(keys, k)
 	}
 	cloned := append([]node.Keys{keys[1]}, keys[1:]...)
-	require.ErrorContains(t, c.SetKeys(t.Context(), cloned, time.Now()), "replicas 0 and 1 have one secret")
+	require.ErrorContains(t, c.SetKeys(t.Context(), cloned, time.Now()), "replicas 0 and 1 have the same private key")
 
 	files := func() map[string]string {
 		out := make(map[string]string)

@@ -54,7 +54,7 @@ func fixed(a, b *scenario.Scenario) error {
 		{"workload.app", a.Workload.App == b.Workload.App},
 	} {
 		if !k.same {
-			return exit.Errorf(exit.Usage, "%s differs from that of the cluster, which runs %s with n = %d, f = %d, %d clients, the topology %s and the application %s; make another cluster for other settings", k.key, a.Protocol, a.N, a.F, a.Clients, a.Topology, a.Workload.App)
+			return exit.Errorf(exit.Usage, "%s differs from the cluster's setting: it runs %s with n = %d, f = %d, %d clients, the topology %s and the application %s; create another cluster for other settings", k.key, a.Protocol, a.N, a.F, a.Clients, a.Topology, a.Workload.App)
 		}
 	}
 	return nil
@@ -67,7 +67,7 @@ const connectTimeout = 10 * time.Second
 // overrides, and returns what it measured.
 func (c *Cluster) Load(ctx context.Context, catalog *scenario.Catalog, o LoadOptions) (*scenario.Scenario, *result.Outcome, error) {
 	if c.Genesis() != nil {
-		return nil, nil, exit.Errorf(exit.Usage, "the accounts of this marketplace belong to people, and their keys are with them: there is nobody whom a load could play. To measure, make a cluster without --genesis")
+		return nil, nil, exit.Errorf(exit.Usage, "cannot generate load: the accounts of this marketplace belong to users, who hold their private keys; for measurements, create a cluster without --genesis")
 	}
 	shaped, set, err := c.shaped(catalog)
 	if err != nil {
@@ -123,7 +123,7 @@ func (c *Cluster) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	if base.Load.NewApplication().Root() != x.Load.NewApplication().Root() {
-		return nil, exit.Errorf(exit.Usage, "with these settings the application begins in another state than at the replicas; all settings that decide about accounts, devices and balances (clients, mix, keys, rate, parameters) are fixed when the cluster is made: edgebft cluster init --set ...")
+		return nil, exit.Errorf(exit.Usage, "with these settings the application's initial state differs from the replicas'; settings that affect accounts, devices and balances (clients, mix, keys, rate, parameters) are fixed when the cluster is created: edgebft cluster init --set ...")
 	}
 	d := &drive{c: c, s: s, x: x, options: o, requests: requests{collector: protocols.FirstClient + protocols.NodeID(s.Clients)}}
 	if d.watch, err = newWatch(c); err != nil {
@@ -270,7 +270,7 @@ func (d *drive) record(l *clients, x protocols.Sample) {
 // left.
 func (d *drive) elsewhere(quorum int) error {
 	if left := d.watch.own(); left < quorum {
-		return fmt.Errorf("replicas of another cluster answer at the addresses of %d of %d replicas, and %d are needed; end that cluster, or make this one with other ports", d.s.N-left, d.s.N, quorum)
+		return fmt.Errorf("replicas of another cluster answer at the addresses of %d of %d replicas, and %d are needed; stop that cluster, or create this one with other ports", d.s.N-left, d.s.N, quorum)
 	}
 	return nil
 }
@@ -287,13 +287,13 @@ func (d *drive) connect(ctx context.Context, quorum int) error {
 		select {
 		case <-end.Done():
 			if replicas >= quorum {
-				return fmt.Errorf("not all devices reach all gateways within %v", connectTimeout)
+				return fmt.Errorf("not all devices connected to all gateways within %v", connectTimeout)
 			}
 			d.look(ctx) // On a busy machine the replicas may not have identified themselves before.
 			if err := d.elsewhere(quorum); err != nil {
 				return err
 			}
-			return fmt.Errorf("%d of %d replicas answer within %v, %d are needed; edgebft cluster status says which are up", replicas, d.s.N, connectTimeout, quorum)
+			return fmt.Errorf("%d of %d replicas responded within %v, but %d are needed; edgebft cluster status shows which are up", replicas, d.s.N, connectTimeout, quorum)
 		case <-time.After(5 * time.Millisecond):
 		}
 	}

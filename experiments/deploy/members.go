@@ -47,7 +47,7 @@ func (c *Cluster) upMembers(ctx context.Context, daemon string) error {
 			}
 			select {
 			case <-ctx.Done():
-				return fmt.Errorf("%s is connected to %d of %d other processes of the gossip: %w; see %s", MemberName(i), g.Connected, len(c.Members)-1, ctx.Err(), filepath.Join(c.Path(MemberName(i)), logFile))
+				return fmt.Errorf("%s is connected to %d of %d other gossip processes: %w; see %s", MemberName(i), g.Connected, len(c.Members)-1, ctx.Err(), filepath.Join(c.Path(MemberName(i)), logFile))
 			case <-time.After(50 * time.Millisecond):
 			}
 		}

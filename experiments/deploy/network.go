@@ -81,7 +81,7 @@ func (c *Cluster) ChangeNetwork(ctx context.Context, f func(n *node.Network) err
 	}
 	for _, name := range names {
 		if err := c.tell(ctx, name, n.Revision); err != nil {
-			return nil, fmt.Errorf("%s does not go by the change: %w", name, err)
+			return nil, fmt.Errorf("%s did not apply the network change: %w", name, err)
 		}
 	}
 	return n, nil
@@ -130,7 +130,7 @@ func (c *Cluster) parseFault(kind string, args []string) (func(n *node.Network) 
 	switch kind {
 	case Partition:
 		if len(args) != 1 {
-			return nil, fmt.Errorf("partition wants the sides in one word, for example '0,1|2,3' or 0,1/2,3")
+			return nil, fmt.Errorf("partition takes its sides as one argument, for example '0,1|2,3' or 0,1/2,3")
 		}
 		groups, err := parseGroups(args[0])
 		return func(n *node.Network) error {
@@ -152,12 +152,12 @@ func (c *Cluster) parseFault(kind string, args []string) (func(n *node.Network) 
 		return c.onPaths(args[:1], func(l *node.Link) { *l = node.Link{From: l.From, To: l.To} }, none(kind, args[1:]))
 	case Stall:
 		if len(args) == 0 {
-			return nil, fmt.Errorf("stall wants a path ('0->2', '0<->2') or a process, all paths of which stall (1, c0)")
+			return nil, fmt.Errorf("stall takes a path ('0->2', '0<->2'), or a process (1, c0) to stall all its paths")
 		}
 		return c.onPaths(args[:1], func(l *node.Link) { l.Stall = true }, none(kind, args[1:]))
 	case Shape:
 		if len(args) < 2 {
-			return nil, fmt.Errorf("shape wants a path ('0->2', '0<->2') or a process (1, c0), and settings: delay=50ms jitter=5ms rate=10Mbit/s")
+			return nil, fmt.Errorf("shape takes a path ('0->2', '0<->2') or a process (1, c0), and settings: delay=50ms jitter=5ms rate=10Mbit/s")
 		}
 		set, err := parseSettings(args[1:])
 		return c.onPaths(args[:1], func(l *node.Link) { l.Delay, l.Jitter, l.Rate = set.Delay, set.Jitter, set.Rate }, err)
@@ -214,7 +214,7 @@ const all = "all"
 func parseNode(text string) (scenario.Node, error) {
 	var x scenario.Node
 	if err := x.ParseScalar(strings.TrimSpace(text)); err != nil || x == scenario.Primary {
-		return "", fmt.Errorf("%q is no process; write a replica (0) or a client (c0), which stands for its process", text)
+		return "", fmt.Errorf("%q is not a valid process; give a replica (0), or a client (c0) to select its process", text)
 	}
 	return x, nil
 }
@@ -274,7 +274,7 @@ func (c *Cluster) parsePaths(text string) ([]node.Link, error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("path %q leads nowhere; name two processes", text)
+		return nil, fmt.Errorf("path %q needs two different processes", text)
 	}
 	return out, nil
 }
@@ -294,7 +294,7 @@ func parseSettings(words []string) (node.Link, error) {
 	for _, w := range words {
 		key, value, ok := strings.Cut(w, "=")
 		if !ok {
-			return l, fmt.Errorf("%q is no setting; write delay=50ms jitter=5ms rate=10Mbit/s", w)
+			return l, fmt.Errorf("%q is not a valid setting; example: delay=50ms jitter=5ms rate=10Mbit/s", w)
 		}
 		i := slices.Index(keys, key)
 		if i < 0 {
@@ -313,13 +313,13 @@ func parseSettings(words []string) (node.Link, error) {
 	}
 	switch most := strict.Duration(10 * time.Minute); {
 	case l.Delay < 0 || l.Delay > most:
-		return l, fmt.Errorf("delay is %s; allowed is 0ns to %s", l.Delay, most)
+		return l, fmt.Errorf("delay is %s; the allowed range is 0ns to %s", l.Delay, most)
 	case l.Jitter < 0 || l.Jitter > most:
-		return l, fmt.Errorf("jitter is %s; allowed is 0ns to %s", l.Jitter, most)
+		return l, fmt.Errorf("jitter is %s; the allowed range is 0ns to %s", l.Jitter, most)
 	case seen["rate"] && l.Rate < 1:
 		return l, fmt.Errorf("rate is %s; give at least 1bit/s, or use stall", l.Rate)
 	case l.Same():
-		return l, fmt.Errorf("a shape needs a delay or a rate; remove an earlier one with: clear")
+		return l, fmt.Errorf("shape needs a delay or a rate; to remove earlier shaping, use: clear")
 	}
 	return l, nil
 }

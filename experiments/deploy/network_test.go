@@ -17,6 +17,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -61,31 +62,31 @@ func TestBadNetworkFaults(t *testing.T) {
 	c := newCluster(t, "never", "clients=4")
 	for _, x := range []struct{ command, want string }{
 		{"partitoin 0|1", `did you mean "partition"`},
-		{"partition", "wants the sides in one word"},
+		{"partition", "takes its sides as one argument"},
 		{"partition |", "has no sides"},
-		{"partition 0,1|1,2", "1 stands on two sides of the partition"},
+		{"partition 0,1|1,2", "1 appears twice in the partition"},
 		{"partition 0|4", "there is no replica 4; the cluster has 0 to 3"},
 		{"partition 0|c7", "there is no client c7; the cluster has c0 to c4"},
-		{"partition 0|x", `"x" is no process; write a replica (0) or a client (c0)`},
-		{"partition 0|primary", `"primary" is no process`},
-		{"partition 0,1,2,3", "one side with all 4 replicas is no partition"},
-		{"partition c0,c1|0", "stands on two sides of the partition, or twice on one"},
+		{"partition 0|x", `"x" is not a valid process; give a replica (0), or a client (c0)`},
+		{"partition 0|primary", `"primary" is not a valid process`},
+		{"partition 0,1,2,3", "one side with all 4 replicas is not a partition"},
+		{"partition c0,c1|0", "appears twice in the partition"},
 		{"heal 1", `heal does not take "1"`},
-		{"stall", "stall wants a path"},
-		{"stall 0->0", `path "0->0" leads nowhere`},
+		{"stall", "stall takes a path"},
+		{"stall 0->0", `path "0->0" needs two different processes`},
 		{"stall 0->9", "there is no replica 9"},
 		{"stall 0 1", `stall does not take "1"`},
-		{"shape 0->2", "shape wants a path"},
+		{"shape 0->2", "shape takes a path"},
 		{"shape 0->2 dely=5ms", `unknown setting "dely"; did you mean "delay"`},
 		{"shape 0->2 delay=5", "delay: "},
 		{"shape 0->2 delay=5ms delay=6ms", "delay is set twice"},
-		{"shape 0->2 delay=-5ms", "delay is -5ms; allowed is 0ns to 600s"},
-		{"shape 0->2 delay=11m", "allowed is 0ns to 600s"},
+		{"shape 0->2 delay=-5ms", "delay is -5ms; the allowed range is 0ns to 600s"},
+		{"shape 0->2 delay=11m", "the allowed range is 0ns to 600s"},
 		{"shape 0->2 jitter=11m", "jitter is 660s"},
 		{"shape 0->2 rate=0bit/s", "rate is 0bit/s; give at least 1bit/s, or use stall"},
 		{"shape 0->2 rate=fast", "rate: "},
-		{"shape 0->2 delay=0s", "a shape needs a delay or a rate"},
-		{"shape 0->2 slow", `"slow" is no setting`},
+		{"shape 0->2 delay=0s", "shape needs a delay or a rate"},
+		{"shape 0->2 slow", `"slow" is not a valid setting`},
 		{"clear 0->7", "there is no replica 7"},
 	} {
 		words := strings.Fields(x.command)
@@ -128,7 +129,7 @@ func TestShapes(t *testing.T) {
 	require.Equal(t, map[protocols.NodeID]nettcp.Path{0: cut(way(2, 0)), 1: stalled, 3: way(2, 3), c0: cut(way(2, 0))}, shape(2).Paths)
 	require.Equal(t, map[protocols.NodeID]nettcp.Path{0: way(0, 0), 1: cut(way(0, 1)), 2: cut(way(0, 2)), 3: cut(way(0, 3))}, shape(c0).Paths)
 	_, err = c.Shape(n, 17)
-	require.ErrorContains(t, err, "node 17 is the first of no process")
+	require.ErrorContains(t, err, "node 17 is not the first id of any process")
 }
 
 // TestPartitionOfRealProcesses cuts the primary off, kills it there, and lets it come back into
@@ -166,9 +167,7 @@ func TestPartitionOfRealProcesses(t *testing.T) {
 	c.network(t, "heal")
 	c.network(t, "stall 3->0")
 	require.NoError(t, c.Fault(Resume, 3, ""))
-	for end := time.Now().Add(30 * time.Second); status()[3].Said.Network != 3; {
-		require.True(t, time.Now().Before(end))
-	}
+	testenv.Eventually(t, "replica 3 applies revision 3", func() bool { return status()[3].Said.Network == 3 })
 	require.Equal(t, []string{"3->0 stalled"}, status()[3].Said.Faults)
 	c.network(t, "clear")
 	<-l.finished
@@ -200,7 +199,7 @@ func TestShapedLoad(t *testing.T) {
 	require.Contains(t, out.Result.Real.Links, "c0->0 delay=1ms; c0->1 delay=1ms; c0->2 delay=1ms; c0->3 delay=1ms")
 
 	_, _, err = c.Load(context.Background(), catalog, LoadOptions{Set: []string{"topology=ec2"}})
-	require.ErrorContains(t, err, "topology differs from that of the cluster")
+	require.ErrorContains(t, err, "topology differs from the cluster's setting")
 	_, err = os.Stat(filepath.Join(c.Path(ClientsName(0)), node.ControlFile))
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
@@ -211,7 +210,7 @@ func TestShapesThatCannotBe(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, s.Resolve(run.Catalog()))
 	err = Init(filepath.Join(t.TempDir(), "cluster"), InitOptions{Scenario: s, Host: "127.0.0.1", Fsync: "never", Log: "info", Now: time.Now()})
-	require.ErrorContains(t, err, "write client_hosts: 1")
+	require.ErrorContains(t, err, "set client_hosts: 1")
 
 	// Paths that change at times of the run, which a cluster that goes on for ever does not have.
 	table := filepath.Join(t.TempDir(), "drift.csv")
@@ -220,7 +219,7 @@ func TestShapesThatCannotBe(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, s.Resolve(run.Catalog()))
 	err = Init(filepath.Join(t.TempDir(), "cluster"), InitOptions{Scenario: s, Host: "127.0.0.1", Fsync: "never", Log: "info", Now: time.Now()})
-	require.ErrorContains(t, err, "the links of real processes keep their delays")
+	require.ErrorContains(t, err, "only the simulator applies")
 }
 
 // TestFaultsOfTheNetwork holds what the faults of a scenario make of the network, one after the

@@ -47,7 +47,7 @@ func (a *inquiry) completed(client int, c protocols.Completion) {
 	err := q.Answer(c.Result)
 	if b := (*market.Behind)(nil); errors.As(err, &b) {
 		if a.behind.Swap(int64(b.By)) == 0 && b.By >= noticeable {
-			a.logger.Warn("the load waits until the ledger has caught up with the time since the last load", "behind", b.By.Round(time.Second).String())
+			a.logger.Warn("waiting for ledger time to catch up before starting the load", "behind", b.By.Round(time.Second).String())
 		}
 		a.env.Invoke(client, c.ID, q.Op)
 		return
@@ -73,7 +73,7 @@ func (a *inquiry) wait(ctx context.Context) error {
 		select {
 		case <-a.done:
 			if a.err != nil {
-				return fmt.Errorf("the ledger does not answer questions about the state that earlier loads left: %w", a.err)
+				return fmt.Errorf("cannot query the ledger for the state left by earlier loads: %w", a.err)
 			}
 			return nil
 		case <-ctx.Done():
@@ -82,7 +82,7 @@ func (a *inquiry) wait(ctx context.Context) error {
 		}
 		h, b := a.heard.Load(), a.behind.Load()
 		if h == heard && (b == 0 || behind > 0 && b >= behind) {
-			return fmt.Errorf("for %v the replicas have not answered or advanced the ledger, which is %v behind; %d of %d questions were answered; edgebft cluster status shows which replicas are up", silence, time.Duration(b).Round(time.Second), h, len(a.questions))
+			return fmt.Errorf("for %v the replicas have neither responded nor advanced ledger time, which is %v behind; %d of %d queries were answered; edgebft cluster status shows which replicas are up", silence, time.Duration(b).Round(time.Second), h, len(a.questions))
 		}
 		heard, behind = h, b
 	}

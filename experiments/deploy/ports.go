@@ -59,7 +59,7 @@ func (c *Cluster) vacant(names ...string) error {
 			return nil
 		}
 		if last {
-			return fmt.Errorf("%w\nend that process, or make this cluster with other ports (--port)", errors.Join(taken...))
+			return fmt.Errorf("%w\nstop that process, or create this cluster with other ports (--port)", errors.Join(taken...))
 		}
 	}
 }

@@ -93,7 +93,7 @@ func find(dir string) (process, error) {
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(string(data)))
 	if err != nil || pid < 2 {
-		return p, fmt.Errorf("%s holds %q, not the id of a process; remove the file when the replica is down", filepath.Join(dir, pidFile), data)
+		return p, fmt.Errorf("%s contains %q, which is not a process id; remove the file once the replica is down", filepath.Join(dir, pidFile), data)
 	}
 	p.pid = pid
 	for {
@@ -229,7 +229,7 @@ func (c *Cluster) elsewhere(i int) bool {
 func (c *Cluster) Up(ctx context.Context, daemon string) error {
 	for _, i := range c.present() {
 		if c.elsewhere(i) {
-			return exit.Errorf(exit.Usage, "%s belongs to %s, and up starts replicas on this machine only; docs/operations/deployment.md says how to start them there; status and load also work from here", ReplicaName(i), c.Replicas[i].Address)
+			return exit.Errorf(exit.Usage, "%s belongs to %s, but up starts replicas on this machine only; see docs/operations/deployment.md for starting remote replicas; status and load also work from here", ReplicaName(i), c.Replicas[i].Address)
 		}
 	}
 	if err := c.vacant(c.processes()...); err != nil {
@@ -279,7 +279,7 @@ func (c *Cluster) ready(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("all replicas run, and %d must be ready before the cluster serves anybody: %w\n%s", need, ctx.Err(), strings.Join(why, "\n"))
+			return fmt.Errorf("all replicas are running, but %d must be ready before the cluster can serve requests: %w\n%s", need, ctx.Err(), strings.Join(why, "\n"))
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
@@ -301,10 +301,10 @@ func (c *Cluster) alive(ctx context.Context, name string) error {
 			return err
 		}
 		if p.pid == 0 {
-			return fmt.Errorf("%s ended at once; its log %s ends with:\n%s", name, filepath.Join(dir, logFile), tail(filepath.Join(dir, logFile)))
+			return fmt.Errorf("%s exited during startup; its log %s ends with:\n%s", name, filepath.Join(dir, logFile), tail(filepath.Join(dir, logFile)))
 		}
 		if state, _ := p.look(); state == "paused" {
-			return exit.Errorf(exit.Usage, "%s is paused; edgebft cluster fault resume lets it go on", name)
+			return exit.Errorf(exit.Usage, "%s is paused; resume it with: edgebft cluster fault resume", name)
 		}
 		if n.Metrics == "" {
 			return nil
@@ -314,7 +314,7 @@ func (c *Cluster) alive(ctx context.Context, name string) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s does not come up: %w; see %s", name, ctx.Err(), filepath.Join(dir, logFile))
+			return fmt.Errorf("%s did not come up: %w; see %s", name, ctx.Err(), filepath.Join(dir, logFile))
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
@@ -396,7 +396,7 @@ func (c *Cluster) await(ctx context.Context, running []process) error {
 		err := p.gone(end)
 		cancel()
 		if err != nil {
-			return fmt.Errorf("process %d of %s does not end: %w", p.pid, p.dir, err)
+			return fmt.Errorf("process %d of %s did not exit: %w", p.pid, p.dir, err)
 		}
 	}
 	return nil

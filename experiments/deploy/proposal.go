@@ -36,9 +36,9 @@ type Proposal struct {
 // proposalText is ProposalFile.
 type proposalText struct {
 	Schema    int            `key:"schema" min:"1" max:"1" doc:"version of this file format"`
-	Present   string         `key:"present" doc:"record of the present epoch, in base64"`
-	Next      string         `key:"next" doc:"record that is to follow it, in base64"`
-	Approvals []approvalText `key:"approvals" doc:"signatures of administrators under the next record"`
+	Present   string         `key:"present" doc:"record of the current epoch, in base64"`
+	Next      string         `key:"next" doc:"record of the proposed epoch, in base64"`
+	Approvals []approvalText `key:"approvals" doc:"administrators' signatures on the proposed record"`
 }
 
 type approvalText struct {
@@ -74,9 +74,9 @@ func ReadProposal(path string) (*Proposal, error) {
 		return r
 	}
 	p := &Proposal{Present: record(text.Present), Next: record(text.Next), signatures: make(map[protocols.Digest][]byte)}
-	const again = "remove the file, and give the command that made it again"
+	const again = "remove the file and rerun the command that created it"
 	if p.Present == nil || p.Next == nil || p.Next.Former != p.Present.Digest(sha{}) {
-		return nil, doc.Errorf("", "its records are damaged; %s", again)
+		return nil, doc.Errorf("", "the epoch records are corrupt; %s", again)
 	}
 	message := p.message()
 	for i, a := range text.Approvals {
@@ -109,7 +109,7 @@ func (p *Proposal) Write(path string) error {
 	if err != nil {
 		return err
 	}
-	return wal.ReplaceFile(path, "# A change of a cluster. `edgebft cluster admin approve` shows it, and signs it.\n"+string(data))
+	return wal.ReplaceFile(path, "# A proposed cluster reconfiguration. `edgebft cluster admin approve` shows and signs it.\n"+string(data))
 }
 
 func (p *Proposal) message() []byte { return epoch.ApprovalMessage(p.Next.Digest(sha{})) }
@@ -153,10 +153,10 @@ func (p *Proposal) approvals(r *epoch.Record) (list []epoch.Approval) {
 // ones have to sign, too: with a mistyped key nobody could ever change the cluster again.
 func (p *Proposal) Lacks() string {
 	if has, need := len(p.approvals(p.Present)), int(p.Present.Need); has < need {
-		return fmt.Sprintf("%d of the administrators have approved the change, and %d must", has, need)
+		return fmt.Sprintf("the change has %d of %d required administrator approvals", has, need)
 	}
 	if has, need := len(p.approvals(p.Next)), int(p.Next.Need); has < need {
-		return fmt.Sprintf("%d of the next administrators have shown that they hold their keys, and %d must", has, need)
+		return fmt.Sprintf("the change has %d of %d signatures required from the proposed administrators to prove key possession", has, need)
 	}
 	return ""
 }
@@ -185,7 +185,7 @@ func (p *Proposal) Changes() (lines []string) {
 		}
 	}
 	for _, m := range next.Members {
-		how := "has another address or other keys"
+		how := "has a different address or different keys"
 		switch before := old.Member(m.ID); {
 		case before == nil:
 			how = "joins"
@@ -194,7 +194,7 @@ func (p *Proposal) Changes() (lines []string) {
 		case before.Verify != m.Verify:
 			how = "gets new keys"
 		case before.Address == "": // the first record has neither addresses nor keys for connections
-			how = "is written down in full; compare it with " + node.ClusterFile
+			how = "is recorded in full; compare it with " + node.ClusterFile
 		}
 		say("replica %d %s: address %q", m.ID, how, m.Address)
 		say("  tls    %s", node.Key(m.TLS))
@@ -202,13 +202,13 @@ func (p *Proposal) Changes() (lines []string) {
 		say("  agree  %s", node.Key(m.Agree))
 	}
 	if first := next.Members[0].ID; first != old.Members[0].ID {
-		say("replica %d leads first", first)
+		say("replica %d is the first leader", first)
 	}
 	if next.F != old.F {
-		say("%d members may fail, not %d", next.F, old.F)
+		say("f changes to %d (was %d)", next.F, old.F)
 	}
 	if next.Version != old.Version {
-		say("the cluster speaks version %d, not %d", next.Version, old.Version)
+		say("the cluster version changes to %d (was %d)", next.Version, old.Version)
 	}
 	for _, s := range next.Settings {
 		switch id, name, ofMember := s.OfMember(); {
@@ -216,7 +216,7 @@ func (p *Proposal) Changes() (lines []string) {
 		case ofMember && name == node.AccountSetting:
 			say("account %d gets the fees of replica %d", s.Value, id)
 		case s.Name == epoch.AppSetting(node.RulesSetting):
-			say("the ledger goes by version %d of the rules", s.Value)
+			say("the ledger uses version %d of the rules", s.Value)
 		default:
 			say("option %q is %d", s.Name, s.Value)
 		}
@@ -226,18 +226,18 @@ func (p *Proposal) Changes() (lines []string) {
 			continue
 		}
 		if !slices.ContainsFunc(next.Settings, func(x epoch.Setting) bool { return x.Name == s.Name }) {
-			say("option %q is as in the scenario again", s.Name)
+			say("option %q is reset to the scenario's value", s.Name)
 		}
 	}
 	for _, key := range p.Signers() {
 		if !slices.Contains(next.Administrators, key) {
-			say("%s is an administrator no more", node.Key(key))
+			say("%s is no longer an administrator", node.Key(key))
 		} else if !slices.Contains(old.Administrators, key) {
 			say("%s becomes an administrator", node.Key(key))
 		}
 	}
 	if next.Need != old.Need {
-		say("a change needs %d approvals, not %d", next.Need, old.Need)
+		say("a change needs %d approvals (was %d)", next.Need, old.Need)
 	}
 	return lines
 }
@@ -293,11 +293,11 @@ func (c *Cluster) approve(plan *epoch.Plan) ([]epoch.Approval, error) {
 		if err := p.Write(path); err != nil {
 			return nil, err
 		}
-		return nil, exit.Errorf(exit.Usage, "%s. Have them sign it, one after the other, and give this command again: edgebft cluster admin approve %s --key SECRET", lacks, path)
+		return nil, exit.Errorf(exit.Usage, "%s. Have the administrators sign it in turn, then rerun this command. To sign: edgebft cluster admin approve %s --key SECRET", lacks, path)
 	}
 	return p.approvals(p.Present), nil
 }
 
 func (c *Cluster) refusal(why error) error {
-	return exit.Errorf(exit.Usage, "the cluster refuses the change: %w; edgebft cluster member list %s shows who the members are now", why, c.Dir)
+	return exit.Errorf(exit.Usage, "the cluster rejected the change: %w; edgebft cluster member list %s shows the current members", why, c.Dir)
 }

@@ -61,7 +61,7 @@ func reviveBackup(path, anchor string, catalog *scenario.Catalog, w io.Writer, t
 		return nil, nil, exit.Wrap(exit.Usage, fmt.Errorf("%s: %w", path, err))
 	}
 	if got := c.Anchor(); anchor != "" && got != anchor {
-		return wrong(fmt.Errorf("it is of another cluster: its anchor is %s, not %s", got, anchor))
+		return wrong(fmt.Errorf("the backup is from another cluster: its anchor is %s, not %s", got, anchor))
 	}
 	links, err := linksOf(r.Links)
 	if err != nil {
@@ -80,7 +80,7 @@ func reviveBackup(path, anchor string, catalog *scenario.Catalog, w io.Writer, t
 		return wrong(err)
 	}
 	if _, err := r.Read(make([]byte, 1)); !errors.Is(err, io.EOF) { // it says whether the sum is right
-		return wrong(fmt.Errorf("behind the state: %w", err))
+		return wrong(fmt.Errorf("reading the end of the state: %w", err))
 	}
 	info, err := f.Stat()
 	if err != nil {
@@ -217,7 +217,7 @@ func (c *Cluster) liveOn(x *smr.Executor) error {
 // unused returns an error if a directory holds a cluster.
 func unused(dir string) error {
 	if _, err := os.Lstat(filepath.Join(dir, node.ClusterFile)); err == nil {
-		return fmt.Errorf("%s holds a cluster already; remove it (edgebft cluster down --purge) or give another directory", dir)
+		return fmt.Errorf("%s already contains a cluster; remove it (edgebft cluster down --purge) or give another directory", dir)
 	}
 	return nil
 }

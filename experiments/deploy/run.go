@@ -54,11 +54,11 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	away := s.Mode == scenario.Cluster
 	switch {
 	case s.Mode == scenario.Sim:
-		return nil, exit.Errorf(exit.Usage, "mode is %s; processes on this machine are mode: local", s.Mode)
+		return nil, exit.Errorf(exit.Usage, "mode is %s; to run processes on this machine, set mode: local", s.Mode)
 	case away && o.Machines == nil:
-		return nil, exit.Errorf(exit.Usage, "mode %s needs machines, and none were named", s.Mode)
+		return nil, exit.Errorf(exit.Usage, "mode %s needs machines, but none were given", s.Mode)
 	case away && o.Profile:
-		return nil, exit.Errorf(exit.Usage, "CPU profiles are taken on this machine only; write mode: local")
+		return nil, exit.Errorf(exit.Usage, "CPU profiles can be taken on this machine only; set mode: local")
 	}
 	if o.Daemon == "" && !away {
 		if o.Daemon, err = DaemonOf(catalog); err != nil {

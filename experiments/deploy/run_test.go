@@ -200,7 +200,7 @@ func TestLoadNeedsCounters(t *testing.T) {
 	}
 	require.NoError(t, os.WriteFile(path, []byte(strings.Join(lines, "")), 0o600))
 	_, _, err = c.Load(context.Background(), run.Catalog(), LoadOptions{Logger: quiet()})
-	require.ErrorContains(t, err, "replica 2 has no address for questions")
+	require.ErrorContains(t, err, "replica 2 has no metrics address")
 }
 
 // A wiped replica finds an empty directory, as one that lost its disk does: not even the mark

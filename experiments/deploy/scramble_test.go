@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/kv"
@@ -63,9 +64,7 @@ func (l *scramble) Completed(i int, c protocols.Completion) {
 // reach waits until so many operations more were answered.
 func (l *scramble) reach(t testing.TB, more int64) {
 	n := l.acked.Load() + more
-	for end := time.Now().Add(90 * time.Second); l.acked.Load() < n; time.Sleep(time.Millisecond) {
-		require.True(t, time.Now().Before(end), "%d of %d operations were answered", l.acked.Load(), n)
-	}
+	testenv.Eventually(t, fmt.Sprintf("%d operations are acknowledged", n), func() bool { return l.acked.Load() >= n })
 }
 
 // TestHistoriesUnderKillsAndPartitions kills and divides real processes while clients use a

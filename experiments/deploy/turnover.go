@@ -34,7 +34,7 @@ func (c *Cluster) Reserve() (release func(), err error) {
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		err = errors.Join(err, f.Close())
 		if errors.Is(err, syscall.EWOULDBLOCK) {
-			err = exit.Errorf(exit.Usage, "another command changes %s; wait until it has ended", c.Dir)
+			err = exit.Errorf(exit.Usage, "another command is changing %s; wait until it has finished", c.Dir)
 		}
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (c *Cluster) Enrol(hosts []string, now time.Time) (ids []int, err error) {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
 		if i := slices.IndexFunc(c.Replicas, func(r node.Replica) bool { return r.Address == at.node }); i >= 0 && !c.Gone(i) {
-			return nil, exit.Errorf(exit.Usage, "%s is the address of replica %d; give the new one another port: host:port", at.node, i)
+			return nil, exit.Errorf(exit.Usage, "%s is the address of replica %d; give the new replica another port: host:port", at.node, i)
 		}
 		n := &node.Node{Node: int64(id), Fsync: like.Fsync, Log: like.Log, Metrics: at.metrics}
 		who, err := newParty(int64(id), 1)
@@ -149,7 +149,7 @@ func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, 
 	n, old := len(r.Members), int(r.F)
 	at := min(len(leave), n-r.Stay(old))
 	if at == 0 && len(join) == 0 && len(leave) > 0 {
-		return nil, nil, exit.Errorf(exit.Usage, "nobody of %d members can leave; add members first", n)
+		return nil, nil, exit.Errorf(exit.Usage, "cannot remove any of the %d members; add members first", n)
 	}
 	plan = &epoch.Plan{F: -1, Lead: protocols.Nobody}
 	if len(join)+len(leave) > 0 {
@@ -170,12 +170,12 @@ func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, 
 	most := c.Most(size)
 	switch left = leave[at:]; {
 	case f > most && len(left) == 0:
-		return nil, nil, exit.Errorf(exit.Usage, "%d members withstand %d faults at most, not %d; %d are needed for that", size, most, f, c.least(f))
+		return nil, nil, exit.Errorf(exit.Usage, "%d members tolerate at most %d faults, not %d; that requires %d members", size, most, f, c.least(f))
 	case f >= 0 && f < most:
 		most = f
 	}
 	if most == 0 && old > 0 {
-		return nil, nil, exit.Errorf(exit.Usage, "%d members would withstand no fault; %d are needed: add members first", size, c.least(1))
+		return nil, nil, exit.Errorf(exit.Usage, "%d members would tolerate no fault; %d are needed: add members first", size, c.least(1))
 	}
 	for most > old && n-at < r.Stay(most) { // the next change goes on
 		most--
@@ -204,7 +204,7 @@ func (c *Cluster) least(f int) int {
 // Room says why a cluster cannot have a number of members.
 func (c *Cluster) Room(members int) error {
 	if _, f := c.Size(); f > 0 && c.Most(members) == 0 {
-		return exit.Errorf(exit.Usage, "%d members would withstand no fault; %d are needed: add members first", max(members, 0), c.least(1))
+		return exit.Errorf(exit.Usage, "%d members would tolerate no fault; %d are needed: add members first", max(members, 0), c.least(1))
 	}
 	return nil
 }
@@ -291,7 +291,7 @@ func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Log
 	select {
 	case answer = <-once.done:
 	case <-ctx.Done():
-		err = fmt.Errorf("the members did not change: %w; edgebft cluster status says which replicas answer, and the same command goes on", ctx.Err())
+		err = fmt.Errorf("the reconfiguration did not complete: %w; check the replicas with edgebft cluster status, and rerun the command to resume", ctx.Err())
 	}
 	end, stop := context.WithTimeout(context.Background(), node.Stopping)
 	defer stop()
@@ -379,7 +379,7 @@ func (c *Cluster) NewKey(id int, now time.Time) (epoch.Member, error) {
 // MayTakeKeys refuses a key that the replicas do not know yet, if they cannot learn it: the record of an epoch has no place for a BLS key.
 func (c *Cluster) MayTakeKeys() error {
 	if c.Resolved().AddsVotes() {
-		return exit.Errorf(exit.Usage, "a cluster with votes: bls keeps the keys that it began with, so replicas can leave it but cannot join or get new keys; one with votes: ed25519 can")
+		return exit.Errorf(exit.Usage, "a cluster with votes: bls keeps its initial keys, so replicas can leave it but cannot join or get new keys; that requires votes: ed25519")
 	}
 	return nil
 }
@@ -392,7 +392,7 @@ func (c *Cluster) issuer() (*nettcp.Authority, error) {
 	}
 	key, err := os.ReadFile(c.Path(node.CAKeyFile))
 	if err != nil {
-		return nil, exit.Errorf(exit.Usage, "a new key needs a certificate, and the key of the authority is not here (%v); run this where ca.key is", err)
+		return nil, exit.Errorf(exit.Usage, "a new key needs a certificate, but the CA's private key is not available (%v); run this on the machine that has ca.key", err)
 	}
 	authority, err := nettcp.LoadAuthority(key, list)
 	if err != nil {
@@ -411,7 +411,7 @@ func (c *Cluster) CaughtUp(ctx context.Context, id int) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("replica %d does not catch up: %w: %w", id, ctx.Err(), err)
+			return fmt.Errorf("replica %d did not catch up: %w: %w", id, ctx.Err(), err)
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
@@ -429,7 +429,7 @@ func (c *Cluster) Turned(ctx context.Context, id int) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("replica %d does not take its new key into use: %w", id, errors.Join(ctx.Err(), err))
+			return fmt.Errorf("replica %d did not switch to its new key: %w", id, errors.Join(ctx.Err(), err))
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

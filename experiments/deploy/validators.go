@@ -67,11 +67,11 @@ func (c *Cluster) Rules() int {
 func (c *Cluster) MayRaise(rules int) error {
 	switch {
 	case c.Genesis() == nil:
-		return exit.Errorf(exit.Usage, "--rules is for a marketplace with a genesis of its own; the application of %s follows from its scenario", c.Dir)
+		return exit.Errorf(exit.Usage, "--rules requires a marketplace with a genesis file; the application of %s is derived from its scenario", c.Dir)
 	case rules > market.LatestRules:
-		return exit.Errorf(exit.Usage, "this release knows the rules of ledgers up to version %d, not %d", market.LatestRules, rules)
+		return exit.Errorf(exit.Usage, "this release supports ledger rules up to version %d, not %d", market.LatestRules, rules)
 	case rules < c.Rules():
-		return exit.Errorf(exit.Usage, "the ledger goes by version %d of the rules, and cannot go back to %d", c.Rules(), rules)
+		return exit.Errorf(exit.Usage, "the ledger uses version %d of the rules and cannot be downgraded to %d", c.Rules(), rules)
 	}
 	return nil
 }

@@ -50,14 +50,14 @@ func (v *verifier) revive(links []epoch.Link, cert *smr.Certificate, state proto
 		return nil, err
 	}
 	if cert.State == (protocols.Digest{}) {
-		return nil, errors.New("the certificate is for a block and not for the whole state")
+		return nil, errors.New("the certificate covers a block, not the whole state")
 	}
 	x, err := smr.Revive(v.auth, v.system.Config(0, v.c.Resolved()), v.system.Entry.Outstanding, state, cert.State)
 	if err != nil {
 		return nil, err
 	}
 	if x.Executed() != cert.Applied {
-		return nil, fmt.Errorf("the state comes after %d requests, and the certificate is for %d", x.Executed(), cert.Applied)
+		return nil, fmt.Errorf("the state reflects %d requests, but the certificate is for %d", x.Executed(), cert.Applied)
 	}
 	return x, nil
 }
@@ -71,7 +71,7 @@ type stream struct {
 // ReadAt implements io.ReaderAt for the place behind what was read last.
 func (s *stream) ReadAt(b []byte, at int64) (int, error) {
 	if at != s.at {
-		return 0, fmt.Errorf("byte %d of a state is read after byte %d", at, s.at)
+		return 0, fmt.Errorf("non-sequential read of the state: offset %d, expected %d", at, s.at)
 	}
 	n, err := io.ReadFull(s.Reader, b)
 	s.at += int64(n)

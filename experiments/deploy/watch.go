@@ -112,7 +112,7 @@ func (w *watch) meet(c *Cluster) error {
 			return err
 		}
 		if n.Metrics == "" {
-			return exit.Errorf(exit.Usage, "%s: replica %d has no address for questions, and its counters cannot be read; set metrics: 127.0.0.1:PORT there and start it again", path, i)
+			return exit.Errorf(exit.Usage, "%s: replica %d has no metrics address, so its counters cannot be read; set metrics: 127.0.0.1:PORT in that file and restart the replica", path, i)
 		}
 		f := &follower{id: i, node: n, serial: atTheEnd, fsync: n.Fsync, elsewhere: c.elsewhere(i), lies: c.liars.Lies(protocols.NodeID(i))}
 		if st := n.Storage(); st != nil {

@@ -62,18 +62,18 @@ func Decode(data []byte) (*pag.Verdict, error) {
 	body, ok := bytes.CutPrefix(data, []byte(magic))
 	if !ok {
 		first, _, _ := bytes.Cut(data[:min(len(data), 40)], []byte("\n"))
-		return nil, fmt.Errorf("it begins with %q; files of evidence begin with %q", first, magic[:len(magic)-1])
+		return nil, fmt.Errorf("the file begins with %q; evidence files begin with %q", first, magic[:len(magic)-1])
 	}
 	v := new(pag.Verdict)
 	rest, err := v.UnmarshalMsg(body)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("it does not decode: %w", err)
+		return nil, fmt.Errorf("cannot decode the verdict: %w", err)
 	case len(rest) > 0:
 		return nil, fmt.Errorf("%d bytes follow the verdict", len(rest))
 	}
 	if again, err := v.MarshalMsg(nil); err != nil || !bytes.Equal(again, body) {
-		return nil, errors.New("it is not encoded as verdicts are")
+		return nil, errors.New("the verdict is not canonically encoded")
 	}
 	return v, nil
 }

@@ -27,7 +27,7 @@ type Group struct {
 	Cluster int64  `key:"cluster" doc:"id that all signatures are bound to"`
 	Path    string `key:"path" doc:"path of the instance that all signatures are bound to"`
 
-	Hash      string `key:"hash" doc:"hash of sets, as in the scenario"`
+	Hash      string `key:"hash" doc:"set hash function, as in the scenario"`
 	Buffermap string `key:"buffermap" doc:"kind of the buffermap, as in the scenario"`
 	// The relations, and for how many rounds updates count.
 	Successors int  `key:"successors" min:"1" max:"16" doc:"nodes that each node serves in a round"`
@@ -35,36 +35,36 @@ type Group struct {
 	Targets    int  `key:"targets" min:"1" max:"16" doc:"nodes that each source serves in a round"`
 	Regular    bool `key:"regular" doc:"whether every node has as many predecessors as successors"`
 	Window     int  `key:"window" min:"1" doc:"rounds in which an update is forwarded"`
-	Expiry     int  `key:"expiry" min:"1" doc:"rounds after which an update is of no use"`
+	Expiry     int  `key:"expiry" min:"1" doc:"rounds after which an update expires"`
 
 	Nodes  []Node  `key:"nodes" doc:"the public keys of all nodes"`
-	Epochs []Epoch `key:"epochs" doc:"the epochs, in their order"`
+	Epochs []Epoch `key:"epochs" doc:"the epochs, in order"`
 
 	known map[protocols.NodeID]auth.Public
 }
 
 // Node is the public key of one node.
 type Node struct {
-	ID     int64      `key:"id" min:"0" max:"2147483647" doc:"its number"`
-	Verify strict.Key `key:"verify" doc:"Ed25519 key of its signatures"`
+	ID     int64      `key:"id" min:"0" max:"2147483647" doc:"node id"`
+	Verify strict.Key `key:"verify" doc:"Ed25519 public key that verifies its signatures"`
 }
 
 // Epoch describes the changes of an epoch. The first one lists all members.
 type Epoch struct {
-	Number int64      `key:"number" doc:"it counts epochs from 0"`
-	First  int64      `key:"first" doc:"the round with which it begins"`
-	Seed   strict.Key `key:"seed" doc:"public randomness that relations are drawn from"`
+	Number int64      `key:"number" doc:"epoch number, from 0"`
+	First  int64      `key:"first" doc:"first round of the epoch"`
+	Seed   strict.Key `key:"seed" doc:"public randomness from which the relations between members are drawn"`
 	// Members and Sources are in the first epoch; others have the differences.
-	Members []int64 `key:"members" doc:"members, of the first epoch in the file only"`
-	Sources []int64 `key:"sources" doc:"sources, of the first epoch in the file only"`
+	Members []int64 `key:"members" doc:"members; only in the file's first epoch"`
+	Sources []int64 `key:"sources" doc:"sources; only in the file's first epoch"`
 	Left    []int64 `key:"left" doc:"members and sources that left"`
-	Joined  []int64 `key:"joined" doc:"members and sources that are new or were away"`
+	Joined  []int64 `key:"joined" doc:"members and sources that joined or rejoined"`
 }
 
 // NewGroup describes nodes by their configuration, the epochs that were announced, and their keys.
 func NewGroup(c *pag.Config, cluster uint64, path string, epochs []*pag.Epoch, key func(protocols.NodeID) (auth.Public, bool)) (*Group, error) {
 	if cluster > math.MaxInt64 {
-		return nil, fmt.Errorf("cluster id %d; at most %d", cluster, int64(math.MaxInt64))
+		return nil, fmt.Errorf("cluster id %d is too large; the maximum is %d", cluster, int64(math.MaxInt64))
 	}
 	g := &Group{
 		Schema: 1, Cluster: int64(cluster), Path: path, Hash: c.Scheme.Name(), Buffermap: c.Buffermap.Name(),
@@ -100,7 +100,7 @@ func NewGroup(c *pag.Config, cluster uint64, path string, epochs []*pag.Epoch, k
 	}
 	for i, e := range epochs {
 		if a, b := encode(e), encode(again[i]); string(a) != string(b) {
-			return nil, fmt.Errorf("epoch %d does not follow from the one before and those who joined", e.Number)
+			return nil, fmt.Errorf("epoch %d cannot be derived from the previous epoch and the nodes that joined", e.Number)
 		}
 	}
 	return g, nil
@@ -126,7 +126,7 @@ func nodes(ids []int64) ([]protocols.NodeID, error) {
 	out := make([]protocols.NodeID, len(ids))
 	for i, id := range ids {
 		if id < 0 || id > math.MaxInt32 {
-			return nil, fmt.Errorf("%d is no node; they are numbered from 0 to %d", id, math.MaxInt32)
+			return nil, fmt.Errorf("%d is not a valid node id; the allowed range is 0 to %d", id, math.MaxInt32)
 		}
 		out[i] = protocols.NodeID(id)
 	}
@@ -146,19 +146,19 @@ func (g *Group) epochs() ([]*pag.Epoch, error) {
 		}
 		if i == 0 {
 			if len(x.Left) > 0 {
-				return nil, errors.New("epochs[0]: nobody can have left before the first epoch of the file")
+				return nil, errors.New("epochs[0]: left must be empty in the first epoch of the file")
 			}
 			out = append(out, &pag.Epoch{Members: lists[0], Sources: lists[1], Joined: lists[3]})
 		} else {
 			if len(x.Members)+len(x.Sources) > 0 {
-				return nil, fmt.Errorf("epochs[%d]: members and sources are those of the epoch before, without left and with joined", i)
+				return nil, fmt.Errorf("epochs[%d]: only the first epoch lists members and sources; use left and joined", i)
 			}
 			out = append(out, out[i-1].Next(uint64(x.First), lists[2], lists[3]))
 		}
 		e := out[i]
 		e.Number, e.First, e.Seed = uint64(x.Number), uint64(x.First), protocols.Digest(x.Seed)
 		if i > 0 && (e.Number <= out[i-1].Number || e.First < out[i-1].First) {
-			return nil, fmt.Errorf("epochs[%d]: epoch %d from round %d on follows epoch %d from round %d on", i, e.Number, e.First, out[i-1].Number, out[i-1].First)
+			return nil, fmt.Errorf("epochs[%d]: epoch %d (first round %d) is out of order after epoch %d (first round %d)", i, e.Number, e.First, out[i-1].Number, out[i-1].First)
 		}
 	}
 	if len(out) == 0 {

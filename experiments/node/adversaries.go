@@ -32,7 +32,7 @@ const (
 )
 
 // errNoLab is why the daemon for edge nodes refuses the parts of an experiment.
-var errNoLab = errors.New("this daemon was built for edge nodes (make edge), without gateways and Byzantine nodes; for such an experiment use the edgebftd of make build, or none: edgebft is its own daemon then")
+var errNoLab = errors.New("this daemon was built for edge nodes (make edge), without gateways and Byzantine nodes; for this experiment use the edgebftd from make build, or no edgebftd at all, in which case edgebft acts as the daemon")
 
 // Liars are the adversaries of a run on real processes. A nil value has none.
 type Liars struct {
@@ -56,7 +56,7 @@ func (c *Cluster) liars(s *scenario.Scenario, table *protocols.MessageTable, age
 	l := &Liars{c: c, roles: make(map[protocols.NodeID]*liars.Role)}
 	for i, r := range roles {
 		if r.Attack.Copies > 1 {
-			return nil, fmt.Errorf("attack %s runs several endpoints with one identity; real processes have one", r.Attack.Name)
+			return nil, fmt.Errorf("attack %s runs several endpoints with one identity, which real processes do not support", r.Attack.Name)
 		}
 		l.roles[r.Node] = &roles[i]
 	}
@@ -115,11 +115,11 @@ func (l *Liars) ofMember(id protocols.NodeID) protocols.Adversary {
 // readAdversaries reads the scenario of the flag Adversaries, if this cluster may have any.
 func (c *Cluster) readAdversaries(path string, catalog *scenario.Catalog, logger *slog.Logger) (*scenario.Scenario, error) {
 	if c.founding != nil {
-		return nil, fmt.Errorf("%s is for experiments, and the marketplace of this cluster belongs to people; leave it out", Adversaries)
+		return nil, fmt.Errorf("%s is for experiments, but this cluster runs a marketplace with real users; omit the flag", Adversaries)
 	}
 	for i, r := range c.Replicas {
 		if host, _, _ := net.SplitHostPort(r.Address); !net.ParseIP(host).IsLoopback() {
-			return nil, fmt.Errorf("%s is for experiments on one machine, and replica %d listens at %s, which is no loopback address; leave it out", Adversaries, i, r.Address)
+			return nil, fmt.Errorf("%s is for experiments on one machine, but replica %d listens at %s, which is not a loopback address; omit the flag", Adversaries, i, r.Address)
 		}
 	}
 	s, err := scenario.Load(path)
@@ -132,7 +132,7 @@ func (c *Cluster) readAdversaries(path string, catalog *scenario.Catalog, logger
 		return nil, err
 	}
 	if own := c.scenario; s.Protocol != own.Protocol || s.N != own.N || s.Gossip.Processes() != own.Gossip.Processes() {
-		return nil, fmt.Errorf("%s is about another system than the cluster, which runs %s with n = %d", path, own.Protocol, own.N)
+		return nil, fmt.Errorf("%s does not match the cluster, which runs %s with n = %d", path, own.Protocol, own.N)
 	}
 	logger.Warn("this process is Byzantine on purpose", "adversaries", path)
 	return s, nil

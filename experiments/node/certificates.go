@@ -42,9 +42,9 @@ func ReadCertificates(path string) ([]*x509.Certificate, error) {
 		if block == nil || block.Type != "CERTIFICATE" {
 			what := "no certificate"
 			if len(list) > 0 {
-				what = "something else behind a certificate"
+				what = "other data after a certificate"
 			}
-			return nil, fmt.Errorf("%s holds %s; it must have PEM blocks of type CERTIFICATE only", path, what)
+			return nil, fmt.Errorf("%s contains %s; expected only PEM blocks of type CERTIFICATE", path, what)
 		}
 		x, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
@@ -61,7 +61,7 @@ func readCertificate(path string) (*x509.Certificate, error) {
 		return nil, err
 	}
 	if len(list) > 1 {
-		return nil, fmt.Errorf("%s holds %d certificates; a node has one", path, len(list))
+		return nil, fmt.Errorf("%s contains %d certificates; expected one", path, len(list))
 	}
 	return list[0], nil
 }
@@ -128,7 +128,7 @@ func (c *Cluster) Judge(cfg *nettcp.Config, n *Node) {
 		cfg.Since = built
 	}
 	if cfg.Back > 0 && cfg.Logger != nil {
-		cfg.Logger.Warn("certificates are checked as of an earlier time, so that expired ones are accepted; renew them, and remove cert_time_shift from the file of the node", "earlier", cfg.Back.String())
+		cfg.Logger.Warn("certificates are validated at an earlier time, so expired ones are accepted; renew them and remove cert_time_shift from the node file", "earlier", cfg.Back.String())
 	}
 }
 
@@ -180,7 +180,7 @@ func (k *keeper) look() {
 	if err != nil {
 		if k.refused != err.Error() {
 			k.refused = err.Error()
-			k.logger.Error("changed certificates are of no use, and the old ones stay in use", "error", err)
+			k.logger.Error("the changed certificates are invalid; keeping the old ones", "error", err)
 		}
 		return
 	}
@@ -196,9 +196,9 @@ func (k *keeper) remind(now time.Time) {
 		return
 	}
 	k.reminded = now
-	text := "the certificate of this node, or that of its authority, ends soon; renew it with edgebft cluster cert renew"
+	text := "the certificate of this node or of its CA expires soon; renew it with edgebft cluster cert renew"
 	if !now.Before(ends) {
-		text = "the certificate of this node, or that of its authority, has ended; renew it with edgebft cluster cert renew"
+		text = "the certificate of this node or of its CA has expired; renew it with edgebft cluster cert renew"
 	}
 	k.logger.Warn(text, "ends", ends.UTC().Format(time.RFC3339))
 }

@@ -36,7 +36,7 @@ func (q *question) Set(text string) error {
 	case slices.Contains(known, text):
 		*q = question(text)
 	default:
-		return fmt.Errorf("ask for one of %s%s", strings.Join(known, ", "), strict.Suggest(text, known))
+		return fmt.Errorf("expected one of %s%s", strings.Join(known, ", "), strict.Suggest(text, known))
 	}
 	return nil
 }
@@ -52,14 +52,14 @@ func Check(path, question string) error {
 		return exit.Wrap(exit.Usage, err)
 	}
 	if n.Metrics == "" {
-		return exit.Wrap(exit.Usage, n.doc.Errorf("", "the replica has no address for questions; write metrics: 127.0.0.1:PORT"))
+		return exit.Wrap(exit.Usage, n.doc.Errorf("", "the replica has no metrics address; set metrics: 127.0.0.1:PORT"))
 	}
 	status, by, said, err := ask(n.Metrics, questions[question])
 	if err != nil {
 		return err
 	}
 	if n.Another(by) {
-		return fmt.Errorf("the replica is down: a replica of another cluster, or with another number, answers at its address %s", n.Metrics)
+		return fmt.Errorf("the replica is down: a replica of another cluster, or with another id, answers at its address %s", n.Metrics)
 	}
 	if status != http.StatusOK {
 		return fmt.Errorf("the replica at %s is not %s: %s", n.Metrics, strings.ReplaceAll(question, "-", " "), said)
@@ -86,7 +86,7 @@ func ask(address, path string) (status int, by, said string, err error) {
 	}
 	r := bufio.NewReader(io.LimitReader(conn, maxAnswer))
 	if _, err := fmt.Fscanf(r, "HTTP/1.0 %d", &status); err != nil {
-		return 0, "", "", fmt.Errorf("%s is no replica: %w", address, err)
+		return 0, "", "", fmt.Errorf("%s is not a replica: %w", address, err)
 	}
 	rest, err := io.ReadAll(r)
 	head, said, _ := strings.Cut(string(rest), "\r\n\r\n")

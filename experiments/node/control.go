@@ -92,7 +92,7 @@ func withSocket(dir string, f func(name string) error) error {
 	}
 	if err = f(fmt.Sprintf("/proc/self/fd/%d/%s", d.Fd(), ControlFile)); err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
 		if _, missing := os.Stat("/proc/self/fd"); missing != nil {
-			err = fmt.Errorf("%s has %d bytes; the path of a socket has at most %d here: put the cluster into a directory with a shorter name (%w)", path, len(path), maxSocket, err)
+			err = fmt.Errorf("the socket path %s has %d bytes; the maximum on this system is %d: move the cluster to a directory with a shorter path (%w)", path, len(path), maxSocket, err)
 		}
 	}
 	return errors.Join(err, d.Close())

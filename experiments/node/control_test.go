@@ -61,9 +61,9 @@ func TestControl(t *testing.T) {
 			"schema: 1\ngropus: []\n":                                          `did you mean "groups"`,
 			"schema: 1\ngroups: [[0, 9]]\n":                                    "network.yaml:2:",
 			"schema: 1\ngroups: [[0], []]\n":                                   "a side of the partition is empty",
-			"schema: 1\npaths: [{from: 0, to: 0, delay: 1ms}]\n":               "leads nowhere",
+			"schema: 1\npaths: [{from: 0, to: 0, delay: 1ms}]\n":               "needs two different processes",
 			"schema: 1\npaths: [{from: 0, to: 8, delay: 1ms}]\n":               "there is no replica 8; the cluster has 0 to 3",
-			"schema: 1\npaths: [{from: primary, to: 1, delay: 1ms}]\n":         `"primary" is no process`,
+			"schema: 1\npaths: [{from: primary, to: 1, delay: 1ms}]\n":         `"primary" is not a valid process`,
 			"schema: 1\npaths: [{from: 0, to: 1, delay: 1h}]\n":                "1h",
 			"schema: 1\npaths: [{from: 0, to: c99, delay: 1ms, stall: yes}]\n": "stall",
 		} {

@@ -133,7 +133,7 @@ func (w *witness) serveOrder(rw http.ResponseWriter, req *http.Request) {
 	if text := req.URL.Query().Get("from"); text != "" {
 		var err error
 		if from, err = strconv.ParseUint(text, 10, 64); err != nil {
-			http.Error(rw, "from="+text+" is no serial number of a block; give that of Next, or 0", http.StatusBadRequest)
+			http.Error(rw, "from="+text+" is not a valid block serial number; use the value of Next, or 0", http.StatusBadRequest)
 			return
 		}
 	}

@@ -38,19 +38,19 @@ func Daemon(args []string) int { return DaemonOf(nil, args) }
 // DaemonOf is Daemon for a program with names of its own.
 func DaemonOf(own *catalog.Own, args []string) int {
 	fs := flag.NewFlagSet(DaemonName, flag.ContinueOnError)
-	config := fs.String("config", "", "file of the node (node.yaml)")
-	text := fs.Bool("log-text", false, "log lines for people instead of JSON")
+	config := fs.String("config", "", "path of the node file (node.yaml)")
+	text := fs.Bool("log-text", false, "write logs as plain text instead of JSON")
 	var check question
-	fs.Var(&check, "check", "ask the running replica of this file whether it is ready; --check=alive and --check=caught-up ask less and more")
+	fs.Var(&check, "check", "check whether the running replica is ready; --check=alive checks liveness only, and --check=caught-up also checks that it has caught up")
 	keys := ""
-	fs.BoolFunc("keys", "print the public keys of the node of this file, whose secret is made if there is none; --keys=next are those that it will have", func(which string) error {
+	fs.BoolFunc("keys", "print the node's public keys, generating its private seed if there is none; --keys=next prints the keys for the next key rotation", func(which string) error {
 		keys = which
 		return nil
 	})
 	about := fs.Bool("version", false, "print version, revision and Go version")
-	parent := fs.Bool(WithParent[2:], false, "end when the standard input ends")
-	early := fs.Bool(EndEarly[2:], false, "end with the first error that comes before the replica is up, instead of trying again")
-	lies := fs.String(Adversaries[2:], "", "for experiments of mode local: be Byzantine as this scenario says")
+	parent := fs.Bool(WithParent[2:], false, "exit when standard input is closed")
+	early := fs.Bool(EndEarly[2:], false, "exit on the first error during startup instead of retrying")
+	lies := fs.String(Adversaries[2:], "", "run the Byzantine attacks in this scenario file (only for experiments in mode local)")
 	switch err := fs.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		return exit.OK
@@ -62,11 +62,11 @@ func DaemonOf(own *catalog.Own, args []string) int {
 		return exit.OK
 	}
 	if *config == "" || fs.NArg() > 0 {
-		fmt.Fprintln(os.Stderr, "edgebftd: run it as: edgebftd --config replica-0/node.yaml (edgebft cluster init makes the files)")
+		fmt.Fprintln(os.Stderr, "edgebftd: usage: edgebftd --config replica-0/node.yaml (edgebft cluster init creates the files)")
 		return NoRestart
 	}
 	if *lies != "" && !*parent {
-		fmt.Fprintf(os.Stderr, "edgebftd: %s makes the process Byzantine, and is for processes that an experiment starts and ends (%s); leave it out\n", Adversaries, WithParent)
+		fmt.Fprintf(os.Stderr, "edgebftd: %s makes the process Byzantine and is only for processes managed by an experiment (%s); omit the flag\n", Adversaries, WithParent)
 		return NoRestart
 	}
 	if keys != "" {

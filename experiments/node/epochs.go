@@ -29,7 +29,7 @@ const (
 // Joined is joined.yaml.
 type Joined struct {
 	Schema   int       `key:"schema" min:"1" max:"1" doc:"version of this file format"`
-	Replicas []Replica `key:"replicas" doc:"replicas beside those of the cluster file, in order: the first one has the number behind the last one there"`
+	Replicas []Replica `key:"replicas" doc:"replicas added to those in the cluster file, in order; their ids continue from the last id in that file"`
 }
 
 // readJoined adds the replicas that came later.
@@ -122,7 +122,7 @@ func (c *Cluster) Remember(n *Node, logger *slog.Logger) (func(*epoch.Record, []
 		}
 		saved = len(links)
 		if err := saveEpochs(path, links); err != nil {
-			logger.Warn("the members of the cluster cannot be written down; the next start asks others for them", "error", err)
+			logger.Warn("cannot save the cluster membership; it will be fetched from peers at the next start", "error", err)
 		}
 	}, nil
 }

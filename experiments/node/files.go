@@ -46,34 +46,34 @@ type Cluster struct {
 	Schema int   `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	ID     int64 `key:"cluster" min:"1" doc:"id that all messages are bound to"`
 	// Origin in nanoseconds since 1970.
-	Origin int64  `key:"origin" min:"0" doc:"when the cluster was made, in ns since 1970; ledger time counts from it"`
+	Origin int64  `key:"origin" min:"0" doc:"creation time of the cluster, in ns since 1970; ledger time counts from it"`
 	MAC    string `key:"mac" enum:"aes-cmac,hmac-sha256" doc:"algorithm of all MACs"`
 	// Signatures is the rule for signatures under protocol messages. Clusters whose file does not say it have that of
 	// crypto/ed25519, which is what all had.
-	Signatures string `key:"signatures" enum:"single,batch" doc:"rule for signatures under protocol messages: single is that of crypto/ed25519; with batch (ZIP-215) many are checked together, for a third of the time or less"`
-	Scenario   string `key:"scenario" doc:"file of the scenario, beside this one"`
-	Authority  string `key:"authority" doc:"file of the certificates of the authorities, one or more, that sign those of all nodes, beside this one"`
+	Signatures string `key:"signatures" enum:"single,batch" doc:"verification rule for signatures on protocol messages: single follows crypto/ed25519; batch (ZIP-215) verifies many at once, in a third of the time or less"`
+	Scenario   string `key:"scenario" doc:"scenario file, in the same directory"`
+	Authority  string `key:"authority" doc:"file with the certificates of one or more CAs that sign the node certificates, in the same directory"`
 	// TopologyFile is the topology that the links between the processes are shaped like.
-	TopologyFile string    `key:"topology" doc:"file of the topology that links are shaped like, beside this one; links are not shaped if left out"`
+	TopologyFile string    `key:"topology" doc:"topology file for link shaping, in the same directory; if omitted, links are not shaped"`
 	Replicas     []Replica `key:"replicas" doc:"the replicas, in order"`
 	// Members are the processes of the gossip, if the scenario has one.
-	Members []Replica `key:"members" doc:"the members of the gossip, in order, its source and its registrar"`
+	Members []Replica `key:"members" doc:"the gossip members in order, followed by the source and the registrar"`
 	Clients []Grant   `key:"clients" doc:"ranges of client ids, each granted to one process"`
 	// Gateways are processes of an experiment, if its scenario has some.
 	Gateways []Replica `key:"gateways" doc:"the gateways of an experiment, in order"`
 	// Administrators decide who the members are; Operators are the processes that ask for a change.
-	Administrators []Key   `key:"administrators" doc:"Ed25519 keys of those who approve changes of the members"`
-	Approvals      int     `key:"approvals" min:"0" max:"64" doc:"how many of them have to approve a change; 1 if left out"`
-	Operators      []Grant `key:"operators" doc:"ranges of client ids, each granted to one process that changes the members"`
+	Administrators []Key   `key:"administrators" doc:"Ed25519 public keys of the administrators, who approve reconfigurations"`
+	Approvals      int     `key:"approvals" min:"0" max:"64" doc:"number of administrators that must approve a reconfiguration; default 1"`
+	Operators      []Grant `key:"operators" doc:"ranges of client ids, each granted to one process that submits reconfigurations"`
 	// GenesisFile is the first state of a marketplace of people. Its accounts belong to them, and not to the
 	// load of the scenario.
-	GenesisFile string `key:"genesis" doc:"file with the accounts, keys and rules that the ledger begins with, beside this one; they follow from the scenario if left out"`
+	GenesisFile string `key:"genesis" doc:"file with the ledger's initial accounts, keys and rules, in the same directory; if omitted, they are derived from the scenario"`
 	// Portals are processes through which people use the marketplace.
 	Portals []Grant `key:"portals" doc:"ranges of client ids, each granted to one portal"`
 	// Backups are processes that copy the state of the replicas.
 	Backups []Grant `key:"backups" doc:"ranges of client ids, each granted to a process that takes backups"`
 	// Restored is the backup that the ledger goes on from, if it did not begin with the cluster.
-	Restored Restored `key:"restored" doc:"the backup that the ledger goes on from; none if left out"`
+	Restored Restored `key:"restored" doc:"the backup from which the ledger was restored, if any"`
 
 	// Dir is where the file lies.
 	Dir string
@@ -89,41 +89,41 @@ type Cluster struct {
 
 // Replica is one replica in cluster.yaml.
 type Replica struct {
-	Address string `key:"address" doc:"address at which it listens, host:port"`
-	TLS     Key    `key:"tls" doc:"Ed25519 key of its certificate"`
-	Verify  Key    `key:"verify" doc:"Ed25519 key of its signatures"`
-	Agree   Key    `key:"agree" doc:"X25519 key that its MAC keys come from"`
-	BLS     string `key:"bls" doc:"BLS12-381 key of its votes with the proof of possession, in hexadecimal digits; only with the option votes: bls"`
+	Address string `key:"address" doc:"listen address, host:port"`
+	TLS     Key    `key:"tls" doc:"Ed25519 public key of its TLS certificate"`
+	Verify  Key    `key:"verify" doc:"Ed25519 public key that verifies its signatures"`
+	Agree   Key    `key:"agree" doc:"X25519 public key for deriving its MAC keys"`
+	BLS     string `key:"bls" doc:"BLS12-381 public key for its votes with the proof of possession, in hexadecimal; only with the option votes: bls"`
 }
 
 // Grant is one range of clients in cluster.yaml.
 type Grant struct {
 	First  int64 `key:"first" min:"1048576" max:"1073741823" doc:"first id"`
-	Count  int   `key:"count" min:"1" max:"1000001" doc:"how many ids"`
-	TLS    Key   `key:"tls" doc:"Ed25519 key of its certificate"`
-	Verify Key   `key:"verify" doc:"Ed25519 key of its signatures"`
-	Agree  Key   `key:"agree" doc:"X25519 key that its MAC keys come from"`
+	Count  int   `key:"count" min:"1" max:"1000001" doc:"number of ids"`
+	TLS    Key   `key:"tls" doc:"Ed25519 public key of its TLS certificate"`
+	Verify Key   `key:"verify" doc:"Ed25519 public key that verifies its signatures"`
+	Agree  Key   `key:"agree" doc:"X25519 public key for deriving its MAC keys"`
 }
 
 // Node is node.yaml.
 type Node struct {
 	Schema  int    `key:"schema" min:"1" max:"1" doc:"version of this file format"`
-	Cluster string `key:"cluster" doc:"file of the cluster, relative to this one"`
+	Cluster string `key:"cluster" doc:"cluster file, relative to this file"`
 	// Node is a replica, or the first id of a range of clients.
-	Node int64 `key:"node" min:"0" max:"1073741823" doc:"number of the replica, or first id of the clients"`
+	Node int64 `key:"node" min:"0" max:"1073741823" doc:"replica id, or first client id"`
 	// Seed and Certificate are files beside this one.
 	// Gossip says that this is process Node of the gossip.
-	Gossip      bool   `key:"gossip" doc:"whether it is a process of the gossip: a member, the source or the registrar"`
-	Seed        string `key:"seed" doc:"file of the secret that all keys of the node come from"`
-	Certificate string `key:"certificate" doc:"file of its certificate"`
-	Data        string `key:"data" doc:"directory of its log (replicas)"`
-	Fsync       string `key:"fsync" enum:"always,never,off,drill" doc:"always: the log is synced before any message that depends on it leaves; drill: the same, and unsynced records stay in memory, so that kill -9 loses as much as the failure of the machine would; never: the operating system decides when to write; off: no log at all, and a restart is that of a new node"`
-	Listen      string `key:"listen" doc:"address at which it listens, if not that in the file of the cluster"`
-	Metrics     string `key:"metrics" doc:"address of /metrics, /status, /counters, /order, /certificates, /healthz, /readyz and /caughtup; none if left out"`
-	Pprof       string `key:"pprof" doc:"address of the profiler, on a loopback interface; none if left out"`
-	Log         string `key:"log" enum:"debug,info,warn,error" doc:"least level that is logged"`
+	Gossip      bool   `key:"gossip" doc:"whether this is a gossip process: a member, the source or the registrar"`
+	Seed        string `key:"seed" doc:"file with the private seed from which all of the node's keys are derived"`
+	Certificate string `key:"certificate" doc:"certificate file"`
+	Data        string `key:"data" doc:"directory of the write-ahead log (replicas only)"`
+	Fsync       string `key:"fsync" enum:"always,never,off,drill" doc:"always: the log is synced before any message that depends on it is sent; drill: like always, but unsynced records stay in memory, so that kill -9 loses as much as a machine failure would; never: the operating system decides when to write; off: no log, and the replica restarts as a new node"`
+	Listen      string `key:"listen" doc:"listen address, if different from the address in the cluster file"`
+	Metrics     string `key:"metrics" doc:"address of /metrics, /status, /counters, /order, /certificates, /healthz, /readyz and /caughtup; disabled if omitted"`
+	Pprof       string `key:"pprof" doc:"address of the profiler, on a loopback interface; disabled if omitted"`
+	Log         string `key:"log" enum:"debug,info,warn,error" doc:"minimum log level"`
 	// CertTimeShift is for the day when everything has expired.
-	CertTimeShift strict.Duration `key:"cert_time_shift" max:"630720000000000000" doc:"by how much earlier than now certificates are checked (8760h), so that expired ones are accepted until they are renewed; 0 if left out"`
+	CertTimeShift strict.Duration `key:"cert_time_shift" max:"630720000000000000" doc:"validate certificates this far in the past (for example 8760h), so that expired ones are accepted until they are renewed; default 0"`
 
 	dir         string
 	doc         *strict.Document
@@ -181,7 +181,7 @@ func LoadCluster(path string, catalog *scenario.Catalog) (*Cluster, error) {
 		return nil, err
 	}
 	if got, want := len(c.Members), c.scenario.Gossip.Processes(); got != want {
-		return nil, doc.Errorf("members", "%d processes of the gossip are listed; the scenario in %s needs %d", got, file, want)
+		return nil, doc.Errorf("members", "%d gossip processes are listed; the scenario in %s needs %d", got, file, want)
 	}
 	if got, want := len(c.Gateways), c.scenario.Gateways.Options().Count; got != want {
 		return nil, doc.Errorf("gateways", "%d gateways are listed; the scenario in %s needs %d", got, file, want)
@@ -258,7 +258,7 @@ func LoadNode(path string) (*Node, error) {
 	n.dir, n.doc = filepath.Dir(path), doc
 	n.fingerprint = fingerprint(n.file(n.Certificate))
 	if !doc.Has("node") {
-		return nil, doc.Errorf("", "node is missing; give the number of the replica, or the first id of the clients")
+		return nil, doc.Errorf("", "node is missing; give the replica id or the first client id")
 	}
 	return n, nil
 }
@@ -281,7 +281,7 @@ func (n *Node) secret() (seed Key, err error) {
 		return seed, n.doc.Errorf("seed", "%s can be read by others (mode %04o); run: chmod 600 %s", path, info.Mode().Perm(), path)
 	}
 	if err := seed.ParseScalar(strings.TrimSpace(string(data))); err != nil {
-		return seed, n.doc.Errorf("seed", "%s does not hold 64 hexadecimal digits", path)
+		return seed, n.doc.Errorf("seed", "%s does not contain 64 hexadecimal digits", path)
 	}
 	return seed, nil
 }

@@ -66,7 +66,7 @@ func (r *relay) answer(w http.ResponseWriter, _ *http.Request) {
 		r.said.Served.Merge(r.served)
 		said <- r.said
 	}) {
-		http.Error(w, "this process stops", http.StatusServiceUnavailable)
+		http.Error(w, "the process is shutting down", http.StatusServiceUnavailable)
 		return
 	}
 	g, st := <-said, r.host.Stats()

@@ -86,7 +86,7 @@ func (c *Cluster) readGenesis() error {
 	}
 	s := c.scenario
 	if got, want := len(c.founding.Validators), s.N; got != want || c.founding.F != s.F {
-		return c.doc.Errorf("genesis", "%s has %d validators and f = %d, the scenario n = %d and f = %d", c.GenesisFile, got, c.founding.F, want, s.F)
+		return c.doc.Errorf("genesis", "%s has %d validators and f = %d, but the scenario has n = %d and f = %d", c.GenesisFile, got, c.founding.F, want, s.F)
 	}
 	return nil
 }

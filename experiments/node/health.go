@@ -140,7 +140,7 @@ func (x *health) late(at *atomic.Int64) (time.Duration, bool) {
 // alive returns nil also while the replica reads its log, however long that takes.
 func (x *health) alive() error {
 	if ago, late := x.late(&x.answered); late && x.up.Load() {
-		return fmt.Errorf("a lane has answered nothing for %s", ago)
+		return fmt.Errorf("a lane has not responded for %s", ago)
 	}
 	return nil
 }
@@ -156,10 +156,10 @@ func (x *health) ready() error {
 		return fmt.Errorf("the log has not been written for %s", ago)
 	}
 	if peers, _ := x.others(); x.host.Connected() < peers {
-		return fmt.Errorf("connected to %d other replicas; a quorum takes %d", x.host.Connected(), peers)
+		return fmt.Errorf("connected to %d other replicas; a quorum needs %d", x.host.Connected(), peers)
 	}
 	if view, _, part := x.stand.now(); !part {
-		return fmt.Errorf("takes no part in a view yet; the last one that it knows is %d", view)
+		return fmt.Errorf("not participating in a view yet; the last known view is %d", view)
 	}
 	return nil
 }
@@ -170,7 +170,7 @@ func (x *health) caughtUp() error {
 	}
 	h, ok := x.host.(heights)
 	if !ok {
-		return errors.New("this program does not learn the positions of the others")
+		return errors.New("this program does not track the heights of its peers")
 	}
 	list := slices.Clone(h.Heights())
 	if x.self < len(list) {
@@ -184,16 +184,16 @@ func (x *health) caughtUp() error {
 	}
 	// All others report 0 where nothing was executed yet, but also in the first moments.
 	if told == 0 && weak > 0 && (own > 0 || time.Since(x.born) < patience) {
-		return fmt.Errorf("%d others %w", weak, errSilent)
+		return fmt.Errorf("%d peers %w", weak, errSilent)
 	}
 	if own+x.interval < told {
-		return fmt.Errorf("has executed %d requests, and %d others %d", own, weak, told)
+		return fmt.Errorf("has executed %d requests, but %d peers have executed %d", own, weak, told)
 	}
 	return nil
 }
 
 // errSilent is the cause when the others have not reported their positions yet.
-var errSilent = errors.New("have not said yet how far they are")
+var errSilent = errors.New("have not reported their height yet")
 
 // behind says why the replica has not caught up, or does not know whether it has; "" if it has. A replica that
 // never ran before has nothing to catch up with as long as no other one reports a position.

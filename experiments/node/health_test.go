@@ -104,12 +104,12 @@ func TestAlive(t *testing.T) {
 		b.set(func() { b.stuck = false })
 		time.Sleep(time.Hour)
 		require.NoError(t, x.alive())
-		require.ErrorContains(t, x.ready(), "connected to 0 other replicas; a quorum takes 2")
+		require.ErrorContains(t, x.ready(), "connected to 0 other replicas; a quorum needs 2")
 		b.set(func() { b.stuck = true })
 		time.Sleep(patience - probeEvery)
 		require.NoError(t, x.alive())
 		time.Sleep(3 * probeEvery)
-		require.ErrorContains(t, x.alive(), "a lane has answered nothing for 1")
+		require.ErrorContains(t, x.alive(), "a lane has not responded for 1")
 		require.Error(t, x.ready())
 		b.set(func() { require.Len(t, b.lanes, 1, "one probe is enough") })
 	})
@@ -149,7 +149,7 @@ func TestReady(t *testing.T) {
 		})
 		require.NoError(t, x.ready())
 		x.stand.observe(&protocols.Event{Kind: protocols.EventViewChange, View: 1})
-		require.ErrorContains(t, x.ready(), "takes no part in a view")
+		require.ErrorContains(t, x.ready(), "not participating in a view")
 		x.stand.observe(&protocols.Event{Kind: protocols.EventNewView, View: 1})
 		require.NoError(t, x.ready())
 		x.up.Store(false)
@@ -166,11 +166,11 @@ func TestCaughtUp(t *testing.T) {
 	}{
 		{"with the others", 1000, []uint64{0, 1000, 1001, 1002}, ""},
 		{"an interval behind", 1000, []uint64{0, 5000, 1128, 900}, ""},
-		{"further behind", 1000, []uint64{0, 1129, 1129, 0}, "has executed 1000 requests, and 2 others 1129"},
+		{"further behind", 1000, []uint64{0, 1129, 1129, 0}, "has executed 1000 requests, but 2 peers have executed 1129"},
 		{"what it says itself does not count", 1000, []uint64{9000, 9000, 1000, 1000}, ""},
-		{"one other has spoken", 1000, []uint64{0, 1000, 0, 0}, "2 others have not said yet how far they are"},
+		{"one other has spoken", 1000, []uint64{0, 1000, 0, 0}, "2 peers have not reported their height yet"},
 		{"new to a cluster that ran", 0, []uint64{0, 500, 500, 500}, "has executed 0 requests"},
-		{"no word yet", 0, []uint64{0, 0, 0, 0}, "have not said yet"},
+		{"no word yet", 0, []uint64{0, 0, 0, 0}, "have not reported"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -205,7 +205,7 @@ func TestCaughtUp(t *testing.T) {
 		require.Empty(t, x.behind(), "a new cluster has nothing to catch up with")
 		x.stand.begin(protocols.Recovered)
 		x.stand.observe(&protocols.Event{Kind: protocols.EventNewView})
-		require.Equal(t, "2 others have not said yet how far they are", x.behind(), "its log may hold more than it has executed")
+		require.Equal(t, "2 peers have not reported their height yet", x.behind(), "its log may hold more than it has executed")
 		time.Sleep(patience)
 		require.NoError(t, x.caughtUp(), "nobody has executed anything")
 		require.Empty(t, x.behind())
@@ -213,6 +213,6 @@ func TestCaughtUp(t *testing.T) {
 		b.heights = []uint64{0, 500, 500, 500}
 		require.Contains(t, x.behind(), "has executed 0 requests", "new to a cluster that ran")
 		x = check(t, protocols.Byzantine, 4, 1, deaf{b}, 0)
-		require.ErrorContains(t, x.caughtUp(), "does not learn the positions of the others")
+		require.ErrorContains(t, x.caughtUp(), "does not track the heights of its peers")
 	})
 }

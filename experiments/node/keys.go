@@ -40,7 +40,7 @@ func ParseKeys(text string) (k Keys, err error) {
 		line, rest, _ := strings.Cut(text, "\n")
 		value, ok := strings.CutPrefix(line, x.name)
 		if !ok {
-			return k, fmt.Errorf("%.200q are no public keys of a node", text)
+			return k, fmt.Errorf("cannot parse %.200q as the public keys of a node", text)
 		}
 		if err := x.to.ParseScalar(value); err != nil {
 			return k, err
@@ -71,7 +71,7 @@ func keysOf(path, which string) (*Keys, error) {
 	case nextKeys:
 		n.Seed += NextSuffix
 	default:
-		return nil, fmt.Errorf("--keys=%s: write --keys, or --keys=%s for those that the node will have", which, nextKeys)
+		return nil, fmt.Errorf("--keys=%s is not valid; use --keys, or --keys=%s for the keys of the next key rotation", which, nextKeys)
 	}
 	file := n.file(n.Seed)
 	if _, err := os.Lstat(file); errors.Is(err, fs.ErrNotExist) {

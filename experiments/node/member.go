@@ -53,7 +53,7 @@ func readTime(path string) (protocols.Time, error) {
 	}
 	at, err := strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64)
 	if err != nil || at <= 0 {
-		return 0, fmt.Errorf("%s holds %q, not a time in ns since 1970", path, data)
+		return 0, fmt.Errorf("%s contains %q, not a time in ns since 1970", path, data)
 	}
 	return protocols.Time(at), nil
 }
@@ -121,7 +121,7 @@ func (l *latecomer) Timeout(t protocols.Timer) {
 func serveMember(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal) (err error) {
 	g := c.Resolved().Gossip
 	if g == nil || n.Node >= int64(len(c.Members)) {
-		return wrong(n.doc.Errorf("node", "the gossip of %s has %d processes, and this is number %d", n.file(n.Cluster), len(c.Members), n.Node))
+		return wrong(n.doc.Errorf("node", "%s lists %d gossip processes, so id %d is out of range", n.file(n.Cluster), len(c.Members), n.Node))
 	}
 	id := protocols.NodeID(n.Node)
 	identity, err := n.Identity()

@@ -157,11 +157,11 @@ func (m *metrics) serve(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 	x := exposition{w, m.labels}
 	program := version.Read()
-	x.family("build_info", "gauge", "the program; always 1")
+	x.family("build_info", "gauge", "build information; always 1")
 	x.add("build_info", 1, "version", program.Version, "revision", program.Revision, "go", program.Go)
 	m.membership(x)
 	m.progress(x)
-	x.family("events_total", "counter", "transitions of the replica")
+	x.family("events_total", "counter", "protocol events at the replica")
 	for k := protocols.EventExecuted; k <= protocols.EventProtocol; k++ {
 		x.add("events_total", m.events[k].Load(), "kind", k.String())
 	}
@@ -183,18 +183,18 @@ func (m *metrics) membership(x exposition) {
 	if at == nil {
 		at = new(size)
 	}
-	x.gauge("epoch", "changes of the members so far", at.epoch)
-	x.gauge("replicas", "replicas of the cluster", uint64(at.n))
-	x.gauge("faults_tolerated", "how many of them may fail at once", uint64(at.f))
-	x.gauge("quorum", "how many of them are needed for progress", uint64(at.quorum))
+	x.gauge("epoch", "number of reconfigurations so far", at.epoch)
+	x.gauge("replicas", "number of replicas in the cluster", uint64(at.n))
+	x.gauge("faults_tolerated", "number of replicas that may fail at the same time", uint64(at.f))
+	x.gauge("quorum", "number of replicas needed for progress", uint64(at.quorum))
 	view, primary, part := m.stand.now()
-	x.gauge("view", "view or instance that the replica takes part in", view)
+	x.gauge("view", "current view or instance of the replica", view)
 	x.family("is_primary", "gauge", "1 if the replica leads its view")
 	x.flag("is_primary", part && primary == m.about.self)
-	x.counter("view_changes_total", "how often the replica left a view because of its leader", m.changes.Load())
+	x.counter("view_changes_total", "number of times the replica left a view because of its leader", m.changes.Load())
 	x.family("voting", "gauge", "0 if the replica lost its disk and may not vote yet")
 	x.flag("voting", !m.stand.learning())
-	x.family("ready", "gauge", "1 if the answer to that question is yes: alive, ready, caught-up")
+	x.family("ready", "gauge", "1 if the health check passes: alive, ready, caught-up")
 	if m.health != nil {
 		for _, q := range m.health.questions() {
 			x.flag("ready", q.ask() == nil, "check", q.name)
@@ -204,20 +204,20 @@ func (m *metrics) membership(x exposition) {
 
 // progress says how far the replica is.
 func (m *metrics) progress(x exposition) {
-	x.gauge("executed_height", "position in the total order that was executed", m.height.Load())
+	x.gauge("executed_height", "last executed position in the total order", m.height.Load())
 	x.gauge("final_height", "position up to which the order is final", m.final.Load())
-	x.family("stable_checkpoint_height", "gauge", "position up to which the last stable checkpoint reaches that the replica has seen; left out before the first")
+	x.family("stable_checkpoint_height", "gauge", "position of the replica's latest stable checkpoint; absent before the first")
 	if height, known := m.stable.now(); known {
 		x.add("stable_checkpoint_height", height)
 	}
-	x.family("last_execution_timestamp_seconds", "gauge", "when the last request was executed; none since the start if left out")
+	x.family("last_execution_timestamp_seconds", "gauge", "time of the last executed request; absent if none was executed since startup")
 	if at := m.executed.Load(); at > 0 {
 		x.date("last_execution_timestamp_seconds", time.Now().Add(time.Duration(at)-time.Since(m.born)))
 	}
-	x.family("requests_total", "counter", "ordered requests: executed, or duplicate, which are skipped")
+	x.family("requests_total", "counter", "ordered requests: executed, or skipped as duplicate")
 	x.add("requests_total", m.events[protocols.EventExecuted].Load(), "result", "executed")
 	x.add("requests_total", m.events[protocols.EventDuplicate].Load(), "result", "duplicate")
-	x.counter("root_mismatch_total", "how often the state was not the one that enough others had agreed on", m.wrong.Load())
+	x.counter("root_mismatch_total", "number of times the state root differed from the root that the other replicas agreed on", m.wrong.Load())
 }
 
 // storage says how the stored data are.
@@ -225,22 +225,22 @@ func (m *metrics) storage(x exposition) {
 	m.mu.Lock()
 	damage := maps.Clone(m.damage)
 	m.mu.Unlock()
-	x.family("storage_damage_total", "counter", "damage found in the stored data of the replica")
+	x.family("storage_damage_total", "counter", "corruption detected in the replica's stored data")
 	for _, kind := range slices.Sorted(maps.Keys(damage)) {
 		x.add("storage_damage_total", damage[kind], "kind", kind)
 	}
 	var s syscall.Statfs_t
 	known := m.about.data != "" && syscall.Statfs(m.about.data, &s) == nil
 	free, size := space(&s)
-	x.family("data_free_bytes", "gauge", "bytes that the file system of the data has left for the replica")
+	x.family("data_free_bytes", "gauge", "bytes available to the replica on the data file system")
 	if known {
 		x.add("data_free_bytes", free)
 	}
-	x.family("data_size_bytes", "gauge", "bytes of that file system, without those that it reserves for the system")
+	x.family("data_size_bytes", "gauge", "size of the data file system in bytes, excluding reserved blocks")
 	if known {
 		x.add("data_size_bytes", size)
 	}
-	x.family("certificate_expiry_timestamp_seconds", "gauge", "when the certificate of the replica (own) and that of the authority end")
+	x.family("certificate_expiry_timestamp_seconds", "gauge", "expiry time of the replica's certificate (own) and of the CA's certificate")
 	if m.certificates != nil {
 		own, authorities := m.certificates()
 		x.date("certificate_expiry_timestamp_seconds", own.NotAfter, "kind", "own")
@@ -259,27 +259,27 @@ func space(s *syscall.Statfs_t) (free, size uint64) {
 
 // readings writes what the host measures.
 func (x exposition) readings(r *nettcp.Readings) {
-	x.family("peer_connected", "gauge", "1 if the replica is connected to that other one")
+	x.family("peer_connected", "gauge", "1 if the replica is connected to the peer")
 	for _, p := range r.Peers {
 		x.flag("peer_connected", p.Connected, "peer", decimal(uint64(p.Replica)))
 	}
-	x.family("peer_height", "gauge", "position that the other replica has executed, as it said last")
+	x.family("peer_height", "gauge", "executed height that the peer last reported")
 	for _, p := range r.Peers {
 		x.add("peer_height", p.Height, "peer", decimal(uint64(p.Replica)))
 	}
-	x.family("peer_round_trip_seconds", "histogram", "round trips of the network to the other replica, one a second while something is sent")
+	x.family("peer_round_trip_seconds", "histogram", "network round-trip time to the peer, sampled once a second while there is traffic")
 	for _, p := range r.Peers {
 		x.histogram("peer_round_trip_seconds", &p.Trips, 3, "peer", decimal(uint64(p.Replica)))
 	}
-	x.family("request_duration_seconds", "histogram", "time from when the replica first had a request until its answer could leave")
+	x.family("request_duration_seconds", "histogram", "time from the first receipt of a request until its reply could be sent")
 	x.histogram("request_duration_seconds", &r.Requests, 1)
-	x.family("pending_requests", "gauge", "requests that wait for their execution; left out where the protocol does not tell")
+	x.family("pending_requests", "gauge", "requests waiting for execution; absent if the protocol does not report them")
 	if r.Counts {
 		x.add("pending_requests", r.Pending)
 	}
-	x.family("log_sync_duration_seconds", "histogram", "time that the disk took to make a file of the log durable")
+	x.family("log_sync_duration_seconds", "histogram", "duration of log file syncs")
 	x.histogram("log_sync_duration_seconds", &r.Syncs, 1)
-	x.counter("log_written_bytes_total", "bytes written to files of the log", r.Written)
+	x.counter("log_written_bytes_total", "bytes written to log files", r.Written)
 }
 
 // host writes the counts of the host.
@@ -302,21 +302,21 @@ func (x exposition) host(s *nettcp.Stats) {
 	for op := range protocols.NumOps {
 		x.add("operations_total", s.Ops[op], "operation", op.String())
 	}
-	x.family("rejected_messages_total", "counter", "what was not let in: messages with a bad authenticator, malformed frames, connections")
+	x.family("rejected_messages_total", "counter", "rejected input: messages with a bad authenticator, malformed frames, connections")
 	x.add("rejected_messages_total", s.BadSeal, "reason", "authenticator")
 	x.add("rejected_messages_total", s.BadFrame, "reason", "malformed")
 	x.add("rejected_messages_total", s.Refused, "reason", "connection")
 	x.counter("bad_seal_total", "messages that failed admission", s.BadSeal)
 	x.counter("bad_frame_total", "connections closed because of a malformed frame", s.BadFrame)
 	x.counter("refused_total", "connections refused", s.Refused)
-	x.counter("dropped_total", "messages that a full queue or a broken connection lost", s.Dropped)
+	x.counter("dropped_total", "messages dropped because of a full queue or a broken connection", s.Dropped)
 	x.counter("no_route_total", "messages for nodes that are not connected", s.NoRoute)
 	x.counter("gaps_total", "gaps announced by peers", s.Gaps)
 	x.counter("connects_total", "connections established", s.Connects)
-	x.counter("disconnects_total", "connections that ended", s.Disconnects)
+	x.counter("disconnects_total", "connections closed", s.Disconnects)
 	x.counter("clock_jumps_total", "jumps of the wall clock by half a second or more", s.ClockJumps)
 	x.counter("steps_total", "handler calls", s.Steps)
 	x.counter("log_syncs_total", "groups of records written", s.LogSyncs)
-	x.gauge("log_bytes", "bytes of the log on the disk", uint64(s.LogBytes))
-	x.gauge("log_live_bytes", "bytes of it that a restart needs", uint64(s.LogAlive))
+	x.gauge("log_bytes", "size of the log on disk, in bytes", uint64(s.LogBytes))
+	x.gauge("log_live_bytes", "bytes of the log that are needed for recovery", uint64(s.LogAlive))
 }

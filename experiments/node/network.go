@@ -23,21 +23,21 @@ import (
 type Network struct {
 	Schema int `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	// Revision tells which version of the file a process applies.
-	Revision int64             `key:"revision" min:"0" doc:"grows with every change"`
-	Groups   [][]scenario.Node `key:"groups" doc:"sides of a partition; replicas in no group form one more, clients in none reach all"`
-	Paths    []Link            `key:"paths" doc:"faults of single paths, each in one direction"`
+	Revision int64             `key:"revision" min:"0" doc:"increases with every change"`
+	Groups   [][]scenario.Node `key:"groups" doc:"sides of a partition; unlisted replicas form an additional side, and unlisted clients reach all sides"`
+	Paths    []Link            `key:"paths" doc:"faults on individual paths, each in one direction"`
 
 	doc *strict.Document
 }
 
 // Link is one path in network.yaml.
 type Link struct {
-	From   scenario.Node   `key:"from" doc:"sender: a replica (0), or a client (c0), which stands for its process"`
+	From   scenario.Node   `key:"from" doc:"sender: a replica (0), or a client (c0) to select its process"`
 	To     scenario.Node   `key:"to" doc:"receiver"`
 	Delay  strict.Duration `key:"delay" max:"600000000000" doc:"additional one-way delay"`
-	Jitter strict.Duration `key:"jitter" max:"600000000000" doc:"uniform delay on top of it"`
-	Rate   strict.BitRate  `key:"rate" min:"0" doc:"bit rate of the path; 0 is that of the topology"`
-	Stall  bool            `key:"stall" doc:"everything on the path waits"`
+	Jitter strict.Duration `key:"jitter" max:"600000000000" doc:"uniformly distributed delay, added to delay"`
+	Rate   strict.BitRate  `key:"rate" min:"0" doc:"bit rate of the path; 0 uses the topology's rate"`
+	Stall  bool            `key:"stall" doc:"hold back all traffic on the path"`
 }
 
 // Same reports whether the path has no fault.
@@ -124,7 +124,7 @@ func (c *Cluster) CheckNetwork(n *Network) error {
 				return fail(key, "%v", err)
 			}
 			if j, twice := side[p]; twice {
-				return fail(key, "%s stands on two sides of the partition, or twice on one (%d and %d); a process has one side", x, j+1, i+1)
+				return fail(key, "%s appears twice in the partition (sides %d and %d); list each process once", x, j+1, i+1)
 			}
 			side[p] = i
 		}
@@ -137,7 +137,7 @@ func (c *Cluster) CheckNetwork(n *Network) error {
 			}
 		}
 		if inside == len(c.Replicas) {
-			return fail("groups", "one side with all %d replicas is no partition; leave some out, or write a second side", len(c.Replicas))
+			return fail("groups", "one side with all %d replicas is not a partition; omit some, or add a second side", len(c.Replicas))
 		}
 	}
 	for i := range n.Paths {
@@ -151,7 +151,7 @@ func (c *Cluster) CheckNetwork(n *Network) error {
 			return fail(key+".to", "%v", err)
 		}
 		if from == to {
-			return fail(key+".to", "the path from %s to %s leads nowhere; name another process", l.From, l.To)
+			return fail(key+".to", "the path from %s to %s needs two different processes", l.From, l.To)
 		}
 	}
 	return nil
@@ -171,7 +171,7 @@ func (c *Cluster) process(x scenario.Node) (int, error) {
 	}
 	i, ok := x.Client()
 	if !ok {
-		return 0, fmt.Errorf("%q is no process; write a replica (0) or a client (c0)", string(x))
+		return 0, fmt.Errorf("%q is not a valid process; give a replica (0) or a client (c0)", string(x))
 	}
 	for k, g := range c.users() {
 		if id := int64(protocols.FirstClient) + int64(i); id >= g.First && id < g.First+int64(g.Count) {
@@ -286,7 +286,7 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 	total := len(c.Replicas) + len(c.users())
 	own := c.processOf(self)
 	if own < 0 {
-		return s, fmt.Errorf("node %d is the first of no process of the cluster", self)
+		return s, fmt.Errorf("node %d is not the first id of any process in the cluster", self)
 	}
 	paths := make([]nettcp.Path, total) // by machine
 	home := c.machine(own)
@@ -399,7 +399,7 @@ func (c *Cluster) readTopology() error {
 // CheckTopology refuses topologies that real links cannot have.
 func CheckTopology(t *topology.Topology) error {
 	if len(t.Changes) > 0 {
-		return fmt.Errorf("topology %s has changes, which the simulator makes while a run lasts; the links of real processes keep their delays: remove changes, and write slow-link faults, or edgebft cluster fault shape", t.Name)
+		return fmt.Errorf("topology %s has changes, which only the simulator applies during a run; remove changes, and use slow-link faults or edgebft cluster fault shape", t.Name)
 	}
 	return nil
 }

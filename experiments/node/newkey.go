@@ -36,7 +36,7 @@ func (n *Node) turnKey(known Key) error {
 		if own, e := n.Identity(); e == nil && Key(nettcp.TLSKey(own.Seed).Public().(ed25519.PublicKey)) == known {
 			return nil // it was never finished, and nobody needs it
 		}
-		return n.doc.Errorf("seed", "%s does not hold 64 hexadecimal digits", seed+NextSuffix)
+		return n.doc.Errorf("seed", "%s does not contain 64 hexadecimal digits", seed+NextSuffix)
 	}
 	if Key(nettcp.TLSKey(next).Public().(ed25519.PublicKey)) != known {
 		return nil

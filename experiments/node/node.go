@@ -87,7 +87,7 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 		return nil, err
 	}
 	if x.Entry.Hosts&protocols.OnTCP == 0 {
-		return nil, fmt.Errorf("%s does not run over TCP; edgebft list protocols says which do", s.Protocol)
+		return nil, fmt.Errorf("%s does not run over TCP; edgebft list protocols shows which protocols do", s.Protocol)
 	}
 	app, err := s.Application()
 	if err != nil {
@@ -175,7 +175,7 @@ func (n *Node) listener(ctx context.Context) (net.Listener, error) {
 func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal) (err error) {
 	id := protocols.NodeID(n.Node)
 	if int(id) >= len(c.Replicas) {
-		return wrong(n.doc.Errorf("node", "%d is no replica of %s, which has 0 to %d; clients are run by edgebft load", id, n.file(n.Cluster), len(c.Replicas)-1))
+		return wrong(n.doc.Errorf("node", "%d is not a replica of %s, which has 0 to %d; clients are run by edgebft load", id, n.file(n.Cluster), len(c.Replicas)-1))
 	}
 	saved := filepath.Join(n.file(n.Data), EpochsFile)
 	if err := c.ReadEpochs(saved); err != nil {
@@ -212,7 +212,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 		}
 		if n.Storage() != nil {
 			if err := saveEpochs(saved, links); err != nil {
-				logger.Warn("the members of the cluster cannot be written down; the next start asks others for them", "error", err)
+				logger.Warn("cannot save the cluster membership; it will be fetched from peers at the next start", "error", err)
 			}
 		}
 		if own := r.Member(id); own != nil && own.TLS != protocols.Digest(c.Replicas[id].TLS) {
@@ -323,7 +323,7 @@ func (n *Node) serve(m *metrics, state *health, h *nettcp.Host, logger *slog.Log
 	if n.Pprof != "" {
 		host, _, err := net.SplitHostPort(n.Pprof)
 		if ip := net.ParseIP(host); err != nil || host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-			return n.doc.Errorf("pprof", "%q is not on a loopback interface; write 127.0.0.1:PORT: the profiler shows secrets", n.Pprof)
+			return n.doc.Errorf("pprof", "%q is not on a loopback interface; use 127.0.0.1:PORT, because the profiler exposes secrets", n.Pprof)
 		}
 		mux := http.NewServeMux()
 		mux.HandleFunc("GET /debug/pprof/{name}", profile)

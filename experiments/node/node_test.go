@@ -43,10 +43,10 @@ func TestBadNodeFiles(t *testing.T) {
 	}{
 		{name: "unknown key", replace: "fsync: always", by: "fsinc: always", want: `did you mean "fsync"`},
 		{name: "unknown value", replace: "fsync: always", by: "fsync: sometimes", want: "always, drill, never, off"},
-		{name: "no such replica", replace: "node: 1", by: "node: 9", want: "9 is no replica of"},
+		{name: "no such replica", replace: "node: 1", by: "node: 9", want: "9 is not a replica of"},
 		{name: "no node", replace: "node: 1\n", by: "", want: "node is missing"},
 		{name: "profiler for all", replace: "fsync: always", by: "fsync: always\npprof: 0.0.0.0:6060", want: "is not on a loopback interface"},
-		{name: "seed of another", want: "is not that of replica 1", change: func(t *testing.T, c *deploy.Cluster) {
+		{name: "seed of another", want: "does not belong to replica 1", change: func(t *testing.T, c *deploy.Cluster) {
 			data, err := os.ReadFile(filepath.Join(c.Path(deploy.ReplicaName(0)), node.SeedFile))
 			require.NoError(t, err)
 			require.NoError(t, os.WriteFile(filepath.Join(c.Path(deploy.ReplicaName(1)), node.SeedFile), data, 0o600))
@@ -54,12 +54,12 @@ func TestBadNodeFiles(t *testing.T) {
 		{name: "seed for all to see", want: "can be read by others", change: func(t *testing.T, c *deploy.Cluster) {
 			require.NoError(t, os.Chmod(filepath.Join(c.Path(deploy.ReplicaName(1)), node.SeedFile), 0o644))
 		}},
-		{name: "certificate of another", want: "is not for the key of replica 1", change: func(t *testing.T, c *deploy.Cluster) {
+		{name: "certificate of another", want: "does not match the key of replica 1", change: func(t *testing.T, c *deploy.Cluster) {
 			data, err := os.ReadFile(filepath.Join(c.Path(deploy.ReplicaName(0)), node.TLSFile))
 			require.NoError(t, err)
 			require.NoError(t, os.WriteFile(filepath.Join(c.Path(deploy.ReplicaName(1)), node.TLSFile), data, 0o600))
 		}},
-		{name: "no certificate", want: "holds no certificate", change: func(t *testing.T, c *deploy.Cluster) {
+		{name: "no certificate", want: "contains no certificate", change: func(t *testing.T, c *deploy.Cluster) {
 			require.NoError(t, os.WriteFile(filepath.Join(c.Path(deploy.ReplicaName(1)), node.TLSFile), []byte("nothing"), 0o600))
 		}},
 	} {
@@ -85,9 +85,9 @@ func TestBadNodeFiles(t *testing.T) {
 
 func TestBadBLSKeys(t *testing.T) {
 	for want, instead := range map[string]func(c *deploy.Cluster) string{
-		"has no key bls":                   func(*deploy.Cluster) string { return `""` },
-		"no key with a proof":              func(c *deploy.Cluster) string { return c.Replicas[1].BLS[:192] + c.Replicas[0].BLS[192:] },
-		"does not belong to the secret of": func(c *deploy.Cluster) string { return c.Replicas[0].BLS },
+		"has no bls key":                   func(*deploy.Cluster) string { return `""` },
+		"not a valid BLS key with a proof":              func(c *deploy.Cluster) string { return c.Replicas[1].BLS[:192] + c.Replicas[0].BLS[192:] },
+		"does not match the replica's seed": func(c *deploy.Cluster) string { return c.Replicas[0].BLS },
 	} {
 		c := newCluster(t, "protocol=hotstuff", "options.votes=bls")
 		data, err := os.ReadFile(c.Path(node.ClusterFile))

@@ -24,15 +24,15 @@ const StateFile = "restored.state"
 // Restored says in cluster.yaml where the ledger of a cluster comes from: the state of another one, which its replicas had certified.
 // Each replica compares File with State before it begins.
 type Restored struct {
-	File    string `key:"file" doc:"file of the state, beside this one"`
+	File    string `key:"file" doc:"state file, in the same directory"`
 	Cluster int64  `key:"cluster" min:"0" doc:"id of the cluster that the state comes from"`
-	Applied int64  `key:"applied" min:"0" doc:"how many requests that cluster had executed"`
-	State   Key    `key:"state" doc:"digest of the state, which the replicas of that cluster certified"`
+	Applied int64  `key:"applied" min:"0" doc:"number of requests that the source cluster had executed"`
+	State   Key    `key:"state" doc:"digest of the state, certified by the replicas of the source cluster"`
 	// Chains are those of all restorations so far.
-	Chains []int64 `key:"chains" min:"1" max:"4294967295" doc:"chain ids that a marketplace got after its first one, one with each backup that was restored; the last one counts"`
+	Chains []int64 `key:"chains" min:"1" max:"4294967295" doc:"chain ids assigned to a marketplace after its first, one per restore; the last is current"`
 	// Accounts and Rules are there if the validators of a marketplace had changed.
-	Accounts []int64 `key:"accounts" min:"0" doc:"for each replica the account that gets its share of the fees, 0 for none; without these the validators are those of the genesis"`
-	Rules    int64   `key:"rules" min:"0" max:"255" doc:"version of the rules that the ledger was raised to"`
+	Accounts []int64 `key:"accounts" min:"0" doc:"for each replica, the account that receives its share of the fees, or 0 for none; if omitted, the genesis validators apply"`
+	Rules    int64   `key:"rules" min:"0" max:"255" doc:"version to which the ledger rules were upgraded"`
 }
 
 // Empty implements strict.Emptier.
@@ -186,7 +186,7 @@ func OpenState(path string) (*FileState, error) {
 // Write implements io.Writer.
 func (s *FileState) Write(b []byte) (int, error) {
 	if s.at >= 0 && s.err == nil {
-		return 0, fmt.Errorf("%s: a state is written once and only read afterwards", s.file.Name())
+		return 0, fmt.Errorf("%s: cannot write to a state after it has been read", s.file.Name())
 	}
 	s.room, s.size = append(s.room, b...), s.size+int64(len(b))
 	if len(s.room) >= stateRoom {

@@ -39,12 +39,12 @@ func persist(ctx context.Context, logger *slog.Logger, early bool, life func(ctx
 			}
 			return err
 		case err == nil:
-			err = errors.New("it ended by itself")
+			err = errors.New("the node stopped unexpectedly")
 		case exit.Code(err) == exit.Usage, errors.As(err, &held), early:
 			return err
 		}
 		if errors.Is(err, errNewKey) {
-			logger.Info("going on with a new key")
+			logger.Info("restarting with a new key")
 			time.Sleep(turnPause)
 			continue
 		}
@@ -52,7 +52,7 @@ func persist(ctx context.Context, logger *slog.Logger, early bool, life func(ctx
 			pause = firstPause
 		}
 		wait := pause - rand.N(pause/4)
-		logger.Error("cannot go on; trying again", "in", wait.Truncate(time.Millisecond).String(), "error", err)
+		logger.Error("the node failed; retrying", "in", wait.Truncate(time.Millisecond).String(), "error", err)
 		pause = min(2*pause, lastPause)
 		select {
 		case <-time.After(wait):

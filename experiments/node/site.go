@@ -40,7 +40,7 @@ func (n *Node) open(key, address string, mux *http.ServeMux, logger *slog.Logger
 	})}
 	go func() {
 		if err := srv.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
-			logger.Error("cannot serve", "key", key, "error", err)
+			logger.Error("the HTTP server failed", "key", key, "error", err)
 		}
 	}()
 	// A server that is closed before it began leaves its listener open for a moment.

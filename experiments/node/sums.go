@@ -30,11 +30,11 @@ func (c *Cluster) sums(s *scenario.Scenario, self protocols.NodeID, seed [32]byt
 		key, err := hex.DecodeString(r.BLS)
 		switch {
 		case r.BLS == "":
-			return nil, c.doc.Errorf(at, "the scenario has votes: bls, and this replica has no key bls; write votes: ed25519, or add the line that edgebftd --keys prints on its machine")
+			return nil, c.doc.Errorf(at, "the scenario has votes: bls, but this replica has no bls key; set votes: ed25519, or add the line that edgebftd --keys prints on its machine")
 		case err != nil || !scheme.Proven(key):
-			return nil, c.doc.Errorf(at+".bls", "this is no key with a proof of possession; take the line that edgebftd --keys prints on the machine of this replica")
+			return nil, c.doc.Errorf(at+".bls", "not a valid BLS key with a proof of possession; use the line that edgebftd --keys prints on this replica's machine")
 		case i == int(self) && !strings.EqualFold(r.BLS, BLSKey(seed)):
-			return nil, c.doc.Errorf(at+".bls", "this key does not belong to the secret of the replica; take the line that edgebftd --keys prints")
+			return nil, c.doc.Errorf(at+".bls", "this key does not match the replica's seed; use the line that edgebftd --keys prints")
 		}
 		sums.Keys = append(sums.Keys, key)
 	}

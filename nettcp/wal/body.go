@@ -75,7 +75,7 @@ func writeBodies(d disk.Disk, dir string, g *batch) error {
 	for _, b := range g.apart {
 		if b.state != nil {
 			if err := b.state.keep(fileName(dir, b.name, bodySuffix)); err != nil {
-				return fmt.Errorf("a state of %d bytes cannot be kept: %w", b.state.size, err)
+				return fmt.Errorf("cannot store a state of %d bytes: %w", b.state.size, err)
 			}
 			continue
 		}
@@ -125,7 +125,7 @@ func checkBody(path string, size uint64) error {
 	defer f.Close()
 	got, _, err := checkPieces(f)
 	if err == nil && got != size {
-		err = damaged("it is damaged: %d bytes are left of %d", got, size)
+		err = damaged("the file is corrupt: %d bytes are left of %d", got, size)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -145,7 +145,7 @@ func checkPieces(r io.Reader) (size uint64, sum uint32, err error) {
 			return size, sum, lost(err)
 		}
 		if n <= 4 || crc32.Checksum(room[4:n], castagnoli) != binary.BigEndian.Uint32(room) {
-			return size, sum, damaged("the piece at %d is damaged", size)
+			return size, sum, damaged("the chunk at %d is corrupt", size)
 		}
 		size, sum = size+uint64(n-4), crc32.Update(sum, castagnoli, room[:4])
 	}
@@ -166,7 +166,7 @@ func readBody(dir string, r *Record) ([]byte, error) {
 	for rest := data; len(rest) > 4; {
 		n := min(pieceSize, len(rest)-4)
 		if crc32.Checksum(rest[4:4+n], castagnoli) != binary.BigEndian.Uint32(rest) {
-			return nil, damaged("%s: the piece at %d is damaged", path, whole)
+			return nil, damaged("%s: the chunk at %d is corrupt", path, whole)
 		}
 		sum = crc32.Update(sum, castagnoli, rest[:4])
 		whole += copy(data[whole:], rest[4:4+n])

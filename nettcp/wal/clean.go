@@ -132,7 +132,7 @@ func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 				size += int64(groupHeader + len(g.records))
 			}
 			if err = errors.Join(c.header, c.hole); err == nil && size < s.bytes {
-				err = fmt.Errorf("its last %d bytes are damaged", s.bytes-size)
+				err = fmt.Errorf("its last %d bytes are corrupt", s.bytes-size)
 			}
 		}
 		if err != nil && !gone(s.number) {

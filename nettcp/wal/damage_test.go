@@ -209,7 +209,7 @@ func TestLaterFormatIsNoDamage(t *testing.T) {
 	binary.BigEndian.PutUint32(data[24:], crc32.Checksum(data[:24], castagnoli))
 	require.NoError(t, os.WriteFile(file, data, 0o600))
 	_, _, err = Open(dir, Options{})
-	require.ErrorContains(t, err, "the log has format 3, and this release knows formats up to 2")
+	require.ErrorContains(t, err, "the log has format 3, but this release supports formats up to 2")
 	require.DirExists(t, filepath.Join(dir, journalDir))
 }
 
@@ -231,7 +231,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 		err := l.Wait(l.Append(record("a", Sync, string(make([]byte, 1000)))))
 		if err != nil {
 			require.ErrorIs(t, err, syscall.ENOSPC)
-			require.ErrorContains(t, err, "a new segment cannot be begun")
+			require.ErrorContains(t, err, "cannot create a new segment")
 			break
 		}
 		acknowledged++
@@ -275,7 +275,7 @@ func TestLargeBodies(t *testing.T) {
 	data[1<<20] ^= 1
 	require.NoError(t, os.WriteFile(files()[0], data, 0o600))
 	l, rec = open(t, dir, Options{})
-	require.ErrorContains(t, rec.Damaged, "is damaged")
+	require.ErrorContains(t, rec.Damaged, "is corrupt")
 	require.NoError(t, l.Close())
 }
 
@@ -403,12 +403,12 @@ func TestVerify(t *testing.T) {
 		bad := bytes.Clone(data)
 		bad[len(bad)/2] ^= 1
 		require.NoError(t, os.WriteFile(file, bad, 0o600))
-		require.ErrorContains(t, l.Verify(0, nil), "damaged")
+		require.ErrorContains(t, l.Verify(0, nil), "corrupt")
 		require.NoError(t, os.WriteFile(file, data, 0o600))
 	}
 	require.NoError(t, l.Verify(0, nil))
 	require.NoError(t, os.Truncate(bodies[0], 4+pieceSize))
-	require.ErrorContains(t, l.Verify(0, nil), "damaged", "it lost its end")
+	require.ErrorContains(t, l.Verify(0, nil), "corrupt", "it lost its end")
 	require.NoError(t, l.Close())
 }
 

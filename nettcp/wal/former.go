@@ -142,7 +142,7 @@ func joinFormer(segments []formerSegment) ([]indexed, error) {
 		}
 		switch {
 		case torn != "":
-			return nil, damaged("%s is damaged: there are records after it", torn)
+			return nil, damaged("%s is corrupt: there are records after it", torn)
 		case len(all) > 0 && len(list) > 0 && list[0].index != all[len(all)-1].index+1:
 			return nil, damaged("records %d to %d are missing", all[len(all)-1].index+1, list[0].index-1)
 		}
@@ -175,7 +175,7 @@ func readFormerSegment(data []byte, s formerSegment) (list []indexed, whole bool
 		}
 		group, end, ok := formerGroup(data, at, at)
 		if ok {
-			return nil, false, damaged("%s: what lies before record %d is damaged", s.path, group[0].index)
+			return nil, false, damaged("%s: the data before record %d is corrupt", s.path, group[0].index)
 		}
 		at = max(at, end-8)
 	}

@@ -54,13 +54,13 @@ type Recovery struct {
 func (r *Recovery) String() string {
 	switch {
 	case r.Damaged != nil:
-		return fmt.Sprintf("the log is damaged (%v); it was moved to %s, and this node goes on as one that lost its disk", r.Damaged, r.Aside)
+		return fmt.Sprintf("the log is corrupt (%v); it was moved to %s, and this node continues as one that lost its disk", r.Damaged, r.Aside)
 	case r.Last == 0:
 		return "the log is empty"
 	}
 	text := fmt.Sprintf("%d live records of %d to %d", len(r.Records), r.First, r.Last)
 	if r.Rebuilt {
-		text += ", written anew in the present format"
+		text += ", rewritten in the current format"
 	}
 	return text
 }
@@ -95,7 +95,7 @@ func (l *Log) open() (*Recovery, error) {
 	if rec.Damaged != nil {
 		l.alive = nil
 		if rec.Aside, err = l.setAside(); err != nil {
-			return nil, errors.Join(fmt.Errorf("the log is damaged: %w", rec.Damaged), err)
+			return nil, errors.Join(fmt.Errorf("the log is corrupt: %w", rec.Damaged), err)
 		}
 	}
 	if rec.Last == 0 {
@@ -232,7 +232,7 @@ func (l *Log) needed(list []uint64) ([]segmentContent, error) {
 		for j := range s.groups {
 			g := &s.groups[j]
 			if last != nil && (g.previous != last.sum || g.first != last.first+uint64(last.count)) {
-				return nil, damaged("segment %d: record %d does not follow what comes before it", s.number, g.first)
+				return nil, damaged("segment %d: record %d does not follow the previous group", s.number, g.first)
 			}
 			last = g
 		}

@@ -83,7 +83,7 @@ func next(b []byte) (r Record, rest []byte, err error) {
 	}
 	r.Kind, r.Lane, r.Tag = Kind(b[4]), b[5], protocols.Tag(binary.BigEndian.Uint16(b[6:]))
 	if k := r.Kind &^ aside; k == 0 || k >= numKinds {
-		return r, nil, &LaterError{fmt.Sprintf("the log has a record of kind %d, and this release knows kinds up to %d", k, numKinds-1)}
+		return r, nil, &LaterError{fmt.Sprintf("the log has a record of kind %d, but this release supports kinds up to %d", k, numKinds-1)}
 	}
 	b = b[recordHeader:]
 	r.Path, r.Body = string(b[:path]), b[path:path+size:path+size]

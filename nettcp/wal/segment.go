@@ -99,11 +99,11 @@ func appendSegmentHeader(dst []byte, number uint64, s salt) []byte {
 func checkSegmentHeader(b []byte, number uint64) error {
 	switch {
 	case len(b) < segmentHeader || string(b[:6]) != segmentMagic || binary.BigEndian.Uint32(b[24:]) != crc32.Checksum(b[:24], castagnoli):
-		return errors.New("its header is damaged")
+		return errors.New("its header is corrupt")
 	case binary.BigEndian.Uint16(b[6:]) != segmentVersion:
-		return &LaterError{fmt.Sprintf("the log has format %d, and this release knows formats up to %d", binary.BigEndian.Uint16(b[6:]), segmentVersion)}
+		return &LaterError{fmt.Sprintf("the log has format %d, but this release supports formats up to %d", binary.BigEndian.Uint16(b[6:]), segmentVersion)}
 	case binary.BigEndian.Uint64(b[8:]) != number:
-		return fmt.Errorf("it is segment %d", binary.BigEndian.Uint64(b[8:]))
+		return fmt.Errorf("its header identifies it as segment %d", binary.BigEndian.Uint64(b[8:]))
 	}
 	return nil
 }
@@ -188,7 +188,7 @@ func readSegment(data []byte, number uint64) segmentContent {
 		g, size, ok := readGroup(data[at:], s)
 		if ok {
 			if at > last && c.hole == nil {
-				c.hole = fmt.Errorf("%d bytes before record %d are damaged", at-last, g.first)
+				c.hole = fmt.Errorf("%d bytes before record %d are corrupt", at-last, g.first)
 			}
 			c.groups = append(c.groups, g)
 			at += size

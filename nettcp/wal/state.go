@@ -64,7 +64,7 @@ func (s *State) Size() int64 { return s.size }
 // Write implements io.Writer.
 func (s *State) Write(b []byte) (int, error) {
 	if s.written && s.err == nil {
-		return 0, errors.New("wal: a state is written once and only read afterwards")
+		return 0, errors.New("wal: cannot write to a state that is already complete")
 	}
 	total := len(b)
 	for len(b) > 0 && s.err == nil {
@@ -129,7 +129,7 @@ func (s *State) load(piece int64) error {
 		return fmt.Errorf("wal: %s: a state cannot be read: %w", s.log.root, err)
 	}
 	if crc32.Checksum(b[4:], castagnoli) != binary.BigEndian.Uint32(b) {
-		return damaged("wal: %s: piece %d of a state is damaged", s.log.root, piece)
+		return damaged("wal: %s: chunk %d of a state is corrupt", s.log.root, piece)
 	}
 	s.at = piece
 	return nil

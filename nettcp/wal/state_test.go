@@ -73,7 +73,7 @@ func TestStates(t *testing.T) {
 				fill(t, s, want, rng)
 				same(t, want, s, rng)
 				_, err := s.Write([]byte("more"))
-				require.ErrorContains(t, err, "written once")
+				require.ErrorContains(t, err, "already complete")
 				r := record("a", Compact, "about it")
 				r.State = s
 				last := l.Append(r)
@@ -195,7 +195,7 @@ func TestDamageUnderAState(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
 	_, err = s.ReadAt(make([]byte, 10), 0)
-	require.ErrorContains(t, err, "piece 0 of a state is damaged")
+	require.ErrorContains(t, err, "chunk 0 of a state is corrupt")
 	_, err = s.ReadAt(make([]byte, 10), pieceSize)
 	require.NoError(t, err)
 	s.Release()

@@ -122,7 +122,7 @@ func Open(dir string, opt Options) (*Log, *Recovery, error) {
 		opt.Policy = Always
 	}
 	if opt.Policy != Always && opt.Policy != Never && opt.Policy != Drill {
-		return nil, nil, fmt.Errorf("wal: policy %q; allowed are %q, %q and %q", opt.Policy, Always, Never, Drill)
+		return nil, nil, fmt.Errorf("wal: unknown policy %q; use %q, %q or %q", opt.Policy, Always, Never, Drill)
 	}
 	if opt.Segment == 0 {
 		opt.Segment = 8 << 20

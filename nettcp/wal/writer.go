@@ -40,7 +40,7 @@ func (w *writer) make(number uint64) (m made, err error) {
 	name := fileName(w.dir, number, segmentSuffix)
 	f, err := w.disk.Create(name, w.size)
 	if err != nil {
-		return m, fmt.Errorf("a new segment cannot be begun: %w", err)
+		return m, fmt.Errorf("cannot create a new segment: %w", err)
 	}
 	m = made{file: f, salt: newSalt()}
 	_, err = f.WriteAt(appendSegmentHeader(nil, number, m.salt), 0)
@@ -51,7 +51,7 @@ func (w *writer) make(number uint64) (m made, err error) {
 		err = w.disk.SyncDir(w.dir)
 	}
 	if err != nil {
-		err = fmt.Errorf("a new segment cannot be begun: %w", errors.Join(err, f.Close()))
+		err = fmt.Errorf("cannot create a new segment: %w", errors.Join(err, f.Close()))
 		return made{broken: err}, err
 	}
 	return m, nil
