@@ -8,13 +8,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// AgentSpec describes an agent beside the replica of a host.
+// AgentSpec describes an agent: an auxiliary node that runs in a replica's process.
 type AgentSpec struct {
-	// ID of the agent; its Home is this replica.
+	// ID is the agent's id. Home(ID) must be this host's replica.
 	ID protocols.NodeID
-	// New returns it.
+	// New creates the agent.
 	New func() protocols.Node
-	// Adversary makes it Byzantine; nil leaves it correct.
+	// Adversary, if set, makes the agent Byzantine.
 	Adversary protocols.Adversary
 }
 
@@ -25,7 +25,7 @@ type agent struct {
 	env  *env
 }
 
-// AddAgent puts an agent beside the replica.
+// AddAgent adds an agent to the replica's process. It must be called before Start.
 func (h *Host) AddAgent(spec AgentSpec) error {
 	switch {
 	case h.started:

@@ -14,24 +14,22 @@ import (
 
 // ClientsSpec describes clients on one event loop, and the load that drives them.
 type ClientsSpec struct {
-	// First id and how many follow, itself included; they lie in the range of this
-	// process.
+	// First and Count define the range of client ids, which must be within the range granted to this process.
 	First protocols.NodeID
 	Count int
 	// New returns a client.
 	New func(id protocols.NodeID) protocols.Client
-	// Load drives them; nil leaves them idle, for Host.Do.
+	// Load drives the clients. If it is nil, they are idle until used through Host.Do.
 	Load protocols.Load
-	// Hold lets the load wait for Host.StartLoads.
+	// Hold delays the load until Host.StartLoads is called.
 	Hold bool
-	// Outstanding is how many operations one client may have open; 0 is 1.
+	// Outstanding is the maximum number of operations in flight per client; 0 means 1.
 	Outstanding int
-	// Scheme signs for the accounts that the load plays; nil is Ed25519.
+	// Scheme signs for the load's accounts; nil means Ed25519.
 	Scheme protocols.AppScheme
-	// Seed of the streams that the load draws from; 0 draws one from the system.
+	// Seed seeds the load's random streams; 0 picks a random seed.
 	Seed uint64
-	// Record is told of every finished operation, and OnComplete of every completion, in
-	// the loop.
+	// Record is called for every finished operation, and OnComplete for every completion, both on the event loop.
 	Record     func(protocols.Sample)
 	OnComplete func(at protocols.Time, client protocols.NodeID, c protocols.Completion)
 	// Adversary makes the clients Byzantine.
@@ -52,7 +50,7 @@ type clientPool struct {
 	times *metronome // nil where wake has to do
 }
 
-// AddClients gives the host clients on an event loop of their own.
+// AddClients adds a pool of clients with its own event loop. It must be called before Start.
 func (h *Host) AddClients(spec ClientsSpec) error {
 	last := spec.First + protocols.NodeID(spec.Count) - 1
 	switch {
@@ -119,8 +117,8 @@ func (p *clientPool) start(boot protocols.Boot) {
 	p.h.goRun(p.lane.run)
 }
 
-// StartLoads starts the loads that were held. began, if not nil, is told the time before
-// any of them does anything.
+// StartLoads starts the loads that have ClientsSpec.Hold set. If began is not nil, it is called with the start time
+// before any of them runs.
 func (h *Host) StartLoads(began func(at protocols.Time)) {
 	if began != nil {
 		began(h.now())
@@ -206,8 +204,8 @@ func (p *clientPool) Record(x protocols.Sample) {
 	}
 }
 
-// Do runs f in the event loop of a pool of clients and returns when it is done, or false
-// if the host stops before. The pool is named by a client of it.
+// Do runs f on the event loop of the pool that contains the given client, and waits for it. It returns false if the
+// host stops first.
 func (h *Host) Do(client protocols.NodeID, f func(env protocols.LoadEnv)) bool {
 	for _, p := range h.pools {
 		if client < p.spec.First || int(client-p.spec.First) >= p.spec.Count {

@@ -12,11 +12,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Controller takes the hosts of one process that share it out of the hands of clock and
-// network, so that a test decides what happens next: what another process sent waits, decoded
-// and admitted, until Release gives it to its lane, and timers fire only as Pass lets time go
-// by. Everything below is as ever: sockets, TLS, frames, seals, disks. The clock stands at 0 in
-// the beginning. Where a link drops messages or a connection breaks, Settle waits in vain.
+// Controller lets a test schedule message delivery and timers for several hosts in one process. A received message is
+// decoded and authenticated, then held until Release passes it to its lane. Timers fire only when Pass advances the
+// clock, which starts at 0. Sockets, TLS, framing, authentication and disks work as usual.
+//
+// If a link drops messages or a connection breaks, Settle blocks until its context is done.
 type Controller struct {
 	mu    sync.Mutex
 	moved sync.Cond
@@ -47,14 +47,14 @@ type Delivery struct {
 	it    item
 }
 
-// Now is the time of all hosts.
+// Now returns the virtual time that all hosts share.
 func (c *Controller) Now() protocols.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.now
 }
 
-// Settle returns when nothing moves any more by itself, or why that does not come.
+// Settle waits until all hosts are quiescent. It returns an error if ctx is done first.
 func (c *Controller) Settle(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() {
 		c.mu.Lock()
@@ -72,8 +72,8 @@ func (c *Controller) Settle(ctx context.Context) error {
 	return nil
 }
 
-// Take returns what has arrived since the last call, ordered by sender, receiver and class,
-// and what came over one connection as it came. It is called when everything has settled.
+// Take returns the messages received since the last call, sorted by sender, receiver and class, and in arrival order
+// within each connection. Call it after Settle.
 func (c *Controller) Take() []*Delivery {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,11 +85,11 @@ func (c *Controller) Take() []*Delivery {
 	return list
 }
 
-// Release gives a delivery to its lane. One that is never released is lost.
+// Release passes a delivery to its lane. A delivery that is never released is lost.
 func (c *Controller) Release(d *Delivery) { d.lane.push(d.queue, d.it) }
 
-// Pass lets time go by until a time, which is excluded, as in netsim.Sim.Run. Timers that fall due fire one instant
-// and lane after the other, and each time everything settles.
+// Pass advances the clock up to, but not including, the given time, like netsim.Sim.Run. Due timers fire in order of
+// time and lane, and the hosts settle after each instant and lane.
 func (c *Controller) Pass(ctx context.Context, until protocols.Time) error {
 	for {
 		if err := c.Settle(ctx); err != nil {

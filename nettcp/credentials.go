@@ -46,8 +46,8 @@ func (h *Host) judged() time.Time {
 	return now
 }
 
-// Renew replaces the certificate of this process and the authorities that it trusts, for all connections that begin from now on.
-// Those that are open end in their time (Limits.Life). What would not let this process into its own cluster is refused, and
+// Renew replaces this process's certificate and trusted CAs for all new connections. Open connections remain until they
+// reach their maximum age (Limits.Life). If the cluster would not accept the certificate, Renew returns an error and
 // changes nothing.
 func (h *Host) Renew(own *x509.Certificate, authorities []*x509.Certificate) error {
 	if len(authorities) == 0 {
@@ -67,7 +67,7 @@ func (h *Host) Renew(own *x509.Certificate, authorities []*x509.Certificate) err
 	return nil
 }
 
-// Certificates returns the certificate that this process shows others, and those of the authorities that it trusts.
+// Certificates returns this process's certificate and the certificates of the CAs that it trusts.
 func (h *Host) Certificates() (own *x509.Certificate, authorities []*x509.Certificate) {
 	c := h.credentials.Load()
 	return c.own, c.authorities

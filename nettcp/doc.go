@@ -1,103 +1,95 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package nettcp runs protocols on real machines: it is the other host of the contract in
-// package protocols, beside the simulator. One [Host] is one process: a replica with its
-// lanes, or many clients on one event loop, or both.
+// Package nettcp runs protocols on real machines over TCP. Like the simulator, it implements the host contract of
+// package protocols. One [Host] is one process: a replica with its lanes (event loops), or many clients on one event
+// loop.
 //
-// # The way of a message
+// # Message path
 //
-// A handler calls Env.Send. The message is encoded once, in the lane. When the step is over,
-// and everything that the lane had logged before is durable, its copies are handed to the
-// links they belong to: one link per process and traffic class, with a queue of its own. The
-// writer of the link takes all that has gathered, seals each copy and writes it as one piece;
-// a lane wakes a writer when it has nothing more to do, or at every sixteenth message. The
-// simulator models the same.
+// A handler calls Env.Send, and the lane encodes the message once. When the handler has returned and all records that
+// the lane logged earlier are durable, a copy is queued on each destination link. There is one link, with its own
+// queue, per peer process and traffic class. The link's writer drains the queue, seals (authenticates) each copy and
+// writes the batch at once. A lane wakes a writer when it becomes idle, or after every 16 messages. The simulator
+// models the same behaviour.
 //
-// The reader of a connection cuts frames, decodes them, and checks seal and parts: admission.
-// Checks of single MACs are made by the reader itself; several signatures in one message
-// are spread over a pool of as many workers as there are cores, and the reader waits, so
-// that each sender's order is kept. Then the message goes to the inbox of its lane.
+// A connection's reader splits the stream into frames, decodes them, and verifies the seal and the authenticated parts
+// of each message. This is called admission. The reader verifies single MACs itself. Multiple signatures in a message
+// are spread over a pool with one worker per core, and the reader waits for the result to preserve each sender's order.
+// The message then enters its lane's inbox.
 //
-// A lane is one goroutine. Its inbox has a queue per traffic class; posts of other lanes and
-// the host's own words come first, votes before requests, bulk last, so that a flood of
-// requests delays no vote.
+// A lane is one goroutine, and its inbox has one queue per traffic class. Posts from other lanes and the host's control
+// messages have the highest priority, followed by votes, requests and bulk data, so a flood of requests does not delay
+// votes.
 //
-// # What is done for speed
+// # Optimizations
 //
-// No protocol sees any of this, and no paper has it:
+// These optimizations are invisible to protocols and are not part of their papers:
 //
-//   - What a node says at once to several clients of one process goes in a bundle with one MAC, which covers every message and its receiver. The
-//     process holds the keys of all these clients, so a MAC for each would prove no more.
-//   - The signatures of all frames that were read at once are checked together, where the cluster's rule is auth.Batch. That rule gives one verdict
-//     whether a signature is checked alone or with others.
-//   - Signatures that a handler will probably check are checked with them (protocols.MessageType.Likely). The handler still asks, and finds the
-//     answer in auth.Known, which holds good signatures only.
-//   - A frame is not encoded again to see whether it is canonical: the decoders refuse every other encoding.
-//   - Records of several steps share one sync. Nothing that follows from a record leaves before that.
+//   - Messages that a node sends at the same time to several clients of one process form a bundle with a single MAC
+//     over all messages and receivers. That process holds the keys of all these clients, so separate MACs would add no
+//     security.
+//   - With the rule auth.Batch, the signatures of all frames from one read are verified as a batch. This rule gives the
+//     same result for individual and batch verification.
+//   - Signatures that a handler is likely to verify are added to the batch (protocols.MessageType.Likely). The
+//     handler's own check then hits the cache auth.Known, which holds only valid signatures.
+//   - Frames are not re-encoded to test that they are canonical, because the decoders reject all other encodings.
+//   - Records from several steps share one sync (group commit). No message that depends on a record is sent before that
+//     sync.
 //
-// # Who may do what
+// # Authentication and limits
 //
-// Every process has a certificate of the cluster's authority and a key that the [Directory]
-// lists; TLS 1.3 proves both sides. A connection speaks for the nodes of its process only:
-// a frame that names another sender ends it. Frames are bounded before anything is allocated.
-// Each connection has a credit of frames and bytes that wait in lanes; beyond it the reader
-// stops, TCP pushes back, and nobody else notices. A frame that does not come to its end in
-// time, a peer that takes nothing for long, and garbage end a connection with a reason in the
-// log and a counter.
+// Every process has a certificate from the cluster's certificate authority (CA) and a key listed in the [Directory].
+// TLS 1.3 authenticates both sides. A connection may carry messages only from the nodes of its process; a frame with
+// another sender closes it. Frame sizes are checked before memory is allocated. Each connection has a credit of frames
+// and bytes that may be queued in lanes. When the credit is exhausted, the reader pauses and TCP applies backpressure,
+// without affecting other connections. A frame timeout, a write timeout or malformed input closes the connection, logs
+// the reason and increments a counter.
 //
-// Clients connect to replicas, and to those processes of clients that have an address, such as gateways ([Host.Reach]).
+// Clients connect to replicas, and to client processes that have an address, such as gateways ([Host.Reach]).
 //
-// Connections are replaced by newer ones twice a day, without a loss, so that no key that was taken out of the directory
-// stays connected. Certificates and authorities can be replaced while a host runs ([Host.Renew]), and count for the
-// connections that begin later.
+// Connections are replaced twice a day without message loss, so that a key removed from the directory does not stay
+// connected. Certificates and CAs can be replaced at run time ([Host.Renew]) and apply to new connections.
 //
-// What a link cannot keep (its queue is full, a connection broke with something written)
-// is counted, and the receiver is told of the gap (protocols.Lost) before anything else
-// arrives. Order is kept always.
+// Messages dropped because a queue is full or a connection broke are counted, and the receiver is notified of the gap
+// (protocols.Lost) before any later message arrives. Order is always preserved.
 //
 // # Durability
 //
-// With storage, the records of all lanes go to one log (package nettcp/wal). The [Storage]
-// also counts the lives of the process and knows whether the node ever ran: an empty directory
-// where a node is known to have run is a lost disk. Without storage, records are
-// dropped, and every start is that of a node that never ran.
+// With [Storage], the records of all lanes go to one write-ahead log (package nettcp/wal). Storage also counts the
+// process's incarnations and records whether the node has ever run: an empty directory for a node that has run means a
+// lost disk. Without storage, records are discarded and the node always starts as new.
 //
-// A directory belongs to one member of one cluster and to one genesis, the state of the application
-// before the first request. Data of another owner, and a log that is whole but cannot be gone on
-// with, are an [Unfit] error, and stay as they are.
+// A data directory belongs to one member of one cluster and to one genesis, the application's initial state. Data with
+// another owner, or an intact log from which the replica cannot recover, causes an [Unfit] error and is left unchanged.
 //
-// What a log cannot know of itself, its peers know: that it lost its end, that the directory is an
-// older copy, that a node which is said to be new ran before. The messages of a
-// replica carry a mark that says how far its log reaches. Its peers keep the last one in their own logs,
-// and show it when the replica connects. A replica takes part when Config.Confirm others have shown theirs. If one proves that
-// records are missing, the replica ends, and its next life is that of a node that lost its disk.
+// Some failures cannot be detected locally: a log that lost its tail, a directory restored from an older copy, or a
+// supposedly new node that has run before. To detect them, a replica's messages carry a watermark with its log
+// position. Peers store the latest watermark in their own logs and return it when the replica connects. The replica
+// participates once Config.Confirm peers have done so. If a watermark proves that records are missing, the replica
+// stops and restarts as a node that lost its disk.
 //
-// # Releases
+// # Rolling upgrades
 //
-// Each release speaks a range of [Versions], and two processes speak the newest one that both know.
-// Replicas of neighbouring releases work together, so that a cluster is upgraded one by one. A message of a type that
-// the peer's version lacks (protocols.MessageType.Since) is not sent to it.
+// Each release supports a range of [Versions], and two processes use the newest version that both support. Replicas of
+// adjacent releases interoperate, so a cluster can be upgraded one replica at a time. A message is not sent to a peer
+// whose version lacks its type (protocols.MessageType.Since).
 //
-// # Shaping
+// # Traffic shaping
 //
-// With [Host.Shape] a process pretends to stand in another network than it does: what it
-// sends takes a delay and leaves at a rate, stands still, or finds the path cut. Decisions:
+// [Host.Shape] emulates another network: outgoing traffic can be delayed, rate-limited, stalled or partitioned.
+// Decisions:
 //
-//   - Each process shapes what it sends, as it would with the traffic control of its
-//     kernel. A link is shaped in both directions when both of its ends are. The rate at
-//     which a process receives is kept by the receiver, which slows its reading.
-//   - What is shaped is what connections carry once both sides have agreed. TLS and its
-//     handshake go as fast as the machine lets them.
-//   - Each message has a delay of its own, and a connection keeps its order: one never
-//     overtakes an earlier one. Both are as in the simulator.
-//   - At most Limits.Flight bytes of a connection are on their way, and about one write
-//     waits for a rate. Everything else waits in the queue of the link, with its bound
-//     and its announced losses, as it does behind any slow peer.
-//   - A cut does what a partition of the simulator does to streams: connections end, and
-//     what is sent meanwhile is lost and announced. A stall is the fault that keeps
-//     messages, as a clog there. A cut holds for both directions, because without
-//     acknowledgements TCP has none.
-//   - Losses of packets cannot be shaped: TCP would hide them.
+//   - Each process shapes its outgoing traffic, as kernel traffic control would. A link is shaped in both directions if
+//     both ends shape it. The receiver enforces its download rate by reading more slowly.
+//   - Only traffic after the handshake is shaped. TLS and its handshake run at full speed.
+//   - Each message has its own delay, but never overtakes an earlier message on the same connection. Both match the
+//     simulator.
+//   - At most Limits.Flight bytes per connection are in flight, and about one write waits for the rate limiter. All
+//     other data waits in the link's bounded queue, whose losses are reported as for any slow peer.
+//   - Path.Cut acts like a simulated partition on streams: connections close, and messages sent in the meantime are
+//     lost and reported as a gap. It affects both directions, because TCP needs acknowledgements. Path.Stall retains
+//     messages, like the simulator's clog fault.
+//   - Packet loss cannot be emulated, because TCP would hide it.
 //
-// What this package is not: it knows no protocol, draws no figure, and hides no latency.
+// This package contains no protocol-specific or plotting code, and does not mask latency.
 package nettcp

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// DurationBounds are the upper bounds of the classes that durations are counted in, ascending; the last class has
-// none. They are at most half as much apart again, so that a quantile read from them is that exact.
+// DurationBounds are the upper bounds of the histogram buckets, in ascending order; the last bucket is unbounded. Each
+// bound is at most 1.5 times the previous one, which limits the error of a quantile.
 var DurationBounds = [numBounds]time.Duration{
 	100e3, 150e3, 200e3, 300e3, 500e3, 700e3,
 	1e6, 1.5e6, 2e6, 3e6, 5e6, 7e6,
@@ -44,7 +44,7 @@ func (d *durations) add(t time.Duration) {
 	d.sum.Add(int64(t))
 }
 
-// Durations is a reading: how many were in each class, and what all took together.
+// Durations is a histogram snapshot: the count in each bucket and the sum of all durations.
 type Durations struct {
 	Classes [numBounds + 1]uint64
 	Sum     time.Duration

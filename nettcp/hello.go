@@ -18,12 +18,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Versions is a range of versions of the language between processes: of the frames, of the message
-// types and of what the nodes mean by them. Each release speaks a range, and two processes speak the
-// newest version that both know. A message type never changes; a new one comes with a new version.
+// Versions is a range of wire protocol versions. A version defines the frames, the message types and their meaning.
+// Each release supports a range, and two processes use the newest version that both support. A message type never
+// changes; adding one requires a new version.
 type Versions struct{ Oldest, Newest uint16 }
 
-// Speaks is the range of this release.
+// Speaks is the range of versions that this release supports.
 var Speaks = Versions{1, 2}
 
 // maxVersions bounds a range.

@@ -25,32 +25,30 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// Limits bound what other processes can make a host keep. The zero value of each field is its
-// default.
+// Limits bounds the resources that peers can make a host use. A zero field selects the default.
 type Limits struct {
-	// Queue of a link, in bytes of frames; 32 MiB. At the bound new messages are dropped.
+	// Queue is the capacity of a link's send queue, in frame bytes; default 32 MiB. A full queue drops new messages.
 	Queue int
-	// CreditFrames and CreditBytes that one connection may have waiting in lanes; 4096 and
-	// 16 MiB. A frame larger than CreditBytes passes alone.
+	// CreditFrames and CreditBytes limit the input from one connection that may be queued in lanes; defaults 4096 and
+	// 16 MiB. A frame larger than CreditBytes is admitted on its own.
 	CreditFrames, CreditBytes int
-	// Handshake is how long a new connection may take until its greeting is complete; 5 s.
+	// Handshake is the timeout for the handshake of a new connection; default 5 s.
 	Handshake time.Duration
-	// Frame is how long a frame may take from its first byte to its last, besides a second
-	// per 64 KiB; 10 s.
+	// Frame is the timeout from a frame's first byte to its last; default 10 s. One second is added per 64 KiB.
 	Frame time.Duration
-	// Write is how long a peer may read nothing of what is written to it; 10 s.
+	// Write is the timeout for a write that makes no progress because the peer does not read; default 10 s.
 	Write time.Duration
-	// Flight is how many bytes of one connection a shaped path carries at a time; 16 MiB.
-	// Beyond it the queue of the link fills.
+	// Flight is the maximum number of bytes in flight per connection on a shaped path; default 16 MiB. Further data
+	// waits in the link's queue.
 	Flight int
-	// Pending connections, whose greeting has not come yet; 64. At the bound each new one ends a
-	// random other one.
+	// Pending is the maximum number of connections with an incomplete handshake; default 64. At the limit, each new
+	// connection evicts a random pending one.
 	Pending int
-	// Life of a connection that this process opened; 12 h. It is replaced at a random moment of the second half, and nothing
-	// is lost by that.
+	// Life is the maximum age of an outbound connection; default 12 h. The connection is replaced, without message
+	// loss, at a random time in the second half of that period.
 	Life time.Duration
-	// Stay is how long a connection may last that another process opened and does not replace; 24 h. It is ended at a
-	// random moment of the second half.
+	// Stay is the maximum age of an inbound connection that the peer does not replace; default 24 h. The connection is
+	// closed at a random time in the second half of that period.
 	Stay time.Duration
 }
 
@@ -76,58 +74,58 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// Config is what a host is made of.
+// Config configures a Host.
 type Config struct {
 	// Directory of the cluster and Identity of this process. Required.
 	Directory *Directory
 	Identity  *Identity
 	// Table holds the message types of the protocol. Required.
 	Table *protocols.MessageTable
-	// Listener accepts connections of a replica; nil listens at its address.
+	// Listener accepts a replica's connections. If it is nil, the host listens at its address in the directory.
 	Listener net.Listener
-	// Dial opens connections to replicas; nil is TCP to the address of the directory.
+	// Dial opens connections to replicas. If it is nil, the host uses TCP and the address in the directory.
 	Dial func(ctx context.Context, to *Member) (net.Conn, error)
-	// Storage keeps the log of a replica; nil keeps nothing.
+	// Storage holds a replica's write-ahead log. If it is nil, nothing is persisted.
 	Storage *Storage
-	// Confirm is how many other replicas have to say what they remember of this one before it
-	// takes part: with it they are a quorum. 0 trusts the log alone.
+	// Confirm is the number of peers that must report their watermark for this replica's log before the replica
+	// participates. Together with the replica they should form a quorum. With 0, the local log is trusted.
 	Confirm int
-	// Height is how many requests the replica has executed; others are told about once a
-	// second. nil tells them nothing.
+	// Height, if set, returns the number of requests that the replica has executed. The host reports it to peers about
+	// once a second.
 	Height func() uint64
-	// Damaged is told when something stored was lost or found damaged: "log" when the replica
-	// starts without it, "running" when that is found under a log in use. nil is nobody.
+	// Damaged, if set, is called when stored data is lost or corrupt. The kind is "log" if the replica starts without
+	// its log, and "running" if corruption is found while the log is in use.
 	Damaged func(kind string)
-	// Begins is told, before the replica starts, what it has of its past. nil is nobody.
+	// Begins, if set, is called before the replica starts with its boot kind: fresh, recovered or wiped.
 	Begins func(protocols.BootKind)
-	// Speaks is the range of versions that the process offers; zero is that of the release.
+	// Speaks is the range of wire protocol versions to offer; zero means the range of this release.
 	Speaks Versions
-	// Limits on what others can cause.
+	// Limits bounds the resources that peers can consume.
 	Limits Limits
-	// Clock is the wall clock; nil is that of the system.
+	// Clock is the wall clock; nil means the system clock.
 	Clock func() time.Time
-	// Since is a time that is over for certain, such as when the program was built. Certificates are checked as of then if
-	// the clock is behind it, and Back earlier than that.
+	// Since is a time known to be in the past, such as the build time. Certificates are validated at the later of Since
+	// and the wall clock, minus Back.
 	Since time.Time
 	Back  time.Duration
-	// Logger; nil is slog.Default.
+	// Logger receives the host's logs; nil means slog.Default.
 	Logger *slog.Logger
-	// Observer is told of every event of the nodes of this host, from any of their lanes;
-	// it must be quick and safe for concurrent use. nil is nobody.
+	// Observer, if set, is called for every event of this host's nodes, from any lane. It must be fast and safe for
+	// concurrent use.
 	Observer func(at protocols.Time, node protocols.NodeID, ev *protocols.Event)
-	// Sums lets the nodes of this host sign so that signatures add up (protocols.Aggregator); with nil they cannot.
+	// Sums, if set, enables aggregate signatures (protocols.Aggregator) for this host's nodes.
 	Sums *auth.Sums
-	// Control holds all deliveries and timers, for tests; nil is how hosts work.
+	// Control, if set, lets a test schedule all deliveries and timers.
 	Control *Controller
-	// Failed is told once why the host cannot go on: its disk failed, or it has to begin again. An
-	// Unfit error says that this would not help. nil is nobody.
+	// Failed, if set, is called once when the host cannot continue because its disk failed or it must restart. An Unfit
+	// error means that a restart would not help.
 	Failed func(error)
 
 	// former has the host greet like a release that does not know the last word, for tests.
 	former bool
 }
 
-// Host is one process. Add what it runs, then Start it.
+// Host runs the nodes of one process. Add a replica, agents or clients, then call Start.
 type Host struct {
 	cfg    Config
 	self   *Member
@@ -260,9 +258,9 @@ func (h *Host) now() protocols.Time {
 
 // ReplicaSpec describes the replica of a host.
 type ReplicaSpec struct {
-	// New returns its lanes.
+	// New creates the replica's lanes.
 	New func() []protocols.Node
-	// Adversary makes it Byzantine; nil leaves it correct.
+	// Adversary, if set, makes the replica Byzantine.
 	Adversary protocols.Adversary
 }
 
@@ -271,7 +269,7 @@ type replica struct {
 	lanes []*lane
 }
 
-// AddReplica gives the host its replica.
+// AddReplica adds the host's replica. It must be called before Start.
 func (h *Host) AddReplica(spec ReplicaSpec) error {
 	switch {
 	case h.started || h.replica != nil:
@@ -305,7 +303,7 @@ func (h *Host) keysOf() (func(protocols.NodeID) auth.Keys, error) {
 	return keys, nil
 }
 
-// Start starts everything. An error leaves nothing running.
+// Start starts the host and its nodes. If it returns an error, nothing is left running.
 func (h *Host) Start() (err error) {
 	if h.started {
 		return errors.New("nettcp: started twice")
@@ -429,7 +427,7 @@ func (h *Host) Connected() int {
 	return n
 }
 
-// ConnectedOf is Connected for some of the replicas, such as the present members.
+// ConnectedOf is like Connected but counts only the given replicas, such as the current members.
 func (h *Host) ConnectedOf(replicas protocols.Group) int {
 	n := 0
 	for _, id := range replicas {
@@ -602,8 +600,8 @@ func (h *Host) onFailed(err error) {
 	}
 }
 
-// Stop ends everything: no new connection, no new step; what was logged is made durable.
-// It returns early, with an error, when ctx is done.
+// Stop shuts the host down: it stops connections and handlers and makes all logged records durable. It returns early
+// with an error when ctx is done.
 func (h *Host) Stop(ctx context.Context) error {
 	h.stop.Set()
 	h.cancel()

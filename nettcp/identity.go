@@ -29,19 +29,18 @@ const serverName = "edgebft"
 
 // Member is a process of a cluster: a replica, or the clients of a range of ids.
 type Member struct {
-	// First id and how many follow, itself included; 1 for a replica.
+	// First and Count define the process's range of node ids. Count is 1 for a replica.
 	First protocols.NodeID
 	Count int
 	// Address where a replica listens, host:port. Clients have none, unless other clients connect to them (Host.Reach).
 	Address string
 	// TLS is the Ed25519 public key of its certificates.
 	TLS [32]byte
-	// Public keys that its messages are checked with.
+	// Public holds the public keys that authenticate its messages.
 	Public auth.Public
 }
 
-// Home is the replica beside which an agent stands: in whose process it runs, and with
-// whose keys, which its own id makes its own.
+// Home returns the replica whose process runs the agent. The agent uses that replica's keys, bound to its own id.
 func Home(agent protocols.NodeID) protocols.NodeID {
 	return (agent - protocols.FirstAgent) % protocols.MaxReplicas
 }
@@ -62,21 +61,21 @@ func (m *Member) String() string {
 	return fmt.Sprintf("clients %d to %d", m.First, int64(m.First)+int64(m.Count)-1)
 }
 
-// Directory is what everybody in a cluster knows. It must not be changed once in use.
+// Directory is the public configuration that all processes of a cluster share. It must not be changed once in use.
 type Directory struct {
 	// Cluster is bound into every MAC and signature.
 	Cluster uint64
-	// MAC is the algorithm of all MACs; "" is auth.CMAC.
+	// MAC is the algorithm of all MACs; "" means auth.CMAC.
 	MAC auth.MAC
-	// Signatures is the rule for all signatures under protocol messages; "" is auth.Single.
+	// Signatures is the verification rule for signatures on protocol messages; "" means auth.Single.
 	Signatures auth.Signatures
-	// Authority signs the certificates.
+	// Authority is the certificate of the CA that signs the node certificates.
 	Authority *x509.Certificate
-	// Authorities are further ones whose certificates are accepted, while one takes the place of another.
+	// Authorities are additional trusted CAs, used during a CA rotation.
 	Authorities []*x509.Certificate
 	// Replicas 0..n-1, in order.
 	Replicas []Member
-	// Clients are ranges that were granted, in ascending order.
+	// Clients are the granted ranges of client ids, in ascending order.
 	Clients []Member
 }
 
@@ -134,7 +133,7 @@ func (d *Directory) owner(key ed25519.PublicKey) *Member {
 	return nil
 }
 
-// Check says what is wrong with a directory.
+// Check validates the directory.
 func (d *Directory) Check() error {
 	if d.Authority == nil {
 		return errors.New("the directory has no authority; set it to the CA certificate that signed the node certificates")
@@ -169,17 +168,17 @@ func (d *Directory) Check() error {
 	return nil
 }
 
-// Identity is what one process alone knows.
+// Identity holds the private credentials of one process.
 type Identity struct {
 	// First names its Member in the directory.
 	First protocols.NodeID
-	// Seed is what its keys come from.
+	// Seed is the secret from which its keys are derived.
 	Seed [32]byte
 	// Certificate for the TLS key of the seed.
 	Certificate tls.Certificate
-	// Dir is where the lives of a process of clients are counted, which one process can use
-	// at a time: so no life repeats the timestamps of another. "" leaves that to the clock,
-	// which must then never be set back; and no two processes may use the identity at a time.
+	// Dir stores the incarnation counter of a client process, which keeps a restarted process from reusing request
+	// timestamps. Only one process can use the directory at a time. If Dir is empty, the incarnation comes from the
+	// wall clock; the clock must then never be set back, and two processes must not use the identity at the same time.
 	Dir string
 }
 
@@ -201,14 +200,14 @@ func (id *Identity) check(m *Member) error {
 	return nil
 }
 
-// TLSKey returns the key of a seed that is used for TLS and nothing else.
+// TLSKey derives from a seed the private key that is used only for TLS.
 func TLSKey(seed [32]byte) ed25519.PrivateKey {
 	h := hmac.New(sha256.New, seed[:])
 	h.Write([]byte("edgebft tls"))
 	return ed25519.NewKeyFromSeed(h.Sum(nil))
 }
 
-// MemberOf returns the public side of a seed.
+// MemberOf returns a directory entry with the public keys derived from a seed.
 func MemberOf(first protocols.NodeID, count int, address string, seed [32]byte) (Member, error) {
 	p, err := auth.PublicOf(seed)
 	if err != nil {
@@ -217,19 +216,18 @@ func MemberOf(first protocols.NodeID, count int, address string, seed [32]byte) 
 	return Member{First: first, Count: count, Address: address, TLS: [32]byte(TLSKey(seed).Public().(ed25519.PublicKey)), Public: p}, nil
 }
 
-// Authority issues certificates.
+// Authority is a certificate authority (CA).
 type Authority struct {
 	Certificate *x509.Certificate
 	key         ed25519.PrivateKey
 }
 
-// NewAuthority returns the authority of a new cluster, whose certificate is good for a
-// time from now on.
+// NewAuthority creates a CA whose certificate is valid for the duration good, starting now.
 func NewAuthority(name string, now time.Time, good time.Duration) (*Authority, error) {
 	return NewAuthorityBetween(name, now.Add(-time.Hour), now.Add(good))
 }
 
-// NewAuthorityBetween returns a new authority, whose certificate is good from one time to another.
+// NewAuthorityBetween creates a CA whose certificate is valid between the given times.
 func NewAuthorityBetween(name string, from, to time.Time) (*Authority, error) {
 	pub, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -248,8 +246,8 @@ func NewAuthorityBetween(name string, from, to time.Time) (*Authority, error) {
 	return &Authority{Certificate: c, key: key}, err
 }
 
-// LoadAuthority returns the authority with a secret key in PEM, as KeyPEM wrote it. Its certificate is the last one among some that is
-// for this key.
+// LoadAuthority loads a CA from a private key written by KeyPEM. It uses the last of the given certificates that
+// matches the key.
 func LoadAuthority(key []byte, among []*x509.Certificate) (*Authority, error) {
 	block, _ := pem.Decode(key)
 	if block == nil || block.Type != "PRIVATE KEY" {
@@ -271,7 +269,7 @@ func LoadAuthority(key []byte, among []*x509.Certificate) (*Authority, error) {
 	return nil, errors.New("the key does not belong to any CA that the cluster trusts")
 }
 
-// CertificatePEM returns the certificate of the authority in PEM.
+// CertificatePEM returns the CA's certificate in PEM.
 func (a *Authority) CertificatePEM() []byte { return CertificatePEM(a.Certificate) }
 
 // CertificatePEM returns a certificate in PEM.
@@ -279,7 +277,7 @@ func CertificatePEM(c *x509.Certificate) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 }
 
-// KeyPEM returns the secret key of the authority in PEM.
+// KeyPEM returns the CA's private key in PEM.
 func (a *Authority) KeyPEM() []byte {
 	der, err := x509.MarshalPKCS8PrivateKey(a.key)
 	if err != nil {
@@ -296,7 +294,7 @@ func serial() *big.Int {
 	return n
 }
 
-// Issue returns the identity of a process: its certificate is good from an hour before now.
+// Issue creates the identity of a process. Its certificate is valid from one hour before now.
 func (a *Authority) Issue(first protocols.NodeID, seed [32]byte, now time.Time, good time.Duration) (*Identity, error) {
 	key := TLSKey(seed)
 	id, err := a.IssueFor(first, [32]byte(key.Public().(ed25519.PublicKey)), now, good)
@@ -307,12 +305,12 @@ func (a *Authority) Issue(first protocols.NodeID, seed [32]byte, now time.Time, 
 	return id, nil
 }
 
-// IssueFor is Issue for somebody whose TLS key is known, and the seed is not: the identity lacks it.
+// IssueFor is like Issue but takes the TLS public key instead of the seed. The returned identity has no seed.
 func (a *Authority) IssueFor(first protocols.NodeID, key [32]byte, now time.Time, good time.Duration) (*Identity, error) {
 	return a.IssueBetween(first, key, now.Add(-time.Hour), now.Add(good))
 }
 
-// IssueBetween is IssueFor for a certificate that is good from one time to another.
+// IssueBetween is like IssueFor, but the certificate is valid between the given times.
 func (a *Authority) IssueBetween(first protocols.NodeID, key [32]byte, from, to time.Time) (*Identity, error) {
 	t := &x509.Certificate{
 		SerialNumber: serial(), Subject: pkix.Name{CommonName: fmt.Sprintf("node %d", first)}, DNSNames: []string{serverName},

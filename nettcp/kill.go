@@ -7,10 +7,10 @@ import (
 	"errors"
 )
 
-// Kill ends the host as the death of its process would: nothing that waits for the disk
-// becomes durable or leaves, and nobody is told. What the disk had is still there for the next
-// host; with the policy wal.Drill that is what was synced. It is for tests of recovery in one
-// process; it returns when everything has ended, or with an error when ctx is done.
+// Kill stops the host as a process crash would, for in-process recovery tests. Pending records are not made durable,
+// messages that depend on them are not sent, and no notification is given. Data already on disk remains for the next
+// host; with the policy wal.Drill, that is only the synced data. Kill returns when the host has stopped, or with an
+// error when ctx is done.
 func (h *Host) Kill(ctx context.Context) error {
 	var err error
 	if o := h.opened; o != nil && !h.released.Swap(true) {

@@ -77,15 +77,14 @@ func countLife(dir string, now time.Time) (boot protocols.Boot, lock *os.File, e
 	return boot, lock, wal.ReplaceFile(path, strconv.FormatUint(uint64(boot.Incarnation), 10)+"\n")
 }
 
-// Lived reports whether clients whose directory this is have begun a life already, as far as lives
-// could be counted there.
+// Lived reports whether dir records an earlier incarnation of a client process.
 func Lived(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, livesFile))
 	return err == nil
 }
 
-// LiveAfter has the clients whose directory this is begin their next life above one that they had elsewhere, whatever the clock says:
-// in a cluster whose state comes from another one, replicas remember their requests there.
+// LiveAfter makes the next incarnation of the clients in dir greater than last, regardless of the clock. A restored
+// cluster needs this, because its state contains these clients' requests from the original cluster.
 func LiveAfter(dir string, last uint32) error {
 	return wal.ReplaceFile(filepath.Join(dir, livesFile), strconv.FormatUint(uint64(min(last, math.MaxUint32-1)), 10)+"\n")
 }

@@ -22,8 +22,8 @@ const ownerFile = "identity"
 // ownerVersion counts the formats of directories of data: 1 named no owner.
 const ownerVersion = 2
 
-// Unfit says that the stored data were not written by this replica with its present configuration. Trying
-// again does not help, and nothing was changed.
+// Unfit is the error for stored data that was not written by this replica with its current configuration. Retrying does
+// not help. The data is left unchanged.
 type Unfit struct{ Reason string }
 
 // Error implements error.

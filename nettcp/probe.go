@@ -4,10 +4,9 @@ package nettcp
 
 import "sync/atomic"
 
-// Probe finds out whether a host that was started does anything. It calls answered when every lane
-// has come to a call, and written, if not nil, when everything that the lanes had logged by then is
-// durable, too. Both are called from a lane, must be quick, and are never called if a lane, or the
-// disk, hangs.
+// Probe checks that a started host is responsive. It calls answered once every lane has processed the probe, and
+// written, if not nil, once all records logged by then are also durable. Both callbacks run on a lane and must be fast.
+// Neither is called if a lane hangs, and written is not called if the disk hangs.
 func (h *Host) Probe(answered, written func()) {
 	var lanes, logs atomic.Int32
 	lanes.Store(int32(len(h.lanes)))

@@ -8,9 +8,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Reach keeps this process of clients connected to another one that has an address, as devices are to a
-// gateway, until the host stops. Their nodes can then exchange messages of protocols.ClassClient. It is called after
-// Start; connected reports whether the connection is up.
+// Reach keeps this client process connected to another client process that has an address, such as a gateway, until the
+// host stops. Their nodes can then exchange messages of protocols.ClassClient. Call it after Start. The returned
+// function reports whether the connection is up.
 func (h *Host) Reach(to protocols.NodeID) (connected func() bool, err error) {
 	m := h.member(to)
 	h.mu.Lock()

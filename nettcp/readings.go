@@ -10,36 +10,36 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Readings are what a host measures beside the counters in Stats.
+// Readings holds a host's gauges and histograms. The counters are in Stats.
 type Readings struct {
 	// Peers are the other replicas.
 	Peers []Peer
-	// Requests says how long they took, from when a message first brought one until the answer could leave. Under
-	// much load it is a sample.
+	// Requests is the time from the first receipt of a request until its reply could be sent. It is sampled under high
+	// load.
 	Requests Durations
-	// Syncs says how long the disk took to make files of the log durable, and Written how many bytes were written to
-	// them. A native replica writes most of its own log, which is not counted.
+	// Syncs is the duration of log file syncs, and Written the number of bytes written to log files. A native replica
+	// writes most of its log itself, and those writes are not counted.
 	Syncs   Durations
 	Written uint64
-	// Pending is how many requests the replica held a second ago, or less, that were not executed; Counts says
-	// whether the protocol tells.
+	// Pending is the number of requests awaiting execution, sampled within the last second. Counts is true if the
+	// protocol reports this number.
 	Pending uint64
 	Counts  bool
 }
 
-// Peer is what a replica knows of another one.
+// Peer is the status of another replica, as seen by this replica.
 type Peer struct {
 	Replica protocols.NodeID
-	// Connected in every traffic class.
+	// Connected is true if there is a connection in every traffic class.
 	Connected bool
-	// Height is how many requests it has executed, as it said last; 0 if it has not.
+	// Height is the number of executed requests that the peer last reported, or 0 if it has not reported any.
 	Height uint64
-	// Trips are the round trips of the network, as the kernel measures them, taken once a second. Shaped links add
-	// more. There are none where the system does not tell.
+	// Trips are the round-trip times measured by the kernel, sampled once a second. They exclude delays added by
+	// shaping, and are empty on systems that do not report them.
 	Trips Durations
 }
 
-// Readings reads them.
+// Readings returns the host's current measurements.
 func (h *Host) Readings() Readings {
 	r := Readings{Syncs: h.disk.syncs.read(), Written: h.disk.written.Load()}
 	for _, p := range h.others() {

@@ -17,34 +17,32 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Shape is the network that a process pretends to stand in. Every process shapes what it
-// sends, so that both directions of a link are shaped if both of its ends are; only the
-// rate at which it receives is its own to keep, because many send to it at once.
+// Shape describes the network that a process emulates. Each process shapes its outgoing traffic, so a link is shaped in
+// both directions if both ends shape it. Only the download rate is enforced by the receiver, because many senders share
+// it.
 type Shape struct {
-	// Up and Down are the rates of its access link in bit/s, shared by all its
-	// connections; 0 is unlimited. Bytes count without the headers of TLS, TCP and IP.
+	// Up and Down are the rates of the access link in bit/s, shared by all connections; 0 means unlimited. TLS, TCP and
+	// IP headers are not counted.
 	Up, Down int64
-	// Paths to other processes, by a node of theirs. What has no entry is reached as the
-	// machine allows.
+	// Paths holds the paths to other processes, keyed by any node of the process. Other paths are not shaped.
 	Paths map[protocols.NodeID]Path
 }
 
-// Path is the way from this process to another one. The zero value is the machine's own.
+// Path describes the network path from this process to another. The zero value means no shaping.
 type Path struct {
-	// Delay is the least one-way delay, up to MaxDelay.
+	// Delay is the minimum one-way delay, up to MaxDelay.
 	Delay time.Duration
-	// Jitter is a tail on top of it, drawn for each message; nil is none. Uniform is a second
-	// one, between 0 and this.
+	// Jitter, if set, is an additional delay drawn for each message. Uniform is the upper bound of a further, uniformly
+	// distributed delay.
 	Jitter  Jitter
 	Uniform time.Duration
 	// Rate in bit/s, shared by the traffic classes; 0 is unlimited.
 	Rate int64
-	// Stall holds everything that is sent until the path goes on. Nothing is lost but
-	// what finds the queue of a link full, of which the receiver is told.
+	// Stall holds back all outgoing messages until it is cleared. Messages are dropped only if the link's queue is
+	// full, and the receiver is notified of the gap.
 	Stall bool
-	// Cut ends the connections with the other process, both ways, and lets none begin.
-	// What is sent meanwhile is lost; the receiver is told when there is a connection
-	// again. It is enough that one side cuts.
+	// Cut partitions the two processes: it closes their connections in both directions and prevents new ones. Messages
+	// sent in the meantime are lost, and the receiver is notified after reconnecting. Setting it on one side is enough.
 	Cut bool
 }
 
@@ -54,7 +52,7 @@ type Jitter interface {
 	Sample(u uint64) int64
 }
 
-// MaxDelay bounds the delays of a Path, each.
+// MaxDelay is the maximum for each delay of a Path.
 const MaxDelay = 10 * time.Minute
 
 // check says what is wrong with a path.
@@ -174,9 +172,8 @@ func (s *shaper) changed() <-chan struct{} {
 // errCut is why a connection ends, or cannot begin, when its path is cut.
 var errCut = errors.New("the path is blocked by an injected partition")
 
-// Shape replaces the shape of the process, at any time. What is on its way arrives no later
-// than it would if it left now: when a path is fast again, it is for what waits, too. An error
-// changes nothing.
+// Shape replaces the process's traffic shaping and may be called at any time. Data in flight arrives no later than if
+// it were sent now, so a faster path also speeds up delayed data. On error, nothing changes.
 func (h *Host) Shape(s Shape) error {
 	if s.Up < 0 || s.Down < 0 {
 		return fmt.Errorf("nettcp: rates of %d bit/s up and %d bit/s down; give positive ones, or 0 for unlimited", s.Up, s.Down)

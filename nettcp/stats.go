@@ -35,14 +35,14 @@ func (s *shard) charge(op protocols.Op, _ int) { s.ops[op].Add(1) }
 // charge returns the auth.Charge of a goroutine.
 func (c *counters) charge() auth.Charge { return c.shards[c.shared.Add(1)%countShards].charge }
 
-// Stats is a reading of a host's counters.
+// Stats is a snapshot of a host's counters.
 type Stats struct {
 	FramesIn, FramesOut, BytesIn, BytesOut [protocols.NumClasses]uint64
-	// BadSeal counts messages that failed admission, BadFrame connections ended for what
-	// they carried, Refused connections that were not let in.
+	// BadSeal counts messages that failed admission, BadFrame counts connections closed because of a malformed frame,
+	// and Refused counts rejected connections.
 	BadSeal, BadFrame, Refused uint64
-	// Dropped counts messages that a full queue or a broken connection lost, NoRoute
-	// those for nodes that are not connected, Gaps what peers said they lost.
+	// Dropped counts messages lost to a full queue or a broken connection, NoRoute counts messages for nodes that are
+	// not connected, and Gaps counts losses reported by peers.
 	Dropped, NoRoute, Gaps uint64
 	// Connects and Disconnects count connections that were ready for use.
 	Connects, Disconnects uint64
@@ -52,7 +52,7 @@ type Stats struct {
 	Steps, Timers uint64
 	// Ops counts cryptographic and other charged operations.
 	Ops [protocols.NumOps]uint64
-	// LogSyncs, LogBytes and LogAlive are of the durable log.
+	// LogSyncs, LogBytes and LogAlive are the write-ahead log's number of syncs, total bytes and live bytes.
 	LogSyncs           uint64
 	LogBytes, LogAlive int64
 }

@@ -17,14 +17,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Storage is where a replica keeps what it promised.
+// Storage configures a replica's durable storage.
 type Storage struct {
-	// Dir holds the log and the count of lives. One process may use it at a time.
+	// Dir holds the log and the incarnation counter. Only one process may use it at a time.
 	Dir string
-	// Log is the policy of syncs and the bounds.
+	// Log sets the sync policy and the size limits of the log.
 	Log wal.Options
-	// Genesis is the root of the application's state before the first request, which all
-	// replicas share. Data that began with another one are refused. Zero is not compared.
+	// Genesis is the root of the application's initial state, which all replicas share. Stored data with a different
+	// genesis is rejected. Zero disables the check.
 	Genesis protocols.Digest
 }
 
@@ -42,8 +42,8 @@ const (
 	lostFile = "lost"
 )
 
-// Prepare makes a directory for a node that never ran. Without it an empty directory is
-// taken for a lost disk.
+// Prepare initializes the directory for a node that has never run. Without it, an empty directory is treated as a lost
+// disk.
 func (s *Storage) Prepare() error {
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return err
@@ -56,7 +56,8 @@ func (s *Storage) Prepare() error {
 	return os.WriteFile(filepath.Join(s.Dir, freshFile), []byte("remove this file only with the whole directory\n"), 0o600)
 }
 
-// Fresh returns name and content of the file that Prepare wrote, or "" if no process has that to begin with any more.
+// Fresh returns the name and content of the marker file that Prepare wrote. It returns empty strings if there is no
+// marker or the node has already run.
 func (s *Storage) Fresh() (name, content string, err error) {
 	if !s.has(freshFile) || s.has(livesFile) || s.has(logDir) {
 		return "", "", nil

@@ -91,8 +91,8 @@ func (c *conn) onWord(b []byte) error {
 	return nil
 }
 
-// Heights returns how many requests each replica has executed, as it said last; 0 where that is not
-// known, and for this one what it knows itself.
+// Heights returns the number of executed requests that each replica last reported, or 0 if unknown. The entry for this
+// replica is its local height.
 func (h *Host) Heights() []uint64 {
 	all := h.others()
 	list := make([]uint64, len(all))

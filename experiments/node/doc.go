@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package node runs one node of a cluster of real processes: it reads the files of the cluster and of the
-// node, builds the host, and serves its metrics. The daemon edgebftd is little more than this package,
-// which links nothing that draws, records or simulates.
+// Package node runs one node of a real cluster: it reads the cluster and node files, builds the host, and serves
+// metrics. The daemon edgebftd is a thin wrapper around this package, which links no plotting, recording or simulation
+// code.
 //
 // # Files
 //
-// A cluster is a directory. cluster.yaml holds the public data: addresses, public keys, and the scenario,
-// of which protocol, options, n, f, application and clients count here. Every process has a directory of
-// its own with node.yaml, its seed and its certificate, and, for a replica, its data.
+// A cluster is a directory. cluster.yaml holds the public data: addresses, public keys and the scenario, of which only
+// protocol, options, n, f, application and clients are used. Each process has its own directory with node.yaml, its
+// private seed, its certificate and, for a replica, its data. Package experiments/deploy creates these files.
 //
 //	cluster.yaml scenario.yaml ca.crt ca.key
 //	topology.yaml network.yaml
@@ -23,67 +23,66 @@
 //	backup-0/node.yaml seed tls.crt
 //	restored.state
 //
-// The key of the authority is needed to add nodes and to renew certificates; processes do not read it. They look at
-// their certificate and at ca.crt, which may hold several, once a minute and on SIGHUP ([KeepCertificates]), and say at
-// /certificates what they use ([Certificates]).
-// Package experiments/deploy makes these files.
+// The private key of the certificate authority (CA) is needed to add nodes and to renew certificates; nodes do not read
+// it. They reload their certificate and ca.crt, which may contain several CAs, once a minute and on SIGHUP
+// ([KeepCertificates]). /certificates reports the certificates in use ([Certificates]).
 //
-// # A marketplace that people founded
+// # Marketplaces with a genesis file
 //
-// If cluster.yaml names a genesis (package founding), the application begins with that: its accounts belong to
-// people, who keep their keys, and there are no clients of a load. People use it through portals, each a process with a
-// range of client ids ([Grant]) outside the scenario. A replica signs readings of its clock with a key that
-// comes from its own seed, and keeps the SHA-256 of the genesis with its data.
+// If cluster.yaml names a genesis file (package founding), that file defines the application's initial state. The
+// accounts belong to users, who hold their own keys, and there are no load-generating clients. Users connect through
+// portals; each portal is a process with a range of client ids ([Grant]) outside the scenario. A replica signs its
+// clock readings with a key derived from its seed, and stores the SHA-256 of the genesis with its data.
 //
 // # Backups
 //
-// The first client of backup-0 may copy the state of the replicas (package smr, [NewKeeper]). A cluster that was made from a backup begins with the
-// state in restored.state, and cluster.yaml says where that comes from ([Restored]). Every replica checks it before it begins, and needs it until its log has a
-// later one.
+// The first client of backup-0 may copy the replicas' state (package smr, [NewKeeper]). A cluster restored from a
+// backup starts from restored.state, whose origin is recorded in cluster.yaml ([Restored]). Each replica verifies that
+// file before starting, and needs it until its log contains a later snapshot.
 //
-// # The network between them
+// # Network emulation
 //
-// If the cluster has a topology, every process, of replicas and clients alike, delays and limits what it
-// sends like the links of the topology (package nettcp); a range of clients is one process at one place.
-// Faults on top of that stand in network.yaml, which every process reads when it starts, so that they
-// outlive processes. A change is written there first; then each process is told at a socket in its
-// directory, which only its owner can open ([Control]), and answers when it applies the change. Losses of
-// packets are left out, because TCP hides them.
+// If the cluster has a topology, every replica and client process delays and rate-limits its outgoing traffic to match
+// the topology's links (package nettcp). A range of clients is one process at one location. Injected network faults are
+// stored in network.yaml, which every process reads at startup, so they persist across restarts. A change is first
+// written to that file. Each process is then notified through an owner-only socket in its directory ([Control]), and
+// responds once it has applied the change. Packet loss is not emulated, because TCP hides it.
 //
-// # Members of a gossip
+// # Gossip members
 //
-// If the scenario has a gossip, each of its members is a process of its own, as are its source and its
-// registrar. They have a network of their own, with other keys and connections than the replicas, and store
-// nothing: a member that was killed comes back as a new one, and asks to be let in. All wait until
-// gossip-start exists, which is when all are connected, and tells when the first round begins. At /gossip
-// each serves counts of its messages, the updates that it received, and its proofs ([Gossip]).
+// If the scenario uses gossip, the source, the registrar and each member run as separate processes. They form their own
+// network, with keys and connections separate from the replicas', and store nothing: a killed member restarts as a new
+// member and asks to join. All of them wait for the file gossip-start, which is written once all are connected and
+// contains the start time of the first round. At /gossip, each serves its message counts, received updates and proofs
+// ([Gossip]).
 //
 // # Gateways and Byzantine nodes
 //
-// They exist in experiments of mode local, and the daemon for edge nodes refuses both. A gateway is a process of one
-// client that listens for devices, and reports at /gateway ([Gateway]). A process is Byzantine by the flag [Adversaries]
-// alone. Its attacks begin when load-start appears.
+// Both exist only in experiments of mode local, and the daemon built for edge nodes rejects them. A gateway is a
+// process with one client; it listens for devices and reports at /gateway ([Gateway]). Only the flag [Adversaries]
+// makes a process Byzantine. Its attacks begin when the file load-start appears.
 //
-// # What a replica serves
+// # HTTP endpoints
 //
-// At the address of its metrics a replica serves /metrics and the answers to three questions: does it live
-// (/healthz), can it serve (/readyz), has it caught up with the others (/caughtup). Beside them are
-// /status, for people; /counters, which a measurement reads at both ends of its window ([Counters]); and
-// /order?from=SERIAL, hashes of the executed requests, block by block ([Order]), by which replicas are
-// compared. The memory for these records is bounded.
+// At its metrics address, a replica serves:
 //
-// # Lives
+//   - /metrics, for Prometheus, and /status, for operators;
+//   - /healthz (alive), /readyz (able to serve) and /caughtup (caught up with its peers);
+//   - /counters, which a measurement reads at both ends of its window ([Counters]);
+//   - /order?from=SERIAL, per-block hashes of the executed requests, used to compare replicas ([Order]). These records
+//     use bounded memory.
 //
-// A process of a node has one life after the other. A life ends with an error. If the cause is in its
-// files, its identity or its data, no other life would mend it, and the process ends. Otherwise the cause
-// may pass, and the next life begins after a pause. Errors of the operating system may pass, a missing file
-// included: its disk may not be mounted yet. Nothing of a life stays open. If it cannot be closed, the
-// process ends and leaves the next life to its supervisor.
+// # Restarts
+//
+// A process runs its node as a sequence of incarnations, each of which ends with an error. If the error is permanent
+// (invalid files, identity or data), the process exits. Otherwise the next incarnation starts after a backoff.
+// Operating system errors count as transient, including a missing file, whose disk may not be mounted yet. Each
+// incarnation closes all its resources. If that fails, the process exits and leaves the restart to its supervisor.
 //
 // # Decisions
 //
-//   - Without a genesis of its own the application follows from the scenario alone, so that all nodes agree on
-//     it without talking. A program that loads the cluster must have the same one, which is checked by its
-//     root before anything is sent.
-//   - Ledger time counts from the moment at which the cluster was made.
+//   - Without a genesis file, the application's initial state is derived from the scenario alone, so all nodes agree on
+//     it without communication. A load generator must use the same initial state; the state root is checked before any
+//     request is sent.
+//   - Ledger time counts from the creation of the cluster.
 package node

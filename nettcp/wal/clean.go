@@ -92,9 +92,9 @@ func (l *Log) load(refs []ref) ([]indexed, error) {
 	return out, nil
 }
 
-// Verify reads all that a restart would read and returns what is damaged, nil if nothing is. It waits
-// between files, so that others have the disk to themselves most of the time; stop ends it early. What cannot be
-// read for another reason, such as too many open files, is left for the next time.
+// Verify scrubs the log: it reads everything that recovery would read and returns an error if it finds corruption. It
+// pauses between files to limit disk load, and returns early when stop is closed. Files that are unreadable for other
+// reasons, such as too many open files, are skipped until the next call.
 func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 	l.mu.Lock()
 	list := slices.Clone(l.segments[:max(len(l.segments)-1, 0)]) // the last one is being written

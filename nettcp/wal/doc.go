@@ -1,39 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package wal is the durable log of one process on a real disk: what Env.Log and
-// Env.Compact of all its lanes and nested protocols write, and what Boot gives back after
-// a restart. [Open] a directory, [Log.Append] records, and let nothing leave the process before
-// Options.Durable has named the last of them.
+// Package wal is the write-ahead log of one process. It stores the records that all lanes and nested protocols write
+// with Env.Log and Env.Compact, and supplies them to Boot after a restart. [Open] a directory, add records with
+// [Log.Append], and send no message until Options.Durable has reported the last of them.
 //
-// All lanes and all instances share one sequence of records. One goroutine writes: while it waits
-// for the disk, records gather, and the next write takes them all as one group, so that there is one
-// sync per group and not one per record. A lazy record causes no sync; it becomes durable with the next
-// one. Bodies of a megabyte and more lie in files of their own,
-// and so do the states of services that [Log.NewState] takes in pieces, before a record refers to them.
+// All lanes and instances share one sequence of records. A single goroutine writes them with group commit: records
+// accumulate while it waits for the disk, and the next write stores them as one group with one sync. A lazy record
+// triggers no sync and becomes durable with the next one. Bodies of a megabyte or more are stored in separate files. So
+// are service snapshots, which are written in chunks ([Log.NewState]) before a record refers to them.
 //
-// A summary (Compact) makes the earlier records of its owner, a lane and a path, dead.
-// Segments at the front that hold dead records only are removed. An owner that stands still
-// would pin the front for ever; when dead bytes outweigh what is alive, its live records are
-// written once more at the end, in one atomic group behind a marker that voids the older
-// copies, and the front is free.
+// A Compact record supersedes the earlier records of its owner (a lane and a path), which become dead. The oldest
+// segments are removed once they hold only dead records. An idle owner would pin those segments forever. Therefore,
+// when dead bytes outweigh live bytes, its live records are rewritten at the tail in one atomic group, after a marker
+// that invalidates the older copies.
 //
-// # What recovery detects
+// # Corruption detection
 //
-// Groups are a chain of checksums, and each names the segments that were needed when it was
-// written. So a damaged, missing, displaced or older piece is noticed wherever it lies, with one
-// exception: nothing in the log tells the last group, damaged, from a write that a crash cut short, nor
-// a log without its end from one that never had it. The peers of its owner can tell: they
-// remember how far the log reached. If none of them knows of a record after [Recovery].Whole, nothing is missing.
+// Groups form a checksum chain, and each group names the segments that were needed when it was written. Recovery
+// therefore detects corrupt, missing, misplaced or stale data anywhere except at the tail: a corrupt last group looks
+// like a torn write, and a truncated log looks like a shorter one. The node's peers detect these cases, because they
+// store a watermark of its log. If no peer has a watermark beyond [Recovery].Whole, nothing is missing.
 //
-// Damage means that promises may be forgotten: Open moves the log aside, whole, under a name that
-// says so, and reports Damaged; the caller must start as a node that lost its disk
-// (protocols.Wiped). A disk that is full or cannot be written is no damage: Open fails, and the log
-// is as it was.
+// Corruption means that the node may have lost records of its votes. Open then moves the entire log aside, under a name
+// that marks it as damaged, and sets Recovery.Damaged. The caller must start as a node that lost its disk
+// (protocols.Wiped). A full or unwritable disk is not corruption: Open fails and leaves the log unchanged.
 //
-// Every life begins with a new segment that holds all that is alive. After a sync that failed
-// the content of the disk is unknown, and a later sync may succeed without writing it; so no record is
-// built on bytes of an earlier life, and a log whose sync failed is not used any more. Large bodies alone
-// stay where they are: their life synced them before it wrote what refers to them.
+// Each incarnation starts with a new segment that holds all live records. After a failed sync, the disk's contents are
+// unknown, and a later sync may succeed without writing the data. For this reason no record relies on bytes written by
+// an earlier incarnation, and a log is never used after a failed sync. Only large bodies stay in place, because they
+// were synced before the records that refer to them were written.
 //
-// It is not a log that is read while it is written.
+// The log does not support reading records while it is being written.
 package wal

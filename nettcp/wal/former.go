@@ -232,11 +232,11 @@ func readFormerEntry(b []byte) (r indexed, err error) {
 	return r, nil
 }
 
-// Former returns the directory that holds the records as an earlier format had them, "" if there is
-// none. It counts until RemoveFormer: who has to go back before that finds it as it was.
+// Former returns the directory that holds the log in the previous format, or "" if there is none. That log remains
+// unchanged and authoritative until RemoveFormer, so a downgrade is possible until then.
 func (l *Log) Former() string { return l.former }
 
-// RemoveFormer has the journal count from now on, and removes the former log.
+// RemoveFormer makes the log in the current format authoritative and removes the log in the previous format.
 func (l *Log) RemoveFormer() error {
 	if err := l.settle(); err != nil {
 		return err

@@ -24,33 +24,32 @@ const (
 	currentText = "a later release wrote this log: start that one, and leave this file as it is\n"
 )
 
-// Recovery is what Open found.
+// Recovery is the result of reading the log in Open.
 type Recovery struct {
 	// Records in the order they were logged, after compaction.
 	Records []Record
-	// First and Last index of the log; 0 where it is empty.
+	// First and Last are the first and last index of the log, or 0 if it is empty.
 	First, Last uint64
-	// Damaged says what could not be read, nil if nothing; then the log was moved to
-	// Aside, is empty, and its owner must consider its disk lost.
+	// Damaged describes the corruption found, if any. If it is set, the old log was moved to Aside, the new log is
+	// empty, and the node must treat its disk as lost.
 	Damaged error
 	Aside   string
-	// Rebuilt says that the log was of an earlier format.
+	// Rebuilt is true if the log was converted from an earlier format.
 	Rebuilt bool
-	// Birth tells the log from those that its owner lost: see Options.Birth.
+	// Birth is the log's generation number; see Options.Birth.
 	Birth uint64
-	// Whole is the last record that was known to be the last one. A peer that remembers a later one
-	// proves that this log lost its end. See Log.Confirm.
+	// Whole is the index of the last known end of the log. A peer with a watermark for a later record proves that the
+	// log lost its tail. See Log.Confirm.
 	Whole uint64
-	// Life is the number of the life that begins: Options.Life, or the one after the last that the
-	// log knows if that is larger.
+	// Life is the new incarnation number: the greater of Options.Life and the last logged incarnation plus one.
 	Life uint64
 	// Owner is the Options.Owner with which the log was written, nil if there was none.
 	Owner []byte
-	// Beside is what Options.Beside gave last.
+	// Beside is the last stored result of Options.Beside.
 	Beside []byte
 }
 
-// String says what recovery did, in one line.
+// String summarizes the recovery in one line.
 func (r *Recovery) String() string {
 	switch {
 	case r.Damaged != nil:

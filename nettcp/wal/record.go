@@ -10,16 +10,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Kind says what a record does to the log.
+// Kind determines how a record affects durability and compaction.
 type Kind uint8
 
 // Kinds of record.
 const (
-	// Sync: what was appended up to it becomes durable as soon as the disk allows.
+	// Sync makes this record and all earlier ones durable as soon as the disk allows.
 	Sync Kind = iota + 1
-	// Lazy: it becomes durable with a later one.
+	// Lazy defers durability until a later record is synced.
 	Lazy
-	// Compact: as Sync, and every earlier record of its owner is dead.
+	// Compact is like Sync, and also supersedes all earlier records of the same owner.
 	Compact
 	// rewritten marks the first of the live records of an owner that were written again:
 	// everything of the owner before it is dead.
@@ -37,7 +37,7 @@ const (
 	aside    = apart | attached
 )
 
-// Record is one record.
+// Record is a log entry.
 type Record struct {
 	// Lane and Path are its owner.
 	Lane uint8
@@ -47,7 +47,7 @@ type Record struct {
 	Kind Kind
 	// Body is the encoding of the message. It has at most MaxBody bytes.
 	Body []byte
-	// State goes with the record, nil if none does.
+	// State is an optional snapshot attached to the record.
 	State *State
 }
 

@@ -108,7 +108,7 @@ func checkSegmentHeader(b []byte, number uint64) error {
 	return nil
 }
 
-// LaterError says that a later release wrote the log. It is no damage.
+// LaterError reports that a later release wrote the log. It does not indicate corruption.
 type LaterError struct{ what string }
 
 // Error implements error.

@@ -19,9 +19,9 @@ import (
 // stateSuffix ends the names of states that no record refers to yet.
 const stateSuffix = ".state"
 
-// State is a large state in a file of pieces, as those of bodies that lie apart: it is written from
-// front to end, given to the log with one record (Record.State), and read piece by piece. In memory is
-// one piece. Its methods are for one goroutine.
+// State is a large snapshot stored in its own file of chunks, like a large record body. It is written sequentially,
+// attached to one record (Record.State), and read chunk by chunk. Only one chunk is held in memory. It is not safe for
+// concurrent use.
 type State struct {
 	log     *Log
 	path    string // until the log has it
@@ -39,7 +39,7 @@ type State struct {
 
 var _ protocols.State = (*State)(nil)
 
-// NewState begins a state. If the disk fails, then the log does, as with a record.
+// NewState creates an empty state. A disk error while writing it fails the log, as it would for a record.
 func (l *Log) NewState() *State {
 	s := &State{log: l, path: fileName(l.dir, l.states.Add(1), stateSuffix), room: make([]byte, 4+pieceSize)}
 	s.users.Store(1)
@@ -95,7 +95,7 @@ func (s *State) end() {
 	s.written = true
 }
 
-// ReadAt implements io.ReaderAt. What it returns has a good checksum.
+// ReadAt implements io.ReaderAt and verifies the checksums of the data that it returns.
 func (s *State) ReadAt(b []byte, at int64) (int, error) {
 	s.end()
 	done := 0

@@ -12,59 +12,53 @@ import (
 	"github.com/edgebft/edgebft/internal/disk"
 )
 
-// Policy says when the disk is asked to make records durable.
+// Policy determines when records are synced to disk.
 type Policy string
 
 // Policies.
 const (
 	// Always: a record is reported durable after a sync.
 	Always Policy = "always"
-	// Never: a record is reported durable when the operating system has it. It survives
-	// the death of the process, not that of the machine.
+	// Never: a record is reported durable once it is written to the operating system. It survives a process crash, but
+	// not a machine crash.
 	Never Policy = "never"
-	// Drill is Always on a disk that forgets: what is written reaches the file with the sync
-	// that makes it durable, and not before. The death of the process then costs what the
-	// failure of the machine would, which Always alone does not show: there the operating
-	// system keeps what a killed process had written and not synced. It is for tests of
-	// recovery and for drills.
+	// Drill is like Always, but keeps writes in memory until they are synced. Killing the process then loses as much as
+	// a machine crash would, whereas with Always the operating system retains unsynced writes. It is for recovery tests
+	// and failure drills.
 	Drill Policy = "drill"
 )
 
-// Options of a log. The zero value of each field is its default.
+// Options configures a log. A zero field selects the default.
 type Options struct {
 	// Policy of syncs; Always by default.
 	Policy Policy
 	// Segment is the size of a segment in bytes, allocated in advance; 8 MiB by default.
 	Segment int
-	// Garbage is how many dead bytes the log holds before live records are written again
-	// to free its front; 64 MiB by default. It holds no more than this and four times
-	// what is alive, and two segments.
+	// Garbage is the number of dead bytes at which live records are rewritten to free the oldest segments; 64 MiB by
+	// default. The log's size is at most Garbage plus four times the live bytes plus two segments.
 	Garbage int64
-	// Pending bounds what waits for the disk, in bytes; 64 MiB by default. Beyond it
-	// Full says that the lanes must stop.
+	// Pending limits the bytes waiting to be written; 64 MiB by default. Beyond it, Full signals backpressure.
 	Pending int
-	// Durable is told, from the goroutine that writes, up to which record the log is
-	// durable now, after every group.
+	// Durable is called by the writer goroutine after each group commit, with the index of the last durable record.
 	Durable func(lsn uint64)
-	// Failed is told once why nothing becomes durable any more.
+	// Failed is called once with the error after which no more records become durable.
 	Failed func(error)
 
-	// Owner names the writer, for Check: a log that begins, and one that is confirmed, belongs to it. At most 4096 bytes.
+	// Owner identifies the writer, for use by Check. It is stored when a log is created or confirmed. At most 4096
+	// bytes.
 	Owner []byte
-	// Life is the least number of the life that begins.
+	// Life is the minimum number of the new incarnation.
 	Life uint64
-	// Birth tells a log that begins from those that its owner had before and lost: it has to
-	// be larger than theirs.
+	// Birth is the generation number for a new log. It must be greater than that of every log that the owner has lost.
 	Birth uint64
-	// Lost says why the log is not to be used though it may look whole; it is treated as a
-	// damaged one.
+	// Lost, if set, is the reason to treat the log as corrupt even if it appears intact.
 	Lost error
-	// Check is shown what is there before anything is written. Its error is that of Open.
+	// Check is called with the recovered contents before anything is written. Open returns its error.
 	Check func(*Recovery) error
-	// Beside is asked for every group what else is to be durable with it: all of that, or
-	// nil if it is what it was. It must not call the log.
+	// Beside is called for each group and returns metadata to store with it: the complete value, or nil if it is
+	// unchanged. It must not call methods of the log.
 	Beside func() []byte
-	// Disk is where the files are; nil is the disk of the machine.
+	// Disk is the file system; nil means the real one.
 	Disk disk.Disk
 }
 
@@ -113,10 +107,9 @@ type segment struct {
 	bytes         int64 // of groups
 }
 
-// Open opens the log in a directory, which is made if need be, and reads it. A damaged
-// log is moved aside and reported; an error means that the disk could not be used, or that the log
-// is another's, and then nothing was changed. Only one process may have it open: the caller sees to
-// that.
+// Open opens and reads the log in a directory, which it creates if necessary. A corrupt log is moved aside and reported
+// in Recovery. An error means that the disk is unusable or the log has another owner; nothing is changed in that case.
+// The caller must ensure that only one process opens the log.
 func Open(dir string, opt Options) (*Log, *Recovery, error) {
 	if opt.Policy == "" {
 		opt.Policy = Always
@@ -157,12 +150,11 @@ func Open(dir string, opt Options) (*Log, *Recovery, error) {
 // groupRoom is the room that is kept for the next group, in bytes.
 const groupRoom = 1 << 20
 
-// Append adds a record and returns its number. It never blocks. The body is copied. The
-// record becomes durable when Kick, Wait or Flush asks for it, or when much waits. After
-// a failure of the disk it returns a number that never becomes durable.
+// Append adds a record and returns its index. It copies the body and never blocks. The record becomes durable after
+// Kick, Wait or Flush, or when enough data is pending. After a disk failure, the returned index never becomes durable.
 func (l *Log) Append(r Record) uint64 { return l.add(r, false) }
 
-// AppendOwned is Append for a large body that nobody changes any more: it is not copied.
+// AppendOwned is like Append but does not copy the body, which the caller must not modify afterwards.
 func (l *Log) AppendOwned(r Record) uint64 { return l.add(r, true) }
 
 func (l *Log) add(r Record, owned bool) uint64 {
@@ -233,23 +225,23 @@ func (l *Log) force(index uint64) {
 	}
 }
 
-// Kick has everything made durable that was appended so far and is not lazy. A lane calls it
-// at the end of each of its turns, so that one sync serves all that it logged meanwhile.
+// Kick starts making all appended non-lazy records durable. A lane calls it at the end of each turn, so that one sync
+// covers all records of that turn.
 func (l *Log) Kick() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.force(l.asked)
 }
 
-// Flush asks for everything appended so far to become durable, without waiting. Hosts call
-// it now and then, so that lazy records do not wait for ever.
+// Flush starts making all appended records durable and does not wait. Hosts call it periodically, so that lazy records
+// are eventually synced.
 func (l *Log) Flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.force(l.next - 1)
 }
 
-// Note has what Options.Beside gives made durable though no record goes with it, without waiting.
+// Note starts making the metadata from Options.Beside durable, even if there is no new record. It does not wait.
 func (l *Log) Note() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -257,7 +249,7 @@ func (l *Log) Note() {
 	l.force(l.next - 1)
 }
 
-// Full reports whether so much waits for the disk that the lanes should stop.
+// Full reports whether so much data is waiting to be written that the lanes should pause.
 func (l *Log) Full() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -278,8 +270,8 @@ func (l *Log) Syncs() uint64 {
 	return l.syncs
 }
 
-// Size returns the bytes of all records on the disk or waiting for it, and of those alive.
-// Bodies that lie apart do not count.
+// Size returns the bytes of all written and pending records, and of the live ones. Bodies stored in separate files are
+// not counted.
 func (l *Log) Size() (total, alive int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -294,8 +286,8 @@ func (l *Log) total() int64 {
 	return total
 }
 
-// Confirm notes that no peer remembers more of this log than it holds, and returns when that is
-// durable. Until then a log that lost its end is not told from one that is whole: see Recovery.Whole.
+// Confirm records that no peer has a watermark beyond the end of this log, and waits until that is durable. Until then,
+// a truncated log cannot be distinguished from a complete one; see Recovery.Whole.
 func (l *Log) Confirm() error {
 	l.mu.Lock()
 	b := beginning{birth: l.birth, whole: confirmed, life: l.life, owner: l.opt.Owner}
@@ -304,7 +296,7 @@ func (l *Log) Confirm() error {
 	return l.Wait(index)
 }
 
-// Wait returns when a record is durable, or why it never will be.
+// Wait blocks until a record is durable, or returns the error that prevents it.
 func (l *Log) Wait(lsn uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -320,13 +312,13 @@ func (l *Log) Wait(lsn uint64) error {
 	return l.err
 }
 
-// ErrClosed is why a record of a closed log never becomes durable.
+// ErrClosed is returned for a record that cannot become durable because the log is closed.
 var ErrClosed = errors.New("wal: the log is closed")
 
 // errAbandoned is why nothing becomes durable in a log that was abandoned.
 var errAbandoned = errors.New("wal: the log was abandoned")
 
-// Close makes everything durable that was appended and closes the log.
+// Close makes all appended records durable and closes the log.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	if l.closing {
@@ -348,8 +340,8 @@ func (l *Log) Close() error {
 	return errors.Join(err, l.w.close())
 }
 
-// Abandon closes the log as the death of its process would: nothing is written any more, and
-// nobody is told. A group that is being written may become durable, or not.
+// Abandon closes the log as a process crash would, without further writes or callbacks. A group that is being written
+// may or may not become durable.
 func (l *Log) Abandon() error {
 	l.mu.Lock()
 	first := !l.closing
@@ -484,6 +476,5 @@ func (l *Log) wrote(b *batch) (gone []segment) {
 	return gone
 }
 
-// ReplaceFile replaces a small file, durably and at once: after a crash it holds the old
-// text or the new one.
+// ReplaceFile replaces a small file atomically and durably: after a crash it holds either the old or the new text.
 func ReplaceFile(path, text string) error { return disk.Replace(path, []byte(text)) }
