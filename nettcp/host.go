@@ -106,6 +106,7 @@ type Config struct {
 	Clock func() time.Time
 	// Since is a time known to be in the past, such as the build time. Certificates are validated at the later of Since
 	// and the wall clock, minus Back.
+	// The validation time is never earlier than the start of this process's own certificate.
 	Since time.Time
 	Back  time.Duration
 	// Logger receives the host's logs; nil means slog.Default.

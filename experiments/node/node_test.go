@@ -85,8 +85,8 @@ func TestBadNodeFiles(t *testing.T) {
 
 func TestBadBLSKeys(t *testing.T) {
 	for want, instead := range map[string]func(c *deploy.Cluster) string{
-		"has no bls key":                   func(*deploy.Cluster) string { return `""` },
-		"not a valid BLS key with a proof":              func(c *deploy.Cluster) string { return c.Replicas[1].BLS[:192] + c.Replicas[0].BLS[192:] },
+		"has no bls key":                    func(*deploy.Cluster) string { return `""` },
+		"not a valid BLS key with a proof":  func(c *deploy.Cluster) string { return c.Replicas[1].BLS[:192] + c.Replicas[0].BLS[192:] },
 		"does not match the replica's seed": func(c *deploy.Cluster) string { return c.Replicas[0].BLS },
 	} {
 		c := newCluster(t, "protocol=hotstuff", "options.votes=bls")
