@@ -20,13 +20,13 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		attack("hoard", "serves nothing, in empty messages", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("hoard", "sends empty SERVE messages", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			if w := d.received(m); w != nil {
 				w.items = nil
 			}
 			return m
 		}),
-		attack("inflate", "forwards an update that it received once as if it were twice", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("inflate", "forwards an update with a higher count than it received", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			if w := d.received(m); w != nil && len(w.items) > 0 {
 				w.items[0].count++
 			}
@@ -48,7 +48,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		attack("refuse", "does not let itself be served", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("refuse", "refuses to receive updates", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			switch m.(type) {
 			case *KeyResponse, *Answer, *Receipt:
 				return nil
@@ -63,7 +63,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		attack("false-ack", "acknowledges something else than it was served", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("false-ack", "acknowledges a different set than it received", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			a, ok := m.(*Ack)
 			if !ok || a.Exchange.To != d.node.self || d.node.empty(a) {
 				return m
@@ -76,7 +76,7 @@ func Attacks() []protocols.Attack {
 			lie.Signature = d.node.auth.Sign(TagAck, lie.digest(d.node.auth))
 			return &lie
 		}),
-		attack("hide", "does not tell its monitors of what the first predecessor served", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("hide", "hides its first predecessor's updates from its monitors", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			first := func(r uint64) protocols.NodeID {
 				if p := d.node.slot(r).at.Predecessors(d.node.self); len(p) > 0 {
 					return p[0]
@@ -100,7 +100,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		attack("cofactor", "shows a cofactor that does not belong to the secret", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("cofactor", "sends a cofactor that does not match the secret", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			k, ok := m.(*KeyResponse)
 			if !ok {
 				return m
@@ -113,7 +113,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		attack("short-cofactor", "shows a cofactor of a wrong size", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("short-cofactor", "sends a cofactor of the wrong size", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			if k, ok := m.(*KeyResponse); ok {
 				s := d.node.slot(k.Exchange.Round).keys.Shares
 				for j := range s {
@@ -122,7 +122,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		attack("secret", "gives a secret that is none", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("secret", "sends an invalid secret", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			k, ok := m.(*KeyResponse)
 			if !ok {
 				return m
@@ -132,7 +132,7 @@ func Attacks() []protocols.Attack {
 			lie.Signature = d.node.auth.Sign(TagKeyResponse, lie.digest(d.node.auth))
 			return &lie
 		}),
-		attack("split-key", "tells each predecessor another key, so that it may choose what counts", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("split-key", "gives each predecessor a different key, so that it can choose which updates count", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			k, ok := m.(*KeyResponse)
 			if !ok {
 				return m
@@ -149,7 +149,7 @@ func Attacks() []protocols.Attack {
 			x.keys.Commitment = keep
 			return lie
 		}),
-		attack("wrong-key", "gives its first successor a key that is not the one of the round", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("wrong-key", "gives its first successor the wrong key for the round", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			s, ok := m.(*Serve)
 			if !ok {
 				return m
@@ -169,7 +169,7 @@ func Attacks() []protocols.Attack {
 			a.Signature = d.node.auth.Sign(TagAttestation, o.content)
 			return s
 		}),
-		attack("repeat", "serves again what it served in the round before", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("repeat", "replays the previous round's SERVE", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			if s, ok := m.(*Serve); ok {
 				old := d.old
 				d.old = s
@@ -179,7 +179,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		attack("stranger-serve", "serves whom it likes, without asking", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("stranger-serve", "sends SERVE to a node that is not its successor, without a key request", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			s, ok := m.(*Serve)
 			if !ok {
 				return m
@@ -190,7 +190,7 @@ func Attacks() []protocols.Attack {
 			d.pass(lie.Attestation.Exchange.To, &lie)
 			return m
 		}),
-		attack("garbled-answer", "gives its secret to monitors only, and nobody can read it", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("garbled-answer", "sends its secret only through monitors, as undecryptable data", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			switch m := m.(type) {
 			case *KeyResponse:
 				return nil
@@ -202,7 +202,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		attack("garbled-box", "serves through monitors only, and nobody can read it", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("garbled-box", "serves only through monitors, with undecryptable data", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			switch m := m.(type) {
 			case *Serve:
 				return nil
@@ -231,7 +231,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		attack("withhold", "lifts as a designated monitor, and does not pass acknowledgements on", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("withhold", "as a designated monitor, sends LIFT but withholds acknowledgements", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			switch m := m.(type) {
 			case *Ack:
 				return d.unless(m, m.Exchange.To != d.node.self)
@@ -240,7 +240,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		attack("false-lift", "tells the other monitors a wrong hash", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("false-lift", "sends the other monitors a wrong hash", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			l, ok := m.(*Lift)
 			if !ok {
 				return m
@@ -259,7 +259,7 @@ func Attacks() []protocols.Attack {
 			lie.Signature = d.node.auth.Sign(TagLift, lie.digest(d.node.auth))
 			return &lie
 		}),
-		attack("stranger", "serves whom it likes", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("stranger", "starts an exchange with a node that is not its successor", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			k, ok := m.(*KeyRequest)
 			if !ok {
 				return m
@@ -280,7 +280,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		attack("two-reports", "tells each monitor something else", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+		attack("two-reports", "sends each monitor a different report", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
 			if r, ok := m.(*Report); ok && r.Node == d.node.self && len(r.Sent) > 0 {
 				lie := *r
 				lie.Sent = slices.Clone(r.Sent)

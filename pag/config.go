@@ -96,19 +96,19 @@ func (c *Config) Check() error {
 		return errors.New("pag: Config needs Genesis, Scheme and Buffermap")
 	}
 	if c.Window < 1 || c.Window > maxWindow {
-		return fmt.Errorf("pag: window of %d rounds; allowed are 1 to %d", c.Window, maxWindow)
+		return fmt.Errorf("pag: window of %d rounds; must be 1 to %d", c.Window, maxWindow)
 	}
 	if c.Expiry <= c.Window || c.Expiry > maxExpiry {
-		return fmt.Errorf("pag: expiry after %d rounds; with a window of %d allowed are %d to %d", c.Expiry, c.Window, c.Window+1, maxExpiry)
+		return fmt.Errorf("pag: expiry after %d rounds; with a window of %d it must be %d to %d", c.Expiry, c.Window, c.Window+1, maxExpiry)
 	}
 	if c.Memory < 1 || c.Memory > c.Expiry {
-		return fmt.Errorf("pag: memory of %d rounds; with an expiry after %d allowed are 1 to %d", c.Memory, c.Expiry, c.Expiry)
+		return fmt.Errorf("pag: memory of %d rounds; with an expiry of %d it must be 1 to %d", c.Memory, c.Expiry, c.Expiry)
 	}
 	if c.Round < time.Millisecond {
-		return fmt.Errorf("pag: rounds of %v; at least 1ms", c.Round)
+		return fmt.Errorf("pag: rounds of %v; must be at least 1ms", c.Round)
 	}
 	if c.Faulty < 0 || len(c.Committee) > 0 && len(c.Committee) <= c.Faulty {
-		return fmt.Errorf("pag: %d faulty members of a committee of %d", c.Faulty, len(c.Committee))
+		return fmt.Errorf("pag: cannot tolerate %d faulty members in a committee of %d", c.Faulty, len(c.Committee))
 	}
 	if c.Plans == nil {
 		c.Plans = NewPlans(c.Relations)

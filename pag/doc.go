@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pag implements PAG: Decouchant, Ben Mokhtar, Petit, Quéma, "PAG: Private and Accountable
-// Gossip", ICDCS 2016. Sources inject content, and many nodes pass it on in rounds. Nobody can
-// consume without forwarding: monitors compare hashes of what a node received with hashes of what
-// it forwarded, and never see the content. Here it carries blocks from a committee to edge nodes.
+// Package pag implements PAG: Decouchant, Ben Mokhtar, Petit, Quéma, "PAG: Private and Accountable Gossip", ICDCS 2016.
+// Sources inject updates, and nodes forward them in rounds. Monitors detect free riders by comparing hashes of the
+// updates that a node received and forwarded, without seeing the content. In edgebft, PAG carries blocks from a
+// committee to edge nodes.
 //
 // # Steps
 //
@@ -12,24 +12,23 @@
 // of the paper's second version, by number:
 //
 //	 1 KEY-REQUEST   A begins                                      request, onKeyRequest
-//	 2 KEY-RESPONSE  B's secret for A, and what it has already     response, onKeyResponse
-//	 3 SERVE         what A received in the last rounds            serving, onServe, take
+//	 2 KEY-RESPONSE  B's secret for A, and B's buffermap           response, onKeyResponse
+//	 3 SERVE         the updates that A received recently          serving, onServe, take
 //	 4 (in 3)        A attests it under B's secret                 serving
 //	 5 ACK           B acknowledges it under A's keys              take, onAck
 //	 6,7 RECEIPT     B shows WB 4, 5 and the cofactor              take, onReceipt
 //	 8 LIFT          WB tells B's monitors the hash under B's key  onReceipt, onLift
 //	 9 ACK           WB passes 5 on to A's monitors                onReceipt, witness
 //	10,11            the same a round later, with B as the sender
-//	12               they compare the product of 8 with 5          review, examine, compare
-//	13 REPORT        what each node answers for                    close, onReport
+//	12               monitors compare the product of 8 with 5      review, examine, compare
+//	13 REPORT        each node lists its exchanges                 close, onReport
 //
-// An exchange takes place even if nothing is served. A phase of a round (see steps) is a deadline
-// and no beginning: an answer leaves at once. Whoever gets no answer repeats its message with each
-// step, three times at most.
+// An exchange takes place even if there are no updates. The phases of a round (see steps) are deadlines, not start
+// times: replies are sent immediately. An unanswered message is retransmitted at each step, at most three times.
 //
-// What goes wrong is settled in the two rounds after:
+// Disputes are resolved in the following two rounds:
 //
-//	ASK             a monitor asks for what did not reach it      ask, onAsk
+//	ASK             a monitor requests a missing message          ask, onAsk
 //	ACCUSE, ANSWER  an exchange takes place through monitors      accuse, onAccuse, defend, mediate
 //	IDLE            a designated monitor is made to do its work   reportIdle, onIdle
 //	WITHHELD        and to pass acknowledgements on               reportWithheld, onWithheld
@@ -37,67 +36,64 @@
 //	VERDICT         a proof that anybody can check                blame, offence, Prove
 //	JOIN, EPOCH     a new membership                              begin, onEpoch, Announce
 //
-// Verdicts go to Config.Committee, which orders them and announces the epoch without the convicted.
-// Registrar is a committee of one.
+// Verdicts go to Config.Committee, which orders them and announces a new epoch without the convicted nodes. Registrar
+// is a single-node committee.
 //
 // # Decisions
 //
 // Where the paper is silent:
 //
-//   - Relations. Successors, targets of sources and rings of monitors are drawn by SHA-256 from the
-//     seed of the epoch. Places on a ring depend on the member alone, so an eviction changes few
-//     monitors. With Relations.Regular all successors are shifts of one order of the nodes.
+//   - Relations. Successors, source targets and monitor rings are derived from the epoch's seed with SHA-256. A ring
+//     position depends only on the member, so an eviction changes few monitors. With Relations.Regular, successors are
+//     cyclic shifts of one node order.
 //   - A source counts as one more predecessor of its targets. It has no predecessors and no
 //     monitors, and its content is one batch of the round in which it was made.
-//   - Ages. A Serve has one batch for each round of the window. An update has to be forwarded if it
-//     came as content and is of use for another window; owned and expiring ones do not count
-//     (forwards). That follows from the Serve itself, so there is one list and no way to put
-//     something on the wrong one. The attestation has a hash for each of the two kinds.
-//   - Counts. Two predecessors with one update in the same round add up. A sum of more than 32 bits
-//     becomes two items: if it were refused, a node that counted wrongly could put the blame on others.
-//   - Signatures. The Ack covers the digests of attestation and cofactor, the attestation that of the
-//     Serve, which is salted, and that of the KeyResponse. So there is one signature per message, and
-//     each proof consists of the messages themselves.
-//   - Privacy. Links are encrypted by the host (TLS). What passes through monitors is sealed by its
-//     ends (see box.go); they learn the attestation and the cofactor, as one of them would have.
-//   - Through monitors an exchange takes place as in the round, but late: what B receives so it
-//     forwards one round later, in a batch of its own. To be served late therefore saves nothing.
-//   - A predecessor that B did not hear from is asked by B's monitors to serve, or to show the Ack. If
-//     it does neither, they tell its own monitors, which decide.
-//   - Verdicts. Cheating is proved by what the accused signed. Refusal needs the statements of most
-//     of its monitors, which sign them late in the second round after, and its report of that round as a
-//     sign of life; without that it is unresponsive. So nobody is blamed for a pause. Before a monitor
-//     blames anybody it checks its own proof (blame).
-//   - A node that was down, slept for more than a round, or learned of an epoch too late is silent
-//     until an epoch begins that lets it in anew. It would contradict what it had signed. Until then
-//     it is unresponsive, so the committee has to remove it before it lets it in again. It asks for
-//     that (JOIN) in every round; Membership has the rules.
-//   - So is a node that nobody answers for a round (cutOff): its links are broken, or it missed an epoch.
-//     If it went on as soon as it can, it would seem to have refused what did not reach it.
-//   - If nearly all were away, as after an outage of the network, they begin anew at once. What happened before
-//     the epoch that does it is not held against them (excused).
-//   - A monitor compares a round only with rounds in which it watched the same node. After an epoch
-//     with a new seed nearly all monitors are new, and nobody checks whether the updates of the last
-//     Window rounds before it are forwarded. So keep the seed when a member is evicted.
+//   - Ages. A Serve has one batch per round of the window. An update must be forwarded if it arrived as content and
+//     stays valid for another window; updates that are already owned or expiring are exempt (forwards). The Serve
+//     itself determines the class, so a sender cannot misclassify an update. The attestation has one hash per class.
+//   - Counts. If two predecessors serve an update in the same round, their counts are added. A sum above 32 bits is
+//     split into two items; rejecting it would let a node that inflates counts frame other nodes.
+//   - Signatures. The Ack covers the digests of the attestation and the cofactor. The attestation covers the digests of
+//     the salted Serve and the KeyResponse. Each message therefore has one signature, and proofs consist of the
+//     messages themselves.
+//   - Privacy. The host encrypts links with TLS. Messages relayed by monitors are encrypted end to end (encryption.go).
+//     The monitors learn the attestation and the cofactor, as the designated monitor would have.
+//   - An exchange relayed by monitors follows the normal steps. B forwards its updates one round later in a separate
+//     batch, so B gains nothing from being served late.
+//   - If B receives nothing from a predecessor, B's monitors ask the predecessor to serve or to present the Ack. If it
+//     does neither, they notify the predecessor's monitors, which decide.
+//   - Verdicts. Cheating is proved by messages that the accused signed. Refusal requires statements from a majority of
+//     its monitors, signed late in the second round after the exchange, and the accused's report of that round as proof
+//     that it was alive. Without the report the verdict is "unresponsive", so a pause never counts as refusal. A
+//     monitor verifies its own proof before publishing it (blame).
+//   - A node that crashed, paused for more than a round, or received an epoch too late stays silent until a new epoch
+//     readmits it, because it could contradict its earlier signatures. It is unresponsive meanwhile, so the committee
+//     must remove it before readmitting it. The node sends JOIN in every round; see Membership.
+//   - The same applies to a node that receives no reply for a round (cutOff): it is partitioned or missed an epoch. If
+//     it resumed immediately, it would appear to have refused messages that it never received.
+//   - If nearly all nodes were absent, as after a network outage, they restart together in a new epoch and are not
+//     blamed for earlier rounds (excused).
+//   - A monitor compares only rounds in which it watched the same node. A new seed replaces nearly all monitors, so
+//     forwarding of the updates from the preceding Window rounds goes unchecked. Keep the seed when evicting a member.
 //   - Replays are ignored and prove nothing: the signature is about another round. A node that
 //     replays instead of serving lacks an Ack.
 //   - Signatures of sources are checked by the handler, and only for updates that are new.
-//   - Secrets come from Env.Rand. A host that wants them to be secret has to seed it well.
+//   - Secrets come from Env.Rand, so the host must seed it securely.
 //
-// # Weaknesses that stay
+// # Known weaknesses
 //
 // Package disclosure estimates how much they disclose.
 //
-//   - Two monitors find out the secrets from their cofactors, and one alone that is designated
-//     twice, with the modexp schemes. Not with ristretto255.
-//   - One monitor and one successor know lifts and key, and can test a guess.
-//   - So can one predecessor and one monitor with three predecessors.
-//   - Whoever can factor the modulus can erase obligations. Commitments, which ristretto255 has, prevent
-//     that; modexp-512 and -1024 are for comparison only.
-//   - Equal sets have equal hashes, so relations between sets show.
-//   - With one predecessor its monitor sees the hash under the key directly.
+//   - With the modexp schemes, two monitors (or one that is designated twice) can recover the secrets from their
+//     cofactors. ristretto255 is not affected.
+//   - A monitor and a successor together hold the lifted hashes and the key, and can test guesses.
+//   - A predecessor and a monitor can do the same if the node has three predecessors.
+//   - An attacker who can factor the modulus can erase forwarding obligations. The commitments of ristretto255 prevent
+//     this; modexp-512 and -1024 are for comparison only.
+//   - Equal sets have equal hashes, which reveals relations between sets.
+//   - If a node has one predecessor, its monitor sees the hash under the key directly.
 //
-// Colluding nodes are out of the model: C may acknowledge to B what it never got, and then owes it to
-// its own successors. If most monitors of a node are idle or lie, it can refuse or be accused of
-// refusing; nobody can make a correct node look like a cheater.
+// Collusion is outside the model: C may acknowledge updates that B never sent, but then owes them to its own
+// successors. If most of a node's monitors are idle or Byzantine, the node can refuse undetected or be falsely accused
+// of refusal. A correct node can never be convicted of cheating.
 package pag

@@ -29,16 +29,16 @@ func (r *Relations) check(e *Epoch) error {
 		n    int
 	}{{"successors", r.Successors}, {"monitors", r.Monitors}, {"targets of a source", r.Targets}} {
 		if x.n < 1 || x.n > MaxRelations {
-			return fmt.Errorf("pag: %d %s; allowed are 1 to %d", x.n, x.name, MaxRelations)
+			return fmt.Errorf("pag: %d %s; must be 1 to %d", x.n, x.name, MaxRelations)
 		}
 		if x.n >= len(e.Members) {
-			return fmt.Errorf("pag: epoch %d has %d members; with %d %s it needs %d at least", e.Number, len(e.Members), x.n, x.name, x.n+1)
+			return fmt.Errorf("pag: epoch %d has %d members; with %d %s it needs at least %d", e.Number, len(e.Members), x.n, x.name, x.n+1)
 		}
 	}
 	for i, list := range [][]protocols.NodeID{e.Members, e.Sources, e.Joined} {
 		for j := 1; j < len(list); j++ {
 			if list[j-1] >= list[j] {
-				return fmt.Errorf("pag: epoch %d: %s are not in ascending order at place %d: %d, %d", e.Number, [...]string{"members", "sources", "joined nodes"}[i], j, list[j-1], list[j])
+				return fmt.Errorf("pag: epoch %d: %s are not in ascending order at index %d: %d, %d", e.Number, [...]string{"members", "sources", "joined nodes"}[i], j, list[j-1], list[j])
 			}
 		}
 	}

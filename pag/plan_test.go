@@ -138,7 +138,7 @@ func TestBadEpochs(t *testing.T) {
 	}
 	r.Monitors = 17
 	_, err := NewPlans(r).Of(&Epoch{Members: protocols.Replicas(50)})
-	require.ErrorContains(t, err, "17 monitors; allowed are 1 to 16")
+	require.ErrorContains(t, err, "17 monitors; must be 1 to 16")
 }
 
 // The reference: what one round of 10,000 nodes costs every process.

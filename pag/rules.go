@@ -72,7 +72,7 @@ func (r *rules) serve(k *KeyResponse, s *Serve, own owner) ([]Sum, error) {
 	a := &s.Attestation
 	x := &a.Exchange
 	if !bytes.Equal(a.Share, k.Share) || !bytes.Equal(a.Key, k.Key) {
-		return nil, errors.New("the attestation names other commitments")
+		return nil, errors.New("the attestation has different commitments")
 	}
 	if err := r.batches(x, s.Batches); err != nil {
 		return nil, err
@@ -88,13 +88,13 @@ func (r *rules) serve(k *KeyResponse, s *Serve, own owner) ([]Sum, error) {
 			u := it.Update
 			if u == nil {
 				if u = own.update(it.Owned); u == nil {
-					return nil, fmt.Errorf("no place %d in the buffermap", it.Owned)
+					return nil, fmt.Errorf("position %d is not in the buffermap", it.Owned)
 				}
 			} else if err := r.content(x, b, it, own); err != nil {
 				return nil, err
 			}
 			if it.Count == 0 {
-				return nil, errors.New("an item counts nothing")
+				return nil, errors.New("an item has a count of zero")
 			}
 			t := sethash.Term{Element: u.element(r.auth, r.Scheme), Count: it.Count}
 			list.all = append(list.all, t)
@@ -169,7 +169,7 @@ func (r *rules) content(x *Exchange, b *Batch, it *Item, own owner) error {
 	}
 	switch {
 	case it.Owned != 0:
-		return errors.New("an item with both content and a place")
+		return errors.New("an item has both content and a buffermap position")
 	case u.Created > x.Round || u.Created == x.Round && u.Source != x.From || r.Certified != nil && !r.plan(x.Round).Has(x.From) && u.Created != x.Round:
 		return fmt.Errorf("an update of round %d in round %d", u.Created, x.Round)
 	case end < x.Round:
@@ -177,9 +177,9 @@ func (r *rules) content(x *Exchange, b *Batch, it *Item, own owner) error {
 	case u.Index >= MaxUpdates || p != nil && !slices.Contains(p.Sources, u.Source):
 		return fmt.Errorf("update %d of node %d, which is not a source of such updates", u.Index, u.Source)
 	case own.owns(u):
-		return errors.New("it serves content that the buffermap lists")
+		return errors.New("served content is already in the buffermap")
 	case !own.genuine(u):
-		return errors.New("it serves content that its source did not sign")
+		return errors.New("served content is not signed by its source")
 	}
 	return nil
 }

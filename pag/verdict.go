@@ -94,7 +94,7 @@ var needs = [lastOffence]pieces{
 	Unresponsive: {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, anyNumber},
 }
 
-var errInnocent = errors.New("nothing that the accused has signed is wrong")
+var errInnocent = errors.New("the messages signed by the accused show no offence")
 
 // Prove checks a verdict by public knowledge alone: the configuration, the epochs of the
 // rounds that it speaks of, and the public keys behind auth. path is that of the nodes' instance.
@@ -119,7 +119,7 @@ func (r *rules) prove(v *Verdict) error {
 	have, want := v.pieces(), needs[v.Kind]
 	for i := range have {
 		if want[i] != anyNumber && have[i] != want[i] {
-			return fmt.Errorf("a proof of %v has %v pieces, not %v", v.Kind, want, have)
+			return fmt.Errorf("a proof of %v needs %v pieces, got %v", v.Kind, want, have)
 		}
 	}
 	accused, round, err := r.offence(v)
@@ -207,7 +207,7 @@ func (r *rules) authentic(m protocols.WireMessage) error {
 func (r *rules) sealed(m protocols.WireMessage) error {
 	for _, p := range partsOf(nil, r.auth, r.path, m) {
 		if !r.auth.VerifyPart(&p, 0, 0) {
-			return fmt.Errorf("a signature of node %d is not good", p.Signer)
+			return fmt.Errorf("invalid signature of node %d", p.Signer)
 		}
 	}
 	if x, ok := m.(*Receipt); ok && !r.receipt(x) {
@@ -218,7 +218,7 @@ func (r *rules) sealed(m protocols.WireMessage) error {
 
 func (r *rules) stranger(v *Verdict) (protocols.NodeID, uint64, error) {
 	if len(v.Requests)+len(v.Serves) != 1 {
-		return 0, 0, errors.New("it takes one message")
+		return 0, 0, errors.New("the proof needs exactly one message")
 	}
 	var m protocols.WireMessage
 	if len(v.Requests) == 1 {
@@ -274,7 +274,7 @@ func (r *rules) exhibit(k *KeyResponse, s *Serve, owned []*Update) (*exhibit, er
 			continue
 		}
 		if len(owned) == 0 || owned[0] == nil || !r.genuine(owned[0]) || e.entry(owned[0]) != string(k.Owned[int(place)*size:int(place+1)*size]) {
-			return nil, fmt.Errorf("place %d of the buffermap is not what is shown", place)
+			return nil, fmt.Errorf("position %d of the buffermap does not match the supplied update", place)
 		}
 		e.places[place], owned = owned[0], owned[1:]
 	}
@@ -431,7 +431,7 @@ func (r *rules) boxed(k *KeyResponse, m *Accuse, s *Serve) bool {
 
 func (r *rules) omission(v *Verdict) (protocols.NodeID, uint64, error) {
 	if len(v.Statements) != r.majority() {
-		return 0, 0, fmt.Errorf("%d statements; it takes %d", len(v.Statements), r.majority())
+		return 0, 0, fmt.Errorf("%d statements; the proof needs %d", len(v.Statements), r.majority())
 	}
 	first := &v.Statements[0]
 	p := r.plan(first.Exchange.Round)
@@ -453,7 +453,7 @@ func (r *rules) omission(v *Verdict) (protocols.NodeID, uint64, error) {
 			return 0, 0, err
 		}
 		if m.Node != first.Accused || m.Round != first.Exchange.Round+2 {
-			return 0, 0, errors.New("the report was made before the monitors asked, so that it is no sign of life")
+			return 0, 0, errors.New("the report predates the monitors' request, so it does not prove that the node was alive")
 		}
 	}
 	return first.Accused, first.Exchange.Round, nil

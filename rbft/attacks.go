@@ -17,8 +17,8 @@ func Attacks() []protocols.Attack {
 	attack := func(name, doc string, second bool, options ...protocols.Option) protocols.Attack {
 		return adversary.Own(name, doc, append(options,
 			protocols.Option{Name: "every", Kind: protocols.OptionDuration, Default: int64(time.Millisecond), Min: int64(10 * time.Microsecond), Max: int64(time.Hour), Doc: "time between two messages of a flood"},
-			protocols.Option{Name: "size", Kind: protocols.OptionInt, Default: 9000, Min: 1, Max: 1 << 20, Doc: "bytes of such a message"},
-			protocols.Option{Name: "limit", Kind: protocols.OptionInt, Default: 1 << 30, Min: 1, Max: 1 << 40, Doc: "such messages in all, to each node"},
+			protocols.Option{Name: "size", Kind: protocols.OptionInt, Default: 9000, Min: 1, Max: 1 << 20, Doc: "size of each flood message in bytes"},
+			protocols.Option{Name: "limit", Kind: protocols.OptionInt, Default: 1 << 30, Min: 1, Max: 1 << 40, Doc: "total number of flood messages per node"},
 		), Messages, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 			w := &worst{second: second, every: o.Duration("every"), junk: make([]byte, o.Int("size")), left: o.Int("limit")}
 			if second {
@@ -30,16 +30,16 @@ func Attacks() []protocols.Attack {
 		})
 	}
 	return []protocols.Attack{
-		attack("worst-attack-1", "with a correct master primary: floods its node, hands on no request, and floods the master instance in place of taking part", false,
+		attack("worst-attack-1", "against a correct master primary: floods its node, propagates no requests, and floods the master instance instead of participating", false,
 			protocols.Option{Name: "victim", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas - 1, Doc: "node of the master's primary"}),
-		attack("worst-attack-2", "with accomplices as the master's primary: proposes only so much, hands on no request, and floods the backups in place of taking part", true,
+		attack("worst-attack-2", "with a colluding master primary: throttles proposals, propagates no requests, and floods the backup instances instead of participating", true,
 			protocols.Option{Name: "propose", Kind: protocols.OptionInt, Default: 1000, Min: 1, Max: 1 << 40, Doc: "requests per second that it proposes as the master's primary"}),
 		{
-			Name: "unfair-primary", Doc: "as the master's primary: learns of one client's requests late",
+			Name: "unfair-primary", Doc: "as the master's primary: delays one client's requests",
 			Options: []protocols.Option{
-				{Name: "client", Kind: protocols.OptionInt, Min: 0, Max: 1 << 30, Doc: "number of the client"},
-				{Name: "by", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: 1, Max: int64(time.Hour), Doc: "how late"},
-				{Name: "after", Kind: protocols.OptionDuration, Max: int64(time.Hour), Doc: "from this time of the run on"},
+				{Name: "client", Kind: protocols.OptionInt, Min: 0, Max: 1 << 30, Doc: "index of the targeted client"},
+				{Name: "by", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: 1, Max: int64(time.Hour), Doc: "delay added to each request"},
+				{Name: "after", Kind: protocols.OptionDuration, Max: int64(time.Hour), Doc: "time at which the attack starts"},
 			},
 			New: func(c *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
 				return insider(func(lane int, n protocols.Node) protocols.Node {
@@ -51,7 +51,7 @@ func Attacks() []protocols.Attack {
 			},
 		},
 		{
-			Name: "boost", Doc: "as the primary of a backup: proposes what clients have sent to it alone, so that the instance looks fast",
+			Name: "boost", Doc: "as the primary of a backup instance: proposes requests that only it received, so that the instance appears fast",
 			New: func(c *protocols.Config, _ protocols.Options, _ protocols.Group) protocols.Adversary {
 				return insider(func(lane int, n protocols.Node) protocols.Node {
 					if lane != lanePropagation {

@@ -28,23 +28,23 @@ func Options() []protocols.Option {
 		switch o := &list[i]; o.Name {
 		case "pending_max":
 			o.Min = window // what one client may have open
-			o.Doc = "requests of clients that a node keeps waiting"
+			o.Doc = "maximum number of pending client requests per node"
 		case "resend":
 			o.Min = 4 * ms // what instances send again shares one link
 		}
 	}
 	return append(list, []protocols.Option{
-		{Name: "instances", Kind: protocols.OptionInt, Default: 0, Min: 0, Max: 64, Weakens: true, Doc: "parallel instances; 0 is f+1, and 1 a control without a yardstick"},
-		{Name: "delta", Kind: protocols.OptionInt, Default: 970, Min: 0, Max: 1000, Doc: "least throughput of the master, in thousandths of the best backup's; less where the period has too few requests to tell"},
-		{Name: "lambda", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms / 1000, Max: hour, Hops: 8, Doc: "longest latency of a request in the master, or twice that of a backup if that is longer"},
-		{Name: "omega", Kind: protocols.OptionDuration, Default: 500 * ms, Min: ms / 1000, Max: hour, Hops: 4, Doc: "most that the master may take longer than a backup for the requests of one client, on average"},
-		{Name: "omega_ratio", Kind: protocols.OptionInt, Default: 2000, Min: 1000, Max: 1 << 20, Doc: "most that the master's latency may be, in thousandths of the best backup's, on average over the requests of one client or of all"},
-		{Name: "period", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms, Max: hour, Hops: 8, Doc: "time between two comparisons of throughput, and of latency"},
+		{Name: "instances", Kind: protocols.OptionInt, Default: 0, Min: 0, Max: 64, Weakens: true, Doc: "number of parallel instances; 0 means f+1, and 1 is a control with no backup to compare with"},
+		{Name: "delta", Kind: protocols.OptionInt, Default: 970, Min: 0, Max: 1000, Doc: "minimum throughput of the master, in thousandths of the best backup's; relaxed when a period has few requests"},
+		{Name: "lambda", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms / 1000, Max: hour, Hops: 8, Doc: "maximum latency of a request in the master; raised to twice a backup's latency if that is longer"},
+		{Name: "omega", Kind: protocols.OptionDuration, Default: 500 * ms, Min: ms / 1000, Max: hour, Hops: 4, Doc: "maximum amount by which a client's mean latency in the master may exceed its mean latency in a backup"},
+		{Name: "omega_ratio", Kind: protocols.OptionInt, Default: 2000, Min: 1000, Max: 1 << 20, Doc: "maximum mean latency of the master, per client and overall, in thousandths of the best backup's"},
+		{Name: "period", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms, Max: hour, Hops: 8, Doc: "interval between throughput and latency comparisons"},
 		{Name: "grace", Kind: protocols.OptionDuration, Default: 5000 * ms, Min: 0, Max: hour, Hops: 16, Doc: "time after an instance change in which the new master is not compared"},
-		{Name: "new_view_timeout", Kind: protocols.OptionDuration, Default: 2000 * ms, Min: ms, Max: hour, Hops: 16, Doc: "a new master that orders nothing for so long is left, and any that f+1 nodes have wanted to leave for so long; doubles"},
-		{Name: "vote_expiry", Kind: protocols.OptionDuration, Default: 10 * 60000 * ms, Min: 10 * ms, Max: 24 * hour, Memory: true, Doc: "how long an INSTANCE_CHANGE counts that is not repeated"},
-		{Name: "blacklist", Kind: protocols.OptionDuration, Default: 60000 * ms, Min: 0, Max: 24 * hour, Doc: "how long a client is not heard that signs badly"},
-		{Name: "propagate_delay", Kind: protocols.OptionDuration, Default: ms / 20, Min: 1, Max: 1000 * ms, Doc: "how long PROPAGATE waits to fill"},
+		{Name: "new_view_timeout", Kind: protocols.OptionDuration, Default: 2000 * ms, Min: ms, Max: hour, Hops: 16, Doc: "timeout for replacing a new master that orders nothing, or any master that f+1 nodes keep voting against; doubles"},
+		{Name: "vote_expiry", Kind: protocols.OptionDuration, Default: 10 * 60000 * ms, Min: 10 * ms, Max: 24 * hour, Memory: true, Doc: "lifetime of an INSTANCE_CHANGE vote that is not repeated"},
+		{Name: "blacklist", Kind: protocols.OptionDuration, Default: 60000 * ms, Min: 0, Max: 24 * hour, Doc: "how long a client is ignored after sending an invalid signature"},
+		{Name: "propagate_delay", Kind: protocols.OptionDuration, Default: ms / 20, Min: 1, Max: 1000 * ms, Doc: "how long requests are collected for one PROPAGATE"},
 	}...)
 }
 
@@ -77,7 +77,7 @@ func orderer(c *protocols.Config, instance int) pbft.OrdererConfig {
 // Protocol registers RBFT.
 func Protocol() protocols.Entry {
 	return protocols.Entry{
-		Name: "rbft", Doc: "f+1 instances of PBFT order everything in parallel; a master slower than the best of the others is replaced",
+		Name: "rbft", Doc: "f+1 PBFT instances order all requests in parallel; the master's primary is replaced if a backup instance is faster",
 		Paper:      "Aublin, Ben Mokhtar, Quéma: RBFT: Redundant Byzantine Fault Tolerance, ICDCS 2013",
 		Replicas:   func(f int) int { return 3*f + 1 },
 		FaultModel: protocols.Byzantine, Finality: protocols.Immediate, Complete: true,

@@ -19,11 +19,11 @@ func Mistakes() []zoo.Mistake {
 			Breaks: "reasons", NewReplica: mistaken(unready),
 		},
 		{
-			Name: "rbft-pooled-votes", Wrong: "votes for leaving different views are added up",
+			Name: "rbft-pooled-votes", Wrong: "votes to leave different views are counted together",
 			Breaks: "reasons", NewReplica: mistaken(pooledVotes),
 		},
 		{
-			Name: "rbft-framed", Wrong: "a client is blacklisted for the bad signature under a request that others hand on",
+			Name: "rbft-framed", Wrong: "a client is blacklisted for an invalid signature on a request that another node propagated",
 			Breaks: "reasons", NewReplica: mistaken(framedClients),
 		},
 		{
@@ -31,13 +31,13 @@ func Mistakes() []zoo.Mistake {
 			Breaks: "reasons", NewReplica: mistaken(hasty),
 		},
 		{
-			Name: "rbft-blind", Wrong: "nobody looks at requests that the master does not order",
+			Name: "rbft-blind", Wrong: "requests that the master does not order are not monitored",
 			Breaks: "bounds", NewReplica: mistaken(blind),
 		},
 		{
 			Name: "rbft-average", Wrong: "the master is compared with the average of the backups, not with the best",
 			Breaks: "throughput", NewReplica: mistaken(average),
-			Hidden: "the clients of a schedule wait for their answers, so that no backup gets ahead by as much as a comparison of throughput allows",
+			Hidden: "test clients run in a closed loop, so no backup gets far enough ahead to fail the throughput comparison",
 		},
 	}
 	for i := range all {

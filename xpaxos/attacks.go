@@ -15,25 +15,25 @@ func attacks() []protocols.Attack {
 	attack := func(name, doc string, begin func(c *protocols.Config, o protocols.Options) adversary.Behaviour, options ...protocols.Option) protocols.Attack {
 		return adversary.Own(name, doc, options, Messages, begin)
 	}
-	period := protocols.Option{Name: "period", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(100 * time.Microsecond), Max: int64(time.Hour), Doc: "time between two such views"}
+	period := protocols.Option{Name: "period", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(100 * time.Microsecond), Max: int64(time.Hour), Doc: "interval between forced view changes"}
 	return []protocols.Attack{
-		attack("confide", "commits what it is asked to and says so to nobody; when the view changes, it shows its commit log to one replica only",
+		attack("confide", "commits proposals but withholds its votes; in a view change, sends its commit log to only one replica",
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
 				return &confidant{friend: protocols.NodeID(o.Int("to") % c.N)}
 			},
-			protocols.Option{Name: "to", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas - 1, Doc: "number of that replica, modulo n"}),
-		attack("alarm", "says nothing but that views have to end, before 2Δ are over: the present one, active or not, and the next that it is active in",
+			protocols.Option{Name: "to", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas - 1, Doc: "index of the replica that receives the log, modulo n"}),
+		attack("alarm", "sends only SUSPECTs, before 2Δ elapse: for the current view, even if passive, and for the next view in which it is active",
 			func(c *protocols.Config, _ protocols.Options) adversary.Behaviour {
 				o := newOptions(c.Options)
 				return &alarmist{every: 3 * o.delta / 2, groups: Groups{N: c.N, T: c.F, Rotate: o.rotate}}
 			}),
-		attack("replace", "ends a view now and then, and begins those that it leads with empty batches in place of what was committed",
+		attack("replace", "periodically ends the view and, as primary, starts new views with empty batches in place of committed ones",
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 				return &usurper{every: o.Duration("period")}
 			}, period),
 		{
-			Name: "forget", Doc: "forgets everything now and then, ends the view, and goes on without it, deaf to the VIEW-CHANGEs of f others",
-			Options: []protocols.Option{period, {Name: "first", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: protocols.MaxReplicas - 1, Doc: "the first of these, counted from the replica itself"}},
+			Name: "forget", Doc: "periodically discards its state, ends the view, and continues while ignoring the VIEW-CHANGEs of f replicas",
+			Options: []protocols.Option{period, {Name: "first", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: protocols.MaxReplicas - 1, Doc: "first ignored replica, as an offset from the attacker"}},
 			New: func(c *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
 				return around(func(n protocols.Node) protocols.Node {
 					return &amnesiac{Node: n, cfg: c, every: o.Duration("period"), first: o.Int("first")}

@@ -228,7 +228,7 @@ func (a *Accusation) Verify(h protocols.Hasher, path string, check func(*protoco
 		}
 		for _, p := range m.parts(nil, h, path) {
 			if !check(&p) {
-				return fmt.Errorf("accusation: a signature in VIEW-CHANGE %d is bad", i)
+				return fmt.Errorf("accusation: invalid signature in VIEW-CHANGE %d", i)
 			}
 		}
 	}
@@ -237,7 +237,7 @@ func (a *Accusation) Verify(h protocols.Hasher, path string, check func(*protoco
 		return a.verifyFork(h, path, check, groups)
 	}
 	if len(a.Changes) != 2 {
-		return errors.New("accusation: it takes two VIEW-CHANGEs")
+		return errors.New("accusation: two VIEW-CHANGEs are required")
 	}
 	o := &a.Changes[1]
 	if a.Kind == Equivocation {
@@ -259,29 +259,29 @@ func (a *Accusation) verifyFork(h protocols.Hasher, path string, check func(*pro
 	m := &a.Changes[0]
 	members := groups.At(m.Pre).Members
 	if m.Pre == 0 || !confirmed(a.Confirms, m.Pre, groups) || len(a.Finals) != len(members) {
-		return errors.New("accusation: it does not show what the view of the prepare log began with")
+		return errors.New("accusation: no proof of the initial log of the prepare log's view")
 	}
 	parts := confirmParts(nil, h, path, a.Confirms)
 	finals := make([]*VCFinal, len(members))
 	for i := range a.Finals {
 		f := &a.Finals[i]
 		if f.View != m.Pre || f.Replica != members[i] {
-			return errors.New("accusation: a VC-FINAL is not that of an active replica")
+			return errors.New("accusation: a VC-FINAL is not from an active replica")
 		}
 		finals[i] = f
 		parts = append(parts, signature(f.Replica, path, TagVCFinal, f.digest(h), f.Signature))
 	}
 	for _, p := range parts {
 		if !check(&p) {
-			return errors.New("accusation: a signature is bad")
+			return errors.New("accusation: invalid signature")
 		}
 	}
 	chosen, ok := reselect(h, finals, a.Confirms[0].Digest)
 	if !ok {
-		return errors.New("accusation: the VC-FINALs are not what was confirmed")
+		return errors.New("accusation: the VC-FINALs do not match the confirmed set")
 	}
 	if !chosen.forks(m, a.Seq) {
-		return fmt.Errorf("accusation: the prepare log has at slot %d what its view began with", a.Seq)
+		return fmt.Errorf("accusation: slot %d of the prepare log matches the initial log of its view", a.Seq)
 	}
 	return nil
 }

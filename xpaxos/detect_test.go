@@ -396,7 +396,7 @@ func TestForgedAccusation(t *testing.T) {
 	lie.Signature = own.Sign(TagViewChange, lie.digest(own))
 	require.Equal(t, StateLoss, contradicts(&victim, &e))
 	require.ErrorContains(t, (&Accusation{Kind: StateLoss, View: victim.View, Accused: victim.Replica, Seq: 1000, Changes: []ViewChange{victim, lie}}).Verify(s, "", s.check, s.groups),
-		"a signature in VIEW-CHANGE 1 is bad")
+		"invalid signature in VIEW-CHANGE 1")
 }
 
 // The conditions under which the prepare log of a replica contradicts a commit log with its

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package xpaxos implements XPaxos: Liu, Viotti, Cachin, Quéma, Vukolić, "XFT: Practical Fault
-// Tolerance beyond Crashes", OSDI 2016 (and its long version, arXiv, November 2016). 2t+1
-// replicas withstand any t faults that are crashes, Byzantine replicas or replicas cut off, in
-// any mixture, and any number of crashes and cuts as long as nobody lies. What they do not
-// withstand is anarchy: a Byzantine replica while no majority is correct and in time.
+// Package xpaxos implements XPaxos: Liu, Viotti, Cachin, Quéma, Vukolić, "XFT: Practical Fault Tolerance beyond
+// Crashes", OSDI 2016 (and its long version, arXiv, November 2016). 2t+1 replicas tolerate any combination of t
+// crashed, Byzantine or partitioned replicas, and remain safe under any number of crashes and partitions if no replica
+// is Byzantine. They do not tolerate anarchy: a Byzantine replica while no majority is correct and synchronous.
 //
 // # Steps
 //
@@ -12,7 +11,7 @@
 //
 //	REPLICATE   the client signs a request                    client.Invoke, onReplicate
 //	PREPARE, m0 the primary orders a batch                    propose, onPrepare
-//	COMMIT, m1  followers vote; the only one executes first   vote, onCommit
+//	COMMIT, m1  followers vote; if t = 1, after executing     vote, onCommit
 //	REPLY       the primary with m1, or all active replicas   answer, client.onReply
 //	RE-SEND     active replicas sign their replies            onReSend, sign, onSigned, deliver
 //	PROBE, OFFER, WANT; not in the paper                      onProbe, offer, onOffer
@@ -22,10 +21,10 @@
 // View change (4.3), with what fault detection adds (4.4) in brackets:
 //
 //	SUSPECT     one active replica ends the view              suspect, onSuspect, follow
-//	VIEW-CHANGE everybody shows its commit log [prepare log]  enterView, onViewChange
+//	VIEW-CHANGE all send their commit log [prepare log]       enterView, onViewChange
 //	VC-FINAL    after all n, or 2Δ and n-t                    collect, onVCFinal
 //	[VC-CONFIRM after looking for faults                      judge, confirm, onConfirm]
-//	NEW-VIEW    what the logs select, committed again         choose, onNewView, adopt, resumedAll
+//	NEW-VIEW    the selected batches are committed again      choose, onNewView, adopt, resumedAll
 //
 // # Overload and thin links
 //
@@ -52,71 +51,67 @@
 //
 // # Decisions
 //
-// Where the paper is silent, or its text and its pseudocode differ:
+// Where the paper leaves a choice, or its text and pseudocode differ:
 //
-//   - Groups come in lexicographic order and their lowest member leads, so the lowest numbers
-//     belong to the best sites; option primary lets others lead. With more than 2t+1 replicas
-//     groups still have t+1 members: n-t VIEW-CHANGEs meet each of them.
-//   - What a replica executes may be taken back down to the last stable checkpoint: a batch that
-//     only some active replicas committed can be displaced. So no state is kept that cannot be undone, and
-//     a change of the members takes effect at a stable checkpoint right behind it.
-//   - A request that stands in two slots is executed once, by the client table, which is part of
-//     the state.
-//   - Where t = 1 COMMIT vouches for the replies to a whole batch by the root of a hash tree, whose
-//     leaves bind client, timestamp, request and reply. A client gets the way from its leaf, and
-//     checks that the leaf is about its own request. If the primary's own replies differ from
-//     these, it does not answer, and suspects the view.
+//   - Synchronous groups are used in lexicographic order and the lowest ID is the primary, so the best sites should
+//     have the lowest IDs; option primary rotates the role. With more than 2t+1 replicas, groups still have t+1
+//     members, because any n-t VIEW-CHANGEs intersect every group.
+//   - Execution can be rolled back to the last stable checkpoint, because a batch that only some active replicas
+//     committed can be replaced. All later state is therefore reversible, and a reconfiguration takes effect at a
+//     stable checkpoint immediately after it.
+//   - A request that appears in two slots is executed once. The client table, which is replicated state, detects the
+//     duplicate.
+//   - For t = 1, COMMIT authenticates all replies of a batch with a Merkle root, whose leaves bind client, timestamp,
+//     request and reply. A client receives its Merkle path and checks that the leaf matches its request. If the primary
+//     computes different replies, it sends none and suspects the view.
 //   - A replica that gets a batch by lazy replication does not check the signatures of the clients. The digest that
 //     t+1 active replicas have signed covers them, and one of these is correct and has checked them: if all were
 //     faulty, that would be anarchy.
-//   - A replica that is not active keeps up to 64 MiB of entries that lie beyond its log (type ahead). So it catches up under load,
-//     if no more than that is committed while it fetches a state. A view change meanwhile may cost it another state.
-//   - The clients of one process check the COMMIT of a batch once: their host remembers good signatures by signer and digest (auth.Known). Each
-//     client still checks the way from its own reply to the signed root.
-//   - Several slots are in flight (option pipeline). Each is signed and logged as if it were alone, and they are committed in order.
-//   - Entries enter the commit log in the order of the slots, so that no log has holes; a slot
-//     that no log of a view change has is filled with an empty batch all the same.
-//   - A VIEW-CHANGE carries the proof of the sender's last stable checkpoint and the digests of
-//     what came after it; batches are fetched by digest, states from anybody. Selection begins at
-//     the highest proven checkpoint.
-//   - The primary sends NEW-VIEW when it has all batches in it and has logged it: what it signs
-//     there is in its prepare log, or an honest restart would look like a loss of state.
-//   - Views are entered one by one, by a SUSPECT each. The chain of SUSPECTs is kept back to the
-//     view of the last stable checkpoint; a replica that is further behind skips to that view by the
-//     checkpoint's proof, which all active replicas of the view have signed. A replica that leaves a view
-//     sends everybody the SUSPECT, and the whole chain to replicas that may be further behind: their
-//     VIEW-CHANGEs have to arrive within 2Δ.
-//   - A signature is held against its owner only for what it covers: anybody can put a batch that
-//     nobody proposed beside the signature of a PREPARE.
-//   - A replica that is not active executes an entry of a view only if it knows that what comes before it
-//     was not displaced in that view.
-//   - A view whose group has a member that says nothing ends as soon as n-t replicas are there: any active replica
-//     may end its view for whatever reason, so safety does not need the time-outs. More than half of all groups have a
-//     given member, and those of the lowest numbers come first: with seven replicas 19 groups would be tried in vain
-//     one after the other. Type silence says which replicas count as silent, and why no good group is skipped for ever. A
-//     liar that takes part in everything but NEW-VIEW, COMMIT or PREPARE still costs each of its groups a time-out.
-//   - Time-outs double when all groups have had their turn without committing anything new, not
-//     with each view: with t faulty replicas nearly all groups may fail.
-//   - The paper has no sign of life. A replica that lacks something asks with STATUS, an active one
-//     only when nothing comes by itself; passive ones ask now and then. A crashed active replica is
-//     noticed when a client misses its answer.
-//   - A replica that lost its disk counts as Byzantine in the model. It knows that it did, and signs nothing
-//     until n-t others, in the view that it is in, have told it what their commit logs hold, and it has all
-//     that. Then it is a full member again, with or without load, except in the views that an earlier life may
-//     have been in: it ends one that it should be active in. See type lost for why no earlier life is
-//     contradicted and nothing that it helped to commit is forgotten. If more than t replicas lose their disks
-//     before the first is whole again, what only they had is gone, and the cluster goes on without.
-//   - An active replica whose view cannot begin because one of n-t replicas there has nothing to say
-//     in it ends the view after timer_vc.
-//   - What a replica signed is durable before it is sent: PREPARE, the entries of the commit log,
-//     VIEW-CHANGE, VC-FINAL, VC-CONFIRM and NEW-VIEW.
-//   - Fault detection compares the prepare log of a replica with its signatures in the commit logs of
-//     others, whether or not these were active in the view. It also accuses a replica that signs two
-//     VIEW-CHANGEs for one view. The messages of accused replicas are left out of one view change;
-//     nothing else happens to them. A replica that has confirmed a view keeps the messages that it begins
-//     with, even if the view never begins, since its primary may pretend that it did. Batches that are only
-//     proposed come with the VIEW-CHANGE: nobody else may have them.
+//   - A passive replica buffers up to 64 MiB of entries beyond the end of its log (type ahead). It catches up under
+//     load if no more than that is committed during its state transfer. A concurrent view change may force another
+//     transfer.
+//   - Clients in one process verify a batch's COMMIT once, because the host caches valid signatures by signer and
+//     digest (auth.Known). Each client still verifies its own Merkle path.
+//   - Several slots are in flight (option pipeline). Each is signed and logged separately, and they commit in order.
+//   - Entries enter the commit log in slot order, so logs have no holes. A view change nevertheless fills any slot that
+//     is missing from all logs with an empty batch.
+//   - A VIEW-CHANGE carries the proof of the sender's last stable checkpoint and the digests of later batches. Batches
+//     are fetched by digest, and states from any replica. Selection starts at the highest proven checkpoint.
+//   - The primary sends NEW-VIEW only after it has all listed batches and has logged the message. If its prepare log
+//     lacked an entry that it signed, an ordinary restart would look like state loss.
+//   - Views are entered in sequence, each by one SUSPECT. The chain of SUSPECTs is kept back to the view of the last
+//     stable checkpoint. A replica that lags further skips to that view using the checkpoint's proof, which all active
+//     replicas of the view signed. A replica that leaves a view broadcasts the SUSPECT, and sends the whole chain to
+//     replicas that may lag, because their VIEW-CHANGEs must arrive within 2Δ.
+//   - A signature is evidence only for the bytes that it covers: any node can attach a different batch to a signed
+//     PREPARE.
+//   - A passive replica executes an entry of a view only after establishing that the view did not replace the preceding
+//     entries.
+//   - A view whose group has a silent member ends as soon as n-t replicas have entered it. This is safe because any
+//     active replica may end its view at any time. A given replica is in more than half of all groups, and groups with
+//     low IDs come first, so with seven replicas 19 consecutive groups could otherwise time out. Type silence defines
+//     silent replicas and explains why no working group is skipped forever. A Byzantine replica that withholds only
+//     NEW-VIEW, COMMIT or PREPARE still costs one timeout per group.
+//   - Timeouts double after a full cycle of groups without a new commit, not after each view, because t faulty replicas
+//     can make nearly all groups fail.
+//   - The paper has no heartbeat. Replicas request missing data with STATUS: active replicas only when they stall,
+//     passive replicas periodically. The crash of an active replica is detected when a client times out.
+//   - A replica that lost its disk is Byzantine in the model. It detects the loss and signs nothing until n-t other
+//     replicas in its view have reported their commit logs and it has fetched their contents. It is then a full member
+//     again, with or without load, except in views that an earlier incarnation may have entered: if it is active in
+//     such a view, it ends the view. Type lost explains why it neither contradicts an earlier incarnation nor loses a
+//     commit. If more than t replicas lose their disks before the first has recovered, the cluster continues without
+//     the data that only they held.
+//   - If n-t replicas have entered a view, but it cannot start because one of them cannot contribute, an active replica
+//     ends the view after timer_vc.
+//   - Signed messages are durable before they are sent: PREPARE, commit log entries, VIEW-CHANGE, VC-FINAL, VC-CONFIRM
+//     and NEW-VIEW.
+//   - Fault detection compares a replica's prepare log with its signatures in the commit logs of other replicas, active
+//     or passive. It also accuses a replica that signs two VIEW-CHANGEs for one view. The only penalty is that the
+//     accused replica's messages are excluded from one view change. A replica that confirmed a view keeps the view's
+//     initial messages even if the view never starts, because the primary may claim that it did. Uncommitted batches
+//     are included in the VIEW-CHANGE, because the sender may hold the only copy.
 //
-// What it is not: a way to withstand anarchy, and no total-order protocol for a Backup of package
-// abstract, which needs 3t+1 replicas. Package nines says how rare anarchy is.
+// XPaxos cannot serve as the Backup in package abstract, which needs 3t+1 replicas. Package nines computes how rare
+// anarchy is.
 package xpaxos

@@ -33,31 +33,31 @@ func newOptions(o protocols.Options) options {
 func Options() []protocols.Option {
 	const ms = int64(time.Millisecond)
 	return []protocols.Option{
-		{Name: "delta", Kind: protocols.OptionDuration, Default: 250 * ms, Min: ms / 10, Max: int64(time.Hour), Hops: 2, Doc: "the bound Δ within which correct, synchronous replicas deliver and handle a message; a view change waits for 2Δ. With a Byzantine replica safety rests on it"},
+		{Name: "delta", Kind: protocols.OptionDuration, Default: 250 * ms, Min: ms / 10, Max: int64(time.Hour), Hops: 2, Doc: "the bound Δ within which correct, synchronous replicas deliver and handle a message; a view change waits for 2Δ. With a Byzantine replica, safety depends on this bound"},
 		{Name: "batch_max", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: MaxBatch, Doc: "requests per batch"},
-		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: 16 << 20, Doc: "bytes of operations and signatures per batch (one larger request goes alone)"},
+		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: 16 << 20, Doc: "maximum bytes of operations and signatures per batch; a larger request gets its own batch"},
 		{Name: "batch_delay", Kind: protocols.OptionDuration, Default: 0, Min: 0, Max: int64(time.Minute), Doc: "how long a batch waits to fill while another is in flight"},
 		{Name: "pipeline", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: MaxWindow, Doc: "slots in flight"},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: MaxWindow / 2, Doc: "checkpoint interval CHK in slots; the log window is a multiple of it"},
 		{Name: "windows", Kind: protocols.OptionInt, Default: 2, Min: 2, Max: 8, Doc: "log window in checkpoint intervals"},
-		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that the primary keeps waiting; 16 more get in when they come again"},
-		{Name: "request_timeout", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms, Max: int64(time.Hour), Hops: 8, Doc: "timer_req: how long a request that was sent again may wait without progress, or be overtaken, before the view is suspected; doubles while views bring nothing"},
+		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "maximum number of pending requests at the primary; 16 more are admitted if retransmitted"},
+		{Name: "request_timeout", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms, Max: int64(time.Hour), Hops: 8, Doc: "timer_req: how long a retransmitted request may wait without progress, or be overtaken, before the view is suspected; doubles while views commit nothing"},
 		{Name: "view_change_timeout", Kind: protocols.OptionDuration, Default: 2000 * ms, Min: ms, Max: int64(time.Hour), Hops: 16, Doc: "timer_vc: how long a view may take to begin after VC-FINAL, at least 7Δ; doubles"},
-		{Name: "view_change_timeout_max", Kind: protocols.OptionDuration, Default: 64_000 * ms, Min: ms, Max: int64(24 * time.Hour), Hops: 32, Doc: "bound of the doubling"},
-		{Name: "resend", Kind: protocols.OptionDuration, Default: 100 * ms, Min: ms, Max: int64(time.Hour), Hops: 2, Doc: "period at which a replica without progress asks for what it lacks"},
-		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: 500 * ms, Min: ms, Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "timer_c: wait before a client sends a request again unless the cluster is only busy, or four times its usual latency if that is longer; doubles"},
-		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: 8000 * ms, Min: ms, Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "bound of the doubling"},
-		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between two durable snapshots; the log holds what came after the last one"},
-		{Name: "primary", Kind: protocols.OptionChoice, Choices: []string{"lowest", "rotating"}, Doc: "who leads a group: its lowest number, so that the best sites have the lowest ones, or another member in each period of groups"},
-		{Name: "detect", Kind: protocols.OptionBool, Doc: "fault detection: a view change carries prepare logs too, and proves faults that would do harm in anarchy"},
-		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "votes are durable before they are sent; without, a restarted replica counts as one that lost its disk"},
+		{Name: "view_change_timeout_max", Kind: protocols.OptionDuration, Default: 64_000 * ms, Min: ms, Max: int64(24 * time.Hour), Hops: 32, Doc: "upper limit of the view change timeout's exponential backoff"},
+		{Name: "resend", Kind: protocols.OptionDuration, Default: 100 * ms, Min: ms, Max: int64(time.Hour), Hops: 2, Doc: "interval at which a stalled replica requests missing messages"},
+		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: 500 * ms, Min: ms, Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "timer_c: client retransmission timeout, at least four times the usual latency; doubles. Clients do not retransmit to a cluster that is merely busy"},
+		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: 8000 * ms, Min: ms, Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "upper limit of the client timeout's exponential backoff"},
+		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between durable snapshots; the log holds all requests since the last snapshot"},
+		{Name: "primary", Kind: protocols.OptionChoice, Choices: []string{"lowest", "rotating"}, Doc: "primary of a synchronous group: the lowest ID (give the best sites the lowest IDs), or a different member in each cycle through the groups"},
+		{Name: "detect", Kind: protocols.OptionBool, Doc: "fault detection: view changes also carry prepare logs, and prove faults that would violate safety in anarchy"},
+		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist votes before sending them; if disabled, a restart counts as disk loss"},
 	}
 }
 
 // Protocol registers XPaxos.
 func Protocol() protocols.Entry {
 	return protocols.Entry{
-		Name: "xpaxos", Doc: "cross-fault tolerance: 2t+1 replicas withstand Byzantine ones as long as a majority is correct and in time",
+		Name: "xpaxos", Doc: "cross-fault tolerance (XFT): 2t+1 replicas tolerate Byzantine faults while a majority is correct and synchronous",
 		Paper:      "Liu, Viotti, Cachin, Quéma, Vukolić: XFT: Practical Fault Tolerance beyond Crashes, OSDI 2016",
 		Replicas:   func(f int) int { return 2*f + 1 },
 		FaultModel: protocols.CrossFault, Finality: protocols.Speculative, Complete: true,

@@ -537,7 +537,7 @@ func (m *VCFinal) digest(h protocols.Hasher) protocols.Digest {
 func encode(m protocols.WireMessage) []byte {
 	b, err := m.MarshalMsg(make([]byte, 0, m.Msgsize()))
 	if err != nil {
-		panic("xpaxos: a message does not encode: " + err.Error()) // none has a field that could fail
+		panic("xpaxos: cannot encode message: " + err.Error()) // none has a field that could fail
 	}
 	return b
 }

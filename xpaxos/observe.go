@@ -224,7 +224,7 @@ func (o *observer) committed(at protocols.Time, node protocols.NodeID, ev *proto
 	for i := range list {
 		a := &list[i]
 		if early, late := min(a.view, c.view), max(a.view, c.view); a.known && a.digest != c.digest && (a.all && a.view == early || c.all && c.view == early) {
-			o.violate(CommitOrder, at, node, "slot %d: all active replicas of view %d have committed one batch, and in view %d another is", ev.Seq, early, late)
+			o.violate(CommitOrder, at, node, "slot %d: all active replicas of view %d committed one batch, but view %d commits a different batch", ev.Seq, early, late)
 		}
 	}
 	l := &o.replicas[node]
@@ -251,7 +251,7 @@ func (o *observer) everyone(c *commits) bool {
 // compare checks what stands at a place in the order of a replica.
 func (o *observer) compare(at protocols.Time, node protocols.NodeID, index uint64, s *seat) {
 	if a, ok := o.calls[index]; ok && s.view > a.view && s.key != a.key {
-		o.violate(Preserved, at, node, "commits request %d/%d at index %d in view %d; the client of %d/%d was told in view %d that it is there",
+		o.violate(Preserved, at, node, "commits request %d/%d at index %d in view %d, but request %d/%d was acknowledged at that index in view %d",
 			s.key.Client, s.key.Timestamp, index, s.view-1, a.key.Client, a.key.Timestamp, a.view)
 	}
 }

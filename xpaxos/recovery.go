@@ -174,7 +174,7 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		}
 		k := x.markAt(m.Proof.Seq)
 		if k == nil || k.digest != m.Proof.Digest {
-			return fmt.Errorf("the state at slot %d is another one", m.Proof.Seq)
+			return fmt.Errorf("the state at slot %d does not match its checkpoint", m.Proof.Seq)
 		}
 		x.stable(&m.Proof)
 	case *LostRecord:

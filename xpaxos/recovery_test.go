@@ -156,7 +156,7 @@ func TestLogThatDoesNotFit(t *testing.T) {
 		_, e := again(env, x, records)
 		last := e.disk.events[len(e.disk.events)-1]
 		require.Equal(t, protocols.EventUnfit, last.Kind)
-		require.Equal(t, "the state at slot 8 is another one", last.Note)
+		require.Equal(t, "the state at slot 8 does not match its checkpoint", last.Note)
 		require.Equal(t, records, e.disk.records)
 		require.Zero(t, e.disk.sent)
 		require.Zero(t, e.timers)

@@ -13,33 +13,33 @@ import (
 func Mistakes() []zoo.Mistake {
 	all := []zoo.Mistake{
 		{
-			Name: "xpaxos-hasty", Wrong: "VC-FINAL is sent with n-t VIEW-CHANGEs, before 2Δ are over",
+			Name: "xpaxos-hasty", Wrong: "VC-FINAL is sent with n-t VIEW-CHANGEs, before 2Δ have elapsed",
 			Breaks: "agreement", NewReplica: mistaken(hasty),
 		},
 		{
-			Name: "xpaxos-led", Wrong: "a SUSPECT of a view to come leads there, past all others",
+			Name: "xpaxos-led", Wrong: "a SUSPECT for a future view skips all views in between",
 			Breaks: "liveness", NewReplica: mistaken(led),
 		},
 		{
-			Name: "xpaxos-credulous", Wrong: "a replica that is not active can end the view",
+			Name: "xpaxos-credulous", Wrong: "a passive replica can end the view",
 			Breaks: "liveness", NewReplica: mistaken(credulous),
 		},
 		{
-			Name: "xpaxos-selfish", Wrong: "a view begins with the VIEW-CHANGEs that each has got itself, not with those of all active replicas",
+			Name: "xpaxos-selfish", Wrong: "each replica starts a view from the VIEW-CHANGEs that it received, not from those of all active replicas",
 			Breaks: "liveness", NewReplica: mistaken(selfish),
 		},
 		{
-			Name: "xpaxos-trusting", Wrong: "NEW-VIEW is not compared with what the VIEW-CHANGEs say",
+			Name: "xpaxos-trusting", Wrong: "NEW-VIEW is not checked against the VIEW-CHANGEs",
 			Breaks: "agreement", NewReplica: mistaken(trusting),
 		},
 		{
-			Name: "xpaxos-stubborn", Wrong: "what was executed is not taken back when the view begins with something else",
+			Name: "xpaxos-stubborn", Wrong: "executed batches are not rolled back when a new view replaces them",
 			Breaks: "agreement", NewReplica: mistaken(stubborn),
 		},
 		{
-			Name: "xpaxos-careless", Wrong: "a client does not look whether a reply is to its own request",
+			Name: "xpaxos-careless", Wrong: "a client does not check that a reply matches its request",
 			Breaks: "agreement", NewClient: func(c *protocols.Config) protocols.Client { x := newClient(c); return zoo.Client(careless(x), x) },
-			Hidden: "the follower signs for whom a reply is, so that admission finds out as well",
+			Hidden: "the follower's signature covers the reply's recipient, so message admission rejects the reply anyway",
 		},
 	}
 	for i := range all {

@@ -1,17 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package baseline spreads updates from the same sources to the same members as package pag,
-// and delivers them in the same way, but without privacy and without accountability. It is what
-// PAG has to be compared with:
+// Package baseline provides dissemination protocols to compare PAG with. They have the same sources, members and
+// delivery interface as package pag, but no privacy or accountability:
 //
-//   - NewPush: the gossip of PAG alone. Every member serves its successors of a round, whom all
-//     can compute, with what it received in the last rounds.
-//   - NewLedger: the gossip of permissioned ledgers. Every member passes on what is new to it to
-//     a few others that it chooses itself, once; now and then it asks some for what it lacks.
-//   - NewUnicast: the sources serve everybody themselves.
+//   - NewPush: PAG's underlying gossip. In each round, a member sends its recent updates to its publicly computable
+//     successors.
+//   - NewLedger: the gossip of permissioned ledgers. A member pushes each new update once to a few peers of its choice,
+//     and periodically pulls missing updates.
+//   - NewUnicast: the sources send to every member directly.
 //
-// All take the Config of package pag and use of it the membership of the genesis, which does not
-// change here, the relations, the window, the expiry, the rounds, and Produce and Deliver. The
-// signature of the source is checked once per update and member. Lost messages are
-// not sent again, except where the gossip itself repeats them.
+// All take a pag.Config and use its genesis membership (which stays fixed), relations, window, expiry, round length,
+// Produce and Deliver. Each member verifies the source's signature once per update. Lost messages are not retransmitted
+// beyond the gossip's own redundancy.
 package baseline

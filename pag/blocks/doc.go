@@ -8,53 +8,51 @@
 //	Edge                    applies complete blocks in order (Edge.advance)
 //	reader -> Edge          READ, ANSWER: a result under a certified root (Answer.Verify)
 //
-// A [Validator] stands beside each replica. It cuts a block into pieces, all of them the same way. A
-// piece is an update of package pag whose proof is no signature of a source, but the certificate of
-// the block and a Merkle path to it. So any validator may inject it, and every node that gets it
-// checks it, before it counts as received, with the keys of the replicas.
+// A [Validator] runs next to each replica and splits blocks deterministically into pieces. A piece is a PAG update that
+// is authenticated by the block's certificate and a Merkle path instead of a source's signature. Any validator can
+// therefore inject it, and each node verifies it with the replicas' keys before accepting it.
 //
-// # Who injects what
+// # Injection
 //
-// Config.Turn is a public function. The first validator of a piece injects it, to the targets that
-// the plan of package pag gives it, in the first round after its replica has the certificate. The
-// next ones, F of them, look for the piece in the buffermaps of their own targets, which only nodes
-// that have the content can fill. A validator that does not see it there until its turn injects it too. So a validator that is
-// down, silent or serves only its friends costs Config.Patience rounds, and one that injects
-// something false is convicted besides (pag.BadServe).
+// The public function Config.Turn orders the validators for each piece. The first validator sends the piece to its PAG
+// targets in the first round after its replica has the certificate. The next F validators look for the piece in their
+// own targets' buffermaps, whose entries cannot be forged without the content, and inject it if it is still missing at
+// their turn. A validator that is down, silent or selective thus costs Config.Patience rounds. A validator that injects
+// an invalid piece is also convicted (pag.BadServe).
 //
-// # Who missed something
+// # Repair
 //
-// Gossip leaves out a node now and then. An [Edge] that misses operations of a block for some rounds
-// asks other members for them (FETCH, PIECE), and a validator only when all who had to inject them
-// have had their turn. An edge node that has heard of no new block asks others for one every second
-// round. Where nobody has the next block any more (an edge node keeps the last 16), as after a long
-// absence, it fetches a state (FETCH-STATE, STATE), which is good if it leads to a certified root. All
-// of that proves itself, so a node need not trust the nodes that it asks. One that sends something
-// false is named in an event.
+// Gossip occasionally misses a node. An [Edge] whose block stays incomplete for some rounds fetches the missing
+// operations from other members (FETCH, PIECE), and from a validator only after all injectors have had their turn. An
+// edge node that sees no new block polls its peers every second round. Edge nodes keep the last 16 blocks; a node that
+// lags further fetches a state (FETCH-STATE, STATE) and checks it against a certified root. All responses are
+// verifiable, so peers need not be trusted. The sender of invalid data is reported in an event.
 //
-// # When the replicas change
+// # Reconfiguration
 //
-// With Config.Members every node checks the chain of epochs from the founding record on (epoch.Trail), and a certificate by the members of its
-// epoch. An edge node that is shown a certificate of a later epoch asks the sender for the links (ASK, LINKS), so one that slept needs no validator that
-// it knew. The validator beside a new replica asks to be a source; that of a replica that left is dropped with the next epoch of the gossip.
+// With Config.Members, every node verifies the chain of epochs from the genesis record (epoch.Trail), and each
+// certificate against the members of its epoch. An edge node that receives a certificate from a later epoch asks the
+// sender for the missing links (ASK, LINKS), so it can catch up even if all validators have been replaced. A new
+// replica's validator asks to become a source; a removed replica's validator is dropped in the next gossip epoch.
 //
-// Nodes learn of a link at different times, and a verdict must not depend on that. So there the gossip checks the Merkle path of a piece and a signature
-// of its source (pag.Certified.Signed), and only the edge node checks the certificate. A validator that injects a false one is named in an event by
-// every edge node, and nothing is applied; it is not convicted.
+// Nodes receive links at different times, and verdicts must not depend on that timing. With Config.Members, the gossip
+// layer therefore verifies only a piece's Merkle path and its source's signature (pag.Certified.Signed), and the edge
+// node verifies the certificate. Edge nodes reject an invalid certificate and report its validator in an event, but the
+// validator is not convicted.
 //
 // # Decisions
 //
-//   - An edge node executes the operations, with their signature checks, and compares its root with
-//     the certified one. If they differ it keeps the old state: then more than F replicas lie.
+//   - An edge node executes the operations, including signature checks, and compares its root with the certified root.
+//     A mismatch means that more than F replicas are Byzantine; the node keeps its old state.
 //   - It keeps no log. After a restart it begins at genesis and fetches a state.
-//   - The result of a read is that of Application.Query. What proves it under the root is up to the
-//     application; without a proof an answer is the word of the edge node.
+//   - A read returns the result of Application.Query. The application provides the proof; without one, the reader must
+//     trust the edge node.
 //   - An operation that is larger than a piece travels alone.
 //   - A validator that was restarted asks for a new epoch, since a source takes part in the gossip
 //     from the beginning of an epoch on. Until then others inject its pieces.
-//   - The gossip counts as one source for each validator. Two validators that inject the same piece
-//     make two updates of it, which costs bandwidth and nothing else.
+//   - Each validator is a separate gossip source. A piece injected by two validators becomes two updates, which costs
+//     only bandwidth.
 //
-// The committee orders who is a member: see package roster. Edge nodes that were evicted because they
-// were silent ask to come back (Edge.petition).
+// The committee orders membership changes; see package roster. Edge nodes that were evicted as unresponsive ask to
+// rejoin (Edge.petition).
 package blocks

@@ -96,7 +96,7 @@ func (j *judge) certificate(a protocols.Auth, c *smr.Certificate) error {
 		return nil
 	}
 	if c.Applied%j.cfg.Block != 0 {
-		return fmt.Errorf("a certificate at %d; blocks have %d operations", c.Applied, j.cfg.Block)
+		return fmt.Errorf("certificate at %d is not at a block boundary; blocks have %d operations", c.Applied, j.cfg.Block)
 	}
 	switch {
 	case j.trail != nil:
@@ -114,9 +114,9 @@ func (j *judge) certificate(a protocols.Auth, c *smr.Certificate) error {
 	return nil
 }
 
-var errProof = errors.New("a proof that is none")
+var errProof = errors.New("malformed proof")
 
-var errPath = errors.New("a piece whose path does not lead to its certificate")
+var errPath = errors.New("the piece's Merkle path does not match its certificate")
 
 // piece checks a piece and returns what is in it.
 func (j *judge) piece(a protocols.Auth, payload, proof []byte) (*Content, *smr.Certificate, error) {

@@ -84,15 +84,15 @@ func TestBadPieces(t *testing.T) {
 		want   string
 	}{
 		"nothing":            {func(*Content, *Proof) {}, ""},
-		"an operation":       {func(c *Content, _ *Proof) { c.Operations[1].Op[0]++ }, "does not lead"},
-		"a timestamp":        {func(c *Content, _ *Proof) { c.Operations[0].Timestamp++ }, "does not lead"},
-		"a client":           {func(c *Content, _ *Proof) { c.Operations[0].Client++ }, "does not lead"},
-		"the order":          {func(c *Content, _ *Proof) { slices.Reverse(c.Operations) }, "does not lead"},
+		"an operation":       {func(c *Content, _ *Proof) { c.Operations[1].Op[0]++ }, "does not match its certificate"},
+		"a timestamp":        {func(c *Content, _ *Proof) { c.Operations[0].Timestamp++ }, "does not match its certificate"},
+		"a client":           {func(c *Content, _ *Proof) { c.Operations[0].Client++ }, "does not match its certificate"},
+		"the order":          {func(c *Content, _ *Proof) { slices.Reverse(c.Operations) }, "does not match its certificate"},
 		"one operation less": {func(c *Content, _ *Proof) { c.Operations = c.Operations[1:] }, "path"},
 		"no operation":       {func(c *Content, _ *Proof) { c.Operations = nil }, "requests 4 to 3"},
 		"another place":      {func(c *Content, _ *Proof) { c.From += 4 }, "path"},
 		"beyond the block":   {func(c *Content, _ *Proof) { c.From = 1 << 31 }, "of 20"},
-		"the path":           {func(_ *Content, p *Proof) { p.Path[0][0] ^= 1 }, "does not lead"},
+		"the path":           {func(_ *Content, p *Proof) { p.Path[0][0] ^= 1 }, "does not match its certificate"},
 		"a shorter path":     {func(_ *Content, p *Proof) { p.Path = p.Path[1:] }, "path"},
 		"a signature":        {func(_ *Content, p *Proof) { p.Certificate.Signatures[1] = make([]byte, 64) }, "does not verify"},
 		"one signer": {func(_ *Content, p *Proof) {
@@ -154,8 +154,8 @@ func TestConfig(t *testing.T) {
 		"needs Gossip":                      func(c *Config) { c.Gossip = nil },
 		"3 validators for 4 replicas":       func(c *Config) { c.Validators = c.Validators[1:] },
 		"0 operations per block":            func(c *Config) { c.Block = 0 },
-		"pieces of 5 bytes; allowed":        func(c *Config) { c.Piece = 5 },
-		"patience of -1 rounds; allowed":    func(c *Config) { c.Patience = -1 },
+		"pieces of 5 bytes; must be":        func(c *Config) { c.Piece = 5 },
+		"Patience is -1 rounds; must be":    func(c *Config) { c.Patience = -1 },
 		"Config needs Genesis, Scheme and ": func(*Config) {}, // all that this package asks for
 	} {
 		c := good()
@@ -226,7 +226,7 @@ func TestWrongRoot(t *testing.T) {
 			require.NoError(t, restored)
 			continue
 		}
-		require.ErrorContains(t, err, "not to the certified")
+		require.ErrorContains(t, err, "but the certified root is")
 		require.Equal(t, fresh().Root(), s.app.Root())
 		require.Zero(t, s.at.Applied)
 		require.ErrorContains(t, restored, "the certificate is for")

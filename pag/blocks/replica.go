@@ -38,7 +38,7 @@ func (s *copyOf) apply(b *block) error {
 		}
 	}
 	if root := s.app.Root(); root != b.Root {
-		err := fmt.Errorf("the operations up to %d lead to the root %v, not to the certified %v", b.Applied, root, b.Root)
+		err := fmt.Errorf("the operations up to %d produce root %v, but the certified root is %v", b.Applied, root, b.Root)
 		return errors.Join(err, s.app.Rollback(before))
 	}
 	s.app.Release(s.app.Version())

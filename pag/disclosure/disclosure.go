@@ -1,20 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package disclosure estimates how much of what PAG hides a coalition of curious nodes finds
-// out: the probability that it can link updates to one interaction A -> B, given the share of
-// nodes that belong to it.
+// Package disclosure estimates PAG's privacy against a coalition of curious nodes: the probability that the coalition
+// can link updates to one interaction A -> B, given its share of all nodes.
 //
-// The coalition knows all updates there are and tests which of them give a hash that it has
-// seen (they are no secret, only who sends them to whom is). It listens to all links. Around
-// the interaction are the other predecessors of B, the monitors of B, each designated for some
-// of the predecessors, and the successors of B. From what those of them that belong to the
-// coalition know by the protocol (see package sethash), it tries to get the secret of the
-// interaction, or the key of B together with the lifted hash that monitors share, or the sets
-// of all other predecessors and of a successor, whose difference is the set in question.
+// Updates are public; only their senders and receivers are private. The coalition observes all links and tests which
+// updates produce an observed hash. It may include B's other predecessors, B's monitors (each designated for some
+// predecessors) and B's successors. From their protocol state (see package sethash) it tries to obtain one of three
+// things: the interaction's secret; B's key and the lifted hash that monitors share; or the sets of a successor and of
+// all other predecessors, whose difference is the target set.
 //
-// The published claims are in Published. They are lower than what Faithful gives, because
-// they leave out that cofactors are integers: the greatest common divisor of two of them gives
-// two monitors the key, and more monitors make it worse, not better.
+// Published holds the paper's values. They are lower than those of Faithful because they ignore that cofactors are
+// integers: two monitors obtain the key from the greatest common divisor of their cofactors, so more monitors weaken
+// privacy.
 package disclosure
 
 import (

@@ -226,7 +226,7 @@ func (l *Ledger) Query(q []byte) []byte {
 func Open(certified protocols.Digest, answer []byte) (inside protocols.Digest, result []byte, err error) {
 	var p Proven
 	if rest, err := p.UnmarshalMsg(answer); err != nil || len(rest) > 0 {
-		return inside, nil, errors.Join(errors.New("roster: the answer does not decode"), err)
+		return inside, nil, errors.Join(errors.New("roster: cannot decode the answer"), err)
 	}
 	if got := root(p.Roster, p.Inside); got != certified {
 		return inside, nil, fmt.Errorf("roster: the answer leads to the root %v, not to %v", got, certified)
@@ -246,7 +246,7 @@ func OpenEpoch(certified protocols.Digest, answer []byte) (*pag.Epoch, error) {
 		return nil, err
 	}
 	if protocols.Digest(sha256.Sum256(append([]byte(magic), result...))) != p.Roster {
-		return nil, errors.New("roster: the answer has another roster than it proves")
+		return nil, errors.New("roster: the roster in the answer does not match its proof")
 	}
 	if _, err := s.UnmarshalMsg(result); err != nil || len(s.Epochs) == 0 {
 		return nil, errors.Join(errors.New("roster: the answer has no epoch"), err)

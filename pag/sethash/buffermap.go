@@ -46,7 +46,7 @@ func NewBuffermap(name string, s Scheme) (Buffermap, error) {
 	case "hash":
 		return hashBuffer{s}, nil
 	}
-	return nil, fmt.Errorf("no buffermap %q; there are %v", name, BufferNames())
+	return nil, fmt.Errorf("unknown buffermap %q; choose one of %v", name, BufferNames())
 }
 
 type macBuffer struct{}

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sethash is the homomorphic hash of multisets by which PAG checks that a
-// node forwards what it received, without showing what that was ("PAG: Private and
-// Accountable Gossip", ICDCS 2016), and the buffermap by which it avoids duplicates.
+// Package sethash implements the homomorphic multiset hash with which PAG verifies forwarding without revealing the
+// updates ("PAG: Private and Accountable Gossip", ICDCS 2016), and the buffermap with which it avoids duplicates.
 //
 // # The algebra
 //
@@ -30,25 +29,21 @@
 //	every monitor          all, err := s.Combine(lifts...); all.Equal(acknowledged)
 //	successor              s.CheckKey(K, k, key); s.Hash(s.Product(set), K)
 //
-// Everything that travels is a slice of bytes in its one canonical encoding, of a size
-// that Sizes tells beforehand, so equal values are equal bytes; what arrives from others
-// is checked where it is used, and bad bytes give an error. An Element does not travel.
-// It costs much to make and is meant to be kept beside the update.
+// Transmitted values are byte slices in a canonical encoding, with the lengths that Sizes returns, so equal values have
+// equal bytes. Received values are validated on use, and invalid bytes cause an error. An Element is never transmitted.
+// It is expensive to compute, so cache it with its update.
 //
 // # The groups
 //
-//   - modexp-512, -1024, -2048: integers modulo a number that nobody can factor, and
-//     512-bit primes as secrets, as published. K is the product of the secrets. The moduli are numbers
-//     of the RSA Factoring Challenge, whose factors nobody is known to have kept; but
-//     those of the first have since been found, and 1024 bits are within reach. Only the
-//     last one is for real use.
-//   - ristretto255: a group of prime order, with scalars as secrets and an independent K.
-//     As weights could be made to cancel there, the commitments to secrets and key are
-//     mandatory, and the checks above look at them.
+//   - modexp-512, -1024, -2048: integers modulo an RSA Factoring Challenge number, with 512-bit primes as secrets, as
+//     published. K is the product of the secrets. Security requires that the factors are unknown. The first modulus has
+//     been factored and 1024 bits are within reach, so only modexp-2048 is for real use.
+//   - ristretto255: a prime-order group, with scalars as secrets and an independent K. An attacker could choose weights
+//     that cancel in this group, so commitments to the secrets and the key are mandatory, and the checks above verify
+//     them.
 //   - Modelled: 128-bit arithmetic that tells equal sets from different ones and charges
 //     the sizes of another scheme. It hides nothing and is for large simulations.
 //
-// What the published scheme promises to hide and what it does hide differ; package
-// disclosure has the numbers. Arithmetic is not constant time: the secrets live for one
-// round, and this is a research framework.
+// The published scheme hides less than its paper claims; see package disclosure. Arithmetic is not constant time:
+// secrets last one round, and this is a research framework.
 package sethash

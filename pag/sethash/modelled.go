@@ -54,7 +54,7 @@ func decodeWord(what string, b []byte, size int) (word, error) {
 	}
 	for _, x := range b[wordSize:] {
 		if x != 0 {
-			return word{}, fmt.Errorf("%s %x: what follows the first %d bytes must be zero", what, b, wordSize)
+			return word{}, fmt.Errorf("%s %x: all bytes after the first %d must be zero", what, b, wordSize)
 		}
 	}
 	return word{hi: binary.BigEndian.Uint64(b), lo: binary.BigEndian.Uint64(b[8:])}, nil

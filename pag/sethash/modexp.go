@@ -49,7 +49,7 @@ type modexp struct {
 func newModexp(name, modulus string) *modexp {
 	m, ok := new(big.Int).SetString(modulus, 16)
 	if !ok {
-		panic("the modulus of " + name + " is no number")
+		panic("the modulus of " + name + " is not a valid number")
 	}
 	return &modexp{name: name, m: m}
 }
@@ -191,7 +191,7 @@ func checkRange(what string, e Exponent, factors int) error {
 		return fmt.Errorf("%s %x is even", what, []byte(e))
 	}
 	if least := (primeBits - 1) * factors; x.BitLen() <= least {
-		return fmt.Errorf("%s %x is below 2^%d: no product of %d primes of %d bits", what, []byte(e), least, factors, primeBits)
+		return fmt.Errorf("%s %x is below 2^%d: not a product of %d primes of %d bits", what, []byte(e), least, factors, primeBits)
 	}
 	return nil
 }

@@ -122,7 +122,7 @@ func decodePoint(what string, b []byte) (*ristretto255.Element, error) {
 func decodeCommitment(c Commitment) (*ristretto255.Element, error) {
 	x, err := decodePoint("commitment", c)
 	if err == nil && x.Equal(ristretto255.NewIdentityElement()) == 1 {
-		err = errors.New("the commitment is that of zero")
+		err = errors.New("the commitment is to a zero exponent")
 	}
 	return x, err
 }

@@ -77,7 +77,7 @@ func (h Hash) Equal(o Hash) bool { return bytes.Equal(h, o) }
 type Commitment []byte
 
 // errCommitment says that a node cheats, or that two rounds were mixed up.
-var errCommitment = errors.New("the exponent is not the one that its signer is committed to")
+var errCommitment = errors.New("the exponent does not match its signer's commitment")
 
 // errNobody says that a cofactor is used where nobody can have been given one.
 var errNobody = errors.New("there is a cofactor, but no predecessor in that round")

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package nines says how reliable a replicated system is, given how reliable one
-// replica is: the probability that it is consistent, and that it is available, under
-// three fault models, each with the fewest replicas that tolerate t faults.
+// Package nines computes the probabilities that a replicated system is consistent and available, given the reliability
+// of one replica. It covers three fault models, each with the fewest replicas that tolerate t faults:
 //
 //   - CFT, crash fault tolerance (Paxos): 2t+1 replicas;
 //   - XFT, cross fault tolerance (XPaxos): 2t+1 replicas;
@@ -13,26 +12,25 @@
 // 2016) are tests here. Reliability is counted in nines: 9of(p) is the largest whole k
 // with 10^-k >= 1-p, so 0.999 has 3.
 //
-// # How it counts
+// # Model
 //
-// Replicas fail independently and alike. One replica is benign (correct or crashed)
-// with probability B, and available (correct, and in time for the other correct ones)
-// with probability A, which is that of being correct times that of being synchronous.
-// Then n replicas are consistent or available while at least so many of them are:
+// Replica faults are independent and identically distributed. A replica is benign (correct or crashed) with probability
+// B, and available with probability A, the product of the probabilities of being correct and of being synchronous. The
+// system requires at least:
 //
 //	               consistent                     available
 //	CFT, n=2t+1    all benign                     t+1 available, and the others benign
 //	XFT, n=2t+1    all benign, or t+1 available   t+1 available
 //	BFT, n=3t+1    2t+1 benign                    2t+1 available
 //
-// The paper writes the consistency of XFT as a sum over the numbers of lying, crashed
-// and late replicas. It is the probability of a union, "nobody lies" or "a majority is
-// available", and both together are what makes CFT available; hence
+// The paper writes XFT's consistency as a sum over the numbers of Byzantine, crashed and partitioned replicas. It is
+// the probability of the union of "no replica is Byzantine" and "a majority is available". Their intersection is CFT's
+// availability, hence
 //
 //	consistent(XFT) = consistent(CFT) + available(XFT) - available(CFT)
 //
-// A test compares this with the sum. All numbers are exact: binary floating point has
-// no 1-10^-22, and finds two nines in 0.999.
+// A test compares this with the sum. Arithmetic is exact, because binary floating point cannot represent 1-10^-22 and
+// yields two nines for 0.999.
 //
 // # Corrections to the paper
 //
@@ -42,10 +40,9 @@
 // needs one more condition in its first case: more than one nine correct. The tests have
 // the corrected values.
 //
-// # What it is not for
+// # Limits
 //
-// Faults of one cause that hit several replicas (one software bug, one power supply, an
-// attacker that makes one replica lie and slows down another) are not independent, and
-// make all of these numbers too good. Nor does it measure anything: what a protocol does
-// under faults is seen in the simulator.
+// Correlated faults (a shared software bug or power supply, or an attacker who corrupts one replica and delays another)
+// make these numbers too optimistic. The package measures nothing; use the simulator to observe a protocol under
+// faults.
 package nines

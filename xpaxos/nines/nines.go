@@ -42,7 +42,7 @@ type Reliability struct{ Consistency, Availability Models }
 // from 1 to [MaxFaults]. An error names the value that is not allowed.
 func Calculate(t int, r Replica) (*Reliability, error) {
 	if t < 1 || t > MaxFaults {
-		return nil, fmt.Errorf("t is %d; allowed are 1 to %d tolerated faults", t, MaxFaults)
+		return nil, fmt.Errorf("t is %d; must be 1 to %d tolerated faults", t, MaxFaults)
 	}
 	if err := r.check(); err != nil {
 		return nil, err
@@ -66,17 +66,17 @@ func (r Replica) check() error {
 	given := []value{{"benign", r.Benign}, {"correct", r.Correct}, {"sync", r.Sync}}
 	if r.Avail != 0 {
 		if r.Correct != 0 || r.Sync != 0 {
-			return fmt.Errorf("avail is %d beside correct %d and sync %d, from which it follows; leave out avail, or the two others", r.Avail, r.Correct, r.Sync)
+			return fmt.Errorf("avail is %d, but it is derived from correct %d and sync %d; omit avail or the other two", r.Avail, r.Correct, r.Sync)
 		}
 		given = []value{{"benign", r.Benign}, {"avail", r.Avail}}
 	}
 	for _, v := range given {
 		if v.nines < 1 || v.nines > MaxNines {
-			return fmt.Errorf("%s is %d; allowed are 1 to %d nines", v.name, v.nines, MaxNines)
+			return fmt.Errorf("%s is %d; must be 1 to %d nines", v.name, v.nines, MaxNines)
 		}
 	}
 	if r.Correct > r.Benign {
-		return fmt.Errorf("correct is %d and benign is %d, but whatever is correct is benign; lower correct to %d, or raise benign", r.Correct, r.Benign, r.Benign)
+		return fmt.Errorf("correct is %d and benign is %d, but every correct replica is benign; lower correct to %d, or raise benign", r.Correct, r.Benign, r.Benign)
 	}
 	if r.Avail >= r.Benign {
 		return fmt.Errorf("avail is %d and benign is %d, but crashes and delays cost availability only; lower avail below %d, or raise benign", r.Avail, r.Benign, r.Benign)

@@ -263,19 +263,19 @@ func TestBadInputIsNamed(t *testing.T) {
 		r    Replica
 		want string
 	}{
-		{0, good, "t is 0; allowed are 1 to 100"},
-		{MaxFaults + 1, good, "t is 101; allowed are 1 to 100"},
-		{math.MinInt, good, "allowed are 1 to 100"},
-		{1, Replica{}, "benign is 0; allowed are 1 to 50 nines"},
-		{1, Replica{Benign: math.MaxInt, Correct: 1, Sync: 1}, "allowed are 1 to 50 nines"},
-		{1, Replica{Benign: 4, Correct: 3}, "sync is 0; allowed are 1 to 50 nines"},
-		{1, Replica{Benign: 4, Sync: 3}, "correct is 0; allowed are 1 to 50 nines"},
-		{1, Replica{Benign: 4, Correct: -3, Sync: 3}, "correct is -3; allowed are 1 to 50 nines"},
-		{1, Replica{Benign: 4, Correct: 3, Sync: math.MaxInt}, "allowed are 1 to 50 nines"},
+		{0, good, "t is 0; must be 1 to 100"},
+		{MaxFaults + 1, good, "t is 101; must be 1 to 100"},
+		{math.MinInt, good, "must be 1 to 100"},
+		{1, Replica{}, "benign is 0; must be 1 to 50 nines"},
+		{1, Replica{Benign: math.MaxInt, Correct: 1, Sync: 1}, "must be 1 to 50 nines"},
+		{1, Replica{Benign: 4, Correct: 3}, "sync is 0; must be 1 to 50 nines"},
+		{1, Replica{Benign: 4, Sync: 3}, "correct is 0; must be 1 to 50 nines"},
+		{1, Replica{Benign: 4, Correct: -3, Sync: 3}, "correct is -3; must be 1 to 50 nines"},
+		{1, Replica{Benign: 4, Correct: 3, Sync: math.MaxInt}, "must be 1 to 50 nines"},
 		{1, Replica{Benign: 4, Correct: 5, Sync: 3}, "lower correct to 4, or raise benign"},
 		{1, Replica{Benign: 4, Avail: 4}, "lower avail below 4, or raise benign"},
-		{1, Replica{Benign: 4, Avail: math.MinInt}, "allowed are 1 to 50 nines"},
-		{1, Replica{Benign: 4, Correct: 3, Sync: 3, Avail: 2}, "leave out avail, or the two others"},
+		{1, Replica{Benign: 4, Avail: math.MinInt}, "must be 1 to 50 nines"},
+		{1, Replica{Benign: 4, Correct: 3, Sync: 3, Avail: 2}, "omit avail or the other two"},
 	} {
 		got, err := Calculate(c.t, c.r)
 		require.ErrorContains(t, err, c.want)

@@ -62,5 +62,5 @@ func New(name string) (Scheme, error) {
 			return m, nil
 		}
 	}
-	return nil, fmt.Errorf("no homomorphic hash %q; there are %s", name, strings.Join(Names(), ", "))
+	return nil, fmt.Errorf("unknown homomorphic hash %q; choose one of %s", name, strings.Join(Names(), ", "))
 }
