@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The daemon of a replica (the entry point) and the lab tool, and nothing else: both are static.
+# Contains only two static binaries: the replica daemon (the entry point) and the command-line tool.
 #
 #   make build
 #   docker build -f deploy/container/Dockerfile -t edgebft bin

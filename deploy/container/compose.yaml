@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Four replicas in containers of one machine, to try what a cluster of several does. With the image of the Dockerfile here:
+# Runs a trial cluster of four replicas on one machine. Build the image from the Dockerfile in this directory, then:
 #
 #   edgebft cluster init edge --protocol pbft --f 1 --hosts replica-0,replica-1,replica-2,replica-3
 #   export EDGE=$PWD/edge OWNER=$(id -u):$(id -g)
@@ -8,8 +8,8 @@
 #   docker compose -f deploy/container/compose.yaml run --rm load      # results in edge/results
 #   docker compose -f deploy/container/compose.yaml down
 #
-# All containers see all of EDGE, the keys of all replicas included: it is one machine. Replicas on machines of their
-# own get their own directory only; docs/operations/deployment.md says how.
+# Every container mounts all of EDGE, including every replica's private key. On separate machines, each replica gets
+# only its own directory; see docs/operations/deployment.md.
 x-node: &node
   image: edgebft
   user: ${OWNER:?the user and group that made the cluster, as in 1000:1000}
@@ -24,7 +24,7 @@ services:
       interval: 5s
       timeout: 5s
       retries: 12
-    # Also when the machine starts. The daemon says in its log why it ends with 78, which no restart mends.
+    # Also restarts after a reboot. A restart does not fix exit code 78; the log gives the cause.
     restart: unless-stopped
     mem_limit: 512m
     cap_drop: [ALL]

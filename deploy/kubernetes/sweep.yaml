@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# A suite as an Indexed Job (Kubernetes 1.33 or later): pod i of 8 runs part i of the cells. All write into one volume.
+# Runs a suite as an Indexed Job (Kubernetes 1.33 or later): pod i of 8 runs shard i. All pods share one volume.
 # Set the image, the suite in args, and the size in three places: completions, parallelism and --shard.
 #
 #   kubectl apply -f deploy/kubernetes/sweep.yaml
 #   kubectl wait --for=condition=Complete --timeout=1h job/edgebft-sweep
 #
-# The image holds the static binary (CGO_ENABLED=0 go build ./cmd/edgebft) as /edgebft and may be empty otherwise. The same
-# args without --shard and --no-figures, run afterwards, draw the figures and write the report.
+# The image needs only the static binary (CGO_ENABLED=0 go build ./cmd/edgebft) at /edgebft. To produce the figures
+# and the report afterwards, rerun with the same args, omitting --shard and --no-figures.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -27,13 +27,13 @@ spec:
   backoffLimitPerIndex: 3
   podFailurePolicy:
     rules:
-      # A pod that was evicted or lost its node goes on where it stopped.
+      # A pod that was evicted or lost its node resumes where it stopped.
       - action: Ignore
         onPodConditions: [{type: DisruptionTarget, status: "True"}]
-      # These codes would be the same again: bad usage, a violation, no progress, no verdict in time.
+      # A retry cannot fix these: usage error, safety violation, no progress, checker budget exhausted.
       - action: FailIndex
         onExitCodes: {containerName: sweep, operator: In, values: [2, 3, 4, 7]}
-      # All others are worth a retry, in which --rerun runs the cells again that failed or were not valid.
+      # Other codes are retried; --rerun then repeats the failed and invalid cells.
   template:
     spec:
       restartPolicy: Never

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alerts for clusters of edgebft. Each cluster is a job of its own whose name begins with edgebft (docs/operations/monitoring.md says what to
-# do). alerts_test.yaml tests them.
+# Alerts for edgebft clusters. Use one job per cluster, with a name that starts with edgebft.
+# docs/operations/monitoring.md lists the action for each alert; alerts_test.yaml tests them.
 groups:
   - name: edgebft
     rules:
@@ -11,7 +11,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }}: requests wait, and none is executed"
+          summary: "{{ $labels.job }}: requests are pending, but none is being executed"
 
       - alert: EdgebftNextFaultStops
         expr: |
@@ -20,22 +20,22 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }}: {{ $value }} replicas have caught up; one more fault stops the cluster, or it stands already"
+          summary: "{{ $labels.job }}: {{ $value }} replicas have caught up; one more fault stops the cluster, or it has already stopped"
 
-      # The counts begin again when a replica is started, so a day is looked back.
+      # Counters reset when a replica restarts, so look back one day.
       - alert: EdgebftWrongData
         expr: |
           sum by (job, replica) (max_over_time(edgebft_root_mismatch_total[1d])) > 0
           or sum by (job, replica) (max_over_time(edgebft_storage_damage_total[1d])) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }}: replica {{ $labels.replica }} had a wrong state, or damaged data"
+          summary: "{{ $labels.job }}: replica {{ $labels.replica }} detected divergent state or corrupt data"
 
       - alert: EdgebftLeadersChange
         expr: max by (job) (increase(edgebft_view_changes_total[15m])) >= 4
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanize }} changes of the leader within 15 minutes"
+          summary: "{{ $labels.job }}: {{ $value | humanize }} view changes within 15 minutes"
 
       - alert: EdgebftCertificateEnds
         expr: |
@@ -43,7 +43,7 @@ groups:
           and edgebft_certificate_expiry_timestamp_seconds - time() >= 7 * 86400
         labels: {severity: warning}
         annotations: &ends
-          summary: "{{ $labels.job }}: certificate ({{ $labels.kind }}) of replica {{ $labels.replica }} ends in {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.job }}: certificate ({{ $labels.kind }}) of replica {{ $labels.replica }} expires in {{ $value | humanizeDuration }}"
       - alert: EdgebftCertificateEnds
         expr: edgebft_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         labels: {severity: critical}
@@ -54,7 +54,7 @@ groups:
         for: 10m
         labels: {severity: warning, problem: slow}
         annotations:
-          summary: "{{ $labels.job }}: one sync in a hundred of replica {{ $labels.replica }} takes {{ $value | humanizeDuration }} or more"
+          summary: "{{ $labels.job }}: the p99 log sync time of replica {{ $labels.replica }} is {{ $value | humanizeDuration }}"
       - alert: EdgebftDisk
         expr: edgebft_data_free_bytes / edgebft_data_size_bytes < 0.15
         for: 10m

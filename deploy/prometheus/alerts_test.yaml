@@ -6,14 +6,14 @@ tests:
   - name: requests wait and nothing is executed
     interval: 30s
     input_series:
-      # "stuck" executes until minute 5; "idle" has nothing to do; "busy" always has requests that wait.
+      # "stuck" executes until minute 5; "idle" has nothing to do; "busy" always has pending requests.
       - {series: 'edgebft_pending_requests{job="edgebft-stuck",replica="0"}', values: '0x10 3x20'}
       - {series: 'edgebft_pending_requests{job="edgebft-stuck",replica="1"}', values: '0x30'}
       - {series: 'edgebft_executed_height{job="edgebft-stuck",replica="0"}', values: '0+5x10 50x20'}
       - {series: 'edgebft_executed_height{job="edgebft-stuck",replica="1"}', values: '0+5x10 50x20'}
       - {series: 'edgebft_pending_requests{job="edgebft-idle",replica="0"}', values: '0x30'}
       - {series: 'edgebft_executed_height{job="edgebft-idle",replica="0"}', values: '7x30'}
-      # One replica of the busy cluster is cut off: that is no standstill.
+      # One replica of the busy cluster is partitioned, which is not a stall.
       - {series: 'edgebft_pending_requests{job="edgebft-busy",replica="0"}', values: '9x30'}
       - {series: 'edgebft_executed_height{job="edgebft-busy",replica="0"}', values: '0+5x30'}
       - {series: 'edgebft_executed_height{job="edgebft-busy",replica="1"}', values: '5x30'}
@@ -23,7 +23,7 @@ tests:
         eval_time: 8m
         exp_alerts:
           - exp_labels: {severity: critical, job: edgebft-stuck}
-            exp_annotations: {summary: 'edgebft-stuck: requests wait, and none is executed'}
+            exp_annotations: {summary: 'edgebft-stuck: requests are pending, but none is being executed'}
 
   - name: no replica to spare
     interval: 1m
@@ -42,21 +42,21 @@ tests:
         eval_time: 10m # a restart of one replica was short enough
         exp_alerts:
           - exp_labels: {severity: critical, job: edgebft-dark}
-            exp_annotations: {summary: 'edgebft-dark: 0 replicas have caught up; one more fault stops the cluster, or it stands already'}
+            exp_annotations: {summary: 'edgebft-dark: 0 replicas have caught up; one more fault stops the cluster, or it has already stopped'}
       - alertname: EdgebftNextFaultStops
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: critical, job: edgebft}
-            exp_annotations: {summary: 'edgebft: 3 replicas have caught up; one more fault stops the cluster, or it stands already'}
+            exp_annotations: {summary: 'edgebft: 3 replicas have caught up; one more fault stops the cluster, or it has already stopped'}
           - exp_labels: {severity: critical, job: edgebft-dark}
-            exp_annotations: {summary: 'edgebft-dark: 0 replicas have caught up; one more fault stops the cluster, or it stands already'}
+            exp_annotations: {summary: 'edgebft-dark: 0 replicas have caught up; one more fault stops the cluster, or it has already stopped'}
 
-  - name: wrong state and damaged data, at once and for a day
+  - name: divergent state and corrupt data alert immediately and for a day
     interval: 1m
     input_series:
       - {series: 'edgebft_root_mismatch_total{job="edgebft",replica="0"}', values: '0x10 1x5 0x100'}
       - {series: 'edgebft_root_mismatch_total{job="edgebft",replica="1"}', values: '0x115'}
-      # A series that begins with the damage.
+      # A series that first appears when corruption is detected.
       - {series: 'edgebft_storage_damage_total{job="edgebft",replica="2",kind="log"}', values: '_x60 1x50'}
     alert_rule_test:
       - {alertname: EdgebftWrongData, eval_time: 10m}
@@ -64,14 +64,14 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, job: edgebft, replica: "0"}
-            exp_annotations: {summary: 'edgebft: replica 0 had a wrong state, or damaged data'}
+            exp_annotations: {summary: 'edgebft: replica 0 detected divergent state or corrupt data'}
       - alertname: EdgebftWrongData
-        eval_time: 65m # replica 0 was started again meanwhile
+        eval_time: 65m # replica 0 has restarted by now
         exp_alerts:
           - exp_labels: {severity: critical, job: edgebft, replica: "0"}
-            exp_annotations: {summary: 'edgebft: replica 0 had a wrong state, or damaged data'}
+            exp_annotations: {summary: 'edgebft: replica 0 detected divergent state or corrupt data'}
           - exp_labels: {severity: critical, job: edgebft, replica: "2"}
-            exp_annotations: {summary: 'edgebft: replica 2 had a wrong state, or damaged data'}
+            exp_annotations: {summary: 'edgebft: replica 2 detected divergent state or corrupt data'}
 
   - name: leaders change
     interval: 1m
@@ -84,13 +84,13 @@ tests:
         eval_time: 26m
         exp_alerts:
           - exp_labels: {severity: warning, job: edgebft}
-            exp_annotations: {summary: 'edgebft: 5 changes of the leader within 15 minutes'}
+            exp_annotations: {summary: 'edgebft: 5 view changes within 15 minutes'}
       - {alertname: EdgebftLeadersChange, eval_time: 45m}
 
-  - name: certificates end
+  - name: certificates expire
     interval: 1m
     input_series:
-      # They end 30 days and 10 minutes after the beginning, 7 days and 20 minutes, and ten years.
+      # They expire after 30 days and 10 minutes, 7 days and 20 minutes, and ten years.
       - {series: 'edgebft_certificate_expiry_timestamp_seconds{job="edgebft",replica="0",kind="own"}', values: '2592600x30'}
       - {series: 'edgebft_certificate_expiry_timestamp_seconds{job="edgebft",replica="1",kind="own"}', values: '606000x30'}
       - {series: 'edgebft_certificate_expiry_timestamp_seconds{job="edgebft",replica="0",kind="authority"}', values: '315360000x30'}
@@ -99,14 +99,14 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: warning, job: edgebft, replica: "1", kind: own}
-            exp_annotations: {summary: 'edgebft: certificate (own) of replica 1 ends in 7d 0h 10m 0s'}
+            exp_annotations: {summary: 'edgebft: certificate (own) of replica 1 expires in 7d 0h 10m 0s'}
       - alertname: EdgebftCertificateEnds
         eval_time: 25m
         exp_alerts:
           - exp_labels: {severity: warning, job: edgebft, replica: "0", kind: own}
-            exp_annotations: {summary: 'edgebft: certificate (own) of replica 0 ends in 29d 23h 45m 0s'}
+            exp_annotations: {summary: 'edgebft: certificate (own) of replica 0 expires in 29d 23h 45m 0s'}
           - exp_labels: {severity: critical, job: edgebft, replica: "1", kind: own}
-            exp_annotations: {summary: 'edgebft: certificate (own) of replica 1 ends in 6d 23h 55m 0s'}
+            exp_annotations: {summary: 'edgebft: certificate (own) of replica 1 expires in 6d 23h 55m 0s'}
 
   - name: disks
     interval: 1m
@@ -128,6 +128,6 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, problem: slow, job: edgebft, replica: "0"}
-            exp_annotations: {summary: 'edgebft: one sync in a hundred of replica 0 takes 850ms or more'}
+            exp_annotations: {summary: 'edgebft: the p99 log sync time of replica 0 is 850ms'}
           - exp_labels: {severity: warning, problem: full, job: edgebft, replica: "1"}
             exp_annotations: {summary: 'edgebft: the disk of replica 1 has 10% left'}

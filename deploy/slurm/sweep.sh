@@ -1,13 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# A suite as a Slurm array. Every task runs its part of the cells and writes into one directory of results, which all
-# nodes must see. Arguments are those of edgebft sweep:
+# Runs a suite as a Slurm array. Each task runs one shard and writes to a results directory that all nodes must share.
+# Arguments are passed to edgebft sweep:
 #
 #   sbatch --array=0-199%20 deploy/slurm/sweep.sh experiments/peak.yaml --profile paper
-#   edgebft sweep experiments/peak.yaml --profile paper      # afterwards: what is missing, the figures and the report
+#   edgebft sweep experiments/peak.yaml --profile paper      # afterwards: missing cells, figures and report
 #
-# A part of an array is run again with the size of the whole: sbatch --array=4,8,15 deploy/slurm/sweep.sh ... --shard auto/200
+# To rerun some tasks, pass the size of the original array:
+#
+#   sbatch --array=4,8,15 deploy/slurm/sweep.sh ... --shard auto/200
 #
 #SBATCH --job-name=edgebft
 #SBATCH --array=0-7
@@ -17,9 +19,9 @@
 
 "${EDGEBFT:-edgebft}" sweep --shard auto --jobs "${SLURM_CPUS_PER_TASK:-1}" --no-figures --quiet "$@"
 code=$?
-# 1 is a disk, a network or a host that failed: another node may do better. Any other code would be the same again.
+# Code 1 is a disk, network or host failure, so another node may succeed. Other codes are not retried.
 if [ "$code" = 1 ] && [ "${SLURM_RESTART_COUNT:-0}" -lt 3 ]; then
-	# In an array SLURM_JOB_ID may be the id of the whole.
+	# In an array, SLURM_JOB_ID may identify the whole array.
 	scontrol requeue "${SLURM_ARRAY_JOB_ID:-$SLURM_JOB_ID}${SLURM_ARRAY_TASK_ID:+_$SLURM_ARRAY_TASK_ID}"
 fi
 exit "$code"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package systemd holds the unit with which systemd runs a replica.
+// Package systemd embeds the systemd unit that runs a replica.
 package systemd
 
 import _ "embed"
