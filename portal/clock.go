@@ -41,9 +41,9 @@ func Clock(ctx context.Context, o ClockOptions) error {
 		Cluster: d.cluster, Node: d.node, Portal: d.number, Dir: o.Dir, Logger: o.Logger, Patience: o.Patience,
 		Works: func(now bool) {
 			if now {
-				o.Logger.Info("at work: ledger time advances by this process")
+				o.Logger.Info("active: this process advances ledger time")
 			} else {
-				o.Logger.Info("in reserve: another process makes ledger time advance, or will be given the time to")
+				o.Logger.Info("standby: waiting for another process to advance ledger time")
 			}
 			if o.Works != nil {
 				o.Works(now)

@@ -25,7 +25,7 @@ func openDirectory(dir string, catalog *scenario.Catalog) (d directory, err erro
 		return d, err
 	}
 	if d.cluster.Genesis() == nil {
-		return d, fmt.Errorf("%s belongs to a cluster whose marketplace follows from a scenario: its accounts belong to nobody; edgebft cluster init --genesis makes one for people", dir)
+		return d, fmt.Errorf("%s belongs to a cluster whose marketplace is generated from a scenario and has only synthetic accounts; create one for real users with edgebft cluster init --genesis", dir)
 	}
 	for i := range d.cluster.Portals {
 		if d.cluster.Portals[i].First == d.node.Node {
@@ -33,5 +33,5 @@ func openDirectory(dir string, catalog *scenario.Catalog) (d directory, err erro
 			return d, nil
 		}
 	}
-	return d, fmt.Errorf("%s is the directory of node %d, which is no portal; those are named portal-0 and so on", dir, d.node.Node)
+	return d, fmt.Errorf("%s is the directory of node %d, which is not a portal; portal directories are named portal-0 and so on", dir, d.node.Node)
 }

@@ -1,27 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package portal is the door of the marketplace: a process beside the validators through which people and devices use it.
+// Package portal is the marketplace's front end: a process, separate from the validators, that serves users and
+// devices.
 //
 //	err := portal.Serve(ctx, portal.Options{Dir: "edgebft-cluster/portal-0", Listen: "127.0.0.1:8080", Catalog: catalog})
 //
-// It follows the certified blocks of the cluster and executes them on a copy of its own, whose root it compares with the
-// certified one; from this copy it answers reads, proofs and events. Where the protocol makes no certificates, it has questions ordered
-// (package journal), and proves nothing. Transactions come signed and go to the validators as they
-// are: private keys stay with their owners, and the portal has none that could move money.
+// The portal follows the cluster's certified blocks, executes them on a local copy of the ledger, and checks the
+// resulting root against the certified one. It serves reads, proofs and events from that copy. If the protocol produces
+// no certificates, it follows the ledger through ordered queries (package journal) and offers no proofs. Transactions
+// arrive signed and are forwarded unchanged, so the portal holds no key that could move funds.
 //
 // # Parts
 //
 //	internal/ledger  the copy of the marketplace, with lists, receipts and events
 //	internal/link    the connection to the cluster: blocks in, transactions out, ledger time
-//	internal/order   transactions of an account one after the other, and none twice
+//	internal/order   submission in nonce order per account, with deduplication
 //	internal/api     the HTTP interface, for programs
-//	internal/broker  the MQTT broker, which lets in who has access
-//	internal/page    the pages, for people
+//	internal/broker  the MQTT broker, which enforces access grants
+//	internal/page    the web pages
 //
-// # What it keeps
+// # Persistent state
 //
-// The file ledger in its directory holds the copy and the receipts of the last transactions. It is written every minute and at the
-// end; after a crash the portal goes on from there, and fetches what came later. A file that is damaged, or missing, costs
-// nothing but time: the portal takes the state of a validator, which a certificate covers. The file epochs says how the validators have
-// changed: at the next start all whom the files of the cluster name may have left.
+// The file ledger in the portal's directory holds the copy and recent receipts. It is written every minute and at
+// shutdown. After a crash the portal loads it and fetches the later blocks. If the file is corrupt or missing, the
+// portal recovers by a certified state transfer from a validator. The file epochs records reconfigurations, because all
+// validators named in the cluster's files may have left by the next start.
 package portal

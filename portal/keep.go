@@ -32,7 +32,7 @@ func (p *process) recall() (*ledger.Ledger, error) {
 	}
 	l, err := ledger.Load(f, g, scheme())
 	if err != nil {
-		p.Logger.Warn("the saved copy is of no use, and is made anew", "file", f.Name(), "error", err)
+		p.Logger.Warn("the saved copy of the ledger is unusable; rebuilding it", "file", f.Name(), "error", err)
 		l, err = p.begin(g)
 	}
 	return l, errors.Join(err, f.Close())
@@ -46,7 +46,7 @@ func (p *process) begin(g *market.Genesis) (*ledger.Ledger, error) {
 	}
 	x, err := p.cluster.Inheritance()
 	if err != nil {
-		p.Logger.Warn("the state that the marketplace was restored with cannot be read; the validators will be asked for theirs", "error", err)
+		p.Logger.Warn("cannot read the restored state; requesting state transfer from the validators", "error", err)
 		return l, nil
 	}
 	state := x.Application().(*market.State)
@@ -63,7 +63,7 @@ func (p *process) saveNowAndThen(ctx context.Context) {
 			return
 		case <-tick.C:
 			if err := p.save(); err != nil {
-				p.Logger.Error("the copy was not saved", "error", err)
+				p.Logger.Error("cannot save the copy of the ledger", "error", err)
 			}
 		}
 	}

@@ -201,15 +201,15 @@ func (w *town) parcel(t *testing.T) {
 	events, err := ReadEvents(files...)
 	require.NoError(t, err)
 	require.NoError(t, trip.Anchor(t.Context(), events))
-	require.Equal(t, 4, strings.Count(strings.Join(said, "\n"), "was anchored before"), said)
+	require.Equal(t, 4, strings.Count(strings.Join(said, "\n"), "already anchored"), said)
 
 	other := filepath.Join(trip.Save, "other")
 	require.NoError(t, os.WriteFile(other, []byte(`{"type":"AggregationEvent","eventTime":"2026-03-01T06:00:00Z","eventTimeZoneOffset":"+00:00",
 		"action":"ADD","bizStep":"packing","parentID":"`+name+`","childEPCs":["urn:epc:id:sgtin:4012345.011111.1"]}`), 0o600))
 	events, err = ReadEvents(other)
 	require.NoError(t, err)
-	require.ErrorContains(t, trip.Anchor(t.Context(), events), "no repacking")
-	require.ErrorContains(t, trip.Receive(t.Context()), "not on its way to account")
+	require.ErrorContains(t, trip.Anchor(t.Context(), events), "does not support repacking")
+	require.ErrorContains(t, trip.Receive(t.Context()), "not in transit to account")
 
 	trip.User = buyer.User
 	require.NoError(t, trip.Receive(t.Context()))
@@ -269,7 +269,7 @@ func (w *town) energy(t *testing.T) {
 	require.NoError(t, end())
 	require.EqualValues(t, 2, w.g.number(fmt.Sprintf("/v1/accounts/%d", w.person(t, "0", "meter", 0).number), "nonce"))
 	meters = meters[1:]
-	require.Contains(t, all(), "sold 1100 Wh for 24; 1000 Wh of that flowed, charged 4")
+	require.Contains(t, all(), "sold 1100 Wh for 24; 1000 Wh metered, charged 4")
 	w.have(t, want)
 }
 

@@ -24,7 +24,7 @@ import (
 const brokerKeyFile = "broker.key"
 
 // ErrInClear refuses to send the password of a Mosquitto's administrator over a network that others may read along.
-var ErrInClear = errors.New("the administrator's password would travel in clear")
+var ErrInClear = errors.New("the administrator's password would travel unencrypted")
 
 // private returns ErrInClear unless a Mosquitto speaks TLS or is on this machine for certain.
 func private(mosquitto *url.URL) error {
@@ -72,7 +72,7 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 	}
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", p.MQTT)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w (the broker can have another address, or none)", err)
+		return nil, nil, fmt.Errorf("%w (choose another broker address, or disable the broker)", err)
 	}
 	origin := time.Unix(0, p.cluster.Origin)
 	access := &broker.Access{

@@ -45,7 +45,7 @@ func TestWithoutCertificates(t *testing.T) {
 			require.Equal(t, http.StatusConflict, status)
 			require.Contains(t, problem["detail"], protocol+", makes no certificates")
 			here.eventually("/", http.StatusOK, "The protocol of this marketplace, "+protocol+", makes no certificates")
-			here.eventually("/operator", http.StatusOK, "Enough validators answered alike.")
+			here.eventually("/operator", http.StatusOK, "Enough validators sent matching replies.")
 			require.Equal(t, supply, here.get("/v1/totals")["supply"])
 		})
 	}

@@ -64,7 +64,7 @@ func (p *process) certificates() (list []page.Certificate) {
 		list = append(list, page.Certificate{Name: "this portal in the cluster", End: own[0].NotAfter})
 		if all, err := node.ReadCertificates(p.cluster.AuthorityFile()); err == nil {
 			if a := node.Issuer(own[0], all); a != nil { // others may be there for a time
-				list = append(list, page.Certificate{Name: "the cluster's authority", End: a.NotAfter})
+				list = append(list, page.Certificate{Name: "the cluster's CA", End: a.NotAfter})
 			}
 		}
 	}

@@ -204,7 +204,7 @@ func (p *process) catchUp(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		p.Logger.Warn("this portal begins with what it has, which may be old", "transactions", p.ledger.Applied(), "error", err)
+		p.Logger.Warn("starting with local state, which may be stale", "transactions", p.ledger.Applied(), "error", err)
 	}
 }
 
@@ -230,7 +230,7 @@ func (p *process) metrics(w http.ResponseWriter, _ *http.Request) {
 	gauge("validators_up", "Validators that this portal is connected to.", float64(p.link.Up()))
 	gauge("validators", "Validators of the cluster.", float64(p.link.N()))
 	if p.broker != nil {
-		gauge("mqtt_clients", "Clients that the broker has.", float64(p.broker.Clients()))
+		gauge("mqtt_clients", "Clients connected to the broker.", float64(p.broker.Clients()))
 	}
 	if at := p.ledger.Certified(); !at.IsZero() {
 		gauge("certificate_age_seconds", "Time since the last certified block arrived.", time.Since(at).Seconds())

@@ -132,8 +132,8 @@ func TestUptimeOfAnHour(t *testing.T) {
 		stake, reputation string
 		next, words       string
 	}{
-		72: {"pass", "41000", "47700", "10000", "5156", "provider", "earned 1000, because readings came for 99.00 % of the time"},
-		73: {"fail", "40000", "48700", "9800", "3333", "bob", "lost 200 of the stake, because readings came for only 98.98 %"},
+		72: {"pass", "41000", "47700", "10000", "5156", "provider", "earned 1000, because uptime was 99.00 %"},
+		73: {"fail", "40000", "48700", "9800", "3333", "bob", "lost 200 of the stake, because uptime was only 98.98 %"},
 	} {
 		t.Run(fmt.Sprint(missing), func(t *testing.T) {
 			t.Parallel()
@@ -347,7 +347,7 @@ func TestAuditorsAreThirdParties(t *testing.T) {
 	p := w.plug(g, 1)
 	p.start()
 	p.stop()
-	for name, want := range map[string]string{"bob": "lacks the role auditor", "auditor": "a third one has to audit"} {
+	for name, want := range map[string]string{"bob": "lacks the role auditor", "auditor": "must be from an independent organisation"} {
 		err := (&Auditor{Portal: g.url, Key: w.seeds[name], Device: p.id}).Run(t.Context())
 		require.ErrorContains(t, err, want)
 	}

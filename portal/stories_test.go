@@ -115,7 +115,7 @@ func TestALyingPortal(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 50_000, a.Balance)
 	_, _, err = k.Account(ctx, richer, bob)
-	require.ErrorContains(t, err, "not what the validators certified")
+	require.ErrorContains(t, err, "does not match the certified state")
 
 	var devices []string
 	for i := range byte(3) {
@@ -134,7 +134,7 @@ func TestALyingPortal(t *testing.T) {
 	found, err = client.Compare(ctx, dropping, second, "devices?class=1")
 	require.NoError(t, err)
 	require.Len(t, found, 1)
-	require.Equal(t, "device "+devices[1]+" is left out by the first portal", found[0].String())
+	require.Equal(t, "device "+devices[1]+" is missing from the first portal", found[0].String())
 
 	// What the account sent 61 s ago, when it was valid for a minute, arrives now.
 	var now uint64

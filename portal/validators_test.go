@@ -175,7 +175,7 @@ func TestValidatorsComeAndGo(t *testing.T) {
 
 			// The portal knows who the validators are by itself: the files of the cluster on its machine may be those of the first day.
 			here.Kill()
-			require.NotContains(t, here.log.String(), "took their state", "a portal that is there misses no block")
+			require.NotContains(t, here.log.String(), "caught up by state transfer", "a portal that is there misses no block")
 			require.NoError(t, os.Rename(w.Path(node.EpochsFile), w.Path("elsewhere")))
 			here.Start()
 			here.timePasses(100)

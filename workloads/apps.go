@@ -22,9 +22,9 @@ import (
 // App describes an application with its clients.
 type App struct {
 	Name, Doc string
-	// Weights are the names that a mix may weigh.
+	// Weights lists the valid keys of Spec.Mix.
 	Weights []string
-	// Options that it takes.
+	// Options lists the options that the application accepts.
 	Options []protocols.Option
 	// Classes are the names of the classes of operations, by their index in
 	// samples.
@@ -33,19 +33,17 @@ type App struct {
 	Touches commute.Func
 	// Replays describes the traces that the application can play; the zero value is none.
 	Replays Replays
-	// Ledger says that the application keeps a time of its own and needs the clock agents.
+	// Ledger is true if the application has its own ledger time and needs the clock agents.
 	Ledger bool
-	// Contended says that users compete on purpose: the application may refuse most of their requests, and
-	// that is measured.
+	// Contended is true if users compete by design. The application may then reject most requests, which is part of the
+	// measurement.
 	Contended bool
-	// Zipf is the exponent that the workload table uses, Arrivals its arrival
-	// process in an open load ("" is poisson).
+	// Zipf is the workload's standard Zipf exponent, and Arrivals its open-loop arrival process ("" means poisson).
 	Zipf     arrival.Milli
 	Arrivals string
-	// NewApplication and NewGenerator are for an application that does not come with this package. The first
-	// returns it at genesis, the same on all nodes. The second makes the requests of the users of one process
-	// of clients, whose numbers among all users begin at first. An arrival that finds no client counts for the
-	// first class.
+	// NewApplication and NewGenerator define a custom application. NewApplication returns its genesis state, which must
+	// be the same on all nodes. NewGenerator creates the request generator for one client process, whose users are
+	// numbered from first. An arrival that finds no free client is counted in the first class.
 	NewApplication func(s *Spec, env *Env, o protocols.Options) protocols.Application
 	NewGenerator   func(s *Spec, env *Env, o protocols.Options, le protocols.LoadEnv, first, users int) load.Generator
 	// warmTicks of ledger time pass until sessions of all kinds end as often as they
@@ -53,15 +51,15 @@ type App struct {
 	warmTicks int
 }
 
-// Replays describes the operations in traces: the first so many classes of the application, and whether they
-// have keys and sizes.
+// Replays describes the operations that a trace may contain: how many of the application's classes, counted from the
+// first, and whether they have keys and sizes.
 type Replays struct {
 	Classes     int
 	Keys, Sizes bool
 }
 
-// Warmup returns how long a load takes until it is stationary: before that, sessions have been opened and none
-// has ended, so that the shares of the classes are not those of the mix.
+// Warmup returns the time that a load needs to reach steady state. Before then, sessions have started but none has
+// ended, so the class shares differ from the mix.
 func (a *App) Warmup(o protocols.Options) time.Duration {
 	if a.warmTicks == 0 {
 		return 0
@@ -89,8 +87,7 @@ func (a *App) Messages() []protocols.MessageType {
 	return nil
 }
 
-// Table returns the message table of a protocol with the application's agents beside it, and
-// perhaps gateways.
+// Table returns the combined message table of a protocol, the application's agents and, if used, gateways.
 func (a *App) Table(e *protocols.Entry, gateways bool) *protocols.MessageTable {
 	t := e.Messages()
 	more := a.Messages()
@@ -118,8 +115,8 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 		return protocols.Option{Name: name, Kind: protocols.OptionInt, Default: int64(def), Min: int64(low), Max: int64(high), Doc: doc}
 	}
 	options := []protocols.Option{
-		{Name: "tick", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(10 * time.Millisecond), Max: int64(time.Hour), Doc: "period of ledger time; all deadlines scale with it"},
-		count("users", 0, 0, mix.MaxUsers, "accounts without a role per process; 0 is twice the clients, and 64"),
+		{Name: "tick", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(10 * time.Millisecond), Max: int64(time.Hour), Doc: "interval between ledger clock ticks; all deadlines scale with it"},
+		count("users", 0, 0, mix.MaxUsers, "accounts without a role per process; 0 means 64 plus twice the clients"),
 	}
 	for _, p := range mix.Tunable() {
 		low, high := p.Bounds()
@@ -137,7 +134,7 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 	if defaults.Weights[mix.Auction] > 0 || defaults.Weights[mix.Service] > 0 || defaults.Weights[mix.Uptime] > 0 {
 		options = append(options, protocols.Option{
 			Name: "tick_delay", Kind: protocols.OptionDuration, Max: int64(time.Hour),
-			Doc: "least time that auctions and services allow a tick to reach the ledger; the measured latency if that is longer",
+			Doc: "minimum time that auctions and services allow for a tick to commit; the measured latency is used if longer",
 		})
 	}
 	if defaults.Weights[mix.Register] > 0 {
@@ -146,41 +143,41 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 	if defaults.Weights[mix.Auction] > 0 {
 		options = append(options,
 			count("spare_devices", 0, 0, mix.MaxDevices, "devices in addition to keys, of all processes together"),
-			count("expiry_batch", 0, 0, 1<<20, "entries of its queue that the ledger handles per tick; 0 depends on the mix"),
+			count("expiry_batch", 0, 0, 1<<20, "expiry queue entries processed per tick; 0 chooses a value from the mix"),
 			protocols.Option{Name: "alpha", Kind: protocols.OptionInt, Default: 200, Min: 50, Max: 1000, Doc: "exponent of the power law of late bids, in thousandths"},
-			count("bidders", 5, 1, 16, "bidders of an auction"),
-			count("bidder_zipf", 600, 0, int(arrival.MaxTheta), "exponent of the popularity of bidders, in thousandths"),
-			count("bond", defaults.BondPermille, 0, 1000, "auctions in bond mode, of a thousand"),
-			count("default", defaults.DefaultPermille, 0, 1000, "candidates of bond auctions who do not pay, of a thousand"),
-			count("unrevealed", defaults.UnrevealedPermille, 0, 1000, "bids that are never revealed, of a thousand"),
+			count("bidders", 5, 1, 16, "bidders per auction"),
+			count("bidder_zipf", 600, 0, int(arrival.MaxTheta), "Zipf exponent of bidder popularity, in thousandths"),
+			count("bond", defaults.BondPermille, 0, 1000, "auctions in bond mode, per thousand"),
+			count("default", defaults.DefaultPermille, 0, 1000, "candidates of bond auctions who do not pay, per thousand"),
+			count("unrevealed", defaults.UnrevealedPermille, 0, 1000, "bids that are never revealed, per thousand"),
 		)
 	}
 	if defaults.Weights[mix.Auction] > 0 && defaults.Explicit {
 		options = append(options, protocols.Option{
 			Name: "closing", Kind: protocols.OptionChoice, Choices: []string{"queue", "explicit"}, Default: 1,
-			Doc: "what closes auctions: the ledger's queue, or transactions, which are rejected whenever the queue (one entry per tick) comes first",
+			Doc: "how auctions close: by the expiry queue, or by transactions, which are rejected if the queue (one entry per tick) closes the auction first",
 		})
 	}
 	if defaults.Weights == (mix.Weights{}) && *defaults.Weight(mix.Supply) == 0 {
 		options = append(options, protocols.Option{
 			Name: "closing", Kind: protocols.OptionChoice, Choices: []string{"queue", "explicit"},
-			Doc: "who clears slots and ends reservations: the ledger's queue, or transactions, beside a queue of one entry per tick that they may lose to and that forgets next to nothing",
+			Doc: "how slots clear and reservations expire: by the expiry queue, or by transactions that race with a queue limited to one entry per tick, which then prunes almost nothing",
 		})
 	}
 	if defaults.Weights[mix.English] > 0 {
 		options = append(options,
 			protocols.Option{Name: "alpha", Kind: protocols.OptionInt, Default: 200, Min: 50, Max: 1000, Doc: "exponent of the power law of late bids, in thousandths"},
-			count("hot", 10, 1, 64, "auctions at a time, per process"),
-			count("crowd", 48, 1, 1024, "bids in an auction"),
+			count("hot", 10, 1, 64, "concurrent auctions per process"),
+			count("crowd", 48, 1, 1024, "bids per auction"),
 		)
 	}
 	if defaults.Weights[mix.Service] > 0 || defaults.Weights[mix.Uptime] > 0 {
 		options = append(options,
-			count("services", defaults.Services, 1, mix.MaxServices, "services under vote from the start, per process"),
-			count("epochs", 0, 0, mix.MaxEpochs, "epochs that they run; 0 is as many as the load lasts"),
+			count("services", defaults.Services, 1, mix.MaxServices, "initial services verified by panel vote, per process"),
+			count("epochs", 0, 0, mix.MaxEpochs, "epochs per service; 0 covers the whole load"),
 			count("epoch_ticks", defaults.EpochTicks, 10, 10_000, "length of an epoch in ticks"),
-			count("panel", 5, 1, 64, "voters of a panel"),
-			count("fail", defaults.FailPermille, 0, 1000, "verdicts that are FAIL, of a thousand"),
+			count("panel", 5, 1, 64, "voters per panel"),
+			count("fail", defaults.FailPermille, 0, 1000, "verdicts that are FAIL, per thousand"),
 		)
 	}
 	if defaults.Weights[mix.Service] > 0 {
@@ -236,7 +233,7 @@ var (
 	channels      = mix.Config{Weights: mix.Weights{mix.Channel: 1}, Explicit: true}
 )
 
-// The workloads of tier 2. Their weights are those of charging, supply chain, energy, cover and firmware.
+// The workloads of tier 2. Their weights are those of charging, supply chain, energy, insurance and firmware.
 var (
 	charging = mix.Config{
 		Tier2: [...]int{1, 0, 0, 0, 0}, Params: retain(time.Minute),
@@ -266,10 +263,10 @@ var apps = makeApps()
 func makeApps() []App {
 	list := []App{
 		{
-			Name: "micro", Doc: "no operation, requests and replies of chosen sizes", Classes: []string{"op"}, Touches: commute.Nothing, Replays: Replays{Classes: 1, Sizes: true},
+			Name: "micro", Doc: "no-op requests and replies of configurable size", Classes: []string{"op"}, Touches: commute.Nothing, Replays: Replays{Classes: 1, Sizes: true},
 		},
 		{
-			Name: "kv", Doc: "registers with get, put and compare-and-swap; linearizability can be judged",
+			Name: "kv", Doc: "registers with get, put and compare-and-swap; linearizability can be checked",
 			Weights: kv.Classes(), Classes: append(kv.Classes(), "unsent"), Touches: kv.Touches, Replays: Replays{Classes: 3, Keys: true},
 		},
 	}
@@ -279,29 +276,29 @@ func makeApps() []App {
 		doc            string
 	}{
 		{"market", arrival.Poisson, 20, "the IoT marketplace: registrations, auctions, verified services, channels and transfers at once"},
-		{"registrations", storms, 4, "marketplace: devices register and check in (an open load is a registration storm every 10 s)"},
-		{"auctions", arrival.Poisson, 20, "marketplace: sealed auctions in bond mode from the opening to the key"},
+		{"registrations", storms, 4, "marketplace: devices register and check in (open loop: a registration storm every 10 s)"},
+		{"auctions", arrival.Poisson, 20, "marketplace: sealed-bid auctions in bond mode, from opening to key delivery"},
 		{"savs", arrival.Poisson, 15, "marketplace: service verification (SAVS), in which panels vote on the epochs of services"},
-		{"channels", arrival.MMPP, 12, "marketplace: payment channels, open to claim, promises off the ledger (an open load has bursts)"},
-		{"w1", storms, 4, "marketplace: another name of registrations"},
-		{"w2", "aligned:period=15s,jitter=1s", 0, "marketplace: gateways anchor the readings of 100 devices each; keys are sites (an open load comes at the edges of slots, time being 60 times as fast)"},
+		{"channels", arrival.MMPP, 12, "marketplace: payment channels from opening to claim, with off-ledger payments (open loop: bursts)"},
+		{"w1", storms, 4, "marketplace: alias of registrations"},
+		{"w2", "aligned:period=15s,jitter=1s", 0, "marketplace: gateways anchor the readings of 100 devices each; keys are sites (open loop: arrivals at slot boundaries, at 60 times real speed)"},
 		{"w2d", "aligned:period=15s,jitter=1s", 0, "marketplace: readings are appended one by one"},
-		{"w3", arrival.Poisson, 20, "marketplace: another name of auctions"},
+		{"w3", arrival.Poisson, 20, "marketplace: alias of auctions"},
 		{"w3b", arrival.Poisson, 75, "marketplace: a crowd bids at the end of a few English auctions"},
-		{"w3c", arrival.Poisson, 0, "marketplace: auctions of about 100 devices are asked for at once"},
-		{"w4", arrival.Poisson, 15, "marketplace: another name of savs"},
+		{"w3c", arrival.Poisson, 0, "marketplace: batch requests that each open auctions on about 100 devices"},
+		{"w4", arrival.Poisson, 15, "marketplace: alias of savs"},
 		{"w4u", arrival.Poisson, 10, "marketplace: auditors report the uptime of services"},
-		{"w5", arrival.MMPP, 12, "marketplace: another name of channels"},
-		{"w5x", arrival.Beta, 0, "marketplace: payers of channels want their deposits back all at once; keys are channels (an open load is a storm of 10 s)"},
-		{"w6", arrival.Diurnal, 20, "marketplace: another name of charging"},
-		{"w7", arrival.MMPP, 0, "marketplace: another name of supply-chain"},
-		{"w8", arrival.Diurnal, 0, "marketplace: hours of live data are bought; questions of brokers about access are counted, but not ordered"},
-		{"w9", energyDay, 20, "marketplace: another name of energy"},
-		{"w10", arrival.Poisson, 20, "marketplace: a city without tier 2, that is w1, w2, w3, w4, w5 and w8 by their weights"},
+		{"w5", arrival.MMPP, 12, "marketplace: alias of channels"},
+		{"w5x", arrival.Beta, 0, "marketplace: mass exit, in which all payers reclaim their channel deposits; keys are channels (open loop: a 10 s storm)"},
+		{"w6", arrival.Diurnal, 20, "marketplace: alias of charging"},
+		{"w7", arrival.MMPP, 0, "marketplace: alias of supply-chain"},
+		{"w8", arrival.Diurnal, 0, "marketplace: live data is bought by the hour; brokers' access queries are counted but not ordered"},
+		{"w9", energyDay, 20, "marketplace: alias of energy"},
+		{"w10", arrival.Poisson, 20, "marketplace: a weighted mix of w1, w2, w3, w4, w5 and w8 (city without charging, supply-chain and energy)"},
 		{"charging", arrival.Diurnal, 20, "marketplace: drivers reserve a connector, charge and pay, and operators change tariffs; keys are stations"},
-		{"supply-chain", arrival.MMPP, 0, "marketplace: events of pallets are anchored, and some release an escrow; keys are pallets (an open load has bursts)"},
-		{"energy", energyDay, 20, "marketplace: households order energy for a slot and their meters report (in an open load half of the orders come just before the gate, time being 60 times as fast)"},
-		{"city", arrival.Poisson, 20, "marketplace: a whole city, that is w10 with charging, supply-chain and energy; arrivals: timetable gives each family its shape over a day"},
+		{"supply-chain", arrival.MMPP, 0, "marketplace: events of pallets are anchored, and some release an escrow; keys are pallets (open loop: bursts)"},
+		{"energy", energyDay, 20, "marketplace: households order energy for a slot and their meters report (open loop: half of the orders come just before gate closure, at 60 times real speed)"},
+		{"city", arrival.Poisson, 20, "marketplace: a whole city, that is w10 with charging, supply-chain and energy; arrivals: timetable gives each family a daily load profile"},
 	} {
 		a := App{
 			Name: l.name, Doc: l.doc, Classes: mix.Classes(), Touches: market.Touches, Ledger: true, Zipf: 990, Arrivals: l.arrivals, warmTicks: l.warmTicks,
@@ -326,7 +323,7 @@ func makeApps() []App {
 		Options: []protocols.Option{
 			{Name: "rung", Kind: protocols.OptionChoice, Default: int64(ladder.Skewed), Choices: ladder.Rungs(), Doc: "one client at a time (k0), all at once with a key each (k1), with keys by their popularity (k2), or with one key (k3)"},
 			{Name: "operation", Kind: protocols.OptionChoice, Choices: []string{"transfer", "bid"}, Doc: "payments, which commute, or bids in English auctions, which do not on one key"},
-			{Name: "turn", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "how long a client has the token on rung k0"},
+			{Name: "turn", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "duration of each client's turn on rung k0"},
 		},
 	})
 }

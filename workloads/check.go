@@ -18,10 +18,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/mix"
 )
 
-// Error is an error in one part of a description.
+// Error reports an invalid field of a Spec.
 type Error struct {
-	// Key names the part as scenarios do: keys, mix, timeout and so on, or
-	// client_hosts for the processes of clients.
+	// Key is the field's name in a scenario, such as keys, mix or timeout, or client_hosts for the client processes.
 	Key string
 	Err error
 }
@@ -35,7 +34,7 @@ func wrong(key, format string, args ...any) error {
 	return &Error{Key: key, Err: fmt.Errorf(format, args...)}
 }
 
-// Check returns an error if the description is wrong. Errors about one part of it are of type *Error.
+// Check validates the Spec. Errors about a single field are of type *Error.
 func (s *Spec) Check() error {
 	a, err := s.application()
 	if err != nil {
@@ -52,7 +51,7 @@ func (s *Spec) Check() error {
 		bytes int
 	}{{"request_bytes", s.RequestBytes}, {"reply_bytes", s.ReplyBytes}} {
 		if s.App != "micro" && size.bytes != 0 {
-			return wrong(size.key, "workload %s: the sizes of its operations follow from them; request_bytes and reply_bytes belong to micro: leave them out", s.App)
+			return wrong(size.key, "workload %s: operation sizes are not configurable; remove request_bytes and reply_bytes, which apply only to micro", s.App)
 		}
 	}
 	most := map[string]int{"kv": kv.MaxKeys}[s.App]
@@ -78,10 +77,10 @@ func (s *Spec) Check() error {
 	}
 	if s.Arrivals.Kind == arrival.Timetable {
 		if s.Own != nil || ledgers[s.App].Classes == nil {
-			return wrong("arrivals", "workload %s has no timetable; charging, supply-chain, energy and city have", s.App)
+			return wrong("arrivals", "workload %s has no timetable; only charging, supply-chain, energy and city have one", s.App)
 		}
 		if s.Queue != 0 {
-			return fmt.Errorf("a timetable bounds what waits by itself; leave the queue out")
+			return fmt.Errorf("a timetable bounds its own backlog; remove queue")
 		}
 	}
 	if s.Trace != nil {
@@ -104,9 +103,9 @@ func (s *Spec) checkGateways() error {
 	case s.ReplyBytes > most-gateway.Overhead:
 		return fmt.Errorf("the results of %d transactions come in one reply of %d bytes at most, so that each has up to %d, not %d; lower batch or reply_bytes", g.Batch, protocols.MaxOperation, most-gateway.Overhead, s.ReplyBytes)
 	case s.RequestBytes > gateway.MaxBytes-gateway.Overhead:
-		return fmt.Errorf("a device can ask for %d bytes at most, not %d", gateway.MaxBytes-gateway.Overhead, s.RequestBytes)
+		return fmt.Errorf("a device request is limited to %d bytes, got %d", gateway.MaxBytes-gateway.Overhead, s.RequestBytes)
 	case s.Outstanding > 1:
-		return fmt.Errorf("a device has one operation open at a time, not %d", s.Outstanding)
+		return fmt.Errorf("a device allows one outstanding operation, got %d", s.Outstanding)
 	}
 	return nil
 }
@@ -118,11 +117,11 @@ func (s *Spec) checkKind() error {
 			return fmt.Errorf("an open workload has no think time, no ramp and no phases; leave them out or make it closed")
 		}
 		if s.Trace != nil && s.Arrivals.Kind != "" {
-			return wrong("arrivals", "a trace has the times of requests; leave arrivals and rate out")
+			return wrong("arrivals", "a trace defines the request times; remove arrivals and rate")
 		}
 	case Closed:
 		if s.Trace != nil {
-			return wrong("trace", "requests of a trace come at their times, also when answers are late; write kind: open, or leave it out")
+			return wrong("trace", "a trace is replayed in an open loop; set kind: open, or omit kind")
 		}
 		if s.Arrivals.Kind != "" || s.Queue != 0 {
 			return fmt.Errorf("a closed workload has no arrivals and no queue; leave them out or make it open")
@@ -145,7 +144,7 @@ func (s *Spec) checkKind() error {
 	}
 	for i, p := range s.Phases {
 		if p.From < 0 || i > 0 && p.From <= s.Phases[i-1].From {
-			return wrong("phases", "phase %d begins at %v; phases follow each other, and times count from the start of the load", i, p.From)
+			return wrong("phases", "phase %d begins at %v; phases must be in ascending order, and times count from the start of the load", i, p.From)
 		}
 	}
 	if s.Trace != nil {
@@ -155,9 +154,8 @@ func (s *Spec) checkKind() error {
 	return err
 }
 
-// CheckFor checks the description for a cluster: in addition to Check, the limits that follow from the number
-// of clients in each process and from the open operations that the protocol allows a client. It builds
-// nothing.
+// CheckFor is like Check, and also validates the limits that depend on the number of clients per process and on the
+// protocol's limit of outstanding operations per client. It does not build the workload.
 func (s *Spec) CheckFor(clients []int, outstanding int) error {
 	if err := s.Check(); err != nil {
 		return err
@@ -165,7 +163,7 @@ func (s *Spec) CheckFor(clients []int, outstanding int) error {
 	if s.Kind == Open && s.Trace == nil {
 		for i := range clients {
 			if err := s.Arrivals.Share(i, len(clients)).Check(); err != nil {
-				return wrong("client_hosts", "the arrivals cannot be divided among %d processes of clients: %w; use fewer", len(clients), err)
+				return wrong("client_hosts", "the arrivals cannot be divided among %d client processes: %w; use fewer", len(clients), err)
 			}
 		}
 	}
@@ -176,7 +174,7 @@ func (s *Spec) CheckFor(clients []int, outstanding int) error {
 	if s.Trace != nil {
 		for i := range s.Trace.Events {
 			if e := &s.Trace.Events[i]; e.Client >= total {
-				return wrong("trace", "%w", s.Trace.Errorf(e, "client %d; there are %d, from 0 on: raise clients", e.Client, total))
+				return wrong("trace", "%w", s.Trace.Errorf(e, "client %d; there are %d, numbered from 0: raise clients", e.Client, total))
 			}
 		}
 	}
@@ -204,7 +202,7 @@ func (s *Spec) CheckFor(clients []int, outstanding int) error {
 		return nil
 	}
 	if len(clients) > mix.MaxShards {
-		return wrong("client_hosts", "workload %s: %d processes of clients; allowed is 1 to %d", s.App, len(clients), mix.MaxShards)
+		return wrong("client_hosts", "workload %s: %d client processes; allowed is 1 to %d", s.App, len(clients), mix.MaxShards)
 	}
 	o, err := protocols.ResolveOptions(app.Options, s.Options)
 	if err != nil {
@@ -236,7 +234,7 @@ func (s *Spec) checkMix(a *App) error {
 			known = known || w == name
 		}
 		if !known {
-			return wrong("mix."+name, "workload %s: mix weighs %q%s", a.Name, name, protocols.Suggest(name, a.Weights))
+			return wrong("mix."+name, "workload %s: unknown mix entry %q%s", a.Name, name, protocols.Suggest(name, a.Weights))
 		}
 		if w := s.Mix[name]; w < 0 || w > 1_000_000 {
 			return wrong("mix."+name, "workload %s: weight of %s is %d; allowed is 0 to 1000000", a.Name, name, w)

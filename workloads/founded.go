@@ -10,18 +10,18 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// NewFounded assembles the application for a marketplace that people founded: its accounts belong to
-// them, so there is no load. Of env count Scheme, Minimum, Outstanding, Origin, Collector and Committee.
+// NewFounded assembles the application for a marketplace with a genesis file. Its accounts belong to real users, so no
+// load is generated. It uses only Scheme, Minimum, Outstanding, Origin, Collector and Committee of env.
 //
-// No process knows the keys of all clocks. Each replica makes its own with Workload.Clock, whose public
-// key stands in the genesis.
+// No process has the keys of all clocks. Each replica creates its own clock with Workload.Clock; the public key is in
+// the genesis.
 func NewFounded(s Spec, g *market.Genesis, env Env) (*Workload, error) {
 	app, err := s.application()
 	if err != nil {
 		return nil, err
 	}
 	if s.App != "market" {
-		return nil, fmt.Errorf("workload %s: only the application market has a genesis of its own", s.App)
+		return nil, fmt.Errorf("workload %s: only the application market accepts a genesis file", s.App)
 	}
 	if _, err := market.New(g); err != nil {
 		return nil, err

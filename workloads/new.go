@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/mix"
 )
 
-// New assembles the workload, or returns an error if its description is wrong.
+// New assembles the workload, or returns an error if the Spec is invalid.
 func New(s Spec, env Env) (*Workload, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func New(s Spec, env Env) (*Workload, error) {
 		return nil, err
 	}
 	if len(env.Clients) == 0 {
-		return nil, fmt.Errorf("workload %s: there is no process of clients; give at least one", s.App)
+		return nil, fmt.Errorf("workload %s: at least one client process is required", s.App)
 	}
 	for i, n := range env.Clients {
 		if n < 1 {
@@ -47,7 +47,7 @@ func New(s Spec, env Env) (*Workload, error) {
 		w.Outstanding = allowed
 	}
 	if w.Outstanding > allowed {
-		return nil, fmt.Errorf("workload %s: %d operations open per client; the protocol allows %d", s.App, w.Outstanding, allowed)
+		return nil, fmt.Errorf("workload %s: %d outstanding operations per client; the protocol allows %d", s.App, w.Outstanding, allowed)
 	}
 	options, err := protocols.ResolveOptions(app.Options, s.Options)
 	if err != nil {
@@ -233,7 +233,7 @@ func (s *Spec) ladder(clients []int, outstanding int, o protocols.Options) ladde
 
 func (w *Workload) ladder(s *Spec, env *Env, o protocols.Options) error {
 	if env.Scheme == nil {
-		return fmt.Errorf("workload %s: its accounts sign; give a scheme", s.App)
+		return fmt.Errorf("workload %s: a signature scheme is required", s.App)
 	}
 	c := s.ladder(env.Clients, w.Outstanding, o)
 	c.Chain, c.N, c.F, c.Minimum, c.Origin = env.Chain, env.N, env.F, env.Minimum, env.Origin
@@ -349,7 +349,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	// With services under vote the load begins when their first epochs are over.
 	cfg.Origin, cfg.Seed = env.Origin.Add(-cfg.Lead()), env.Seed
 	if env.Scheme == nil {
-		return fmt.Errorf("workload %s: its accounts sign; give a scheme", s.App)
+		return fmt.Errorf("workload %s: a signature scheme is required", s.App)
 	}
 	if len(env.Collector) == 0 {
 		return fmt.Errorf("workload %s: ledger time needs a collector; give the id of a client", s.App)

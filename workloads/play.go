@@ -48,7 +48,7 @@ func classIndex(classes []string, name string) int {
 // checkTrace refuses traces that the application or the clients cannot play.
 func (s *Spec) checkTrace(a *App) error {
 	if a.Replays == (Replays{}) {
-		return wrong("trace", "workload %s: its requests depend on earlier answers, so that it cannot play traces; micro, kv and w11 can", a.Name)
+		return wrong("trace", "workload %s: its requests depend on earlier replies, so it cannot replay traces; micro, kv and w11 can", a.Name)
 	}
 	classes := a.Classes[:a.Replays.Classes]
 	for i := range s.Trace.Events {
@@ -61,7 +61,7 @@ func (s *Spec) checkTrace(a *App) error {
 		case e.Key >= s.Keys && a.Replays.Keys:
 			return wrong("trace", "%w", s.Trace.Errorf(e, "key %d; there are %d: raise keys", e.Key, s.Keys))
 		case e.Size != replay.Left && !a.Replays.Sizes:
-			return wrong("trace", "%w", s.Trace.Errorf(e, "the sizes of operations of %s follow from them; leave size out", a.Name))
+			return wrong("trace", "%w", s.Trace.Errorf(e, "operation sizes of %s are not configurable; remove size", a.Name))
 		}
 	}
 	return nil

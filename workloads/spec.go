@@ -25,32 +25,31 @@ const (
 type Spec struct {
 	// App is the name of the application, Kind open or closed.
 	App, Kind string
-	// Own is the application if it does not come with this package.
+	// Own, if set, is a custom application.
 	Own *App
-	// Arrivals of an open load, of all clients together.
+	// Arrivals is the open-loop arrival process, for all clients combined.
 	Arrivals arrival.Config
 	// Queue bounds the arrivals that wait for a client in one process (open); 0 is
 	// load.DefaultQueue.
 	Queue int
-	// Outstanding operations per client, 0 for 1 in a closed load and for
-	// Env.Outstanding in an open one.
+	// Outstanding is the number of outstanding operations per client. 0 means 1 in a closed loop and Env.Outstanding in
+	// an open loop.
 	Outstanding int
-	// Think between a result and the next operation (closed); with
-	// ThinkExponential it is the mean. Ramp spreads the start.
+	// Think is the closed-loop think time between a result and the next operation, or its mean with ThinkExponential.
+	// Ramp staggers the clients' start.
 	Think            time.Duration
 	ThinkExponential bool
 	Ramp             time.Duration
-	// Phases say how many of the clients are active from when on (closed); all always if
-	// there are none.
+	// Phases vary the number of active clients over time (closed loop). If empty, all clients are always active.
 	Phases []Phase
 	// Timeout of an operation; 0 is none.
 	Timeout time.Duration
 	// Until is the end of the load, counted from its start; 0 is never.
 	Until time.Duration
-	// RequestBytes and ReplyBytes are the sizes of micro.
+	// RequestBytes and ReplyBytes are the payload sizes of the micro workload.
 	RequestBytes, ReplyBytes int
-	// Mix holds weights by name; App.Weights lists the names. Empty is the
-	// application's own mix. Names left out of a mix that is given weigh nothing.
+	// Mix holds weights by name; App.Weights lists the names. An empty Mix selects the application's default. Otherwise
+	// omitted names have weight 0.
 	Mix map[string]int
 	// Zipf is the exponent of the popularity of keys (kv) or of devices and payees
 	// (market), Keys the number of keys or devices, of all processes together.
@@ -58,15 +57,14 @@ type Spec struct {
 	Keys int
 	// Options of the application, in base units; options that are left out have their defaults.
 	Options map[string]int64
-	// Gateways between the clients, which are devices then, and the replicas.
+	// Gateways configures gateways between clients and replicas. The clients then act as devices.
 	Gateways gateway.Options
 	// Trace, if not nil, has the requests of an open load with their times, instead of Arrivals and the
 	// application's own generator.
 	Trace *replay.Trace
 }
 
-// Phase is a part of a closed load in which some of the clients are active: as many in each
-// process as in the others, or one more.
+// Phase is a period of a closed-loop load with a given number of active clients, spread evenly over the processes.
 type Phase struct {
 	// From is counted from the start of the load.
 	From    time.Duration
@@ -77,16 +75,16 @@ type Phase struct {
 type Env struct {
 	// Scheme signs for the accounts of a ledger; the hosts' AppScheme.
 	Scheme protocols.AppScheme
-	// Chain is the ledger's chain id, Successors those that it got since: see market.Genesis.
+	// Chain is the ledger's original chain ID, and Successors are its later IDs: see market.Genesis.
 	Chain      uint32
 	Successors []uint32
 	// N replicas of which F may fail. Minimum selects the ledger's 2f+1 mode, for
 	// protocols with n = 2f+1.
 	N, F    int
 	Minimum bool
-	// Clients per process of clients.
+	// Clients is the number of clients in each client process.
 	Clients []int
-	// Outstanding is the number of open operations that the protocol allows per client; 0 stands for 1.
+	// Outstanding is the protocol's limit of outstanding operations per client; 0 means 1.
 	Outstanding int
 	// Origin is the wall clock when the load begins: 0 in the simulator, the time of
 	// deployment elsewhere. Ledger time counts from it, or from one epoch before it if
@@ -100,7 +98,8 @@ type Env struct {
 	// Collector is the id of the client that advances ledger time. The ids of standbys, whose requests clocks
 	// answer as well, may follow.
 	Collector protocols.Group
-	// Committee, if not nil, returns the present validators of a ledger, or nil for those of its genesis. Collectors ask their clocks.
+	// Committee, if not nil, returns the ledger's current validators, or nil for the genesis validators. Collectors
+	// query the clocks of these validators.
 	Committee func() *market.Committee
 	// CopyGenesis makes NewApplication copy one first state of the ledger instead of building each from its
 	// description. That is faster where one goroutine runs all replicas, and only allowed there: see market.Template.
@@ -110,7 +109,7 @@ type Env struct {
 // present is the chain id that transactions are signed for.
 func (e *Env) present() uint32 { return market.PresentChain(e.Chain, e.Successors) }
 
-// Agent is a node beside a replica.
+// Agent is an auxiliary node on a replica's host.
 type Agent struct {
 	// ID of the agent, on the host of the replica Beside.
 	ID, Beside protocols.NodeID
@@ -118,7 +117,7 @@ type Agent struct {
 	New func() protocols.Node
 }
 
-// Beside returns the ids of those agents that stand beside a replica.
+// Beside returns the IDs of the agents on a replica's host.
 func Beside(agents []Agent, replica protocols.NodeID) (ids []protocols.NodeID) {
 	for _, a := range agents {
 		if a.Beside == replica {
@@ -139,12 +138,12 @@ type Workload struct {
 	Outcomes []string
 	// Loads has one load per process of Env.Clients.
 	Loads []load.Load
-	// Outstanding is how many operations a client may have open.
+	// Outstanding is the maximum number of outstanding operations per client.
 	Outstanding int
-	// Agents beside the replicas; none if the application keeps no time.
+	// Agents run on the replicas' hosts. It is empty if the application has no ledger time.
 	Agents []Agent
-	// Clock makes the clock beside a replica from the seed that it signs with: for replicas that joined later, and in a marketplace that
-	// people founded (NewFounded), where no process knows all seeds. It is nil if the application keeps no time.
+	// Clock creates a replica's clock agent from its signing seed. It is used for replicas that joined later, and with
+	// a genesis file (NewFounded), where no process has all seeds. It is nil if the application has no ledger time.
 	Clock func(replica int, seed [32]byte) Agent
 	// Collector wraps the protocol's client of Env.Collector; nil if there are no
 	// agents. That client gets no load.
@@ -152,11 +151,11 @@ type Workload struct {
 	// Due returns a query that tells whether a ledger has caught up with a clock, which a load has to wait
 	// for; nil if the application keeps no time.
 	Due func(clock func() protocols.Time) []market.Question
-	// Questions returns the queries that the load of a process has for a ledger that was loaded before. They
-	// are sent through any client before the load is started; nil if it can start with any state.
+	// Questions returns the queries with which a process's load resumes on a previously used ledger. Send them through
+	// any client before starting the load. It is nil if the load can start from any state.
 	Questions func(process int) []market.Question
-	// Gateways make the devices that get the loads (gateway.NewDevice), and the gateways that
-	// they ask; nil if the loads are for clients of the protocol.
+	// Gateways configures the gateways and the devices that run the loads (gateway.NewDevice). It is nil if the loads
+	// run directly on protocol clients.
 	Gateways *gateway.Config
 }
 

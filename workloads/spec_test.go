@@ -68,32 +68,32 @@ func TestBadDescriptionsAreRefused(t *testing.T) {
 		`unknown workload "mikro"; did you mean "micro"?`: {App: "mikro", Kind: Closed},
 		`workload w10 has no timetable`:                   {App: "w10", Kind: Open, Keys: 1, Arrivals: arrival.Config{Kind: arrival.Timetable, Rate: arrival.PerSecond}},
 		`unknown kind of workload "close"; did you mean`:  {App: "micro", Kind: "close"},
-		"no think time":                                       {App: "micro", Kind: Open, Arrivals: poisson, Think: 1},
-		"no arrivals":                                         {App: "micro", Kind: Closed, Arrivals: poisson},
-		"unknown arrival process":                             {App: "micro", Kind: Open},
-		"belong to micro":                                     {App: "kv", Kind: Closed, Keys: 1, ReplyBytes: 5},
-		"request of -1 bytes":                                 {App: "micro", Kind: Closed, RequestBytes: -1},
-		"reply of 1048577 bytes":                              {App: "micro", Kind: Closed, ReplyBytes: protocols.MaxOperation + 1},
-		"0 keys; allowed is 1 to 65536":                       {App: "kv", Kind: Closed},
-		"0 keys; allowed is 1 to 1048576":                     {App: "market", Kind: Closed},
-		`mix weighs "aution"; did you mean "auction"?`:        {App: "market", Kind: Closed, Keys: 1, Mix: map[string]int{"aution": 1}},
-		"all weights are 0":                                   {App: "kv", Kind: Closed, Keys: 1, Mix: map[string]int{"get": 0}},
-		"weight of put is -1":                                 {App: "kv", Kind: Closed, Keys: 1, Mix: map[string]int{"put": -1}},
-		`unknown option "tik"; did you mean "tick"?`:          {App: "market", Kind: Closed, Keys: 1, Options: map[string]int64{"tik": 1}},
-		"option tick is 1ms":                                  {App: "w3", Kind: Closed, Keys: 1, Options: map[string]int64{"tick": 1e6}},
-		"timeout is -1ns":                                     {App: "micro", Kind: Closed, Timeout: -1},
-		"zipf exponent 3":                                     {App: "kv", Kind: Closed, Keys: 1, Zipf: 3000},
-		"3 operations open per client; the protocol allows 2": {App: "micro", Kind: Closed, Outstanding: 3},
+		"no think time":                                {App: "micro", Kind: Open, Arrivals: poisson, Think: 1},
+		"no arrivals":                                  {App: "micro", Kind: Closed, Arrivals: poisson},
+		"unknown arrival process":                      {App: "micro", Kind: Open},
+		"apply only to micro":                          {App: "kv", Kind: Closed, Keys: 1, ReplyBytes: 5},
+		"request of -1 bytes":                          {App: "micro", Kind: Closed, RequestBytes: -1},
+		"reply of 1048577 bytes":                       {App: "micro", Kind: Closed, ReplyBytes: protocols.MaxOperation + 1},
+		"0 keys; allowed is 1 to 65536":                {App: "kv", Kind: Closed},
+		"0 keys; allowed is 1 to 1048576":              {App: "market", Kind: Closed},
+		`mix weighs "aution"; did you mean "auction"?`: {App: "market", Kind: Closed, Keys: 1, Mix: map[string]int{"aution": 1}},
+		"all weights are 0":                            {App: "kv", Kind: Closed, Keys: 1, Mix: map[string]int{"get": 0}},
+		"weight of put is -1":                          {App: "kv", Kind: Closed, Keys: 1, Mix: map[string]int{"put": -1}},
+		`unknown option "tik"; did you mean "tick"?`:   {App: "market", Kind: Closed, Keys: 1, Options: map[string]int64{"tik": 1}},
+		"option tick is 1ms":                           {App: "w3", Kind: Closed, Keys: 1, Options: map[string]int64{"tick": 1e6}},
+		"timeout is -1ns":                              {App: "micro", Kind: Closed, Timeout: -1},
+		"zipf exponent 3":                              {App: "kv", Kind: Closed, Keys: 1, Zipf: 3000},
+		"3 outstanding operations per client; the protocol allows 2": {App: "micro", Kind: Closed, Outstanding: 3},
 	} {
 		_, err := New(s, env())
 		require.ErrorContains(t, err, want)
 	}
 	for want, change := range map[string]func(*Env){
-		"no process of clients": func(e *Env) { e.Clients = nil },
-		"process 1 has 0":       func(e *Env) { e.Clients[1] = 0 },
-		"give a scheme":         func(e *Env) { e.Scheme = nil },
-		"needs a collector":     func(e *Env) { e.Collector = nil },
-		"at least 4 needed":     func(e *Env) { e.N = 3 },
+		"at least one client process":    func(e *Env) { e.Clients = nil },
+		"process 1 has 0":                func(e *Env) { e.Clients[1] = 0 },
+		"a signature scheme is required": func(e *Env) { e.Scheme = nil },
+		"needs a collector":              func(e *Env) { e.Collector = nil },
+		"at least 4 needed":              func(e *Env) { e.N = 3 },
 	} {
 		e := env()
 		change(&e)
@@ -144,18 +144,18 @@ func TestTraces(t *testing.T) {
 		return x
 	}
 	for want, s := range map[string]Spec{
-		"t.csv:2: micro has no class":                       {App: "micro", Trace: parse("t_ms,class\n1,get\n")},
-		"t.csv:2: micro has no keys":                        {App: "micro", Trace: parse("t_ms,key\n1,1\n")},
-		"t.csv:3: key 5; there are 5: raise keys":           {App: "kv", Keys: 5, Trace: parse("t_ms,key\n1,4\n2,5\n")},
-		"t.csv:2: the sizes of operations of w11 follow":    {App: "w11", Keys: 5, Trace: parse("t_ms,size\n1,4\n")},
-		"its requests depend on earlier answers":            {App: "w3", Keys: 5, Trace: parse("t_ms\n1\n")},
-		"a trace has the times of requests; leave arrivals": {App: "micro", Trace: parse("t_ms\n1\n"), Arrivals: arrival.Config{Kind: arrival.Poisson, Rate: arrival.PerSecond}},
+		"t.csv:2: micro has no class":                          {App: "micro", Trace: parse("t_ms,class\n1,get\n")},
+		"t.csv:2: micro has no keys":                           {App: "micro", Trace: parse("t_ms,key\n1,1\n")},
+		"t.csv:3: key 5; there are 5: raise keys":              {App: "kv", Keys: 5, Trace: parse("t_ms,key\n1,4\n2,5\n")},
+		"t.csv:2: operation sizes of w11 are not configurable": {App: "w11", Keys: 5, Trace: parse("t_ms,size\n1,4\n")},
+		"its requests depend on earlier replies":               {App: "w3", Keys: 5, Trace: parse("t_ms\n1\n")},
+		"a trace defines the request times; remove arrivals":   {App: "micro", Trace: parse("t_ms\n1\n"), Arrivals: arrival.Config{Kind: arrival.Poisson, Rate: arrival.PerSecond}},
 	} {
 		s.Kind = Open
 		require.ErrorContains(t, s.Check(), want)
 	}
 	s := Spec{App: "kv", Kind: Open, Keys: 5, Trace: parse("t_ms,client\n1,4\n2,\n3,5\n")}
-	require.ErrorContains(t, s.CheckFor([]int{3, 2}, 1), "t.csv:4: client 5; there are 5, from 0 on")
+	require.ErrorContains(t, s.CheckFor([]int{3, 2}, 1), "t.csv:4: client 5; there are 5, numbered from 0")
 	s.Trace = parse("t_ms,client\n1,4\n2,\n3,\n4,\n5,\n6,0\n")
 	events, arrivals := s.part(1, []int{3, 2})
 	require.Equal(t, []load.Arrival{{At: time.Millisecond, Client: 1}, {At: 5 * time.Millisecond, Client: 0}}, arrivals)

@@ -14,29 +14,29 @@ import (
 // compare the SHA-256 of the file that comes of it.
 type Description struct {
 	Schema      int                 `key:"schema" min:"1" max:"1" doc:"version of this file format"`
-	Chain       int64               `key:"chain" min:"1" max:"4294967295" doc:"number of the ledger, drawn at random"`
-	F           int                 `key:"f" min:"0" max:"5461" doc:"how many validators may be faulty; as many as their number allows if left out"`
-	Validators  []string            `key:"validators" doc:"who runs the replicas, in their order"`
-	AdminQuorum int                 `key:"admin_quorum" min:"1" max:"64" doc:"how many administrators must sign a change of parameters"`
-	Accounts    []Account           `key:"accounts" doc:"who else has an account from the beginning"`
-	Params      founding.Params     `key:"params" doc:"parameters that are not as usual, by name"`
-	Models      []Model             `key:"models" doc:"device models that exist from the beginning"`
-	Vocabulary  founding.Vocabulary `key:"vocabulary" doc:"names for the numbers that the ledger has"`
+	Chain       int64               `key:"chain" min:"1" max:"4294967295" doc:"chain ID of the ledger, chosen at random"`
+	F           int                 `key:"f" min:"0" max:"5461" doc:"number of faulty validators to tolerate; defaults to the maximum for the validator count"`
+	Validators  []string            `key:"validators" doc:"names of the validators, in replica order"`
+	AdminQuorum int                 `key:"admin_quorum" min:"1" max:"64" doc:"number of administrators that must sign a parameter change"`
+	Accounts    []Account           `key:"accounts" doc:"initial accounts, excluding validator accounts"`
+	Params      founding.Params     `key:"params" doc:"parameter overrides, by name"`
+	Models      []Model             `key:"models" doc:"initial device models"`
+	Vocabulary  founding.Vocabulary `key:"vocabulary" doc:"names for the ledger's numeric codes"`
 
 	doc *strict.Document
 }
 
 // Account is what a party gets.
 type Account struct {
-	Name    string          `key:"name" doc:"that of its entry"`
-	Roles   []founding.Role `key:"roles" doc:"what it may do beside trading"`
+	Name    string          `key:"name" doc:"name in the party's entry file"`
+	Roles   []founding.Role `key:"roles" doc:"roles of the account; trading needs none"`
 	Balance int64           `key:"balance" min:"0" max:"4611686018427387904" doc:"tokens"`
-	Stake   int64           `key:"stake" min:"0" max:"4611686018427387904" doc:"tokens that are staked and free"`
+	Stake   int64           `key:"stake" min:"0" max:"4611686018427387904" doc:"staked tokens that are not locked"`
 }
 
 // Model is a device model of one of the parties.
 type Model struct {
-	ID           founding.ID  `key:"id" doc:"its 16 bytes"`
+	ID           founding.ID  `key:"id" doc:"16-byte model ID"`
 	Maker        string       `key:"maker" doc:"name of its maker"`
 	Class        string       `key:"class" doc:"class of its devices, as in the vocabulary"`
 	Capabilities []string     `key:"capabilities" doc:"what its devices can do, as in the vocabulary"`
@@ -74,7 +74,7 @@ func Collect(d *Description, entries []*Entry) (*founding.File, error) {
 			return nil, err
 		}
 		if !e.IsValidator() {
-			return nil, d.doc.Errorf(fmt.Sprintf("validators[%d]", i), "the entry of %s is not that of a validator; have it made again with --validator", name)
+			return nil, d.doc.Errorf(fmt.Sprintf("validators[%d]", i), "the entry of %s is not a validator entry; recreate it with --validator", name)
 		}
 		c.file.Validators = append(c.file.Validators, founding.Validator{
 			Account: number, Organisation: organisation, Key: e.Key, TLS: e.TLS, Verify: e.Verify, Agree: e.Agree,
@@ -87,7 +87,7 @@ func Collect(d *Description, entries []*Entry) (*founding.File, error) {
 			return nil, err
 		}
 		if e.IsValidator() {
-			return nil, d.doc.Errorf(fmt.Sprintf("accounts[%d]", i), "the entry of %s is that of a validator, whose key signs clock readings and nothing else; have one made with another key, without --validator", a.Name)
+			return nil, d.doc.Errorf(fmt.Sprintf("accounts[%d]", i), "the entry of %s is a validator entry, whose key may only sign clock readings; create an entry with another key, without --validator", a.Name)
 		}
 		c.file.Accounts = append(c.file.Accounts, founding.Account{
 			Account: number, Name: a.Name, Key: e.Key, Balance: a.Balance, Stake: a.Stake, Roles: a.Roles, Organisation: organisation,
@@ -123,10 +123,10 @@ func (c *collection) sort(entries []*Entry) error {
 			return err
 		}
 		if e.Chain != c.description.Chain {
-			return e.doc.Errorf("chain", "the entry of %s is for ledger %d, and this is ledger %d; have it made again with --chain %d", e.Name, e.Chain, c.description.Chain, c.description.Chain)
+			return e.doc.Errorf("chain", "the entry of %s is for ledger %d, and this is ledger %d; recreate it with --chain %d", e.Name, e.Chain, c.description.Chain, c.description.Chain)
 		}
 		if c.entries[e.Name] != nil {
-			return e.doc.Errorf("name", "there are two entries of %s; leave out the one that does not count", e.Name)
+			return e.doc.Errorf("name", "duplicate entries for %s; omit the obsolete one", e.Name)
 		}
 		c.entries[e.Name] = e
 	}
@@ -141,10 +141,10 @@ func (c *collection) take(path, name, flags string) (e *Entry, number, organisat
 		return nil, 0, 0, d.doc.Errorf(path, "the name is missing")
 	}
 	if e = c.entries[name]; e == nil {
-		return nil, 0, 0, d.doc.Errorf(path, "the entry of %s is missing; it comes from: edgebft portal genesis entry KEY %s.yaml --chain %d --name %s%s", name, name, d.Chain, name, flags)
+		return nil, 0, 0, d.doc.Errorf(path, "the entry of %s is missing; create it with: edgebft portal genesis entry KEY %s.yaml --chain %d --name %s%s", name, name, d.Chain, name, flags)
 	}
 	if c.accounts[name] != 0 {
-		return nil, 0, 0, d.doc.Errorf(path, "%s stands here twice; a party has one account", name)
+		return nil, 0, 0, d.doc.Errorf(path, "%s is listed twice; each party has one account", name)
 	}
 	number = int64(len(c.accounts) + 1)
 	c.accounts[name] = number
@@ -166,5 +166,5 @@ func (c *collection) unused(entries []*Entry) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return c.description.doc.Errorf("", "there are entries of %s, and the description does not say what they get; put them under accounts or validators, or leave their entries out", strings.Join(names, ", "))
+	return c.description.doc.Errorf("", "the entries of %s are not listed in the description; add them under accounts or validators, or omit the entries", strings.Join(names, ", "))
 }

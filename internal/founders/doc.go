@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package founders is what the people do who found a marketplace, each on a machine of their own: they
-// make keys ([Seed]), say who they are ([Entry]), and one of them makes the file from all entries
-// ([Collect]), which package founding describes. Secrets stay in the files of their owners.
+// Package founders implements the genesis ceremony of a marketplace. Each party generates a key ([Seed]) and a signed
+// [Entry] on its own machine. One party then combines the entries into the genesis file ([Collect]), whose format
+// package founding defines. Private keys never leave their owners.
 package founders

@@ -18,15 +18,15 @@ import (
 // the hands of somebody who means this very ledger.
 type Entry struct {
 	Schema       int          `key:"schema" min:"1" max:"1" doc:"version of this file format"`
-	Chain        int64        `key:"chain" min:"1" max:"4294967295" doc:"number of the ledger that the entry is for"`
-	Name         string       `key:"name" doc:"of the party, as the description has it"`
-	Organisation string       `key:"organisation" doc:"who stands behind it; its name if left out"`
+	Chain        int64        `key:"chain" min:"1" max:"4294967295" doc:"chain ID of the ledger"`
+	Name         string       `key:"name" doc:"name of the party, as in the description"`
+	Organisation string       `key:"organisation" doc:"organisation of the party; defaults to its name"`
 	Key          founding.Key `key:"key" doc:"Ed25519 key of its account"`
 	// Those of the process of a validator.
 	TLS       founding.Key `key:"tls" doc:"validators: Ed25519 key of the certificate"`
 	Verify    founding.Key `key:"verify" doc:"validators: Ed25519 key of messages"`
-	Agree     founding.Key `key:"agree" doc:"validators: X25519 key that MAC keys come from"`
-	Signature Signature    `key:"signature" hash:"-" doc:"of all this, by the key of the account"`
+	Agree     founding.Key `key:"agree" doc:"validators: X25519 key that MAC keys are derived from"`
+	Signature Signature    `key:"signature" hash:"-" doc:"signature over the other fields, made with the account key"`
 
 	doc *strict.Document
 }
@@ -38,7 +38,7 @@ type Signature [ed25519.SignatureSize]byte
 func (s *Signature) ParseScalar(text string) error {
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != len(s) {
-		return errors.New("this is no signature, which has 128 hexadecimal digits; take the file as it was made")
+		return errors.New("invalid signature: expected 128 hexadecimal digits; use the unmodified file")
 	}
 	copy(s[:], b)
 	return nil
@@ -64,10 +64,10 @@ func (e *Entry) message() ([]byte, error) {
 // NewEntry returns the signed entry of whoever has a seed.
 func NewEntry(seed Seed, chain int64, name, organisation string, validator bool) (*Entry, error) {
 	if !strict.IsName(name) {
-		return nil, fmt.Errorf("%q is no name; write lower-case letters, digits, '.', '_' and '-', at most 64", name)
+		return nil, fmt.Errorf("%q is not a valid name; use at most 64 lower-case letters, digits, '.', '_' and '-'", name)
 	}
 	if chain < 1 || chain > 1<<32-1 {
-		return nil, fmt.Errorf("%d is no number of a ledger; it stands in the description, and is from 1 to 4294967295", chain)
+		return nil, fmt.Errorf("%d is not a valid chain ID (1 to 4294967295); copy it from the description", chain)
 	}
 	e := &Entry{Schema: 1, Chain: chain, Name: name, Organisation: organisation, Key: seed.Public()}
 	if organisation == "" {
@@ -112,7 +112,7 @@ func (e *Entry) check() error {
 		return err
 	}
 	if !ed25519.Verify(e.Key[:], message, e.Signature[:]) {
-		return e.doc.Errorf("signature", "%s did not sign this; the entry was changed after it was made, so ask for it again", e.Name)
+		return e.doc.Errorf("signature", "invalid signature of %s: the entry was modified after signing; request it again", e.Name)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func TestKeyFiles(t *testing.T) {
 	back, err := ReadSeed(path)
 	require.NoError(t, err)
 	require.Equal(t, seed, back)
-	require.ErrorContains(t, seed.Write(path), "exists already", "no key is ever overwritten")
+	require.ErrorContains(t, seed.Write(path), "already exists", "no key is ever overwritten")
 	all, err := ReadSeeds(filepath.Dir(path))
 	require.NoError(t, err)
 	require.Equal(t, [][32]byte{seed}, all)
@@ -72,7 +72,7 @@ func TestEntriesAreSigned(t *testing.T) {
 		}
 		require.NoError(t, os.WriteFile(path, []byte(changed), 0o600))
 		_, err := ReadEntry(path)
-		require.ErrorContains(t, err, "did not sign this", key)
+		require.ErrorContains(t, err, "modified after signing", key)
 	}
 }
 
@@ -118,11 +118,11 @@ func TestCollecting(t *testing.T) {
 	}{
 		"missing":           {entries[1:], "validators[0]: the entry of north is missing"},
 		"for another chain": {with(4, party(t, 8, "ann", false)), "is for ledger 8, and this is ledger 7"},
-		"forged":            {with(1, &forged), "east did not sign this"},
-		"two of one":        {append(with(0, entries[0]), party(t, 7, "north", true)), "there are two entries of north"},
-		"no validator":      {with(2, party(t, 7, "south", false)), "is not that of a validator"},
-		"a validator":       {with(4, party(t, 7, "ann", true)), "signs clock readings and nothing else"},
-		"nobody asked":      {append(with(0, entries[0]), party(t, 7, "zoe", false)), "there are entries of zoe"},
+		"forged":            {with(1, &forged), "invalid signature of east"},
+		"two of one":        {append(with(0, entries[0]), party(t, 7, "north", true)), "duplicate entries for north"},
+		"no validator":      {with(2, party(t, 7, "south", false)), "is not a validator entry"},
+		"a validator":       {with(4, party(t, 7, "ann", true)), "may only sign clock readings"},
+		"nobody asked":      {append(with(0, entries[0]), party(t, 7, "zoe", false)), "the entries of zoe are not listed"},
 	} {
 		_, err := Collect(d, tc.entries)
 		require.ErrorContains(t, err, tc.want, name)

@@ -44,7 +44,7 @@ func (s Seed) Validator() (founding.Validator, error) {
 func (s Seed) Write(path string) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s exists already; a key that is overwritten is lost for ever, so give another name", path)
+		return fmt.Errorf("%s already exists and an overwritten key cannot be recovered; choose another name", path)
 	}
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ func ReadSeed(path string) (Seed, error) {
 	}
 	var k strict.Key
 	if k.ParseScalar(strings.TrimSpace(string(data))) != nil { // whose message would show the secret
-		return Seed{}, fmt.Errorf("%s does not hold 64 hexadecimal digits; edgebft portal key new makes such a file", path)
+		return Seed{}, fmt.Errorf("%s does not contain 64 hexadecimal digits; create a key file with edgebft portal key new", path)
 	}
 	return Seed(k), nil
 }
@@ -83,7 +83,7 @@ func ReadSeeds(dir string) (list [][32]byte, err error) {
 		return nil, err
 	}
 	if len(paths) == 0 {
-		return nil, fmt.Errorf("there is no file *%s in %s; edgebft portal key new makes them", KeySuffix, dir)
+		return nil, fmt.Errorf("no *%s files in %s; create them with edgebft portal key new", KeySuffix, dir)
 	}
 	for _, path := range paths {
 		seed, err := ReadSeed(path)

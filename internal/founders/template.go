@@ -9,18 +9,18 @@ func Template(chain uint32) []byte {
 	return fmt.Appendf(nil, template, chain)
 }
 
-const template = `# What a marketplace begins with. Fill this in, ask everybody named here for an entry, and make the file of all:
+const template = `# Genesis description. Fill it in, get an entry from each party named here, then build the genesis file with:
 # edgebft portal genesis collect
 schema: 1
-chain: %d                   # a random number; everybody's entry is made for it
-validators: [north, east, south, west]  # who runs the replicas: 3f+1, so that f of them may fail
-admin_quorum: 2                         # so many administrators change parameters together
+chain: %d                   # random chain ID; every entry must use it
+validators: [north, east, south, west]  # replica operators: 3f+1 tolerate f faults
+admin_quorum: 2                         # administrators needed to change a parameter
 accounts:
-  # Administrators can never be added later, all others can. Together they decide who the validators are.
+  # Administrators cannot be added later, unlike other roles. They jointly choose the validators.
   - {name: ann, roles: [administrator]}
   - {name: ben, roles: [administrator]}
   - {name: cem, roles: [administrator]}
-  - {name: desk, roles: [registrar], balance: 900000}  # lets people in, and pays them their first tokens
+  - {name: desk, roles: [registrar], balance: 900000}  # opens and funds new accounts
   - {name: plugworks, roles: [maker], balance: 100000} # registers devices
   - {name: watch, roles: [auditor]}                    # reports the uptime of services
 vocabulary:

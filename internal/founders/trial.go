@@ -33,7 +33,7 @@ var cast = []Account{
 // role, with its secret. There are 1,000,000 tokens, and two of three administrators change parameters.
 func Trial(validators int) (*founding.File, []Party, error) {
 	if validators < 4 || validators > 100 {
-		return nil, nil, fmt.Errorf("%d validators; it takes 4 to withstand a faulty one, and 100 are the most for a trial", validators)
+		return nil, nil, fmt.Errorf("%d validators; a trial needs at least 4, to tolerate one fault, and allows at most 100", validators)
 	}
 	chain, err := NewChain()
 	if err != nil {

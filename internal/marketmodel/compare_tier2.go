@@ -114,7 +114,7 @@ func (l *Ledger) compareTier2(s *market.State) error {
 func (l *Ledger) compareForgotten(s *market.State) (err error) {
 	known := func(what string, id market.ID, yes bool) {
 		if !yes && err == nil {
-			err = fmt.Errorf("%s %x is there; it should be forgotten", what, id)
+			err = fmt.Errorf("%s %x exists; it should have been pruned", what, id)
 		}
 	}
 	s.Rows(&market.Watcher{

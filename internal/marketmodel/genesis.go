@@ -108,7 +108,7 @@ func New(g *market.Genesis) *Ledger {
 // account or an object.
 func (l *Ledger) Compare(s *market.State) error {
 	if s.Now() != l.now {
-		return fmt.Errorf("it is %d ms; it should be %d", s.Now(), l.now)
+		return fmt.Errorf("ledger time is %d ms; it should be %d", s.Now(), l.now)
 	}
 	var bids, awards, deposits, budgets, offers, votes uint64
 	for _, a := range ordered(l.auctions) {
@@ -241,5 +241,5 @@ func (j *Judge) Rollback(v uint64) error {
 	if v == j.Version() {
 		return nil
 	}
-	return errors.New("a marketplace that is compared with its model cannot go back")
+	return errors.New("a marketplace that is compared with its model cannot roll back")
 }

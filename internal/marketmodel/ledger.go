@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package marketmodel is a second implementation of the marketplace, to judge the first: the same operations must
-// give the same results and balances. It follows the description of the marketplace and shares no rule with
-// package market, of which it uses the formats only.
+// Package marketmodel is an independent reference model of the marketplace, used for differential testing: the same
+// operations must give the same results and balances. It follows the marketplace specification and shares only data
+// formats, not rules, with package market.
 //
-// It is made to be read and not to be fast. Nothing is taken back, so every rule checks everything before
-// it changes anything. Values that follow from the objects are not stored beside them: escrows, for
-// instance, are sums over objects. Only the expiry queue is stored, because entries that one tick does not
-// handle have to wait for the next in their order.
+// The model favours readability over speed. It has no rollback, so every rule validates everything before it changes
+// state. Derived values are not stored: escrows, for example, are sums over objects. The exception is the expiry queue,
+// because entries left over from one tick must wait for the next in order.
 //
-// [Judge] is a marketplace with its model beside it.
+// [Judge] runs a marketplace and its model side by side.
 package marketmodel
 
 import (

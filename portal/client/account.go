@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Account signs and sends the transactions of one account. One goroutine at a time sends; others wait.
+// Account signs and sends the transactions of one account. Concurrent sends are serialised.
 type Account struct {
 	Number uint64
 
@@ -29,7 +29,7 @@ type Account struct {
 	at   time.Time
 }
 
-// Account returns the account whose key comes from a seed.
+// Account returns the account whose key is derived from seed.
 func (c *Client) Account(ctx context.Context, seed [32]byte) (*Account, error) {
 	scheme := auth.RealApp()
 	a := &Account{client: c, wallet: market.Wallet{Scheme: scheme, Seed: seed}}
@@ -42,7 +42,7 @@ func (c *Client) Account(ctx context.Context, seed [32]byte) (*Account, error) {
 	}
 	if err := c.Get(ctx, "/v1/accounts?key="+hex.EncodeToString(key[:]), &found); err != nil {
 		if p := problem(err); p != nil && p.Status == http.StatusNotFound {
-			return nil, fmt.Errorf("nobody has an account with the key %x: a registrar opens one", key)
+			return nil, fmt.Errorf("no account has the key %x: ask a registrar to open one", key)
 		}
 		return nil, err
 	}
@@ -50,13 +50,13 @@ func (c *Client) Account(ctx context.Context, seed [32]byte) (*Account, error) {
 	return a, nil
 }
 
-// Receipt says what became of a transaction.
+// Receipt is the outcome of a transaction.
 type Receipt struct {
 	Txid    string
 	Applied uint64 `json:",string"`
-	// Result is what came into being, by its kind: account, device, auction, topic, service or channel.
+	// Result identifies the created object, keyed by kind: account, device, auction, topic, service or channel.
 	Result map[string]any
-	// Certified is false as long as the transaction is on its way.
+	// Certified is false while the transaction is pending.
 	Certified bool
 }
 
@@ -71,12 +71,12 @@ const (
 // mostFee is what a program pays for a transaction at most: a portal can name any fee, and nothing proves the right one.
 var mostFee atomic.Uint32
 
-// MostFee is the bound unless SetMostFee was called.
+// MostFee is the default maximum fee per transaction. SetMostFee overrides it.
 const MostFee = 100
 
 func init() { mostFee.Store(MostFee) }
 
-// SetMostFee changes what all accounts of this program pay for a transaction at most.
+// SetMostFee sets the maximum fee per transaction for all accounts in this process.
 func SetMostFee(fee uint32) { mostFee.Store(fee) }
 
 // errFee says that the least fee is above the bound.
@@ -85,7 +85,7 @@ var errFee = errors.New("the fee is too high")
 // recent is how long the least fee is taken for what it was.
 const recent = 10 * time.Minute
 
-// Fee is what the account's next transaction will probably cost.
+// Fee returns the expected fee of the account's next transaction.
 func (a *Account) Fee() uint32 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -120,13 +120,14 @@ func (a *Account) look(ctx context.Context) error {
 // affordable refuses a fee above the bound.
 func (a *Account) affordable() error {
 	if most := mostFee.Load(); a.wallet.Fee > most {
-		return fmt.Errorf("%w: the portal says that every transaction costs %d, and this program pays %d at most; if other portals say the same (/v1/params), allow it (--most-fee)", errFee, a.wallet.Fee, most)
+		return fmt.Errorf("%w: the portal reports a fee of %d per transaction, and the limit is %d; if other portals confirm the fee (/v1/params), raise --max-fee", errFee, a.wallet.Fee, most)
 	}
 	return nil
 }
 
-// Sign makes the account's next transaction for Client.Post, valid for a minute at most. Whoever keeps its bytes before sending them learns after a
-// crash, too, what became of it: sent again, they take effect once and get the same answer.
+// Sign builds and signs the account's next transaction for Client.Post. It is valid for at most a minute. To learn the
+// outcome after a crash, persist the bytes before sending them: when resent, they execute only once and return the same
+// result.
 func (a *Account) Sign(ctx context.Context, p market.Payload) (op []byte, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -147,8 +148,8 @@ func (a *Account) Sign(ctx context.Context, p market.Payload) (op []byte, err er
 	return w.Tx(p)
 }
 
-// Send signs a transaction, with further signers if it needs any, and sends it until the portal says what became of it. A refusal is
-// a *Problem. If ctx ends before, the transaction may be ordered all the same, at most a minute later.
+// Send signs a transaction, with co-signers if it needs any, and retries until the portal reports the outcome. A
+// rejection is returned as a *Problem. If ctx ends first, the transaction may still be ordered up to a minute later.
 func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signer) (*Receipt, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -187,7 +188,7 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 	}
 }
 
-// Post sends the bytes of a signed transaction until the portal says what became of it. They may be sent any number of times.
+// Post submits a signed transaction and retries until the portal reports the outcome. It is idempotent.
 func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 	for {
 		r := new(Receipt)

@@ -14,14 +14,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Checker believes what f+1 validators signed, whatever a portal says. A portal can still keep back what is new: Applied of two
-// portals, or of the same one later, shows that. Where the validators have changed, it follows from those that it was given to the
-// present ones, and believes earlier ones no more.
+// Checker is a light client: it accepts only records certified by f+1 validators. A portal can still serve stale state;
+// to detect this, compare Applied between two portals or over time. The Checker follows reconfigurations from its
+// initial validators to the current ones, and then rejects certificates from earlier epochs.
 type Checker struct {
-	// Cluster is the number of the cluster, and Validators their keys for signatures (verify), as in cluster.yaml.
+	// Cluster is the cluster ID and Validators are the signature verification keys (verify), as in cluster.yaml.
 	Cluster    uint64
 	Validators [][32]byte
-	// Faults is how many of them may lie.
+	// Faults is the number of Byzantine validators to tolerate.
 	Faults int
 
 	known atomic.Pointer[epoch.Record] // the last epoch that was proven
@@ -42,7 +42,7 @@ type proof struct {
 	}
 }
 
-// Account reads an account. applied is the number of transactions that the answer takes into account.
+// Account reads an account. applied is the number of transactions that the result reflects.
 func (k *Checker) Account(ctx context.Context, c *Client, number uint64) (a market.Account, applied uint64, err error) {
 	applied, err = k.read(ctx, c, fmt.Sprintf("/v1/accounts/%d?proof=1", number), market.NewQuery(market.QueryAccount|market.QueryProof, number), &a)
 	return a, applied, err
@@ -60,10 +60,11 @@ func (k *Checker) Grant(ctx context.Context, c *Client, object market.ID, accoun
 	return g, applied, err
 }
 
-// ErrAbsent says that there is no such record, which is proven, too.
+// ErrAbsent reports that the record is proven not to exist.
 var ErrAbsent = errors.New("there is no such record")
 
-// ErrRetired says that a portal's answer is older than a change of the validators that the Checker knows of. Ask again, or another portal.
+// ErrRetired reports that a response predates a reconfiguration that the Checker has verified. Retry, or use another
+// portal.
 var ErrRetired = errors.New("the portal's certificate is signed by former validators")
 
 // read asks for a record, and decodes the bytes that the validators vouch for. Whatever else the answer says is ignored.
@@ -85,7 +86,7 @@ func (k *Checker) read(ctx context.Context, c *Client, path string, query []byte
 		return 0, err
 	}
 	if validators.Epoch > p.Certificate.Epoch {
-		return 0, fmt.Errorf("%w: they are of epoch %d, and epoch %d has begun", ErrRetired, p.Certificate.Epoch, validators.Epoch)
+		return 0, fmt.Errorf("%w: it is from epoch %d, but epoch %d has begun", ErrRetired, p.Certificate.Epoch, validators.Epoch)
 	}
 	root, err := k.root(validators, p)
 	if err != nil {
@@ -116,7 +117,7 @@ func (k *Checker) read(ctx context.Context, c *Client, path string, query []byte
 	}
 	table, key := market.LeafOf(query)
 	if err := proven.Verify(root, table, key, value); err != nil {
-		return 0, fmt.Errorf("the portal's answer is not what the validators certified: %w", err)
+		return 0, fmt.Errorf("the portal's response does not match the certified state: %w", err)
 	}
 	if value == nil {
 		return p.Certificate.Applied, ErrAbsent
@@ -127,7 +128,7 @@ func (k *Checker) read(ctx context.Context, c *Client, path string, query []byte
 func hash(s string) (h market.Hash, err error) {
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b) != len(h) {
-		return h, fmt.Errorf("proof: %q is no hash of 64 digits", s)
+		return h, fmt.Errorf("proof: %q is not a hash of 64 hexadecimal digits", s)
 	}
 	return market.Hash(b), nil
 }

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package client is for programs that use the marketplace through a portal.
+// Package client is the Go client for a marketplace portal.
 //
 //	c := client.New("http://127.0.0.1:8080")
 //	alice, err := c.Account(ctx, seed)
 //	receipt, err := alice.Send(ctx, &market.Transfer{To: 13, Amount: 250})
 //
-// Secrets stay here: a transaction is signed with the account's seed and sent as it is. Send returns when a block that the
-// validators certified holds it, whatever happens on the way; nothing is sent twice. Events follows what happens, and Checker believes
-// no portal, but the validators.
+// Transactions are signed locally, so private keys never leave the process. Send retries until the transaction is in a
+// certified block; retries never execute it twice. Events streams ledger events. Checker verifies records against the
+// validators' signatures, without trusting the portal.
 package client
 
 import (
@@ -33,15 +33,15 @@ func New(url string) *Client {
 	return &Client{url: strings.TrimSuffix(url, "/"), http: &http.Client{}}
 }
 
-// Problem is what a portal answers when something is wrong.
+// Problem is an error response from a portal.
 type Problem struct {
 	Title, Detail string
 	Status        int
-	// Code is the marketplace's, if the ledger refused.
+	// Code is the marketplace result code, if the ledger rejected the transaction.
 	Code int
-	// NextNonce is that of the sender's next transaction, if the ledger refused one.
+	// NextNonce is the sender's next nonce, if the ledger rejected the transaction.
 	NextNonce uint64 `json:",string"`
-	// Retry is how long to wait before another attempt, if that helps.
+	// Retry is the delay before the next attempt, if the request can be retried.
 	Retry time.Duration `json:"-"`
 
 	proof *proof // that there is no such record
@@ -52,8 +52,8 @@ func (p *Problem) Error() string { return p.Detail }
 // answerMost bounds what is read of an answer, in bytes.
 const answerMost = 64 << 20
 
-// Get reads a path such as /v1/devices?class=1 into a value, as encoding/json does. Numbers of 64 bits are strings there
-// (json:",string").
+// Get fetches a path such as /v1/devices?class=1 and decodes the response with encoding/json. The API encodes 64-bit
+// numbers as strings (json:",string").
 func (c *Client) Get(ctx context.Context, path string, into any) error {
 	_, err := c.do(ctx, http.MethodGet, path, nil, into)
 	return err
@@ -87,7 +87,7 @@ func (c *Client) send(ctx context.Context, method, path, contentType string, bod
 	p := &Problem{Status: a.StatusCode}
 	var beside struct{ Proof *proof }
 	if err := errors.Join(json.Unmarshal(data, p), json.Unmarshal(data, &beside)); err != nil {
-		return a.StatusCode, fmt.Errorf("%s answered %s, which is no portal's way: is this the right address?", c.url, a.Status)
+		return a.StatusCode, fmt.Errorf("%s answered %s, which is not a portal response: check the address", c.url, a.Status)
 	}
 	p.proof = beside.Proof
 	if s, err := time.ParseDuration(a.Header.Get("Retry-After") + "s"); err == nil {
@@ -96,16 +96,16 @@ func (c *Client) send(ctx context.Context, method, path, contentType string, bod
 	return a.StatusCode, p
 }
 
-// Status is how the marketplace is.
+// Status is the current status of the marketplace.
 type Status struct {
 	Chain   uint32
 	Genesis string
 	Applied uint64 `json:",string"`
-	// Time is the ledger's, in ms.
+	// Time is the ledger time in ms.
 	Time uint64 `json:",string"`
 }
 
-// Status asks for it.
+// Status fetches the status of the marketplace.
 func (c *Client) Status(ctx context.Context) (s Status, err error) {
 	err = c.Get(ctx, "/v1/status", &s)
 	return s, err

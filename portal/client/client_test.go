@@ -127,7 +127,7 @@ func TestRefusals(t *testing.T) {
 	c, _ := begin(t, nil)
 	ctx := context.Background()
 	_, err := c.Account(ctx, [32]byte{99})
-	require.ErrorContains(t, err, "nobody has an account with the key")
+	require.ErrorContains(t, err, "no account has the key")
 	a, err := c.Account(ctx, seedOf(1))
 	require.NoError(t, err)
 	_, err = a.Send(ctx, &market.Transfer{To: 2, Amount: 5000})
@@ -195,7 +195,7 @@ func TestFees(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, market.OK, market.CodeOf(results[0]))
 	_, err = a.Send(t.Context(), &market.Transfer{To: 2, Amount: 5})
-	require.ErrorContains(t, err, "every transaction costs 101")
+	require.ErrorContains(t, err, "a fee of 101 per transaction")
 	require.EqualValues(t, 1000-2*(5+3), balance())
 }
 
@@ -291,10 +291,10 @@ func TestOnlyWhatValidatorsCertifiedIsBelieved(t *testing.T) {
 	// The balance of somebody else, and one that is too high by 1.
 	change = func(s string) string { return s }
 	_, err = k.read(ctx, c, "/v1/accounts/1?proof=1", market.NewQuery(market.QueryAccount|market.QueryProof, uint64(2)), new(market.Account))
-	require.ErrorContains(t, err, "not what the validators certified")
+	require.ErrorContains(t, err, "does not match the certified state")
 	change = func(s string) string { return strings.Replace(s, "00000000000003fc", "00000000000003fd", 1) }
 	_, _, err = k.Account(ctx, c, 2)
-	require.ErrorContains(t, err, "not what the validators certified")
+	require.ErrorContains(t, err, "does not match the certified state")
 	// Validators of another cluster.
 	change = nil
 	k.Cluster++
@@ -309,12 +309,12 @@ func TestComparingEnds(t *testing.T) {
 		page func(n int) (items []string, next string)
 		want string
 	}{
-		"records without end":  {func(n int) ([]string, string) { return []string{model(2 * n)}, model(2*n + 1) }, "goes on and on with models, of which the other portal has 0"},
-		"pages without end":    {func(n int) ([]string, string) { return nil, model(n) }, "goes on and on with models"},
-		"the same page":        {func(int) ([]string, string) { return nil, model(1) }, "do not ascend"},
-		"pages in circles":     {func(n int) ([]string, string) { return nil, model(n % 3) }, "do not ascend"},
-		"records in circles":   {func(n int) ([]string, string) { return []string{model(5), model(5)}, model(9) }, "does not ascend"},
-		"a page of any length": {func(int) ([]string, string) { return make([]string, 501), "" }, "gives 501 records"},
+		"records without end":  {func(n int) ([]string, string) { return []string{model(2 * n)}, model(2*n + 1) }, "returned too many models, of which the other portal has 0"},
+		"pages without end":    {func(n int) ([]string, string) { return nil, model(n) }, "returned too many models"},
+		"the same page":        {func(int) ([]string, string) { return nil, model(1) }, "pages out of order"},
+		"pages in circles":     {func(n int) ([]string, string) { return nil, model(n % 3) }, "pages out of order"},
+		"records in circles":   {func(n int) ([]string, string) { return []string{model(5), model(5)}, model(9) }, "unsorted list"},
+		"a page of any length": {func(int) ([]string, string) { return make([]string, 501), "" }, "returned 501 records"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			asked := 0

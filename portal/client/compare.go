@@ -16,7 +16,7 @@ import (
 
 // Difference is a record that two portals disagree about.
 type Difference struct {
-	// Kind and ID say which: "device" and its id.
+	// Kind and ID identify the record, for example "device" and the device ID.
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
 	// First and Second are the records, in JSON. One is nil if that portal leaves it out.
@@ -24,10 +24,10 @@ type Difference struct {
 	Second json.RawMessage `json:"second"`
 }
 
-// Lists are those that Compare takes, with filters behind a question mark if need be: "devices?class=1&maxPrice=500".
+// Lists names the lists that Compare accepts. A name may be followed by filters: "devices?class=1&maxPrice=500".
 var Lists = []string{"devices", "models", "services", "auctions"}
 
-// ErrNoList is what Compare says to other lists.
+// ErrNoList is returned by Compare for a name that is not in Lists.
 var ErrNoList = errors.New("there is no such list to compare")
 
 const (
@@ -42,12 +42,13 @@ const (
 	news = 10_000
 )
 
-// Compare looks for what one of two portals leaves out of a list, or shows otherwise: lists have no proof, so that nothing else tells.
-// Neither has to be idle. A portal that stays behind the other one is an error.
+// Compare fetches a list from two portals and returns the records that are missing or differ. Lists have no proofs, so
+// this is the only way to check them. The portals need not be idle. Compare returns an error if one portal keeps
+// lagging behind the other.
 func Compare(ctx context.Context, first, second *Client, list string) ([]Difference, error) {
 	name, _, _ := strings.Cut(list, "?")
 	if !slices.Contains(Lists, name) {
-		return nil, fmt.Errorf("%w: %q is none of %s", ErrNoList, name, strings.Join(Lists, ", "))
+		return nil, fmt.Errorf("%w: %q is not one of %s", ErrNoList, name, strings.Join(Lists, ", "))
 	}
 	if err := sameMarket(ctx, first, second); err != nil {
 		return nil, err
@@ -80,7 +81,7 @@ func sameMarket(ctx context.Context, first, second *Client) error {
 		return err
 	}
 	if a.Chain != b.Chain || a.Genesis != b.Genesis {
-		return fmt.Errorf("these are portals of two marketplaces: %s has %d, which began with %s, and %s has %d, which began with %s",
+		return fmt.Errorf("the portals serve different marketplaces: %s has chain %d with genesis %s, and %s has chain %d with genesis %s",
 			first.url, a.Chain, a.Genesis, second.url, b.Chain, b.Genesis)
 	}
 	return nil
@@ -160,7 +161,7 @@ func (c *Client) list(ctx context.Context, list string, applied, others uint64) 
 		}
 		if page.Applied < applied {
 			if time.Now().After(until) {
-				return l, fmt.Errorf("%s stays behind: it shows the marketplace after %d transactions, the other portal after %d", c.url, page.Applied, applied)
+				return l, fmt.Errorf("%s is lagging: it has applied %d transactions, the other portal %d", c.url, page.Applied, applied)
 			}
 			if err := pause(ctx, again/10); err != nil {
 				return l, err
@@ -171,10 +172,10 @@ func (c *Client) list(ctx context.Context, list string, applied, others uint64) 
 			var fields map[string]json.RawMessage
 			var id string
 			if err := errors.Join(json.Unmarshal(item, &fields), json.Unmarshal(fields[kindOf(list)], &id)); err != nil {
-				return l, fmt.Errorf("%s gives no id for %s: %w", c.url, item, err)
+				return l, fmt.Errorf("%s returned no id for %s: %w", c.url, item, err)
 			}
 			if id <= last {
-				return l, fmt.Errorf("%s gives a list that does not ascend: %s comes after %s", c.url, id, last)
+				return l, fmt.Errorf("%s returned an unsorted list: %s comes after %s", c.url, id, last)
 			}
 			last = id
 			if l.items[id], err = json.Marshal(fields); err != nil { // in the order of the names, whoever wrote it
@@ -187,10 +188,10 @@ func (c *Client) list(ctx context.Context, list string, applied, others uint64) 
 		}
 		// A page that is not full has looked at many more records than it could hold, or is the last one.
 		if pages++; uint64(len(l.items)) > most || pages > most/pageItems+1 {
-			return l, fmt.Errorf("%s goes on and on with %s, of which the other portal has %d: one of them does not tell the truth", c.url, list, others)
+			return l, fmt.Errorf("%s returned too many %s, of which the other portal has %d: one of the portals is faulty", c.url, list, others)
 		}
 		if page.Next < last || next == "&after="+page.Next {
-			return l, fmt.Errorf("%s gives pages that do not ascend: %s comes after %s", c.url, page.Next, last)
+			return l, fmt.Errorf("%s returned pages out of order: %s comes after %s", c.url, page.Next, last)
 		}
 		last, next = page.Next, "&after="+page.Next
 	}
@@ -207,18 +208,18 @@ func (c *Client) page(ctx context.Context, path string) (p page, err error) {
 	ctx, cancel := context.WithTimeout(ctx, pagePatience)
 	defer cancel()
 	if err = c.Get(ctx, path, &p); err == nil && len(p.Items) > pageItems {
-		err = fmt.Errorf("%s gives %d records where %d were asked for", c.url, len(p.Items), pageItems)
+		err = fmt.Errorf("%s returned %d records; the requested limit was %d", c.url, len(p.Items), pageItems)
 	}
 	return p, err
 }
 
-// String says it in a line, with the fields that differ.
+// String formats the difference on one line, with the fields that differ.
 func (d Difference) String() string {
 	switch {
 	case d.First == nil:
-		return fmt.Sprintf("%s %s is left out by the first portal", d.Kind, d.ID)
+		return fmt.Sprintf("%s %s is missing from the first portal", d.Kind, d.ID)
 	case d.Second == nil:
-		return fmt.Sprintf("%s %s is left out by the second portal", d.Kind, d.ID)
+		return fmt.Sprintf("%s %s is missing from the second portal", d.Kind, d.ID)
 	}
 	var first, second map[string]json.RawMessage
 	if errors.Join(json.Unmarshal(d.First, &first), json.Unmarshal(d.Second, &second)) != nil {

@@ -14,25 +14,27 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Newcomer has made a key, and asks a registrar for an account. Invitation is what the portal was given.
+// Newcomer is a pending request to a registrar to open an account for a key. Invitation is the credential that the
+// applicant submitted to the portal.
 type Newcomer struct {
 	Key        string
 	Invitation string
 }
 
-// Newcomers returns those who come with an invitation of this account, and have no answer. If there are none, it waits some seconds for one.
+// Newcomers returns the unanswered requests that carry an invitation from this account. If there are none, it waits a
+// few seconds for one.
 func (a *Account) Newcomers(ctx context.Context) ([]Newcomer, error) {
 	var x struct{ Items []Newcomer }
 	err := a.client.Get(ctx, fmt.Sprintf("/v1/enrolments?registrar=%d", a.Number), &x)
 	return x.Items, err
 }
 
-// Admit tells a newcomer which draft to sign.
+// Admit accepts an enrolment and gives the applicant the draft to sign.
 func (a *Account) Admit(ctx context.Context, key market.Key, draft market.Hash) error {
 	return a.answer(ctx, key, draft, "")
 }
 
-// Refuse tells a newcomer why there will be no account, in at most 200 bytes.
+// Refuse rejects an enrolment, with a reason of at most 200 bytes.
 func (a *Account) Refuse(ctx context.Context, key market.Key, why string) error {
 	return a.answer(ctx, key, market.Hash{}, why)
 }
@@ -53,8 +55,8 @@ func (a *Account) answer(ctx context.Context, key market.Key, draft market.Hash,
 	return err
 }
 
-// Draft signs a transaction that somebody else has to sign, too, and leaves it at the portal for them. As long as they may still do so,
-// the account should send nothing else: that would take the nonce of the draft.
+// Draft signs a transaction that needs co-signatures and stores it at the portal for the other signers. While the draft
+// is pending, the account should not send other transactions, which would consume the draft's nonce.
 func (a *Account) Draft(ctx context.Context, p market.Payload) (id market.Hash, err error) {
 	op, err := a.Sign(ctx, p)
 	if err != nil {

@@ -44,7 +44,7 @@ func (k *Checker) validators(ctx context.Context, c *Client, want uint64) (*epoc
 			return nil, err
 		}
 		if len(answer.Links) == 0 {
-			return nil, fmt.Errorf("the portal's certificate is of epoch %d, and it does not show how epoch %d ended", want, r.Epoch)
+			return nil, fmt.Errorf("the portal's certificate is from epoch %d, but the proof of the reconfiguration that ended epoch %d is missing", want, r.Epoch)
 		}
 		for i := range answer.Links[:min(uint64(len(answer.Links)), want-r.Epoch)] {
 			var err error
@@ -70,7 +70,7 @@ func (k *Checker) remember(r *epoch.Record) {
 func (k *Checker) follow(r *epoch.Record, l *link) (*epoch.Record, error) {
 	record, err := hex.DecodeString(l.Record)
 	if err != nil {
-		return nil, fmt.Errorf("the end of epoch %d: %w", r.Epoch, err)
+		return nil, fmt.Errorf("reconfiguration after epoch %d: %w", r.Epoch, err)
 	}
 	state, err := hash(l.State)
 	if err != nil {
@@ -81,11 +81,11 @@ func (k *Checker) follow(r *epoch.Record, l *link) (*epoch.Record, error) {
 	signed = append(append(signed, state[:]...), next[:]...)
 	byNumber := func(n uint32) *epoch.Member { return r.Member(protocols.NodeID(n)) }
 	if good := k.count(l.Signatures, byNumber, epoch.TagHandover, epoch.Path, signed); good <= int(r.F) {
-		return nil, fmt.Errorf("%d of the validators of epoch %d signed what the portal says of its end; %d are needed", good, r.Epoch, r.F+1)
+		return nil, fmt.Errorf("%d of the validators of epoch %d signed the portal's reconfiguration record; %d are needed", good, r.Epoch, r.F+1)
 	}
 	after := new(epoch.Record)
 	if _, err := after.UnmarshalMsg(record); err != nil || after.Epoch != r.Epoch+1 {
-		return nil, fmt.Errorf("this release cannot read who the validators of epoch %d are", r.Epoch+1)
+		return nil, fmt.Errorf("this release cannot decode the validator set of epoch %d", r.Epoch+1)
 	}
 	return after, nil
 }

@@ -13,13 +13,13 @@ import (
 	"strings"
 )
 
-// Event is something that happened. What does not belong to its type is zero.
+// Event is a ledger event. Fields that do not apply to its type are zero.
 type Event struct {
 	Type string
-	// ID is where to go on.
+	// ID is the cursor for resuming the stream after this event.
 	ID      string `json:"-"`
 	Applied uint64 `json:",string"`
-	// Time is the ledger's, in ms.
+	// Time is the ledger time in ms.
 	Time                  uint64 `json:",string"`
 	Account, Counterparty uint64 `json:",string"`
 	Device, Object        string
@@ -28,15 +28,16 @@ type Event struct {
 	Verdict               string
 }
 
-// Resync is the type of an event that says that earlier ones are gone: look at everything anew.
+// Resync is the event type that reports missed events. The caller must reload its state.
 const Resync = "resync"
 
 // lineMost bounds a line of a stream, in bytes.
 const lineMost = 1 << 20
 
-// Events follows what happens, until ctx ends or the loop does. query filters, as in "type=auctionAwarded&account=13"; after is the ID
-// of the last event that was seen, or the Applied of an answer, or "" for what happens from now on. A connection that breaks is made
-// anew, and nothing is missed; whatever else is wrong ends the sequence with an error.
+// Events streams events until ctx ends or the caller stops iterating. query is a filter, such as
+// "type=auctionAwarded&account=13". after is the ID of the last event seen, the Applied value of a response, or "" for
+// new events only. Events reconnects after a broken connection without missing events. Any other failure ends the
+// sequence with an error.
 func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for {

@@ -17,8 +17,9 @@ import (
 // approvalTime is how long administrators have to sign one change, by ledger time.
 const approvalTime = 7 * 24 * time.Hour
 
-// Approve signs the change of a parameter as an administrator. signed is what Approve gave the administrator before, and nil for the first one, who
-// is the sender and sends nothing else meanwhile. Client.Post refuses the transaction with market.ErrCoSignature until enough have signed.
+// Approve signs a parameter change as an administrator. signed is the result of the previous administrator's call, or
+// nil for the first administrator, who is the sender and must not send other transactions meanwhile. Client.Post fails
+// with market.ErrCoSignature until a quorum has signed.
 func (a *Account) Approve(ctx context.Context, change market.ParamSet, signed []byte) (op []byte, err error) {
 	if signed == nil {
 		if signed, err = a.Sign(ctx, &change); err != nil {
@@ -27,16 +28,16 @@ func (a *Account) Approve(ctx context.Context, change market.ParamSet, signed []
 	}
 	x, p, err := market.DecodeTx(signed)
 	if err != nil {
-		return nil, fmt.Errorf("this is no transaction: %w", err)
+		return nil, fmt.Errorf("invalid transaction: %w", err)
 	}
 	a.mu.Lock()
 	w, now := a.wallet, a.time
 	a.mu.Unlock()
 	switch theirs, ok := p.(*market.ParamSet); {
 	case !ok || x.Chain != w.Chain:
-		return nil, errors.New("this is no change of a parameter of this marketplace")
+		return nil, errors.New("the transaction is not a parameter change for this marketplace")
 	case *theirs != change:
-		return nil, fmt.Errorf("the others have signed %s = %d from operation %d on", theirs.Key, theirs.Value, theirs.EffectiveAt)
+		return nil, fmt.Errorf("the existing signatures are for %s = %d, effective from operation %d", theirs.Key, theirs.Value, theirs.EffectiveAt)
 	}
 	others := slices.DeleteFunc(x.Signatures, func(g market.Signature) bool { return g.Signer == a.Number })
 	if len(others) == 0 {

@@ -14,16 +14,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Thing reads the description of a device whose hash the ledger has, byte for byte.
+// Thing fetches the exact bytes of a device description and verifies them against the hash from the ledger.
 func (c *Client) Thing(ctx context.Context, h market.Hash) ([]byte, error) {
 	b, err := c.thing(ctx, http.MethodGet, h, "", nil)
 	if err == nil && sha256.Sum256(b) != h {
-		err = fmt.Errorf("%s gave another description than the one that the ledger names, %x", c.url, h)
+		err = fmt.Errorf("%s returned a description that does not match the ledger's hash %x", c.url, h)
 	}
 	return b, err
 }
 
-// PutThing stores a description, and returns its hash for the ledger. model is that of the device, or zero if the ledger has the device.
+// PutThing stores a description and returns its hash for the ledger. model is the device's model, or zero if the device
+// is already registered.
 func (c *Client) PutThing(ctx context.Context, description []byte, model market.ID) (market.Hash, error) {
 	h := market.Hash(sha256.Sum256(description))
 	query := ""

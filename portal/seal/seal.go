@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package seal closes the secrets that lie open to everybody in the ledger: credentials of buyers, for the broker to open, and
-// keys of auctions, for the winner.
+// Package seal encrypts the secrets that are stored in the public ledger: buyers' credentials for the broker, and
+// access keys for auction winners.
 //
-// A sealed secret is what HPKE (RFC 9180) makes in base mode, with X25519, HKDF-SHA256 and AES-256-GCM, without additional data: the
-// 32 bytes of the encapsulated key, and the ciphertext of 48. What HPKE calls info says what the secret is for, so that one that was
-// copied to another transaction opens for nobody:
+// A sealed secret is the output of HPKE (RFC 9180) in base mode with X25519, HKDF-SHA256 and AES-256-GCM, without
+// additional data: a 32-byte encapsulated key and a 48-byte ciphertext. The HPKE info parameter binds the secret to its
+// purpose, so a copy in another transaction cannot be decrypted:
 //
 //	BFTMKT/cred/v1, chain u32, topic id, buyer u64    the credential of AccessBuy
 //	BFTMKT/key/v1, auction id                         the key of KeyDeliver
 //
-// Accounts have Ed25519 keys. Sealed to an account means: to the X25519 key that belongs to the same secret, see [AccountKey].
+// Accounts have Ed25519 keys. Sealing to an account uses the X25519 key derived from the same private key; see
+// [AccountKey].
 package seal
 
 import (
@@ -71,7 +72,7 @@ func Open(key *ecdh.PrivateKey, info, sealed []byte) (s Secret, err error) {
 	}
 	b, err := hpke.Open(k, hpke.HKDFSHA256(), hpke.AES256GCM(), info, sealed)
 	if err != nil {
-		return s, errors.New("this was sealed for another key, for another purpose, or was changed")
+		return s, errors.New("cannot decrypt the secret: wrong key, wrong purpose, or modified data")
 	}
 	return Secret(b), nil
 }
@@ -80,7 +81,7 @@ func Open(key *ecdh.PrivateKey, info, sealed []byte) (s Secret, err error) {
 func AccountKey(key market.Key) (*ecdh.PublicKey, error) {
 	p, err := new(edwards25519.Point).SetBytes(key[:])
 	if err != nil {
-		return nil, fmt.Errorf("%x is no Ed25519 key", key)
+		return nil, fmt.Errorf("%x is not a valid Ed25519 key", key)
 	}
 	return ecdh.X25519().NewPublicKey(p.BytesMontgomery())
 }

@@ -145,7 +145,7 @@ func TestNobodyElseOpens(t *testing.T) {
 
 	// An account may have any 32 bytes as its key; some are no point, and some would give everybody the same secret.
 	_, err = AccountKey(market.Key{2})
-	require.ErrorContains(t, err, "is no Ed25519 key")
+	require.ErrorContains(t, err, "is not a valid Ed25519 key")
 	to, err := AccountKey(market.Key{1})
 	require.NoError(t, err)
 	_, err = Seal(to, info, secret)

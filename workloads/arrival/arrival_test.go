@@ -285,7 +285,7 @@ func TestExplicitZeros(t *testing.T) {
 	c, err := Parse("diurnal:peak=0s,day=2h", PerSecond)
 	require.NoError(t, err)
 	require.Equal(t, 2*time.Hour, c.Peak)
-	require.ErrorContains(t, Config{Kind: Aligned, Devices: 1, Jitter: 1, NoJitter: true}.Check(), "leave one of the two out")
+	require.ErrorContains(t, Config{Kind: Aligned, Devices: 1, Jitter: 1, NoJitter: true}.Check(), "set only one of the two")
 	require.ErrorContains(t, Config{Kind: Poisson, Rate: 1, NoJitter: true}.Check(), "jitter is not used")
 	for text, most := range map[string]time.Duration{
 		"aligned:devices=1000":                      time.Minute, // the default

@@ -301,7 +301,7 @@ func (c Config) Check() error {
 		}
 	case Aligned:
 		if c.NoJitter && c.Jitter != 0 {
-			return fmt.Errorf("arrivals aligned: a jitter of %v is given, and that there is none; leave one of the two out", c.Jitter)
+			return fmt.Errorf("arrivals aligned: a jitter of %v conflicts with disabling jitter; set only one of the two", c.Jitter)
 		}
 		if c.Jitter > c.Period {
 			return bad("jitter", c.Jitter, time.Duration(0), c.Period)
@@ -310,7 +310,7 @@ func (c Config) Check() error {
 	switch c.Kind {
 	case Beta, Uniform, Aligned:
 		if c.Devices < 1 || c.Devices > MaxDevices {
-			return bad("devices (or the rate that stands for them)", c.Devices, 1, MaxDevices)
+			return bad("devices (or the equivalent rate)", c.Devices, 1, MaxDevices)
 		}
 	}
 	return nil
@@ -318,7 +318,7 @@ func (c Config) Check() error {
 
 func (c *Config) checkSteps() error {
 	if c.Rate != 0 {
-		return fmt.Errorf("arrivals piecewise: a rate of %v is given beside the steps; leave it out", c.Rate)
+		return fmt.Errorf("arrivals piecewise: a rate of %v conflicts with the steps; remove it", c.Rate)
 	}
 	if c.Gaps != Poisson && c.Gaps != Constant {
 		return fmt.Errorf("arrivals piecewise: gaps are %q%s", c.Gaps, protocols.Suggest(c.Gaps, []string{Poisson, Constant}))
@@ -444,7 +444,7 @@ func New(c Config, seed1, seed2 uint64) (Process, error) {
 	case Workday:
 		return newModulated(newWorkday(c.Rate, c.Day), exponential(r)), nil
 	case Timetable:
-		return nil, errors.New("arrivals timetable: only a workload that has one knows its times")
+		return nil, errors.New("arrivals timetable: requires a workload that defines a timetable")
 	case Piecewise:
 		gap := exponential(r)
 		if c.Gaps == Constant {

@@ -45,7 +45,7 @@ func TestMilliText(t *testing.T) {
 		require.Equal(t, s, got.String())
 	}
 	_, err := ParseMilli("0.9999")
-	require.ErrorContains(t, err, "more digits")
+	require.ErrorContains(t, err, "too many decimal places")
 }
 
 func TestParseRefusesBadInput(t *testing.T) {
@@ -68,7 +68,7 @@ func TestParseRefusesBadInput(t *testing.T) {
 		{"diurnal:amplitude=1.5", "1/s", "allowed is 0 to 1"},
 		{"diurnal:day=1ms", "1/s", "allowed is 96ms"},
 		{"piecewise", "0/s", "0 steps"},
-		{"piecewise:0s=1/s", "1/s", "beside the steps"},
+		{"piecewise:0s=1/s", "1/s", "conflicts with the steps"},
 		{"piecewise:1s=1/s", "0/s", "must be at 0s"},
 		{"piecewise:0s=1/s,5s=2/s,5s=3/s", "0/s", "twice"},
 		{"piecewise:0s=1/s,5s=2/s,4s=3/s", "0/s", "ascend"},

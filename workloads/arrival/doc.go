@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package arrival produces open-loop arrival times and skewed keys from seeds,
-// with integers only.
+// Package arrival produces open-loop arrival times and skewed keys from seeds, with integers only.
 //
-// A [Process] yields the intended times of operations, in ascending order, as
-// offsets from the start of the run. It never waits for replies: that is what
-// open loop means, and latency counts from the time it yields. A [Config] names
+// A [Process] yields the intended times of operations, in ascending order, as offsets from the start of the run. It
+// never waits for replies: that is what open loop means, and latency counts from the time it yields. A [Config] names
 // one of
 //
 //   - poisson: independent gaps, the baseline;
@@ -22,23 +20,19 @@
 //     model 2, for example all devices coming back after an outage);
 //   - uniform: the same with uniform times (its model 1);
 //   - aligned: devices that fire at a clock edge plus a uniform jitter;
-//   - timetable: no process, but the word that each part of a workload has its own.
+//   - timetable: a marker that each part of the workload has its own process.
 //
-// [Zipf] draws keys with p(i) proportional to 1/i^theta, [Sniper] the distance of
-// a bid from the close of its auction.
+// [Zipf] draws keys with p(i) proportional to 1/i^theta, [Sniper] the distance of a bid from the close of its auction.
 //
 // # Why integers
 //
-// The simulator promises equal traces on every architecture, and compilers may
-// fuse floating-point operations. Times are integer nanoseconds; rates are
-// integer millionths of an operation per second; logarithms and powers are
-// computed in fixed point (see fixed.go), with an error below 2e-8. A Beta(3,4)
-// variable needs no transcendental function at all: it is the third smallest of
-// six uniform ones.
+// The simulator guarantees identical traces on every architecture, and compilers may fuse floating-point operations.
+// Times are integer nanoseconds; rates are integer millionths of an operation per second; logarithms and powers are
+// computed in fixed point (see fixed.go), with an error below 2e-8. A Beta(3,4) variable needs no transcendental
+// function at all: it is the third smallest of six uniform ones.
 //
-// Equal configuration and seeds give equal sequences. Every purpose has its own
-// generator (gaps, states of the chain), so that changing a rate does not move
-// the bursts.
+// Equal configuration and seeds give equal sequences. Every purpose has its own generator (gaps, states of the chain),
+// so that changing a rate does not move the bursts.
 //
 // This package does not submit anything (package load does), and does not model networks or devices.
 package arrival

@@ -87,7 +87,7 @@ func parseDecimal(s string, mul uint64) (uint64, error) {
 	}
 	for _, c := range frac {
 		if mul%10 != 0 && c != '0' {
-			return 0, fmt.Errorf("%q has more digits than can be kept", s)
+			return 0, fmt.Errorf("%q has too many decimal places", s)
 		}
 		mul /= 10
 		v += uint64(c-'0') * mul

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package commute says which operations commute, from what they touch: two of them do
-// unless they touch a key in common, and there in other ways than one that commutes with
-// itself. Each application declares what its operations touch.
+// Package commute determines which operations commute from the keys that they access. Two operations commute if, on
+// every key they share, both use the same commutative access mode. Each application declares the keys and modes of its
+// operations.
 package commute
 
 import "math/bits"

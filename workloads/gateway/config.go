@@ -59,15 +59,15 @@ func (o *Options) Check() error {
 	case o.Count == 0:
 		return nil
 	case o.Batch < 1 || o.Batch > MaxBatch:
-		return fmt.Errorf("gateways take %d transactions into a request; allowed is 1 to %d", o.Batch, MaxBatch)
+		return fmt.Errorf("gateway batch size %d; allowed is 1 to %d", o.Batch, MaxBatch)
 	case o.Delay < 0 || o.Delay > MaxWait:
-		return fmt.Errorf("gateways wait %v for more transactions; allowed is 0s to %v", o.Delay, MaxWait)
+		return fmt.Errorf("gateway batch delay %v; allowed is 0s to %v", o.Delay, MaxWait)
 	case o.Patience <= 0 || o.Patience > MaxWait:
-		return fmt.Errorf("devices wait %v for a gateway; allowed is 1ns to %v", o.Patience, MaxWait)
+		return fmt.Errorf("device timeout %v; allowed is 1ns to %v", o.Patience, MaxWait)
 	case o.Patience <= o.Delay:
-		return fmt.Errorf("devices wait %v for a gateway that itself waits %v for more transactions; let them wait longer", o.Patience, o.Delay)
+		return fmt.Errorf("device timeout %v is too short for the gateway batch delay %v; raise the timeout", o.Patience, o.Delay)
 	case o.CheckPPM < 0 || o.CheckPPM > 1_000_000:
-		return fmt.Errorf("devices check %d answers of a million; allowed is 0 to 1000000", o.CheckPPM)
+		return fmt.Errorf("devices check %d replies per million; allowed is 0 to 1000000", o.CheckPPM)
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func New(c Config) (*Config, error) {
 		return nil, err
 	}
 	if c.Count == 0 || c.Devices < 1 || c.Scheme == nil {
-		return nil, fmt.Errorf("gateway: %d gateways for %d devices; both must be there, and a scheme of signatures", c.Count, c.Devices)
+		return nil, fmt.Errorf("gateway: %d gateways for %d devices; at least one of each and a signature scheme are required", c.Count, c.Devices)
 	}
 	c.stats, c.keys = new(Stats), new(sync.Map)
 	for i := range c.Count {

@@ -260,7 +260,7 @@ func (in *input) take(n int) []byte {
 	}
 	var b bytes.Buffer // grows with the input, whatever the length says
 	if _, err := io.CopyN(&b, in.r, int64(n)); err != nil {
-		in.fail("it ends early: %w", err)
+		in.fail("truncated: %w", err)
 	}
 	return b.Bytes()
 }
@@ -286,7 +286,7 @@ func (in *input) places(n int, what string, read func(i int)) {
 	for range count {
 		i := int(in.u32())
 		if in.err == nil && (i <= last || i >= n) {
-			in.fail("%s in place %d after %d; places ascend and are below %d", what, i, last, n)
+			in.fail("%s at index %d after %d; indexes must ascend and be below %d", what, i, last, n)
 		}
 		if in.err != nil {
 			return

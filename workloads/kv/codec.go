@@ -71,7 +71,7 @@ func (in Input) Append(dst []byte) []byte {
 // DecodeInput decodes an operation.
 func DecodeInput(op []byte) (Input, error) {
 	if len(op) == 0 || op[0] < byte(Get) || op[0] > byte(CAS) {
-		return Input{}, fmt.Errorf("kv: operation %x begins with no known kind; allowed is 01 to 03", op[:min(len(op), 8)])
+		return Input{}, fmt.Errorf("kv: operation %x has an unknown kind; allowed is 01 to 03", op[:min(len(op), 8)])
 	}
 	in := Input{Kind: Kind(op[0])}
 	if want := 5 + 8*int(in.Kind-Get); len(op) != want {

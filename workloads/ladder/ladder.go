@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ladder is the contention ladder: clients of the marketplace that compete more and more. Every
-// user has an account of its own and sends one kind of transaction to one of a number of keys:
+// Package ladder is the contention ladder: marketplace workloads with increasing contention. Every user has an account
+// of its own and sends one kind of transaction to one of a number of keys:
 //
 //   - a Transfer to a payee. Credits commute, so that only their order can differ;
 //   - a BidOpen in an English auction, above every bid made before. Two of them in one auction
 //     do not commute: the later one may be refused.
 //
-// The rungs differ in which user uses which key, and when: see [Rung]. Ledger time stands still, so that
-// there are no other transactions.
+// The rungs differ in which user uses which key, and when: see [Rung]. Ledger time does not advance, so that there are
+// no other transactions.
 package ladder
 
 import (

@@ -63,7 +63,7 @@ func NewClosed(cfg ClosedConfig) (*Closed, error) {
 	}
 	for i, p := range cfg.Phases {
 		if p.From < 0 || p.Users < 0 || i > 0 && p.From <= cfg.Phases[i-1].From {
-			return nil, fmt.Errorf("load: phase %d has %d users from %v on; phases ascend in time", i, p.Users, p.From)
+			return nil, fmt.Errorf("load: phase %d has %d users from %v on; phases must ascend in time", i, p.Users, p.From)
 		}
 	}
 	if cfg.Purpose == "" {

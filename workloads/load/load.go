@@ -90,7 +90,7 @@ func (c *Config) check() error {
 		return fmt.Errorf("load: a generator is missing")
 	}
 	if c.Outstanding < 0 || c.Outstanding > MaxOutstanding {
-		return fmt.Errorf("load: %d operations open per client; allowed is 1 to %d", c.Outstanding, MaxOutstanding)
+		return fmt.Errorf("load: %d outstanding operations per client; allowed is 1 to %d", c.Outstanding, MaxOutstanding)
 	}
 	c.Outstanding = max(c.Outstanding, 1)
 	if c.Until < 0 {

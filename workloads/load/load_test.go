@@ -456,7 +456,7 @@ func TestClosedLoopPhases(t *testing.T) {
 	require.Equal(t, protocols.Time(never), w.wake, "nobody is woken for nothing")
 
 	_, err = NewClosed(ClosedConfig{Config: Config{Generator: (&script{}).build}, Phases: []Phase{{ms, 1}, {ms, 2}}})
-	require.ErrorContains(t, err, "phases ascend in time")
+	require.ErrorContains(t, err, "phases must ascend in time")
 }
 
 // Arrivals that wait because nobody is answered are marked: neither the clients are too few nor is this

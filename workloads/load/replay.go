@@ -55,7 +55,7 @@ func NewReplay(cfg ReplayConfig) (*Replay, error) {
 		return nil, err
 	}
 	if cfg.Outstanding != 1 {
-		return nil, errors.New("load: clients of a recorded load have one operation open")
+		return nil, errors.New("load: trace replay allows one outstanding operation per client")
 	}
 	if cfg.Queue < 0 || cfg.Queue > MaxQueue {
 		return nil, fmt.Errorf("load: queue of %d arrivals; allowed is 1 to %d, or 0 for %d", cfg.Queue, MaxQueue, DefaultQueue)

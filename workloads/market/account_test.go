@@ -214,7 +214,7 @@ func TestGenesisErrors(t *testing.T) {
 		{"negative f", func(g *Genesis) { g.F = -1 }, "f = -1"},
 		{"unknown replica", func(g *Genesis) { g.Replicas[1] = 77 }, "account 77"},
 		{"twice", func(g *Genesis) { g.Accounts = append(g.Accounts, g.Accounts[5]) }, "twice"},
-		{"one key", func(g *Genesis) { g.Accounts[5].Key = g.Accounts[6].Key }, "one key"},
+		{"the same key", func(g *Genesis) { g.Accounts[5].Key = g.Accounts[6].Key }, "the same key"},
 		{"handle 0", func(g *Genesis) { g.Accounts[5].ID = 0 }, "handles are"},
 		{"role", func(g *Genesis) { g.Accounts[5].Roles = 1 << 15 }, "unknown roles"},
 		{"supply", func(g *Genesis) { g.Accounts[5].Balance = MaxSupply }, "supply"},
@@ -228,7 +228,7 @@ func TestGenesisErrors(t *testing.T) {
 			g.Services = []GenesisService{genesisService()}
 			g.Services[0].ID = accountID(120)
 		}, "has the id that the queue gives account 120"},
-		{"service twice", func(g *Genesis) { g.Services = []GenesisService{genesisService(), genesisService()} }, "is there twice"},
+		{"service twice", func(g *Genesis) { g.Services = []GenesisService{genesisService(), genesisService()} }, "is listed twice"},
 		{"service start", func(g *Genesis) {
 			g.Services = []GenesisService{genesisService()}
 			g.Services[0].Start = 1<<62 + 1
@@ -236,12 +236,12 @@ func TestGenesisErrors(t *testing.T) {
 		{"model twice", func(g *Genesis) {
 			m := GenesisModel{fill16(1), Model{OEM: accountNamed("oem")}}
 			g.Models = []GenesisModel{m, m}
-		}, "is there twice"},
+		}, "is listed twice"},
 		{"broker twice", func(g *Genesis) {
 			b := GenesisBroker{Account: accountNamed("broker")}
 			g.Brokers = []GenesisBroker{b, b}
-		}, "is there twice"},
-		{"broker's role", func(g *Genesis) { g.Brokers = []GenesisBroker{{Account: 120}} }, "not the role TEE_BROKER"},
+		}, "is listed twice"},
+		{"broker's role", func(g *Genesis) { g.Brokers = []GenesisBroker{{Account: 120}} }, "lacks the role TEE_BROKER"},
 		{"attributes", func(g *Genesis) {
 			withDevice("d1")(g)
 			g.Devices[0].Attrs = []Attr{{Key: 1}, {Key: 2}, {Key: 2}}

@@ -72,7 +72,7 @@ func DecodeAccountOf(body []byte) (handle uint64, a Account, err error) {
 	c.u64(&handle)
 	a.fields(&c)
 	if !c.done() {
-		return 0, Account{}, fmt.Errorf("%d bytes are no handle and account", len(body))
+		return 0, Account{}, fmt.Errorf("%d bytes are not a valid handle and account", len(body))
 	}
 	return handle, a, nil
 }
@@ -83,7 +83,7 @@ func DecodeDevices(body []byte) (matching []ID, next ID, err error) {
 	c.id(&next)
 	list(&c, &matching, 1<<16-1, 16, func(c *codec, v *ID) { c.id(v) })
 	if !c.done() {
-		return nil, ID{}, fmt.Errorf("%d bytes are no list of devices", len(body))
+		return nil, ID{}, fmt.Errorf("%d bytes are not a valid list of devices", len(body))
 	}
 	return matching, next, nil
 }
@@ -130,7 +130,7 @@ func DecodeProven(query, answer []byte) (Proven, error) {
 		return Proven{}, err
 	}
 	if len(query) == 0 || query[0]&byte(QueryProof) == 0 || QueryKind(query[0]&^byte(QueryProof)).table() == 0 {
-		return Proven{}, fmt.Errorf("query of %d bytes asks for no proof", len(query))
+		return Proven{}, fmt.Errorf("query of %d bytes does not request a proof", len(query))
 	}
 	p := Proven{Answer: a, query: query}
 	c := codec{b: a.Body}

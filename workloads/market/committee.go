@@ -171,7 +171,7 @@ func (m *Committee) Append(dst []byte) []byte {
 func CutCommittee(b []byte) (m *Committee, rest []byte, err error) {
 	c, m := codec{b: b}, new(Committee)
 	if m.fields(&c); c.bad {
-		return nil, nil, errors.New("a committee does not decode")
+		return nil, nil, errors.New("malformed committee")
 	}
 	return m, b[c.off:], nil
 }

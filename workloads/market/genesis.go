@@ -204,17 +204,17 @@ func (g *Genesis) config() (config, error) {
 		return nil
 	}
 	if g.Kitty > MaxSupply {
-		return cfg, fmt.Errorf("genesis: kitty %d, at most %d", g.Kitty, uint64(MaxSupply))
+		return cfg, fmt.Errorf("genesis: treasury (Kitty) %d, at most %d", g.Kitty, uint64(MaxSupply))
 	}
 	for i := range g.Accounts {
 		a := &g.Accounts[i]
 		switch {
 		case a.ID == 0 || a.ID == math.MaxUint64:
-			return cfg, fmt.Errorf("genesis: account %d in place %d; handles are 1 to 2^64-2", a.ID, i)
+			return cfg, fmt.Errorf("genesis: account %d at index %d; handles are 1 to 2^64-2", a.ID, i)
 		case seen[a.ID]:
-			return cfg, fmt.Errorf("genesis: account %d is there twice", a.ID)
+			return cfg, fmt.Errorf("genesis: account %d is listed twice", a.ID)
 		case keys[a.Key] != 0:
-			return cfg, fmt.Errorf("genesis: accounts %d and %d have one key", keys[a.Key], a.ID)
+			return cfg, fmt.Errorf("genesis: accounts %d and %d have the same key", keys[a.Key], a.ID)
 		case a.Roles&^allRoles != 0:
 			return cfg, fmt.Errorf("genesis: account %d has unknown roles %#x", a.ID, a.Roles&^allRoles)
 		case a.Rep > maxRep:
@@ -236,7 +236,7 @@ func (g *Genesis) config() (config, error) {
 	}
 	for i, r := range g.Replicas {
 		if !seen[r] || slices.Contains(g.Replicas[:i], r) {
-			return cfg, fmt.Errorf("genesis: replica %d has account %d, which does not exist or is another's", i, r)
+			return cfg, fmt.Errorf("genesis: replica %d has account %d, which does not exist or belongs to another replica", i, r)
 		}
 	}
 	for i := range g.Services {
@@ -270,7 +270,7 @@ func (g *Genesis) place(s *State) error {
 	}
 	s.pay(Kitty, g.Kitty)
 	if g.Rules > LatestRules {
-		return fmt.Errorf("genesis: rules of version %d, known are 1 to %d", g.Rules, LatestRules)
+		return fmt.Errorf("genesis: unsupported rules version %d; must be 1 to %d", g.Rules, LatestRules)
 	}
 	if g.Rules > 1 { // a ledger of version 1 has no such row
 		s.params.put(paramKey{RulesVersion, 0}, uint64(g.Rules))
@@ -319,10 +319,10 @@ func (g *Genesis) place(s *State) error {
 			return err
 		}
 		if s.brokers.get(b.Account) != nil {
-			return fmt.Errorf("genesis: broker %d is there twice", b.Account)
+			return fmt.Errorf("genesis: broker %d is listed twice", b.Account)
 		}
 		if !s.accounts.get(b.Account).Has(TEEBroker) {
-			return fmt.Errorf("genesis: broker %d has not the role TEE_BROKER; give it", b.Account)
+			return fmt.Errorf("genesis: broker %d lacks the role TEE_BROKER; assign it", b.Account)
 		}
 		s.brokers.put(b.Account, Broker{Key: s.accounts.get(b.Account).Key, From: b.From, Until: b.Until})
 	}
@@ -334,7 +334,7 @@ func (g *Genesis) place(s *State) error {
 			return err
 		}
 		if s.models.get(m.ID) != nil {
-			return fmt.Errorf("genesis: model %x is there twice", m.ID)
+			return fmt.Errorf("genesis: model %x is listed twice", m.ID)
 		}
 		s.models.put(m.ID, m.Model)
 	}
@@ -429,7 +429,7 @@ func (c *GenesisChannel) place(s *State, known func(uint64, string) error) error
 	}
 	id := ChannelID(s.config.chain, c.Payer, c.Payee, 0)
 	if c.Payer == c.Payee || s.channels.get(id) != nil {
-		return fmt.Errorf("genesis: channel from %d to %d: it needs two parties, and there is one for each pair", c.Payer, c.Payee)
+		return fmt.Errorf("genesis: channel from %d to %d: it needs two parties, and each pair may have only one", c.Payer, c.Payee)
 	}
 	s.pay(PotChannels, c.Deposit)
 	s.opened(c.Payer)
@@ -447,7 +447,7 @@ func (d *GenesisDevice) place(s *State, known func(uint64, string) error) error 
 		return err
 	}
 	if s.devices.get(id) != nil {
-		return fmt.Errorf("genesis: device %x is there twice", id)
+		return fmt.Errorf("genesis: device %x is listed twice", id)
 	}
 	if len(d.Attrs) > MaxAttrs {
 		return fmt.Errorf("genesis: device %x has %d attributes, at most %d", id, len(d.Attrs), MaxAttrs)
@@ -475,7 +475,7 @@ func (v *GenesisService) place(s *State, known func(uint64, string) error) error
 		}
 	}
 	if s.services.get(v.ID) != nil {
-		return fmt.Errorf("genesis: service %x is there twice", v.ID)
+		return fmt.Errorf("genesis: service %x is listed twice", v.ID)
 	}
 	if acc, ok := accountOfID(v.ID); ok {
 		return fmt.Errorf("genesis: service %x has the id that the queue gives account %d; one of the first 8 bytes must not be 0", v.ID, acc)

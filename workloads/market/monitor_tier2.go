@@ -60,7 +60,7 @@ func (m *Monitor) tier2After(_ *State, old *Monitor) error {
 	}
 	for k, before := range old.tier2.orders {
 		if now, ok := m.tier2.orders[k]; ok && before.Metered && now != before {
-			return fmt.Errorf("energy: order of %d in slot %x changed after its meter had spoken", k.party, k.object)
+			return fmt.Errorf("energy: order of %d in slot %x changed after its meter had reported", k.party, k.object)
 		}
 	}
 	return nil

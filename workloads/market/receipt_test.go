@@ -210,5 +210,5 @@ func TestWalletReads(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, a.Body, 10*slices.Index(Params(), Tier), "those of version 2")
 	_, err = DecodeProven([]byte{byte(QueryTotals | QueryProof)}, k.s.Query(NewQuery(QueryTotals)))
-	require.ErrorContains(t, err, "no proof")
+	require.ErrorContains(t, err, "does not request a proof")
 }

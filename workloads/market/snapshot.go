@@ -64,7 +64,7 @@ func (s *State) restore(r io.Reader) error {
 		return err
 	}
 	if string(head[:len(snapshotMagic)]) != snapshotMagic {
-		return fmt.Errorf("this is no snapshot: it begins with %q, want %q", head[:len(snapshotMagic)], snapshotMagic)
+		return fmt.Errorf("this is not a valid snapshot: it begins with %q, want %q", head[:len(snapshotMagic)], snapshotMagic)
 	}
 	digest, version := head[len(snapshotMagic):], binary.BigEndian.Uint64(head[len(snapshotMagic)+32:])
 	if d := Hash(digest[:32]); d != s.config.digest && !slices.Contains(s.config.older, d) {
@@ -90,7 +90,7 @@ func (s *State) restore(r io.Reader) error {
 	if _, err := b.Peek(len(root) + 1); err == nil {
 		for _, t := range s.tables[len(s.tables)-seatTables:] {
 			if err := t.read(b, buf); err != nil || !s.Seated() {
-				return errors.Join(errors.New("bytes after the end of the snapshot, or a damaged committee"), err)
+				return errors.Join(errors.New("bytes after the end of the snapshot, or a corrupt committee"), err)
 			}
 		}
 	}

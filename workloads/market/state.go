@@ -245,7 +245,7 @@ func (s *State) Rollback(v uint64) error {
 		return s.broken
 	}
 	if v < s.floor || v > s.version {
-		return fmt.Errorf("rollback to version %d: %d (released) to %d (present) can be reached", v, s.floor, s.version)
+		return fmt.Errorf("cannot roll back to version %d: must be between %d (released) and %d (current)", v, s.floor, s.version)
 	}
 	s.step = 2*v + 1
 	for _, t := range s.tables {

@@ -26,7 +26,7 @@ func PresentChain(first uint32, successors []uint32) uint32 {
 // ledgers before can be restored.
 func (c *config) succeed(chain uint32) error {
 	if chain == 0 || chain == c.chain {
-		return fmt.Errorf("genesis: chain id %d follows on %d; a ledger that goes on from a backup needs a new one", chain, c.chain)
+		return fmt.Errorf("genesis: chain id %d cannot succeed %d; a ledger restored from a backup needs a new chain id", chain, c.chain)
 	}
 	c.former = append([]uint32{c.chain}, c.former...)
 	c.older = append(c.older, c.digest)

@@ -64,6 +64,6 @@ func successor(t testing.TB) {
 	}
 	for _, bad := range [][]uint32{{kitChain}, {0}, {8, 8}} {
 		_, err := New(kitGenesis(modelled, func(g *Genesis) { g.Successors = bad }))
-		require.ErrorContains(t, err, "needs a new one")
+		require.ErrorContains(t, err, "needs a new chain id")
 	}
 }

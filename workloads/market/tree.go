@@ -391,7 +391,7 @@ func (p *Proof) Verify(root Hash, table byte, key, value []byte) error {
 		}
 		for d := range p.Siblings {
 			if bit(&path, d) != bit(&p.OtherPath, d) {
-				return fmt.Errorf("proof of absence: the other leaf leaves the way at depth %d of %d", d, len(p.Siblings))
+				return fmt.Errorf("proof of absence: the other leaf diverges from the path at depth %d of %d", d, len(p.Siblings))
 			}
 		}
 		h = pairHash(tagLeaf, &p.OtherPath, &p.OtherValue)

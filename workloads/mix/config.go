@@ -315,13 +315,13 @@ func (c Config) Check() error {
 		return fmt.Errorf("mix: a timetable needs a rate, and a day of %d ticks or more, which is %v, not %v; give a longer day or a shorter tick", slotsOfDay*minSlotTicks, slotsOfDay*minSlotTicks*c.Tick, c.Day)
 	}
 	if least := c.meterMS(); c.has(Energy) && c.retention() < least {
-		return fmt.Errorf("mix: the ledger forgets orders after t_retain_ms = %d, before meters have reported on them; give %d or more", c.retention(), least)
+		return fmt.Errorf("mix: the ledger prunes orders after t_retain_ms = %d, before meters have reported on them; give %d or more", c.retention(), least)
 	}
 	if c.Explicit && c.judged() {
 		return fmt.Errorf("mix: explicit closing excludes services; set the weight of service to 0")
 	}
 	if c.NoSampling && c.Services == 0 && c.Weights[Service] > 0 {
-		return fmt.Errorf("mix: neither services under vote nor sampled ones; set services to 1 or more")
+		return fmt.Errorf("mix: no voted or sampled services are configured; set services to 1 or more")
 	}
 	return nil
 }

@@ -357,7 +357,7 @@ func TestWorldIsChecked(t *testing.T) {
 		"8 services of each of 256 processes run 4096 epochs, which is 8388608 panels": func(c *Config) { c.Shards, c.Epochs = 256, MaxEpochs },
 		"parameter w_min_ms cannot be set":                                             func(c *Config) { c.Params = []market.GenesisParam{{Key: market.WMin}} },
 		"slash_bps = 10001":                                                            func(c *Config) { c.Params = []market.GenesisParam{{Key: market.SlashBps, Value: 10_001}} },
-		"neither services":                                                             func(c *Config) { c.NoSampling, c.Services = true, 0 },
+		"no voted or sampled services":                                                 func(c *Config) { c.NoSampling, c.Services = true, 0 },
 	} {
 		c := marketConfig()
 		change(&c)

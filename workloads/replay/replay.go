@@ -1,20 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package replay reads recorded loads: who asked for what, and when. A trace is a CSV file
-// whose first line names its columns:
+// Package replay reads request traces. A trace is a CSV file whose first line names its columns:
 //
 //	t_ms,client,class,key,size
 //	0,0,put,17,
 //	12.5,3,get,17,
 //	12.5,,get,4,
 //
-// Only t_ms must be there, in any place: milliseconds from the start of the load, in ascending order,
-// rounded to a nanosecond. client counts from 0; requests without one are dealt to the
-// clients in turn. class names a class of operations of the application, by its first one if it
-// is left out; key is a number from 0 on, and size a number of bytes, where the application
-// has such things. Empty fields, and columns that are not there, are left out.
+// Columns may be in any order, and only t_ms is required: milliseconds from the start of the load, ascending, rounded
+// to a nanosecond. client is numbered from 0; requests without a client are assigned round-robin. class names one of
+// the application's operation classes and defaults to the first. key (from 0) and size (in bytes) apply if the
+// application supports them. Empty fields and missing columns count as unset.
 //
-// Files are read as spreadsheets and data frames save them: package sheet has the rules.
+// CSV files saved by spreadsheets and data frame libraries are accepted; package csvtable defines the rules.
 package replay
 
 import (
@@ -94,7 +92,7 @@ func Parse(file string, data []byte) (*Trace, error) {
 		case n > 0 && e.At < t.Events[n-1].At:
 			r.Failf(at, "is %s, before that of the line above; sort the trace by time", r.Text(at))
 		case n == MaxEvents:
-			r.Failf(at, "stands in one line too many: a trace has at most %d requests", MaxEvents)
+			r.Failf(at, "exceeds the line limit: a trace has at most %d requests", MaxEvents)
 		}
 		t.Events = append(t.Events, e)
 	}

@@ -26,7 +26,7 @@ func TestBidsAreKept(t *testing.T) {
 	require.NoError(t, b.add(market.ID{1}, market.ID{2}, 1<<60))
 	require.NoError(t, b.add(market.ID{3}, market.ID{4}, 7))
 	_, err = openBids(path)
-	require.ErrorContains(t, err, "another program", "it would forget the salts of this one")
+	require.ErrorContains(t, err, "another process", "it would forget the salts of this one")
 	require.NoError(t, b.close())
 	back, err := openBids(path)
 	require.NoError(t, err)

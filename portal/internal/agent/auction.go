@@ -88,7 +88,7 @@ func (b *bidder) chosen(ctx context.Context) ([]market.ID, error) {
 			return nil, err
 		}
 		if len(list) == 0 {
-			return nil, errors.New("no device that sells its readings is like that")
+			return nil, errors.New("no device for sale matches the filter")
 		}
 	}
 	slices.SortFunc(list, func(x, y market.ID) int { return bytes.Compare(x[:], y[:]) })
@@ -138,7 +138,7 @@ func (b *bidder) bid(ctx context.Context, d market.ID) error {
 		return err
 	}
 	if found == nil || found.Kind == "english" || found.Mode != "full" {
-		b.Logger.Warn("no bid: an auction of somebody else runs that takes no sealed bids now", "device", fmt.Sprintf("%x", d))
+		b.Logger.Warn("bid skipped: another account's auction is running and does not accept sealed bids now", "device", fmt.Sprintf("%x", d))
 		return nil
 	}
 	if _, ok := b.bids.of(market.ID(found.Auction)); ok {
@@ -223,7 +223,7 @@ func (b *bidder) step(ctx context.Context, x bid) error {
 		return err
 	case "awarded":
 		if a.Winner == b.account.Number {
-			log.Info("won; the key comes from the owner", "price", a.Price)
+			log.Info("auction won; waiting for the owner's key", "price", a.Price)
 			return nil
 		}
 		log.Info("lost", "price", a.Price)
@@ -261,7 +261,7 @@ func (b *bidder) take(ctx context.Context, d market.ID) error {
 	}
 	secret, err := seal.Open(key, seal.Key(market.ID(g.Ref)), sealed)
 	if err != nil {
-		b.Logger.Error("the owner sent a key that is none", "device", fmt.Sprintf("%x", d), "error", err)
+		b.Logger.Error("the owner sent an invalid key", "device", fmt.Sprintf("%x", d), "error", err)
 		return nil
 	}
 	b.reading.Go(func() error { return b.read(ctx, d, b.bought(d, at, secret, g.End)) })

@@ -98,7 +98,7 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 func (w *auditor) fits(ctx context.Context, party uint64, what string) error {
 	x, err := w.read(ctx, party)
 	if err == nil && x.Org == w.self.Org {
-		err = fmt.Errorf("account %d, which %s, belongs to organisation %d as this auditor does: a third one has to audit", party, what, x.Org)
+		err = fmt.Errorf("account %d, which %s, belongs to organisation %d like this auditor: the auditor must be from an independent organisation", party, what, x.Org)
 	}
 	return err
 }
@@ -127,7 +127,7 @@ func (w *auditor) listen(ctx context.Context) error {
 		}).SetConnectionLostHandler(func(_ paho.Client, err error) {
 			w.hears(false)
 			w.deaf()
-			w.log.Info("the broker has gone; trying again", "error", err)
+			w.log.Info("lost the connection to the broker; retrying", "error", err)
 		})
 	})
 	if err != nil {
@@ -181,7 +181,7 @@ func (w *auditor) count() {
 // follow reports on each epoch when it is due, in their order.
 func (w *auditor) follow(ctx context.Context, list []service, applied uint64, listening <-chan error) (err error) {
 	if len(list) == 0 {
-		w.log.Info("the owner asks for no service of these readings now; waiting for one", "device", fmt.Sprintf("%x", w.device), "owner", w.owner)
+		w.log.Info("the owner has no active service for these readings; waiting for one", "device", fmt.Sprintf("%x", w.device), "owner", w.owner)
 	}
 	keep := time.NewTicker(saveCounts)
 	defer keep.Stop()
@@ -216,7 +216,7 @@ func (w *auditor) follow(ctx context.Context, list []service, applied uint64, li
 			continue
 		}
 		if _, err := w.look(ctx); err != nil { // the ledger's time
-			w.log.Debug("no ledger time", "error", err)
+			w.log.Debug("cannot read ledger time", "error", err)
 		}
 		if list, _, err = w.services(ctx); err != nil {
 			return quiet(ctx, err)
@@ -280,9 +280,9 @@ func (w *auditor) judge(ctx context.Context, s *service) error {
 	w.mu.Unlock()
 	switch {
 	case s.DelayMS != 0:
-		log.Warn("no report: the client also bounds the delay of readings, which this auditor does not measure")
+		log.Warn("report skipped: the client also bounds the delay of readings, which this auditor does not measure")
 	case 2*watched < total:
-		log.Warn("no report: this auditor heard less than half of the epoch", "heard_ms", watched)
+		log.Warn("report skipped: this auditor observed less than half of the epoch", "heard_ms", watched)
 	default:
 		// Of the time in which the auditor did not look it assumes the same as of the rest.
 		p := &market.UptimeReport{Service: id, Epoch: epoch, UpMS: up * total / watched, TotalMS: total}
@@ -294,7 +294,7 @@ func (w *auditor) judge(ctx context.Context, s *service) error {
 		case refused(err, market.ErrReportGap):
 			return nil
 		case refused(err, market.ErrRole):
-			log.Error("no report: a third organisation has to judge, not that of the provider", "provider", j.Provider)
+			log.Error("report skipped: the auditor must not belong to the provider's organisation", "provider", j.Provider)
 		default:
 			if err := refusal(log, "no report", err); err != nil {
 				return err

@@ -28,7 +28,7 @@ func (x hash) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, x[:])
 type bids struct{ *book[bid] }
 
 func openBids(path string) (*bids, error) {
-	b, err := openBook[bid](path, "the bids that wait to be revealed", "--bids")
+	b, err := openBook[bid](path, "the unrevealed bids", "--bids")
 	return &bids{b}, err
 }
 

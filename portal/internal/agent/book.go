@@ -26,9 +26,9 @@ func openBook[T any](path, what, flag string) (b *book[T], err error) {
 	b = &book[T]{path: path}
 	if b.lock, err = disk.Lock(path + ".lock"); err != nil {
 		if errors.Is(err, disk.ErrLocked) {
-			return nil, fmt.Errorf("another program keeps %s in %s: end it, or give this one a file of its own with %s", what, path, flag)
+			return nil, fmt.Errorf("another process stores %s in %s: stop it, or choose another file with %s", what, path, flag)
 		}
-		return nil, fmt.Errorf("%s cannot be kept (%s names another place): %w", what, flag, err)
+		return nil, fmt.Errorf("cannot store %s (choose another file with %s): %w", what, flag, err)
 	}
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

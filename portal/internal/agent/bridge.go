@@ -73,7 +73,7 @@ func (b *bridge) reservation(ctx context.Context, shown string) (session, ocpp.S
 		}
 	}
 	if err != nil {
-		b.log.Warn("the portal does not say who has reserved", "error", err)
+		b.log.Warn("cannot fetch reservations from the portal", "error", err)
 		return session{}, ocpp.Unknown
 	}
 	return session{}, ocpp.Invalid
@@ -115,7 +115,7 @@ func (b *bridge) Transaction(ctx context.Context, e *ocpp.TransactionEvent) (ocp
 func (b *bridge) keep(e *ocpp.TransactionEvent) (*charge, error) {
 	readings, err := e.Readings()
 	if err != nil {
-		b.log.Warn("a reading of the station is left out", "transaction", e.Transaction.ID, "reason", err)
+		b.log.Warn("ignoring a meter reading from the station", "transaction", e.Transaction.ID, "reason", err)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -136,7 +136,7 @@ func (b *bridge) makeRoom() error {
 	}
 	i := slices.IndexFunc(b.book.list, func(c *charge) bool { return c.Done || !c.bound() && (c.Token == "" || c.Status != "") })
 	if i < 0 {
-		return fmt.Errorf("%d charges wait for the ledger", len(b.book.list))
+		return fmt.Errorf("%d charging sessions are waiting to be submitted to the ledger", len(b.book.list))
 	}
 	b.book.list = slices.Delete(b.book.list, i, i+1)
 	return nil
@@ -163,7 +163,7 @@ func (b *bridge) bind(ctx context.Context, c *charge) error {
 		c.Session, c.Tariff, c.Locked = s.Session, s.Tariff, s.MaxCost
 	}
 	if c.Status = status; status != ocpp.Accepted {
-		b.log.Warn("a car has no reservation, and nobody pays for what it gets", "transaction", c.Transaction, "status", status, "offline", c.Offline)
+		b.log.Warn("a car is charging without a reservation and will not be billed", "transaction", c.Transaction, "status", status, "offline", c.Offline)
 	}
 	return b.book.write()
 }
@@ -186,7 +186,7 @@ func (b *bridge) report(ctx context.Context) error {
 				err = b.settle(ctx, c)
 			}
 			if err != nil && ctx.Err() == nil {
-				b.log.Warn("a charge is not in the ledger yet; trying again", "transaction", c.Transaction, "error", err)
+				b.log.Warn("cannot record a charging session in the ledger yet; retrying", "transaction", c.Transaction, "error", err)
 			}
 		}
 		select {
@@ -254,7 +254,7 @@ func (b *bridge) next(ctx context.Context, c *charge, s *session) (market.Payloa
 // finish says that the ledger needs nothing more of a charge, and why if it is not paid.
 func (b *bridge) finish(c *charge, paid bool, why string) error {
 	if x := b.copyOf(c); !paid {
-		b.log.Warn("a charge is not paid", "transaction", x.Transaction, "reason", why)
+		b.log.Warn("a charging session is unpaid", "transaction", x.Transaction, "reason", why)
 	} else if x.Record != "" && b.Stopped != nil {
 		b.Stopped(x.Record)
 	}

@@ -129,7 +129,7 @@ func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, at place, se
 		units = max(units, (uint64(a.For.Milliseconds())+t.UnitMS-1)/t.UnitMS)
 	}
 	if units > 1<<32-1 {
-		return fmt.Errorf("%v is more than can be bought at once", a.For)
+		return fmt.Errorf("%v exceeds the maximum duration of one purchase", a.For)
 	}
 	most := a.Most
 	if most == 0 {
@@ -141,7 +141,7 @@ func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, at place, se
 	}
 	sealed, err := seal.Seal(broker, seal.Credential(s.chain, id, s.account.Number), secret)
 	if err != nil {
-		return fmt.Errorf("nothing can be sealed to the key of the broker: %w", err)
+		return fmt.Errorf("cannot encrypt to the broker's key: %w", err)
 	}
 	_, err = s.account.Send(ctx, &market.AccessBuy{Topic: id, Units: uint32(units), MaxTotal: most, Cred: sealed})
 	return err

@@ -88,7 +88,7 @@ func (w *courier) anchor(ctx context.Context, list Events) error {
 	for _, e := range list {
 		anchors := e.Anchors()
 		if len(anchors) == 0 {
-			w.tell("%s %.40q: left out, since the ledger has no such step and the event no temperature", e.Parcel, e.BizStep)
+			w.tell("%s %.40q: skipped: the ledger does not support this step and the event has no temperature", e.Parcel, e.BizStep)
 		}
 		for _, a := range anchors {
 			what := e.Parcel + " " + e.BizStep
@@ -128,12 +128,12 @@ func (w *courier) send(ctx context.Context, e *epcis.Event, a *market.EpcisAncho
 	}
 	why := p.objects(a, w.self.Number)
 	if why != nil && a.BizStep == market.SensorReporting && e.Anchor.BizStep == market.Receiving {
-		return fmt.Sprintf("left out, since %v", why), nil
+		return fmt.Sprintf("skipped: %v", why), nil
 	}
 	_, err = w.self.Send(ctx, a) // whatever speaks against it: the ledger may have it already
 	switch {
 	case refused(err, market.ErrDuplicateEvent):
-		return "was anchored before", nil
+		return "already anchored", nil
 	case refused(err, market.ErrCustody) && why != nil:
 		return "", why
 	case err != nil:
@@ -156,7 +156,7 @@ func (w *courier) receiver(s *shipment) (uint64, error) {
 	case w.To != 0:
 		return w.To, nil
 	case s.Consignee == 0:
-		return 0, errors.New("nobody has locked money for the parcel, so say which account it goes to (--to)")
+		return 0, errors.New("the parcel has no escrow; specify the recipient account with --to")
 	}
 	return s.Consignee, nil
 }
@@ -166,14 +166,14 @@ func (p *parcel) objects(a *market.EpcisAnchor, sender uint64) error {
 	other := a.EpcCount != 0 && (a.EpcCount != p.EpcCount || a.EpcRoot != market.Hash(p.EpcRoot))
 	switch step := a.BizStep; {
 	case p.Custodian == 0 && step != market.Commissioning:
-		return errors.New("the ledger does not know the parcel: its first event is commissioning")
+		return errors.New("unknown parcel: its first event must be commissioning")
 	case p.Custodian == 0:
 	case other:
-		return fmt.Errorf("%w: the event lists other contents than the %d things at commissioning", epcis.ErrRepacking, p.EpcCount)
+		return fmt.Errorf("%w: the event's contents differ from the %d items listed at commissioning", epcis.ErrRepacking, p.EpcCount)
 	case step == market.Commissioning:
 		return fmt.Errorf("a parcel of this name was commissioned before, and account %d has it", p.Custodian)
 	case step == market.Receiving && sender != p.Receiver:
-		return fmt.Errorf("the parcel is not on its way to account %d", sender)
+		return fmt.Errorf("the parcel is not in transit to account %d", sender)
 	case step != market.Receiving && sender != p.Custodian && (step != market.SensorReporting || sender != p.Sensor):
 		return fmt.Errorf("account %d has the parcel, not %d", p.Custodian, sender)
 	}

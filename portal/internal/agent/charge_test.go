@@ -88,7 +88,7 @@ func TestChargesAreBounded(t *testing.T) {
 	}
 	b := &bridge{book: kept, log: slog.New(slog.DiscardHandler)}
 	_, err = b.keep(happens(ocpp.Started, 0, 1, 0))
-	require.ErrorContains(t, err, "wait for the ledger")
+	require.ErrorContains(t, err, "waiting to be submitted to the ledger")
 	kept.list[7].Done = true
 	_, err = b.keep(happens(ocpp.Started, 0, 1, 0))
 	require.NoError(t, err)

@@ -44,10 +44,10 @@ type Charger struct {
 // Run registers and offers the station if need be, and serves it until ctx ends.
 func (c *Charger) Run(ctx context.Context) (err error) {
 	if c.Car != nil && c.Certificate != "" {
-		return fmt.Errorf("%w: the simulated one speaks no TLS", ocpp.ErrSettings)
+		return fmt.Errorf("%w: the simulated station does not support TLS", ocpp.ErrSettings)
 	}
 	b := &bridge{Charger: c, log: orSilent(c.Logger), news: make(chan struct{}, 1)}
-	if b.book, err = openBook[*charge](c.Charges, "the charges of a station", "--charges"); err != nil {
+	if b.book, err = openBook[*charge](c.Charges, "the station's charging sessions", "--charges"); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, b.book.close()) }()
@@ -82,7 +82,7 @@ func (b *bridge) offer(ctx context.Context) (err error) {
 	old, err := b.tariff(ctx, station)
 	switch {
 	case absent(err) && b.Tariff == nil:
-		return fmt.Errorf("station %x has no tariff yet: give it one, like --kwh-price 25", station)
+		return fmt.Errorf("station %x has no tariff yet: set one, for example with --kwh-price 25", station)
 	case err != nil && !absent(err):
 		return err
 	}
@@ -98,7 +98,7 @@ func (b *bridge) offer(ctx context.Context) (err error) {
 	changes := want != old || old.Revision == 0
 	if b.sender = owner; owner == nil {
 		if changes || !now.CheckedIn {
-			return errors.New("to set the tariff and to check the station in, the key of the owner's account is needed")
+			return errors.New("setting the tariff and checking the station in require the key of the owner's account")
 		}
 		b.sender, err = b.client.Account(ctx, b.Key)
 		return err

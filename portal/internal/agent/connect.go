@@ -20,7 +20,7 @@ func mqttOptions(broker *url.URL) *paho.ClientOptions {
 func brokerURL(address string) (*url.URL, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "mqtt" && u.Scheme != "mqtts" || u.Host == "" {
-		return nil, fmt.Errorf("%q is no address of a broker, like mqtts://plug.example:8883", address)
+		return nil, fmt.Errorf("%q is not a valid broker address, such as mqtts://plug.example:8883", address)
 	}
 	return u, nil
 }

@@ -92,7 +92,7 @@ func (u *Covers) Report(ctx context.Context, value int64, unit uint16) (uint64, 
 	h := Hardware{Key: u.Key}
 	d, err := deviceOf(ctx, v.client, h.ID())
 	if absent(err) {
-		return 0, fmt.Errorf("the key is that of no device: the ledger would know it as %x", h.ID())
+		return 0, fmt.Errorf("no device is registered with this key (device ID %x)", h.ID())
 	}
 	if err == nil {
 		_, err = a.Send(ctx, &market.ReadingAppend{Device: h.ID(), Seq: d.ReadSeq + 1, Time: max(v.Time, d.ReadTime+1), Value: value, Unit: unit})

@@ -23,7 +23,7 @@ func (p *plug) deliverKeys(ctx context.Context) error {
 	if sender == nil {
 		err := ask(ctx, p.client, fmt.Sprintf("/v1/accounts?key=%x", auth.RealApp().Public(p.Key)), new(struct{}))
 		if absent(err) {
-			p.Logger.Warn("without the owner's key or an account of its own the device sends no keys to winners of auctions")
+			p.Logger.Warn("cannot deliver keys to auction winners without the owner's key or a device account")
 			return nil
 		}
 		if err == nil {
@@ -41,7 +41,7 @@ func (p *plug) deliverKeys(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		p.Logger.Warn("the portal does not say who won; asking again", "error", err)
+		p.Logger.Warn("cannot fetch auction winners from the portal; retrying", "error", err)
 		select {
 		case <-time.After(time.Second):
 		case <-ctx.Done():
@@ -96,17 +96,17 @@ func (p *plug) deliver(ctx context.Context, sender *client.Account, auction mark
 	}
 	sealed, err := sealTo(market.Key(account.Key), auction, secret)
 	if err != nil {
-		log.Error("nothing can be sealed to the key of the winner", "error", err)
+		log.Error("cannot encrypt to the winner's key", "error", err)
 		return nil
 	}
 	_, err = sender.Send(ctx, &market.KeyDeliver{Auction: auction, SealedKey: sealed, KeyHash: sha256.Sum256(secret[:])})
 	problem := (*client.Problem)(nil)
 	switch {
 	case err == nil:
-		log.Info("the winner has the key")
+		log.Info("delivered the key to the winner")
 	case refused(err, market.ErrPhase): // it had it already
 	case errors.As(err, &problem):
-		log.Error("the winner gets no key", "error", err)
+		log.Error("cannot deliver the key to the winner", "error", err)
 	default:
 		return err
 	}

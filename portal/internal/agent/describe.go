@@ -87,10 +87,10 @@ func placeIn(description []byte, device market.ID) (p place, err error) {
 		}
 		b, err := base64.RawURLEncoding.DecodeString(x.Key)
 		if err != nil || len(b) != len(p.key) {
-			return p, fmt.Errorf("the description of the device has a broker key of %q, which is no key", x.Key)
+			return p, fmt.Errorf("the device description has an invalid broker key %q", x.Key)
 		}
 		copy(p.key[:], b)
 		return p, nil
 	}
-	return p, errors.New("the description of the device names no key of its broker, to which a password could be sealed")
+	return p, errors.New("the device description has no broker key to encrypt a password to")
 }

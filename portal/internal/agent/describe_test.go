@@ -26,7 +26,7 @@ func TestDescriptions(t *testing.T) {
 	_, err = placeIn(b, market.ID{1})
 	require.ErrorContains(t, err, "no broker")
 	_, err = placeIn([]byte(strings.ReplaceAll(string(b), "edge:brokerKey", "key")), device)
-	require.ErrorContains(t, err, "no key of its broker")
+	require.ErrorContains(t, err, "no broker key")
 	_, err = placeIn([]byte(strings.ReplaceAll(string(b), `brokerKey":"`, `brokerKey":"x`)), device)
-	require.ErrorContains(t, err, "which is no key")
+	require.ErrorContains(t, err, "invalid broker key")
 }

@@ -103,7 +103,7 @@ func (p *plug) settle(ctx context.Context) error {
 	}
 	if p.owner == nil {
 		if p.Hour != 0 || p.Least != 0 {
-			return errors.New("prices are the owner's: they need the key of the owner's account")
+			return errors.New("setting prices requires the key of the owner's account")
 		}
 		return nil
 	}
@@ -134,7 +134,7 @@ func (p *plug) moved(ctx context.Context, now *device) error {
 	}
 	_, err = p.owner.Send(ctx, &market.DeviceDescribe{Device: p.device, TDHash: h, Lat: now.Lat, Lon: now.Lon, Caps: now.Caps, Attrs: now.Attrs})
 	if refused(err, market.ErrBusy) {
-		p.Logger.Warn("the readings have moved to another broker, which the ledger cannot say before the auction is over", "broker", p.where.address)
+		p.Logger.Warn("the readings have moved to another broker; the ledger cannot be updated until the auction ends", "broker", p.where.address)
 		return nil
 	}
 	return err

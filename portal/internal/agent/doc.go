@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package agent has the programs that people run beside a portal: for a device that sells its readings ([Device]), for who buys
-// them ([Access], [Auction]), for services that keep them coming: who asks for one ([Service]), provides it ([Provider]) and audits it
-// ([Auditor]), and for who lets newcomers in ([Registrar]). They use nothing but HTTP and MQTT, and keep the secrets of their owners.
+// Package agent implements the programs that marketplace participants run against a portal. They sell a device's
+// readings ([Device]), buy them ([Access], [Auction]), request, provide and audit data services ([Service], [Provider],
+// [Auditor]), and enrol new users ([Registrar]). They use only HTTP and MQTT, and keep their owners' private keys
+// local.
 //
-// In the other markets they are a charging station ([Charger]) and who charges there ([Driver]), a household ([Meter]) and who opens the slots
-// that it trades in ([Slots]), who pays for a parcel ([Escrow]) and who handles it ([Carrier]), and both sides of a cover ([Covers]).
+// The other markets have agents for charging ([Charger], [Driver]), energy (a household's [Meter], the operator's
+// [Slots]), shipments (the buyer's [Escrow], [Carrier]) and both sides of an insurance policy ([Covers]).
 //
-// A device is described by a Thing Description, whose hash stands in the ledger. There buyers find the broker and its key: a portal
-// that lies about them is found out.
+// Buyers find a device's broker and the broker's key in its Thing Description. The ledger stores the description's
+// hash, so tampering by a portal is detected.
 package agent

@@ -30,7 +30,7 @@ func (c Charging) String() string {
 	case reserved, active:
 		return fmt.Sprintf("%s, token %s: %d locked; %d per kWh, %d per hour, %d for each charge, at least %d", c.State, c.Token, c.Locked, t.KwhPrice, t.HourPrice, t.Flat, t.MinPrice)
 	case expired:
-		return fmt.Sprintf("expired: all %d went back", c.Locked)
+		return fmt.Sprintf("expired: all %d refunded", c.Locked)
 	}
 	return fmt.Sprintf("%s: %d Wh in %v cost %d of the %d that were locked", c.State, c.Wh, c.Took, c.Cost, c.Locked)
 }
@@ -46,11 +46,11 @@ func (d *Driver) Reserve(ctx context.Context, station market.ID, connector uint8
 		return c, err
 	}
 	if ms := lasts.Milliseconds(); ms < 1 || uint64(ms) > longest {
-		return c, fmt.Errorf("a reservation for %v: it lasts from 1 ms to %d ms", lasts, longest)
+		return c, fmt.Errorf("invalid reservation length %v: must be 1 ms to %d ms", lasts, longest)
 	}
 	t, err := v.tariff(ctx, station)
 	if absent(err) {
-		return c, fmt.Errorf("%x is no charging station: it has no tariff, and /v1/stations lists those that have", station)
+		return c, fmt.Errorf("%x is not a charging station: it has no tariff; see /v1/stations", station)
 	}
 	if err != nil {
 		return c, err
@@ -93,7 +93,7 @@ func (d *Driver) Show(ctx context.Context, x market.ID) (c Charging, _ error) {
 func (v *visit) sessionOf(ctx context.Context, x market.ID, driver uint64) (session, error) {
 	s, err := v.session(ctx, x)
 	if err == nil && s.Driver != driver {
-		err = fmt.Errorf("session %x is of account %d, not of %d", x, s.Driver, driver)
+		err = fmt.Errorf("session %x belongs to account %d, not to %d", x, s.Driver, driver)
 	}
 	return s, err
 }

@@ -33,11 +33,11 @@ func (e Epoch) String() string {
 		if e.Bonus {
 			more = " and a bonus from the fines of others"
 		}
-		s += fmt.Sprintf("earned %d%s, because readings came for %s of the time, and %s was asked for", e.Earned, more, percent(e.Uptime), percent(e.Wanted))
+		s += fmt.Sprintf("earned %d%s, because uptime was %s, and %s was required", e.Earned, more, percent(e.Uptime), percent(e.Wanted))
 	case market.Fail:
-		s += fmt.Sprintf("earned nothing and lost %d of the stake, because readings came for only %s of the time, and %s was asked for", e.Lost, percent(e.Uptime), percent(e.Wanted))
+		s += fmt.Sprintf("earned nothing and lost %d of the stake, because uptime was only %s, and %s was required", e.Lost, percent(e.Uptime), percent(e.Wanted))
 	default:
-		s += "earned and lost nothing, because no auditor judged it in time"
+		s += "earned and lost nothing, because no auditor reported in time"
 	}
 	return s + fmt.Sprintf(". Balance %d, reputation %d of 10000", e.Balance, e.Reputation)
 }

@@ -44,11 +44,11 @@ func (v *visit) shipment(ctx context.Context, parcel market.ID) (s shipment, err
 func (e *Escrow) Check() error {
 	switch {
 	case e.Within < time.Millisecond:
-		return fmt.Errorf("nothing arrives within %v", e.Within)
+		return fmt.Errorf("the delivery period %v is too short", e.Within)
 	case !(10*e.Celsius >= epcis.Coldest && 10*e.Celsius <= epcis.Hottest):
-		return fmt.Errorf("a limit of %v °C: the ledger has %v to %v", e.Celsius, epcis.Coldest/10.0, epcis.Hottest/10.0)
+		return fmt.Errorf("the temperature limit %v °C is out of range: must be %v to %v", e.Celsius, epcis.Coldest/10.0, epcis.Hottest/10.0)
 	case !(e.Penalty >= 0 && e.Penalty <= 100):
-		return fmt.Errorf("a penalty of %v %% is no part of the price", e.Penalty)
+		return fmt.Errorf("the penalty %v %% is out of range: must be 0 to 100", e.Penalty)
 	}
 	_, err := epcis.ParcelID(e.Parcel)
 	return err

@@ -34,7 +34,7 @@ const keysMost = 16
 type guests struct{ *book[*guest] }
 
 func openGuests(path string) (*guests, error) {
-	b, err := openBook[*guest](path, "the list of those who were let in", "--guests")
+	b, err := openBook[*guest](path, "the list of enrolled users", "--guests")
 	return &guests{b}, err
 }
 

@@ -25,7 +25,7 @@ func TestOneProgramRemembersGuests(t *testing.T) {
 	first, err := openGuests(path)
 	require.NoError(t, err)
 	_, err = openGuests(path)
-	require.ErrorContains(t, err, "another program")
+	require.ErrorContains(t, err, "another process")
 	require.NoError(t, first.close())
 	second, err := openGuests(path)
 	require.NoError(t, err)

@@ -44,7 +44,7 @@ func (h *Hardware) enter(ctx context.Context, c *client.Client, log *slog.Logger
 	switch {
 	case err != nil:
 	case now.Revoked:
-		err = fmt.Errorf("device %x was revoked: it sells nothing any more", h.ID())
+		err = fmt.Errorf("device %x was revoked and can no longer sell data", h.ID())
 	case owner != nil && now.Owner != owner.Number:
 		err = fmt.Errorf("device %x belongs to account %d, not to %d", h.ID(), now.Owner, owner.Number)
 	}
@@ -99,7 +99,7 @@ func onlyModel(ctx context.Context, c *client.Client, maker uint64) (market.ID, 
 		}
 	})
 	if err == nil && len(models) != 1 {
-		return market.ID{}, fmt.Errorf("account %d has %d models: say which one this is", maker, len(models))
+		return market.ID{}, fmt.Errorf("account %d has %d models: specify the model of this device", maker, len(models))
 	}
 	return append(models, market.ID{})[0], err
 }

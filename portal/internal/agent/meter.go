@@ -84,7 +84,7 @@ func (h *household) settle(ctx context.Context) (err error) {
 	if h.Owner != nil {
 		_, h.trader, err = h.enter(ctx, h.client, h.log, func() ([]byte, error) { return describeSilent(h.Chain, h.ID(), cmp.Or(h.Title, "Electricity meter")) })
 	} else if d, missing := deviceOf(ctx, h.client, h.ID()); missing == nil {
-		err = fmt.Errorf("the meter is a device, and speaks for account %d: give the key of that owner, who orders", d.Owner)
+		err = fmt.Errorf("the meter is a device that reports for account %d: provide that owner's key to place orders", d.Owner)
 	}
 	if err != nil {
 		return err
@@ -152,7 +152,7 @@ func (h *household) place(ctx context.Context, s *slot) error {
 		p.Side, p.Wh, p.Price, verb = market.Buy, uint32(-wh), min(price, s.Cap), "asks for"
 	}
 	if p.Price < s.Floor || p.Price > s.Cap {
-		h.log.Warn("no order: the slot allows no such price", "price", price, "floor", s.Floor, "cap", s.Cap)
+		h.log.Warn("order skipped: the price is outside the slot's price band", "price", price, "floor", s.Floor, "cap", s.Cap)
 		return nil
 	}
 	_, err := h.trader.Send(ctx, p)
@@ -180,7 +180,7 @@ func (h *household) report(ctx context.Context, slot uint64) error {
 	if o.Buy.Wh != 0 {
 		verb, side = "bought", o.Buy
 	}
-	h.tell(slot, "%s %d Wh for %d; %d Wh of that flowed, charged %d, credited %d", verb, side.FilledWh, side.Amount, max(wh, -wh), o.Charged, o.Credited)
+	h.tell(slot, "%s %d Wh for %d; %d Wh metered, charged %d, credited %d", verb, side.FilledWh, side.Amount, max(wh, -wh), o.Charged, o.Credited)
 	return nil
 }
 

@@ -43,7 +43,7 @@ type Opening struct {
 // Check returns what is wrong with it.
 func (o *Opening) Check() error {
 	if _, known := openable[o.Role]; !known && o.Role != "" {
-		return fmt.Errorf("the role is %s, not %q", strings.Join(slices.Sorted(maps.Keys(openable)), " or "), o.Role)
+		return fmt.Errorf("the role must be %s, not %q", strings.Join(slices.Sorted(maps.Keys(openable)), " or "), o.Role)
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (o *Opening) Open(ctx context.Context) (uint64, error) {
 	switch {
 	case err != nil:
 	case known && !slices.Contains(x.Roles, role.name):
-		err = fmt.Errorf("the key has account %d already, without the role %s: roles never change, so make a new key", x.Account, o.Role)
+		err = fmt.Errorf("the key already has account %d, without the role %s: roles cannot change, so create a new key", x.Account, o.Role)
 	case o.Tokens > 0 && x.Nonce == 0 && x.Balance == 0:
 		_, err = registrar.Send(ctx, &market.Transfer{To: x.Account, Amount: o.Tokens})
 	}

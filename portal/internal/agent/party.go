@@ -134,7 +134,7 @@ func (p *party) news(ctx context.Context, applied uint64) <-chan client.Event {
 					return
 				}
 				if err != nil {
-					p.log.Warn("the portal does not tell what happens; asking again", "error", err)
+					p.log.Warn("cannot read the portal's event stream; retrying", "error", err)
 					e = client.Event{Type: client.Resync, ID: after} // what happens until the next connection must not be missing
 				}
 				after = e.ID

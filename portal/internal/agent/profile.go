@@ -26,7 +26,7 @@ var roofs = map[string]float64{"home": 0, "solar": 5000}
 func Simulated(name string) (Profile, error) {
 	roof, ok := roofs[name]
 	if !ok {
-		return nil, fmt.Errorf("the profile is home or solar, not %q", name)
+		return nil, fmt.Errorf("the profile must be home or solar, not %q", name)
 	}
 	return func(from time.Time, length time.Duration) (int32, int32) {
 		middle := from.Add(length / 2)

@@ -123,7 +123,7 @@ func (w *provider) take(v float64) bool {
 	}
 	if len(w.turns) > 0 && w.table != nil {
 		if err := w.table.add(w.device, number(v)); err != nil {
-			w.log.Error("the reading is not saved", "error", err)
+			w.log.Error("cannot save the reading", "error", err)
 		}
 	}
 	return len(w.turns) > 0
@@ -136,7 +136,7 @@ func (w *provider) follow(ctx context.Context) error {
 		return quiet(ctx, err)
 	}
 	if len(w.told) == 0 && !w.offering() {
-		w.log.Info("the owner asks for no service of these readings now; waiting for one", "device", fmt.Sprintf("%x", w.device), "owner", w.owner)
+		w.log.Info("the owner has no active service for these readings; waiting for one", "device", fmt.Sprintf("%x", w.device), "owner", w.owner)
 	}
 	news := w.news(ctx, applied)
 	for {
@@ -194,7 +194,7 @@ func (w *provider) survey(ctx context.Context) (applied uint64, err error) {
 		return 0, err
 	}
 	if _, err := w.look(ctx); err != nil { // the ledger's time
-		w.log.Debug("no ledger time", "error", err)
+		w.log.Debug("cannot read ledger time", "error", err)
 	}
 	for i := range list {
 		if err := w.offer(ctx, &list[i]); err != nil {
@@ -211,12 +211,12 @@ func (w *provider) survey(ctx context.Context) (applied uint64, err error) {
 		id := market.ID(s.Service)
 		if mine[id] = w.turns[id]; mine[id] == nil {
 			mine[id] = &turn{service: s}
-			w.log.Info("it is this account's turn to provide", "service", fmt.Sprintf("%x", id), "epoch", s.Epoch)
+			w.log.Info("this account is now the active provider", "service", fmt.Sprintf("%x", id), "epoch", s.Epoch)
 		}
 	}
 	for id := range w.turns {
 		if mine[id] == nil {
-			w.log.Info("this account's turn is over", "service", fmt.Sprintf("%x", id))
+			w.log.Info("this account is no longer the active provider", "service", fmt.Sprintf("%x", id))
 		}
 	}
 	w.turns = mine
@@ -251,11 +251,11 @@ func (w *provider) offer(ctx context.Context, s *service) error {
 	w.told[id] = true
 	stake := max(w.Stake, s.MinStake, o.Stake)
 	if most := w.most(); s.MinStake > most {
-		log.Warn("no offer: the client wants more at stake", "stake", most, "wanted", s.MinStake)
+		log.Warn("no offer: the client requires a higher stake", "stake", most, "wanted", s.MinStake)
 		return nil
 	}
 	if s.PriceMax < w.Price {
-		log.Warn("no offer: the client does not pay as much", "price", w.Price, "most", s.PriceMax)
+		log.Warn("no offer: the client's maximum price is too low", "price", w.Price, "most", s.PriceMax)
 		return nil
 	}
 	self, err := w.read(ctx, w.account.Number)
@@ -329,7 +329,7 @@ func (w *provider) anchor(ctx context.Context, t *turn) {
 	log := w.log.With("service", fmt.Sprintf("%x", t.Service), "epoch", epoch)
 	if _, err := w.account.Send(ctx, p); err != nil {
 		if ctx.Err() == nil {
-			log.Warn("the readings are not anchored", "reason", err)
+			log.Warn("cannot anchor the readings", "reason", err)
 		}
 		return
 	}
@@ -364,7 +364,7 @@ func (w *provider) tell(ctx context.Context, e *client.Event) {
 		err = ask(ctx, w.client, "/v1/totals", &totals)
 	}
 	if err != nil {
-		w.log.Warn("an epoch was judged, and the portal does not say how", "error", err)
+		w.log.Warn("cannot fetch an epoch's verdict from the portal", "error", err)
 		return
 	}
 	x.Verdict = market.Verdict(max(0, slices.Index([]string{"none", "pass", "fail"}, j.Verdict)))

@@ -39,7 +39,9 @@ func (s *shopper) read(ctx context.Context, object market.ID, b Bought) error {
 			}
 		})
 	})
-	o.SetConnectionLostHandler(func(_ paho.Client, err error) { s.Logger.Info("the broker has gone; trying again", "error", err) })
+	o.SetConnectionLostHandler(func(_ paho.Client, err error) {
+		s.Logger.Info("lost the connection to the broker; retrying", "error", err)
+	})
 	c := paho.NewClient(o)
 	c.Connect()
 	defer c.Disconnect(0)
@@ -47,7 +49,7 @@ func (s *shopper) read(ctx context.Context, object market.ID, b Bought) error {
 		var now status
 		if err := ask(ctx, s.client, "/v1/status", &now); err == nil {
 			if b.Until, err = s.end(ctx, object); err == nil && b.Until <= now.Time+now.Behind {
-				s.Logger.Info("the access has ended", "device", fmt.Sprintf("%x", b.Device))
+				s.Logger.Info("access has expired", "device", fmt.Sprintf("%x", b.Device))
 				return nil
 			}
 		}

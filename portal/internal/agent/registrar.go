@@ -58,7 +58,7 @@ func (r *Registrar) account(ctx context.Context, c *client.Client) (*client.Acco
 		return nil, err
 	}
 	if !slices.Contains(x.Roles, "registrar") {
-		return nil, fmt.Errorf("account %d is no registrar, and can let nobody in", a.Number)
+		return nil, fmt.Errorf("account %d is not a registrar and cannot open accounts", a.Number)
 	}
 	return a, nil
 }
@@ -103,7 +103,7 @@ func (r *Registrar) Run(ctx context.Context) (err error) {
 	}
 	for ctx.Err() == nil {
 		if err := d.serve(ctx); err != nil && ctx.Err() == nil {
-			r.Logger.Warn("newcomers have to wait; trying again", "error", err)
+			r.Logger.Warn("cannot process enrolments; retrying", "error", err)
 			select {
 			case <-time.After(time.Second):
 			case <-ctx.Done():
@@ -160,7 +160,7 @@ func (d *desk) receive(ctx context.Context, key market.Key, shown string) error 
 	if ok, err := d.affords(ctx, v.Tokens, 2); err != nil {
 		return err
 	} else if !ok {
-		d.Logger.Error("the registrar has too few tokens for newcomers", "needs", v.Tokens)
+		d.Logger.Error("the registrar has too few tokens for new accounts", "needs", v.Tokens)
 		return d.refuse(ctx, key, "the registrar has no tokens left for newcomers: tell them")
 	}
 	if err := d.guests.expect(g, key); err != nil {
@@ -199,7 +199,7 @@ func (d *desk) await(ctx context.Context, key hash) error {
 }
 
 func (d *desk) refuse(ctx context.Context, key market.Key, why string) error {
-	d.Logger.Info("a newcomer was refused", "key", fmt.Sprintf("%x", key), "reason", why)
+	d.Logger.Info("enrolment rejected", "key", fmt.Sprintf("%x", key), "reason", why)
 	err := d.own.Refuse(ctx, key, why)
 	if absent(err) {
 		return nil
@@ -260,7 +260,7 @@ func (d *desk) pay(ctx context.Context, g *guest, a *holder) error {
 			return err
 		}
 	}
-	d.Logger.Info("a newcomer is in", "account", a.Account, "tokens", g.Tokens)
+	d.Logger.Info("enrolment completed", "account", a.Account, "tokens", g.Tokens)
 	return d.guests.paid(g)
 }
 
@@ -311,7 +311,7 @@ func (d *desk) transfer(ctx context.Context, g *guest, a *holder) (arrived bool,
 		if missed, err := d.missed(ctx, g, now); err != nil {
 			return false, err
 		} else if !missed {
-			d.Logger.Error("the portal has forgotten whether a newcomer was paid: look, and send the tokens if not", "account", a.Account, "tokens", g.Tokens)
+			d.Logger.Error("the portal no longer has the result of a new account's funding transfer: check the balance, and send the tokens if they are missing", "account", a.Account, "tokens", g.Tokens)
 			return true, nil
 		}
 	default:
@@ -326,7 +326,7 @@ func (d *desk) owe(g *guest, a *holder) error {
 	if g.Owed && g.Payment == nil {
 		return nil
 	}
-	d.Logger.Error("the registrar has too few tokens, and owes them to a newcomer", "account", a.Account, "tokens", g.Tokens)
+	d.Logger.Error("the registrar has too few tokens to fund a new account; the payment is still owed", "account", a.Account, "tokens", g.Tokens)
 	return d.guests.owe(g)
 }
 

@@ -188,7 +188,7 @@ func TestInvitationsAreForOne(t *testing.T) {
 	_, err := (&Registrar{Portal: o.url, Key: seedOf(1)}).Invitation(t.Context(), time.Hour, 1200)
 	require.ErrorContains(t, err, "has 600 tokens, and cannot promise 1200")
 	_, err = (&Registrar{Portal: o.url, Key: seedOf(2)}).Invitation(t.Context(), time.Hour, 1)
-	require.ErrorContains(t, err, "account 2 is no registrar")
+	require.ErrorContains(t, err, "account 2 is not a registrar")
 	stop()
 }
 
@@ -321,7 +321,7 @@ func TestOnlyRegistrarsAnswer(t *testing.T) {
 	require.Equal(t, http.StatusAccepted, o.send(http.MethodPost, "/v1/enrolments", "application/json", fmt.Sprintf(`{"key": "%x", "invitation": "hello"}`, key), &x))
 	other, err := o.client.Account(t.Context(), seedOf(2))
 	require.NoError(t, err)
-	require.ErrorContains(t, other.Refuse(t.Context(), key, "go away"), "only registrars")
+	require.ErrorContains(t, other.Refuse(t.Context(), key, "go away"), "must be signed by a registrar")
 	list, err := other.Newcomers(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, []client.Newcomer{{Key: fmt.Sprintf("%x", key), Invitation: "hello"}}, list, "who waits goes on waiting")
@@ -330,7 +330,7 @@ func TestOnlyRegistrarsAnswer(t *testing.T) {
 	for x.Detail = ""; x.Detail == ""; {
 		o.send(http.MethodPost, "/v1/enrolments", "application/json", fmt.Sprintf(`{"key": "%x", "invitation": "hello"}`, key), &x)
 	}
-	require.Contains(t, x.Detail, "no invitation")
+	require.Contains(t, x.Detail, "invalid invitation")
 }
 
 // A whole class comes in from one address within minutes, one after the other.
@@ -365,5 +365,5 @@ func TestTwoRegistrars(t *testing.T) {
 	code, err := invite.New(seedOf(2), 2, 7, time.Now().Add(time.Hour), 1)
 	require.NoError(t, err)
 	_, refusal := o.come(code, [32]byte{7})
-	require.Contains(t, refusal, "account 2, which is no registrar")
+	require.Contains(t, refusal, "account 2, which is not a registrar")
 }

@@ -31,7 +31,7 @@ type Service struct {
 // Post asks for the service, locks the money for all epochs, and returns the service's id.
 func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if ms := s.Epoch.Milliseconds(); ms < 1 || ms > 1<<32-1 {
-		return id, fmt.Errorf("an epoch of %v: it has at least 1 ms, and at most 49 days", s.Epoch)
+		return id, fmt.Errorf("invalid epoch length %v: must be 1 ms to 49 days", s.Epoch)
 	}
 	c := client.New(s.Portal)
 	a, err := c.Account(ctx, s.Key)
@@ -43,7 +43,7 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 		return id, err
 	}
 	if d.Owner != a.Number {
-		return id, fmt.Errorf("device %x belongs to account %d, which alone can have its readings provided, not to %d", s.Device, d.Owner, a.Number)
+		return id, fmt.Errorf("device %x belongs to account %d, not to %d: only the owner can request a service for its readings", s.Device, d.Owner, a.Number)
 	}
 	hysteresis, err := param(ctx, c, market.DefaultHystBps)
 	if err != nil {
@@ -51,7 +51,7 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	}
 	per := s.Price + s.Fee
 	if per < s.Price || s.Epochs != 0 && per > (1<<64-1)/uint64(s.Epochs) {
-		return id, errors.New("there is not so much money")
+		return id, errors.New("the service budget is too large")
 	}
 	r, err := a.Send(ctx, &market.ServicePost{
 		SpecHash: feed.Want(s.Device), UptimeBps: s.Uptime, PriceMax: s.Price, EpochMS: uint32(s.Epoch.Milliseconds()), Epochs: s.Epochs,

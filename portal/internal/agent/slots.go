@@ -27,7 +27,7 @@ const slotMost = 6 * time.Hour
 // Check returns what is wrong with it.
 func (s *Schedule) Check() error {
 	if s.Length < time.Second || s.Length > slotMost || s.Length%time.Second != 0 {
-		return fmt.Errorf("a slot of %v: it has whole seconds, from 1s to %v", s.Length, slotMost)
+		return fmt.Errorf("invalid slot length %v: must be whole seconds, from 1s to %v", s.Length, slotMost)
 	}
 	return nil
 }
@@ -65,7 +65,7 @@ type Slots struct {
 // Check returns what is wrong with it.
 func (s *Slots) Check() error {
 	if s.Gate < 0 || s.Gate > slotMost {
-		return fmt.Errorf("a gate %v before the slot: it closes from 0s to %v before", s.Gate, slotMost)
+		return fmt.Errorf("invalid gate closure %v before the slot: must be 0s to %v", s.Gate, slotMost)
 	}
 	if s.Floor > s.Cap {
 		return fmt.Errorf("the floor of %d is above the cap of %d", s.Floor, s.Cap)
@@ -95,7 +95,7 @@ func (s *Slots) Run(ctx context.Context) error {
 			return err
 		}
 		last = next
-		return refusal(orSilent(s.Logger), "a slot stays closed", s.open(ctx, v, a, next))
+		return refusal(orSilent(s.Logger), "cannot open a slot", s.open(ctx, v, a, next))
 	})
 }
 

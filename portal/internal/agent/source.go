@@ -49,7 +49,7 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 		c.Subscribe(topic, 0, func(_ paho.Client, m paho.Message) {
 			v, err := readingIn(m.Payload(), field)
 			if err != nil {
-				s.log.Warn("a message without a reading", "topic", m.Topic(), "error", err)
+				s.log.Warn("ignoring a message without a reading", "topic", m.Topic(), "error", err)
 				return
 			}
 			select {
@@ -72,7 +72,7 @@ func origin(text string) (broker *url.URL, topic string, field []string, err err
 	}
 	topic = strings.TrimPrefix(u.Path, "/")
 	if u.Scheme != "mqtt" && u.Scheme != "mqtts" || u.Host == "" || topic == "" {
-		return nil, "", nil, fmt.Errorf("%q is no MQTT topic; write mqtt://HOST:1883/TOPIC, or with #FIELD.FIELD behind it for messages in JSON", text)
+		return nil, "", nil, fmt.Errorf("%q is not a valid MQTT topic; use mqtt://HOST:1883/TOPIC, and append #FIELD.FIELD for JSON messages", text)
 	}
 	if u.Fragment != "" {
 		field = strings.Split(u.Fragment, ".")
@@ -84,7 +84,7 @@ func origin(text string) (broker *url.URL, topic string, field []string, err err
 func readingIn(message []byte, field []string) (float64, error) {
 	var v any
 	if err := json.Unmarshal(message, &v); err != nil {
-		return 0, fmt.Errorf("%.40q is no number: %w", message, err)
+		return 0, fmt.Errorf("%.40q is not a number: %w", message, err)
 	}
 	for _, name := range field {
 		m, _ := v.(map[string]any)
@@ -95,7 +95,7 @@ func readingIn(message []byte, field []string) (float64, error) {
 	}
 	x, ok := v.(float64)
 	if !ok {
-		return 0, fmt.Errorf("%.80q is no number", message)
+		return 0, fmt.Errorf("%.80q is not a number", message)
 	}
 	return x, nil
 }

@@ -74,7 +74,7 @@ func (s *station) now(ctx context.Context) uint64 {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if _, err := s.look(ctx); err != nil {
-		s.log.Debug("no ledger time", "error", err)
+		s.log.Debug("cannot read ledger time", "error", err)
 	}
 	return s.clock()
 }
@@ -97,7 +97,7 @@ func (s *station) connect(ctx context.Context, edit ...func(*paho.ClientOptions)
 		SetConnectionNotificationHandler(func(_ paho.Client, n paho.ConnectionNotification) {
 			if f, ok := n.(paho.ConnectionNotificationBrokerFailed); ok && f.Reason.Error() != told {
 				told = f.Reason.Error()
-				s.log.Warn("no connection to the broker; trying again", "broker", s.where.address, "error", told)
+				s.log.Warn("no connection to the broker; retrying", "broker", s.where.address, "error", told)
 			}
 		}).
 		SetOnConnectHandler(func(paho.Client) {

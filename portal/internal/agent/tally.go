@@ -42,10 +42,10 @@ func openTally(path string, device market.ID, slot uint64) (*tally, error) {
 		err = json.Unmarshal(text, t)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("what was counted before: %s: %w", path, err)
+		return nil, fmt.Errorf("cannot load the saved audit counts: %s: %w", path, err)
 	}
 	if t.Device != id(device) {
-		return nil, fmt.Errorf("%s has what was counted of device %x; give the audit of %x a file of its own", path, t.Device, device)
+		return nil, fmt.Errorf("%s holds the audit counts of device %x; use a separate file for %x", path, t.Device, device)
 	}
 	return t, nil
 }

@@ -69,7 +69,7 @@ func TestCountsAreKept(t *testing.T) {
 	up, watched = y.uptime(0, 10_000)
 	require.Equal(t, []uint64{2000, 4000}, []uint64{up, watched})
 	_, err = openTally(path, market.ID{2}, 500)
-	require.ErrorContains(t, err, "a file of its own")
+	require.ErrorContains(t, err, "a separate file")
 }
 
 // A connection may have been dead before the auditor notices. A provider does not pay for that time, but for what was missing before.

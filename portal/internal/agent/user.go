@@ -15,7 +15,7 @@ import (
 )
 
 // ErrTier says that a ledger takes no transactions of tier 2.
-var ErrTier = errors.New("this ledger has no charging, energy, parcels or cover: they need version 4 of its rules, and the parameter tier at 2")
+var ErrTier = errors.New("charging, energy, parcels and insurance are not enabled on this ledger: they need rules version 4 and the parameter tier set to 2")
 
 // User is somebody with an account, who does one thing in the markets of tier 2.
 type User struct {

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package api is the portal's door for programs: HTTP and JSON before the copy of the marketplace (package ledger) and the
-// queue that brings transactions into it (package order).
+// Package api is the portal's HTTP and JSON API, on top of the local ledger copy (package ledger) and the submission
+// queue (package order).
 //
-// Reads are answered from the copy, as of the last certified block, which every answer names; with ?proof=1 a record
-// comes with what proves it to somebody who trusts the validators only. Writes carry their own signatures, so that there is no
-// login, no cookie, and nothing to forge across sites. What is refused is a problem (RFC 9457) that says what to do now.
+// Reads reflect the last certified block, which every response identifies. With ?proof=1 a record includes a proof for
+// clients that trust only the validators. Writes carry their own signatures, so there are no logins, cookies or
+// cross-site request forgery. Errors are problem details (RFC 9457) that include a remedy.
 //
-// One file holds one family: transactions (write.go), several signers (draft.go), records and lists (read_*.go), proofs,
-// events, descriptions of things. serve.go is what every request passes first.
+// Each file holds one group of routes: transactions (write.go), multi-signature drafts (draft.go), records and lists
+// (read_*.go), proofs, events and Thing Descriptions. serve.go is the middleware for all requests.
 package api
 
 import (
@@ -231,13 +231,13 @@ func get[I, B any](s *server, name, path, summary string, f func(*I) (B, error))
 
 // found is what an answer about one record ends with. In lists, the page says it.
 type found struct {
-	Applied uint64 `json:"applied,omitempty" doc:"How many transactions the answer takes into account."`
+	Applied uint64 `json:"applied,omitempty" doc:"Number of applied transactions that the response reflects."`
 	Proof   *proof `json:"proof,omitempty"`
 }
 
 // About are the options of reads of one record.
 type About struct {
-	Proof bool `query:"proof" doc:"Add the record's bytes, its place in the state tree, and the certificate."`
+	Proof bool `query:"proof" doc:"Include the record's bytes, its Merkle path, and the certificate."`
 }
 
 // row says how to find a record: its kind and key for a proof, and a shorter way for those who do not want one.

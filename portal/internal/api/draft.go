@@ -124,7 +124,7 @@ func (d *drafts) get(id market.Hash, now time.Time) (op []byte, end time.Time, o
 // gathering is a draft in words.
 type gathering struct {
 	transaction
-	Expires string `doc:"When the draft is forgotten, by the portal's clock."`
+	Expires string `doc:"Expiry time of the draft, by the portal's clock."`
 }
 
 func (s *server) gathering(op []byte, end time.Time) (gathering, error) {
@@ -150,14 +150,14 @@ func (s *server) awaited(x *market.Tx, p market.Payload) []signer {
 func noDraft(id market.Hash) error {
 	return &problem{
 		Status: http.StatusNotFound, Txid: &id,
-		Detail: fmt.Sprintf("there is no such draft; drafts are forgotten after %v: store it again with POST /v1/drafts", draftLife),
+		Detail: fmt.Sprintf("there is no such draft; drafts expire after %v: store it again with POST /v1/drafts", draftLife),
 	}
 }
 
 func (s *server) addDrafts() {
 	huma.Register(s.api, huma.Operation{
-		OperationID: "draft", Method: http.MethodPost, Path: "/v1/drafts", Summary: "Store a transaction that several have to sign",
-		Description:  "Takes envelope and payload, without signatures. Each signer decodes them before signing. The sender sends nothing else meanwhile, since its nonce is in the bytes.",
+		OperationID: "draft", Method: http.MethodPost, Path: "/v1/drafts", Summary: "Store a transaction that needs several signatures",
+		Description:  "Takes envelope and payload, without signatures. Each signer decodes them before signing. The draft contains the sender's nonce, so the sender must not submit another transaction meanwhile.",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, DefaultStatus: http.StatusCreated,
 	}, func(ctx context.Context, in *struct {
 		RawBody []byte
@@ -175,7 +175,7 @@ func (s *server) addDrafts() {
 		if !s.drafts.put(x, in.RawBody, address(ctx), now, s.over) {
 			return nil, &problem{
 				Status: http.StatusTooManyRequests, wait: time.Minute,
-				Detail: fmt.Sprintf("there are too many drafts: they are forgotten after %v; %d from one address are the most", draftLife, draftsEach),
+				Detail: fmt.Sprintf("too many drafts: they expire after %v, and the limit is %d per address", draftLife, draftsEach),
 			}
 		}
 		op, end, _ := s.drafts.get(id, now)
@@ -190,7 +190,7 @@ func (s *server) addDrafts() {
 	type One struct {
 		Txid digest `path:"txid"`
 	}
-	get(s, "draftOf", "/v1/drafts/{txid}", "A draft, and who has to sign it yet", func(in *One) (gathering, error) {
+	get(s, "draftOf", "/v1/drafts/{txid}", "Get a draft and its missing signers", func(in *One) (gathering, error) {
 		op, end, ok := s.drafts.get(market.Hash(in.Txid), s.o.Now())
 		if !ok {
 			return gathering{}, noDraft(market.Hash(in.Txid))
@@ -198,7 +198,7 @@ func (s *server) addDrafts() {
 		return s.gathering(op, end)
 	})
 	huma.Register(s.api, huma.Operation{
-		OperationID: "signedDraft", Method: http.MethodGet, Path: "/v1/drafts/{txid}/transaction", Summary: "The signed transaction, to be sent",
+		OperationID: "signedDraft", Method: http.MethodGet, Path: "/v1/drafts/{txid}/transaction", Summary: "Get the fully signed transaction",
 		RejectUnknownQueryParameters: true,
 		Responses:                    map[string]*huma.Response{"200": {Description: "For POST /v1/transactions.", Content: map[string]*huma.MediaType{octets: {}}}},
 	}, func(_ context.Context, in *One) (*file, error) {
@@ -243,7 +243,7 @@ func (s *server) sign(id market.Hash, who string, body []byte) (*answer[gatherin
 		return nil, invalid("role %v", err)
 	}
 	if g.Signer, err = strconv.ParseUint(account, 10, 64); err != nil {
-		return nil, invalid("%q is no account", account)
+		return nil, invalid("%q is not a valid account", account)
 	}
 	if len(body) != len(g.Sig) {
 		return nil, invalid("a signature has %d bytes, this has %d", len(g.Sig), len(body))
@@ -269,7 +269,7 @@ func (s *server) sign(id market.Hash, who string, body []byte) (*answer[gatherin
 		})
 	}
 	if !may {
-		return nil, &problem{Status: http.StatusForbidden, Txid: &id, Detail: fmt.Sprintf("%s does not sign this; missing are %s", who, names(s.awaited(x, p)))}
+		return nil, &problem{Status: http.StatusForbidden, Txid: &id, Detail: fmt.Sprintf("%s is not a signer of this draft; missing signers: %s", who, names(s.awaited(x, p)))}
 	}
 	if !s.ledger.Signed(x, p, &g) {
 		return nil, &problem{

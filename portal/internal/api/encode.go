@@ -27,19 +27,19 @@ type transaction struct {
 	market.Envelope
 	Payload    market.Payload
 	Signatures []signature
-	Missing    []signer `doc:"Who has to sign yet."`
+	Missing    []signer `doc:"Signers whose signatures are missing."`
 	// Now is there if nobody is missing.
-	Now *forecast `json:"now,omitempty" doc:"What the transaction would get if it came next."`
+	Now *forecast `json:"now,omitempty" doc:"Predicted result if the transaction were executed next."`
 }
 
 type signer struct {
 	Role    market.Role
-	Account uint64 `json:"account,omitempty" doc:"Absent for a key that stands in the payload, and where any account will do."`
+	Account uint64 `json:"account,omitempty" doc:"Absent if the key is in the payload, or if any account may sign."`
 }
 
 type signature struct {
 	signer
-	Good bool `doc:"Whether it fits the signer's key."`
+	Good bool `doc:"Whether the signature is valid for the signer's key."`
 }
 
 type forecast struct {
@@ -103,9 +103,9 @@ func unsigned(b []byte) (*market.Tx, market.Payload, error) {
 type wish struct {
 	Type       market.Type
 	Sender     uint64
-	Nonce      uint64          `json:"nonce,omitempty" doc:"The sender's next one, if absent."`
-	ValidUntil uint64          `json:"validUntil,omitempty" doc:"A minute from now, if absent."`
-	Fee        uint32          `json:"fee,omitempty" doc:"The least one, if absent."`
+	Nonce      uint64          `json:"nonce,omitempty" doc:"Defaults to the sender's next nonce."`
+	ValidUntil uint64          `json:"validUntil,omitempty" doc:"Defaults to one minute from now."`
+	Fee        uint32          `json:"fee,omitempty" doc:"Defaults to the minimum fee."`
 	Payload    json.RawMessage `doc:"The fields of the transaction."`
 }
 
@@ -119,8 +119,8 @@ const octets = "application/octet-stream"
 
 func (s *server) addEncodings() {
 	huma.Register(s.api, huma.Operation{
-		OperationID: "preview", Method: http.MethodPost, Path: "/v1/preview", Summary: "Show what a transaction says",
-		Description:  "Takes it signed or unsigned. Nothing is sent. Who does not trust this portal decodes it themselves before signing.",
+		OperationID: "preview", Method: http.MethodPost, Path: "/v1/preview", Summary: "Decode and preview a transaction",
+		Description:  "Accepts a signed or unsigned transaction and does not submit it. If you do not trust this portal, decode the transaction yourself before signing.",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true,
 	}, func(_ context.Context, in *struct {
 		RawBody []byte
@@ -142,9 +142,10 @@ func (s *server) addEncodings() {
 		return &answer[transaction]{t}, nil
 	})
 	huma.Register(s.api, huma.Operation{
-		OperationID: "encode", Method: http.MethodPost, Path: "/v1/encode", Summary: "Make the bytes to sign",
-		Description: "The answer is envelope and payload. Each signature covers the ASCII text BFTMKT/tx/v1 and these bytes. " +
-			"Who does not trust this portal makes the bytes themselves, as docs/reference/transactions.md describes.",
+		OperationID: "encode", Method: http.MethodPost, Path: "/v1/encode", Summary: "Encode a transaction for signing",
+		Description: "Returns the envelope and payload. Each signature covers the ASCII text BFTMKT/tx/v1 and these " +
+			"bytes. If you do not trust this portal, encode the transaction yourself, as " +
+			"docs/reference/transactions.md describes.",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, SkipValidateBody: true,
 		Responses: map[string]*huma.Response{"200": {Description: "Envelope and payload.", Content: map[string]*huma.MediaType{octets: {}}}},
 	}, func(_ context.Context, in *struct{ Body wish }) (*file, error) {
@@ -161,7 +162,7 @@ func (s *server) encode(w *wish) ([]byte, error) {
 		w.Payload = json.RawMessage("{}")
 	}
 	if w.Type == 0 {
-		return nil, invalid("the type is missing: it is one of %s", strings.Join(plain.Names[market.Type](), ", "))
+		return nil, invalid("the type is missing: it must be one of %s", strings.Join(plain.Names[market.Type](), ", "))
 	}
 	p, err := plain.Payload(w.Type, w.Payload)
 	if err != nil {
@@ -178,14 +179,14 @@ func (s *server) encode(w *wish) ([]byte, error) {
 		or(&e.Fee, uint32(v.Param(market.MinimumFee)))
 	})
 	if !known {
-		return nil, &problem{Status: http.StatusNotFound, Detail: fmt.Sprintf("there is no account %d to send this", w.Sender)}
+		return nil, &problem{Status: http.StatusNotFound, Detail: fmt.Sprintf("the sender account %d does not exist", w.Sender)}
 	}
 	op, err := market.Sign(nil, e, p)
 	if err != nil {
 		return nil, invalid("%v", err)
 	}
 	if _, _, err := market.DecodeTx(op); err != nil {
-		return nil, invalid("no validator would take this: %v", err)
+		return nil, invalid("invalid transaction: %v", err)
 	}
 	return op[:len(op)-1], nil // without the number of signatures, 0
 }

@@ -74,12 +74,12 @@ func (e *enrolments) put(key market.Key, invitation, from string, now time.Time,
 	}
 	// Everybody can see the keys of those who wait, and could have them refused by coming with something else.
 	if x != nil && x.from != from && !(x.answered && stale(x)) {
-		return &problem{Status: http.StatusConflict, Detail: fmt.Sprintf("this key has come with another invitation from elsewhere: go on there, or try again in %v", draftLife)}
+		return &problem{Status: http.StatusConflict, Detail: fmt.Sprintf("this key has a pending enrolment with another invitation from another address: continue there, or retry in %v", draftLife)}
 	}
 	if x == nil && (len(e.byKey) >= enrolmentsMost || same >= enrolmentsEach) {
 		return &problem{
 			Status: http.StatusTooManyRequests, wait: time.Minute,
-			Detail: fmt.Sprintf("too many newcomers wait; %d from one address are the most: try again later", enrolmentsEach),
+			Detail: fmt.Sprintf("too many pending enrolments; the limit is %d per address: retry later", enrolmentsEach),
 		}
 	}
 	e.byKey[key] = &enrolment{invitation: invitation, from: from, come: now}
@@ -98,7 +98,7 @@ func (e *enrolments) look(f func(map[market.Key]*enrolment)) <-chan struct{} {
 // newcomer is somebody with a new key.
 type newcomer struct {
 	Key        market.Key
-	Invitation string `minLength:"1" maxLength:"256" doc:"What the registrar wants to see, made from the invitation and the key: docs/reference/http-api.md."`
+	Invitation string `minLength:"1" maxLength:"256" doc:"Proof of invitation, derived from the invitation and the key: see docs/reference/http-api.md."`
 }
 
 // admitted answers a newcomer.
@@ -113,9 +113,9 @@ type waiting struct{ Items []newcomer }
 // verdict is what a registrar says of a newcomer.
 type verdict struct {
 	Registrar uint64       `doc:"Account that signs this."`
-	Draft     *market.Hash `json:"draft,omitempty" doc:"To let the newcomer in."`
-	Refusal   string       `json:"refusal,omitempty" maxLength:"200" doc:"Why not, for people."`
-	Signature plain.Hex    `doc:"Of the registrar's key over BFTMKT/enrol/v1, chain u32, the newcomer's key, the draft's id (zeros if there is none) and the refusal."`
+	Draft     *market.Hash `json:"draft,omitempty" doc:"Draft that opens the account, if the request is accepted."`
+	Refusal   string       `json:"refusal,omitempty" maxLength:"200" doc:"Human-readable reason for rejecting the request."`
+	Signature plain.Hex    `doc:"The registrar's signature over BFTMKT/enrol/v1, chain u32, the applicant's key, the draft's id (zeros if there is none) and the refusal."`
 }
 
 func (s *server) addEnrolments() {
@@ -126,10 +126,10 @@ func (s *server) addEnrolments() {
 		Body   admitted
 	}
 	huma.Register(s.api, huma.Operation{
-		OperationID: "enrol", Method: http.MethodPost, Path: "/v1/enrolments", Summary: "Ask for an account, with an invitation",
-		Description:  "The answer comes with the draft that a registrar made. If that takes longer, it is 202: ask the same again. 403 is a registrar's refusal.",
+		OperationID: "enrol", Method: http.MethodPost, Path: "/v1/enrolments", Summary: "Request an account with an invitation",
+		Description:  "Returns the draft that a registrar created. On 202, no registrar has answered yet: repeat the request. On 403, the request was rejected.",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, SkipValidateBody: true,
-		Responses: map[string]*huma.Response{"202": {Description: "No registrar has answered yet. Ask the same again."}},
+		Responses: map[string]*huma.Response{"202": {Description: "No registrar has answered yet. Repeat the request."}},
 	}, func(ctx context.Context, in *struct{ Body newcomer }) (*come, error) {
 		a, err := s.enrol(ctx, &in.Body)
 		if err != nil {
@@ -142,20 +142,20 @@ func (s *server) addEnrolments() {
 		return x, nil
 	})
 	huma.Register(s.api, huma.Operation{
-		OperationID: "newcomers", Method: http.MethodGet, Path: "/v1/enrolments", Summary: "Who waits for a registrar",
-		Description:                  "For programs of registrars. The answer comes when somebody waits, or is empty after some seconds. What stands in it opens no account for anybody else.",
+		OperationID: "newcomers", Method: http.MethodGet, Path: "/v1/enrolments", Summary: "List pending enrolments",
+		Description:                  "Long poll for registrars. Returns as soon as an enrolment is pending, or an empty list after a few seconds. The contents cannot be used to open an account for another key.",
 		RejectUnknownQueryParameters: true,
 	}, func(ctx context.Context, in *struct {
-		Registrar number `query:"registrar" doc:"Those whom this account invited, and who show something else than an invitation."`
+		Registrar number `query:"registrar" doc:"Only applicants invited by this account, and applicants whose credential is not an invitation."`
 	},
 	) (*answer[waiting], error) {
 		return &answer[waiting]{s.waiting(ctx, in.Registrar)}, nil
 	})
 	huma.Register(s.api, huma.Operation{
-		OperationID: "admit", Method: http.MethodPut, Path: "/v1/enrolments/{key}", Summary: "Answer a newcomer, as a registrar",
+		OperationID: "admit", Method: http.MethodPut, Path: "/v1/enrolments/{key}", Summary: "Accept or reject an enrolment, as a registrar",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, SkipValidateBody: true,
 	}, func(_ context.Context, in *struct {
-		Key  digest `path:"key" doc:"The newcomer's."`
+		Key  digest `path:"key" doc:"The applicant's public key."`
 		Body verdict
 	},
 	) (*answer[admitted], error) {
@@ -165,14 +165,14 @@ func (s *server) addEnrolments() {
 
 func (s *server) enrol(ctx context.Context, n *newcomer) (a admitted, err error) {
 	if n.Key == (market.Key{}) || n.Invitation == "" || len(n.Invitation) > 256 {
-		return a, invalid("an enrolment has a key and an invitation of at most 256 characters")
+		return a, invalid("an enrolment needs a key and an invitation of at most 256 characters")
 	}
 	a.Key = n.Key
 	if s.known(n.Key) {
-		return a, &problem{Status: http.StatusConflict, Detail: "this key has an account already: GET /v1/accounts?key= says which"}
+		return a, &problem{Status: http.StatusConflict, Detail: "this key already has an account: find it with GET /v1/accounts?key="}
 	}
 	if v, _, err := invite.Read(n.Invitation); err == nil && !s.registrar(v.Registrar) {
-		return a, &problem{Status: http.StatusForbidden, Detail: fmt.Sprintf("this invitation is from account %d, which is no registrar of this marketplace", v.Registrar)}
+		return a, &problem{Status: http.StatusForbidden, Detail: fmt.Sprintf("this invitation is from account %d, which is not a registrar of this marketplace", v.Registrar)}
 	}
 	if err := s.enrolments.put(n.Key, n.Invitation, address(ctx), s.o.Now(), s.stale, s.known); err != nil {
 		return a, err
@@ -273,7 +273,7 @@ func (s *server) waiting(ctx context.Context, registrar number) (w waiting) {
 
 func (s *server) admit(key market.Key, x *verdict) (*answer[admitted], error) {
 	if (x.Draft == nil) == (x.Refusal == "") || len(x.Refusal) > refusalMost {
-		return nil, invalid("an answer has either a draft or a refusal, of at most %d bytes", refusalMost)
+		return nil, invalid("an answer needs either a draft or a refusal, of at most %d bytes", refusalMost)
 	}
 	var draft market.Hash
 	if x.Draft != nil {
@@ -282,7 +282,7 @@ func (s *server) admit(key market.Key, x *verdict) (*answer[admitted], error) {
 	var chain uint32
 	s.ledger.View(func(v *ledger.View) { chain = v.Chain() })
 	if !s.registrar(x.Registrar) || !s.ledger.SignedBy(x.Registrar, invite.Verdict(chain, key, draft, x.Refusal), x.Signature) {
-		return nil, &problem{Status: http.StatusForbidden, Detail: "only registrars answer newcomers, and sign what they say"}
+		return nil, &problem{Status: http.StatusForbidden, Detail: "an answer to an enrolment must be signed by a registrar"}
 	}
 	found := false
 	s.enrolments.look(func(all map[market.Key]*enrolment) {
@@ -292,7 +292,7 @@ func (s *server) admit(key market.Key, x *verdict) (*answer[admitted], error) {
 		}
 	})
 	if !found {
-		return nil, &problem{Status: http.StatusNotFound, Detail: "nobody with this key waits any more"}
+		return nil, &problem{Status: http.StatusNotFound, Detail: "no enrolment is pending for this key"}
 	}
 	return &answer[admitted]{admitted{key, x.Draft}}, nil
 }

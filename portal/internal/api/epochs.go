@@ -13,9 +13,9 @@ const maxLinks = 64
 
 // epochs is how the validators have changed. How it is checked stands in docs/reference/http-api.md.
 type epochs struct {
-	Epoch    uint64     `doc:"The last one that this portal knows."`
+	Epoch    uint64     `doc:"Latest epoch known to this portal."`
 	Founders founders   `doc:"The validators of epoch 0. They are those of the genesis, unless the marketplace was restored from a backup after they had changed."`
-	Links    []handover `doc:"The ends of epochs, from the one that was asked for on: 64 at most."`
+	Links    []handover `doc:"Up to 64 reconfigurations, starting at the requested epoch."`
 }
 
 type founders struct {
@@ -27,15 +27,15 @@ type founders struct {
 type handover struct {
 	Applied    uint64
 	State      market.Hash
-	Record     plain.Hex   `doc:"Of the next epoch, in MessagePack."`
-	Signatures []certifier `doc:"A validator is named by its number here, not by its place."`
+	Record     plain.Hex   `doc:"Record of the next epoch, in MessagePack."`
+	Signatures []certifier `doc:"Validators are identified by ID here, not by their index in the epoch."`
 }
 
 func (s *server) addEpochs() {
 	if s.o.Epochs == nil {
 		return
 	}
-	get(s, "epochs", "/v1/epochs", "How the validators have changed, provable", func(in *struct {
+	get(s, "epochs", "/v1/epochs", "List validator reconfigurations with their proofs", func(in *struct {
 		From number `query:"from" doc:"The last epoch whose validators you know."`
 	},
 	) (epochs, error) {

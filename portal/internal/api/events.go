@@ -35,18 +35,18 @@ var eventTypes = slices.Concat([]string{
 // happening is an event as people get it. What does not belong to its type is left out.
 type happening struct {
 	Type         string
-	Applied      uint64         `doc:"Place of the transaction that caused it."`
+	Applied      uint64         `doc:"Log position of the transaction that caused the event."`
 	Time         uint64         `doc:"In ms of the ledger's time."`
-	Account      uint64         `json:"account,omitempty" doc:"Whose turn or advantage it is: sender, owner, bidder, buyer or provider."`
+	Account      uint64         `json:"account,omitempty" doc:"Primary account of the event: sender, owner, bidder, buyer or provider."`
 	Counterparty uint64         `json:"counterparty,omitempty"`
 	Third        uint64         `json:"third,omitempty" doc:"The buyer who waits for a parcel, or the consignee of a shipment."`
 	Device       market.ID      `json:"device,omitempty"`
-	Object       market.ID      `json:"object,omitempty" doc:"The auction, topic, service, channel, session, slot, parcel, cover or model."`
+	Object       market.ID      `json:"object,omitempty" doc:"The auction, topic, service, channel, session, slot, parcel, insurance policy or model."`
 	Amount       uint64         `json:"amount,omitempty"`
 	Until        uint64         `json:"until,omitempty" doc:"A deadline or end, in ms of the ledger's time."`
 	Epoch        uint32         `json:"epoch,omitempty"`
 	Verdict      market.Verdict `json:"verdict,omitempty"`
-	Market       *uint32        `json:"market,omitempty" doc:"With slot what the object of an event of energy stands for."`
+	Market       *uint32        `json:"market,omitempty" doc:"For energy events, market and slot are the decoded object."`
 	Slot         *uint64        `json:"slot,omitempty"`
 	Side         market.Side    `json:"side,omitempty"`
 	Wh           int64          `json:"wh,omitempty"`
@@ -73,10 +73,10 @@ const resync = "resync"
 type interest struct {
 	Account number   `query:"account" doc:"Events that concern an account, on either side."`
 	Device  object   `query:"device" doc:"Events of a device, and firmware that is announced for its model."`
-	Object  object   `query:"object" doc:"An auction, topic, service, channel, session, parcel, cover or model; or a slot: market u32, slot u64 and four zero bytes."`
+	Object  object   `query:"object" doc:"An auction, topic, service, channel, session, parcel, insurance policy or model; or a slot: market u32, slot u64 and four zero bytes."`
 	Type    []string `query:"type" doc:"One or more types, separated by commas."`
-	After   string   `query:"after" doc:"Id of an event, or the applied of an answer: the stream begins behind it. Without it, with what happens from now on."`
-	Last    string   `header:"Last-Event-ID" doc:"What browsers send to go on; it counts before after."`
+	After   string   `query:"after" doc:"Start after this event ID, or after the applied value of a response. By default only new events are sent."`
+	Last    string   `header:"Last-Event-ID" doc:"Sent by browsers to resume a stream; takes precedence over after."`
 
 	model *market.ID // of the device, if the ledger had it when the stream began
 }
@@ -109,12 +109,12 @@ func (in *interest) begin(last ledger.Place) (ledger.Place, error) {
 
 func (s *server) addEvents() {
 	huma.Register(s.api, huma.Operation{
-		OperationID: "events", Method: http.MethodGet, Path: "/v1/events", Summary: "What happens, as it happens",
-		Description: "Server-sent events, whose data are as in the schema Happening. An event resync says that some are gone that you did not see: " +
-			"then read anew what you show. Types: " + strings.Join(eventTypes, ", ") + ".",
+		OperationID: "events", Method: http.MethodGet, Path: "/v1/events", Summary: "Stream ledger events",
+		Description: "Server-sent events, whose data follow the schema Happening. A resync event means that events were " +
+			"missed: reload your state. Types: " + strings.Join(eventTypes, ", ") + ".",
 		RejectUnknownQueryParameters: true,
 		Responses: map[string]*huma.Response{"200": {
-			Description: "A stream without end.",
+			Description: "An unbounded event stream.",
 			Content:     map[string]*huma.MediaType{"text/event-stream": {Schema: s.api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[happening](), true, "")}},
 		}},
 	}, func(ctx context.Context, in *interest) (*huma.StreamResponse, error) {

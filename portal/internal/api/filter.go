@@ -21,8 +21,8 @@ import (
 type DeviceFilter struct {
 	BBox      string `query:"bbox" example:"47.3,8.4,47.5,8.7" doc:"south,west,north,east in degrees. A west above east crosses the 180th meridian."`
 	Class     string `query:"class" doc:"Class of the model, by name or number."`
-	Caps      string `query:"caps" doc:"What a device must be able to do: names with commas between, or the number of all bits."`
-	MaxPrice  number `query:"maxPrice" doc:"Greatest least price of an auction."`
+	Caps      string `query:"caps" doc:"Required capabilities: comma-separated names, or a numeric bit mask."`
+	MaxPrice  number `query:"maxPrice" doc:"Upper bound on the auction reserve price."`
 	CheckedIn string `query:"checkedIn" enum:"true,false" doc:"Whether the data are for sale."`
 	Objects
 
@@ -44,7 +44,7 @@ func numbered(what, name string, names map[string]int64, most uint64) (uint64, e
 		return n, nil
 	}
 	known := slices.Sorted(maps.Keys(names))
-	return 0, invalid("there is no %s %q%s; GET /v1/vocabulary lists the names, and numbers up to %d will do as well", what, name, protocols.Suggest(name, known), most)
+	return 0, invalid("there is no %s %q%s; GET /v1/vocabulary lists the names, and numbers up to %d are also accepted", what, name, protocols.Suggest(name, known), most)
 }
 
 // resolve reads what no tag can describe.
@@ -91,7 +91,7 @@ func (f *DeviceFilter) resolve(u *url.URL, names *founding.Vocabulary) (err erro
 			}
 			n, err := strconv.ParseUint(end.text, 10, 32)
 			if err != nil {
-				return invalid("%s: %q is no range like 20..60, 20.. or ..60, nor a number", name, values[0])
+				return invalid("%s: %q is not a number or a range such as 20..60, 20.. or ..60", name, values[0])
 			}
 			*end.into = uint32(n)
 		}

@@ -35,7 +35,7 @@ type Live struct {
 
 type liveQuestion struct {
 	Topic  object `path:"topic"`
-	Token  string `query:"token" doc:"For those who cannot send a header."`
+	Token  string `query:"token" doc:"Session token, for clients that cannot set a header."`
 	Bearer string `header:"Authorization" doc:"Bearer and the token. Public topics need none."`
 
 	host   string
@@ -55,13 +55,15 @@ func (s *server) addLive() {
 		return
 	}
 	huma.Register(s.api, huma.Operation{
-		OperationID: "live", Method: http.MethodGet, Path: "/v1/topics/{topic}/live", Summary: "The readings of a device, as they come",
-		Description: "Server-sent events, each with a reading as data, for an account that has access. The event ended says that the access is over. The token is account u64, end u64 and a " +
-			"signature, in base64url. The account's key signs edgebft/session/v1, chain u32, the length of the portal's origin as u16, the origin, account and end; " +
-			"the end is at most an hour of the ledger's time away. Origin is what the portal's address begins with: https://portal.example.",
+		OperationID: "live", Method: http.MethodGet, Path: "/v1/topics/{topic}/live", Summary: "Stream the live readings of a device",
+		Description: "Server-sent events, each with a reading as data, for an account that has access. The event ended " +
+			"means that access has expired. The token is account u64, end u64 and a signature, in base64url. " +
+			"The account's key signs edgebft/session/v1, chain u32, the length of the portal's origin as u16, " +
+			"the origin, account and end; the end must be within one hour of ledger time. Origin is the scheme " +
+			"and host of the portal: https://portal.example.",
 		RejectUnknownQueryParameters: true,
 		Responses: map[string]*huma.Response{"200": {
-			Description: "A stream without end.", Content: map[string]*huma.MediaType{"text/event-stream": {}},
+			Description: "An unbounded event stream.", Content: map[string]*huma.MediaType{"text/event-stream": {}},
 		}},
 	}, func(ctx context.Context, in *liveQuestion) (*huma.StreamResponse, error) {
 		account, err := s.visitor(in)
@@ -72,7 +74,7 @@ func (s *server) addLive() {
 		if may, known := s.mayRead(account, topic); !known {
 			return nil, absent("topic", found{Applied: s.ledger.Applied()})
 		} else if !may && account == 0 {
-			return nil, &problem{Status: http.StatusUnauthorized, Detail: "these readings are for those who bought them: send a token, which /openapi.json describes"}
+			return nil, &problem{Status: http.StatusUnauthorized, Detail: "these readings require purchased access: send a token, as described in /openapi.json"}
 		} else if !may {
 			return nil, &problem{Status: http.StatusForbidden, Detail: fmt.Sprintf("account %d has no access to this topic now: buy it first", account)}
 		}
@@ -144,10 +146,10 @@ func (s *server) visitor(in *liveQuestion) (uint64, error) {
 	}
 	origins := s.o.Live.origins(in)
 	if origins == nil {
-		return refuse("%q is not known here as the address of this portal: its operator can say so with --name", in.host)
+		return refuse("%q is not a configured address of this portal: the operator can add it with --name", in.host)
 	}
 	if now := s.o.Live.Now(); x.End <= now || x.End-now > feed.PassMS {
-		return refuse("the token ends at %d ms of the ledger's time, and it is %d: sign one for an hour at most", x.End, now)
+		return refuse("the token expires at ledger time %d ms, and the current time is %d: sign one that expires within the next hour", x.End, now)
 	}
 	var chain uint32
 	var account market.Account

@@ -18,20 +18,20 @@ const maxScan = 1 << 14
 // page is a part of a list. Lists ascend by id.
 type page[T any] struct {
 	Items   []T
-	Next    string `json:"next,omitempty" doc:"The after of the next page; absent on the last one. A page without items need not be the last."`
-	Applied uint64 `doc:"How many transactions the answer takes into account."`
+	Next    string `json:"next,omitempty" doc:"Cursor to pass as after for the next page; absent on the last page. An empty page is not necessarily the last."`
+	Applied uint64 `doc:"Number of applied transactions that the response reflects."`
 }
 
 // Objects is how to go through a list of ids, Numbers through one of accounts. What is embedded in an input must have a name
 // in capitals: huma passes over others.
 type Objects struct {
-	Limit int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"Most items of a page."`
-	After cursor `query:"after" doc:"Where the last page ended: its next."`
+	Limit int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"Maximum number of items per page."`
+	After cursor `query:"after" doc:"Cursor: the next value of the previous page."`
 }
 
 type Numbers struct {
-	Limit int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"Most items of a page."`
-	After number `query:"after" doc:"Where the last page ended: its next."`
+	Limit int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"Maximum number of items per page."`
+	After number `query:"after" doc:"Cursor: the next value of the previous page."`
 }
 
 // OfAccount and OfDevice ask for a list that belongs to one.

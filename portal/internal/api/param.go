@@ -78,7 +78,7 @@ func (number) Schema(huma.Registry) *huma.Schema {
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (n *number) UnmarshalText(text []byte) (err error) {
 	if n.Value, err = strconv.ParseUint(string(text), 10, 64); err != nil {
-		return errors.New("a decimal number of at most 64 bits is needed here")
+		return errors.New("expected a decimal number of at most 64 bits")
 	}
 	n.Given = true
 	return nil

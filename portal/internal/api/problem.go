@@ -27,10 +27,10 @@ type problem struct {
 	Code      market.Code  `json:"code,omitempty"`
 	Txid      *market.Hash `json:"txid,omitempty"`
 	Applied   uint64       `json:"applied,omitempty"`
-	NonceUsed *bool        `json:"nonceUsed,omitempty" doc:"Whether the transaction used its nonce up all the same."`
+	NonceUsed *bool        `json:"nonceUsed,omitempty" doc:"Whether the rejected transaction consumed its nonce."`
 	NextNonce uint64       `json:"nextNonce,omitempty" doc:"The nonce of the sender's next transaction."`
 	Errors    []fault      `json:"errors,omitempty"`
-	Proof     *proof       `json:"proof,omitempty" doc:"That there is no such record, if a proof was asked for."`
+	Proof     *proof       `json:"proof,omitempty" doc:"Proof of absence, if a proof was requested."`
 
 	wait time.Duration // before trying again, if that helps
 }
@@ -84,8 +84,8 @@ func (s *server) ownProblem(c huma.Context, _ string, v any) (any, error) {
 		}
 		if e.Status == http.StatusInternalServerError { // no client can help it, nor should it see how we are built
 			u := c.URL()
-			s.o.Log.Error("a request failed by our fault", "method", c.Method(), "path", u.Path, "error", strings.Join(all, "; "))
-			p.Detail, p.Errors = "the portal made a mistake; its log says more", nil
+			s.o.Log.Error("internal error while serving a request", "method", c.Method(), "path", u.Path, "error", strings.Join(all, "; "))
+			p.Detail, p.Errors = "internal error; see the portal's log", nil
 		} else if len(all) > 0 {
 			p.Detail = strings.Join(all, "; ")
 		}
@@ -114,7 +114,7 @@ func invalid(format string, args ...any) error {
 func absent(name string, f found) error {
 	return &problem{
 		Status: http.StatusNotFound, Applied: f.Applied, Proof: f.Proof,
-		Detail: fmt.Sprintf("there is no such %s after %d transactions; if it is new, its transaction may still be on its way", name, f.Applied),
+		Detail: fmt.Sprintf("there is no such %s after %d transactions; if it is new, its transaction may still be pending", name, f.Applied),
 	}
 }
 
@@ -150,12 +150,12 @@ type explanation struct {
 	Title  string
 	Status int
 	Remedy string
-	Nonce  bool `json:"nonceUsed" doc:"Whether a transaction that is refused with this code uses its nonce up."`
+	Nonce  bool `json:"nonceUsed" doc:"Whether a transaction rejected with this code consumes its nonce."`
 }
 
 func (s *server) addProblems() {
 	huma.Register(s.api, huma.Operation{
-		OperationID: "problem", Method: http.MethodGet, Path: "/problems/{code}", Summary: "What a code of the marketplace means",
+		OperationID: "problem", Method: http.MethodGet, Path: "/problems/{code}", Summary: "Explain a marketplace result code",
 	}, func(_ context.Context, in *struct {
 		Code uint16 `path:"code"`
 	},

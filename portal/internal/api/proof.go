@@ -31,7 +31,7 @@ type certificate struct {
 	Block, Root market.Hash
 	Epoch       uint64
 	State       market.Hash
-	Signatures  []certifier `doc:"A validator is named by its place among those of the epoch."`
+	Signatures  []certifier `doc:"Validators are identified by their index in the epoch."`
 }
 
 type certifier struct {

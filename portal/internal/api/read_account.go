@@ -10,11 +10,11 @@ import (
 // incomes are what an account earned, day by day.
 type incomes struct {
 	Items []ledger.Income `doc:"Days of ledger time with an income. Amounts are before the marketplace's fee."`
-	Since uint64          `doc:"The ledger's time in ms from which on this is all."`
+	Since uint64          `doc:"Ledger time in ms since which the list is complete."`
 }
 
 func (s *server) addAccounts() {
-	get(s, "accountOfKey", "/v1/accounts", "The account that a key belongs to", func(in *struct {
+	get(s, "accountOfKey", "/v1/accounts", "Find an account by its public key", func(in *struct {
 		Key digest `query:"key" required:"true" doc:"Ed25519 public key."`
 	},
 	) (x account, err error) {
@@ -43,7 +43,7 @@ func (s *server) addAccounts() {
 		})
 		return x, err
 	})
-	get(s, "grantsOfAccount", "/v1/accounts/{account}/grants", "What an account has, or had, access to", func(in *OfAccount) (x page[grant], err error) {
+	get(s, "grantsOfAccount", "/v1/accounts/{account}/grants", "List an account's current and past access grants", func(in *OfAccount) (x page[grant], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = list(v, v.Held[in.Account.Value], in.Objects, func(id market.ID) (g grant, ok bool) {
 				g.Object, g.Account = id, in.Account.Value
@@ -53,18 +53,18 @@ func (s *server) addAccounts() {
 		})
 		return x, nil
 	})
-	get(s, "devicesOfAccount", "/v1/accounts/{account}/devices", "The devices that an account owns", func(in *OfAccount) (x page[device], err error) {
+	get(s, "devicesOfAccount", "/v1/accounts/{account}/devices", "List an account's devices", func(in *OfAccount) (x page[device], err error) {
 		s.ledger.View(func(v *ledger.View) { x = list(v, v.Owned[in.Account.Value], in.Objects, deviceIn(v)) })
 		return x, nil
 	})
-	get(s, "incomeOfAccount", "/v1/accounts/{account}/income", "What an account earned, by day and source", func(in *struct {
+	get(s, "incomeOfAccount", "/v1/accounts/{account}/income", "List an account's income by day and source", func(in *struct {
 		Account number `path:"account"`
 	},
 	) (x incomes, err error) {
 		x.Items, x.Since = s.ledger.Income(in.Account.Value)
 		return x, nil
 	})
-	get(s, "channelsOfAccount", "/v1/accounts/{account}/channels", "The channels that an account pays, or is paid by", func(in *OfAccount) (x page[channel], err error) {
+	get(s, "channelsOfAccount", "/v1/accounts/{account}/channels", "List an account's payment channels, as payer or payee", func(in *OfAccount) (x page[channel], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = list(v, v.Channels[in.Account.Value], in.Objects, func(id market.ID) (c channel, ok bool) {
 				c.Channel = id
@@ -74,7 +74,7 @@ func (s *server) addAccounts() {
 		})
 		return x, nil
 	})
-	get(s, "channel", "/v1/channels/{channel}", "A payment channel", func(in *struct {
+	get(s, "channel", "/v1/channels/{channel}", "Get a payment channel", func(in *struct {
 		Channel object `path:"channel"`
 		About
 	},
@@ -87,7 +87,7 @@ func (s *server) addAccounts() {
 		})
 		return x, err
 	})
-	get(s, "grant", "/v1/grants/{object}/{account}", "What access an account has to a topic or device", func(in *struct {
+	get(s, "grant", "/v1/grants/{object}/{account}", "Get an account's access grant for a topic or device", func(in *struct {
 		Object  object `path:"object"`
 		Account number `path:"account"`
 		About

@@ -9,7 +9,7 @@ import (
 )
 
 func (s *server) addAuctions() {
-	get(s, "auctions", "/v1/auctions", "Auctions, of a device, of who asked for them, in a phase", func(in *struct {
+	get(s, "auctions", "/v1/auctions", "List auctions by device, requester or phase", func(in *struct {
 		Device    object `query:"device"`
 		Requester number `query:"requester" doc:"Account that opened the auction."`
 		Phase     string `query:"phase" enum:"commit,reveal,pay,awarded,delivered,cancelled,failed"`
@@ -52,7 +52,7 @@ func (s *server) addAuctions() {
 		}
 		return x, err
 	})
-	get(s, "bids", "/v1/auctions/{auction}/bids", "The bids of an auction", func(in *struct {
+	get(s, "bids", "/v1/auctions/{auction}/bids", "List the bids of an auction", func(in *struct {
 		Auction object `path:"auction"`
 		Numbers
 	},
@@ -67,7 +67,7 @@ func (s *server) addAuctions() {
 		})
 		return x, nil
 	})
-	get(s, "bid", "/v1/auctions/{auction}/bids/{bidder}", "The bid of an account", func(in *struct {
+	get(s, "bid", "/v1/auctions/{auction}/bids/{bidder}", "Get the bid of an account", func(in *struct {
 		Auction object `path:"auction"`
 		Bidder  number `path:"bidder"`
 		About

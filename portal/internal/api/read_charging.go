@@ -23,7 +23,7 @@ type (
 		Station   market.ID
 		Owner     uint64
 		Lat, Lon  int32
-		CheckedIn bool `doc:"Only then it can be reserved."`
+		CheckedIn bool `doc:"Whether the station accepts reservations."`
 		Tariff    market.Tariff
 		Occupied  []uint16 `doc:"Connectors that are reserved or charging; all others are free. The ledger does not know how many there are."`
 	}
@@ -43,7 +43,7 @@ func (f SessionFilter) rows(v *ledger.View) func(market.ID) (session, bool) {
 }
 
 func (s *server) addCharging() {
-	get(s, "stations", "/v1/stations", "Devices with a tariff for charging, and which of their connectors are taken", func(in *Objects) (x page[station], err error) {
+	get(s, "stations", "/v1/stations", "List charging stations and their occupied connectors", func(in *Objects) (x page[station], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = list(v, v.Stations, *in, func(id market.ID) (station, bool) {
 				d, _ := v.Device(id)
@@ -53,7 +53,7 @@ func (s *server) addCharging() {
 		})
 		return x, nil
 	})
-	get(s, "tariff", "/v1/devices/{device}/tariff", "What charging costs at a station", func(in *struct {
+	get(s, "tariff", "/v1/devices/{device}/tariff", "Get a station's charging tariff", func(in *struct {
 		Device object `path:"device"`
 		About
 	},
@@ -62,7 +62,7 @@ func (s *server) addCharging() {
 		x.TariffRecord, x.found, err = byID(s, "tariff", in.About, market.QueryTariff, x.Station, (*market.State).Tariff)
 		return x, err
 	})
-	get(s, "sessionsOfDevice", "/v1/devices/{device}/sessions", "The charging sessions at a station", func(in *struct {
+	get(s, "sessionsOfDevice", "/v1/devices/{device}/sessions", "List the charging sessions at a station", func(in *struct {
 		OfDevice
 		SessionFilter
 	},
@@ -70,7 +70,7 @@ func (s *server) addCharging() {
 		s.ledger.View(func(v *ledger.View) { x = list(v, v.SessionsAt[market.ID(in.Device)], in.Objects, in.rows(v)) })
 		return x, nil
 	})
-	get(s, "sessionsOfAccount", "/v1/accounts/{account}/sessions", "The charging sessions that an account pays, or is paid for", func(in *struct {
+	get(s, "sessionsOfAccount", "/v1/accounts/{account}/sessions", "List the charging sessions that an account pays, or is paid for", func(in *struct {
 		OfAccount
 		SessionFilter
 	},
@@ -78,7 +78,7 @@ func (s *server) addCharging() {
 		s.ledger.View(func(v *ledger.View) { x = list(v, v.SessionsOf[in.Account.Value], in.Objects, in.rows(v)) })
 		return x, nil
 	})
-	get(s, "session", "/v1/sessions/{session}", "A charging session", func(in *struct {
+	get(s, "session", "/v1/sessions/{session}", "Get a charging session", func(in *struct {
 		Session object `path:"session"`
 		About
 	},

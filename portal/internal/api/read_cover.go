@@ -27,7 +27,7 @@ func (f CoverFilter) rows(v *ledger.View) func(market.ID) (cover, bool) {
 }
 
 func (s *server) addCovers() {
-	get(s, "cover", "/v1/covers/{cover}", "A cover by the minute", func(in *struct {
+	get(s, "cover", "/v1/covers/{cover}", "Get a per-minute insurance policy", func(in *struct {
 		Cover object `path:"cover"`
 		About
 	},
@@ -36,7 +36,7 @@ func (s *server) addCovers() {
 		x.CoverRecord, x.found, err = byID(s, "cover", in.About, market.QueryCover, x.Cover, (*market.State).Cover)
 		return x, err
 	})
-	get(s, "coversOfAccount", "/v1/accounts/{account}/covers", "The covers that an account gives or has", func(in *struct {
+	get(s, "coversOfAccount", "/v1/accounts/{account}/covers", "List an account's insurance policies, as insurer or insured", func(in *struct {
 		OfAccount
 		CoverFilter
 	},
@@ -44,7 +44,7 @@ func (s *server) addCovers() {
 		s.ledger.View(func(v *ledger.View) { x = list(v, v.CoversOf[in.Account.Value], in.Objects, in.rows(v)) })
 		return x, nil
 	})
-	get(s, "coversOfDevice", "/v1/devices/{device}/covers", "The covers that a reading of a device can pay", func(in *struct {
+	get(s, "coversOfDevice", "/v1/devices/{device}/covers", "List the insurance policies that a device can trigger", func(in *struct {
 		OfDevice
 		CoverFilter
 	},

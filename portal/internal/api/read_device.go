@@ -22,12 +22,12 @@ type owners struct {
 type access struct {
 	Allowed bool
 	At      uint64 `doc:"The time that was asked for, in ms of the ledger's time."`
-	Until   uint64 `json:"until,omitempty" doc:"End of what was bought, in ms of the ledger's time."`
+	Until   uint64 `json:"until,omitempty" doc:"Expiry of the purchased access, in ms of ledger time."`
 	Applied uint64
 }
 
 func (s *server) addDevices() {
-	get(s, "models", "/v1/models", "All models of devices", func(in *Objects) (x page[model], err error) {
+	get(s, "models", "/v1/models", "List device models", func(in *Objects) (x page[model], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = list(v, v.Models, *in, func(id market.ID) (m model, ok bool) {
 				m.Model = id
@@ -37,7 +37,7 @@ func (s *server) addDevices() {
 		})
 		return x, nil
 	})
-	get(s, "model", "/v1/models/{model}", "A model of devices", func(in *struct {
+	get(s, "model", "/v1/models/{model}", "Get a device model", func(in *struct {
 		Model object `path:"model"`
 		About
 	},
@@ -51,8 +51,8 @@ func (s *server) addDevices() {
 		return x, err
 	})
 	huma.Register(s.api, huma.Operation{
-		OperationID: "devices", Method: http.MethodGet, Path: "/v1/devices", Summary: "Devices by place, class, abilities, price",
-		Description: "attr.NAME=min..max asks for an attribute by its name or number, as often as needed.",
+		OperationID: "devices", Method: http.MethodGet, Path: "/v1/devices", Summary: "Search devices by location, class, capabilities and price",
+		Description: "attr.NAME=min..max filters by an attribute's name or number, and can be repeated.",
 	}, func(_ context.Context, in *question) (*answer[page[device]], error) {
 		if err := in.resolve(&in.address, &s.o.Vocabulary); err != nil {
 			return nil, err
@@ -80,7 +80,7 @@ func (s *server) addDevices() {
 		})
 		return x, err
 	})
-	get(s, "readingsOfDevice", "/v1/devices/{device}/readings", "The last readings that a device put into the ledger", func(in *struct {
+	get(s, "readingsOfDevice", "/v1/devices/{device}/readings", "List a device's latest readings in the ledger", func(in *struct {
 		Device object `path:"device"`
 		About
 	},
@@ -98,7 +98,7 @@ func (s *server) addDevices() {
 		x.Readings = r.Last
 		return x, err
 	})
-	get(s, "ownersOfDevice", "/v1/devices/{device}/owners", "Who owned a device, from its maker on", func(in *struct {
+	get(s, "ownersOfDevice", "/v1/devices/{device}/owners", "List a device's ownership history", func(in *struct {
 		Device object `path:"device"`
 	},
 	) (x owners, err error) {
@@ -112,15 +112,15 @@ func (s *server) addDevices() {
 		}
 		return x, err
 	})
-	get(s, "topicsOfDevice", "/v1/devices/{device}/topics", "What data a device offers", func(in *OfDevice) (x page[topic], err error) {
+	get(s, "topicsOfDevice", "/v1/devices/{device}/topics", "List a device's topics", func(in *OfDevice) (x page[topic], err error) {
 		s.ledger.View(func(v *ledger.View) { x = list(v, v.Topics[market.ID(in.Device)], in.Objects, topicIn(v)) })
 		return x, nil
 	})
-	get(s, "auctionsOfDevice", "/v1/devices/{device}/auctions", "The auctions on a device", func(in *OfDevice) (x page[auction], err error) {
+	get(s, "auctionsOfDevice", "/v1/devices/{device}/auctions", "List the auctions on a device", func(in *OfDevice) (x page[auction], err error) {
 		s.ledger.View(func(v *ledger.View) { x = list(v, v.Auctions[market.ID(in.Device)], in.Objects, auctionIn(v)) })
 		return x, nil
 	})
-	get(s, "topic", "/v1/topics/{topic}", "A topic of a device", func(in *struct {
+	get(s, "topic", "/v1/topics/{topic}", "Get a topic of a device", func(in *struct {
 		Topic object `path:"topic"`
 		About
 	},
@@ -133,9 +133,9 @@ func (s *server) addDevices() {
 		})
 		return x, err
 	})
-	get(s, "access", "/v1/topics/{topic}/access", "Whether an account may read a topic", func(in *struct {
+	get(s, "access", "/v1/topics/{topic}/access", "Check whether an account may read a topic", func(in *struct {
 		Topic   object `path:"topic"`
-		Account number `query:"account" doc:"Without one: whether everybody may."`
+		Account number `query:"account" doc:"If absent, checks for public access."`
 		At      number `query:"at" doc:"In ms of the ledger's time; now, if absent."`
 	},
 	) (x access, err error) {
@@ -158,7 +158,7 @@ func (s *server) addDevices() {
 		}
 		return x, err
 	})
-	get(s, "anchor", "/v1/anchors/{site}/{slot}", "The readings of a site in a slot, as they were anchored", func(in *struct {
+	get(s, "anchor", "/v1/anchors/{site}/{slot}", "Get the anchor of a site's readings for a slot", func(in *struct {
 		Site uint32 `path:"site"`
 		Slot number `path:"slot"`
 		About

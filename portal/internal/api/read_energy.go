@@ -23,8 +23,8 @@ type (
 	}
 	energyMarket struct {
 		Market uint32
-		Slots  int    `doc:"How many the ledger has."`
-		Last   uint64 `doc:"The highest number among them."`
+		Slots  int    `doc:"Number of slots in the ledger."`
+		Last   uint64 `doc:"Highest slot number."`
 	}
 )
 
@@ -44,7 +44,7 @@ func orderIn(v *ledger.View, slot market.ID, account uint64) (x slotOrder, ok bo
 }
 
 func (s *server) addEnergy() {
-	get(s, "markets", "/v1/markets", "The markets for energy that have a slot", func(in *Numbers) (x page[energyMarket], err error) {
+	get(s, "markets", "/v1/markets", "List the energy markets that have slots", func(in *Numbers) (x page[energyMarket], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = parties(v, v.Markets, *in, func(n uint64) (energyMarket, bool) {
 				slots := v.Slots[uint32(n)]
@@ -53,7 +53,7 @@ func (s *server) addEnergy() {
 		})
 		return x, nil
 	})
-	get(s, "slots", "/v1/markets/{market}/slots", "The slots of a market for energy", func(in *struct {
+	get(s, "slots", "/v1/markets/{market}/slots", "List the slots of an energy market", func(in *struct {
 		Market uint32 `path:"market"`
 		State  string `query:"state" enum:"open,cleared,archived"`
 		Numbers
@@ -68,7 +68,7 @@ func (s *server) addEnergy() {
 		})
 		return x, nil
 	})
-	get(s, "slot", "/v1/markets/{market}/slots/{slot}", "A slot, and what its clearing found", func(in *struct {
+	get(s, "slot", "/v1/markets/{market}/slots/{slot}", "Get a slot and its clearing result", func(in *struct {
 		InSlot
 		About
 	},
@@ -77,7 +77,7 @@ func (s *server) addEnergy() {
 		x.SlotRecord, x.found, err = byID(s, "slot", in.About, market.QuerySlot, in.id(), (*market.State).Slot)
 		return x, err
 	})
-	get(s, "orders", "/v1/markets/{market}/slots/{slot}/orders", "The orders of a slot, by account", func(in *struct {
+	get(s, "orders", "/v1/markets/{market}/slots/{slot}/orders", "List the orders of a slot, by account", func(in *struct {
 		InSlot
 		Numbers
 	},
@@ -87,7 +87,7 @@ func (s *server) addEnergy() {
 		})
 		return x, nil
 	})
-	get(s, "order", "/v1/markets/{market}/slots/{slot}/orders/{account}", "What an account buys and sells in a slot", func(in *struct {
+	get(s, "order", "/v1/markets/{market}/slots/{slot}/orders/{account}", "Get an account's orders in a slot", func(in *struct {
 		InSlot
 		Account number `path:"account"`
 		About
@@ -101,7 +101,7 @@ func (s *server) addEnergy() {
 		})
 		return x, err
 	})
-	get(s, "ordersOfAccount", "/v1/accounts/{account}/orders", "The orders of an account for energy, by market and slot", func(in *OfAccount) (x page[slotOrder], err error) {
+	get(s, "ordersOfAccount", "/v1/accounts/{account}/orders", "List an account's energy orders by market and slot", func(in *OfAccount) (x page[slotOrder], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = list(v, v.OrdersOf[in.Account.Value], in.Objects, func(id market.ID) (slotOrder, bool) { return orderIn(v, id, in.Account.Value) })
 		})

@@ -43,16 +43,16 @@ func (s *server) addParcels() {
 		s.ledger.View(func(v *ledger.View) { x = list(v, v.Parcels, *in, parcelIn(v)) })
 		return x, nil
 	})
-	get(s, "parcelsOfAccount", "/v1/accounts/{account}/parcels", "The parcels that an account holds, is to receive, or measures", func(in *OfAccount) (x page[parcel], err error) {
+	get(s, "parcelsOfAccount", "/v1/accounts/{account}/parcels", "List an account's parcels, as custodian, recipient or sensor", func(in *OfAccount) (x page[parcel], err error) {
 		s.ledger.View(func(v *ledger.View) { x = list(v, v.ParcelsOf[in.Account.Value], in.Objects, parcelIn(v)) })
 		return x, nil
 	})
-	get(s, "parcel", "/v1/parcels/{parcel}", "Who has a parcel, and the head of its chain of events", func(in *One) (x parcel, err error) {
+	get(s, "parcel", "/v1/parcels/{parcel}", "Get a parcel's custodian and the head of its event chain", func(in *One) (x parcel, err error) {
 		x.Parcel = market.ID(in.Parcel)
 		x.ParcelRecord, x.found, err = byID(s, "parcel", in.About, market.QueryParcel, x.Parcel, (*market.State).Parcel)
 		return x, err
 	})
-	get(s, "eventsOfParcel", "/v1/parcels/{parcel}/events", "The events of a parcel that the ledger still has", func(in *struct {
+	get(s, "eventsOfParcel", "/v1/parcels/{parcel}/events", "List the retained events of a parcel", func(in *struct {
 		Parcel object `path:"parcel"`
 		Numbers
 	},
@@ -69,7 +69,7 @@ func (s *server) addParcels() {
 		})
 		return x, nil
 	})
-	get(s, "eventOfParcel", "/v1/parcels/{parcel}/events/{number}", "An event of a parcel", func(in *struct {
+	get(s, "eventOfParcel", "/v1/parcels/{parcel}/events/{number}", "Get an event of a parcel", func(in *struct {
 		One
 		Number number `path:"number"`
 	},
@@ -82,12 +82,12 @@ func (s *server) addParcels() {
 		})
 		return x, err
 	})
-	get(s, "shipment", "/v1/parcels/{parcel}/shipment", "The money that waits for a parcel", func(in *One) (x shipment, err error) {
+	get(s, "shipment", "/v1/parcels/{parcel}/shipment", "Get a parcel's escrow", func(in *One) (x shipment, err error) {
 		x.Parcel = market.ID(in.Parcel)
 		x.ShipmentRecord, x.found, err = byID(s, "shipment", in.About, market.QueryShipment, x.Parcel, (*market.State).Shipment)
 		return x, err
 	})
-	get(s, "shipmentsOfAccount", "/v1/accounts/{account}/shipments", "The shipments whose buyer, consignee or shipper an account is", func(in *struct {
+	get(s, "shipmentsOfAccount", "/v1/accounts/{account}/shipments", "List an account's shipments, as buyer, consignee or shipper", func(in *struct {
 		OfAccount
 		State string `query:"state" enum:"locked,delivered,refunded"`
 	},

@@ -12,12 +12,12 @@ import (
 
 // sample is what an auditor has to check.
 type sample struct {
-	Units   []uint32 `doc:"Places of the units among those that the provider anchored, in the order in which they were drawn."`
+	Units   []uint32 `doc:"Indexes of the units among those that the provider anchored, in the order in which they were drawn."`
 	Applied uint64
 }
 
 func (s *server) addServices() {
-	get(s, "services", "/v1/services", "Services, by state or client", func(in *struct {
+	get(s, "services", "/v1/services", "List services by state or client", func(in *struct {
 		State  string `query:"state" enum:"open,active,ended"`
 		Client number `query:"client"`
 		Objects
@@ -49,7 +49,7 @@ func (s *server) addServices() {
 		})
 		return x, err
 	})
-	get(s, "offers", "/v1/services/{service}/offers", "What providers offer for a service", func(in *struct {
+	get(s, "offers", "/v1/services/{service}/offers", "List the offers for a service", func(in *struct {
 		Service object `path:"service"`
 		Numbers
 	},
@@ -64,7 +64,7 @@ func (s *server) addServices() {
 		})
 		return x, nil
 	})
-	get(s, "offer", "/v1/services/{service}/offers/{provider}", "What a provider offers for a service", func(in *struct {
+	get(s, "offer", "/v1/services/{service}/offers/{provider}", "Get a provider's offer for a service", func(in *struct {
 		Service  object `path:"service"`
 		Provider number `path:"provider"`
 		About
@@ -82,7 +82,7 @@ func (s *server) addServices() {
 		Service object `path:"service"`
 		Epoch   uint32 `path:"epoch"`
 	}
-	get(s, "verdict", "/v1/services/{service}/verdicts/{epoch}", "The verdict on an epoch of a service", func(in *struct {
+	get(s, "verdict", "/v1/services/{service}/verdicts/{epoch}", "Get the verdict on an epoch of a service", func(in *struct {
 		InEpoch
 		About
 	},
@@ -95,7 +95,7 @@ func (s *server) addServices() {
 		})
 		return x, err
 	})
-	get(s, "sample", "/v1/services/{service}/samples/{epoch}", "What an auditor checks in an epoch", func(in *InEpoch) (x sample, err error) {
+	get(s, "sample", "/v1/services/{service}/samples/{epoch}", "Get the audit sample of an epoch", func(in *InEpoch) (x sample, err error) {
 		ok := false
 		s.ledger.View(func(v *ledger.View) {
 			x.Units, ok = v.SampleOf(market.ID(in.Service), in.Epoch)
@@ -104,7 +104,7 @@ func (s *server) addServices() {
 		if !ok {
 			err = &problem{
 				Status: http.StatusNotFound, Applied: x.Applied,
-				Detail: "nothing is drawn for this epoch yet: that takes the provider's anchor, and a beacon after it",
+				Detail: "no sample has been drawn for this epoch yet: it requires the provider's anchor and a later beacon",
 			}
 		}
 		return x, err

@@ -23,15 +23,15 @@ func decimal(v uint64) string { return strconv.FormatUint(v, 10) }
 // overview is how the marketplace is.
 type overview struct {
 	Chain          uint32
-	Genesis        market.Hash `doc:"What people compared before the marketplace began."`
-	Cluster        uint64      `json:"cluster,omitempty" doc:"Number that all signatures of the validators cover."`
+	Genesis        market.Hash `doc:"Fingerprint of the genesis file."`
+	Cluster        uint64      `json:"cluster,omitempty" doc:"Cluster ID, included in all validator signatures."`
 	Applied        uint64
 	Time           uint64      `doc:"The ledger's time in ms."`
 	Origin         string      `json:"origin,omitempty" doc:"The moment at which the ledger's time was 0."`
 	Behind         *uint64     `json:"behind,omitempty" doc:"How far the ledger's time is behind the clock of this portal, in ms."`
 	CertificateAge *uint64     `json:"certificateAge,omitempty" doc:"How long ago the last block arrived, in ms."`
 	Validators     *validators `json:"validators,omitempty"`
-	Unproven       string      `json:"unproven,omitempty" doc:"The protocol, if it makes no certificates: answers come without proofs then."`
+	Unproven       string      `json:"unproven,omitempty" doc:"Name of the protocol, if it produces no certificates; responses then have no proofs."`
 	Broker         *Broker     `json:"broker,omitempty"`
 }
 
@@ -68,13 +68,13 @@ func small(names map[string]int64) map[string]uint32 {
 type totals struct {
 	market.Totals
 	Models   uint64
-	Services uint64 `doc:"With those that have ended, as auctions."`
+	Services uint64 `doc:"Includes ended services, just as auctions includes ended auctions."`
 	Auctions uint64
 	found
 }
 
 func (s *server) addStatus() {
-	get(s, "status", "/v1/status", "How the marketplace is", func(*struct{}) (overview, error) {
+	get(s, "status", "/v1/status", "Get the marketplace status", func(*struct{}) (overview, error) {
 		x := overview{Genesis: s.o.Genesis, Cluster: s.o.Cluster, Broker: s.o.Broker, Unproven: s.o.Unproven}
 		s.ledger.View(func(v *ledger.View) { x.Chain, x.Applied, x.Time = v.Chain(), v.Version(), v.Now() })
 		now := s.o.Now()
@@ -97,13 +97,13 @@ func (s *server) addStatus() {
 	})
 	if s.o.Founded != nil {
 		huma.Register(s.api, huma.Operation{
-			OperationID: "genesis", Method: http.MethodGet, Path: "/v1/genesis", Summary: "The file that the marketplace began with",
-			Description:                  "Its SHA-256 is what people compared. It has the keys of the validators (verify), and how many of them may be faulty (f).",
+			OperationID: "genesis", Method: http.MethodGet, Path: "/v1/genesis", Summary: "Get the genesis file",
+			Description:                  "Its SHA-256 is the genesis fingerprint. It has the keys of the validators (verify), and how many of them may be faulty (f).",
 			RejectUnknownQueryParameters: true,
 			Responses:                    map[string]*huma.Response{"200": {Description: "genesis.yaml", Content: map[string]*huma.MediaType{yamlType: {}}}},
 		}, func(context.Context, *struct{}) (*file, error) { return &file{yamlType, s.o.Founded}, nil })
 	}
-	get(s, "params", "/v1/params", "The values that hold for the next transaction", func(*struct{}) (params, error) {
+	get(s, "params", "/v1/params", "Get the parameters in effect for the next transaction", func(*struct{}) (params, error) {
 		x := params{Params: make(map[string]uint64)}
 		s.ledger.View(func(v *ledger.View) {
 			x.Applied = v.Version()
@@ -113,7 +113,7 @@ func (s *server) addStatus() {
 		})
 		return x, nil
 	})
-	get(s, "clock", "/v1/clock", "The ledger's time, provable: whoever wants no old answers looks at its proof first", func(in *About) (x clock, err error) {
+	get(s, "clock", "/v1/clock", "Get the ledger time; verify its proof first to detect stale responses", func(in *About) (x clock, err error) {
 		x.ClockRecord, x.found, err = record(s, "clock", *in, row[market.Clock]{
 			market.QueryClock,
 			nil,
@@ -121,11 +121,11 @@ func (s *server) addStatus() {
 		})
 		return x, err
 	})
-	get(s, "vocabulary", "/v1/vocabulary", "Names of classes, capabilities and attributes of devices, and of units", func(*struct{}) (vocabulary, error) {
+	get(s, "vocabulary", "/v1/vocabulary", "Get the names of classes, capabilities and attributes of devices, and of units", func(*struct{}) (vocabulary, error) {
 		v := &s.o.Vocabulary
 		return vocabulary{small(v.Classes), small(v.Capabilities), small(v.Attributes), small(v.Units)}, nil
 	})
-	get(s, "totals", "/v1/totals", "Where the money is, and how much there is of the rest", func(*struct{}) (x totals, err error) {
+	get(s, "totals", "/v1/totals", "Get token totals and record counts", func(*struct{}) (x totals, err error) {
 		s.totals.Lock()
 		defer s.totals.Unlock()
 		s.ledger.View(func(v *ledger.View) {
@@ -136,7 +136,7 @@ func (s *server) addStatus() {
 		})
 		return s.totals.last, nil
 	})
-	get(s, "certificate", "/v1/certificate", "What the validators signed about the last block", func(*struct{}) (x certificate, err error) {
+	get(s, "certificate", "/v1/certificate", "Get the certificate of the latest block", func(*struct{}) (x certificate, err error) {
 		s.ledger.View(func(v *ledger.View) { x = certificateOf(&v.Certificate) })
 		if len(x.Signatures) == 0 {
 			err = &problem{Status: http.StatusNotFound, Detail: s.unproven()}

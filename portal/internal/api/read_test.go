@@ -295,7 +295,7 @@ func TestFilters(t *testing.T) {
 		"attr.color=1..2": `there is no attribute \"color\"`,
 		"class=plugs":     `did you mean \"plug\"?`,
 		"caps=dim,swich":  `did you mean \"switch\"?`,
-		"attr.power=a..b": "is no range like 20..60",
+		"attr.power=a..b": "is not a number or a range such as 20..60",
 		"class=x":         "class",
 		"limit=501":       "limit",
 		"after=00":        "after",

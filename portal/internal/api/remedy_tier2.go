@@ -17,13 +17,13 @@ type refusal struct {
 
 const (
 	notTheStation = "Only the operator of the session, or the account with the key of its station, reports on it"
-	tooManyOpen   = "The account has too many open sessions, orders, slots, escrows, covers and the like (open_objects in GET /v1/params): wait until some have ended."
+	tooManyOpen   = "The account has too many open sessions, orders, slots, escrows, insurance policies and the like (open_objects in GET /v1/params): wait until some have ended."
 )
 
 // particular are remedies for the codes that tier 2 shares with other transactions, and that mean something else there.
 var particular = map[refusal]string{
 	{market.TypeFirmwareAnnounce, market.ErrRole}:     "Only an account with the role oem announces firmware, and only for its own models.",
-	{market.TypeFirmwareAck, market.ErrRole}:          "Only the account that has the key of the device says what it runs: send it from that one.",
+	{market.TypeFirmwareAck, market.ErrRole}:          "Only the account that has the key of the device can report its firmware: send from that account.",
 	{market.TypeFeatureUnlock, market.ErrNotOwner}:    "A feature is set by the owner or the maker of the device, and with a price by both: one sends it, and the other signs as counterparty.",
 	{market.TypeFeatureUnlock, market.ErrFunds}:       "The owner of the device pays the price, and has too little money for it.",
 	{market.TypeFeatureUnlock, market.ErrCoSignature}: "With a price, owner and maker both sign, one of them as counterparty: POST /v1/drafts gathers that. Without one, the sender signs alone.",
@@ -34,7 +34,7 @@ var particular = map[refusal]string{
 
 	{market.TypeSessionReserve, market.ErrNotCheckedIn}: "There is no such station, or it is out of service: choose one that is checked in (GET /v1/stations).",
 	{market.TypeSessionReserve, market.ErrTimestamp}:    "The reservation must end after the ledger's time, and within reserve_ms (GET /v1/params) from it: change expires.",
-	{market.TypeSessionReserve, market.ErrEscrow}:       "The most that the driver will pay is below the least that the tariff asks for: raise maxCost to its flat fee and its least price.",
+	{market.TypeSessionReserve, market.ErrEscrow}:       "The driver's cost limit is below the tariff's minimum: raise maxCost to cover the flat fee and the minimum price.",
 	{market.TypeSessionReserve, market.ErrLimit}:        tooManyOpen,
 	{market.TypeSessionStart, market.ErrRole}:           notTheStation + "; a station that was revoked does not.",
 	{market.TypeSessionStop, market.ErrRole}:            notTheStation + ", and only the driver signs as counterparty. A driver confirms a stop by sending exactly the values that the session shows.",
@@ -46,11 +46,11 @@ var particular = map[refusal]string{
 
 	{market.TypeCoverOpen, market.ErrUnknownRecipient}: "The account that is to be insured does not exist: check its number.",
 	{market.TypeCoverOpen, market.ErrLimit}:            tooManyOpen,
-	{market.TypeCoverPay, market.ErrWrongParty}:        "Only the insured account pays the minutes of a cover.",
-	{market.TypeCoverPay, market.ErrRevoked}:           "The device of the cover was withdrawn for good. No reading of it can pay the sum, so no more minutes are taken.",
-	{market.TypeCoverPay, market.ErrUnits}:             "Cover is paid in whole minutes: pay at least one, and for no more than 31 days ahead.",
-	{market.TypeCoverPay, market.ErrLimit}:             "The device has as many paid covers as it can take: wait until one of them has ended.",
-	{market.TypeCoverClose, market.ErrWrongParty}:      "Only the insurer closes a cover. The insured simply pays no more minutes.",
+	{market.TypeCoverPay, market.ErrWrongParty}:        "Only the insured account pays the premiums of a policy.",
+	{market.TypeCoverPay, market.ErrRevoked}:           "The policy's device was permanently revoked and cannot trigger a payout, so no more premiums are accepted.",
+	{market.TypeCoverPay, market.ErrUnits}:             "Insurance is paid in whole minutes: pay at least one, and for no more than 31 days ahead.",
+	{market.TypeCoverPay, market.ErrLimit}:             "The device has the maximum number of paid insurance policies: wait until one has ended.",
+	{market.TypeCoverClose, market.ErrWrongParty}:      "Only the insurer can close a policy. The insured can simply stop paying premiums.",
 }
 
 // explain returns status and remedy for a transaction that could be decoded, and was refused.
@@ -60,7 +60,7 @@ func explain(v *ledger.View, t market.Type, c market.Code) (int, string) {
 		if !v.Tier2Known() {
 			how = "edgebft cluster upgrade --rules 4, and then " + how
 		}
-		return http.StatusConflict, "The bytes are right, but this marketplace has not switched on tier 2 (charging, energy, parcels, cover, firmware). Its administrators do that with " + how + "."
+		return http.StatusConflict, "The transaction is well formed, but this marketplace has not enabled tier 2 (charging, energy, parcels, insurance, firmware). Its administrators can enable it with " + how + "."
 	}
 	if text, ok := particular[refusal{t, c}]; ok {
 		return status(c), text

@@ -18,8 +18,8 @@ type outcome struct {
 	Code   market.Code
 	Result *result `json:"result,omitempty"`
 	// Applied is there once a certified block holds the transaction.
-	Applied   uint64 `json:"applied,omitempty" doc:"Place in the order of all transactions; absent if that was long ago."`
-	Certified bool   `doc:"Whether the result is final. If not, ask for it again; the transaction must not be made anew."`
+	Applied   uint64 `json:"applied,omitempty" doc:"Log position of the transaction; absent for old transactions."`
+	Certified bool   `doc:"Whether the result is final. If not, poll again; do not create a new transaction."`
 }
 
 // result is what a transaction brought into being.

@@ -38,7 +38,7 @@ func (s *server) addSchemas() {
 	}
 	content := map[string]*huma.MediaType{schemaType: {}}
 	huma.Register(s.api, huma.Operation{
-		OperationID: "schema", Method: http.MethodGet, Path: "/v1/schemas/{hash}", Summary: "What the descriptions of a model's devices are like",
+		OperationID: "schema", Method: http.MethodGet, Path: "/v1/schemas/{hash}", Summary: "Get a model's schema for device descriptions",
 		RejectUnknownQueryParameters: true,
 		Responses:                    map[string]*huma.Response{"200": {Description: "A JSON Schema.", Content: content}},
 	}, func(_ context.Context, in *One) (*file, error) {
@@ -50,8 +50,8 @@ func (s *server) addSchemas() {
 	})
 	huma.Register(s.api, huma.Operation{
 		OperationID: "putSchema", Method: http.MethodPut, Path: "/v1/schemas/{hash}", Summary: "Store the schema of a model",
-		Description: "From then on descriptions of devices of a model with this tdSchema have to fit it. A schema has no references. " +
-			"What no model uses is forgotten when room is short.",
+		Description: "Once it is stored, descriptions of devices whose model has this tdSchema must conform to it. A " +
+			"schema must not contain references. Unused schemas are evicted when storage is full.",
 		MaxBodyBytes: min(s.o.Body, thing.MaxSize), BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true,
 		RequestBody: &huma.RequestBody{Required: true, Content: content},
 	}, func(_ context.Context, in *struct {
@@ -82,7 +82,7 @@ func (s *server) addSchemas() {
 // hashed demands that bytes are put under their own hash.
 func hashed(b []byte, under digest) error {
 	if h := sha256.Sum256(b); h != [32]byte(under) {
-		return invalid("the SHA-256 of these bytes is %x: put them there if they are right, and beware of programs that change line ends", h)
+		return invalid("the SHA-256 of these bytes is %x: upload them under that hash, or check whether their line endings were changed", h)
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func hashed(b []byte, under digest) error {
 // room tells people whom to ask when the disk is full.
 func room(err error) error {
 	if errors.Is(err, thing.ErrFull) {
-		return &problem{Status: http.StatusInsufficientStorage, Detail: err.Error() + ": the operator of the portal can give it more"}
+		return &problem{Status: http.StatusInsufficientStorage, Detail: err.Error() + ": the portal's operator can raise the limit"}
 	}
 	return err
 }
@@ -122,7 +122,7 @@ func (s *server) ofModel(description []byte, device, named market.ID) (verdict s
 		return "", err
 	}
 	if err := thing.CheckModel(schema, description); err != nil {
-		return "", invalid("devices of the model %x are described otherwise: %v", named, err)
+		return "", invalid("the description does not match the schema of model %x: %v", named, err)
 	}
 	return modelFits, nil
 }

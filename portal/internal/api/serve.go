@@ -27,7 +27,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if wait := s.reads.take(who, s.o.Now()); wait > 0 {
 		writeProblem(w, &problem{
 			Status: http.StatusTooManyRequests, wait: wait,
-			Detail: fmt.Sprintf("more than %v requests a second came from your address: wait, ask for more rows at once (limit=500), or follow /v1/events instead of asking again", s.o.Reads),
+			Detail: fmt.Sprintf("more than %v requests a second came from your address: wait, ask for more rows at once (limit=500), or follow /v1/events instead of polling", s.o.Reads),
 		})
 		return
 	}
@@ -52,10 +52,10 @@ func address(ctx context.Context) string {
 func (s *server) nowhere(w http.ResponseWriter, r *http.Request, found http.Handler) {
 	heard := &onlyStatus{header: make(http.Header), status: http.StatusNotFound}
 	found.ServeHTTP(heard, r)
-	p := &problem{Status: heard.status, Detail: fmt.Sprintf("there is no %s: /openapi.json lists all there is", r.URL.Path)}
+	p := &problem{Status: heard.status, Detail: fmt.Sprintf("there is no %s: /openapi.json lists all routes", r.URL.Path)}
 	if allow := heard.header.Get("Allow"); allow != "" {
 		w.Header().Set("Allow", allow)
-		p.Detail = fmt.Sprintf("%s does not take %s, but %s", r.URL.Path, r.Method, strings.ReplaceAll(allow, ", ", " and "))
+		p.Detail = fmt.Sprintf("%s does not allow %s, only %s", r.URL.Path, r.Method, strings.ReplaceAll(allow, ", ", " and "))
 	}
 	writeProblem(w, p)
 }

@@ -122,7 +122,7 @@ func TestNowhere(t *testing.T) {
 	w, m := b.do("DELETE", "/v1/transactions", "")
 	require.Equal(t, http.StatusMethodNotAllowed, w.Code)
 	require.Equal(t, "POST", w.Header().Get("Allow"))
-	require.Equal(t, "/v1/transactions does not take DELETE, but POST", m["detail"])
+	require.Equal(t, "/v1/transactions does not allow DELETE, only POST", m["detail"])
 	require.Equal(t, "about:blank", m["type"])
 	w, _ = b.do("HEAD", "/v1/status", "")
 	require.Equal(t, 200, w.Code)

@@ -22,7 +22,7 @@ const tdType = "application/td+json"
 type stored struct {
 	TDHash market.Hash
 	Device market.ID `doc:"The device that the description is for, by its id."`
-	Model  string    `doc:"Whether it fits the schema of the device's model. It counts as good, too, if the model has none, if this portal misses that (PUT /v1/schemas), and if nobody says which model it is." enum:"fits,none,missing,unknownModel"`
+	Model  string    `doc:"Result of validation against the model's schema. The description is also accepted if the model has no schema, this portal lacks the schema (PUT /v1/schemas), or the model is unknown." enum:"fits,none,missing,unknownModel"`
 }
 
 func (s *server) addThings() {
@@ -35,7 +35,7 @@ func (s *server) addThings() {
 	}
 	content := map[string]*huma.MediaType{tdType: {}}
 	huma.Register(s.api, huma.Operation{
-		OperationID: "thing", Method: http.MethodGet, Path: "/v1/things/{hash}", Summary: "The description of a device",
+		OperationID: "thing", Method: http.MethodGet, Path: "/v1/things/{hash}", Summary: "Get the description of a device",
 		Description:                  "Compare the hash of what you get with tdHash of the device's proven record.",
 		RejectUnknownQueryParameters: true,
 		Responses:                    map[string]*huma.Response{"200": {Description: "A Thing Description 1.1.", Content: content}},
@@ -48,8 +48,8 @@ func (s *server) addThings() {
 	})
 	huma.Register(s.api, huma.Operation{
 		OperationID: "describe", Method: http.MethodPut, Path: "/v1/things/{hash}", Summary: "Store the description of a device",
-		Description: "Store it before the transaction that names its hash: what no device uses is forgotten when room is short. It fits the schema of the W3C, " +
-			"and that of the device's model.",
+		Description: "Store the description before sending the transaction that contains its hash. Unused descriptions " +
+			"are evicted when storage is full. It must conform to the W3C schema and to the model's schema.",
 		MaxBodyBytes: min(s.o.Body, thing.MaxSize), BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true,
 		RequestBody: &huma.RequestBody{Required: true, Content: content},
 	}, func(_ context.Context, in *struct {

@@ -89,8 +89,8 @@ func TestRemediesOfTier2(t *testing.T) {
 	require.Contains(t, b.ok(422, "POST", "/v1/transactions", op)["detail"], "Only the insured")
 
 	for how, edit := range map[string]func(*market.Genesis){
-		"do that with edgebft portal param tier 2": func(g *market.Genesis) { g.Params = []market.GenesisParam{{Key: market.Tier, Value: 1}} },
-		"cluster upgrade --rules 4":                func(g *market.Genesis) { g.Rules = 3 },
+		"can enable it with edgebft portal param tier 2": func(g *market.Genesis) { g.Params = []market.GenesisParam{{Key: market.Tier, Value: 1}} },
+		"cluster upgrade --rules 4":                      func(g *market.Genesis) { g.Rules = 3 },
 	} {
 		b, device = withStation(t, edit)
 		m := b.ok(409, "POST", "/v1/transactions", string(b.tx(owner, &market.TariffPut{Station: device})))

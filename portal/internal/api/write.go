@@ -37,9 +37,9 @@ type sent struct {
 func (s *server) addWrites() {
 	huma.Register(s.api, huma.Operation{
 		OperationID: "send", Method: http.MethodPost, Path: "/v1/transactions", Summary: "Send a signed transaction",
-		Description:  "The answer comes when a certified block holds the transaction. If that takes longer, it is 202, and the transaction goes on: the same bytes may be sent again at any time, and get the same answer.",
+		Description:  "Returns once the transaction is in a certified block, or 202 if it is still pending. The request is idempotent: the same bytes can be resent at any time and get the same result.",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow,
-		Responses: map[string]*huma.Response{"202": {Description: "On its way. Ask at Location."}},
+		Responses: map[string]*huma.Response{"202": {Description: "Pending. Poll the URL in Location."}},
 	}, func(ctx context.Context, in *struct {
 		Prefer  string `header:"Prefer" doc:"respond-async: do not wait for the result."`
 		RawBody []byte `doc:"Signed transaction."`
@@ -48,9 +48,9 @@ func (s *server) addWrites() {
 		return s.send(ctx, in.RawBody, strings.Contains(in.Prefer, "respond-async"))
 	})
 	huma.Register(s.api, huma.Operation{
-		OperationID: "transaction", Method: http.MethodGet, Path: "/v1/transactions/{txid}", Summary: "What became of a transaction",
+		OperationID: "transaction", Method: http.MethodGet, Path: "/v1/transactions/{txid}", Summary: "Get the result of a transaction",
 		RejectUnknownQueryParameters: true,
-		Responses:                    map[string]*huma.Response{"202": {Description: "On its way. Ask again."}},
+		Responses:                    map[string]*huma.Response{"202": {Description: "Pending. Poll again."}},
 	}, func(_ context.Context, in *struct {
 		Txid digest `path:"txid"`
 	},
@@ -69,7 +69,7 @@ func (s *server) addWrites() {
 		}
 		return nil, &problem{
 			Status: http.StatusNotFound, Txid: &id, Applied: s.ledger.Applied(),
-			Detail: "this portal does not know the transaction, or forgot it: send the same bytes again, which never makes anything happen twice",
+			Detail: "the transaction is unknown to this portal, or its result was evicted: send the same bytes again; they never execute twice",
 		}
 	})
 }
@@ -107,7 +107,7 @@ func (s *server) send(ctx context.Context, op []byte, async bool) (*sent, error)
 		if wait := s.writes.take(x.Sender, s.o.Now()); wait > 0 {
 			return nil, &problem{
 				Status: http.StatusTooManyRequests, Txid: &id, NonceUsed: new(bool), wait: wait,
-				Detail: fmt.Sprintf("the account sent more than %v transactions a second: this one was not sent on; send it again a little later", s.o.Writes),
+				Detail: fmt.Sprintf("the account sent more than %v transactions a second: this one was not submitted; retry shortly", s.o.Writes),
 			}
 		}
 	}
@@ -116,7 +116,7 @@ func (s *server) send(ctx context.Context, op []byte, async bool) (*sent, error)
 	if f == nil {
 		return nil, &problem{
 			Status: http.StatusServiceUnavailable, Txid: &id, NonceUsed: new(bool), wait: askAgain,
-			Detail: "too many transactions wait for their results: this one was not sent on; send it again a little later",
+			Detail: "too many pending transactions: this one was not submitted; retry shortly",
 		}
 	}
 	sent := append([]byte(nil), op...) // the buffer is used again while the transaction goes on
@@ -177,7 +177,7 @@ func (s *server) tell(r *ledger.Receipt) (*sent, error) {
 		case market.ErrChain:
 			p.Detail = fmt.Sprintf("This marketplace is chain %d. %s", v.Chain(), p.Detail)
 		case market.ErrFunds:
-			p.Detail = fmt.Sprintf("The sender has %d. %s", a.Balance, p.Detail)
+			p.Detail = fmt.Sprintf("The sender's balance is %d. %s", a.Balance, p.Detail)
 		}
 	})
 	return nil, p

@@ -36,7 +36,7 @@ func TestWrite(t *testing.T) {
 	require.Equal(t, "/problems/110", p["type"])
 	require.Equal(t, true, p["nonceUsed"])
 	require.Equal(t, "3", p["nextNonce"])
-	require.Contains(t, p["detail"], "The sender has 1000.")
+	require.Contains(t, p["detail"], "The sender's balance is 1000.")
 	require.Equal(t, p, b.ok(422, "POST", "/v1/transactions", refused))
 	require.Equal(t, p, b.ok(422, "GET", "/v1/transactions/"+p["txid"].(string), ""))
 	require.Equal(t, 422.0, b.get("/problems/110")["status"])
@@ -247,11 +247,11 @@ func TestEncode(t *testing.T) {
 	b.send([]byte(signed))
 
 	for body, want := range map[string]string{
-		`{}`: `it is one of accountOpen, transfer,`,
+		`{}`: `it must be one of accountOpen, transfer,`,
 		`{"type":"transfer","sender":"4","payload":{"too":"3"}}`:                                 `there is no field "too"; did you mean "to"?`,
 		`{"type":"transfers","sender":"4","payload":{}}`:                                         `did you mean "transfer"?`,
-		`{"type":"transfer","sender":"99","payload":{}}`:                                         `there is no account 99`,
-		`{"type":"auctionOpen","sender":"4","payload":{"kind":"9"}}`:                             `no validator would take this`,
+		`{"type":"transfer","sender":"99","payload":{}}`:                                         `the sender account 99 does not exist`,
+		`{"type":"auctionOpen","sender":"4","payload":{"kind":"9"}}`:                             `invalid transaction`,
 		`{"type":"clockTick","sender":"4"`:                                                       `body`,
 		`{"type":"transfer","sender":"4","payload":{"memo":"` + fmt.Sprintf("%0300d", 0) + `"}}`: `over its bound`,
 	} {
@@ -288,7 +288,7 @@ func TestDrafts(t *testing.T) {
 	sign(200, "owner-4", seedOf(buyer)) // a mistake, mended with the next one
 	sign(200, "owner-3", seedOf(owner))
 	require.Equal(t, 104.0, sign(403, "sender-2", seedOf(owner))["code"])
-	require.Contains(t, sign(403, "sender-3", seedOf(owner))["detail"], "sender-3 does not sign this")
+	require.Contains(t, sign(403, "sender-3", seedOf(owner))["detail"], "sender-3 is not a signer of this draft")
 	sign(403, "counterparty-3", seedOf(owner))
 	sign(422, "boss-3", seedOf(owner))
 	b.ok(422, "PUT", path+"/signatures/sender-2", "short")

@@ -59,10 +59,10 @@ type Session struct {
 func (s Session) party() bool { return s.Account != 0 && s.Device != market.ID{} }
 
 var (
-	errUser   = errors.New("the user name is neither an account's number nor a device's id, nor both with an @ between them")
-	errAccess = errors.New("the account has no access now with this password: it ended, or begins with the next purchase")
-	errDevice = errors.New("no such device, or its pass is over, or signed by somebody else")
-	errParty  = errors.New("the account neither offers to provide the readings of the device by a service of its owner, nor may audit one")
+	errUser   = errors.New("the user name must be an account number, a device ID, or both joined by @")
+	errAccess = errors.New("this password gives no access now: access has expired, or starts with the next purchase")
+	errDevice = errors.New("unknown device, or its password has expired or has an invalid signature")
+	errParty  = errors.New("the account is neither a provider nor an eligible auditor of the owner's service for this device")
 )
 
 // Login lets in who has access now to anything, or is a device. Without a user name anybody may come.

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package broker hands readings from devices to those who may have them, over MQTT. Who that is follows from the ledger: [Access]
-// asks the copy that the portal has anyway, at each login and again for every single message.
+// Package broker delivers device readings to authorised subscribers over MQTT. [Access] checks authorisation against
+// the portal's ledger copy, at each login and for every message.
 //
-//	+/sensor/1m       everybody, also without a name
-//	ID/sensor/live    who bought access, or won the key of the device in an auction
+//	+/sensor/1m       public, including anonymous clients
+//	ID/sensor/live    accounts that bought access, or won the device's key in an auction
 //
-// A reader's user name is the number of the account, the password the secret that it sealed for this broker (AccessBuy) or that was
-// sealed for it (KeyDeliver). A device's are described in package feed.
+// A subscriber's user name is its account number. The password is the secret that it encrypted to this broker
+// (AccessBuy) or received from the owner (KeyDeliver). Package feed describes device credentials.
 //
-// The messages are distributed in this process (embedded.go), or by a Mosquitto behind it (mosquitto.go), which people notice nothing of.
+// Messages are distributed in process (embedded.go) or through a transparent proxy to Mosquitto (mosquitto.go).
 package broker
 
 import (

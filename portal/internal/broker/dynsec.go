@@ -33,7 +33,7 @@ const (
 )
 
 // errSetup means that Mosquitto has to be told something first, and trying again is of no use.
-var errSetup = errors.New("mosquitto is not set up for this portal: edgebft portal serve --help says what its configuration needs")
+var errSetup = errors.New("mosquitto is not set up for this portal: see edgebft portal serve --help for the required configuration")
 
 // order is a command of the plugin; answer is what comes of it.
 type (
@@ -66,7 +66,7 @@ func command(at *url.URL, password string) (*dynsec, error) {
 	t = d.client.Subscribe(orders+"/response", 0, d.hear)
 	if !t.WaitTimeout(obeying) || t.Error() != nil {
 		d.end()
-		return nil, fmt.Errorf("%w (user %q may not give orders)", errSetup, at.User.Username())
+		return nil, fmt.Errorf("%w (user %q may not send dynamic security commands)", errSetup, at.User.Username())
 	}
 	return d, nil
 }
@@ -122,7 +122,7 @@ func (d *dynsec) send(list []order) ([]answer, error) {
 	case <-d.lost:
 		return nil, errAway
 	case <-time.After(obeying):
-		return nil, fmt.Errorf("%w (nothing obeys on %s)", errSetup, orders)
+		return nil, fmt.Errorf("%w (no response to commands on %s)", errSetup, orders)
 	}
 }
 

@@ -90,7 +90,7 @@ func (*hook) Provides(b byte) bool {
 func (h *hook) OnConnectAuthenticate(c *mqtt.Client, p packets.Packet) bool {
 	s, err := h.access.Login(string(p.Connect.Username), string(p.Connect.Password))
 	if err != nil {
-		h.log.Debug("somebody was not let in", "user", string(p.Connect.Username), "from", c.Net.Remote, "reason", err)
+		h.log.Debug("client rejected", "user", string(p.Connect.Username), "from", c.Net.Remote, "reason", err)
 		return false
 	}
 	// Who takes the id of somebody else would throw that one out; so everybody has ids of their own.

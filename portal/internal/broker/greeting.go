@@ -47,7 +47,7 @@ func introduce(p *packets.Packet, g *guest) []byte {
 	return b.Bytes()
 }
 
-var errUnknown = errors.New("mosquitto does not know a name that it was told")
+var errUnknown = errors.New("mosquitto does not recognise a user name that the portal registered")
 
 // answerOf reads the CONNACK, and nothing of what follows.
 func answerOf(inside io.Reader) ([]byte, error) {

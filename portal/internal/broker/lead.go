@@ -28,7 +28,7 @@ func (m *mosquitto) accept() {
 		}
 		m.tasks.Go(func() {
 			if err := m.serve(c); err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
-				m.Logger.Debug("a client was sent away", "from", c.RemoteAddr().String(), "reason", err)
+				m.Logger.Debug("client rejected", "from", c.RemoteAddr().String(), "reason", err)
 			}
 			_ = c.Close()
 		})

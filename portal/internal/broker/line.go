@@ -32,7 +32,7 @@ func (l *line) next() (first byte, body []byte, p *packets.Packet, err error) {
 		return 0, nil, nil, err
 	}
 	if n > largest {
-		return 0, nil, nil, fmt.Errorf("a packet of %d bytes; allowed are %d", n, largest)
+		return 0, nil, nil, fmt.Errorf("a packet of %d bytes exceeds the limit of %d", n, largest)
 	}
 	l.body = slices.Grow(l.body[:0], int(n))[:n]
 	if _, err = io.ReadFull(l.from, l.body); err != nil {
@@ -48,7 +48,7 @@ func (l *line) next() (first byte, body []byte, p *packets.Packet, err error) {
 	}
 	if l.version == 0 {
 		if p.FixedHeader.Type != packets.Connect {
-			return 0, nil, nil, errors.New("the first packet is no CONNECT")
+			return 0, nil, nil, errors.New("the first packet is not CONNECT")
 		}
 		l.version = p.ProtocolVersion
 	}
@@ -91,7 +91,7 @@ func decode(p *packets.Packet, body []byte) (err error) {
 	case packets.Auth:
 		return p.AuthDecode(body)
 	}
-	return fmt.Errorf("clients send no packets of type %d", p.FixedHeader.Type)
+	return fmt.Errorf("clients must not send packets of type %d", p.FixedHeader.Type)
 }
 
 // sound lets only whole packets through to the library.

@@ -108,7 +108,7 @@ func (m *mosquitto) follow(err error) {
 		}
 		if err.Error() != told {
 			told = err.Error()
-			m.Logger.Warn("no connection to mosquitto; trying again", "address", m.Mosquitto.Host, "error", told)
+			m.Logger.Warn("no connection to mosquitto; retrying", "address", m.Mosquitto.Host, "error", told)
 		}
 		select {
 		case <-time.After(again):

@@ -18,7 +18,7 @@ const (
 	EventsMost = 10_000
 )
 
-var errTooMany = fmt.Errorf("more than %d events, counted for each parcel: divide the document", EventsMost)
+var errTooMany = fmt.Errorf("more than %d events, counted for each parcel: split the document", EventsMost)
 
 // Read returns the events of a document, of the answer to a query, or the one event that r has, in the order of their times. One that is wrong, or
 // repacks goods, has the whole refused.
@@ -28,7 +28,7 @@ func Read(r io.Reader) ([]Event, error) {
 		return nil, err
 	}
 	if len(text) > DocumentMost {
-		return nil, fmt.Errorf("more than %d MiB: divide the document", DocumentMost>>20)
+		return nil, fmt.Errorf("more than %d MiB: split the document", DocumentMost>>20)
 	}
 	list, err := eventsIn(bytes.TrimPrefix(text, []byte("\ufeff")))
 	if err != nil {
@@ -55,7 +55,7 @@ type eventList []json.RawMessage
 func (l *eventList) UnmarshalJSON(text []byte) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	if first, err := d.Token(); err != nil || first != json.Delim('[') {
-		return errors.New("eventList is no list")
+		return errors.New("eventList is not a list")
 	}
 	for d.More() {
 		if len(*l) == EventsMost {
@@ -73,7 +73,7 @@ func (l *eventList) UnmarshalJSON(text []byte) error {
 func eventsIn(text []byte) (eventList, error) {
 	switch head := bytes.TrimSpace(text); {
 	case len(head) == 0:
-		return nil, errors.New("it is empty")
+		return nil, errors.New("the document is empty")
 	case bytes.IndexByte(head[:min(len(head), 4)], 0) >= 0:
 		return nil, errors.New("this looks like UTF-16: save it as UTF-8")
 	case head[0] == '<':
@@ -107,9 +107,9 @@ func decode(text []byte, into any) error {
 	}
 	if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
 		if wrong.Field == "" {
-			return fmt.Errorf("a document or an event is an object, not this %.40s", wrong.Value)
+			return fmt.Errorf("a document or event must be an object, got %.40s", wrong.Value)
 		}
-		return fmt.Errorf("%s cannot be this %.40s", wrong.Field, wrong.Value)
+		return fmt.Errorf("%s has the wrong type: got %.40s", wrong.Field, wrong.Value)
 	}
 	return err
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // ErrRepacking says that an event changes what is in a parcel.
-var ErrRepacking = errors.New("the ledger follows whole parcels, and takes no repacking")
+var ErrRepacking = errors.New("the ledger tracks whole parcels and does not support repacking")
 
 // Event is what an event says about one parcel.
 type Event struct {
@@ -62,7 +62,7 @@ var (
 // ParcelID is the ledger's id of the parcel with a name.
 func ParcelID(name string) (market.ID, error) {
 	if !uri.MatchString(name) {
-		return market.ID{}, fmt.Errorf("%.80q is no name of a parcel: that is a URI of 500 characters at most, like urn:epc:id:sscc:0614141.1234567890", name)
+		return market.ID{}, fmt.Errorf("%.80q is not a valid parcel name: expected a URI of 500 characters at most, like urn:epc:id:sscc:0614141.1234567890", name)
 	}
 	h := sha256.Sum256([]byte("BFTMKT/parcel/v1" + name))
 	return market.ID(h[:len(market.ID{})]), nil
@@ -129,7 +129,7 @@ func (e *event) what(x *Event) error {
 	case x.BizStep == "repackaging" || x.BizStep == "unpacking":
 		return fmt.Errorf("%w: bizStep is %s", ErrRepacking, x.BizStep)
 	case e.Error != nil:
-		return errors.New("it has an errorDeclaration, and the ledger takes no event back: anchor the right one")
+		return errors.New("errorDeclaration is not supported, because anchored events cannot be retracted: anchor the correct event")
 	}
 	return nil
 }
@@ -152,13 +152,13 @@ func (e *event) when(x *Event) (err error) {
 func (e *event) parcels(a *market.EpcisAnchor) ([]string, error) {
 	all := append(e.EPCs, e.Children...)
 	if len(all) > math.MaxUint16 {
-		return nil, fmt.Errorf("it lists %d things, and the ledger counts to %d", len(all), math.MaxUint16)
+		return nil, fmt.Errorf("the event lists %d items; the limit is %d", len(all), math.MaxUint16)
 	}
 	slices.Sort(all)
 	all = slices.Compact(all)
 	switch {
 	case e.Parent == "" && (len(all) == 0 || a.EventType == market.AggregationEvent):
-		return nil, errors.New("it names no parcel: that is parentID, or in an ObjectEvent each entry of epcList")
+		return nil, errors.New("the event names no parcel: set parentID, or epcList in an ObjectEvent")
 	case e.Parent == "":
 		return all, nil
 	case len(all) > 0:

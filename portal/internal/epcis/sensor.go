@@ -71,7 +71,7 @@ func celsius(v float64, unit string) (c float64, _ error) {
 		return 0, fmt.Errorf("uom of a temperature is %.20q, and has to be CEL, FAH or KEL", unit)
 	}
 	if c < -zero || 10*c > Hottest {
-		return 0, fmt.Errorf("%v %s is no temperature of a parcel", v, unit)
+		return 0, fmt.Errorf("%v %s is not a valid parcel temperature", v, unit)
 	}
 	return c, nil
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package feed is what devices, brokers and readers agree on: under which MQTT topics readings travel, and how a device logs in.
+// Package feed defines the MQTT topics and device credentials shared by devices, brokers and subscribers.
 //
-// A topic is the device's id in hex, and a name: 00112233445566778899aabbccddeeff/sensor/live. The ledger knows the name
-// by its SHA-256, so that a broker finds out who may read a topic from the topic alone.
+// A topic is the device's id in hex, and a name: 00112233445566778899aabbccddeeff/sensor/live. The ledger identifies
+// the name by its SHA-256, so that a broker can check authorisation from the topic alone.
 package feed
 
 import (

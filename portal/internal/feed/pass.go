@@ -62,7 +62,7 @@ func (p Pass) Password() string {
 func ParsePass(text string) (p Pass, err error) {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(b) != 8+len(p.Sig) {
-		return p, errors.New("the password of a device is 72 bytes in base64url: the end of its time, and a signature")
+		return p, errors.New("a device password must be 72 bytes in base64url: expiry time and signature")
 	}
 	return Pass{binary.BigEndian.Uint64(b), market.Sig(b[8:])}, nil
 }

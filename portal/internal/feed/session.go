@@ -42,7 +42,7 @@ func (s Session) Token() string {
 func ParseToken(text string) (s Session, err error) {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(b) != 16+len(s.Sig) {
-		return s, errors.New("a token is 80 bytes in base64url: account, end, and a signature")
+		return s, errors.New("a token must be 80 bytes in base64url: account, expiry time and signature")
 	}
 	return Session{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), market.Sig(b[16:])}, nil
 }

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package invite has the invitations of registrars. A code says whose it is, until when it holds and how many tokens its bearer begins with,
-// and ends with a secret that follows from all that and the registrar's key: registrars remember only those that were used.
+// Package invite implements registrars' invitation codes. A code contains the registrar, the expiry time, the initial
+// balance, and a secret derived from these fields and the registrar's key. Registrars therefore store only the codes
+// that were used.
 //
-// A newcomer shows the first part, and proves to know the secret with a hash that covers the new key. Whoever sees that, the
-// portal among others, cannot let anybody else in with it.
+// An applicant presents the public fields and proves knowledge of the secret with a hash that covers the new key. An
+// observer, such as the portal, cannot reuse the proof for another key.
 package invite
 
 import (
@@ -51,7 +52,7 @@ func (v *Invitation) secret(seed [32]byte, chain uint32) ([]byte, error) {
 // New returns the code of an invitation to a marketplace, by the account whose key has a seed.
 func New(seed [32]byte, registrar uint64, chain uint32, end time.Time, tokens uint64) (string, error) {
 	if s := end.Unix(); s < 0 || s > math.MaxUint32 {
-		return "", errors.New("an invitation ends before the year 2106")
+		return "", errors.New("an invitation must expire before the year 2106")
 	}
 	v := Invitation{Registrar: registrar, End: end, Tokens: tokens}
 	if _, err := rand.Read(v.ID[:]); err != nil {
@@ -69,7 +70,7 @@ func proof(secret []byte, chain uint32, key market.Key) []byte {
 	return h.Sum(nil)
 }
 
-var errCode = errors.New("this is no invitation: copy all of its letters, or the whole link")
+var errCode = errors.New("invalid invitation: copy the whole code or link")
 
 // Show returns what somebody with a code sends to the portal, for a new key.
 func Show(code string, chain uint32, key market.Key) (string, error) {
@@ -106,7 +107,7 @@ func Check(shown string, seed [32]byte, chain uint32, key market.Key, now time.T
 	case !hmac.Equal(proven, proof(secret, chain, key)):
 		return v, errors.New("this invitation is not from the registrar of this marketplace")
 	case !now.Before(v.End):
-		return v, errors.New("this invitation is over since " + v.End.UTC().Format("2 Jan 2006, 15:04 MST") + ": ask for a new one")
+		return v, errors.New("this invitation expired on " + v.End.UTC().Format("2 Jan 2006, 15:04 MST") + ": ask for a new one")
 	}
 	return v, nil
 }

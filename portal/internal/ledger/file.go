@@ -75,7 +75,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 	_, err = io.ReadFull(b, buf[:len(fileMagic)])
 	parts := amounts[string(buf[:len(fileMagic)])]
 	if err != nil || parts == 0 {
-		return nil, fmt.Errorf("this is no saved copy of a marketplace: it does not begin with %q", fileMagic)
+		return nil, fmt.Errorf("this is not a saved copy of the ledger: it does not begin with %q", fileMagic)
 	}
 	number := func() (uint32, error) {
 		_, err := io.ReadFull(b, buf[:4])
@@ -93,7 +93,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 		return nil, fmt.Errorf("saved copy: %w", err)
 	}
 	if _, err := io.ReadFull(b, buf[:12]); err != nil {
-		return nil, fmt.Errorf("saved copy: place of the last event: %w", err)
+		return nil, fmt.Errorf("saved copy: position of the last event: %w", err)
 	}
 	floor := Place{Applied: binary.BigEndian.Uint64(buf[:]), Index: int(binary.BigEndian.Uint32(buf[8:]))}
 	if n, err = number(); err != nil || n > receiptsKept {
@@ -133,7 +133,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 	return l, nil
 }
 
-var errLarge = fmt.Errorf("more than there can be")
+var errLarge = fmt.Errorf("size limit exceeded")
 
 func orLarge(err error) error {
 	if err == nil {

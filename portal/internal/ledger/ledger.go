@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ledger keeps a copy of the marketplace beside a cluster: it executes certified blocks on a state of its own,
-// compares roots, and answers from there. It knows no network.
+// Package ledger maintains a local copy of the marketplace: it executes certified blocks, verifies state roots and
+// serves reads. It does no networking.
 //
-// A Ledger is made at genesis, or goes on from a file that it wrote earlier (Save, Load). Whoever follows the
-// cluster gives it block after block (Apply); everybody else looks at it: View for records and lists, Prove for a record
-// that somebody else shall believe, Receipt and Await for what became of a transaction, Events for what happened.
+// A Ledger starts at genesis or resumes from a file (Save, Load). The follower passes it each block (Apply). Readers
+// use View for records and lists, Prove for Merkle proofs, Receipt and Await for transaction results, and Events for
+// the event stream.
 package ledger
 
 import (

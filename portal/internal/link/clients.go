@@ -20,7 +20,7 @@ type clients struct {
 	stop  context.Context
 }
 
-var errStopped = errors.New("the portal ends")
+var errStopped = errors.New("the portal is shutting down")
 
 // newClients adds them to a host. They end with stop.
 func newClients(stop context.Context, host *nettcp.Host, first protocols.NodeID, count int, newClient func(protocols.NodeID) protocols.Client) (*clients, error) {

@@ -63,7 +63,7 @@ func Clock(ctx context.Context, c ClockConfig) error {
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), node.Stopping)
 	defer cancel()
 	if err := host.Stop(end); err != nil {
-		return fmt.Errorf("the connections do not end: %w", err)
+		return fmt.Errorf("cannot close the connections: %w", err)
 	}
 	return nil
 }

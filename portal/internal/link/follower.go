@@ -37,7 +37,7 @@ func followers(c *Config, x *node.System) epoch.NewReader {
 				f.check(c.Ledger.Apply(cert, requests))
 			},
 			Restore: func(cert *smr.Certificate, app protocols.Application) {
-				c.Logger.Info("this portal was away for longer than the validators keep blocks, and took their state", "transactions", cert.Applied)
+				c.Logger.Info("this portal fell behind the validators' retained blocks and caught up by state transfer", "transactions", cert.Applied)
 				f.check(c.Ledger.Adopt(cert, app.(*market.State)))
 			},
 		}

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package link joins a portal to the cluster that runs its marketplace. One process has the client ids of one grant: the first
-// follows the certified blocks, or has questions ordered where there are none; the second makes ledger time advance, and the others
-// have transactions ordered.
+// Package link connects a portal to its cluster. A process uses the client IDs of one grant. The first follows
+// certified blocks, or sends ordered queries if the protocol has no certificates. The second advances ledger time. The
+// others submit transactions.
 package link
 
 import (
@@ -169,7 +169,7 @@ func (l *Link) Control(dir string, logger *slog.Logger) (*node.Control, error) {
 func openControl(c *node.Cluster, h *nettcp.Host, self protocols.NodeID, dir string, logger *slog.Logger) (*node.Control, error) {
 	x, err := node.OpenControl(c, h, self, dir, logger)
 	if errors.Is(err, node.ErrRunning) {
-		return nil, fmt.Errorf("this portal runs already: %w", err)
+		return nil, fmt.Errorf("this portal is already running: %w", err)
 	}
 	return x, err
 }

@@ -121,7 +121,7 @@ func (t *tail) catchUp(ctx context.Context) error {
 	for wait := rest; ; wait = min(2*wait, time.Minute) {
 		state, later, err := t.copy(ctx)
 		if errors.Is(err, errGone) {
-			t.logger.Warn("the validators are faster than this portal takes their state; it shows what was before, and tries again", "transactions", t.ledger.Applied(), "wait", wait)
+			t.logger.Warn("state transfer cannot keep up with the validators; serving stale state and retrying", "transactions", t.ledger.Applied(), "wait", wait)
 			select {
 			case <-t.after(wait):
 			case <-ctx.Done():
@@ -132,7 +132,7 @@ func (t *tail) catchUp(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		t.logger.Info("this portal was away for longer than the validators keep transactions, and took their state", "transactions", state.Version())
+		t.logger.Info("this portal fell behind the validators' retained transactions and caught up by state transfer", "transactions", state.Version())
 		if err := t.ledger.Adopt(&smr.Certificate{Applied: state.Version(), Root: state.Root()}, state); err != nil {
 			return err
 		}
@@ -140,7 +140,7 @@ func (t *tail) catchUp(ctx context.Context) error {
 	}
 }
 
-var errGone = errors.New("the copy of the state is gone")
+var errGone = errors.New("the state snapshot is no longer available")
 
 func (t *tail) copy(ctx context.Context) (*market.State, *journal.Answer, error) {
 	var data []byte

@@ -30,7 +30,7 @@ const (
 )
 
 // ErrSettings says that an endpoint cannot be opened as it was described.
-var ErrSettings = errors.New("the station cannot be let in like that")
+var ErrSettings = errors.New("invalid station settings")
 
 // Biller decides who charges, and keeps what stations report. Its methods are called one at a time.
 type Biller interface {
@@ -59,10 +59,10 @@ type Endpoint struct {
 // Listen opens an address, and returns the URL for the station. Serve closes it.
 func (e *Endpoint) Listen(address string) (string, error) {
 	if e.Name == "" || url.QueryEscape(e.Name) != e.Name || path.Clean("/"+e.Name) != "/"+e.Name {
-		return "", fmt.Errorf("%w: its name %q has to be of letters, digits, - and _", ErrSettings, e.Name)
+		return "", fmt.Errorf("%w: its name %q must consist of letters, digits, - and _", ErrSettings, e.Name)
 	}
 	if n := len(e.Password); n != 0 && (n < passwordLeast || n > passwordMost) {
-		return "", fmt.Errorf("%w: its password has %d characters, and OCPP wants %d to %d", ErrSettings, n, passwordLeast, passwordMost)
+		return "", fmt.Errorf("%w: its password has %d characters, and OCPP requires %d to %d", ErrSettings, n, passwordLeast, passwordMost)
 	}
 	at, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil {
@@ -72,7 +72,7 @@ func (e *Endpoint) Listen(address string) (string, error) {
 		return "", fmt.Errorf("%w: whoever reaches %s could report charges, so the station needs a password", ErrSettings, address)
 	}
 	if !at.IP.IsLoopback() && e.Certificate == "" {
-		e.Logger.Warn("the password of the station and the tokens of drivers travel in clear without a certificate", "address", address)
+		e.Logger.Warn("the password of the station and the tokens of drivers travel unencrypted without a certificate", "address", address)
 	}
 	if e.listener, err = net.ListenTCP("tcp", at); err != nil {
 		return "", err
@@ -123,7 +123,7 @@ func (e *Endpoint) greet(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "a station that sends the header Origin needs a password", http.StatusForbidden)
 		return
 	case path.Base(r.URL.Path) != e.Name:
-		http.Error(w, "this is for the station at /ocpp/"+e.Name, http.StatusNotFound)
+		http.Error(w, "the station's endpoint is /ocpp/"+e.Name, http.StatusNotFound)
 		return
 	}
 	u := websocket.Upgrader{Subprotocols: []string{Subprotocol}, HandshakeTimeout: patience, CheckOrigin: func(*http.Request) bool { return true }}
@@ -133,8 +133,8 @@ func (e *Endpoint) greet(w http.ResponseWriter, r *http.Request) {
 	}
 	defer c.Close()
 	if c.Subprotocol() != Subprotocol {
-		e.Logger.Warn("the station does not speak "+Subprotocol, "offers", websocket.Subprotocols(r))
-		_ = c.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.CloseProtocolError, "only "+Subprotocol+" is spoken here"), time.Now().Add(patience))
+		e.Logger.Warn("the station does not support "+Subprotocol, "offers", websocket.Subprotocols(r))
+		_ = c.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.CloseProtocolError, "only "+Subprotocol+" is supported"), time.Now().Add(patience))
 		return
 	}
 	ctx, hangUp := context.WithCancel(r.Context())
@@ -149,7 +149,7 @@ func (e *Endpoint) greet(w http.ResponseWriter, r *http.Request) {
 	e.talking.Lock()
 	defer e.talking.Unlock()
 	if err := e.talk(ctx, c); ctx.Err() == nil {
-		e.Logger.Info("the station has gone", "reason", err)
+		e.Logger.Info("station disconnected", "reason", err)
 	}
 }
 
@@ -187,7 +187,7 @@ func (e *Endpoint) answer(ctx context.Context, text []byte) []any {
 	}
 	if err != nil {
 		answer := errorFrame(f.id, err)
-		e.Logger.Info("a call of the station was refused", "code", err.Code, "reason", answer[3])
+		e.Logger.Info("rejected a call from the station", "code", err.Code, "reason", answer[3])
 		return answer
 	}
 	return []any{kindResult, f.id, result}
@@ -222,8 +222,8 @@ func (e *Endpoint) call(ctx context.Context, f *frame) (any, *Error) {
 		}
 		status, err := e.Biller.Transaction(ctx, &event)
 		if err != nil {
-			e.Logger.Error("an event of the station cannot be kept", "error", err)
-			return nil, fault(InternalError, "the event cannot be kept now: send it again")
+			e.Logger.Error("cannot store an event from the station", "error", err)
+			return nil, fault(InternalError, "cannot store the event now: send it again")
 		}
 		return verdict(status), nil
 	}

@@ -55,7 +55,7 @@ func readFrame(text []byte) (f frame, _ *Error) {
 	var parts []json.RawMessage
 	if json.Unmarshal(text, &parts) != nil || len(parts) < 3 || json.Unmarshal(parts[0], &f.kind) != nil ||
 		json.Unmarshal(parts[1], &f.id) != nil || f.id == "" || len(f.id) > idMost {
-		return frame{id: noID}, fault("RpcFrameworkError", `a message is like [2, "id", "Action", {}], with an id of %d characters at most`, idMost)
+		return frame{id: noID}, fault("RpcFrameworkError", `a message must have the form [2, "id", "Action", {}], with an id of %d characters at most`, idMost)
 	}
 	whole := false
 	switch f.kind {
@@ -67,10 +67,10 @@ func readFrame(text []byte) (f frame, _ *Error) {
 		f.err = new(Error)
 		whole = len(parts) == 5 && json.Unmarshal(parts[2], &f.err.Code) == nil && json.Unmarshal(parts[3], &f.err.Description) == nil
 	default:
-		return f, fault("MessageTypeNotSupported", "there are no messages of type %d, only of 2, 3 and 4", f.kind)
+		return f, fault("MessageTypeNotSupported", "unsupported message type %d: must be 2, 3 or 4", f.kind)
 	}
 	if !whole {
-		return f, fault("RpcFrameworkError", "this is no whole message of type %d", f.kind)
+		return f, fault("RpcFrameworkError", "incomplete message of type %d", f.kind)
 	}
 	return f, nil
 }
@@ -86,11 +86,11 @@ type request interface{ check() *Error }
 // readRequest decodes and checks a payload.
 func readRequest(payload json.RawMessage, into request) *Error {
 	if payload[0] != '{' {
-		return fault("FormatViolation", "the payload of a call is an object")
+		return fault("FormatViolation", "the payload of a call must be an object")
 	}
 	err := json.Unmarshal(payload, into)
 	if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
-		return fault("TypeConstraintViolation", "%s cannot be this %s", wrong.Field, wrong.Value)
+		return fault("TypeConstraintViolation", "%s has the wrong type: got %s", wrong.Field, wrong.Value)
 	}
 	if err != nil {
 		return fault("PropertyConstraintViolation", "%v", err)

@@ -131,7 +131,7 @@ func (s *StatusNotification) check() *Error {
 
 func (t *Token) check() *Error {
 	if len(t.Token) > idMost {
-		return fault("PropertyConstraintViolation", "idToken has %d characters, and may have %d", len(t.Token), idMost)
+		return fault("PropertyConstraintViolation", "idToken has %d characters; the limit is %d", len(t.Token), idMost)
 	}
 	return required(field{"idToken.type", t.Type != ""})
 }
@@ -150,15 +150,15 @@ func (e *TransactionEvent) check() *Error {
 	}
 	switch {
 	case e.Type != Started && e.Type != Updated && e.Type != Ended:
-		return fault("PropertyConstraintViolation", "eventType is Started, Updated or Ended, not %q", e.Type)
+		return fault("PropertyConstraintViolation", "eventType must be Started, Updated or Ended, not %q", e.Type)
 	case len(e.Transaction.ID) > idMost:
-		return fault("PropertyConstraintViolation", "transactionId has %d characters, and may have %d", len(e.Transaction.ID), idMost)
+		return fault("PropertyConstraintViolation", "transactionId has %d characters; the limit is %d", len(e.Transaction.ID), idMost)
 	case *e.SeqNo < 0:
-		return fault("PropertyConstraintViolation", "seqNo counts from 0, and is %d", *e.SeqNo)
+		return fault("PropertyConstraintViolation", "seqNo must be at least 0, got %d", *e.SeqNo)
 	case e.Timestamp.Unix() < 0:
 		return fault("PropertyConstraintViolation", "timestamp is before 1970")
 	case e.EVSE != nil && e.EVSE.ID < 1:
-		return fault("PropertyConstraintViolation", "evse.id counts from 1, and is %d", e.EVSE.ID)
+		return fault("PropertyConstraintViolation", "evse.id must be at least 1, got %d", e.EVSE.ID)
 	case e.Token != nil:
 		return e.Token.check()
 	}

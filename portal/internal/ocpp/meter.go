@@ -90,14 +90,14 @@ func (s *Sample) wh() (float64, error) {
 	case "kWh":
 		exponent += 3
 	default:
-		return 0, fmt.Errorf("the register is in Wh or kWh, not in %.20q", s.Unit.Unit)
+		return 0, fmt.Errorf("the register must be in Wh or kWh, not in %.20q", s.Unit.Unit)
 	}
 	if s.Value == nil {
 		return 0, fmt.Errorf("a sample of %s has no value", register)
 	}
 	wh := *s.Value * math.Pow10(exponent)
 	if !(wh >= 0 && wh <= whMost) {
-		return 0, fmt.Errorf("a register cannot stand at %v Wh", wh)
+		return 0, fmt.Errorf("invalid register value %v Wh", wh)
 	}
 	return wh, nil
 }

@@ -176,8 +176,8 @@ func TestRegisters(t *testing.T) {
 		`{"value":1,"phase":"L1"},{"value":9},{"value":5,"location":"EV"}`:               9,
 		`{"value":80,"measurand":"SoC","unitOfMeasure":{"unit":"Percent"}}`:              nil,
 		`{"value":1,"measurand":"` + register + `","unitOfMeasure":{"unit":"varh"}}`:     "Wh or kWh",
-		`{"value":-1}`: "cannot stand",
-		`{"value":0,"unitOfMeasure":{"multiplier":400}}`: "cannot stand",
+		`{"value":-1}`: "invalid register value",
+		`{"value":0,"unitOfMeasure":{"multiplier":400}}`: "invalid register value",
 		`{}`: "no value",
 	} {
 		var e TransactionEvent

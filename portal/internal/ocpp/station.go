@@ -81,7 +81,7 @@ func (s *Station) exchange(ctx context.Context, action string, request any) (fra
 	}
 	f, wrong := readFrame(text)
 	if wrong != nil || f.id != id || f.kind == kindCall {
-		return f, fmt.Errorf("%.80q is no answer to call %s", text, id)
+		return f, fmt.Errorf("%.80q is not a response to call %s", text, id)
 	}
 	return f, nil
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package order brings transactions into the ledger: it gives them to the cluster, one of each account at a time and in the
-// order of their nonces, and waits until the copy of the ledger has seen them in a certified block.
+// Package order submits transactions to the cluster, one at a time per account and in nonce order, and waits until the
+// local ledger copy has applied them from a certified block.
 package order
 
 import (
@@ -20,7 +20,7 @@ type Cluster interface {
 }
 
 // ErrPending says that nothing is known yet of a transaction that was sent on; it may still be ordered.
-var ErrPending = errors.New("the transaction is on its way; ask for it again")
+var ErrPending = errors.New("the transaction is pending; poll for its result")
 
 // ErrNoQuorum says that too few replicas are connected. The transaction was not sent.
 var ErrNoQuorum = errors.New("too few validators can be reached; nothing was sent")

@@ -157,7 +157,7 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 	case err == nil:
 		return r, nil
 	case q.stop.Err() != nil:
-		return r, fmt.Errorf("%w: the portal ends", ErrPending)
+		return r, fmt.Errorf("%w: the portal is shutting down", ErrPending)
 	}
 	select {
 	case e := <-submitted:

@@ -91,7 +91,7 @@ func TestPageFollows(t *testing.T) {
 		await fetch('/stop');
 		await until(() => !status().includes('All is well'));
 		return status()`)
-	require.Contains(t, status, "Validators: 2 of 4. Nothing can be ordered: it takes 3.")
+	require.Contains(t, status, "Validators: 2 of 4. No quorum: ordering needs 3 validators.")
 }
 
 // What somebody has typed and where the keyboard is stay when the page brings itself up to date.
@@ -283,15 +283,15 @@ func TestVerifiedInBrowser(t *testing.T) {
 	}{
 		{device: plug, want: "true"},
 		{device: saw, want: "true"},
-		{plug, "false Record: The record does not stand in what the validators signed.", fmt.Sprintf("/v1/devices/%x", plug), fmt.Sprintf("%016x%x", owner, d.TDHash), fmt.Sprintf("%016x%x", rival, d.TDHash)},
+		{plug, "false Record: The record is not part of the state that the validators signed.", fmt.Sprintf("/v1/devices/%x", plug), fmt.Sprintf("%016x%x", owner, d.TDHash), fmt.Sprintf("%016x%x", rival, d.TDHash)},
 		{
-			plug, "false Record: Only 1 of the validators signed this; it takes 2.", fmt.Sprintf("/v1/devices/%x", plug),
+			plug, "false Record: Only 1 of the validators signed this; the minimum is 2.", fmt.Sprintf("/v1/devices/%x", plug),
 			`"signatures":\[\{"validator":(\d+),("signature":"\w+")\}.*?\]`, `"signatures":[{"validator":$1,$2},{"validator":"$1",$2}]`,
 		},
 		{saw, "false Owners: An owner is missing", fmt.Sprintf("/v1/devices/%x/owners", saw), `"to":"4"`, `"to":"5"`},
 		{saw, "false Owners: Account 4 sold this device, and it belonged to account 3.", fmt.Sprintf("/v1/devices/%x/owners", saw), `"from":"3"`, `"from":"4"`},
 		{plug, "false Description: The description was changed", fmt.Sprintf("/v1/things/%x", d.TDHash), "Kitchen", "Kitshen"},
-		{plug, "What this portal says of the beginning of the marketplace does not fit its fingerprint.", "/v1/genesis", "verify: ", "verify: 0"},
+		{plug, "The genesis file from this portal does not match its fingerprint.", "/v1/genesis", "verify: ", "verify: 0"},
 		{plug, "The keys of the validators cannot be read.", "/v1/epochs", `"faults":1`, `"faults":-4294967295`},
 	}
 	portal := f.portal()

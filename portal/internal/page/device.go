@@ -62,7 +62,7 @@ func (s *server) device(w http.ResponseWriter, r *http.Request) {
 		s.ledger.View(func(v *ledger.View) { found = s.single(v, &scope{Path: r.URL.Path, query: r.URL.Query()}, id, &x) })
 	}
 	if !found {
-		s.missing(w, r, "There is no such device. If it is new, it may still be on its way: try again in a moment.")
+		s.missing(w, r, "There is no such device. If it is new, it may still be pending: try again in a moment.")
 		return
 	}
 	x.Withheld = s.withheld(x.Owner.Account)

@@ -57,7 +57,7 @@ func (s *server) energy(v *ledger.View, in *scope) (any, string) {
 		number, err := strconv.ParseUint(in.query.Get("slot"), 10, 64)
 		id := market.SlotID(uint32(place), number)
 		if _, ok := v.Slot(id); !ok || wrong != nil || err != nil {
-			return nil, "There is no such slot, or the ledger has forgotten it."
+			return nil, "There is no such slot, or it has been pruned."
 		}
 		in.Object, slots = &id, []market.ID{id}
 		x.Orders = leaf(in, "orders", v.Traders(id), nil, func(account uint64) order { return orderOf(v, id, account) })

@@ -49,9 +49,9 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 		f := finding{"Validators", fmt.Sprintf("%d of %d", up, all), "All can be reached.", true}
 		switch {
 		case up < need:
-			f.Good, f.Meaning = false, fmt.Sprintf("Nothing can be ordered: it takes %d. Everything that was decided is safe, and can be read here.", need)
+			f.Good, f.Meaning = false, fmt.Sprintf("No quorum: ordering needs %d validators. Committed transactions are safe and can still be read here.", need)
 		case up < all:
-			f.Good, f.Meaning = false, fmt.Sprintf("The marketplace goes on: it takes %d. Start the others again.", need)
+			f.Good, f.Meaning = false, fmt.Sprintf("The marketplace is still available: the quorum is %d. Restart the other validators.", need)
 		}
 		x.Findings = append(x.Findings, f)
 	}
@@ -62,24 +62,24 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 	})
 	wall := s.o.Now()
 	age := finding{"Last certificate", "none yet", "It comes with the first transaction.", true}
-	ordered := "So many were ordered and certified."
+	ordered := "Total ordered and certified."
 	if s.o.Unproven != "" {
-		age.Name, ordered = "Last transaction", "So many were ordered."
+		age.Name, ordered = "Last transaction", "Total ordered."
 	}
 	if at := s.ledger.Certified(); !at.IsZero() {
 		age.Value, age.Meaning = ago(wall.Sub(at)), fmt.Sprintf("%s signed the last block.", count(signers, "validator", "validators"))
 		if s.o.Unproven != "" {
-			age.Meaning = s.o.Unproven + " makes no certificates. Enough validators answered alike."
+			age.Meaning = s.o.Unproven + " makes no certificates. Enough validators sent matching replies."
 		}
 	}
 	clock := finding{"Ledger clock", "right", "It is less than a second behind the clock of this portal.", true}
 	switch behind := wall.Sub(s.o.Origin().Add(milliseconds(now))); {
 	case now == 0:
-		clock = finding{"Ledger clock", "not started", "It goes on while a portal collects the clocks of the validators.", false}
+		clock = finding{"Ledger clock", "not started", "It advances while a portal collects the clocks of the validators.", false}
 	case behind > late:
-		clock = finding{"Ledger clock", span(behind) + " behind", "Auctions and access do not end in time. One portal has to run without --reserve, or \"edgebft portal clock\" beside them.", false}
+		clock = finding{"Ledger clock", span(behind) + " behind", "Auctions and access do not expire on time. One portal has to run without --standby-clock, or \"edgebft portal clock\" has to run as well.", false}
 	case behind >= time.Second:
-		clock.Value, clock.Meaning = span(behind)+" behind", "That is as it should be: it moves on about once a second."
+		clock.Value, clock.Meaning = span(behind)+" behind", "This is normal: it advances about once a second."
 	case behind < -late:
 		clock = finding{"Ledger clock", span(-behind) + " ahead", "Set the clock of this machine, or those of the validators.", false}
 	}
@@ -87,7 +87,7 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 		finding{"Transactions", grouped(applied), ordered, true}, age, clock,
 		finding{"Devices", grouped(uint64(devices)), "", true})
 	if s.o.Clients != nil {
-		x.Findings = append(x.Findings, finding{"Clients of the broker", grouped(uint64(s.o.Clients())), "Devices and readers that are connected now.", true})
+		x.Findings = append(x.Findings, finding{"Broker clients", grouped(uint64(s.o.Clients())), "Devices and readers that are connected now.", true})
 	}
 	if s.o.Certificates != nil {
 		x.Findings = append(x.Findings, expiry(s.o.Certificates(), wall)...)
@@ -105,7 +105,7 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	x.News = s.news(nil)
-	s.show(w, r, http.StatusOK, "operator", "Operation", "2s", &x)
+	s.show(w, r, http.StatusOK, "operator", "Status", "2s", &x)
 }
 
 // expiry says when the first certificate ends.
@@ -114,13 +114,13 @@ func expiry(list []Certificate, now time.Time) []finding {
 		return nil
 	}
 	first := slices.MinFunc(list, func(a, b Certificate) int { return a.End.Compare(b.End) })
-	f := finding{"Certificates end in", span(first.End.Sub(now)), fmt.Sprintf("The first to end is that of %s, on %s.", first.Name, first.End.UTC().Format("2 Jan 2006")), true}
+	f := finding{"Certificates expire in", span(first.End.Sub(now)), fmt.Sprintf("The certificate of %s expires first, on %s.", first.Name, first.End.UTC().Format("2 Jan 2006")), true}
 	switch left := first.End.Sub(now); {
 	case left <= 0:
 		f.Name, f.Value, f.Good = "Certificates", "over", false
-		f.Meaning = fmt.Sprintf("That of %s ended on %s: connections are refused until there is a new one.", first.Name, first.End.UTC().Format("2 Jan 2006"))
+		f.Meaning = fmt.Sprintf("The certificate of %s expired on %s: connections are refused until it is renewed.", first.Name, first.End.UTC().Format("2 Jan 2006"))
 	case left < soon:
-		f.Good, f.Meaning = false, f.Meaning+" Put a new one in its place before that."
+		f.Good, f.Meaning = false, f.Meaning+" Renew it before then."
 	}
 	return []finding{f}
 }

@@ -35,7 +35,7 @@ type earned struct {
 type part struct{ Source, Amount string }
 
 // incomeSources name the parts of a ledger.Income. The first four have a column even where they brought nothing.
-var incomeSources = []string{"Live data", "Auctions", "Services", "Channels", "Charging", "Energy", "Parcels", "Cover", "Features"}
+var incomeSources = []string{"Live data", "Auctions", "Services", "Channels", "Charging", "Energy", "Parcels", "Insurance", "Features"}
 
 type holding struct {
 	person
@@ -96,7 +96,7 @@ func (s *server) withheld(owner uint64) string {
 			title = s.title(&d)
 		}
 	})
-	return fmt.Sprintf("It fell %s, because %s won the data of %s and did not get the key in time. The money went back.", s.at(e.Time).Away(), s.person(e.Account).Name, title)
+	return fmt.Sprintf("It fell %s, because %s won the data of %s and did not get the key in time. The money was refunded.", s.at(e.Time).Away(), s.person(e.Account).Name, title)
 }
 
 func (s *server) owners(v *ledger.View) (list []holding) {

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package page is the portal's door for people: HTML before the copy of the marketplace (package ledger).
+// Package page is the portal's web interface, on top of the local ledger copy (package ledger).
 //
-// There is one view for each kind of visitor: who looks for data (search.go), who owns devices (owner.go), who runs the
-// marketplace (operator.go), a page for each device, and one each for charging, energy, parcels and cover (trade.go).
-// They are written here, read without JavaScript, and are kept
-// up to date by htmx, which asks for the same page again and changes what is new in it.
+// It has views for data buyers (search.go), device owners (owner.go) and operators (operator.go), a page per device,
+// and pages for charging, energy, parcels and insurance (trade.go). Pages are rendered on the server and are readable
+// without JavaScript. htmx polls the current page and updates the parts that changed.
 //
-// Everything comes from this program: the policy that each page is sent with lets a browser load nothing from elsewhere, and run
-// no script that stands in the page. Whatever accounts and devices call themselves is text.
+// All assets are embedded. The Content Security Policy forbids other origins and inline scripts. Names of accounts and
+// devices are escaped as text.
 package page
 
 import (
@@ -156,8 +155,8 @@ func (s *server) show(w http.ResponseWriter, r *http.Request, status int, name, 
 	s.ledger.View(func(v *ledger.View) { f.Applied, f.Time = v.Version(), s.at(v.Now()) })
 	var b bytes.Buffer
 	if err := s.pages[name].ExecuteTemplate(&b, "frame.html", &f); err != nil {
-		s.o.Log.Error("a page failed by our fault", "path", r.URL.Path, "error", err)
-		http.Error(w, "the portal made a mistake; its log says more", http.StatusInternalServerError)
+		s.o.Log.Error("internal error while rendering a page", "path", r.URL.Path, "error", err)
+		http.Error(w, "internal error; see the portal's log", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")

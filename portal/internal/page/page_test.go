@@ -203,7 +203,7 @@ func TestSearch(t *testing.T) {
 	for question, want := range map[string]string{
 		"":                                        "4 devices, 3 of them for sale",
 		"?class=plug":                             "4 devices, 3 of them for sale",
-		"?class=thermometer":                      "No device fits.",
+		"?class=thermometer":                      "No device matches.",
 		"?caps=switches":                          "2 devices, 1 of them for sale",
 		"?min.max_watts=2000":                     "3 devices, 2 of them for sale",
 		"?max.max_watts=2,000":                    "2 devices, 2 of them for sale",
@@ -217,7 +217,7 @@ func TestSearch(t *testing.T) {
 		"?maxPrice=cheap":                         "",
 		"?class=spaceship":                        "",
 		"?near=47,8&km=NaN":                       "",
-		"?after=ffffffffffffffffffffffffffffffff": "No device fits.",
+		"?after=ffffffffffffffffffffffffffffffff": "No device matches.",
 	} {
 		if want == "" {
 			require.Contains(t, f.get(http.StatusUnprocessableEntity, "/"+question), "Please correct:", question)
@@ -305,13 +305,13 @@ func TestOperator(t *testing.T) {
 	f.now = origin.Add(61 * time.Second)
 	require.Contains(t, f.get(http.StatusOK, "/operator"), "All is well.")
 	f.up.Store(3)
-	require.Contains(t, f.get(http.StatusOK, "/operator"), "Validators: 3 of 4. The marketplace goes on: it takes 3.")
+	require.Contains(t, f.get(http.StatusOK, "/operator"), "Validators: 3 of 4. The marketplace is still available: the quorum is 3.")
 	f.up.Store(2)
-	require.Contains(t, f.get(http.StatusOK, "/operator"), "Validators: 2 of 4. Nothing can be ordered: it takes 3.")
+	require.Contains(t, f.get(http.StatusOK, "/operator"), "Validators: 2 of 4. No quorum: ordering needs 3 validators.")
 	f.up.Store(4)
 	require.Contains(t, f.get(http.StatusOK, "/operator"), "<strong>365 days</strong>")
 	f.expires = f.now.Add(50 * time.Hour)
-	require.Contains(t, f.get(http.StatusOK, "/operator"), "Certificates end in: 2 days. The first to end is that of these pages, on 16 Mar 2026. Put a new one")
+	require.Contains(t, f.get(http.StatusOK, "/operator"), "Certificates expire in: 2 days. The certificate of these pages expires first, on 16 Mar 2026. Renew it")
 	f.expires = f.now.Add(-time.Hour)
 	require.Contains(t, f.get(http.StatusOK, "/operator"), "Certificates: over.")
 	f.now = origin.Add(3 * time.Minute)

@@ -52,7 +52,7 @@ func (s *server) parcels(v *ledger.View, in *scope) (any, string) {
 	if given := in.query.Get("parcel"); given != "" {
 		id, ok := idOf(given)
 		if !ok {
-			return nil, "The number of a parcel is 32 digits and letters from a to f."
+			return nil, "A parcel ID has 32 characters: digits and the letters a to f."
 		}
 		in.Object, parcels, shipments = &id, nil, nil
 		if _, ok := v.Shipment(id); ok {

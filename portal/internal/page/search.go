@@ -57,7 +57,7 @@ func (s *server) readLimits(q url.Values) (list []limits, err error) {
 			}
 			n, wrong := strconv.ParseUint(strings.ReplaceAll(end.text, ",", ""), 10, 32)
 			if wrong != nil {
-				err = fmt.Errorf("%q is no whole number for %s", end.text, l.Text)
+				err = fmt.Errorf("%q is not a whole number for %s", end.text, l.Text)
 			}
 			*end.into = uint32(n)
 		}
@@ -86,7 +86,7 @@ func (s *server) readWish(q url.Values) (f wish, err error) {
 	for _, name := range q["caps"] {
 		bit, ok := s.o.Vocabulary.Capabilities[name]
 		if !ok {
-			return f, fmt.Errorf("no device here can do %q", name)
+			return f, fmt.Errorf("unknown capability %q", name)
 		}
 		f.caps |= 1 << bit
 	}
@@ -102,7 +102,7 @@ func (s *server) readWish(q url.Values) (f wish, err error) {
 	}
 	if f.MaxPrice != "" {
 		if f.maxPrice, err = strconv.ParseUint(strings.ReplaceAll(f.MaxPrice, ",", ""), 10, 64); err != nil {
-			return f, fmt.Errorf("the price %q is no whole number of tokens", f.MaxPrice)
+			return f, fmt.Errorf("the price %q is not a whole number of tokens", f.MaxPrice)
 		}
 	}
 	if f.Near == "" {
@@ -119,7 +119,7 @@ func (s *server) readWish(q url.Values) (f wish, err error) {
 		}
 	}
 	if f.km, err = strconv.ParseFloat(f.Km, 64); err != nil || !(f.km > 0) {
-		return f, fmt.Errorf("the distance %q is no number of kilometres", f.Km)
+		return f, fmt.Errorf("the distance %q is not a number of kilometres", f.Km)
 	}
 	return f, nil
 }
@@ -218,7 +218,7 @@ func (s *server) search(w http.ResponseWriter, r *http.Request) {
 	}
 	x.Found = fmt.Sprintf("%s, %d of them for sale", count(len(x.Devices), "device", "devices"), sale)
 	if len(x.Devices) == 0 {
-		x.Found = "No device fits. Take away a filter, or look further around."
+		x.Found = "No device matches. Remove a filter, or widen the search area."
 	}
 	x.Map = mapOf(x.Devices)
 	s.show(w, r, status, "search", "Find data", "5s", &x)

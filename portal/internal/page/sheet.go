@@ -23,7 +23,7 @@ type sheet[R any] struct {
 func leaf[K, R any](x *scope, name string, keys []K, rank func(K) uint64, row func(K) R) (p sheet[R]) {
 	if rank != nil {
 		if len(keys) > devicesRead {
-			p.Note = fmt.Sprintf("Only %s of %s were looked at. Choose an account to see fewer.", grouped(devicesRead), grouped(uint64(len(keys))))
+			p.Note = fmt.Sprintf("Only %s of %s were searched. Choose an account to see fewer.", grouped(devicesRead), grouped(uint64(len(keys))))
 		}
 		keys = ranked(keys[:min(len(keys), devicesRead)], rank)
 	}

@@ -53,7 +53,7 @@ var families = []family{
 	{"charging", "Charging", ledger.ChargingEvents, (*server).charging},
 	{"energy", "Energy", ledger.EnergyEvents, (*server).energy},
 	{"parcels", "Parcels", ledger.ParcelEvents, (*server).parcels},
-	{"cover", "Cover", ledger.CoverEvents, (*server).cover},
+	{"cover", "Insurance", ledger.CoverEvents, (*server).cover},
 }
 
 func (s *server) trade(f family) http.HandlerFunc {

@@ -63,7 +63,7 @@ func TestWorkedExamples(t *testing.T) {
 			"/charging":              {"25 tokens a kWh | and 60 tokens an hour", "41,120 Wh | in 2 h 30 min | 2,000 tokens | 1,178 tokens | 822 tokens |"},
 			"/charging?account=1004": {"account 1004 has 3,822 tokens.", "account 1004 paid 1,178 tokens to account 1001 for 41,120 Wh"},
 			"/charging?account=1001": {"account 1001 has 1,178 tokens."},
-			"/owner?account=1001":    {"Channels | Charging | Together |", "| 1,178 | 1,178 tokens |"},
+			"/owner?account=1001":    {"Channels | Charging | Total |", "| 1,178 | 1,178 tokens |"},
 		},
 		"AC11": {"/charging": {"| 1,000 tokens | 28 over the limit, not paid | 0 tokens |", "expired | – | 2,000 tokens | – | 2,000 tokens |"}},
 		"AC12": {
@@ -75,18 +75,18 @@ func TestWorkedExamples(t *testing.T) {
 			"/parcels?account=1002": {"account 1002 has 8,500 tokens."},
 		},
 		"energy": {
-			"/energy": {"the grid supplier's bill stays outside", "2,000 Wh at 22 tokens a kWh | rounding left 2 tokens for the kitty"},
+			"/energy": {"the grid supplier bills as before", "2,000 Wh at 22 tokens a kWh | rounding left 2 tokens for the treasury"},
 			"/energy?market=1&slot=1": {
 				"account 1002 | 1,200 Wh at 30 | – | bought 1,200 Wh for 27 tokens |",
 				"account 1003 | 800 Wh at 24 | – | bought 800 Wh for 18 tokens |",
 				"account 1004 | 1,000 Wh at 18 | – | not filled |",
 				"account 1005 | – | 900 Wh at 10 | sold 900 Wh for 19 tokens |",
-				"account 1006 | – | 1,500 Wh at 20 | sold 1,100 Wh for 24 tokens | 1,000 Wh fed in; paid 4 tokens for what was missing |",
+				"account 1006 | – | 1,500 Wh at 20 | sold 1,100 Wh for 24 tokens | 1,000 Wh fed in; paid 4 tokens for the shortfall |",
 			},
 			"/energy?account=1006": {"account 1006 has 20 tokens.", "Slot 1 market 1 | – | 1,500 Wh at 20 |", "account 1006 was 100 Wh short"},
 		},
 		"cover": {
-			"/cover":              {"A cover trusts the device", "60 tokens so far | paid out 5,000 tokens, for reading 2", "60 tokens so far | closed; the insurer has the sum back"},
+			"/cover":              {"A policy trusts the device", "60 tokens so far | paid out 5,000 tokens, for reading 2", "60 tokens so far | closed; the insurer has the sum back"},
 			"/cover?account=1001": {"account 1001 has 5,060 tokens."},
 			"/cover?account=1002": {"account 1002 has 5,040 tokens."},
 		},
@@ -102,11 +102,11 @@ func TestWorkedExamples(t *testing.T) {
 	}
 
 	f, order := told(t, all, "firmware", nil)
-	require.Contains(t, f.read("/energy"), "Not switched on.")
+	require.Contains(t, f.read("/energy"), "Not enabled.")
 	require.Contains(t, f.read("/cover"), "edgebft portal param tier 2")
 	require.NotContains(t, f.read("/cover"), "upgrade")
 	order()
-	require.NotContains(t, f.read("/energy"), "Not switched on.")
+	require.NotContains(t, f.read("/energy"), "Not enabled.")
 	var car market.ID
 	f.Ledger.View(func(v *ledger.View) { car = v.Devices[0] })
 	require.Regexp(t, `Runsversion 2,.* Feature 7 \| on until 12 Jun 2026.* \| until 13 Apr 2026`, f.read(fmt.Sprintf("/devices/%x", car)))
@@ -139,7 +139,7 @@ func TestAddressesOfTrade(t *testing.T) {
 	}
 	require.Contains(t, f.read("/charging"), "no. 1 taken, any other free")
 	f.do(maker, &market.DeviceRevoke{Device: id})
-	require.Contains(t, f.read("/cover"), "revoked: no reading can pay any more")
+	require.Contains(t, f.read("/cover"), "revoked: can no longer trigger a payout")
 }
 
 // A table shows each row once, those that go on first, and says when it has not looked at all.
@@ -230,7 +230,7 @@ func TestTradeInBrowser(t *testing.T) {
 		for (const frame of document.querySelectorAll('iframe')) faults.push(...frame.contentWindow.faults);
 		return said.join('\n')`, seedOf(buyer), parcel, device))
 	for _, want := range []string{
-		"too little money", "Connector 2 is reserved for you, with 2,000 tokens locked.", "You have paid 1,178 tokens, and got 822 tokens back.",
+		"insufficient funds", "Connector 2 is reserved for you, with 2,000 tokens locked.", "You have paid 1,178 tokens, and got 822 tokens back.",
 		"Your order to sell 900 Wh at 10 tokens", "You hold parcel ab000000 now.", "You have paid 60 tokens for 30 more minutes.", "you have 700 tokens back.",
 	} {
 		require.Contains(t, said, want)

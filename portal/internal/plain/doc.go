@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package plain is the marketplace in JSON: it writes records, payloads and answers for people and for programs in other
-// languages, reads them back, and describes them for an OpenAPI document. Everything follows from the Go types:
+// Package plain converts marketplace records, payloads and query results to and from JSON, and generates their OpenAPI
+// schemas. The encoding is derived from the Go types:
 //
-//   - names of fields begin with a small letter: TDHash is tdHash, PayMS payMs
+//   - names of fields begin with a lower-case letter: TDHash is tdHash, PayMS payMs
 //   - 64-bit numbers are decimal strings, since JavaScript is exact up to 2^53 only; smaller ones are numbers
 //   - ids, hashes, keys and signatures are in hex, other bytes in base64url without padding
-//   - what is one of few is a name: kinds, modes, states, roles, verdicts, parameters
+//   - enumerations are names: kinds, modes, states, roles, verdicts, parameters
 //
-// What does not follow from a type stands in the tables of names.go and exceptions.go.
+// Special cases are listed in the tables of names.go and exceptions.go.
 package plain

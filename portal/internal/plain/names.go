@@ -46,7 +46,7 @@ func (e *enum) value(name string, bits int) (uint64, error) {
 	if v, err := strconv.ParseUint(name, 10, bits); err == nil {
 		return v, nil
 	}
-	return 0, fmt.Errorf("%q is none of %s%s", name, strings.Join(e.names, ", "), protocols.Suggest(name, e.names))
+	return 0, fmt.Errorf("%q is not one of %s%s", name, strings.Join(e.names, ", "), protocols.Suggest(name, e.names))
 }
 
 var (

@@ -45,7 +45,7 @@ func structShape(t reflect.Type) *shape {
 	s.read = func(data []byte, v reflect.Value) error {
 		var parts map[string]json.RawMessage
 		if err := json.Unmarshal(data, &parts); err != nil {
-			return errors.New("an object in { } is needed here")
+			return errors.New("expected a JSON object")
 		}
 		for i := range s.fields {
 			f := &s.fields[i]

@@ -125,14 +125,14 @@ func TestFieldNames(t *testing.T) {
 func TestWhatIsWrongIsNamed(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"to":"2","amout":"5"}`:            `there is no field "amout"; did you mean "amount"?`,
-		`{"to":"2","amount":-5}`:            `amount: -5 is no decimal number`,
-		`{"amount":9007199254740993}`:       `amount: 9007199254740993 is beyond 2^53`,
-		`{"amount":1.5}`:                    `amount: 1.5 is no decimal number`,
-		`{"amount":null}`:                   `amount: null is no decimal number`,
-		`[]`:                                `an object in { } is needed here`,
+		`{"to":"2","amount":-5}`:            `amount: -5 is not a decimal number`,
+		`{"amount":9007199254740993}`:       `amount: 9007199254740993 exceeds 2^53`,
+		`{"amount":1.5}`:                    `amount: 1.5 is not a decimal number`,
+		`{"amount":null}`:                   `amount: null is not a decimal number`,
+		`[]`:                                `expected a JSON object`,
 		`{"to":`:                            `this is not JSON`,
 		`{"memo":"base64url:!"}`:            `memo: "!" is not base64url`,
-		`{"amount":"99999999999999999999"}`: `no decimal number`,
+		`{"amount":"99999999999999999999"}`: `not a decimal number`,
 	} {
 		_, err := Payload(market.TypeTransfer, []byte(text))
 		require.ErrorContains(t, err, want, text)

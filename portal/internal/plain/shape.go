@@ -214,10 +214,10 @@ func longShape(digits func([]byte, reflect.Value) []byte, parse func(string, ref
 				s = s[1 : len(s)-1]
 			}
 			if err := parse(s, v); err != nil {
-				return fmt.Errorf(`%s is no decimal number like "1200" of at most 64 bits`, data)
+				return fmt.Errorf(`%s is not a decimal number like "1200" of at most 64 bits`, data)
 			}
 			if n, err := strconv.ParseInt(s, 10, 64); !quotes && (err != nil || max(n, -n) > 1<<53) {
-				return fmt.Errorf("%s is beyond 2^53, where not every program is exact: write it in quotes", data)
+				return fmt.Errorf("%s exceeds 2^53, where JSON numbers can lose precision: write it in quotes", data)
 			}
 			return nil
 		},
@@ -227,7 +227,7 @@ func longShape(digits func([]byte, reflect.Value) []byte, parse func(string, ref
 func numberShape(t reflect.Type, digits func([]byte, reflect.Value) []byte) *shape {
 	return &shape{kind: number, write: digits, read: func(data []byte, v reflect.Value) error {
 		if err := standard(data, v); err != nil {
-			return fmt.Errorf("%s is no number that fits into %s", data, t.Kind())
+			return fmt.Errorf("%s is not a number that fits into %s", data, t.Kind())
 		}
 		return nil
 	}}
@@ -318,7 +318,7 @@ func listShape(t reflect.Type) *shape {
 		read: func(data []byte, v reflect.Value) error {
 			var parts []json.RawMessage
 			if err := json.Unmarshal(data, &parts); err != nil {
-				return errors.New("a list in [ ] is needed here")
+				return errors.New("expected a JSON array")
 			}
 			if t.Kind() == reflect.Array {
 				if len(parts) > t.Len() {
@@ -356,7 +356,7 @@ func mapShape(t reflect.Type) *shape {
 		read: func(data []byte, v reflect.Value) error {
 			var parts map[string]json.RawMessage
 			if err := json.Unmarshal(data, &parts); err != nil {
-				return errors.New("an object in { } is needed here")
+				return errors.New("expected a JSON object")
 			}
 			v.Set(reflect.MakeMapWithSize(t, len(parts)))
 			for k, part := range parts {

@@ -85,9 +85,9 @@ func LoseKey(t *testing.T, site Site, plug market.ID) {
 		await fetch('/test/close');
 		await all('won at 800 tokens; waiting for the key|the owner');
 		await fetch('/test/late');
-		await all('the owner did not send the key; your money is back');
+		await all('the owner did not send the key; you were refunded');
 		return told + '|' + await (await fetch('/devices/%x')).text();`, plug))
 	require.Contains(t, told, "1 bid placed.")
 	require.Contains(t, page, "reputation 33 of 100")
-	require.Contains(t, page, "won the data of Kitchen plug and did not get the key in time. The money went back.")
+	require.Contains(t, page, "won the data of Kitchen plug and did not get the key in time. The money was refunded.")
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package thing checks and keeps descriptions of devices: W3C Thing Descriptions 1.1, which say what a device offers and where.
-// The ledger has only the SHA-256 of the exact bytes, under the device's tdHash.
+// Package thing validates and stores descriptions of devices: W3C Thing Descriptions 1.1, which say what a device
+// offers and where. The ledger has only the SHA-256 of the exact bytes, under the device's tdHash.
 package thing
 
 import (
@@ -63,15 +63,15 @@ func Check(b []byte, chain uint32) (device market.ID, err error) {
 		return device, fmt.Errorf("this is not JSON: %w", err)
 	}
 	if err := schema().Validate(doc); err != nil {
-		return device, fmt.Errorf("this is no Thing Description 1.1: %s", short(err))
+		return device, fmt.Errorf("this is not a valid Thing Description 1.1: %s", short(err))
 	}
 	var t description
 	if err := json.Unmarshal(b, &t); err != nil {
-		return device, fmt.Errorf("this is no Thing Description 1.1: %w", err)
+		return device, fmt.Errorf("this is not a valid Thing Description 1.1: %w", err)
 	}
 	id, ok := strings.CutPrefix(t.ID, fmt.Sprintf("urn:edgebft:%d:", chain))
 	if n, err := hex.Decode(device[:], []byte(id[:min(len(id), 2*len(device))])); !ok || err != nil || n != len(device) || t.ID != URN(chain, device) {
-		return device, fmt.Errorf("its id is %q; it must be urn:edgebft:%d: and the device's id in small hex", t.ID, chain)
+		return device, fmt.Errorf("its id is %q; it must be urn:edgebft:%d: and the device's id in lower-case hex", t.ID, chain)
 	}
 	return device, t.secured()
 }

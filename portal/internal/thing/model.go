@@ -42,17 +42,17 @@ func modelSchema(b []byte) (*jsonschema.Schema, error) {
 		return nil, fmt.Errorf("this is not JSON: %w", err)
 	}
 	if name := reference(doc); name != "" {
-		return nil, fmt.Errorf("the schema of a model stands by itself, and has no %s", name)
+		return nil, fmt.Errorf("a model's schema must be self-contained and must not use %s", name)
 	}
 	const name = "urn:edgebft:model"
 	c := jsonschema.NewCompiler()
 	c.UseLoader(jsonschema.SchemeURLLoader{}) // loads nothing
 	if err := c.AddResource(name, doc); err != nil {
-		return nil, fmt.Errorf("this is no JSON Schema: %w", err)
+		return nil, fmt.Errorf("this is not a valid JSON Schema: %w", err)
 	}
 	s, err := c.Compile(name)
 	if err != nil {
-		return nil, fmt.Errorf("this is no JSON Schema: %w", err)
+		return nil, fmt.Errorf("this is not a valid JSON Schema: %w", err)
 	}
 	return s, nil
 }

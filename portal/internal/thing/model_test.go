@@ -25,9 +25,9 @@ func TestModels(t *testing.T) {
 	}
 	for text, wrong := range map[string]string{
 		b.String() + "}}":                        "has no $ref",
-		`{"type":"plug"}`:                        "no JSON Schema",
-		`{"pattern":"("}`:                        "no JSON Schema",
-		`{"$schema":"http://x/"}`:                "no JSON Schema",
+		`{"type":"plug"}`:                        "not a valid JSON Schema",
+		`{"pattern":"("}`:                        "not a valid JSON Schema",
+		`{"$schema":"http://x/"}`:                "not a valid JSON Schema",
 		`{`:                                      "not JSON",
 		`"` + strings.Repeat("x", MaxSize) + `"`: "at most",
 	} {

@@ -42,7 +42,7 @@ type entry struct {
 }
 
 // ErrFull says that there is no room, and nothing that could go.
-var ErrFull = errors.New("there is no room for more descriptions")
+var ErrFull = errors.New("the description store is full")
 
 // Open returns the store in a directory, which it makes if need be. limit is in bytes.
 func Open(dir string, limit int64) (*Store, error) {

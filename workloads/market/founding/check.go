@@ -27,10 +27,10 @@ func (f *File) checkValidators() error {
 		return f.errorf("", "chain is missing; it is a random number from 1 to 4294967295 that no other ledger has")
 	}
 	if f.Rules > market.LatestRules {
-		return f.errorf("rules", "this program knows the rules of ledgers up to version %d, not %d; take a later release", market.LatestRules, f.Rules)
+		return f.errorf("rules", "this release supports ledger rules up to version %d, not %d; upgrade to a later release", market.LatestRules, f.Rules)
 	}
 	if n := len(f.Validators); n < 3*f.F+1 {
-		return f.errorf("validators", "%d validators withstand %d faulty ones; f = %d needs %d", n, max((n-1)/3, 0), f.F, 3*f.F+1)
+		return f.errorf("validators", "%d validators tolerate %d faulty ones; f = %d needs %d", n, max((n-1)/3, 0), f.F, 3*f.F+1)
 	} else if n > market.MaxReports {
 		return f.errorf("validators", "%d validators; at most %d are possible", n, market.MaxReports)
 	}
@@ -45,7 +45,7 @@ func (f *File) checkAccounts() error {
 			return f.errorf(path, "the number of the account is missing; write account: 12")
 		}
 		if other, twice := numbers[account]; twice {
-			return f.errorf(path+".account", "account %d stands at %s already; every account has a number of its own", account, other)
+			return f.errorf(path+".account", "account %d is already defined at %s; account numbers must be unique", account, other)
 		}
 		numbers[account] = path
 		for _, key := range owned {
@@ -53,7 +53,7 @@ func (f *File) checkAccounts() error {
 				return f.errorf(path, "a key of account %d is missing; edgebft portal genesis entry prints it", account)
 			}
 			if other, twice := keys[key]; twice {
-				return f.errorf(path, "key %s stands at %s already; a key is for one purpose", key, other)
+				return f.errorf(path, "key %s is already used at %s; keys must be unique", key, other)
 			}
 			keys[key] = path
 		}
@@ -91,19 +91,19 @@ func (f *File) checkRoles() error {
 	}
 	for i := range f.Accounts {
 		if a := &f.Accounts[i]; slices.Contains(a.Roles, Registrar) && slices.Contains(a.Roles, Administrator) {
-			return f.errorf(fmt.Sprintf("accounts[%d].roles", i), "account %d is registrar and administrator; give the roles to two people, so that nobody can both let people in and change the rules", a.Account)
+			return f.errorf(fmt.Sprintf("accounts[%d].roles", i), "account %d is registrar and administrator; give the roles to two people, so that nobody can both open accounts and change the rules", a.Account)
 		}
 	}
 	for _, need := range []struct {
 		role Role
 		why  string
 	}{
-		{Registrar, "nobody else can let people in"},
-		{Maker, "nobody else can register devices"},
-		{Auditor, "nobody else can report the uptime of services"},
+		{Registrar, "only this role can open accounts"},
+		{Maker, "only this role can register devices"},
+		{Auditor, "only this role can report the uptime of services"},
 	} {
 		if len(with(need.role)) == 0 {
-			return f.errorf("accounts", "nobody has the role %s; give it to somebody: %s", need.role, need.why)
+			return f.errorf("accounts", "no account has the role %s; assign it: %s", need.role, need.why)
 		}
 	}
 	if n := len(with(Administrator)); n < f.AdminQuorum {
@@ -117,7 +117,7 @@ func (f *File) checkRoles() error {
 		return f.errorf("accounts", "every auditor has the organisation of a client or of a provider, whom it may not audit; give one an organisation of its own")
 	}
 	if !slices.ContainsFunc(f.Accounts, func(a Account) bool { return a.Balance > 0 }) {
-		return f.errorf("accounts", "nobody has a balance, and there will never be more tokens; newcomers need somebody who pays them")
+		return f.errorf("accounts", "no account has a balance, and tokens cannot be minted later; fund an account that can pay new users")
 	}
 	return nil
 }
@@ -154,10 +154,10 @@ func (f *File) checkModels() error {
 		for _, name := range sortedKeys(list.names) {
 			n, path := list.names[name], "vocabulary."+list.name+"."+name
 			if n < 0 || n > list.most {
-				return f.errorf(path, "%d; 0 to %d are possible", n, list.most)
+				return f.errorf(path, "%d is out of range: must be 0 to %d", n, list.most)
 			}
 			if other, twice := seen[n]; twice {
-				return f.errorf(path, "%d is the number of %s already", n, other)
+				return f.errorf(path, "%d is already assigned to %s", n, other)
 			}
 			seen[n] = name
 		}

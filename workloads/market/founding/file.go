@@ -26,18 +26,18 @@ type Key = strict.Key
 type File struct {
 	Schema int `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	// Chain is bound into every signature of the ledger.
-	Chain int64 `key:"chain" min:"1" max:"4294967295" doc:"random number of the ledger, bound into all its signatures"`
+	Chain int64 `key:"chain" min:"1" max:"4294967295" doc:"random chain ID, included in all signatures"`
 	// Rules of a new file are the latest ones.
-	Rules int64 `key:"rules" min:"1" doc:"version of the rules that the ledger goes by"`
-	F     int   `key:"f" min:"0" max:"5461" doc:"how many validators may be faulty"`
+	Rules int64 `key:"rules" min:"1" doc:"version of the ledger rules"`
+	F     int   `key:"f" min:"0" max:"5461" doc:"number of faulty validators to tolerate"`
 	// Root is the state that all this describes.
-	Root        Key         `key:"root" doc:"state root that the ledger begins with"`
-	Validators  []Validator `key:"validators" doc:"who runs the replicas, in their order"`
-	AdminQuorum int         `key:"admin_quorum" min:"1" max:"64" doc:"how many administrators must sign a change of parameters"`
-	Accounts    []Account   `key:"accounts" doc:"accounts that exist from the beginning, beside those of the validators"`
-	Params      Params      `key:"params" doc:"parameters that are not as usual, by name"`
-	Models      []Model     `key:"models" doc:"device models that exist from the beginning"`
-	Vocabulary  Vocabulary  `key:"vocabulary" doc:"names for the numbers that the ledger has"`
+	Root        Key         `key:"root" doc:"initial state root"`
+	Validators  []Validator `key:"validators" doc:"validators, in replica order"`
+	AdminQuorum int         `key:"admin_quorum" min:"1" max:"64" doc:"number of administrators that must sign a parameter change"`
+	Accounts    []Account   `key:"accounts" doc:"initial accounts, excluding validator accounts"`
+	Params      Params      `key:"params" doc:"parameter overrides, by name"`
+	Models      []Model     `key:"models" doc:"initial device models"`
+	Vocabulary  Vocabulary  `key:"vocabulary" doc:"names for the ledger's numeric codes"`
 
 	data []byte // as it was read or written
 	doc  *strict.Document
@@ -46,23 +46,23 @@ type File struct {
 // Validator runs a replica.
 type Validator struct {
 	Account      int64 `key:"account" min:"1" max:"9223372036854775807" doc:"number of its account, which gets a share of the fees"`
-	Organisation int64 `key:"organisation" min:"0" max:"4294967295" doc:"number of who stands behind it"`
+	Organisation int64 `key:"organisation" min:"0" max:"4294967295" doc:"organisation ID of the validator"`
 	Key          Key   `key:"key" doc:"Ed25519 key of its account, which signs readings of its clock"`
 	// The keys of its process.
 	TLS    Key `key:"tls" doc:"Ed25519 key of its certificate"`
 	Verify Key `key:"verify" doc:"Ed25519 key of its messages"`
-	Agree  Key `key:"agree" doc:"X25519 key that its MAC keys come from"`
+	Agree  Key `key:"agree" doc:"X25519 key that its MAC keys are derived from"`
 }
 
 // Account is an account that exists from the beginning.
 type Account struct {
-	Account      int64  `key:"account" min:"1" max:"9223372036854775807" doc:"its number"`
-	Name         string `key:"name" doc:"whose it is, for people; the ledger does not have it"`
+	Account      int64  `key:"account" min:"1" max:"9223372036854775807" doc:"account number"`
+	Name         string `key:"name" doc:"display name; not stored in the ledger"`
 	Key          Key    `key:"key" doc:"Ed25519 key of its owner"`
 	Balance      int64  `key:"balance" min:"0" max:"4611686018427387904" doc:"tokens"`
-	Stake        int64  `key:"stake" min:"0" max:"4611686018427387904" doc:"tokens that are staked and free"`
-	Roles        []Role `key:"roles" doc:"what its owner may do beside trading"`
-	Organisation int64  `key:"organisation" min:"0" max:"4294967295" doc:"number of who stands behind it"`
+	Stake        int64  `key:"stake" min:"0" max:"4611686018427387904" doc:"staked tokens that are not locked"`
+	Roles        []Role `key:"roles" doc:"roles of the account; trading needs none"`
+	Organisation int64  `key:"organisation" min:"0" max:"4294967295" doc:"organisation ID of the validator"`
 }
 
 // Params are parameters of the marketplace by name.
@@ -70,7 +70,7 @@ type Params map[string]int64
 
 // Model is a device model.
 type Model struct {
-	ID           ID       `key:"id" doc:"its 16 bytes"`
+	ID           ID       `key:"id" doc:"16-byte model ID"`
 	Maker        int64    `key:"maker" min:"1" max:"9223372036854775807" doc:"account of its maker"`
 	Class        string   `key:"class" doc:"class of its devices, as in the vocabulary"`
 	Capabilities []string `key:"capabilities" doc:"what its devices can do, as in the vocabulary"`
@@ -84,7 +84,7 @@ type Vocabulary struct {
 	Attributes   map[string]int64 `key:"attributes" doc:"attributes of devices: 0 to 65535"`
 	Units        map[string]int64 `key:"units" doc:"units of readings: 0 to 65535"`
 	// Organisations are who stands behind accounts.
-	Organisations map[string]int64 `key:"organisations" doc:"who stands behind accounts: 0 to 4294967295"`
+	Organisations map[string]int64 `key:"organisations" doc:"organisations that own accounts: 0 to 4294967295"`
 }
 
 // Empty implements strict.Emptier.
@@ -99,7 +99,7 @@ type ID market.ID
 func (id *ID) ParseScalar(s string) error {
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b) != len(id) {
-		return fmt.Errorf("%q is no id; write 32 hexadecimal digits", s)
+		return fmt.Errorf("%q is not a valid id; write 32 hexadecimal digits", s)
 	}
 	copy(id[:], b)
 	return nil
@@ -144,11 +144,11 @@ func Parse(name string, data []byte) (*File, error) {
 	}
 	switch f.Root {
 	case Key{}:
-		return nil, f.doc.Errorf("", "root is missing; what stands here begins with the state root %s", root)
+		return nil, f.doc.Errorf("", "root is missing; the file's contents yield the state root %s", root)
 	case root:
 		return f, nil
 	}
-	return nil, f.doc.Errorf("root", "the file was changed after it was made: its root is %s, and what stands in it begins with %s; take the file that all others have", f.Root, root)
+	return nil, f.doc.Errorf("root", "the file was modified: its root is %s, but its contents yield %s; use the same file as the other parties", f.Root, root)
 }
 
 func parse(name string, data []byte) (*File, error) {

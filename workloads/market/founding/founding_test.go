@@ -76,31 +76,31 @@ func TestBadFiles(t *testing.T) {
 	}{
 		"no chain":                    {func(f *File) { f.Chain = 0 }, "chain is missing"},
 		"too few validators":          {func(f *File) { f.F = 2 }, "f = 2 needs 7"},
-		"an account twice":            {func(f *File) { f.Accounts[1].Account = 5 }, "accounts[1].account: account 5 stands at accounts[0] already"},
-		"the account of a validator":  {func(f *File) { f.Accounts[1].Account = 2 }, "stands at validators[1] already"},
-		"a key twice":                 {func(f *File) { f.Accounts[1].Key = key(50) }, "a key is for one purpose"},
-		"a key of a validator's node": {func(f *File) { f.Accounts[1].Key = key(2) }, "a key is for one purpose"},
+		"an account twice":            {func(f *File) { f.Accounts[1].Account = 5 }, "accounts[1].account: account 5 is already defined at accounts[0]"},
+		"the account of a validator":  {func(f *File) { f.Accounts[1].Account = 2 }, "is already defined at validators[1]"},
+		"a key twice":                 {func(f *File) { f.Accounts[1].Key = key(50) }, "keys must be unique"},
+		"a key of a validator's node": {func(f *File) { f.Accounts[1].Key = key(2) }, "keys must be unique"},
 		"no key":                      {func(f *File) { f.Accounts[1].Key = Key{} }, "a key of account 6 is missing"},
 		"too much money":              {func(f *File) { account(f, "alice").Balance = market.MaxSupply - 999 }, "at most 4611686018427387904 (2^62)"},
 		"money past 2^64": {func(f *File) {
 			account(f, "alice").Balance, account(f, "alice").Stake = market.MaxSupply, market.MaxSupply
 		}, "(2^62)"},
-		"no registrar":                 {func(f *File) { account(f, "desk").Roles = nil }, "nobody has the role registrar"},
-		"no maker":                     {func(f *File) { account(f, "plugs").Roles = nil; f.Models = nil }, "nobody has the role maker"},
-		"no auditor":                   {func(f *File) { account(f, "watch").Roles = nil }, "nobody has the role auditor"},
+		"no registrar":                 {func(f *File) { account(f, "desk").Roles = nil }, "no account has the role registrar"},
+		"no maker":                     {func(f *File) { account(f, "plugs").Roles = nil; f.Models = nil }, "no account has the role maker"},
+		"no auditor":                   {func(f *File) { account(f, "watch").Roles = nil }, "no account has the role auditor"},
 		"an auditor of its customers":  {func(f *File) { account(f, "watch").Organisation = 10 }, "organisation of its own"},
 		"an auditor of its own":        {func(f *File) { account(f, "watch").Organisation = 8 }, "organisation of its own"},
 		"too few administrators":       {func(f *File) { f.AdminQuorum = 3 }, "the role cannot be given later"},
 		"everything in one hand":       {func(f *File) { account(f, "desk").Roles = []Role{Registrar, Administrator} }, "is registrar and administrator"},
-		"nobody has money":             {func(f *File) { account(f, "desk").Balance, account(f, "plugs").Balance = 0, 0 }, "nobody has a balance"},
+		"nobody has money":             {func(f *File) { account(f, "desk").Balance, account(f, "plugs").Balance = 0, 0 }, "no account has a balance"},
 		"an unknown parameter":         {func(f *File) { f.Params = Params{"key_msec": 1} }, `did you mean "key_ms"`},
 		"a parameter out of bounds":    {func(f *File) { f.Params = Params{"panel_size": 1000} }, "params.panel_size"},
 		"a negative parameter":         {func(f *File) { f.Params = Params{"key_ms": -1} }, "negative"},
 		"an unknown class":             {func(f *File) { f.Models[0].Class = "lamp" }, `the class "lamp" is not in the vocabulary`},
 		"an unknown capability":        {func(f *File) { f.Models[0].Capabilities = []string{"sings"} }, `"sings" is not in the vocabulary`},
 		"a model of nobody":            {func(f *File) { f.Models[0].Maker = 10 }, "lacks the role maker"},
-		"two names for one class":      {func(f *File) { f.Vocabulary.Classes["socket"] = 3 }, "3 is the number of plug already"},
-		"a capability beyond the last": {func(f *File) { f.Vocabulary.Capabilities["sings"] = 32 }, "0 to 31 are possible"},
+		"two names for one class":      {func(f *File) { f.Vocabulary.Classes["socket"] = 3 }, "3 is already assigned to plug"},
+		"a capability beyond the last": {func(f *File) { f.Vocabulary.Capabilities["sings"] = 32 }, "must be 0 to 31"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := small()
@@ -116,12 +116,12 @@ func TestErrorsNameTheLine(t *testing.T) {
 	text, err := small().Encode()
 	require.NoError(t, err)
 	for _, tc := range []struct{ old, by, want string }{
-		{"balance: 900", "balance: 901", "genesis.yaml:5:7: root: the file was changed after it was made"},
+		{"balance: 900", "balance: 901", "genesis.yaml:5:7: root: the file was modified"},
 		{"balance: 900", "balance: 9oo", "accounts[2].balance"},
 		{"- registrar", "- registar", `did you mean "registrar"`},
-		{"- registrar", "- replica", "stands under validators"},
+		{"- registrar", "- replica", "list replica operators under validators"},
 		{"admin_quorum: 2", "admin_quorum: 3", "admin_quorum"},
-		{"rules: ", "rules: 9", "take a later release"},
+		{"rules: ", "rules: 9", "upgrade to a later release"},
 		{"chain: 12", "chian: 12", `did you mean "chain"`},
 	} {
 		require.Contains(t, string(text), tc.old)

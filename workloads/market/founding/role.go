@@ -50,7 +50,7 @@ func (r *Role) ParseScalar(s string) error {
 		}
 	}
 	if s == "validator" || s == "replica" {
-		return fmt.Errorf("%q is no role to give; who runs a replica stands under validators", s)
+		return fmt.Errorf("%q is not an assignable role; list replica operators under validators", s)
 	}
 	return fmt.Errorf("no role %q%s", s, strict.Suggest(s, names))
 }

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package journal lets others follow a marketplace whose protocol makes no certificates.
+// Package journal lets followers replicate a marketplace whose protocol produces no certificates.
 //
-// A [Ledger] is a marketplace that remembers its last operations. A follower has questions ordered like any operation, so it
-// believes an answer for the same reason as it believes a result:
+// A [Ledger] is a marketplace that retains its recent operations. A follower's queries are ordered like any other
+// operation, so their replies are as trustworthy as any other result:
 //
-//	After(version)     the operations behind a version, and the root that they lead to
-//	Piece(at, offset)  a part of a copy of the whole state, for who was away for longer than operations are kept
+//	After(version)     the operations after a version, and the resulting root
+//	Piece(at, offset)  a snapshot chunk, for followers that are behind the retained operations
 //
-// Questions belong to the history of the protocol and not to that of the marketplace: they do not count in its version, and a
-// follower does not execute them.
+// Queries belong to the history of the protocol and not to that of the marketplace: they do not count in its version,
+// and a follower does not execute them.
 //
-// The copy is made when somebody asks for its beginning and there is none that the journal goes on from. It is dropped when nobody asked for
-// a piece in [Patience] operations; until then each replica holds the state twice.
+// A snapshot is taken when a follower requests the first chunk and no existing snapshot connects to the journal. It is
+// dropped after [Patience] operations without a chunk request. Until then each replica holds the state twice.
 package journal
 
 import (
@@ -208,7 +208,7 @@ func (l *Ledger) Snapshot(w io.Writer) error {
 	return l.State.Snapshot(w)
 }
 
-var errMalformed = errors.New("journal: the snapshot has no journal, or a damaged one")
+var errMalformed = errors.New("journal: the snapshot has no journal, or a corrupt one")
 
 // Restore implements protocols.Application.
 func (l *Ledger) Restore(r io.Reader) error {

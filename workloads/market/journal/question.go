@@ -99,7 +99,7 @@ func (l *Ledger) take() *copied {
 	return &copied{at: l.State.Version(), root: l.State.Root(), sum: sha256.Sum256(b.Bytes()), data: b.Bytes()}
 }
 
-var errAnswer = errors.New("journal: the result answers no question: the marketplace keeps no journal")
+var errAnswer = errors.New("journal: the result is not a journal reply: the marketplace keeps no journal")
 
 // Decode reads the result of a question.
 func Decode(result []byte) (a Answer, err error) {

@@ -1,23 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package stories holds the acceptance stories of the marketplace: small worlds
-// with a genesis, an ordered list of signed transactions, the result code that
-// each must give, and what must be true at the end. A story can be run on the
+// Package stories holds the acceptance stories of the marketplace: small scenarios with a genesis, an ordered list of
+// signed transactions, the result code that each must give, and what must be true at the end. A story can be run on the
 // state machine alone (Run) or be fed, in order, through any protocol.
 //
-// Clock keys and validators are the story's own, four of them with f = 1, whatever
-// the number of replicas that order its transactions; its clock ticks are
-// transactions like the others.
+// Clock keys and validators are the story's own, four of them with f = 1, whatever the number of replicas that order
+// its transactions; its clock ticks are transactions like the others.
 //
 // The stories, by name:
 //
 //	AC1        devices are registered, offered and found by filters
-//	AC2        an auction of sealed bids at the first price
-//	AC3        one at the second price, with a fee of 2 % and the payout of an epoch
+//	AC2        a first-price sealed-bid auction
+//	AC3        a second-price auction, with a fee of 2 % and the payout of an epoch
 //	AC4        a seller withholds the key
 //	AC5        live readings at 500 tokens an hour
 //	AC6        a payment channel: 7,200 payments, two transactions
-//	AC7        voters find a service to fail: slashing and reputation
+//	AC7        a panel votes that a service failed: slashing and reputation
 //	AC8        an auditor samples 1,000 epochs
 //	AC9        verdicts of attested measurements
 //	AC10       the uptime of a service, measured by a third party
@@ -29,8 +27,8 @@
 // and under version 2 of the rules:
 //
 //	keys       the winner reads the key it paid for, and replaces its own, which is lost
-//	owner      what the owner of a device decides: place, term, price, and to have it back
-//	bargain    a provider changes its price; late answers fail; friends do not judge
+//	owner      an owner sets a device's location, term and price, and reclaims it
+//	bargain    a provider changes its price; late answers fail; related parties cannot give verdicts
 //
 // and under version 4, which has tier 2:
 //
@@ -38,8 +36,8 @@
 //	AC12       three pallets in a cold chain: too warm, cool enough, too late
 //	charging   a session with a price for time, which an offline station reports late
 //	energy     five neighbours trade a quarter of an hour, and one delivers too little
-//	cover      30 minutes of cover, with and without a reading over the limit
-//	firmware   tier 2 begins at a position; firmware is installed and a feature sold
+//	cover      30 minutes of insurance, with and without a reading over the limit
+//	firmware   tier 2 is enabled at a log position; firmware is installed and a feature sold
 //
 // Times are in ms from 0. Amounts are base units.
 package stories

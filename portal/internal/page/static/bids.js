@@ -25,7 +25,7 @@ export async function placeBids(form, tell) {
   const wanted = inputs.filter(i => i.value).map(i => ({
     device: i.dataset.device, title: i.dataset.title, amount: BigInt(i.value), input: i,
   })).sort((a, b) => a.device < b.device ? -1 : 1);
-  if (!wanted.length) throw new Problem('Write your bid behind one or more devices first.');
+  if (!wanted.length) throw new Problem('Enter a bid for one or more devices first.');
   const wallet = await load('key');
   const account = await accountOf(wallet.publicKey);
   if (!account) throw new Problem('There is no account for your key yet: see “My account”.');
@@ -84,17 +84,17 @@ async function step(auction, bid, wallet, account, tell) {
   const a = await get('/v1/auctions/' + auction).catch(unlessAbsent);
   if (!a) return ['over', true]; // the ledger forgets auctions after some time
   const mine = await get(`/v1/auctions/${auction}/bids/${account.account}`).catch(unlessAbsent);
-  if (!mine && a.phase === 'commit') return ['on its way', false];
+  if (!mine && a.phase === 'commit') return ['pending', false];
   if (!mine && a.phase === 'reveal') return ['not placed', true]; // later the ledger forgets the bids, and keeps who won
-  if (a.phase === 'commit') return ['bidding goes on', false];
+  if (a.phase === 'commit') return ['bidding is open', false];
   if (a.phase === 'reveal') {
     if (mine.state === 'committed') await send(wallet, 'bidReveal', { auction, amount: bid.amount, salt: bid.salt }, tell);
     return ['revealed', false];
   }
   if (mine?.state === 'unrevealed') return ['not revealed in time; part of the money is lost', true];
   if (a.phase === 'failed') return ['the auction failed', true];
-  if (a.winner !== account.account) return ['lost; your money is back', true];
-  if (a.phase === 'cancelled') return ['the owner did not send the key; your money is back', true];
+  if (a.winner !== account.account) return ['lost; you were refunded', true];
+  if (a.phase === 'cancelled') return ['the owner did not send the key; you were refunded', true];
   if (a.phase !== 'delivered') return [`won at ${tokens(a.price)}; waiting for the key`, false];
   return [`won at ${tokens(a.price)}; ${await takeKey(auction, bid, wallet, account)}`, true];
 }
@@ -131,7 +131,7 @@ export function startBids(tell, changed) {
       await changed();
     }
   });
-  const again = () => look().catch(e => tell(`Your bids could not be looked after: ${e.message}`)).finally(() => setTimeout(again, 2000));
+  const again = () => look().catch(e => tell(`Your bids could not be updated: ${e.message}`)).finally(() => setTimeout(again, 2000));
   again();
 }
 
@@ -141,7 +141,7 @@ export async function showBids() {
   document.getElementById('auctions').hidden = !bids.length;
   document.getElementById('bids').replaceChildren(...bids.map(b => {
     const row = document.createElement('li');
-    row.textContent = `${b.title}: ${b.amount.toLocaleString('en')} tokens, ${b.state ?? 'on its way'}`;
+    row.textContent = `${b.title}: ${b.amount.toLocaleString('en')} tokens, ${b.state ?? 'pending'}`;
     return row;
   }));
 }

@@ -30,7 +30,7 @@ async function thingOf(device) {
   const r = await fetch('/v1/things/' + record.tdHash);
   if (!r.ok) return null;
   const bytes = await r.arrayBuffer();
-  if (hex(await crypto.subtle.digest('SHA-256', bytes)) !== record.tdHash) throw new Problem('The description of this device was changed on its way. Nothing was bought.');
+  if (hex(await crypto.subtle.digest('SHA-256', bytes)) !== record.tdHash) throw new Problem('The description of this device does not match its hash in the ledger. Nothing was bought.');
   return JSON.parse(new TextDecoder().decode(bytes));
 }
 

@@ -44,7 +44,7 @@ export async function accept(wallet, code, tell) {
   while (!await accountOf(wallet.publicKey)) {
     const answer = await ask('/v1/enrolments', { key: wallet.publicKey, invitation });
     if (answer.waiting) {
-      tell('No registrar is at work at the moment. Leave this page open: it goes on asking.');
+      tell('No registrar is online. Leave this page open: it retries automatically.');
       await pause(1000);
       continue;
     }

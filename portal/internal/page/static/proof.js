@@ -19,14 +19,14 @@ export async function trusted() {
   const known = await load('trusted');
   if (known) {
     if (known.genesis !== now.genesis || known.cluster !== now.cluster) {
-      throw new Problem('This is another marketplace than the one that this browser knows from this address. “My account” shows which one that is.');
+      throw new Problem('This address now serves a different marketplace. “My account” shows the one that this browser trusts.');
     }
     return known;
   }
   const r = await fetch('/v1/genesis');
-  if (!r.ok) throw new Problem('This portal does not say with what the marketplace began.');
+  if (!r.ok) throw new Problem('This portal did not provide the genesis file.');
   const file = await r.arrayBuffer();
-  if (hex(await sha(new Uint8Array(file))) !== now.genesis) throw new Problem('What this portal says of the beginning of the marketplace does not fit its fingerprint.');
+  if (hex(await sha(new Uint8Array(file))) !== now.genesis) throw new Problem('The genesis file from this portal does not match its fingerprint.');
   const text = new TextDecoder().decode(file);
   const fresh = {
     genesis: now.genesis, cluster: now.cluster, since: new Date(), faults: Number(text.match(/^f: (\d+)$/m)?.[1] ?? 0),
@@ -82,7 +82,7 @@ async function validators(epoch, trust) {
       const record = unhex(l.record);
       const digest = await sha(ascii('edgebft/epoch/handover/v1'), number(now.epoch, 8), number(l.applied, 8), unhex(l.state), await sha(ascii('edgebft/epoch/record/v1'), record));
       if (await count(l.signatures, id => now.members.find(m => m.id === id), trust.cluster, 0x0904, digest, 'members') <= now.faults) {
-        throw new Problem('The validators did not sign what this portal says of their successors.');
+        throw new Problem('The validators did not sign the validator change that this portal reports.');
       }
       const fields = unpack(record);
       now = { epoch: now.epoch + 1, faults: fields[2], members: fields[6].map(m => ({ id: m[0], key: hex(m[3]) })) };
@@ -115,9 +115,9 @@ export async function proven(proof, table, key, trust) {
     node = right ? await sha(Uint8Array.of(1), sibling, node) : await sha(Uint8Array.of(1), node, sibling);
   }
   const c = proof.certificate;
-  if (!equal(await sha(Uint8Array.of(2), number(proof.leaves, 8), node), unhex(c.root))) throw new Problem('The record does not stand in what the validators signed.');
+  if (!equal(await sha(Uint8Array.of(2), number(proof.leaves, 8), node), unhex(c.root))) throw new Problem('The record is not part of the state that the validators signed.');
   const { members, faults } = await validators(Number(c.epoch), trust);
   const signed = await signers(c, members, trust.cluster);
-  if (signed <= faults) throw new Problem(`Only ${signed} of the validators signed this; it takes ${faults + 1}.`);
+  if (signed <= faults) throw new Problem(`Only ${signed} of the validators signed this; the minimum is ${faults + 1}.`);
   return { value, signed, applied: c.applied };
 }

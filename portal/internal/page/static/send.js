@@ -87,7 +87,7 @@ async function deliver(bytes, tell) {
       continue;
     }
     if (r.status === 202 || r.status === 429 || r.status >= 500) {
-      tell('On its way. This page goes on asking; there is no need to do it again.');
+      tell('Pending. This page keeps checking; you do not need to submit it again.');
       await pause(Number(r.headers.get('Retry-After') ?? 1));
       continue;
     }
@@ -115,7 +115,7 @@ async function finish(bytes, tell) {
 // send signs a transaction, and keeps it until it has an answer, even if the page is closed.
 export const send = (wallet, type, fields, tell) => once(async () => {
   const earlier = await load('pending');
-  if (earlier) await finish(earlier, tell).catch(() => tell('Something that you did before was refused.'));
+  if (earlier) await finish(earlier, tell).catch(() => tell('An earlier transaction was rejected.'));
   const made = await sign(wallet, type, fields);
   const bytes = join(made.body, number(1, 1), number(0, 1), number(made.account, 8), made.signature);
   await save('pending', bytes);
@@ -152,7 +152,7 @@ export const draft = (wallet, type, fields) => once(async () => {
 export async function signDraft(wallet, id, role, x, tell) {
   const body = envelope(x, x.type, x.payload);
   // Whoever signs knows what: these bytes were made here from what was shown, and are the draft's if they have its id.
-  if (await idOf(body) !== id) throw new Problem('This draft is not what it says. It was not signed.');
+  if (await idOf(body) !== id) throw new Problem('This draft does not match its ID. It was not signed.');
   const answer = await call('PUT', `/v1/drafts/${id}/signatures/${role}`, await signature(wallet, body));
   if (answer.missing.length) return false;
   await deliver(new Uint8Array(await (await fetch(`/v1/drafts/${id}/transaction`)).arrayBuffer()), tell);

@@ -29,7 +29,7 @@ const acts = {
   },
   async energyOrder(x, go) {
     await go();
-    return `Your order to ${x.side === '1' ? 'buy' : 'sell'} ${BigInt(x.wh).toLocaleString('en')} Wh at ${tokens(x.price)} a kWh or better waits for the gate.`;
+    return `Your order to ${x.side === '1' ? 'buy' : 'sell'} ${BigInt(x.wh).toLocaleString('en')} Wh at ${tokens(x.price)} a kWh or better is waiting for gate closure.`;
   },
   async shipmentEscrow(x, go, status, account) {
     const parcel = x.parcel.toLowerCase() || hex(crypto.getRandomValues(new Uint8Array(16)));
@@ -37,7 +37,7 @@ const acts = {
       parcel, consignee: x.consignee || account, deadline: BigInt(status.time) + BigInt(x.hours) * hour,
       maxTemp: x.degrees === '' ? noLimit : Math.round(10 * x.degrees), penaltyBps: Math.round(100 * x.percent),
     });
-    return `You have locked ${tokens(x.amount)}. Tell the shipper the number of the parcel: ${parcel}`;
+    return `You have locked ${tokens(x.amount)}. Tell the shipper the parcel ID: ${parcel}`;
   },
   async epcisAnchor(x, go, status, account) {
     const text = new TextEncoder().encode(receipt(status.chain, x.parcel, account));
@@ -48,7 +48,7 @@ const acts = {
   },
   async coverOpen(x, go) {
     await go();
-    return `You have locked ${tokens(x.sum)}. The cover holds once account ${x.insured} pays minutes.`;
+    return `You have locked ${tokens(x.sum)}. The policy becomes active once account ${x.insured} pays a premium.`;
   },
   async coverPay(x, go) {
     await go();
@@ -58,7 +58,7 @@ const acts = {
   async coverClose(x, go) {
     await go();
     const c = await get('/v1/covers/' + x.cover);
-    return c.state === 'closed' ? `The cover is closed, and you have ${tokens(c.sum)} back.` : 'The cover takes no more minutes. The sum comes back after the last one that is paid.';
+    return c.state === 'closed' ? `The policy is closed, and you have ${tokens(c.sum)} back.` : 'The policy accepts no more premiums. The sum is refunded after the last paid minute.';
   },
 };
 

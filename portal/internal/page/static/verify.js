@@ -31,13 +31,13 @@ async function owners(device, record) {
     head = await digest(unhex(head), number(l.from, 8), number(l.to, 8), number(l.time, 8));
     owner = BigInt(l.to);
   }
-  if (head !== record.head || owner !== record.owner || links.length !== record.hops) throw new Problem('An owner is missing between the maker and the present one.');
+  if (head !== record.head || owner !== record.owner || links.length !== record.hops) throw new Problem('An owner is missing between the maker and the current owner.');
   return links.length;
 }
 
 async function description(record) {
   const r = await fetch('/v1/things/' + record.description);
-  if (!r.ok) throw new Problem('This portal does not have the description whose hash stands in the record.');
+  if (!r.ok) throw new Problem('This portal does not have the description whose hash is in the record.');
   const bytes = new Uint8Array(await r.arrayBuffer());
   if (await digest(bytes) !== record.description) throw new Problem('The description was changed: its hash is not the one in the record.');
 }
@@ -58,7 +58,7 @@ export async function verify(device) {
     const answer = await get(`/v1/devices/${device}?proof=1`);
     const p = await proven(answer.proof, devices, unhex(device), trust);
     record = recordOf(p.value);
-    return `${p.signed} validators signed the ledger after ${BigInt(p.applied).toLocaleString('en')} transactions, and this device's record stands in it.`;
+    return `${p.signed} validators signed the ledger after ${BigInt(p.applied).toLocaleString('en')} transactions, and this device's record is part of it.`;
   });
   if (record) {
     await check('Owners', async () => {

@@ -78,7 +78,7 @@ async function enterWith(text) {
   const code = invitationIn(text);
   const [draft] = text.toLowerCase().match(/[0-9a-f]{64}/) ?? [];
   if (code) tell(await accept(wallet, code, tell));
-  else if (!draft) throw new Problem('That is no invitation: copy all of it, or the whole link.');
+  else if (!draft) throw new Problem('That is not a valid invitation: copy all of it, or the whole link.');
   else tell(await enter(wallet, draft, tell) ? 'Welcome: your account is open.' : 'Signed. The registrar has to sign, too; then load this page again.');
   await forget('invitation');
   await showWallet();
@@ -90,7 +90,7 @@ async function takeInvitation() {
   if (code) {
     await save('invitation', code);
     history.replaceState(null, '', location.pathname);
-    if (!await load('key')) tell('You are invited. Make a key, and your account is open.');
+    if (!await load('key')) tell('You are invited. Create a key to open your account.');
   }
   find('draft').value = await load('invitation') ?? '';
 }
@@ -102,7 +102,7 @@ function startWallet() {
     find('file').href = URL.createObjectURL(new Blob([seed + '\n'], { type: 'text/plain' }));
     show('without', false);
     show('fresh');
-    tell('Here is your new key. Save it before you go on.');
+    tell('Here is your new key. Save it before you continue.');
     find('seed').focus();
   }));
   find('kept').addEventListener('click', e => attempt(e.target, async () => {
@@ -119,7 +119,7 @@ function startWallet() {
     attempt(e.submitter ?? e.target.querySelector('button'), async () => {
       const file = find('from-file').files[0];
       const seed = (file ? await file.text() : find('from-text').value).trim().toLowerCase();
-      if (!/^[0-9a-f]{64}$/.test(seed)) throw new Problem('That is no key: a key is 64 digits and letters from a to f.');
+      if (!/^[0-9a-f]{64}$/.test(seed)) throw new Problem('That is not a valid key: a key is 64 digits and letters from a to f.');
       await keep(seed);
       e.target.reset();
       tell('This browser has your key now.');
@@ -132,7 +132,7 @@ function startWallet() {
   });
   find('distrust').addEventListener('click', e => attempt(e.target, async () => {
     await forget('trusted');
-    tell('This browser trusts nobody now. The next device that you look at brings the fingerprint of its marketplace.');
+    tell('The trusted fingerprint was cleared. A new one is saved when you next view a device.');
     await showTrusted();
   }));
   find('remove').addEventListener('click', e => attempt(e.target, async () => {
@@ -190,7 +190,7 @@ function startForms() {
 async function start() {
   if (!find('told') && !find('yours')) return;
   if (!window.isSecureContext) {
-    tell('Browsers keep keys only for pages that come by https or from this machine. Open this page that way.');
+    tell('Browsers only store keys for secure pages. Open this page over HTTPS or on localhost.');
     return;
   }
   if (find('make')) {
@@ -217,7 +217,7 @@ async function start() {
     });
   }
   startBids(tell, () => find('make') && showWallet());
-  if (await resume(tell)) tell('What was on its way when you left has arrived.');
+  if (await resume(tell)) tell('Your pending transaction has completed.');
 }
 
 start().catch(e => tell(e.message));

@@ -32,9 +32,9 @@ export async function watch(wallet, topic, element) {
   here.onmessage = e => { element.textContent = e.data; };
   here.addEventListener('ended', () => {
     here.close();
-    element.textContent = 'Your access is over.';
+    element.textContent = 'Your access has expired.';
   });
   here.onerror = () => {
-    if (here.readyState === EventSource.CLOSED) element.textContent = 'This portal does not show it: use the password in another program.';
+    if (here.readyState === EventSource.CLOSED) element.textContent = 'This portal cannot stream the readings: use the password in an MQTT client.';
   };
 }
