@@ -1,28 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package edgebft is the front door for other programs: with it a module of your own has the whole of edgebft
-// for a protocol of your own. Begin one with
+// Package edgebft is the entry point for programs that extend edgebft with their own protocols or run simulations
+// from Go. Generate such a program with
 //
 //	edgebft new protocol mine
 //
-// or write the program yourself. It is one line, beside the protocol:
+// or add this line to your protocol:
 //
 //	func main() { edgebft.Main(mine()) }
 //
-// This program has all commands of edgebft, and each of them knows the protocol by its name:
+// The program has all edgebft commands, and they accept the new protocol by name:
 //
 //	go build . && ./mine sim --protocol mine --clients 4
 //	./mine check --protocol mine --seeds 10000
 //	./mine cluster up --protocol mine && ./mine load --duration 10s && ./mine cluster down --purge
 //
-// Package protocols says what a protocol consists of; the Example of package netsim is one. A [Program] can
-// also add instances for compositions, applications and topologies.
+// A [Program] can also add Abstract instances, applications and topologies.
 //
-// To work with results in Go, run a scenario and read its result, in a test for example:
+// [Run] simulates a scenario and returns its result, which is the same on every machine:
 //
 //	out, err := edgebft.Run(ctx, "{protocol: pbft, clients: 4, duration: 1s}")
 //	fmt.Println(out.Result.ThroughputTPS, out.Result.LatencyMS.P99)
 //
-// Simulations give the same result on every machine. This package is thin: the work is done by the packages
-// below experiments, which can be imported as well.
+// # Packages to build on
+//
+//   - protocols: the interfaces that a protocol implements, and the protocol registry
+//   - protocols/smr: shared components for state machine replication
+//   - protocols/auth: MACs and signatures
+//   - abstract: the Abstract framework, which composes abortable protocol instances
+//   - netsim: the deterministic simulator; its Example contains a complete protocol
+//   - netsim/topology: network topologies and their file format
+//   - nettcp: the host that runs a protocol over TCP
+//   - workloads: replicated applications and request generators
+//   - experiments/scenario: the configuration of a run
+//   - experiments/result: the measurements and check results of a run
+//   - experiments/explore: the randomised search for invariant violations
+//   - portal/client: the client of the marketplace's HTTP API
+//
+// The remaining packages implement the included protocols and commands. Most extensions do not need them.
 package edgebft

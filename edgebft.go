@@ -12,28 +12,27 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// Main runs the command edgebft with further protocols. It does not return: the process ends with the exit
-// codes of edgebft.
+// Main runs the edgebft command line with additional protocols. It does not return: the process exits with one of the
+// edgebft exit codes.
 func Main(entries ...protocols.Entry) { Program{Protocols: entries}.Main() }
 
-// Program is edgebft with additional protocols, instances, applications and topologies, known by their names
-// everywhere. A name that is taken already is refused before anything else happens.
+// Program extends edgebft with protocols, instances, applications and topologies, which all commands accept by name.
+// Duplicate names are rejected at startup.
 type Program struct {
-	// Protocols run in the simulator and, if they say so, on real processes.
+	// Protocols run in the simulator and, if their entry supports it, on real processes.
 	Protocols []protocols.Entry
-	// Instances can stand in compositions of the Abstract framework: compose: [mine, backup].
+	// Instances can be used in compositions of the Abstract framework: compose: [mine, backup].
 	Instances []abstract.Kind
-	// Applications are executed by replicas; their generators make the requests of clients. They need
+	// Applications are executed by replicas; their generators create client requests. Each must set
 	// NewApplication and NewGenerator.
 	Applications []workloads.App
-	// Topologies are files of topologies (package netsim/topology has the format), known by the names in them.
+	// Topologies are the contents of topology files (see netsim/topology), registered under the names they declare.
 	Topologies [][]byte
 }
 
-// Main runs the whole program: the command line, and the daemons of replicas that its command cluster up
-// starts. It does not return.
+// Main runs the command line, or a replica daemon when the process was started by "cluster up". It does not return.
 //
-// A copy of the program with the file name edgebftd is always a daemon.
+// A copy of the binary named edgebftd always runs as a daemon.
 func (p Program) Main() { os.Exit(cli.Main(p.own())) }
 
 func (p Program) own() *catalog.Own {

@@ -14,23 +14,22 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// Outcome holds all records of a run: the Result, in Load the latencies of all requests (Window is their
-// histogram, in nanoseconds) and the counts of each second, and in Timeline the state of each replica over
-// time.
+// Outcome holds all records of a run. Result is the summary, Load has the request latencies (Window is their
+// histogram, in nanoseconds) and per-second counts, and Timeline has each replica's state over time.
 type Outcome = result.Outcome
 
-// Result is the summary of a run: counts, throughput, latencies, costs, and the verdicts of the checks; its
-// method Judge sums these up. edgebft schema result describes every field.
+// Result summarises a run: counts, throughput, latencies, costs and check results. Its Judge method combines the
+// check results. "edgebft schema result" describes every field.
 type Result = result.Result
 
-// Run simulates a scenario in YAML or JSON, as a scenario file has it (edgebft schema scenario lists the
-// keys). Each of set overrides one key: path=value. An error means that nothing was run; broken invariants are
+// Run simulates a scenario given as YAML or JSON ("edgebft schema scenario" lists the keys). Each element of set
+// overrides one key, as path=value. An error means that the scenario did not run; invariant violations are reported
 // in the Result.
 func Run(ctx context.Context, text string, set ...string) (*Outcome, error) {
 	return Program{}.Run(ctx, text, set...)
 }
 
-// Run is the function of the same name, for a program with names of its own.
+// Run is like the package-level [Run], but the scenario can also use the extensions in p.
 func (p Program) Run(ctx context.Context, text string, set ...string) (*Outcome, error) {
 	own := p.own()
 	if err := own.Check(); err != nil {
@@ -52,8 +51,8 @@ func (p Program) Run(ctx context.Context, text string, set ...string) (*Outcome,
 	return out, nil
 }
 
-// Check searches that many random schedules for one that breaks a protocol, as edgebft check does. Its error
-// describes the first.
+// Check runs a protocol under the given number of random fault schedules, like "edgebft check". It returns an error
+// that describes the first violation, if any.
 func (p Program) Check(ctx context.Context, protocol string, seeds int) error {
 	own := p.own()
 	if err := own.Check(); err != nil {

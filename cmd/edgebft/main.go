@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command edgebft is the lab tool: it simulates, sweeps, draws, reports, replays and explores. A program that
-// adds its own protocols is as short, and does as much.
+// Command edgebft simulates and tests consensus protocols, operates clusters and runs the marketplace. To add your
+// own protocols, see package edgebft.
 package main
 
 import "github.com/edgebft/edgebft"

@@ -65,7 +65,7 @@ func Find(names []string) ([]Contest, error) {
 	for _, name := range names {
 		i := slices.Index(known, name)
 		if i < 0 {
-			return nil, exit.Errorf(exit.Usage, "unknown contest %q%s", name, strict.Suggest(name, known))
+			return nil, exit.Errorf(exit.Usage, "unknown benchmark %q%s", name, strict.Suggest(name, known))
 		}
 		out = append(out, all[i])
 	}
@@ -120,7 +120,7 @@ func (b *Bench) contest(ctx context.Context, c *Contest) (*Row, error) {
 				return nil, fmt.Errorf("%s: %w", sides[i].Name, err)
 			}
 			if i == 1 && v.Value <= 0 {
-				return nil, fmt.Errorf("%s: measured %g %s, and there is no ratio to that", sides[i].Name, v.Value, c.Unit)
+				return nil, fmt.Errorf("%s: measured %g %s, from which no ratio can be computed", sides[i].Name, v.Value, c.Unit)
 			}
 			said = append(said, fmt.Sprintf("%s %s %s", sides[i].Name, stats.Number(v.Value), c.Unit))
 		}

@@ -83,7 +83,7 @@ func (m *measured) add(v *Value) error {
 		}
 	}
 	if math.IsNaN(v.Value) {
-		return errors.New("the run does not have the number; this system may not tell it")
+		return errors.New("the run lacks this metric; the operating system may not report it")
 	}
 	m.values, m.cpu = append(m.values, v.Value), append(m.cpu, v.CPU)
 	return nil

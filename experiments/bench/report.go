@@ -170,7 +170,7 @@ func (r *Report) Write(w io.Writer) error {
 			note("%s: a run is not valid: %s", c.Name, c.Invalid)
 		}
 	}
-	if err := sweep.WriteTable(w, []string{"contest", "A", "B", "A / B", "aim", "is", "CPU us/op"}, rows); err != nil {
+	if err := sweep.WriteTable(w, []string{"benchmark", "A", "B", "A / B", "target", "verdict", "CPU us/op"}, rows); err != nil {
 		return err
 	}
 	if others > busy {

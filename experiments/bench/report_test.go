@@ -81,7 +81,7 @@ func TestTable(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{
-		"contest A B A / B aim is CPU us/op",
+		"benchmark A B A / B target verdict CPU us/op",
 		"one Fast 20000 op/s Slow 10000 op/s 2.00 [1.96, 2.04] at least 1.5 reached 20.00, -",
 		"two Fast 9000 [8820, 9180] B/op at most 2000 B/op missed 20.00",
 		"three failed 0.85 to 1.15",

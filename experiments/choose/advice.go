@@ -83,7 +83,7 @@ func (m *Measured) Verdict() string {
 
 func (c *Check) broken() string {
 	if c.Least && c.Got == 0 {
-		return "at no load"
+		return "exceeds the latency limit at every load"
 	}
 	if math.IsNaN(c.Got) || math.IsInf(c.Got, 0) {
 		return "no " + c.What
@@ -92,7 +92,7 @@ func (c *Check) broken() string {
 	if c.Asked >= 1000 { // no exponent
 		asked = fmt.Sprintf("%.0f", c.Asked)
 	}
-	return fmt.Sprintf("%s %s%s, asked %s%s", c.What, stats.Number(c.Got), c.Unit, asked, c.Unit)
+	return fmt.Sprintf("%s %s%s, required %s%s", c.What, stats.Number(c.Got), c.Unit, asked, c.Unit)
 }
 
 // Advice is the outcome.
@@ -142,20 +142,20 @@ func (a *Advice) pick() {
 	a.Best = fit[0]
 	switch {
 	case len(fit) == 1:
-		a.Why = "the only one that fits"
+		a.Why = "the only protocol that fits"
 	case len(ample) == 0:
-		a.Why = fmt.Sprintf("the largest margin of %d that fit", len(fit))
+		a.Why = fmt.Sprintf("the largest margin of the %d protocols that fit", len(fit))
 	case len(ample) == 1:
-		a.Why = "the only one that meets all requirements at least twofold"
+		a.Why = "the only protocol that meets all requirements at least twofold"
 	default:
-		a.Why = fmt.Sprintf("the cheapest of %d that meet all requirements at least twofold", len(ample))
+		a.Why = fmt.Sprintf("the cheapest of %d protocols that meet all requirements at least twofold", len(ample))
 		lowest := ample[0].Cost
 		for _, m := range ample {
 			lowest = math.Min(lowest, m.Cost)
 		}
 		cheap := slices.DeleteFunc(slices.Clone(ample), func(m *Measured) bool { return m.Cost > alike*lowest })
 		if len(cheap) > 1 {
-			a.Why = fmt.Sprintf("of %d that meet all requirements at least twofold, one of the %d cheapest and the one with the least CPU time", len(ample), len(cheap))
+			a.Why = fmt.Sprintf("%d protocols meet all requirements at least twofold; of the %d cheapest, this one uses the least CPU time", len(ample), len(cheap))
 		}
 		a.Best = slices.MinFunc(cheap, func(x, y *Measured) int { return cmp.Compare(x.CPU, y.CPU) })
 	}

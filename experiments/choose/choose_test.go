@@ -118,8 +118,8 @@ func TestMargins(t *testing.T) {
 		{[]Check{latency(50), peak(75)}, 0.5, "fits, margin 50 % (highest load)"},
 		{[]Check{latency(80), peak(500)}, 0.25, "fits, margin 25 % (99th percentile)"},
 		{[]Check{latency(100), peak(50)}, 0, "fits, margin 0 % (99th percentile)"},
-		{[]Check{latency(200), peak(40)}, -0.5, "99th percentile 200.0 ms, asked 100 ms; highest load 40.00 ops/s, asked 50 ops/s"},
-		{[]Check{latency(math.NaN()), peak(0)}, -1, "no 99th percentile; at no load"},
+		{[]Check{latency(200), peak(40)}, -0.5, "99th percentile 200.0 ms, required 100 ms; highest load 40.00 ops/s, required 50 ops/s"},
+		{[]Check{latency(math.NaN()), peak(0)}, -1, "no 99th percentile; exceeds the latency limit at every load"},
 	} {
 		m := Measured{Checks: c.checks}
 		require.InDelta(t, c.margin, m.Margin(), 1e-9)
@@ -139,9 +139,9 @@ func TestWhoIsRecommended(t *testing.T) {
 	}{
 		{"small", "least CPU time", []*Measured{protocol("fast", 10, 1.02, 9), protocol("small", 50, 1, 4), protocol("late", 51, 0.1, 1)}},
 		{"cheap", "the cheapest of 2", []*Measured{protocol("fast", 10, 2, 1), protocol("cheap", 50, 1, 4)}},
-		{"fast", "the only one that meets all requirements", []*Measured{protocol("fast", 50, 2, 4), protocol("cheap", 51, 1, 1)}},
-		{"fast", "the largest margin of 2", []*Measured{protocol("fast", 60, 2, 4), protocol("cheap", 70, 1, 1), protocol("late", 101, 0.1, 1)}},
-		{"only", "the only one that fits", []*Measured{protocol("only", 99, 2, 4), protocol("late", 101, 1, 1)}},
+		{"fast", "the only protocol that meets all requirements", []*Measured{protocol("fast", 50, 2, 4), protocol("cheap", 51, 1, 1)}},
+		{"fast", "the largest margin of the 2", []*Measured{protocol("fast", 60, 2, 4), protocol("cheap", 70, 1, 1), protocol("late", 101, 0.1, 1)}},
+		{"only", "the only protocol that fits", []*Measured{protocol("only", 99, 2, 4), protocol("late", 101, 1, 1)}},
 		{"small", "least CPU time", []*Measured{protocol("fast", 10, math.NaN(), 9), protocol("small", 50, math.NaN(), 4)}}, // no prices
 	} {
 		a := &Advice{All: c.all}
@@ -163,7 +163,7 @@ func TestMeasuredTimeFollowsTheLoad(t *testing.T) {
 
 func TestMistakesNameTheKey(t *testing.T) {
 	for set, want := range map[string]string{
-		"node=4": "nodes", "latency=5": "unit", "faults=byzantin": "byzantine", "nodes=0": "least allowed is 1", "name=A b": "no name",
+		"node=4": "nodes", "latency=5": "unit", "faults=byzantin": "byzantine", "nodes=0": "least allowed is 1", "name=A b": "not a valid name",
 	} {
 		_, err := Load("", set)
 		require.ErrorContains(t, err, want, set)

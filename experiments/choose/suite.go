@@ -55,9 +55,9 @@ func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Can
 		case !e.Complete || e.Hosts&protocols.OnSimulator == 0 || e.Hosts&protocols.OnTCP == 0 || catalog.IsRival(name) && !n.Rivals:
 		case catalog.IsSingleInstance(e): // the candidates aliph and azyzzyva contain these instances
 		case e.FaultModel < n.model():
-			out = append(out, Unfit{name, fmt.Sprintf("withstands %s faults only", e.FaultModel)})
+			out = append(out, Unfit{name, fmt.Sprintf("tolerates %s faults only", e.FaultModel)})
 		case replicas > n.Nodes:
-			out = append(out, Unfit{name, fmt.Sprintf("needs %d nodes to survive %d, there are %d", replicas, n.Survive, n.Nodes)})
+			out = append(out, Unfit{name, fmt.Sprintf("needs %d nodes for f = %d, but the cluster has %d", replicas, n.Survive, n.Nodes)})
 		default:
 			in = append(in, Candidate{Name: name, Entry: e, N: replicas})
 			if lossy && slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == askAll }) {

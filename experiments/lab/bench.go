@@ -46,7 +46,7 @@ func Bench(ctx context.Context, w IO, o BenchOptions) error {
 		return listContests(w, contests)
 	}
 	if o.Pairs < 1 || o.Pairs > bench.MaxPairs || o.Duration <= 0 {
-		return exit.Errorf(exit.Usage, "--pairs is %d and --duration %v; there are 1 to %d pairs, and a measurement takes some time", o.Pairs, o.Duration, bench.MaxPairs)
+		return exit.Errorf(exit.Usage, "--pairs is %d and --duration is %v; use 1 to %d pairs and a positive duration", o.Pairs, o.Duration, bench.MaxPairs)
 	}
 	b := &bench.Bench{
 		Catalog: w.catalog(), Dir: ".", Results: o.Results, Pairs: o.Pairs, Duration: o.Duration, Profile: o.Profile,
@@ -71,7 +71,7 @@ func Bench(ctx context.Context, w IO, o BenchOptions) error {
 		}
 	}
 	if interrupted {
-		return exit.Errorf(exit.Interrupted, "interrupted; the processes have ended, and their files are removed")
+		return exit.Errorf(exit.Interrupted, "interrupted; the processes were stopped and their files removed")
 	}
 	return r.Failure()
 }
@@ -121,5 +121,5 @@ func listContests(w IO, contests []bench.Contest) error {
 	if w.JSON {
 		return w.json(out)
 	}
-	return sweep.WriteTable(w.Out, []string{"contest", "aim", "what is compared"}, rows)
+	return sweep.WriteTable(w.Out, []string{"benchmark", "target", "description"}, rows)
 }

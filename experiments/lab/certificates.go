@@ -66,15 +66,15 @@ func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 		if err != nil {
 			return err
 		}
-		said = fmt.Sprintf("%d old authorities retired", gone)
+		said = fmt.Sprintf("%d old CAs retired", gone)
 	} else {
 		added, err := s.AddAuthority()
 		if err != nil {
 			return err
 		}
-		said = "the new authority is there already"
+		said = "the new CA already exists"
 		if added {
-			said = "a new authority is trusted"
+			said = "a new CA is trusted"
 		}
 		said += "; next: edgebft cluster cert renew, then edgebft cluster cert authority --retire"
 	}
@@ -117,7 +117,7 @@ func printCertificates(w IO, s *deploy.Certificates) error {
 	}
 	for _, x := range s.Nodes {
 		if x.Machine != "" && s.Behind(&x) {
-			fmt.Fprintf(w.Out, "copy %s to %s, beside its cluster.yaml\n", s.Authorities[0].File, x.Machine)
+			fmt.Fprintf(w.Out, "copy %s to %s, next to its cluster.yaml\n", s.Authorities[0].File, x.Machine)
 			copies = true
 		}
 	}
@@ -148,6 +148,6 @@ func warnOfCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
 		if x.Name == deploy.AuthorityName {
 			command = "authority"
 		}
-		fmt.Fprintf(out, "the certificate of %s ends on %s: edgebft cluster cert %s %s\n", x.Name, ends.UTC().Format(time.DateOnly), command, filepath.Clean(c.Dir))
+		fmt.Fprintf(out, "the certificate of %s expires on %s: edgebft cluster cert %s %s\n", x.Name, ends.UTC().Format(time.DateOnly), command, filepath.Clean(c.Dir))
 	}
 }

@@ -142,7 +142,7 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 	if found != nil { // the exit code says that the search was interrupted
 		fmt.Fprintln(w.Err, found)
 	}
-	fmt.Fprintf(w.Err, "to go on: --first-seed %d --seeds %d\n", sum.First+int64(sum.Ran), sum.Seeds-sum.Ran)
+	fmt.Fprintf(w.Err, "to resume: --first-seed %d --seeds %d\n", sum.First+int64(sum.Ran), sum.Seeds-sum.Ran)
 	return err
 }
 
@@ -259,11 +259,11 @@ func printSummary(w IO, s explore.Summary) error {
 		fmt.Fprintln(w.Out, line)
 	}
 	if t := s.Total(); t.Anarchy > 0 {
-		fmt.Fprintf(w.Out, "anarchy: %d of %d schedules, in which the protocol promises nothing; %d lost consistency, %d made no progress\n",
+		fmt.Fprintf(w.Out, "anarchy: %d of %d schedules, in which the protocol gives no guarantees; %d lost consistency, %d made no progress\n",
 			t.Anarchy, t.Ran, t.Excused[explore.ExcuseAnarchy], t.Excused[explore.ExcuseAnarchyStalled])
 	}
 	for _, name := range s.Unchecked {
-		fmt.Fprintf(w.Out, "%s: not checked, because %s declares no share of it (Entry.Throughput)\n", name, s.Protocol)
+		fmt.Fprintf(w.Out, "%s: not checked, because %s declares no guaranteed share of throughput (Entry.Throughput)\n", name, s.Protocol)
 	}
 	if s.Changes > 0 {
 		fmt.Fprintf(w.Out, "members changed %d times\n", s.Changes)

@@ -84,7 +84,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 		c.Unfit = append(c.Unfit, unfit(u))
 	}
 	if len(candidates) == 0 {
-		return c.print(w, nil, exit.Errorf(exit.Liveness, "no protocol survives %d %s fault(s) on %d nodes; the reasons are above; add nodes, or lower the requirements", need.Survive, need.Faults, need.Nodes))
+		return c.print(w, nil, exit.Errorf(exit.Liveness, "no protocol tolerates %d %s fault(s) on %d nodes (reasons above); add nodes or relax the requirements", need.Survive, need.Faults, need.Nodes))
 	}
 	text, err := choose.Suite(need, candidates)
 	if err != nil {
@@ -108,7 +108,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 		return err
 	}
 	if rep.Interrupted {
-		return exit.Errorf(exit.Interrupted, "interrupted; run the same command again to go on")
+		return exit.Errorf(exit.Interrupted, "interrupted; run the same command again to resume")
 	}
 	if err := illustrate(x, rep.Records, new(swept)); err != nil {
 		return err

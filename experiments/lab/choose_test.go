@@ -34,7 +34,7 @@ func TestChoose(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "xpaxos", c.Protocol)
 	require.Equal(t, filepath.Join(dir, "three", "cluster.yaml"), c.Cluster)
-	require.Contains(t, c.Unfit, unfit{"pbft", "needs 4 nodes to survive 1, there are 3"})
+	require.Contains(t, c.Unfit, unfit{"pbft", "needs 4 nodes for f = 1, but the cluster has 3"})
 	require.Positive(t, c.Measured[0].Margin)
 	_, err = loadScenario(run.Catalog(), c.Cluster, nil)
 	require.NoError(t, err)

@@ -62,7 +62,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 		return foundedInit(w, o)
 	}
 	if o.Keys != "" {
-		return exit.Errorf(exit.Usage, "--keys holds the keys of validators, who stand in a genesis; give --genesis, too")
+		return exit.Errorf(exit.Usage, "--keys requires --genesis, which lists the validators")
 	}
 	c := w.catalog()
 	set := o.Set
@@ -84,7 +84,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	asked := slices.ContainsFunc(o.Set, func(x string) bool { return strings.HasPrefix(x, "topology=") })
 	if shape, e := run.Shape(s); len(o.Hosts) > 0 && !asked && (shape != nil || e != nil) {
 		if !w.Quiet {
-			fmt.Fprintf(w.Err, "links are those between the machines; --topology %s would emulate that of the scenario on top of them\n", s.Topology)
+			fmt.Fprintf(w.Err, "using the real network links; add --topology %s to emulate the scenario's topology on top of them\n", s.Topology)
 		}
 		keep := []string{"topology=lan"}
 		derived := s.Derived() // the topology still describes the real links, so these values hold
@@ -115,7 +115,7 @@ func openCluster(w IO, dir string) (*deploy.Cluster, *scenario.Catalog, error) {
 	catalog := w.catalog()
 	path := filepath.Join(dir, node.ClusterFile)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, exit.Errorf(exit.Usage, "%s holds no cluster; make one with: edgebft cluster init %s", dir, dir)
+		return nil, nil, exit.Errorf(exit.Usage, "%s holds no cluster; create one with: edgebft cluster init %s", dir, dir)
 	}
 	c, err := deploy.Open(dir, catalog)
 	return c, catalog, exit.Wrap(exit.Usage, err)
@@ -133,9 +133,9 @@ func ClusterUp(ctx context.Context, w IO, o ClusterOptions) error {
 			return err
 		}
 	} else if o.Genesis != "" {
-		return exit.Errorf(exit.Usage, "%s holds a cluster already; leave --genesis out to start it, or give another directory", o.Dir)
+		return exit.Errorf(exit.Usage, "%s holds a cluster already; omit --genesis to start it, or choose another directory", o.Dir)
 	} else if len(o.Set) > 0 || o.File != "" {
-		return exit.Errorf(exit.Usage, "%s holds a cluster already, and its scenario is settled; leave %s out, or remove the cluster: edgebft cluster down %s --purge", o.Dir, strings.Join(append(o.Set, o.File), " "), o.Dir)
+		return exit.Errorf(exit.Usage, "%s holds a cluster already, and its scenario cannot change; omit %s, or remove the cluster: edgebft cluster down %s --purge", o.Dir, strings.Join(append(o.Set, o.File), " "), o.Dir)
 	}
 	c, catalog, err := openCluster(w, o.Dir)
 	if err != nil {
@@ -194,7 +194,7 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 		switch {
 		case st.State != "up":
 		case st.Said.Learns:
-			fmt.Fprintf(w.Out, "replica %d lost its disk and may not vote yet; until then it counts among the f=%d that may fail\n", st.Replica, f)
+			fmt.Fprintf(w.Out, "replica %d lost its disk and may not vote yet; until then it counts towards the f=%d tolerated faults\n", st.Replica, f)
 		case st.Said.Behind != "":
 			fmt.Fprintf(w.Out, "replica %d has not caught up yet: %s\n", st.Replica, st.Said.Behind)
 		}
@@ -259,7 +259,7 @@ func ClusterFault(ctx context.Context, w IO, dir string, args []string) error {
 	}
 	replica, err := strconv.Atoi(rest[0])
 	if err != nil {
-		return exit.Errorf(exit.Usage, "%q is no replica; give its number", rest[0])
+		return exit.Errorf(exit.Usage, "%q is not a valid replica number", rest[0])
 	}
 	daemon := ""
 	if kind == deploy.Start {

@@ -20,7 +20,7 @@ func AdminKey(w IO, path string) error {
 		return err
 	}
 	if made && !w.Quiet {
-		fmt.Fprintf(w.Err, "%s holds a new secret; keep it where nobody else gets it. Its public key:\n", path)
+		fmt.Fprintf(w.Err, "wrote a new private key to %s; keep it secret. Public key:\n", path)
 	}
 	if w.JSON {
 		return w.json(struct {
@@ -55,7 +55,7 @@ func AdminList(w IO, dir string) error {
 	for _, key := range keys {
 		fmt.Fprintln(w.Out, key)
 	}
-	fmt.Fprintf(w.Out, "epoch %d: a change needs the approval of %d of these %d\n", r.Epoch, r.Need, len(keys))
+	fmt.Fprintf(w.Out, "epoch %d: a change needs the approval of %d of these %d administrators\n", r.Epoch, r.Need, len(keys))
 	return nil
 }
 
@@ -83,7 +83,7 @@ func AdminSet(ctx context.Context, w IO, dir string, keys []node.Key, approvals 
 		plan.Need = len(keys)/2 + 1
 	}
 	if plan.Need < 1 || plan.Need > len(keys) {
-		return exit.Errorf(exit.Usage, "--approvals %d with %d administrators; allowed is 1 to %d", approvals, len(keys), len(keys))
+		return exit.Errorf(exit.Usage, "--approvals %d with %d administrators; the valid range is 1 to %d", approvals, len(keys), len(keys))
 	}
 	if !slices.Equal(plan.Administrators, r.Administrators) || plan.Need != int(r.Need) {
 		if err := w.change(ctx, c, plan); err != nil {
@@ -105,7 +105,7 @@ func AdminApprove(w IO, path, secretFile string) error {
 			return err
 		}
 		if !p.Sign(secret) {
-			return exit.Errorf(exit.Usage, "%s is the secret of no administrator, neither before nor after this change", secretFile)
+			return exit.Errorf(exit.Usage, "%s is not the private key of a current or proposed administrator", secretFile)
 		}
 		if err := p.Write(path); err != nil {
 			return err
@@ -135,7 +135,7 @@ func AdminApprove(w IO, path, secretFile string) error {
 	if out.Lacks != "" {
 		fmt.Fprintln(w.Out, out.Lacks)
 	} else {
-		fmt.Fprintf(w.Out, "that is enough: put the file back as %s of the cluster, and give the command that made it again\n", deploy.ProposalFile)
+		fmt.Fprintf(w.Out, "the proposal has enough approvals: copy it back to %s in the cluster directory and rerun the command that created it\n", deploy.ProposalFile)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func ClusterBackup(ctx context.Context, w IO, o BackupOptions) error {
 	if err != nil {
 		return err
 	}
-	return printBackup(w, b, "its certificate is good, by the keys of "+o.Dir)
+	return printBackup(w, b, "certificate verified with the keys of "+o.Dir)
 }
 
 // BackupVerify checks a backup by the certificate in it.
@@ -69,11 +69,11 @@ func (o *BackupOptions) anchor(w IO) (anchor, whose string, err error) {
 		if err != nil {
 			return "", "", err
 		}
-		return c.Anchor(), "its certificate is good, by the keys of " + o.Cluster, nil
+		return c.Anchor(), "certificate verified with the keys of " + o.Cluster, nil
 	case o.Anchor != "":
-		return strings.ToLower(o.Anchor), "its certificate is good, by the keys that the anchor stands for", nil
+		return strings.ToLower(o.Anchor), "certificate verified against the trust anchor", nil
 	}
-	return "", "its certificate is good by the keys in the file itself, which anybody could have made; --cluster or --anchor says whose they must be", nil
+	return "", "certificate verified only with the keys in the file itself, which could be forged; use --cluster or --anchor to authenticate them", nil
 }
 
 func printBackup(w IO, b *deploy.Backup, whose string) error {
@@ -148,12 +148,12 @@ func ClusterRestore(w IO, o RestoreOptions) error {
 	if len(o.Hosts) > 0 {
 		start = "deploy"
 	}
-	fmt.Fprintf(w.Out, "%s: a new cluster that goes on from there, with an id and keys of its own; next: edgebft cluster %s %s\n", o.Dir, start, o.Dir)
+	fmt.Fprintf(w.Out, "%s: created a cluster from the backup, with a new id and new keys; next: edgebft cluster %s %s\n", o.Dir, start, o.Dir)
 	printMissing(w, missing)
 	if lost > 0 {
 		fmt.Fprintf(w.Out, "%d requests are lost: those after request %d, up to %d\n", lost, b.Height, o.Seen)
 	} else {
-		fmt.Fprintf(w.Out, "What the old cluster executed after request %d is lost.\n", b.Height)
+		fmt.Fprintf(w.Out, "Any requests that the old cluster executed after request %d are lost.\n", b.Height)
 	}
 	return nil
 }

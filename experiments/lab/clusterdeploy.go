@@ -33,7 +33,7 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 	defer stop()
 	list, err := remote.Deploy(ctx, c.Cluster, w.ssh(o.Options))
 	if err != nil && ctx.Err() != nil {
-		err = exit.Errorf(exit.Interrupted, "interrupted; the same command goes on where this one stopped")
+		err = exit.Errorf(exit.Interrupted, "interrupted; run the same command again to resume")
 	}
 	if w.JSON {
 		if list == nil {
@@ -56,9 +56,9 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 		case o.Look && m.Found.Active:
 			did = "running, but: " + m.Found.Behind
 		case o.Look:
-			did = "can run it"
+			did = "ready to deploy"
 		case m.Started:
-			did = fmt.Sprintf("started, %d files new", len(m.Changed))
+			did = fmt.Sprintf("started, %d files updated", len(m.Changed))
 		}
 		rows = append(rows, []string{strconv.Itoa(m.Replica), m.Destination, m.Found.Processor, strconv.FormatInt(m.Found.Free>>10, 10), m.Found.Ahead.Round(time.Second).String(), strings.TrimSpace(did)})
 	}

@@ -95,7 +95,7 @@ func MemberList(w IO, o MemberOptions) error {
 			notes = append(notes, fmt.Sprintf("fees to account %d", m.Account))
 		}
 		if m.Leads {
-			notes = append(notes, "led first")
+			notes = append(notes, "initial leader")
 		}
 		rows = append(rows, []string{fmt.Sprint(m.Replica), m.Address, m.State, strings.Join(notes, ", ")})
 	}
@@ -135,7 +135,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	for _, id := range o.Remove {
 		if id < 0 || id >= len(c.Replicas) || protocols.NodeID(id) >= c.Record().Next {
-			return exit.Errorf(exit.Usage, "there is no member %d; edgebft cluster member list names them", id)
+			return exit.Errorf(exit.Usage, "replica %d is not a member; see edgebft cluster member list", id)
 		}
 	}
 	seats, err := o.seats(c)
@@ -157,11 +157,11 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	if resumed {
 		if hosts = nil; !w.Quiet {
-			fmt.Fprintln(w.Err, "this command did not finish last time, and goes on")
+			fmt.Fprintln(w.Err, "resuming the unfinished previous run of this command")
 		}
 	}
 	if slices.Contains(hosts, "") && slices.ContainsFunc(c.Present(), c.Elsewhere) {
-		return exit.Errorf(exit.Usage, "the members run on machines of their own; name those of the new ones: --hosts")
+		return exit.Errorf(exit.Usage, "the members run on remote hosts; pass the new members' hosts with --hosts")
 	}
 	members, _ := c.Size()
 	if err := c.Room(members + len(join) + len(hosts) - len(leave)); err != nil {
@@ -186,7 +186,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	if n := members + len(join) - len(leave); len(c.Replicas) > known && n-away < protocols.Quorum(n, c.Most(n)) {
-		fmt.Fprintf(w.Out, "%d of the next %d members have no program yet. Bring it to them, and give this command again then: edgebft cluster deploy %s\n", away, n, o.Dir)
+		fmt.Fprintf(w.Out, "%d of the next %d members are not deployed yet. Deploy them, then rerun this command: edgebft cluster deploy %s\n", away, n, o.Dir)
 		return nil
 	}
 	pays := make(map[int]int64)
@@ -247,9 +247,9 @@ func (o *MemberOptions) seats(c *deploy.Cluster) (list []seat, err error) {
 	case len(accounts) == 0:
 		accounts = make([]int64, count)
 	case !c.HasLedger():
-		return nil, exit.Errorf(exit.Usage, "the application of %s is no marketplace, and has no accounts; leave --accounts out", c.Dir)
+		return nil, exit.Errorf(exit.Usage, "%s does not run a marketplace and has no accounts; omit --accounts", c.Dir)
 	case len(accounts) != count || slices.Min(accounts) < 0:
-		return nil, exit.Errorf(exit.Usage, "--accounts needs the number of one account for each of %d new members; 0 leaves its share of the fees to the kitty", count)
+		return nil, exit.Errorf(exit.Usage, "--accounts needs one account number for each of %d new members; 0 sends that member's fees to the treasury", count)
 	}
 	return o.pair(accounts), nil
 }
@@ -323,9 +323,9 @@ func MemberAdmin(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	if c.Genesis() != nil {
-		fmt.Fprintf(w.Out, "%d of the %d administrators of the marketplace decide from now on who its validators are\n", c.Approvals, len(c.Administrators))
+		fmt.Fprintf(w.Out, "validator changes now need the approval of %d of the %d marketplace administrators\n", c.Approvals, len(c.Administrators))
 	} else {
-		fmt.Fprintf(w.Out, "%s decides from now on who the members are; keep it where nobody else gets it\n", c.Path(deploy.AdministratorFile))
+		fmt.Fprintf(w.Out, "the key in %s now authorises reconfigurations; keep it secret\n", c.Path(deploy.AdministratorFile))
 	}
 	if err := present(ctx, w, c, daemon, o.Wait); err != nil {
 		return err
@@ -360,10 +360,10 @@ func present(ctx context.Context, w IO, c *deploy.Cluster, daemon string, bound 
 		err := c.Again(wait, id, daemon)
 		cancel()
 		if err != nil {
-			return fmt.Errorf("%w; the others were left as they are; edgebft cluster upgrade %s goes on", err, c.Dir)
+			return fmt.Errorf("%w; the remaining replicas are unchanged; resume with edgebft cluster upgrade %s", err, c.Dir)
 		}
 		if !w.Quiet {
-			fmt.Fprintf(w.Err, "replica %d runs the present program\n", id)
+			fmt.Fprintf(w.Err, "replica %d runs the installed binary\n", id)
 		}
 	}
 	return nil
@@ -385,7 +385,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	for _, id := range ids {
 		if !slices.Contains(c.Present(), id) {
-			return exit.Errorf(exit.Usage, "%d is no member; edgebft cluster member list names them", id)
+			return exit.Errorf(exit.Usage, "replica %d is not a member; see edgebft cluster member list", id)
 		}
 	}
 	done, err := c.IntendRotation(ids)
@@ -393,7 +393,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	if done > 0 {
-		fmt.Fprintf(w.Err, "replicas %v got their keys before this command stopped for approvals; it goes on with replica %d\n", ids[:done], ids[done])
+		fmt.Fprintf(w.Err, "the keys of replicas %v were rotated before this command paused for approvals; resuming with replica %d\n", ids[:done], ids[done])
 	}
 	for _, id := range ids[done:] {
 		m, there, err := w.newKey(ctx, c, id, o)

@@ -44,11 +44,11 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	r, raises := c.Record(), o.Rules != 0 && o.Rules > c.Rules()
 	if r.Version >= epoch.Newest && !raises {
-		fmt.Fprintf(w.Out, "%s speaks version %d, the newest that this release knows\n", o.Dir, r.Version)
+		fmt.Fprintf(w.Out, "%s is at version %d, the newest that this release supports\n", o.Dir, r.Version)
 		return nil
 	}
 	if why := c.MayChange(); why != nil {
-		fmt.Fprintf(w.Out, "%s goes on speaking version %d: %v\n", o.Dir, r.Version, why)
+		fmt.Fprintf(w.Out, "%s stays at version %d: %v\n", o.Dir, r.Version, why)
 		return nil
 	}
 	plan, _, err := c.Step(nil, nil, int(r.F))
@@ -64,11 +64,11 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
 		return err
 	}
-	fmt.Fprintf(w.Out, "%s speaks version %d\n", o.Dir, c.Record().Version)
+	fmt.Fprintf(w.Out, "%s is at version %d\n", o.Dir, c.Record().Version)
 	if raises {
-		fmt.Fprintf(w.Out, "its ledger goes by version %d of the rules\n", c.Rules())
+		fmt.Fprintf(w.Out, "the ledger uses version %d of the rules\n", c.Rules())
 		if uint64(before) < market.Tier.Since() && uint64(c.Rules()) >= market.Tier.Since() {
-			fmt.Fprintln(w.Out, "the markets of tier 2 open when the administrators say from when: edgebft portal param tier 2 --help")
+			fmt.Fprintln(w.Out, "to open the tier 2 markets, the administrators must set an activation height: edgebft portal param tier 2 --help")
 		}
 	}
 	return nil

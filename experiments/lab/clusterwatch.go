@@ -60,7 +60,7 @@ type watchedReplica struct {
 // ClusterWatch shows a cluster until ctx is done, which is no error.
 func ClusterWatch(ctx context.Context, w IO, o WatchOptions) error {
 	if o.Interval < 100*time.Millisecond || o.Count < 0 {
-		return exit.Errorf(exit.Usage, "--interval is at least 100ms, and --count not negative")
+		return exit.Errorf(exit.Usage, "--interval must be at least 100ms, and --count must not be negative")
 	}
 	c, _, err := openCluster(w, o.Dir)
 	if err != nil {
@@ -152,15 +152,15 @@ func watchReplica(before, l *deploy.Look) watchedReplica {
 	for name, v := range m.Values {
 		if kind, ok := strings.CutPrefix(name, "certificate_expiry_timestamp_seconds{kind="); ok {
 			if left := time.Until(time.Unix(int64(v), 0)); left < 30*24*time.Hour {
-				r.Trouble = append(r.Trouble, fmt.Sprintf("certificate (%s) ends in %d days", strings.Trim(kind, `"}`), int(left.Hours()/24)))
+				r.Trouble = append(r.Trouble, fmt.Sprintf("certificate (%s) expires in %d days", strings.Trim(kind, `"}`), int(left.Hours()/24)))
 			}
 		}
 		if strings.HasPrefix(name, "storage_damage_total{") && v > 0 {
-			r.Trouble = append(r.Trouble, "found damaged data")
+			r.Trouble = append(r.Trouble, "found corrupt data")
 		}
 	}
 	if m.Values["root_mismatch_total"] > 0 {
-		r.Trouble = append(r.Trouble, "had another state than the others")
+		r.Trouble = append(r.Trouble, "state diverged from the other replicas")
 	}
 	slices.Sort(r.Trouble)
 	const executed = `requests_total{result="executed"}`

@@ -230,7 +230,7 @@ func Compare(w IO, o CompareOptions) error {
 	}
 	match := stats.Match(a.groups, b.groups)
 	if len(match.Pairs) == 0 {
-		return exit.Errorf(exit.Usage, "nothing to compare: no configuration of %s (%d) has one in %s (%d) with the same scenario; edgebft compare --manifest lists the differences", o.A, len(a.groups), o.B, len(b.groups))
+		return exit.Errorf(exit.Usage, "nothing to compare: no configuration of %s (%d) matches a scenario in %s (%d); edgebft compare --manifest lists the differences", o.A, len(a.groups), o.B, len(b.groups))
 	}
 	c := compare(a, b, match, metrics, float64(tolerance)/1e6)
 	var both []*stats.Group
@@ -303,7 +303,7 @@ func compare(a, b *compareSide, match stats.Matching, metrics []stats.Metric, to
 		c.Verdicts = append(c.Verdicts, fmt.Sprintf("%s: %s of %d configurations", m.Name, strings.Join(parts, ", "), len(table.rows)))
 	}
 	for _, where := range gaps {
-		c.LeftOut = append(c.LeftOut, fmt.Sprintf("left out, because no request was answered or the metric was not measured: %s of %s", strings.Join(missing[where], ", "), where))
+		c.LeftOut = append(c.LeftOut, fmt.Sprintf("omitted because no request was answered or the metric was not measured: %s of %s", strings.Join(missing[where], ", "), where))
 	}
 	verdicts, failed := compareClaims(a.claims, b.claims)
 	c.Verdicts, c.Regressions = append(c.Verdicts, verdicts...), append(c.Regressions, failed...)
@@ -450,7 +450,7 @@ func (c *comparison) write(w IO) error {
 			fmt.Fprintf(w.Out, "only in %s: %s\n", l.side, some(l.only))
 		}
 	}
-	_, err := fmt.Fprintln(w.Out, "Medians with 95 % intervals from 6 runs on; ~ and p by Mann-Whitney tests, of which one in 20 finds a difference where there is none.")
+	_, err := fmt.Fprintln(w.Out, "Medians, with 95 % confidence intervals for 6 or more runs; ~ and p are from Mann-Whitney tests, with a false positive rate of 1 in 20.")
 	return err
 }
 

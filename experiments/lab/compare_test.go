@@ -80,7 +80,7 @@ func TestCompare(t *testing.T) {
 				r.LatencyMS = result.Latency{}
 			}
 			return true
-		}, verdict: noDifference, says: "left out, because no request was answered or the metric was not measured: latency_p50 of clients=4 (in B)"},
+		}, verdict: noDifference, says: "omitted because no request was answered or the metric was not measured: latency_p50 of clients=4 (in B)"},
 		{name: "lacking", change: func(_ *store.Manifest, r *result.Result) bool { return r.Clients == 2 }, code: exit.Incomplete, verdict: noDifference, says: "only in A: clients=4"},
 		{name: "unsafe", change: func(m *store.Manifest, r *result.Result) bool {
 			if m.Seed == 3 {

@@ -43,7 +43,7 @@ func Evidence(w IO, paths []string, group string) error {
 			return err
 		}
 		if len(in) == 0 {
-			return exit.Errorf(exit.Usage, "%s has no files of evidence (*%s)", p, evidence.Extension)
+			return exit.Errorf(exit.Usage, "%s contains no evidence files (*%s)", p, evidence.Extension)
 		}
 		files = append(files, in...)
 	}

@@ -15,7 +15,7 @@ func createNew(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	switch {
 	case errors.Is(err, fs.ErrExist):
-		return nil, exit.Errorf(exit.Usage, "%s exists; nothing is overwritten: remove it or give another name", path)
+		return nil, exit.Errorf(exit.Usage, "%s exists and will not be overwritten; remove it or choose another name", path)
 	case err != nil:
 		return nil, exit.Wrap(exit.Usage, err)
 	}

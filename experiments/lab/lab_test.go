@@ -77,7 +77,7 @@ func TestTraceFilesAndTranscript(t *testing.T) {
 	w, out := capture()
 	require.NoError(t, Trace(context.Background(), w, TraceOptions{Set: set, Limit: 30}))
 	require.Contains(t, out.String(), "PRE-PREPARE")
-	require.Contains(t, out.String(), "cut here")
+	require.Contains(t, out.String(), "... truncated")
 
 	dir := t.TempDir()
 	var files []string
@@ -134,7 +134,7 @@ func TestCheckIsInterrupted(t *testing.T) {
 	err := Check(&fleeting{t.Context(), 5}, w, CheckOptions{Protocol: "pbft", First: 11, Seeds: 40, Jobs: 1})
 	require.ErrorIs(t, err, context.Canceled)
 	require.Contains(t, out.String(), "pbft: seeds 11 to 15, ")
-	require.Contains(t, errs.String(), "to go on: --first-seed 16 --seeds 35\n")
+	require.Contains(t, errs.String(), "to resume: --first-seed 16 --seeds 35\n")
 }
 
 func TestCheckExploresAndShows(t *testing.T) {
@@ -222,7 +222,7 @@ func TestSummaryNamesAnarchy(t *testing.T) {
 	s := explore.Summary{Protocol: "xft", Ran: 9, Wall: time.Second, Strategies: []explore.Counts{{Ran: 9, OK: 5, Anarchy: 6, Excused: map[string]int{explore.ExcuseAnarchy: 3, explore.ExcuseAnarchyStalled: 1}}}}
 	require.NoError(t, printSummary(IO{Out: &out}, s))
 	require.Contains(t, out.String(), "anarchy 3, anarchy-stalled 1")
-	require.Contains(t, out.String(), "anarchy: 6 of 9 schedules, in which the protocol promises nothing; 3 lost consistency, 1 made no progress\n")
+	require.Contains(t, out.String(), "anarchy: 6 of 9 schedules, in which the protocol gives no guarantees; 3 lost consistency, 1 made no progress\n")
 	out.Reset()
 	s.Strategies[0].Anarchy = 0
 	require.NoError(t, printSummary(IO{Out: &out}, s))

@@ -156,16 +156,16 @@ func List(w IO, what, name string) error {
 		return w.json(all)
 	}
 	rows := make([][]string, len(all))
-	header := []string{"name", "what it is"}
+	header := []string{"name", "description"}
 	for i, l := range all {
 		rows[i] = []string{l.Name, l.Doc}
 		if what == "protocols" {
 			rows[i] = []string{l.Name, l.Replicas, l.FaultModel, l.Finality, strings.Join(l.Hosts, ", "), l.Doc}
-			header = []string{"name", "replicas", "faults", "finality", "hosts", "what it is"}
+			header = []string{"name", "replicas", "faults", "finality", "hosts", "description"}
 		}
 		if what == "mistakes" {
 			rows[i] = []string{l.Name, l.Breaks, l.Paper, l.Doc}
-			header = []string{"name", "breaks", "source", "what is wrong"}
+			header = []string{"name", "breaks", "source", "injected bug"}
 		}
 		if what == "suites" {
 			rows[i] = []string{l.Name, l.Question}
@@ -180,8 +180,8 @@ func List(w IO, what, name string) error {
 }
 
 // legend explains the columns of the table of protocols.
-const legend = `faults: crash: replicas stop; byzantine: they may do anything; cross-fault: they may do anything as long as most are correct and in time
-finality: immediate: what a replica executed stays; speculative: it may take that back, but nothing that a client has the result of
+const legend = `faults: crash: replicas stop; byzantine: arbitrary faults; cross-fault: arbitrary faults while a majority is correct and synchronous
+finality: immediate: execution is final; speculative: a replica may roll back, but never a request that a client has completed
 `
 
 // listPoints lists the points of all protocols, which share many, and of the hosts.
@@ -264,7 +264,7 @@ func detail(w IO, l listed) error {
 		fmt.Fprintln(w.Out, l.Question)
 	}
 	if l.Of != "" {
-		_, err := fmt.Fprintf(w.Out, "%s but for that; breaks %s; source: %s\n", l.Of, l.Breaks, l.Paper)
+		_, err := fmt.Fprintf(w.Out, "variant of %s; breaks %s; source: %s\n", l.Of, l.Breaks, l.Paper)
 		return err
 	}
 	if l.Paper != "" {
@@ -282,7 +282,7 @@ func detail(w IO, l listed) error {
 		}
 		rows[i] = []string{o.Name, o.Default, o.Allowed, o.Doc}
 	}
-	if err := sweep.WriteTable(w.Out, []string{"option", "default", "allowed", "what it does"}, rows); err != nil {
+	if err := sweep.WriteTable(w.Out, []string{"option", "default", "allowed", "description"}, rows); err != nil {
 		return err
 	}
 	_, err := io.WriteString(w.Out, legend)
@@ -312,13 +312,13 @@ func Schema(w IO, what string) error {
 	case "node":
 		return w.json(strict.JSONSchema(node.Node{}, "edgebft node", "One process of a cluster: "+node.NodeFile+"."))
 	case "genesis":
-		return w.json(strict.JSONSchema(founding.File{}, "edgebft genesis", "What a marketplace begins with: "+founding.Name+"."))
+		return w.json(strict.JSONSchema(founding.File{}, "edgebft genesis", "The initial state of a marketplace: "+founding.Name+"."))
 	case "founders":
-		return w.json(strict.JSONSchema(founders.Description{}, "edgebft founders", "Description of a marketplace that is to begin."))
+		return w.json(strict.JSONSchema(founders.Description{}, "edgebft founders", "Description of a new marketplace, from which its genesis is built."))
 	case "entry":
-		return w.json(strict.JSONSchema(founders.Entry{}, "edgebft entry", "What one party of a marketplace says of itself."))
+		return w.json(strict.JSONSchema(founders.Entry{}, "edgebft entry", "One party's signed entry for a marketplace genesis."))
 	}
-	return exit.Errorf(exit.Usage, "no schema of %q%s", what, protocols.Suggest(what, []string{"scenario", "suite", "result", "topology", "choose", "cluster", "node", "genesis", "founders", "entry"}))
+	return exit.Errorf(exit.Usage, "unknown schema %q%s", what, protocols.Suggest(what, []string{"scenario", "suite", "result", "topology", "choose", "cluster", "node", "genesis", "founders", "entry"}))
 }
 
 // known returns a schema in which the program's own instances are added wherever those of compositions are

@@ -29,7 +29,7 @@ func (o *MachineOptions) named() bool { return o.Cluster != "" || len(o.Machines
 func (w IO) bench(ctx context.Context, o *MachineOptions, cells, due []*suite.Cell) (*remote.Bench, error) {
 	away := func(c *suite.Cell) bool { return c.Scenario.Mode == scenario.Cluster }
 	if o.named() && !slices.ContainsFunc(cells, away) {
-		return nil, exit.Errorf(exit.Usage, "machines are named, and nothing would run on them; add --mode %s", scenario.Cluster)
+		return nil, exit.Errorf(exit.Usage, "remote machines are specified but this mode does not use them; add --mode %s", scenario.Cluster)
 	}
 	need := 0
 	for _, c := range due {

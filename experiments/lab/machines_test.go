@@ -24,7 +24,7 @@ func TestMachinesAndModes(t *testing.T) {
 		want string
 	}{
 		{"cluster", MachineOptions{}, "needs machines"},
-		{"cluster", named, "1 machines, and a cell has 4 replicas"},
+		{"cluster", named, "1 machines, but a cell has 4 replicas"},
 		{"cluster", MachineOptions{Cluster: "here"}, "which is this machine"},
 		{"cluster", MachineOptions{Cluster: "nowhere"}, "holds no cluster"},
 		{"local", named, "add --mode cluster"},

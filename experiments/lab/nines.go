@@ -101,7 +101,7 @@ func (p *ninesParam) parse(text string, most int) error {
 	p.lo, errLo = strconv.Atoi(lo)
 	p.hi, errHi = strconv.Atoi(hi)
 	if p.ranges = ranges; errLo != nil || errHi != nil || p.lo < 1 || p.hi < p.lo || p.hi > most {
-		return exit.Errorf(exit.Usage, "--%s %q: allowed are whole numbers from 1 to %d, and ranges of them with the least first, such as 3..8", p.flag, text, most)
+		return exit.Errorf(exit.Usage, "--%s %q: expected a whole number from 1 to %d, or an ascending range such as 3..8", p.flag, text, most)
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (p *ninesParam) parse(text string, most int) error {
 // params returns the parameters that are given.
 func (o *NinesOptions) params() ([]*ninesParam, error) {
 	if o.T == "" || o.Benign == "" || o.Avail == "" && (o.Correct == "" || o.Sync == "") {
-		return nil, exit.Errorf(exit.Usage, "a parameter is missing; needed are --benign, and --correct with --sync, or --avail: for example --t 1 --benign 4 --correct 3 --sync 3")
+		return nil, exit.Errorf(exit.Usage, "a parameter is missing; set --benign and either --avail or both --correct and --sync, for example --t 1 --benign 4 --correct 3 --sync 3")
 	}
 	var given []*ninesParam
 	for _, f := range []struct {
@@ -142,7 +142,7 @@ func Nines(w IO, o NinesOptions) error {
 		return err
 	}
 	if o.Digits < 0 || o.Digits > ninesDigits {
-		return exit.Errorf(exit.Usage, "--digits %d: allowed are 1 to %d, and 0 for no probabilities", o.Digits, ninesDigits)
+		return exit.Errorf(exit.Usage, "--digits %d: expected 1 to %d, or 0 to omit probabilities", o.Digits, ninesDigits)
 	}
 	points, err := calculateNines(w, params, o.Digits)
 	if err != nil {
@@ -201,7 +201,7 @@ func calculateNines(w IO, params []*ninesParam, digits int) ([]ninesPoint, error
 		return nil, exit.Wrap(exit.Usage, impossible)
 	}
 	if impossible != nil && !w.Quiet {
-		fmt.Fprintf(w.Err, "left out %d of %d combinations that cannot be; the first: %v\n", len(all)-len(points), len(all), impossible)
+		fmt.Fprintf(w.Err, "skipped %d of %d combinations as impossible; the first: %v\n", len(all)-len(points), len(all), impossible)
 	}
 	return points, nil
 }

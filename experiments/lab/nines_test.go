@@ -61,7 +61,7 @@ func TestNinesAsTable(t *testing.T) {
 		"availability 1 4 3 3 3 4 4",
 		"availability 1 4 4 3 3 5 5", "",
 	}, rows)
-	require.Contains(t, errs.String(), "left out 1 of 6 combinations that cannot be; the first: correct is 4 and benign is 3")
+	require.Contains(t, errs.String(), "skipped 1 of 6 combinations as impossible; the first: correct is 4 and benign is 3")
 }
 
 func TestNinesAreDrawnOnce(t *testing.T) {
@@ -96,13 +96,13 @@ func TestNinesRefuseBadInput(t *testing.T) {
 		change func(*NinesOptions)
 		want   string
 	}{
-		{func(o *NinesOptions) { o.T = "0" }, `--t "0": allowed are whole numbers from 1 to 100`},
+		{func(o *NinesOptions) { o.T = "0" }, `--t "0": expected a whole number from 1 to 100`},
 		{func(o *NinesOptions) { o.T = "0..2" }, `--t "0..2": allowed`},
 		{func(o *NinesOptions) { o.T = "" }, "a parameter is missing"},
 		{func(o *NinesOptions) { o.Benign = "8..3" }, `--benign "8..3": allowed`},
 		{func(o *NinesOptions) { o.Benign = "3..51" }, "from 1 to 50"},
 		{func(o *NinesOptions) { o.Benign = "99999999999999999999" }, "from 1 to 50"},
-		{func(o *NinesOptions) { o.Sync = "0.999" }, `--sync "0.999": allowed are whole numbers`},
+		{func(o *NinesOptions) { o.Sync = "0.999" }, `--sync "0.999": expected a whole number`},
 		{func(o *NinesOptions) { o.Sync = "3-8" }, "such as 3..8"},
 		{func(o *NinesOptions) { o.Sync = "3..." }, "such as 3..8"},
 		{func(o *NinesOptions) { o.Sync = ".." }, "such as 3..8"},
@@ -111,7 +111,7 @@ func TestNinesRefuseBadInput(t *testing.T) {
 		{func(o *NinesOptions) { o.Correct = "5..9" }, "lower correct to 4"},
 		{func(o *NinesOptions) { o.Avail = "2" }, "leave out avail, or the two others"},
 		{func(o *NinesOptions) { o.T, o.Benign, o.Correct, o.Sync = "1..100", "1..50", "1..50", "1..50" }, "more than 100000 combinations"},
-		{func(o *NinesOptions) { o.Digits = -1 }, "--digits -1: allowed are 1 to 1000"},
+		{func(o *NinesOptions) { o.Digits = -1 }, "--digits -1: expected 1 to 1000"},
 		{func(o *NinesOptions) { o.Plot, o.Sync = "x.jpg", "1..3" }, "x.jpg must end in .svg, .png, .pdf, .tex"},
 		{func(o *NinesOptions) { o.Plot = "x.png" }, "none has one; for example --sync 3..8"},
 		{func(o *NinesOptions) { o.Plot, o.T, o.Sync = "x.png", "1..2", "1..3" }, "--t and --sync have ranges"},

@@ -171,7 +171,7 @@ func selected(all []paper, ids []string) ([]paper, error) {
 	}
 	for _, id := range ids {
 		if !slices.Contains(known, id) {
-			return nil, exit.Errorf(exit.Usage, "nothing to reproduce is called %q%s", id, strict.Suggest(id, known))
+			return nil, exit.Errorf(exit.Usage, "unknown suite, figure or table %q%s", id, strict.Suggest(id, known))
 		}
 	}
 	var out []paper
@@ -368,7 +368,7 @@ func (p *paper) sweep(ctx context.Context, w IO, o PapersOptions, rerun map[stor
 	x.only = func(c *suite.Cell) bool { return needed[c.ID] }
 	rep, err := runSuite(ctx, w, x, SweepOptions{Jobs: o.Jobs, Stop: o.Stop}, suite.Shard{}, rerun)
 	if err == nil && rep.Interrupted {
-		err = exit.Errorf(exit.Interrupted, "interrupted; run the same command again to go on")
+		err = exit.Errorf(exit.Interrupted, "interrupted; run the same command again to resume")
 	}
 	return rep, x, err
 }

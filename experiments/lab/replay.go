@@ -99,7 +99,7 @@ type diverged struct {
 func divergence(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, rec *store.Record, chains run.Chains, seen *replayed) error {
 	data, err := rec.Read(run.ChainsFile)
 	if err != nil {
-		return exit.Errorf(exit.Invalid, "the replay differs, and the record has no checkpoints that would show the place: %v", err)
+		return exit.Errorf(exit.Invalid, "the replay differs, and the record has no checkpoints to locate the divergence: %v", err)
 	}
 	old, err := run.DecodeChains(data)
 	if err != nil {
@@ -115,7 +115,7 @@ func divergence(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, 
 		return err
 	}
 	seen.Divergence = &diverged{Node: d.Node, After: d.After, Before: d.Before, FromNS: int64(d.From), UntilNS: int64(d.Until), Records: first.lines}
-	return exit.Errorf(exit.Invalid, "the replay diverged at node %d; its first records in that window, in this version, are printed", d.Node)
+	return exit.Errorf(exit.Invalid, "the replay diverged at node %d; the output shows its first trace records in that window, as replayed by this version", d.Node)
 }
 
 // firstOf keeps the first records of one node.

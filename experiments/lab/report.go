@@ -33,7 +33,7 @@ func Report(w IO, path, out string, noJS bool) error {
 	if out == "" || same(out, own) {
 		out = own
 	} else if _, err := os.Lstat(out); err == nil {
-		return exit.Errorf(exit.Usage, "%s exists; nothing but DIR/report.html is overwritten: remove it or give another name", out)
+		return exit.Errorf(exit.Usage, "%s exists, and only DIR/report.html is ever overwritten; remove it or choose another name", out)
 	}
 	if err := writeReport(x, out, nil, noJS); err != nil {
 		return err

@@ -119,7 +119,7 @@ func real(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario, 
 	defer stop()
 	defer func() {
 		if err != nil && ctx.Err() != nil {
-			out, err = nil, exit.Errorf(exit.Interrupted, "interrupted; the processes have ended, and their files are removed")
+			out, err = nil, exit.Errorf(exit.Interrupted, "interrupted; the processes were stopped and their files removed")
 		}
 	}()
 	cell := []*suite.Cell{{Scenario: s}}
@@ -212,7 +212,7 @@ func printResult(w IO, r *result.Result) error {
 	}
 	rows = append(rows, instances(r)...)
 	if c := r.Counters; c["gateway_requests"] > 0 {
-		rows = append(rows, []string{"gateways", fmt.Sprintf("%d transactions in %d requests; devices gave up waiting %d times, had %d answers checked and found %d lies",
+		rows = append(rows, []string{"gateways", fmt.Sprintf("%d transactions in %d requests; devices timed out %d times, had %d replies verified and detected %d false replies",
 			c["gateway_transactions"], c["gateway_requests"], c["gateway_silent"], c["gateway_checks"], c["gateway_lies"])})
 	}
 	rows = append(rows, [][]string{
@@ -241,7 +241,7 @@ func printResult(w IO, r *result.Result) error {
 		}
 	}
 	if r.Committed == 0 {
-		rows = append(rows, []string{"note", "no request was answered in the measured window, so that it has no latency and no cost"})
+		rows = append(rows, []string{"note", "no request was answered in the measured window, so latency and cost are undefined"})
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.Derived)) {
 		rows = append(rows, []string{"derived from the topology", key + ": " + r.Derived[key]})

@@ -60,7 +60,7 @@ func writers(w IO, st *store.Store) error {
 			fmt.Fprintf(w.Err, "%s is being written by process %d on %s; remove it if that process is gone\n", l.Dir, l.PID, l.Host)
 		case l.Alive && !told[l.PID]:
 			told[l.PID] = true
-			fmt.Fprintf(w.Err, "process %d is writing into %s, too; of cells that both run, the first record is kept\n", l.PID, st.Dir)
+			fmt.Fprintf(w.Err, "process %d is also writing to %s; if both run a cell, the first record is kept\n", l.PID, st.Dir)
 		}
 	}
 	return nil

@@ -81,7 +81,7 @@ func alone(cells []*suite.Cell, jobs int) (int, error) {
 		return jobs, nil
 	}
 	if jobs > 1 {
-		return 0, exit.Errorf(exit.Usage, "--jobs is %d; cells of mode %s are measured one at a time: leave it out", jobs, cells[real].Scenario.Mode)
+		return 0, exit.Errorf(exit.Usage, "--jobs is %d, but cells of mode %s are measured one at a time; omit the flag", jobs, cells[real].Scenario.Mode)
 	}
 	return 1, nil
 }

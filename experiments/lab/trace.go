@@ -62,7 +62,7 @@ func (o *TraceOptions) runs(c *scenario.Catalog) ([]traced, error) {
 		var err error
 		if info, e := os.Stat(cell); e == nil && info.IsDir() {
 			if len(set) > 0 {
-				return exit.Errorf(exit.Usage, "%s is a recorded cell, whose scenario is fixed; leave %s out, or give a scenario", cell, strings.Join(set, ", "))
+				return exit.Errorf(exit.Usage, "%s is a recorded cell, whose scenario is fixed; omit %s, or pass a scenario", cell, strings.Join(set, ", "))
 			}
 			_, t.s, err = readCell(c, cell)
 		} else {
@@ -81,14 +81,14 @@ func (o *TraceOptions) runs(c *scenario.Catalog) ([]traced, error) {
 	}
 	if len(o.Beside) > 0 {
 		if len(cells) > 1 {
-			return nil, exit.Errorf(exit.Usage, "%s and %s are two runs already; leave --beside out", cells[0], cells[1])
+			return nil, exit.Errorf(exit.Usage, "%s and %s are two runs already; omit --compare", cells[0], cells[1])
 		}
 		if err := add(cells[0], slices.Concat(o.Set, o.Beside)); err != nil {
 			return nil, err
 		}
 	}
 	if len(out) == 2 && (len(o.Files) != 1 || !strings.HasSuffix(o.Files[0], ".html")) {
-		return nil, exit.Errorf(exit.Usage, "two runs are compared on a page; name one, for example --out both.html")
+		return nil, exit.Errorf(exit.Usage, "comparing two runs requires an HTML output file, for example --out both.html")
 	}
 	return out, nil
 }
@@ -101,7 +101,7 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 		return err
 	}
 	if w.JSON && len(o.Files) == 0 {
-		return exit.Errorf(exit.Usage, "a transcript is text for people; with --json name a file, for example --out run.jsonl")
+		return exit.Errorf(exit.Usage, "--json requires an output file, for example --out run.jsonl")
 	}
 	options := export.Options{Limit: o.Bytes, Title: runs[0].title}
 	if o.Around != "" {
@@ -214,7 +214,7 @@ func around(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, what
 			return 0, 0, 0, err
 		}
 		if len(out.Result.Safety.Violations) == 0 {
-			return 0, 0, 0, exit.Errorf(exit.Usage, "this run violates nothing, so there is nothing to record around it; leave --around out")
+			return 0, 0, 0, exit.Errorf(exit.Usage, "this run has no violation to record; omit --around")
 		}
 		first := protocols.Time(out.Result.Safety.Violations[0].AtS)
 		look.is = func(r *netsim.Record) bool { return r.End >= first }
@@ -232,7 +232,7 @@ func around(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, what
 			names = append(names, k.String())
 		}
 		if !slices.Contains(names, name) {
-			return 0, 0, 0, exit.Errorf(exit.Usage, "--around %s: allowed are violation, fault, %s, an event also with the number of a slot, as in committed:17", what, strings.Join(names, ", "))
+			return 0, 0, 0, exit.Errorf(exit.Usage, "--around %s: expected one of violation, fault, %s; an event may include a slot number, as in committed:17", what, strings.Join(names, ", "))
 		}
 		look.is = func(r *netsim.Record) bool {
 			return r.Event != nil && r.Event.Kind.String() == name && (slot == "" || r.Event.Seq == seq)
@@ -242,7 +242,7 @@ func around(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, what
 		return 0, 0, 0, err
 	}
 	if !look.found {
-		return 0, 0, 0, exit.Errorf(exit.Usage, "--around %s: there is none in this run", what)
+		return 0, 0, 0, exit.Errorf(exit.Usage, "--around %s: no such event in this run", what)
 	}
 	return time.Duration(look.before[look.next]), time.Duration(look.last) + 1, look.at, nil
 }
@@ -341,6 +341,6 @@ func (t *transcript) print(line string) {
 		fmt.Fprintln(t.out, line)
 	case !t.cut:
 		t.cut = true
-		fmt.Fprintln(t.out, "... cut here; raise --limit, narrow --from and --to, or write a file with --out")
+		fmt.Fprintln(t.out, "... truncated; raise --limit, narrow --from and --to, or write a file with --out")
 	}
 }

@@ -136,7 +136,7 @@ func Validate(ctx context.Context, w IO, o ValidateOptions) error {
 	}
 	out, err := v.all(ctx)
 	if err != nil && ctx.Err() != nil {
-		return exit.Errorf(exit.Interrupted, "interrupted; the processes have ended, and their files are removed")
+		return exit.Errorf(exit.Interrupted, "interrupted; the processes were stopped and their files removed")
 	}
 	if err != nil {
 		return err
@@ -352,7 +352,7 @@ func (x *validation) print(w IO) error {
 		verdict := "within"
 		switch {
 		case !r.Judged:
-			verdict = "not judged"
+			verdict = "not checked"
 		case !r.Within:
 			verdict = "off"
 		}

@@ -58,7 +58,7 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (b *Be
 	case len(o.Machines) > 0:
 		err = tooFew(len(o.Machines), need)
 	default:
-		err = exit.Errorf(exit.Usage, "mode cluster needs machines: name the directory of a cluster that has some (--cluster edge), or what ssh calls them (--machines pi1,pi2,pi3,pi4)")
+		err = exit.Errorf(exit.Usage, "mode cluster needs machines: pass a cluster directory with remote hosts (--cluster edge) or SSH destinations (--machines pi1,pi2,pi3,pi4)")
 	}
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (b *Be
 			err = errors.Join(err, b.Close())
 		}
 	}()
-	o.Say("looking at %d machines", need)
+	o.Say("checking %d machines", need)
 	for {
 		taken := make(map[int]bool)
 		for _, m := range b.all {
@@ -111,7 +111,7 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (b *Be
 }
 
 func tooFew(machines, replicas int) error {
-	return exit.Errorf(exit.Usage, "%d machines, and a cell has %d replicas; each needs one of its own", machines, replicas)
+	return exit.Errorf(exit.Usage, "%d machines, but a cell has %d replicas; each replica needs its own machine", machines, replicas)
 }
 
 // named lists machines by the names that ssh has for them.

@@ -37,7 +37,7 @@ func TestBench(t *testing.T) {
 		o.Machines = append(o.Machines, m.name)
 	}
 	_, err = OpenBench(t.Context(), nil, 5, o)
-	require.ErrorContains(t, err, "4 machines, and a cell has 5 replicas")
+	require.ErrorContains(t, err, "4 machines, but a cell has 5 replicas")
 
 	// The machines of a cluster, of which one is enough here.
 	dir, _, _ := inventory(t, machines, config, "f=1")

@@ -100,11 +100,11 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 		}
 	}()
 	o.inTurn()
-	o.Say("looking at %d machines", len(all))
+	o.Say("checking %d machines", len(all))
 	cluster := strconv.FormatInt(c.ID, 10)
 	if err := lookAtAll(ctx, all, o.Programs, func(m *machine) []string { return m.Found.problems(cluster, strconv.Itoa(m.Replica)) }); err != nil || o.Look {
 		if i := slices.IndexFunc(all, func(m *machine) bool { return m.Found == nil }); err != nil && i >= 0 {
-			err = fmt.Errorf("%w\nIf a machine is lost, leave it out: --without %d", err, all[i].Replica)
+			err = fmt.Errorf("%w\nIf the machine is lost, skip it: --exclude %d", err, all[i].Replica)
 		}
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func ownKeys(ctx context.Context, c *node.Cluster, all []*machine, o *Options) e
 		return err
 	}
 	if len(all) < len(c.Replicas) {
-		return exit.Errorf(exit.Usage, "each machine makes its secret before the first start, so none can be left out; --without is for later")
+		return exit.Errorf(exit.Usage, "--exclude is not allowed in the first deployment, because every machine must generate its private key")
 	}
 	keys := make([]node.Keys, len(all))
 	if err := each(all, func(m *machine) (err error) {
@@ -172,7 +172,7 @@ func goOn(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return exit.Errorf(exit.Infrastructure, "%w\nWhat was done before stays; the same command goes on here", err)
+	return exit.Errorf(exit.Infrastructure, "%w\nCompleted steps are kept; rerun the command to resume", err)
 }
 
 // machines lists where the replicas shall run, without those that have left.
@@ -201,7 +201,7 @@ func machines(c *node.Cluster, o *Options) ([]*machine, error) {
 		if len(o.Machines) > 0 {
 			at = o.Machines[k]
 		} else if ip := net.ParseIP(host); host == "localhost" || ip != nil && ip.IsLoopback() {
-			return nil, exit.Errorf(exit.Usage, "replica %d has the address %s, which is this machine; make the cluster with: edgebft cluster init --hosts …", i, r.Address)
+			return nil, exit.Errorf(exit.Usage, "replica %d has the address %s, which is this machine; create the cluster with: edgebft cluster init --hosts …", i, r.Address)
 		}
 		if err := checkDestination(at); err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
@@ -250,7 +250,7 @@ func lookAtAll(ctx context.Context, all []*machine, programs []string, problems 
 	for i, m := range all {
 		for _, x := range all[:i] {
 			if m.Found != nil && x.Found != nil && m.Found.boot == x.Found.boot {
-				m.Problems = append(m.Problems, fmt.Sprintf("it is the machine of replica %d, too", x.Replica))
+				m.Problems = append(m.Problems, fmt.Sprintf("the machine also hosts replica %d", x.Replica))
 			}
 		}
 	}
@@ -261,7 +261,7 @@ func lookAtAll(ctx context.Context, all []*machine, programs []string, problems 
 		}
 	}
 	if len(text) > 0 {
-		return exit.Errorf(exit.Infrastructure, "nothing was changed, because of this:\n  %s", strings.Join(text, "\n  "))
+		return exit.Errorf(exit.Infrastructure, "nothing was changed, because these checks failed:\n  %s", strings.Join(text, "\n  "))
 	}
 	return nil
 }
@@ -301,7 +301,7 @@ func roll(ctx context.Context, c *node.Cluster, all []*machine, o *Options) erro
 	slices.SortStableFunc(order, func(a, b *machine) int { return cmp.Compare(rank(a.Found), rank(b.Found)) })
 	for _, m := range order {
 		if m.Found.CaughtUp && len(o.Without) > 0 && serving-1 < quorum {
-			m.mustStay = fmt.Errorf("it has to start again, and too few would be left meanwhile: replace what is lost first (edgebft cluster member replace)")
+			m.mustStay = fmt.Errorf("cannot restart the replica without losing the quorum; replace the lost replicas first (edgebft cluster member replace)")
 		}
 		if err := m.renew(ctx, c, all, o); err != nil {
 			return goOn(ctx, m.named(err))
@@ -326,7 +326,7 @@ func (m *machine) renew(ctx context.Context, c *node.Cluster, all []*machine, o 
 			continue
 		}
 		if err := x.ask(ctx, node.CaughtUp, time.Second); err != nil {
-			return fmt.Errorf("it has to start again, and may not while replica %d has not caught up: %w", x.Replica, err)
+			return fmt.Errorf("cannot restart the replica while replica %d has not caught up: %w", x.Replica, err)
 		}
 	}
 	if err := m.start(ctx, o); err != nil || !m.Started && m.Found.CaughtUp {

@@ -1,21 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package remote brings the replicas of a cluster to machines of their own, and keeps them up to date there. On the same
-// machines it runs experiments.
+// Package remote deploys and updates a cluster's replicas on remote machines, and runs experiments on them.
 //
-// It uses the ssh program of this system, so that agents, jump hosts, hardware keys and ~/.ssh/config simply work, and
-// checks of host keys stay as they are. A machine needs Linux, systemd, a POSIX shell, and root or sudo without a password.
+// It calls the system's ssh, so agents, jump hosts, hardware keys, ~/.ssh/config and host key checking work as usual.
+// A machine needs Linux, systemd, a POSIX shell, and root or passwordless sudo.
 //
-// [Deploy] looks at all machines first and changes nothing; what is wrong anywhere is reported at once. Each machine gets what
-// is new there of the program for its processor, the unit of systemd and the files of the replica. The secrets of a new
-// cluster are made on the machines. While a cluster serves, one machine comes after the other, and the next one only when the
-// replica has caught up. Nothing in the directory of its data is ever written or removed, so every step can be repeated, and
-// after an error the same call goes on where it stopped.
+// [Deploy] first runs read-only checks on all machines and reports all problems together. It then copies only the
+// files that changed: the binary for the machine's architecture, the systemd unit and the replica's files. A new
+// cluster's private keys are generated on the machines. A running cluster gets a rolling update that waits for each
+// replica to catch up. Deploy never modifies a replica's data directory, so every step is idempotent and a failed
+// call can be repeated to resume.
 //
-// A [Bench] runs replicas as long as experiments take. They need neither root nor systemd: on each machine one script does what it is
-// told over ssh, and when its input ends, because the experiments are over or this machine is gone, it ends the replica and removes
-// the files.
+// A [Bench] runs temporary replicas for experiments, without root or systemd. On each machine, a script executes
+// commands received over ssh. When its input closes, because the experiments finished or the controlling machine
+// failed, the script stops the replica and removes its files.
 //
-// Every call of ssh uses the connection that the first one opened. There are few calls all the same, because a machine may
-// take a second to start a shell.
+// All ssh calls to a machine share one connection. The number of calls is still kept low, because starting a shell
+// can take a second.
 package remote

@@ -93,7 +93,7 @@ func (m *machine) files(c *node.Cluster) ([]file, error) {
 	if x, err := node.ReadCertificates(own + node.TLSFile); err != nil {
 		return nil, err
 	} else if key, _ := x[0].PublicKey.(ed25519.PublicKey); node.Key(key) != c.Replicas[m.Replica].TLS {
-		return nil, fmt.Errorf("%s is not for the present key of the replica; run: edgebft cluster cert renew %s", own+node.TLSFile, c.Dir)
+		return nil, fmt.Errorf("%s does not match the replica's current key; run: edgebft cluster cert renew %s", own+node.TLSFile, c.Dir)
 	}
 	list := []file{
 		{path: nodeDir + "/" + node.NodeFile, from: own + node.NodeFile},
@@ -179,13 +179,13 @@ func (m *machine) install(ctx context.Context, c *node.Cluster, o *Options) erro
 	}
 	secret := slices.IndexFunc(files, func(f file) bool { return f.path == secretFile })
 	if there[secretFile] != "" && secret >= 0 {
-		return fmt.Errorf("its secret (%s) is not the one in %s; a replica keeps its keys: put the right one back", secretFile, files[secret].from)
+		return fmt.Errorf("the machine's private key (%s) differs from %s; deployment does not change keys, so restore the correct file", secretFile, files[secret].from)
 	}
 	if err := m.put(ctx, files, o); err != nil {
 		return err
 	}
 	if there[secretFile] == "" && secret < 0 {
-		return fmt.Errorf("the secret of replica %d is missing, and there is no copy here: whoever has one puts it into %s there", m.Replica, secretFile)
+		return fmt.Errorf("the private key of replica %d is missing and has no local copy; restore it to %s on the replica's machine", m.Replica, secretFile)
 	}
 	return m.first(ctx, c)
 }

@@ -39,7 +39,7 @@ func Programs(given []string, own bool) []string {
 func programFor(processor string, programs []string) (string, error) {
 	want, known := processors[processor]
 	if !known {
-		return "", fmt.Errorf("it has a processor of kind %s, which is not known here", processor)
+		return "", fmt.Errorf("unsupported processor architecture %s", processor)
 	}
 	for _, path := range programs {
 		f, err := elf.Open(path)
@@ -51,8 +51,8 @@ func programFor(processor string, programs []string) (string, error) {
 			return path, nil
 		}
 	}
-	how := "build one (make edge makes that for 64-bit ARM boards) and give it with --program"
-	return "", fmt.Errorf("there is no edgebftd for its processor (%s) among %s: %s", processor, strings.Join(programs, ", "), how)
+	how := "build one (make edge builds for 64-bit ARM boards) and pass it with --program"
+	return "", fmt.Errorf("there is no edgebftd for the machine's architecture (%s) among %s: %s", processor, strings.Join(programs, ", "), how)
 }
 
 // local returns the processor of this machine as uname -m says it.

@@ -40,7 +40,7 @@ func TestProgramFor(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 	_, err := programFor("riscv64", list)
-	require.ErrorContains(t, err, "no edgebftd for its processor (riscv64)")
+	require.ErrorContains(t, err, "no edgebftd for the machine's architecture (riscv64)")
 	_, err = programFor("z80", list)
-	require.ErrorContains(t, err, "not known")
+	require.ErrorContains(t, err, "unsupported processor")
 }

@@ -65,13 +65,13 @@ func TestDeployLooks(t *testing.T) {
 	names := o.Machines
 	o.Machines = []string{names[0], "root@" + names[0]}
 	_, err = ship(o)
-	require.ErrorContains(t, err, "it is the machine of replica 0, too")
+	require.ErrorContains(t, err, "the machine also hosts replica 0")
 
 	o.Machines = names
 	machines[0].in(t, "mkdir -p /var/lib/edgebft/node; cd /var/lib/edgebft; echo 'cluster: 7' >cluster.yaml; echo 'node: 3' >node/node.yaml")
 	machines[1].in(t, "mount -t tmpfs -o size=1M tmpfs /var/lib")
 	list, err = ship(o)
-	require.ErrorContains(t, err, "replica 0, m0: it has replica 3 of cluster 7")
+	require.ErrorContains(t, err, "replica 0, m0: the machine already has replica 3 of cluster 7")
 	require.ErrorContains(t, err, "replica 1, m1: 1 MB are free")
 	for _, m := range list {
 		require.Empty(t, m.Changed)
@@ -131,7 +131,7 @@ func TestDeploy(t *testing.T) {
 	// One machine has lost everything, another one gets a new setting, and for a third a call was interrupted before the restart.
 	secret := machines[1].in(t, `cat /var/lib/edgebft/node/seed; kill -9 "$(cat /run/edgebft.pid)"; rm -rf /var/lib/edgebft`)
 	_, err = ship(o)
-	require.ErrorContains(t, err, "the secret of replica 1 is missing")
+	require.ErrorContains(t, err, "the private key of replica 1 is missing")
 	machines[1].in(t, "umask 077; echo "+secret+" >/var/lib/edgebft/node/seed")
 	file := filepath.Join(dir, deploy.ReplicaName(2), node.NodeFile)
 	require.NoError(t, os.WriteFile(file, append(read(t, file), "# for a reason\n"...), 0o644))
@@ -149,7 +149,7 @@ func TestDeploy(t *testing.T) {
 	o.Machines, o.Without = o.Machines[:3:3], []int{3}
 	machines[0].in(t, "touch /var/lib/edgebft/restart-due")
 	_, err = ship(o)
-	require.ErrorContains(t, err, "replica 0, m0: it has to start again, and too few would be left")
+	require.ErrorContains(t, err, "replica 0, m0: cannot restart the replica without losing the quorum")
 	machines[0].in(t, "rm /var/lib/edgebft/restart-due")
 
 	// A new replica takes its place, and the members that stay do not start again for that.

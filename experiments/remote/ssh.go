@@ -80,7 +80,7 @@ func (s *shell) host(ctx context.Context) (string, error) {
 			return list[0].Unmap().String(), nil
 		}
 	}
-	return "", fmt.Errorf("ssh -G %s names no host", s.destination)
+	return "", fmt.Errorf("ssh -G %s returned no host name", s.destination)
 }
 
 // close ends the shared connection.
@@ -98,7 +98,7 @@ func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\'
 // checkDestination refuses what ssh would take for an option.
 func checkDestination(d string) error {
 	if d == "" || strings.HasPrefix(d, "-") || strings.ContainsAny(d, " \t\n") {
-		return fmt.Errorf("machine %q; write it as ssh takes it: a name, an address, user@host", d)
+		return fmt.Errorf("machine %q is not a valid SSH destination; use a host name, an address or user@host", d)
 	}
 	return nil
 }

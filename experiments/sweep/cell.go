@@ -146,7 +146,7 @@ func (s *sweeper) others(c *suite.Cell, here *store.Manifest) (CellReport, error
 	there := r.Manifest
 	line := fmt.Sprintf("cell %s (%s) was recorded by process %d on %s meanwhile; that record is kept\n", c.ID, c.Label(), there.PID, there.HostName)
 	if there.Mode == scenario.Sim && there.TraceHash != here.TraceHash {
-		line += fmt.Sprintf("  it is of another run: trace %.12s of revision %s, not %.12s of %s\n", there.TraceHash, there.Revision, here.TraceHash, here.Revision)
+		line += fmt.Sprintf("  the kept record is from a different run: trace %.12s of revision %s, not %.12s of %s\n", there.TraceHash, there.Revision, here.TraceHash, here.Revision)
 	}
 	s.progress.say(line)
 	return s.judged(c, CellReport{State: result.State(there.State), Reason: there.Reason}, there), nil

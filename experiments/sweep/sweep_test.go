@@ -294,7 +294,7 @@ func TestTwoWritersOfOneStore(t *testing.T) {
 		require.Len(t, rep.Records, 6)
 		require.Contains(t, buf.String(), fmt.Sprintf("(seed=1) was recorded by process %d", os.Getpid()))
 		require.Equal(t, other, rep.Records[0].Manifest.Revision.Commit, "the first one stays")
-		require.Equal(t, other == "def", strings.Contains(buf.String(), "it is of another run: trace"), buf.String())
+		require.Equal(t, other == "def", strings.Contains(buf.String(), "the kept record is from a different run: trace"), buf.String())
 		left, err := cfg.Store.Leftovers()
 		require.NoError(t, err)
 		require.Empty(t, left)

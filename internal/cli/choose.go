@@ -16,32 +16,36 @@ import (
 func chooseCommand(c *common) *cobra.Command {
 	var o lab.ChooseOptions
 	cmd := &cobra.Command{
-		Use: "choose [FILE|NAME]", Short: "recommend a protocol for a cluster, from simulations of all candidates", Args: cobra.MaximumNArgs(1),
-		Long: "Simulates every protocol that survives the required faults on the machines and links of a cluster: under the expected load, up to the highest load that keeps the latency, and with a crashing leader. Recommends the protocol that exceeds the requirements by the largest margin, and writes a scenario for edgebft cluster up. If none meets them, it says which change would help.\n\n" +
-			"Descriptions that come with the program: " + strings.Join(choose.Examples(), ", ") + ". The keys of a file: edgebft schema choose.",
+		Use: "choose [FILE|NAME]", Short: "recommend a protocol for a cluster by simulating all candidates", Args: cobra.MaximumNArgs(1),
+		Long: `Simulates every protocol that tolerates the required faults on the cluster's machines and links: at the
+expected load, up to the highest load within the latency limit, and with a leader crash. Recommends the protocol
+with the largest margin, or the cheapest of those that meet every requirement twice over, and writes a scenario for
+"edgebft cluster up". If no protocol qualifies, the output shows which requirements to relax.
+
+Built-in examples: ` + strings.Join(choose.Examples(), ", ") + ". For the file format, run \"edgebft schema choose\".",
 		Example: "  edgebft choose farm\n  edgebft choose --nodes 4 --topology 5g --rate 50/s --latency 500ms --faults byzantine",
 	}
 	f := cmd.Flags()
 	var set []string
 	for _, k := range []struct{ key, doc string }{
-		{"nodes", "machines that can run a replica"},
-		{"topology", "name of a topology, or a file"},
+		{"nodes", "number of machines that can run a replica"},
+		{"topology", "topology name or file"},
 		{"costs", "CPU profile of the machines"},
 		{"workload", "application"},
-		{"rate", "requests that are expected, for example 200/s"},
-		{"faults", "crash, cross-fault or byzantine"},
-		{"survive", "how many such faults at once"},
-		{"latency", "99 of 100 requests must be answered within this"},
-		{"pause", "longest time without service when the leader crashes"},
-		{"budget", "US dollars for a million transactions"},
+		{"rate", "expected request rate, for example 200/s"},
+		{"faults", "fault model: crash, cross-fault or byzantine"},
+		{"survive", "number of simultaneous faults to tolerate"},
+		{"latency", "maximum 99th percentile latency"},
+		{"pause", "maximum outage after a leader crash"},
+		{"budget", "maximum cost in US dollars per million transactions"},
 	} {
 		f.Func(k.key, k.doc, func(v string) error { set = append(set, k.key+"="+v); return nil })
 	}
-	f.StringArrayVar(&o.Set, "set", nil, "override one key of the description: path=value (may be repeated)")
-	f.StringVarP(&o.Out, "out", "o", "", "scenario for edgebft cluster up; default DIR/NAME/cluster.yaml")
-	f.StringVar(&o.Sweep.Results, "results", "results", "directory of results")
-	f.IntVar(&o.Sweep.Jobs, "jobs", 0, "simulations that run at once; 0 is one per core")
-	f.BoolVar(&o.DryRun, "dry-run", false, "print the suite that would run, and run nothing")
+	f.StringArrayVar(&o.Set, "set", nil, "override a key of the requirements file: path=value (repeatable)")
+	f.StringVarP(&o.Out, "out", "o", "", "scenario file to write for edgebft cluster up (default: DIR/NAME/cluster.yaml)")
+	f.StringVar(&o.Sweep.Results, "results", "results", "results directory")
+	f.IntVar(&o.Sweep.Jobs, "jobs", 0, "number of parallel simulations; 0 means one per core")
+	f.BoolVar(&o.DryRun, "dry-run", false, "print the suite without running it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 {
 			o.File = args[0]

@@ -13,15 +13,16 @@ import (
 )
 
 func clusterAdminCommand(c *common) *cobra.Command {
-	cmd := &cobra.Command{Use: "admin", Short: "the administrators, who approve changes of the members"}
+	cmd := &cobra.Command{Use: "admin", Short: "manage the administrators who approve reconfigurations"}
 	key := &cobra.Command{
-		Use: "key FILE", Short: "make the secret of an administrator, and print its public key", Args: cobra.ExactArgs(1),
-		Long:    "Run it where the secret is to stay. A file that exists is left as it is, and its public key is printed.",
+		Use: "key FILE", Short: "generate an administrator's private key and print the public key", Args: cobra.ExactArgs(1),
+		Long: `Run this on the machine that will keep the private key. If FILE exists, the command only prints its
+public key.`,
 		Example: "  edgebft cluster admin key mine.key",
 		RunE:    func(_ *cobra.Command, args []string) error { return lab.AdminKey(c.io(), args[0]) },
 	}
 	list := &cobra.Command{
-		Use: "list [DIR]", Short: "who the administrators are", Args: cobra.MaximumNArgs(1),
+		Use: "list [DIR]", Short: "list the administrators", Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			var o lab.MemberOptions
 			if err := dirArg(&o, args); err != nil {
@@ -34,15 +35,16 @@ func clusterAdminCommand(c *common) *cobra.Command {
 	var approvals int
 	set := &cobra.Command{
 		Use: "set [DIR] --keys KEY,...", Short: "replace the administrators", Args: cobra.MaximumNArgs(1),
-		Long: `The present administrators approve it like any change. Enough of the next ones sign it, too, which shows that somebody holds their keys.
-Where approvals are missing the command writes proposal.yaml for them; give it again when they have signed.`,
+		Long: `Replaces the administrators. The current administrators must approve, as for any reconfiguration. Enough
+of the new administrators must also sign, to prove that they hold their keys. If approvals are missing, the command
+writes proposal.yaml; rerun it once that file is signed.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var o lab.MemberOptions
 			if err := dirArg(&o, args); err != nil {
 				return err
 			}
 			if len(keys) == 0 {
-				return exit.Errorf(exit.Usage, "name the public keys of the administrators with --keys; edgebft cluster admin key prints one")
+				return exit.Errorf(exit.Usage, "--keys is required: pass the administrators' public keys, as printed by edgebft cluster admin key")
 			}
 			parsed := make([]node.Key, len(keys))
 			for i, text := range keys {
@@ -53,16 +55,17 @@ Where approvals are missing the command writes proposal.yaml for them; give it a
 			return lab.AdminSet(cmd.Context(), c.io(), o.Dir, parsed, approvals)
 		},
 	}
-	set.Flags().StringSliceVar(&keys, "keys", nil, "public keys of all administrators from then on")
-	set.Flags().IntVar(&approvals, "approvals", 0, "how many of them have to approve a change; a majority if left out")
+	set.Flags().StringSliceVar(&keys, "keys", nil, "public keys of the complete new set of administrators")
+	set.Flags().IntVar(&approvals, "approvals", 0, "number of approvals required for a change (default: a majority)")
 	var secret string
 	approve := &cobra.Command{
-		Use: "approve PROPOSAL", Short: "show a change that waits for administrators, and sign it", Args: cobra.ExactArgs(1),
-		Long:    "Needs neither the cluster nor a network. Without --key it only shows the change: look first.",
+		Use: "approve PROPOSAL", Short: "review and sign a proposed reconfiguration", Args: cobra.ExactArgs(1),
+		Long: `Signs a proposal offline, without access to the cluster. Run it without --key first to review the
+change.`,
 		Example: "  edgebft cluster admin approve edge/proposal.yaml --key mine.key",
 		RunE:    func(_ *cobra.Command, args []string) error { return lab.AdminApprove(c.io(), args[0], secret) },
 	}
-	approve.Flags().StringVar(&secret, "key", "", "file with the secret of the administrator who approves")
+	approve.Flags().StringVar(&secret, "key", "", "private key file of the approving administrator")
 	cmd.AddCommand(key, list, set, approve)
 	return cmd
 }

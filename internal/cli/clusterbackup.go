@@ -11,17 +11,17 @@ import (
 // trusted adds the flags that say whose backup it must be.
 func trusted(cmd *cobra.Command, o *lab.BackupOptions) {
 	f := cmd.Flags()
-	f.StringVar(&o.Cluster, "cluster", "", "directory of the cluster that the backup must be of")
-	f.StringVar(&o.Anchor, "anchor", "", "what backup printed about the cluster that the backup must be of")
+	f.StringVar(&o.Cluster, "cluster", "", "require the backup to belong to the cluster in this directory")
+	f.StringVar(&o.Anchor, "anchor", "", "require the backup to match this trust anchor, as printed by cluster backup")
 	cmd.MarkFlagsMutuallyExclusive("cluster", "anchor")
 }
 
 func clusterBackupCommand(c *common) *cobra.Command {
 	o := lab.BackupOptions{}
 	cmd := &cobra.Command{
-		Use: "backup [DIR] FILE", Short: "copy the state of the running cluster to a file", Args: cobra.RangeArgs(1, 2),
-		Long: `Copies the state to FILE, with the public files of the cluster and a certificate of its replicas. Nothing stops. Secrets are not in
-it: keep ca.key and the seeds as well if the cluster itself is to be rebuilt.`,
+		Use: "backup [DIR] FILE", Short: "back up the state of a running cluster to a file", Args: cobra.RangeArgs(1, 2),
+		Long: `Writes the state, the cluster's public files and a certificate signed by the replicas to FILE, without
+downtime. The backup contains no private keys: to rebuild the same cluster, also keep ca.key and the seed files.`,
 		Example: "  edgebft cluster backup edge edge-$(date +%F).backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Dir, o.File = clusterDir, args[len(args)-1]; len(args) > 1 {
@@ -32,7 +32,7 @@ it: keep ca.key and the seeds as well if the cluster itself is to be rebuilt.`,
 	}
 	v := lab.BackupOptions{}
 	verify := &cobra.Command{
-		Use: "verify FILE", Short: "check a backup by the certificate in it", Args: cobra.ExactArgs(1),
+		Use: "verify FILE", Short: "verify a backup against its certificate", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			v.File = args[0]
 			return lab.BackupVerify(c.io(), v)
@@ -46,9 +46,9 @@ it: keep ca.key and the seeds as well if the cluster itself is to be rebuilt.`,
 func clusterRestoreCommand(c *common) *cobra.Command {
 	o := lab.RestoreOptions{}
 	cmd := &cobra.Command{
-		Use: "restore FILE DIR", Short: "make a new cluster that goes on from a backup", Args: cobra.ExactArgs(2),
-		Long: `Makes a new cluster whose ledger goes on from the state in a backup. It has an id, keys and certificates of its own, and a
-marketplace another chain id, so that nothing that was signed for the old cluster counts in it.`,
+		Use: "restore FILE DIR", Short: "create a new cluster from a backup", Args: cobra.ExactArgs(2),
+		Long: `Creates a cluster whose ledger continues from the state in a backup. The cluster gets a new id, keys and
+certificates, and a marketplace gets a new chain id, so signatures made for the old cluster cannot be replayed.`,
 		Example: "  edgebft cluster restore edge-2027-01-31.backup edge2 --hosts 192.168.1.21,192.168.1.22,192.168.1.23,192.168.1.24",
 		RunE: func(_ *cobra.Command, args []string) error {
 			o.File, o.Dir = args[0], args[1]
@@ -57,11 +57,12 @@ marketplace another chain id, so that nothing that was signed for the old cluste
 	}
 	trusted(cmd, &o.BackupOptions)
 	f := cmd.Flags()
-	f.StringSliceVar(&o.Hosts, "hosts", nil, "machines of the replicas, in order, as host or host:port; this one if left out")
-	f.IntVar(&o.Port, "port", 0, "port of the first replica; 0 takes free ones")
-	f.StringVar(&o.Fsync, "fsync", "always", "when the log is synced: always or never; off keeps no log; drill syncs always, and kill -9 loses everything that was not synced")
-	f.StringVar(&o.Log, "log", "info", "least level that daemons log: debug, info, warn, error")
-	f.StringVar(&o.Keys, "keys", "", "directory with key files (*.key) of validators, for a marketplace with a genesis; every other validator puts its own key into the directory of its replica, as the file seed")
-	f.Uint64Var(&o.Seen, "seen", 0, "a height that the old cluster had reached, to hear how many requests are lost")
+	f.StringSliceVar(&o.Hosts, "hosts", nil, "replica hosts, in order, as host or host:port (default: this machine)")
+	f.IntVar(&o.Port, "port", 0, "port of the first replica; 0 picks free ports")
+	f.StringVar(&o.Fsync, "fsync", "always", "log sync policy: always, never, off (no log), or drill (like always, but kill -9 discards unsynced data)")
+	f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")
+	f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; each remaining validator copies its key to the file \"seed\" in its replica's directory")
+	f.Uint64Var(&o.Seen, "known-height", 0, "last known height of the old cluster, used to report the number of lost requests")
+	alias(f, "known-height", "seen")
 	return cmd
 }

@@ -15,33 +15,33 @@ func clusterCertCommand(c *common) *cobra.Command {
 			o.Dir = args[0]
 		}
 	}
-	cmd := &cobra.Command{Use: "cert", Short: "certificates: what ends when, renewal, a new authority"}
+	cmd := &cobra.Command{Use: "cert", Short: "renew certificates and rotate the certificate authority (CA)"}
 	renew := &cobra.Command{
 		Use: "renew [DIR]", Short: "renew the certificates that are due", Args: cobra.MaximumNArgs(1),
-		Long: `Issues new certificates for the keys that the processes have, where two thirds of the life of the old ones are over. Running
-processes take them into use within a minute. It needs the key of the authority (ca.key).`,
+		Long: `Reissues every certificate that has passed two thirds of its lifetime, for the same key. Running
+processes reload their certificates within a minute. Requires the CA's private key (ca.key).`,
 		Example: "  edgebft cluster cert renew edge --check",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir(args)
 			return lab.CertRenew(cmd.Context(), c.io(), o)
 		},
 	}
-	renew.Flags().BoolVar(&o.All, "all", false, "renew also what is not due")
-	renew.Flags().BoolVar(&o.Check, "check", false, "change nothing; exit code 4 says that something is due")
+	renew.Flags().BoolVar(&o.All, "all", false, "also renew certificates that are not due")
+	renew.Flags().BoolVar(&o.Check, "check", false, "only check; exit with code 4 if a renewal is due")
 	renew.MarkFlagsMutuallyExclusive("all", "check")
 	authority := &cobra.Command{
-		Use: "authority [DIR]", Short: "add a new authority, or retire the old ones", Args: cobra.MaximumNArgs(1),
-		Long: `Replaces the authority in three steps, without a stop:
-  edgebft cluster cert authority             a new one is trusted beside the old one
-  edgebft cluster cert renew                 it issues all certificates again
-  edgebft cluster cert authority --retire    the old one is trusted no more
-Each step is refused while a process that answers has not taken the one before.`,
+		Use: "authority [DIR]", Short: "add a new CA, or retire the old ones", Args: cobra.MaximumNArgs(1),
+		Long: `Rotates the certificate authority (CA) in three steps, without downtime:
+  edgebft cluster cert authority             trust a new CA in addition to the old one
+  edgebft cluster cert renew                 reissue all certificates from the new CA
+  edgebft cluster cert authority --retire    stop trusting the old CA
+A step is rejected until every reachable process has applied the previous step.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir(args)
 			return lab.CertAuthority(cmd.Context(), c.io(), o)
 		},
 	}
-	authority.Flags().BoolVar(&o.Retire, "retire", false, "trust the newest authority alone")
+	authority.Flags().BoolVar(&o.Retire, "retire", false, "trust only the newest CA")
 	cmd.AddCommand(renew, authority)
 	return cmd
 }

@@ -22,7 +22,7 @@ func memberArgs(o *lab.MemberOptions, args []string) error {
 	for _, a := range args {
 		id, err := strconv.Atoi(a)
 		if err != nil {
-			return exit.Errorf(exit.Usage, "%q is no replica; write its number", a)
+			return exit.Errorf(exit.Usage, "%q is not a valid replica number", a)
 		}
 		o.Remove = append(o.Remove, id)
 	}
@@ -34,18 +34,19 @@ func dirArg(o *lab.MemberOptions, args []string) error {
 	if err := memberArgs(o, args); err != nil || len(o.Remove) == 0 {
 		return err
 	}
-	return exit.Errorf(exit.Usage, "%s is no directory of a cluster; this command takes no numbers of replicas", args[0])
+	return exit.Errorf(exit.Usage, "%s is not a cluster directory; this command does not accept replica numbers", args[0])
 }
 
-var errNoReplica = exit.Errorf(exit.Usage, "name the replicas by their numbers; edgebft cluster member list shows them")
+var errNoReplica = exit.Errorf(exit.Usage, "replica numbers are required; edgebft cluster member list shows them")
 
 func clusterKeyCommand(c *common) *cobra.Command {
 	o := lab.MemberOptions{}
-	cmd := &cobra.Command{Use: "key", Short: "the keys of the members"}
+	cmd := &cobra.Command{Use: "key", Short: "manage the members' keys"}
 	rotate := &cobra.Command{
-		Use: "rotate [DIR] [REPLICA...]", Short: "give members new keys, one after the other",
-		Long: `For a key that may have been stolen, and now and then. The members agree on each new key, the replica starts again with it, and the old
-one is good for nothing any more. Without numbers all members get new keys. On other machines the new secrets are made there, over ssh.`,
+		Use: "rotate [DIR] [REPLICA...]", Short: "rotate the members' keys, one replica at a time",
+		Long: `Rotates the keys of the given replicas, or of all members. Use it periodically and after a suspected
+compromise. The members agree on each new key, the replica restarts with it, and the old key is revoked. For a
+remote replica, the private key is generated on its host over SSH.`,
 		Example: "  edgebft cluster key rotate edge 2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := memberArgs(&o, args); err != nil {
@@ -54,7 +55,7 @@ one is good for nothing any more. Without numbers all members get new keys. On o
 			return lab.KeyRotate(cmd.Context(), c.io(), o)
 		},
 	}
-	rotate.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long a replica may take to catch up with its new key")
+	rotate.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up with its new key")
 	sshFlags(rotate.Flags(), &o.SSH)
 	cmd.AddCommand(rotate)
 	return cmd
@@ -63,9 +64,12 @@ one is good for nothing any more. Without numbers all members get new keys. On o
 func clusterUpgradeCommand(c *common) *cobra.Command {
 	o := lab.MemberOptions{}
 	cmd := &cobra.Command{
-		Use: "upgrade [DIR]", Short: "run the present program everywhere, and use what it can do", Args: cobra.MaximumNArgs(1),
-		Long: `Starts the replicas on this machine again with the edgebftd that is installed now, one after the other, each when the one before has caught
-up. On other machines edgebft cluster deploy does that; run it first. Then the members agree to use what all of them know. Until then the old program can be put back.`,
+		Use: "upgrade [DIR]", Short: "restart local replicas on the installed binary and raise the cluster version", Args: cobra.MaximumNArgs(1),
+		Long: `Performs a rolling upgrade: restarts the local replicas on the installed edgebftd, waiting for each to
+catch up. For remote replicas, run "edgebft cluster deploy" first.
+
+The members then agree on the highest version that all of them support. Until that step, you can roll back to the
+old binary.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := dirArg(&o, args); err != nil {
 				return err
@@ -73,16 +77,16 @@ up. On other machines edgebft cluster deploy does that; run it first. Then the m
 			return lab.Upgrade(cmd.Context(), c.io(), o)
 		},
 	}
-	cmd.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long a replica may take to catch up")
-	cmd.Flags().IntVar(&o.Rules, "rules", 0, "version of the rules that the ledger of a marketplace goes by from then on; it never goes back")
+	cmd.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
+	cmd.Flags().IntVar(&o.Rules, "rules", 0, "raise the marketplace's ledger rules to this version; irreversible")
 	return cmd
 }
 
 func clusterMemberCommand(c *common) *cobra.Command {
 	o := lab.MemberOptions{}
-	cmd := &cobra.Command{Use: "member", Short: "the members of a cluster: who they are, who joins, who leaves"}
+	cmd := &cobra.Command{Use: "member", Short: "list or reconfigure the cluster's members"}
 	list := &cobra.Command{
-		Use: "list [DIR]", Short: "who the members are", Args: cobra.MaximumNArgs(1),
+		Use: "list [DIR]", Short: "list the members", Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := dirArg(&o, args); err != nil {
 				return err
@@ -91,9 +95,10 @@ func clusterMemberCommand(c *common) *cobra.Command {
 		},
 	}
 	add := &cobra.Command{
-		Use: "add [DIR]", Short: "let new members in", Args: cobra.MaximumNArgs(1),
-		Long: `Makes replicas, starts them, and has the members let them in when they are ready. Clients go on meanwhile. Four members withstand one
-fault, five or six no more than that, and seven two. If the command is interrupted, the same one goes on.`,
+		Use: "add [DIR]", Short: "add members to the cluster", Args: cobra.MaximumNArgs(1),
+		Long: `Creates and starts new replicas, and adds them to the membership once they are ready. The cluster keeps
+serving clients. Four to six members tolerate one fault; seven tolerate two. If the command is interrupted, rerun it
+to resume.`,
 		Example: "  edgebft cluster member add edge --count 3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := dirArg(&o, args); err != nil {
@@ -106,8 +111,9 @@ fault, five or six no more than that, and seven two. If the command is interrupt
 		},
 	}
 	remove := &cobra.Command{
-		Use: "remove [DIR] REPLICA...", Short: "have members leave", Args: cobra.MinimumNArgs(1),
-		Long:    "The members go on without these. A replica that has left gets no new number, and never comes back; its process on this machine ends.",
+		Use: "remove [DIR] REPLICA...", Short: "remove members from the cluster", Args: cobra.MinimumNArgs(1),
+		Long: `Removes the given replicas from the membership and stops their local processes. A removed replica cannot
+rejoin.`,
 		Example: "  edgebft cluster member remove edge 0",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := memberArgs(&o, args); err != nil {
@@ -120,8 +126,8 @@ fault, five or six no more than that, and seven two. If the command is interrupt
 		},
 	}
 	replace := &cobra.Command{
-		Use: "replace [DIR] REPLICA...", Short: "put new members in the place of others", Args: cobra.MinimumNArgs(1),
-		Long:    "For a machine that is broken or lost: a new replica with a key of its own takes the place of the old one, in one change.",
+		Use: "replace [DIR] REPLICA...", Short: "replace members with new replicas", Args: cobra.MinimumNArgs(1),
+		Long:    `Replaces the replica of a failed or lost host with a new replica and a new key, in one reconfiguration.`,
 		Example: "  edgebft cluster member replace edge 2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := memberArgs(&o, args); err != nil {
@@ -138,9 +144,9 @@ fault, five or six no more than that, and seven two. If the command is interrupt
 		},
 	}
 	admin := &cobra.Command{
-		Use: "admin [DIR]", Short: "appoint who changes the members of a cluster that an earlier release made", Args: cobra.MaximumNArgs(1),
-		Long: `New clusters have an administrator from the beginning. This makes one for an older cluster, and starts its replicas again, one after the
-other. Portals and loads have to be started again, too, before the members change.`,
+		Use: "admin [DIR]", Short: "add an administrator to a cluster created by an earlier release", Args: cobra.MaximumNArgs(1),
+		Long: `Creates an administrator for an older cluster and performs a rolling restart. New clusters already have
+one. Restart portals and load generators too before you change the membership.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := dirArg(&o, args); err != nil {
 				return err
@@ -148,15 +154,15 @@ other. Portals and loads have to be started again, too, before the members chang
 			return lab.MemberAdmin(cmd.Context(), c.io(), o)
 		},
 	}
-	add.Flags().IntVar(&o.Count, "count", 0, "how many new members run on this machine; 1 without --hosts")
+	add.Flags().IntVar(&o.Count, "count", 0, "number of new members on this machine (default: 1 without --hosts)")
 	for _, x := range []*cobra.Command{add, replace} {
-		x.Flags().StringSliceVar(&o.Hosts, "hosts", nil, "machines of new members, which edgebft cluster deploy brings there first")
-		x.Flags().Int64SliceVar(&o.Accounts, "accounts", nil, "accounts of a marketplace that get the fees of the new members; who replaces a member has its account otherwise")
+		x.Flags().StringSliceVar(&o.Hosts, "hosts", nil, "hosts of the new members; edgebft cluster deploy installs them before they join")
+		x.Flags().Int64SliceVar(&o.Accounts, "accounts", nil, "marketplace accounts that receive the new members' fees; a replacement inherits the old account by default")
 	}
-	admin.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long a replica may take to catch up")
+	admin.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
 	for _, x := range []*cobra.Command{add, remove, replace} {
-		x.Flags().IntVar(&o.F, "f", -1, "faults to withstand from then on; the most that the members allow if left out")
-		x.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long new replicas may take to come up")
+		x.Flags().IntVar(&o.F, "f", -1, "number of faults to tolerate after the change; if unset, the maximum for the new membership")
+		x.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for new replicas to start")
 	}
 	cmd.AddCommand(list, add, remove, replace, admin)
 	return cmd

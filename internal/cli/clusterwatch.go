@@ -16,9 +16,9 @@ import (
 func clusterWatchCommand(c *common) *cobra.Command {
 	o := lab.WatchOptions{}
 	cmd := &cobra.Command{
-		Use: "watch [DIR]", Short: "a live view of all replicas, until Ctrl-C", Args: cobra.MaximumNArgs(1),
-		Long: "Shows for each replica, here or on another machine, its state and role, how far it is and how fast, how long requests take, " +
-			"how many others it is connected to, how much of its disk is free, and what is wrong. With --json it prints one object per line.",
+		Use: "watch [DIR]", Short: "show the live status of all replicas until interrupted", Args: cobra.MaximumNArgs(1),
+		Long: `Shows each local or remote replica's state, role, height, throughput, latency, peer count, free disk
+space and warnings. With --json, prints one object per line.`,
 		Example: "  edgebft cluster watch\n  edgebft cluster watch edge --interval 1m --json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Dir = clusterDir; len(args) > 0 {
@@ -30,7 +30,7 @@ func clusterWatchCommand(c *common) *cobra.Command {
 			return lab.ClusterWatch(ctx, c.io(), o)
 		},
 	}
-	cmd.Flags().DurationVar(&o.Interval, "interval", time.Second, "time between two looks")
-	cmd.Flags().IntVar(&o.Count, "count", 0, "end after so many looks; 0 is no end")
+	cmd.Flags().DurationVar(&o.Interval, "interval", time.Second, "polling interval")
+	cmd.Flags().IntVar(&o.Count, "count", 0, "exit after this many polls; 0 means no limit")
 	return cmd
 }

@@ -13,10 +13,10 @@ import (
 func compareCommand(c *common) *cobra.Command {
 	var o lab.CompareOptions
 	cmd := &cobra.Command{
-		Use: "compare A B", Short: "two sets of results side by side, with statistics", Args: cobra.ExactArgs(2),
-		Long: `Compares two directories of results, or two cells. Configurations are paired when their scenarios are equal apart
-from the keys in which the two sides differ as a whole, which are listed first. ~ means that the runs show no difference: give
-both sides 4 runs at least, better 7.`,
+		Use: "compare A B", Short: "compare two result sets with significance tests", Args: cobra.ExactArgs(2),
+		Long: `Compares two results directories, or two cells (single runs of a suite). The output first lists the
+scenario keys that distinguish A from B as a whole, then pairs the configurations that match in all other keys. A ~
+marks a difference that is not significant. Each side needs at least 4 runs, preferably 7.`,
 		Example: "  edgebft compare results/scalability results/patched\n  edgebft compare --manifest results/scalability/cells/3f9c0a12b4de results/patched/cells/05f1b6c2a9d4",
 		RunE: func(_ *cobra.Command, args []string) error {
 			o.A, o.B = args[0], args[1]
@@ -25,8 +25,8 @@ both sides 4 runs at least, better 7.`,
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&o.Metrics, "metric", nil, "metrics to compare; default "+strings.Join(lab.DefaultCompared(), ","))
-	f.BoolVar(&o.Manifest, "manifest", false, "compare scenarios, program and host instead of numbers")
-	f.BoolVar(&o.Fail, "fail-on-regression", false, "exit with 4 if something is worse in B, and with 6 if B lacks a configuration of A")
-	f.StringVar(&o.Tolerance, "tolerance", "0%", "with --fail-on-regression: how much worse a median may be")
+	f.BoolVar(&o.Manifest, "manifest", false, "compare scenarios, binaries and hosts instead of metrics")
+	f.BoolVar(&o.Fail, "fail-on-regression", false, "exit with code 4 if B has a regression, or 6 if B lacks a configuration of A")
+	f.StringVar(&o.Tolerance, "tolerance", "0%", "allowed regression of a median, with --fail-on-regression")
 	return cmd
 }

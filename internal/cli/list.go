@@ -13,9 +13,9 @@ import (
 
 func listCommand(c *common) *cobra.Command {
 	return &cobra.Command{
-		Use: "list " + strings.Join(lab.Listable, "|") + " [NAME]", Short: "list what edgebft knows by name; with NAME print its details, or the file of a topology or profile", Args: func(_ *cobra.Command, args []string) error {
+		Use: "list " + strings.Join(lab.Listable, "|") + " [NAME]", Short: "list protocols, workloads, topologies and more, or show one in detail", Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args) > 2 {
-				return fmt.Errorf("list what? One of: %s; and a name for its details, as in edgebft list protocols pbft", strings.Join(lab.Listable, ", "))
+				return fmt.Errorf("expected a category (%s) and an optional name, as in edgebft list protocols pbft", strings.Join(lab.Listable, ", "))
 			}
 			return nil
 		},

@@ -13,15 +13,15 @@ import (
 
 // sshFlags adds the flags that say how ssh reaches the machines of a cluster.
 func sshFlags(f *pflag.FlagSet, o *remote.Options) {
-	f.StringSliceVar(&o.Machines, "machines", nil, "where ssh finds the replicas, in order, as ssh takes it; the hosts of the cluster if left out")
-	f.StringVar(&o.User, "user", "", "user on the hosts of the cluster")
-	f.StringVar(&o.SSHConfig, "ssh-config", "", "file for ssh -F; ~/.ssh/config if left out")
-	f.StringSliceVar(&o.Programs, "program", nil, "files that may be the daemon, for different processors; those called edgebftd* beside this program are found")
+	f.StringSliceVar(&o.Machines, "machines", nil, "SSH destinations of the replicas, in order (default: the cluster's hosts)")
+	f.StringVar(&o.User, "user", "", "SSH user on the cluster's hosts")
+	f.StringVar(&o.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")
+	f.StringSliceVar(&o.Programs, "program", nil, "daemon binaries for the hosts' architectures; edgebftd* files next to this program are found automatically")
 }
 
 // machineFlags adds the flags that say where scenarios of mode cluster run.
 func machineFlags(f *pflag.FlagSet, o *lab.MachineOptions) {
-	f.StringVar(&o.Cluster, "cluster", "", "directory of a cluster, for --mode cluster: its machines run the replicas, beside those that are there")
+	f.StringVar(&o.Cluster, "cluster", "", "cluster directory for --mode cluster; the experiment runs on its hosts, alongside any deployed replicas")
 	sshFlags(f, &o.Options)
 	o.Wait = time.Minute
 }

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cli is the command line of edgebft: it parses flags, and package experiments/lab does the work.
-// There is one file per command. Programs that add protocols or other names use package edgebft at the root of
-// the module instead.
+// Package cli defines the commands and flags of edgebft, with one file per command. Packages experiments/lab and
+// portal implement the commands. Programs that extend edgebft use the root package instead.
 package cli
 
 import (

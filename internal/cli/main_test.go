@@ -87,8 +87,8 @@ func TestExitCodesAndMessages(t *testing.T) {
 		{[]string{"trace", "--protocol", "pbft", "--duration", "1ms", "--out", filepath.Join(dir, "x.txt")}, exit.Usage, "must end in"},
 		{[]string{"check", "--seeds", "0"}, exit.Usage, "at least 1"},
 		{[]string{"bench", "pbft-rft"}, exit.Usage, `did you mean "pbft-raft"?`},
-		{[]string{"bench", "--pairs", "0"}, exit.Usage, "there are 1 to"},
-		{[]string{"check", "pbft"}, exit.Usage, "give the protocol with --protocol"},
+		{[]string{"bench", "--pairs", "0"}, exit.Usage, "use 1 to"},
+		{[]string{"check", "pbft"}, exit.Usage, "select the protocol with --protocol"},
 		{[]string{"check", "--zoo", "pbft-hastly"}, exit.Usage, `did you mean "pbft-hasty"?`},
 		{[]string{"check", "--zoo", "--protocol", "pbft"}, exit.Usage, "none of the others can be"},
 		{[]string{"reproduce", "--quick", "--full"}, exit.Usage, "none of the others can be"},
@@ -266,7 +266,7 @@ runs:
 	_ = cmd.Wait() // the code is what matters
 	require.Equal(t, exit.Interrupted, cmd.ProcessState.ExitCode(), "%v", all)
 	require.Contains(t, all[0], "no-progress")
-	require.Contains(t, strings.Join(all, "\n"), "interrupted; run the same command again to go on")
+	require.Contains(t, strings.Join(all, "\n"), "interrupted; run the same command again to resume")
 }
 
 // Flags that share a variable would all have the default of the last one.

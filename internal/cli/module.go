@@ -62,7 +62,7 @@ func newModule(c *common, o moduleOptions) error {
 		return exit.Wrap(exit.Usage, err)
 	}
 	if entries, err := os.ReadDir(o.dir); err != nil || len(entries) > 0 {
-		return exit.Errorf(exit.Usage, "%s is not an empty directory; give another one: edgebft new protocol %s DIR", o.dir, o.name)
+		return exit.Errorf(exit.Usage, "%s is not an empty directory; choose another: edgebft new protocol %s DIR", o.dir, o.name)
 	}
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(o.dir, name), text, 0o644); err != nil {
@@ -99,7 +99,7 @@ func moduleFiles(o moduleOptions) (files map[string][]byte, tidy bool, err error
 	files = map[string][]byte{}
 	switch {
 	case use == "":
-		return nil, false, exit.Errorf(exit.Usage, "this program does not know what it was built from; name a version of edgebft, or the directory of a clone: edgebft new protocol %s --edgebft DIR", o.name)
+		return nil, false, exit.Errorf(exit.Usage, "cannot determine this binary's source version; pass an edgebft version or the directory of a clone: edgebft new protocol %s --edgebft DIR", o.name)
 	case isVersion.MatchString(use):
 		files["go.mod"], tidy = fmt.Appendf(nil, "%srequire %s %s\n", head, modulePath, use), true
 	default:
@@ -108,7 +108,7 @@ func moduleFiles(o moduleOptions) (files map[string][]byte, tidy bool, err error
 		}
 		mod, sum, err := clone(use)
 		if err != nil {
-			return nil, false, exit.Errorf(exit.Usage, "%v; name a version of edgebft, or the directory of a clone: edgebft new protocol %s --edgebft DIR", err, o.name)
+			return nil, false, exit.Errorf(exit.Usage, "%v; pass an edgebft version or the directory of a clone: edgebft new protocol %s --edgebft DIR", err, o.name)
 		}
 		text := fmt.Sprintf("%sreplace %s => %s\n\nrequire (\n\t%s v0.0.0\n", head, modulePath, use, modulePath)
 		for _, m := range required.FindAllStringSubmatch(string(mod), -1) {
@@ -144,7 +144,7 @@ func clone(dir string) (mod, sum []byte, err error) {
 		return nil, nil, err
 	}
 	if !strings.HasPrefix(string(mod), "module "+modulePath+"\n") {
-		return nil, nil, fmt.Errorf("%s is no clone of edgebft", dir)
+		return nil, nil, fmt.Errorf("%s is not a clone of edgebft", dir)
 	}
 	sum, err = os.ReadFile(filepath.Join(dir, "go.sum"))
 	return mod, sum, err

@@ -112,7 +112,7 @@ func TestTheModuleComesFromGit(t *testing.T) {
 	require.NoError(t, err)
 	revision, err := exec.Command("git", "-C", root, "rev-parse", "HEAD").Output()
 	if err != nil {
-		t.Skip("this is no clone: ", err)
+		t.Skip("this is not a clone: ", err)
 	}
 	if shallow, err := exec.Command("git", "-C", root, "rev-parse", "--is-shallow-repository").Output(); err != nil || strings.TrimSpace(string(shallow)) != "false" {
 		t.Skip("the go command needs a clone with its history")
@@ -167,7 +167,7 @@ func TestBadNamesOfModules(t *testing.T) {
 		{"pbft", "x", "../..", "there is one of this name already"},
 		{"My Protocol", "x", "../..", "lower-case letters"},
 		{"mine", full, "../..", "is not an empty directory"},
-		{"mine", "x", full, "is no clone of edgebft"},
+		{"mine", "x", full, "is not a clone of edgebft"},
 		{"mine", filepath.Join(full, "a", "b"), "../..", "no such file or directory"},
 	} {
 		err := newModule(newCommon(nil), moduleOptions{name: c.name, dir: c.dir, edgebft: c.from})

@@ -19,10 +19,10 @@ func plotCommand(c *common) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Figure, "figure", "", "one figure of the suite; all if left out")
-	f.StringSliceVar(&o.Formats, "format", []string{"svg", "png", "pdf"}, "formats; tex is a pgfpicture to \\input")
-	f.StringVar(&o.Style, "style", "acm-1col", "size and text")
+	f.StringVar(&o.Figure, "figure", "", "figure to draw (default: all figures of the suite)")
+	f.StringSliceVar(&o.Formats, "format", []string{"svg", "png", "pdf"}, "output formats; tex is a pgfpicture for \\input")
+	f.StringVar(&o.Style, "style", "acm-1col", "preset for figure size and text")
 	f.BoolVar(&o.Mixed, "mixed-revisions", false, "allow results of several revisions in one figure")
-	f.StringArrayVar(&o.Set, "set", nil, "override one key of the figures, as a suite file has them: key=value, for example width=85mm (may be repeated)")
+	f.StringArrayVar(&o.Set, "set", nil, "override a figure key of the suite: key=value, for example width=85mm (repeatable)")
 	return cmd
 }

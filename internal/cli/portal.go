@@ -8,8 +8,9 @@ import (
 
 func portalCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "portal", Short: "the marketplace for its people: keys, and what it begins with",
-		Long:    "What people need who run a marketplace together: keys, and the file of what it begins with. docs/marketplace/setup.md begins with the commands.",
+		Use: "portal", Short: "set up, serve and trade on the marketplace",
+		Long: `Sets up a marketplace, serves it over HTTP, and runs its clients and devices. See
+docs/marketplace/setup.md.`,
 		Example: "  edgebft portal genesis new shop\n  edgebft cluster up --genesis shop/genesis.yaml --keys shop/keys",
 	}
 	cmd.AddCommand(portalKeyCommand(c), portalGenesisCommand(c), portalServeCommand(c), portalDeviceCommand(c), portalBuyCommand(c),

@@ -64,7 +64,7 @@ func TestFoundingTogether(t *testing.T) {
 		{[]string{"--genesis", "genesis.yaml", "--scenario", "founders.yaml"}, "leave founders.yaml out"},
 		{[]string{"--genesis", "genesis.yaml", "--keys", "entries"}, "there is no file *.key"},
 		{[]string{"--genesis", "founders.yaml"}, "founders.yaml:"},
-		{[]string{"--keys", "."}, "give --genesis, too"},
+		{[]string{"--keys", "."}, "--keys requires --genesis"},
 	} {
 		require.Contains(t, run(exit.Usage, append([]string{"cluster", "init", "edge"}, c.args...)...), c.want, "%v", c.args)
 		require.NoDirExists(t, filepath.Join(dir, "edge"), "%v", c.args)
@@ -119,7 +119,7 @@ func TestGuestsAreFoundFromEverywhere(t *testing.T) {
 		if earlier {
 			require.NoError(t, os.Remove(want))
 			_, err := guestsOf("link.key", guestsFile)
-			require.ErrorContains(t, err, "put it back")
+			require.ErrorContains(t, err, "restore it")
 		}
 	}
 }

@@ -12,17 +12,18 @@ import (
 )
 
 func portalAccountCommand(c *common) *cobra.Command {
-	cmd := &cobra.Command{Use: "account", Short: "accounts for meters, devices and operators"}
+	cmd := &cobra.Command{Use: "account", Short: "manage accounts for meters, devices and operators"}
 	var o portal.Opening
 	var registrar portal.User
 	open := &cobra.Command{
-		Use: "open KEY", Short: "as a registrar, open an account for a key that you have at hand", Args: cobra.ExactArgs(1),
-		Long: `Opens an account for the secret in the file KEY, and prints its number. Both that key and the registrar's sign, so this is for the
-devices and programs of whoever has both. People come in with "portal invite". If the key has an account, the number of that is printed.`,
+		Use: "open KEY", Short: "open an account for a local key, as a registrar", Args: cobra.ExactArgs(1),
+		Long: `Opens an account for the private key in the file KEY and prints the account number. Both KEY and the
+registrar's key must sign, so use this for your own devices and programs; use "portal invite" for other users. If
+the key already has an account, the command prints its number.`,
 		Example: "  edgebft portal account open meter.key --key shop/keys/registrar.key --role meter --tokens 1000",
 	}
-	open.Flags().StringVar(&o.Role, "role", "", "meter or market_operator; none if left out")
-	open.Flags().Uint64Var(&o.Tokens, "tokens", 0, "what the account begins with, from your own")
+	open.Flags().StringVar(&o.Role, "role", "", "role of the account: meter or market_operator (default: none)")
+	open.Flags().Uint64Var(&o.Tokens, "tokens", 0, "initial balance, paid from your account")
 	cmd.AddCommand(asUser(open, &registrar, func(ctx context.Context, args []string) (err error) {
 		o.Portal, o.Registrar = registrar.Portal, registrar.Key
 		if err := o.Check(); err != nil {

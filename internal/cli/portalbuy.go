@@ -16,7 +16,7 @@ import (
 )
 
 func portalBuyCommand(c *common) *cobra.Command {
-	cmd := &cobra.Command{Use: "buy", Short: "buy readings of devices, and save them"}
+	cmd := &cobra.Command{Use: "buy", Short: "buy and save device readings"}
 	cmd.AddCommand(portalBuyAccess(c), portalBuyAuction(c))
 	return cmd
 }
@@ -25,8 +25,8 @@ func portalBuyCommand(c *common) *cobra.Command {
 func asBuyer(c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra.Command, args []string) error) *cobra.Command {
 	f := cmd.Flags()
 	portalURL(f, &b.Portal)
-	key := f.String("key", keyFile, "file with the key of your account")
-	f.StringVar(&b.Save, "save", "", "CSV file to add the readings to, until the access ends: time, device, value")
+	key := f.String("key", keyFile, "private key file of your account")
+	f.StringVar(&b.Save, "save", "", "CSV file to append readings to until access expires (time, device, value)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if b.Key, err = seedIn(*key); err != nil {
 			return err
@@ -46,16 +46,16 @@ func asBuyer(c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra
 func portalBuyAccess(c *common) *cobra.Command {
 	var a portal.Access
 	cmd := &cobra.Command{
-		Use: "access DEVICE", Short: "buy all readings of a device for a time", Args: cobra.ExactArgs(1),
-		Long: `Buys time at the price that the owner has set, and prints what any MQTT client needs to read. Who buys again extends what is left.
-With --save the readings go to a file. With --for 0s nothing is bought, and what was bought before is read.`,
+		Use: "access DEVICE", Short: "buy access to a device's readings for a period", Args: cobra.ExactArgs(1),
+		Long: `Buys access at the owner's price and prints the MQTT connection details. Buying again extends the
+access. --save writes the readings to a file. With --for 0s, the command buys nothing and uses your existing access.`,
 		Example: "  edgebft portal buy access 00112233445566778899aabbccddeeff --key alice.key --for 1h --save power.csv",
 	}
-	cmd.Flags().DurationVar(&a.For, "for", time.Hour, "how long")
-	cmd.Flags().Uint64Var(&a.Most, "max", 0, "most to pay for all of it; 0 takes the price as it is")
+	cmd.Flags().DurationVar(&a.For, "for", time.Hour, "duration of access")
+	cmd.Flags().Uint64Var(&a.Most, "max", 0, "maximum total price; 0 accepts the current price")
 	return asBuyer(c, cmd, &a.Buyer, func(cmd *cobra.Command, args []string) (err error) {
 		if a.For < 0 {
-			return usageError{fmt.Errorf("--for: %v is no time to buy", a.For)}
+			return usageError{fmt.Errorf("--for: %v is not a valid access duration", a.For)}
 		}
 		if a.Device, err = portal.ParseID(args[0]); err != nil {
 			return usageError{err}
@@ -68,19 +68,21 @@ func portalBuyAuction(c *common) *cobra.Command {
 	var a portal.Auction
 	cmd := &cobra.Command{
 		Use: "auction [DEVICE]...", Short: "bid for the readings of many devices at once",
-		Long: `Offers the same price for each device, in a sealed bid, and opens auctions where none runs. It reveals the bids, takes the keys
-that were won, and prints what any MQTT client needs to read. Leave it running: a bid that is not revealed costs a tenth of what is
-locked. If it was stopped, start it without devices, and it goes on with its bids.`,
+		Long: `Places the same sealed bid for each device, opening auctions where necessary. The command then reveals
+the bids, collects the access keys it won, and prints the MQTT connection details.
+
+Keep it running: an unrevealed bid forfeits a tenth of its deposit. After an interruption, rerun it without devices
+to resume the pending bids.`,
 		Example: "  edgebft portal buy auction --where 'class=1&bbox=47.3,8.4,47.5,8.7' --key alice.key --bid 800 --lock 1000 --save power.csv",
 	}
 	f := cmd.Flags()
-	f.StringVar(&a.Where, "where", "", "bid for all devices like that, in the words of /v1/devices: class, bbox, caps, attr.NAME")
-	f.Uint64Var(&a.Bid, "bid", 0, "price for each device")
-	f.Uint64Var(&a.Most, "lock", 0, "what is locked for each device meanwhile; everybody sees it, so more than the bid hides that")
-	f.DurationVar(&a.Term, "for", 0, "how long to read; 0 is as long as the owner allows")
-	f.DurationVar(&a.Commit, "commit", time.Minute, "how long others may bid")
-	f.DurationVar(&a.Reveal, "reveal", time.Minute+time.Second, "how long bids may be revealed after that")
-	f.StringVar(&a.Bids, "bids", "edgebft-bids.json", "file that keeps your bids until they are revealed")
+	f.StringVar(&a.Where, "where", "", "bid for all devices that match this /v1/devices filter: class, bbox, caps, attr.NAME")
+	f.Uint64Var(&a.Bid, "bid", 0, "bid per device")
+	f.Uint64Var(&a.Most, "lock", 0, "deposit per device; the deposit is public, so lock more than the bid to conceal the bid")
+	f.DurationVar(&a.Term, "for", 0, "duration of access; 0 means the maximum that the owner allows")
+	f.DurationVar(&a.Commit, "commit", time.Minute, "duration of the bidding phase")
+	f.DurationVar(&a.Reveal, "reveal", time.Minute+time.Second, "duration of the reveal phase")
+	f.StringVar(&a.Bids, "bids", "edgebft-bids.json", "file that stores your bids until they are revealed")
 	return asBuyer(c, cmd, &a.Buyer, func(cmd *cobra.Command, args []string) error {
 		for _, text := range args {
 			id, err := portal.ParseID(text)

@@ -19,10 +19,12 @@ import (
 
 func portalCompareCommand(c *common) *cobra.Command {
 	return &cobra.Command{
-		Use: "compare URL URL [LIST]...", Short: "find what one of two portals leaves out", Args: cobra.MinimumNArgs(2),
-		Long: `Reads the same lists from two portals and names what they show differently. A portal cannot invent a record, which has a proof; but lists have
-none, so that it could leave something out. LIST is one of ` + strings.Join(portal.Lists, ", ") + `, all of them if left out, with filters if need be.
-It ends with 4 if there are differences. Nothing has to stand still meanwhile.`,
+		Use: "compare URL URL [LIST]...", Short: "compare two portals to detect omitted records", Args: cobra.MinimumNArgs(2),
+		Long: `Fetches the same lists from two portals and reports the differences. Records carry proofs, so a portal
+cannot forge one, but it can omit a record from a list.
+
+LIST is one of ` + strings.Join(portal.Lists, ", ") + `, with optional filters.
+All lists are compared by default. The ledger may advance meanwhile. Exits with code 4 if the portals differ.`,
 		Example: "  edgebft portal compare http://127.0.0.1:8080 https://portal.example 'devices?class=1&maxPrice=500'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
@@ -44,7 +46,7 @@ It ends with 4 if there are differences. Nothing has to stand still meanwhile.`,
 				}
 			}
 			if len(all) > 0 {
-				return exit.Wrap(exit.Liveness, fmt.Errorf("the portals disagree about %d records: ask the one that has a record for its proof", len(all)))
+				return exit.Wrap(exit.Liveness, fmt.Errorf("the portals disagree about %d records; request each record's proof from the portal that lists it", len(all)))
 			}
 			if !c.json && !c.quiet {
 				fmt.Fprintln(c.err, "no difference")

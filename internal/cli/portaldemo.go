@@ -45,14 +45,15 @@ var demoDevices = []struct {
 func portalDemoCommand(c *common) *cobra.Command {
 	listen := "127.0.0.1:8080"
 	cmd := &cobra.Command{
-		Use: "demo [DIR]", Short: "a whole marketplace on this machine, with simulated devices and people", Args: cobra.MaximumNArgs(1),
-		Long: `Founds a marketplace for trying out, starts four validators, a portal with its broker, and a few simulated devices, and prints
-the address of the page. Simulated people charge cars, trade energy, send parcels and buy cover there.
-It ends with Ctrl-C, and goes on where it was when it is started again. DIR is ` + demoDir + ` if left out; the keys of
-everybody are in DIR/keys.`,
+		Use: "demo [DIR]", Short: "run a local marketplace with simulated devices and users", Args: cobra.MaximumNArgs(1),
+		Long: `Creates a demo marketplace, starts four validators, a portal with its MQTT broker and several simulated
+devices, and prints the URL of the web page. Simulated users charge cars, trade energy, ship parcels and buy
+insurance.
+
+Press Ctrl-C to stop; rerun the command to resume. DIR defaults to ` + demoDir + `. All private keys are in DIR/keys.`,
 		Example: "  edgebft portal demo --listen 127.0.0.1:8080",
 	}
-	cmd.Flags().StringVar(&listen, "listen", listen, "address of the page and of the HTTP interface")
+	cmd.Flags().StringVar(&listen, "listen", listen, "listen address of the web page and HTTP API")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
@@ -91,7 +92,7 @@ func demo(ctx context.Context, c *common, dir, listen string) (err error) {
 				url := "http://" + address
 				fmt.Fprintf(c.out, "%s\n", url)
 				if !c.quiet {
-					fmt.Fprintf(c.err, "The marketplace is open; the keys of its people are in %s. It ends with Ctrl-C.\n", keys)
+					fmt.Fprintf(c.err, "The marketplace is open; its users' keys are in %s. Press Ctrl-C to stop.\n", keys)
 				}
 				all.Go(func() error { return demoRegistrar(ctx, c, dir, keys, url, logger) })
 				all.Go(func() error { return demoMarkets(ctx, c, dir, keys, url, logger) })
@@ -118,7 +119,7 @@ func demoRegistrar(ctx context.Context, c *common, dir, keys, url string, logger
 	r.Ready = func() {
 		code, err := r.Invitation(ctx, 24*time.Hour, 1200)
 		if err == nil && !c.quiet {
-			fmt.Fprintf(c.err, "Come in with an account of your own: %s\n", invitationLink(url, code))
+			fmt.Fprintf(c.err, "Create your own account: %s\n", invitationLink(url, code))
 		}
 	}
 	return r.Run(ctx)

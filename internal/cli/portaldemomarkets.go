@@ -48,7 +48,7 @@ func demoMarkets(ctx context.Context, c *common, dir, keys, url string, log *slo
 	err := portal.Tier2(ctx, url)
 	if errors.Is(err, portal.ErrTier) {
 		if !c.quiet {
-			fmt.Fprintln(c.err, "This marketplace goes by older rules, without charging, energy, parcels and cover. A demo in a new directory has them.")
+			fmt.Fprintln(c.err, "This marketplace uses older rules, without charging, energy, parcels and insurance. Start the demo in a new directory to get them.")
 		}
 		return nil
 	}
@@ -56,7 +56,7 @@ func demoMarkets(ctx context.Context, c *common, dir, keys, url string, log *slo
 		err = t.run(ctx)
 	}
 	if err != nil && ctx.Err() == nil { // people may have changed anything, and the rest of the demo still works
-		log.Warn("charging, energy, parcels and cover stand still", "error", err)
+		log.Warn("simulation of charging, energy, parcels and insurance stopped", "error", err)
 	}
 	return nil
 }
@@ -83,8 +83,8 @@ func (t *demoTown) run(ctx context.Context) error {
 		Portal: t.url, Hardware: station, Tariff: &market.Tariff{KwhPrice: 25, StepWh: 1, HourPrice: 60}, Car: &usualCar,
 		Charges: filepath.Join(t.keys, "station-charges.json"), Logger: t.log,
 		Ready: func(string) {
-			start(t.rounds("a charge", func(ctx context.Context) error { return t.charge(ctx, station.ID()) }))
-			start(t.rounds("a cover", func(ctx context.Context) error { return t.cover(ctx, station.ID()) }))
+			start(t.rounds("a charging session", func(ctx context.Context) error { return t.charge(ctx, station.ID()) }))
+			start(t.rounds("an insurance policy", func(ctx context.Context) error { return t.cover(ctx, station.ID()) }))
 		},
 	}).Run)
 	return all.Wait()
@@ -126,7 +126,7 @@ func (t *demoTown) rounds(what string, round func(context.Context) error) func(c
 	return func(ctx context.Context) error {
 		for {
 			if err := round(ctx); err != nil && ctx.Err() == nil {
-				t.log.Warn(what+" is left out", "reason", err)
+				t.log.Warn(what+" was skipped", "reason", err)
 			}
 			select {
 			case <-time.After(demoRound):

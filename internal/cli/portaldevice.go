@@ -22,8 +22,9 @@ import (
 
 // portalURL is the flag that all programs have which use a portal.
 func portalURL(f *pflag.FlagSet, into *string) {
-	f.StringVar(into, "portal", "http://127.0.0.1:8080", "address of a portal")
-	f.Var(mostFee(portal.MostFee), "most-fee", "tokens that a transaction may cost, whatever the portal says")
+	f.StringVar(into, "portal", "http://127.0.0.1:8080", "portal URL")
+	f.Var(mostFee(portal.MostFee), "max-fee", "maximum fee per transaction, regardless of the fee that the portal quotes")
+	alias(f, "max-fee", "most-fee")
 }
 
 // mostFee is the flag for what transactions may cost.
@@ -35,7 +36,7 @@ func (mostFee) Type() string     { return "tokens" }
 func (mostFee) Set(s string) error {
 	fee, err := strconv.ParseUint(s, 10, 32)
 	if err != nil {
-		return errors.New("write a number of tokens")
+		return errors.New("expected a number of tokens")
 	}
 	portal.SetMostFee(uint32(fee))
 	return nil
@@ -45,18 +46,21 @@ func portalDeviceCommand(c *common) *cobra.Command {
 	var d portal.Device
 	cmd := &cobra.Command{
 		Use: "device KEY", Short: "sell the readings of a smart plug, simulated or real", Args: cobra.ExactArgs(1),
-		Long: `Publishes the readings of a device, whose secret is in the file KEY: each for those who have access, and the mean of a minute for everybody.
-With the keys of its maker and owner a new device is registered. With the owner's key it is offered at the prices given, and
-the winners of auctions get their keys. It runs until it is interrupted, and goes on after a restart.`,
-		Example: `  edgebft portal device plug.key --maker shop/keys/maker.key --owner shop/keys/alice.key --hour-price 500 --least-price 500
+		Long: `Publishes a device's readings: every reading to buyers with access, and one-minute averages to the
+public. Runs until interrupted and resumes after a restart.
+
+KEY is the device's private key file. With --maker and --owner, a new device is registered. With --owner, the
+readings are offered at the given prices and auction winners receive their access keys.`,
+		Example: `  edgebft portal device plug.key --maker shop/keys/maker.key --owner shop/keys/alice.key --hour-price 500 --min-price 500
   edgebft portal device plug.key --owner alice.key --from 'mqtt://192.168.1.5:1883/tele/kitchen/SENSOR#ENERGY.Power'`,
 	}
 	f := cmd.Flags()
 	portalURL(f, &d.Portal)
 	hardware := hardwareFlags(f)
-	f.Uint64Var(&d.Hour, "hour-price", 0, "price of an hour of all readings; 0 leaves it as it is")
-	f.Uint64Var(&d.Least, "least-price", 0, "least price in an auction; 0 leaves it as it is")
-	f.StringVar(&d.From, "from", "", "MQTT topic to take the readings from: mqtt://HOST:1883/TOPIC, with #FIELD.FIELD for messages in JSON")
+	f.Uint64Var(&d.Hour, "hour-price", 0, "price per hour of access; 0 keeps the current price")
+	f.Uint64Var(&d.Least, "min-price", 0, "reserve price in auctions; 0 keeps the current price")
+	alias(f, "min-price", "least-price")
+	f.StringVar(&d.From, "from", "", "source MQTT topic: mqtt://HOST:1883/TOPIC; append #FIELD.FIELD for JSON messages")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		h, err := hardware(args[0])
 		if err != nil {
@@ -76,11 +80,11 @@ the winners of auctions get their keys. It runs until it is interrupted, and goe
 func hardwareFlags(f *pflag.FlagSet) func(key string) (portal.Hardware, error) {
 	var maker, owner, model, title string
 	var lat, lon float64
-	f.StringVar(&maker, "maker", "", "file with the key of the maker's account, to register the device")
-	f.StringVar(&owner, "owner", "", "file with the key of the owner's account")
-	f.StringVar(&model, "model", "", "id of the device's model; may be left out if the maker has one")
-	f.StringVar(&title, "title", "", "what people call the device")
-	f.Float64Var(&lat, "lat", 0, "latitude in degrees; the ledger keeps three digits behind the point")
+	f.StringVar(&maker, "maker", "", "private key file of the manufacturer's account, to register the device")
+	f.StringVar(&owner, "owner", "", "private key file of the owner's account")
+	f.StringVar(&model, "model", "", "device model id; optional if the manufacturer has only one model")
+	f.StringVar(&title, "title", "", "display name of the device")
+	f.Float64Var(&lat, "lat", 0, "latitude in degrees; the ledger stores three decimal places")
 	f.Float64Var(&lon, "lon", 0, "longitude in degrees")
 	return func(key string) (h portal.Hardware, err error) {
 		if h.Key, err = seedIn(key); err != nil {
@@ -105,7 +109,7 @@ func hardwareFlags(f *pflag.FlagSet) func(key string) (portal.Hardware, error) {
 			}
 		}
 		if !(math.Abs(lat) <= 90) || !(math.Abs(lon) <= 180) {
-			return h, usageError{fmt.Errorf("there is no place at %v, %v degrees", lat, lon)}
+			return h, usageError{fmt.Errorf("%v, %v is not a valid latitude and longitude", lat, lon)}
 		}
 		h.Lat, h.Lon = int32(math.Round(1000*lat)), int32(math.Round(1000*lon))
 		h.Title = title

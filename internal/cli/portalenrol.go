@@ -49,7 +49,7 @@ func guestsOf(key, left string) (string, error) {
 	}
 	guests, err := place(path) // the file is replaced at each change, and the link must not be
 	if err != nil {
-		return "", fmt.Errorf("%s leads to the file that remembers which invitations were used, and that is gone: put it back, or name it with --guests: %w", path, err)
+		return "", fmt.Errorf("%s points to the file of used invitations, which is missing; restore it or pass its path with --guests: %w", path, err)
 	}
 	return guests, nil
 }
@@ -66,19 +66,20 @@ func place(path string) (string, error) {
 func portalInviteCommand(c *common) *cobra.Command {
 	var r portal.Registrar
 	cmd := &cobra.Command{
-		Use: "invite", Short: "invite somebody who has no account yet", Args: cobra.NoArgs,
-		Long: `Prints a link for one person. Who opens it makes a key in the browser and has an account with some tokens of the registrar, as long as
-edgebft portal enrol runs. Send it so that nobody else can read it: the first one who uses it is in.`,
+		Use: "invite", Short: "create an invitation link for a new user", Args: cobra.NoArgs,
+		Long: `Prints a single-use link. The recipient generates a key in the browser and gets an account funded by the
+registrar, provided that "edgebft portal enrol" is running. Send the link privately: anyone who has it can redeem
+it.`,
 		Example: "  edgebft portal invite --key shop/keys/registrar.key --tokens 1200 --for 168h",
 	}
 	f := cmd.Flags()
 	portalURL(f, &r.Portal)
-	key := f.String("key", keyFile, "file with the key of a registrar's account")
-	tokens := f.Uint64("tokens", 0, "what the newcomer begins with, from the registrar's account")
-	lasts := f.Duration("for", 7*24*time.Hour, "how long the invitation holds")
+	key := f.String("key", keyFile, "private key file of a registrar's account")
+	tokens := f.Uint64("tokens", 0, "initial balance, paid from the registrar's account")
+	lasts := f.Duration("for", 7*24*time.Hour, "validity period of the invitation")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if *lasts <= 0 {
-			return usageError{fmt.Errorf("--for: an invitation that holds for %v is over already", *lasts)}
+			return usageError{fmt.Errorf("--for: an invitation valid for %v would already have expired", *lasts)}
 		}
 		if r.Key, err = seedIn(*key); err != nil {
 			return err
@@ -100,15 +101,16 @@ func invitationLink(url, code string) string {
 func portalEnrolCommand(c *common) *cobra.Command {
 	var r portal.Registrar
 	cmd := &cobra.Command{
-		Use: "enrol", Short: "let newcomers in who have an invitation", Args: cobra.NoArgs,
-		Long: `Opens an account for everybody who comes with an invitation of this registrar, and pays what the invitation promises. The portal never
-sees the registrar's key. Run one for each registrar, beside a portal that you trust; it goes on after a restart.`,
+		Use: "enrol", Short: "open accounts for invited users", Args: cobra.NoArgs,
+		Long: `Opens and funds an account for each user who redeems one of this registrar's invitations. The portal
+never sees the registrar's key. Run one instance per registrar, against a portal that you trust. The command resumes
+after a restart.`,
 		Example: "  edgebft portal enrol --key shop/keys/registrar.key",
 	}
 	f := cmd.Flags()
 	portalURL(f, &r.Portal)
-	key := f.String("key", keyFile, "file with the key of a registrar's account")
-	f.StringVar(&r.Guests, "guests", "", "file that remembers which invitations were used, one for each registrar (beside the key file); without it they could be used again")
+	key := f.String("key", keyFile, "private key file of a registrar's account")
+	f.StringVar(&r.Guests, "guests", "", "per-registrar file of used invitations; losing it allows their reuse (default: next to the key file)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if r.Key, err = seedIn(*key); err != nil {
 			return err
@@ -119,7 +121,7 @@ sees the registrar's key. Run one for each registrar, beside a portal that you t
 			}
 		}
 		r.Logger = slog.New(slog.NewTextHandler(c.err, nil))
-		r.Ready = func() { r.Logger.Info("newcomers can come in", "portal", r.Portal) }
+		r.Ready = func() { r.Logger.Info("accepting invitations", "portal", r.Portal) }
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		return served(r.Run(ctx))

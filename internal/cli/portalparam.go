@@ -18,18 +18,20 @@ import (
 
 func portalParamCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "param NAME VALUE", Short: "change a parameter of the ledger, together with other administrators", Args: cobra.ExactArgs(2),
-		Long: `Signs the change of a parameter, from an operation on. /v1/params has the names, and /v1/status how many operations there have been.
-As long as too few have signed, the change waits in a file: the next administrator runs the same command with that file and the own key, within a week.
-The first one sends no other transaction meanwhile.`,
+		Use: "param NAME VALUE", Short: "propose or co-sign a change to a ledger parameter", Args: cobra.ExactArgs(2),
+		Long: `Signs a parameter change that takes effect at --height. /v1/params lists the parameters, and /v1/status
+shows the current operation count.
+
+The change is stored in a file until it has enough signatures. Within a week, each further administrator runs the
+same command with that file and their own key. The first signer must not send other transactions in the meantime.`,
 		Example: "  edgebft portal param tier 2 --height 500000 --key shop/keys/administrator-0.key",
 	}
 	var url string
 	f := cmd.Flags()
 	portalURL(f, &url)
-	key := f.String("key", keyFile, "file with the key of an administrator's account")
-	from := f.Uint64("height", 0, "number of the first operation for which the value holds; it must not have come when the last one signs")
-	file := f.String("file", "param.tx", "where the change waits for more signatures")
+	key := f.String("key", keyFile, "private key file of an administrator's account")
+	from := f.Uint64("height", 0, "first operation that uses the new value; must still be in the future at the last signature")
+	file := f.String("file", "param.tx", "file that collects the signatures")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		change, err := paramChange(args[0], args[1], *from)
 		if err != nil {
@@ -53,13 +55,13 @@ The first one sends no other transaction meanwhile.`,
 		}
 		op, err := admin.Approve(ctx, change, signed)
 		if err != nil && signed != nil {
-			return usageError{fmt.Errorf("%s: %w; remove the file to begin anew", *file, err)}
+			return usageError{fmt.Errorf("%s: %w; delete the file to start over", *file, err)}
 		} else if err != nil {
 			return err
 		}
 		_, err = portal.Post(ctx, op)
 		if p := new(client.Problem); errors.As(err, &p) && market.Code(p.Code) == market.ErrCoSignature {
-			fmt.Fprintf(c.out, "account %d has signed, and more have to: give %s to another administrator, who runs the same command\n", admin.Number, *file)
+			fmt.Fprintf(c.out, "account %d has signed; more signatures are needed: send %s to another administrator, who runs the same command\n", admin.Number, *file)
 			return os.WriteFile(*file, op, 0o644)
 		}
 		if err != nil {
@@ -80,13 +82,13 @@ func paramChange(name, value string, from uint64) (p market.ParamSet, err error)
 		return p, err
 	}
 	if p.Value, err = strconv.ParseUint(value, 10, 64); err != nil {
-		return p, fmt.Errorf("%s: %q is no whole number", name, value)
+		return p, fmt.Errorf("%s: %q is not a whole number", name, value)
 	}
 	switch {
 	case p.Key == market.RulesVersion:
-		return p, errors.New("the version of the rules is raised with edgebft cluster upgrade --rules")
+		return p, errors.New("to raise the rules version, use edgebft cluster upgrade --rules")
 	case p.Key == market.Tier && p.Value < 2:
-		return p, errors.New("tier can only be set to 2: money may be locked in its markets")
+		return p, errors.New("tier can only be set to 2, because funds may be locked in the tier 2 markets")
 	}
 	return p, p.Key.Check(p.Value)
 }
@@ -104,11 +106,11 @@ func mayAdminister(cmd *cobra.Command, portal *client.Client, account uint64, ch
 	rules, _ := strconv.ParseUint(known.Params[market.RulesVersion.String()], 10, 64)
 	switch {
 	case !slices.Contains(self.Roles, "admin"):
-		return usageError{fmt.Errorf("--key: account %d is no administrator", account)}
+		return usageError{fmt.Errorf("--key: account %d is not an administrator", account)}
 	case rules < change.Key.Since():
-		return usageError{fmt.Errorf("the rules of this ledger have no %s yet: raise them with edgebft cluster upgrade --rules %d", change.Key, market.LatestRules)}
+		return usageError{fmt.Errorf("this ledger's rules do not support %s; raise them with edgebft cluster upgrade --rules %d", change.Key, market.LatestRules)}
 	case change.EffectiveAt <= status.Applied+1:
-		return usageError{fmt.Errorf("--height: there have been %d operations; name a later one, that does not come before all have signed", status.Applied)}
+		return usageError{fmt.Errorf("--height: the ledger has applied %d operations; choose a later height that leaves time to collect all signatures", status.Applied)}
 	}
 	return nil
 }

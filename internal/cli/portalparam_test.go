@@ -76,11 +76,11 @@ func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
 	status, err := portal.Status(ctx)
 	require.NoError(t, err)
 	from := status.Applied + 200
-	require.Contains(t, param(exit.Usage, "tier 2", 1, "administrator-0"), "name a later one")
+	require.Contains(t, param(exit.Usage, "tier 2", 1, "administrator-0"), "choose a later height")
 	require.Contains(t, param(exit.Usage, "tier 1", from, "administrator-0"), "only be set to 2")
-	require.Contains(t, param(exit.Usage, "tier 2", from, "alice"), "no administrator")
+	require.Contains(t, param(exit.Usage, "tier 2", from, "alice"), "not an administrator")
 	for range 2 {
-		require.Contains(t, param(0, "tier 2", from, "administrator-2"), "more have to")
+		require.Contains(t, param(0, "tier 2", from, "administrator-2"), "more signatures are needed")
 	}
 	require.Contains(t, param(exit.Usage, "tier 2", from+1, "administrator-0"), "the others have signed tier = 2")
 	require.Contains(t, param(0, "tier 2", from, "administrator-0"), fmt.Sprintf("tier is 2 from operation %d on", from))

@@ -15,33 +15,35 @@ import (
 
 func portalParcelCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "parcel", Short: "follow parcels by their EPCIS 2.0 events, and pay for them when they arrive",
-		Long: "A parcel is known by the URI that its events have, such as urn:epc:id:sscc:0614141.1234567890. Events stay in their files; the ledger gets their hashes.",
+		Use: "parcel", Short: "track shipments with EPCIS 2.0 events and pay on delivery",
+		Long: `A parcel is identified by the URI in its events, such as urn:epc:id:sscc:0614141.1234567890. The events
+stay in their files; the ledger stores only their hashes.`,
 	}
 	var t portal.Trip
 	t.Told = c.line
 	anchor := &cobra.Command{
-		Use: "anchor FILE...", Short: "put the events of EPCIS 2.0 documents into the ledger", Args: cobra.MinimumNArgs(1),
-		Long: `Reads documents or single events in JSON or JSON-LD, and anchors commissioning, shipping, receiving and all temperatures in the order of their times. Nothing
-is sent if an event is malformed or says that goods were repacked. What the ledger has already is passed over.`,
+		Use: "anchor FILE...", Short: "anchor the events of EPCIS 2.0 documents in the ledger", Args: cobra.MinimumNArgs(1),
+		Long: `Reads documents or single events in JSON or JSON-LD, and anchors the commissioning, shipping, receiving
+and temperature events in time order. Nothing is submitted if any event is malformed or describes repacking. Events
+already in the ledger are skipped.`,
 		Example: "  edgebft portal parcel anchor events.json --key shop/keys/alice.key",
 	}
 	simulate := &cobra.Command{
-		Use: "simulate PARCEL", Short: "make up a trip: pack a parcel, ship it, and report temperatures", Args: cobra.ExactArgs(1),
+		Use: "simulate PARCEL", Short: "simulate packing and shipping a parcel, with temperature reports", Args: cobra.ExactArgs(1),
 		Example: "  edgebft portal parcel simulate urn:epc:id:sscc:0614141.1234567890 --key shop/keys/alice.key --celsius 4.5,9.1,9.4",
 	}
-	simulate.Flags().Float64SliceVar(&t.Celsius, "celsius", nil, "temperatures on the way")
-	simulate.Flags().DurationVar(&t.Pause, "pause", time.Second, "time before each of them")
+	simulate.Flags().Float64SliceVar(&t.Celsius, "celsius", nil, "temperatures to report in transit")
+	simulate.Flags().DurationVar(&t.Pause, "pause", time.Second, "delay before each temperature report")
 	receive := &cobra.Command{
-		Use: "receive PARCEL", Short: "say that a parcel has arrived, which pays its shipper", Args: cobra.ExactArgs(1),
+		Use: "receive PARCEL", Short: "confirm delivery of a parcel and release the payment", Args: cobra.ExactArgs(1),
 		Example: "  edgebft portal parcel receive urn:epc:id:sscc:0614141.1234567890 --key shop/keys/bob.key",
 	}
 	for _, x := range []*cobra.Command{anchor, simulate} {
-		x.Flags().Uint64Var(&t.To, "to", 0, "account that shipped parcels go to, if not the one that the buyer has named")
-		x.Flags().Uint64Var(&t.Sensor, "sensor", 0, "account that may report the temperatures of new parcels, too")
+		x.Flags().Uint64Var(&t.To, "to", 0, "recipient account of shipped parcels (default: the account chosen by the buyer)")
+		x.Flags().Uint64Var(&t.Sensor, "sensor", 0, "additional account allowed to report temperatures of new parcels")
 	}
 	for x, run := range map[*cobra.Command]func(context.Context) error{simulate: t.Ship, receive: t.Receive} {
-		x.Flags().StringVar(&t.Save, "save", "edgebft-events", "directory for the documents that are anchored")
+		x.Flags().StringVar(&t.Save, "save", "edgebft-events", "directory for the anchored documents")
 		asUser(x, &t.User, func(ctx context.Context, args []string) error {
 			t.Parcel = args[0]
 			if err := t.Check(); err != nil {
@@ -64,20 +66,21 @@ is sent if an event is malformed or says that goods were repacked. What the ledg
 func portalParcelOrder(c *common) *cobra.Command {
 	var e portal.Escrow
 	cmd := &cobra.Command{
-		Use: "order PARCEL", Short: "lock the price of a parcel until it arrives", Args: cobra.ExactArgs(1),
-		Long:    "Whoever ships the parcel gets the money when it is received in time, less the penalty if it got too warm. Prints the ledger's id of the parcel.",
+		Use: "order PARCEL", Short: "place the payment for a parcel in escrow until delivery", Args: cobra.ExactArgs(1),
+		Long: `Locks the payment and prints the parcel's ledger id. The shipper is paid on timely delivery, less the
+penalty if the parcel exceeded its temperature limit.`,
 		Example: "  edgebft portal parcel order urn:epc:id:sscc:0614141.1234567890 --key shop/keys/bob.key --price 10000 --max-celsius 8 --penalty 15",
 	}
 	f := cmd.Flags()
-	f.Uint64Var(&e.Amount, "price", 0, "what the shipper gets")
-	f.Uint64Var(&e.Consignee, "to", 0, "account that is to receive the parcel, if not yours")
-	f.DurationVar(&e.Within, "within", 48*time.Hour, "how long it may take; then all the money comes back")
-	f.Float64Var(&e.Celsius, "max-celsius", 0, "highest temperature that the parcel may have, to a tenth of a degree")
-	f.Float64Var(&e.Penalty, "penalty", 0, "part of the price that you keep if it gets warmer, in percent")
+	f.Uint64Var(&e.Amount, "price", 0, "payment to the shipper")
+	f.Uint64Var(&e.Consignee, "to", 0, "recipient account (default: your account)")
+	f.DurationVar(&e.Within, "within", 48*time.Hour, "delivery deadline, after which the payment is refunded in full")
+	f.Float64Var(&e.Celsius, "max-celsius", 0, "temperature limit, to a tenth of a degree")
+	f.Float64Var(&e.Penalty, "penalty", 0, "percentage of the price refunded if the temperature limit is exceeded")
 	needs(cmd, "price")
 	return asUser(cmd, &e.User, func(ctx context.Context, args []string) error {
 		if f.Changed("max-celsius") != f.Changed("penalty") {
-			return usageError{errors.New("--max-celsius and --penalty go together")}
+			return usageError{errors.New("--max-celsius and --penalty must be used together")}
 		}
 		if !f.Changed("max-celsius") {
 			e.Celsius = noLimit

@@ -28,39 +28,42 @@ func portalServeCommand(c *common) *cobra.Command {
 	var o portal.Options
 	cmd := &cobra.Command{
 		Use: "serve [DIR]", Short: "serve the marketplace of a cluster over HTTP", Args: cobra.MaximumNArgs(1),
-		Long: `Follows the certified blocks of a cluster, checks them, and serves what people and devices need at /v1: see /openapi.json there.
-Private keys stay with their owners. DIR is a cluster, whose first portal is run, or the directory of one of its portals
-(` + clusterDir + ` if left out).
+		Long: `Follows and verifies a cluster's certified blocks, and serves the HTTP API at /v1 (described in
+/openapi.json). Private keys stay with their owners. DIR is a portal directory, or a cluster directory to run its
+first portal.
+DIR defaults to ` + clusterDir + `.
 
-With --mosquitto a Mosquitto (2.0 or later) of your own distributes the readings. Only the portal talks to it. Its mosquitto.conf says:
+With --mosquitto, your own Mosquitto broker (2.0 or later) distributes the readings. Only the portal connects to it.
+Add to mosquitto.conf:
 
   listener 1884 127.0.0.1
   plugin /usr/lib/x86_64-linux-gnu/mosquitto_dynamic_security.so
   plugin_opt_config_file /etc/mosquitto/dynamic-security.json
 
-and that last file is made by: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-security.json admin`,
+Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-security.json admin`,
 		Example: "  edgebft portal serve edgebft-cluster --listen 127.0.0.1:8080",
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Listen, "listen", "127.0.0.1:8080", "address to listen at")
-	f.StringVar(&o.Certificate, "tls-certificate", "", "file of a certificate (PEM), for HTTPS")
-	f.StringVar(&o.Key, "tls-key", "", "file of its key (PEM)")
-	f.StringVar(&o.Name, "name", "", "name of the host as people write it, if the certificate does not have it: portal.example, or with its port portal.example:8443")
-	f.StringVar(&o.MQTT, "mqtt", "127.0.0.1:1883", "address of the MQTT broker for readings; empty for none")
-	f.StringVar(&o.MQTTName, "mqtt-name", "", "address of the broker as people are told it, if that is another one: mqtts://plug.example:8883")
-	mosquitto := f.String("mosquitto", "", "Mosquitto that distributes the readings, with its administrator: mqtt://admin@127.0.0.1:1884, or mqtts:// on another machine")
-	password := f.String("mosquitto-password", "", "file with the administrator's password")
-	f.BoolVar(&o.Reserve, "reserve", false, "another process makes ledger time advance: another portal, or \"portal clock\"")
-	f.Float64Var(&o.Reads, "reads", 100, "reads that an address may make in a second")
-	f.Float64Var(&o.Writes, "writes", 20, "transactions that an account may send in a second")
-	f.IntVar(&o.Streams, "streams", 4, "streams of events that an address may have open")
-	level := f.String("log", "info", "least level that is logged: debug, info, warn, error")
+	f.StringVar(&o.Listen, "listen", "127.0.0.1:8080", "listen address")
+	f.StringVar(&o.Certificate, "tls-certificate", "", "certificate file (PEM) for HTTPS")
+	f.StringVar(&o.Key, "tls-key", "", "private key file (PEM) of the certificate")
+	f.StringVar(&o.Name, "name", "", "public host name, if not in the certificate: portal.example or portal.example:8443")
+	f.StringVar(&o.MQTT, "mqtt", "127.0.0.1:1883", "listen address of the MQTT broker for readings; empty disables it")
+	f.StringVar(&o.MQTTName, "mqtt-name", "", "advertised broker address, if different from --mqtt: mqtts://plug.example:8883")
+	mosquitto := f.String("mosquitto", "", "Mosquitto URL with its admin user: mqtt://admin@127.0.0.1:1884, or mqtts:// for a remote broker")
+	password := f.String("mosquitto-password", "", "file with the Mosquitto admin password")
+	f.BoolVar(&o.Reserve, "no-clock", false, "do not advance ledger time; another portal or \"portal clock\" must do so")
+	alias(f, "no-clock", "reserve")
+	f.Float64Var(&o.Reads, "reads", 100, "maximum reads per second per client address")
+	f.Float64Var(&o.Writes, "writes", 20, "maximum transactions per second per account")
+	f.IntVar(&o.Streams, "streams", 4, "maximum open event streams per client address")
+	level := f.String("log", "info", "log level: debug, info, warn or error")
 	cmd.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
 	cmd.MarkFlagsRequiredTogether("mosquitto", "mosquitto-password")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if *mosquitto != "" {
 			if o.MQTT == "" {
-				return usageError{errors.New("--mosquitto: people reach it through the portal, at the address of --mqtt, which is empty")}
+				return usageError{errors.New("--mosquitto requires a non-empty --mqtt address, because clients connect through the portal")}
 			}
 			if o.Mosquitto, err = mosquittoAt(*mosquitto); err != nil {
 				return usageError{fmt.Errorf("--mosquitto: %w", err)}
@@ -95,10 +98,10 @@ and that last file is made by: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic
 func mosquittoAt(address string) (*url.URL, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "mqtt" && u.Scheme != "mqtts" || u.Port() == "" || u.User.Username() == "" || u.Path != "" {
-		return nil, fmt.Errorf("%q is no address like mqtt://admin@127.0.0.1:1884", address)
+		return nil, fmt.Errorf("%q is not a valid broker URL, such as mqtt://admin@127.0.0.1:1884", address)
 	}
 	if _, given := u.User.Password(); given {
-		return nil, errors.New("everybody on this machine can read a password here: put it into the file of --mosquitto-password")
+		return nil, errors.New("a password in the URL is visible to all local users; put it in a file and use --mosquitto-password")
 	}
 	return u, nil
 }
@@ -125,19 +128,21 @@ func served(err error) error {
 func portalClockCommand(c *common) *cobra.Command {
 	var o portal.ClockOptions
 	cmd := &cobra.Command{
-		Use: "clock DIR", Short: "make ledger time advance beside portals that leave it to others", Args: cobra.ExactArgs(1),
-		Long: `Collects the validators' readings of their clocks, by which ledger time advances. It is for portals with "serve --reserve". Start several,
-on different machines: one works, and the others are in reserve until it stops. DIR is the directory of a portal that is not served; "cluster
-init --portals" makes more of them.`,
+		Use: "clock DIR", Short: "advance ledger time for portals that run with --no-clock", Args: cobra.ExactArgs(1),
+		Long: `Collects the validators' clock readings, which advance ledger time, for portals that run "serve
+--no-clock". Run several instances on different machines: one is active, and a standby takes over if it stops.
+
+DIR is a portal directory that is not being served. To create extra ones, use "cluster init --portals".`,
 		Example: "  edgebft portal clock edgebft-cluster/portal-1",
 	}
-	cmd.Flags().DurationVar(&o.Patience, "patience", 5*time.Second, "how long ledger time may stand still before this process takes over")
+	cmd.Flags().DurationVar(&o.Patience, "timeout", 5*time.Second, "how long ledger time may stall before this process takes over")
+	alias(cmd.Flags(), "timeout", "patience")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if o.Patience <= 0 {
-			return usageError{fmt.Errorf("--patience: %v is no time to wait", o.Patience)}
+			return usageError{fmt.Errorf("--timeout: %v is not a valid timeout", o.Patience)}
 		}
 		if portalIn(args[0]) != args[0] {
-			return usageError{fmt.Errorf("%s is a cluster: name the directory of a portal in it that is not served, like %s", args[0], filepath.Join(args[0], deploy.PortalName(1)))}
+			return usageError{fmt.Errorf("%s is a cluster directory; pass one of its portal directories that is not served, such as %s", args[0], filepath.Join(args[0], deploy.PortalName(1)))}
 		}
 		o.Dir, o.Catalog, o.Logger = args[0], node.CatalogOf(c.own), slog.New(slog.NewTextHandler(c.err, nil))
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)

@@ -31,7 +31,7 @@ func untilInterrupted(cmd *cobra.Command, run action) *cobra.Command {
 // asUser gives a command the flags for a portal and the key of an account, which are in u when it runs.
 func asUser(cmd *cobra.Command, u *portal.User, run action) *cobra.Command {
 	portalURL(cmd.Flags(), &u.Portal)
-	key := cmd.Flags().String("key", keyFile, "file with the key of your account")
+	key := cmd.Flags().String("key", keyFile, "private key file of your account")
 	return untilInterrupted(cmd, func(ctx context.Context, args []string) (err error) {
 		if u.Key, err = seedIn(*key); err != nil {
 			return err

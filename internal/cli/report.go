@@ -12,7 +12,7 @@ func reportCommand(c *common) *cobra.Command {
 	var out string
 	var noJS, artifact bool
 	cmd := &cobra.Command{
-		Use: "report DIR", Short: "write one self-contained HTML page, or ARTIFACT.md for the reviewers of a paper's artifact", Args: cobra.ExactArgs(1),
+		Use: "report DIR", Short: "write a self-contained HTML report, or ARTIFACT.md for artifact evaluation", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if artifact {
 				return lab.Artifact(c.io(), args[0])
@@ -20,8 +20,8 @@ func reportCommand(c *common) *cobra.Command {
 			return lab.Report(c.io(), args[0], out, noJS)
 		},
 	}
-	cmd.Flags().StringVarP(&out, "out", "o", "", "file; default DIR/report.html")
-	cmd.Flags().BoolVar(&noJS, "no-js", false, "a static page")
+	cmd.Flags().StringVarP(&out, "out", "o", "", "output file (default: DIR/report.html)")
+	cmd.Flags().BoolVar(&noJS, "no-js", false, "write a static page without JavaScript")
 	cmd.Flags().BoolVar(&artifact, "artifact", false, "write DIR/ARTIFACT.md instead: claims and figures, each with its command, time and expected output")
 	cmd.MarkFlagsMutuallyExclusive("artifact", "out")
 	cmd.MarkFlagsMutuallyExclusive("artifact", "no-js")

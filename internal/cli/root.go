@@ -15,7 +15,7 @@ import (
 
 func command(c *common) *cobra.Command {
 	root := &cobra.Command{
-		Use: "edgebft", Short: "BFT consensus research framework and simulator for the edge",
+		Use: "edgebft", Short: "simulate, test and deploy BFT consensus protocols for edge clusters",
 		Long: "BFT consensus research framework and simulator for the edge.\n\nExit codes:\n" + exitCodes(), SilenceUsage: true, SilenceErrors: true,
 		Version: lab.Program().String(),
 	}
@@ -28,10 +28,14 @@ func command(c *common) *cobra.Command {
 		}
 		return usageError{err}
 	})
-	root.PersistentFlags().BoolVar(&c.json, "json", false, "machine-readable results on stdout")
-	root.PersistentFlags().BoolVarP(&c.quiet, "quiet", "q", false, "no progress on stderr")
-	root.AddCommand(simCommand(c), sweepCommand(c), chooseCommand(c), plotCommand(c), reportCommand(c), compareCommand(c), replayCommand(c), traceCommand(c),
-		checkCommand(c), calibrateCommand(c), validateCommand(c), benchCommand(c), clusterCommand(c), loadCommand(c), portalCommand(c), ninesCommand(c), reproduceCommand(c), evidenceCommand(c), listCommand(c), schemaCommand(c), newCommand(c), versionCommand(c))
+	root.PersistentFlags().BoolVar(&c.json, "json", false, "print results as JSON on stdout")
+	root.PersistentFlags().BoolVarP(&c.quiet, "quiet", "q", false, "suppress progress output on stderr")
+	addGroup(root, "Research", simCommand(c), sweepCommand(c), plotCommand(c), reportCommand(c), compareCommand(c),
+		replayCommand(c), traceCommand(c), checkCommand(c), calibrateCommand(c), validateCommand(c), benchCommand(c),
+		ninesCommand(c), reproduceCommand(c), evidenceCommand(c), newCommand(c))
+	addGroup(root, "Cluster", chooseCommand(c), clusterCommand(c), loadCommand(c))
+	addGroup(root, "Marketplace", portalCommand(c))
+	root.AddCommand(listCommand(c), schemaCommand(c), versionCommand(c))
 	for _, sub := range root.Commands() {
 		wrapArgs(sub)
 	}
@@ -40,6 +44,15 @@ func command(c *common) *cobra.Command {
 		rename(root, name)
 	}
 	return root
+}
+
+// addGroup adds commands that the help lists under one heading.
+func addGroup(parent *cobra.Command, name string, commands ...*cobra.Command) {
+	parent.AddGroup(&cobra.Group{ID: name, Title: name + " Commands:"})
+	for _, cmd := range commands {
+		cmd.GroupID = name
+	}
+	parent.AddCommand(commands...)
 }
 
 // exitCodes describes the exit codes of the program.

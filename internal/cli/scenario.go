@@ -11,23 +11,23 @@ import (
 func scenarioFlags(cmd *cobra.Command) func() []string {
 	f := cmd.Flags()
 	keys := []struct{ flag, key, usage string }{
-		{"protocol", "protocol", "name of a protocol"},
-		{"f", "f", "tolerated faults"},
+		{"protocol", "protocol", "protocol name"},
+		{"f", "f", "number of faults to tolerate"},
 		{"n", "n", "replicas"},
-		{"clients", "clients", "client nodes"},
+		{"clients", "clients", "number of clients"},
 		{"workload", "workload.app", "application: micro, kv, market, ..."},
-		{"rate", "workload.rate", "offered load of an open loop, for example 10k/s"},
-		{"topology", "topology", "name of a topology, or a file"},
-		{"costs", "costs", "CPU profile, a file, or none"},
+		{"rate", "workload.rate", "open-loop request rate, for example 10k/s"},
+		{"topology", "topology", "topology name or file"},
+		{"costs", "costs", "CPU profile name or file, or none"},
 		{"transport", "transport", "stream, datagram or tcp"},
-		{"duration", "duration", "measured time, for example 5s"},
-		{"seed", "seed", "every random draw follows from it"},
+		{"duration", "duration", "measurement duration, for example 5s"},
+		{"seed", "seed", "random seed"},
 	}
 	values := make([]*string, len(keys))
 	for i, k := range keys {
 		values[i] = f.String(k.flag, "", k.usage)
 	}
-	more := f.StringArray("set", nil, "override one key of the scenario: path=value (may be repeated)")
+	more := f.StringArray("set", nil, "override a scenario key: path=value (repeatable)")
 	return func() []string {
 		var out []string
 		if f.Changed("rate") {

@@ -10,7 +10,7 @@ import (
 
 func schemaCommand(c *common) *cobra.Command {
 	return &cobra.Command{
-		Use: "schema scenario|suite|result|topology|choose|cluster|node|genesis|founders|entry", Short: "JSON Schema of a file format", Args: cobra.ExactArgs(1),
+		Use: "schema scenario|suite|result|topology|choose|cluster|node|genesis|founders|entry", Short: "print the JSON Schema of a file format", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return lab.Schema(c.io(), args[0]) },
 	}
 }

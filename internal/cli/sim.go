@@ -12,12 +12,13 @@ func simCommand(c *common) *cobra.Command {
 	var o lab.SimOptions
 	cmd := &cobra.Command{
 		Use: "sim [SCENARIO]", Short: "run one scenario in the simulator, or on real processes",
-		Long:    "Runs one scenario, in the simulator or, with --mode local, on real processes that exist as long as it does; with --mode cluster they run on the machines of a cluster. SCENARIO is a file, or a scenario as JSON text; the flags are shorthands for its keys and override it.",
+		Long: `Runs one scenario in the simulator, on temporary local processes (--mode local), or on a cluster's hosts
+(--mode cluster). SCENARIO is a file or inline JSON. Flags override the corresponding scenario keys.`,
 		Example: "  edgebft sim --protocol pbft --f 1 --clients 4 --workload micro --topology lan --duration 5s --seed 7",
 		Args:    cobra.MaximumNArgs(1),
 	}
 	set := scenarioFlags(cmd)
-	mode := cmd.Flags().String("mode", "", "sim; local: real processes on this machine; or cluster: on other machines")
+	mode := cmd.Flags().String("mode", "", "sim (simulator), local (processes on this machine) or cluster (remote hosts)")
 	machineFlags(cmd.Flags(), &o.Machines)
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print the resolved scenario and do not run it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

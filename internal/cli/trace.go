@@ -12,18 +12,25 @@ func traceCommand(c *common) *cobra.Command {
 	var o lab.TraceOptions
 	cmd := &cobra.Command{
 		Use: "trace [CELL|SCENARIO [CELL|SCENARIO]]", Short: "run a cell or scenario and record every message", Args: cobra.MaximumNArgs(2),
-		Long:    "Runs a recorded cell, or a scenario as in edgebft sim, and records every message: as a transcript on stdout, or into files by extension: .html, a space-time diagram for the browser, .jsonl and .jsonl.zst, .json for Perfetto and chrome://tracing, .shiviz to upload to the page of ShiViz. Two runs are drawn side by side, around the place where they begin to differ.",
-		Example: "  edgebft trace --protocol pbft --clients 1 --duration 10ms --limit 40\n  edgebft trace results/quickstart/cells/3f9c0a12b4de --around committed:20 --out cell.html\n  edgebft trace --protocol pbft --clients 4 --duration 20ms --beside options.batch_max=1 --out both.html",
+		Long: `Runs a recorded cell or a scenario (as in edgebft sim) and records every message. Prints a transcript,
+or writes the files given by --out in the format of their extension:
+  .html               space-time diagram for the browser
+  .jsonl, .jsonl.zst  JSON Lines
+  .json               Perfetto and chrome://tracing
+  .shiviz             ShiViz
+Two runs are drawn side by side, around the point where they diverge.`,
+		Example: "  edgebft trace --protocol pbft --clients 1 --duration 10ms --limit 40\n  edgebft trace results/quickstart/cells/3f9c0a12b4de --around committed:20 --out cell.html\n  edgebft trace --protocol pbft --clients 4 --duration 20ms --compare options.batch_max=1 --out both.html",
 	}
 	set := scenarioFlags(cmd)
 	f := cmd.Flags()
 	f.StringSliceVarP(&o.Files, "out", "o", nil, "files to write")
-	f.StringArrayVar(&o.Beside, "beside", nil, "second run, with one key changed: path=value (may be repeated)")
+	f.StringArrayVar(&o.Beside, "compare", nil, "compare with a second run that overrides this key: path=value (repeatable)")
+	alias(f, "compare", "beside")
 	f.StringVar(&o.Around, "around", "", "record around the first violation, fault, or event (such as committed:17, view-change) instead of --from and --to")
-	f.DurationVar(&o.From, "from", 0, "begin of the recorded window, virtual time")
-	f.DurationVar(&o.To, "to", 0, "end of it; 0 is the end of the run")
-	f.IntVar(&o.Limit, "limit", 200, "lines of the transcript")
-	f.Int64Var(&o.Bytes, "cap", 100<<20, "bytes of each file before compression")
+	f.DurationVar(&o.From, "from", 0, "start of the recorded window, in virtual time")
+	f.DurationVar(&o.To, "to", 0, "end of the recorded window; 0 means the end of the run")
+	f.IntVar(&o.Limit, "limit", 200, "maximum number of transcript lines")
+	f.Int64Var(&o.Bytes, "cap", 100<<20, "maximum size of each file in bytes, before compression")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o.Cells, o.Set = args, set()
 		return lab.Trace(cmd.Context(), c.io(), o)

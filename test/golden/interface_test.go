@@ -20,12 +20,13 @@ import (
 var (
 	flagLine    = regexp.MustCompile(`(?m)^ +(?:-\w, )?(--?[a-z][a-z-]*)(?: (\w+))?(?:$|  +(.*))`)
 	defaultText = regexp.MustCompile(`\(default (.*)\)$`)
+	aliasText   = regexp.MustCompile(`\(alias: (--[a-z-]+)\)`)
 	codeLine    = regexp.MustCompile(`(?m)^ +(\d+)  (.+)$`)
 )
 
 type parameter struct{ Value, Default string }
 
-// flags reads what flags a help text has.
+// flags returns the flags in a help text. An alias has the type and default of the flag that lists it.
 func flags(help string) map[string]parameter {
 	out := map[string]parameter{}
 	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
@@ -34,6 +35,9 @@ func flags(help string) map[string]parameter {
 			p.Default = d[1]
 		}
 		out[m[1]] = p
+		for _, alias := range aliasText.FindAllStringSubmatch(m[3], -1) {
+			out[alias[1]] = p
+		}
 	}
 	return out
 }
@@ -63,6 +67,11 @@ func TestCommands(t *testing.T) {
 				is, ok := present[name]
 				require.True(t, ok, "%s: %s is gone", line, name)
 				require.Equal(t, was, is, "%s: %s", line, name)
+				if strings.Contains(now, "(alias: "+name+")") { // the parser must accept it too
+					args := append(slices.Clone(words[1:]), name+"=0")
+					out, err := exec.Command(filepath.Join(programs, words[0]), args...).CombinedOutput()
+					require.NoError(t, err, "%s: %s: %s", line, name, out)
+				}
 				known++
 			}
 			for _, code := range codeLine.FindAllStringSubmatch(old, -1) {

@@ -10,7 +10,7 @@ tar -xf - -C "$arrived"
 n=0
 for x; do
 	if [ $((n % 3)) = 2 ] && [ "$(sha256sum <"$arrived/$((n / 3))" | cut -d' ' -f1)" != "$x" ]; then
-		echo "file $((n / 3)) did not arrive whole" >&2
+		echo "file $((n / 3)) arrived incomplete" >&2
 		exit 1
 	fi
 	n=$((n + 1))

@@ -96,7 +96,7 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 		case "time":
 			at, err := strconv.ParseInt(value, 10, 64)
 			if err != nil {
-				return nil, fmt.Errorf("its clock says %q", value)
+				return nil, fmt.Errorf("invalid clock reading %q", value)
 			}
 			// It was read to whole seconds, at some time in between.
 			if t := time.Unix(at, 0); t.After(ended) {
@@ -133,7 +133,7 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 		}
 	}
 	if f.OS == "" || f.root == "" {
-		return nil, fmt.Errorf("its shell does not answer as one does: %.200q", out)
+		return nil, fmt.Errorf("unexpected output from the remote shell: %.200q", out)
 	}
 	return f, lines.Err()
 }
@@ -142,21 +142,21 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 func (f *Found) unfit() (list []string) {
 	add := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
 	if f.OS != "Linux" {
-		add("it runs %s; replicas are deployed to Linux", f.OS)
+		add("the machine runs %s; deployment requires Linux", f.OS)
 		return list
 	}
 	if f.Free < leastFree {
-		add("%d MB are free below /var/lib; a replica needs %d MB at least", f.Free>>10, leastFree>>10)
+		add("%d MB are free in /var/lib; a replica needs at least %d MB", f.Free>>10, leastFree>>10)
 	}
 	if f.Ahead > mostDrift || f.Ahead < -mostDrift {
 		how := "ahead"
 		if f.Ahead < 0 {
 			how = "behind"
 		}
-		add("its clock is %v %s: set it, or let it ask a time server", f.Ahead.Abs().Round(time.Second), how)
+		add("the machine's clock is %v %s; set it or enable NTP", f.Ahead.Abs().Round(time.Second), how)
 	}
 	for _, u := range f.Unreachable {
-		add("it does not reach %s", u)
+		add("the machine cannot reach %s", u)
 	}
 	return list
 }
@@ -168,13 +168,13 @@ func (f *Found) problems(cluster, node string) []string {
 		return list
 	}
 	if f.root == "false" {
-		list = append(list, "you are not root there, and sudo asks for a password: use a user for whom it does not, or root")
+		list = append(list, "the remote user is not root and sudo asks for a password; use root or a user with passwordless sudo")
 	}
 	if f.Systemd == "" {
-		list = append(list, "it has no systemd, which is to keep the replica running")
+		list = append(list, "the machine has no systemd, which is required to supervise the replica")
 	}
 	if f.Cluster != "" && (f.Cluster != cluster || f.Node != node) {
-		list = append(list, fmt.Sprintf("it has replica %s of cluster %s, and this would be replica %s of cluster %s: give it another machine, or remove /var/lib/edgebft there if nobody needs that any more", f.Node, f.Cluster, node, cluster))
+		list = append(list, fmt.Sprintf("the machine already has replica %s of cluster %s and cannot host replica %s of cluster %s; use another machine, or remove its /var/lib/edgebft if that data is no longer needed", f.Node, f.Cluster, node, cluster))
 	}
 	return list
 }

@@ -107,7 +107,7 @@ func selectMistakes(names []string) ([]zoo.Mistake, error) {
 	for _, name := range names {
 		i := slices.Index(known, name)
 		if i < 0 {
-			return nil, exit.Errorf(exit.Usage, "no mistake %q%s; edgebft list mistakes names them", name, protocols.Suggest(name, known))
+			return nil, exit.Errorf(exit.Usage, "unknown injected bug %q%s; see edgebft list mistakes", name, protocols.Suggest(name, known))
 		}
 		some = append(some, all[i])
 	}
@@ -140,7 +140,7 @@ func printZoo(w IO, caught []explore.Catch) error {
 	if err := sweep.WriteTable(w.Out, []string{"mistake", "breaks", "schedules", "time", "length", "result"}, rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w.Out, "median: %d schedules to a finding; length: faults, Byzantine nodes and requests that are left of it\n", explore.Median(caught))
+	_, err := fmt.Fprintf(w.Out, "median: %d schedules to a finding; length: faults, Byzantine nodes and requests that remain after shrinking\n", explore.Median(caught))
 	return err
 }
 

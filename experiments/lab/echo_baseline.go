@@ -57,7 +57,7 @@ func Floor(ctx context.Context, w IO, o ValidateOptions) error {
 	if err := sweep.WriteTable(w.Out, []string{"what", "processes", "p50 ms", "p99 ms", "one way, messages/s"}, table); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(w.Out, "\n%d-byte messages; one client sends to all and waits for all answers (of PBFT, for its quorum); %d cores, %s/%s, Go %s, %s\n",
+	_, err = fmt.Fprintf(w.Out, "\n%d-byte messages; one client sends to all servers and waits for all replies (with PBFT, for a quorum); %d cores, %s/%s, Go %s, %s\n",
 		floorBytes, runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version()[2:], time.Now().UTC().Format(time.DateOnly))
 	return err
 }

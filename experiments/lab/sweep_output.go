@@ -105,7 +105,7 @@ func failures(rep *sweep.Report) string {
 	}
 	switch {
 	case rep.Interrupted:
-		bad = append(bad, "interrupted; run the same command again to go on")
+		bad = append(bad, "interrupted; run the same command again to resume")
 	case rep.Halted:
 		bad = append(bad, fmt.Sprintf("stopped at the first failure: %d of %d cells are recorded", len(rep.Cells), rep.Total))
 	}

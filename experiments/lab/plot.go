@@ -52,7 +52,7 @@ func openRecorded(c *scenario.Catalog, env *store.Environment, path string) (*op
 		return nil, err
 	}
 	if data == nil {
-		return nil, exit.Errorf(exit.Usage, "%s holds no suite.resolved.yaml; give the directory of a suite, for example results/quickstart", path)
+		return nil, exit.Errorf(exit.Usage, "%s holds no suite.resolved.yaml; pass a suite's results directory, for example results/quickstart", path)
 	}
 	x := &opened{catalog: c, store: st, env: env}
 	x.catalog.Files, x.ids = data.Files, data.Cells

@@ -19,22 +19,22 @@ type Need struct {
 	Schema int    `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Name   string `key:"name" doc:"name of the results: letters, digits, '.', '_' and '-'"`
 
-	Nodes    int    `key:"nodes" min:"1" max:"100" doc:"machines that can run a replica"`
-	Topology string `key:"topology" doc:"name of a topology, or a file: the places of the machines and the links between them"`
-	Costs    string `key:"costs" doc:"name or file of the CPU profile of the machines; that of the topology if left out"`
+	Nodes    int    `key:"nodes" min:"1" max:"100" doc:"number of machines that can run a replica"`
+	Topology string `key:"topology" doc:"topology name or file: the machines' locations and the links between them"`
+	Costs    string `key:"costs" doc:"name or file of the machines' CPU profile; defaults to the topology's profile"`
 
 	Workload string      `key:"workload" doc:"the replicated application"`
-	Clients  int         `key:"clients" min:"1" max:"100000" doc:"clients; as many as the load needs if left out"`
-	Rate     strict.Rate `key:"rate" min:"1" max:"1000000000000" doc:"expected requests of all clients together"`
+	Clients  int         `key:"clients" min:"1" max:"100000" doc:"number of clients; defaults to as many as the load needs"`
+	Rate     strict.Rate `key:"rate" min:"1" max:"1000000000000" doc:"expected total request rate"`
 
-	Faults  string          `key:"faults" enum:"crash,cross-fault,byzantine" doc:"faults of replicas: they stop; they stop, or lie while most are correct and in time; they lie at any time"`
-	Survive int             `key:"survive" min:"1" max:"33" doc:"number of such faults at once"`
-	Latency strict.Duration `key:"latency" min:"1000000" max:"3600000000000" doc:"99 of 100 requests must be answered within this"`
+	Faults  string          `key:"faults" enum:"crash,cross-fault,byzantine" doc:"fault model; cross-fault tolerates Byzantine replicas while a majority is correct and synchronous"`
+	Survive int             `key:"survive" min:"1" max:"33" doc:"number of simultaneous faults to tolerate"`
+	Latency strict.Duration `key:"latency" min:"1000000" max:"3600000000000" doc:"maximum 99th percentile latency"`
 	// Pause and Budget are not required if 0.
-	Pause  strict.Duration `key:"pause" max:"3600000000000" doc:"longest time without service when the leader crashes; any if left out"`
-	Budget strict.Milli    `key:"budget" max:"1000000000000" doc:"US dollars for a million transactions; any if left out"`
+	Pause  strict.Duration `key:"pause" max:"3600000000000" doc:"maximum outage after a leader crash; unlimited by default"`
+	Budget strict.Milli    `key:"budget" max:"1000000000000" doc:"maximum cost in US dollars per million transactions; unlimited by default"`
 
-	Rivals bool `key:"rivals" doc:"try the protocols that papers compare with, too; the daemon for edge nodes does not have them"`
+	Rivals bool `key:"rivals" doc:"also evaluate the baseline protocols, which the edge daemon does not include"`
 }
 
 // SetDefaults implements strict.Defaulter.
@@ -69,7 +69,7 @@ func Load(file string, set ...string) (*Need, error) {
 			doc, err = strict.Parse(file, text)
 		}
 	case file != "" && !strings.ContainsAny(file, "./"):
-		return nil, fmt.Errorf("%q is neither a file nor a description that comes with the program%s", file, strict.Suggest(file, Examples()))
+		return nil, fmt.Errorf("%q is neither a file nor a built-in example%s", file, strict.Suggest(file, Examples()))
 	case file != "":
 		doc, err = strict.Read(file)
 	}
@@ -87,7 +87,7 @@ func Load(file string, set ...string) (*Need, error) {
 		return nil, err
 	}
 	if !strict.IsName(n.Name) {
-		return nil, doc.Errorf("name", "%q is no name: lower-case letters, digits, '.', '_' and '-'", n.Name)
+		return nil, doc.Errorf("name", "%q is not a valid name: use lower-case letters, digits, '.', '_' and '-'", n.Name)
 	}
 	return n, nil
 }

@@ -29,67 +29,67 @@ const (
 func Contests() []Contest {
 	return []Contest{
 		{
-			Name: "pbft-raft", Doc: "throughput of PBFT (n=4) beside hashicorp/raft (n=3): 1,024 clients, 128-byte requests, no log", Unit: perSecond,
+			Name: "pbft-raft", Doc: "throughput of PBFT (n=4) versus hashicorp/raft (n=3): 1,024 clients, 128-byte requests, no log", Unit: perSecond,
 			A:   Side{"PBFT", many + noLog + "protocol=pbft", processes("throughput")},
 			B:   Side{"Raft", many + "fsync=off protocol=raft", processes("throughput")},
 			Aim: Aim{Least: 1},
 		},
 		{
-			Name: "pbft-raft-log", Doc: "the same with logs that are synced before anything is promised", Unit: perSecond,
+			Name: "pbft-raft-log", Doc: "throughput of PBFT versus hashicorp/raft, with logs synced before every acknowledgement", Unit: perSecond,
 			A:   Side{"PBFT", many + synced + "protocol=pbft", processes("throughput")},
 			B:   Side{"Raft", many + synced + "protocol=raft", processes("throughput")},
 			Aim: Aim{Least: 0.9},
 		},
 		{
 			// The checkpoint interval of PBFT counts batches, of up to 64 requests.
-			Name: "chain-pbft", Doc: "throughput of Chain, with a checkpoint every 1,024 requests, beside PBFT: 1,024 clients, no log", Unit: perSecond,
+			Name: "chain-pbft", Doc: "throughput of Chain, with a checkpoint every 1,024 requests, versus PBFT: 1,024 clients, no log", Unit: perSecond,
 			A:   Side{"Chain", many + noLog + "compose=[chain,backup] options.checkpoint=1024", processes("throughput")},
 			B:   Side{"PBFT", many + noLog + "protocol=pbft", processes("throughput")},
 			Aim: Aim{Least: 1.3},
 		},
 		{
-			Name: "xpaxos-signatures", Doc: "throughput of XPaxos beside what the cores can do if an operation is one Ed25519 signature and three checks", Unit: perSecond,
+			Name: "xpaxos-signatures", Doc: "throughput of XPaxos versus the CPU limit for one Ed25519 signature and three verifications per operation", Unit: perSecond,
 			A:   Side{"XPaxos", small + noLog + "mode=local clients=256 protocol=xpaxos", processes("throughput")},
 			B:   Side{"signatures", "", signatures(3)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
-			Name: "rbft-signatures", Doc: "throughput of RBFT beside the same with four checks", Unit: perSecond,
+			Name: "rbft-signatures", Doc: "throughput of RBFT versus the CPU limit for one signature and four verifications", Unit: perSecond,
 			A:   Side{"RBFT", small + noLog + "mode=local clients=256 protocol=rbft", processes("throughput")},
 			B:   Side{"signatures", "", signatures(4)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
-			Name: "hotstuff-signatures", Doc: "throughput of HotStuff with 1,024 clients beside the same", Unit: perSecond,
+			Name: "hotstuff-signatures", Doc: "throughput of HotStuff with 1,024 clients versus the same CPU limit", Unit: perSecond,
 			A:   Side{"HotStuff", many + noLog + "protocol=hotstuff", processes("throughput")},
 			B:   Side{"signatures", "", signatures(4)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
-			Name: "jolteon-signatures", Doc: "throughput of Jolteon with 1,024 clients beside the same", Unit: perSecond,
+			Name: "jolteon-signatures", Doc: "throughput of Jolteon with 1,024 clients versus the same CPU limit", Unit: perSecond,
 			A:   Side{"Jolteon", many + noLog + "protocol=jolteon", processes("throughput")},
 			B:   Side{"signatures", "", signatures(4)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
-			Name: "quorum-echo", Doc: "median latency of Quorum with one client beside a bare TLS echo to four processes", Unit: millis,
+			Name: "quorum-echo", Doc: "median latency of Quorum with one client versus a bare TLS echo to four processes", Unit: millis,
 			A:   Side{"Quorum", small + noLog + "mode=local clients=1 protocol=aliph", processes("latency_p50")},
 			B:   Side{"echo", "", echo(4)},
 			Aim: Aim{Most: 1.3},
 		},
 		{
-			Name: "bytes-per-request", Doc: "bytes that a replica of PBFT writes to its disk for each request, at 10 requests/s, if batches wait 650 ms", Unit: "B/op",
+			Name: "bytes-per-request", Doc: "disk bytes written per request by a PBFT replica, at 10 requests/s with a 650 ms batch delay", Unit: "B/op",
 			A:   Side{"PBFT", small + synced + "mode=local protocol=pbft clients=64 workload.kind=open workload.arrivals=constant workload.rate=10/s options.idle_delay=650ms options.client_timeout=1s options.view_change_timeout=2s", processes("written_bytes_per_req")},
 			Aim: Aim{Most: 2000}, Window: 14 * time.Second, // at this rate there is a checkpoint every 13 s
 		},
 		{
-			Name: "simulated-closed", Doc: "simulated throughput of PBFT with 64 clients beside that of real processes", Unit: perSecond,
+			Name: "simulated-closed", Doc: "simulated versus real throughput of PBFT with 64 clients", Unit: perSecond,
 			A:   Side{"simulated", closed + simulated, simulation("throughput")},
 			B:   Side{"real", closed + real, processes("throughput")},
 			Aim: Aim{Least: 0.85, Most: 1.15},
 		},
 		{
-			Name: "simulated-light", Doc: "simulated median latency of PBFT at 1,000 requests/s beside that of real processes", Unit: millis,
+			Name: "simulated-light", Doc: "simulated versus real median latency of PBFT at 1,000 requests/s", Unit: millis,
 			A:   Side{"simulated", light + simulated, simulation("latency_p50")},
 			B:   Side{"real", light + real, processes("latency_p50")},
 			Aim: Aim{Least: 0.85, Most: 1.15},

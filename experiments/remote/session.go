@@ -84,7 +84,7 @@ func (h *hand) lose(err error) error {
 	if text := strings.TrimSpace(h.said.String()); text != "" {
 		err = errors.New(text)
 	}
-	h.lost = fmt.Errorf("the connection is lost, which ends the replica there: %w", err)
+	h.lost = fmt.Errorf("the connection was lost, which stops the remote replica: %w", err)
 	return h.lost
 }
 
@@ -105,11 +105,11 @@ func (h *hand) close() error {
 	if h.lost != nil {
 		return nil // it has ended by itself, as far as it can be known here
 	}
-	h.lost = errors.New("it was ended")
+	h.lost = errors.New("the remote session was closed")
 	late := time.AfterFunc(closeTimeout, func() { _ = h.cmd.Process.Kill() })
 	defer late.Stop()
 	if err := errors.Join(h.in.Close(), h.cmd.Wait()); err != nil {
-		return fmt.Errorf("%s is perhaps still there: %w", h.dir, err)
+		return fmt.Errorf("%s may not have been removed: %w", h.dir, err)
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func openSuite(w IO, o SweepOptions) (*opened, error) {
 // another directory.
 func openAgain(w IO, o SweepOptions) (*opened, error) {
 	if o.Profile != "" || o.Mode != "" {
-		return nil, exit.Errorf(exit.Usage, "%s holds results of one profile and one mode; leave --profile and --mode out", o.Suite)
+		return nil, exit.Errorf(exit.Usage, "%s holds results of one profile and one mode; omit --profile and --mode", o.Suite)
 	}
 	x, err := recorded(w, o.Suite)
 	if err == nil {
@@ -100,7 +100,7 @@ func loadSuite(w IO, o SweepOptions) (*suite.Suite, error) {
 	}
 	s, refused, err := s.Possible(o.Mode, w.catalog())
 	for _, r := range refused {
-		fmt.Fprintf(w.Err, "left out in mode %s: %s: %v\n", o.Mode, r.Cell, r.Why)
+		fmt.Fprintf(w.Err, "skipped in mode %s: %s: %v\n", o.Mode, r.Cell, r.Why)
 	}
 	return s, exit.Wrap(exit.Usage, err)
 }

@@ -19,7 +19,7 @@ import (
 // foundedInit makes the files of a cluster for a marketplace that people founded.
 func foundedInit(w IO, o ClusterOptions) error {
 	if o.File != "" {
-		return exit.Errorf(exit.Usage, "a scenario describes a load, and a marketplace with a genesis of its own has none; leave %s out. --protocol and --set change what the replicas run", o.File)
+		return exit.Errorf(exit.Usage, "a marketplace with its own genesis has no generated load and takes no scenario; omit %s, and configure the replicas with --protocol and --set", o.File)
 	}
 	f, err := founding.Read(o.Genesis)
 	if err != nil {
@@ -53,7 +53,7 @@ func foundedInit(w IO, o ClusterOptions) error {
 	}
 	fmt.Fprintf(w.Out, "%s: %d replicas of %s with f = %d for the marketplace with genesis %s, portals: %d, fsync %s\n", o.Dir, s.N, s.Protocol, s.F, hash, o.Portals, o.Fsync)
 	if !s.Certifies() {
-		fmt.Fprintf(w.Out, "%s makes no certificates: portals read by asking the validators in order, and can prove nothing to others.\n", s.Protocol)
+		fmt.Fprintf(w.Out, "%s produces no certificates: portals read through ordered requests to the validators and cannot provide proofs.\n", s.Protocol)
 	}
 	printMissing(w, missing)
 	return nil
@@ -73,6 +73,6 @@ func missingSeeds(dir string, n int) []string {
 
 func printMissing(w IO, seeds []string) {
 	if len(seeds) > 0 {
-		fmt.Fprintf(w.Out, "Validators put their key files here, each its own, before they start: %s\n", strings.Join(seeds, ", "))
+		fmt.Fprintf(w.Out, "Before starting, each validator must copy its key file to its path: %s\n", strings.Join(seeds, ", "))
 	}
 }

@@ -83,7 +83,7 @@ func GenesisEntry(w IO, o EntryOptions) error {
 			Public string `json:"public"`
 		}{o.Out, e.Key.String()})
 	}
-	fmt.Fprintf(w.Out, "%s: the entry of %s for ledger %d; give it to whoever collects them. It holds nothing secret\n", o.Out, o.Name, o.Chain)
+	fmt.Fprintf(w.Out, "%s: the entry of %s for ledger %d; send it to the party that collects the entries. It contains no secrets\n", o.Out, o.Name, o.Chain)
 	return nil
 }
 
@@ -102,7 +102,7 @@ func GenesisDescribe(w IO, path string) error {
 			Chain uint32 `json:"chain"`
 		}{path, chain})
 	}
-	fmt.Fprintf(w.Out, "%s: fill it in, and tell everybody the number of the ledger, %d\n", path, chain)
+	fmt.Fprintf(w.Out, "%s: fill it in, and send all parties the chain id, %d\n", path, chain)
 	return nil
 }
 
@@ -150,7 +150,7 @@ func printGenesis(w IO, path string, f *founding.File) error {
 			Supply     int64  `json:"supply"`
 		}{path, hex.EncodeToString(hash[:]), f.Chain, len(f.Validators), f.Supply()})
 	}
-	fmt.Fprintf(w.Out, "%s: ledger %d, %d validators of which %d may fail, %d accounts, %d tokens\nSHA-256 %x\nEverybody who takes part must have a file with this SHA-256: compare it by telephone.\n",
+	fmt.Fprintf(w.Out, "%s: ledger %d, %d validators of which %d may fail, %d accounts, %d tokens\nSHA-256 %x\nEvery party must have a file with this SHA-256: compare it out of band, for example by telephone.\n",
 		path, f.Chain, len(f.Validators), f.F, len(f.Accounts), f.Supply(), hash)
 	return nil
 }
@@ -166,7 +166,7 @@ func GenesisNew(w IO, dir string, validators int) error {
 	}
 	path, keys := filepath.Join(dir, founding.Name), filepath.Join(dir, keyDir)
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		return exit.Errorf(exit.Usage, "%s exists; nothing is overwritten: give another directory", path)
+		return exit.Errorf(exit.Usage, "%s exists and will not be overwritten; choose another directory", path)
 	}
 	if err := errors.Join(os.MkdirAll(dir, 0o755), os.MkdirAll(keys, 0o700)); err != nil {
 		return exit.Wrap(exit.Usage, err)
@@ -182,6 +182,6 @@ func GenesisNew(w IO, dir string, validators int) error {
 	if err := printGenesis(w, path, f); err != nil || w.JSON {
 		return err
 	}
-	fmt.Fprintf(w.Out, "The secrets of all %d parties lie in %s, so this is for trying out only. Start it with: edgebft cluster up --genesis %s --keys %s\n", len(parties), keys, path, keys)
+	fmt.Fprintf(w.Out, "The private keys of all %d parties are in %s, so use this marketplace for testing only. Start it with: edgebft cluster up --genesis %s --keys %s\n", len(parties), keys, path, keys)
 	return nil
 }

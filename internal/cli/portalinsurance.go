@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func portalCoverCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{Use: "cover", Short: "offer and buy per-minute parametric insurance"}
+	var u portal.Covers
+	var terms market.CoverOpen
+	open := &cobra.Command{
+		Use: "open DEVICE", Short: "offer an insurance policy to an account and lock the payout", Args: cobra.ExactArgs(1),
+		Long: `Offers a policy and prints its id and terms. A device reading at or above the threshold during the paid
+period triggers the full payout. You must trust the device and anyone who holds its key.`,
+		Example: "  edgebft portal cover open 00112233445566778899aabbccddeeff --key shop/keys/alice.key --insured 13 --threshold 100 --sum 5000 --minute-price 2",
+	}
+	f := open.Flags()
+	f.Uint64Var(&terms.Insured, "insured", 0, "account that pays the premium and receives the payout")
+	f.Int64Var(&terms.Threshold, "threshold", 0, "minimum reading that triggers the payout")
+	f.Uint16Var(&terms.Unit, "unit", 1, "unit number of the reading, as listed at /v1/vocabulary")
+	f.Uint64Var(&terms.Sum, "sum", 0, "payout amount")
+	f.Uint64Var(&terms.MinutePrice, "minute-price", 0, "premium per minute")
+	needs(open, "insured", "threshold", "sum", "minute-price")
+	asUser(open, &u.User, onID(c, func(ctx context.Context, device market.ID) (string, error) {
+		terms.Device = device
+		x, err := u.Open(ctx, terms)
+		return fmt.Sprintf("%x\n%v", x.ID, x), err
+	}))
+
+	show := &cobra.Command{Use: "show COVER", Short: "show a policy's terms and paid period", Args: cobra.ExactArgs(1)}
+	portalURL(show.Flags(), &u.Portal)
+	untilInterrupted(show, onID(c, u.Show))
+
+	pay := &cobra.Command{Use: "pay COVER", Short: "prepay the premium, starting now or extending the paid period", Args: cobra.ExactArgs(1)}
+	minutes := pay.Flags().Uint32("minutes", 0, "number of minutes to pay for")
+	needs(pay, "minutes")
+	asUser(pay, &u.User, onID(c, func(ctx context.Context, cover market.ID) (portal.Cover, error) { return u.Pay(ctx, cover, *minutes) }))
+
+	end := &cobra.Command{Use: "close COVER", Short: "stop accepting premiums and reclaim the locked payout when the paid period ends", Args: cobra.ExactArgs(1)}
+	asUser(end, &u.User, onID(c, u.Close))
+
+	report := &cobra.Command{
+		Use: "report", Short: "submit a device reading to the ledger", Args: cobra.NoArgs,
+		Long: `Submits a reading, which triggers the payout of every policy whose terms it meets. --key is the device's
+key; the device needs its own account ("portal account open").`,
+		Example: "  edgebft portal cover report --key sensor.key --value 120",
+	}
+	value, unit := report.Flags().Int64("value", 0, "measured value"), report.Flags().Uint16("unit", 1, "unit number of the reading, as listed at /v1/vocabulary")
+	needs(report, "value")
+	asUser(report, &u.User, func(ctx context.Context, _ []string) error {
+		number, err := u.Report(ctx, *value, *unit)
+		if err == nil {
+			fmt.Fprintf(c.out, "reading %d is in the ledger\n", number)
+		}
+		return err
+	})
+	cmd.AddCommand(open, show, pay, end, report)
+	return cmd
+}
