@@ -16,8 +16,8 @@
 // apply.go holds the table that defines each transaction type: its decoder, required signatures and handler.
 // payload_*.go are the transactions' fields, record.go the state's rows, and one file per family holds the rules:
 // account and rekey, committee, clock (with expiry queue and beacon), registry, auction_open and auction, service and
-// verdict (SAVS), channel; and for tier 2, whose rows are defined with its payloads, charging, energy, supply, cover
-// (insurance) and firmware. invariant*.go check a single state, monitor*.go a state transition. table.go is a table
+// verdict (SAVS), channel; and for tier 2, whose rows are defined with its payloads, charging, energy, supply,
+// insurance and firmware. invariant*.go check a single state, monitor*.go a state transition. table.go is a table
 // with undo, tree.go the Merkle tree over all tables. Sign and Wallet build transactions.
 //
 // # Decisions

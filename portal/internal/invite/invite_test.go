@@ -30,7 +30,7 @@ func TestInvitation(t *testing.T) {
 	require.ErrorContains(t, err, "2106")
 
 	_, err = Check(shown, registrar, 7, key, now.Add(time.Hour))
-	require.ErrorContains(t, err, "is over since 15 Jan 2027, 09:00 UTC")
+	require.ErrorContains(t, err, "expired on 15 Jan 2027, 09:00 UTC")
 	for name, c := range map[string]struct {
 		registrar [32]byte
 		chain     uint32

@@ -84,7 +84,7 @@ var calls = [][2]string{
 	{`[2,"d","Authorize",{}]`, `[4,"d","OccurrenceConstraintViolation"`},
 	{started, `[3,"e",{}]`},
 	{startedWith(`"seqNo":0,`, ""), `[4,"e","OccurrenceConstraintViolation","seqNo is missing"`},
-	{startedWith(`"seqNo":0`, `"seqNo":"0"`), `[4,"e","TypeConstraintViolation","seqNo cannot`},
+	{startedWith(`"seqNo":0`, `"seqNo":"0"`), `[4,"e","TypeConstraintViolation","seqNo has the wrong type`},
 	{startedWith(`"Started"`, `"Begun"`), `[4,"e","PropertyConstraintViolation"`},
 	{startedWith(`08:00:00+01:00`, `8 o'clock`), `[4,"e","PropertyConstraintViolation"`},
 	{startedWith(`t1`, strings.Repeat("t", 37)), `[4,"e","PropertyConstraintViolation"`},

@@ -138,11 +138,11 @@ func TestWhatIsWrongIsNamed(t *testing.T) {
 		require.ErrorContains(t, err, want, text)
 	}
 	_, err := Payload(market.TypeAuctionOpen, []byte(`{"kind":"first"}`))
-	require.ErrorContains(t, err, `kind: "first" is none of firstPrice, secondPrice, english`)
+	require.ErrorContains(t, err, `kind: "first" is not one of firstPrice, secondPrice, english`)
 	_, err = Payload(market.TypeAuctionOpen, []byte(`{"device":"00"}`))
 	require.ErrorContains(t, err, `device: "00" is not 16 bytes in hex`)
 	_, err = Payload(market.TypeAccountOpen, []byte(`{"roles":["owner"]}`))
-	require.ErrorContains(t, err, `roles: "owner" is none of registrar, oem`)
+	require.ErrorContains(t, err, `roles: "owner" is not one of registrar, oem`)
 }
 
 // A memo is text of strangers: it can be nothing else in a page, and nothing of it is lost.

@@ -24,7 +24,7 @@ func TestModels(t *testing.T) {
 		fmt.Fprintf(&b, `,"%d":{"allOf":[{"$ref":"#/$defs/%d"},{"$ref":"#/$defs/%d"}]}`, i, i+1, i+1)
 	}
 	for text, wrong := range map[string]string{
-		b.String() + "}}":                        "has no $ref",
+		b.String() + "}}":                        "must not use $ref",
 		`{"type":"plug"}`:                        "not a valid JSON Schema",
 		`{"pattern":"("}`:                        "not a valid JSON Schema",
 		`{"$schema":"http://x/"}`:                "not a valid JSON Schema",
