@@ -100,10 +100,9 @@ func Payload(t Transport, mtu int64) int64 {
 	return mtu - tcpHeaders
 }
 
-// WireBytes returns what a frame adds to what the link carries, headers included.
-// before is the number of bytes of the frames that share its flush and come before
-// it, 0 if it opens one: it pays for the records and segments that it begins.
-// Datagrams share nothing. It needs frame >= 0 and an MTU of at least 256.
+// WireBytes returns the bytes that a frame occupies on the link, headers included. before is the number of bytes of the
+// frames that share its flush and come before it, 0 if it opens one: it pays for the records and segments that it
+// begins. Datagrams share nothing. It needs frame >= 0 and an MTU of at least 256.
 func WireBytes(t Transport, mtu, before int64, frame int) int64 {
 	b := int64(frame)
 	if t == Datagram {

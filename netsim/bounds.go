@@ -4,9 +4,9 @@ package netsim
 
 import "github.com/edgebft/edgebft/protocols"
 
-// DefaultBoundsEvery is after how many steps of a lane its node is asked again how much
-// it holds (protocols.Bounded); it is asked once more at the end of the run. The bounds are about
-// tables that grow with time, so that a breach lasts in a run that is worth measuring.
+// DefaultBoundsEvery is the number of steps of a lane between two samples of its node's memory use (protocols.Bounded).
+// A final sample is taken at the end of the run. Sampling suffices because the bounds concern tables that grow over
+// time, so a violation persists.
 const DefaultBoundsEvery = 1024
 
 // watchBounds finds out whether the node of a lane that has begun a life declares

@@ -125,8 +125,8 @@ func (stubborn) Completed(int, protocols.Completion) {}
 
 func TestCrashOfClientsIsChecked(t *testing.T) {
 	for want, f := range map[string]Fault{
-		"is no protocols.Restarter":  {Kind: FaultCrash},
-		"so that its process cannot": {Kind: FaultDiskError},
+		"does not implement protocols.Restarter": {Kind: FaultCrash},
+		"so its process cannot":                  {Kind: FaultDiskError},
 	} {
 		f.Nodes = ids(protocols.FirstClient)
 		s := newStage(t, Config{Faults: []Fault{f}})

@@ -26,8 +26,8 @@ type clientPool struct {
 	started bool // the load
 }
 
-// AddClients puts a process of clients on a host. The clients share its lane;
-// what they send travels on the connections of the process.
+// AddClients puts a process of clients on a host. The clients share its lane; their messages travel on the connections
+// of the process.
 func (s *Sim) AddClients(spec ClientsSpec) error {
 	h, err := s.host(spec.Host)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/netsim/internal/arith"
 )
 
-// ClockShape says how a wall clock errs.
+// ClockShape is the form of a wall clock's error.
 type ClockShape uint8
 
 // Shapes of clock error: the four of VOPR.

@@ -18,8 +18,8 @@ type Mode uint8
 // Modes. Traces of Exact and Fast are equal wherever Fast is allowed, as long as no
 // bounded queue overflows.
 const (
-	// Auto: Fast for each host where it is exact, in runs with faults while none
-	// strikes; Exact elsewhere, with a Sink and with an Inbox below the default.
+	// Auto: Fast for each host where it is exact, in runs with faults while none is active; Exact elsewhere, with a
+	// Sink and with an Inbox below the default.
 	Auto Mode = iota
 	// Exact: a message waits in the inbox of its lane until the lane is free.
 	Exact
@@ -32,8 +32,7 @@ const (
 
 func (m Mode) String() string { return [...]string{"auto", "exact", "fast", "?"}[min(m, 3)] }
 
-// Streams says whether a broadcast is one queue entry per destination place or
-// one per copy. Traces are equal.
+// Streams selects whether a broadcast is one queue entry per destination place or one per copy. Traces are equal.
 type Streams uint8
 
 // Choices for broadcasts.
@@ -42,8 +41,8 @@ const (
 	StreamsAuto Streams = iota
 	// StreamsOff: one event per copy.
 	StreamsOff
-	// StreamsOn: one entry per broadcast and destination place; an error where
-	// something (a fault, another transport) has to look at single copies.
+	// StreamsOn: one entry per broadcast and destination place; an error where something (a fault, another transport)
+	// has to handle individual copies.
 	StreamsOn
 )
 
@@ -71,8 +70,7 @@ func (t Transport) String() string {
 	return [...]string{"stream", "datagram", "tcp", "?"}[min(t, 3)]
 }
 
-// Forward says when the receiving NIC may start with a message of several
-// packets.
+// Forward selects when the receiving NIC may start receiving a message of several packets.
 type Forward uint8
 
 // Ways of forwarding.
@@ -83,18 +81,17 @@ const (
 	Store
 )
 
-// Sched says how the copies of one broadcast share the sender's NIC.
+// Sched selects how the copies of one broadcast share the sender's NIC.
 type Sched uint8
 
 // Ways of sharing.
 const (
-	// FIFO: copy after copy; the k-th is through after k times its serialisation.
+	// FIFO: copy after copy; the k-th completes after k serialisation delays.
 	FIFO Sched = iota
-	// Fair: packet by packet in turn, as equal connections share a link, so that
-	// all copies finish at nearly the same time. It is a closed form for the copies
-	// of one broadcast of several packets; other messages still wait for all of it.
-	// For hosts with one lane. A pause that begins while the copies are handed over
-	// does not hold back those that are not.
+	// Fair: packet by packet round-robin, as equal connections share a link, so that all copies finish at nearly the
+	// same time. It is a closed form for the copies of one broadcast of several packets; other messages still wait for
+	// the whole broadcast. It requires hosts with one lane. A pause that begins while the copies are handed over does
+	// not hold back the remaining ones.
 	Fair
 )
 
@@ -107,14 +104,13 @@ const (
 
 // Config describes a run. The zero value of every optional field is its default.
 type Config struct {
-	// Seed decides everything random. Equal seeds and configurations give equal
-	// trace hashes.
+	// Seed determines all random choices. Equal seeds and configurations give equal trace hashes.
 	Seed uint64
 	// Cluster is bound into every MAC and signature.
 	Cluster uint64
 	// Table holds the message types of the protocol. Required.
 	Table *protocols.MessageTable
-	// Topology places hosts and joins them. Required.
+	// Topology places hosts and connects them. Required.
 	Topology *topology.Topology
 	// Profile is the default CPU profile of hosts; nil costs nothing
 	// (network-only model).
@@ -135,27 +131,25 @@ type Config struct {
 	// trace is the same.
 	RealCrypto bool
 
-	// Observers are told of every event in virtual-time order.
+	// Observers receive every event in virtual-time order.
 	Observers []protocols.Observer
-	// Points names the points (protocols.Point) that are switched on: PointPPM of the
-	// passes of each fire.
+	// Points names the enabled failpoints (protocols.Point). Each fires with probability PointPPM when it is reached.
 	Points []string
-	// BoundsEvery is after how many steps of a lane observers learn how much its node
-	// holds (protocols.BoundObserver); 0 means DefaultBoundsEvery.
+	// BoundsEvery is the number of steps of a lane between two reports of its node's memory use to observers
+	// (protocols.BoundObserver); 0 means DefaultBoundsEvery.
 	BoundsEvery int
-	// Faults are what goes wrong, and when.
+	// Faults is the fault plan.
 	Faults []Fault
 	// Leader returns the nodes that Leader stands for in faults: the replica that leads, and
 	// nodes on the same machine that fail with it. It is called when such a fault begins.
 	Leader func() []protocols.NodeID
-	// Priorities, if not nil, decide what is delivered next instead of delays.
+	// Priorities, if not nil, determine the delivery order instead of delays.
 	Priorities *Priorities
-	// Manual holds all messages between processes until Sim.Release lets them go, one at a
-	// time; everything else keeps its time. It is for tests that compare nodes in the
-	// simulator with nodes on another host.
+	// Manual holds all messages between processes until Sim.Release delivers them, one at a time; other events keep
+	// their timing. It is for tests that compare nodes in the simulator with nodes on another host.
 	Manual bool
-	// Interactive allows Inject while the run is going on; it selects what faults
-	// need (Exact, no streams) even if Faults is empty.
+	// Interactive allows Inject during the run; it selects the settings that faults need (Exact, no streams) even if
+	// Faults is empty.
 	Interactive bool
 
 	// Sink receives the full trace of the window [SinkFrom, SinkTo); SinkTo 0
@@ -165,12 +159,11 @@ type Config struct {
 	// NoRing turns the ring of recent records off.
 	NoRing bool
 
-	// Epoch is what the wall clocks show at time 0, in nanoseconds.
+	// Epoch is the wall clock reading at time 0, in nanoseconds.
 	Epoch protocols.Time
-	// Inbox bounds the items waiting in one lane, Log the records in the log of
-	// one lane; 0 means the default. A message for a full inbox is lost and
-	// announced; a full log stops the run with an error. As many outputs as Inbox
-	// may wait for the disk; then the lane waits, too.
+	// Inbox bounds the items waiting in one lane, Log the records in the log of one lane; 0 means the default. A
+	// message for a full inbox is dropped with a notice; a full log stops the run with an error. As many outputs as
+	// Inbox may wait for the disk; then the lane waits, too.
 	Inbox, Log int
 	heapQueue  bool // tests: the oracle instead of the radix heap
 	windows    windowsMode
@@ -239,11 +232,11 @@ type ClientsSpec struct {
 	New   func(id protocols.NodeID) protocols.Client
 	// Load drives the clients; may be nil.
 	Load protocols.Load
-	// Record receives what the Load records; may be nil.
+	// Record receives the Load's measurements; may be nil.
 	Record func(protocols.Sample)
 	// Outstanding bounds the open operations per client; 0 means 1.
 	Outstanding int
-	// OnComplete is told of every completion as well; may be nil.
+	// OnComplete, if set, is also called for every completion.
 	OnComplete func(at protocols.Time, client protocols.NodeID, c protocols.Completion)
 	// Adversary makes all clients of the process Byzantine; nil is correct. The
 	// lane given to it is the client's index.
@@ -313,7 +306,7 @@ func (c *Config) check() error {
 		case c.Transport != Stream:
 			return fmt.Errorf("netsim: streams of broadcasts need transport \"stream\", not %q; choose Streams Auto", c.Transport)
 		case len(c.Faults) > 0 || c.Interactive:
-			return errors.New("netsim: faults look at single copies, so streams of broadcasts cannot be forced on; choose Streams Auto")
+			return errors.New("netsim: faults apply to individual messages, so streams of broadcasts cannot be forced on; choose Streams Auto")
 		}
 	}
 	if c.Priorities != nil {

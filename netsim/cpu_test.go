@@ -229,7 +229,7 @@ func TestContractIsEnforced(t *testing.T) {
 		"posts to lane 3":           func(p *puppet) { p.env.Post(3, record(1)) },
 		"not a message type":        func(p *puppet) { p.env.Send(1, &msg{tag: 0xF1FF}) },
 		"which is not in the":       func(p *puppet) { p.env.Log(&msg{tag: 0xF1FF}) },
-		"is no client":              func(p *puppet) { p.env.Complete(protocols.Completion{}) },
+		"is not a client":           func(p *puppet) { p.env.Complete(protocols.Completion{}) },
 		"a label has 1 to 16":       func(p *puppet) { p.env.Sub("a/b") },
 		"outside its handlers":      func(p *puppet) { kept.Send(0, &msg{tag: tagPrepare}) },
 		"unknown operation":         func(p *puppet) { p.env.Auth().Charge(200, 1) },

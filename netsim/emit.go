@@ -4,15 +4,13 @@ package netsim
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Stopper is an Observer that can end a run: it is asked after every event that
-// it was told of.
+// Stopper is an Observer that can end a run: it is polled after every event that it receives.
 type Stopper interface {
-	// Stopped returns a reason, or "" to go on.
+	// Stopped returns a reason, or "" to continue.
 	Stopped() string
 }
 
-// Restarter is an Observer that wants to know when a node that was down begins a new
-// life: before it is told of anything that the node does in it.
+// Restarter is an Observer that is notified when a node restarts, before any event of the new incarnation.
 type Restarter interface {
 	Restarted(node protocols.NodeID)
 }

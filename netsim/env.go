@@ -139,7 +139,7 @@ func (e *env) Emit(ev protocols.Event) {
 		ev.Path = e.path
 		e.s.emit(e, &ev)
 		if ev.Kind == protocols.EventUnfit { // here one program wrote everything
-			e.s.fail(fmt.Errorf("netsim: node %d cannot go on with what it logged itself: %s", e.self, ev.Note))
+			e.s.fail(fmt.Errorf("netsim: node %d cannot recover from its own log: %s", e.self, ev.Note))
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (e *env) Complete(c protocols.Completion) {
 	}
 	pool := e.l.proc.pool
 	if pool == nil {
-		e.s.fail(fmt.Errorf("netsim: node %d completes operation %d but is no client", e.self, c.ID))
+		e.s.fail(fmt.Errorf("netsim: node %d completes operation %d but is not a client", e.self, c.ID))
 		return
 	}
 	e.s.cur.out = fold(fold(e.s.cur.out, c.ID), uint64(len(c.Result)))

@@ -12,34 +12,33 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Leader stands in the Nodes, Peers and Groups of a fault for the replica that leads when it
-// begins, according to Config.Leader. If that replica is named by number, too, its place is that of
-// Leader.
+// Leader is a placeholder in the Nodes, Peers and Groups of a fault for the replica that leads when the fault begins,
+// according to Config.Leader. If that replica is also listed by id, the position of Leader takes precedence.
 const Leader protocols.NodeID = -2
 
 // Fault is one entry of the fault plan: data, so that it can be recorded,
 // replayed and shrunk.
 type Fault struct {
 	Kind FaultKind
-	// At is when it begins, or with On, how long after the event. For is how long
-	// it lasts; 0 is for good. At their times faults come before anything else.
+	// At is the start time or, with On, the delay after the event. For is the duration; 0 means permanent. Faults
+	// precede all other events of the same instant.
 	At  protocols.Time
 	For time.Duration
-	// On makes it begin at an event instead of a time.
+	// On starts the fault at an event instead of a fixed time.
 	On *Trigger
 
-	// Nodes are concerned, or for kinds about links one end of them (none = all).
+	// Nodes are the affected nodes or, for link faults, one end of the links (none = all).
 	Nodes []protocols.NodeID
-	// Peers are the other ends of links; none = everybody else.
+	// Peers are the other ends of links; none = all other nodes.
 	Peers []protocols.NodeID
-	// OneWay concerns only what travels from Nodes to Peers.
+	// OneWay restricts the fault to messages from Nodes to Peers.
 	OneWay bool
 	// Groups are the sets of a partition.
 	Groups [][]protocols.NodeID
 
-	// Wipe and Torn say what a crash does to the disk. Torn: what was being written
-	// is lost from some record on only, which the next start finds torn and cuts off.
-	// Amnesia: a wiped node is told that it never ran; it counts as Byzantine.
+	// Wipe and Torn select the effect of a crash on the disk. Torn: only a suffix of the records being written is lost,
+	// and the restart truncates the torn record. Amnesia: a wiped node boots as if it had never run; it counts as
+	// Byzantine.
 	Wipe, Torn    bool
 	Amnesia       bool
 	Room          int64 // bytes
@@ -57,7 +56,7 @@ type Trigger struct {
 	Node protocols.NodeID
 	// Nth counts from 1.
 	Nth uint64
-	// Until, if not 0, is when it stops waiting.
+	// Until, if not 0, is the time at which the trigger expires.
 	Until protocols.Time
 }
 
@@ -70,7 +69,7 @@ func (f *Fault) isLink() bool {
 	return f.Kind >= FaultPartition && f.Kind <= FaultClog || f.Kind == FaultCapacity
 }
 
-// String says what the fault does.
+// String describes the fault.
 func (f *Fault) String() string {
 	s := f.Kind.String()
 	switch {
@@ -140,7 +139,7 @@ func (f *Fault) check(t Transport) error {
 		return bad("wipe belongs to crash and recover")
 	}
 	if f.Amnesia && !f.Wipe {
-		return bad("amnesia is how a node comes back that was wiped; set Wipe")
+		return bad("amnesia applies only to a wiped node; set Wipe")
 	}
 	if f.Torn && (f.Kind != FaultCrash || f.Wipe) {
 		return bad("torn belongs to a crash that keeps the disk")
@@ -151,7 +150,7 @@ func (f *Fault) check(t Transport) error {
 	switch f.Kind {
 	case FaultCrash:
 		if f.Wipe && f.For == 0 {
-			return bad("wipe says how the node comes back: give For, or put it into the recover entry")
+			return bad("wipe takes effect when the node restarts: give For, or put it into the recover entry")
 		}
 	case FaultPartition:
 		switch {
@@ -246,7 +245,7 @@ func (s *Sim) compile(f Fault) (*faultState, error) {
 			}
 			if p.pool != nil && p.pool.load != nil && f.stops() {
 				if _, ok := p.pool.load.(protocols.Restarter); !ok {
-					return nil, fmt.Errorf("%s: the load of client %d is no protocols.Restarter, so that its process cannot crash; pause it, or partition it off", f.Kind, p.node)
+					return nil, fmt.Errorf("%s: the load of client %d does not implement protocols.Restarter, so its process cannot crash; pause it, or partition it off", f.Kind, p.node)
 				}
 			}
 			x.procs = append(x.procs, p)

@@ -483,7 +483,7 @@ func TestFaultsAreChecked(t *testing.T) {
 		{"streams of broadcasts need", Config{Streams: StreamsOn, Transport: TCP}},
 		{"has no CPU costs that could grow", Config{Faults: []Fault{{Kind: FaultSlowCPU, Permille: 2000, Nodes: ids(0)}}}},
 		{"set Config.Leader", Config{Faults: []Fault{{Kind: FaultCrash, Nodes: ids(Leader)}}}},
-		{"wipe says how", Config{Faults: []Fault{{Kind: FaultCrash, Wipe: true, Nodes: ids(0)}}}},
+		{"wipe takes effect when", Config{Faults: []Fault{{Kind: FaultCrash, Wipe: true, Nodes: ids(0)}}}},
 	} {
 		err := func() error {
 			c.cfg.Table = testTable()

@@ -8,26 +8,24 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// FaultKind says what goes wrong.
+// FaultKind is the type of a fault.
 type FaultKind uint8
 
 // Kinds of fault.
 const (
-	// FaultCrash kills the processes of Nodes at once. What is not durable is
-	// lost, what has not left the NIC does not leave. With For they come back
-	// then, with their disks, or without if Wipe is set. A crash of what is down
-	// does nothing, but its end recovers it.
+	// FaultCrash kills the processes of Nodes at once. Non-durable state and messages that have not left the NIC are
+	// lost. With For, the nodes restart after that time, with their disks unless Wipe is set. Crashing a node that is
+	// already down has no effect, but the end of the fault restarts it.
 	FaultCrash FaultKind = iota + 1
 	// FaultRecover starts Nodes that are down; Wipe empties their disks first.
 	FaultRecover
-	// FaultPause stops the processes of Nodes; messages wait for them. With For
-	// they go on then, unless another pause holds them still.
+	// FaultPause stops the processes of Nodes; messages wait for them. With For they resume after that time, unless
+	// another pause is active.
 	FaultPause
-	// FaultResume lets Nodes go on, whatever paused them.
+	// FaultResume resumes Nodes, whatever paused them.
 	FaultResume
-	// FaultPartition cuts connections: between the sets of Groups (nodes in no set
-	// keep all connections), or between Nodes and Peers. What is sent across
-	// during the partition is lost; with streams both ends get a Lost notice, the
+	// FaultPartition cuts connections: between the sets of Groups (nodes in no set keep all connections), or between
+	// Nodes and Peers. Messages sent across the partition are lost; with streams both ends get a Lost notice, the
 	// receiver when messages come through again.
 	FaultPartition
 	// FaultDelay slows the links between Nodes and Peers by Delay, and up to
@@ -39,38 +37,33 @@ const (
 	FaultDuplicate
 	// FaultReorder holds PPM of the datagrams back by up to Jitter.
 	FaultReorder
-	// FaultCorrupt damages PPM of the messages; they fail admission.
+	// FaultCorrupt corrupts PPM of the messages; they fail admission.
 	FaultCorrupt
-	// FaultClog stops the links; what is sent meanwhile comes through in a burst
-	// at the end. Needs For.
+	// FaultClog stops the links; messages sent meanwhile arrive in a burst at the end. Needs For.
 	FaultClog
 	// FaultSlowCPU multiplies the CPU costs of the hosts of Nodes by Permille.
 	FaultSlowCPU
-	// FaultSlowDisk multiplies the duration of syncs there by Permille and adds
-	// Delay, and up to Jitter more.
+	// FaultSlowDisk multiplies the duration of syncs on the hosts of Nodes by Permille and adds Delay, and up to Jitter
+	// more.
 	FaultSlowDisk
-	// FaultClock gives the wall clocks there the error Clock.
+	// FaultClock gives the wall clocks of the hosts of Nodes the error Clock.
 	FaultClock
-	// FaultDiskCorrupt damages PPM of the records that are on the disks of Nodes at
-	// that moment: bits rot. A process notices when it reads its log, which is when it
-	// starts. Then it boots as Wiped.
+	// FaultDiskCorrupt corrupts PPM of the records that are on the disks of Nodes at that moment (bit rot). A process
+	// detects this when it reads its log at startup, and boots as Wiped.
 	FaultDiskCorrupt
-	// FaultDiskError lets every write of a log there fail. A process stops at the
-	// first; with For it starts again at the end, with what was durable.
+	// FaultDiskError fails every log write of Nodes. A process stops at the first failure; with For, it restarts from
+	// its durable state when the fault ends.
 	FaultDiskError
-	// FaultDiskFull leaves room for Room more bytes of records of each of the
-	// processes; compaction makes room again. A process stops at the record for
-	// which there is none, and starts again at the end.
+	// FaultDiskFull leaves each process Room bytes of free log space; compaction frees space. A process stops at the
+	// first record that does not fit, and restarts when the fault ends.
 	FaultDiskFull
-	// FaultCapacity lets each node send no more than Rate bit/s over the links
-	// between Nodes and Peers, all of them together. What is more waits, and beyond
-	// the queue of its host's link is lost and announced. A message goes on when all
-	// of it has passed.
+	// FaultCapacity limits each node to a total of Rate bit/s over the links between Nodes and Peers. Excess messages
+	// are queued up to the queue size of the host's link, then dropped with a notice. A message is forwarded once it
+	// has passed the bottleneck completely.
 	FaultCapacity
-	// FaultDiskMisdirect lets PPM of the writes of records there land at another place
-	// of the log while the disk reports success: the record is missing where it
-	// belongs, and another may be overwritten by it. A process notices when it
-	// reads its log, which is when it starts. Then it boots as Wiped.
+	// FaultDiskMisdirect sends PPM of the record writes of Nodes to the wrong position in the log while the disk
+	// reports success: the record is missing where it belongs, and another may be overwritten by it. A process detects
+	// this when it reads its log at startup, and boots as Wiped.
 	FaultDiskMisdirect
 	lastFault
 )
@@ -84,7 +77,7 @@ func (k FaultKind) String() string {
 	return faultNames[0]
 }
 
-// FaultKinds returns the names that ParseFaultKind knows.
+// FaultKinds returns the names that ParseFaultKind accepts.
 func FaultKinds() []string { return append([]string(nil), faultNames[1:]...) }
 
 // ParseFaultKind returns the kind with a name; the error names the nearest.

@@ -114,7 +114,7 @@ type endpoint struct {
 func (s *Sim) AddHost(spec HostSpec) (HostID, error) {
 	t := s.cfg.Topology
 	if spec.Place < 0 || spec.Place >= len(t.Places) {
-		return 0, fmt.Errorf("netsim: host %q stands at place %d; topology %q has places 0 to %d", spec.Name, spec.Place, t.Name, len(t.Places)-1)
+		return 0, fmt.Errorf("netsim: host %q is at place %d; topology %q has places 0 to %d", spec.Name, spec.Place, t.Name, len(t.Places)-1)
 	}
 	h := &host{id: int32(len(s.hosts)), name: spec.Name, place: spec.Place, link: t.Places[spec.Place].Link, prof: spec.Profile, scale: 1000, steady: math.MaxInt64, slowDisk: 1000}
 	if h.name == "" {
@@ -192,8 +192,7 @@ func (s *Sim) host(id HostID) (*host, error) {
 	return s.hosts[id], nil
 }
 
-// AddNode puts a replica or an agent on a host. It starts when the run reaches
-// the present time.
+// AddNode puts a replica or an agent on a host. It starts when the run reaches the current time.
 func (s *Sim) AddNode(spec NodeSpec) (Endpoint, error) {
 	h, err := s.host(spec.Host)
 	if err != nil {
@@ -292,7 +291,7 @@ type NodeInfo struct {
 	Lanes []string
 }
 
-// Nodes describes what was added, in that order.
+// Nodes describes the processes in the order in which they were added.
 func (s *Sim) Nodes() []NodeInfo {
 	var out []NodeInfo
 	for _, p := range s.procs {

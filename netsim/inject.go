@@ -12,8 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Inject adds a fault while the run is going on (with Config.Interactive) or
-// before it begins. A time in the past means now.
+// Inject adds a fault during the run (with Config.Interactive) or before it begins. A time in the past means now.
 func (s *Sim) Inject(f Fault) error {
 	if !s.started {
 		if err := f.check(s.cfg.Transport); err != nil {
@@ -39,17 +38,17 @@ func (s *Sim) Crash(ids ...protocols.NodeID) error {
 	return s.Inject(Fault{Kind: FaultCrash, At: s.Now(), Nodes: ids})
 }
 
-// Recover starts nodes again, with their disks or without.
+// Recover restarts nodes, with or without their disks.
 func (s *Sim) Recover(withDisk bool, ids ...protocols.NodeID) error {
 	return s.Inject(Fault{Kind: FaultRecover, At: s.Now(), Nodes: ids, Wipe: !withDisk})
 }
 
-// Partition cuts the network into groups now, for a while or (0) for good.
+// Partition splits the network into groups now, for the given duration; 0 means permanently.
 func (s *Sim) Partition(d time.Duration, groups ...[]protocols.NodeID) error {
 	return s.Inject(Fault{Kind: FaultPartition, At: s.Now(), For: d, Groups: groups})
 }
 
-// Heal ends now the partitions that are going on for good.
+// Heal ends all active permanent partitions now.
 func (s *Sim) Heal() {
 	for i, x := range s.faults {
 		if x.active && x.Kind == FaultPartition && x.For == 0 {

@@ -12,7 +12,7 @@ import (
 
 // Held is a message that waits for Release.
 type Held struct {
-	// ID names it; ids ascend as messages leave their senders.
+	// ID identifies the message; ids ascend as messages leave their senders.
 	ID       uint64
 	From, To protocols.NodeID
 	Path     string
@@ -30,7 +30,7 @@ func (c *Config) checkManual() error {
 	case c.Transport != Stream:
 		return fmt.Errorf("netsim: Config.Manual holds messages of transport \"stream\", not %q", c.Transport)
 	case c.Mode == Fast || c.Streams == StreamsOn:
-		return errors.New("netsim: Config.Manual looks at single copies and cannot be combined with mode Fast or forced streams; choose Auto")
+		return errors.New("netsim: Config.Manual handles individual messages and cannot be combined with mode Fast or forced streams; choose Auto")
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func (s *Sim) Held() []Held {
 	return out
 }
 
-// Release lets a held message arrive at the present time: the next Run delivers it.
+// Release lets a held message arrive at the current time: the next Run delivers it.
 func (s *Sim) Release(id uint64) error {
 	x, err := s.takeHeld(id)
 	if err != nil {
@@ -61,7 +61,7 @@ func (s *Sim) Release(id uint64) error {
 	return nil
 }
 
-// Discard loses a held message, and tells nobody.
+// Discard drops a held message without a notice.
 func (s *Sim) Discard(id uint64) error {
 	x, err := s.takeHeld(id)
 	if err == nil {

@@ -11,40 +11,33 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Priorities lets random priorities decide what the network delivers next, where
-// otherwise delays would (PCTCP). The messages under way are kept as chains of the
-// happened-before order, which an online partition makes: at most w(w+1)/2 chains if
-// at most w messages are unordered. Every chain has a random priority, and of the
-// messages that may be delivered the one whose chain has the highest goes first.
-// Depth-1 messages, drawn among the first Messages, lower their chain below all
-// others when it is their turn. So a bug that needs Depth messages in a certain
-// order, whatever becomes of the others, shows with a probability of at least
+// Priorities orders deliveries by random priorities instead of delays (PCTCP). The messages in flight are partitioned
+// online into chains of the happened-before order: at most w(w+1)/2 chains if at most w messages are unordered. Every
+// chain has a random priority, and of the messages that may be delivered the one whose chain has the highest goes
+// first. Depth-1 messages, drawn among the first Messages, lower their chain below all others when it is their turn. So
+// a bug that needs Depth messages in a certain order, regardless of the others, is found with a probability of at least
 // 1/(w(w+1)/2 * Messages^(Depth-1)).
 //
-// One message is delivered per Tick. Everything else keeps its time: timers, syncs of
-// disks and clients come when they are due, so that a Tick that is short against the
-// time-outs lets a burst of messages come to its end before one fires, and a long one
-// lets them fire in between. Connections stay in order with Transport Stream. Messages
-// within a host are none of the network's.
+// One message is delivered per Tick. Timers, disk syncs and clients keep their timing, so a Tick much shorter than the
+// timeouts lets a burst of messages finish before a timer fires, and a long Tick interleaves them. Connections stay in
+// order with Transport Stream. Messages within a host are not affected.
 //
-// At Until, or before if more than 512 messages wait, the messages under way
-// go on as the topology says, and so do all later ones.
+// At Until, or earlier if more than 512 messages wait, in-flight and later messages revert to the delays of the
+// topology.
 //
-// It is for looking for bugs, not for measuring: hosts have no CPU costs and links no
-// rate.
+// It is for finding bugs, not for measuring: hosts have no CPU costs and links no rate.
 type Priorities struct {
 	// Depth is 1 to MaxDepth.
 	Depth int
-	// Messages estimates how many are sent until Until; at least Depth, at most
-	// 1,000,000.
+	// Messages estimates the number of messages sent before Until; at least Depth, at most 1,000,000.
 	Messages int
 	// Tick is at least a microsecond.
 	Tick  time.Duration
 	Until protocols.Time
 }
 
-// MaxDepth bounds Priorities.Depth. Few bugs need more than 3, and the probability
-// falls with every one.
+// MaxDepth bounds Priorities.Depth. Few bugs need more than 3, and the probability of detection falls with each
+// increment.
 const MaxDepth = 8
 
 // maxHeld bounds the messages that wait for their turn.
@@ -72,7 +65,7 @@ func (p *Priorities) check(c *Config) error {
 	case c.Datagram.ReorderPPM > 0:
 		return errors.New("netsim: priorities decide the order of messages: leave Datagram.ReorderPPM out")
 	case c.Mode == Fast || c.Streams == StreamsOn:
-		return errors.New("netsim: priorities look at single copies and cannot be combined with mode Fast or forced streams; choose Auto")
+		return errors.New("netsim: priorities apply to individual messages and cannot be combined with mode Fast or forced streams; choose Auto")
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ func (q *radix) len() int { return q.n }
 
 func (q *radix) push(e event) {
 	if e.at < q.last {
-		panic(fmt.Sprintf("netsim: event at %d ns inserted below the present %d ns: %+v", e.at, q.last, e))
+		panic(fmt.Sprintf("netsim: event at %d ns inserted before the current time %d ns: %+v", e.at, q.last, e))
 	}
 	q.n++
 	if e.at == q.last {
@@ -272,7 +272,7 @@ func (q *binaryHeap) len() int { return len(q.h) }
 
 func (q *binaryHeap) push(e event) {
 	if e.at < q.last {
-		panic(fmt.Sprintf("netsim: event at %d ns inserted below the present %d ns: %+v", e.at, q.last, e))
+		panic(fmt.Sprintf("netsim: event at %d ns inserted before the current time %d ns: %+v", e.at, q.last, e))
 	}
 	q.h = heapPush(q.h, e)
 }

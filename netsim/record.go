@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// RecordKind says what a Record tells.
+// RecordKind is the type of a Record.
 type RecordKind uint8
 
 // Kinds of record.
@@ -43,27 +43,26 @@ var recordKinds = [...]RecordKind{stepStart: RecordStart, stepMessage: RecordMes
 // Record is one line of the full trace.
 type Record struct {
 	Kind RecordKind
-	// At is when the step began, End when its lane was free again. Ready is when
-	// what it handled was ready for the lane: At-Ready is the queueing. A
-	// RecordReceive is told when the first packet reaches the NIC, at Ready; the copy
-	// then waits for those before it until At.
+	// At is when the step began, End when its lane was free again. Ready is when its input was ready for the lane:
+	// At-Ready is the queueing delay. A RecordReceive is emitted when the first packet reaches the NIC, at Ready; the
+	// copy then waits for those before it until At.
 	At, End, Ready protocols.Time
-	// Process is the index in Sim.Nodes of the process that it happened to, -1 for the network.
-	// All clients of one ClientsSpec are one process.
+	// Process is the index in Sim.Nodes of the affected process, -1 for the network. All clients of one ClientsSpec are
+	// one process.
 	Process int
 	Node    protocols.NodeID
 	Lane    int
-	// Step groups what one step did: its sends, drops and events come before the
-	// record of the step itself, with the same number. 0 belongs to none.
+	// Step groups the records of one step: its sends, drops and events come before the record of the step itself, with
+	// the same number. 0 means no step.
 	Step uint64
 	// Peer is the other end of a message, or Nobody.
 	Peer protocols.NodeID
-	// Type is nil for what is no message.
+	// Type is nil if the record is not about a message.
 	Type *protocols.MessageType
 	Path string
 	// Size of the frame in bytes.
 	Size int
-	// Key is the tie key of what was handled: the stable id of the event.
+	// Key is the tie key of the handled input: the stable id of the event.
 	Key uint64
 	// Message joins a RecordSend with the records of its copies: equal for one
 	// Send, 0 where there is none.
@@ -74,15 +73,12 @@ type Record struct {
 	Copies int
 	// Round of a RecordSend, zero where its type has none.
 	Round protocols.Round
-	// Altered says of a RecordSend that its node is Byzantine and the message is not
-	// what its protocol sent at this moment; Note says what is different, if it sent
-	// one of this type.
+	// Altered marks a RecordSend of a Byzantine node whose message differs from the protocol's output at this moment.
+	// Note describes the difference if the protocol sent a message of this type.
 	Altered bool
-	// Waiting is how many items the lane had in its inbox when a step began (mode
-	// Fast keeps hardly any there). Sending
-	// is until when the NIC of its host had something to send when the step was
-	// over; where copies reach the NIC by events of their own (see Modes), the next
-	// step tells of them.
+	// Waiting is how many items the lane had in its inbox when a step began (mode Fast keeps hardly any there). Sending
+	// is the time until which the host's NIC was busy sending, as of the end of the step; where copies reach the NIC by
+	// events of their own (see Modes), the next step reports them.
 	Waiting int
 	Sending protocols.Time
 	Drop    DropReason
@@ -97,8 +93,7 @@ type TraceSink interface {
 	Record(r *Record)
 }
 
-// TraceIntroducer is a TraceSink that wants to know the processes: it is told of
-// them once, before the first record.
+// TraceIntroducer is a TraceSink that receives the list of processes once, before the first record.
 type TraceIntroducer interface {
 	Introduce(nodes []NodeInfo)
 }
@@ -226,7 +221,7 @@ func (s *Sim) decodeChunk(c *ringChunk, keep func(*Record) bool) []Record {
 	return out
 }
 
-// String renders a record for people.
+// String renders a record as readable text.
 func (r *Record) String() string {
 	if r.Event != nil {
 		return r.eventString()
@@ -270,8 +265,8 @@ func nodeName(id protocols.NodeID) string {
 	}
 }
 
-// Role says what a node is, "replica", "client" or "agent", and which of them;
-// "" is nobody.
+// Role returns the role of a node ("replica", "client" or "agent") and its number within that role. The role is "" for
+// Nobody.
 func Role(id protocols.NodeID) (role string, number int) {
 	switch {
 	case id.IsReplica():

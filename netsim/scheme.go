@@ -15,8 +15,8 @@ func AppSchemeOf(cfg *Config) protocols.AppScheme {
 	return ringOf(cfg).App()
 }
 
-// JudgeOf returns what checks the signatures of all nodes of a simulation with this configuration,
-// before it is built. Nodes do not accept what it signs itself, and it charges for nothing.
+// JudgeOf returns a verifier for the signatures of all nodes of a simulation with this configuration, before it is
+// built. Nodes do not accept its own signatures, and it charges no CPU time.
 func JudgeOf(cfg *Config) protocols.Auth {
 	return auth.New(ringOf(cfg).Keys(protocols.Nobody), "", nil)
 }

@@ -202,7 +202,7 @@ func (s *Sim) sendSelf(e *env, m protocols.WireMessage) {
 	if s.cfg.Wire {
 		again, err := protocols.DecodeMessage(mt, body)
 		if err != nil {
-			s.fail(fmt.Errorf("netsim: node %d sends itself what does not decode: %w", e.self, err))
+			s.fail(fmt.Errorf("netsim: node %d sends itself a message that does not decode: %w", e.self, err))
 			return
 		}
 		m = again

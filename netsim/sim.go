@@ -227,16 +227,15 @@ func (s *Sim) typeOf(t protocols.Tag) uint16 {
 	return 0
 }
 
-// AppScheme signs for application accounts as this run checks them.
+// AppScheme returns this run's signature scheme for application accounts.
 func (s *Sim) AppScheme() protocols.AppScheme { return s.keyring.App() }
 
-// Now is the present virtual time.
+// Now returns the current virtual time.
 func (s *Sim) Now() protocols.Time { return protocols.Time(s.now) }
 
-// Stop ends the run with the present instant, that of the event that an observer
-// hears of: what begins at it still does, and nothing later belongs to the run.
-// Observers call it when they have seen enough; those that are no Stopper may find
-// that mode Fast has gone on a little. reason is kept for Stats.
+// Stop ends the run at the current instant, which for an observer is the time of the event being reported. Steps that
+// begin at this instant still run, and later ones do not. If the caller is an observer that is not a Stopper, mode Fast
+// may already have advanced slightly further. Stats reports reason.
 func (s *Sim) Stop(reason string) {
 	if s.stopped || s.agendas.stopLater(max(s.now, s.heard), reason) {
 		return
@@ -351,9 +350,8 @@ func (s *Sim) boot(p *proc) {
 	}
 }
 
-// Run goes on until the given time, which is excluded: what begins at it belongs
-// to the next Run. It returns early after Stop, and with the first error of the
-// model (a protocol that breaks the contract, a full log).
+// Run advances to the given time, exclusive: events at that time belong to the next Run. It returns early after Stop,
+// and with the first error of the model (a protocol that breaks the contract, a full log).
 func (s *Sim) Run(until protocols.Time) error {
 	if s.err != nil {
 		return s.err
@@ -486,8 +484,8 @@ func (s *Sim) dispatch(e *event) {
 	}
 }
 
-// Finish tells the observers that the run is over and returns the violations
-// they found, in the order of Config.Observers.
+// Finish notifies the observers that the run is over and returns the violations they found, in the order of
+// Config.Observers.
 func (s *Sim) Finish() []protocols.Violation {
 	s.lastBounds()
 	var out []protocols.Violation

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// DropReason says why a message went no further.
+// DropReason is the reason why a message was dropped.
 type DropReason uint8
 
 // Reasons.
@@ -32,8 +32,7 @@ func (r DropReason) String() string {
 	return [...]string{"send-queue", "receive-queue", "inbox", "bad-seal", "unknown-destination", "down", "crash", "partition", "loss", "no-lane", "?"}[min(r, NumDropReasons)]
 }
 
-// Traffic counts copies of messages. Bytes are frames, Wire is what they occupy
-// on the link.
+// Traffic counts copies of messages. Bytes is the size of their frames, and Wire their size on the link.
 type Traffic struct{ Messages, Bytes, Wire uint64 }
 
 func (t *Traffic) add(bytes, wire int64) {
@@ -42,26 +41,24 @@ func (t *Traffic) add(bytes, wire int64) {
 	t.Wire += uint64(wire)
 }
 
-// NodeStats counts what one process did: a replica, an agent, or all clients of
-// one ClientsSpec.
+// NodeStats holds the counters of one process: a replica, an agent, or all clients of one ClientsSpec.
 type NodeStats struct {
 	// ID of the node, or of the first of Clients clients.
 	ID      protocols.NodeID
 	Clients int
 	Host    HostID
-	// Sent and Received by traffic class. Received counts what reached a handler.
+	// Sent and Received by traffic class. Received counts the messages that reached a handler.
 	Sent, Received [protocols.NumClasses]Traffic
 	// Ops and OpBytes by protocols.Op.
 	Ops, OpBytes [protocols.NumOps]uint64
-	// CPU is the total time on cores in ns, LaneCPU that of each lane,
-	// AdmissionCPU that of admission beside the lanes (hosts with several cores).
+	// CPU is the total time on cores in ns, LaneCPU that of each lane, AdmissionCPU that of admission outside the lanes
+	// (hosts with several cores).
 	CPU          int64
 	LaneCPU      []int64
 	AdmissionCPU int64
 	Steps        uint64
-	// Queued is the time in ns that what the lanes have handled had waited for its
-	// lane, and with it for a core, since it was ready. Divided by the time that
-	// passed it is the average number of items that waited (Little's law).
+	// Queued is the total time in ns that handled items waited for their lane and a core after becoming ready. Divided
+	// by the elapsed time it is the average number of items that waited (Little's law).
 	Queued int64
 	// Records and LogBytes logged, Fsyncs begun.
 	Records, LogBytes, Fsyncs uint64
@@ -69,7 +66,7 @@ type NodeStats struct {
 	// DropCrash and DropUnknown.
 	Drops       [NumDropReasons]uint64
 	Incarnation uint32
-	// Down and Paused say what the process is now.
+	// Down and Paused give the current state of the process.
 	Down, Paused bool
 }
 

@@ -21,8 +21,7 @@ const CheckpointEvery = 1 << 12
 
 const maxCheckpoints = 1 << 10
 
-// Checkpoint is the state of a node's chain after so many of its steps, the last
-// of which began at At.
+// Checkpoint is the state of a node's hash chain after a number of steps, the last of which began at At.
 type Checkpoint struct {
 	Steps uint64
 	Chain uint64

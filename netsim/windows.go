@@ -87,7 +87,7 @@ func (s *Sim) push(h *host, e event) {
 		return
 	}
 	if h.id != a.host && e.at < a.end || e.at < s.now && h.id == a.host {
-		panic(fmt.Sprintf("netsim: event at %d ns for host %d, which is beyond that: %+v", e.at, h.id, e))
+		panic(fmt.Sprintf("netsim: event at %d ns for host %d, which is already past that time: %+v", e.at, h.id, e))
 	}
 	a.count++
 	todo := &a.todo[h.id]

@@ -9,19 +9,19 @@
 //
 //   - [Parts.Begin] finds protocol, topology and profiles, and translates the keys of
 //     the network;
-//   - [Assembly.Equip] takes application and agents, and builds the adversaries and the faults: from then
-//     on it is known which nodes are correct;
+//   - [Assembly.Equip] takes application and agents, and builds the adversaries and the faults: this fixes the set of
+//     correct nodes;
 //   - [Assembly.Build] takes observers and loads, and puts every node on its host.
 //
 // # Decisions
 //
-//   - Client hosts are not the bottleneck under study: when costs are charged they have the profile
-//     "server" and 8 cores, whatever the replicas have. Only with "costs: topology" they have the profile
-//     that the topology names for their place, as replicas do.
-//   - A twin shares the machine of its replica, and the collector of ledger time that of the first clients.
-//     Nodes beside a replica fail together with it, and lie if it does.
-//   - [Options].Apart is the other layout, of explored schedules: every process has a
-//     machine of its own, all alike.
+//   - Client hosts are not the bottleneck under study: when costs are charged they have the profile "server" and 8
+//     cores, whatever the replicas have. Only with "costs: topology" do they have the profile that the topology names
+//     for their place, as replicas do.
+//   - A twin shares the machine of its replica, and the collector of ledger time shares the machine of the first
+//     clients. Nodes co-located with a replica fail with it, and are Byzantine if it is.
+//   - [Options].Apart selects the layout for exploration: every process has its own machine, and all machines are
+//     identical.
 //
-// Reordering, duplicates and copies of datagrams come at most [HoldBack] later.
+// Reordered and duplicated datagrams are delayed by at most [HoldBack].
 package assembly

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package catalog gathers the protocols of edgebft: one line each. A program that wants a protocol imports
-// this package and looks it up. [Own] holds the protocols that another program adds.
+// Package catalog is the registry of edgebft's protocols, one line each. A program that needs a protocol imports this
+// package and looks it up. [Own] holds the protocols that another program adds.
 package catalog
 
 import (

@@ -12,7 +12,7 @@
 // refused, repeated or aborted. Prices are those of profiles and topologies, unless a scenario has its own.
 // All of them are assumptions, and so are the results.
 //
-// It computes with fractions: results are equal on every machine.
+// The package uses rational arithmetic, so results are equal on every machine.
 package cost
 
 import (

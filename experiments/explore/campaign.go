@@ -150,7 +150,7 @@ func (c *Campaign) Check() error {
 	case c.First < 0:
 		return fmt.Errorf("the first seed is %d; it must be 0 or more", c.First)
 	case c.First > math.MaxInt64-int64(c.Seeds):
-		return fmt.Errorf("%d seeds from %d on go beyond the largest, %d; begin with a smaller one", c.Seeds, c.First, int64(math.MaxInt64-1))
+		return fmt.Errorf("%d seeds starting at %d exceed the largest seed, %d; use a smaller first seed", c.Seeds, c.First, int64(math.MaxInt64-1))
 	case c.Jobs < 0:
 		return fmt.Errorf("jobs is %d; it must be 0 (one per core) or more", c.Jobs)
 	}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package explore searches for a schedule that makes a protocol break its
-// promise. It is the engine of edgebft check.
+// Package explore searches for a schedule that makes a protocol violate its safety or liveness guarantees. It is the
+// engine of edgebft check.
 //
 // From a registered protocol and a seed, [Space.Draw] makes a scenario: cluster size, protocol options,
 // timers, topology, transport, clients and their contention, faults, Byzantine replicas and clients. Every
@@ -9,12 +9,11 @@
 // combinations are not averaged away. The result is data, an ordinary [scenario.Scenario]: it can be
 // printed, replayed and shrunk.
 //
-// A run has two phases. In the safety phase all faults are on. They end, each at
-// its own time, and the calm phase begins (see [CalmAt]): links heal, nodes are
-// up, clocks run, Byzantine nodes stay Byzantine. Requests go on into the calm
-// phase, and all of them must be answered within a bound (see [Bound]). The
-// verdict is ok, violation (an invariant broke in either phase), no-progress, or
-// excused: with an excuse that has a name and is proven from the scenario, or measured.
+// A run has two phases. Faults are injected in the safety phase, and each ends at its own time. The calm phase begins
+// at the global stabilisation time (GST, see [CalmAt]): links heal, nodes are up and clocks run, but Byzantine nodes
+// stay Byzantine. Requests continue after GST, and all of them must be answered within a bound (see [Bound]). The
+// verdict is ok, violation (an invariant was violated in either phase), no-progress, or excused. An excuse has a name
+// and is either proven from the scenario or measured.
 //
 // [Campaign] runs a range of seeds, one kernel per core, and stops at the first finding: the one of the
 // lowest seed, whatever the number of cores. [Shrink] then removes everything from the schedule that is not
@@ -22,50 +21,46 @@
 // parameters; every candidate is a complete run and must break the same invariant. Because random draws of
 // a run are keyed, removing one fault leaves all other draws as they were.
 //
-// The faults of a schedule stay within those that the protocol promises to withstand: at most f replicas
-// are Byzantine or come back without their disk, together and over the whole run; schedules of crash-fault
-// protocols have neither. Any number of replicas may crash and keep their disk. Successive faults are
-// therefore never drawn: a replica that lost its disk, recovered from that, and votes while another one is
-// faulty, or loses its disk again.
+// The faults of a schedule stay within the protocol's fault model: at most f replicas are Byzantine or restart without
+// their disk, counted together over the whole run; schedules of crash-fault protocols have neither. Any number of
+// replicas may crash and keep their disk. Successive faults are therefore never drawn: a replica that lost its disk,
+// recovered from that, and votes while another one is faulty, or loses its disk again.
 //
-// Cross-fault protocols promise consistency outside anarchy only, which is measured ([observe.Anarchy]) and
-// not guessed from the scenario. About a third of their schedules have benign faults of any number and
-// kind, and a quarter at most f replicas that lie, lose their disks or crash on a network that keeps its
-// bound: there the protocol has to keep all its promises. The others have all kinds of faults at once, and
-// half of them end up in anarchy. Violations after that are excused and counted, except for the duties of
-// every single node: to contradict no earlier message of its own, to keep its bounds, and not to panic.
+// Cross fault tolerant (XFT) protocols guarantee consistency only outside anarchy, which is measured
+// ([observe.Anarchy]) rather than inferred from the scenario. About a third of their schedules have benign faults of
+// any number and kind. A quarter have at most f replicas that are Byzantine, lose their disks or crash, on a
+// synchronous network. In both cases all guarantees must hold. The other schedules combine all kinds of faults, and
+// half of them reach anarchy. Later violations are excused and counted, except for the invariants of a single node: it
+// must not equivocate, exceed its memory bounds or panic.
 //
-// All replicas must catch up, too: every correct one must come as far as the first one had when the last
-// request was answered. If it does not by itself, more requests are offered, because a replica that missed
-// some learns that from further traffic.
+// Every correct replica must also catch up to the position that the most advanced replica had when the last request was
+// answered. If it does not, more requests are offered, because a lagging replica detects its gap from further traffic.
 //
-// Byzantine replicas get generic attacks, attacks that the protocol registers itself and that know its
-// messages, or a twin: a second instance with their identity. Judged are not only the results, but also the
-// messages of correct nodes (no promise is contradicted) and, by the protocol's own observers, the evidence
-// on which they act. Leaders fail repeatedly in some strategies, and faults may wait for an event; a part
-// of the schedules has many requests and small windows, and a few run the marketplace with its clocks.
+// Byzantine replicas run generic attacks, protocol-specific attacks that the protocol registers, or a twin: a second
+// instance with the same identity. The checks cover results, the messages of correct nodes (no equivocation) and,
+// through the protocol's own observers, the evidence on which these nodes act. Leaders fail repeatedly in some
+// strategies, and events may trigger faults. Some schedules have many requests and small windows, and a few run the
+// marketplace with its clocks.
 //
 // Throughput is an invariant, too, for protocols that declare a [protocols.ThroughputShare]. Every 200th seed has a
 // schedule of its own kind for it: default options, a steady load, and either faults that end or Byzantine replicas
 // other than the first leader. It runs once without them and once with them, and the second run must reach the declared
 // share of the first one's rate. Otherwise the verdict is no-progress, with the invariant [Throughput].
 //
-// The gossip is explored under its own name (pag): its members crash, pause, leave, come back and lie
-// beside a committee that has next to nothing to do, and [observe.Gossip] judges them.
+// Gossip is explored under its own name (pag): members crash, pause, leave, rejoin and attack while the committee is
+// almost idle, and [observe.Gossip] checks them.
 //
 // In a schedule with the marketplace the agreed order is replayed on a further copy, which is compared with
 // an independent model of it.
 //
-// A campaign is a sample. It says how many schedules ran per strategy, and never
-// that it was exhaustive.
+// A campaign is a sample, never an exhaustive search. It reports how many schedules ran per strategy.
 //
-// In strategy pctcp random priorities decide in the safety phase which message is delivered next
-// ([netsim.Priorities]): a bug that shows whenever d messages come in one order is found with a probability
-// of at least 1/(w(w+1)/2 * k^(d-1)) per schedule, with k messages of which w are unordered. The rest of
-// the schedule is given: timers, which fire when they are due, faults and lies. d is drawn from 1 to 3, k
-// from the powers of two from 16 to 512. Losses and partitions strike when messages are sent.
+// In strategy pctcp random priorities decide in the safety phase which message is delivered next ([netsim.Priorities]):
+// a bug that shows whenever d messages come in one order is found with a probability of at least 1/(w(w+1)/2 * k^(d-1))
+// per schedule, with k messages of which w are unordered. The rest of the schedule is fixed: timers, which fire when
+// they are due, faults and attacks. d is drawn from 1 to 3, k from the powers of two from 16 to 512. Losses and
+// partitions apply when messages are sent.
 //
-// Topologies whose links are slower than 10 Mbit/s are not drawn: with the timers
-// of a cluster their queues grow without end, whatever the schedule. Narrowband
-// radio is studied with timers that are made for it.
+// Topologies whose links are slower than 10 Mbit/s are not drawn: with the timers of a cluster their queues grow
+// without bound, whatever the schedule. Narrowband radio is studied with timers that are made for it.
 package explore

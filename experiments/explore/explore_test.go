@@ -209,7 +209,7 @@ func TestDrawnScenarioSurvivesItsFile(t *testing.T) {
 func TestStrategiesAreChecked(t *testing.T) {
 	for _, tt := range []struct{ protocol, strategy, want string }{
 		{"bft", "swarn", `unknown strategy "swarn"; did you mean "swarm"?`},
-		{"cft", "byzzfuzz", "strategy byzzfuzz does not apply to cft: it does not withstand Byzantine replicas"},
+		{"cft", "byzzfuzz", "strategy byzzfuzz does not apply to cft: it does not tolerate Byzantine replicas"},
 		{"nft", "swarm", `unknown protocol "nft"`},
 	} {
 		_, err := NewSpace(testCatalog(), tt.protocol, tt.strategy)

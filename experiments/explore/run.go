@@ -145,10 +145,10 @@ func (x *simulation) run() (Outcome, error) {
 		out.Detail = fmt.Sprintf("%d events and still %d requests unanswered (%s)", out.Events, out.Requests-out.Answered, x.progress)
 	case x.waiting() > 0:
 		out.Verdict, out.Invariant = NoProgress, "liveness"
-		out.Detail = fmt.Sprintf("%d of %d requests unanswered %s after the network calmed (%s)", out.Requests-out.Answered, out.Requests, x.s.Checks.LivenessBound, x.progress)
+		out.Detail = fmt.Sprintf("%d of %d requests unanswered %s after GST (%s)", out.Requests-out.Answered, out.Requests, x.s.Checks.LivenessBound, x.progress)
 	case !x.settled():
 		out.Verdict, out.Invariant, out.Node = NoProgress, "convergence", x.progress.behind(x.target)
-		out.Detail = fmt.Sprintf("replica %d did not catch up within %s after the network calmed (%s)", out.Node, x.s.Checks.LivenessBound, x.progress)
+		out.Detail = fmt.Sprintf("replica %d did not catch up within %s after GST (%s)", out.Node, x.s.Checks.LivenessBound, x.progress)
 	case !out.Anarchy:
 		x.judges.finish(&out)
 	}

@@ -214,10 +214,10 @@ func (sp *Space) unusable(s Strategy) string {
 		}
 	}
 	if s.cut && sp.entry.FaultModel != protocols.Crash {
-		return "liars do worse than links that fail"
+		return "its Byzantine faults already cover link failures"
 	}
 	if s.byzantine > 1 && sp.entry.FaultModel == protocols.Crash {
-		return "it does not withstand Byzantine replicas"
+		return "it does not tolerate Byzantine replicas"
 	}
 	if s.byzantine > 1 && len(sp.attacks) == 0 {
 		return "no attack is registered"

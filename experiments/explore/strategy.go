@@ -44,20 +44,20 @@ var (
 // strategies in the order in which they are reported.
 var strategies = []Strategy{
 	{Name: "swarm", Doc: "any mixture of faults, with up to f Byzantine replicas", weight: 30, faults: allFaults, byzantine: 1},
-	{Name: "crashes", Doc: "crashes with, without and with damaged disks, pauses, disks that are slow, full or broken or misdirect writes; nobody lies", weight: 12, faults: nodeFaults},
-	{Name: "network", Doc: "partitions, loss, delay, congestion, narrow links; nobody lies or stops", weight: 8, faults: pathFaults},
+	{Name: "crashes", Doc: "crashes with intact, wiped or corrupt disks, pauses, slow, full or failing disks, misdirected writes; no Byzantine faults", weight: 12, faults: nodeFaults},
+	{Name: "network", Doc: "partitions, loss, delay, congestion, limited bandwidth; no Byzantine or crash faults", weight: 8, faults: pathFaults},
 	{Name: "byzantine", Doc: "f Byzantine replicas, each with an attack of its own, and few other faults", weight: 14, faults: []string{"isolate", "slow-link", "clog"}, byzantine: 2},
-	{Name: "traitors", Doc: "f replicas that attack in the protocol's own terms, while leaders fail and others restart", weight: 14, faults: []string{"isolate", "crash", "slow-link"}, byzantine: 2, own: true, leaders: true},
-	{Name: "views", Doc: "leaders fail one after another, replicas restart from their logs, faults strike on events", weight: 10, faults: []string{"crash", "isolate", "partition", "clog"}, byzantine: 1, leaders: true, triggers: true},
-	{Name: "byzzfuzz", Doc: "f replicas that tell plausible lies in some rounds, and random partitions", weight: 8, faults: []string{"partition", "isolate"}, byzantine: 2, attack: "byzzfuzz"},
-	{Name: "twins", Doc: "f identities that two replicas share, each of which talks with a part of the others", weight: 6, faults: []string{"isolate", "crash"}, byzantine: 2, attack: "twins", leaders: true},
+	{Name: "traitors", Doc: "f replicas with protocol-specific attacks, while leaders fail and other replicas restart", weight: 14, faults: []string{"isolate", "crash", "slow-link"}, byzantine: 2, own: true, leaders: true},
+	{Name: "views", Doc: "leaders fail in sequence, replicas restart from their logs, events trigger faults", weight: 10, faults: []string{"crash", "isolate", "partition", "clog"}, byzantine: 1, leaders: true, triggers: true},
+	{Name: "byzzfuzz", Doc: "f replicas that send plausibly mutated messages in some rounds, and random partitions", weight: 8, faults: []string{"partition", "isolate"}, byzantine: 2, attack: "byzzfuzz"},
+	{Name: "twins", Doc: "f identities, each shared by two replicas that communicate with subsets of the others", weight: 6, faults: []string{"isolate", "crash"}, byzantine: 2, attack: "twins", leaders: true},
 	{Name: "lossy", Doc: "a tenth to two thirds of all messages are lost, with f Byzantine replicas: quorums form in many ways", weight: 13, faults: []string{"isolate", "crash"}, byzantine: 2, lossy: true},
 	{Name: "long", Doc: "50 to 200 requests and small windows: checkpoints, state transfer and compacted logs under crashes", weight: 5, faults: []string{"crash", "pause", "isolate", "partition", "loss", "clog"}, byzantine: 1, long: true},
 	{Name: "pctcp", Doc: "random priorities of messages instead of delays, for bugs of depth 1 to 3 (PCTCP), with f Byzantine replicas and, in half of them, failing leaders", weight: 12, faults: []string{"isolate", "crash"}, byzantine: 2, own: true, leaders: true, priorities: true},
-	{Name: "links", Doc: "links between replicas fail for good, but a majority goes on to hear each other; for protocols that withstand crashes only", weight: 10, faults: []string{"crash", "slow-link"}, cut: true},
-	{Name: "members", Doc: "replicas join and leave, one after the other or many at once, under crashes, cuts and a few liars; only if it is named", weight: 10, faults: []string{"crash", "pause", "isolate", "partition", "slow-link", "loss", "clog"}, byzantine: 1, members: true},
+	{Name: "links", Doc: "links between replicas fail permanently, but a majority stays connected; for crash fault tolerant protocols only", weight: 10, faults: []string{"crash", "slow-link"}, cut: true},
+	{Name: "members", Doc: "reconfiguration: replicas join and leave, singly or in groups, under crashes, partitions and a few Byzantine faults; runs only if selected by name", weight: 10, faults: []string{"crash", "pause", "isolate", "partition", "slow-link", "loss", "clog"}, byzantine: 1, members: true},
 	{Name: "delays", Doc: "no faults: random delays and contention, and timers of any length", weight: 4, faults: []string{"slow-link"}},
-	{Name: Throughput, Doc: "default options and a steady load: after faults, or beside Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, throughput: true},
+	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, throughput: true},
 }
 
 // Strategies lists all strategies.

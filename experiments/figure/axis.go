@@ -44,7 +44,7 @@ func (b *builder) againstAxis() ([]Panel, error) {
 		text, _, _ := strings.Cut(strings.TrimSuffix(g.Value(b.f.X), "%"), " ")
 		v, err := strconv.ParseFloat(text, 64)
 		if err != nil {
-			err = fmt.Errorf("%s of %s is %q, which is no number; choose an axis of numbers, and cells that have it", b.f.X, g.Label(), g.Value(b.f.X))
+			err = fmt.Errorf("%s of %s is %q, which is not a number; choose a numeric axis, and cells that have it", b.f.X, g.Label(), g.Value(b.f.X))
 		}
 		return v, err
 	}

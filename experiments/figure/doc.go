@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package figure is the only place that draws. It wraps gonum.org/v1/plot so that
-// every figure of the project keeps one house style and no data can make drawing
-// panic:
+// Package figure draws all figures. It wraps gonum.org/v1/plot so that every figure of the project keeps one house
+// style and no data can make drawing panic:
 //
-//   - Every series has a distinct colour and marker, and a dash pattern. A protocol has one look in all figures of
-//     all suites, any other name in those of its suite ([Palette]). Colours that the suite file sets take precedence.
+//   - Every series has a distinct colour and marker, and a dash pattern. A protocol keeps its style across all suites,
+//     and any other series within its suite ([Palette]). Colours that the suite file sets take precedence.
 //   - A series never mixes workloads or topologies: each gets a panel of its own in a grid with one legend.
 //   - Marketplaces are drawn with goodput, a latency that is the timeout is left out, and a point with a caveat
 //     (see [Point]) has a mark that the legend explains.
-//   - Own tickers, units in every label, legend above the axes, two panels instead
-//     of a second axis, widths of one and two columns, 8 pt.
+//   - Figures use custom ticks, units in every label, a legend above the axes, two panels instead of a second axis,
+//     one- or two-column widths, and 8 pt text.
 //   - Values that an axis cannot show (not positive on a logarithmic axis, not a
 //     number) are left out and counted in [Rendered].Notes; error bars that would
 //     leave a logarithmic axis are clamped to it.
@@ -21,6 +20,5 @@
 //
 // [Build] makes the figures of a suite from its recorded cells.
 //
-// It is not for computing statistics (package stats) or for pages (package
-// report).
+// Package stats computes statistics, and package report writes pages.
 package figure

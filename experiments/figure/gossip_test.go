@@ -62,7 +62,7 @@ func TestMetricAgainstAnAxis(t *testing.T) {
 	b.groups = []*stats.Group{spreading("loss", "much", share(0))}
 	b.divide()
 	_, err = b.againstAxis()
-	require.ErrorContains(t, err, `is "much", which is no number`)
+	require.ErrorContains(t, err, `is "much", which is not a number`)
 }
 
 // A proof in zero knowledge hides more than the published protocol does, whose curve is drawn too.

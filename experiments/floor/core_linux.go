@@ -40,7 +40,7 @@ func startOn(cmd *exec.Cmd, core int) error {
 		}
 	}
 	if err := unix.SchedSetaffinity(0, &one); err != nil {
-		return fmt.Errorf("keeping a process to a core: %w", err)
+		return fmt.Errorf("pinning a process to a core: %w", err)
 	}
 	err := cmd.Start()
 	return errors.Join(err, unix.SchedSetaffinity(0, &all))

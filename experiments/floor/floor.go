@@ -9,9 +9,9 @@
 //   - [Echoes] has one client send a message to n servers and wait for all answers, as a
 //     client of a protocol without agreement would.
 //   - [Pipelined] sends one way without waiting.
-//   - [Exchange] has two servers play with each other, on one core or on two, and gives the
-//     time and the CPU time of round trips, with goroutines that wake each other where the
-//     real host has them; package netsim/profile makes costs of it.
+//   - [Exchange] runs a ping-pong between two servers, on one or two cores, and returns the latency and CPU time of
+//     round trips. It hands off between goroutines where the real host does. Package netsim/profile derives costs from
+//     the result.
 //
 // Package experiments/deploy measures protocols.
 package floor
@@ -270,7 +270,7 @@ func Start(program string, core int) (*Server, error) {
 		der, err = hex.DecodeString(f[numDoors])
 	}
 	if err != nil || len(f) != numDoors+1 {
-		return nil, errors.Join(fmt.Errorf("%s is no server of echoes: it said %q", program, line), err, s.Stop())
+		return nil, errors.Join(fmt.Errorf("%s is not an echo server: it printed %q", program, line), err, s.Stop())
 	}
 	s.know([numDoors]string(f), der)
 	return s, nil
@@ -401,7 +401,7 @@ func exchange(from, to *Server, connections, batch, n int, pause time.Duration) 
 	}
 	var b [16]byte
 	if _, err := io.ReadFull(c, b[:]); err != nil {
-		return 0, 0, fmt.Errorf("the server could not play with another one: %w", err)
+		return 0, 0, fmt.Errorf("the echo server could not exchange messages with its peer: %w", err)
 	}
 	return time.Duration(binary.BigEndian.Uint64(b[:])), time.Duration(binary.BigEndian.Uint64(b[8:])), nil
 }

@@ -96,5 +96,5 @@ func TestOtherServersAreRefused(t *testing.T) {
 	_, err := Echoes(servers[:1], TLS, 64, 1)
 	require.ErrorContains(t, err, "not the server that was started")
 	_, err = Start("/bin/true", Anywhere)
-	require.ErrorContains(t, err, "is no server of echoes")
+	require.ErrorContains(t, err, "is not an echo server")
 }

@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package machine measures a profile of this machine with which simulated replicas cost what real ones do here.
+// Package machine calibrates a cost profile so that simulated replicas use the same CPU time as real replicas on this
+// machine.
 //
-// What an echo between two processes costs (package experiments/floor) is not enough for that: replicas keep tables,
-// batches and trees, and their code and data have left the caches when they wake up. So a few short runs of real
-// replicas come last, and the prices of that are set so that the simulator needs the same CPU time for the same runs:
+// The cost of an echo between two processes (package experiments/floor) is not sufficient: replicas maintain tables,
+// batches and trees, and wake up with cold caches. Calibration therefore ends with a few short runs of real replicas,
+// and fits these costs so that the simulator uses the same CPU time for the same runs:
 //
-//	what                                              the run that tells it
-//	waking a process                                  Quorum with one client: every message wakes somebody
+//	cost                                              fitted from
+//	waking a process                                  Quorum with one client: every message wakes a process
 //	a write and a read                                PBFT with one client: many of them for each request
-//	executing a request, and a client's part in it    PBFT with 256 clients: hardly anybody sleeps
-//	how much later a core begins after a rest         PBFT at 500 requests/s: everybody sleeps between them
+//	executing a request, and a client's part in it    PBFT with 256 clients: processes rarely sleep
+//	wake-up latency of a core that was idle           PBFT at 500 requests/s: all processes sleep between them
 //
 // Other protocols, loads and sizes are not fitted; `edgebft validate` and `edgebft bench` compare them.
 package machine
@@ -147,7 +148,7 @@ func resolve(c *scenario.Catalog, set string) (*scenario.Scenario, error) {
 func costOf(out *result.Outcome) (cost, error) {
 	r := out.Result
 	if r.Committed == 0 || r.Cost.CPUMSPerReq == nil {
-		return cost{}, exit.Errorf(exit.Invalid, "calibration: a run of %s with %d clients answered nobody", r.Protocol, r.Clients)
+		return cost{}, exit.Errorf(exit.Invalid, "calibration: a run of %s with %d clients answered no request", r.Protocol, r.Clients)
 	}
 	return cost{replicas: r.Cost.CPUMSPerReq.Float() * 1000, latency: r.LatencyMS.P50.Float() * 1000}, nil
 }

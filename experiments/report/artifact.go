@@ -125,10 +125,10 @@ func (v *artifactView) revision(records []*store.Record) {
 		v.Warnings = append(v.Warnings, fmt.Sprintf("The results are of %d revisions; `edgebft sweep --rerun all` records them with one.", len(commits)))
 	}
 	if changed {
-		v.Warnings = append(v.Warnings, "Some results are of a program that was built with uncommitted files, so that others cannot be sure to build the same one: commit or remove what `git status` lists, build again, and record again with `edgebft sweep --rerun stale`.")
+		v.Warnings = append(v.Warnings, "Some results come from a binary built with uncommitted files, so others may be unable to rebuild it: commit or remove the files that `git status` lists, rebuild, and record again with `edgebft sweep --rerun stale`.")
 	}
 	if unknown {
-		v.Warnings = append(v.Warnings, "Some results are of a program that does not know its commit, so that others cannot be sure to build the same one: install it with `go install ./cmd/edgebft` in a clone, and record again with `edgebft sweep --rerun stale`.")
+		v.Warnings = append(v.Warnings, "Some results come from a binary without commit information, so others may be unable to rebuild it: install it with `go install ./cmd/edgebft` in a clone, and record again with `edgebft sweep --rerun stale`.")
 	}
 }
 

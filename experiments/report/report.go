@@ -179,7 +179,7 @@ func tables(in Input, cards []stats.Card) []table {
 	var out []table
 	if len(in.Compared) > 0 {
 		header, rows := stats.ComparedTable(in.Compared)
-		out = append(out, table{Title: "Published numbers", Note: "Published numbers beside those of this suite.", Header: header, Rows: rows})
+		out = append(out, table{Title: "Published numbers", Note: "Published numbers compared with those of this suite.", Header: header, Rows: rows})
 	}
 	sections := stats.Sections(in.Groups, in.Suite.Columns...)
 	for _, s := range sections {

@@ -50,7 +50,7 @@ func Decode(data []byte) (*Result, error) {
 		return nil, fmt.Errorf("summary: %w", err)
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return nil, fmt.Errorf("summary: something follows the JSON object")
+		return nil, fmt.Errorf("summary: unexpected data after the JSON object")
 	}
 	if r.Schema != Schema {
 		return nil, fmt.Errorf("summary: schema %d is not known; this program reads %d", r.Schema, Schema)

@@ -8,13 +8,13 @@ package result
 type Gossip struct {
 	Way     string `json:"way" doc:"pag, push, ledger or unicast"`
 	Members int    `json:"members" doc:"all of them"`
-	Counted int    `json:"counted" doc:"correct members that no fault stopped, which the numbers are about"`
+	Counted int    `json:"counted" doc:"members that the statistics cover: those that are correct and were not stopped by a fault"`
 	Rounds  int64  `json:"rounds" doc:"rounds whose updates were counted"`
 	Updates int64  `json:"updates" doc:"updates made in these rounds"`
 
 	Delivery Delivery `json:"delivery"`
 	// Coverage has one entry each for 50, 90, 99 and 100 %.
-	Coverage []Coverage `json:"coverage" doc:"when a share of all deliveries had taken place"`
+	Coverage []Coverage `json:"coverage" doc:"time until a given share of all deliveries was complete"`
 	// Reached is the share of the deliveries after 1, 2, 3, ... rounds.
 	Reached []Fixed `json:"reached" doc:"share of the deliveries that had taken place after 1, 2, 3, ... rounds"`
 	// Timeline covers the whole run, not only the window.
@@ -22,34 +22,34 @@ type Gossip struct {
 
 	// Upload is the upload of a member, Causes are the parts of its mean.
 	Upload UploadKbps `json:"upload_kbps" doc:"upload of the members in the window, packets and frames included"`
-	Causes CausesKbps `json:"upload_causes_kbps" doc:"parts of the mean"`
+	Causes CausesKbps `json:"upload_causes_kbps" doc:"mean upload by cause"`
 	// Published is nil for ways other than pag.
-	Published       *UploadKbps `json:"published_upload_kbps,omitempty" doc:"the same by the sizes that the simulator of PAG's authors has for messages, with which their numbers have to be compared"`
+	Published       *UploadKbps `json:"published_upload_kbps,omitempty" doc:"upload with the message sizes of the PAG authors' simulator, for comparison with their results"`
 	PublishedCauses *CausesKbps `json:"published_upload_causes_kbps,omitempty"`
 	SourceKbps      Fixed       `json:"source_kbps" doc:"upload of the source, or of all validators"`
-	Copies          Fixed       `json:"copies" null:"everybody was excluded" doc:"how often an update was sent to a member that was not excluded, on average"`
+	Copies          Fixed       `json:"copies" null:"all members were excluded" doc:"how often an update was sent to a member that was not excluded, on average"`
 	CPUMS           *Fixed      `json:"cpu_ms_per_round" doc:"CPU time of a member in a round; null if that costs nothing"`
 
 	// Blocks is nil for a stream.
-	Blocks *GossipBlocks `json:"blocks,omitempty" doc:"what members made of the blocks of the committee; updates are blocks then, and a member has one when it has the state after it"`
+	Blocks *GossipBlocks `json:"blocks,omitempty" doc:"dissemination of the committee's blocks; each update is a block, and counts as delivered when the member has the resulting state"`
 	// Verdicts and what follows are about the whole run.
 	Verdicts Verdicts `json:"verdicts" doc:"convictions of members by a proof, in the whole run"`
 	// Exclusion is nil if nobody was excluded.
-	Exclusion *DetectionRounds `json:"exclusion_rounds" doc:"rounds from the proof about a member to the first without it, by order of the committee; null if nobody was excluded"`
+	Exclusion *DetectionRounds `json:"exclusion_rounds" doc:"rounds from the proof against a member to the first round after the committee excluded it; null if no member was excluded"`
 }
 
 // GossipBlocks describes how members followed the committee.
 type GossipBlocks struct {
 	Requests int64 `json:"requests" doc:"requests per block"`
 	Pieces   int64 `json:"pieces" doc:"pieces in which the blocks of the window travelled"`
-	Late     int64 `json:"late" doc:"states that members reached after the deadline; what is in neither was never reached"`
+	Late     int64 `json:"late" doc:"states that members reached after the deadline; states neither on time nor late were never reached"`
 	Roots    bool  `json:"roots_equal" doc:"in the whole run, no two nodes had different states after the same block"`
 }
 
 // Delivery is the share of the updates that a member had before they expired.
 type Delivery struct {
-	Mean  Fixed `json:"mean" null:"there were no updates, or nobody to get them"`
-	Least Fixed `json:"least" null:"there were no updates" doc:"that of the member that got least"`
+	Mean  Fixed `json:"mean" null:"there were no updates, or no receivers"`
+	Least Fixed `json:"least" null:"there were no updates" doc:"minimum over all members"`
 }
 
 // Coverage is when a share of the deliveries had taken place.
@@ -63,7 +63,7 @@ type Coverage struct {
 // GossipRound is the delivery of the updates of one round.
 type GossipRound struct {
 	Round    int64 `json:"round"`
-	Delivery Fixed `json:"delivery" null:"none was made in it"`
+	Delivery Fixed `json:"delivery" null:"no update was created in the round"`
 }
 
 // UploadKbps is a distribution over members, in 1000 bits per second.
@@ -74,7 +74,7 @@ type UploadKbps struct {
 	P99  Fixed `json:"p99" null:"no member was counted"`
 	Max  Fixed `json:"max" null:"no member was counted"`
 	// Twentieths are for figures of the distribution.
-	Twentieths []Fixed `json:"twentieths" doc:"below which 0, 5, 10, ... 100 % of the members are"`
+	Twentieths []Fixed `json:"twentieths" doc:"percentiles 0, 5, 10, ... 100 over the members"`
 }
 
 // CausesKbps divides what members send, in 1000 bits per second.
@@ -89,15 +89,15 @@ type CausesKbps struct {
 
 // Verdicts counts the members that were convicted, each once.
 type Verdicts struct {
-	Right int64 `json:"right" doc:"members that have an attack, or were stopped by a fault and found unresponsive"`
+	Right int64 `json:"right" doc:"correct convictions: members that run an attack, or were stopped by a fault and found unresponsive"`
 	Wrong int64 `json:"wrong" doc:"all others"`
 	// Kinds counts both by offence.
-	Kinds   map[string]int64 `json:"kinds" doc:"both by kind of offence"`
+	Kinds   map[string]int64 `json:"kinds" doc:"correct and wrongful convictions by kind of offence"`
 	Evicted int64            `json:"evicted" doc:"members excluded at the end"`
 	// Missed are members with an attack and without a verdict.
-	Missed int64 `json:"missed" doc:"members that have an attack and were not convicted"`
+	Missed int64 `json:"missed" doc:"members that run an attack and were not convicted"`
 	// Delay is nil if there was no right conviction.
-	Delay *DetectionRounds `json:"delay_rounds" doc:"rounds from an offence to its proof; null without a right verdict"`
+	Delay *DetectionRounds `json:"delay_rounds" doc:"rounds from an offence to its proof; null without a correct conviction"`
 }
 
 // DetectionRounds is the time until detection, in rounds.

@@ -39,7 +39,7 @@ func ReadLog(data []byte) (out []Interval, err error) {
 	defer func() {
 		// The library trusts its input in places; a damaged file must be an error.
 		if p := recover(); p != nil {
-			out, err = nil, fmt.Errorf("latency log: damaged: %v", p)
+			out, err = nil, fmt.Errorf("latency log: corrupt: %v", p)
 		}
 	}()
 	r := hdrhistogram.NewHistogramLogReader(bytes.NewReader(data))

@@ -79,13 +79,13 @@ func NewRecorder(cfg RecorderConfig) (*Recorder, error) {
 		return nil, fmt.Errorf("%d classes of operations; at most 64 are recorded", len(cfg.Classes))
 	}
 	if cfg.Timeout <= 0 || cfg.Start < 0 || cfg.End <= cfg.Start {
-		return nil, fmt.Errorf("recorder: window %s..%s with time-out %s; needed are 0 <= start < end and a positive time-out", cfg.Start, cfg.End, cfg.Timeout)
+		return nil, fmt.Errorf("recorder: window %s..%s with timeout %s; need 0 <= start < end and a positive timeout", cfg.Start, cfg.End, cfg.Timeout)
 	}
 	r := &Recorder{cfg: cfg, start: int64(cfg.Start), end: int64(cfg.End), timeout: int64(cfg.Timeout)}
 	r.outages = newOutages(r.start, r.end)
 	r.highest = max(2*r.timeout, 1<<20)
 	if r.timeout > math.MaxInt64/4 {
-		return nil, fmt.Errorf("recorder: time-out %s is too long", cfg.Timeout)
+		return nil, fmt.Errorf("recorder: timeout %s is too long", cfg.Timeout)
 	}
 	for _, name := range cfg.Classes {
 		r.classes = append(r.classes, r.newClass(name))

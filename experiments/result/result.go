@@ -33,20 +33,20 @@ type Result struct {
 	// OfferedTPS is the rate at which requests were intended in the window.
 	OfferedTPS    Fixed   `json:"offered_tps" doc:"requests per second intended in the window"`
 	Committed     int64   `json:"committed" doc:"requests answered in the window, refused ones included"`
-	Rejected      int64   `json:"rejected" doc:"those of committed that the application refused by rule"`
+	Rejected      int64   `json:"rejected" doc:"committed requests that the application's rules rejected"`
 	ThroughputTPS Fixed   `json:"throughput_tps" doc:"committed per second of the window"`
 	GoodputTPS    Fixed   `json:"goodput_tps" doc:"requests per second of the window that the application accepted: committed minus rejected"`
-	LatencyMS     Latency `json:"latency_ms" doc:"from the intended time; failed and timed-out requests count with the time-out"`
+	LatencyMS     Latency `json:"latency_ms" doc:"measured from the intended send time; failed and timed-out requests are recorded as the timeout"`
 	Failed        int64   `json:"failed" doc:"requests of the window that could not be submitted"`
 	TimedOut      int64   `json:"timed_out" doc:"requests of the window without a result in time"`
-	Classes       []Class `json:"classes" doc:"the same by class of operation"`
+	Classes       []Class `json:"classes" doc:"results by class of operation"`
 
 	// Outcomes is empty for a workload that defines none, such as micro.
 	Outcomes []WorkloadOutcome `json:"outcomes,omitempty" doc:"useful work that the workload completed in the window, such as auctions settled"`
 
 	// Counters are counts of the load over the whole run, for example off-ledger payments ("promises") or the
 	// most arrivals that waited in one process.
-	Counters map[string]uint64 `json:"counters" doc:"counts of the load over the whole run, by name; most_waiting is the highest of a process, the rest are sums"`
+	Counters map[string]uint64 `json:"counters" doc:"counts of the load over the whole run, by name; most_waiting is the maximum over processes, the rest are sums"`
 	// ArrivalDispersion is the index of dispersion of the offered load.
 	ArrivalDispersion *Fixed `json:"arrival_dispersion" doc:"variance over mean of the requests intended per second of the window (1 for a Poisson process); null for fewer than 10 whole seconds"`
 
@@ -59,16 +59,16 @@ type Result struct {
 	// Faults are the intervals in which faults were active, for figures.
 	Faults []FaultInterval `json:"faults" doc:"when faults were active"`
 	// Outages are empty as long as the service never paused.
-	Outages []Outage `json:"outages,omitempty" doc:"times of a second or more within the window in which requests waited and none was answered"`
+	Outages []Outage `json:"outages,omitempty" doc:"intervals of a second or more within the window in which requests waited and none was answered"`
 	// Spike is nil unless the load is piecewise, with its highest step inside the window.
 	Spike *Spike `json:"spike,omitempty" doc:"recovery from the highest step of a piecewise open load"`
 	// Anarchy is there for protocols whose promises depend on it.
-	Anarchy []Anarchy `json:"anarchy,omitempty" doc:"when there were more faults than a cross-fault protocol withstands: some replica was Byzantine, or had lost its log, and no majority was correct and in time"`
+	Anarchy []Anarchy `json:"anarchy,omitempty" doc:"intervals with more faults than an XFT protocol tolerates: a replica was Byzantine or had lost its log, and no majority was correct and synchronous"`
 
 	// Contention is nil in results of before it was measured.
-	Contention *Contention `json:"contention,omitempty" doc:"in which ways requests of different clients got in each other's way"`
+	Contention *Contention `json:"contention,omitempty" doc:"contention between requests of different clients"`
 
-	Gossip *Gossip `json:"gossip,omitempty" doc:"how content spread to members beside the committee"`
+	Gossip *Gossip `json:"gossip,omitempty" doc:"dissemination of content to members outside the committee"`
 
 	// Derived is empty if every default was long enough for the topology.
 	Derived map[string]string `json:"derived,omitempty" doc:"options that the scenario left out and that were derived from the topology, by key"`
@@ -89,9 +89,9 @@ type Result struct {
 type Part struct {
 	Kind   string `json:"kind"`
 	Over   string `json:"over,omitempty" doc:"protocol inside"`
-	K      int64  `json:"k,omitempty" doc:"requests that the first instance of a row commits"`
-	Growth int64  `json:"growth,omitempty" doc:"factor by which the next one commits more"`
-	Cap    int64  `json:"cap,omitempty" doc:"highest number that one commits"`
+	K      int64  `json:"k,omitempty" doc:"requests that the first instance of a consecutive series commits"`
+	Growth int64  `json:"growth,omitempty" doc:"factor by which the quota grows with each further instance"`
+	Cap    int64  `json:"cap,omitempty" doc:"maximum number of requests that one instance commits"`
 }
 
 // Latency summarises a distribution; all in nanoseconds, and None if it covers no request.
@@ -104,7 +104,7 @@ type Latency struct {
 	Max  Millis `json:"max" null:"no request"`
 	// Count is how many requests it covers, censored ones included.
 	Count    int64 `json:"count"`
-	Censored int64 `json:"censored" doc:"requests that count with the time-out"`
+	Censored int64 `json:"censored" doc:"requests whose latency is recorded as the timeout"`
 }
 
 // Class is one class of operations.
@@ -143,8 +143,8 @@ type Switch struct {
 type Ratio struct {
 	AtS    Seconds `json:"at_s"`
 	Master int64   `json:"master" doc:"requests that the master instance ordered in the period"`
-	Backup int64   `json:"backup" doc:"those that the best of the others did"`
-	Limit  int64   `json:"limit" doc:"least ratio of the two, in thousandths, that is not held against the master"`
+	Backup int64   `json:"backup" doc:"requests that the best backup instance ordered in the period"`
+	Limit  int64   `json:"limit" doc:"minimum acceptable ratio of master to backup, in thousandths"`
 	View   int64   `json:"view"`
 }
 
@@ -152,7 +152,7 @@ type Ratio struct {
 type Instance struct {
 	Kind      string `json:"kind"`
 	Ended     int64  `json:"ended" doc:"instances of the kind that ended"`
-	Committed int64  `json:"committed" doc:"requests that clients have results of from such instances, warm-up included"`
+	Committed int64  `json:"committed" doc:"requests that instances of this kind answered, warm-up included"`
 	// Share is nil if no request was answered in the window.
 	Share *Fixed `json:"share,omitempty" doc:"share of the requests answered in the window that such instances served, from 0 to 1; behind gateways, of the transactions of devices"`
 }
@@ -181,17 +181,17 @@ type Anarchy struct {
 	ToS         Seconds `json:"to_s"`
 	Crashed     int     `json:"crashed" doc:"replicas that were down"`
 	NonCrash    int     `json:"non_crash" doc:"replicas that were Byzantine, or had restarted without their log"`
-	Partitioned int     `json:"partitioned" doc:"correct replicas outside the largest set of those that all reached each other in time"`
+	Partitioned int     `json:"partitioned" doc:"correct replicas outside the largest set that communicated synchronously"`
 }
 
 // Contention is how requests of different clients met in the window; see package contention.
 // Nil is not measured, which is not 0.
 type Contention struct {
-	Overlap  Fixed  `json:"overlap" doc:"clients with a request under way, on average over the window"`
-	Conflict *Fixed `json:"conflict" doc:"share of requests at whose submission two of those under way did not commute; null if the application does not say which do"`
+	Overlap  Fixed  `json:"overlap" doc:"clients with a request in flight, on average over the window"`
+	Conflict *Fixed `json:"conflict" doc:"share of requests submitted while two in-flight requests did not commute; null if the application does not declare commutativity"`
 	// Requests are what Divergence and Expected are shares of.
-	Requests   int64  `json:"requests" doc:"requests that clients sent to several replicas; of an instance of a composition those up to the first divergence, with which it ends"`
-	Divergence *Fixed `json:"divergence" doc:"share of these requests that two replicas got in another order than an earlier one of another client; null if that was not measured, as with real processes and where clients ask one replica"`
+	Requests   int64  `json:"requests" doc:"requests that clients sent to several replicas; for an instance of a composition, counted up to the first divergence, which ends the instance"`
+	Divergence *Fixed `json:"divergence" doc:"share of these requests that two replicas received in different orders relative to an earlier request of another client; null if that was not measured, as with real processes and where clients ask one replica"`
 	Expected   *Fixed `json:"divergence_expected" doc:"expected value of this share, from the jitter of the links and the time between the requests; null if the links are not alike"`
 	Aborts     *int64 `json:"aborts" doc:"instances of the first kind of a composition that ended in the window; null if there is no composition"`
 }
@@ -209,9 +209,9 @@ type Safety struct {
 	Unchecked    []string `json:"unchecked,omitempty" doc:"checks that were switched off"`
 	// VoidS is nil for protocols that promise something whatever the network does, and as
 	// long as a cross-fault protocol does.
-	VoidS *Seconds `json:"void_s,omitempty" doc:"from when on a cross-fault protocol promised nothing any more, because of anarchy, or of faults that followed each other too closely for a change of view"`
+	VoidS *Seconds `json:"void_s,omitempty" doc:"time from which the guarantees of an XFT protocol were void, because of anarchy or of faults too close together for a view change"`
 	// Excused invariants keep their verdicts, and do not make the run a failure.
-	Excused    []string    `json:"excused,omitempty" doc:"invariants that did not break before void_s: that they did later, or could not be decided, is no fault of the protocol"`
+	Excused    []string    `json:"excused,omitempty" doc:"invariants that held until void_s; a later violation or undecided check does not count against the protocol"`
 	Violations []Violation `json:"violations"`
 }
 
@@ -229,12 +229,12 @@ type Cost struct {
 	MsgsPerReq             Fixed    `json:"msgs_per_req" null:"no request was answered"`
 	BytesPerReq            Fixed    `json:"bytes_per_req" null:"no request was answered"`
 	ClientBytesPerReq      *Fixed   `json:"client_bytes_per_req,omitempty" doc:"bytes on the links of clients or devices, in both directions"`
-	WrittenBytesPerReq     *Fixed   `json:"written_bytes_per_req,omitempty" doc:"bytes that a replica wrote to its disk, on average of all; not what file systems write for themselves"`
+	WrittenBytesPerReq     *Fixed   `json:"written_bytes_per_req,omitempty" doc:"mean bytes that a replica wrote to disk, excluding file system overhead"`
 	MACOpsBottleneckPerReq Fixed    `json:"mac_ops_bottleneck_per_req" null:"no request was answered"`
 	SignPerReq             Fixed    `json:"sign_per_req" null:"no request was answered"`
 	VerifyPerReq           Fixed    `json:"verify_per_req" null:"no request was answered"`
 	CPUMSPerReq            *Fixed   `json:"cpu_ms_per_req" doc:"CPU time of replicas and gateways"`
-	CPUBusiestCores        *Fixed   `json:"cpu_busiest_cores,omitempty" doc:"CPU time of the replica that used most per second of the window: 1 is one core"`
+	CPUBusiestCores        *Fixed   `json:"cpu_busiest_cores,omitempty" doc:"CPU time of the busiest replica per second of the window: 1 is one core"`
 	EnergyJPerReq          *Fixed   `json:"energy_j_per_req" doc:"energy of the machines of replicas and gateways, idle ones included"`
 	CPCTUSD                *Dollars `json:"cpct_usd" doc:"cost per confirmed transaction, in US dollars"`
 	CPCTParts              *CPCT    `json:"cpct_parts,omitempty" doc:"parts of it"`
@@ -298,9 +298,9 @@ type Validity struct {
 // Sim describes the simulation itself.
 type Sim struct {
 	VirtualS   Seconds `json:"virtual_s"`
-	WallS      Seconds `json:"wall_s,omitempty" doc:"how long it took; records have that in their manifests"`
+	WallS      Seconds `json:"wall_s,omitempty" doc:"wall-clock duration of the run; stored results keep it in the manifest"`
 	Events     int64   `json:"events"`
-	EventsPerS Fixed   `json:"events_per_s,omitempty" doc:"per second that it took; not in records"`
+	EventsPerS Fixed   `json:"events_per_s,omitempty" doc:"events per wall-clock second; omitted from stored results"`
 	TraceHash  string  `json:"trace_hash"`
 	// Mode and Streams describe how the kernel ran; traces do not depend on it.
 	Mode    string `json:"mode" doc:"kernel mode: exact, fast or mixed; the trace is the same"`
@@ -320,12 +320,12 @@ type Profile struct {
 	// Assumed lists the keys of the profile that are assumptions whatever the origin.
 	Assumed []string `json:"assumed" doc:"keys of the profile that are assumed"`
 	// ClientsOnly: no replica has it.
-	ClientsOnly bool `json:"clients_only" doc:"only hosts of clients have it"`
+	ClientsOnly bool `json:"clients_only" doc:"only client hosts use the profile"`
 }
 
 // Real describes the processes of a run on real processes.
 type Real struct {
-	Fsync string `json:"fsync" doc:"when replicas sync their logs: always (before anything leaves), drill (the same, and a crash loses the rest), never (when the operating system likes), off (no log); mixed if they differ"`
+	Fsync string `json:"fsync" doc:"when replicas sync their logs: always (before sending), drill (the same, and a crash loses unsynced data), never (left to the operating system), off (no log); mixed if they differ"`
 	// LogFS is the file system that the logs lie on: on one in memory a sync costs nothing.
 	LogFS     string `json:"log_fs" doc:"file system of the logs; empty is unknown"`
 	MAC       string `json:"mac" doc:"algorithm of all MACs"`
@@ -335,17 +335,17 @@ type Real struct {
 	// Cores that this process may use.
 	Cores int `json:"cores" doc:"cores of the machine that all processes share"`
 	// Threads of each replica that may run at once.
-	Threads int `json:"threads" doc:"threads that one replica may run at once; the most if they differ"`
+	Threads int `json:"threads" doc:"threads that one replica may run at once; the maximum if they differ"`
 	// HostPermille is the share of the window in which the cores were busy, OthersPermille the part of it with
 	// processes that do not belong to the run; -1 is unknown.
 	HostPermille   int `json:"host_cpu_permille" doc:"share of the cores of the machine that was used in the window, by all processes; -1 is unknown"`
-	OthersPermille int `json:"others_cpu_permille" doc:"share that processes used which are no part of the run; -1 is unknown"`
+	OthersPermille int `json:"others_cpu_permille" doc:"share used by processes outside the run; -1 is unknown"`
 	// Positions of the total order that were executed during the run, and how many of them
 	// were compared between two replicas or more.
 	Positions int64 `json:"positions" doc:"positions of the total order that were executed"`
-	Compared  int64 `json:"positions_compared" doc:"those of them at which the executions of two or more replicas were compared"`
+	Compared  int64 `json:"positions_compared" doc:"positions at which the executions of two or more replicas were compared"`
 	// Restarts of replicas during the run.
-	Restarts int `json:"restarts" doc:"replicas that began a new life"`
+	Restarts int `json:"restarts" doc:"replica restarts"`
 }
 
 // New returns a result with the identity of a resolved scenario filled in.

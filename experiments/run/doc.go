@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package run offers load to the simulation of a resolved scenario, lets observers
-// judge it and returns what it measured. Package assembly builds the simulation.
+// Package run offers load to the simulation of a resolved scenario, lets observers check it and returns the
+// measurements. Package assembly builds the simulation.
 //
-// # Time of a run
+// # Phases of a run
 //
-// Load is offered during warm-up, window and cool-down. Then no new operations arrive, faults without an
-// end stay, and the run goes on, also for arrivals that still wait for a client, until every operation is
-// answered or the liveness bound has passed. Operations without an answer by then are counted, censored at
-// the time-out. The latencies of Byzantine clients are not measured. Counters of cost are differences
-// between the ends of the measured window per request answered in it: messages and bytes of all nodes,
-// clients and the agents of ledger time included; cryptographic operations and CPU time of the replicas.
+// Load is offered during warm-up, window and cool-down. Then no new operations arrive, permanent faults stay active,
+// and the run continues, also for arrivals that still wait for a client, until every operation is answered or the
+// liveness bound has passed. Operations without an answer by then are counted, censored at the timeout. The latencies
+// of Byzantine clients are not measured. Counters of cost are differences between the ends of the measured window per
+// request answered in it: messages and bytes of all nodes, clients and the agents of ledger time included;
+// cryptographic operations and CPU time of the replicas.
 //
 // # Decisions
 //

@@ -77,5 +77,5 @@ func TestPointsAreNotMeasured(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, s.Resolve(c))
 	_, err = Sim(t.Context(), c, s, Options{})
-	require.ErrorContains(t, err, "switches on points (pbft/split-batch)")
+	require.ErrorContains(t, err, "enables failpoints (pbft/split-batch)")
 }

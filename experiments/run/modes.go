@@ -94,13 +94,13 @@ func checkMode(s *scenario.Scenario, fail func(path, format string, args ...any)
 	case s.Gateways != nil && s.Gateways.Count > maxApart:
 		return fail("gateways.count", "in mode local each gateway is a process, and there are at most %d, not %d; write fewer, or mode: sim", maxApart, s.Gateways.Count)
 	case needApart(s) && !Apart(s):
-		return fail("client_hosts", "behind gateways and beside Byzantine clients each host of clients has connections of its own, and a Byzantine client is a host; mode local has at most %d, not %d: write fewer, or mode: sim", maxApart, len(s.Spread()))
+		return fail("client_hosts", "with gateways or Byzantine clients each client host has its own connections, and each Byzantine client counts as a host; mode local allows at most %d, not %d: use fewer, or write mode: sim", maxApart, len(s.Spread()))
 	case s.Trace.Record != "none":
 		return fail("trace.record", "real processes record no trace; leave it out, or write mode: sim")
 	case s.Trace.Requests:
 		return fail("trace.requests", "requests are recorded one by one in mode: sim only; latency.hlog has their distribution")
 	case len(s.Points) > 0:
-		return fail("points", "points are switched on by edgebft check only")
+		return fail("points", "failpoints are enabled by edgebft check only")
 	}
 	if err := checkAdversaries(s, fail); err != nil {
 		return err
@@ -127,7 +127,7 @@ func checkAdversaries(s *scenario.Scenario, fail func(path, format string, args 
 		case r.Attack.Copies > 1:
 			return fail("adversaries", "%s runs several endpoints with one identity, and a real replica talks to one process of each identity only; choose another attack (equivocate is the nearest), or write mode: sim", r.Attack.Name)
 		case r.Node.IsReplica() && s.Entry().Hosts&protocols.Native != 0:
-			return fail("adversaries", "replicas of %s talk over streams of their own, which no adversary sees; choose another protocol, or leave adversaries out", s.Protocol)
+			return fail("adversaries", "replicas of %s use their own transport, which adversaries cannot intercept; choose another protocol, or leave adversaries out", s.Protocol)
 		}
 	}
 	return nil
@@ -151,7 +151,7 @@ func checkMachines(s *scenario.Scenario, fail func(path, format string, args ...
 	}
 	for i := range s.Faults {
 		if f := &s.Faults[i]; OfNetwork(f.Kind) {
-			return fail(fmt.Sprintf("faults[%d].kind", i), "the links between machines cannot be disturbed from here, and mode cluster can do crash and pause, not %s; leave it out, or write mode: local", f.Kind)
+			return fail(fmt.Sprintf("faults[%d].kind", i), "mode cluster cannot inject faults into links between machines: it supports crash and pause, not %s; leave it out, or write mode: local", f.Kind)
 		}
 	}
 	return nil
@@ -159,23 +159,23 @@ func checkMachines(s *scenario.Scenario, fail func(path, format string, args ...
 
 func checkLocalFault(s *scenario.Scenario, f *scenario.Fault, path string, fail func(path, format string, args ...any) error) error {
 	if !slices.Contains(localFaults, f.Kind) {
-		return fail(path+".kind", "mode %s can do %s to real processes, not %s; leave it out, or write mode: sim", s.Mode, strings.Join(localFaults, ", "), f.Kind)
+		return fail(path+".kind", "mode %s can inject %s into real processes, not %s; leave it out, or write mode: sim", s.Mode, strings.Join(localFaults, ", "), f.Kind)
 	}
 	if OfNetwork(f.Kind) {
 		return checkNetworkFault(s, f, path, fail)
 	}
 	if f.On != nil {
-		return fail(path+".on", "faults of real processes strike at a time; write at, or mode: sim")
+		return fail(path+".on", "faults of real processes need a fixed time; write at, or mode: sim")
 	}
 	if f.Kind == "crash" && f.For > 0 && s.Fsync == "off" {
-		return fail(path+".for", "with fsync: off a replica that is killed forgets its votes, and must not come back; write fsync: never or always, or leave for out")
+		return fail(path+".for", "with fsync: off a killed replica loses its votes and must not restart; write fsync: never or always, or leave for out")
 	}
 	if f.Disk != "" && f.Disk != "keep" && f.Disk != "wipe" {
 		return fail(path+".disk", "mode %s can keep or wipe the log of a replica, not %s; write keep or wipe, or mode: sim", s.Mode, f.Disk)
 	}
 	for _, n := range f.Nodes {
 		if _, is := n.Client(); is {
-			return fail(path+".nodes", "all clients of mode %s are one process, which measures; faults strike replicas and gateways, not %s", s.Mode, n)
+			return fail(path+".nodes", "all clients of mode %s run in the measuring process; faults apply to replicas and gateways, not %s", s.Mode, n)
 		}
 	}
 	return nil
@@ -183,7 +183,7 @@ func checkLocalFault(s *scenario.Scenario, f *scenario.Fault, path string, fail 
 
 func checkNetworkFault(s *scenario.Scenario, f *scenario.Fault, path string, fail func(path, format string, args ...any) error) error {
 	if f.On != nil {
-		return fail(path+".on", "faults of real processes strike at a time; write at, or mode: sim")
+		return fail(path+".on", "faults of real processes need a fixed time; write at, or mode: sim")
 	}
 	if f.OneWay {
 		return fail(path+".one_way", "a TCP connection that is cut in one direction fails in both; leave one_way out, or write mode: sim")
@@ -192,7 +192,7 @@ func checkNetworkFault(s *scenario.Scenario, f *scenario.Fault, path string, fai
 		named := 0
 		for _, n := range list {
 			if _, _, is := n.Members(); is {
-				return fail(path, "links of members are those of this machine in mode local; members can crash and pause")
+				return fail(path, "mode local cannot inject faults into the links of members; members can crash and pause")
 			}
 			if _, is := n.Client(); is {
 				named++
@@ -220,7 +220,7 @@ func checkPartitions(s *scenario.Scenario, fail func(path, format string, args .
 				a, b = b, a
 			}
 			if b.For == 0 || b.At+b.For > a.At { // a is the later of the two
-				return fail(fmt.Sprintf("faults[%d].at", i), "mode local has one %s at a time, and faults[%d] is not over at that time; let one begin when the other ends, or write mode: sim", s.Faults[i].Kind, j)
+				return fail(fmt.Sprintf("faults[%d].at", i), "mode local supports one %s at a time, and faults[%d] is still active at that time; remove the overlap, or write mode: sim", s.Faults[i].Kind, j)
 			}
 		}
 	}

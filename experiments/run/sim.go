@@ -113,7 +113,7 @@ func (x *run) build(c *scenario.Catalog) error {
 		return fmt.Errorf("the scenario has mode %s; the simulator runs mode: sim", s.Mode)
 	}
 	if len(s.Points) > 0 {
-		return fmt.Errorf("the scenario switches on points (%s), and such a run measures nothing; explore it with edgebft check", strings.Join(s.Points, ", "))
+		return fmt.Errorf("the scenario enables failpoints (%s), which invalidate measurements; explore it with edgebft check", strings.Join(s.Points, ", "))
 	}
 	if x.Assembly, err = assembly.NewParts(c).Begin(s, assembly.Options{Cluster: cluster}); err != nil {
 		return err

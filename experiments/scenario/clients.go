@@ -85,7 +85,7 @@ func (s *Scenario) checkProcesses(nodes []Node) error {
 			}
 		}
 		if in > 0 && in < p.Count {
-			return fmt.Errorf("c%d to c%d are one process, which a fault strikes as a whole; name all of them, or give client_hosts: %d", p.First, p.First+p.Count-1, s.Clients)
+			return fmt.Errorf("c%d to c%d are one process, which a fault affects as a whole; name all of them, or give client_hosts: %d", p.First, p.First+p.Count-1, s.Clients)
 		}
 	}
 	return nil

@@ -20,15 +20,15 @@ type Instance struct{ composition.Part }
 
 // parameters of a backup, as a file has them.
 type parameters struct {
-	Over   string `key:"over" doc:"name of the total-order protocol inside; pbft if left out"`
-	K      int    `key:"k" min:"1" max:"1048576" doc:"requests that the first instance of a row commits before it ends; 1 if left out"`
-	Growth int    `key:"growth" min:"1" max:"1024" doc:"factor by which the next one of the row commits more; 2 if left out"`
-	Cap    int    `key:"cap" min:"1" max:"1048576" doc:"highest number that one commits; 2048 if left out"`
+	Over   string `key:"over" doc:"name of the underlying total-order protocol; pbft if left out"`
+	K      int    `key:"k" min:"1" max:"1048576" doc:"requests that the first instance of a consecutive series commits before it ends; 1 if left out"`
+	Growth int    `key:"growth" min:"1" max:"1024" doc:"factor by which the quota grows with each further instance of the series; 2 if left out"`
+	Cap    int    `key:"cap" min:"1" max:"1048576" doc:"maximum number of requests that one instance commits; 2048 if left out"`
 }
 
 // written is an Instance with parameters.
 type written struct {
-	Backup parameters `key:"backup" doc:"commits some requests through another protocol, whatever happens, and ends"`
+	Backup parameters `key:"backup" doc:"instance that always commits a quota of requests through another protocol and then aborts"`
 }
 
 func (i Instance) written() written {
@@ -109,7 +109,7 @@ func (s *Scenario) resolveProtocol(c *Catalog) error {
 	r := c.Registry
 	if s.doc.HasKey("compose") || len(s.Compose) > 0 {
 		if s.doc.HasKey("protocol") {
-			return s.doc.Errorf("compose", "compose and protocol exclude each other; leave one of the two out")
+			return s.doc.Errorf("compose", "compose and protocol are mutually exclusive; leave one of the two out")
 		}
 		return s.compose(c)
 	}

@@ -72,7 +72,7 @@ func TestMistakesInACompositionAreLocated(t *testing.T) {
 		{"compose: [quorum, {backup: {ovr: pbft}}]", `s.yaml:1:29: compose[1].backup.ovr: unknown key "ovr"; did you mean "over"?`},
 		{"compose: [quorum, {backup: {over: pbtf}}]", `compose[1]: unknown protocol "pbtf"; did you mean "pbft"?`},
 		{"compose: [quorum, {backup: {over: part}}]", "part cannot be inside a backup"},
-		{"compose: [quorum, {backup: {k: 0}}]", "the least allowed is 1"},
+		{"compose: [quorum, {backup: {k: 0}}]", "the minimum is 1"},
 		{"compose: [quorum, {backup: {k: 8, cap: 4}}]", "k is 8; it must be 1 to cap, which is 4"},
 		{"compose: [quorum, {chain: {k: 1}}]", "chain takes no parameters; write chain alone"},
 		{"compose: [{quorum: {}, chain: {}}]", "an instance has one name, not 2"},
@@ -80,7 +80,7 @@ func TestMistakesInACompositionAreLocated(t *testing.T) {
 		{"compose: [backup, backup]", "2 instances contain a protocol; at most one may"},
 		{"compose: []", "name at least one"},
 		{"compose: quorum", "a list [..] is needed"},
-		{"protocol: pbft\ncompose: [quorum]", "s.yaml:2:10: compose: compose and protocol exclude each other"},
+		{"protocol: pbft\ncompose: [quorum]", "s.yaml:2:10: compose: compose and protocol are mutually exclusive"},
 		{"{compose: [backup], options: {chain_batch: 8}}", `unknown option "chain_batch"`},
 	} {
 		_, err := resolve(t, x.text)

@@ -15,9 +15,9 @@
 //   - duration is shorthand for window.measure. The warm-up defaults to a tenth
 //     of it, at most 5 s, and the cool-down to a fiftieth, at most 2 s; both come
 //     on top. Fault times count from the start of the run, warm-up included.
-//   - An open load needs as many clients as requests may be in flight. If clients is left out there is one
-//     per request of a second (64 to 4096), so that a fault of a second does not make the generator wait; a
-//     closed load has 16.
+//   - An open load needs as many clients as requests may be in flight. If clients is left out there is one for each
+//     request offered per second (64 to 4096), so that a one-second fault does not make the generator wait; a closed
+//     load has 16.
 //   - Rates are kept in millionths of a request per second, because edge
 //     workloads are slower than one request per second.
 //   - A file named by topology or costs enters the canonical form by the hash of
@@ -26,10 +26,9 @@
 //     a new option does not turn every recorded cell into a missing one.
 //   - loss, duplicate and reorder need an explicit transport, because the scenario must say whether a lost
 //     packet is lost to the protocol (datagram) or late (tcp); stream refuses them.
-//   - schedule.kind pctcp and points are refused wherever something is measured
-//     ([Catalog].Explores).
+//   - schedule.kind pctcp and failpoints (points) are rejected in measured runs ([Catalog].Explores).
 //   - More adversaries than f need beyond_f: true.
 //
-// This package does not run scenarios: it knows no simulator, no network and no plotting, so that the edge
-// daemon can import it.
+// This package does not run scenarios: it imports no simulator, network or plotting code, so that the edge daemon can
+// import it.
 package scenario

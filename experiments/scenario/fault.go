@@ -17,31 +17,31 @@ import (
 type Fault struct {
 	Kind string `key:"kind" doc:"kind of fault"`
 	// At counts from the start of the run. With On it is a delay after the event.
-	At  strict.Duration `key:"at" max:"3600000000000000" doc:"when, from the start of the run; with on: how long after the event"`
-	For strict.Duration `key:"for" max:"3600000000000000" doc:"how long; 0 means until the end"`
-	On  *Trigger        `key:"on" doc:"strike on an event instead of at a time"`
+	At  strict.Duration `key:"at" max:"3600000000000000" doc:"start time, relative to the start of the run or, with on, to the event"`
+	For strict.Duration `key:"for" max:"3600000000000000" doc:"duration; 0 means until the end of the run"`
+	On  *Trigger        `key:"on" doc:"event that triggers the fault, instead of a fixed time"`
 
-	Nodes  []Node   `key:"nodes" doc:"nodes that the fault strikes"`
-	Groups [][]Node `key:"groups" doc:"sides of a partition; replicas in no group form one more, clients in none reach all; primary belongs where it is named, whatever its number"`
-	OneWay bool     `key:"one_way" doc:"cut only what the first group sends"`
+	Nodes  []Node   `key:"nodes" doc:"affected nodes"`
+	Groups [][]Node `key:"groups" doc:"sides of a partition; unlisted replicas form one more group, and unlisted clients reach all groups; listing primary overrides the group of its id"`
+	OneWay bool     `key:"one_way" doc:"drop only the messages that the first group sends"`
 	// From and To select directed paths; empty means all nodes.
 	From []Node `key:"from" doc:"senders of the paths concerned; all if left out"`
 	To   []Node `key:"to" doc:"receivers of the paths concerned; all if left out"`
 
-	Disk      string          `key:"disk" enum:"keep,torn,wipe,forget" doc:"disk of a crashed node when it restarts: everything durable (keep); perhaps also a part of the last write (torn); nothing (wipe); nothing, and the node takes itself for a new one, which makes it Byzantine (forget)"`
+	Disk      string          `key:"disk" enum:"keep,torn,wipe,forget" doc:"disk of a crashed node when it restarts: everything durable (keep); perhaps also a part of the last write (torn); nothing (wipe); nothing, and the node boots as if it had never run, which makes it Byzantine (forget)"`
 	Delay     strict.Duration `key:"delay" max:"3600000000000000" doc:"additional one-way delay"`
-	Jitter    strict.Duration `key:"jitter" max:"3600000000000000" doc:"uniform delay on top of it"`
+	Jitter    strict.Duration `key:"jitter" max:"3600000000000000" doc:"additional uniformly distributed delay"`
 	Loss      strict.PPM      `key:"loss" max:"1000000" doc:"fraction of messages lost"`
 	Duplicate strict.PPM      `key:"duplicate" max:"1000000" doc:"fraction of messages delivered twice"`
-	Corrupt   strict.PPM      `key:"corrupt" max:"1000000" doc:"fraction of messages that arrive damaged, and fail authentication"`
+	Corrupt   strict.PPM      `key:"corrupt" max:"1000000" doc:"fraction of messages that arrive corrupted and fail authentication"`
 	Slowdown  int             `key:"slowdown" min:"0" max:"1000" doc:"CPU times multiplied by this"`
 	Offset    strict.Duration `key:"offset" min:"-86400000000000" doc:"step of the wall clock, may be negative"`
 	Drift     strict.PPM      `key:"drift" min:"-500000" max:"500000" doc:"rate error of the wall clock, may be negative"`
 	Reorder   strict.PPM      `key:"reorder" later:"1" max:"1000000" doc:"fraction of messages held back past later ones"`
 	Rate      strict.BitRate  `key:"rate" later:"1" min:"1" doc:"bit rate of each sender on all these paths together"`
-	Misdirect strict.PPM      `key:"misdirect" later:"1" max:"1000000" doc:"fraction of the records written that land at another place of the disk"`
-	Room      strict.Bytes    `key:"room" later:"1" doc:"how much more the log of a node may hold; compaction makes room again"`
-	Shape     string          `key:"shape" later:"1" enum:"linear,periodic,step,noisy" doc:"how the wall clock errs beside offset and drift: not at all, by amplitude times a sine, by amplitude more after every period, or periodically with noise"`
+	Misdirect strict.PPM      `key:"misdirect" later:"1" max:"1000000" doc:"fraction of records written to the wrong disk location"`
+	Room      strict.Bytes    `key:"room" later:"1" doc:"free space left for a node's log; compaction frees space"`
+	Shape     string          `key:"shape" later:"1" enum:"linear,periodic,step,noisy" doc:"wall clock error in addition to offset and drift: none (linear), a sine of the given amplitude (periodic), a jump by amplitude every period (step), or periodic with noise (noisy)"`
 	Amplitude strict.Duration `key:"amplitude" later:"1" min:"-86400000000000" max:"86400000000000" doc:"size of the error of a shape, may be negative"`
 	Period    strict.Duration `key:"period" later:"1" max:"3600000000000000" doc:"period of a shape"`
 	Fsync     strict.Duration `key:"fsync" max:"3600000000000000" doc:"additional time of each durable write"`
@@ -51,7 +51,7 @@ type Fault struct {
 type Trigger struct {
 	Event string `key:"event" doc:"kind of event, for example view-change"`
 	Node  Node   `key:"node" doc:"the node that emits it; any if left out"`
-	Count int    `key:"count" min:"1" doc:"strike at this occurrence"`
+	Count int    `key:"count" min:"1" doc:"occurrence of the event that triggers the fault"`
 }
 
 // SetDefaults implements strict.Defaulter.
@@ -71,25 +71,25 @@ type FaultKind struct {
 }
 
 var faultKinds = []FaultKind{
-	{Name: "crash", Doc: "nodes stop and lose everything that was not durable; with for they restart after it, with their disk or without", Need: []string{"nodes"}, May: []string{"disk"}, Clients: true},
+	{Name: "crash", Doc: "nodes stop and lose all non-durable state; if for is set, they restart after that time, with or without their disk", Need: []string{"nodes"}, May: []string{"disk"}, Clients: true},
 	{Name: "pause", Doc: "nodes stop for a while and lose nothing", Need: []string{"nodes", "for"}, Clients: true},
-	{Name: "partition", Doc: "messages between the groups are lost; streams break, and both ends learn of it", Need: []string{"groups"}, May: []string{"one_way"}},
-	{Name: "isolate", Doc: "each of the nodes reaches nobody, the others of the list included, and nobody reaches it", Need: []string{"nodes"}, May: []string{"one_way"}, Clients: true},
+	{Name: "partition", Doc: "messages between the groups are lost; streams break, and both ends are notified", Need: []string{"groups"}, May: []string{"one_way"}},
+	{Name: "isolate", Doc: "each listed node is disconnected in both directions from all other nodes, listed or not", Need: []string{"nodes"}, May: []string{"one_way"}, Clients: true},
 	{Name: "slow-link", Doc: "paths take longer", May: []string{"from", "to", "delay", "jitter"}, Clients: true},
 	{Name: "loss", Doc: "paths lose messages (datagram) or deliver them late (tcp)", Need: []string{"loss"}, May: []string{"from", "to"}, Clients: true},
 	{Name: "duplicate", Doc: "paths deliver messages twice (datagram)", Need: []string{"duplicate"}, May: []string{"from", "to"}, Clients: true},
-	{Name: "corrupt", Doc: "paths damage messages, which then fail authentication", Need: []string{"corrupt"}, May: []string{"from", "to"}, Clients: true},
+	{Name: "corrupt", Doc: "paths corrupt messages, which then fail authentication", Need: []string{"corrupt"}, May: []string{"from", "to"}, Clients: true},
 	{Name: "reorder", Doc: "paths hold messages back past later ones (datagram)", Need: []string{"reorder"}, May: []string{"from", "to"}, Clients: true},
 	{Name: "capacity", Doc: "paths carry no more than a rate; further messages wait in a queue, and are lost when it is full", Need: []string{"rate"}, May: []string{"from", "to"}, Clients: true},
 	{Name: "clog", Doc: "paths stop for a while and then deliver in a burst", Need: []string{"for"}, May: []string{"from", "to"}, Clients: true},
 	{Name: "slow-cpu", Doc: "nodes compute more slowly", Need: []string{"nodes", "slowdown"}, Clients: true},
 	{Name: "slow-disk", Doc: "durable writes take longer", Need: []string{"nodes", "fsync"}},
-	{Name: "disk-corrupt", Doc: "records on the disks of nodes become unreadable; a node finds that out when it restarts, and starts without its disk", Need: []string{"nodes", "corrupt"}, Instant: true},
-	{Name: "disk-misdirect", Doc: "durable writes of nodes land at another place of the disk, which may be that of another record; a node finds that out when it restarts, and starts without its disk", Need: []string{"nodes", "misdirect"}},
-	{Name: "disk-error", Doc: "the disks of nodes take no write; a node stops at its next one, and restarts at the end with what was durable", Need: []string{"nodes"}},
-	{Name: "disk-full", Doc: "the disks of nodes are full; a node stops at the record that has no room, and restarts at the end with what was durable", Need: []string{"nodes"}, May: []string{"room"}},
-	{Name: "leave", Doc: "members leave the gossip with its next epoch; with for they ask to come back after it", Need: []string{"nodes"}, Clients: true, NoPrimary: true},
-	{Name: "clock", Doc: "the wall clock of nodes jumps, drifts or swings", Need: []string{"nodes"}, May: []string{"offset", "drift", "shape", "amplitude", "period"}, Clients: true},
+	{Name: "disk-corrupt", Doc: "records on the disks of nodes become unreadable; a node detects this when it restarts, and starts without its disk", Need: []string{"nodes", "corrupt"}, Instant: true},
+	{Name: "disk-misdirect", Doc: "durable writes go to the wrong disk location and may overwrite another record; a node detects this when it restarts, and starts without its disk", Need: []string{"nodes", "misdirect"}},
+	{Name: "disk-error", Doc: "disk writes fail; a node stops at its next write, and restarts from its durable state when the fault ends", Need: []string{"nodes"}},
+	{Name: "disk-full", Doc: "disks are full; a node stops at the first record that does not fit, and restarts from its durable state when the fault ends", Need: []string{"nodes"}, May: []string{"room"}},
+	{Name: "leave", Doc: "members leave the gossip at the next epoch; if for is set, they ask to rejoin after that time", Need: []string{"nodes"}, Clients: true, NoPrimary: true},
+	{Name: "clock", Doc: "the wall clock of nodes jumps, drifts or oscillates", Need: []string{"nodes"}, May: []string{"offset", "drift", "shape", "amplitude", "period"}, Clients: true},
 }
 
 // FaultKinds lists the kinds of fault.
@@ -264,7 +264,7 @@ func (f *Fault) check(s *Scenario, path string) error {
 		}
 	}
 	if len(f.Groups) == 1 && s.holdsAll(f.Groups[0]) {
-		return fail("groups", "one group of all %d replicas is no partition; leave some out, or write a second group", s.N)
+		return fail("groups", "one group of all %d replicas is not a partition; leave some out, or write a second group", s.N)
 	}
 	return nil
 }
@@ -307,7 +307,7 @@ func (s *Scenario) checkNodes(nodes []Node, clients, primary bool) error {
 func (s *Scenario) checkNode(n Node, clients, primary bool) error {
 	if n == Primary {
 		if !primary {
-			return fmt.Errorf("primary is not possible here; name a replica")
+			return fmt.Errorf("primary is not allowed here; name a replica")
 		}
 		return nil
 	}
@@ -319,7 +319,7 @@ func (s *Scenario) checkNode(n Node, clients, primary bool) error {
 	}
 	if i, ok := n.Client(); ok {
 		if !clients {
-			return fmt.Errorf("client %s is not possible here; name a replica", n)
+			return fmt.Errorf("client %s is not allowed here; name a replica", n)
 		}
 		if i < 0 || i >= s.Clients {
 			return fmt.Errorf("there is no client %s; with clients=%d they are c0 to c%d", n, s.Clients, s.Clients-1)
@@ -329,9 +329,9 @@ func (s *Scenario) checkNode(n Node, clients, primary bool) error {
 	if i, ok := n.Gateway(); ok {
 		switch {
 		case s.Gateways == nil:
-			return fmt.Errorf("there is no gateway %s; describe gateways, {} will do", n)
+			return fmt.Errorf("there is no gateway %s; add gateways to the scenario ({} uses the defaults)", n)
 		case !clients:
-			return fmt.Errorf("gateway %s is not possible here; name a replica", n)
+			return fmt.Errorf("gateway %s is not allowed here; name a replica", n)
 		case i >= s.Gateways.Count:
 			return fmt.Errorf("there is no gateway %s; with gateways.count=%d they are g0 to g%d", n, s.Gateways.Count, s.Gateways.Count-1)
 		}

@@ -10,13 +10,13 @@ import (
 
 // Gateways stand between the replicas and the clients, which are called devices then.
 type Gateways struct {
-	Count    int             `key:"count" min:"1" max:"1024" doc:"number of gateways: g0 and the following"`
+	Count    int             `key:"count" min:"1" max:"1024" doc:"number of gateways: g0, g1, ..."`
 	Mode     string          `key:"mode" enum:"transparent,anchored" doc:"transparent: requests hold the transactions as devices signed them; anchored: the Merkle root of readings, of which devices get proofs (micro)"`
-	Place    string          `key:"place" enum:"own,replicas" doc:"own: each on a machine like that of a replica at the same place; replicas: each on the machine of a replica, with which it fails"`
-	Batch    int             `key:"batch" min:"1" max:"4096" doc:"transactions in a request at most"`
-	Delay    strict.Duration `key:"delay" max:"3600000000000" doc:"how long a transaction waits for others at most, beside the request that is under way"`
-	Patience strict.Duration `key:"patience" min:"1" max:"3600000000000" doc:"how long a device waits for a gateway before it asks another one"`
-	Check    strict.PPM      `key:"check" max:"1000000" doc:"fraction of the answers that a device has confirmed by another gateway"`
+	Place    string          `key:"place" enum:"own,replicas" doc:"own: each gateway has its own machine, of the same type as a replica's at that place; replicas: each gateway shares a replica's machine and fails with it"`
+	Batch    int             `key:"batch" min:"1" max:"4096" doc:"maximum number of transactions per request"`
+	Delay    strict.Duration `key:"delay" max:"3600000000000" doc:"maximum batching delay of a transaction, in addition to waiting for the request in flight"`
+	Patience strict.Duration `key:"patience" min:"1" max:"3600000000000" doc:"timeout after which a device fails over to another gateway"`
+	Check    strict.PPM      `key:"check" max:"1000000" doc:"fraction of answers that a device cross-checks with another gateway"`
 }
 
 // SetDefaults implements strict.Defaulter.

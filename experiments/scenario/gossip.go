@@ -27,9 +27,9 @@ const (
 
 // Gossip spreads content to members, which are nodes beside the committee and its clients.
 type Gossip struct {
-	Way     string `key:"way" enum:"pag,push,ledger,unicast" doc:"pag: private and accountable gossip; push: the same gossip without privacy and verdicts; ledger: push and pull as permissioned ledgers do; unicast: the source serves everybody itself"`
-	Nodes   int    `key:"nodes" min:"3" max:"16384" doc:"number of members: m0 and the following"`
-	Content string `key:"content" enum:"stream,blocks" doc:"stream: a source of its own makes updates all the time; blocks: members follow the blocks of the committee (pag)"`
+	Way     string `key:"way" enum:"pag,push,ledger,unicast" doc:"pag: private and accountable gossip; push: the same gossip without privacy and verdicts; ledger: push and pull as permissioned ledgers do; unicast: the source serves every member directly"`
+	Nodes   int    `key:"nodes" min:"3" max:"16384" doc:"number of members: m0, m1, ..."`
+	Content string `key:"content" enum:"stream,blocks" doc:"stream: a dedicated source produces updates continuously; blocks: members follow the blocks of the committee (pag)"`
 
 	Updates     int             `key:"updates" min:"1" max:"4096" doc:"updates that the source makes in each round (stream)"`
 	UpdateBytes strict.Bytes    `key:"update_bytes" min:"8" max:"1000000" doc:"size of an update (stream)"`
@@ -39,19 +39,19 @@ type Gossip struct {
 	Deadline   int          `key:"deadline" min:"1" max:"1000" doc:"rounds after its certificate in which a member should have a block (blocks)"`
 
 	Successors int  `key:"successors" min:"1" max:"16" doc:"members that each member serves in a round"`
-	Monitors   int  `key:"monitors" min:"1" max:"16" doc:"members that watch over each member; as many as successors if left out (pag)"`
+	Monitors   int  `key:"monitors" min:"1" max:"16" doc:"monitors per member; as many as successors if left out (pag)"`
 	Targets    int  `key:"targets" min:"1" max:"16" doc:"members that the source serves in a round; as many as successors if left out"`
 	Regular    bool `key:"regular" doc:"every member has as many predecessors as successors; otherwise successors are drawn independently"`
 	Window     int  `key:"window" min:"1" max:"8" doc:"rounds in which a member forwards an update"`
-	Expiry     int  `key:"expiry" min:"2" max:"64" doc:"rounds for which an update is of use; more than window"`
-	Memory     int  `key:"memory" min:"1" max:"64" doc:"rounds for which a member says that it has an update; at most expiry (pag)"`
+	Expiry     int  `key:"expiry" min:"2" max:"64" doc:"lifetime of an update in rounds; greater than window"`
+	Memory     int  `key:"memory" min:"1" max:"64" doc:"rounds for which a member advertises an update; at most expiry (pag)"`
 
 	Hash      string `key:"hash" doc:"scheme that hashes sets of updates: ristretto255 or modexp-512, -1024 and -2048; with modelled- before it only costs and sizes are right, which is much faster (pag)"`
 	Buffermap string `key:"buffermap" enum:"mac,hash" doc:"form in which a member lists its updates: short keyed hashes, or as published one large hash for each (pag)"`
 	Offers    bool   `key:"offers" doc:"members ask for missing updates, and get only these; otherwise they are sent all (push)"`
 
 	Evict      bool       `key:"evict" doc:"members that are convicted are excluded (pag)"`
-	FreeRiders strict.PPM `key:"free_riders" max:"900000" doc:"fraction of the members, m0 and the following, that receive updates and forward none"`
+	FreeRiders strict.PPM `key:"free_riders" max:"900000" doc:"fraction of the members, starting at m0, that receive updates and forward none"`
 }
 
 // SetDefaults implements strict.Defaulter: the setting with which PAG was published.
@@ -218,10 +218,10 @@ func (s *Scenario) checkGossip(c *Catalog) error {
 		}
 		e := s.Entry()
 		if !s.Certifies() {
-			return s.doc.Errorf("gossip.content", "%s certifies no blocks; take pbft or rbft", e.Name)
+			return s.doc.Errorf("gossip.content", "%s certifies no blocks; use pbft or rbft", e.Name)
 		}
 		if s.Options.Resolved.Int(BlockOption) == 0 {
-			return s.doc.Errorf("options."+BlockOption, "without certified blocks there is nothing to spread; write how many requests make one")
+			return s.doc.Errorf("options."+BlockOption, "without certified blocks there is nothing to spread; set the number of requests per block")
 		}
 	}
 	if first, end := g.Measured(s.Window); first == end {
@@ -249,9 +249,9 @@ func (g *Gossip) Measured(w Window) (first, end uint64) {
 func (s *Scenario) checkMember(n Node, first, end int, allowed bool) error {
 	switch {
 	case s.Gossip == nil:
-		return fmt.Errorf("there is no member %s; describe gossip, {} will do", n)
+		return fmt.Errorf("there is no member %s; add gossip to the scenario ({} uses the defaults)", n)
 	case !allowed:
-		return fmt.Errorf("member %s is not possible here; name a replica", n)
+		return fmt.Errorf("member %s is not allowed here; name a replica", n)
 	case first >= end:
 		return fmt.Errorf("%s names no member; write the lower number first", n)
 	case end > s.Gossip.Nodes:
@@ -263,7 +263,7 @@ func (s *Scenario) checkMember(n Node, first, end int, allowed bool) error {
 // checkLeave refuses a fault in which nodes leave that cannot.
 func (s *Scenario) checkLeave(f *Fault) error {
 	if f.On != nil {
-		return fmt.Errorf("members leave at a time; write at, and leave on out")
+		return fmt.Errorf("members leave at a fixed time; write at, and leave on out")
 	}
 	for _, n := range f.Nodes {
 		if _, _, member := n.Members(); !member {

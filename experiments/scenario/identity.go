@@ -110,7 +110,7 @@ func (w Window) text() strict.Ordered {
 // have been read from a document.
 func (s *Scenario) Clone(overrides ...string) (*Scenario, error) {
 	if s.doc == nil {
-		return nil, errors.New("scenario: only one that was read from a document can be cloned")
+		return nil, errors.New("scenario: only a scenario that was read from a document can be cloned")
 	}
 	return FromDocument(s.doc, overrides...)
 }

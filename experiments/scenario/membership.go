@@ -14,13 +14,13 @@ import (
 
 // Membership has replicas come and go while a run lasts.
 type Membership struct {
-	Changes []Turnover `key:"changes" doc:"changes of the members, in order: each takes effect when the one before has, and the members are ready"`
+	Changes []Turnover `key:"changes" doc:"reconfigurations, in order; each takes effect once the previous one has and the members are ready"`
 }
 
 // Turnover is one change of the members. Replicas that join have the numbers behind the first n, in order, and nobody comes back.
 type Turnover struct {
-	At    strict.Duration `key:"at" max:"3600000000000000" doc:"when it is asked for"`
-	Join  []Node          `key:"join" doc:"replicas that become members: n is the first one that can, n+1 the next"`
+	At    strict.Duration `key:"at" max:"3600000000000000" doc:"time at which the change is requested"`
+	Join  []Node          `key:"join" doc:"replicas that join; new ids start at n and are consecutive"`
 	Leave []Node          `key:"leave" doc:"members that leave"`
 	F     int             `key:"f" min:"0" max:"8191" doc:"number of tolerated faults from then on; the same as before if left out"`
 }
@@ -46,13 +46,13 @@ func (s *Scenario) checkMembership(e *protocols.Entry) error {
 	}
 	switch {
 	case s.Mode != Sim:
-		return s.doc.Errorf("membership", "the members of real processes change by command (edgebft cluster member); leave membership out, or choose mode: sim")
+		return s.doc.Errorf("membership", "real processes are reconfigured by command (edgebft cluster member); leave membership out, or choose mode: sim")
 	case len(s.Membership.Changes) == 0:
-		return s.doc.Errorf("membership.changes", "there are none; write for example {at: 1s, join: [%d], leave: [0]}", s.N)
+		return s.doc.Errorf("membership.changes", "no changes are listed; write for example {at: 1s, join: [%d], leave: [0]}", s.N)
 	case len(s.Hosts) > 0 || s.Placement == "shared" || s.Gateways != nil:
-		return s.doc.Errorf("membership", "members change where each replica has a machine of its own, without gateways")
+		return s.doc.Errorf("membership", "reconfiguration requires one machine per replica and no gateways")
 	case s.Gossip != nil && (!s.Gossip.Blocks() || !s.Gossip.Evict):
-		return s.doc.Errorf("membership", "a gossip follows the members with content: blocks and evict: true; a stream does not depend on them")
+		return s.doc.Errorf("membership", "gossip supports reconfiguration only with content: blocks and evict: true; a stream does not depend on the replicas")
 	}
 	var members []int
 	for i := range s.N {
@@ -70,7 +70,7 @@ func (s *Scenario) checkMembership(e *protocols.Entry) error {
 			id, ok := x.Replica()
 			at := slices.Index(members, id)
 			if !ok || at < 0 {
-				return fail(i, ".leave", "%s is no member then; members are %v", x, members)
+				return fail(i, ".leave", "%s is not a member at that time; members are %v", x, members)
 			}
 			members, stay = slices.Delete(members, at, at+1), stay-1
 		}
@@ -81,7 +81,7 @@ func (s *Scenario) checkMembership(e *protocols.Entry) error {
 			members, next = append(members, next), next+1
 		}
 		if stay < least {
-			return fail(i, ".leave", "%d members stay, and %d have to, so that one of them is correct and has the state: replace them one after the other", stay, least)
+			return fail(i, ".leave", "%d members stay, but %d must stay so that one of them is correct and has the state: replace members one at a time", stay, least)
 		}
 		if c.F > 0 {
 			f = c.F

@@ -213,7 +213,7 @@ func (s *Scenario) checkSchedule(c *Catalog) error {
 	case x.Tick < strict.Duration(time.Microsecond):
 		return fail("tick", "a tick of %s; it must be at least 1us", x.Tick)
 	case x.For < 1:
-		return fail("for", "for %s; say how long priorities decide, for example 100ms", x.For)
+		return fail("for", "for %s; set how long priorities apply, for example 100ms", x.For)
 	case s.Costs != CostsNone:
 		return fail("kind", "pctcp decides when messages arrive, and ignores CPU costs: write costs: none")
 	case s.Transport == "tcp":
@@ -279,7 +279,7 @@ func (s *Scenario) resolveAdversaries(c *Catalog, e *protocols.Entry) error {
 		for _, n := range a.Nodes {
 			for _, one := range n.single() {
 				if bad[one] {
-					return s.doc.Errorf(path+".nodes", "node %s has two attacks; one node has one", one)
+					return s.doc.Errorf(path+".nodes", "node %s has two attacks; at most one is allowed", one)
 				}
 				bad[one] = true
 			}

@@ -29,28 +29,28 @@ const (
 // Scenario describes one run.
 type Scenario struct {
 	Schema int    `key:"schema" min:"1" max:"1" doc:"version of this file format"`
-	Name   string `key:"name" hash:"-" doc:"free text for people; not part of the cell id"`
+	Name   string `key:"name" hash:"-" doc:"free-form label; not part of the cell id"`
 	Mode   string `key:"mode" enum:"sim,local,cluster" doc:"deterministic simulator, local processes, or remote hosts"`
 	// Protocol of a scenario with Compose is the name of the composition.
 	Protocol string `key:"protocol" doc:"name of a registered protocol"`
 	// Compose takes the place of Protocol in a file.
-	Compose []Instance `key:"compose" later:"1" doc:"instead of protocol: kinds of instance that follow each other, the first again after the last, for example [quorum, chain, {backup: {over: pbft, k: 1, growth: 2, cap: 2048}}]"`
+	Compose []Instance `key:"compose" later:"1" doc:"instead of protocol: kinds of Abstract instance that run in a cycle, for example [quorum, chain, {backup: {over: pbft, k: 1, growth: 2, cap: 2048}}]"`
 	// N and F are 0 and -1 until resolved, unless given.
-	N int `key:"n" min:"1" max:"16384" doc:"number of replicas; the least that the protocol needs for f if left out"`
-	F int `key:"f" min:"0" max:"8191" doc:"number of tolerated faults; 1, or the most that n allows, if left out"`
+	N int `key:"n" min:"1" max:"16384" doc:"number of replicas; the minimum that the protocol needs for f if left out"`
+	F int `key:"f" min:"0" max:"8191" doc:"number of tolerated faults; 1, or the maximum that n allows, if left out"`
 	// Options are the protocol's own.
 	Options Options `key:"options" doc:"options of the protocol"`
 	// Timing is not hashed, because the values that it causes are.
 	Timing      string `key:"timing" later:"1" hash:"-" enum:"derived,fixed,long" doc:"timeouts and ledger periods that the scenario leaves out: raised to suit the topology (derived, if left out), the plain defaults (fixed), or derived with the timeouts of the protocol 64 times as long, as a reference in which none expires (long)"`
-	Clients     int    `key:"clients" min:"1" max:"1000000" doc:"number of client nodes; if left out 16, 1 beside gossip, as many as phases of the load need, or for an open load one per request of a second, 64 to 4096"`
+	Clients     int    `key:"clients" min:"1" max:"1000000" doc:"number of client nodes; if left out 16, 1 with gossip, as many as phases of the load need, or for an open load the number of requests per second, 64 to 4096"`
 	ClientHosts int    `key:"client_hosts" min:"1" max:"4096" doc:"number of hosts that the clients are spread over; at most 4 if left out"`
 	Placement   string `key:"placement" enum:"spread,shared" doc:"one host per replica, or all nodes on one host"`
 
-	Gateways *Gateways `key:"gateways" later:"1" doc:"gateways between the clients, which are devices then, and the replicas; {} has all defaults; none if left out"`
+	Gateways *Gateways `key:"gateways" later:"1" doc:"gateways between the clients (devices) and the replicas; {} uses the defaults; none if left out"`
 
-	Gossip *Gossip `key:"gossip" later:"1" doc:"members to whom content spreads, beside the committee; {} has all defaults; none if left out"`
+	Gossip *Gossip `key:"gossip" later:"1" doc:"dissemination to members outside the committee; {} uses the defaults; none if left out"`
 
-	Membership *Membership `key:"membership" later:"1" doc:"replicas that join and leave while the run lasts (pbft, rbft, xpaxos, aliph, azyzzyva, quorum, chain, zlight, etcd-raft); the first n are members at the beginning"`
+	Membership *Membership `key:"membership" later:"1" doc:"reconfiguration: replicas that join and leave during the run (pbft, rbft, xpaxos, aliph, azyzzyva, quorum, chain, zlight, etcd-raft); the first n are the initial members"`
 
 	// Hosts, if given, has the host of each replica.
 	Hosts []int `key:"hosts" later:"1" doc:"host of each replica, numbered from 0 without gaps, for example [0, 0, 1, 1]; left out: by placement"`
@@ -59,7 +59,7 @@ type Scenario struct {
 
 	Topology  string     `key:"topology" doc:"name of a topology, or a file"`
 	Transport string     `key:"transport" enum:"stream,datagram,tcp" doc:"order and loss of messages: reliable streams, datagrams, or streams with TCP's timing; if left out stream, or tcp where the topology loses packets"`
-	Loss      strict.PPM `key:"loss" max:"1000000" doc:"fraction of messages (datagram) or segments (tcp) lost, beside the packets that the topology loses"`
+	Loss      strict.PPM `key:"loss" max:"1000000" doc:"fraction of messages (datagram) or segments (tcp) lost, in addition to the packets that the topology loses"`
 	Duplicate strict.PPM `key:"duplicate" max:"1000000" doc:"fraction of messages delivered twice (datagram)"`
 	Reorder   strict.PPM `key:"reorder" max:"1000000" doc:"fraction of messages delayed past later ones (datagram)"`
 
@@ -71,7 +71,7 @@ type Scenario struct {
 	Wire   bool   `key:"wire" doc:"encode and decode every message in the simulator too"`
 
 	// Fsync belongs to real processes; "" is always.
-	Fsync string `key:"fsync" later:"1" enum:"always,never,off,drill" doc:"mode local: replicas sync their logs before they send anything (always, if left out; drill, too, and a crash loses everything that was not synced), leave that to the operating system (never), or keep no log (off); in the simulator the cost of a sync is that of the profile"`
+	Fsync string `key:"fsync" later:"1" enum:"always,never,off,drill" doc:"mode local: replicas sync their logs before they send anything (always, if left out; drill also syncs, and a crash loses everything that was not synced), leave that to the operating system (never), or keep no log (off); in the simulator the cost of a sync is that of the profile"`
 
 	Prices Prices `key:"prices" later:"1" doc:"prices of hosts, energy, traffic and storage, for the cost per transaction; 0 or left out takes those of the profiles and the topology"`
 
@@ -82,11 +82,11 @@ type Scenario struct {
 	Faults      []Fault     `key:"faults" doc:"timed faults"`
 	Adversaries []Adversary `key:"adversaries" doc:"Byzantine nodes"`
 	BeyondF     bool        `key:"beyond_f" doc:"allow more adversaries than f"`
-	Points      []string    `key:"points" later:"1" doc:"places in the code where a rare but legal event happens in a quarter of the passes (edgebft list points); for edgebft check only, never in a measured run"`
+	Points      []string    `key:"points" later:"1" doc:"failpoints to enable (edgebft list points); each triggers a rare but legal event a quarter of the times it is reached; for edgebft check only, never in a measured run"`
 
-	Seed   int64  `key:"seed" min:"0" doc:"every random draw follows from it"`
-	Trace  Trace  `key:"trace" doc:"records beside the summary"`
-	Checks Checks `key:"checks" doc:"checks while it runs"`
+	Seed   int64  `key:"seed" min:"0" doc:"seed of all random choices"`
+	Trace  Trace  `key:"trace" doc:"data to record in addition to the summary"`
+	Checks Checks `key:"checks" doc:"checks performed during the run"`
 
 	// TopologyFile and CostsFile hold the content when Topology and Costs name
 	// files.
@@ -103,12 +103,12 @@ type Scenario struct {
 // Schedule decides when messages arrive, at the beginning of a run that is explored. All other keys are 0
 // unless Kind is pctcp.
 type Schedule struct {
-	Kind string `key:"kind" enum:"delays,pctcp" doc:"delays of the network (delays, if left out), or random priorities that find every bug of that depth with a known probability (pctcp); only edgebft check honours it"`
+	Kind string `key:"kind" enum:"delays,pctcp" doc:"delays of the network (delays, if left out), or random priorities that find every bug of that depth with a known probability (pctcp); only edgebft check uses it"`
 	// Depth and Messages are the d and k of that probability.
-	Depth    int             `key:"depth" min:"0" max:"8" doc:"how many messages have to come in a certain order for the bug (pctcp)"`
-	Messages int             `key:"messages" min:"0" max:"1000000" doc:"estimate of the messages sent meanwhile (pctcp)"`
+	Depth    int             `key:"depth" min:"0" max:"8" doc:"bug depth: number of messages that must arrive in a specific order (pctcp)"`
+	Messages int             `key:"messages" min:"0" max:"1000000" doc:"estimated number of messages sent while priorities apply (pctcp)"`
 	Tick     strict.Duration `key:"tick" max:"3600000000000" doc:"time between two deliveries (pctcp)"`
-	For      strict.Duration `key:"for" max:"3600000000000000" doc:"how long priorities decide; then delays do (pctcp)"`
+	For      strict.Duration `key:"for" max:"3600000000000000" doc:"how long priorities apply; network delays apply afterwards (pctcp)"`
 }
 
 // Prices replace those of profiles, topologies and package cost where they are not 0.
@@ -120,7 +120,7 @@ type Prices struct {
 	Traffic strict.Milli `key:"traffic" max:"1000000000" doc:"US dollars per GB on every link"`
 	Storage strict.Milli `key:"storage" max:"1000000000" doc:"US dollars per GB and month; 0.08 if left out"`
 	Keep    strict.Milli `key:"keep" max:"1000000000" doc:"months that replicas keep a transaction; 12 if left out"`
-	Record  strict.Bytes `key:"record" max:"1000000000" doc:"bytes that a replica keeps of a transaction; those of its request if left out"`
+	Record  strict.Bytes `key:"record" max:"1000000000" doc:"bytes that a replica stores per transaction; the request size if left out"`
 }
 
 // PCTCP is the Kind of a Schedule of random priorities.
@@ -128,22 +128,22 @@ const PCTCP = "pctcp"
 
 // NIC describes how the network cards of the hosts treat messages of several packets.
 type NIC struct {
-	Sched   string `key:"sched" enum:"fifo,fair" doc:"how the copies of a broadcast share the card of the sender: one after the other (fifo, if left out), or packet by packet in turn"`
-	Forward string `key:"forward" enum:"cut,store" doc:"when the card of the receiver starts with a message: at its first packet (cut, if left out), or at its last"`
+	Sched   string `key:"sched" enum:"fifo,fair" doc:"how the copies of a broadcast share the sender's NIC: in sequence (fifo, if left out), or round-robin by packet (fair)"`
+	Forward string `key:"forward" enum:"cut,store" doc:"when the receiver's NIC starts on a message: at its first packet (cut, if left out), or at its last (store)"`
 }
 
 // Workload is the load, apart from the faults.
 type Workload struct {
 	App  string `key:"app" doc:"the replicated application and its clients"`
-	Kind string `key:"kind" enum:"open,closed" doc:"open: requests arrive whatever happens; closed: each client waits for its answers"`
+	Kind string `key:"kind" enum:"open,closed" doc:"open: requests arrive independently of answers; closed: each client waits for its answers"`
 	// Arrivals is the text form of package workloads/arrival.
 	Arrivals string `key:"arrivals" doc:"arrival process of an open load; poisson if left out, or that of the row of the workload table (registrations beta, channels mmpp); for example poisson, constant, mmpp:ratio=20,quiet=110s,burst=10s or beta:devices=1000,over=10s"`
 	// Rate is the offered load of all clients together.
 	Rate        strict.Rate     `key:"rate" min:"1" max:"1000000000000000" doc:"offered requests of all clients together (open)"`
-	Outstanding int             `key:"outstanding" min:"1" max:"1000000" doc:"requests that each client keeps open (closed)"`
+	Outstanding int             `key:"outstanding" min:"1" max:"1000000" doc:"requests that each client keeps in flight (closed)"`
 	Think       strict.Duration `key:"think" max:"3600000000000" doc:"pause of a client between an answer and its next request (closed)"`
-	Pauses      string          `key:"pauses" later:"1" enum:"constant,exponential" doc:"how the pauses vary: not at all (constant, if left out), or exponentially with think as the mean, so that requests come at random (closed)"`
-	Phases      []Phase         `key:"phases" later:"1" doc:"how many of the clients are active from when on, for example [{at: 0s, clients: 1}, {at: 5s, clients: 50}]; all of them always if left out (closed)"`
+	Pauses      string          `key:"pauses" later:"1" enum:"constant,exponential" doc:"distribution of think times: constant (if left out), or exponential with mean think (closed)"`
+	Phases      []Phase         `key:"phases" later:"1" doc:"number of active clients over time, for example [{at: 0s, clients: 1}, {at: 5s, clients: 50}]; all clients if left out (closed)"`
 	// RequestBytes and ReplyBytes are the payload sizes of micro.
 	RequestBytes strict.Bytes    `key:"request_bytes" max:"1048000" doc:"payload of a request (micro)"`
 	ReplyBytes   strict.Bytes    `key:"reply_bytes" max:"1048000" doc:"payload of a reply (micro)"`
@@ -153,7 +153,7 @@ type Workload struct {
 	Keys         int             `key:"keys" min:"1" max:"1048576" doc:"number of keys or devices, of all client hosts together"`
 	Options      Options         `key:"options" doc:"options of the application"`
 
-	Trace string `key:"trace" later:"1" doc:"file of requests that are played as they were recorded (go doc ./workloads/replay has the format), instead of rate and arrivals (open; micro, kv and w11)"`
+	Trace string `key:"trace" later:"1" doc:"file of recorded requests to replay (go doc ./workloads/replay has the format), instead of rate and arrivals (open; micro, kv and w11)"`
 
 	// Process is Arrivals and Rate of a resolved open workload, TraceFile the content of Trace.
 	Process   arrival.Config
@@ -164,8 +164,8 @@ type Workload struct {
 
 // Phase is a part of a closed load with a number of active clients, spread over their hosts.
 type Phase struct {
-	At      strict.Duration `key:"at" max:"3600000000000000" doc:"when it begins, from the start of the run"`
-	Clients int             `key:"clients" min:"0" max:"1000000" doc:"active clients, as many on each host as on the others or one more"`
+	At      strict.Duration `key:"at" max:"3600000000000000" doc:"start of the phase, relative to the start of the run"`
+	Clients int             `key:"clients" min:"0" max:"1000000" doc:"active clients, spread evenly over the hosts"`
 }
 
 // Window is the measured part of a run.
@@ -225,7 +225,7 @@ func (w Window) Total() time.Duration { return (w.Warmup + w.Measure + w.Cooldow
 // Trace selects the records beside the summary.
 type Trace struct {
 	Record   string       `key:"record" enum:"none,events,full" doc:"nothing, protocol events only, or every message"`
-	Cap      strict.Bytes `key:"cap" min:"1" doc:"bound of the recorded trace, and of the text of the recorded requests"`
+	Cap      strict.Bytes `key:"cap" min:"1" doc:"size limit of the recorded trace, and of the text of the recorded requests"`
 	Requests bool         `key:"requests" doc:"record every request, up to cap"`
 }
 
@@ -233,8 +233,8 @@ type Trace struct {
 type Checks struct {
 	Linearizability bool            `key:"linearizability" doc:"check the client histories"`
 	Timeout         strict.Duration `key:"timeout" min:"1" max:"3600000000000000" doc:"budget of the linearizability check; beyond it the verdict is undecided"`
-	Liveness        bool            `key:"liveness" doc:"all requests must be answered after the network calms"`
-	LivenessBound   strict.Duration `key:"liveness_bound" max:"3600000000000000" doc:"how long that may take, and how long all clients may wait in calm; 0 is a minute"`
+	Liveness        bool            `key:"liveness" doc:"all requests must be answered after the network stabilises (GST)"`
+	LivenessBound   strict.Duration `key:"liveness_bound" max:"3600000000000000" doc:"time allowed for those answers, and the longest allowed stall of all clients while no fault is active; 0 is a minute"`
 	Throughput      bool            `key:"throughput" later:"1" doc:"after the faults and a warm-up, one of 16 windows must reach the share of the fault-free rate that the protocol declares; for edgebft check only"`
 }
 

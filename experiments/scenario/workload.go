@@ -20,9 +20,9 @@ func (s *Scenario) resolveTrace(c *Catalog) error {
 	}
 	switch {
 	case w.Kind != "open":
-		return s.doc.Errorf("workload.trace", "requests of a trace come at their times, also when answers are late; write kind: open")
+		return s.doc.Errorf("workload.trace", "a trace replays requests at their recorded times, even when answers are late; write kind: open")
 	case w.Rate != 0 || w.Arrivals != "":
-		return s.doc.Errorf("workload.trace", "a trace says when requests come; leave rate and arrivals out")
+		return s.doc.Errorf("workload.trace", "a trace defines the arrival times; leave rate and arrivals out")
 	}
 	var err error
 	w.TraceFile, err = s.readFile(c, "workload.trace", w.Trace, func(path string, data []byte) (err error) {
@@ -96,7 +96,7 @@ func (s *Scenario) resolveWorkload(c *Catalog, e *protocols.Entry) (*App, error)
 			w.Outstanding = 1
 		}
 		if w.Outstanding > e.Outstanding {
-			return fail("outstanding", "%s lets a client have %d requests open, not %d; use more clients", e.Name, e.Outstanding, w.Outstanding)
+			return fail("outstanding", "%s allows %d outstanding requests per client, not %d; use more clients", e.Name, e.Outstanding, w.Outstanding)
 		}
 	}
 	classes := make([]string, 0, len(w.Mix))

@@ -325,10 +325,10 @@ func verdictOn(c suite.Check, m checked) Verdict {
 // claimed describes the bounds of a check, as the end of a sentence.
 func claimed(c suite.Check) (text string) {
 	if c.Min != nil {
-		text += fmt.Sprintf("; claimed is at least %s", *c.Min)
+		text += fmt.Sprintf("; the claim is at least %s", *c.Min)
 	}
 	if c.Max != nil {
-		text += fmt.Sprintf("; claimed is at most %s", *c.Max)
+		text += fmt.Sprintf("; the claim is at most %s", *c.Max)
 	}
 	return text
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package stats judges runs and compares them by fixed rules.
+// Package stats evaluates runs and compares them by fixed rules.
 //
 //   - [Judge] applies the steady-state test and the validity gates to one run.
 //   - [Summarise] gives the median with its exact non-parametric confidence
@@ -23,8 +23,7 @@
 //   - An open run is saturated when the backlog grows in both halves, by more than
 //     a hundredth of what was offered and by at least ten requests, or when more
 //     than a hundredth of the requests failed or timed out.
-//   - In the simulator the generator is late only because all clients wait. That is excused, and the run
-//     called saturated instead of invalid, only where a lane, all cores, the disk or the link of a replica
-//     worked for nine tenths of the window. Otherwise there were simply too few clients, and the measured
-//     limit is theirs.
+//   - In the simulator the generator is late only because all clients wait. That is excused, and the run called
+//     saturated instead of invalid, only where a lane, all cores, the disk or the link of a replica was busy for nine
+//     tenths of the window. Otherwise there were simply too few clients, and the measured limit is theirs.
 package stats

@@ -58,5 +58,5 @@ func FaultNote(c *scenario.Catalog, groups []*Group, rename func(string) string)
 			parts = append(parts, withstood[m]+" ("+strings.Join(list, ", ")+")")
 		}
 	}
-	return "The protocols do not withstand the same faults: " + strings.Join(parts, "; ") + "."
+	return "The protocols do not tolerate the same faults: " + strings.Join(parts, "; ") + "."
 }

@@ -28,7 +28,7 @@ func TestFaultNote(t *testing.T) {
 		}
 		return FaultNote(known, groups, strings.ToUpper)
 	}
-	require.Equal(t, "The protocols do not withstand the same faults: crashes only (ETCD-RAFT); Byzantine replicas unless the network fails, too (XPAXOS); "+
+	require.Equal(t, "The protocols do not tolerate the same faults: crashes only (ETCD-RAFT); Byzantine replicas unless the network fails, too (XPAXOS); "+
 		"Byzantine replicas whatever the network does (PBFT, RBFT).", note("rbft", "xpaxos", "pbft", "etcd-raft", "pbft"))
 	require.Contains(t, note("xpaxos", "[quorum, backup]"), "whatever the network does")
 	require.Empty(t, note("pbft", "rbft", "aliph"))

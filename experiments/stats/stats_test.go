@@ -287,7 +287,7 @@ func TestBoundsHaveUnits(t *testing.T) {
 		{text: "{metric: throughput, max: 5ms}", err: `throughput is measured in ops/s: rate "5ms" has the unknown unit "ms"; allowed: /s, k/s, M/s, /min, k/min, /h`},
 		{text: "{metric: bytes_per_req, min: 5ms}", err: `thresholds[0].min: bytes_per_req is measured in B/op: size "5ms" has the unknown unit "ms"; allowed: B, kB`},
 		{text: "{metric: view_changes, max: 3/s}", err: `view_changes is measured in 1: "3/s" has the unit "/s"; allowed is a plain number`},
-		{text: "{metric: latency_p99, max: 5lightyears}", err: `"5lightyears" is no limit; write a plain number`},
+		{text: "{metric: latency_p99, max: 5lightyears}", err: `"5lightyears" is not a valid limit; write a plain number`},
 		{text: "{metric: latency_p99, max: 0.0001}", err: "at most three decimals"},
 		{text: "{metric: latency_p99, max: -1ms}", err: "-1ms is negative"},
 		{text: "{metric: latency_p99, max: big}", err: `"big"`},

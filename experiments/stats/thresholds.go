@@ -59,7 +59,7 @@ func breachesOf(s *suite.Suite, t suite.Threshold, groups []*Group) ([]Breach, e
 					// Nothing to be below of: the system is at its worst, not excused.
 					if key := fmt.Sprintf("%s\x00%d", seriesKey(g), r.Manifest.Seed); !lost[key] {
 						lost[key] = true
-						out = append(out, Breach{t, r.Manifest.Cell, fmt.Sprintf("no load of %s (seed %d) keeps %s at or below %s without saturation, so there is no peak load of which %s below %s could be judged", seriesLabel(g), r.Manifest.Seed, cap.Name, s.Auto.Cap, m.Name, t.BelowLoad)})
+						out = append(out, Breach{t, r.Manifest.Cell, fmt.Sprintf("no load of %s (seed %d) keeps %s at or below %s without saturation, so there is no peak load, and %s below %s of it cannot be checked", seriesLabel(g), r.Manifest.Seed, cap.Name, s.Auto.Cap, m.Name, t.BelowLoad)})
 					}
 					continue
 				}
@@ -68,7 +68,7 @@ func breachesOf(s *suite.Suite, t suite.Threshold, groups []*Group) ([]Breach, e
 				}
 			}
 			if !ok {
-				out = append(out, Breach{t, r.Manifest.Cell, fmt.Sprintf("%s of %s (cell %s) has no value, since %s: the bound is not kept", m.Name, g.Label(), r.Manifest.Cell, why)})
+				out = append(out, Breach{t, r.Manifest.Cell, fmt.Sprintf("%s of %s (cell %s) has no value, since %s: the bound is not met", m.Name, g.Label(), r.Manifest.Cell, why)})
 				continue
 			}
 			for _, b := range []struct {

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package store keeps results as plain files: one directory per cell, written
-// beside the final place, sealed by SHA256SUMS and renamed into it, so that a
-// crash leaves no half cell.
+// Package store keeps results as plain files: one directory per cell, written to a temporary location, sealed by
+// SHA256SUMS and renamed into place, so that a crash leaves no partial cell.
 //
 //	results/<suite>/
 //	  suite.resolved.yaml
@@ -22,5 +21,5 @@
 // Every read checks SHA256SUMS. A truncated or changed file is an error that
 // names the file and the fix; it is never skipped.
 //
-// Package sweep decides which cells run; packages result and stats say what a run means.
+// Package sweep decides which cells run; packages result and stats interpret a run.
 package store

@@ -63,7 +63,7 @@ type Axis = scenario.Axis
 func NewManifest(s *scenario.Scenario, suite string, axes []Axis, env *Environment) *Manifest {
 	text, err := json.Marshal(s)
 	if err != nil {
-		panic("store: a scenario always has a JSON form: " + err.Error())
+		panic("store: cannot encode the scenario as JSON: " + err.Error())
 	}
 	m := &Manifest{
 		Schema: ManifestSchema, Command: os.Args, Suite: suite, Cell: s.ID(), ConfigHash: s.Hash(), Axes: axes,
@@ -80,7 +80,7 @@ func NewManifest(s *scenario.Scenario, suite string, axes []Axis, env *Environme
 func (m *Manifest) encode() []byte {
 	b, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
-		panic("store: a manifest always has a JSON form: " + err.Error())
+		panic("store: cannot encode the manifest as JSON: " + err.Error())
 	}
 	return append(b, '\n')
 }
@@ -93,7 +93,7 @@ func decodeManifest(data []byte) (*Manifest, error) {
 		return nil, err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("something follows the JSON object")
+		return nil, errors.New("unexpected data after the JSON object")
 	}
 	if m.Schema != ManifestSchema {
 		return nil, fmt.Errorf("schema %d is not known; this program reads %d", m.Schema, ManifestSchema)
@@ -121,7 +121,7 @@ func (m *Manifest) Flat() map[string]string {
 	d.UseNumber()
 	var tree map[string]any
 	if err := d.Decode(&tree); err != nil {
-		panic("store: a manifest always has a JSON form: " + err.Error())
+		panic("store: cannot encode the manifest as JSON: " + err.Error())
 	}
 	out := map[string]string{}
 	var walk func(path string, v any)
@@ -134,7 +134,7 @@ func (m *Manifest) Flat() map[string]string {
 		case []any:
 			b, err := json.Marshal(v)
 			if err != nil {
-				panic("store: what was JSON stays JSON: " + err.Error())
+				panic("store: cannot reformat JSON: " + err.Error())
 			}
 			out[path] = string(b)
 		default:

@@ -129,7 +129,7 @@ func readChecked(dir, name, sum string) ([]byte, error) {
 		return nil, fmt.Errorf("result store: %w", err)
 	}
 	if got := sha256.Sum256(data); hex.EncodeToString(got[:]) != sum {
-		return nil, corrupt(path, fmt.Sprintf("is damaged or was changed: its SHA-256 (%d bytes) is not that of %s", len(data), SumsFile))
+		return nil, corrupt(path, fmt.Sprintf("is corrupt or was changed: its SHA-256 (%d bytes) does not match %s", len(data), SumsFile))
 	}
 	return data, nil
 }

@@ -59,7 +59,7 @@ type Store struct {
 // failed wraps an error of the store, with advice for a full disk.
 func failed(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fmt.Errorf("result store: %w; make room and run the same command again: recorded cells are kept", err)
+		return fmt.Errorf("result store: %w; free disk space and run the same command again: recorded cells are kept", err)
 	}
 	return fmt.Errorf("result store: %w", err)
 }

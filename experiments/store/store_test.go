@@ -107,10 +107,10 @@ func TestDamageNamesFileAndFix(t *testing.T) {
 		damage func(path string, data []byte)
 		want   string
 	}{
-		{SummaryFile, func(p string, d []byte) { require.NoError(t, os.WriteFile(p, d[:len(d)/2], 0o644)) }, "summary.json: is damaged or was changed"},
-		{LoadFile, func(p string, d []byte) { d[10] ^= 1; require.NoError(t, os.WriteFile(p, d, 0o644)) }, "load.csv.zst: is damaged"},
+		{SummaryFile, func(p string, d []byte) { require.NoError(t, os.WriteFile(p, d[:len(d)/2], 0o644)) }, "summary.json: is corrupt or was changed"},
+		{LoadFile, func(p string, d []byte) { d[10] ^= 1; require.NoError(t, os.WriteFile(p, d, 0o644)) }, "load.csv.zst: is corrupt"},
 		{HLogFile, func(p string, _ []byte) { require.NoError(t, os.Remove(p)) }, "latency.hlog: is missing, but listed"},
-		{ManifestFile, func(p string, d []byte) { require.NoError(t, os.WriteFile(p, nil, 0o644)) }, "manifest.json: is damaged"},
+		{ManifestFile, func(p string, d []byte) { require.NoError(t, os.WriteFile(p, nil, 0o644)) }, "manifest.json: is corrupt"},
 		{SumsFile, func(p string, d []byte) { require.NoError(t, os.Remove(p)) }, "SHA256SUMS: is missing, so the cell is not complete"},
 		{SumsFile, func(p string, d []byte) { require.NoError(t, os.WriteFile(p, d[:len(d)-5], 0o644)) }, "SHA256SUMS: is truncated"},
 		{SumsFile, func(p string, d []byte) { require.NoError(t, os.WriteFile(p, []byte("x\n"), 0o644)) }, "line 1 is not a hash and a name"},

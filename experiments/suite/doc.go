@@ -11,10 +11,10 @@
 //	base: {protocol: pbft, ...}                  a scenario
 //	matrix:                                      cross product, in this order
 //	  protocol: [pbft, raft]
-//	  workload.rate: [1k/s, 5k/s, auto]          auto: look for the knee, see Auto
+//	  workload.rate: [1k/s, 5k/s, auto]          auto: find saturation, see Auto
 //	  seed: {count: 7, from: 1}
 //	  variant: {calm: {}, crash: {faults: [..]}} named sets of overrides
-//	runs: [{name: x, set: {..}, matrix: {..}}]   cells beside the matrix
+//	runs: [{name: x, set: {..}, matrix: {..}}]   cells in addition to the matrix
 //	exclude: [{protocol: raft, fault_class: byzantine}]
 //	profiles: {laptop: {matrix.seed: {count: 3}, base.window.measure: 1s}}
 //	modes: {local: {matrix.f: [1], runs: []}}    what --mode changes
@@ -22,5 +22,5 @@
 //	thresholds: [{metric: latency_p99, max: 500ms}] in a unit of the metric, or plain in its own
 //	claims, published, figures                   see their types
 //
-// It does not run anything (package sweep) and judges nothing (package stats).
+// Package sweep runs the cells, and package stats evaluates them.
 package suite

@@ -47,7 +47,7 @@ type ListCell struct {
 	Run      string              `key:"run"`
 	Axes     []scenario.Axis     `key:"axes"`
 	Shared   []scenario.Position `key:"shared" doc:"further runs and coordinates that have the same scenario"`
-	Auto     bool                `key:"auto" doc:"look for the knee"`
+	Auto     bool                `key:"auto" doc:"search for the saturation point"`
 	Scenario Base                `key:"scenario"`
 }
 
@@ -507,7 +507,7 @@ func FindShard(text string, getenv func(string) string) (Shard, error) {
 	}
 	switch {
 	case index == "":
-		return fail("neither %s nor %s is set, so this is no task of an array; write i/N, for example 3/200", slurmIndex, kubernetesIndex)
+		return fail("neither %s nor %s is set, so this is not a task of a job array; write i/N, for example 3/200", slurmIndex, kubernetesIndex)
 	case given:
 		s, err := ParseShard(index + "/" + n)
 		if err != nil {
@@ -515,18 +515,18 @@ func FindShard(text string, getenv func(string) string) (Shard, error) {
 		}
 		return s, nil
 	case name == kubernetesIndex:
-		return fail("%s has the number of this part, but not how many there are; write auto/N, where N is .spec.completions of the job", name)
+		return fail("%s gives the shard index but not the shard count; write auto/N, where N is .spec.completions of the job", name)
 	}
 	var v [4]int64
 	for i, name := range []string{slurmIndex, "SLURM_ARRAY_TASK_MIN", "SLURM_ARRAY_TASK_MAX", "SLURM_ARRAY_TASK_COUNT"} {
 		var err error
 		if v[i], err = strict.ParseInt(getenv(name)); err != nil {
-			return fail("%s is %q, which is no number; write auto/N", name, getenv(name))
+			return fail("%s is %q, which is not a number; write auto/N", name, getenv(name))
 		}
 	}
 	id, first, last, count := v[0], v[1], v[2], v[3]
 	if count != last-first+1 {
-		return fail("the array has %d tasks between %d and %d, so it is a part of another one; write auto/N with the N of the whole", count, first, last)
+		return fail("the array has %d tasks between %d and %d, so it is part of a larger array; write auto/N with the N of the whole array", count, first, last)
 	}
 	return ParseShard(fmt.Sprintf("%d/%d", id-first, count))
 }

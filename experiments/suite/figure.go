@@ -17,7 +17,7 @@ import (
 type Figure struct {
 	Name  string `key:"name" doc:"file name; the kind if left out"`
 	Kind  string `key:"kind" enum:"tput-latency,peak-n,latency-n,messages-n,bytes-n,latency-cdf,latency-tail,fault-timeline,load-classes,bars,robustness,instances,switching,ratio,metric-clients,metric-axis,gossip-upload,gossip-causes,gossip-reached,gossip-timeline,disclosure,scorecard,claims" doc:"kind of figure"`
-	By    string `key:"by" doc:"axis that makes the series; protocol if left out"`
+	By    string `key:"by" doc:"axis that defines the series; protocol if left out"`
 	X     string `key:"x" doc:"axis of the suite whose values are numbers, for example gossip.nodes (metric-axis)"`
 	Y     string `key:"y" doc:"metric of the vertical axis, where the kind leaves a choice"`
 	Band  string `key:"band" doc:"second metric, drawn as a thin line"`
@@ -32,20 +32,20 @@ type Figure struct {
 	// Published are points that others have published.
 	Published Curves `key:"published" doc:"published points [x, y] by series in the units of the axes, drawn as thin lines (tput-latency, metric-axis, gossip-upload)"`
 
-	Heading string `key:"heading" doc:"text within the figure, above all else; papers have the caption instead"`
+	Heading string `key:"heading" doc:"title at the top of the figure; papers use the caption instead"`
 	XLabel  string `key:"x_label" doc:"label of the horizontal axis"`
-	YLabel  string `key:"y_label" doc:"label of the vertical axis, of several panels the highest"`
+	YLabel  string `key:"y_label" doc:"label of the vertical axis (of the top panel if there are several)"`
 	XScale  string `key:"x_scale" enum:"linear,log,log2" doc:"scale of the horizontal axis; log2 is logarithmic with a tick at each value of the data"`
-	YScale  string `key:"y_scale" enum:"linear,log,log2" doc:"scale of the vertical axis, of several panels the highest"`
+	YScale  string `key:"y_scale" enum:"linear,log,log2" doc:"scale of the vertical axis (of the top panel if there are several)"`
 	// Limits are in the unit of their axis.
-	XMin *Limit `key:"x_min" doc:"where the horizontal axis begins, in its unit"`
-	XMax *Limit `key:"x_max" doc:"where the horizontal axis ends"`
-	YMin *Limit `key:"y_min" doc:"where the vertical axis begins, of several panels that of the highest"`
-	YMax *Limit `key:"y_max" doc:"where the vertical axis ends"`
+	XMin *Limit `key:"x_min" doc:"minimum of the horizontal axis, in its unit"`
+	XMax *Limit `key:"x_max" doc:"maximum of the horizontal axis"`
+	YMin *Limit `key:"y_min" doc:"minimum of the vertical axis (of the top panel if there are several)"`
+	YMax *Limit `key:"y_max" doc:"maximum of the vertical axis"`
 	// Series are named as in the figure, or by the value of the axis that makes them.
 	Order   []string          `key:"order" doc:"names of series in the order of the legend; others follow"`
 	Names   map[string]string `key:"names" doc:"names of series in the figure, for example {pbft: PBFT}"`
-	Colours map[string]Colour `key:"colours" doc:"colours of series, for example {mine: black}; a protocol has its own in all figures otherwise"`
+	Colours map[string]Colour `key:"colours" doc:"colours of series, for example {mine: black}; by default a protocol has the same colour in all figures"`
 	Panels  []string          `key:"panels" doc:"which panels are drawn, of fault-timeline: throughput, latency, messages, waiting, view; of instances: throughput, latency, instance"`
 	Width   strict.Length     `key:"width" min:"40000" max:"600000" doc:"width on paper, for example 85mm; that of the style if left out"`
 	Height  strict.Length     `key:"height" min:"30000" max:"600000" doc:"height on paper; it follows from the width if left out"`
@@ -65,7 +65,7 @@ func (l *Limit) DecodeNode(v *strict.Value) error {
 	}
 	n, err := b.Number()
 	if err != nil {
-		return v.Errorf("%q is no plain number; limits are in the unit that the axis has", string(b))
+		return v.Errorf("%q is not a plain number; limits use the unit of the axis", string(b))
 	}
 	*l = Limit(n)
 	return nil
@@ -88,7 +88,7 @@ var hexColour = regexp.MustCompile(`^#[0-9A-Fa-f]{6}$`)
 // ParseScalar implements strict.Scalar.
 func (c *Colour) ParseScalar(text string) error {
 	if !slices.Contains(ColourNames(), text) && !hexColour.MatchString(text) {
-		return fmt.Errorf("%q is no colour%s, or \"#RRGGBB\"", text, strict.Suggest(text, ColourNames()))
+		return fmt.Errorf("%q is not a valid colour%s, or \"#RRGGBB\"", text, strict.Suggest(text, ColourNames()))
 	}
 	*c = Colour(text)
 	return nil
@@ -128,11 +128,11 @@ func (f *Figure) check() (key, reason string) {
 	case f.Kind == "":
 		return "", "a figure needs a kind"
 	case strings.ContainsAny(f.FigureName(), `/\ .`):
-		return "name", fmt.Sprintf("%q is not a possible file name; use letters, digits and -", f.Name)
+		return "name", fmt.Sprintf("%q is not a valid file name; use letters, digits and -", f.Name)
 	case len(f.Published) > 0 && !slices.Contains([]string{"tput-latency", "metric-axis", "gossip-upload"}, f.Kind):
 		return "published", f.Kind + " has no published points; tput-latency, metric-axis and gossip-upload have"
 	case (f.X != "") != (f.Kind == "metric-axis"):
-		return "x", "a figure of kind metric-axis needs x, and no other has it"
+		return "x", "a figure of kind metric-axis needs x, and no other kind accepts it"
 	case (len(f.Claims) > 0) != (f.Kind == "claims"):
 		return "claims", "a figure of kind claims needs the ids of claims, and no other kind has them"
 	case f.PanelBy == "" || f.PanelBy == OnePanel:
@@ -147,7 +147,7 @@ func (f *Figure) check() (key, reason string) {
 			given bool
 		}{{"x_scale", f.XScale != ""}, {"x_min", f.XMin != nil}, {"x_max", f.XMax != nil}, {"y_scale", f.YScale != "" && f.YScale != "linear"}} {
 			if x.given {
-				return x.key, "a figure of kind " + f.Kind + " has bars, which stand beside each other on a linear axis; leave it out"
+				return x.key, "a figure of kind " + f.Kind + " has bars, which are drawn side by side on a linear axis; leave it out"
 			}
 		}
 	}
@@ -162,7 +162,7 @@ func (f *Figure) check() (key, reason string) {
 		if a.scale != "" && a.scale != "linear" {
 			for i, l := range []*Limit{a.min, a.max} {
 				if l != nil && *l <= 0 {
-					return a.axis + []string{"_min", "_max"}[i], fmt.Sprintf("%v has no place on a logarithmic axis; write more than 0, or %s_scale: linear", *l, a.axis)
+					return a.axis + []string{"_min", "_max"}[i], fmt.Sprintf("%v cannot be shown on a logarithmic axis; write more than 0, or %s_scale: linear", *l, a.axis)
 				}
 			}
 		}
@@ -179,7 +179,7 @@ func (f *Figure) check() (key, reason string) {
 	for i, p := range f.Panels {
 		switch {
 		case known == nil:
-			return "panels", "a figure of kind " + f.Kind + " has one panel; fault-timeline and instances let choose"
+			return "panels", "a figure of kind " + f.Kind + " has one panel; only fault-timeline and instances have selectable panels"
 		case !slices.Contains(known, p):
 			return "panels", fmt.Sprintf("there is no panel %q%s", p, strict.Suggest(p, known))
 		case slices.Contains(f.Panels[:i], p):

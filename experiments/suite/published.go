@@ -18,14 +18,14 @@ type Published struct {
 	Metric string `key:"metric" doc:"metric that they are compared with"`
 	Where  Match  `key:"where" doc:"cells that are compared"`
 	To     Match  `key:"to" doc:"baseline cells: each value is divided by theirs, and the numbers are ratios"`
-	By     string `key:"by" doc:"axis or field whose values have the numbers; metric if they belong to metrics, such as outage[1] and outage[2]"`
+	By     string `key:"by" doc:"axis or field by whose values the numbers are keyed; metric if they belong to metrics, such as outage[1] and outage[2]"`
 	// Values that are not comparable have a reason, each or all together.
-	Values        Numbers    `key:"values" doc:"the numbers, with units as the bounds of claims have them; one that needs a reason of its own is written {value: 5ms, reason: why it differs} or {value: 5ms, not_comparable: why}"`
+	Values        Numbers    `key:"values" doc:"published values, with units as in the bounds of claims; a value with its own reason is written {value: 5ms, reason: why it differs} or {value: 5ms, not_comparable: why}"`
 	Tolerance     strict.PPM `key:"tolerance" max:"1000000" doc:"largest relative difference that counts as agreement; 10% if left out"`
-	Bound         string     `key:"bound" enum:"min,max" doc:"the numbers are the least, or the highest, of many published ones: ours agree beyond them, too"`
-	Reason        string     `key:"reason" doc:"one line: why ours differ"`
-	NotComparable string     `key:"not_comparable" doc:"one line: why they say little about each other; no difference counts then"`
-	Figure        string     `key:"figure" doc:"figure of this suite that draws published points beside ours"`
+	Bound         string     `key:"bound" enum:"min,max" doc:"the numbers are the minimum or maximum of many published values, so results above the minimum or below the maximum also agree"`
+	Reason        string     `key:"reason" doc:"one line: why the results differ"`
+	NotComparable string     `key:"not_comparable" doc:"one line: why the results are not comparable; differences are then ignored"`
+	Figure        string     `key:"figure" doc:"figure of this suite that draws published points with the results"`
 }
 
 // DefaultTolerance is that of published numbers that name none.

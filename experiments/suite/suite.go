@@ -22,23 +22,23 @@ var embedded embed.FS
 // Suite is a suite file.
 type Suite struct {
 	Name      string      `key:"suite" doc:"name of the suite and of its result directory"`
-	Doc       string      `key:"doc" doc:"one line for people"`
+	Doc       string      `key:"doc" doc:"one-line description"`
 	Question  string      `key:"question" doc:"question that the suite answers"`
 	Mode      string      `key:"mode" enum:"sim,local,cluster" doc:"mode of every cell"`
 	Base      Base        `key:"base" doc:"the scenario that the axes vary"`
 	Matrix    Matrix      `key:"matrix" doc:"axes by path in the scenario; their cross product is run"`
-	Runs      []Run       `key:"runs" doc:"cells beside the matrix"`
+	Runs      []Run       `key:"runs" doc:"cells in addition to the matrix"`
 	Exclude   []Match     `key:"exclude" doc:"cells to leave out: all of the keys must match"`
 	Profiles  Profiles    `key:"profiles" doc:"named overrides of this file, for example laptop and paper"`
 	Modes     Profiles    `key:"modes" doc:"overrides of this file that --mode applies after the profile, by mode; real processes are then compared with the simulator"`
-	Auto      Auto        `key:"auto" doc:"search for the knee, for the rate auto"`
+	Auto      Auto        `key:"auto" doc:"search for the saturation point, used with rate: auto"`
 	Figures   []Figure    `key:"figures" doc:"figures to draw"`
-	Columns   []string    `key:"columns" doc:"metrics in the table of results beside those that it always has, for example energy_j_per_req"`
+	Columns   []string    `key:"columns" doc:"additional metrics for the table of results, for example energy_j_per_req"`
 	Claims    []Claim     `key:"claims" doc:"claims that the results shall support"`
-	Published []Published `key:"published" doc:"published numbers, printed beside those of the suite"`
+	Published []Published `key:"published" doc:"published numbers, printed next to the results of the suite"`
 	// QuickCPU is the base of all time estimates, for any part of the suite and any profile.
-	QuickCPU   strict.Duration `key:"quick_cpu" doc:"CPU time of the suite in the profile quick, or as it is if it has none, as measured"`
-	Thresholds []Threshold     `key:"thresholds" doc:"bounds that every matching cell must keep"`
+	QuickCPU   strict.Duration `key:"quick_cpu" doc:"measured CPU time of the suite with the profile quick, or without a profile if it has none"`
+	Thresholds []Threshold     `key:"thresholds" doc:"bounds that every matching cell must meet"`
 	Cells      []ListCell      `key:"cells" doc:"a list of cells as printed by sweep expand --json, instead of base and matrix"`
 
 	doc     *strict.Document
@@ -235,13 +235,13 @@ type Claim struct {
 // Check is the test behind a claim. Exactly one of Ratio and Value names a
 // metric.
 type Check struct {
-	Ratio string        `key:"ratio" doc:"metric whose ratio of is to is bounded"`
+	Ratio string        `key:"ratio" doc:"metric whose ratio is bounded: the cells selected by of, divided by those selected by to"`
 	Of    Match         `key:"of" doc:"numerator"`
 	To    Match         `key:"to" doc:"denominator"`
 	Value string        `key:"value" doc:"metric that is bounded itself; outage[1] is the length of the first outage of a run, before_outage[1] and after_outage[1] the throughput around it"`
 	Where Match         `key:"where" doc:"cells of value"`
-	Min   *strict.Bound `key:"min" doc:"least ratio, or least value: with its unit (10k/s, 5ms, 4kB), or a plain number in the unit of the metric (ops/s, ms, B, 1)"`
-	Max   *strict.Bound `key:"max" doc:"most ratio or value, written as min is"`
+	Min   *strict.Bound `key:"min" doc:"minimum ratio or value: with its unit (10k/s, 5ms, 4kB), or a plain number in the unit of the metric (ops/s, ms, B, 1)"`
+	Max   *strict.Bound `key:"max" doc:"maximum ratio or value, in the same format as min"`
 	Over  string        `key:"over" doc:"metric of the denominator, if it differs from that of ratio; for example peak_tput"`
 	// ForEach turns the check into one check per configuration.
 	ForEach []string `key:"for_each" doc:"axes or fields, for example [protocol, f]: every configuration that of or where selects is checked, a ratio against the cells of to that have the same values of these keys"`
@@ -258,9 +258,9 @@ func (c *Check) Subject() Match {
 
 // Threshold bounds a metric of every matching cell.
 type Threshold struct {
-	Metric string        `key:"metric" doc:"what is bounded"`
-	Min    *strict.Bound `key:"min" doc:"least value: with its unit (10k/s, 5ms, 4kB), or a plain number in the unit of the metric (ops/s, ms, B, 1)"`
-	Max    *strict.Bound `key:"max" doc:"most value, written as min is"`
+	Metric string        `key:"metric" doc:"metric that is bounded"`
+	Min    *strict.Bound `key:"min" doc:"minimum value: with its unit (10k/s, 5ms, 4kB), or a plain number in the unit of the metric (ops/s, ms, B, 1)"`
+	Max    *strict.Bound `key:"max" doc:"maximum value, in the same format as min"`
 	// BelowLoad applies the bound only to cells whose offered load is below this
 	// share of the peak of their series.
 	BelowLoad strict.Milli `key:"below_load" max:"1000" doc:"only cells below this share of the peak load, for example 0.8"`
@@ -273,7 +273,7 @@ type Threshold struct {
 // than Precision.
 type Auto struct {
 	Cap       strict.Duration `key:"cap" min:"1" doc:"latency cap"`
-	Metric    string          `key:"metric" enum:"latency_p50,latency_p95,latency_p99" doc:"what must stay below the cap"`
+	Metric    string          `key:"metric" enum:"latency_p50,latency_p95,latency_p99" doc:"metric that must stay below the cap"`
 	From      strict.Rate     `key:"from" min:"1000000" doc:"first rate"`
 	To        strict.Rate     `key:"to" min:"1000000" max:"1000000000000000" doc:"highest rate"`
 	Precision strict.PPM      `key:"precision" min:"1000" max:"500000" doc:"width of the final bracket"`
@@ -397,7 +397,7 @@ func (s *Suite) check() error {
 		return s.doc.Errorf("suite", "a suite needs a name: suite: peak")
 	}
 	if strings.ContainsAny(s.Name, `/\ `) || s.Name == "." || s.Name == ".." || s.Name == "latest" {
-		return s.doc.Errorf("suite", "%q is not a possible name of a directory; use letters, digits and -", s.Name)
+		return s.doc.Errorf("suite", "%q is not a valid directory name; use letters, digits and -", s.Name)
 	}
 	if len(s.Cells) > 0 {
 		if s.Base.v != nil || len(s.Matrix.axes) > 0 || len(s.Runs) > 0 {
@@ -417,7 +417,7 @@ func (s *Suite) check() error {
 	names := map[string]bool{}
 	for i, r := range s.Runs {
 		if r.Name == "" || names[r.Name] {
-			return s.doc.Errorf(fmt.Sprintf("runs[%d]", i), "a run needs a name of its own")
+			return s.doc.Errorf(fmt.Sprintf("runs[%d]", i), "a run needs a unique name")
 		}
 		names[r.Name] = true
 	}
@@ -432,7 +432,7 @@ func (s *Suite) check() error {
 	for i, c := range s.Claims {
 		at := fmt.Sprintf("claims[%d]", i)
 		if c.ID == "" || c.Text == "" || ids[c.ID] {
-			return s.doc.Errorf(at, "a claim needs an id of its own and a text")
+			return s.doc.Errorf(at, "a claim needs a unique id and a text")
 		}
 		ids[c.ID] = true
 		if (c.Check.Ratio == "") == (c.Check.Value == "") {
@@ -453,7 +453,7 @@ func (s *Suite) check() error {
 			return s.doc.Errorf(fmt.Sprintf("published[%d]", i), "published numbers need a text, by, values, and a metric unless by is metric")
 		}
 		if p.ID == ClaimsID || strings.ContainsAny(p.ID, `/\:. `) {
-			return s.doc.Errorf(fmt.Sprintf("published[%d].id", i), "%q is not possible; use letters, digits and -, and not %s", p.ID, ClaimsID)
+			return s.doc.Errorf(fmt.Sprintf("published[%d].id", i), "%q is not a valid id; use letters, digits and -, and not %s", p.ID, ClaimsID)
 		}
 		if p.Figure != "" && !figures[p.Figure] {
 			return s.doc.Errorf(fmt.Sprintf("published[%d].figure", i), "the suite has no figure %q", p.Figure)

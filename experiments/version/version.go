@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package version tells the version, revision and Go version of the running program, as the Go toolchain
-// recorded them.
+// Package version reports the version, revision and Go version of the running program, as the Go toolchain recorded
+// them.
 package version
 
 import (

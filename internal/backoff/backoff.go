@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package backoff adapts the timers and batches of a replica to a network that it has to measure itself.
+// Package backoff adapts the timers and batches of a replica to measured network conditions.
 //
-//   - [Interval] spaces the repetitions of a question.
+//   - [Interval] spaces the retransmissions of a request.
 //   - [Timeout] is how long a replica waits for its leader.
 //   - [Pacer] keeps a leader's batches small enough for its uplink.
 //

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bls makes signatures that add up, on the curve BLS12-381: signatures lie in G1, public keys in G2. It is the scheme with proofs
-// of possession of draft-irtf-cfrg-bls-signature.
+// Package bls implements BLS aggregate signatures on the curve BLS12-381: signatures lie in G1, public keys in G2. It
+// is the scheme with proofs of possession of draft-irtf-cfrg-bls-signature.
 //
-// A sum is checked against the sum of its signers' keys. Whoever could call any point its key would choose its own minus those of the
-// others, and sign for them all. So a key comes with its holder's signature over it, and does not count without.
+// An aggregate signature is verified against the sum of its signers' public keys. This would allow a rogue-key attack:
+// a signer who publishes its own key minus the other keys could sign for all of them. A key is therefore valid only
+// with a proof of possession, its holder's signature over it.
 //
-// The package stands apart from protocols/auth so that the daemon for edge nodes does not link the curve.
+// The package is separate from protocols/auth so that the daemon for edge nodes does not link the curve.
 package bls
 
 import (

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package browser opens pages that the project writes in a headless Chromium, for tests. It
-// is not a general driver: a test adds a script of its own to the page and reads what it returns.
-// Look is for a page that stands alone, Site for one that loads things from its server.
+// Package browser opens pages that the project writes in a headless Chromium, for tests. It is not a general driver: a
+// test adds a script of its own to the page and reads what it returns. Look is for a self-contained page, Site for one
+// that loads resources from its server.
 package browser
 
 import (

@@ -154,7 +154,7 @@ fetch('` + own + `report', {method: 'POST', body: JSON.stringify({result: String
 	select {
 	case x = <-s.reports:
 	case <-ctx.Done():
-		x.Faults = []string{"the script did not end: " + problems.String()}
+		x.Faults = []string{"the script did not finish: " + problems.String()}
 	}
 	cancel()
 	_ = cmd.Wait()

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package budget limits the bytes that a replica sends to each peer on request. A question costs its sender a few bytes
+// Package budget limits the bytes that a replica sends to each peer on request. A request costs its sender a few bytes
 // and the answer can be a megabyte, so without a limit one Byzantine peer fills the uplinks of all correct replicas.
 //
 // The link rate is unknown, so the limits follow from what the replica orders and stores. Time is counted in periods,
@@ -33,6 +33,6 @@
 //
 // # Memory
 //
-// An account is created by the first question. It records up to 8,192 items for a replica or reader and 64 for a client,
-// and starts again with none when it is full. At 4,096 accounts, those of all peers but replicas are dropped.
+// An account is created by the first request. It records up to 8,192 items for a replica or reader and 64 for a client,
+// and is cleared when it is full. At 4,096 accounts, those of all peers but replicas are dropped.
 package budget

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package canonical reads MessagePack as package msgp does, but only in the form that msgp writes: numbers and lengths in as
-// few bytes as they need, and of the right sign. What was read so is what encoding it again would give, so that nobody has to do that in order to
-// find out.
+// Package canonical reads MessagePack as package msgp does, but only in the form that msgp writes: numbers and lengths
+// in as few bytes as they need, and of the right sign. Accepted input is therefore canonical, and callers need not
+// re-encode it to check.
 //
 // Generated codecs call these functions instead of msgp's: command strict rewrites them.
 package canonical

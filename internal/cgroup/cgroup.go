@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cgroup tells how much processor time the control groups of this process leave it. A container or a
-// job of a batch system often has less than the machine, and the kernel then stops its processes for the rest
-// of a period, 100 ms as a rule.
+// Package cgroup reports how much processor time the control groups of this process allow. A container or a job of a
+// batch system often has less than the machine, and the kernel then throttles its processes for the rest of a period,
+// usually 100 ms.
 package cgroup
 
 import (

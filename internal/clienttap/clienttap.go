@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package clienttap passes the requests and results of the clients of one process to a listener: a history that is
-// judged, or a meter. The load and its host do not notice.
+// Package clienttap passes the requests and results of the clients of one process to a listener: a history checker or a
+// meter. It is transparent to the load and its host.
 package clienttap
 
 import "github.com/edgebft/edgebft/protocols"

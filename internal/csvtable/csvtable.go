@@ -5,10 +5,10 @@
 // The header names the columns in any order and letter case, and may follow title lines. Extra columns are ignored, unless
 // one resembles a known column that the table lacks: that is likely a misspelling, and an error.
 //
-// The text is UTF-8 or UTF-16. Commas, semicolons, tabs or bars separate the cells: the one that divides the names of the
-// columns, or the one in a line "sep=;". Numbers may have a decimal comma, groups of thousands, an exponent
-// or a useless ".0"; NaN and the like are empty cells. Empty lines and columns are ignored, and so is a
-// first column without a name that only numbers the rows.
+// The text is UTF-8 or UTF-16. Commas, semicolons, tabs or bars separate the cells: the one that divides the names of
+// the columns, or the one in a line "sep=;". Numbers may have a decimal comma, groups of thousands, an exponent or a
+// redundant ".0"; NaN and the like are empty cells. Empty lines and columns are ignored, and so is a first column
+// without a name that only numbers the rows.
 //
 // Ambiguous values are errors, which name line, column and value. Tables that this program writes itself
 // have one form, and are read without this package.
@@ -52,7 +52,7 @@ func NewReader(file string, data []byte, columns ...Column) (*Reader, error) {
 		return nil, err
 	}
 	if r.cells == nil {
-		return nil, r.errorf("a first line is needed that names the columns, for example %s", strings.Join(r.known(), ","))
+		return nil, r.errorf("a header line must name the columns, for example %s", strings.Join(r.known(), ","))
 	}
 	if err := r.header(); err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (r *Reader) next() bool {
 
 func quoting(e *csv.ParseError) string {
 	if errors.Is(e.Err, csv.ErrBareQuote) {
-		return fmt.Sprintf(`a quotation mark stands within a cell, at character %d; put the whole cell between two, and write " within it twice`, e.Column)
+		return fmt.Sprintf(`a quotation mark is inside a cell, at character %d; quote the whole cell, and write " within it twice`, e.Column)
 	}
 	return `a cell that begins with a quotation mark does not end with one; write " within it twice`
 }
@@ -141,9 +141,9 @@ func (r *Reader) Next() bool {
 		case cell == "" || at < len(r.names) && r.names[at] != "":
 		case at == r.numbers && strings.Trim(cell, "0123456789") == "":
 		case at == r.numbers:
-			r.err = r.errorf("%q stands in the first column, which has no name and is no number of a row", cell)
+			r.err = r.errorf("%q is in the first column, which has no name and does not hold row numbers", cell)
 		default:
-			r.err = r.errorf("%q stands in column %d, which the first line does not name", cell, at+1)
+			r.err = r.errorf("%q is in column %d, which has no name in the header", cell, at+1)
 		}
 	}
 	return r.err == nil

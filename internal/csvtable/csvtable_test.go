@@ -106,14 +106,14 @@ func TestOrdinaryFormsAreReadLikeCleanOnes(t *testing.T) {
 // What is refused is named with its line, its column and the value.
 func TestRefusalsNameThePlaceAndTheCause(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                "t.csv:1: a first line is needed that names the columns, for example t_ms,client,class,key",
+		"":                                "t.csv:1: a header line must name the columns, for example t_ms,client,class,key",
 		"t_ms,clint\n":                    `t.csv:1: unknown column "clint"; did you mean "client"?`,
 		"time;client\n5;1\n":              "t.csv:1: the column t_ms is missing; there are: time, client",
 		"t_ms,clinet\n":                   `unknown column "clinet"; did you mean "client"? Rename it`,
 		"t_ms,Client ID\n":                `unknown column "Client ID"; did you mean "client"?`,
 		"t_ms,kye\n":                      `did you mean "key"?`,
 		"Monday\nt_s,client\n":            `t.csv:2: unknown column "t_s"; did you mean "t_ms"?`,
-		"t_ms,key,Key\n":                  `t.csv:1: column "Key" is there twice`,
+		"t_ms,key,Key\n":                  `t.csv:1: column "Key" appears twice`,
 		"client\n1\n":                     "t.csv:1: the column t_ms is missing",
 		"t_ms,key\n1,2\n1,x\n":            `t.csv:3: key (column 2) is "x"; a number is needed`,
 		"sep=;\nt_ms;key\n1;2\n1;x\n":     `t.csv:4: key (column 2) is "x"`,
@@ -122,14 +122,14 @@ func TestRefusalsNameThePlaceAndTheCause(t *testing.T) {
 		"t_ms,client\n1,2000000000\n":     "allowed is 0 to 1000000000",
 		"t_ms;key\n1;1,234\n":             `t.csv:2: key (column 2) is "1,234", which may be 1.2340 or 1234; write one of the two`,
 		"t_ms;key\n5;1.000\n":             `key (column 2) is "1.000", which may be`,
-		"t_ms\n1,2\n":                     `t.csv:2: "2" stands in column 2, which the first line does not name`,
-		",t_ms\nmon,2\n":                  `t.csv:2: "mon" stands in the first column, which has no name and is no number of a row`,
+		"t_ms\n1,2\n":                     `t.csv:2: "2" is in column 2, which has no name in the header`,
+		",t_ms\nmon,2\n":                  `t.csv:2: "mon" is in the first column, which has no name and does not hold row numbers`,
 		"t_ms\n12:30\n":                   `t_ms (column 1) is "12:30"; a number is needed`,
 		"t_ms\n1.2.3\n":                   `is "1.2.3"; a number is needed`,
 		"t_ms\n1e999999999\n":             "a number is needed",
 		"t_ms,class\n1,caf\xe9\n":         "t.csv:2: this is not UTF-8",
 		"t_ms,class\n1,put\n2,\"a\n3,b\n": "t.csv:3: a cell that begins with a quotation mark does not end with one",
-		"t_ms,class\n1,a\"b\n":            "t.csv:2: a quotation mark stands within a cell, at character 4",
+		"t_ms,class\n1,a\"b\n":            "t.csv:2: a quotation mark is inside a cell, at character 4",
 	} {
 		_, err := read(text)
 		require.ErrorContains(t, err, want, "%q", text)

@@ -98,7 +98,7 @@ func (r *Reader) header() error {
 			}
 		case i < 0:
 		case r.place[i] >= 0:
-			return r.errorf("column %q is there twice", cell)
+			return r.errorf("column %q appears twice", cell)
 		default:
 			r.place[i] = at
 		}

@@ -32,7 +32,7 @@ func NewMatrix(file string, data []byte, key func(string) string) (r *Reader, na
 		return nil, nil, err
 	}
 	if r.cells == nil {
-		return nil, nil, r.errorf("the table is empty; its first line names the columns, and the first cell of each other line that row")
+		return nil, nil, r.errorf("the table is empty; the first line must name the columns, and the first cell of each other line its row")
 	}
 	table := records(s)
 	label, _ := labelColumn(table, key)

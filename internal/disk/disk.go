@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package disk is the interface of a durable log to the file system. It is so narrow that a drill or a test
-// can replace the disk by a worse one: one that forgets unsynced data, one that is full, one whose syncs fail.
+// Package disk is the interface of a durable log to the file system. It is narrow, so that a drill or a test can
+// substitute a faulty disk that loses unsynced data, is full or fails to sync.
 package disk
 
 import (

@@ -58,7 +58,7 @@ func (r *reporter) gather(f *ast.File) {
 				continue
 			}
 			if len(words)-1 < minReason {
-				r.pass.Reportf(c.Pos(), "%s%s needs a reason of at least %d words behind it", allowPrefix, r.rule, minReason)
+				r.pass.Reportf(c.Pos(), "%s%s needs a reason of at least %d words after it", allowPrefix, r.rule, minReason)
 				continue
 			}
 			a := &allowance{at: c.Pos()}

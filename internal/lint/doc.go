@@ -24,8 +24,7 @@
 //     and time, signatures that mix both, float fields in messages and nodes,
 //     float draws, and functions of package math that are not exact.
 //
-// Test files are not checked. A finding that is right in general and wrong in this place is silenced by a
-// comment with a reason,
+// Test files are not checked. A false positive is silenced by a comment with a reason,
 //
 //	//lint:allow determinism <reason>
 //
@@ -33,17 +32,14 @@
 // function it covers the function, above the package clause the file. A comment
 // without a reason, or one that silences nothing, is itself a finding.
 //
-// Out of reach, and left to review and to the comparison of trace hashes: a sort
-// whose order leaves ties to chance (sort.Slice and slices.SortFunc with a
-// comparison that is no total order), ordering by address through unsafe, a
-// callback handed to maps.DeleteFunc, and nondeterminism that another package
-// hides behind a function. Purity is judged inside one package; a call into
-// another one counts as pure only if it is listed in purity.go.
+// Not detected, and left to review and to the comparison of trace hashes: a sort whose order leaves ties to chance
+// (sort.Slice and slices.SortFunc with a comparison that is no total order), ordering by address through unsafe, a
+// callback handed to maps.DeleteFunc, and nondeterminism that another package hides behind a function. Purity is
+// analysed inside one package; a call into another one counts as pure only if it is listed in purity.go.
 //
 // # layering
 //
-// [Layering] keeps the arrows of the architecture: no protocol imports a network,
-// no network imports a protocol, and so on down the table in layers.go. It also
-// bounds which third-party modules the ground floors may use. Test files may
-// import upwards.
+// [Layering] enforces the import rules of the architecture: no protocol imports a network, no network imports a
+// protocol, and so on down the table in layers.go. It also bounds which third-party modules the lowest layers may use.
+// Test files may import upwards.
 package lint

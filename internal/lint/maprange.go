@@ -116,7 +116,7 @@ func (l *loop) stmt1(s ast.Stmt) bool {
 	case *ast.ReturnStmt:
 		for _, r := range s.Results {
 			if !l.constant(r) {
-				return l.fail(s, "returns what depends on the iteration")
+				return l.fail(s, "returns a value that depends on the iteration")
 			}
 		}
 		l.exits = append(l.exits, l.block)
@@ -130,7 +130,7 @@ func (l *loop) stmt1(s ast.Stmt) bool {
 	case *ast.ExprStmt:
 		return l.deletion(s)
 	}
-	return l.fail(s, "does what depends on the order")
+	return l.fail(s, "has an effect that depends on the order")
 }
 
 func (l *loop) nested(body *ast.BlockStmt) bool {
@@ -266,7 +266,7 @@ func (l *loop) assign(s *ast.AssignStmt) bool {
 	if len(s.Lhs) != len(s.Rhs) { // v, ok := m[k] and the like
 		for _, x := range s.Lhs {
 			if !blank(x) && !l.isLocal(x) {
-				return l.fail(s, "assigns what depends on the iteration to %s", types.ExprString(x))
+				return l.fail(s, "assigns a value that depends on the iteration to %s", types.ExprString(x))
 			}
 		}
 		return l.pure(s.Rhs[0])
@@ -327,7 +327,7 @@ func (l *loop) assignOne(s ast.Stmt, x, e ast.Expr) bool {
 		l.effect(x, "="+types.ExprString(e))
 		return true
 	}
-	return l.fail(s, "assigns what depends on the iteration to %s", name)
+	return l.fail(s, "assigns a value that depends on the iteration to %s", name)
 }
 
 // accumulate examines x op= e.
@@ -337,7 +337,7 @@ func (l *loop) accumulate(s ast.Stmt, x ast.Expr, class string) bool {
 	}
 	b, ok := l.c.info.TypeOf(x).Underlying().(*types.Basic)
 	if !ok || b.Info()&types.IsInteger == 0 {
-		return l.fail(s, "accumulates what is no integer")
+		return l.fail(s, "accumulates a non-integer value")
 	}
 	if ix, ok := ast.Unparen(x).(*ast.IndexExpr); ok {
 		if !l.pure(ix.Index) {

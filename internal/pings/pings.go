@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pings makes topologies from measured round trips, as people save them: a table with a row and a
-// column for each site, or a list with the columns from, to and rtt_ms.
+// Package pings builds topologies from measured round trips in two common formats: a table with a row and a column for
+// each site, or a list with the columns from, to and rtt_ms.
 //
-// Everything is in milliseconds. Of the two directions of a matrix one is enough; of both, the mean counts. The cell of
-// a site with itself is the round trip between two of its hosts; where it is empty or 0, that is assumed. A list may
-// have several pings of a pair, whose median counts, and the column at_s: from that second of a run on.
+// Round trips are in milliseconds. A matrix needs only one direction per pair; if both are given, their mean is used. A
+// diagonal cell is the round trip between two hosts of that site; if it is empty or 0, a default is assumed. A list may
+// have several pings per pair, of which the median is used, and a column at_s: the second of the run from which the
+// value applies.
 //
-// Site names are compared without regard to letter case and Unicode normalization. Package sheet has the rules for titles
-// and for the order of columns and extra ones.
+// Site names are compared without regard to letter case and Unicode normalization. Package csvtable has the rules for
+// titles and for the order of columns and extra ones.
 //
-// The topology leaves open what pings cannot tell: rates are unlimited, nothing is lost, replicas and
-// clients go to the sites in their order. It is a file to be changed.
+// Properties that pings do not measure get defaults: rates are unlimited, there is no loss, and replicas and clients
+// are assigned to the sites in order. The generated file is meant to be edited.
 package pings
 
 import (
@@ -83,7 +84,7 @@ func matrix(file string, data []byte) ([]byte, error) {
 		from, known := s.at[siteKey(r.Text(0))]
 		switch {
 		case !known:
-			r.Failf(0, "is %q, which no column is called; spell each site the same in its row and in the header", r.Text(0))
+			r.Failf(0, "is %q, which matches no column; spell each site the same in its row and in the header", r.Text(0))
 		case rows[from]:
 			r.Failf(0, "is %q, which has a row already", r.Text(0))
 		}

@@ -62,7 +62,7 @@ func TestWhatMakesNoSenseIsRefused(t *testing.T) {
 	for table, want := range map[string]string{
 		"":                                 "p.csv:1: the table is empty",
 		"x,a\na,1\n":                       "p.csv:1: the header names 1 sites; two or more are needed",
-		"x,a,b\na,0,12\nc,12,0\n":          `p.csv:3: x (column 1) is "c", which no column is called`,
+		"x,a,b\na,0,12\nc,12,0\n":          `p.csv:3: x (column 1) is "c", which matches no column`,
 		"x,a,b\na,0,-3\nb,1,0\n":           `p.csv:2: b (column 3) is "-3"; allowed is 0 to 600000`,
 		"x,a,b\na,0,fast\nb,1,0\n":         `p.csv:2: b (column 3) is "fast"; a number is needed`,
 		"x,a,b\na,0,0\nb,1,0\n":            `p.csv:2: b (column 3) is 0 ms from a; no ping between two sites is that short`,

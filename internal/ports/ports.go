@@ -53,7 +53,7 @@ func Free(host string, n int) ([]int, error) {
 func from(host string, start, n int) ([]int, error) {
 	out, why := reserve(host, start, n)
 	if len(out) < n {
-		return nil, errors.Join(fmt.Errorf("%d free ports at %s between %d and %d, %d are needed: %w", len(out), host, first, last, n, why), Release(out...))
+		return nil, errors.Join(fmt.Errorf("%d free ports at %s between %d and %d, but %d are needed: %w", len(out), host, first, last, n, why), Release(out...))
 	}
 	return out, nil
 }

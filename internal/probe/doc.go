@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package probe lets clients and replicas tell a long queue from a failure without sending requests again.
+// Package probe lets clients and replicas distinguish a long queue from a failure without retransmitting requests.
 //
 // A client embeds a [Retry], which owns its retransmission timer. A replica keeps a [Progress] and answers with it. With a
 // [Meter] it measures the round trip that its own timeouts have to allow for.
@@ -12,7 +12,7 @@
 //	ECHO    a replica that waits for progress times the replies of the others            Meter.Measure, Meter.OnEcho
 //
 // With BUSY from f+1 replicas the client doubles its timeout instead of retransmitting. Without them it retransmits
-// when the timeout ends, as the protocol's paper has it, so a crashed leader is noticed no later than without probes. A
+// when the timeout expires, as in the protocol's paper, so a crashed leader is noticed no later than without probes. A
 // replica whose queue is full sends BUSY at once, and the client backs off.
 //
 // A replica that is known to answer probes gets no second copy merely because its answer is late.

@@ -27,7 +27,7 @@ func (b *Bound) ParseScalar(s string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%q is no limit; write a plain number in the unit of the metric, or for example 5ms, 10k/s or 4kB", s)
+	return fmt.Errorf("%q is not a valid limit; write a plain number in the unit of the metric, or for example 5ms, 10k/s or 4kB", s)
 }
 
 // suffix returns what follows the first number.

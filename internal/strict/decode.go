@@ -180,7 +180,7 @@ func (d *decoder) structure(n *yaml.Node, into reflect.Value, path string) {
 	if n.Kind != yaml.MappingNode {
 		hint := ""
 		if key, value, ok := strings.Cut(n.Value, ":"); ok && n.Kind == yaml.ScalarNode && n.Style == 0 {
-			hint = fmt.Sprintf("; a blank is missing behind the colon: %s: %s", key, value)
+			hint = fmt.Sprintf("; a space is missing after the colon: %s: %s", key, value)
 		} else if kindName(n) == "null" {
 			hint = "; indent the lines that belong to it"
 		}
@@ -227,10 +227,10 @@ func (d *decoder) bounds(n *yaml.Node, v reflect.Value, path string, f *field) {
 		return fmt.Sprint(w.Interface())
 	}
 	if f.hasMin && x < f.min {
-		d.fail(n, path, "%s is too small; the least allowed is %s", n.Value, text(f.min))
+		d.fail(n, path, "%s is too small; the minimum is %s", n.Value, text(f.min))
 	}
 	if f.hasMax && x > f.max {
-		d.fail(n, path, "%s is too large; the most allowed is %s", n.Value, text(f.max))
+		d.fail(n, path, "%s is too large; the maximum is %s", n.Value, text(f.max))
 	}
 }
 
@@ -338,7 +338,7 @@ func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag refle
 		if n.Kind != yaml.SequenceNode {
 			hint := ""
 			if n.Kind == yaml.MappingNode {
-				hint = "; begin each entry with a dash and a blank"
+				hint = "; begin each entry with a dash and a space"
 			}
 			d.fail(n, path, "a list [..] is needed, not %s%s", kindName(n), hint)
 			return

@@ -16,12 +16,11 @@
 //	later:"1"         added after schema 1: left out of the canonical form while zero
 //	hash:"-"          never part of the canonical form
 //
-// Anchors, aliases, merge keys and explicit tags are refused: the meaning of a scenario must be visible at
-// the place where it stands.
+// Anchors, aliases, merge keys and explicit tags are refused: the meaning of a scenario must be visible where it is
+// written.
 //
 // Files whose values are tuples and tables (topologies, profiles) are read by a Reader
 // instead, a straight line of calls with the same rules and the same messages.
 //
-// It is no general YAML library: it supports only the kinds of value that scenario, suite and data files
-// need.
+// It is not a general YAML library: it supports only the kinds of value that scenario, suite and data files need.
 package strict

@@ -14,7 +14,7 @@ type Key [32]byte
 func (k *Key) ParseScalar(s string) error {
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b) != len(k) {
-		return fmt.Errorf("%q is no key; write 64 hexadecimal digits", s)
+		return fmt.Errorf("%q is not a valid key; write 64 hexadecimal digits", s)
 	}
 	copy(k[:], b)
 	return nil

@@ -34,7 +34,7 @@ func read(text string) error {
 func TestReaderErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                             `x.yaml: the file is empty`,
-		"name: a\n\tb":                 `x.yaml:2:1: the line begins with a tab; indent with blanks`,
+		"name: a\n\tb":                 `x.yaml:2:1: the line begins with a tab; indent with spaces`,
 		"- 1":                          `x.yaml:1:1: the file must be a mapping (key: value), not a list`,
 		"count: 3":                     `x.yaml:1:1: key "name" is missing`,
 		"name: a\ncout: 3":             `x.yaml:2:1: cout: unknown key "cout"; did you mean "count"?`,

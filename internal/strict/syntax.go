@@ -35,7 +35,7 @@ func syntaxError(file, text string, err error) *Error {
 		msg = m[2]
 	}
 	if lines := strings.Split(text, "\n"); line <= len(lines) {
-		return &Error{File: file, Line: line, Column: 1, Msg: fmt.Sprintf("%.80q, or the line above, is no YAML: %s", strings.TrimSpace(lines[line-1]), msg)}
+		return &Error{File: file, Line: line, Column: 1, Msg: fmt.Sprintf("%.80q, or the line above, is not valid YAML: %s", strings.TrimSpace(lines[line-1]), msg)}
 	}
 	return &Error{File: file, Msg: msg}
 }
@@ -68,9 +68,9 @@ func misshapen(text string) *Error {
 		switch {
 		case strings.TrimSpace(line) == "" || content[0] == '#':
 		case content[0] == '\t':
-			s.fail(indent, "the line begins with a tab; indent with blanks")
+			s.fail(indent, "the line begins with a tab; indent with spaces")
 		case strings.HasPrefix(content, "\u00a0"):
-			s.fail(indent, "the line begins with a no-break space, as web pages have it; indent with blanks")
+			s.fail(indent, "the line begins with a no-break space, perhaps copied from a web page; indent with spaces")
 		case indent == 0 && (strings.HasPrefix(line, "---") || strings.HasPrefix(line, "...")):
 			s.blocks = nil
 		case strings.HasPrefix(content, "? "):
@@ -105,7 +105,7 @@ func (s *shape) entry(indent int, content string) {
 	key, value, is := keyOf(content)
 	switch {
 	case is && len(content) > 1 && content[0] == '-' && content[1] != '-':
-		s.fail(indent, "a blank is missing behind the dash; write - %s", content[1:])
+		s.fail(indent, "a space is missing after the dash; write - %s", content[1:])
 	case is:
 		if s.enter(indent, false, content); s.found == nil {
 			s.value(indent+len(content)-len(value), value)
@@ -115,7 +115,7 @@ func (s *shape) entry(indent int, content string) {
 	case len(s.blocks) > 0 && s.blocks[len(s.blocks)-1].filled && indent > s.blocks[len(s.blocks)-1].indent:
 		// A long text goes on.
 	case key != "":
-		s.fail(indent+len(key)+1, "a blank is missing behind the colon; write %s: %s", key, strings.TrimLeft(content[len(key)+1:], "\u00a0"))
+		s.fail(indent+len(key)+1, "a space is missing after the colon; write %s: %s", key, strings.TrimLeft(content[len(key)+1:], "\u00a0"))
 	default:
 		s.fail(indent, "%q has no colon; write key: value", content)
 	}
@@ -181,19 +181,19 @@ func (s *shape) enter(indent int, list bool, content string) {
 		b := &s.blocks[len(s.blocks)-1]
 		switch {
 		case deeper >= 0 && b.indent < indent:
-			s.fail(indent, "%q is indented by %d blanks, lines above it by %d and %d; begin it where its neighbours begin", content, indent, b.indent, deeper)
+			s.fail(indent, "%q is indented by %d spaces, lines above it by %d and %d; align it with its siblings", content, indent, b.indent, deeper)
 		case b.indent < indent && b.filled:
 			s.fail(indent, "%q is indented below %q, which has a value in its line; begin both in the same column, or end that line with the colon", content, b.last)
 		case b.indent == indent && b.list == list:
 			b.last, b.filled = content, false
 			return
 		case b.indent == indent && list && b.filled:
-			s.fail(indent, "a list entry stands among keys; write its key above it, or another - before them")
+			s.fail(indent, "a list entry appears among keys; write its key above it, or another - before them")
 		case b.indent == indent && !list:
-			s.fail(indent, "a key stands among the entries of a list; indent it, or begin with -")
+			s.fail(indent, "a key appears among the entries of a list; indent it, or begin with -")
 		}
 	} else if deeper >= 0 {
-		s.fail(indent, "%q is indented by %d blanks, lines above it by %d; begin all of them in the same column", content, indent, deeper)
+		s.fail(indent, "%q is indented by %d spaces, lines above it by %d; begin all of them in the same column", content, indent, deeper)
 	}
 	s.blocks = append(s.blocks, block{indent: indent, list: list, last: content})
 }
@@ -230,7 +230,7 @@ func (s *shape) value(behind int, text string) {
 			text = text[:i]
 		}
 		if _, _, is := keyOf(text); is {
-			s.fail(behind, "the value %q has a colon and a blank in it; put it between quotation marks, or write {%s}", text, text)
+			s.fail(behind, "the value %q has a colon and a space in it; put it between quotation marks, or write {%s}", text, text)
 		}
 	}
 }
@@ -255,11 +255,11 @@ func (s *shape) quote(behind int) {
 		if mark == '\'' {
 			within = "''"
 		}
-		s.fail(end, "%q stands behind the end of the quoted text; put all of it between the quotation marks, and write %c within them as %s", rest, mark, within)
+		s.fail(end, "%q follows the end of the quoted text; put all of it between the quotation marks, and write %c within them as %s", rest, mark, within)
 		return
 	}
 	s.at = first
-	s.fail(behind, "the quotation mark at the begin of %.40s has no second one at the end", s.lines[first][behind:])
+	s.fail(behind, "the quotation mark at the start of %.40s is never closed", s.lines[first][behind:])
 }
 
 // flow goes to the end of a list [..] or mapping {..}, which may be some lines below.
@@ -307,7 +307,7 @@ func (s *shape) flow(behind int) {
 			}
 			if open = open[:len(open)-1]; len(open) == 0 {
 				if rest := strings.TrimSpace(line[i+1:]); rest != "" && rest[0] != '#' && rest[0] != ':' {
-					s.fail(i+1, "%q stands behind the closing %c; leave it out", rest, c)
+					s.fail(i+1, "%q follows the closing %c; leave it out", rest, c)
 				}
 				return
 			}
@@ -316,7 +316,7 @@ func (s *shape) flow(behind int) {
 		case (c == '"' || c == '\'') && (i == 0 || strings.IndexByte(" \t[{,:", line[i-1]) >= 0):
 			end := quoted(line[i:])
 			if end < 0 {
-				s.fail(i, "the quotation mark at the begin of %.40s has no second one at the end", line[i:])
+				s.fail(i, "the quotation mark at the start of %.40s is never closed", line[i:])
 				return
 			}
 			i += end - 1

@@ -12,45 +12,45 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A file that is no YAML is told what stands where, and what is right: not what the parser expected.
+// A file that is not valid YAML is told what stands where, and what is right: not what the parser expected.
 func TestSyntaxErrorsNameTheCause(t *testing.T) {
 	for text, want := range map[string]string{
 		// Indentation.
-		"# a\ninner:\n\tat: 5ms\nname: x":         "f.yaml:3:1: the line begins with a tab; indent with blanks",
+		"# a\ninner:\n\tat: 5ms\nname: x":         "f.yaml:3:1: the line begins with a tab; indent with spaces",
 		"inner:\n  at: 5ms\n \tsize: 1B":          "f.yaml:3:2: the line begins with a tab",
 		"inner:\n\u00a0\u00a0at: 5ms\n  size: 1B": "f.yaml:2:1: the line begins with a no-break space",
-		"inner:\n  at: 5ms\n size: 1B":            `f.yaml:3:2: "size: 1B" is indented by 1 blanks, lines above it by 0 and 2`,
+		"inner:\n  at: 5ms\n size: 1B":            `f.yaml:3:2: "size: 1B" is indented by 1 spaces, lines above it by 0 and 2`,
 		"name: x\n  mode: sim":                    `f.yaml:2:3: "mode: sim" is indented below "name: x", which has a value in its line`,
-		"  name: x\nmode: sim":                    `f.yaml:2:1: "mode: sim" is indented by 0 blanks, lines above it by 2; begin all of them in the same column`,
-		"list:\n  - at: 5ms\n   size: 1B":         `f.yaml:3:4: "size: 1B" is indented by 3 blanks, lines above it by 2 and 4`,
-		"name: x\n- at: 5ms":                      "f.yaml:2:1: a list entry stands among keys",
-		"list:\n  - at: 5ms\n  size: 1B":          "f.yaml:3:3: a key stands among the entries of a list",
+		"  name: x\nmode: sim":                    `f.yaml:2:1: "mode: sim" is indented by 0 spaces, lines above it by 2; begin all of them in the same column`,
+		"list:\n  - at: 5ms\n   size: 1B":         `f.yaml:3:4: "size: 1B" is indented by 3 spaces, lines above it by 2 and 4`,
+		"name: x\n- at: 5ms":                      "f.yaml:2:1: a list entry appears among keys",
+		"list:\n  - at: 5ms\n  size: 1B":          "f.yaml:3:3: a key appears among the entries of a list",
 		// Colons.
 		"name: x\nmode sim\nn: 4":      `f.yaml:2:1: "mode sim" has no colon; write key: value`,
-		"name:x\nmode: sim":            "f.yaml:1:6: a blank is missing behind the colon; write name: x",
-		"name:x":                       "f.yaml:1:6: a blank is missing behind the colon; write name: x",
+		"name:x\nmode: sim":            "f.yaml:1:6: a space is missing after the colon; write name: x",
+		"name:x":                       "f.yaml:1:6: a space is missing after the colon; write name: x",
 		"mode sim":                     `f.yaml:1:1: "mode sim" has no colon; write key: value`,
-		"inner:\n  at:5ms\n  size: 1B": "f.yaml:2:6: a blank is missing behind the colon; write at: 5ms",
-		"name: one: two":               `f.yaml:1:7: the value "one: two" has a colon and a blank in it`,
+		"inner:\n  at:5ms\n  size: 1B": "f.yaml:2:6: a space is missing after the colon; write at: 5ms",
+		"name: one: two":               `f.yaml:1:7: the value "one: two" has a colon and a space in it`,
 		"inner: at: 5ms":               `put it between quotation marks, or write {at: 5ms}`,
 		"list: - at":                   "f.yaml:1:7: a list begins in the next line, or is written [at]",
 		// Quotation marks and brackets.
-		"name: \"x\nmode: sim\nn: 4":  `f.yaml:1:7: the quotation mark at the begin of "x has no second one at the end`,
-		"name: 'it's'\nmode: sim":     `f.yaml:1:11: "s'" stands behind the end of the quoted text`,
-		"name: \"a\" b":               `f.yaml:1:10: "b" stands behind the end of the quoted text`,
+		"name: \"x\nmode: sim\nn: 4":  `f.yaml:1:7: the quotation mark at the start of "x is never closed`,
+		"name: 'it's'\nmode: sim":     `f.yaml:1:11: "s'" follows the end of the quoted text`,
+		"name: \"a\" b":               `f.yaml:1:10: "b" follows the end of the quoted text`,
 		"n: 4\nmix: {a: 1\nname: x":   "f.yaml:2:6: the { here is never closed",
 		"list: [{at: 5ms}\nname: x\n": "f.yaml:1:7: the [ here is never closed",
 		"list: [{at: 5ms]}":           "f.yaml:1:16: ] closes the { of line 1; write }",
-		"mix: {a: 1}}":                `f.yaml:1:12: "}" stands behind the closing }; leave it out`,
-		"{\"n\": 4, \"name\": \"x}":   `the quotation mark at the begin of "x} has no second one at the end`,
+		"mix: {a: 1}}":                `f.yaml:1:12: "}" follows the closing }; leave it out`,
+		"{\"n\": 4, \"name\": \"x}":   `the quotation mark at the start of "x} is never closed`,
 		// Characters with a meaning.
 		"name: @home":                    "f.yaml:1:7: a value that begins with @ needs quotation marks",
 		"name: *":                        "a value that begins with * needs quotation marks",
 		"list: [{at: 5ms size: 1B}]":     "f.yaml:1:17: a comma is missing before size",
 		"{\"n\": 4 \"mode\": \"sim\"}":   `f.yaml:1:9: a comma is missing before "mode"`,
-		"list:\n  -at: 5ms\n   size: 1B": "f.yaml:2:3: a blank is missing behind the dash; write - at: 5ms",
+		"list:\n  -at: 5ms\n   size: 1B": "f.yaml:2:3: a space is missing after the dash; write - at: 5ms",
 		// Whatever else there is, the line is shown.
-		"mix: {a: 1,, b: 2}": `f.yaml:1:1: "mix: {a: 1,, b: 2}", or the line above, is no YAML`,
+		"mix: {a: 1,, b: 2}": `f.yaml:1:1: "mix: {a: 1,, b: 2}", or the line above, is not valid YAML`,
 	} {
 		_, err := decode(t, text)
 		require.ErrorContains(t, err, want, "%s", text)
@@ -91,10 +91,10 @@ func TestNumbersInOtherForms(t *testing.T) {
 		"loss: 0,5 %":         "write 0.5%",
 		"on: no":              `on: "no" is not allowed; write true or false`,
 		"on: off":             `"off" is not allowed; write true or false`,
-		"inner: at:5ms":       `a mapping (key: value) is needed, not the value "at:5ms"; a blank is missing behind the colon: at: 5ms`,
+		"inner: at:5ms":       `a mapping (key: value) is needed, not the value "at:5ms"; a space is missing after the colon: at: 5ms`,
 		"n: 4,":               "write 4",
 		"inner:\nat: 5ms":     "a mapping (key: value) is needed, not null; indent the lines that belong to it",
-		"list: {at: 5ms}":     "a list [..] is needed, not a mapping; begin each entry with a dash and a blank",
+		"list: {at: 5ms}":     "a list [..] is needed, not a mapping; begin each entry with a dash and a space",
 		"inner:\n  - at: 5ms": "a mapping (key: value) is needed, not a list",
 	} {
 		_, err := decode(t, text)

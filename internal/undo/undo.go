@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package undo keeps the history with which an application can return to earlier versions, if every operation
-// can be taken back by one value. It follows the rules of Rollback, Release and Version of
-// protocols.Application; hashing, restoring and applying remain with the application.
+// Package undo keeps the history with which an application can roll back to earlier versions, if every operation can be
+// undone from a single value. It follows the rules of Rollback, Release and Version of protocols.Application; hashing,
+// restoring and applying remain with the application.
 package undo
 
 import "fmt"

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package zoo describes protocols with one rule broken. Some were published that way and found wrong later,
-// others are ours and broken on purpose. Searches for violations (package explore) have to find them, as a
-// measure of how well they find unknown ones.
+// Package zoo describes protocols with an injected bug. Some bugs were published as part of a protocol and found later;
+// others were written for this project. Schedule exploration (package explore) must find them, as a measure of how well
+// it finds unknown bugs.
 //
-// A [Mistake] wraps the correct protocol: its replicas and clients are built by its own code, and a [Rule]
-// then changes the messages, records or knowledge of a node. The protocol itself has no trace of it. Rules
-// that need unexported names stand beside the protocol, in a file zoo.go; experiments/catalog gathers them
-// all. Adversaries are not mistakes: a correct protocol withstands them.
+// A [Mistake] wraps the correct protocol: its replicas and clients are built by its own code, and a [Rule] then changes
+// the messages, records or state of a node. The protocol itself is unmodified. Rules that need unexported names are in
+// the protocol's package, in a file zoo.go; experiments/catalog gathers them all. Adversaries are not injected bugs: a
+// correct protocol tolerates them.
 package zoo
 
 import "github.com/edgebft/edgebft/protocols"

@@ -141,9 +141,9 @@ func (g *Gossip) Observe(at protocols.Time, node protocols.NodeID, ev *protocols
 	}
 	switch {
 	case !silence(c.kind):
-		g.found.violate(Innocence, at, ev.Peer, "it is correct, and %d convicts it of %s in round %d", node, c.kind, c.round)
+		g.found.violate(Innocence, at, ev.Peer, "the member is correct, but %d convicts it of %s in round %d", node, c.kind, c.round)
 	case !g.excused(ev.Peer, c.round):
-		g.found.violate(Innocence, at, ev.Peer, "it was there, and %d convicts it of %s in round %d", node, c.kind, c.round)
+		g.found.violate(Innocence, at, ev.Peer, "the member was reachable, but %d convicts it of %s in round %d", node, c.kind, c.round)
 	}
 }
 
@@ -182,7 +182,7 @@ func (g *Gossip) Delivered(at protocols.Time, node protocols.NodeID, created uin
 	made := g.cfg.Make(created)
 	switch {
 	case int(index) >= len(made) || !bytes.Equal(made[index], payload):
-		g.found.violate(Content, at, node, "update %d of round %d is not what the source made", index, created)
+		g.found.violate(Content, at, node, "update %d of round %d differs from the source's update", index, created)
 	case at > g.begins(created+uint64(g.cfg.Expiry)+3):
 		g.found.violate(Content, at, node, "update %d of round %d comes %s after it was made", index, created, at.Sub(g.begins(created)))
 	case g.had[d]:
@@ -232,11 +232,11 @@ func (g *Gossip) accountable(at protocols.Time) {
 		}
 		list := g.convicted[id]
 		if len(list) == 0 {
-			g.found.violate(Accountability, at, id, "it deviates, and nobody convicts it")
+			g.found.violate(Accountability, at, id, "the member deviates and is never convicted")
 			continue
 		}
 		if first := list[0]; first.at > g.begins(first.round+3).Add(g.cfg.Round/10) {
-			g.found.violate(Accountability, first.at, id, "what it did in round %d is proved in the round that began at %s", first.round, time.Duration(g.begins(uint64(first.at.Sub(g.cfg.Start)/g.cfg.Round))))
+			g.found.violate(Accountability, first.at, id, "its offence in round %d is proved in the round that began at %s", first.round, time.Duration(g.begins(uint64(first.at.Sub(g.cfg.Start)/g.cfg.Round))))
 		}
 	}
 }
@@ -262,12 +262,12 @@ func (g *Gossip) membership(at protocols.Time) {
 		}
 		for _, id := range a.Members {
 			if !slices.Contains(b.Members, id) && len(g.convicted[id]) == 0 && !g.troubled(id, 0, g.begins(b.First)) {
-				g.found.violate(Membership, at, id, "epoch %d leaves it out for nothing", b.Number)
+				g.found.violate(Membership, at, id, "epoch %d excludes the member without cause", b.Number)
 			}
 		}
 		for _, id := range b.Members {
 			if !slices.Contains(a.Members, id) && g.barred(id, a.First) {
-				g.found.violate(Membership, at, id, "epoch %d lets it in again, which was convicted of %s", b.Number, g.convicted[id][0].kind)
+				g.found.violate(Membership, at, id, "epoch %d readmits a member that was convicted of %s", b.Number, g.convicted[id][0].kind)
 			}
 		}
 	}
@@ -280,9 +280,9 @@ func (g *Gossip) membership(at protocols.Time) {
 		s := g.cfg.State(id)
 		switch {
 		case !slices.Contains(last.Members, id):
-			g.found.violate(Membership, at, id, "nothing has been wrong with it for %d rounds, and it is no member", recovery)
+			g.found.violate(Membership, at, id, "the node has been fault-free for %d rounds but is not a member", recovery)
 		case s.Away || s.Epoch.Number != last.Number || !slices.Equal(s.Epoch.Members, last.Members):
-			g.found.violate(Membership, at, id, "it knows epoch %d (standing aside: %v); the present one is %d", s.Epoch.Number, s.Away, last.Number)
+			g.found.violate(Membership, at, id, "the member is in epoch %d (standing aside: %v); the current epoch is %d", s.Epoch.Number, s.Away, last.Number)
 		}
 	}
 }
@@ -334,6 +334,6 @@ func (g *Gossip) delivery(at protocols.Time) {
 	}
 	g.found.saw(Delivery)
 	if share := 1000 * got / due; share < expected-spread {
-		g.found.violate(Delivery, at, protocols.Nobody, "%d of 1000 parts of what was made in the calm have reached those who were never in trouble; %d are expected", share, expected)
+		g.found.violate(Delivery, at, protocols.Nobody, "%d per mille of the updates created after GST reached the fault-free members; %d are expected", share, expected)
 	}
 }

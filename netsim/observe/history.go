@@ -226,7 +226,7 @@ func (h *History) settle(at protocols.Time, o *operation) {
 	}
 	delete(h.open, protocols.RequestKey{Client: o.client, Timestamp: o.timestamp})
 	if o.back < o.before {
-		h.found.violate(Linearizable, at, o.client, "operation %d/%d at index %d was answered at %d ns, before an operation was invoked (at %d ns) that stands before it in the order",
+		h.found.violate(Linearizable, at, o.client, "operation %d/%d at index %d was answered at %d ns, before an operation was invoked (at %d ns) that precedes it in the order",
 			o.client, o.timestamp, o.index, o.back, o.before)
 	}
 	if o.haveWant && string(o.want) != string(o.result) {
@@ -249,7 +249,7 @@ func (h *History) root(at protocols.Time, node protocols.NodeID, index uint64, r
 func (h *History) finish(at protocols.Time) {
 	if h.judge.Finality == protocols.Immediate {
 		for _, o := range h.answeredUnordered() {
-			h.found.violate(Linearizable, at, o.client, "operation %d/%d was answered but stands nowhere in the order", o.client, o.timestamp)
+			h.found.violate(Linearizable, at, o.client, "operation %d/%d was answered but is not in the order", o.client, o.timestamp)
 		}
 	}
 	if h.cfg.Windows != nil {

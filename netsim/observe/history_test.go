@@ -140,13 +140,13 @@ func TestNotLinearizable(t *testing.T) {
 			w.execute(0, 2, c0, 1)
 			w.answer(40, c0+1, 1, 0)
 		}, []string{
-			"linearizable 1048576: operation 1048576/1 at index 2 was answered at 20 ns, before an operation was invoked (at 30 ns) that stands before it in the order",
+			"linearizable 1048576: operation 1048576/1 at index 2 was answered at 20 ns, before an operation was invoked (at 30 ns) that precedes it in the order",
 			"linearizable -1: porcupine: no order of the 2 operations on \"\\x00\" up to 41 ns explains their results",
 		}},
 		{"answered, not ordered", func(w *world) {
 			w.ask(10, c0, 1, 'g', 0)
 			w.answer(20, c0, 1, 0)
-		}, []string{"linearizable 1048576: operation 1048576/1 was answered but stands nowhere in the order"}},
+		}, []string{"linearizable 1048576: operation 1048576/1 was answered but is not in the order"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(Config{}, true)
@@ -201,12 +201,12 @@ func TestWindowsGiveUp(t *testing.T) {
 	v, violations, notes := w.verdict()
 	require.Equal(t, Undecided, v)
 	require.Empty(t, violations)
-	require.Equal(t, []string{`linearizable: porcupine: object "\x00" had no quiet moment in 4096 operations`}, notes)
+	require.Equal(t, []string{`linearizable: porcupine: object "\x00" had no quiescent point in 4096 operations`}, notes)
 
 	w = newWorld(Config{}, true)
 	w.w.budget = -1
 	unexplained(w)
-	require.Contains(t, w.Report().Notes, "linearizable: porcupine: the time for checking is used up")
+	require.Contains(t, w.Report().Notes, "linearizable: porcupine: the time budget of the check is exhausted")
 
 	// Exponentially many orders of the writes, none of which explains the answer.
 	w = newWorld(Config{}, true)

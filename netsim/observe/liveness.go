@@ -74,7 +74,7 @@ func (l *liveness) tick(now protocols.Time) {
 	from := max(l.since, l.cfg.Calm)
 	if now.Sub(from) > l.cfg.Stall {
 		l.stalled = true
-		l.found.violate(Liveness, now, protocols.Nobody, "no client was answered for %s in calm while %d requests were open", now.Sub(from), l.waiting)
+		l.found.violate(Liveness, now, protocols.Nobody, "no client was answered for %s without an active fault while %d requests were open", now.Sub(from), l.waiting)
 	}
 }
 

@@ -244,7 +244,7 @@ func TestViolations(t *testing.T) {
 			r.invoke(c0+1, 1) // at 110: not yet
 			r.at = 110
 			r.invoke(c0+2, 1) // at 111
-		}, []string{"liveness -1: no client was answered for 11ns in calm while 2 requests were open"}},
+		}, []string{"liveness -1: no client was answered for 11ns without an active fault while 2 requests were open"}},
 		{"no stall without load", Config{Stall: 10}, func(r *run) {
 			good(r, 1, 0)
 			r.at = 500

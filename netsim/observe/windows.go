@@ -127,7 +127,7 @@ func (w *Windows) invoked(o *operation) {
 		}
 	}
 	if len(x.ops) >= maxWindow {
-		w.giveUp(fmt.Sprintf("object %q had no quiet moment in %d operations", key, maxWindow))
+		w.giveUp(fmt.Sprintf("object %q had no quiescent point in %d operations", key, maxWindow))
 		return
 	}
 	x.alone = x.open == 0 && x.ends <= o.call
@@ -213,7 +213,7 @@ func (w *Windows) check(x *object, at protocols.Time) {
 	}
 	limit := min(w.each, w.budget)
 	if limit <= 0 {
-		w.giveUp("the time for checking is used up")
+		w.giveUp("the time budget of the check is exhausted")
 		return
 	}
 	spent := stopwatch()

@@ -63,7 +63,7 @@ type Real struct {
 // as the name, only after it has measured.
 func (o *Options) Check() error {
 	if o.Rounds != 0 && o.Rounds < 3 {
-		return fmt.Errorf("calibration wants at least 3 rounds, not %d", o.Rounds)
+		return fmt.Errorf("calibration needs at least 3 rounds, not %d", o.Rounds)
 	}
 	if o.Name != "" && !strict.IsName(o.Name) {
 		return fmt.Errorf("the profile cannot be called %q; a name has up to 64 lower-case letters, digits, '.', '_' or '-'", o.Name)
@@ -115,7 +115,7 @@ func Measure(o Options) (*Profile, error) {
 	p := assemble(results, o.Real != nil)
 	if o.Real != nil && o.Real.Rested != nil {
 		if err := p.rested(o.Real.Rested, o.Rounds); err != nil {
-			return nil, fmt.Errorf("calibration of cores that sleep: %w", err)
+			return nil, fmt.Errorf("calibration of core wake-up: %w", err)
 		}
 	}
 	p.Name, p.Origin, p.Host = o.Name, "measured", host

@@ -211,7 +211,7 @@ func TestMeasure(t *testing.T) {
 	require.Equal(t, p, again)
 
 	_, err = Measure(Options{Rounds: 1})
-	require.EqualError(t, err, "calibration wants at least 3 rounds, not 1")
+	require.EqualError(t, err, "calibration needs at least 3 rounds, not 1")
 	_, err = Measure(Options{Dir: filepath.Join(t.TempDir(), "missing")})
 	require.ErrorIs(t, err, os.ErrNotExist)
 }

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package topology says where hosts stand and what lies between them: access
-// links with a rate, and one-way paths with a mandatory minimum delay, a tail
-// and loss. It is data for the simulator, not code: K places and a K by K matrix,
-// never an object per pair of nodes.
+// Package topology describes the locations of hosts and the network between them: access links with a rate, and one-way
+// paths with a mandatory minimum delay, a tail and loss. It is data for the simulator, not code: K places and a K by K
+// matrix, never an object per pair of nodes.
 //
 // [Load] takes the name of an embedded topology or of a file; [Parse] documents
 // the format.
@@ -20,9 +19,9 @@
 // loaded or sampled. A percentile between two generated shapes is met by blending
 // them linearly.
 //
-// Delays do not drift by themselves. A file may say from when on a path is another one ([Change]).
+// Delays do not drift by themselves. A file may schedule changes to a path ([Change]).
 //
-// # Decisions where the sources leave room
+// # Decisions where the sources are silent
 //
 //   - Half of a published round trip is a one-way delay, for the median and for
 //     the 99th percentile alike.

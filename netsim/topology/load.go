@@ -348,7 +348,7 @@ func (p *parser) path(v strict.Cursor, m strict.Fields) (path Path) {
 	if sigma > 0 {
 		jitter, below := normal(int64(sigma))
 		if path.Floor = int64(median) - below; path.Floor < int64(minDelay) {
-			q.Get("sigma").Failf("is %s; the least delay would be %s with a median of %s: it must stay above %s", sigma, time.Duration(path.Floor), median, minDelay)
+			q.Get("sigma").Failf("is %s; the minimum delay would be %s with a median of %s: it must stay above %s", sigma, time.Duration(path.Floor), median, minDelay)
 		}
 		path.Jitter = jitter
 		return path

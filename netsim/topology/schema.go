@@ -45,8 +45,8 @@ func JSONSchema() map[string]any {
 		p := object{
 			"delay":    delay("delay in one direction"),
 			"rtt":      delay("round trip, of which half is used in each direction; instead of delay"),
-			"spike":    duration("length of rare excursions, about one in 1,200 messages"),
-			"loss_ppm": whole(0, maxLoss, "packets lost, of a million"),
+			"spike":    duration("length of rare delay spikes, about one in 1,200 messages"),
+			"loss_ppm": whole(0, maxLoss, "packet loss in parts per million"),
 			"burst":    whole(1, maxBurst, "mean length of a burst of losses, in packets"),
 		}
 		for key, v := range more {
@@ -56,9 +56,9 @@ func JSONSchema() map[string]any {
 	}
 	ends := func(more object) object {
 		e := object{
-			"between": list(name("place"), 2, 2, "both directions between two places, or the hosts of one"),
-			"from":    name("place where one direction begins"),
-			"to":      name("place where it ends"),
+			"between": list(name("place"), 2, 2, "both directions between two places, or between the hosts of one place"),
+			"from":    name("source place of a one-way path"),
+			"to":      name("destination place of a one-way path"),
 		}
 		for key, v := range more {
 			e[key] = v
@@ -69,28 +69,28 @@ func JSONSchema() map[string]any {
 	s := form(object{
 		"schema": object{"const": 1, "description": "version of this format"},
 		"name":   name("name in results"),
-		"doc":    text("one line for people"),
+		"doc":    text("one-line description"),
 		"links": object{"type": "object", "description": "kinds of access link by name", "additionalProperties": form(object{
-			"up":     rate("what a host can send, for example 100Mbit/s, or unlimited"),
-			"down":   rate("what it can receive"),
+			"up":     rate("uplink rate of a host, for example 100Mbit/s, or unlimited"),
+			"down":   rate("downlink rate of a host"),
 			"mtu":    whole(minMTU, maxMTU, "bytes of a packet; 1500 if left out"),
-			"queue":  whole(maxMTU, maxQueue, "bytes that can wait in each direction; 67108864 if left out"),
+			"queue":  whole(maxMTU, maxQueue, "queue size in bytes in each direction; 67108864 if left out"),
 			"usd_gb": object{"type": "number", "minimum": 0, "description": "US dollars for 10^9 bytes"},
 		}, "up", "down")},
 		"places": list(form(object{
 			"name": name("name of the place"), "link": text("kind of access link"), "profile": name("CPU profile of its hosts; see edgebft list profiles"),
-		}, "name", "link"), 1, maxPlaces, "where hosts can stand"),
+		}, "name", "link"), 1, maxPlaces, "locations of hosts"),
 		"within":   path(nil),
 		"default":  path(nil),
 		"paths":    list(ends(nil), 0, maxPlaces*maxPlaces, "paths between places"),
-		"changes":  list(ends(object{"at": duration("when it begins, from the start of the run")}), 1, maxChanges, "paths that become others while a run lasts; in the simulator only"),
-		"replicas": places("where replicas go, in turn: replica i stands at entry i modulo their number"),
-		"clients":  places("where the hosts of clients go, in turn"),
-		"gateways": places("where gateways on machines of their own go, in turn; those of the replicas if left out"),
-		"devices":  places("where the hosts of clients behind gateways go, in turn; those of the clients if left out"),
+		"changes":  list(ends(object{"at": duration("time of the change, relative to the start of the run")}), 1, maxChanges, "paths that change during a run; in the simulator only"),
+		"replicas": places("places of replicas, assigned round-robin: replica i gets entry i modulo the number of entries"),
+		"clients":  places("places of client hosts, assigned round-robin"),
+		"gateways": places("places of dedicated gateway machines, assigned round-robin; those of the replicas if left out"),
+		"devices":  places("places of client hosts behind gateways, assigned round-robin; those of the clients if left out"),
 	}, "schema", "name", "doc", "links", "places", "replicas", "clients")
 	s["$schema"] = "https://json-schema.org/draft/2020-12/schema"
 	s["title"] = "edgebft topology"
-	s["description"] = "Where hosts stand, and what lies between them."
+	s["description"] = "Locations of hosts and the network paths between them."
 	return s
 }

@@ -307,7 +307,7 @@ func TestNormalDelays(t *testing.T) {
 		return "schema: 1\nname: x\ndoc: x\nlinks: {l: {up: unlimited, down: unlimited}}\nplaces: [{name: a, link: l}]\nwithin: {" + delay + "}\nreplicas: [a]\nclients: [a]\n"
 	}
 	for delay, want := range map[string]string{
-		"delay: {median: 10ms, sigma: 3ms}":            "least delay",
+		"delay: {median: 10ms, sigma: 3ms}":            "minimum delay",
 		"delay: {median: 10ms, p99: 12ms, sigma: 1ms}": "without p99",
 		"rtt: {median: 10ms, sigma: 1ms}":              "one way",
 	} {

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cluster runs small simulated clusters for the tests of protocol packages: every
-// message takes one Hop and nothing else takes any time, unless a Setup says otherwise, so
-// that delays and messages can be counted. Every world is judged by the observers of
-// netsim/observe and of its protocol.
+// Package cluster runs small simulated clusters for the tests of protocol packages: every message takes one Hop and
+// nothing else takes any time, unless a Setup says otherwise, so that delays and messages can be counted. Every cluster
+// is checked by the observers of netsim/observe and of its protocol.
 //
-// What it is not: scenario files, result records and random faults, which are in experiments.
+// Scenario files, result records and random faults are in experiments.
 package cluster
 
 import (

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package codediff tells whether code has changed on which a recorded result depends: a change of one
-// protocol leaves the results of the others as good as they were.
+// Package codediff reports whether the code that a recorded result depends on has changed, so that a change to one
+// protocol does not invalidate the results of the others.
 //
-// The files that two commits differ in come from git. A file matters if its package is one that runs
-// cells, one that implements the protocol of the result, or imported by these, directly or not. Whatever
-// cannot be told for sure counts as a change: programs that were built with uncommitted changes, commits
-// that the repository in the working directory does not have, and protocols of other modules.
+// Git lists the files that differ between two commits. A file matters if its package is one that runs cells, one that
+// implements the protocol of the result, or imported by these, directly or not. Uncertain cases count as a change:
+// programs that were built with uncommitted changes, commits that the repository in the working directory does not
+// have, and protocols of other modules.
 package codediff
 
 import (

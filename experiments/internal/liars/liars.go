@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package liars says which node of a scenario runs which attack. The simulator and real processes both go by it.
+// Package liars assigns the attacks of a scenario to its Byzantine nodes, for both the simulator and real processes.
 package liars
 
 import (

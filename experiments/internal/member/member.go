@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package member makes the nodes of a gossip that runs as real processes: those of package pag, or of a
-// baseline beside it, as the scenario says. [Node] has the same methods for all of them, so that packages node
-// and deploy depend on none of these protocols.
+// Package member creates the nodes of a gossip that runs as real processes: those of package pag, or of a baseline, as
+// the scenario specifies. [Node] has the same methods for all of them, so that packages node and deploy depend on none
+// of these protocols.
 package member
 
 import (

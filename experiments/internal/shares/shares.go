@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package shares counts what each kind of instance of a composition served, in the same way for the simulator and for
-// real processes.
+// Package shares counts the requests that each kind of instance of a composition served, in the same way for the
+// simulator and for real processes.
 package shares
 
 import (

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package testprotocol has protocols for tests of what judges protocols. It is linked into no
-// binary.
+// Package testprotocol provides protocols for testing the checkers. It is linked into no binary.
 package testprotocol
 
 import (

@@ -1,5 +1,5 @@
 suite: aliph
-doc: instances of the Abstract framework beside PBFT (latency of one client, peak throughput, large requests), a load that has Aliph change its instance, and how long a switch takes
+doc: "Abstract instances compared with PBFT (single-client latency, peak throughput, large requests), a load that makes Aliph switch instances, and the switching time"
 question: "Are small instances that hand over to each other as fast as published, and what does a switch cost?"
 mode: sim
 quick_cpu: 28s

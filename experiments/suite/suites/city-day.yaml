@@ -1,5 +1,5 @@
 suite: city-day
-doc: "24 hours of a city with 10,000 devices on PBFT: all families of transactions, each with its shape over the day, and the audit of the ledger's money"
+doc: "24 hours of a city with 10,000 devices on PBFT: all transaction families, each with its daily load pattern, and an audit of the ledger's money"
 question: "What does the load of a city look like over a day, and is its money conserved?"
 mode: sim
 quick_cpu: 2s

@@ -1,5 +1,5 @@
 suite: contention
-doc: "the contention ladder: how often Quorum aborts against clients and jitter, beside the formula for it, and how often requests are in conflict"
+doc: "Quorum's abort rate by number of clients and jitter, compared with the analytical model, and the rate of conflicting requests"
 question: "How much do clients get in each other's way, and what does it cost?"
 mode: sim
 quick_cpu: 53s

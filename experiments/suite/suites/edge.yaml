@@ -1,5 +1,5 @@
 suite: edge
-doc: "throughput, latency, energy and cost of five protocols on boards at one site, in a city, and at two or three sites with a cloud; what gateways between devices and replicas change; and what the markets of a city cost"
+doc: "throughput, latency, energy and cost of five protocols on boards at one site, in a city, and at two or three sites with a cloud; the effect of gateways between devices and replicas; and the cost of a city's markets"
 question: "What do five protocols deliver on boards behind radio links, with and without gateways?"
 mode: sim
 quick_cpu: 41s

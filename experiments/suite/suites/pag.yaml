@@ -1,5 +1,5 @@
 suite: pag
-doc: "PAG: what private and accountable gossip to a thousand members costs by cause, how it spreads, who is caught and how soon, beside three other ways and beside its paper"
+doc: "PAG with a thousand members: cost of private and accountable gossip by cause, dissemination speed and detection of offenders, compared with three baselines and with the paper"
 question: "What does it cost to bring content to a thousand edge nodes so that free riders are caught and nobody learns who took what?"
 mode: sim
 quick_cpu: 100s

@@ -1,5 +1,5 @@
 suite: rbft-calm
-doc: "where nothing is wrong nobody changes instances: an idle hour with a few requests at its end, bursts, and clients that come and go"
+doc: "no instance changes without faults: an idle hour followed by a few requests, bursts, and clients that join and leave"
 question: "Does RBFT leave its primary alone where nothing is wrong?"
 mode: sim
 quick_cpu: 16s

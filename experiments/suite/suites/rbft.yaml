@@ -1,5 +1,5 @@
 suite: rbft
-doc: "RBFT: its peak beside one PBFT with signed requests, PBFT and Aliph, and what the published attacks cost it under a load that is steady and one that is not"
+doc: "RBFT: peak throughput compared with a single PBFT with signed requests, PBFT and Aliph, and the cost of the published attacks under static and dynamic load"
 question: "What do the published attacks cost RBFT, and what does its redundancy cost without them?"
 mode: sim
 quick_cpu: 104s

@@ -1,5 +1,5 @@
 suite: resilience
-doc: the faults that a complete protocol must survive, many seeds each; every request is answered in the end and nothing is violated
+doc: "the faults that a complete protocol must tolerate, many seeds each; every request is eventually answered and no invariant is violated"
 question: "Is every request answered in the end, whatever the seed, under the faults that a complete protocol must survive?"
 mode: sim
 quick_cpu: 5s

@@ -1,5 +1,5 @@
 suite: rivals
-doc: "all Byzantine protocols side by side: in one room, over five continents, with a dead replica, and what the worst attack leaves of the robust ones"
+doc: "all BFT protocols compared: on a LAN, across five continents, with a crashed replica, and the robust protocols under their worst attack"
 question: "How do HotStuff, Tendermint, Bullshark and the robust protocols compare with PBFT, Aliph and RBFT?"
 mode: sim
 quick_cpu: 35s

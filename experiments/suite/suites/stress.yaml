@@ -1,5 +1,5 @@
 suite: stress
-doc: "every protocol with no option set, under overload, on thin links, after a load spike and with each choice of dead replica"
+doc: "every protocol with default options: under overload, on low-bandwidth links, after a load spike and with each replica crashed in turn"
 question: "Does any protocol collapse under overload, on thin links, after a load spike or with a dead replica?"
 mode: sim
 quick_cpu: 400s

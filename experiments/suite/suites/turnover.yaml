@@ -1,5 +1,5 @@
 suite: turnover
-doc: members of a PBFT cluster join, leave and are replaced under a steady load, beside a crash of the leader
+doc: "reconfiguration: members of a PBFT cluster join, leave and are replaced under steady load, compared with a leader crash"
 question: "What do clients notice when the members of a cluster change?"
 mode: sim
 quick_cpu: 5s

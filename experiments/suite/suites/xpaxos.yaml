@@ -1,5 +1,5 @@
 suite: xpaxos
-doc: "XPaxos between EC2 regions beside Raft, PBFT and AZyzzyva: curves for one and two faults, the latency of each group, CPU, and each replica crashed in turn"
+doc: "XPaxos between EC2 regions, compared with Raft, PBFT and AZyzzyva: curves for one and two faults, the latency of each group, CPU, and each replica crashed in turn"
 question: "What does it cost to tolerate lies beside crashes with as many replicas as Raft, between regions of a cloud?"
 mode: sim
 quick_cpu: 200s

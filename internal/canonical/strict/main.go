@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command strict makes codecs that msgp generated refuse whatever is not in the form that they write: it has them read with package canonical,
-// and gives each type a method that says so. Usage: strict FILE
+// Command strict rewrites msgp-generated codecs to reject non-canonical input: they decode with package canonical, and
+// each type gets a marker method. Usage: strict FILE
 package main
 
 import (

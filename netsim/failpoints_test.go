@@ -72,7 +72,7 @@ func TestPoints(t *testing.T) {
 	require.Empty(t, s.PointStats())
 
 	_, err := New(Config{Table: testTable(), Topology: flat(1, ms, 0), Points: []string{"test/here", "test/here"}})
-	require.ErrorContains(t, err, `point "test/here" is switched on twice`)
+	require.ErrorContains(t, err, `point "test/here" is enabled twice`)
 }
 
 // The Env that an adversary decorates has no points.

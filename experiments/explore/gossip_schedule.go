@@ -21,10 +21,10 @@ var (
 
 // gossipStrategies are those of schedules of the gossip, in the order in which they are reported.
 var gossipStrategies = []Strategy{
-	{Name: "swarm", Doc: "members crash, pause, leave and come back, some lie, and links fail", weight: 4, faults: append(append([]string(nil), memberFaults...), memberLinks...), byzantine: 1},
-	{Name: "churn", Doc: "members crash, pause, leave and come back; nobody lies", weight: 3, faults: memberFaults},
-	{Name: "network", Doc: "members are cut off, and links lose, damage or delay messages; nobody lies or stops", weight: 2, faults: memberLinks},
-	{Name: "liars", Doc: "a few members lie, each in its own way, while others leave and come back", weight: 3, faults: []string{"leave"}, byzantine: 2},
+	{Name: "swarm", Doc: "members crash, pause, leave and rejoin, some are Byzantine, and links fail", weight: 4, faults: append(append([]string(nil), memberFaults...), memberLinks...), byzantine: 1},
+	{Name: "churn", Doc: "members crash, pause, leave and rejoin; no Byzantine faults", weight: 3, faults: memberFaults},
+	{Name: "network", Doc: "members are partitioned, and links drop, corrupt or delay messages; no Byzantine or crash faults", weight: 2, faults: memberLinks},
+	{Name: "liars", Doc: "a few Byzantine members, each with its own attack, while others leave and rejoin", weight: 3, faults: []string{"leave"}, byzantine: 2},
 }
 
 // Selection returns the argument for NewSpace that explores the protocol of a scenario.

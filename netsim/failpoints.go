@@ -9,20 +9,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// PointPPM is how many passes of a point that is switched on fire, in parts per
-// million. Exploration chooses the points.
+// PointPPM is the probability, in parts per million, that an enabled failpoint fires when it is reached. Exploration
+// chooses the failpoints.
 const PointPPM = 250_000
 
 // lazyTail is the point of the simulated disk.
-var lazyTail = protocols.Point{Name: "netsim/lazy-tail", Doc: "a sync leaves out the records at the end of the log that nobody asked to be durable"}
+var lazyTail = protocols.Point{Name: "netsim/lazy-tail", Doc: "a sync skips trailing log records that were not required to be durable"}
 
-// Points lists the points of the simulator's own hosts.
+// Points lists the failpoints of the simulator's own hosts.
 func Points() []protocols.Point { return []protocols.Point{lazyTail} }
 
-// PointStats says what became of a point in a run.
+// PointStats holds the counters of a failpoint in a run.
 type PointStats struct {
 	Name string `json:"name"`
-	// Passes of it by all nodes, and how many of them fired.
+	// How often any node reached the failpoint, and how often it fired.
 	Passes uint64 `json:"passes"`
 	Fired  uint64 `json:"fired"`
 }
@@ -42,7 +42,7 @@ func (s *Sim) switchOn(names []string) error {
 	s.points = make(map[string]*point, len(names))
 	for _, name := range names {
 		if s.points[name] != nil {
-			return fmt.Errorf("netsim: point %q is switched on twice", name)
+			return fmt.Errorf("netsim: failpoint %q is enabled twice", name)
 		}
 		h := fnv.New32a()
 		_, _ = h.Write([]byte(name)) // never fails
@@ -74,7 +74,7 @@ func (e *env) Points() *protocols.Points {
 	return protocols.NewPoints(func(p *protocols.Point) bool { return e.s.pass(e.ep, p) })
 }
 
-// PointStats returns what became of the points that are on, in the order of Config.Points.
+// PointStats returns the counters of the enabled failpoints, in the order of Config.Points.
 func (s *Sim) PointStats() []PointStats {
 	var out []PointStats
 	for _, name := range s.cfg.Points {

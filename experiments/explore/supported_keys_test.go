@@ -46,17 +46,17 @@ func TestScenariosAreHonouredOrRefused(t *testing.T) {
 		{"topology: t7-heterogeneous, transport: tcp, n: 5, f: 1", ""}, // profiles by place
 		{"workload: {app: market, keys: 4, options: {users: 8, services: 1, tick: 20ms}}", ""},
 		{"workload: {app: market, keys: 4, mix: {auction: 1}, options: {bidders: 3}}", ""},
-		{"workload: {app: w1}", "workload.app: exploring knows the applications kv, micro, market and city"},
-		{"workload: {kind: open, rate: 10/s}", "workload.kind: exploring offers a closed load"},
+		{"workload: {app: w1}", "workload.app: exploration supports only the applications kv, micro, market and city"},
+		{"workload: {kind: open, rate: 10/s}", "workload.kind: exploration uses a closed-loop load"},
 		{"workload: {app: kv, mix: {get: 1}}", "workload.mix"},
 		{"workload: {app: kv, phases: [{at: 0s, clients: 1}]}", "workload.phases"},
 		{"workload: {app: kv, zipf: 0.5}", "workload.zipf"},
 		{"workload: {options: {work: 3}}", "workload.options"},
-		{"placement: shared", "placement: exploring has one host per replica"},
-		{"hosts: [0, 0, 1, 1]", "hosts: exploring has one host per replica"},
-		{"nic: {sched: fair}", "nic: exploring has the default network cards"},
+		{"placement: shared", "placement: exploration uses one host per replica"},
+		{"hosts: [0, 0, 1, 1]", "hosts: exploration uses one host per replica"},
+		{"nic: {sched: fair}", "nic: exploration uses the default network cards"},
 		{"checks: {liveness: false}", "checks.liveness"},
-		{"trace: {requests: true}", "trace: exploring records no trace"},
+		{"trace: {requests: true}", "trace: exploration records no trace"},
 	} {
 		s, err := scenario.Parse("mine.yaml", []byte("{protocol: pbft, clients: 2, duration: 200ms, "+x.keys+"}"))
 		require.NoError(t, err)

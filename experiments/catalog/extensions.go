@@ -142,7 +142,7 @@ func free(what, name string, taken *[]string) error {
 		return fmt.Errorf("%s %q: a name has up to 64 lower-case letters, digits, '.', '_' or '-'", what, name)
 	}
 	if slices.Contains(*taken, name) {
-		return fmt.Errorf("%s %q: there is one of this name already; give yours another", what, name)
+		return fmt.Errorf("%s %q: the name is already registered; choose another", what, name)
 	}
 	*taken = append(*taken, name)
 	return nil

@@ -28,13 +28,13 @@ func (s *Scenario) checkPoints(c *Catalog, e *protocols.Entry) error {
 		s.Points = nil // an empty list is like none
 	}
 	if len(s.Points) > 0 && !c.Explores {
-		return s.doc.Errorf("points", "points cause rare events, which would falsify measurements: leave points out, or run the scenario with edgebft check --scenario")
+		return s.doc.Errorf("points", "failpoints cause rare events, which would distort measurements: leave points out, or run the scenario with edgebft check --scenario")
 	}
 	names := c.PointNames(e)
 	for i, name := range s.Points {
 		path := fmt.Sprintf("points[%d]", i)
 		if !slices.Contains(names, name) {
-			return s.doc.Errorf(path, "unknown point %q of %s%s", name, e.Name, strict.Suggest(name, names))
+			return s.doc.Errorf(path, "unknown failpoint %q of %s%s", name, e.Name, strict.Suggest(name, names))
 		}
 		if slices.Contains(s.Points[:i], name) {
 			return s.doc.Errorf(path, "%s is named twice", name)

@@ -187,7 +187,7 @@ func (s *Sim) recoverProc(p *proc, wipe, forgot bool) {
 	}
 	nodes := p.spec.New()
 	if len(nodes) != len(p.lanes) {
-		s.fail(fmt.Errorf("netsim: node %d came back with %d lanes; it had %d", p.node, len(nodes), len(p.lanes)))
+		s.fail(fmt.Errorf("netsim: node %d restarted with %d lanes; it had %d", p.node, len(nodes), len(p.lanes)))
 		return
 	}
 	s.install(p, nodes)

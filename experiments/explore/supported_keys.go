@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import "github.com/edgebft/edgebft/experiments/scenario"
+
+// honours refuses a resolved scenario with keys that exploring would ignore: it runs a closed load of kv,
+// micro or market, and judges liveness in its own way.
+func honours(s *scenario.Scenario) error {
+	w := &s.Workload
+	for _, x := range []struct {
+		path, what string
+		bad        bool
+	}{
+		{"mode", "schedules are explored in mode sim only", s.Mode != scenario.Sim},
+		{"placement", "exploration uses one host per replica: leave placement out", s.Placement != "spread"},
+		{"hosts", "exploration uses one host per replica: leave hosts out", len(s.Hosts) > 0},
+		{"nic", "exploration uses the default network cards: leave nic out", s.NIC.Sched == "fair" || s.NIC.Forward == "store"},
+		{"workload.app", "exploration supports only the applications kv, micro, market and city", w.App != "kv" && w.App != "micro" && !isMarket(w.App)},
+		{"workload.kind", "exploration uses a closed-loop load: write kind: closed, and no rate or arrivals", w.Kind != "closed"},
+		{"workload.mix", "exploration uses its own mix for kv: leave mix out", !isMarket(w.App) && len(w.Mix) > 0},
+		{"workload.zipf", "exploration draws keys uniformly: leave zipf out", w.Zipf != 0 && !isMarket(w.App)},
+		{"workload.phases", "exploration keeps all clients of kv and micro active: leave phases out", !isMarket(w.App) && len(w.Phases) > 0},
+		{"workload.options", "exploration passes no options to kv and micro: leave them out", !isMarket(w.App) && len(w.Options.Values) > 0},
+		{"checks.liveness", "exploration always checks liveness: leave checks.liveness out", !s.Checks.Liveness},
+		{"checks.throughput", "throughput is checked only with kv and micro, without gossip or reconfiguration", s.Checks.Throughput && (isMarket(w.App) || s.Gossip != nil || s.Membership != nil)},
+		{"trace", "exploration records no trace: leave trace out", s.Trace.Record != "none" || s.Trace.Requests},
+	} {
+		if x.bad {
+			return s.Document().Errorf(x.path, "%s, or run the scenario with edgebft sim", x.what)
+		}
+	}
+	return nil
+}
