@@ -12,9 +12,9 @@ import (
 // attacks are what a Byzantine replica can do in the framework's own terms.
 func attacks(table func() *protocols.MessageTable) []protocols.Attack {
 	return []protocols.Attack{
-		adversary.Own("other-inits", "begins an instance with one history and shows a replica another one, which it proves: where correct replicas had requests in different orders, its own ABORT decides", nil, table,
+		adversary.Own("other-inits", "starts an instance with one init history and sends a replica a different one with a valid proof; its own ABORT breaks the tie where correct replicas ordered requests differently", nil, table,
 			func(c *protocols.Config, _ protocols.Options) adversary.Behaviour { return &tempter{f: c.F} }),
-		adversary.Own("other-bodies", "signs histories in which requests of others have another operation, and gives that to whoever asks for it", nil, table,
+		adversary.Own("other-bodies", "signs histories in which the operations of clients' requests are altered, and serves the altered requests when they are fetched", nil, table,
 			func(*protocols.Config, protocols.Options) adversary.Behaviour { return new(forger) }),
 	}
 }

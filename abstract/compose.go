@@ -16,13 +16,13 @@ import (
 // Options are the framework's own options, which every composition has.
 func Options() []protocols.Option {
 	return []protocols.Option{
-		{Name: "delta", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(10 * time.Microsecond), Max: int64(time.Hour), ClientHops: 1, Doc: "largest one-way delay to expect; a client waits for as many of them as the common case takes before it panics"},
-		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "bound of a client's wait, which doubles while nothing is committed; measured latency may raise the wait to eight times this"},
+		{Name: "delta", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(10 * time.Microsecond), Max: int64(time.Hour), ClientHops: 1, Doc: "maximum expected one-way delay; a client panics after this time multiplied by the message delays of the common case"},
+		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "upper bound of the client timeout, which doubles while nothing commits; measured latency may raise the timeout to eight times this value"},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 16384, Doc: "requests between two checkpoints"},
-		{Name: "history_max", Kind: protocols.OptionInt, Default: 4096, Min: 2, Max: 32768, Doc: "requests above the last checkpoint that all replicas agree on; further ones wait"},
-		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "period at which a replica asks for what it lacks"},
+		{Name: "history_max", Kind: protocols.OptionInt, Default: 4096, Min: 2, Max: 32768, Doc: "maximum requests beyond the last checkpoint that all replicas agree on; further requests wait"},
+		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "interval at which a replica requests missing data"},
 		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 1 << 20, Doc: "requests between two durable snapshots"},
-		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "what was executed is durable before it is answered; without, a restarted replica counts as one that lost its disk"},
+		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist executed requests before replying; if false, a restarted replica is treated as having lost its disk"},
 	}
 }
 
@@ -76,7 +76,7 @@ func Check(kinds []Kind) error {
 		return fmt.Errorf("%s: %d instances contain a protocol; at most one may", strings.Join(names, ", "), inner)
 	}
 	if inner == 0 && len(kinds) > 1 {
-		return fmt.Errorf("%s: none of them makes progress when a replica fails; add a backup", strings.Join(names, ", "))
+		return fmt.Errorf("%s: no instance makes progress when a replica fails; add a backup", strings.Join(names, ", "))
 	}
 	return checkTags(kinds)
 }
@@ -91,7 +91,7 @@ func checkTags(kinds []Kind) error {
 	for i := range all {
 		tag, name := all[i].Tag, all[i].Name
 		if other := names[tag]; other != "" && other != name {
-			return fmt.Errorf("tag %#04x is that of %s and of %s; give one of them another", tag, other, name)
+			return fmt.Errorf("tag %#04x is used by both %s and %s; change one of them", tag, other, name)
 		}
 		names[tag] = name
 	}

@@ -37,7 +37,7 @@ const (
 	timerCrowd   = uint32(0x4104)
 )
 
-var pointCrowd = protocols.Point{Name: "abstract/crowd", Doc: "clients of a stopped instance wait for its history as if there were many and it was long"}
+var pointCrowd = protocols.Point{Name: "abstract/crowd", Doc: "clients of a stopped instance are queued for its abort history, as with many clients and a long history"}
 
 // gather begins anew with an instance that has stopped.
 func (x *Replica) gather(h *History) *crowd {

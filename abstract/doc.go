@@ -1,25 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package abstract is the framework of Guerraoui, Knežević, Quéma, Vukolić, "The Next 700
-// BFT Protocols" (EuroSys 2010, extended in TOCS 2015): Byzantine fault tolerant protocols
-// composed of instances that may abort. An instance commits requests while its own
-// condition holds: no contention in Quorum, no failure in Chain and ZLight. When it does
-// not, the client asks all replicas to stop it, learns from 2f+1 of them what was executed,
-// and takes that to the next instance. A Backup over a complete protocol always commits some
-// requests before it ends, so that the whole is live.
+// Package abstract is the framework of Guerraoui, Knežević, Quéma, Vukolić, "The Next 700 BFT Protocols" (EuroSys 2010,
+// extended in TOCS 2015): Byzantine fault tolerant protocols composed of instances that may abort. An instance commits
+// requests while its own condition holds: no contention in Quorum, no failure in Chain and ZLight. When it does not,
+// the client asks all replicas to stop it, builds an abort history from the replies of 2f+1, and passes it to the next
+// instance. A Backup over a complete protocol always commits some requests before it ends, so that the composition is
+// live.
 //
-// A [Kind] holds only its common case: see packages quorum, chain, zlight and backup. This
-// package owns the rest once: [Compose] makes a registered protocol of kinds, which follow
-// each other in turn; [Replica] and [Client] are its nodes.
+// A [Kind] implements only the common case of an instance: see packages quorum, chain, zlight and backup. This package
+// implements everything else. [Compose] builds a protocol that cycles through a list of kinds; [Replica] and [Client]
+// are its nodes.
 //
 // # Writing a kind
 //
-// A replica's part is an [Instance]: it gets the authentic requests of clients and the
-// messages of its own types, orders requests, has them logged and executed by Replica.Append and answers by
-// Replica.Respond or by a message of its own. A client's part is a [Caller]: it sends a
-// request and says when the answers commit it. An instance that cannot go on does nothing;
-// the client's timer ends it. It must keep one promise: a request is committed only if all
-// 3f+1 replicas have appended it, and everything before it, in one order.
+// The replica side is an [Instance]. It receives authenticated client requests and messages of its own types, orders
+// the requests, logs and executes them with Replica.Append, and replies with Replica.Respond or its own message. The
+// client side is a [Caller], which sends a request and reports when the replies commit it. An instance that cannot make
+// progress does nothing; the client's timeout aborts it. Every kind must maintain one invariant: a request commits only
+// if all 3f+1 replicas have appended it, and all requests before it, in the same order.
 //
 // # The paper's steps
 //
@@ -36,21 +34,19 @@
 //
 // # Decisions
 //
-//  1. The init history is what f+1 of the 2f+1 ABORTs vouch for, without the client's own
-//     request behind it. So f+1 replicas have signed everything in it, all nodes compute the same
-//     history from the same ABORTs, and any node may pass the proof on, replicas too. The
-//     client's request is executed in the next instance like any other.
+//  1. The init history is what f+1 of the 2f+1 ABORTs vouch for, without the client's own request appended. So f+1
+//     replicas have signed everything in it, all nodes compute the same history from the same ABORTs, and any node may
+//     forward the proof, including replicas. The client's request is executed in the next instance like any other.
 //  2. The history of a stopped instance never changes, so a replica signs it once, for all
 //     clients; the signature does not name the client that panicked. A thousand clients cost
 //     one signature per replica, and a flood of PANICs none.
-//  3. An ABORT lists the checkpoints that its replica knows to be stable, and all requests
-//     after the first of them. Checkpoints are stable when all replicas have sent the same
-//     one (the variant without signatures), and requests are forgotten only below what all
-//     replicas call stable. So any f+1 correct replicas have a stable checkpoint in common
-//     and show everything after it. The abort history begins at the lowest one that f+1 of
-//     the 2f+1 call stable, and so do the replicas that adopt it. If it began at a state that
-//     only f+1 replicas have been in, the replicas of the next instance might later have no
-//     checkpoint in common, and nothing could be extracted.
+//  3. An ABORT lists the checkpoints that its replica knows to be stable, and all requests after the first of them.
+//     Checkpoints are stable when all replicas have sent the same one (the variant without signatures), and requests
+//     are pruned only below a checkpoint that all replicas report as stable. So any f+1 correct replicas have a stable
+//     checkpoint in common and show everything after it. The abort history begins at the lowest one that f+1 of the
+//     2f+1 report as stable, and so do the replicas that adopt it. If it began at a state that only f+1 replicas have
+//     been in, the replicas of the next instance might later have no checkpoint in common, and nothing could be
+//     extracted.
 //  4. An uninitialised replica that gets a PANIC with a proof signs the init history without
 //     executing it; one without a proof stays silent.
 //  5. All instances of Backup share one inner protocol, and are sections of its total order:
@@ -58,51 +54,50 @@
 //     executes is final. A replica that did not execute a Backup to its end signs the history that f+1
 //     others have signed: the inner protocol may leave a correct replica behind while there is
 //     nothing to order, and its signature may be needed.
-//  6. The number of requests of a Backup grows with each one in a row. The row ends when another
-//     instance serves: all replicas have agreed on a checkpoint there, a client has sent its next
-//     request, so that it had an answer, and no client that panicked still waits for a place in
-//     the history. A checkpoint alone does not show that clients get answers: a replica that lies to
-//     them can take part in it. Replicas carry the length of the row in their ABORTs; the value that f+1
-//     reach counts.
-//  7. A client sends a request once more after half its time, before it panics: one lost
-//     message need not end an instance. An ABORT, or answers that can never agree, make it
-//     panic at once. The time until it panics doubles with every round through the composition
-//     without a commit. The time until it sends the request again does not: if the first replica is
-//     down, the others learn only from that second message that an instance has begun. Where one replica orders the
-//     requests of all clients, a PANIC may come from one that only waits behind thousands: as long as checkpoints
-//     become stable, replicas do not stop the instance for the first PANICs of a request, and at its beginning they
-//     allow for the time that the messages of a crowd take (queues). That costs a client whom a liar ignores
-//     two waits more, once per instance. Where only some replicas have stopped, the others do at its next PANIC.
-//  8. The cost of a switch must not grow with the number of clients. If each of them brought the
-//     histories to all replicas, thin links would be full for longer than clients wait, and the
-//     clients would panic again. So only a few clients carry the proof of an instance: those that
-//     ask first and some that are named in the history; a longer history spreads more slowly. The others wait (crowd) until HERE,
-//     without a proof, tells them that a replica is in a later instance. A client goes where f+1 replicas
-//     are, over any number of instances: a correct one among them has checked the proof and
-//     gives it to each replica that asks. That is as safe as 2f+1 ABORTs in the client's own
-//     hands: only replicas begin instances, with proofs only, and its request, if it is in the
-//     history already, is not executed again. If fewer than f+1 replicas say so, the client asks the
-//     present instance once more; all replicas answer its second PANIC with their ABORTs.
-//  9. A PANIC has no proof at first: nearly always all replicas have seen the instance begin. One
-//     that has not asks the client (WHERE), and a repeated PANIC has it anyway. A proof shows
-//     equal histories once.
-//  10. A replica keeps the histories of 8 stopped instances. A client that needs an older one
-//     gets the proof of the present instance (HERE) and checks it.
-//  11. What a replica executed is durable before it answers, and so are its stops and its
-//     stable checkpoints. A replica that lost its disk does not know what it answered in earlier
-//     instances. It stays out of all that it may have begun, which it learns from 2f+1 others
-//     with proofs, and counts among the f faulty until a later one begins. In a Backup it takes
-//     part at once; but the inner protocol counts it as faulty until its own order is far
-//     enough, which may take long while other instances serve.
-//  12. At most history_max requests are executed above the last stable checkpoint; further
-//     ones wait (queue), one of each client, and a client that waits too long panics.
-//  13. A request in the history of a Backup is committed, also if its client comes too late for
-//     that instance: all correct replicas have it there for good, and answer so in every later
-//     instance. f+1 equal answers are enough then. Without this rule a client might never get its
-//     answer: while a replica lies, other instances execute the request and cannot commit it, and
-//     a short Backup may have ended each time before the client reaches it.
-//  14. Members change in a Backup only, because only what it executes is final. A client that wants a change panics until
-//     it comes to one.
+//  6. The quota of a Backup grows with each consecutive Backup. Such a sequence (a row, in the code) ends when another
+//     instance makes progress: all replicas have agreed on a checkpoint in it, a client has sent its next request and
+//     so must have had a reply, and no client that panicked is still waiting for a position in the history. A
+//     checkpoint alone does not show that clients get replies, because a replica that sends wrong replies can still
+//     take part in it. Replicas report the length of the row in their ABORTs; the highest value that f+1 of them reach
+//     is used.
+//  7. A client retransmits a request after half its timeout, before it panics, so one lost message need not abort an
+//     instance. It panics immediately on an ABORT, or on replies that can never match. The panic timeout doubles with
+//     every cycle through the composition without a commit. The retransmission timeout does not: if the first replica
+//     is down, only the retransmission tells the others that an instance has started. Where one replica orders all
+//     requests, a PANIC may come from a client that is merely queued behind thousands of others. So while checkpoints
+//     become stable, replicas do not stop the instance for the first PANICs of a request, and at the start of an
+//     instance they allow time for the messages of many clients (queues). A client that a Byzantine replica ignores
+//     therefore waits two more timeouts, once per instance. If only some replicas have stopped, the others stop at its
+//     next PANIC.
+//  8. The cost of a switch must not grow with the number of clients. If every client sent the histories to all
+//     replicas, low-bandwidth links would stay saturated beyond the clients' timeouts, and the clients would panic
+//     again. So only a few clients carry the proof of an instance: those that ask first and some that appear in the
+//     history; a longer history is handed out more slowly. The others wait (crowd) for a HERE message without a proof,
+//     which announces that a replica is in a later instance. A client moves to the instance that f+1 replicas report,
+//     skipping any number of instances: one of these replicas is correct, has verified the proof, and serves it to
+//     other replicas on request. This is as safe as if the client held 2f+1 ABORTs, because only replicas start
+//     instances, they always require a proof, and a request already in the history is not executed again. With fewer
+//     than f+1 reports the client retries the current instance, and all replicas answer its second PANIC with their
+//     ABORTs.
+//  9. The first PANIC carries no proof, because nearly always all replicas have seen the instance start. A replica that
+//     has not requests the proof from the client (WHERE), and a repeated PANIC always carries it. A proof includes
+//     identical histories only once.
+//  10. A replica keeps the histories of 8 stopped instances. A client that needs an older one gets the proof of the
+//     current instance (HERE) and checks it.
+//  11. Executed requests are durable before a replica replies, and so are its stops and stable checkpoints. A replica
+//     that lost its disk has no record of its replies in earlier instances. It abstains from every instance that it may
+//     have started, which it determines from the proofs of 2f+1 others, and counts among the f faulty replicas until a
+//     later instance starts. It takes part in a Backup immediately, but the inner protocol counts it as faulty until
+//     that protocol has ordered enough requests, which may take long while other instances are active.
+//  12. At most history_max requests are executed above the last stable checkpoint; further ones wait (queue), one per
+//     client, and a client that waits too long panics.
+//  13. A request in the history of a Backup is committed, even if its client comes too late for that instance: all
+//     correct replicas keep it permanently, and report it as committed in every later instance. f+1 matching replies
+//     are then enough. Without this rule a client might never get its answer: while a replica sends wrong replies,
+//     other instances execute the request and cannot commit it, and a short Backup may have ended each time before the
+//     client reaches it.
+//  14. Reconfiguration happens only in a Backup, because only a Backup's execution is final. A client that requests a
+//     change panics until it reaches a Backup.
 //  15. The signatures inside operations are verified ahead of execution, on all cores (Env.Check). Replica.Append fixes a
 //     request's place in the local history and logs it at once; the request is executed, in order, when its verdicts have
 //     arrived. This is safe because nothing that others rely on is deferred. The record is durable before any message
@@ -126,18 +121,20 @@
 //     queued, or, twice, if fewer than f+1 replicas answer. Outside a Backup all replicas but the one that orders
 //     must report progress, so a crash is noticed as early as without probes, and a correct replica stops reporting it
 //     when later requests overtake this one. This only delays PANICs, and by a bounded time.
-//  20. A request names its instance, so those in flight at a switch are wasted. Clients of earlier instances therefore wait
-//     in a lobby, and replicas tell them of the current instance in groups, oldest first: as many as a Backup's quota
-//     but at most 1,024, and in other instances a few, twice as many with each stable checkpoint. A timer admits more if
-//     the cluster runs out of work, and after 32 times the option resend in any case. Where a history has to wait for the
-//     link, only two clients carry it at first. Waiting clients are taken in an order that spreads them over their hosts
-//     (scattered). While wasted requests may still fill a replica's link, it admits no further group to a fast instance and
-//     answers probes as if the instance made progress; for at most 66 times delta. All this only delays HERE, ABORT and PANIC.
-//  21. While a replica is down, only Backups commit. A client that has not heard from some replica during the last Backup
-//     sends a conditional PANIC, which has no timestamp, as it enters the next instance. A replica obeys it only if it
-//     has not heard from some replica either. So the instances between two Backups cost no timeout, and the first message
-//     of the missing replica ends this. Stopping is always safe; a replica of an older release obeys without the condition.
+//  20. A request names its instance, so those in flight at a switch are wasted. Clients of earlier instances therefore
+//     wait in a lobby, and replicas tell them about the current instance in groups, oldest first: as many as a Backup's
+//     quota but at most 1,024, and in other instances a few, twice as many with each stable checkpoint. A timer admits
+//     more if the cluster runs out of work, and after 32 times the option resend in any case. Where a history has to
+//     wait for the link, only two clients carry it at first. Waiting clients are taken in an order that spreads them
+//     over their hosts (scattered). While wasted requests may still fill a replica's link, it admits no further group
+//     to a fast instance and answers probes as if the instance made progress; for at most 66 times delta. All this only
+//     delays HERE, ABORT and PANIC.
+//  21. While a replica is down, only Backups commit. A client that has not received a message from some replica during
+//     the last Backup sends a conditional PANIC, which has no timestamp, as it enters the next instance. A replica
+//     obeys it only if it also finds some replica silent. So the instances between two Backups cost no timeout, and the
+//     first message of the missing replica ends this. Stopping is always safe; a replica of an older release obeys
+//     without the condition.
 //
-// What it is not: its replicas do not watch the throughput (those of package raliph do), and it has no
-// read-only requests. Requests are executed on the lane that orders them.
+// Not implemented: throughput monitoring by replicas (see package raliph) and read-only requests. Requests are executed
+// on the lane that orders them.
 package abstract

@@ -57,11 +57,11 @@ func (h *History) equal(o *History) bool {
 // check says what is wrong with the form of a history.
 func (h *History) check() error {
 	if len(h.Stable) == 0 {
-		return errors.New("a history without a first mark")
+		return errors.New("the history has no first mark")
 	}
 	for i := 1; i < len(h.Stable); i++ {
 		if h.Stable[i].Position <= h.Stable[i-1].Position {
-			return fmt.Errorf("mark at %d after that at %d; they must ascend", h.Stable[i].Position, h.Stable[i-1].Position)
+			return fmt.Errorf("mark at %d follows the mark at %d; marks must ascend", h.Stable[i].Position, h.Stable[i-1].Position)
 		}
 	}
 	if h.Start() > 1<<62 || h.Last().Position > h.Len() {
@@ -120,7 +120,7 @@ func extract(hash protocols.Hasher, histories []*History, f int) (History, error
 	}
 	claims = slices.DeleteFunc(claims, func(c claim) bool { return c.by < protocols.WeakQuorum(f) })
 	if len(claims) == 0 {
-		return History{}, errors.New("no mark that f+1 replicas call stable")
+		return History{}, errors.New("no mark that f+1 replicas report as stable")
 	}
 	slices.SortFunc(claims, func(a, b claim) int {
 		if a.mark.Position < b.mark.Position {
@@ -131,14 +131,14 @@ func extract(hash protocols.Hasher, histories []*History, f int) (History, error
 	var ah History
 	for i := range claims {
 		if i > 0 && claims[i].mark.Position == claims[i-1].mark.Position {
-			return History{}, fmt.Errorf("two marks at position %d that f+1 replicas call stable", claims[i].mark.Position)
+			return History{}, fmt.Errorf("two marks at position %d that f+1 replicas report as stable", claims[i].mark.Position)
 		}
 		ah.Stable = append(ah.Stable, claims[i].mark)
 	}
 	first, base := ah.Stable[0], ah.Last()
 	i := slices.IndexFunc(histories, func(h *History) bool { return h.follows(hash, &first, &base) })
 	if i < 0 {
-		return History{}, fmt.Errorf("no history that leads from the mark at %d to that at %d", first.Position, base.Position)
+		return History{}, fmt.Errorf("no history leads from the mark at %d to the mark at %d", first.Position, base.Position)
 	}
 	seen := make(map[protocols.RequestKey]bool)
 	for p := first.Position + 1; p <= base.Position; p++ {
@@ -200,9 +200,9 @@ func (r *reading) check(auth protocols.Auth, path string, proof []Abort, n, f in
 		a := &proof[i]
 		switch {
 		case a.Replica < 0 || int(a.Replica) >= n:
-			return History{}, fmt.Errorf("ABORT of %d, which is no replica", a.Replica)
+			return History{}, fmt.Errorf("ABORT from node %d, which is not a replica", a.Replica)
 		case i > 0 && a.Replica <= proof[i-1].Replica:
-			return History{}, fmt.Errorf("ABORT of replica %d after that of %d; they must be distinct and ascend", a.Replica, proof[i-1].Replica)
+			return History{}, fmt.Errorf("ABORT of replica %d follows the ABORT of replica %d; signers must be distinct and ascend", a.Replica, proof[i-1].Replica)
 		case a.Instance != proof[0].Instance || a.Next != a.Instance+1:
 			return History{}, fmt.Errorf("ABORT of instance %d with successor %d in a proof of instance %d", a.Instance, a.Next, proof[0].Instance)
 		}

@@ -215,7 +215,7 @@ func encode(m interface {
 ) []byte {
 	b, err := m.MarshalMsg(make([]byte, 0, m.Msgsize()))
 	if err != nil {
-		panic("abstract: ABORT does not encode: " + err.Error()) // it has no field that could fail
+		panic("abstract: cannot encode ABORT: " + err.Error()) // it has no field that could fail
 	}
 	return b
 }

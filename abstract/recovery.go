@@ -101,7 +101,7 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 			}
 		}
 		if shared, ok := x.lh.common(x.env.Auth(), &ih); !ok || shared < x.lh.last().Position || shared+uint64(len(m.Bodies)) < ih.Len() {
-			return fmt.Errorf("instance %d begins with a history that does not follow", m.Instance)
+			return fmt.Errorf("instance %d begins with a history that does not follow from the log", m.Instance)
 		}
 		x.take(&ih, m.Bodies)
 		x.number, x.proof, x.stopped, x.streak = m.Instance, m.Init, false, x.streakAfter(m.Init)

@@ -18,22 +18,22 @@ func Mistakes(of protocols.Entry, names ...string) []zoo.Mistake {
 		client                      func(*Client) zoo.Rule
 	}{
 		{
-			"few-answers", "a client is content with 3f equal answers instead of 3f+1", "agreement", zoo.Own,
+			"few-answers", "a client commits with 3f matching replies instead of 3f+1", "agreement", zoo.Own,
 			nil, fewAnswers,
 		},
 		{
-			"few-aborts", "an instance begins with f+1 ABORTs of the one before instead of 2f+1", "agreement", zoo.Own,
+			"few-aborts", "an instance starts with f+1 ABORTs of its predecessor instead of 2f+1", "agreement", zoo.Own,
 			func(x *Replica) zoo.Rule { x.proofs.size = protocols.WeakQuorum; return zoo.Rule{} },
 			func(c *Client) zoo.Rule { c.proofs.size = protocols.WeakQuorum; return zoo.Rule{} },
 		},
 		{
-			"longest", "an instance begins with the longest history of the one before, not with what f+1 replicas have in common", "agreement",
+			"longest", "an instance starts with the longest history of its predecessor instead of the prefix common to f+1 replicas", "agreement",
 			"Abraham et al., arXiv 1712.01367 (in a view change of Zyzzyva one replica's certificate decides, too)",
 			func(x *Replica) zoo.Rule { x.proofs.extract = longest; return zoo.Rule{} },
 			func(c *Client) zoo.Rule { c.proofs.extract = longest; return zoo.Rule{} },
 		},
 		{
-			"namesakes", "requests in histories are compared by client and timestamp, not by what they ask for", "validity", zoo.Own,
+			"namesakes", "requests in histories are compared by client and timestamp, not by operation", "validity", zoo.Own,
 			func(x *Replica) zoo.Rule { x.proofs.extract = namesakes; return zoo.Rule{} },
 			func(c *Client) zoo.Rule { c.proofs.extract = namesakes; return zoo.Rule{} },
 		},
@@ -43,11 +43,11 @@ func Mistakes(of protocols.Entry, names ...string) []zoo.Mistake {
 			func(*Client) zoo.Rule { return zoo.Rule{Auth: summing} },
 		},
 		{
-			"early-abort", "a replica that has not seen an instance begin signs that nothing happened in it", "agreement", zoo.Own,
+			"early-abort", "a replica that has not seen an instance start signs an ABORT that reports no requests in it", "agreement", zoo.Own,
 			earlyAbort, nil,
 		},
 		{
-			"one-here", "a client goes to a later instance on the word of one replica", "liveness", zoo.Own,
+			"one-here", "a client moves to a later instance when a single replica reports it", "liveness", zoo.Own,
 			nil, oneHere,
 		},
 	}

@@ -240,7 +240,7 @@ func NewMessageTable(lists ...[]MessageType) *MessageTable {
 				panic(fmt.Sprintf("protocols: message type %#04x %q needs New, Name and a known Class", mt.Tag, mt.Name))
 			}
 			if got := mt.New().Tag(); got != mt.Tag {
-				panic(fmt.Sprintf("protocols: message type %q declares tag %#04x but its message says %#04x", mt.Name, mt.Tag, got))
+				panic(fmt.Sprintf("protocols: message type %q declares tag %#04x but its message returns %#04x", mt.Name, mt.Tag, got))
 			}
 			if old := t.Lookup(mt.Tag); old != nil {
 				panic(fmt.Sprintf("protocols: tag %#04x is both %q and %q", mt.Tag, old.Name, mt.Name))

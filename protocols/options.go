@@ -81,10 +81,10 @@ func ResolveOptions(decl []Option, set map[string]int64) (Options, error) {
 			lo, hi = 0, int64(len(d.Choices)-1)
 		}
 		if d.Kind == OptionChoice && (v < lo || v > hi) {
-			return Options{}, fmt.Errorf("option %s is choice %d; allowed are 0 to %d: %s", name, v, hi, strings.Join(d.Choices, ", "))
+			return Options{}, fmt.Errorf("option %s is choice %d; valid choices are 0 to %d: %s", name, v, hi, strings.Join(d.Choices, ", "))
 		}
 		if v < lo || v > hi {
-			return Options{}, fmt.Errorf("option %s is %s; allowed is %s to %s", name, d.Format(v), d.Format(lo), d.Format(hi))
+			return Options{}, fmt.Errorf("option %s is %s; the valid range is %s to %s", name, d.Format(v), d.Format(lo), d.Format(hi))
 		}
 		o.values[name] = v
 	}

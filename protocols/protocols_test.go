@@ -199,7 +199,7 @@ func TestOptions(t *testing.T) {
 	_, err = protocols.ResolveOptions(decl, map[string]int64{"batchmax": 7})
 	require.EqualError(t, err, `unknown option "batchmax"; did you mean "batch_max"?`)
 	_, err = protocols.ResolveOptions(decl, map[string]int64{"resend": 0})
-	require.EqualError(t, err, "option resend is 0s; allowed is 1ns to 1m0s")
+	require.EqualError(t, err, "option resend is 0s; the valid range is 1ns to 1m0s")
 	_, err = protocols.ResolveOptions(decl, map[string]int64{"auth": 2})
 	require.ErrorContains(t, err, "mac, signature")
 }

@@ -105,7 +105,7 @@ func (t ThroughputShare) String() string {
 	}
 	text := fmt.Sprintf("at least %d %% of the fault-free rate after GST", t.AfterGST)
 	if t.Byzantine > 0 {
-		text += fmt.Sprintf(", %d %% beside Byzantine replicas", t.Byzantine)
+		text += fmt.Sprintf(", %d %% with Byzantine replicas", t.Byzantine)
 	}
 	if t.Reason != "" {
 		text += " (" + t.Reason + ")"

@@ -33,7 +33,7 @@ func (q Quota) of(row uint32) uint64 {
 // protocol and "_" in front.
 func Over(inner protocols.Entry, q Quota) abstract.Kind {
 	k := abstract.Kind{
-		Name: "backup", Doc: "commits a number of requests through " + inner.Name + ", whatever happens, and ends",
+		Name: "backup", Doc: "commits a number of requests through " + inner.Name + ", even under faults, and then aborts",
 		Delays: func(int, int) int { return 10 },
 		Final:  true, Inner: &inner, Points: inner.Points,
 		NewInstance: func(x *abstract.Replica) abstract.Instance { return &instance{x: x, inner: &inner, quota: q} },
@@ -278,7 +278,7 @@ func (b *caller) Call(m *abstract.Req, again bool) {
 	a := Ask{Instance: m.Instance, Timestamp: m.Request.Timestamp, Op: m.Request.Op, Init: m.Init}
 	op, err := a.MarshalMsg(make([]byte, 0, a.Msgsize()))
 	if err != nil {
-		panic("backup: a request does not encode: " + err.Error())
+		panic("backup: cannot encode a request: " + err.Error())
 	}
 	b.busy, b.again = true, false
 	b.id, b.invoked = b.id+1, b.c.Env().Now()
@@ -314,9 +314,9 @@ func (q Quota) Check() error {
 	case q.First < 1 || q.First > q.Cap:
 		return fmt.Errorf("k is %d; it must be 1 to cap, which is %d", q.First, q.Cap)
 	case q.Growth < 1 || q.Growth > 1024:
-		return fmt.Errorf("growth is %d; allowed is 1 to 1024", q.Growth)
+		return fmt.Errorf("growth is %d; the valid range is 1 to 1024", q.Growth)
 	case q.Cap > recent/2:
-		return fmt.Errorf("cap is %d; allowed is up to %d", q.Cap, recent/2)
+		return fmt.Errorf("cap is %d; the maximum is %d", q.Cap, recent/2)
 	}
 	return nil
 }
@@ -325,9 +325,9 @@ func (q Quota) Check() error {
 func Fits(inner *protocols.Entry) error {
 	switch {
 	case !inner.Complete || inner.Hosts&protocols.Native != 0:
-		return fmt.Errorf("%s cannot be inside a backup: it is no complete protocol of nodes", inner.Name)
+		return fmt.Errorf("%s cannot be inside a backup: it is not a complete Node-based protocol", inner.Name)
 	case inner.Finality != protocols.Immediate:
-		return fmt.Errorf("%s cannot be inside a backup: it takes back what it executed", inner.Name)
+		return fmt.Errorf("%s cannot be inside a backup: it rolls back executed requests", inner.Name)
 	}
 	return nil
 }

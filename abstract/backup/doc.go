@@ -11,11 +11,10 @@
 //	ABORT after the k-th                 Replica.Ordered, Replica.Stop
 //	k from what the instance began with  instance.k, Quota
 //
-// The inner protocol is used as it is registered, with its own clients, checkpoints, log and
-// state transfer. Its application is a log of what was ordered ([order]), which the replica
-// of the composition reads: so the inner protocol may repeat, restore and transfer its state
-// whatever the service does in other instances meanwhile. The price is one small reply more
-// per replica and request.
+// The inner protocol is used as it is registered, with its own clients, checkpoints, log and state transfer. Its
+// application is a log of what was ordered ([order]), which the replica of the composition reads: so the inner protocol
+// may repeat, restore and transfer its state independently of what the service executes in other instances. The price
+// is one additional small reply per replica and request.
 //
 // The order announces the signature checks of the service as its own, so the inner protocol verifies them ahead and in
 // parallel, as it does when it runs alone. A verdict is looked up by key, message and signature, and any other check is

@@ -120,7 +120,7 @@ func (o *order) Version() uint64 { return o.version }
 // Rollback implements protocols.Application.
 func (o *order) Rollback(v uint64) error {
 	if v > o.version || v < o.released {
-		return fmt.Errorf("rollback to %d: allowed is %d to %d", v, o.released, o.version)
+		return fmt.Errorf("rollback to %d: the valid range is %d to %d", v, o.released, o.version)
 	}
 	o.asks = o.asks[:len(o.asks)-int(o.version-v)]
 	o.version = v

@@ -12,8 +12,8 @@ import (
 // attacks are what a Byzantine replica can do in a chain that the mutations of CHAIN cannot:
 // its own MACs are good.
 func attacks() []protocols.Attack {
-	return []protocols.Attack{adversary.Own("forged-chain", "passes on another operation than it got, and authenticates that as far as its own keys go",
-		[]protocols.Option{adversary.Rate(500, "CHAINs attacked, in 1,000")},
+	return []protocols.Attack{adversary.Own("forged-chain", "forwards an altered operation, authenticated as far as its own keys allow",
+		[]protocols.Option{adversary.Rate(500, "CHAIN messages attacked per 1,000")},
 		func() *protocols.MessageTable { return protocols.NewMessageTable(messages()) },
 		func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
 			return &forger{n: c.N, f: c.F, rate: o.Int("rate")}

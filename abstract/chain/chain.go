@@ -14,11 +14,11 @@ import (
 // follows.
 func Kind(lowLoad time.Duration) abstract.Kind {
 	return abstract.Kind{
-		Name: "chain", Doc: "requests go through all replicas in turn: the least work per request, and the most delays",
+		Name: "chain", Doc: "requests pass through all replicas in sequence: the least work per request, but the most message delays",
 		Queues: true, Delays: func(_, f int) int { return 3*f + 2 }, Messages: messages(), Attacks: attacks(),
 		Options: []protocols.Option{
-			{Name: "chain_batch", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: 4096, Doc: "most requests per CHAIN; 1 sends each at once"},
-			{Name: "low_load", Kind: protocols.OptionDuration, Default: int64(lowLoad), Min: 0, Max: int64(time.Hour), Doc: "a chain that served only one client for so long ends, so that an instance with less latency serves it; 0 is never"},
+			{Name: "chain_batch", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: 4096, Doc: "maximum requests per CHAIN; 1 disables batching"},
+			{Name: "low_load", Kind: protocols.OptionDuration, Default: int64(lowLoad), Min: 0, Max: int64(time.Hour), Doc: "Chain aborts after serving a single client for this long, so that a lower-latency instance takes over; 0 means never"},
 		},
 		NewInstance: func(x *abstract.Replica) abstract.Instance {
 			o := x.Config().Options

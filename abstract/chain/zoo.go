@@ -16,7 +16,7 @@ func Mistakes(of protocols.Entry) []zoo.Mistake {
 			NewReplica: abstract.MistakenReplica(of, lenient),
 		},
 		{
-			Name: of.Name + "-blind-chain", Of: of, Wrong: "a replica of a chain goes on from a history of the right length, whatever is in it", Breaks: "agreement", Source: zoo.Own,
+			Name: of.Name + "-blind-chain", Of: of, Wrong: "a Chain replica extends any history of the right length without checking its contents", Breaks: "agreement", Source: zoo.Own,
 			NewReplica: abstract.MistakenReplica(of, blind),
 		},
 	}

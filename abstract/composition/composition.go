@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package composition makes protocols out of the instances of package abstract: Aliph and
-// AZyzzyva of the paper, and any other from data.
+// Package composition builds protocols from the instances of package abstract: the paper's Aliph and AZyzzyva, and
+// custom compositions from a configuration.
 package composition
 
 import (
@@ -39,13 +39,13 @@ func named(name, doc string, over *protocols.Entry, kinds ...abstract.Kind) prot
 
 // Aliph is Quorum, then Chain, then a Backup.
 func Aliph(over protocols.Entry) protocols.Entry {
-	return named("aliph", "Quorum for one client at a time, Chain for many, a Backup over "+over.Name+" when something fails", &over,
+	return named("aliph", "Quorum for one client at a time, Chain for many, a Backup over "+over.Name+" under faults", &over,
 		quorum.Kind(), chain.Kind(lowLoad))
 }
 
 // AZyzzyva is ZLight, then a Backup.
 func AZyzzyva(over protocols.Entry) protocols.Entry {
-	return named("azyzzyva", "the speculative common case of Zyzzyva, and a Backup over "+over.Name+" when something fails", &over,
+	return named("azyzzyva", "the speculative common case of Zyzzyva, and a Backup over "+over.Name+" under faults", &over,
 		zlight.Kind())
 }
 
@@ -62,7 +62,7 @@ func SingleInstances(over protocols.Entry) []protocols.Entry {
 	return []protocols.Entry{
 		q,
 		single(chain.Kind(0), "Chain: a pipeline through all replicas for many clients"),
-		single(zlight.Kind(), "ZLight: speculative execution in the order of a primary"),
+		single(zlight.Kind(), "ZLight: speculative execution in the order chosen by a primary"),
 	}
 }
 
@@ -176,7 +176,7 @@ func (s Source) New(parts []Part) (protocols.Entry, error) {
 	if err := abstract.Check(kinds); err != nil {
 		return protocols.Entry{}, err
 	}
-	return abstract.Compose(Name(parts), "a composition from data", paper, kinds...), nil
+	return abstract.Compose(Name(parts), "a custom composition", paper, kinds...), nil
 }
 
 func (s Source) kind(p Part, all []Part) (abstract.Kind, error) {

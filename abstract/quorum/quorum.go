@@ -1,20 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package quorum implements Quorum, the instance of Abstract with the least latency:
-// Guerraoui, Knežević, Quéma, Vukolić, "The Next 700 BFT Protocols", EuroSys 2010, section
-// on Aliph. A client sends its request to all replicas, each executes it at once and
-// answers; the request is committed if all 3f+1 answers agree. There is no primary, no
-// sequence number and no message between replicas. Requests of several clients get to the
-// replicas in different orders, the digests of the histories differ, and the client panics:
-// Quorum is for one client at a time. That client may be a gateway that batches the transactions of many devices (package
-// gateway); the replicas verify the signatures of a batch in parallel.
+// Package quorum implements Quorum, the instance of Abstract with the lowest latency: Guerraoui, Knežević, Quéma,
+// Vukolić, "The Next 700 BFT Protocols", EuroSys 2010, section on Aliph. A client sends its request to all replicas,
+// each executes it at once and answers; the request is committed if all 3f+1 answers agree. There is no primary, no
+// sequence number and no message between replicas. Under contention, requests reach the replicas in different orders,
+// the digests of the histories differ, and the client panics: Quorum is for one client at a time. That client may be a
+// gateway that batches the transactions of many devices (package gateway); the replicas verify the signatures of a
+// batch in parallel.
 //
 //	REQ to all replicas       caller.Call
 //	execute and RESP          instance.Request
 //	commit on 3f+1 equal RESP caller.Receive
 //
-// It costs each replica two MAC operations per request, and two one-way delays. Stopping,
-// switching, checkpoints and everything else is package abstract's.
+// It costs each replica two MAC operations per request, and two one-way delays. Package abstract implements aborting,
+// switching, checkpoints and everything else.
 package quorum
 
 import (
@@ -25,7 +24,7 @@ import (
 // Kind returns Quorum.
 func Kind() abstract.Kind {
 	return abstract.Kind{
-		Name: "quorum", Doc: "clients ask all replicas and compare the answers: two delays for one client at a time",
+		Name: "quorum", Doc: "clients send to all replicas and compare the replies: two message delays without contention",
 		Delays:      func(int, int) int { return 2 },
 		Responds:    true,
 		NewInstance: func(x *abstract.Replica) abstract.Instance { return &instance{x: x} },

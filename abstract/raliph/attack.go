@@ -13,7 +13,7 @@ import (
 
 // slowHead is the attack that R-Aliph was made against.
 func slowHead(table func() *protocols.MessageTable) protocols.Attack {
-	return adversary.Own("slow-head", "in Chain: passes requests on late, but before clients lose their patience, and behaves well in all else",
+	return adversary.Own("slow-head", "in Chain, forwards requests late but before clients time out, and is otherwise correct",
 		[]protocols.Option{{Name: "by", Kind: protocols.OptionDuration, Default: int64(200 * time.Millisecond), Min: 1, Max: int64(time.Hour), Doc: "how late"}},
 		table, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour { return &late{by: o.Duration("by")} })
 }

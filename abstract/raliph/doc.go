@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package raliph implements R-Aliph, the robust Aliph of Aublin, Guerraoui, Knežević, Quéma, Vukolić, "The Next 700 BFT
-// Protocols", TOCS 2015. Aliph leaves a fast instance only when a client loses patience, so a head of the chain that is slow,
-// but not too slow, keeps it slow for ever. Here the Backup is Aardvark and serves for long. Clients tell all replicas
-// how they fare, and a replica ends Quorum or Chain itself if that does worse than Aardvark did, or is unfair.
+// Protocols", TOCS 2015. Aliph leaves a fast instance only when a client times out, so a chain head that stays just
+// within the timeout can slow it down indefinitely. Here the Backup is Aardvark and has a large quota. Clients send
+// feedback to all replicas, and a replica aborts Quorum or Chain itself if the instance is unfair or slower than
+// Aardvark was.
 //
-// Everything that safety rests on is package abstract's. This package only adds reasons to stop an instance, which is always safe.
+// Safety depends only on package abstract. This package only adds reasons to stop an instance, which is always safe.
 //
 // # The paper's steps
 //
@@ -21,34 +22,38 @@
 //
 // # Decisions
 //
-//  1. The quota of 200,000 requests is served by a row of Backup instances of at most 2,048 each, between which Quorum and
-//     Chain end as soon as they begin. One Backup keeps all that it executed, and a replica that has missed more than 4,096
-//     requests of it is lost to it (package backup). Aardvark goes on through the row with its view and its expectation.
-//     The price is three switches for each part. A Backup that follows low load commits one request and begins no row.
-//  2. Required is 90 % (option required) of what Aardvark reached in the last row; with 100 % a steady offered load would miss it half
-//     of the time. Each replica measures for itself and forgets in a restart. A head that is merely slow would see to it that Aardvark
-//     never runs. So the first Chain that outlasts the grace ends for one Backup instance, as a trial, also when all is well.
-//     Option expected gives a value in its place.
-//  3. The throughput is judged over periods of at least a fifth of the grace, at a stable checkpoint, or after checkpoint_timeout
-//     without one. A mean since the switch would let a head live on its past. A period that is below the bar, but not by more
-//     than chance explains, goes on.
-//  4. A replica cannot tell a lower load from a slower head. When the load falls, Aardvark serves for one quota and sets a lower bar. When
-//     it rises, the bar stays too low until the next Backup, and a head can use that.
-//  5. The time without a stable checkpoint counts from when one is due here. A light load may need longer to fill an interval.
-//  6. A client has one request open, so the one that it tells of is never more than five ahead of its last executed one. It starves
-//     if that request is not executed within option starvation and another client then gets more than five answers. A client
-//     also tells of a request that it sends again, and of its first one in an instance. An answer that is withheld although the
-//     request is executed is left to the client's own PANIC.
-//  7. Fairness compares the clients that had a request open for three quarters of a period as long as the grace, and only if they
-//     have told of ten answers on average. Others get less because they ask for less.
-//  8. Monitors run on feedback and on checkpoints, and set no timer. After a pause as long as the grace they begin anew.
-//  9. Feedback counts only for requests that are executed here, once for five, and for no more than the history has grown. A client
-//     that lies can end a fast instance, as it can by PANIC.
+//  1. The quota of 200,000 requests is served by a sequence (row) of Backup instances of at most 2,048 each, between
+//     which Quorum and Chain end as soon as they begin. One Backup keeps all that it executed, and a replica that has
+//     missed more than 4,096 requests of it cannot rejoin it (package backup). Aardvark keeps its view and its required
+//     throughput throughout the row. The price is three switches for each part. A Backup that follows low load commits
+//     one request and begins no row.
+//  2. The required throughput is 90 % (option required) of Aardvark's in the last row; at 100 %, a steady offered load
+//     would miss it half of the time. Each replica measures independently and loses the measurement on restart. A head
+//     that is merely slow could prevent Aardvark from ever running, so the first Chain that outlasts the grace period
+//     aborts for one trial Backup instance, even without faults. Option expected replaces the trial with a fixed value.
+//  3. Throughput is evaluated over periods of at least a fifth of the grace period, at a stable checkpoint or after
+//     checkpoint_timeout without one. A mean since the switch would let earlier throughput mask a slowdown. A period is
+//     extended if its shortfall is within random variation.
+//  4. A replica cannot tell a lower load from a slower head. When the load falls, Aardvark serves for one quota and
+//     lowers the required throughput. When it rises, the requirement stays too low until the next Backup, and a head
+//     can exploit that.
+//  5. The time without a stable checkpoint counts from when one is due at this replica. A light load may need longer to
+//     fill an interval.
+//  6. A client has one outstanding request, so the request in its feedback is never more than five ahead of its last
+//     executed request. The client is starved if that request is not executed within option starvation and another
+//     client then gets more than five replies. A client also sends feedback for a retransmission and for its first
+//     request in an instance. If a request is executed but its reply is withheld, the client's own PANIC handles that.
+//  7. Fairness compares the clients that had a request outstanding for three quarters of a period as long as the grace
+//     period, and only if they have reported ten replies on average. Others get less because they ask for less.
+//  8. Monitors run on feedback and on checkpoints, and set no timer. After a pause as long as the grace period they are
+//     reset.
+//  9. Feedback counts only for requests that this replica has executed, once per five requests, and for no more than
+//     the history has grown. A Byzantine client can abort a fast instance, as it can by PANIC.
 //  10. During a Chain the replicas measure their round trip (probe.Meter). Above 20 ms the trial would take minutes to
 //     hours, so it waits until Chain has served 16 times as many requests as a trial has, or serves less than one
 //     request in n round trips. Until then only the clients' timeouts limit a slow head, as in Aliph. The options
 //     checkpoint_timeout and starvation are at least 32 and 16 round trips.
 //
-// What it is not: replicas have no links of their own for switching, beyond the traffic classes of the host, and the Backup
-// is as package aardvark says.
+// Not implemented: dedicated links for switching, beyond the host's traffic classes. The limits of package aardvark
+// apply to the Backup.
 package raliph

@@ -20,12 +20,12 @@ const lowLoad = 2 * time.Second
 func options() []protocols.Option {
 	return []protocols.Option{
 		{Name: "quota", Kind: protocols.OptionInt, Default: 200_000, Min: 1, Max: 1 << 30, Doc: "requests that Aardvark commits before Quorum and Chain are tried again, rounded up to equal parts of at most 2,048"},
-		{Name: "required", Kind: protocols.OptionInt, Default: 900, Min: 0, Max: 1000, Doc: "throughput that Quorum and Chain must reach, in thousandths of Aardvark's; 0 is none"},
-		{Name: "expected", Kind: protocols.OptionInt, Default: 0, Min: 0, Max: 1 << 30, Doc: "requests per second that stand for Aardvark's throughput until a replica has measured that; with 0 the first Chain that outlasts the grace ends for a short trial of Aardvark"},
-		{Name: "grace", Kind: protocols.OptionDuration, Default: int64(5 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 16, Doc: "time of an instance before its throughput counts; also the period over which clients are compared"},
+		{Name: "required", Kind: protocols.OptionInt, Default: 900, Min: 0, Max: 1000, Doc: "throughput that Quorum and Chain must reach, in thousandths of Aardvark's; 0 disables the check"},
+		{Name: "expected", Kind: protocols.OptionInt, Default: 0, Min: 0, Max: 1 << 30, Doc: "assumed throughput of Aardvark in requests per second until a replica has measured it; with 0, the first Chain that outlasts the grace period aborts for a short trial of Aardvark"},
+		{Name: "grace", Kind: protocols.OptionDuration, Default: int64(5 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 16, Doc: "grace period before an instance's throughput is checked; also the period over which clients are compared"},
 		{Name: "checkpoint_timeout", Kind: protocols.OptionDuration, Default: int64(10 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 32, Doc: "how long a checkpoint may take to become stable while requests flow"},
-		{Name: "starvation", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "how long a request may wait before it counts that other clients are served"},
-		{Name: "band", Kind: protocols.OptionInt, Default: 500, Min: 0, Max: 1 << 20, Doc: "by how many thousandths of the mean the answers of a busy client may differ from that; 0 is any"},
+		{Name: "starvation", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "how long a request may wait while other clients are served before it counts as starved"},
+		{Name: "band", Kind: protocols.OptionInt, Default: 500, Min: 0, Max: 1 << 20, Doc: "maximum deviation of a busy client's reply count from the mean, in thousandths; 0 disables the check"},
 	}
 }
 
@@ -49,7 +49,7 @@ func Protocol() protocols.Entry {
 }
 
 func compose(k []abstract.Kind) protocols.Entry {
-	return abstract.Compose("r-aliph", "Aliph with a long Backup over Aardvark, whose replicas end Quorum and Chain when those are slower than that, or unfair",
+	return abstract.Compose("r-aliph", "Aliph with a long Backup over Aardvark; replicas abort Quorum and Chain when these are unfair or slower than Aardvark",
 		"Aublin, Guerraoui, Knežević, Quéma, Vukolić: The Next 700 BFT Protocols, TOCS 2015", k...)
 }
 

@@ -10,16 +10,14 @@
 //	execute in order, RESP     instance.Receive
 //	commit on 3f+1 equal RESP  caller.Receive
 //
-// There is no view change and no commit certificate: what does not go well ends the
-// instance. Decisions:
+// There is no view change and no commit certificate: any failure aborts the instance. Decisions:
 //
-//   - An ORDER that does not follow the local history is dropped, as is one with a request
-//     whose authenticator is bad here: a client's timer ends the stall.
-//   - Requests that come while the primary works share an ORDER, at most batch of them.
+//   - An ORDER that does not follow the local history is dropped, as is one with a request whose authenticator is
+//     invalid at this replica: a client's timer ends the stall.
+//   - Requests that arrive while the primary is busy share an ORDER, up to option batch.
 //   - The primary sends ORDER when it has logged the requests, so that all replicas verify their signatures at the same
 //     time. Each replica responds after execution.
-//   - A client that asks again gets the answer from the primary at once and asks all replicas
-//     for theirs.
+//   - A client that retransmits gets the primary's reply immediately and requests the replies of all other replicas.
 package zlight
 
 import (
@@ -32,10 +30,10 @@ const primary protocols.NodeID = 0
 // Kind returns ZLight.
 func Kind() abstract.Kind {
 	return abstract.Kind{
-		Name: "zlight", Doc: "a primary orders, clients compare the answers of all replicas: three delays with any number of clients",
+		Name: "zlight", Doc: "a primary orders requests and clients compare the replies of all replicas: three message delays with any number of clients",
 		Queues: true, Responds: true, Delays: func(int, int) int { return 3 }, Messages: messages(),
 		Options: []protocols.Option{
-			{Name: "zlight_batch", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: 4096, Doc: "most requests per ORDER; 1 sends each at once"},
+			{Name: "zlight_batch", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: 4096, Doc: "maximum requests per ORDER; 1 disables batching"},
 		},
 		NewInstance: func(x *abstract.Replica) abstract.Instance {
 			return &instance{x: x, batch: abstract.NewBatch(x, x.Config().Options.Int("zlight_batch"))}

@@ -15,8 +15,8 @@ import (
 // in a protocol that contains it. The attacker works out the bar from the proposals that it sees while it is
 // active: one that begins late (option after) knows of no earlier view.
 func SlowPrimary(prefix string) protocols.Attack {
-	return adversary.Own("slow-primary", "as Aardvark's primary: holds proposals back, to just above the required throughput and just within the heartbeat",
-		[]protocols.Option{{Name: "margin", Kind: protocols.OptionInt, Default: 20, Min: 0, Max: 1000, Doc: "thousandths that it stays above the required throughput"}},
+	return adversary.Own("slow-primary", "as Aardvark's primary, delays proposals to stay just above the required throughput and just within the heartbeat timeout",
+		[]protocols.Option{{Name: "margin", Kind: protocols.OptionInt, Default: 20, Min: 0, Max: 1000, Doc: "margin above the required throughput, in thousandths"}},
 		Messages, func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
 			return &slow{margin: o.Int("margin"), pause: leastHeartbeat(c.Options, prefix) * 3 / 4, expected: newExpectation(c, prefix)}
 		})

@@ -14,18 +14,18 @@ import (
 // Options are PBFT's and those of the monitors. Clients always ask all replicas.
 func Options() []protocols.Option {
 	return append(slices.DeleteFunc(pbft.Options(), func(o protocols.Option) bool { return o.Name == "ask_all" }),
-		protocols.Option{Name: "heartbeat", Kind: protocols.OptionDuration, Default: int64(40 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, Doc: "longest pause of a primary while a request waits, beside batch_delay and idle_delay; doubles when it runs out"},
-		protocols.Option{Name: "required", Kind: protocols.OptionInt, Default: 900, Min: 0, Max: 1000, Doc: "throughput that a primary must reach, in thousandths of the best of the last n views; 0 is none"},
-		protocols.Option{Name: "grace", Kind: protocols.OptionDuration, Default: int64(5 * time.Second), Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Hops: 16, Doc: "time of a view before the required throughput begins to rise"},
-		protocols.Option{Name: "rise", Kind: protocols.OptionInt, Default: 10, Min: 0, Max: 1000, Doc: "by how many thousandths it rises at each checkpoint then"},
-		protocols.Option{Name: "overtake", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: 1 << 30, Doc: "requests of one client that may be ordered before an older one that the primary has"},
+		protocols.Option{Name: "heartbeat", Kind: protocols.OptionDuration, Default: int64(40 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, Doc: "maximum pause of a primary while a request is pending, in addition to batch_delay and idle_delay; doubles on expiry"},
+		protocols.Option{Name: "required", Kind: protocols.OptionInt, Default: 900, Min: 0, Max: 1000, Doc: "throughput that a primary must reach, in thousandths of the best of the last n views; 0 disables the check"},
+		protocols.Option{Name: "grace", Kind: protocols.OptionDuration, Default: int64(5 * time.Second), Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Hops: 16, Doc: "grace period of a view, after which the required throughput starts to rise"},
+		protocols.Option{Name: "rise", Kind: protocols.OptionInt, Default: 10, Min: 0, Max: 1000, Doc: "increase of the required throughput per checkpoint after the grace period, in thousandths"},
+		protocols.Option{Name: "overtake", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: 1 << 30, Doc: "maximum requests of one client that may be ordered ahead of an older request known to the primary"},
 	)
 }
 
 // Protocol registers Aardvark.
 func Protocol() protocols.Entry {
 	e := pbft.Protocol() // its observers, points and attacks all apply
-	e.Name, e.Doc = "aardvark", "PBFT with signed requests, whose primaries are replaced when they pause, are unfair, or are slower than earlier ones"
+	e.Name, e.Doc = "aardvark", "PBFT with signed requests; replaces primaries that pause, are unfair or are slower than their predecessors"
 	e.Paper = "Clement, Wong, Alvisi, Dahlin, Marchetti: Making Byzantine Fault Tolerant Systems Tolerate Byzantine Faults, NSDI 2009"
 	e.Options, e.Messages = Options(), Messages
 	e.Attacks = append(e.Attacks, SlowPrimary(""))

@@ -17,21 +17,21 @@ func All(table *protocols.MessageTable) []protocols.Attack {
 		options   []protocols.Option
 		make      func(c *protocols.Config, o protocols.Options) func() attacker
 	}{
-		{"silent", "sends nothing to anybody", nil, newSilent},
+		{"silent", "sends no messages", nil, newSilent},
 		{"silent-to", "sends nothing to its victims", victimOptions(1), newSilentTo},
-		{"selective", "sends each message to a few replicas only, f+1 unless reach says otherwise", selectiveOptions(), newSelective},
-		{"delay", "holds what it sends, just under a time-out if so chosen (at most 4,096 messages, more go out at once)", delayOptions(), newDelay},
+		{"selective", "sends each message to a subset of the replicas: f+1 unless reach is set", selectiveOptions(), newSelective},
+		{"delay", "delays outgoing messages, for example until just before a timeout (holds at most 4,096; further messages are sent immediately)", delayOptions(), newDelay},
 		{"bad-macs", "sends messages whose authenticators do not verify at its victims", victimOptions(1), newBadMACs},
-		{"equivocate", "tells different nodes different things, by the mutations of the message table", equivocateOptions(), newEquivocate},
-		{"double-vote", "sends every message and a mutated one beside it to everybody", []protocols.Option{rateOption(1000, "messages attacked, in 1,000"), classOption(2)}, newDoubleVote},
-		{"mutate", "sends mutated messages, the same to everybody", []protocols.Option{rateOption(1000, "messages attacked, in 1,000"), classOption(2)}, newMutate},
-		{"wrong-replies", "answers clients wrongly, in collusion the same way", []protocols.Option{rateOption(1000, "replies attacked, in 1,000")}, newWrongReplies},
-		{"byzzfuzz", "c faults drawn over the first r rounds: in a round, a random set of receivers gets a small-scope mutation (after ByzzFuzz, OOPSLA 2023)", byzzfuzzOptions(), newByzzFuzz},
-		{"stale", "repeats its own earlier messages, or sends them instead of new ones (remembers 64)", staleOptions(), newStale},
-		{"replay", "sends on what it received from others, as its own where it is sealed (remembers 64)", []protocols.Option{rateOption(200, "received messages answered by a replay, in 1,000")}, newReplay},
-		{"flood", "sends copies of recent messages to all replicas without end (remembers 16)", floodOptions(), newFlood},
-		{"twins", "two correct replicas with one identity, each of which talks with a part of the others; the parts are drawn anew every period", twinsOptions(), newTwins},
-		{"questions", "follows the protocol, and keeps asking all replicas for old and recent decisions, batches and states, by the questions of the message table (remembers 256 of each of 16 kinds)", questionOptions(), newQuestions},
+		{"equivocate", "sends conflicting messages to different nodes, using the mutations in the message table", equivocateOptions(), newEquivocate},
+		{"double-vote", "sends both the original and a mutated copy of each message to every receiver", []protocols.Option{rateOption(1000, "messages attacked per 1,000"), classOption(2)}, newDoubleVote},
+		{"mutate", "sends the same mutated message to every receiver", []protocols.Option{rateOption(1000, "messages attacked per 1,000"), classOption(2)}, newMutate},
+		{"wrong-replies", "sends wrong replies to clients; colluding replicas send the same wrong reply", []protocols.Option{rateOption(1000, "replies attacked per 1,000")}, newWrongReplies},
+		{"byzzfuzz", "injects c faults in the first r rounds; each sends a small-scope mutation to a random set of receivers (based on ByzzFuzz, OOPSLA 2023)", byzzfuzzOptions(), newByzzFuzz},
+		{"stale", "resends its own earlier messages, in addition to or instead of new ones (keeps 64)", staleOptions(), newStale},
+		{"replay", "replays messages received from other nodes, resealing sealed ones as its own (keeps 64)", []protocols.Option{rateOption(200, "replays per 1,000 received messages")}, newReplay},
+		{"flood", "floods all replicas with copies of recent messages (keeps 16)", floodOptions(), newFlood},
+		{"twins", "runs two correct replicas with one identity, each connected to a subset of the other nodes; the subsets are redrawn every period", twinsOptions(), newTwins},
+		{"questions", "follows the protocol, but keeps querying all replicas for old and recent decisions, batches and states, using the queries in the message table (keeps 256 for each of 16 kinds)", questionOptions(), newQuestions},
 	}
 	out := make([]protocols.Attack, len(list))
 	for i := range list {

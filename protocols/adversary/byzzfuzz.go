@@ -32,7 +32,7 @@ type processFault struct {
 func byzzfuzzOptions() []protocols.Option {
 	return []protocols.Option{
 		{Name: "c", Kind: protocols.OptionInt, Default: 2, Min: 0, Max: 1000, Doc: "process faults"},
-		{Name: "r", Kind: protocols.OptionInt, Default: 20, Min: 1, Max: 10000, Doc: "rounds over which they are spread"},
+		{Name: "r", Kind: protocols.OptionInt, Default: 20, Min: 1, Max: 10000, Doc: "number of rounds over which the faults are spread"},
 	}
 }
 

@@ -29,7 +29,7 @@ type heldMessage struct {
 
 func delayOptions() []protocols.Option {
 	return append([]protocols.Option{
-		{Name: "by", Kind: protocols.OptionDuration, Default: int64(400 * time.Millisecond), Min: 1, Max: hour, Doc: "how long messages are held"},
+		{Name: "by", Kind: protocols.OptionDuration, Default: int64(400 * time.Millisecond), Min: 1, Max: hour, Doc: "how long messages are delayed"},
 		classOption(0),
 	}, victimOptions(protocols.MaxReplicas)...)
 }

@@ -83,8 +83,8 @@ type equivocate struct {
 
 func equivocateOptions() []protocols.Option {
 	return []protocols.Option{
-		rateOption(1000, "messages attacked, in 1,000"),
-		{Name: "share", Kind: protocols.OptionInt, Default: 500, Min: 1, Max: 1000, Doc: "receivers lied to, in 1,000"},
+		rateOption(1000, "messages attacked per 1,000"),
+		{Name: "share", Kind: protocols.OptionInt, Default: 500, Min: 1, Max: 1000, Doc: "receivers that get a conflicting message, per 1,000"},
 		classOption(2),
 	}
 }

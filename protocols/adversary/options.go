@@ -10,14 +10,14 @@ import (
 
 func windowOptions() []protocols.Option {
 	return []protocols.Option{
-		{Name: "after", Kind: protocols.OptionDuration, Max: int64(24 * time.Hour), Doc: "misbehave only from this age of the node on"},
-		{Name: "until", Kind: protocols.OptionDuration, Max: int64(24 * time.Hour), Doc: "misbehave only up to this age; 0 is for ever"},
+		{Name: "after", Kind: protocols.OptionDuration, Max: int64(24 * time.Hour), Doc: "node age at which the attack starts"},
+		{Name: "until", Kind: protocols.OptionDuration, Max: int64(24 * time.Hour), Doc: "node age at which the attack stops; 0 means never"},
 	}
 }
 
 func victimOptions(count int64) []protocols.Option {
 	return []protocols.Option{
-		{Name: "first", Kind: protocols.OptionInt, Default: -1, Min: -1, Max: protocols.MaxReplicas - 1, Doc: "first victim; -1 is the replica after this one"},
+		{Name: "first", Kind: protocols.OptionInt, Default: -1, Min: -1, Max: protocols.MaxReplicas - 1, Doc: "first victim; -1 means the replica after the attacker"},
 		{Name: "count", Kind: protocols.OptionInt, Default: count, Min: 0, Max: protocols.MaxReplicas, Doc: "number of victims among the replicas"},
 		{Name: "clients", Kind: protocols.OptionBool, Doc: "whether clients are victims too"},
 	}

@@ -34,9 +34,9 @@ func questionOptions() []protocols.Option {
 	return []protocols.Option{
 		{
 			Name: "every", Kind: protocols.OptionDuration, Default: int64(20 * time.Millisecond), Min: int64(time.Microsecond), Max: hour,
-			Doc: "time between bursts; a burst has one question of each kind for each replica",
+			Doc: "time between bursts; a burst sends each replica one query of each kind",
 		},
-		{Name: "limit", Kind: protocols.OptionInt, Default: 20000, Min: 1, Max: 1 << 40, Doc: "questions to each replica in all"},
+		{Name: "limit", Kind: protocols.OptionInt, Default: 20000, Min: 1, Max: 1 << 40, Doc: "total queries per replica"},
 	}
 }
 

@@ -53,7 +53,7 @@ type stale struct {
 
 func staleOptions() []protocols.Option {
 	return []protocols.Option{
-		rateOption(300, "messages attacked, in 1,000"),
+		rateOption(300, "messages attacked per 1,000"),
 		{Name: "instead", Kind: protocols.OptionBool, Doc: "whether the old message replaces the new one"},
 	}
 }
@@ -110,8 +110,8 @@ type flood struct {
 func floodOptions() []protocols.Option {
 	return []protocols.Option{
 		{Name: "every", Kind: protocols.OptionDuration, Default: int64(10 * time.Millisecond), Min: int64(time.Microsecond), Max: hour, Doc: "time between bursts"},
-		{Name: "burst", Kind: protocols.OptionInt, Default: 5, Min: 1, Max: 10000, Doc: "messages to each replica in a burst"},
-		{Name: "limit", Kind: protocols.OptionInt, Default: 20000, Min: 1, Max: 1 << 40, Doc: "messages to each replica in all"},
+		{Name: "burst", Kind: protocols.OptionInt, Default: 5, Min: 1, Max: 10000, Doc: "messages per replica in a burst"},
+		{Name: "limit", Kind: protocols.OptionInt, Default: 20000, Min: 1, Max: 1 << 40, Doc: "total messages per replica"},
 	}
 }
 

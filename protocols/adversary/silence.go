@@ -41,8 +41,8 @@ type selective struct {
 
 func selectiveOptions() []protocols.Option {
 	return []protocols.Option{
-		{Name: "reach", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas, Doc: "replicas that get a message; 0 is f+1"},
-		{Name: "fixed", Kind: protocols.OptionBool, Doc: "whether it is always the same replicas"},
+		{Name: "reach", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas, Doc: "number of replicas that receive each message; 0 means f+1"},
+		{Name: "fixed", Kind: protocols.OptionBool, Doc: "whether every message goes to the same replicas"},
 	}
 }
 

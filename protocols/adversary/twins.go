@@ -20,7 +20,7 @@ type twins struct {
 
 func twinsOptions() []protocols.Option {
 	return []protocols.Option{
-		{Name: "period", Kind: protocols.OptionDuration, Default: int64(200 * time.Millisecond), Min: int64(time.Microsecond), Max: hour, Doc: "how long the parts stay as they are"},
+		{Name: "period", Kind: protocols.OptionDuration, Default: int64(200 * time.Millisecond), Min: int64(time.Microsecond), Max: hour, Doc: "time between redraws of the subsets"},
 	}
 }
 

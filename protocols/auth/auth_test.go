@@ -313,7 +313,7 @@ func TestKeysFromSeeds(t *testing.T) {
 		t.Run(string(alg), func(t *testing.T) { keysFromSeeds(t, alg) })
 	}
 	_, err := NewKeys(3, 0, [32]byte{}, directory{}, "md5")
-	require.ErrorContains(t, err, `MAC "md5"; allowed are "hmac-sha256" and "aes-cmac"`)
+	require.ErrorContains(t, err, `unknown MAC "md5"; use "hmac-sha256" or "aes-cmac"`)
 }
 
 func keysFromSeeds(t *testing.T, alg MAC) {

@@ -85,7 +85,7 @@ type Algorithms struct {
 // Process is NewProcess with these algorithms.
 func (g Algorithms) Process(cluster uint64, seed [32]byte, dir Directory) (func(self protocols.NodeID) Keys, error) {
 	if g.MAC != HMAC && g.MAC != CMAC {
-		return nil, fmt.Errorf("MAC %q; allowed are %q and %q", g.MAC, HMAC, CMAC)
+		return nil, fmt.Errorf("unknown MAC %q; use %q or %q", g.MAC, HMAC, CMAC)
 	}
 	if err := g.Signatures.check(); err != nil {
 		return nil, err

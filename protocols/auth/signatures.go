@@ -31,7 +31,7 @@ const (
 
 func (s Signatures) check() error {
 	if s != Single && s != Batch {
-		return fmt.Errorf("rule %q for signatures; allowed are %q and %q", s, Single, Batch)
+		return fmt.Errorf("unknown signature verification rule %q; use %q or %q", s, Single, Batch)
 	}
 	return nil
 }

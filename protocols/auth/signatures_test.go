@@ -249,7 +249,7 @@ func TestVerifySignatures(t *testing.T) {
 		}
 	}
 	_, err := Algorithms{CMAC, "any"}.Process(3, [32]byte{1}, ring)
-	require.EqualError(t, err, `rule "any" for signatures; allowed are "single" and "batch"`)
+	require.EqualError(t, err, `unknown signature verification rule "any"; use "single" or "batch"`)
 }
 
 // An empty place of the table is no signature.

@@ -16,12 +16,12 @@ func attacks() (all []protocols.Attack) {
 		name, doc string
 		does      traitor
 	}{
-		{"two-faced", "makes two headers in one round, certifies both if it can, and acknowledges every header that it sees", traitor{twice: true}},
-		{"shy-anchor", "shows its certificates to f+1 replicas at most, so that some link to its anchors and others cannot", traitor{shy: true}},
+		{"two-faced", "creates two headers in one round, certifies both if possible, and acknowledges every header that it receives", traitor{twice: true}},
+		{"shy-anchor", "sends its certificates to at most f+1 replicas, so that only some replicas can link to its anchors", traitor{shy: true}},
 		{"spoiler", "leaves the anchor out of the parents of its headers", traitor{spoil: true}},
-		{"traitor", "all of two-faced, shy-anchor and spoiler", traitor{twice: true, shy: true, spoil: true}},
+		{"traitor", "combines two-faced, shy-anchor and spoiler", traitor{twice: true, shy: true, spoil: true}},
 	} {
-		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(700, "occasions taken, in 1,000")}, messages,
+		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(700, "attacks per 1,000 opportunities")}, messages,
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 				t := a.does
 				t.rate = o.Int("rate")

@@ -15,13 +15,13 @@ const maxBatches = 8
 
 // Protocol registers Bullshark.
 func Protocol() protocols.Entry {
-	e := slots.Entry("bullshark", "all replicas spread requests at once and certify them in a graph, from which the order is read without further messages",
+	e := slots.Entry("bullshark", "all replicas disseminate requests in parallel and certify them in a DAG, from which the order is derived without further messages",
 		"Spiegelman, Giridharan, Sonnino, Kokoris-Kogias: Bullshark: DAG BFT Protocols Made Practical, CCS 2022")
-	e.Options = slots.Options("wait for an anchor, and for the links to it; doubles while no anchor commits",
+	e.Options = slots.Options("timeout for an anchor and for the links to it; doubles while no anchor commits",
 		protocols.Option{Name: "batches", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: maxBatches, Doc: "batches per header"},
-		protocols.Option{Name: "linger", Kind: protocols.OptionDuration, Default: int64(50 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Doc: "how long a round that could be left waits for headers with requests to be certified"},
+		protocols.Option{Name: "linger", Kind: protocols.OptionDuration, Default: int64(50 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Doc: "how long a replica that could advance to the next round waits for headers with requests to be certified"},
 		protocols.Option{Name: "depth", Kind: protocols.OptionInt, Default: 50, Min: 2, Max: 1000, Doc: "rounds below an anchor whose headers are delivered with it"},
-		slots.LeadersOption("reputation does not wait for the anchor of an author that has been silent since it missed a turn"))
+		slots.LeadersOption("leader selection: reputation does not wait for the anchor of an author that has been silent since it missed a turn"))
 	e.Messages, e.Attacks = messages, attacks()
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
 		o := newOrderer(c)

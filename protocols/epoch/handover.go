@@ -13,7 +13,7 @@ func (x *Replica) handOver() {
 	auth := x.own.Auth()
 	x.next = new(Record)
 	if _, err := x.next.UnmarshalMsg(x.end.Next); err != nil {
-		panic("epoch: the record in the state does not decode: " + err.Error()) // the replica itself has judged it, or enough others
+		panic("epoch: cannot decode the membership record in the state: " + err.Error()) // the replica itself has judged it, or enough others
 	}
 	m := &Handover{Epoch: x.record.Epoch, Applied: x.end.Applied, State: x.end.Digest, Next: x.next.Digest(auth)}
 	m.Signature = auth.Sign(TagHandover, m.digest(auth))

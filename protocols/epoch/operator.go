@@ -67,7 +67,7 @@ func (p *Plan) Apply(old *Record, former protocols.Digest) (*Record, error) {
 		r.Next = max(r.Next, m.ID+1)
 	}
 	if len(r.Members) == 0 {
-		return nil, errors.New("nobody would be left")
+		return nil, errors.New("cannot remove all members")
 	}
 	// One order whatever the order of the plan: by number, beginning with who leads.
 	lead := p.Lead
@@ -165,7 +165,7 @@ func (o *Operator) Invoke(id uint64, _ []byte) {
 func (o *Operator) propose() {
 	plan := o.Plan(o.number)
 	if plan == nil {
-		o.finish(refusal(errors.New("the members have changed meanwhile")))
+		o.finish(refusal(errors.New("the membership was changed concurrently")))
 		return
 	}
 	auth := o.own.Auth()
@@ -196,7 +196,7 @@ func (o *Operator) onReady(_ protocols.NodeID, m protocols.Message) {
 		return
 	}
 	if to := o.draft.Record.Version; v.Newest < to && to > o.record.Version {
-		o.finish(refusal(fmt.Errorf("member %d runs a release that speaks version %d at most, not %d: bring the present one to it first", v.Member, v.Newest, to)))
+		o.finish(refusal(fmt.Errorf("member %d runs a release that supports cluster versions up to %d, not %d; upgrade that member first", v.Member, v.Newest, to)))
 		return
 	}
 	o.ready = append(o.ready, *v)

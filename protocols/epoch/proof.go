@@ -68,10 +68,10 @@ func (r *Record) judgeBy(auth protocols.Auth) {
 // signatures appends what has to be good for a link to end the epoch of a record, or says why it cannot.
 func (l *Link) signatures(dst []protocols.Part, old *Record, h protocols.Hasher) ([]protocols.Part, error) {
 	if l.Record.Epoch != old.Epoch+1 {
-		return dst, fmt.Errorf("epoch: a link to epoch %d after epoch %d", l.Record.Epoch, old.Epoch)
+		return dst, fmt.Errorf("epoch: a link to epoch %d cannot follow epoch %d", l.Record.Epoch, old.Epoch)
 	}
 	if len(l.Signers) != len(l.Signatures) || len(l.Signers) < old.quorum() {
-		return dst, fmt.Errorf("epoch: %d members signed the end of epoch %d, and %d have to", len(l.Signers), old.Epoch, old.quorum())
+		return dst, fmt.Errorf("epoch: %d members signed the end of epoch %d; %d signatures are required", len(l.Signers), old.Epoch, old.quorum())
 	}
 	m := Handover{Epoch: old.Epoch, Applied: l.Applied, State: l.State, Next: l.Record.Digest(h)}
 	d, all := m.digest(h), dst
@@ -86,7 +86,7 @@ func (l *Link) signatures(dst []protocols.Part, old *Record, h protocols.Hasher)
 }
 
 func badSignature(member protocols.NodeID, epoch uint64) error {
-	return fmt.Errorf("epoch: the signature of member %d under the end of epoch %d is not good", member, epoch)
+	return fmt.Errorf("epoch: invalid signature of member %d on the end of epoch %d", member, epoch)
 }
 
 // handoverPart is the signature of a member under the end of an epoch. The cluster's own rule for signatures judges it, in HANDOVER and in
@@ -135,11 +135,11 @@ func Save(links []Link) ([]byte, error) {
 func Saved(b []byte) ([]Link, error) {
 	b, ok := bytes.CutPrefix(b, []byte(savedMagic))
 	if !ok {
-		return nil, errors.New("it holds no epochs of a cluster that this release knows")
+		return nil, errors.New("not an epoch file in a format that this release supports")
 	}
 	var l Links
 	if rest, err := l.UnmarshalMsg(bytes.Clone(b)); err != nil || len(rest) > 0 {
-		return nil, errors.New("it is damaged; remove it, and the replicas will tell again")
+		return nil, errors.New("the file is corrupt; remove it to fetch the epochs from the replicas again")
 	}
 	return l.Links, nil
 }

@@ -64,7 +64,7 @@ func TestTrail(t *testing.T) {
 	require.Nil(t, trail.Answer(&Ask{}))
 
 	more, err := trail.Learn(&Links{Links: append(links, forged)}, a)
-	require.ErrorContains(t, err, "member 1 under the end of epoch 1")
+	require.ErrorContains(t, err, "member 1 on the end of epoch 1")
 	require.False(t, more)
 	require.EqualValues(t, 1, trail.Record().Epoch)
 	require.Equal(t, links, trail.Answer(&Ask{}).Links)

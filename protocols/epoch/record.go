@@ -52,7 +52,7 @@ func Founding(model protocols.FaultModel, members []Member, f int, need int, adm
 func (r *Record) Digest(h protocols.Hasher) protocols.Digest {
 	b, err := r.MarshalMsg([]byte(recordDomain))
 	if err != nil {
-		panic("epoch: a record does not encode: " + err.Error()) // its types always do
+		panic("epoch: cannot encode a record: " + err.Error()) // its types always do
 	}
 	return h.Digest(b)
 }
@@ -234,7 +234,7 @@ func (r *Record) encode() []byte {
 	}
 	b, err := r.MarshalMsg(nil)
 	if err != nil {
-		panic("epoch: a record does not encode: " + err.Error())
+		panic("epoch: cannot encode a record: " + err.Error())
 	}
 	return b
 }
@@ -243,7 +243,7 @@ func (r *Record) encode() []byte {
 func (c *Change) Op() []byte {
 	b, err := c.MarshalMsg([]byte(changeMagic))
 	if err != nil {
-		panic("epoch: a change does not encode: " + err.Error())
+		panic("epoch: cannot encode a change: " + err.Error())
 	}
 	return b
 }
@@ -275,9 +275,9 @@ func Verdict(answer []byte) error {
 		return nil
 	}
 	if why, ok := bytes.CutPrefix(answer, []byte(refused)); ok {
-		return errors.New(cmp.Or(strings.TrimPrefix(string(why), ": "), "the members refuse it"))
+		return errors.New(cmp.Or(strings.TrimPrefix(string(why), ": "), "the members rejected the change"))
 	}
-	return errors.New("the cluster does not know changes of its members: its replicas run an earlier release, or another protocol")
+	return errors.New("the cluster does not support reconfiguration: its replicas run an earlier release or another protocol")
 }
 
 // judge answers a change in the epoch of a record. It depends on nothing else, so all replicas answer alike.

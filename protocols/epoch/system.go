@@ -61,14 +61,14 @@ func (x *system) enters(r *Record, links []Link) {
 // Replicas above those of the founding record wait until they are let in.
 func Of(e *protocols.Entry, founding *Record, opt Options) (*protocols.Entry, error) {
 	if e.NewReplica == nil {
-		return nil, fmt.Errorf("%s: its replicas are the library's own, and keep their members", e.Name)
+		return nil, fmt.Errorf("%s: reconfiguration is not supported, because an external library runs the replicas", e.Name)
 	}
 	x := &system{entry: e, founding: founding, rosters: new(rosters), company: new(company), opt: opt}
 	x.rosters.enter(founding)
 	probe := protocols.Config{N: len(founding.Members), F: int(founding.F), Replicas: protocols.Replicas(len(founding.Members)), NewApplication: func() protocols.Application { return nil }}
 	probe.Options, _ = protocols.ResolveOptions(e.Options, nil) // defaults are valid
 	if nodes := e.NewReplica(&probe); len(nodes) == 0 || !is[instance](nodes[0]) || e.Outstanding > 1 && !is[resumer](e.NewClient(&probe)) {
-		return nil, fmt.Errorf("%s: changes of members are not built for this protocol yet", e.Name)
+		return nil, fmt.Errorf("%s: reconfiguration is not implemented for this protocol", e.Name)
 	}
 	out := *e
 	out.Messages = func() *protocols.MessageTable { return x.rosters.table(e.Messages()) }

@@ -20,7 +20,7 @@ type Trail struct {
 }
 
 // ErrLater says that a certificate is of an epoch that the node does not know. It may be good: whoever showed it has the links.
-var ErrLater = errors.New("certificate: it is of a later epoch")
+var ErrLater = errors.New("certificate: issued in a later epoch")
 
 // NewTrail returns a trail that has reached the founding record.
 func NewTrail(founding *Record) *Trail { return &Trail{founding: founding} }
@@ -74,9 +74,9 @@ func (t *Trail) Answer(m *Ask) *Links {
 func (t *Trail) Certified(c *smr.Certificate, auth protocols.Auth) error {
 	switch e, last := c.Epoch, uint64(len(t.links)); {
 	case e > last:
-		return fmt.Errorf("%w, %d, and epoch %d has not ended", ErrLater, e, last)
+		return fmt.Errorf("%w (%d), but epoch %d has not ended", ErrLater, e, last)
 	case e < last && c.Applied > t.links[e].Applied:
-		return fmt.Errorf("certificate: it is for %d requests, and epoch %d ended after %d", c.Applied, e, t.links[e].Applied)
+		return fmt.Errorf("certificate: covers %d requests, but epoch %d ended after %d", c.Applied, e, t.links[e].Applied)
 	}
 	r := t.of(c.Epoch)
 	return smr.VerifyCertificate(c, auth, r.Certified(auth), len(r.Members), int(r.F))

@@ -20,16 +20,16 @@ func (k kind) attacks(table func() *protocols.MessageTable) (all []protocols.Att
 		does      lies
 	}
 	list := []attack{
-		{"two-faced", "proposes two blocks in one view, and votes for every block that it sees", lies{twice: true, eager: true}},
-		{"tail-fork", "hides the highest QC: it understates it in TIMEOUT, lets the view before its own time out, and extends an older block", lies{stale: true, eager: true}},
+		{"two-faced", "proposes two blocks in one view and votes for every block that it receives", lies{twice: true, eager: true}},
+		{"tail-fork", "hides the highest QC: reports an older QC in TIMEOUT, lets the view before its own time out, and extends an older block", lies{stale: true, eager: true}},
 		{"favourites", "sends its proposals to just enough replicas for a quorum", lies{few: true}},
-		{"traitor", "all of two-faced, tail-fork and favourites", lies{twice: true, eager: true, stale: true, few: true}},
+		{"traitor", "combines two-faced, tail-fork and favourites", lies{twice: true, eager: true, stale: true, few: true}},
 	}
 	if k == overTree {
 		list = append(list, attack{"lazy-inner", "drops the votes of its children as an inner node", lies{drop: true}})
 	}
 	for _, a := range list {
-		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(500, "occasions taken, in 1,000")}, table,
+		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(500, "attacks per 1,000 opportunities")}, table,
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
 				return &traitor{lies: a.does, rules: k.rules(c), rate: o.Int("rate"), summed: c.Options.Choice("votes") == summed, timeouts: make([]Timeout, c.N)}
 			}))

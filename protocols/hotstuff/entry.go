@@ -28,9 +28,9 @@ const (
 )
 
 func options(more ...protocols.Option) []protocols.Option {
-	return slots.Options("wait for the next QC before a leader is given up; doubles while nothing commits", append(more, protocols.Option{
+	return slots.Options("timeout for the next QC, after which the leader is replaced; doubles while nothing commits", append(more, protocols.Option{
 		Name: "votes", Kind: protocols.OptionChoice, Choices: []string{listed, summed},
-		Doc: "signatures in a QC: one of 64 bytes for each voter, or their sum of 48 bytes on BLS12-381, which takes twelve times as long to make and to check as one of the others",
+		Doc: "signatures in a QC: 64 bytes per voter, or one 48-byte BLS12-381 aggregate signature, for which signing and verifying take twelve times as long as for one plain signature",
 	})...)
 }
 
@@ -40,11 +40,11 @@ func leadersOption() protocols.Option {
 
 // HotStuff registers chained HotStuff.
 func HotStuff() protocols.Entry {
-	e := threeChain.entry("hotstuff", "chained agreement with rotating leaders and linear cost, which commits after three certified blocks in a row",
+	e := threeChain.entry("hotstuff", "chained consensus with rotating leaders and linear communication; commits after three consecutive certified blocks",
 		"Yin, Malkhi, Reiter, Gueta, Abraham: HotStuff: BFT Consensus with Linearity and Responsiveness, PODC 2019")
 	e.Options = options(protocols.Option{
 		Name: "turn", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: stays, Weakens: true,
-		Doc: "views in a row that one replica leads; with 1, as in the paper, one dead replica of four stops all commits under round-robin",
+		Doc: "consecutive views per leader; with 1, as in the paper, one crashed replica of four stops all commits under round-robin",
 	}, leadersOption())
 	e.Throughput = slots.RotatingThroughput()
 	return e
@@ -52,10 +52,10 @@ func HotStuff() protocols.Entry {
 
 // Jolteon registers Jolteon, which is DiemBFT v4.
 func Jolteon() protocols.Entry {
-	e := twoChain.entry("jolteon", "chained agreement that commits after two certified blocks in a row, for a quadratic change of leaders",
+	e := twoChain.entry("jolteon", "chained consensus that commits after two consecutive certified blocks, at the cost of a quadratic view change",
 		"Gelashvili, Kokoris-Kogias, Sonnino, Spiegelman, Xiang: Jolteon and Ditto, FC 2022")
 	e.Options = options(
-		protocols.Option{Name: "turn", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: 1024, Doc: "views in a row that one replica leads"},
+		protocols.Option{Name: "turn", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: 1024, Doc: "consecutive views per leader"},
 		leadersOption(),
 	)
 	e.Throughput = slots.RotatingThroughput()
@@ -64,10 +64,10 @@ func Jolteon() protocols.Entry {
 
 // Kauri registers Kauri.
 func Kauri() protocols.Entry {
-	e := overTree.entry("kauri", "HotStuff over a tree of height 2 with several blocks in flight, for hundreds of replicas on thin links",
+	e := overTree.entry("kauri", "HotStuff over a tree of height 2 with several blocks in flight, for hundreds of replicas on low-bandwidth links",
 		"Neiheiser, Matos, Rodrigues: Kauri: Scalable BFT Consensus with Pipelined Tree-Based Dissemination and Aggregation, SOSP 2021")
 	e.Options = options(
-		protocols.Option{Name: "fanout", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas, Doc: "inner nodes of the tree; 0 is the square root of n, and n-1 makes a star"},
+		protocols.Option{Name: "fanout", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas, Doc: "number of inner nodes in the tree; 0 means the square root of n, and n-1 gives a star"},
 		protocols.Option{Name: "pipeline", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: 16, Doc: "blocks in flight"},
 		protocols.Option{Name: "gather", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Hops: 1, Doc: "how long an inner node waits for the votes of its children"},
 	)

@@ -18,23 +18,23 @@ func Mistakes() []zoo.Mistake {
 	}
 	return []zoo.Mistake{
 		{
-			Name: "jolteon-any-link", Of: published(Jolteon()), Wrong: "two certified blocks commit the first although their views do not follow each other",
+			Name: "jolteon-any-link", Of: published(Jolteon()), Wrong: "two certified blocks commit the first although their views are not consecutive",
 			Breaks: "agreement", Source: "Bano et al., Twins, OPODIS 2021 (the first Fast-HotStuff)", NewReplica: twoChain.mistaken(1, anyLink),
 		},
 		{
-			Name: "jolteon-hidden-qc", Of: published(Jolteon()), Wrong: "a proposal after a TC gets votes although its QC is older than one that the TC names",
+			Name: "jolteon-hidden-qc", Of: published(Jolteon()), Wrong: "replicas vote for a proposal after a TC although its QC is older than a QC reported in the TC",
 			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.mistaken(0, hiddenQC),
 		},
 		{
-			Name: "jolteon-two-votes", Of: published(Jolteon()), Wrong: "a replica that restarts has forgotten its last vote",
+			Name: "jolteon-two-votes", Of: published(Jolteon()), Wrong: "a replica loses its last vote when it restarts",
 			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.mistaken(0, forgottenVote),
 		},
 		{
-			Name: "hotstuff-parent-links", Of: published(HotStuff()), Wrong: "three certified blocks commit the first although their views do not follow each other",
+			Name: "hotstuff-parent-links", Of: published(HotStuff()), Wrong: "three certified blocks commit the first although their views are not consecutive",
 			Breaks: "agreement", Source: "relab/hotstuff, issue 249", NewReplica: threeChain.mistaken(1, anyLink),
 		},
 		{
-			Name: "hotstuff-short-turns", Of: published(HotStuff()), Wrong: "every view has another leader, so that three QCs in a row need four correct ones",
+			Name: "hotstuff-short-turns", Of: published(HotStuff()), Wrong: "the leader changes in every view, so three consecutive QCs need four consecutive correct leaders",
 			Breaks: "liveness", Source: "Giridharan et al., BeeGees, PODC 2023", NewReplica: threeChain.mistaken(1, func(*Orderer) zoo.Rule { return zoo.Rule{} }),
 		},
 		{
@@ -42,13 +42,13 @@ func Mistakes() []zoo.Mistake {
 			Breaks: "agreement", Source: zoo.Own, NewReplica: threeChain.mistaken(0, noLock),
 		},
 		{
-			Name: "hotstuff-two-phases", Of: published(HotStuff()), Wrong: "a replica locks the highest QC that it has seen, and a leader does not hear of those of others",
+			Name: "hotstuff-two-phases", Of: published(HotStuff()), Wrong: "a replica locks on the highest QC that it has seen, and a leader does not collect the QCs of other replicas",
 			Breaks: "liveness", Source: "Malkhi, Nayak: HotStuff-2, 2023", NewReplica: threeChain.mistaken(0, twoPhases),
 		},
 		{
-			Name: "hotstuff-own-timers", Of: published(HotStuff()), Wrong: "a replica goes on to the next leader when its own timer runs out, without a TC",
+			Name: "hotstuff-own-timers", Of: published(HotStuff()), Wrong: "a replica moves to the next leader when its own timer expires, without a TC",
 			Breaks: "liveness", Source: "Guo et al., The Computer Journal, 2024", NewReplica: threeChain.mistaken(0, ownTimers),
-			Hidden: "it takes a network that keeps the replicas in different views for ever; in a calm one the next QC brings them together",
+			Hidden: "needs a network that keeps the replicas in different views forever; after GST the next QC synchronizes them",
 		},
 		{
 			Name: "kauri-no-lock", Of: Kauri(), Wrong: "a replica votes for a block whose QC is older than its lock",

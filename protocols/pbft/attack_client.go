@@ -11,7 +11,7 @@ import (
 
 // ClientAttacks are what a Byzantine client can do in PBFT's own terms.
 func ClientAttacks() []protocols.Attack {
-	return []protocols.Attack{adversary.Own("private", "sends each replica requests of its own, whose authenticators no other replica finds good", []protocols.Option{
+	return []protocols.Attack{adversary.Own("private", "sends each replica different requests, whose authenticators verify at no other replica", []protocols.Option{
 		{Name: "period", Kind: protocols.OptionDuration, Default: int64(20 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "time between two requests to one replica"},
 	}, Messages, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 		return &private{period: o.Duration("period")}

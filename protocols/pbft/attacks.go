@@ -20,15 +20,15 @@ func Attacks() []protocols.Attack {
 		name, doc string
 		does      lies
 	}{
-		{"two-faced", "proposes two batches for one slot and votes for each before the side that got it", lies{propose: true}},
-		{"eager", "sends PREPARE and COMMIT for whatever anybody proposes or votes for, in any view", lies{vote: true}},
-		{"false-leave", "leaves views with sets P and Q that omit, age or invent entries, another one for each side, and takes its VIEW-CHANGE back", lies{leave: true}},
-		{"false-lead", "begins its views with NEW-VIEWs that rest on other VIEW-CHANGEs than it should, or on none, another one for each side", lies{leave: true, lead: true}},
-		{"traitor", "all of two-faced, eager, false-leave and false-lead, and false CHECKPOINTs and STATUS", lies{true, true, true, true, true}},
+		{"two-faced", "proposes two batches for one slot, and sends each group of replicas votes for the batch that it received", lies{propose: true}},
+		{"eager", "sends PREPARE and COMMIT for every batch that any replica proposes or votes for, in any view", lies{vote: true}},
+		{"false-leave", "sends each group of replicas a different VIEW-CHANGE, with missing, outdated or forged entries in P and Q, and retracts its VIEW-CHANGE", lies{leave: true}},
+		{"false-lead", "sends each group of replicas a different NEW-VIEW, based on the wrong VIEW-CHANGEs or on none", lies{leave: true, lead: true}},
+		{"traitor", "combines two-faced, eager, false-leave and false-lead, and sends false CHECKPOINT and STATUS messages", lies{true, true, true, true, true}},
 	}
 	out := make([]protocols.Attack, len(list))
 	for i, a := range list {
-		out[i] = adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(500, "occasions taken, in 1,000")}, Messages,
+		out[i] = adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(500, "attacks per 1,000 opportunities")}, Messages,
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
 				return &traitor{
 					lies: a.does, rate: o.Int("rate"), n: c.N, window: Configure(c).Window,

@@ -7,15 +7,15 @@ import "github.com/edgebft/edgebft/protocols"
 // Points of the orderer.
 var (
 	pointFlushEarly     = protocols.Point{Name: "pbft/flush-early", Doc: "a batch does not wait to fill"}
-	pointSplitBatch     = protocols.Point{Name: "pbft/split-batch", Doc: "a batch takes half of the requests that it has room for"}
+	pointSplitBatch     = protocols.Point{Name: "pbft/split-batch", Doc: "a batch is filled to only half its capacity"}
 	pointNarrowPipeline = protocols.Point{Name: "pbft/narrow-pipeline", Doc: "the primary waits until nothing is in flight before it proposes"}
-	pointSmallWindow    = protocols.Point{Name: "pbft/small-window", Doc: "the primary proposes up to one checkpoint interval above the stable checkpoint only"}
+	pointSmallWindow    = protocols.Point{Name: "pbft/small-window", Doc: "the primary proposes at most one checkpoint interval beyond the stable checkpoint"}
 	pointLateCheckpoint = protocols.Point{Name: "pbft/late-checkpoint", Doc: "CHECKPOINT is sent a resend period later"}
 	pointResendEarly    = protocols.Point{Name: "pbft/resend-early", Doc: "the resend period of a replica without progress is an eighth as long"}
-	pointAskAnyway      = protocols.Point{Name: "pbft/ask-anyway", Doc: "a replica asks what it lacks although it made progress"}
-	pointSuspectEarly   = protocols.Point{Name: "pbft/suspect-early", Doc: "a primary that brought no progress is suspected after half the time-out, if the last view brought some"}
-	pointRefetchBody    = protocols.Point{Name: "pbft/refetch-body", Doc: "the batch that a NEW-VIEW chose is asked for although it is at hand"}
-	pointCompactViews   = protocols.Point{Name: "pbft/compact-views", Doc: "the log is compacted at a view change, with a snapshot made for it if need be"}
+	pointAskAnyway      = protocols.Point{Name: "pbft/ask-anyway", Doc: "a replica requests missing data although it made progress"}
+	pointSuspectEarly   = protocols.Point{Name: "pbft/suspect-early", Doc: "a primary without progress is suspected after half the timeout, if the previous view made progress"}
+	pointRefetchBody    = protocols.Point{Name: "pbft/refetch-body", Doc: "a replica fetches the batch chosen by a NEW-VIEW although it already has it"}
+	pointCompactViews   = protocols.Point{Name: "pbft/compact-views", Doc: "the log is compacted at a view change, taking a snapshot if necessary"}
 	pointLateNewView    = protocols.Point{Name: "pbft/late-new-view", Doc: "a new primary waits for another VIEW-CHANGE or ACK before it sends NEW-VIEW"}
 )
 

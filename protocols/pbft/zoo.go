@@ -33,7 +33,7 @@ func Mistakes() []zoo.Mistake {
 			Breaks: "agreement", Source: zoo.Own, NewReplica: mistaken(twoVotes),
 		},
 		{
-			Name: "pbft-credulous", Wrong: "NEW-VIEW is believed without the VIEW-CHANGEs that it rests on",
+			Name: "pbft-credulous", Wrong: "NEW-VIEW is accepted without the VIEW-CHANGEs that justify it",
 			Breaks: "agreement", Source: zoo.Own, NewReplica: mistaken(credulous),
 		},
 		{
@@ -49,11 +49,11 @@ func Mistakes() []zoo.Mistake {
 			Breaks: "agreement", Source: "bft-smart/library, issue 121", NewReplica: mistaken(oldViewChanges),
 		},
 		{
-			Name: "pbft-forgetful", Wrong: "VIEW-CHANGE does not say what prepared",
+			Name: "pbft-forgetful", Wrong: "VIEW-CHANGE omits the prepared proposals",
 			Breaks: "agreement", Source: zoo.Own, NewReplica: mistaken(forgetful),
 		},
 		{
-			Name: "pbft-short-log", Wrong: "what prepared is lost when the log is compacted at a view change",
+			Name: "pbft-short-log", Wrong: "prepared proposals are lost when the log is compacted at a view change",
 			Breaks: "agreement", Source: zoo.Own, NewReplica: mistaken(shortLog),
 		},
 		{
@@ -61,19 +61,19 @@ func Mistakes() []zoo.Mistake {
 			Breaks: "agreement", Source: "Saltini, arXiv 1901.07160", NewReplica: mistaken(fixedQuorum),
 		},
 		{
-			Name: "pbft-committed", Wrong: "who sent COMMIT does not leave its view before the slot is decided",
+			Name: "pbft-committed", Wrong: "a replica that sent COMMIT does not leave its view until the slot is decided",
 			Breaks: "liveness", Source: "neo-project/neo, issue 792 (dBFT 2.0)", NewReplica: mistaken(committed),
 		},
 		{
-			Name: "pbft-many-replies", Wrong: "clients wait for 2f+1 equal replies instead of f+1, and who leaves its view alone stays alone, as in the paper",
+			Name: "pbft-many-replies", Wrong: "clients wait for 2f+1 matching replies instead of f+1, and a replica that starts a view change alone stays isolated, as in the paper",
 			Breaks: "liveness", Source: "Berger, Reiser, Bessani, arXiv 2107.11144", NewClient: manyReplies, NewReplica: mistaken(unfollowed),
 		},
 		{
-			Name: "pbft-unsigned", Wrong: "a primary goes on to propose requests with authenticators that backups found bad (big MAC)",
+			Name: "pbft-unsigned", Wrong: "a primary keeps proposing requests whose authenticators the backups rejected (big MAC attack)",
 			Breaks: "liveness", Source: "Clement et al., NSDI 2009 (Aardvark)", NewReplica: unsigned,
 		},
 		{
-			Name: "pbft-hoarder", Wrong: "VIEW-CHANGEs of views that were left are kept for ever",
+			Name: "pbft-hoarder", Wrong: "VIEW-CHANGEs of past views are never pruned",
 			Breaks: "bounds", Source: zoo.Own, NewReplica: mistaken(hoarder),
 		},
 	}

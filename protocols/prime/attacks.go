@@ -14,9 +14,9 @@ import (
 
 // attacks are what a Byzantine replica can do in Prime's own terms, with good signatures.
 func attacks() []protocols.Attack {
-	share := protocols.Option{Name: "share", Kind: protocols.OptionInt, Default: 40, Min: 1, Max: 1000, Doc: "of the turnaround that the others allow, in percent; a summary waits for two proposals at worst"}
+	share := protocols.Option{Name: "share", Kind: protocols.OptionInt, Default: 40, Min: 1, Max: 1000, Doc: "delay in percent of the turnaround time that the other replicas allow; a summary waits for at most two proposals"}
 	return []protocols.Attack{
-		adversary.Own("slow-primary", "delays each of its proposals by a little less than the others allow", []protocols.Option{share}, messages,
+		adversary.Own("slow-primary", "delays each proposal by slightly less than the other replicas allow", []protocols.Option{share}, messages,
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
 				s := &slow{allowed: make([]uint64, c.N)}
 				s.allowed[c.Self%protocols.NodeID(c.N)] = unknown
@@ -26,8 +26,8 @@ func attacks() []protocols.Attack {
 				}
 				return s
 			}),
-		adversary.Own("traitor", "introduces two batches under one name or one to few replicas, claims in summaries what it has not, and lies in the three phases",
-			[]protocols.Option{adversary.Rate(600, "occasions taken, in 1,000")}, messages,
+		adversary.Own("traitor", "introduces two batches under one identifier or sends a batch to few replicas, reports batches that it lacks in summaries, and equivocates in the three phases",
+			[]protocols.Option{adversary.Rate(600, "attacks per 1,000 opportunities")}, messages,
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 				return &traitor{phases.Traitor{Rate: o.Int("rate")}}
 			}),
@@ -37,7 +37,7 @@ func attacks() []protocols.Attack {
 // clientAttacks has the accomplice of slow-primary.
 func clientAttacks() []protocols.Attack {
 	size := protocols.Option{Name: "bytes", Kind: protocols.OptionBytes, Default: 64 << 10, Min: 1, Max: 256 << 10, Doc: "size to which it pads its operations"}
-	return []protocols.Attack{adversary.Own("heavy-requests", "makes its requests large, so that round trips between replicas grow, and with them the delay that a leader is allowed",
+	return []protocols.Attack{adversary.Own("heavy-requests", "sends large requests to inflate the round-trip times between replicas, and so the delay that a leader is allowed",
 		[]protocols.Option{size}, messages, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 			return &heavy{size: o.Int("bytes")}
 		})}

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package prime implements Prime: Amir, Coan, Kirsch, Lane, "Prime: Byzantine Replication under Attack", TDSC 2011. Replicas spread and pre-order
-// requests among themselves; the leader only orders summaries of that, so it can delay requests, and neither choose nor reorder them. How long it may
-// delay follows from the round trips between the replicas. A caller takes [Protocol] like any other entry.
+// Package prime implements Prime: Amir, Coan, Kirsch, Lane, "Prime: Byzantine Replication under Attack", TDSC 2011.
+// Replicas disseminate and pre-order requests among themselves; the leader only orders summaries of the pre-ordering,
+// so it can delay requests but can neither choose nor reorder them. Its allowed delay is derived from the round-trip
+// times between the replicas. [Protocol] returns the registry entry.
 //
 // # The paper's steps
 //
@@ -16,18 +17,23 @@
 //
 // # Decisions
 //
-//  1. A PO-REQUEST has a batch. An originator sends one when its last one is pre-ordered or a batch is full, up to option window that are not executed.
-//  2. One matrix is ordered at a time, and only when it has news: an idle cluster is silent. A matrix covers all that came meanwhile.
-//  3. A replica votes for a matrix when it has the requests that this makes eligible, and the vote covers them. One slot takes 8,192 requests or 8 MiB and
-//     then the rest of a batch, from all originators alike; what remains is the first of the next slot.
+//  1. A PO-REQUEST carries a batch. An originator sends one when its previous batch is pre-ordered or a batch is full.
+//     Option window limits its unexecuted batches.
+//  2. One matrix is ordered at a time, and only if it covers new requests, so an idle cluster is silent. A matrix
+//     covers everything that arrived since the previous one.
+//  3. A replica votes for a matrix once it holds the requests that the matrix makes eligible, and the vote covers them.
+//     A slot takes 8,192 requests or 8 MiB, plus the rest of the last batch, evenly from all originators; the remainder
+//     goes first in the next slot.
 //  4. PRE-PREPARE is not forwarded: a replica that is left out gets DECISION. Missing requests are fetched whole, without erasure codes,
 //     from f+1 replicas whose summaries cover them: one of these is correct, so a withheld batch costs one round trip.
 //     A replica first waits up to two round trips for the original: see Orderer.fetchDelay.
-//  5. A replica sends its matrix to the leader if no proposal covers it within a period, and measures the turnaround from there to the decision. It allows
-//     tolerance times four round trips, and one period: the leader may have to finish a slot first. A round trip is that of a
-//     PING or, if longer, the time in which an own batch has recently been pre-ordered, so that a burst of work or a full
-//     link is not blamed on the leader. Turnarounds count for two periods of STATUS, round trips for four.
-//  6. Pre-ordering has eras. A replica that lost its disk cannot know what it has acknowledged, so the others ask for a new era in their summaries. f+1 such
-//     summaries in a matrix end the old one: all numbers begin again, and requests that were not executed are introduced anew. A replica can have that
-//     done once in eight time-outs.
+//  5. A replica sends its matrix to the leader if no proposal covers it within a period, and measures the turnaround
+//     from there to the decision. It allows tolerance times four round trips, and one period: the leader may have to
+//     finish a slot first. A round trip is that of a PING or, if longer, the time in which one of its own batches has
+//     recently been pre-ordered, so that a burst of work or a full link is not blamed on the leader. Turnarounds count
+//     for two periods of STATUS, round trips for four.
+//  6. Pre-ordering is divided into eras. A replica that lost its disk has no record of its acknowledgements, so the
+//     others request a new era in their summaries. f+1 such summaries in a matrix end the old era: sequence numbers
+//     restart, and unexecuted requests are introduced again. A replica can trigger this at most once per eight
+//     timeouts.
 package prime

@@ -13,12 +13,12 @@ import (
 
 // Protocol registers Prime.
 func Protocol() protocols.Entry {
-	e := slots.Entry("prime", "replicas pre-order requests among themselves, and replace a leader that orders them slower than their round trips allow",
+	e := slots.Entry("prime", "replicas pre-order requests among themselves and replace a leader that is slower than the measured round-trip times justify",
 		"Amir, Coan, Kirsch, Lane: Prime: Byzantine Replication under Attack, TDSC 2011")
-	e.Options = slots.Options("wait for a decision before the leader is given up, whatever the turnaround; doubles until one is made",
-		protocols.Option{Name: "period", Kind: protocols.OptionDuration, Default: int64(5 * time.Millisecond), Min: 1000, Max: int64(time.Minute), Doc: "least time between two summaries of a replica, and between two proposals"},
-		protocols.Option{Name: "tolerance", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: 1000, Doc: "K_lat: by what factor the leader may be slower than the round trips"},
-		protocols.Option{Name: "window", Kind: protocols.OptionInt, Default: 16, Min: 1, Max: 256, Doc: "batches of one originator that are not executed"})
+	e.Options = slots.Options("timeout for a decision, after which the leader is replaced regardless of its turnaround time; doubles until a decision is made",
+		protocols.Option{Name: "period", Kind: protocols.OptionDuration, Default: int64(5 * time.Millisecond), Min: 1000, Max: int64(time.Minute), Doc: "minimum time between two summaries of a replica, and between two proposals"},
+		protocols.Option{Name: "tolerance", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: 1000, Doc: "K_lat: factor by which the leader may be slower than the measured round-trip times"},
+		protocols.Option{Name: "window", Kind: protocols.OptionInt, Default: 16, Min: 1, Max: 256, Doc: "maximum unexecuted batches per originator"})
 	e.Messages, e.Attacks, e.ClientAttacks = messages, attacks(), clientAttacks()
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
 		o := newOrderer(c)

@@ -10,7 +10,7 @@ import (
 // Mistakes are Prime with one rule broken.
 func Mistakes() []zoo.Mistake {
 	return []zoo.Mistake{{
-		Name: "prime-forgetful", Of: Protocol(), Wrong: "VIEW-CHANGE does not say what prepared", Breaks: "agreement", Source: zoo.Own,
+		Name: "prime-forgetful", Of: Protocol(), Wrong: "VIEW-CHANGE omits the prepared proposals", Breaks: "agreement", Source: zoo.Own,
 		NewReplica: func(c *protocols.Config) []protocols.Node {
 			o := newOrderer(c)
 			return zoo.Replica(o.Forgetful(), o.Replica(o))

@@ -12,8 +12,8 @@ import (
 
 // Points of the orderer.
 var (
-	pointSplitBatch      = protocols.Point{Name: "raft/split-batch", Doc: "an entry takes half of the requests that it has room for"}
-	pointHurriedElection = protocols.Point{Name: "raft/hurried-election", Doc: "a replica waits for a leader a quarter as long, and may disturb one"}
+	pointSplitBatch      = protocols.Point{Name: "raft/split-batch", Doc: "an entry is filled to only half its capacity"}
+	pointHurriedElection = protocols.Point{Name: "raft/hurried-election", Doc: "a replica uses a quarter of its election timeout and may disrupt a leader"}
 )
 
 // points are those of the orderer and of the shell, without those that need signed
@@ -27,23 +27,23 @@ func points() []protocols.Point {
 func EtcdOptions() []protocols.Option {
 	return []protocols.Option{
 		{Name: "batch_max", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: MaxBatch, Doc: "requests per entry"},
-		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: MaxBatchBytes, Doc: "bytes of operations per entry (one larger request goes alone)"},
-		{Name: "pipeline", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: 1024, Doc: "entries of the leader that are not committed"},
-		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 1 << 16, Doc: "entries between two checkpoints; the leader goes at most two of these beyond what it has executed"},
-		{Name: "trailing", Kind: protocols.OptionInt, Default: 256, Min: 0, Max: 1 << 16, Doc: "entries kept in memory below the last durable state; a leader keeps more for followers that answer and are behind"},
-		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that a leader keeps waiting; 16 more get in when they come again"},
-		{Name: "election_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, Doc: "least wait for a leader, drawn up to twice as long; heartbeats come ten times as often"},
-		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "half the wait for the holder of a state"},
-		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: int64(500 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "wait before a client asks all replicas, or four times its usual latency if that is longer; doubles"},
-		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "bound of the doubling"},
-		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between two durable snapshots; the log holds what came after the last one"},
+		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: MaxBatchBytes, Doc: "maximum bytes of operations per entry (a larger request gets its own entry)"},
+		{Name: "pipeline", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: 1024, Doc: "maximum uncommitted entries at the leader"},
+		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 1 << 16, Doc: "entries between checkpoints; the leader runs at most two intervals ahead of its execution"},
+		{Name: "trailing", Kind: protocols.OptionInt, Default: 256, Min: 0, Max: 1 << 16, Doc: "entries kept in memory below the latest durable snapshot; a leader keeps more for responsive followers that lag"},
+		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "maximum pending requests at the leader; 16 more are admitted on retransmission"},
+		{Name: "election_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, Doc: "minimum election timeout, randomized up to twice this value; the heartbeat interval is a tenth of it"},
+		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "half the timeout for a peer that serves a state transfer"},
+		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: int64(500 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "timeout before a client retransmits to all replicas, or four times its usual latency if that is longer; doubles on expiry"},
+		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "upper bound of the client's exponential backoff"},
+		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between durable snapshots; the log holds everything after the latest snapshot"},
 	}
 }
 
 // EtcdProtocol registers Raft by go.etcd.io/raft.
 func EtcdProtocol() protocols.Entry {
 	return protocols.Entry{
-		Name: "etcd-raft", Doc: "crash-fault baseline: Raft by go.etcd.io/raft, with pre-vote and joint consensus; nothing is authenticated but by TLS",
+		Name: "etcd-raft", Doc: "crash-fault baseline: Raft from go.etcd.io/raft, with pre-vote and joint consensus; authenticated by TLS only",
 		Paper:      "Ongaro, Ousterhout: In Search of an Understandable Consensus Algorithm, USENIX ATC 2014",
 		Replicas:   func(f int) int { return 2*f + 1 },
 		FaultModel: protocols.Crash, Finality: protocols.Immediate, Complete: true,

@@ -36,17 +36,17 @@ func Mistakes() []zoo.Mistake {
 			Breaks: "agreement", Source: zoo.Own, NewReplica: mistaken(lostEntries),
 		},
 		{
-			Name: "etcd-raft-same-member", Wrong: "who lost its disk goes on as the member that it was",
+			Name: "etcd-raft-same-member", Wrong: "a replica that lost its disk rejoins under its old member ID",
 			Breaks: "agreement", Source: "Michael et al., DISC 2017 (Paxos Made Live, JPaxos)", NewReplica: mistaken(sameMember),
 		},
 		{
-			Name: "etcd-raft-lone-leader", Wrong: "a leader that no majority answers stays one, and who hears it votes for nobody else (PreVote without CheckQuorum)",
+			Name: "etcd-raft-lone-leader", Wrong: "a leader cut off from the majority does not step down, and its followers vote for no other candidate (PreVote without CheckQuorum)",
 			Breaks: "liveness", Source: "Howard, Abraham, Decentralized Thoughts 2020", NewReplica: mistaken(loneLeader),
 		},
 		{
-			Name: "etcd-raft-rebels", Wrong: "who hears no leader deposes the one that others hear (neither PreVote nor CheckQuorum)",
+			Name: "etcd-raft-rebels", Wrong: "a replica cut off from the leader deposes it although others can reach it (neither PreVote nor CheckQuorum)",
 			Breaks: "liveness", Source: "Howard, Abraham, Decentralized Thoughts 2020", NewReplica: mistaken(rebels),
-			Hidden: "each leader serves some requests before it is deposed; what suffers is throughput",
+			Hidden: "each leader serves some requests before it is deposed, so only throughput suffers",
 		},
 	}
 	for i := range all {

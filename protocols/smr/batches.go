@@ -121,7 +121,7 @@ func (x *Replica) sendBatches(to protocols.NodeID, first uint32, s span) bool {
 	return true
 }
 
-var errBatches = errors.New("batches: they have another format, or are more than others keep")
+var errBatches = errors.New("batches: invalid format, or more batches than replicas retain")
 
 // readBatches returns requests that others sent, and the slot that they follow on. most bounds what they take in memory.
 func readBatches(s *State, most int) (after uint64, requests []protocols.Request, err error) {
@@ -161,7 +161,7 @@ func (x *Replica) catchUp(s *State, slot uint64, digest protocols.Digest) error 
 		return err
 	}
 	if after > x.slot || slot <= x.slot || x.lacksState() {
-		return fmt.Errorf("batches: they follow on slot %d and end with slot %d, and slot %d was the last one here", after, slot, x.slot)
+		return fmt.Errorf("batches: they start after slot %d and end at slot %d, but the last local slot is %d", after, slot, x.slot)
 	}
 	var all []protocols.Request // with those that are delivered, and not executed
 	for i := x.head; i < len(x.queue); i++ {

@@ -230,7 +230,7 @@ func fitting(requests []protocols.Request, limit int) int {
 	return n
 }
 
-var errOtherBlock = errors.New("block: its requests are not those of the certificate")
+var errOtherBlock = errors.New("block: its requests do not match the certificate")
 
 // RequestDigests returns the leaves of a BlockTree.
 func RequestDigests(h protocols.Hasher, requests []protocols.Request) []protocols.Digest {

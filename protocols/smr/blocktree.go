@@ -133,7 +133,7 @@ const MaxBlockPath = 64
 // is request from, and their path. It takes time in proportion to what it is given.
 func BlockRoot(h protocols.Hasher, n, from int, requests, path []protocols.Digest) (protocols.Digest, error) {
 	if count := len(requests); n < 1 || count < 1 || from < 0 || count > n || from > n-count {
-		return protocols.Digest{}, fmt.Errorf("block: requests %d to %d of %d", from, from+count-1, n)
+		return protocols.Digest{}, fmt.Errorf("block: invalid range: requests %d to %d of %d", from, from+count-1, n)
 	}
 	if len(path) > MaxBlockPath {
 		return protocols.Digest{}, fmt.Errorf("block: a path of %d digests; at most %d", len(path), MaxBlockPath)
@@ -160,7 +160,7 @@ func BlockRoot(h protocols.Hasher, n, from int, requests, path []protocols.Diges
 	}
 	root := walk(0, n)
 	if short || len(path) > 0 {
-		return protocols.Digest{}, fmt.Errorf("block: a path that does not fit requests %d to %d of %d", from, from+len(requests)-1, n)
+		return protocols.Digest{}, fmt.Errorf("block: the Merkle path does not fit requests %d to %d of %d", from, from+len(requests)-1, n)
 	}
 	return root, nil
 }

@@ -105,13 +105,13 @@ func isPlain(epoch uint64, state protocols.Digest) bool {
 // enough others are good: correct replicas make no such certificate.
 func VerifyCertificate(c *Certificate, h protocols.Hasher, verify func(signer protocols.NodeID, d protocols.Digest, signature []byte) bool, n, f int) error {
 	if f < 0 || n <= f || n > protocols.MaxReplicas {
-		return fmt.Errorf("certificate: impossible cluster of n=%d, f=%d; allowed is 0 <= f < n <= %d", n, f, protocols.MaxReplicas)
+		return fmt.Errorf("certificate: invalid cluster of n=%d, f=%d; need 0 <= f < n <= %d", n, f, protocols.MaxReplicas)
 	}
 	if c.Applied == 0 {
-		return errors.New("certificate: it is for 0 applied requests; the first block ends after at least 1")
+		return errors.New("certificate: covers 0 applied requests; the first block has at least 1")
 	}
 	if len(c.Signatures) != len(c.Signers) {
-		return fmt.Errorf("certificate: %d signatures of %d signers; there must be one each", len(c.Signatures), len(c.Signers))
+		return fmt.Errorf("certificate: %d signatures for %d signers; need one per signer", len(c.Signatures), len(c.Signers))
 	}
 	if need := protocols.WeakQuorum(f); len(c.Signers) < need {
 		return fmt.Errorf("certificate: %d signers, at least f+1 = %d are needed", len(c.Signers), need)
@@ -119,7 +119,7 @@ func VerifyCertificate(c *Certificate, h protocols.Hasher, verify func(signer pr
 	for i, s := range c.Signers {
 		switch {
 		case s < 0 || int(s) >= n:
-			return fmt.Errorf("certificate: signer %d is no replica; allowed is 0 to %d", s, n-1)
+			return fmt.Errorf("certificate: signer %d is not a replica; the valid range is 0 to %d", s, n-1)
 		case i > 0 && c.Signers[i-1] >= s:
 			return fmt.Errorf("certificate: signer %d comes after %d; signers must be distinct and ascend", s, c.Signers[i-1])
 		case len(c.Signatures[i]) != protocols.SignatureSize:
@@ -153,7 +153,7 @@ func DecodeCertificate(b []byte) (Certificate, error) {
 		return Certificate{}, fmt.Errorf("certificate: %w", err)
 	}
 	if len(rest) != 0 {
-		return Certificate{}, fmt.Errorf("certificate: %d bytes after it", len(rest))
+		return Certificate{}, fmt.Errorf("certificate: %d trailing bytes", len(rest))
 	}
 	again, err := c.MarshalMsg(make([]byte, 0, len(b)))
 	if err != nil {

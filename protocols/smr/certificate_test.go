@@ -132,9 +132,9 @@ func TestSnapshotWithAnotherBlockIsRefused(t *testing.T) {
 	d, _ := x.Digest()
 	snapshot[len(snapshotMagic)+8+4] ^= 1
 	require.ErrorContains(t, newExecutor(4).Restore(snapshot, d), "digest")
-	require.ErrorContains(t, newExecutor(4).Restore(snapshot[:len(snapshotMagic)+7], d), "it has another format")
-	require.ErrorContains(t, newExecutor(4).Restore(snapshot[:len(snapshotMagic)+8], d), "within its epoch")
-	require.ErrorContains(t, newExecutor(4).Restore(snapshot[:len(snapshotMagic)+8+4], d), "within its block")
+	require.ErrorContains(t, newExecutor(4).Restore(snapshot[:len(snapshotMagic)+7], d), "unknown format")
+	require.ErrorContains(t, newExecutor(4).Restore(snapshot[:len(snapshotMagic)+8], d), "truncated in the epoch record")
+	require.ErrorContains(t, newExecutor(4).Restore(snapshot[:len(snapshotMagic)+8+4], d), "truncated in the block")
 }
 
 // Snapshots of the former format have the same digest.
@@ -152,7 +152,7 @@ func TestFormatsOfSnapshots(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, snapshot, again)
 	snapshot[epoch] = 9
-	require.ErrorContains(t, other.Restore(snapshot, d), "no record is that long")
+	require.ErrorContains(t, other.Restore(snapshot, d), "exceeds the size limit")
 }
 
 // A state names the epoch of members that it belongs to. A request that begins another one is the last, unless it is taken back.
@@ -221,10 +221,10 @@ func TestVerifyCertificate(t *testing.T) {
 		want   string
 	}{
 		"too few":             {7, 2, nil, "f+1 = 3"},
-		"no cluster":          {2, 2, nil, "impossible cluster"},
-		"negative f":          {4, -1, nil, "impossible cluster"},
-		"signer out of range": {3, 1, nil, "signer 3 is no replica"},
-		"negative signer":     {4, 1, func(c *Certificate) { c.Signers[0] = -1 }, "no replica"},
+		"no cluster":          {2, 2, nil, "invalid cluster"},
+		"negative f":          {4, -1, nil, "invalid cluster"},
+		"signer out of range": {3, 1, nil, "signer 3 is not a replica"},
+		"negative signer":     {4, 1, func(c *Certificate) { c.Signers[0] = -1 }, "not a replica"},
 		"repeated signer": {4, 1, func(c *Certificate) {
 			c.Signers[1], c.Signatures[1] = c.Signers[0], c.Signatures[0]
 		}, "distinct"},
@@ -238,8 +238,8 @@ func TestVerifyCertificate(t *testing.T) {
 		}, "does not verify"},
 		"short signature": {4, 1, func(c *Certificate) { c.Signatures[1] = c.Signatures[1][:63] }, "63 bytes"},
 		"no signature":    {4, 1, func(c *Certificate) { c.Signatures[1] = nil }, "0 bytes"},
-		"one less":        {4, 1, func(c *Certificate) { c.Signatures = c.Signatures[:1] }, "one each"},
-		"one more":        {4, 1, func(c *Certificate) { c.Signatures = append(c.Signatures, c.Signatures[0]) }, "one each"},
+		"one less":        {4, 1, func(c *Certificate) { c.Signatures = c.Signatures[:1] }, "one per signer"},
+		"one more":        {4, 1, func(c *Certificate) { c.Signatures = append(c.Signatures, c.Signatures[0]) }, "one per signer"},
 		"nobody":          {4, 1, func(c *Certificate) { c.Signers, c.Signatures = nil, nil }, "0 signers"},
 		"other applied":   {4, 1, func(c *Certificate) { c.Applied++ }, "does not verify"},
 		"applied 0":       {4, 1, func(c *Certificate) { c.Applied = 0 }, "0 applied"},

@@ -377,7 +377,7 @@ func readClientTable(r io.Reader, window int) (*ClientTable, error) {
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if n > MaxClients {
-		return nil, fmt.Errorf("client table: %d clients; allowed are %d", n, MaxClients)
+		return nil, fmt.Errorf("client table: %d clients; the limit is %d", n, MaxClients)
 	}
 	at, last := uint32(0), int64(-1)
 	for ; n > 0; n-- {
@@ -412,7 +412,7 @@ func (t *ClientTable) readEntry(r io.Reader) (protocols.NodeID, *clientEntry, er
 	}
 	id, k := protocols.NodeID(binary.BigEndian.Uint32(buf[:])), binary.BigEndian.Uint32(buf[4:])
 	if k == 0 || uint64(k) > uint64(t.window) {
-		return 0, nil, fmt.Errorf("client table: %d replies of client %d; allowed are 1 to %d", k, id, t.window)
+		return 0, nil, fmt.Errorf("client table: %d replies of client %d; the valid range is 1 to %d", k, id, t.window)
 	}
 	e := &clientEntry{id: id}
 	for ; k > 0; k-- {

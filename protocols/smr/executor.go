@@ -229,7 +229,7 @@ func (x *Executor) replay(requests []protocols.Request, want protocols.Digest) e
 			return err
 		}
 		if !x.trusts || !x.trusted {
-			return fmt.Errorf("batches: they lead to %v, not to %v", got, want)
+			return fmt.Errorf("batches: execution gives digest %v, want %v", got, want)
 		}
 	}
 }
@@ -250,7 +250,7 @@ func (x *Executor) Rollback(index uint64) error {
 
 func (x *Executor) rewind(index uint64) error {
 	if !x.reaches(index) {
-		return fmt.Errorf("rollback to %d: executed %d, the last %d can be taken back", index, x.ordered, len(x.undo))
+		return fmt.Errorf("rollback to %d: executed %d, only the last %d can be rolled back", index, x.ordered, len(x.undo))
 	}
 	n := len(x.undo) - int(x.ordered-index)
 	if n == len(x.undo) {
@@ -342,7 +342,7 @@ func (x *Executor) SnapshotAt(index uint64) ([]byte, error) {
 // goes to the host of place, nil keeps it in memory.
 func (x *Executor) SnapshotTo(place protocols.Env, index uint64) (*State, error) {
 	if !x.reaches(index) {
-		return nil, fmt.Errorf("snapshot at %d: executed %d, the last %d can be taken back", index, x.ordered, len(x.undo))
+		return nil, fmt.Errorf("snapshot at %d: executed %d, only the last %d can be rolled back", index, x.ordered, len(x.undo))
 	}
 	again := slices.Clone(x.undo[uint64(len(x.undo))-(x.ordered-index):])
 	if err := x.rewind(index); err != nil {
@@ -374,13 +374,13 @@ func (x *Executor) Restore(snapshot []byte, want protocols.Digest) error {
 // RestoreFrom is Restore for a state that may lie at the host. It remains the caller's.
 func (x *Executor) RestoreFrom(s *State, want protocols.Digest) error {
 	if s == nil {
-		return errors.New("snapshot: there is none")
+		return errors.New("snapshot: missing")
 	}
 	x.env.Auth().Charge(protocols.OpSnapshot, int(s.Size()))
 	r := s.reader()
 	var head [len(snapshotMagic) + 8]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return errors.New("snapshot: it has another format")
+		return errors.New("snapshot: unknown format")
 	}
 	var epoch []byte
 	switch string(head[:len(snapshotMagic)]) {
@@ -388,24 +388,24 @@ func (x *Executor) RestoreFrom(s *State, want protocols.Digest) error {
 	case snapshotMagic:
 		var size [4]byte
 		if _, err := io.ReadFull(r, size[:]); err != nil {
-			return errors.New("snapshot: it ends within its epoch")
+			return errors.New("snapshot: truncated in the epoch record")
 		}
 		n := binary.BigEndian.Uint32(size[:])
 		if n > protocols.MaxOperation {
-			return fmt.Errorf("snapshot: it has an epoch of %d bytes; no record is that long", n)
+			return fmt.Errorf("snapshot: an epoch record of %d bytes exceeds the size limit", n)
 		}
 		epoch = make([]byte, n)
 		if _, err := io.ReadFull(r, epoch); err != nil {
-			return errors.New("snapshot: it ends within its epoch")
+			return errors.New("snapshot: truncated in the epoch record")
 		}
 	default:
-		return errors.New("snapshot: it has another format")
+		return errors.New("snapshot: unknown format")
 	}
 	ordered := binary.BigEndian.Uint64(head[len(snapshotMagic):])
 	leaves := x.inBlock(ordered)
 	peaks := make([]byte, bits.OnesCount64(leaves)*protocols.DigestSize)
 	if _, err := io.ReadFull(r, peaks); err != nil {
-		return errors.New("snapshot: it ends within its block")
+		return errors.New("snapshot: truncated in the block")
 	}
 	clients, err := readClientTable(r, x.window)
 	if err != nil {

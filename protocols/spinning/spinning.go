@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package spinning implements Spinning: Veronese, Correia, Bessani, Lung, "Spin One's Wheels? Byzantine Fault Tolerance with a Spinning Primary",
-// SRDS 2009. It is PBFT whose primary changes with every batch, without a message. A caller takes [Protocol] like any other entry.
+// Package spinning implements Spinning: Veronese, Correia, Bessani, Lung, "Spin One's Wheels? Byzantine Fault Tolerance
+// with a Spinning Primary", SRDS 2009. It is PBFT whose primary changes with every batch, without extra messages.
+// [Protocol] returns the registry entry.
 //
 // # The paper's steps
 //
@@ -12,10 +13,12 @@
 //
 // # Decisions
 //
-//  1. Votes and requests are signed, where the paper has MACs: see package phases. That lowers the peak, and not what a slow primary leaves of it.
-//  2. The blacklist follows from decided values alone, or replicas would disagree on the primary. A value says which primaries were passed over before
-//     it was proposed; one whose value a MERGE carries over is not listed.
-//  3. The list has the last f of these, and nobody leaves it in another way.
+//  1. Votes and requests are signed, where the paper has MACs: see package phases. This lowers the peak throughput, but
+//     not the throughput under a slow primary.
+//  2. The blacklist is derived only from decided values; otherwise replicas would disagree on the primary. A value
+//     records the primaries that were skipped before it was proposed. A primary whose value a MERGE carries over is not
+//     blacklisted.
+//  3. The blacklist holds the last f skipped primaries. A replica leaves it only when a newer entry displaces it.
 package spinning
 
 import (
@@ -32,9 +35,9 @@ import (
 
 // Protocol registers Spinning.
 func Protocol() protocols.Entry {
-	e := slots.Entry("spinning", "three phases with a new primary for every batch, and a blacklist for those that are too slow",
+	e := slots.Entry("spinning", "three-phase consensus with a new primary for every batch and a blacklist of slow primaries",
 		"Veronese, Correia, Bessani, Lung: Spin One's Wheels? Byzantine Fault Tolerance with a Spinning Primary, SRDS 2009")
-	e.Options = slots.Options("S_timeout: wait for a batch before its primary is passed over; doubles until one is decided")
+	e.Options = slots.Options("S_timeout: timeout for a batch, after which its primary is skipped; doubles until a batch is decided")
 	e.Messages = func() *protocols.MessageTable { return slots.Table(phases.MessageTypes("MERGE")...) }
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
 		o := newOrderer(c)
@@ -42,12 +45,12 @@ func Protocol() protocols.Entry {
 	}
 	e.Attacks = []protocols.Attack{
 		adversary.Own("slow-primary", "delays each of its proposals by a little less than S_timeout, and so is never blacklisted",
-			[]protocols.Option{{Name: "share", Kind: protocols.OptionInt, Default: 90, Min: 1, Max: 100, Doc: "of round_timeout, in percent"}}, e.Messages,
+			[]protocols.Option{{Name: "share", Kind: protocols.OptionInt, Default: 90, Min: 1, Max: 100, Doc: "delay in percent of round_timeout"}}, e.Messages,
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
 				return &phases.Dawdler{Delay: func() time.Duration { return c.Options.Duration("round_timeout") / 100 * time.Duration(o.Int("share")) }}
 			}),
-		adversary.Own("traitor", "proposes two batches in one view, joins every vote, and hides in MERGE what it has prepared",
-			[]protocols.Option{adversary.Rate(600, "occasions taken, in 1,000")}, e.Messages,
+		adversary.Own("traitor", "proposes two batches in one view, joins every vote, and omits its prepared proposals from MERGE",
+			[]protocols.Option{adversary.Rate(600, "attacks per 1,000 opportunities")}, e.Messages,
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 				return &phases.Traitor{Rate: o.Int("rate")}
 			}),

@@ -10,7 +10,7 @@ import (
 // Mistakes are Spinning with one rule broken.
 func Mistakes() []zoo.Mistake {
 	return []zoo.Mistake{{
-		Name: "spinning-forgetful", Of: Protocol(), Wrong: "MERGE does not say what prepared", Breaks: "agreement", Source: zoo.Own,
+		Name: "spinning-forgetful", Of: Protocol(), Wrong: "MERGE omits the prepared proposals", Breaks: "agreement", Source: zoo.Own,
 		NewReplica: func(c *protocols.Config) []protocols.Node {
 			o := newOrderer(c)
 			return zoo.Replica(o.Forgetful(), o.Replica(o))

@@ -15,10 +15,10 @@ func attacks() (all []protocols.Attack) {
 		does      traitor
 	}{
 		{"two-faced", "proposes two values in one round, and sends PREVOTE and PRECOMMIT for every value that it sees", traitor{twice: true, eager: true}},
-		{"lone-locks", "shows its votes for a value to one replica and nil to the others, so that they lock different values in different rounds", traitor{split: true}},
-		{"traitor", "both of two-faced and lone-locks, and it proposes new values in place of valid ones", traitor{twice: true, eager: true, split: true}},
+		{"lone-locks", "sends its votes for a value to one replica and nil votes to the others, so that they lock different values in different rounds", traitor{split: true}},
+		{"traitor", "combines two-faced and lone-locks, and proposes new values instead of the valid value", traitor{twice: true, eager: true, split: true}},
 	} {
-		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(700, "occasions taken, in 1,000")}, messages,
+		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(700, "attacks per 1,000 opportunities")}, messages,
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 				t := a.does
 				t.rate = o.Int("rate")

@@ -11,11 +11,11 @@ import (
 
 // Protocol registers Tendermint.
 func Protocol() protocols.Entry {
-	e := slots.Entry("tendermint", "one height after the other in three signed phases, with a new proposer for each and no change of views",
+	e := slots.Entry("tendermint", "decides heights in sequence in three signed phases, with a new proposer for each height and no view change",
 		"Buchman, Kwon, Milosevic: The latest gossip on BFT consensus, 2018")
-	e.Options = slots.Options("wait for a proposal in the first round of a height; those for votes are a third of it, and all grow with each round",
-		protocols.Option{Name: "pause", Kind: protocols.OptionDuration, Max: int64(time.Minute), Doc: "wait after a decision; CometBFT has 1 s"},
-		slots.LeadersOption("reputation does not wait for a proposer that has been silent since it missed a turn"))
+	e.Options = slots.Options("proposal timeout in the first round of a height; the vote timeouts are a third of it, and all grow with each round",
+		protocols.Option{Name: "pause", Kind: protocols.OptionDuration, Max: int64(time.Minute), Doc: "pause after a decision; CometBFT uses 1 s"},
+		slots.LeadersOption("proposer selection: reputation does not wait for a proposer that has been silent since it missed a turn"))
 	e.Messages, e.Attacks, e.Observers = messages, attacks(), observers
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
 		o := newOrderer(c)

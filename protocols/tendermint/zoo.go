@@ -9,10 +9,10 @@ import (
 
 // Mistakes are Tendermint with one rule broken.
 func Mistakes() []zoo.Mistake {
-	const rare = "two replicas have to lock different values, each alone, and a liar has to fall silent then; TestTwoLocks has that schedule"
+	const rare = "two replicas must each be alone in locking a different value, and a Byzantine replica must then fall silent; TestTwoLocks runs that schedule"
 	all := []zoo.Mistake{
 		{
-			Name: "tendermint-no-valid-value", Wrong: "a proposer offers its locked value or a new one, and a polka that came later unlocks nobody",
+			Name: "tendermint-no-valid-value", Wrong: "a proposer proposes its locked value or a new one, and a later polka releases no lock",
 			Breaks: "liveness", Source: "tendermint/tendermint, issue 9251", NewReplica: mistaken(noValidValue), Hidden: rare,
 		},
 		{

@@ -29,26 +29,26 @@ const (
 func Options(timeout string, more ...protocols.Option) []protocols.Option {
 	return append([]protocols.Option{
 		{Name: "batch_max", Kind: protocols.OptionInt, Default: 400, Min: 1, Max: MaxBatch, Doc: "requests per batch"},
-		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: 4 << 20, Doc: "bytes of operations and their authenticators per batch (one larger request goes alone)"},
+		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: 4 << 20, Doc: "maximum bytes of operations and authenticators per batch (a larger request gets its own batch)"},
 		{
 			Name: "requests", Kind: protocols.OptionChoice, Choices: []string{Signed, MACs, Unchecked}, Weakens: true,
-			Doc: "how requests are authenticated; with macs a lying client can spoil proposals; unchecked is what published prototypes do: nobody checks a request, and one replica replies",
+			Doc: "request authentication; with macs a Byzantine client can invalidate proposals; unchecked matches published prototypes: requests are not verified and one replica replies",
 		},
 		{
 			Name: "replier", Kind: protocols.OptionChoice, Choices: []string{leaderReplies, spreadReplies}, Weakens: true,
-			Doc: "who replies where requests are unchecked: the leader, or each replica to its share of the clients, which spares the leader's uplink; the clients of a dead replica then wait for client_timeout",
+			Doc: "which replica replies to unchecked requests: the leader, or each replica to its share of the clients, which relieves the leader's uplink but makes the clients of a crashed replica wait for client_timeout",
 		},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 4096, Doc: "checkpoint interval in blocks, heights or rounds"},
-		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "requests that a replica keeps waiting; 16 more get in when they come again"},
+		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "maximum pending requests per replica; 16 more are admitted on retransmission"},
 		{Name: "round_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, Doc: timeout},
-		{Name: "round_timeout_max", Kind: protocols.OptionDuration, Default: int64(64 * time.Second), Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Hops: 32, Doc: "bound of its growth, unless three measured round trips are longer; equal to round_timeout, it keeps the timeout fixed"},
-		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(250 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "period after which a replica without progress asks all others for what it lacks, or two measured round trips if that is longer"},
-		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "wait before a client retransmits, or four times its usual latency if that is longer; doubles"},
-		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "bound of the doubling"},
-		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between two durable snapshots; the log holds what came after the last one"},
-		{Name: "block", Kind: protocols.OptionInt, Default: 1024, Min: 0, Max: 1 << 30, Doc: "executed requests per certified block; 0 is no certificates"},
-		{Name: "certificates", Kind: protocols.OptionInt, Default: smr.CertificatesKept, Min: smr.CertificatesKept, Max: 16384, Doc: "certificates, and blocks for readers, that a replica keeps"},
-		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "votes are durable before they are sent; without, a restarted replica counts as one that lost its disk"},
+		{Name: "round_timeout_max", Kind: protocols.OptionDuration, Default: int64(64 * time.Second), Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Hops: 32, Doc: "upper bound of the round timeout, unless three measured round trips are longer; set it to round_timeout for a fixed timeout"},
+		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(250 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "time without progress after which a replica requests missing data from all others, or two measured round trips if that is longer"},
+		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "client retransmission timeout, or four times the client's usual latency if that is longer; doubles on expiry"},
+		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "upper bound of the client's exponential backoff"},
+		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between durable snapshots; the log holds everything after the latest snapshot"},
+		{Name: "block", Kind: protocols.OptionInt, Default: 1024, Min: 0, Max: 1 << 30, Doc: "executed requests per certified block; 0 disables certificates"},
+		{Name: "certificates", Kind: protocols.OptionInt, Default: smr.CertificatesKept, Min: smr.CertificatesKept, Max: 16384, Doc: "number of certificates and blocks that a replica retains for readers"},
+		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist votes before sending them; if false, a restarted replica is treated as having lost its disk"},
 	}, more...)
 }
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package slots holds what orderers with signed votes have in common. An orderer embeds a [Base], implements [Protocol], takes
-// requests from the queue, and calls Base.Decide for one slot after the other. The Base does the rest of an smr.Orderer:
+// Package slots holds the code shared by orderers with signed votes. An orderer embeds a [Base], implements [Protocol],
+// takes requests from the queue, and calls Base.Decide for each slot in sequence. The Base implements the rest of an
+// smr.Orderer:
 //
 //	delivery, log of decisions     Base.Decide, deliver, replay
 //	CHECKPOINT, state transfer     Base.Checkpoint, onMark, Jump
@@ -14,18 +15,22 @@
 //
 // # Decisions
 //
-//   - Requests are signed, since every replica leads and one authenticator that is bad elsewhere would spoil a whole batch. Option requests has
-//     the cheaper ways of published prototypes, for comparisons.
-//   - A request stays in the queue until it is decided, so that of an abandoned proposal needs no way back. One that waits for long is
-//     shown to all: its client may have told one replica only.
-//   - A cluster without requests is silent. A replica that is stuck says so in STATUS, and the others then work until they have decided
-//     another slot, if need be an empty one. A liar can keep them busy in this way, as any client can.
-//   - Nothing is sent again unasked. A replica that made no progress in a period sends STATUS; the periods double up to 64 times option resend.
-//   - CHECKPOINT carries a note of the protocol: what it needs to go on behind that slot. f+1 equal ones vouch for state and note. An own
-//     checkpoint is stable when a quorum has reached its slot.
-//   - Promises and decisions are logged at two paths, so that each is compacted by itself. A batch is written twice for that.
-//   - A replica that lost its disk asks the others how far they are, and believes the lowest position that a quorum does not exceed. Any quorum of
-//     answers is enough for safety, and liars cannot raise that one.
+//   - Requests are signed, since every replica leads and one authenticator that is invalid at other replicas would
+//     block a whole batch. Option requests offers the cheaper schemes of published prototypes, for comparisons.
+//   - A request stays queued until it is decided, so the requests of an abandoned proposal need not be requeued. A
+//     request that has waited long is sent to all replicas, because its client may have contacted only one.
+//   - A cluster without requests is silent. A replica that is stuck reports this in STATUS, and the others then work
+//     until they have decided another slot, if need be an empty one. A Byzantine replica can keep them busy in this
+//     way, as any client can.
+//   - Messages are retransmitted only on request. A replica that made no progress in a period sends STATUS; the periods
+//     double up to 64 times option resend.
+//   - CHECKPOINT carries a note: the data that the protocol needs to resume after that slot. f+1 matching CHECKPOINTs
+//     vouch for the state and the note. A replica's own checkpoint is stable when a quorum has reached its slot.
+//   - Votes (promise records) and decisions are logged under separate paths so that they can be compacted
+//     independently. As a result, each batch is written twice.
+//   - A replica that lost its disk queries the others for their positions. Its recovery horizon is the lowest position
+//     that a quorum does not exceed. Any quorum of answers is enough for safety, and Byzantine replicas cannot raise
+//     the horizon.
 //   - A replica whose state differs from one that f+1 others vouch for executes nothing more, and fetches a later state.
 //
 // # Adaptive timers

@@ -69,7 +69,7 @@ func readDisk(dir string, logger hclog.Logger) (d *folder, err error) {
 	}
 	first, last := d.meta.Range()
 	if first > covered+1 {
-		return d, fmt.Errorf("%w: the log begins with entry %d, and no snapshot holds what came before", types.ErrCorrupt, first)
+		return d, fmt.Errorf("%w: the log begins with entry %d, and no snapshot covers the earlier entries", types.ErrCorrupt, first)
 	}
 	if err := d.readPlace(max(last, covered)); err != nil {
 		return d, err
@@ -95,7 +95,7 @@ func (d *folder) readPlace(last uint64) error {
 	d.place = d.givenUp + last
 	was, err := walfiles.ReadLevel(filepath.Join(d.log(), placeFile))
 	if err == nil && was > d.place {
-		err = fmt.Errorf("%w: the log ends with entry %d, and %d more had been durable", types.ErrCorrupt, last, was-d.place)
+		err = fmt.Errorf("%w: the log ends with entry %d, and %d durable entries are missing", types.ErrCorrupt, last, was-d.place)
 	}
 	return err
 }
@@ -117,7 +117,7 @@ func (d *folder) readSnapshot() (uint64, error) {
 	for _, f := range there {
 		known := slices.ContainsFunc(list, func(m *raft.SnapshotMeta) bool { return m.ID == f.Name() })
 		if f.IsDir() && !strings.HasSuffix(f.Name(), ".tmp") && !known && len(list) < snapshots {
-			return 0, fmt.Errorf("%w: the description of snapshot %s cannot be read", types.ErrCorrupt, f.Name())
+			return 0, fmt.Errorf("%w: cannot read the metadata of snapshot %s", types.ErrCorrupt, f.Name())
 		}
 	}
 	if len(list) == 0 {
@@ -153,7 +153,7 @@ func (s summed) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err == nil {
 		var sum string
 		if sum, err = s.sum(id); err == nil && sum != string(want) {
-			err = fmt.Errorf("%w: the description of snapshot %s has a wrong checksum", types.ErrCorrupt, id)
+			err = fmt.Errorf("%w: the metadata of snapshot %s has a wrong checksum", types.ErrCorrupt, id)
 		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -161,7 +161,7 @@ func (s summed) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	meta, r, err := s.FileSnapshotStore.Open(id)
 	if err == nil && !strings.HasPrefix(id, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
-		err = errors.Join(errors.New("its description belongs to another snapshot"), r.Close())
+		err = errors.Join(errors.New("its metadata belongs to another snapshot"), r.Close())
 	}
 	var failed *fs.PathError
 	if err != nil && (!errors.As(err, &failed) || errors.Is(err, fs.ErrNotExist)) {

@@ -1,48 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package native is the baseline "raft": Raft by the library hashicorp/raft, which owns its
-// goroutines, clock and randomness. It runs on TCP only (protocols.Native), outside of the
-// determinism rule, and nothing of it can be replayed. What it shares with the protocols
-// that it is compared with is everything around the library: clients, admission and
-// quotas, TLS keys and addresses, the executor and its client table, the folder of the
-// disk and the policy of syncs.
+// Package native is the baseline "raft": Raft from the library hashicorp/raft, which has its own goroutines, clock and
+// randomness. It runs only on TCP (protocols.Native), is exempt from the determinism rules, and cannot be replayed. It
+// shares everything around the library with the other protocols: clients, admission and quotas, TLS keys and addresses,
+// the executor and its client table, the data directory and the fsync policy.
 //
-// # How the two sides meet
+// # Integration with the library
 //
-// The lane of the replica owns the application. It takes requests ([Replica.Receive]), hands
-// them to the library if it leads, at most [Options] "window" at a time, and passes them on
-// if it does not. The library gives back what is committed in batches (fsm.ApplyBatch); its
-// goroutine waits while the lane executes them and replies. So a slow application holds up
-// the library, and nothing grows.
+// The replica's lane owns the application and receives requests ([Replica.Receive]). A leader passes them to the
+// library, at most [Options] "window" at a time; a follower forwards them. The library returns committed entries in
+// batches (fsm.ApplyBatch), and its goroutine blocks while the lane executes them and replies. A slow application thus
+// applies backpressure to the library, and no queue grows.
 //
-// Its messages travel through the transport that it brings, over streams of the host: TLS
-// 1.3 with the identities of the cluster at the address of the replica, cut and shaped like
-// all connections.
+// The library uses its own transport over the host's streams: TLS 1.3 with the cluster's identities at the replica's
+// address, subject to the same partitions and traffic shaping as all connections.
 //
 // # Decisions
 //
-//  1. Requests that come together share an entry of the log, up to batch_max, as those of the
-//     protocols that it is compared with share a batch; with batch_max=1 each has its own.
-//     The library is at its best with max_append_entries of at least the window, and batch_apply: a
-//     send carries at most that many entries, and what is left waits for commit_timeout.
-//     The defaults are tuned so; all of these are options, and with the window in every result.
-//  2. Log, term and vote are in hashicorp/raft-wal, synced unless the policy of the cluster
-//     is "never" ("drill" is "always" here: what is acknowledged is synced). Snapshots are files
-//     with checksums, and carry the digest of the state besides; a large state is never in memory as a
-//     whole. Without storage everything is. All of it is checked before the library sees it (readDisk): damage
-//     makes the replica one that lost its disk, and puts the files aside; a whole state that cannot be
-//     restored ends it, and leaves them as they are. A log without its end is damaged, too, though the
-//     library cannot tell (type exact).
-//  3. Nothing is sealed, only the leader replies, and one reply is a result, as in package
-//     raft.
-//  4. A replica that lost its disk comes back as another server (serverID: its number, and
-//     the life in which that happened), since it forgot its votes. It asks with JOIN, and the
-//     leader removes the old server and adds the new one, one after the other. A majority of
-//     the old servers is needed for that. Until then nothing that it says counts (type
-//     transport).
-//  5. A snapshot that the library is sent late takes a follower back, which then applies
-//     again what its log holds. With few trailing_logs and snapshots every few milliseconds
-//     it may hold too little, and the library ends the process: hence the least value of that option.
-//     To a log that must have no gaps the library does worse still (type exact).
+//  1. Requests that arrive together share a log entry, up to batch_max, as they share a batch in the other protocols;
+//     batch_max=1 disables this. The library performs best with batch_apply and with max_append_entries no smaller than
+//     the window, because a message carries at most that many entries and the rest wait for commit_timeout. The
+//     defaults are tuned accordingly. All of these are options, and every result records them with the window.
+//  2. Log, term and vote are stored in hashicorp/raft-wal and synced unless the cluster's policy is "never" ("drill"
+//     acts as "always": acknowledged data is synced). Snapshots are checksummed files that also carry the state digest,
+//     so a large state is never fully in memory. Without storage, everything is in memory. All files are verified
+//     before the library opens them (readDisk). Corrupt files are moved aside and treated as a disk loss. An intact
+//     snapshot that cannot be restored stops the replica and leaves the files unchanged. A truncated log also counts as
+//     corrupt, although the library cannot detect it (type exact).
+//  3. Nothing is sealed, only the leader replies, and one reply completes a request, as in package raft.
+//  4. A replica that lost its disk has lost its votes, so it rejoins as a new server (serverID: its ID and the
+//     incarnation of the loss). It sends JOIN, and the leader removes the old server and then adds the new one, which
+//     needs a majority of the old servers. Until then its messages are ignored (type transport).
+//  5. A snapshot that arrives late rolls a follower back, and the follower then reapplies its log. With few
+//     trailing_logs and a snapshot every few milliseconds the log may be too short, and the library terminates the
+//     process; this is why that option has a minimum. The effect is worse on a log store that allows no gaps (see type
+//     exact).
 //  6. Signatures in operations are checked by the lane when it executes them.
 package native

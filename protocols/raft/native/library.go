@@ -239,7 +239,7 @@ func (lib *library) change() {
 		select {
 		case j := <-lib.joins:
 			if err := lib.replace(j); err != nil {
-				lib.host.Warn(fmt.Sprintf("replica %d, which lost its disk, cannot be let in yet: %v", j.id, err))
+				lib.host.Warn(fmt.Sprintf("cannot yet readmit replica %d, which lost its disk: %v", j.id, err))
 			}
 		case <-lib.stop:
 			return
@@ -282,7 +282,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 // Apply implements raft.FSM.
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-var errStopping = errors.New("this replica stops")
+var errStopping = errors.New("this replica is stopping")
 
 // layer is the raft.StreamLayer of a host.
 type layer struct {
@@ -294,7 +294,7 @@ type layer struct {
 func (l layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	id, _, ok := parseServer(raft.ServerID(to) + ".0")
 	if !ok {
-		return nil, fmt.Errorf("raft: %q is no address of a replica", to)
+		return nil, fmt.Errorf("raft: %q is not a valid replica address", to)
 	}
 	return conn(l.host.Dial(id, timeout))
 }

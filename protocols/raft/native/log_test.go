@@ -134,7 +134,7 @@ func TestGivenUpEntriesAreNotLost(t *testing.T) {
 	cutEnd(t, filepath.Join(dir, "log"), 8, false)
 	_, err := readDisk(dir, hclog.NewNullLogger())
 	require.ErrorIs(t, err, types.ErrCorrupt)
-	require.ErrorContains(t, err, "1 more had been durable")
+	require.ErrorContains(t, err, "1 durable entries are missing")
 }
 
 // The library compacts while it appends, and the snapshot may cover the whole log. The race detector judges this.

@@ -366,7 +366,7 @@ func TestLostDiskHasNoVote(t *testing.T) {
 	c.start(lost)
 	c.until("it is asked in vain", func() bool {
 		require.Equal(t, int(protocols.Nobody), c.leads(), "one that lacks what was acknowledged leads")
-		return c.says("at its address is now server") >= 5
+		return c.says("its address now belongs to server") >= 5
 	})
 	c.start(leader)
 	for i := range c.n {

@@ -47,7 +47,7 @@ func TestExtremeOptions(t *testing.T) {
 // What the library does not take is refused where options are resolved.
 func TestOptionsOfTheLibrary(t *testing.T) {
 	_, err := protocols.ResolveOptions(Options(), map[string]int64{"max_append_entries": 1025})
-	require.EqualError(t, err, "option max_append_entries is 1025; allowed is 1 to 1024")
+	require.EqualError(t, err, "option max_append_entries is 1025; the valid range is 1 to 1024")
 	_, err = protocols.ResolveOptions(Options(), map[string]int64{"election_timeout": 9_999_999})
-	require.EqualError(t, err, "option election_timeout is 9.999999ms; allowed is 10ms to 1m0s")
+	require.EqualError(t, err, "option election_timeout is 9.999999ms; the valid range is 10ms to 1m0s")
 }

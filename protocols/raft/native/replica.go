@@ -91,7 +91,7 @@ func parseServer(s raft.ServerID) (id protocols.NodeID, life uint64, ok bool) {
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.host = env, protocols.NativeOf(env)
 	if x.host == nil {
-		panic("raft: this host runs no native protocols; they need TCP, and take no adversary")
+		panic("raft: this host cannot run native protocols; they need TCP and do not support adversaries")
 	}
 	x.exec = smr.NewExecutor(env, x.cfg.NewApplication, 1, false, 0)
 	lib, err := x.begin(boot)
@@ -124,7 +124,7 @@ func (x *Replica) begin(boot protocols.Boot) (*library, error) {
 			return nil, errors.Join(err, e)
 		}
 		if err != nil {
-			return nil, unfit{fmt.Errorf("the last snapshot is whole and cannot be restored: %w", err)}
+			return nil, unfit{fmt.Errorf("the latest snapshot is intact but cannot be restored: %w", err)}
 		}
 		d.state = nil
 	}
@@ -146,7 +146,7 @@ func (x *Replica) identify(boot protocols.Boot) (*folder, error) {
 		if e != nil {
 			return nil, errors.Join(err, e)
 		}
-		x.host.Warn(fmt.Sprintf("the disk is damaged (%v); what was there is now in %s, and this replica goes on as one that lost its disk", err, to))
+		x.host.Warn(fmt.Sprintf("the data on disk is corrupt (%v); it was moved to %s, and this replica continues as one that lost its disk", err, to))
 		if h, ok := x.host.(protocols.NativeLog); ok {
 			h.Damaged()
 		}
@@ -158,7 +158,7 @@ func (x *Replica) identify(boot protocols.Boot) (*folder, error) {
 	begun := boot.Kind == protocols.Fresh
 	if id, life, ok := parseServer(d.self); ok {
 		if id != x.cfg.Self {
-			return nil, unfit{fmt.Errorf("%s holds the promises of replica %d, and this is replica %d", d.dir, id, x.cfg.Self)}
+			return nil, unfit{fmt.Errorf("%s holds the persistent state of replica %d, but this is replica %d", d.dir, id, x.cfg.Self)}
 		}
 		x.life, begun = max(x.life, life), true // it may have died before it promised anything
 	}

@@ -51,7 +51,7 @@ func (x *Replica) restore(from io.ReadCloser) error {
 	}
 	var digest protocols.Digest
 	if r.size < protocols.DigestSize {
-		return fmt.Errorf("a state of %d bytes; it begins with a digest of %d", r.size, protocols.DigestSize)
+		return fmt.Errorf("a snapshot of %d bytes is too short for its %d-byte digest", r.size, protocols.DigestSize)
 	}
 	if _, err := io.ReadFull(r.from, digest[:]); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (s *inFile) Size() int64 { return s.size }
 // ReadAt implements io.ReaderAt.
 func (s *inFile) ReadAt(b []byte, at int64) (int, error) {
 	if at != s.at {
-		return 0, fmt.Errorf("raft: a snapshot is read at byte %d, where %d comes next", at, s.at)
+		return 0, fmt.Errorf("raft: non-sequential snapshot read at byte %d; expected byte %d", at, s.at)
 	}
 	n, err := io.ReadFull(s.from, b)
 	s.at += int64(n)
@@ -110,7 +110,7 @@ func (s *inFile) ReadAt(b []byte, at int64) (int, error) {
 }
 
 // Write implements io.Writer.
-func (*inFile) Write([]byte) (int, error) { return 0, errors.New("raft: a snapshot is only read") }
+func (*inFile) Write([]byte) (int, error) { return 0, errors.New("raft: the snapshot is read-only") }
 
 // Release implements protocols.State. The library closes its file.
 func (*inFile) Release() {}

@@ -27,7 +27,7 @@ var (
 // from says whether an answer is that of the server that was asked.
 func from(id raft.ServerID, h raft.RPCHeader, err error) error {
 	if err == nil && raft.ServerID(h.ID) != id {
-		return fmt.Errorf("server %s lost its disk; at its address is now server %s", id, h.ID)
+		return fmt.Errorf("server %s lost its disk; its address now belongs to server %s", id, h.ID)
 	}
 	return err
 }

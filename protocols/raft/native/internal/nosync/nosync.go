@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package nosync is a file system for logs of hashicorp/raft-wal that leaves it to the operating system when
-// files reach the disk: the policy "never" of a cluster. Logs that must survive the failure of a machine must
-// not use it.
+// Package nosync is a file system for logs of hashicorp/raft-wal that never calls fsync, for clusters with the sync
+// policy "never". Logs that must survive the failure of a machine must not use it.
 package nosync
 
 import "github.com/hashicorp/raft-wal/types"

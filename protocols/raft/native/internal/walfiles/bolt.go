@@ -58,9 +58,9 @@ func parseBolt(data []byte) (state types.PersistentState, values map[string][]by
 		if name, ok := strings.CutPrefix(k, boltValues); ok {
 			values[name] = bytes.Clone(v)
 		} else if k != boltState {
-			return state, nil, fmt.Errorf("%q is no key of a log", k)
+			return state, nil, fmt.Errorf("%q is not a valid log metadata key", k)
 		} else if err := parseState(v, &state); err != nil {
-			return state, nil, fmt.Errorf("the names of the segments: %w", err)
+			return state, nil, fmt.Errorf("segment list: %w", err)
 		}
 	}
 	return state, values, nil
@@ -96,10 +96,10 @@ type boltRoot struct {
 
 func parseRoot(data []byte, id uint64) (r boltRoot, err error) {
 	if len(data) < boltHeader+64 {
-		return r, fmt.Errorf("%d bytes are no page", len(data))
+		return r, fmt.Errorf("%d bytes are too few for a page", len(data))
 	}
 	if binary.LittleEndian.Uint64(data) != id || binary.LittleEndian.Uint16(data[8:]) != boltMeta {
-		return r, fmt.Errorf("page %d is no root", id)
+		return r, fmt.Errorf("page %d is not a root page", id)
 	}
 	m := data[boltHeader:]
 	sum := fnv.New64a()
@@ -109,7 +109,7 @@ func parseRoot(data []byte, id uint64) (r boltRoot, err error) {
 	}
 	r = boltRoot{uint64(binary.LittleEndian.Uint32(m[8:])), binary.LittleEndian.Uint64(m[16:]), binary.LittleEndian.Uint64(m[40:]), binary.LittleEndian.Uint64(m[48:])}
 	if r.page < 512 || r.page > 1<<16 || r.number%2 != id {
-		return r, fmt.Errorf("root %d is of version %d with pages of %d bytes", id, r.number, r.page)
+		return r, fmt.Errorf("root %d is invalid: version %d with pages of %d bytes", id, r.number, r.page)
 	}
 	return r, nil
 }
@@ -117,14 +117,14 @@ func parseRoot(data []byte, id uint64) (r boltRoot, err error) {
 // boltContent returns the values of the last version by bucket, slash and key.
 func boltContent(data []byte) (map[string][]byte, error) {
 	if len(data) > boltMost {
-		return nil, fmt.Errorf("it has more than %d bytes", boltMost)
+		return nil, fmt.Errorf("the file exceeds %d bytes", boltMost)
 	}
 	now, err := parseRoot(data, 0)
 	if err != nil {
 		return nil, err
 	}
 	if uint64(len(data)) < 2*now.page {
-		return nil, fmt.Errorf("%d bytes hold no two pages", len(data))
+		return nil, fmt.Errorf("%d bytes are too few for two pages", len(data))
 	}
 	before, err := parseRoot(data[now.page:], 1)
 	if err != nil {
@@ -135,7 +135,7 @@ func boltContent(data []byte) (map[string][]byte, error) {
 	}
 	// Every change writes one root, and a disk writes one whole.
 	if now.number != before.number+1 || now.page != before.page {
-		return nil, fmt.Errorf("its versions are %d and %d", before.number, now.number)
+		return nil, fmt.Errorf("the root versions %d and %d are inconsistent", before.number, now.number)
 	}
 	content, err := now.content(data)
 	if err != nil {
@@ -152,7 +152,7 @@ func boltContent(data []byte) (map[string][]byte, error) {
 			}
 		}
 		if changed > 1 {
-			return nil, fmt.Errorf("%d values differ from the version before; a change is of one", changed)
+			return nil, fmt.Errorf("%d values differ from the previous version; an update changes only one", changed)
 		}
 	}
 	return content, nil
@@ -173,7 +173,7 @@ func (r boltRoot) content(data []byte) (map[string][]byte, error) {
 	}
 	for _, bucket := range top {
 		if !bucket.bucket || len(bucket.value) < boltBucket {
-			return nil, fmt.Errorf("%q is no bucket", bucket.key)
+			return nil, fmt.Errorf("%q is not a valid bucket", bucket.key)
 		}
 		var inside []boltItem
 		if id := binary.LittleEndian.Uint64(bucket.value); id != 0 {
@@ -186,13 +186,13 @@ func (r boltRoot) content(data []byte) (map[string][]byte, error) {
 		}
 		for _, item := range inside {
 			if item.bucket {
-				return nil, fmt.Errorf("bucket %q holds another", bucket.key)
+				return nil, fmt.Errorf("bucket %q contains a nested bucket", bucket.key)
 			}
 			all[string(bucket.key)+"/"+string(item.key)] = item.value
 		}
 	}
 	if len(top) != 2 || string(top[0].key) != "stable" || string(top[1].key) != "wal-meta" {
-		return nil, fmt.Errorf("it has %d buckets; they must be stable and wal-meta", len(top))
+		return nil, fmt.Errorf("found %d buckets; expected stable and wal-meta", len(top))
 	}
 	return all, nil
 }
@@ -201,12 +201,12 @@ func (r boltRoot) content(data []byte) (map[string][]byte, error) {
 // when it holds more than four keys, and these hold at most three.
 func (r boltRoot) leaf(data []byte, id uint64) ([]boltItem, error) {
 	if id < 2 || id >= r.pages || id >= uint64(len(data))/r.page {
-		return nil, fmt.Errorf("page %d of %d", id, min(r.pages, uint64(len(data))/r.page))
+		return nil, fmt.Errorf("page %d is out of range; the file has %d pages", id, min(r.pages, uint64(len(data))/r.page))
 	}
 	page := data[id*r.page:]
 	more := uint64(binary.LittleEndian.Uint32(page[12:]))
 	if more >= uint64(len(page))/r.page {
-		return nil, fmt.Errorf("page %d goes on for %d pages", id, more)
+		return nil, fmt.Errorf("page %d has an invalid overflow of %d pages", id, more)
 	}
 	return parseLeaf(page[:(more+1)*r.page], id)
 }
@@ -219,7 +219,7 @@ type boltItem struct {
 // parseLeaf accepts exactly the pages that the library writes: keys in order, and no gaps.
 func parseLeaf(page []byte, id uint64) ([]boltItem, error) {
 	if len(page) < boltHeader || binary.LittleEndian.Uint64(page) != id || binary.LittleEndian.Uint16(page[8:]) != boltLeaf {
-		return nil, fmt.Errorf("page %d is no leaf", id)
+		return nil, fmt.Errorf("page %d is not a leaf page", id)
 	}
 	count := int(binary.LittleEndian.Uint16(page[10:]))
 	at := boltHeader + count*boltElement // where the next key begins
@@ -233,7 +233,7 @@ func parseLeaf(page []byte, id uint64) ([]boltItem, error) {
 		flags, distance := binary.LittleEndian.Uint32(e), binary.LittleEndian.Uint32(e[4:])
 		key, value := uint64(binary.LittleEndian.Uint32(e[8:])), uint64(binary.LittleEndian.Uint32(e[12:]))
 		if flags > 1 || uint64(distance) != uint64(at-begin) || key == 0 || key+value > uint64(len(page)-at) {
-			return nil, fmt.Errorf("page %d, element %d has a wrong place or size", id, i)
+			return nil, fmt.Errorf("page %d, element %d has an invalid offset or size", id, i)
 		}
 		item := boltItem{flags == 1, page[at : at+int(key)], page[at+int(key) : at+int(key+value)]}
 		if i > 0 && bytes.Compare(items[i-1].key, item.key) >= 0 {
@@ -251,7 +251,7 @@ func parseState(raw []byte, state *types.PersistentState) error {
 		return err
 	}
 	if again, err := json.Marshal(state); err != nil || !bytes.Equal(again, raw) {
-		return errors.New("they are not written as the library does")
+		return errors.New("the encoding differs from the library's")
 	}
 	return checkState(state)
 }
@@ -263,11 +263,11 @@ func checkState(state *types.PersistentState) error {
 		last := i == len(state.Segments)-1
 		switch {
 		case s.ID >= state.NextSegmentID:
-			return fmt.Errorf("segment %d is there, and the next is %d", s.ID, state.NextSegmentID)
+			return fmt.Errorf("segment %d exists, but the next segment ID is %d", s.ID, state.NextSegmentID)
 		case s.MinIndex < s.BaseIndex || i > 0 && s.MinIndex != s.BaseIndex:
-			return fmt.Errorf("segment %d begins with entry %d and counts from %d", s.ID, s.BaseIndex, s.MinIndex)
+			return fmt.Errorf("segment %d has first entry %d but base index %d", s.ID, s.BaseIndex, s.MinIndex)
 		case last && (s.MaxIndex != 0 || s.IndexStart != 0 || !s.SealTime.IsZero()):
-			return fmt.Errorf("segment %d is the last and finished", s.ID)
+			return fmt.Errorf("segment %d is the last segment but is sealed", s.ID)
 		case !last && (s.MaxIndex < s.MinIndex || s.MaxIndex+1 != state.Segments[i+1].BaseIndex || s.IndexStart == 0 || s.SealTime.IsZero()):
 			return fmt.Errorf("segment %d ends with entry %d, and the next begins with %d", s.ID, s.MaxIndex, state.Segments[i+1].BaseIndex)
 		}

@@ -70,7 +70,7 @@ func (m *Meta) Read(dir string) error {
 		return err
 	}
 	if m.content.Changes > 0 && changes > m.content.Changes {
-		return fmt.Errorf("%w: the file %s is an older one: it was replaced %d times since", types.ErrCorrupt, metaFile, changes-m.content.Changes)
+		return fmt.Errorf("%w: the file %s is stale: it has since been replaced %d times", types.ErrCorrupt, metaFile, changes-m.content.Changes)
 	}
 	for i := range m.content.State.Segments {
 		if m.last, err = checkSegment(dir, &m.content.State.Segments[i], i == len(m.content.State.Segments)-1); err != nil {
@@ -110,7 +110,7 @@ func (m *Meta) readOld(dir string) error {
 		m.content.Values = make(map[string][]byte)
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%w: %s has segments, and no file %s that names them", types.ErrCorrupt, dir, metaFile)
+		return fmt.Errorf("%w: %s has segments but no file %s that lists them", types.ErrCorrupt, dir, metaFile)
 	case err != nil:
 		return err
 	}
@@ -120,7 +120,7 @@ func (m *Meta) readOld(dir string) error {
 	if names := m.content.State.Segments; len(names) > 0 && len(segments) > 0 {
 		last := names[len(names)-1]
 		if _, err := os.Stat(filepath.Join(dir, segment.FileName(last))); errors.Is(err, fs.ErrNotExist) && len(segments) >= len(names) {
-			return fmt.Errorf("%w: %s has segments that %s does not name, and lacks one that it does", types.ErrCorrupt, dir, BoltFile)
+			return fmt.Errorf("%w: %s has segments that %s does not list, and a listed segment is missing", types.ErrCorrupt, dir, BoltFile)
 		}
 	}
 	// A vote may be for another candidate than the file says: then it is for nobody, and stays one of its
@@ -139,7 +139,7 @@ func (m *Meta) Load(dir string) (types.PersistentState, error) {
 		}
 	}
 	if m.dir != dir {
-		return types.PersistentState{}, fmt.Errorf("walfiles: the store is that of %s, not of %s", m.dir, dir)
+		return types.PersistentState{}, fmt.Errorf("walfiles: the store belongs to %s, not to %s", m.dir, dir)
 	}
 	if m.last.index > 0 {
 		m.finish()

@@ -108,11 +108,11 @@ func checkSegment(dir string, s *types.SegmentInfo, last bool) (groups, error) {
 		return g, fmt.Errorf("%w: %s: %s", types.ErrCorrupt, path, fmt.Sprintf(format, args...))
 	}
 	if g.end > 0 && (binary.LittleEndian.Uint64(data) != segmentMagic || binary.LittleEndian.Uint64(data[8:]) != s.BaseIndex || binary.LittleEndian.Uint64(data[16:]) != s.ID) {
-		return bad("its header is that of another segment")
+		return bad("its header belongs to another segment")
 	}
 	if !last {
 		if uint64(g.index) != s.IndexStart || s.BaseIndex+uint64(g.entries) <= s.MaxIndex {
-			return bad("%d entries are whole, up to byte %d", g.entries, g.end)
+			return bad("only %d entries are intact, up to byte %d", g.entries, g.end)
 		}
 		return g, nil
 	}
@@ -121,7 +121,7 @@ func checkSegment(dir string, s *types.SegmentInfo, last bool) (groups, error) {
 	}
 	for at := max(g.end, segmentHeader); at+frameHeader <= len(data); at += frameHeader {
 		if data[at] == segment.FrameEntry && group(data, at, at).end > 0 {
-			return bad("the entries from byte %d on are damaged, and whole ones follow at byte %d", g.end, at)
+			return bad("the entries from byte %d on are corrupt, and intact entries follow at byte %d", g.end, at)
 		}
 	}
 	return g, nil
