@@ -4,8 +4,8 @@ package abstract
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Answers collects the RESPs to one request; a Caller clears it by Reset. It commits with
-// need equal ones of different replicas, one of which has the whole result.
+// Answers collects the RESPs to one request; a Caller clears it by Reset. It commits with need matching replies from
+// different replicas, one of which has the full result.
 type Answers struct {
 	need  int
 	votes []*Resp // per replica
@@ -14,7 +14,7 @@ type Answers struct {
 // NewAnswers returns an empty collection for n replicas.
 func NewAnswers(n, need int) Answers { return Answers{need: need, votes: make([]*Resp, n)} }
 
-// Reset forgets all answers.
+// Reset discards all answers.
 func (a *Answers) Reset() { clear(a.votes) }
 
 // Missing returns the replicas that have not answered.
@@ -28,7 +28,7 @@ func (a *Answers) Missing() protocols.Group {
 	return missing
 }
 
-// Add counts RESP of a replica to request r of an instance; its last answer counts.
+// Add records a replica's RESP to request r in an instance. Only the replica's latest reply counts.
 func (a *Answers) Add(h protocols.Hasher, from protocols.NodeID, m *Resp, r *Req) Outcome {
 	if m.Instance != r.Instance || m.Timestamp != r.Request.Timestamp || m.Short && len(m.Result) != protocols.DigestSize {
 		return Outcome{}

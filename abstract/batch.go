@@ -4,8 +4,8 @@ package abstract
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Batch gathers the requests that the head or primary orders together: those that come while it
-// works, up to a bound. Instance.Flush takes them.
+// Batch gathers the requests that the head or primary orders together: those that arrive while it is busy, up to a
+// bound. Instance.Flush takes them.
 type Batch struct {
 	x     *Replica
 	most  int
@@ -18,7 +18,7 @@ func NewBatch(x *Replica, most int) Batch {
 	return Batch{x: x, most: most, last: make(map[protocols.NodeID]uint64)}
 }
 
-// Reset forgets what waits.
+// Reset discards the queued requests.
 func (b *Batch) Reset() {
 	b.waits = nil
 	clear(b.last)

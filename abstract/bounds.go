@@ -9,8 +9,8 @@ var _ protocols.Bounded = (*Replica)(nil)
 // batchMost is the most requests that one message between replicas brings.
 const batchMost = 4096
 
-// Bounds implements protocols.Bounded. Answers are kept for each client that had a request
-// executed in the present instance, which the client table bounds.
+// Bounds implements protocols.Bounded. Answers are kept for each client that had a request executed in the current
+// instance, which the client table bounds.
 func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	add := func(quantity string, value, most int) {
 		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(most)})
@@ -40,7 +40,8 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return dst
 }
 
-// Backlog implements protocols.Queued: what waits for an instance, and what the protocol inside the Backup holds.
+// Backlog implements protocols.Queued. It counts the requests waiting for an instance and the backlog of the Backup's
+// inner protocol.
 func (x *Replica) Backlog() int {
 	n := x.waiting.len()
 	if x.inner >= 0 {

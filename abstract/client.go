@@ -11,34 +11,32 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Caller is a client's part of one kind of instance.
+// Caller is the client side of one kind of instance.
 type Caller interface {
-	// Start is called once per life.
+	// Start is called once per incarnation.
 	Start(env protocols.Env, boot protocols.Boot)
-	// Call sends a request to the present instance, or sends it again.
+	// Call sends or retransmits a request to the current instance.
 	Call(m *Req, again bool)
-	// Receive handles an answer of the present instance, and everything of an inner
-	// protocol.
+	// Receive handles a reply from the current instance, and all messages of an inner protocol.
 	Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) Outcome
 	// InnerTimeout handles timers of an inner protocol.
 	InnerTimeout(t protocols.Timer)
 }
 
-// Outcome is what a client knows of its request after an answer.
+// Outcome is the status of a client's request after a reply.
 type Outcome struct {
-	// Committed says that the request is committed, with Result, at Position of a history
-	// with the digest History.
+	// Committed indicates that the request is committed, with Result, at Position of a history with the digest History.
 	Committed bool
 	Result    []byte
 	Position  uint64
 	History   protocols.Digest
-	// Hopeless says that the answers can never agree any more.
+	// Hopeless indicates that the replies can no longer match.
 	Hopeless bool
 }
 
-// Client is a client of a composition. It has one request open at a time. It goes from one
-// instance to the next with 2f+1 signed ABORTs, or to a later one where f+1 replicas say that
-// they are: one of them is correct, and has the proof.
+// Client is a client of a composition. It has one outstanding request at a time. It goes from one instance to the next
+// with 2f+1 signed ABORTs, or to a later one that f+1 replicas report as current: one of them is correct, and has the
+// proof.
 type Client struct {
 	cfg     *protocols.Config
 	kinds   []Kind
@@ -97,7 +95,7 @@ func newClient(c *protocols.Config, kinds []Kind) *Client {
 	return x
 }
 
-// Config returns the configuration, Env what the client can do.
+// Config returns the configuration.
 func (c *Client) Config() *protocols.Config { return c.cfg }
 
 // Env returns the client's environment.
@@ -351,7 +349,7 @@ func (c *Client) goTo(instance uint64, proof []Abort) {
 	c.call()
 }
 
-// PlainCaller does nothing; callers embed it for what they do not need.
+// PlainCaller provides no-op defaults for a Caller to embed.
 type PlainCaller struct{}
 
 // Start implements Caller.

@@ -26,9 +26,9 @@ func Options() []protocols.Option {
 	}
 }
 
-// Compose makes a protocol of kinds of instance that follow each other, the first again
-// after the last. At most one of them may contain another protocol. It panics where the
-// parts cannot fit, which is a programming error; data from users goes through Check first.
+// Compose builds a protocol that cycles through the given kinds of instance. At most one kind may contain another
+// protocol. Compose panics if the kinds are incompatible, which is a programming error; validate user input with Check
+// first.
 func Compose(name, doc, paper string, kinds ...Kind) protocols.Entry {
 	if err := Check(kinds); err != nil {
 		panic("abstract: " + name + ": " + err.Error())
@@ -60,7 +60,7 @@ func Compose(name, doc, paper string, kinds ...Kind) protocols.Entry {
 	return e
 }
 
-// Check says why kinds cannot be composed.
+// Check returns an error if the kinds cannot be composed.
 func Check(kinds []Kind) error {
 	if len(kinds) == 0 {
 		return fmt.Errorf("no instance; name at least one")

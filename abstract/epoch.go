@@ -11,10 +11,10 @@ import (
 // with it, without an ABORT, and so does everything else here. Other instances take no such request from clients, who panic then. If a liar has one ordered there all the
 // same, it is executed as an operation that the application does not know.
 
-// Follow sets the changes of the members, before Start.
+// Follow installs the reconfiguration hooks. Call it before Start.
 func (x *Replica) Follow(c *smr.Changes) { x.changes = c }
 
-// Close lets go of the states that this replica keeps.
+// Close releases the states that this replica keeps.
 func (x *Replica) Close() {
 	x.transfer.Done()
 	x.snapshot.Release()

@@ -42,7 +42,7 @@ func (h *History) Len() uint64 { return h.Start() + uint64(len(h.Entries)) }
 // Last is the highest stable mark.
 func (h *History) Last() Mark { return h.Stable[len(h.Stable)-1] }
 
-// At returns the entry at a position from 1, nil if the history does not show it.
+// At returns the entry at a 1-based position, or nil if the history does not include it.
 func (h *History) At(position uint64) *Entry {
 	if i := position - h.Start() - 1; position > h.Start() && i < uint64(len(h.Entries)) {
 		return &h.Entries[i]
@@ -184,10 +184,9 @@ type reading struct {
 
 var correctly = reading{func(f int) int { return 2*f + 1 }, extract}
 
-// Extract checks a proof, the ABORTs of an instance, and returns the abort history that
-// follows from it, which is the init history of the next one. A proof has exactly 2f+1
-// ABORTs of distinct replicas in ascending order for one instance and its successor, each
-// with a good signature. path is where the framework runs.
+// Extract checks a proof, the ABORTs of an instance, and returns the abort history that follows from it, which is the
+// init history of the next one. A proof has exactly 2f+1 ABORTs of distinct replicas in ascending order for one
+// instance and its successor, each with a valid signature. path is where the framework runs.
 func Extract(auth protocols.Auth, path string, proof []Abort, n, f int) (History, error) {
 	return correctly.check(auth, path, proof, n, f)
 }

@@ -4,32 +4,32 @@ package abstract
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Kind is one kind of instance: how it gets requests ordered and answered as long as all
-// is well. Everything else is the framework's.
+// Kind defines how one kind of instance orders and answers requests in the common case. The framework does everything
+// else.
 type Kind struct {
 	Name, Doc string
-	// Delays is the number of one-way delays of a request in the common case: clients
-	// wait for so many times the assumed largest delay before they panic.
+	// Delays is the number of one-way delays of a request in the common case: clients wait for this many times the
+	// assumed maximum delay before they panic.
 	Delays func(n, f int) int
-	// Messages are the kind's own types, Options its own options, Points its own points, and
-	// Attacks what its replicas can do in its own terms.
+	// Messages, Options, Points and Attacks are the message types, options, failpoints and attacks specific to this
+	// kind.
 	Messages []protocols.MessageType
 	Options  []protocols.Option
 	Points   []protocols.Point
 	Attacks  []protocols.Attack
-	// NewInstance returns a replica's part. It serves all instances of the kind at one
-	// place of a composition, one after the other.
+	// NewInstance returns the replica side. The returned value serves all successive instances at one position of a
+	// composition.
 	NewInstance func(x *Replica) Instance
-	// NewCaller returns a client's part.
+	// NewCaller returns the client side.
 	NewCaller func(c *Client) Caller
-	// Final says that what is executed in such an instance is in the same order at all
-	// correct replicas for ever. PANICs do not stop it: it completes by itself.
+	// Final indicates that all correct replicas execute the instance's requests in the same order and never roll them
+	// back. PANICs do not stop such an instance: it completes by itself.
 	Final bool
-	// Queues says that one replica orders the requests of all clients, so that a client may wait for its
-	// answer while all is well.
+	// Queues indicates that one replica orders the requests of all clients, so that a client may wait for its answer
+	// even without faults.
 	Queues bool
-	// Responds says that every replica answers clients by Replica.Respond, so that it can repeat a lost answer without
-	// getting the request again.
+	// Responds indicates that every replica answers clients by Replica.Respond, so that it can repeat a lost answer
+	// without getting the request again.
 	Responds bool
 	// Inner is the protocol that instances contain, if any; its nodes run at the path
 	// InnerPath.
@@ -39,14 +39,14 @@ type Kind struct {
 // InnerPath is the label of the protocol inside an instance.
 const InnerPath = "inner"
 
-// Instance is the replica's part of one kind. All calls are about the present instance,
-// Replica.Number, which has begun and is not stopped, except Start and messages and timers
-// of an inner protocol, which come at any time. Embed Plain for what a kind does not need.
+// Instance is the replica side of one kind. All calls concern the current instance, Replica.Number, which has begun and
+// is not stopped, except Start and messages and timers of an inner protocol, which come at any time. Embed Plain for
+// the methods that a kind does not need.
 type Instance interface {
-	// Start is called once per life, before anything else.
+	// Start is called once per incarnation, before anything else.
 	Start(env protocols.Env, boot protocols.Boot)
-	// Begin says that instance Replica.Number has begun. recovered is set if it had done so
-	// in an earlier life.
+	// Begin is called when instance Replica.Number starts. recovered is set if it had already started in an earlier
+	// incarnation.
 	Begin(recovered bool)
 	// Request handles REQ of a client.
 	Request(e *protocols.Envelope, m *Req)
@@ -57,14 +57,13 @@ type Instance interface {
 	// Inner handles messages, and InnerTimeout timers, of the inner protocol.
 	Inner(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts)
 	InnerTimeout(t protocols.Timer)
-	// Resume says that something which Replica.Ordered refused may be possible now.
+	// Resume signals that a request which Replica.Ordered deferred can be retried.
 	Resume()
-	// Why returns the reason that an ABORT gives if the instance is stopped now for
-	// another one.
+	// Why returns the reason to put in the ABORT if the instance is stopped now for another one.
 	Why(r Reason) Reason
 }
 
-// Plain does nothing; kinds embed it.
+// Plain provides no-op defaults for an Instance to embed.
 type Plain struct{}
 
 // Start implements Instance.

@@ -57,7 +57,7 @@ const (
 	TagRestored   protocols.Tag = 0x0417
 )
 
-// Reason says in an ABORT why its replica stopped the instance.
+// Reason states in an ABORT why its replica stopped the instance.
 type Reason = uint8
 
 // Reasons.
@@ -79,9 +79,8 @@ func ReasonName(r Reason) string {
 	return [...]string{"panic", "overtaken", "complete", "low load", "?"}[min(r, reasons)]
 }
 
-// Entry is one request of a history: who asked, when, and the digest of the whole
-// request. Two entries of one client and timestamp are the same request, whatever their
-// digests.
+// Entry is one request of a history: its client, its timestamp and the digest of the whole request. Two entries of one
+// client and timestamp are the same request, whatever their digests.
 type Entry struct {
 	Client    protocols.NodeID
 	Timestamp uint64
@@ -96,9 +95,9 @@ type Mark struct {
 	State, History protocols.Digest
 }
 
-// History is a local, abort or init history. What lies below its first mark is known by
-// digest only. Stable has that mark and the later ones up to which all correct replicas
-// are known to agree, in ascending order; Entries are all requests after the first one.
+// History is a local, abort or init history. The prefix before its first mark is known by digest only. Stable has that
+// mark and the later ones up to which all correct replicas are known to agree, in ascending order; Entries are all
+// requests after the first one.
 type History struct {
 	Stable  []Mark  `msg:",limit=1024"`
 	Entries []Entry `msg:",limit=65536"`
@@ -123,7 +122,7 @@ func (m *Req) Brings(dst []protocols.RequestKey) []protocols.RequestKey {
 // Tag implements protocols.Message.
 func (*Req) Tag() protocols.Tag { return TagReq }
 
-// Digest is what Auth covers: not Init, which proves itself.
+// Digest returns the digest that Auth covers. It excludes Init, which is self-certifying.
 func (m *Req) Digest(h protocols.Hasher) protocols.Digest {
 	d := m.Request.Digest(h)
 	var b [8 + protocols.DigestSize]byte
@@ -132,8 +131,8 @@ func (m *Req) Digest(h protocols.Hasher) protocols.Digest {
 	return h.Digest(b[:])
 }
 
-// Part is what authenticates the request at a replica: the client's MAC at an index of Auth,
-// made for the instance of the framework at path.
+// Part returns the authenticator of the request at a replica: the client's MAC at an index of Auth, made for the
+// instance of the framework at path.
 func (m *Req) Part(h protocols.Hasher, path string, index int) protocols.Part {
 	return protocols.Part{
 		Kind: protocols.PartMAC, Signer: m.Request.Client, Path: path, Type: TagReq, Digest: m.Digest(h), Proof: m.Auth,
@@ -158,14 +157,14 @@ type Resp struct {
 // Tag implements protocols.Message.
 func (*Resp) Tag() protocols.Tag { return TagResp }
 
-// Panic (PANIC) asks all replicas to stop an instance and to sign what they executed. Again
-// says that the client has asked before in vain: then replicas that are in a later instance answer with
-// ABORT, too, and Init comes along. In a first PANIC it says that the client does not only wait behind others: it has answers
-// that can never agree, or an ABORT. A client sends Init at once to a replica that asks for it. A PANIC whose
-// Timestamp is 0 is conditional: it counts only at a replica that misses another one.
+// Panic (PANIC) asks all replicas to stop an instance and sign their histories. Again marks a repeated PANIC: it
+// carries Init, and replicas in a later instance also answer it with ABORT. In a first PANIC, Again indicates that the
+// client is not merely queued: it has an ABORT, or replies that can never match. A client sends Init immediately to a
+// replica that requests it. A PANIC with Timestamp 0 is conditional: a replica acts on it only if it finds another
+// replica silent.
 type Panic struct {
 	Instance  uint64
-	Timestamp uint64 // of the request that did not get through
+	Timestamp uint64 // of the request that did not commit
 	Again     bool
 	Init      []Abort `msg:",limit=16384"`
 }
@@ -173,17 +172,16 @@ type Panic struct {
 // Tag implements protocols.Message.
 func (*Panic) Tag() protocols.Tag { return TagPanic }
 
-// Abort (ABORT) is a replica's signed word that it has stopped Instance for ever with
-// this history, and that Next follows.
+// Abort (ABORT) is a replica's signed statement that it has stopped Instance permanently with this history, and that
+// Next follows.
 type Abort struct {
 	Instance, Next uint64
 	Replica        protocols.NodeID
 	History        History
 	Reason         Reason
-	// Streak counts the Backup instances in a row up to here between which no other
-	// instance served.
+	// Streak counts the consecutive Backup instances so far between which no other instance made progress.
 	Streak uint32
-	// Sum stands for a History that is left out, because another ABORT of the same proof has it.
+	// Sum is the digest of a History that is left out, because another ABORT of the same proof has it.
 	Sum       protocols.Digest
 	Signature []byte `msg:",limit=64"`
 }
@@ -225,14 +223,14 @@ func (m *Abort) Part(h protocols.Hasher, path string) protocols.Part {
 	return protocols.Part{Kind: protocols.PartSignature, Signer: m.Replica, Path: path, Type: TagAbort, Digest: m.Digest(h), Proof: m.Signature}
 }
 
-// Checkpoint (CHECKPOINT) tells all replicas the sender's state at a multiple of the
-// checkpoint interval, and up to where it knows that all of them agree.
+// Checkpoint (CHECKPOINT) announces the sender's state at a multiple of the checkpoint interval, and the position up to
+// which it has seen all replicas agree.
 type Checkpoint struct {
 	Instance uint64
 	Mark     Mark
 	Stable   uint64
-	// Ordered and Fresh belong to Backup: how many requests its total order had
-	// delivered, and how many of them were fresh, when the state was this.
+	// Ordered and Fresh belong to Backup: how many requests its total order had delivered, and how many of them were
+	// fresh, at this checkpoint.
 	Ordered, Fresh uint64
 }
 
@@ -247,7 +245,7 @@ type Fetch struct {
 // Tag implements protocols.Message.
 func (*Fetch) Tag() protocols.Tag { return TagFetch }
 
-// Fetched (FETCHED) brings some of them; their digests say whether they are right.
+// Fetched (FETCHED) carries some of the requested bodies, which the receiver verifies by digest.
 type Fetched struct {
 	Requests []protocols.Request `msg:",limit=1024"`
 }
@@ -255,9 +253,8 @@ type Fetched struct {
 // Tag implements protocols.Message.
 func (*Fetched) Tag() protocols.Tag { return TagFetched }
 
-// Where (WHERE) asks a replica for its present instance: the sender takes part in
-// Instance, and has seen that others are further. It asks a client for the proof that this
-// panics with.
+// Where (WHERE) asks a replica for its current instance, when the sender is in Instance and has seen that others are
+// ahead. Sent to a client, it requests the proof for the client's PANIC.
 type Where struct {
 	Instance uint64
 }
@@ -265,8 +262,8 @@ type Where struct {
 // Tag implements protocols.Message.
 func (*Where) Tag() protocols.Tag { return TagWhere }
 
-// Here (HERE) answers with the proof that began Instance; none for the first one, and none for
-// clients, which go where f+1 replicas say that they are.
+// Here (HERE) answers with the proof that started Instance. It has no proof for the first instance or when sent to
+// clients, which move to the instance that f+1 replicas report.
 type Here struct {
 	Instance uint64
 	Init     []Abort `msg:",limit=16384"`
@@ -279,7 +276,7 @@ func (*Here) Tag() protocols.Tag { return TagHere }
 type ExecutedRecord struct {
 	Instance uint64
 	Requests []protocols.Request `msg:",limit=4096"`
-	// Ordered is the place of the request in the total order of a Backup.
+	// Ordered is the position of the request in the total order of a Backup.
 	Ordered uint64
 }
 
@@ -300,9 +297,8 @@ type InitRecord struct {
 // Tag implements protocols.Message.
 func (*InitRecord) Tag() protocols.Tag { return TagInit }
 
-// RestoredRecord logs a state that came from others, while an instance had ended here and the next one had
-// not begun: Snapshot is that at the last mark of History. The next instance may be another than the one for
-// which it was fetched.
+// RestoredRecord logs a state fetched from peers between two instances. Snapshot is the state at the last mark of
+// History. The next instance may differ from the one for which the state was fetched.
 type RestoredRecord struct {
 	History  History
 	Snapshot []byte `msg:",limit=2147483648"`
@@ -313,8 +309,8 @@ type RestoredRecord struct {
 // Tag implements protocols.Message.
 func (*RestoredRecord) Tag() protocols.Tag { return TagRestored }
 
-// StoppedRecord logs that an instance was stopped, with the history that this replica signs
-// from now on, if it may sign any. Init is there if it did not begin the instance before.
+// StoppedRecord logs that an instance was stopped, with the history that this replica signs from now on, if it may sign
+// any. Init is set if the replica had not started the instance.
 type StoppedRecord struct {
 	StoppedInstance
 	Init []Abort `msg:",limit=16384"`

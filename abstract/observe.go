@@ -12,19 +12,19 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Invariants that the observer of a composition checks, in every simulation of one. A
-// commit history is what a correct client's request was committed with.
+// Invariants that the observer of a composition checks, in every simulation of one. A commit history is the history
+// with which a correct client's request committed.
 const (
-	// CommitOrder: of any two commit histories one is a prefix of the other, and nothing
-	// that is in one is executed elsewhere, or taken back, by a correct replica.
+	// CommitOrder: of any two commit histories one is a prefix of the other, and no correct replica executes a
+	// committed request at another position or rolls it back.
 	CommitOrder = "commit order"
-	// AbortOrder: every commit history is a prefix of each ABORT that a correct replica signs
-	// of that instance or a later one, and of what follows from any 2f+1 ABORTs.
+	// AbortOrder: every commit history is a prefix of each ABORT that a correct replica signs for that instance or a
+	// later one, and of the abort history extracted from any 2f+1 ABORTs.
 	AbortOrder = "abort order"
-	// InitOrder: every commit history is a prefix of what a later instance begins with.
+	// InitOrder: every commit history is a prefix of the init history of every later instance.
 	InitOrder = "init order"
-	// HistoryValidity: no request is twice in a history, and what is in there for a correct
-	// client was invoked by it; a stopped instance executes nothing.
+	// HistoryValidity: no request occurs twice in a history, every request attributed to a correct client was invoked
+	// by that client, and a stopped instance executes nothing.
 	HistoryValidity = "history validity"
 	// StableState: correct replicas have the same state at a stable checkpoint.
 	StableState = "stable state"

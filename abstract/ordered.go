@@ -4,11 +4,10 @@ package abstract
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Ordered handles the next request that the total order of a Backup delivers, as number
-// place: r, which its client made for an instance, and perhaps the proof that begins that.
-// All correct replicas get the same ones in the same order. quota is how many fresh requests
-// the present instance commits. It reports whether the request was dealt with; if not, it
-// has to wait for Instance.Resume.
+// Ordered handles the request r that a Backup's total order delivers at position place, with its target instance and
+// optionally the proof that starts that instance. All correct replicas receive the same requests in the same order.
+// quota is the number of fresh requests that the current instance commits. Ordered reports whether it handled the
+// request; if not, retry after Instance.Resume.
 func (x *Replica) Ordered(number uint64, r *protocols.Request, instance uint64, init []Abort, quota func() uint64) bool {
 	return x.OrderedVerified(number, r, instance, init, quota, nil)
 }
@@ -68,15 +67,15 @@ func (x *Replica) OrderedVerified(
 	return true
 }
 
-// Enough ends a Backup instance that has committed its quota. A crash may have come between
-// the last of these requests and the end.
+// Enough ends a Backup instance that has committed its quota. A crash may have occurred between the last of these
+// requests and the end.
 func (x *Replica) Enough(quota func() uint64) {
 	if !x.stopped && !x.gone && x.place.fresh >= quota() {
 		x.Stop(Complete)
 	}
 }
 
-// Place is the number of the last request that Ordered has dealt with.
+// Place returns the position of the last request that Ordered handled.
 func (x *Replica) Place() uint64 { return x.place.ordered }
 
 // Begins reports whether a proof begins an instance of this kind.
@@ -88,8 +87,8 @@ func (x *Replica) Begins(instance uint64, proof []Abort) bool {
 	return err == nil
 }
 
-// Lose says that this replica has missed requests of a Backup instance and cannot know its
-// history there. It takes no part in it any more; the proof of the next one tells it.
+// Lose records that this replica has missed requests of a Backup instance and cannot reconstruct its history. The
+// replica abstains from the rest of that instance and recovers the history from the proof of the next one.
 func (x *Replica) Lose(instance uint64) {
 	if x.number == instance && x.stopped {
 		return

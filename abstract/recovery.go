@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Start implements protocols.Node. A replica that restarts with its log goes on where it
-// was. One that lost it may have promised anything: see barrier.
+// Start implements protocols.Node. A replica that restarts with its log resumes where it stopped. A replica that lost
+// its log has no record of its earlier replies; see barrier.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.budget = env, budget.New(env, x.cfg.N, x.opt.resend)
 	x.exec = smr.NewExecutor(env, x.cfg.NewApplication, 1, true, 0)

@@ -137,22 +137,22 @@ func newReplica(c *protocols.Config, kinds []Kind) *Replica {
 
 const longAgo protocols.Time = -1 << 62
 
-// Config returns the configuration, Env what the replica can do.
+// Config returns the configuration.
 func (x *Replica) Config() *protocols.Config { return x.cfg }
 
 // Env returns the replica's environment.
 func (x *Replica) Env() protocols.Env { return x.env }
 
-// Number is the present instance, from 1.
+// Number returns the number of the current instance, starting at 1.
 func (x *Replica) Number() uint64 { return x.number }
 
-// Proof is what the present instance began with; nil for the first one.
+// Proof returns the proof that started the current instance, or nil for the first instance.
 func (x *Replica) Proof() []Abort { return x.proof }
 
 // Length is the number of requests in the local history, from genesis, whether executed or only appended.
 func (x *Replica) Length() uint64 { return x.lh.len() + uint64(x.pipeline.requests) }
 
-// History is D(LH).
+// History returns the digest of the local history, D(LH).
 func (x *Replica) History() protocols.Digest {
 	if pending := x.pipeline.batches; len(pending) > 0 {
 		items := pending[len(pending)-1].items
@@ -162,10 +162,10 @@ func (x *Replica) History() protocols.Digest {
 	return h
 }
 
-// Begun is the length of the init history of the present instance.
+// Begun is the length of the init history of the current instance.
 func (x *Replica) Begun() uint64 { return x.begun }
 
-// Stopped reports whether the present instance has ended at this replica.
+// Stopped reports whether the current instance has ended at this replica.
 func (x *Replica) Stopped() bool { return x.stopped || x.gone }
 
 // Stable is the length of the local history at its last stable checkpoint.
@@ -351,8 +351,8 @@ func (x *Replica) release() {
 // busy reports whether the requests of clients have to wait.
 func (x *Replica) busy() bool { return x.Full() || x.pipeline.requests >= maxPending }
 
-// Full reports whether so many requests are not stable yet, or are remembered for replicas
-// that do not know them to be, that no further one may be taken from a client.
+// Full reports whether the history is too long to accept another client request. It counts requests that are not yet
+// stable, and those retained for replicas that have not seen them become stable.
 func (x *Replica) Full() bool { return x.over(1) }
 
 // over reports whether the local history is longer than times its bound. A replica that gets
@@ -363,8 +363,8 @@ func (x *Replica) over(times uint64) bool {
 	return !x.kindOf(x.number).Final && (x.Length()-x.lh.last().Position >= most || x.Length()-x.lh.start() >= 4*most)
 }
 
-// Repeated reports whether a request is in the local history, or never will be because its client is
-// past it. again says that it can be answered once more, with d.
+// Repeated reports whether a request is in the local history, or never will be because its client is past it. again
+// indicates that the reply can be repeated, with d.
 func (x *Replica) Repeated(r *protocols.Request) (d Done, again, done bool) {
 	k := r.Key()
 	reply, cached, done := x.exec.Lookup(k)
@@ -388,8 +388,8 @@ func (x *Replica) answerTo(k protocols.RequestKey) (answer, bool) {
 	return answer{}, false
 }
 
-// Execute appends fresh requests to the local history and executes them at once, verifying their signatures on this lane;
-// Append uses the other cores. All that one message brings goes together: the log takes it as one record.
+// Execute appends fresh requests to the local history and executes them at once, verifying their signatures on this
+// lane; Append uses the other cores. Pass all requests of one message together; they are logged as one record.
 func (x *Replica) Execute(requests ...*protocols.Request) []Done {
 	x.drain()
 	x.logExecuted(requests)
@@ -478,9 +478,8 @@ func (x *Replica) apply(it item, final bool, verdicts *smr.Prechecked) []byte {
 	return result.Reply
 }
 
-// Respond answers the client of an executed request with RESP. A long result is sent by one
-// replica, and its digest by the others, where all have to answer; where some may be silent,
-// and if the client asks again, all send it.
+// Respond sends RESP to the client of an executed request. If all replicas must reply, one sends a long result in full
+// and the others send its digest. If some may be silent, or if the client retransmits, all send the full result.
 func (x *Replica) Respond(d *Done, again bool) {
 	if again && !x.kindOf(x.number).Final && x.recall(d.Request.Key()) {
 		return
@@ -499,5 +498,5 @@ func (x *Replica) Respond(d *Done, again bool) {
 
 const timerFlush uint32 = 0x4103
 
-// Later has Instance.Flush called when this replica has handled, and executed, what has come so far.
+// Later schedules a call of Instance.Flush for when this replica has handled and executed everything received so far.
 func (x *Replica) Later() { x.env.SetTimer(1, timerFlush, x.number) }

@@ -8,12 +8,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Notes of the events that say which instance serves; the event's View is its number.
+// Notes of the events that report the active instance; the event's View is its number.
 const (
 	NoteBegins = "begins"
 	NoteStops  = "stops"
-	// NoteReturns: Index requests of the local history are in the next init history, too;
-	// what follows is taken back.
+	// NoteReturns: Index requests of the local history are in the next init history, too; later requests are rolled
+	// back.
 	NoteReturns = "returns"
 	// NoteLost: the replica lost its disk; see barrier.
 	NoteLost = protocols.NoteLost
@@ -101,8 +101,8 @@ func (x *Replica) refuse(from protocols.NodeID, err error) {
 	x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
 }
 
-// Stop ends the present instance at this replica for ever: it executes nothing there any
-// more, and answers with ABORT.
+// Stop permanently stops the current instance at this replica, which then executes no more requests in it and answers
+// with ABORT.
 func (x *Replica) Stop(r Reason) {
 	if x.stopped || x.number == 0 || x.gone {
 		return
@@ -274,11 +274,11 @@ func (x *Replica) streakAfter(proof []Abort) uint32 {
 	return s
 }
 
-// Streak is the number of Backup instances in a row before this one.
+// Streak is the number of consecutive Backup instances before this one.
 func (x *Replica) Streak() uint32 { return x.streak }
 
-// Reasoned reports whether f+1 of the ABORTs that the present instance began with give this
-// reason: a correct replica had it.
+// Reasoned reports whether f+1 of the ABORTs that started the current instance give this reason, so that at least one
+// correct replica did.
 func (x *Replica) Reasoned(r Reason) bool {
 	n := 0
 	for i := range x.proof {

@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Mistakes are a composition with one rule of the framework broken: those that are named, or all.
+// Mistakes returns variants of a composition, each with one bug injected into the framework: the named bugs, or all if
+// none is named.
 func Mistakes(of protocols.Entry, names ...string) []zoo.Mistake {
 	list := []struct {
 		name, wrong, breaks, source string
@@ -71,7 +72,7 @@ func Mistakes(of protocols.Entry, names ...string) []zoo.Mistake {
 	return out
 }
 
-// MistakenReplica returns a constructor of replicas of a composition that break a rule.
+// MistakenReplica returns a constructor for replicas of a composition with an injected bug.
 func MistakenReplica(of protocols.Entry, rule func(*Replica) zoo.Rule) func(*protocols.Config) []protocols.Node {
 	return func(c *protocols.Config) []protocols.Node {
 		x := of.NewReplica(c)[0].(*Replica)

@@ -19,17 +19,16 @@ type Adversary interface {
 type Attack struct {
 	Name, Doc string
 	Options   []Option
-	// Copies is how many endpoints with the identity of the node the host runs; 0 stands
-	// for 1. New is called for each of them, with another Config.Copy.
+	// Copies is how many endpoints with the identity of the node the host runs; 0 means 1. New is called for each of
+	// them, with a different Config.Copy.
 	Copies int
-	// New builds the adversary of one node. peers is the set of nodes that
-	// collude with it, itself included; they may share what New keeps per call
-	// only through messages.
+	// New builds the adversary of one node. peers is the set of nodes that collude with it, itself included; colluding
+	// nodes may share state only through messages.
 	New func(c *Config, o Options, peers Group) Adversary
 }
 
-// Age is the time that the options of an attack refer to, for a node that has lived so long: time before the run
-// does not count, and until the run begins the age is negative.
+// Age converts a node's uptime to the time that attack options refer to. Time before the run does not count, and the
+// age is negative until the run begins.
 func (c *Config) Age(lived time.Duration) time.Duration {
 	if c.Elapsed == nil {
 		return lived

@@ -19,7 +19,7 @@ type Digest [DigestSize]byte
 // null request of PBFT).
 func (d Digest) IsZero() bool { return d == Digest{} }
 
-// String returns the first eight hex digits, enough for people.
+// String returns the first eight hex digits, for display.
 func (d Digest) String() string { return hex.EncodeToString(d[:4]) }
 
 // Hasher computes digests and charges for them.
@@ -48,10 +48,9 @@ func (o Op) String() string {
 	return [...]string{"digest", "mac", "mac_verify", "sign", "verify", "app_verify", "apply", "snapshot", "?"}[min(o, NumOps)]
 }
 
-// Auth makes and checks the authenticators that travel inside messages. (Seals
-// of whole messages are the host's business.) Everything is bound to the cluster,
-// to the path of the Env it came from, to the message type and to the signer; the
-// holder of an Auth can make authenticators in its own name only.
+// Auth creates and verifies the authenticators that travel inside messages. (The host seals whole messages.) Everything
+// is bound to the cluster, to the path of the Env it came from, to the message type and to the signer; the holder of an
+// Auth can make authenticators in its own name only.
 type Auth interface {
 	Hasher
 	// MACs returns an authenticator over d: MACSize bytes per member of the
@@ -59,9 +58,8 @@ type Auth interface {
 	MACs(t Tag, group Group, d Digest) []byte
 	// Sign returns a signature over d of SignatureSize bytes.
 	Sign(t Tag, d Digest) []byte
-	// VerifyPart checks a part as admission would. index is the receiver's
-	// position in the group that the authenticator was made for, size how many that
-	// group has: an authenticator of any other length is bad.
+	// VerifyPart checks a part as admission would. index is the receiver's position in the group that the authenticator
+	// was made for, and size is the size of that group; an authenticator of any other length is invalid.
 	VerifyPart(p *Part, index, size int) bool
 	// VerifyApp checks a signature of an application operation.
 	VerifyApp(c SigCheck) bool
@@ -69,20 +67,21 @@ type Auth interface {
 	Charge(op Op, size int)
 }
 
-// Aggregator is implemented by the Auths of hosts that have keys for BLS12-381. Signatures of several signers over one digest add up to one of
-// AggregateSize bytes, which is checked at the price of one. They are bound like all others.
+// Aggregator is implemented by the Auths of hosts that have BLS12-381 keys. Several signatures over one digest combine
+// into an aggregate signature of AggregateSize bytes, which takes one verification. They are bound to the same context
+// as other signatures.
 type Aggregator interface {
 	// Aggregates reports whether this host has such keys.
 	Aggregates() bool
 	// Share returns a signature over d.
 	Share(t Tag, d Digest) []byte
-	// Sum adds signatures or sums of them; it is nil if one is malformed.
+	// Sum aggregates shares or aggregates. It returns nil if any is malformed.
 	Sum(shares [][]byte) []byte
-	// VerifySum reports whether sum is that of the signatures of exactly these signers over d.
+	// VerifySum reports whether sum is the aggregate of the signatures of exactly these signers over d.
 	VerifySum(t Tag, signers Group, d Digest, sum []byte) bool
 }
 
-// AggregateSize is the size of a share or a sum on the wire, in bytes.
+// AggregateSize is the size of a share or an aggregate signature on the wire, in bytes.
 const AggregateSize = 48
 
 // SigCheck is one signature of an application operation: an Ed25519 public key,
@@ -93,9 +92,8 @@ type SigCheck struct {
 	Signature []byte
 }
 
-// AppScheme makes and checks application signatures. Replicas only ever check
-// (through Auth.VerifyApp or Env.Check); workloads sign for the accounts they
-// play. Real runs use Ed25519, modelled runs a stand-in with the same sizes.
+// AppScheme makes and checks application signatures. Replicas only ever check (through Auth.VerifyApp or Env.Check);
+// workloads sign for the accounts they simulate. Real runs use Ed25519, modelled runs a stand-in with the same sizes.
 type AppScheme interface {
 	// Public returns the public key that belongs to a 32-byte seed.
 	Public(seed [32]byte) [32]byte

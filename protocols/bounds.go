@@ -8,31 +8,31 @@ type Bound struct {
 	// Quantity is a constant text, in the plural and with its unit: "requests that
 	// wait to be ordered".
 	Quantity string
-	// Value is what the node holds, Max the most that it may.
+	// Value is the current size and Max its limit.
 	Value, Max uint64
 }
 
-// Bounded is implemented by nodes, each for a lane, that say how much they hold of what
-// the documentation bounds. The simulator asks between handlers, and tells the
-// BoundObservers of a run where the value is above the bound. TCP need not ask.
+// Bounded is implemented by nodes, per lane, that report the sizes of their bounded data structures. The simulator
+// polls it between handlers and notifies the run's BoundObservers when a value exceeds its bound. The TCP host need not
+// poll it.
 type Bounded interface {
-	// Bounds appends what the node holds. It changes nothing, uses no Env and takes
-	// constant time, or time in proportion to the number of replicas. It must be
-	// right after every handler, Start included, whatever faulty nodes do.
+	// Bounds appends the node's current sizes and limits. It changes nothing, uses no Env and takes constant time, or
+	// time in proportion to the number of replicas. It must be accurate after every handler, Start included, whatever
+	// faulty nodes do.
 	Bounds(dst []Bound) []Bound
 }
 
-// Queued is implemented by nodes, each for a lane, that know how many requests they hold that are not
-// executed yet. Hosts over TCP ask about once a second, for those who watch a cluster.
+// Queued is implemented by nodes, per lane, that report their number of unexecuted requests. TCP hosts poll it about
+// once a second for monitoring.
 type Queued interface {
-	// Backlog is that number. It changes nothing and takes constant time.
+	// Backlog returns the number of unexecuted requests. It changes nothing and takes constant time.
 	Backlog() int
 }
 
-// BoundObserver is an Observer that is told when a node holds more than it declares.
+// BoundObserver is an Observer that is notified when a node exceeds a declared bound.
 type BoundObserver interface {
 	Observer
-	// Exceeded is told of a breach, and may be told of one again and again. A host may
-	// run nodes ahead of time; then the calls are not in the order of their times.
+	// Exceeded is called for each violation, possibly repeatedly. A host may run nodes ahead of time, so the calls may
+	// not be in time order.
 	Exceeded(at Time, node NodeID, b Bound)
 }

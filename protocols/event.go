@@ -2,7 +2,7 @@
 
 package protocols
 
-// EventKind says what happened.
+// EventKind is the type of an Event.
 type EventKind uint8
 
 // Kinds of event that every protocol emits where they apply. Observers, traces
@@ -11,39 +11,37 @@ const (
 	// EventExecuted: the node applied a request. Index is its position in the
 	// total order from 1, Client and Timestamp name it, Digest is its digest.
 	EventExecuted EventKind = iota + 1
-	// EventRolledBack: the node took back everything above Index.
+	// EventRolledBack: the node rolled back everything above Index.
 	EventRolledBack
 	// EventFinal: everything up to Index is final at this node; Digest is the
 	// root of the state there when Root is set.
 	EventFinal
 	// EventCommitted: slot Seq was decided in View with the batch Digest.
 	EventCommitted
-	// EventViewChange: the node left for View. Note is NoteFollows or NoteLearns if it only
-	// watches there; then Peer is the primary. Index is as in EventNewView.
+	// EventViewChange: the node started a view change to View. Note is NoteFollows or NoteLearns if it does not vote in
+	// that view; then Peer is the primary. Index is as in EventNewView.
 	EventViewChange
-	// EventNewView: the node takes part in View; Peer is the primary. With several instances
-	// in parallel Index is the number of this one; what number 0 orders is executed. A node
-	// that begins with a log, or as one that lost it, says this or EventViewChange in Start or
-	// as soon as it knows; one that never ran begins in view 0.
+	// EventNewView: the node entered View; Peer is the primary. With parallel instances, Index is the instance number;
+	// the order of instance 0 is executed. A recovered or wiped node emits this event or EventViewChange in Start, or
+	// as soon as it has determined its view. A fresh node starts in view 0.
 	EventNewView
 	// EventCheckpoint: the checkpoint at slot Seq became stable; Digest.
 	EventCheckpoint
 	// EventTransfer: the node adopted a state from a peer, up to Index.
 	EventTransfer
-	// EventInvoked: a client was asked for Digest; Timestamp names the request.
+	// EventInvoked: a client invoked the operation with Digest; Timestamp names the request.
 	EventInvoked
 	// EventAccepted: a client accepted a result for Timestamp.
 	EventAccepted
-	// EventSuspect: the node blames Peer.
+	// EventSuspect: the node suspects Peer.
 	EventSuspect
 	// EventDuplicate: an ordered request had already been executed, or never can be, and was
 	// skipped.
 	EventDuplicate
-	// EventProtocol: something of the protocol's own; Note says what, and Numbers what others can use of it.
+	// EventProtocol: a protocol-specific event, described by Note, with optional measurements in Numbers.
 	EventProtocol
-	// EventUnfit: the node cannot go on with what it finds on its disk, which is whole but was
-	// written by another program or configuration; Note says what does not fit. The host ends
-	// the node and leaves the disk as it is.
+	// EventUnfit: the node's stored data is intact but was written by an incompatible program or configuration; Note
+	// describes the mismatch. The host stops the node and leaves the disk unchanged.
 	EventUnfit
 )
 
@@ -64,23 +62,24 @@ func (k EventKind) String() string {
 	return eventNames[0]
 }
 
-// Notes of EventProtocol of a replica without its disk. Until it has recovered it counts among the faulty that a
-// cluster withstands.
+// Notes of EventProtocol for a replica that lost its disk. Until it has recovered, it counts among the f faulty
+// replicas.
 const (
 	NoteLost      = "lost its disk"
 	NoteRecovered = "recovered from a lost disk"
-	// NoteEarlier, with EventInvoked: the client asked in an earlier epoch of members, and perhaps had the request executed there.
+	// NoteEarlier, with EventInvoked: the client already sent the request in an earlier epoch, where it may have been
+	// executed.
 	NoteEarlier = "asked in an earlier epoch"
 )
 
-// Notes of EventProtocol of a replica of a cluster whose members change: it takes part in epoch Seq, or not any more.
+// Notes of EventProtocol for reconfiguration: the replica is a member of epoch Seq, or is no longer a member.
 const (
 	NoteMember   = "takes part in the epoch"
 	NoteNoMember = "is no member any more"
 )
 
-// Notes of EventProtocol of a replica whose state is not the one that the others agree on: 2f+1 of them at a checkpoint,
-// f+1 in a certificate.
+// Notes of EventProtocol for a replica whose state differs from the state that the others agree on: 2f+1 of them at a
+// checkpoint, f+1 in a certificate.
 const (
 	NoteWrongState = "own state differs from the stable checkpoint"
 	NoteWrongBlock = "own state differs from its certificate"
@@ -96,7 +95,7 @@ type Event struct {
 	Client    NodeID
 	Timestamp uint64
 	Digest    Digest
-	// Root says that Digest is a state root.
+	// Root indicates that Digest is a state root.
 	Root bool
 	Peer NodeID
 	Note string
@@ -107,27 +106,25 @@ type Event struct {
 // Observer watches a run. Observers are called synchronously by the simulator,
 // in virtual-time order; they must not keep the event.
 type Observer interface {
-	// Observe is told of every event of every node.
+	// Observe is called for every event of every node.
 	Observe(at Time, node NodeID, ev *Event)
-	// Finish is called once at the end and returns what was found wrong.
+	// Finish is called once at the end and returns the violations found.
 	Finish(at Time) []Violation
 }
 
-// SendObserver is an Observer that is also shown what nodes say. The simulator calls
-// Sent, before anybody receives a copy, for each message whose type declares
-// MessageType.Once, when it leaves the lane that sent it: when nothing that the lane
-// logged before can be lost any more. A message that a crash takes back before that
-// was never said. A host may run nodes ahead of time; then Sent of different nodes
-// are not in the order of their times.
+// SendObserver is an Observer that also sees sent messages. The simulator calls Sent for each message whose type
+// declares MessageType.Once, before any copy is received. The call happens when the message leaves its lane, that is,
+// once the lane's earlier log records are durable; a message lost in a crash before then is not reported. A host may
+// run nodes ahead of time, so calls for different nodes may not be in time order.
 type SendObserver interface {
 	Observer
-	// Sent is told of one message to any number of receivers; m must not be changed.
+	// Sent is called once per message, regardless of the number of receivers; m must not be changed.
 	Sent(at Time, node NodeID, path string, mt *MessageType, m WireMessage)
 }
 
-// LiarObserver is an Observer that distinguishes replicas that lie from replicas that will lose
-// what they signed. Neither kind is correct, but the second is honest until the loss. A host that can tell
-// calls Liars before the run; otherwise all who are not correct count as liars.
+// LiarObserver is an Observer that distinguishes Byzantine replicas from replicas that will suffer amnesia (lose what
+// they signed). Neither kind is correct, but the second is honest until the loss. A host that can distinguish them
+// calls Liars before the run; otherwise all faulty replicas count as Byzantine.
 type LiarObserver interface {
 	Observer
 	Liars(lies func(NodeID) bool)

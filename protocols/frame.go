@@ -80,9 +80,8 @@ type Frame struct {
 
 var errShort = errors.New("frame is truncated")
 
-// DecodeFrame decodes one frame, without its length word. It accepts canonical
-// encodings only: unknown tags, trailing bytes and encodings that differ from the
-// re-encoding of the decoded message are errors.
+// DecodeFrame decodes one frame, without its length prefix. It accepts canonical encodings only: unknown tags, trailing
+// bytes and encodings that differ from the re-encoding of the decoded message are errors.
 func DecodeFrame(t *MessageTable, b []byte) (Frame, error) {
 	var f Frame
 	if len(b) < frameHeader-4 {
@@ -111,9 +110,9 @@ func DecodeFrame(t *MessageTable, b []byte) (Frame, error) {
 	return f, nil
 }
 
-// DecodeMessage decodes the canonical encoding of one message. The message keeps a copy of
-// its own, into which its fields may point: one allocation instead of one per field. Types whose codec refuses
-// other forms say so with a method Canonical (internal/canonical); others are encoded once more to see.
+// DecodeMessage decodes the canonical encoding of one message. The message keeps a copy of its own, into which its
+// fields may point: one allocation instead of one per field. Types whose codec rejects non-canonical forms declare a
+// Canonical method (internal/canonical); others are re-encoded and compared.
 func DecodeMessage(mt *MessageType, body []byte) (WireMessage, error) {
 	m := mt.New()
 	body = bytes.Clone(body)

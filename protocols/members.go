@@ -2,23 +2,25 @@
 
 package protocols
 
-// Peer is another replica as a host has to know it.
+// Peer holds the information that a host needs about another replica.
 type Peer struct {
 	ID      NodeID
 	Address string
-	// TLS is the key of its certificate, Verify that of its signatures, and Agree that of its MACs.
+	// TLS is the peer's certificate key, Verify its signature verification key, and Agree its key agreement key for
+	// MACs.
 	TLS, Verify, Agree [32]byte
-	// Left says that it is no member any more, and will never be one again. Nothing else is said of it then.
+	// Left indicates that the peer was removed permanently. Its address and keys are then unset.
 	Left bool
 }
 
-// PeerEnv is implemented by the Envs of hosts whose nodes can meet replicas that the host did not know when it began.
+// PeerEnv is implemented by the Envs of hosts that can add peers at run time.
 type PeerEnv interface {
-	// Admit tells the host who the other replicas are. Replicas that it knew stay connected.
+	// Admit registers the other replicas with the host. Previously registered replicas stay connected.
 	Admit(peers []Peer)
 }
 
-// Admit tells a host who the other replicas are; one that knows all of them from the start, as the simulator does, need not be told.
+// Admit registers the other replicas with a host. Hosts that have all replicas from the start, such as the simulator,
+// ignore it.
 func Admit(env Env, peers []Peer) {
 	if e, ok := env.(PeerEnv); ok {
 		e.Admit(peers)

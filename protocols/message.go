@@ -10,12 +10,10 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// Tag identifies a message type on the wire. Tags are unique in the project:
-// 0x00xx belongs to this package, 0x01xx to protocols/smr, 0x02xx to
-// protocols/pbft, 0x03xx to protocols/raft, 0x04xx to abstract, 0x05xx to rbft,
-// 0x06xx to xpaxos, 0x07xx to pag, 0x08xx to workloads, 0x09xx to protocols/epoch,
-// 0x0Axx to 0x0Fxx to the protocols that papers compare with; 0xF0xx is for examples
-// and tests.
+// Tag identifies a message type on the wire. Tags are unique in the project: 0x00xx belongs to this package, 0x01xx to
+// protocols/smr, 0x02xx to protocols/pbft, 0x03xx to protocols/raft, 0x04xx to abstract, 0x05xx to rbft, 0x06xx to
+// xpaxos, 0x07xx to pag, 0x08xx to workloads, 0x09xx to protocols/epoch, 0x0Axx to 0x0Fxx to the baseline protocols;
+// 0xF0xx is for examples and tests.
 type Tag uint16
 
 // Tags of this package.
@@ -54,7 +52,7 @@ const (
 	ClassBulk
 	// ClassGossip carries dissemination and agents' messages.
 	ClassGossip
-	// NumClasses counts them.
+	// NumClasses is the number of traffic classes.
 	NumClasses
 )
 
@@ -62,7 +60,7 @@ func (c Class) String() string {
 	return [...]string{"client", "order", "bulk", "gossip", "?"}[min(c, NumClasses)]
 }
 
-// Seal says how a message type is authenticated from sender to receiver.
+// Seal specifies how a message type is authenticated from sender to receiver.
 type Seal uint8
 
 // Kinds of seal.
@@ -93,7 +91,7 @@ type TraceHash interface {
 	Digest(d Digest)
 }
 
-// PartKind says how a Part is authenticated.
+// PartKind specifies how a Part is authenticated.
 type PartKind uint8
 
 // Kinds of part.
@@ -103,12 +101,12 @@ const (
 	PartMAC PartKind = iota
 	// PartSignature: Proof is one signature.
 	PartSignature
-	// PartUnknown stands alone, for all parts of a message of which the receiver cannot say yet whose keys
-	// count. Admission checks nothing, and the verdicts are [Unchecked].
+	// PartUnknown replaces all parts of a message when the receiver cannot yet determine which keys apply. Admission
+	// verifies nothing, and the verdicts are [Unchecked].
 	PartUnknown
 )
 
-// Part is something inside a message that somebody vouched for.
+// Part is a separately authenticated item inside a message.
 type Part struct {
 	Kind   PartKind
 	Signer NodeID
@@ -122,22 +120,21 @@ type Part struct {
 	// replicas: how many members it has, and which of them the receiver is. Size 0 is all
 	// replicas.
 	Index, Size int
-	// Outside says that people outside the cluster check the signature too, as crypto/ed25519 does. Its verdict counts then,
-	// whatever rule the cluster has for others. It is the same for all parts of a type.
+	// Outside indicates that parties outside the cluster also verify the signature, with crypto/ed25519. That rule then
+	// applies instead of the cluster's verification rule. The value is the same for all parts of a type.
 	Outside bool
-	// Key is the Ed25519 key that counts for a signature, if it need not be the one that the host knows of the signer; zero is
-	// that one.
+	// Key is the Ed25519 key that verifies the signature. Zero means the host's key for the signer.
 	Key [32]byte
 }
 
-// Verdicts tells which parts of a message failed their check; the zero value
-// says that none did. A value never changes: it may be kept like the message.
+// Verdicts records which parts of a message failed their check; the zero value means that none did. A value never
+// changes: it may be kept like the message.
 type Verdicts struct{ failed []uint64 } // empty and not nil: Unchecked
 
 // Unchecked returns the verdicts of a message with a PartUnknown: no part has passed.
 func Unchecked() Verdicts { return Verdicts{[]uint64{}} }
 
-// Checked reports whether admission has looked at the parts.
+// Checked reports whether admission has verified the parts.
 func (v Verdicts) Checked() bool { return v.failed == nil || len(v.failed) > 0 }
 
 // OK reports whether part i passed.
@@ -161,8 +158,8 @@ func (v Verdicts) Fail(i int) Verdicts {
 	return Verdicts{failed}
 }
 
-// Mutation is one plausible lie about a message type: a small-scope change that
-// an adversary holding the sender's keys may make (after ByzzFuzz, OOPSLA 2023).
+// Mutation is a plausible falsification of a message type: a small-scope change that an adversary holding the sender's
+// keys may make (after ByzzFuzz, OOPSLA 2023).
 type Mutation struct {
 	Name string
 	// Apply returns a changed copy; it must not touch m.
@@ -172,7 +169,7 @@ type Mutation struct {
 // Question is a message that makes its receiver send data, such as a request for a missing block.
 type Question struct {
 	Message WireMessage
-	// Outer says that it belongs to the instance around the one whose message it was derived from.
+	// Outer indicates that the query goes to the instance enclosing the one whose message it was derived from.
 	Outer bool
 }
 
@@ -184,8 +181,8 @@ type MessageType struct {
 	Name  string
 	Class Class
 	Seal  Seal
-	// Sealed appends the part of a message that the seal covers; a digest in that part, which the
-	// handler checks, binds the rest. nil stands for the whole encoding.
+	// Sealed appends the part of a message that the seal covers; a digest in that part, which the handler checks, binds
+	// the rest. nil means the whole encoding.
 	Sealed func(dst []byte, m WireMessage) []byte
 	// Lane gives the lane that handles the message; nil is lane 0.
 	Lane func(e *Envelope, m Message) int
@@ -194,26 +191,26 @@ type MessageType struct {
 	// Parts appends what admission has to check inside the message; nil is none.
 	// Hashing is charged to the admission core.
 	Parts func(dst []Part, h Hasher, e *Envelope, m WireMessage) []Part
-	// Likely appends signatures that the handler will probably check by Auth.VerifyPart if all parts are good. A host
-	// may check them in advance, together with others, so that the handler finds them known. nil is none.
+	// Likely appends signatures that the handler will probably check by Auth.VerifyPart if all parts are valid. A host
+	// may batch-verify them in advance and cache the results. nil is none.
 	Likely func(dst []Part, h Hasher, e *Envelope, m WireMessage) []Part
 	// Round places the message; nil is the zero round.
 	Round func(m WireMessage) Round
 	// Trace feeds the content to the trace hash; nil feeds the round and size.
 	Trace func(m WireMessage, t TraceHash)
-	// Once marks a promise. It returns the subject of a message, such as view and slot of a
-	// vote: in all its lives a correct node never sends two messages of this type and path that
-	// have the same subject and different contents (as Trace has them). nil and the zero round
-	// promise nothing.
+	// Once marks a message type on which a correct node never equivocates. It returns the subject of a message, such as
+	// the view and slot of a vote. Across all its incarnations, a correct node never sends two messages of this type
+	// and path with the same subject and different contents (as defined by Trace). nil and the zero round guarantee
+	// nothing.
 	Once func(m WireMessage) Round
-	// Mutations lists plausible lies; may be empty.
+	// Mutations lists plausible falsifications; may be empty.
 	Mutations []Mutation
-	// Questions returns the expensive questions that one of n replicas can derive from a message of this type that it
+	// Questions returns the expensive queries that one of n replicas can derive from a message of this type that it
 	// sent or received, in the same order for each message. The attack "questions" floods the others with them, to test
 	// that the answers are limited. nil is none.
 	Questions func(m WireMessage, n int) []Question
-	// Asks marks the message with which a client makes a request. Its Round names the request,
-	// and as the view the instance that it is for, if it is for one.
+	// Asks marks the message that carries a client's request. Its Round identifies the request, and the round's view is
+	// the target instance, if any.
 	Asks bool
 	// Record marks a type that is only logged, never sent.
 	Record bool

@@ -7,44 +7,41 @@ import (
 	"time"
 )
 
-// NativeHost is what a host that runs native protocols gives to their replicas beside the
-// Env. A native replica is a Node like any other to its clients: it receives their requests
-// and sends replies in its handlers, behind admission and quotas. Beside that it has
-// goroutines of its own, which may call these methods at any time.
+// NativeHost provides host services to native replicas, in addition to the Env. To its clients a native replica is an
+// ordinary Node: its handlers receive requests, subject to admission and quotas, and send replies. It also has its own
+// goroutines, which may call these methods at any time.
 type NativeHost interface {
-	// Tell has m received by the lane whose Env this came from, as a local message of the
-	// host (Envelope.FromLane -1), in the order of the calls. Nothing bounds how much waits:
-	// that is up to the caller.
+	// Tell delivers m to the lane whose Env provided this host, as a local message (Envelope.FromLane -1), in call
+	// order. The queue is unbounded, so the caller must limit it.
 	Tell(m Message)
-	// Dial opens a stream to another replica; Accept returns the next one that another
-	// replica opened, io.EOF when the host stops. Both ends are proven by TLS, and faults of
-	// the network are those of all connections. A stream is a net.Conn.
+	// Dial opens a stream to another replica; Accept returns the next one that another replica opened, io.EOF when the
+	// host stops. Both ends are authenticated by TLS, and network faults apply as to all connections. A stream is a
+	// net.Conn.
 	Dial(to NodeID, timeout time.Duration) (io.ReadWriteCloser, error)
 	Accept() (io.ReadWriteCloser, error)
-	// Dir is a folder for files of the replica, which disappears with its disk; "" keeps
-	// everything in memory. Sync says whether what is written has to be synced.
+	// Dir returns the replica's data directory, which is lost with its disk; "" means that everything is kept in
+	// memory. Sync reports whether writes must be synced.
 	Dir() string
 	Sync() bool
-	// OnStop has f called, once, when the host stops, which waits for it. Lanes may have
-	// ended by then.
+	// OnStop registers f to be called once when the host stops. The host waits for f; lanes may already have stopped.
 	OnStop(f func())
-	// Fail says why the replica cannot go on.
+	// Fail reports a fatal error of the replica.
 	Fail(err error)
 	// Warn writes a line to the log of the process.
 	Warn(text string)
 }
 
-// NativeLog is implemented by a NativeHost whose peers remember how far the log of a native replica
-// reached, as they do for that of the host.
+// NativeLog is implemented by a NativeHost whose peers track the durable length of a native replica's log, as they do
+// for the host's own log.
 type NativeLog interface {
-	// Damaged says that the replica found its stored data damaged.
+	// Damaged reports that the replica's stored data is corrupt.
 	Damaged()
-	// Found says, in Start, which log the replica goes on with: the life in which it was begun, later
-	// than those of logs that were lost, and up to which place it is durable. If others remember more, the host
-	// fails, and the replica comes back as one that lost its disk.
+	// Found reports, during Start, the log from which the replica resumes: the incarnation that created it (later than
+	// that of any lost log) and its durable position. If peers have recorded a later position, the host fails and the
+	// replica restarts as after a disk loss.
 	Found(birth, place uint64)
-	// Reached says up to which place the log is durable now. Places never fall, whatever happens to
-	// the entries at the end of the log.
+	// Reached reports the current durable position of the log. Positions never decrease, even if entries at the end of
+	// the log are removed.
 	Reached(place uint64)
 }
 

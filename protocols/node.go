@@ -18,7 +18,7 @@ const (
 	FirstClient NodeID = 1 << 20
 	// FirstAgent is the id of the first agent (clock reporters, beacons).
 	FirstAgent NodeID = 1 << 30
-	// Nobody is no node.
+	// Nobody denotes the absence of a node.
 	Nobody NodeID = -1
 )
 
@@ -80,11 +80,10 @@ func (t Time) Sub(u Time) time.Duration { return time.Duration(t - u) }
 // run to completion and never concurrently; the arguments are valid during the
 // call only, except messages and Verdicts, which are immutable and may be kept.
 type Node interface {
-	// Start is called once per life, before anything else.
+	// Start is called once per incarnation, before anything else.
 	Start(env Env, boot Boot)
-	// Receive handles a message whose seal was found good. Messages posted by a
-	// lane of the same node and the host's own messages (*Notice, *Checked)
-	// arrive here too, with Envelope.Local set.
+	// Receive handles a message whose seal has been verified. Messages posted by a lane of the same node and the host's
+	// own messages (*Notice, *Checked) arrive here too, with Envelope.Local set.
 	Receive(e *Envelope, m Message, v Verdicts)
 	// Timeout handles a timer set by Env.SetTimer and not cancelled since.
 	Timeout(t Timer)
@@ -93,14 +92,12 @@ type Node interface {
 // Client is a Node through which an application invokes operations.
 type Client interface {
 	Node
-	// Invoke starts an operation. The host calls it only while fewer than
-	// Entry.Outstanding operations of this client are open. The result is
-	// reported by Env.Complete under the same id. op must not be modified
-	// afterwards.
+	// Invoke starts an operation. The host calls it only while fewer than Entry.Outstanding operations of this client
+	// are outstanding. The result is reported by Env.Complete under the same id. op must not be modified afterwards.
 	Invoke(id uint64, op []byte)
 }
 
-// BootKind says what a node finds when it starts.
+// BootKind describes the state of a node's log at startup.
 type BootKind uint8
 
 // Kinds of boot.
@@ -109,12 +106,10 @@ const (
 	Fresh BootKind = iota
 	// Recovered: the node ran before; its log is complete up to what was durable.
 	Recovered
-	// Wiped: the node ran before and lost its disk. It may have made promises
-	// that it no longer knows, and must not make new ones that could contradict
-	// them. It stays wiped, in all its lanes, until a record that it logged after
-	// the loss is durable: killed before that, it is started as Wiped again. So a
-	// node that has to remember the loss logs something before it does anything
-	// that depends on being past it.
+	// Wiped: the node ran before and lost its disk. It may have cast votes of which it has no record, and must not cast
+	// any that could contradict them. It stays wiped, in all lanes, until a record logged after the loss is durable; if
+	// it is killed before then, it starts as Wiped again. A node that must persist the loss therefore logs a record
+	// before doing anything that depends on it.
 	Wiped
 )
 
@@ -129,16 +124,15 @@ func (k BootKind) String() string {
 	}
 }
 
-// Boot is what survived of a node's earlier lives.
+// Boot holds the data that survived a node's earlier incarnations.
 type Boot struct {
 	Kind BootKind
-	// Incarnation counts the lives of this node, from 0, over losses of its disk too
-	// (a host that cannot count them takes a clock that only rises). Clients put it
-	// into their timestamps so that a restart never reuses one (see Timestamp); replicas
-	// that lost their disk tell what they say now from what they said before.
+	// Incarnation counts the starts of this node from 0, even across disk losses (a host that cannot count them uses a
+	// monotonic clock). Clients include it in their timestamps so that a restart never reuses one (see Timestamp).
+	// Replicas that lost their disk use it to distinguish new messages from old ones.
 	Incarnation uint32
-	// Offset is where the timestamps of a client begin within its incarnation, below 1<<30.
-	// Hosts that cannot count lives use it to distinguish the lives of one incarnation.
+	// Offset is where the timestamps of a client begin within its incarnation, below 1<<30. Hosts that cannot count
+	// restarts use it to distinguish starts that share an incarnation number.
 	Offset uint32
 	// Records are the durable log records in the order they were logged, after
 	// compaction. For a node with several lanes each lane sees its own.
@@ -161,12 +155,12 @@ type Timer struct {
 	ID TimerID
 	// Path of the instance that set it.
 	Path string
-	// Kind and Arg are the caller's.
+	// Kind and Arg are the values passed to SetTimer.
 	Kind uint32
 	Arg  uint64
 }
 
-// Envelope says where a message came from. It is valid during the call only.
+// Envelope describes where a message came from. It is valid during the call only.
 type Envelope struct {
 	From NodeID
 	// To is the node that received the message.
@@ -183,8 +177,8 @@ type Envelope struct {
 	Size int
 }
 
-// Env is everything that a node can do. It belongs to one lane; none of its
-// methods blocks, and none may be called outside a handler.
+// Env is a node's only interface to its host. It belongs to one lane; none of its methods blocks, and none may be
+// called outside a handler.
 type Env interface {
 	// Self is the node's id, Lane the index of this lane, Path the path of the
 	// instance ("" for the outermost).
@@ -213,20 +207,18 @@ type Env interface {
 	SetTimer(d time.Duration, kind uint32, arg uint64) TimerID
 	CancelTimer(id TimerID)
 
-	// Auth gives digests and the authenticators of parts; what it does is
-	// charged to this step.
+	// Auth computes digests and the authenticators of parts; its work is charged to this step.
 	Auth() Auth
-	// Check has the signatures of application operations checked on the
-	// admission cores and answers with a *Checked carrying the same id.
+	// Check verifies the signatures of application operations on the admission cores and answers with a *Checked
+	// carrying the same id.
 	Check(id uint64, checks []SigCheck)
 
-	// Log makes a record durable before anything that this lane sends or posts
-	// later leaves it. LogLazily makes no such promise; use it for records on
-	// which nobody's promise depends. The log is one sequence: a durable record makes
-	// every earlier one durable, lazy ones included.
+	// Log makes a record durable before anything that this lane sends or posts later leaves it. LogLazily gives no such
+	// guarantee; use it for records on which no vote or acknowledgement depends. The log is one sequence: a durable
+	// record makes every earlier one durable, lazy ones included.
 	Log(m WireMessage)
 	LogLazily(m WireMessage)
-	// Compact makes m durable and forgets all earlier records of this path.
+	// Compact makes m durable and discards all earlier records of this path.
 	Compact(m WireMessage)
 
 	// Emit reports a transition to observers and traces.
@@ -246,21 +238,21 @@ type Completion struct {
 	ID uint64
 	// Result is the reply of the application.
 	Result []byte
-	// View is the view or instance that answered, for the record.
+	// View is the view or instance that answered, for reporting.
 	View uint64
 	// Retransmissions counts how often the request was sent again.
 	Retransmissions int
 }
 
-// Notice is the host's word about a peer. At most one per peer and kind is
-// delivered per second; Count says how many it stands for.
+// Notice is a notification from the host about a peer. At most one per peer and kind is delivered per second; Count is
+// the number of occurrences that it covers.
 type Notice struct {
 	Kind  NoticeKind
 	Peer  NodeID
 	Count uint64
 }
 
-// NoticeKind says what a Notice is about.
+// NoticeKind is the type of a Notice.
 type NoticeKind uint8
 
 // Kinds of notice.
@@ -297,11 +289,11 @@ func (b Boot) For(path string) Boot {
 	return out
 }
 
-// Timestamp is what the timestamps of a client lie above in this life: the incarnation in the
-// upper 32 bits, the offset in the lower ones.
+// Timestamp returns the exclusive lower bound of a client's timestamps after this boot: the incarnation in the upper 32
+// bits and the offset in the lower 32.
 func (b Boot) Timestamp() uint64 { return uint64(b.Incarnation)<<32 | uint64(b.Offset) }
 
-// OuterPath returns the path of the instance around the one at path.
+// OuterPath returns the path of the instance that encloses the one at path.
 func OuterPath(path string) string {
 	return path[:max(strings.LastIndexByte(path, '/'), 0)]
 }

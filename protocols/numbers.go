@@ -2,20 +2,19 @@
 
 package protocols
 
-// Numbers are figures that only some protocols have. Results and the state of a node have a place for
-// each kind, so that they need not know the protocol. A protocol that has such figures puts them into
-// Event.Numbers; the others need not do anything.
+// Numbers are optional protocol-specific measurements, reported in Event.Numbers. Results and node status have a field
+// for each kind, so they do not depend on the protocol.
 type Numbers interface{ numbers() }
 
-// InstanceBegun says that a replica of a composition goes on with another instance.
+// InstanceBegun reports that a replica of a composition has switched to another instance.
 type InstanceBegun struct {
 	// Instance is its number, from 1; Entry.Instances names the kinds.
 	Instance uint64
-	// Out says that the replica takes no part in it, because it may have done so before it lost its disk.
+	// Out indicates that the replica takes no part in it, because it may have done so before it lost its disk.
 	Out bool
 }
 
-// InstanceEnded says that a replica of a composition has stopped an instance.
+// InstanceEnded reports that a replica of a composition has stopped an instance.
 type InstanceEnded struct {
 	Instance uint64
 	Reason   string
@@ -23,12 +22,12 @@ type InstanceEnded struct {
 	History uint64
 }
 
-// InstancesCompared says what instances that order the same requests side by side have done in a period.
+// InstancesCompared reports the progress, over one period, of instances that order the same requests in parallel.
 type InstancesCompared struct {
 	View uint64
 	// Master and Backup are the requests that the master instance and the best of the others ordered.
 	Master, Backup uint64
-	// Limit is the least ratio of the two, in thousandths, that is not held against the master.
+	// Limit is the minimum acceptable ratio of Master to Backup, in thousandths.
 	Limit uint64
 }
 

@@ -31,11 +31,11 @@ type Option struct {
 	Min, Max int64
 	Choices  []string
 	Doc      string
-	// Weakens says that other values than the default give up a guarantee, for experiments
-	// that show what it is worth. Random schedules leave it alone.
+	// Weakens indicates that non-default values give up a guarantee, for experiments that measure its cost. Random
+	// schedules do not vary the option.
 	Weakens bool
-	// Memory says that the duration is how long something counts or is remembered, and nobody waits for its end: a cluster that
-	// stands still does not go on when it has passed.
+	// Memory indicates that the duration is a validity or retention period, not a timeout: its expiry does not unblock
+	// a stalled cluster.
 	Memory bool
 	// Hops and ClientHops make a duration follow the topology. Where a scenario leaves the option out, its value is at
 	// least Hops worst-case message delays between replicas plus ClientHops such delays between a client and a replica.
@@ -52,8 +52,8 @@ type Options struct {
 	values map[string]int64
 }
 
-// ResolveOptions checks set against the declaration and fills in the defaults.
-// An unknown name or a value out of bounds is an error that says what is allowed.
+// ResolveOptions checks set against the declaration and fills in the defaults. An unknown name or a value out of bounds
+// is an error that lists the valid choices.
 func ResolveOptions(decl []Option, set map[string]int64) (Options, error) {
 	o := Options{decl: decl, values: make(map[string]int64, len(decl))}
 	for _, d := range decl {
@@ -105,7 +105,7 @@ func (o Options) Nested(prefix string, decl []Option, fixed map[string]int64) Op
 	return in
 }
 
-// With returns the options with other values for some of them. Names that are not declared are passed over.
+// With returns the options with some values overridden. Undeclared names are ignored.
 func (o Options) With(set map[string]int64) Options {
 	in := Options{decl: o.decl, values: make(map[string]int64, len(o.decl))}
 	for _, d := range o.decl {

@@ -4,7 +4,7 @@ package protocols
 
 import "time"
 
-// QueueEnv is implemented by the Envs of hosts that report on their send queues. An Env around another one passes it on.
+// QueueEnv is implemented by the Envs of hosts that report on their send queues. A wrapping Env forwards it.
 type QueueEnv interface {
 	// QueueDelay implements the function of the same name.
 	QueueDelay(to NodeID) time.Duration
@@ -15,9 +15,9 @@ type QueueEnv interface {
 // only lengthen the queue.
 //
 // It is 0 if nothing is queued, if the queue drains within about a millisecond, if there is no connection, and on hosts
-// that do not know. It says nothing about the rest of the path or the receiver's queues. A faulty peer can keep its own
-// queue from draining, so a node may delay a message for this reason, but must not wait without a bound for that peer.
-// On TCP a call costs a few system calls.
+// that cannot measure it. It says nothing about the rest of the path or the receiver's queues. A faulty peer can keep
+// its own queue from draining, so a node may delay a message for this reason, but must not wait without a bound for
+// that peer. On TCP a call costs a few system calls.
 func QueueDelay(env Env, to NodeID) time.Duration {
 	if e, ok := env.(QueueEnv); ok {
 		return e.QueueDelay(to)

@@ -13,32 +13,32 @@ type FaultModel uint8
 
 // Fault models.
 const (
-	// Crash: replicas stop; nobody lies.
+	// Crash: replicas may stop; no Byzantine faults.
 	Crash FaultModel = iota
-	// CrossFault: XFT; Byzantine replicas as long as the system is not in anarchy. What a
-	// network fault is depends on the bound on delays that is declared as DeltaOption.
+	// CrossFault: XFT; Byzantine replicas as long as the system is not in anarchy. A delay above the bound declared as
+	// DeltaOption counts as a network fault.
 	CrossFault
 	// Byzantine: f arbitrary replicas, any number of arbitrary clients.
 	Byzantine
 )
 
-// DeltaOption is the name of the option of kind OptionDuration that every protocol with the
-// fault model CrossFault declares: the longest time from sending to handling a message
-// between two correct replicas that is no network fault.
+// DeltaOption is the name of the option of kind OptionDuration that every protocol with the fault model CrossFault
+// declares: the longest time from sending to handling a message between two correct replicas that does not count as a
+// network fault.
 const DeltaOption = "delta"
 
 func (m FaultModel) String() string {
 	return [...]string{"crash", "cross-fault", "byzantine", "?"}[min(m, 3)]
 }
 
-// Finality says when an executed request can no longer be taken back.
+// Finality specifies when an executed request can no longer be rolled back.
 type Finality uint8
 
 // Kinds of finality.
 const (
 	// Immediate: a replica executes only what is decided.
 	Immediate Finality = iota
-	// Speculative: a replica may take back what it executed.
+	// Speculative: a replica may roll back executed requests.
 	Speculative
 )
 
@@ -51,8 +51,8 @@ type Config struct {
 	Cluster uint64
 	// Self is the node being built.
 	Self NodeID
-	// Copy tells apart the endpoints that share the identity Self, from 0; more than one
-	// has only a Byzantine node with an attack that asks for it (Attack.Copies).
+	// Copy numbers the endpoints that share the identity Self, from 0. Only a Byzantine node whose attack sets
+	// Attack.Copies has more than one.
 	Copy int
 	// N replicas of which F may be faulty.
 	N, F int
@@ -67,8 +67,8 @@ type Config struct {
 	Readers Group
 	// Keepers may take a copy of the whole state for a backup at any time (package smr). Nothing is kept for them in advance.
 	Keepers Group
-	// Inherited, if not nil, opens the state that the history goes on from, with its checkpoint digest, in place of that of
-	// NewApplication (package smr): that of another cluster, from a backup.
+	// Inherited, if not nil, opens a backup of another cluster and returns its checkpoint digest. The replica starts
+	// from that state instead of the genesis of NewApplication (package smr).
 	Inherited func() (State, Digest, error)
 	// Elapsed is for adversaries whose processes start before the run does: how long the run has lasted, negative
 	// before it begins. Any lane may call it. It is nil where nodes and run begin together, as in the simulator.
@@ -90,10 +90,10 @@ const (
 // ThroughputShare declares how much of its own fault-free rate a protocol reaches with its default options, in percent.
 // edgebft check verifies it. A share of 0 declares nothing, and is not checked.
 type ThroughputShare struct {
-	// AfterGST holds once all faults have ended. It also holds beside a replica that follows the protocol but keeps
+	// AfterGST holds once all faults have ended. It also holds with a replica that follows the protocol but keeps
 	// asking for data (the attack "questions").
 	AfterGST int
-	// Byzantine holds beside up to f replicas with any other attack, none of which is the first leader.
+	// Byzantine holds with up to f replicas running any other attack, none of which is the first leader.
 	Byzantine int
 	// Reason explains a share that is low by design.
 	Reason string
@@ -126,13 +126,13 @@ type Entry struct {
 	Finality   Finality
 	// Complete is false for an instance that is usable only inside a composition.
 	Complete bool
-	// Instances of a composition, by the names of their kinds and in the order in which they
-	// follow each other; the first comes again after the last. Empty for other protocols.
+	// Instances lists the kinds of a composition by name, in the order in which it cycles through them. It is empty for
+	// other protocols.
 	Instances []string
 	Hosts     Hosts
 	// Lanes names the lanes of a replica for a configuration.
 	Lanes func(c *Config) []string
-	// Outstanding is how many operations one client may have open.
+	// Outstanding is the maximum number of concurrent operations per client.
 	Outstanding int
 	Options     []Option
 	// Messages returns the table of message types.
@@ -141,11 +141,10 @@ type Entry struct {
 	NewReplica func(c *Config) []Node
 	// NewClient returns a client.
 	NewClient func(c *Config) Client
-	// Observers returns the protocol's own observers for a run; may be nil. They judge
-	// the nodes for which correct is true, and may stop a run like any other.
+	// Observers returns the protocol's own observers for a run; may be nil. They check the nodes for which correct is
+	// true, and may stop a run like any other.
 	Observers func(c *Config, correct func(NodeID) bool) []Observer
-	// Points lists the points in its nodes, those of the packages that it is made of
-	// included.
+	// Points lists the protocol's failpoints, including those of the packages that it builds on.
 	Points []Point
 	// Attacks lists the protocol's published attacks; the generic ones are in
 	// protocols/adversary.
@@ -156,7 +155,7 @@ type Entry struct {
 	Throughput ThroughputShare
 }
 
-// Check says what is wrong with a cluster of n replicas and f faults.
+// Check returns an error if the protocol cannot run with n replicas and f faults.
 func (e *Entry) Check(n, f int) error {
 	if f < 0 {
 		return fmt.Errorf("f is %d; it must be 0 or more", f)
@@ -170,7 +169,7 @@ func (e *Entry) Check(n, f int) error {
 	return nil
 }
 
-// Registry holds the protocols that a program knows.
+// Registry holds the protocols available to a program.
 type Registry struct{ entries map[string]*Entry }
 
 // NewRegistry registers entries. It panics on an incomplete or repeated entry:

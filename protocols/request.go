@@ -22,22 +22,19 @@ const MaxOperation = 1 << 20
 // MaxReplicas bounds the number of replicas of a cluster.
 const MaxReplicas = 16384
 
-// Request is a client's operation, REQUEST in every protocol here. Timestamp is
-// the client's incarnation in the upper and a counter in the lower 32 bits, which
-// begins at Boot.Offset; it grows by every request.
+// Request is a client's operation, REQUEST in every protocol here. Timestamp is the client's incarnation in the upper
+// and a counter in the lower 32 bits, which begins at Boot.Offset; it increases with every request.
 //
-// A request that comes from the client itself carries Op and Auth. Protocols
-// that order identifiers (RBFT) use the identifier form: Op empty and Ident set to
-// the digest of the body. Authenticators of one form are never good for the other:
-// that of an identifier covers client, timestamp and Ident.
+// A request that comes from the client itself carries Op and Auth. Protocols that order identifiers (RBFT) use the
+// identifier form: Op empty and Ident set to the digest of the body. Authenticators of one form are never valid for the
+// other; an identifier's authenticator covers client, timestamp and Ident.
 type Request struct {
 	Client    NodeID
 	Timestamp uint64
 	Op        []byte `msg:",zerocopy,limit=1048576"`
 	// Ident is empty, or the 32-byte digest of the body in the identifier form.
 	Ident []byte `msg:",zerocopy,limit=32"`
-	// Signed says that Auth is one signature; otherwise it is one MAC per
-	// replica.
+	// Signed indicates that Auth is one signature; otherwise it is one MAC per replica.
 	Signed bool
 	Auth   []byte `msg:",zerocopy,limit=262144"`
 
@@ -64,9 +61,8 @@ func (r *Request) Digest(h Hasher) Digest {
 	return r.digest
 }
 
-// Known returns the digest without charging for it. It is for requests that Digest
-// was called for before in this node: at admission, where they are a part of a
-// message, or by the handler that took them from one that has no parts.
+// Known returns the digest without charging for it. Use it only if this node has already called Digest on the request:
+// at admission if the request is a part of a message, otherwise in the handler that received it.
 func (r *Request) Known(h Hasher) Digest {
 	if r.digest.IsZero() {
 		return r.Digest(h)
@@ -106,7 +102,7 @@ type RequestKey struct {
 	Timestamp uint64
 }
 
-// Bringer is a message that brings clients' requests to a replica. Hosts measure by it how long requests take.
+// Bringer is a message that carries clients' requests to a replica. Hosts use it to measure request latency.
 type Bringer interface {
 	// Brings appends the keys of those requests.
 	Brings(dst []RequestKey) []RequestKey
@@ -123,9 +119,8 @@ func AppendKeys(dst []RequestKey, batch []Request) []RequestKey {
 	return dst
 }
 
-// Part returns what authenticates the request, which the client made for the instance at
-// path. A malformed one, with an Ident that is no digest or that comes with an Op, has no
-// proof.
+// Part returns the authenticator of the request, which the client made for the instance at path. A malformed request,
+// with an Ident that is not a digest or that comes with an Op, has no proof.
 func (r *Request) Part(h Hasher, path string) Part {
 	p := Part{Kind: PartMAC, Signer: r.Client, Path: path, Type: TagRequest, Digest: r.Digest(h), Proof: r.Auth}
 	if r.Signed {
@@ -196,8 +191,8 @@ func ReplyType() MessageType {
 	}
 }
 
-// TraceRequest feeds the identity and size of a request to a trace. Its digest is not
-// fed: whether it is known depends on how the object came about.
+// TraceRequest feeds the identity and size of a request to a trace. Its digest is not fed: whether it is cached depends
+// on how the object was created.
 func TraceRequest(r *Request, t TraceHash) {
 	t.U64(uint64(uint32(r.Client)))
 	t.U64(r.Timestamp)
@@ -205,7 +200,7 @@ func TraceRequest(r *Request, t TraceHash) {
 	t.U64(uint64(len(r.Ident)))
 }
 
-// Clone returns a copy that shares no memo with r; adversaries change copies.
+// Clone returns a copy that shares no cached digest with r; adversaries change copies.
 func (r *Request) Clone() *Request {
 	c := *r
 	c.digest = Digest{}

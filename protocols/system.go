@@ -2,24 +2,22 @@
 
 package protocols
 
-// SystemEventKind says what happened to a replica or to a link.
+// SystemEventKind is the type of a SystemEvent.
 type SystemEventKind uint8
 
 // Kinds of system event.
 const (
-	// SystemSend: the replica Node hands a message for the replica Peer to its host, at the
-	// time that its Env shows then. What the message waits for afterwards, processor and disk
-	// of the sender included, is on its way.
+	// SystemSend: replica Node passes a message for replica Peer to its host, at the current time of its Env. All later
+	// waiting, including for the sender's CPU and disk, counts as transit time.
 	SystemSend SystemEventKind = iota + 1
-	// SystemReceive: the handler of Peer begins with a message of Node. What is lost, refused
-	// or overtaken by a crash never gets there, and a duplicate does so twice.
+	// SystemReceive: Peer starts handling a message from Node. There is no such event for a message that is lost,
+	// rejected or discarded by a crash, and there are two for a duplicated message.
 	SystemReceive
-	// SystemHeal: the last of the faults that the host knows of between Node and Peer, in
-	// this direction, is over.
+	// SystemHeal: the last known fault on the link from Node to Peer has ended.
 	SystemHeal
 	// SystemCrash: Node stops.
 	SystemCrash
-	// SystemRestart: Node begins a new life; Boot says what is left of its log.
+	// SystemRestart: Node starts a new incarnation; Boot describes the state of its log.
 	SystemRestart
 )
 
@@ -27,23 +25,22 @@ const (
 // under any protocol.
 type SystemEvent struct {
 	Kind SystemEventKind
-	// At is when it happens. A host may run nodes ahead of time, so that events are not told in
-	// the order of At; but none is told that happens before the Now of an earlier one.
+	// At is the time of the event. A host may run nodes ahead of time, so events may be reported out of order, but At
+	// is never before the Now of an earlier event.
 	At, Now Time
-	// Node is concerned, or the sender; Peer is the receiver, Nobody where there is none.
+	// Node is the affected replica or the sender; Peer is the receiver, or Nobody.
 	Node, Peer NodeID
-	// Message numbers what Node sends, rising; the copies of a message have one number.
+	// Message is an increasing sequence number per sender, shared by all copies of a message.
 	Message uint64
-	// Boot is what a restarting replica finds: Fresh if it is made to believe that it never ran.
+	// Boot is the boot kind of a restarting replica; it is Fresh for injected amnesia.
 	Boot BootKind
 }
 
-// SystemObserver is an Observer that is also told how replicas and links are, as models of
-// faults speak of them: who is up, and which message gets through in which time. Only the
-// simulator can tell.
+// SystemObserver is an Observer that also receives the events on which fault models are defined: crashes, restarts, and
+// message delivery with its timing. Only the simulator supports it.
 type SystemObserver interface {
 	Observer
-	// System is told of one event, which must not be kept.
+	// System is called for each event and must not retain it.
 	System(ev *SystemEvent)
 }
 
@@ -51,22 +48,20 @@ type SystemObserver interface {
 type RequestEvent struct {
 	// At and Now are as in SystemEvent; a request is sent when the client's work on it is done.
 	At, Now Time
-	// Client sends the request to so many Copies of replicas, if Replica is Nobody; otherwise
-	// the handler of Replica begins with it. What follows on the way is as for a SystemEvent.
+	// If Replica is Nobody, Client sends the request to Copies replicas; otherwise Replica starts handling it. Transit
+	// is defined as for a SystemEvent.
 	Client, Replica NodeID
 	Copies          int
-	// Message numbers what the process of the client sends, rising; the copies of a message
-	// have one number.
+	// Message is an increasing sequence number per client process, shared by all copies of a message.
 	Message uint64
 	Type    *MessageType
 	Round   Round
 }
 
-// RequestObserver is an Observer that is also told in which order requests get to replicas:
-// of the messages whose type has Asks, when a client sends them and when a replica gets them.
-// Only the simulator can tell.
+// RequestObserver is an Observer that also sees the order in which requests reach replicas. It is notified when a
+// client sends, and when a replica receives, a message whose type sets Asks. Only the simulator supports it.
 type RequestObserver interface {
 	Observer
-	// Request is told of one event, which must not be kept.
+	// Request is called for each event and must not retain it.
 	Request(ev *RequestEvent)
 }

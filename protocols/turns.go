@@ -4,11 +4,10 @@ package protocols
 
 import "fmt"
 
-// Turns stands between a Load and the clients that it drives on one event loop, for
-// hosts: it counts what every client has open, and lets neither side be called while the
-// other is.
+// Turns is a helper for hosts that run a Load and its clients on one event loop. It counts each client's outstanding
+// operations and queues the calls between the two sides to prevent reentrancy.
 type Turns struct {
-	// Outstanding is how many operations a client may have open, Open how many it has.
+	// Outstanding is the limit on concurrent operations per client, and Open each client's current number.
 	Outstanding int
 	Open        []int32
 
@@ -24,7 +23,7 @@ type turn struct {
 	c      Completion
 }
 
-// Invoke notes an operation that the load wants started.
+// Invoke queues an operation of the load.
 func (t *Turns) Invoke(client int, id uint64, op []byte) error {
 	if client < 0 || client >= len(t.Open) {
 		return fmt.Errorf("the load invokes client %d; there are clients 0 to %d", client, len(t.Open)-1)
@@ -37,7 +36,7 @@ func (t *Turns) Invoke(client int, id uint64, op []byte) error {
 	return nil
 }
 
-// Complete notes a completion.
+// Complete queues a completion.
 func (t *Turns) Complete(client int, c Completion) error {
 	if t.Open[client] == 0 {
 		return fmt.Errorf("client %d completes operation %d but has none open", client, c.ID)
@@ -47,8 +46,8 @@ func (t *Turns) Complete(client int, c Completion) error {
 	return nil
 }
 
-// Settle tells the load of completions and starts what it wants started, until nothing is
-// left to do. Hosts call it at the end of every step of the loop.
+// Settle delivers queued completions to the load and starts queued operations until both queues are empty. Hosts call
+// it at the end of every step of the loop.
 func (t *Turns) Settle(completed func(client int, c Completion), invoke func(client int, id uint64, op []byte)) {
 	for len(t.done) > 0 || len(t.todo) > 0 {
 		for k := 0; k < len(t.done); k++ {
@@ -66,7 +65,7 @@ func (t *Turns) Settle(completed func(client int, c Completion), invoke func(cli
 	}
 }
 
-// Forget drops everything: the process of the clients died.
+// Forget drops all operations after a crash of the clients' process.
 func (t *Turns) Forget() {
 	clear(t.Open)
 	clear(t.todo)

@@ -19,8 +19,8 @@ import (
 // The receiver executes the batches. If that does not lead to the digest, it takes them back and turns to another holder. Releases that do not know
 // withBatches answer nothing; then the same holder is asked once more without it.
 
-// Hasty is implemented by applications that tell others of a request as soon as it is executed. Nothing may be executed there that a liar may have sent, so their
-// replicas get whole states only.
+// Hasty is implemented by applications that expose a request as soon as it is executed. They must never execute
+// unverified batches from a possibly Byzantine peer, so their replicas catch up only by full snapshots.
 type Hasty interface{ ActsAtOnce() }
 
 // withBatches marks the chunk of a FETCH-STATE whose slot is a span.
@@ -45,7 +45,7 @@ func spanOf(slot uint64) span {
 	return span{after, after + slot>>spanShift}
 }
 
-// First is the lowest slot whose state, or batch, is of use.
+// First is the lowest slot whose state, or batch, is still useful.
 func (m *FetchState) First() uint64 {
 	if m.Chunk&withBatches != 0 && m.Chunk < dropState {
 		return spanOf(m.Slot).after + 1

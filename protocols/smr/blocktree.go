@@ -70,7 +70,7 @@ func readPeaks(leaves uint64, b []byte) (p *peak) {
 	return p
 }
 
-// BlockTree proves that requests belong to a block. It takes about 64 bytes for each of them.
+// BlockTree is a Merkle tree that proves that requests belong to a block. It takes about 64 bytes for each of them.
 type BlockTree struct {
 	h      protocols.Hasher
 	levels [][]protocols.Digest // of full subtrees; level 0 are the requests
@@ -106,9 +106,8 @@ func (t *BlockTree) of(from, n int) protocols.Digest {
 // Root is the digest of the block.
 func (t *BlockTree) Root() protocols.Digest { return t.of(0, len(t.levels[0])) }
 
-// Path returns what it takes, beside a run of count requests, to compute the root: the digests
-// of the subtrees that contain none of these requests, from left to right. There are fewer than
-// twice the logarithm of the number of requests.
+// Path returns the Merkle proof for a range of count requests: the digests of the subtrees that contain none of these
+// requests, from left to right. There are fewer than twice the logarithm of the number of requests.
 func (t *BlockTree) Path(from, count int) []protocols.Digest {
 	var path []protocols.Digest
 	var walk func(at, n int)
@@ -129,8 +128,8 @@ func (t *BlockTree) Path(from, count int) []protocols.Digest {
 // MaxBlockPath bounds a path: a block has less than 2^31 requests.
 const MaxBlockPath = 64
 
-// BlockRoot computes the digest of a block of n requests from some of them, the first of which
-// is request from, and their path. It takes time in proportion to what it is given.
+// BlockRoot computes the digest of a block of n requests from a range of them, starting at index from, and the range's
+// Merkle path. It takes time linear in its input.
 func BlockRoot(h protocols.Hasher, n, from int, requests, path []protocols.Digest) (protocols.Digest, error) {
 	if count := len(requests); n < 1 || count < 1 || from < 0 || count > n || from > n-count {
 		return protocols.Digest{}, fmt.Errorf("block: invalid range: requests %d to %d of %d", from, from+count-1, n)

@@ -6,10 +6,9 @@ import "github.com/edgebft/edgebft/protocols"
 
 var _ protocols.Bounded = (*Replica)(nil)
 
-// Bounds implements protocols.Bounded: what the replica holds, and what its orderer
-// says that it holds. What is executed and not final, and what waits for its execution,
-// is bounded by the orderer's watermarks, but while a log is replayed by what that
-// holds; then it is left out.
+// Bounds implements protocols.Bounded for the replica and its orderer. Executed requests that are not final and batches
+// awaiting execution are bounded by the orderer's watermarks. During log replay only the log bounds them, so they are
+// omitted.
 func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	add := func(quantity string, value, most int) {
 		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(most)})
@@ -37,7 +36,7 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return dst
 }
 
-// Backlog implements protocols.Queued: what its orderer holds.
+// Backlog implements protocols.Queued by returning the orderer's backlog.
 func (x *Replica) Backlog() int {
 	if o, ok := x.orderer.(protocols.Queued); ok {
 		return o.Backlog()

@@ -20,8 +20,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Domains begin what a replica signs for a certificate: the plain one as long as there is no epoch but the
-// first, and no State.
+// Domain separators for certificate signatures. The plain one is used in the first epoch when there is no State.
 const (
 	certificateDomain      = "edgebft/certificate/v2"
 	plainCertificateDomain = "edgebft/certificate/v1"
@@ -34,12 +33,12 @@ const stateEvery = 16
 // phaseCertify is the phase of CERTIFY, after all others of a request.
 const phaseCertify = 10
 
-// Certify (CERTIFY) is a replica's signed word that its state after Applied
-// requests has this Root and that the block of requests which ends there has the
-// digest Block. State, in one of stateEvery, is the checkpoint digest there (see Executor.Digest): it covers,
-// with the root, which requests of which clients were executed, so that somebody can go on from the state.
+// Certify (CERTIFY) is a replica's signed statement that its state after Applied requests has this Root and that the
+// block of requests which ends there has the digest Block. State, set in one of every stateEvery blocks, is the
+// checkpoint digest there (see Executor.Digest): it covers, with the root, which requests of which clients were
+// executed, so that a node can resume from the state.
 type Certify struct {
-	// Epoch is the number of the epoch of members that the replica is in.
+	// Epoch is the replica's current membership epoch.
 	Epoch              uint64
 	Applied            uint64
 	Block, Root, State protocols.Digest
@@ -65,7 +64,7 @@ type Certificate struct {
 	Block, Root protocols.Digest
 	Signers     []protocols.NodeID
 	Signatures  [][]byte
-	// Epoch is that of the signers, and State the checkpoint digest, or zero.
+	// Epoch is the signers' epoch, and State the checkpoint digest, or zero.
 	Epoch uint64
 	State protocols.Digest
 }
@@ -98,11 +97,10 @@ func isPlain(epoch uint64, state protocols.Digest) bool {
 	return epoch == 0 && state == protocols.Digest{}
 }
 
-// VerifyCertificate checks a certificate of a cluster of n replicas of which f may
-// be faulty: at least f+1 distinct replicas in ascending order, one signature of the
-// right size for each, and all of them good in the eyes of verify. h must hash as
-// the signers do. One signature that is bad makes the whole certificate bad, even if
-// enough others are good: correct replicas make no such certificate.
+// VerifyCertificate checks a certificate of a cluster of n replicas of which f may be faulty: at least f+1 distinct
+// replicas in ascending order, one signature of the right size for each, and all of them accepted by verify. h must
+// hash as the signers do. One invalid signature invalidates the certificate, even if enough others are valid: correct
+// replicas make no such certificate.
 func VerifyCertificate(c *Certificate, h protocols.Hasher, verify func(signer protocols.NodeID, d protocols.Digest, signature []byte) bool, n, f int) error {
 	if f < 0 || n <= f || n > protocols.MaxReplicas {
 		return fmt.Errorf("certificate: invalid cluster of n=%d, f=%d; need 0 <= f < n <= %d", n, f, protocols.MaxReplicas)

@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// CertificatesKept is how many certificates a replica keeps if its options say nothing else.
+// CertificatesKept is the default number of certificates that a replica retains.
 const CertificatesKept = 8
 
 // certifier collects CERTIFY votes into certificates. The zero value, with every 0,
@@ -185,8 +185,8 @@ func (v *certifyVotes) add(m *Certify, vote certifyVote) []certifyVote {
 	return v.choices[len(v.choices)-1].votes
 }
 
-// Certified is the Note of the event that a replica has a certificate: of kind EventProtocol, Index is
-// the number of requests.
+// Certified is the Note of the EventProtocol that a replica emits when it obtains a certificate. Index is the number of
+// requests covered.
 const Certified = "certified"
 
 // certifyBlock signs the block that ends with the request just executed, if one does, and sends

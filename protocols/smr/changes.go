@@ -4,24 +4,27 @@ package smr
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Changes lets an ordered request end the work of a replica: others go on from the state there, at the same node and
-// elsewhere (package epoch). What is ordered behind that request is not executed, nor answered.
+// Changes holds the hooks for reconfiguration (package epoch). An ordered request can end a replica's epoch; the next
+// epoch's replicas, on this and other nodes, resume from the resulting state. Requests ordered after it are neither
+// executed nor answered.
 type Changes struct {
-	// Epoch is the number of the present epoch, and Own its record, which is empty in the first one.
+	// Epoch is the number of the current epoch, and Own its record, which is empty in the first one.
 	Epoch uint64
 	Own   []byte
-	// Judge answers an operation that concerns who the replicas are, and returns nil for all others. The application has executed it
-	// too, as something that it does not know. If the request begins another epoch, next is its record. The answer depends on the
-	// operation alone.
+	// Judge returns the reply to a reconfiguration operation, and nil for all other operations. The application has
+	// also executed it, as an unknown operation. If the request starts a new epoch, next is its record. The reply
+	// depends only on the operation.
 	Judge func(op []byte) (answer, next []byte)
-	// Ended is told of the end, also of one that was read from the log: then Start has not returned yet.
+	// Ended is called when the epoch ends. If the end is replayed from the log, it is called before Start returns.
 	Ended func(End)
-	// Late is told of clients whose requests will not be answered here.
+	// Late is called for clients whose requests will not be answered in this epoch.
 	Late func(protocols.NodeID)
-	// Recovered is told by a replica with several lanes that it may vote, whether or not it lost its disk before. Others say so by events.
+	// Recovered is called by a multi-lane replica when it may vote, whether or not it had lost its disk. Other replicas
+	// report this through events.
 	Recovered func()
-	// Missing is the state to begin with if others have to send it: the log has none, and that of the genesis is not the one. Until it or a later one is
-	// here, the replica orders and does not execute. It is nil from then on.
+	// Missing identifies the initial state if it must be fetched from peers, because it is neither in the log nor the
+	// genesis. The replica orders but does not execute until it has that state or a later one; Missing is then set to
+	// nil.
 	Missing *Missing
 }
 
@@ -42,7 +45,7 @@ type End struct {
 	Next []byte
 }
 
-// End returns what the next epoch begins with.
+// End returns the initial state of the next epoch.
 func (x *Executor) End() End {
 	e := End{Applied: x.ordered, Next: x.epoch}
 	var root protocols.Digest
@@ -56,10 +59,10 @@ func (x *Executor) End() End {
 	return e
 }
 
-// Follow sets the changes, before Start.
+// Follow installs the reconfiguration hooks. Call it before Start.
 func (x *Replica) Follow(c *Changes) { x.changes = c }
 
-// Close lets go of the states that this replica keeps for others. It is for one whose work is over: nothing may reach it any more.
+// Close releases the snapshots that the replica retains for peers. The replica must receive no further calls.
 func (x *Replica) Close() {
 	x.transfer.serve(0, protocols.Digest{}, nil)
 	x.transfer.dropOlder()
@@ -139,7 +142,8 @@ func HoldsState(m protocols.Message) bool {
 	return false
 }
 
-// Given reports whether a record of the log of a Replica has what others sent, and says nothing of what it promised itself.
+// Given reports whether a log record of a Replica holds data received from peers, as opposed to the replica's own
+// votes.
 func Given(m protocols.Message) bool {
 	_, batches := m.(*BatchesRecord)
 	return batches || HoldsState(m)

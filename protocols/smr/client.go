@@ -13,31 +13,29 @@ import (
 
 // ClientOptions tunes a Client.
 type ClientOptions struct {
-	// Quorum is the number of equal replies from different replicas that make a
-	// result.
+	// Quorum is the number of matching replies from different replicas that complete a request.
 	Quorum int
-	// Timeout is the least wait before the first retransmission, beside SendTime; it doubles
-	// up to MaxTimeout, with jitter. A client whose requests usually take long waits four times
-	// as long: retransmissions are signed, and a service that is just overloaded would
-	// spend its time on checking them.
+	// Timeout is the minimum wait before the first retransmission, in addition to SendTime; it doubles up to
+	// MaxTimeout, with jitter. A client whose requests usually take long waits four times as long: retransmissions are
+	// signed, and a service that is just overloaded would spend its time on checking them.
 	Timeout, MaxTimeout time.Duration
 	// Primary gives the replica that a new request is sent to, unless AskAll sends it to all of them.
 	Primary func(view uint64) protocols.NodeID
 	AskAll  bool
-	// Moves is for protocols in which any replica takes a request. Primary is given no view then, but how many requests had to be sent again.
+	// Moves is for protocols in which any replica accepts requests. Primary then receives the number of retransmitted
+	// requests instead of a view.
 	Moves bool
-	// Sign has every request signed, and not only one that is sent again.
+	// Sign makes the client sign every request, not only retransmissions.
 	Sign bool
 	// Trusting leaves authenticators out: see ReplicaOptions.
 	Trusting bool
-	// Probe has the client ask whether the cluster is only busy before it retransmits. The protocol's message table must
-	// contain MessageTypes, and its replicas should be of type Replica, which answers.
+	// Probe makes the client ask whether the cluster is only busy before it retransmits. The protocol's message table
+	// must contain MessageTypes, and its replicas should be of type Replica, which answers.
 	Probe bool
 }
 
-// Client is the client of a protocol with a primary: it sends a request to the
-// primary it knows, accepts a result that Quorum replicas agree on, and
-// retransmits, signed, to all replicas. It has one request open at a time.
+// Client is the client of a protocol with a primary: it sends a request to the last known primary, accepts a result
+// that Quorum replicas agree on, and retransmits, signed, to all replicas. It has one outstanding request at a time.
 type Client struct {
 	cfg   *protocols.Config
 	opt   ClientOptions
@@ -55,8 +53,8 @@ type Client struct {
 	moved   bool // for this request
 }
 
-// SendTime is how much longer a client waits because a request has so many bytes: 4 µs for each. All
-// replicas have to get the request, and a retransmission delays everything else on the links.
+// SendTime returns the extra client timeout for a request of the given size: 4 µs per byte. All replicas have to get
+// the request, and a retransmission delays everything else on the links.
 func SendTime(bytes int) time.Duration { return time.Duration(bytes) * 4 * time.Microsecond }
 
 type replyVote struct {
@@ -166,7 +164,7 @@ func (c *Client) onReply(r *protocols.Reply) {
 }
 
 // Timeout implements protocols.Node: unless the cluster is only busy, it retransmits to all replicas. The
-// retransmission is signed, so that it convinces every replica or none.
+// retransmission is signed, so that it is valid at every replica or none.
 func (c *Client) Timeout(t protocols.Timer) {
 	to := c.retry.OnTimeout(t, c.cfg.Replicas)
 	if len(to) == 0 {

@@ -13,26 +13,22 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Bounds of a client table. They are part of the replicated state machine: all
-// replicas of all clusters have the same.
+// Bounds of a client table. They are part of the replicated state machine: they are the same in every cluster.
 const (
-	// MaxClients is the number of clients that a table remembers. It never forgets
-	// one, which could get a request executed twice: at the bound, requests of further
-	// clients are not executed. The authority that grants ids to clients has to see to it.
+	// MaxClients is the capacity of a client table. Clients are never evicted, because a request could then execute
+	// twice. When the table is full, requests of new clients are not executed. The authority that issues client IDs
+	// must stay within this limit.
 	MaxClients = 1 << 20
-	// MaxReplies bounds the cached replies, in bytes of results. At the bound the reply
-	// to what was executed longest ago is dropped; the request still counts as executed,
-	// but a client that has not heard of it yet will not get that reply.
+	// MaxReplies bounds the cached replies, in bytes of results. At the bound the oldest reply is evicted; the request
+	// still counts as executed, but a client that has not yet received that reply never will.
 	MaxReplies = 256 << 20
 )
 
-// ClientTable remembers per client which requests were executed and the replies
-// to the last ones: it makes execution exactly-once and answers retransmissions.
-// One entry exists per client that ever had a request executed; each keeps the replies
-// to the window latest requests, by timestamp. What is older than all of these was
-// executed long ago or never will be: a correct client with at most window requests
-// open has given it up. The table is part of the replicated state: it changes only
-// when requests are executed. Its bounds are MaxClients and MaxReplies.
+// ClientTable records per client which requests were executed and the replies to the last ones: it makes execution
+// exactly-once and answers retransmissions. One entry exists per client that ever had a request executed; each keeps
+// the replies to the window latest requests, by timestamp. An older request was executed long ago or never will be: a
+// correct client with at most window outstanding requests has abandoned it. The table is part of the replicated state:
+// it changes only when requests are executed. Its bounds are MaxClients and MaxReplies.
 type ClientTable struct {
 	window, maxClients, maxBytes int
 
@@ -81,8 +77,7 @@ func NewClientTable(window int) *ClientTable {
 	return &ClientTable{window: max(window, 1), maxClients: MaxClients, maxBytes: MaxReplies}
 }
 
-// Executed reports whether the request was executed, or never will be. The result is
-// there if it is still cached.
+// Executed reports whether the request was executed, or never will be. The result is returned if it is still cached.
 func (t *ClientTable) Executed(k protocols.RequestKey) (result []byte, cached, done bool) {
 	e := t.entry(k.Client)
 	if e == nil {
@@ -96,8 +91,8 @@ func (t *ClientTable) Executed(k protocols.RequestKey) (result []byte, cached, d
 	return nil, false, len(e.done) == t.window && k.Timestamp < e.done[0].timestamp
 }
 
-// ExecutedAt returns the number in the order of execution that a request had, 0 if it was
-// not executed or is older than what is kept of its client.
+// ExecutedAt returns a request's index in the execution order, or 0 if it was not executed or is older than its
+// client's retained entries.
 func (t *ClientTable) ExecutedAt(k protocols.RequestKey) uint64 {
 	if e := t.entry(k.Client); e != nil {
 		for i := len(e.done) - 1; i >= 0; i-- {
@@ -159,8 +154,8 @@ type droppedReply struct {
 	before *droppedReply
 }
 
-// Record notes that a request was executed, as number at in the order of execution,
-// which ascends. The caller has checked that Executed denies it.
+// Record marks a request as executed at index at, which must increase from call to call. Executed must have returned
+// false for the request.
 func (t *ClientTable) Record(k protocols.RequestKey, at uint64, result []byte) {
 	t.record(k, at, result)
 }
@@ -276,8 +271,7 @@ func (t *ClientTable) touch(c protocols.NodeID, e *clientEntry) {
 // Len is the number of clients in the table.
 func (t *ClientTable) Len() int { return t.clients }
 
-// Digest is a digest of the whole table. It hashes what has changed since the last
-// call, and at most 34 KiB beside.
+// Digest is a digest of the whole table. It hashes what has changed since the last call, and at most 34 KiB more.
 func (t *ClientTable) Digest(h protocols.Hasher) protocols.Digest {
 	top := append(t.top[:0], "edgebft/clients/v1"...)
 	short := t.short(h)

@@ -10,26 +10,26 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Copier is the client that takes a copy of the state of a running cluster, with a certificate; it is one of
-// protocols.Config.Keepers. See copying for what replicas do.
+// Copier is the backup client: it copies the state of a running cluster, with a certificate. It must be listed in
+// protocols.Config.Keepers. See copying for the replica side.
 //
 //	look    ask all replicas how far they are, twice, to see how fast they go
 //	sign    ask them to sign the state at a position that all of them have yet to reach, or are at if nothing moves, and one of
 //	        them, the holder, to keep it; f+1 equal answers are the certificate
 //	fetch   get the state from the holder (Transfer)
 //
-// What clients had been answered when it began is in the copy, as long as no replica lies. When a phase does not come to its end, it begins anew with
-// another holder and more patience.
+// If no replica is Byzantine, the copy includes every request that was answered before the Copier started. If a phase
+// times out, the Copier restarts with another source replica and a longer timeout.
 type Copier struct {
 	Config *protocols.Config
-	// Holder is the replica that is asked for its state first: best not the primary.
+	// Holder is the replica that is asked for its state first, preferably not the primary.
 	Holder protocols.NodeID
-	// NewState returns a place for the state.
+	// NewState returns storage for the state.
 	NewState func() protocols.State
-	// Done gets the state, which may be anything until somebody has compared its digest with the certificate: the holder may
-	// lie. Then Again gets another one.
+	// Done receives the state. The source may be Byzantine, so the caller must compare the state's digest with the
+	// certificate and call Again on a mismatch.
 	Done func(c *Certificate, state protocols.State)
-	// Tell, if not nil, gets how many bytes have come.
+	// Tell, if not nil, is called with the number of bytes received.
 	Tell func(bytes int64)
 
 	env      protocols.Env
@@ -88,7 +88,7 @@ func (c *Copier) Start(env protocols.Env, _ protocols.Boot) {
 // Invoke implements protocols.Client.
 func (*Copier) Invoke(uint64, []byte) {}
 
-// Again begins anew with another holder.
+// Again restarts the copy from another replica.
 func (c *Copier) Again() {
 	if c.transfer != nil {
 		c.transfer.Done()

@@ -14,9 +14,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Executor applies ordered requests to the application, exactly once each, keeps
-// the client table beside it, and takes both back together. It belongs to one
-// lane.
+// Executor applies ordered requests to the application, exactly once each, maintains the client table, and rolls both
+// back together. It belongs to one lane.
 //
 // Undo is bounded by the caller: every request above the last Release costs one
 // undo record here and whatever the application keeps.
@@ -47,10 +46,11 @@ type Executor struct {
 	deaf       bool                                  // see Heed
 }
 
-// Heed says whether the requests that follow may begin another epoch; they may at first. Where they may not, they are operations like others.
+// Heed sets whether subsequent requests may start a new epoch, which they may by default. If not, they execute as
+// ordinary operations.
 func (x *Executor) Heed(may bool) { x.deaf = !may }
 
-// Follow has the executor ask whether a request begins another epoch.
+// Follow makes the executor check whether a request begins another epoch.
 func (x *Executor) Follow(c *Changes) { x.judge, x.own = c.Judge, c.Own }
 
 // Ended reports whether a request has begun another epoch. Nothing more may be executed in this one.
@@ -73,14 +73,13 @@ type Result struct {
 	// Reply is the application's result; nil when the request was a duplicate
 	// whose reply is no longer cached.
 	Reply []byte
-	// Duplicate says that it had been executed before and nothing changed.
+	// Duplicate indicates that the request had been executed before and nothing changed.
 	Duplicate bool
 }
 
-// NewExecutor returns an executor over a fresh application. window is the number
-// of replies kept per client; undo says whether Rollback will be used; block is the
-// number of requests per block, 0 for none, which must be the same on all replicas
-// for ever.
+// NewExecutor returns an executor over a fresh application. window is the number of replies kept per client; undo
+// specifies whether Rollback will be used; block is the number of requests per block, 0 for none, which must be the
+// same on all replicas and never change.
 func NewExecutor(env protocols.Env, newApp func() protocols.Application, window int, undo bool, block uint64) *Executor {
 	x := &Executor{env: env, app: newApp(), newApp: newApp, window: window, clients: NewClientTable(window), undoOn: undo, every: block}
 	x.verify = x.verifyApp
@@ -130,12 +129,11 @@ func (x *Executor) Lookup(k protocols.RequestKey) (reply []byte, cached, done bo
 // ExecutedAt returns the index of an executed request, 0 if it is not known.
 func (x *Executor) ExecutedAt(k protocols.RequestKey) uint64 { return x.clients.ExecutedAt(k) }
 
-// EachExecuted calls f for every request of which the client table knows that it was executed,
-// by client and timestamp.
+// EachExecuted calls f for every request that the client table records as executed, by client and timestamp.
 func (x *Executor) EachExecuted(f func(protocols.RequestKey)) { x.clients.each(f) }
 
-// Apply executes r, unless it was executed before. known holds those of its signature
-// checks whose answers are known; others are made now.
+// Apply executes r, unless it was executed before. known holds precomputed signature results; other signatures are
+// verified during the call.
 func (x *Executor) Apply(r *protocols.Request, known *Prechecked) Result {
 	k := r.Key()
 	if reply, _, done := x.clients.Executed(k); done {
@@ -239,7 +237,7 @@ func (x *Executor) reaches(index uint64) bool {
 	return index <= x.ordered && x.ordered-index <= uint64(len(x.undo))
 }
 
-// Rollback takes back everything above index.
+// Rollback undoes all requests above index.
 func (x *Executor) Rollback(index uint64) error {
 	if err := x.rewind(index); err != nil {
 		return err
@@ -271,7 +269,7 @@ func (x *Executor) rewind(index uint64) error {
 	return nil
 }
 
-// Release says that nothing at or below index will be taken back.
+// Release declares that nothing at or below index will be rolled back.
 func (x *Executor) Release(index uint64) {
 	keep := x.ordered - min(index, x.ordered)
 	if keep >= uint64(len(x.undo)) {
@@ -288,8 +286,8 @@ func (x *Executor) Release(index uint64) {
 	x.app.Release(v)
 }
 
-// Digest is the checkpoint digest of the present state: application root, client
-// table, number of executed requests and block digest. root is the first of them.
+// Digest is the checkpoint digest of the current state: application root, client table, number of executed requests and
+// block digest. root is the application root.
 func (x *Executor) Digest() (digest, root protocols.Digest) {
 	root = x.app.Root()
 	b := make([]byte, 0, 256)
@@ -308,7 +306,7 @@ func (x *Executor) Digest() (digest, root protocols.Digest) {
 	return x.env.Auth().Digest(b), root
 }
 
-// Snapshot returns the present state as bytes; equal states give equal bytes.
+// Snapshot returns the current state as bytes; equal states give equal bytes.
 func (x *Executor) Snapshot() ([]byte, error) {
 	s, err := x.snapshot(nil)
 	return s.bytes(), err
@@ -331,15 +329,15 @@ func (x *Executor) snapshot(place protocols.Env) (*State, error) {
 	return s, nil
 }
 
-// SnapshotAt returns the state at an earlier index that was not released. It takes back the
-// later requests and executes them again; replies and events do not show it.
+// SnapshotAt returns the state at an earlier index that was not released. It rolls back the later requests and executes
+// them again, without replies or events.
 func (x *Executor) SnapshotAt(index uint64) ([]byte, error) {
 	s, err := x.SnapshotTo(nil, index)
 	return s.bytes(), err
 }
 
-// SnapshotTo returns the state at an index that was not released, as SnapshotAt does. A large one
-// goes to the host of place, nil keeps it in memory.
+// SnapshotTo returns the state at an index that was not released, as SnapshotAt does. A large state is stored by the
+// host of place; if place is nil, it stays in memory.
 func (x *Executor) SnapshotTo(place protocols.Env, index uint64) (*State, error) {
 	if !x.reaches(index) {
 		return nil, fmt.Errorf("snapshot at %d: executed %d, only the last %d can be rolled back", index, x.ordered, len(x.undo))
@@ -365,13 +363,13 @@ const (
 	formerSnapshotMagic = "edgebft4"
 )
 
-// Restore replaces the state by a snapshot if that is well formed and has this
-// checkpoint digest; otherwise it leaves the state as it was and says why.
+// Restore replaces the state by a snapshot if that is well formed and has this checkpoint digest; otherwise it leaves
+// the state unchanged and returns an error.
 func (x *Executor) Restore(snapshot []byte, want protocols.Digest) error {
 	return x.RestoreFrom(inMemory(snapshot), want)
 }
 
-// RestoreFrom is Restore for a state that may lie at the host. It remains the caller's.
+// RestoreFrom is Restore for a state that may be in the host's storage. The caller retains ownership.
 func (x *Executor) RestoreFrom(s *State, want protocols.Digest) error {
 	if s == nil {
 		return errors.New("snapshot: missing")
@@ -430,8 +428,8 @@ func (x *Executor) RestoreFrom(s *State, want protocols.Digest) error {
 	return nil
 }
 
-// Prechecked holds the answers to the signature checks of a batch that were made
-// before its execution, on the admission cores. A nil *Prechecked knows nothing.
+// Prechecked holds the results of the signature checks of a batch that were made before its execution, on the admission
+// cores. A nil *Prechecked holds no results.
 type Prechecked struct {
 	checks []protocols.SigCheck
 	bad    Bitset
@@ -447,7 +445,7 @@ func NewPrechecked(app protocols.Application, batch []protocols.Request) *Preche
 	return p
 }
 
-// Checks returns what has to be checked.
+// Checks returns the signatures to verify.
 func (p *Prechecked) Checks() []protocols.SigCheck { return p.checks }
 
 // Answer records which of the checks failed.

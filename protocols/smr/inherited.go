@@ -24,9 +24,9 @@ func (x *Replica) inherit() bool {
 	return err == nil
 }
 
-// Revive returns an executor with a state that was copied from a replica, if it has this checkpoint digest: without a host, for whoever
-// wants to check or read it. outstanding is Entry.Outstanding of the protocol. The state is read once, from its beginning to its
-// end, and remains the caller's.
+// Revive returns an executor restored from a copy of a replica's state, which must have the given checkpoint digest. It
+// needs no host, and is for verifying or reading the copy. outstanding is the protocol's Entry.Outstanding. The state
+// is read once, sequentially, and the caller retains ownership.
 func Revive(auth protocols.Auth, cfg *protocols.Config, outstanding int, state protocols.State, digest protocols.Digest) (*Executor, error) {
 	x := NewExecutor(&alone{auth: auth}, cfg.NewApplication, readerWindow(outstanding), false, uint64(cfg.Options.Int("block")))
 	if err := x.RestoreFrom(&State{stored: state}, digest); err != nil {

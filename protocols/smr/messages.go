@@ -45,8 +45,8 @@ const (
 	maxSnapshot    = 1 << 31
 )
 
-// FetchState (FETCH-STATE) asks a replica for the oldest state at or above Slot that
-// it has, from a chunk on. With withBatches in its chunk it asks for batches, and keepers ask for more (see copying).
+// FetchState (FETCH-STATE) asks a replica for the oldest state at or above Slot that it has, starting at a given chunk.
+// With withBatches in its chunk it asks for batches, and backup clients use further flags (see copying).
 type FetchState struct {
 	Slot  uint64
 	Chunk uint32
@@ -61,28 +61,28 @@ type StateChunk struct {
 	Data   []byte `msg:",zerocopy,limit=65536"`
 }
 
-// StateRecord is the log record of a replica's last stable state, if that lies in memory.
+// StateRecord is the log record of a replica's last stable state, if the state is in memory.
 type StateRecord struct {
 	Slot     uint64
 	Digest   protocols.Digest
 	Snapshot []byte `msg:",zerocopy,limit=2147483648"`
-	// Blocks are the last ones up to there, for readers, and what there is of the next one.
+	// Blocks are the most recent blocks up to this state, for readers, and the partial next block.
 	Blocks []Block
 }
 
-// StoredState is the log record of a replica's last stable state, if the host keeps that.
+// StoredState is the log record of a replica's last stable state, if the host stores the state.
 type StoredState struct {
 	Slot   uint64
 	Digest protocols.Digest
-	// Blocks are those of a StateRecord.
+	// Blocks are as in StateRecord.
 	Blocks     []Block
 	Attachment `msg:"-"`
 }
 
 var _ protocols.StateHolder = (*StoredState)(nil)
 
-// BatchesRecord is the log record of requests that others sent, without their authenticators: they lead from the state before it to a later one. The last
-// piece of them names its slot and digest; without it the others say nothing.
+// BatchesRecord logs requests fetched from peers, without their authenticators. They advance the preceding state to a
+// later one. The last record of a sequence carries the resulting slot and digest; without it the sequence is ignored.
 type BatchesRecord struct {
 	Slot     uint64
 	Digest   protocols.Digest
@@ -104,8 +104,8 @@ func (*StateRecord) Tag() protocols.Tag { return TagStateRecord }
 // Tag implements protocols.Message.
 func (*StoredState) Tag() protocols.Tag { return TagStoredState }
 
-// FetchBlock (FETCH-BLOCK) asks for the first certified block that ends after so many
-// requests of the history, from one of its requests on.
+// FetchBlock (FETCH-BLOCK) asks for the first certified block that ends after a given position in the history, starting
+// at a given request of the block.
 type FetchBlock struct {
 	After uint64
 	From  uint32

@@ -4,16 +4,14 @@ package smr
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Pending is the queue of requests that wait to be ordered, first in first out,
-// without duplicates. A signed request convinces every replica alike, so whoever
-// leads must get it ordered: such requests are awaited. One with a MAC vector may be
-// good here and bad at the primary; it waits too, but nobody can be blamed for it.
+// Pending is the FIFO queue of requests to be ordered, without duplicates. A signed request is valid at every replica,
+// so the leader must order it; such requests are called awaited. A request with a MAC vector may be valid locally but
+// invalid at the primary, so it is queued but never leads to suspicion.
 //
-// It is bounded by a number of requests, by 256 MiB of operations and, per client, by the number a correct
-// client may have open. A client at its bound drops its oldest; a full queue drops
-// its oldest request that is not awaited for one that is; what exceeds the bounds
-// even so is refused and comes back when the client retransmits. Every operation
-// takes constant time but Each.
+// The queue is bounded by a request count, by 256 MiB of operations and, per client, by the number of requests that a
+// correct client may have outstanding. A client at its limit loses its oldest request. A full queue evicts its oldest
+// unawaited request in favour of an awaited one. Other excess requests are rejected and must be retransmitted. All
+// methods except Each take constant time.
 type Pending struct {
 	maxTotal, maxPerClient int
 	clients                map[protocols.NodeID]chain
@@ -70,15 +68,16 @@ func NewPending(maxTotal, maxPerClient int) *Pending {
 	}
 }
 
-// NewFairPending returns a queue that, when it is full, still takes a few requests that it has refused before. Without that a
-// client starves whose retransmissions always come just after another request, as they do beside any load with the same period.
+// NewFairPending returns a queue that, when it is full, still admits a few requests that it has refused before. Without
+// that a client starves whose retransmissions always come just after another request, as they do under any load with
+// the same period.
 func NewFairPending(maxTotal, maxPerClient int) *Pending {
 	p := NewPending(maxTotal, maxPerClient)
 	p.reserve, p.refused = pendingReserve, make(map[protocols.NodeID]uint64)
 	return p
 }
 
-// Max is the most requests that the queue ever holds.
+// Max returns the capacity of the queue in requests.
 func (p *Pending) Max() int { return p.maxTotal + p.reserve }
 
 // Len is the number of pending requests.
@@ -87,8 +86,8 @@ func (p *Pending) Len() int { return p.all.len }
 // Awaited is the number of pending requests that are signed.
 func (p *Pending) Awaited() int { return p.byKind[1].len }
 
-// Add queues r and reports whether it was taken. A signed request takes the place of
-// the same one that is not, and is awaited from then on.
+// Add queues r and reports whether it was admitted. A signed request replaces its unsigned copy, and is awaited from
+// then on.
 func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 	k, c := r.Key(), p.clients[r.Client]
 	if i, ok := p.find(c, k); ok {
@@ -200,7 +199,7 @@ func (p *Pending) unlink(c *chain, which int, i int32) {
 	c.len--
 }
 
-// Remove forgets the request with this key, if it is pending.
+// Remove deletes the request with this key, if it is pending.
 func (p *Pending) Remove(k protocols.RequestKey) {
 	c := p.clients[k.Client]
 	i, ok := p.find(c, k)

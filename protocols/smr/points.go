@@ -4,7 +4,7 @@ package smr
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Points of replicas and clients.
+// Failpoints of replicas and clients.
 var (
 	pointRelayNow      = protocols.Point{Name: "smr/relay-now", Doc: "a retransmission is relayed to the primary at once"}
 	pointSnapshotEarly = protocols.Point{Name: "smr/snapshot-early", Doc: "the state at a checkpoint is made durable although no snapshot is due"}
@@ -17,8 +17,7 @@ var (
 	pointImpatient     = protocols.Point{Name: "smr/impatient-client", Doc: "a client retransmits after a quarter of its timeout"}
 )
 
-// Points lists the points of Replica and Client, for the entries of the protocols that
-// are made of them.
+// Points lists the failpoints of Replica and Client, for the entries of the protocols that use them.
 func Points() []protocols.Point {
 	return []protocols.Point{
 		pointRelayNow, pointSnapshotEarly, pointForgetChecks, pointForgetReply, pointServeLater, pointServeLess, pointWholeState, pointNextHolder, pointImpatient,

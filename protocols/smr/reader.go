@@ -9,28 +9,29 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Reader fetches certified blocks for the node that embeds it, which is one of
-// protocols.Config.Readers. It asks the replica beside it, and the others for what that one
-// skipped: it may have been down, or lack a certificate. What it fetched it has checked, so
-// any replica will do.
+// Reader fetches certified blocks for the node that embeds it, which must be listed in protocols.Config.Readers. It
+// queries its preferred replica, and the others for blocks that this replica skipped because it was down or lacks a
+// certificate. Every block is verified, so any replica can serve it.
 //
-// Blocks come in ascending order. There is a gap where no replica has a block any more, or the
-// reader was away for longer than replicas keep them; with Restore it gets the state behind the gap.
+// Blocks come in ascending order. There is a gap where no replica has a block any more, or the reader was offline for
+// longer than replicas keep them; with Restore it gets the state after the gap.
 type Reader struct {
 	// Config of the cluster, Block the number of requests of a block.
 	Config *protocols.Config
 	Block  uint64
 	// Beside is the replica that is asked first.
 	Beside protocols.NodeID
-	// Every is the time between two questions while nothing is new.
+	// Every is the polling interval while there are no new blocks.
 	Every time.Duration
 	// Deliver gets each block with the tree that proves its requests. They may be kept.
 	Deliver func(c *Certificate, requests []protocols.Request, tree *BlockTree)
-	// Restore, if not nil, gets the application as it is after c.Applied requests, when blocks up to there are
-	// gone. It is made by Config.NewApplication; Window is how many operations a client may have open.
+	// Restore, if not nil, receives the application as it is after c.Applied requests, when the blocks up to that point
+	// have been pruned. It is made by Config.NewApplication; Window is how many operations a client may have
+	// outstanding.
 	Restore func(c *Certificate, app protocols.Application)
 	Window  int
-	// Verify, if not nil, says why a certificate is not good. Where the members change, it may be that of an earlier epoch.
+	// Verify, if not nil, returns an error for an invalid certificate. After a reconfiguration, a certificate may be
+	// from an earlier epoch.
 	Verify func(c *Certificate) error
 
 	env      protocols.Env
@@ -52,13 +53,13 @@ type Reader struct {
 
 const timerReader uint32 = 0x5304
 
-// Start begins after so many requests of the history.
+// Start starts reading after the given position in the history.
 func (r *Reader) Start(env protocols.Env, after uint64) {
 	r.env, r.after, r.at = env, after, r.Beside
 	r.ask()
 }
 
-// After is how far the blocks go that were delivered.
+// After returns the position in the history up to which blocks have been delivered.
 func (r *Reader) After() uint64 { return r.after }
 
 func (r *Reader) ask() {
@@ -96,7 +97,7 @@ func (r *Reader) begin(at protocols.NodeID) {
 	r.again(at)
 }
 
-// Timeout takes the timers of the node, and reports whether this was one of the reader.
+// Timeout handles a timer of the node and reports whether it belonged to the reader.
 func (r *Reader) Timeout(t protocols.Timer) bool {
 	if t.Path != r.env.Path() {
 		return false

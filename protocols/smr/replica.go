@@ -19,12 +19,10 @@ const OrdererPath = "o"
 // authenticates and submits requests, executes what is ordered, replies, takes
 // checkpoints and transfers state. It is one lane.
 //
-// Bounds: ordered batches that wait for their signature checks are bounded by the
-// orderer's watermarks, and while a log is replayed by what that holds; mustSign by
-// mustSignMax clients; the simulator watches these and others (Replica.Bounds). Of checkpoints that are not
-// stable yet it keeps at most two snapshots, one that is to become durable and one that
-// somebody asked for. What it keeps for certificates: see certifier; of blocks:
-// blockLog; of states: transfer.
+// Memory bounds: ordered batches awaiting signature verification are bounded by the orderer's watermarks, or by the log
+// during replay, and mustSign by mustSignMax clients. The simulator checks these and other bounds (Replica.Bounds). A
+// replica keeps at most two snapshots of unstable checkpoints: one to be persisted and one that a peer requested. See
+// certifier, blockLog and transfer for the bounds on certificates, blocks and states.
 type Replica struct {
 	cfg     *protocols.Config
 	orderer Orderer
@@ -71,41 +69,41 @@ type Replica struct {
 
 // ReplicaOptions tunes a Replica.
 type ReplicaOptions struct {
-	// Window is the number of cached replies, and of open requests, per client.
+	// Window is the number of cached replies, and of outstanding requests, per client.
 	Window int
-	// TransferTimeout is how long a silent holder of a state is waited for.
+	// TransferTimeout is the timeout for an unresponsive source of a state transfer.
 	TransferTimeout time.Duration
 	// SnapshotEvery is how many requests may be ordered between two durable snapshots,
 	// at the next checkpoint. Duplicates count, and a null batch as one: the log holds
 	// all that was ordered after the last snapshot.
 	SnapshotEvery uint64
-	// Recent is how many bytes of the last batches, at most, are kept for replicas that lack only these; 0 is none, and they need a whole state. It is no more
-	// than the state has, and eight times as much while somebody fetches that.
+	// Recent is the maximum size in bytes of the recent batches retained for lagging replicas. With 0, those replicas
+	// need a full snapshot. The amount retained is capped at the size of the state, and is eight times larger while a
+	// peer fetches the state.
 	Recent int
-	// Block is the number of executed requests per certified block, the B of the
-	// package comment; 0 is no certificates. It is part of the replicated state: all
-	// replicas have the same one, for ever.
+	// Block is the number of executed requests per certified block, the B of the package comment; 0 disables
+	// certificates. It is part of the replicated state: it must be equal on all replicas and never change.
 	Block uint64
-	// Certificates is how many of the last certificates are kept, and, where there are readers,
-	// half as many blocks more; less than CertificatesKept stands for that.
+	// Certificates is the number of recent certificates retained, at least CertificatesKept. If there are readers, 1.5
+	// times as many blocks are retained.
 	Certificates int
 	// RelayAfter is how long a retransmission waits before it is offered to the
 	// primary; with 0 it is relayed at once.
 	RelayAfter time.Duration
-	// NoRelay is for orderers whose replicas all put requests forward: none is passed on to a primary.
+	// NoRelay disables relaying requests to a primary, for orderers in which every replica proposes.
 	NoRelay bool
-	// Ahead is the most slots above the last stable checkpoint that the orderer
-	// delivers, BatchMax the most requests in one. They change nothing: Replica.Bounds
-	// declares what follows from them, and nothing if Ahead is 0.
+	// Ahead is the maximum number of slots that the orderer delivers above the last stable checkpoint, and BatchMax the
+	// maximum requests per slot. They only determine the limits that Replica.Bounds declares; if Ahead is 0, those
+	// limits are omitted.
 	Ahead, BatchMax int
 	// SignFor is how long the clients of an abandoned proposal have to sign.
 	SignFor time.Duration
-	// Trusting is for protocols that withstand crashes only: requests carry no authenticator,
-	// since the host names the sender, and only the primary replies. A state that another
-	// replica is fetching is kept although there is a newer one.
+	// Trusting is for protocols that tolerate only crashes: requests carry no authenticator, since the host identifies
+	// the sender, and only the primary replies. A state that another replica is fetching is kept although there is a
+	// newer one.
 	Trusting bool
-	// Spread has the replicas of a Trusting protocol share the clients, so that the primary does not reply to all of
-	// them. The clients of one that is down get their answers when they ask again.
+	// Spread divides the clients of a Trusting protocol among the replicas, so that the primary does not send all
+	// replies. The clients of a crashed replica get their replies when they retransmit.
 	Spread bool
 }
 
@@ -321,8 +319,8 @@ func (x *Replica) reply(r *protocols.Request, result []byte) {
 	})
 }
 
-// Ready implements Shell: the client's authenticator is good here, or the client
-// has shown the same request to this replica before.
+// Ready implements Shell: the client's authenticator is valid at this replica, or the client has shown the same request
+// to this replica before.
 func (x *Replica) Ready(r *protocols.Request, sealed bool) bool {
 	if !r.Client.IsClient() || len(r.Ident) != 0 {
 		return false
@@ -481,8 +479,8 @@ func (x *Replica) MayPropose(r *protocols.Request) bool {
 	return r.Signed || !must || x.env.Now() >= until
 }
 
-// Abandoned implements Shell: the clients of a proposal that no quorum prepared
-// may have sent authenticators that are good for this replica only.
+// Abandoned implements Shell: the clients of a proposal that no quorum prepared may have sent authenticators that are
+// valid at this replica only.
 func (x *Replica) Abandoned(batch []protocols.Request) {
 	until := x.env.Now().Add(x.opt.SignFor)
 	for i := range batch {

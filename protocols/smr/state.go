@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// State is a snapshot: in memory, or at the host if it is large and the host has a place for it. It is
-// written from front to end, and then only read. Its owner releases it; nil is no state.
+// State is a snapshot, held in memory or, if it is large and the host has storage, on disk. It is written sequentially
+// and is then read-only. Its owner must release it; nil means no state.
 type State struct {
 	// env is asked for a place when the state becomes large; nil keeps it in memory.
 	env    protocols.Env
@@ -21,8 +21,8 @@ type State struct {
 // largeState is the size from which a state is written to the host, in bytes.
 const largeState = 1 << 20
 
-// NewState begins a state. A large one goes to the host of place, if there is room for it; nil keeps it
-// in memory.
+// NewState creates an empty state. A large state is stored by the host of place, if that host has storage; if place is
+// nil, it stays in memory.
 func NewState(place protocols.Env) *State { return &State{env: place} }
 
 // inMemory returns a state that consists of these bytes, which must not be changed any more.
@@ -104,15 +104,15 @@ func (r *storedReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Release says that the state is not needed any more. One that a log record holds stays there.
+// Release frees the state, unless a log record holds it.
 func (s *State) Release() {
 	if s != nil && s.stored != nil {
 		s.stored.Release()
 	}
 }
 
-// Attachment is embedded in log records that carry a state: a small one lies in the record, a large one
-// stays where it is, and the record refers to it. A state goes with one record.
+// Attachment is embedded in log records that carry a state. A small state is stored inline, and a large one by
+// reference. A state belongs to one record.
 type Attachment struct{ state protocols.State }
 
 // Held implements protocols.StateHolder.
@@ -121,7 +121,7 @@ func (a *Attachment) Held() protocols.State { return a.state }
 // Hold implements protocols.StateHolder.
 func (a *Attachment) Hold(s protocols.State) { a.state = s }
 
-// Attach returns what a log record has of a state: its bytes, or what refers to it.
+// Attach returns the representation of a state in a log record: its bytes or a reference.
 func (s *State) Attach() ([]byte, Attachment) {
 	if s != nil && s.stored != nil {
 		return nil, Attachment{s.stored}

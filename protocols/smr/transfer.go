@@ -10,16 +10,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Transfer fetches the state of a stable slot from another replica and serves the
-// own one. A snapshot comes from one replica at a time, in chunks, and is believed
-// only when the state restored from it has a digest that f+1 replicas vouch for.
+// Transfer fetches the state of a stable slot from another replica and serves the local state. A snapshot comes from
+// one replica at a time, in chunks, and is accepted only when the state restored from it has a digest that f+1 replicas
+// vouch for.
 //
-// A replica that serves rubbish, nothing, less than chunksPerFetch chunks in too many
-// periods, or a snapshot of more than limit chunks is passed over. Nobody vouches for
-// the size, so limit begins small; it doubles, and so does the patience with slow
-// holders, whenever all have been tried in vain. So a liar costs at most as much memory
-// and bandwidth as the states that correct holders might have, and time in proportion.
-// What it keeps: one snapshot served, or two with keep, one being fetched; see State for where.
+// A source is skipped if it serves invalid data, nothing, fewer than chunksPerFetch chunks in too many periods, or a
+// snapshot of more than limit chunks. The size is not authenticated, so limit starts small. Both limit and the time
+// allowed to slow sources double whenever all sources have failed. A Byzantine source therefore costs at most as much
+// memory and bandwidth as a state that a correct source might have, and proportional time. A Transfer holds one
+// snapshot being served (two with keep) and one being fetched; see State for where they are stored.
 type Transfer struct {
 	env     protocols.Env
 	place   protocols.Env // of large states, nil keeps them in memory
@@ -74,14 +73,13 @@ type Transfer struct {
 	passed         int // holders passed over since these grew
 }
 
-// NewTransfer returns a transfer for a shell other than Replica. timeout is how long a
-// silent holder is waited for; of use are states at or above slot least(). Only the states
-// that Fetch asks for are believed.
+// NewTransfer returns a transfer for a shell other than Replica. timeout applies to an unresponsive source. Only states
+// at or above slot least() are useful. Only the states that Fetch asks for are accepted.
 func NewTransfer(env protocols.Env, timeout time.Duration, least func() uint64) *Transfer {
 	return &Transfer{env: env, points: protocols.PointsOf(env), timeout: timeout, least: least, vouched: func(uint64, protocols.Digest) bool { return false }}
 }
 
-// StoreLarge has large states that come written to the host. They are taken from OnState, then.
+// StoreLarge writes large incoming states to the host's storage. The caller must then use OnState.
 func (t *Transfer) StoreLarge() { t.place = t.env }
 
 // IsTimer reports whether a timer of the shell belongs to its Transfer.
@@ -136,8 +134,8 @@ func (t *Transfer) dropOlder() {
 // busy reports whether a state at or above slot is being fetched.
 func (t *Transfer) busy(slot uint64) bool { return len(t.holders) > 0 && t.want >= slot }
 
-// Fetch begins a transfer, or raises the aim of a running one: that goes on, since a state
-// that is older than the aim helps, too.
+// Fetch starts a transfer, or raises the target of a running one. The running transfer continues, because a state older
+// than the target is still useful.
 func (t *Transfer) Fetch(slot uint64, digest protocols.Digest, holders []int) {
 	if t.busy(slot) || len(holders) == 0 {
 		return
@@ -229,7 +227,7 @@ func (t *Transfer) hear() {
 	t.arm()
 }
 
-// Next passes over the present holder.
+// Next skips the current source.
 func (t *Transfer) Next() {
 	t.plain = false
 	t.at = (t.at + 1) % len(t.holders)
@@ -241,7 +239,7 @@ func (t *Transfer) Next() {
 	t.restart()
 }
 
-// OnTimeout goes on after the timer of the transfer.
+// OnTimeout handles the transfer's timer.
 func (t *Transfer) OnTimeout() {
 	if len(t.holders) == 0 {
 		return
@@ -277,7 +275,7 @@ func (t *Transfer) Send(to protocols.NodeID, first uint32, slot uint64, digest p
 	_ = t.SendState(to, first, slot, digest, inMemory(snapshot)) // memory can always be read
 }
 
-// SendState sends some chunks of a state. The error is one of reading it.
+// SendState sends some chunks of a state. It returns an error if the state cannot be read.
 func (t *Transfer) SendState(to protocols.NodeID, first uint32, slot uint64, digest protocols.Digest, snapshot *State) error {
 	total := int((snapshot.Size() + chunkSize - 1) / chunkSize)
 	end := min(total, int(first)+chunksPerFetch)
@@ -294,13 +292,13 @@ func (t *Transfer) SendState(to protocols.NodeID, first uint32, slot uint64, dig
 	return nil
 }
 
-// OnStateChunk returns the complete snapshot when the last chunk came.
+// OnStateChunk returns the complete snapshot when the last chunk has arrived.
 func (t *Transfer) OnStateChunk(from protocols.NodeID, m *StateChunk) (slot uint64, digest protocols.Digest, snapshot []byte, complete bool) {
 	slot, digest, s := t.OnState(from, m)
 	return slot, digest, s.bytes(), s != nil
 }
 
-// OnState returns the complete state when the last chunk came, else nil. It is the caller's then.
+// OnState returns the complete state when the last chunk has arrived, and nil otherwise. The caller takes ownership.
 func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, digest protocols.Digest, snapshot *State) {
 	if len(t.holders) > 0 && (t.quiet > 0 || from == protocols.NodeID(t.holders[t.at])) {
 		t.hear()

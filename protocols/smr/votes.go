@@ -4,9 +4,8 @@ package smr
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Votes counts votes for digests, one per voter: the first vote of a voter counts
-// and later ones are ignored, whatever they say. The zero value is empty. Memory
-// is bounded by the number of voters.
+// Votes counts votes for digests, one per voter: the first vote of a voter counts and later ones are ignored, even for
+// another digest. The zero value is empty. Memory is bounded by the number of voters.
 type Votes struct {
 	voted   Bitset
 	choices []choice
@@ -82,7 +81,7 @@ func (v *Votes) Voters(d protocols.Digest) []int {
 	return nil
 }
 
-// Clear forgets all votes and keeps the storage.
+// Clear removes all votes and keeps the storage.
 func (v *Votes) Clear() {
 	v.voted.Clear()
 	v.used = 0
