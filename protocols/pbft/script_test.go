@@ -185,7 +185,7 @@ func (s *script) deliver(p packet) {
 			}
 		}
 	}
-	if m, ok := p.m.(*Status); ok && m.Life > 0 { // scripts count slots, so none is filled for who lost its disk; see fill_test.go
+	if m, ok := p.m.(*Status); ok && m.Life > 0 { // scripts count slots, so none is filled for who lost its disk; see null_requests_test.go
 		o := a.o
 		defer func(pipeline int) { o.cfg.Pipeline = pipeline; o.tryPropose() }(o.cfg.Pipeline)
 		o.cfg.Pipeline = 0
