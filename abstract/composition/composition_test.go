@@ -44,11 +44,11 @@ func TestNew(t *testing.T) {
 	for want, parts := range map[string][]Part{
 		"name at least one":                       {},
 		`did you mean "quorum"?`:                  {{Kind: "quorun"}},
-		"no instance makes progress":             {{Kind: "quorum"}, {Kind: "chain"}},
+		"no instance makes progress":              {{Kind: "quorum"}, {Kind: "chain"}},
 		"at most one may":                         {{Kind: "backup"}, {Kind: "backup"}},
 		`unknown protocol "pbtf"`:                 {{Kind: "backup", Over: "pbtf"}},
 		"quorum takes no parameters":              {{Kind: "quorum", Over: "pbft"}, {Kind: "backup"}},
-		"cap is 5000; the maximum is 2048":      {{Kind: "backup", Quota: backup.Quota{Cap: 5000}}},
+		"cap is 5000; the maximum is 2048":        {{Kind: "backup", Quota: backup.Quota{Cap: 5000}}},
 		"k is 9; it must be 1 to cap, which is 8": {{Kind: "backup", Quota: backup.Quota{First: 9, Cap: 8}}},
 	} {
 		_, err := New(parts, lookup)
