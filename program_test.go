@@ -105,14 +105,14 @@ func TestOwnProtocolReplacesSingleInstance(t *testing.T) {
 
 		p.Protocols = append(p.Protocols, p.Protocols[0])
 		_, err = p.Run(context.Background(), "protocol: pbft")
-		require.ErrorContains(t, err, "there is one of this name already")
+		require.ErrorContains(t, err, "the name is already registered")
 	}
 }
 
 // What cannot be added is refused at once, whatever the command.
 func TestNamesThatCannotBeAdded(t *testing.T) {
 	for want, change := range map[string]func(*edgebft.Program){
-		`protocol "pbft": there is one of this name already`:                        func(p *edgebft.Program) { p.Protocols[0].Name = "pbft" },
+		`protocol "pbft": the name is already registered`:                           func(p *edgebft.Program) { p.Protocols[0].Name = "pbft" },
 		`protocol "pbft-hasty": there is one`:                                       func(p *edgebft.Program) { p.Protocols[0].Name = "pbft-hasty" },
 		`protocol "mine": there is one`:                                             func(p *edgebft.Program) { p.Protocols = append(p.Protocols, p.Protocols[0]) },
 		`protocol "My own": a name has`:                                             func(p *edgebft.Program) { p.Protocols[0].Name = "My own" },
@@ -133,5 +133,5 @@ func TestNamesThatCannotBeAdded(t *testing.T) {
 	require.NoError(t, err)
 	p.Topologies[0] = source
 	_, err = p.Run(context.Background(), "protocol: pbft")
-	require.ErrorContains(t, err, `topology "lan": there is one of this name already`)
+	require.ErrorContains(t, err, `topology "lan": the name is already registered`)
 }

@@ -34,7 +34,7 @@ func (w *world) change(plan *epoch.Plan) {
 	w.t.Helper()
 	ctx, quiet := w.t.Context(), slog.New(slog.DiscardHandler)
 	for _, name := range []string{"administrator-0", "administrator-2"} {
-		require.ErrorContains(w.t, w.Change(ctx, plan, quiet, nil), "and 2 must")
+		require.ErrorContains(w.t, w.Change(ctx, plan, quiet, nil), "of 2 required administrator approvals")
 		p, err := w.Waiting()
 		require.NoError(w.t, err)
 		require.False(w.t, p.Sign(node.Key(w.seeds["validator-0"])))

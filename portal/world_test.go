@@ -14,7 +14,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
@@ -24,6 +23,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/founders"
 	"github.com/edgebft/edgebft/internal/ports"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
@@ -44,13 +44,7 @@ const portalMosquitto = "EDGEBFT_TEST_MOSQUITTO"
 func TestMain(m *testing.M) {
 	dir := os.Getenv(portalDir)
 	if dir == "" {
-		var err error
-		if daemonDir, err = os.MkdirTemp("", "edgebftd"); err != nil {
-			panic(err)
-		}
-		code := m.Run()
-		os.RemoveAll(daemonDir)
-		os.Exit(code)
+		testenv.Main(m)
 	}
 	o := Options{
 		Dir: dir, Catalog: node.Catalog(), Listen: "127.0.0.1:0", MQTT: os.Getenv(portalMQTT), SaveEvery: 500 * time.Millisecond, Reads: 1e6, Writes: 1e6,
@@ -65,20 +59,6 @@ func TestMain(m *testing.M) {
 	fmt.Fprintln(os.Stderr, Serve(context.Background(), o))
 	os.Exit(1)
 }
-
-// daemon builds the program of the validators, once for all tests.
-var (
-	daemonDir string
-	daemon    = sync.OnceValues(func() (string, error) {
-		path := filepath.Join(daemonDir, "edgebftd")
-		build := exec.Command("go", "build", "-o", path, "github.com/edgebft/edgebft/cmd/edgebftd")
-		build.Env = append(build.Environ(), "CGO_ENABLED=0") // as released, also beside the race detector
-		if out, err := build.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("%w: %s", err, out)
-		}
-		return path, nil
-	})
-)
 
 // world is a cluster of real validators for a marketplace that was founded for a test, with the secrets of everybody.
 type world struct {
@@ -104,8 +84,7 @@ func newWorld(t testing.TB, change func(*founding.File), set ...string) *world {
 		w.seeds[p.Name] = p.Seed
 		seeds = append(seeds, p.Seed)
 	}
-	w.program, err = daemon()
-	require.NoError(t, err)
+	w.program = testenv.Program(t, "edgebftd")
 	catalog := node.Catalog()
 	s, err := deploy.FoundedScenario(catalog, f, set)
 	require.NoError(t, err)

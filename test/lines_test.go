@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var update = flag.Bool("update", false, "write the lines of code into the page of the architecture")
+var update = flag.Bool("update", false, "rewrite the generated tables in the documents")
 
 // linesOf counts the lines of a package that somebody wrote and that are not blank, without its tests
 // and its deliberate mistakes.
@@ -54,7 +54,7 @@ func rounded(n int) int {
 func TestInstancesAreSmall(t *testing.T) {
 	all := linesOf(t, "protocols/pbft")
 	var rows strings.Builder
-	rows.WriteString("| package | lines | of those of PBFT |\n|---|---|---|\n")
+	rows.WriteString("| package | lines | relative to PBFT |\n|---|---|---|\n")
 	for _, dir := range []string{"protocols/pbft", "abstract/quorum", "abstract/zlight", "abstract/chain", "abstract/backup", "abstract"} {
 		n := linesOf(t, dir)
 		if dir == "abstract/quorum" || dir == "abstract/chain" || dir == "abstract/zlight" {
@@ -62,15 +62,5 @@ func TestInstancesAreSmall(t *testing.T) {
 		}
 		fmt.Fprintf(&rows, "| `%s` | %d | %d %% |\n", dir, rounded(n), 100*rounded(n)/rounded(all))
 	}
-	const file, begin, end = "../docs/concepts/architecture.md", "<!-- lines of code -->\n", "<!-- end -->"
-	text, err := os.ReadFile(file)
-	require.NoError(t, err)
-	before, rest, found := strings.Cut(string(text), begin)
-	have, after, closed := strings.Cut(rest, end)
-	require.True(t, found && closed, "the page has lost its table of lines")
-	if *update {
-		require.NoError(t, os.WriteFile(file, []byte(before+begin+rows.String()+end+after), 0o644))
-		return
-	}
-	require.Equal(t, rows.String(), have, "go test ./test -run TestInstancesAreSmall -update writes the table")
+	requireGenerated(t, "../docs/concepts/architecture.md", "lines of code", rows.String())
 }

@@ -163,7 +163,7 @@ func TestMeasuredTimeFollowsTheLoad(t *testing.T) {
 
 func TestMistakesNameTheKey(t *testing.T) {
 	for set, want := range map[string]string{
-		"node=4": "nodes", "latency=5": "unit", "faults=byzantin": "byzantine", "nodes=0": "least allowed is 1", "name=A b": "not a valid name",
+		"node=4": "nodes", "latency=5": "unit", "faults=byzantin": "byzantine", "nodes=0": "minimum is 1", "name=A b": "not a valid name",
 	} {
 		_, err := Load("", set)
 		require.ErrorContains(t, err, want, set)

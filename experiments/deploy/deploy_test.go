@@ -9,9 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -30,15 +28,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// daemon builds edgebftd, perhaps with flags of go build.
-func daemon(t testing.TB, flags ...string) string {
-	path := filepath.Join(t.TempDir(), "edgebftd")
-	build := exec.Command("go", slices.Concat([]string{"build", "-o", path}, flags, []string{"github.com/edgebft/edgebft/cmd/edgebftd"})...)
-	build.Env = append(build.Environ(), "CGO_ENABLED=0") // as released, also beside the race detector
-	out, err := build.CombinedOutput()
-	require.NoError(t, err, string(out))
-	return path
-}
+func TestMain(m *testing.M) { testenv.Main(m) }
+
+func daemon(t testing.TB, flags ...string) string { return testenv.Program(t, "edgebftd", flags...) }
 
 // newCluster makes the files of a cluster and reads them again.
 func newCluster(t testing.TB, fsync string, set ...string) *Cluster {

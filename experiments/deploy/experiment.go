@@ -13,8 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/nettcp/wal"
@@ -60,7 +60,7 @@ func (c *Cluster) cast(s *scenario.Scenario) (err error) {
 	if c.liars, err = c.LiarsOf(s); err != nil {
 		return err
 	}
-	if c.apart = run.Apart(s); c.apart {
+	if c.apart = setup.Apart(s); c.apart {
 		for name, id := range c.nodes() { //lint:allow determinism each by itself
 			if id.IsClient() && !c.liars.Lies(id) {
 				if err := nettcp.LiveAfter(c.Path(name), commonLife-1); err != nil {

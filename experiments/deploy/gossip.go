@@ -9,16 +9,15 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	gossipfiles "github.com/edgebft/edgebft/experiments/internal/gossip"
+	dissemination "github.com/edgebft/edgebft/experiments/internal/gossip"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/experiments/run"
 )
 
 // gossip measures the members during a load, by the reports of their processes.
 type gossip struct {
 	c     *Cluster
-	l     *run.LocalGossip
+	l     *dissemination.Local
 	round time.Duration
 	// skipped counts the rounds that began before the load did. base is when the first one after them began,
 	// in ns since 1970; it counts as round 0.
@@ -35,7 +34,7 @@ func (d *drive) newGossip(begun time.Time) (*gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := run.NewLocalGossip(d.s)
+	l, err := dissemination.NewLocal(d.s)
 	if err != nil {
 		return nil, err
 	}
@@ -140,5 +139,5 @@ func (g *gossip) evidence(x *node.Gossip) ([]result.Attachment, error) {
 	if err != nil {
 		return nil, err
 	}
-	return gossipfiles.Recorded(c, d.Cluster, x.Epochs, x.Verdicts, d.Public)
+	return dissemination.Recorded(c, d.Cluster, x.Epochs, x.Verdicts, d.Public)
 }

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/kv"
@@ -59,7 +59,7 @@ type unknown struct{}
 
 // registers is the porcupine model of key-value clients whose registers may hold values of earlier clients.
 func registers() observe.Model {
-	m := run.KVModel()
+	m := setup.KVModel()
 	known := m.Step
 	m.Init = func(string) any { return unknown{} }
 	m.Step = func(state any, op, result []byte) (bool, any) {

@@ -30,7 +30,7 @@ type host struct {
 	gateways []func() bool
 }
 
-// hosts are those of a load: one, unless its clients are apart (run.Apart).
+// hosts are those of a load: one, unless its clients are apart (setup.Apart).
 type hosts []*host
 
 // openHosts makes the hosts of the clients. Certificates are kept up to date until ctx is done.

@@ -17,8 +17,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/ports"
 	"github.com/edgebft/edgebft/internal/strict"
@@ -70,7 +70,7 @@ type InitOptions struct {
 }
 
 // apart reports whether each host of clients gets an identity of its own.
-func (o *InitOptions) apart() bool { return o.once && run.Apart(o.Scenario) }
+func (o *InitOptions) apart() bool { return o.once && setup.Apart(o.Scenario) }
 
 // gateways returns how many the cluster gets.
 func (o *InitOptions) gateways() int {
@@ -238,7 +238,7 @@ func Init(dir string, o InitOptions) error {
 
 // shape returns the file of the topology that the links of a scenario are shaped like, nil for none.
 func shape(s *scenario.Scenario, apart bool) ([]byte, error) {
-	data, err := run.Shape(s)
+	data, err := setup.Shape(s)
 	if data == nil || err != nil {
 		return nil, err
 	}

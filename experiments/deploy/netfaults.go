@@ -6,8 +6,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
@@ -55,7 +55,7 @@ func (x *netFaults) begin(f *scenario.Fault) (netFault, error) {
 	// process names each process once, by one of its nodes. A fault of the primary strikes the present leader,
 	// whatever its number.
 	leader := scenario.Node("")
-	if run.NamesPrimary(f) {
+	if setup.NamesPrimary(f) {
 		leader = x.c.Processes()[x.primary()]
 	}
 	list := func(nodes []scenario.Node, here bool) ([]scenario.Node, error) {

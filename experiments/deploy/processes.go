@@ -36,7 +36,7 @@ type Cluster struct {
 	tie *os.File
 	// there, if not nil, runs the replicas on other machines.
 	there Machines
-	// liars and apart (run.Apart) are those of the run that the cluster was made for, if any.
+	// liars and apart (setup.Apart) are those of the run that the cluster was made for, if any.
 	liars *node.Liars
 	apart bool
 }

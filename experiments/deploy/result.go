@@ -13,9 +13,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/cost"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
+	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/netsim/profile"
@@ -33,7 +33,7 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 		return nil, err
 	}
 	r := result.New(s)
-	r.Topology, r.Costs = run.Loopback, "real" // the values in the scenario concern the simulator only
+	r.Topology, r.Costs = setup.Loopback, "real" // the values in the scenario concern the simulator only
 	where := "on one machine"
 	if slices.ContainsFunc(d.watch.replicas, func(f *follower) bool { return f.elsewhere }) {
 		r.Topology = "real"
@@ -56,7 +56,7 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 		}
 	}
 	for i := range s.Faults {
-		if iv, ok := run.Interval(&s.Faults[i], s.Window.Total()); ok {
+		if iv, ok := setup.Interval(&s.Faults[i], s.Window.Total()); ok {
 			r.Faults = append(r.Faults, iv)
 		}
 	}
@@ -237,7 +237,7 @@ func (d *drive) links(r *result.Result, p *played) {
 		r.Labels = append(r.Labels, note)
 	}
 	switch now := d.hosts[0].control.Going(); {
-	case slices.ContainsFunc(d.s.Faults, func(f scenario.Fault) bool { return run.OfNetwork(f.Kind) }):
+	case slices.ContainsFunc(d.s.Faults, func(f scenario.Fault) bool { return setup.OfNetwork(f.Kind) }):
 		if r.Real.Links == "none" {
 			r.Real.Links = "userspace"
 		}

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
@@ -76,7 +76,7 @@ func (c *Cluster) disturb(ctx context.Context, w *watch, gateways relays, s *sce
 			return nil
 		case <-time.After(time.Until(begun.Add(x.at))):
 		}
-		if run.OfNetwork(x.fault.Kind) {
+		if setup.OfNetwork(x.fault.Kind) {
 			if err := net.strike(ctx, x); err != nil && ctx.Err() == nil {
 				return fmt.Errorf("fault %s at %v: %w", x.fault.Kind, x.at, err)
 			}

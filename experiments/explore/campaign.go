@@ -111,13 +111,13 @@ func (f *Finding) ReplayLine() string {
 		line += " --strategy " + f.Schedule.restricted
 	}
 	if f.Schedule.pointless {
-		line += " --no-points"
+		line += " --no-failpoints"
 	}
 	if f.Schedule.benign {
 		line += " --benign"
 	}
 	if f.Schedule.harm {
-		line += " --harm"
+		line += " --black-box"
 	}
 	for _, x := range f.Schedule.fixed {
 		line += " --option " + x

@@ -45,7 +45,7 @@ func TestPointsAreDrawn(t *testing.T) {
 		a.Scenario.Points = nil
 		require.Equal(t, a.Scenario, c.Scenario)
 		f := Finding{Schedule: c, Seed: seed}
-		require.Equal(t, fmt.Sprintf("edgebft check --protocol bft --first-seed %d --seeds 1 --no-points", seed), f.ReplayLine())
+		require.Equal(t, fmt.Sprintf("edgebft check --protocol bft --first-seed %d --seeds 1 --no-failpoints", seed), f.ReplayLine())
 	}
 	require.InDelta(t, seeds/16, together, seeds/40, "each by itself")
 	require.Len(t, on, 3)

@@ -46,7 +46,7 @@ func TestSchedulesOfTheGossip(t *testing.T) {
 	require.NoError(t, err)
 	harmful.Harm()
 	f.Schedule = harmful.Draw(3)
-	require.Equal(t, "edgebft check --protocol pag --first-seed 3 --seeds 1 --harm", f.ReplayLine())
+	require.Equal(t, "edgebft check --protocol pag --first-seed 3 --seeds 1 --black-box", f.ReplayLine())
 	_, err = NewSpace(c, "pag", "twins")
 	require.ErrorContains(t, err, `unknown strategy "twins"`)
 }

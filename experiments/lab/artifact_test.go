@@ -66,7 +66,7 @@ claims:
 	page := string(data)
 	for _, want := range []string{
 		"# Artifact: tiny", "is two more than one?", "6 of 6 cells are fine", "**more** (holds): two clients get more than one", "**false-hope** (fails)",
-		"edgebft sweep " + results + " --results again --only more", `Throughput \| by clients`, "claimed is at least 1.01", "go1.",
+		"edgebft sweep " + results + " --results again --only more", `Throughput \| by clients`, "the claim is at least 1.01", "go1.",
 	} {
 		require.Contains(t, page, want)
 	}

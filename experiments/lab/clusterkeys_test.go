@@ -19,7 +19,7 @@ func TestAClusterWithBLSTakesNoNewKeys(t *testing.T) {
 		KeyRotate(t.Context(), w, MemberOptions{Dir: dir}),
 		MemberChange(t.Context(), w, MemberOptions{Dir: dir, Count: 1, F: -1}),
 	} {
-		require.ErrorContains(t, err, "keeps the keys that it began with")
+		require.ErrorContains(t, err, "keeps its initial keys")
 		require.Equal(t, exit.Usage, exit.Code(err))
 	}
 	require.NoDirExists(t, filepath.Join(dir, "replica-4"))

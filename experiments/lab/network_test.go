@@ -44,7 +44,7 @@ func TestClusterNetwork(t *testing.T) {
 		{"kill one", `"one" is not a valid replica number`},
 		{"kill 0 " + dir + " more", `fault kill takes no argument "more"`},
 		{"heal a b", `fault heal takes no argument "b"`},
-		{"shape 0->2 " + dir, "shape wants a path"},
+		{"shape 0->2 " + dir, "shape takes a path"},
 		{"heal elsewhere", "elsewhere holds no cluster"},
 	} {
 		err := lab.ClusterFault(context.Background(), w, dir, strings.Fields(x.words))

@@ -109,7 +109,7 @@ func TestNinesRefuseBadInput(t *testing.T) {
 		{func(o *NinesOptions) { o.Sync = "" }, "a parameter is missing"},
 		{func(o *NinesOptions) { o.Correct = "5" }, "lower correct to 4"},
 		{func(o *NinesOptions) { o.Correct = "5..9" }, "lower correct to 4"},
-		{func(o *NinesOptions) { o.Avail = "2" }, "leave out avail, or the two others"},
+		{func(o *NinesOptions) { o.Avail = "2" }, "omit avail or the other two"},
 		{func(o *NinesOptions) { o.T, o.Benign, o.Correct, o.Sync = "1..100", "1..50", "1..50", "1..50" }, "more than 100000 combinations"},
 		{func(o *NinesOptions) { o.Digits = -1 }, "--digits -1: expected 1 to 1000"},
 		{func(o *NinesOptions) { o.Plot, o.Sync = "x.jpg", "1..3" }, "x.jpg must end in .svg, .png, .pdf, .tex"},

@@ -49,7 +49,8 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	})
 	about := fs.Bool("version", false, "print version, revision and Go version")
 	parent := fs.Bool(WithParent[2:], false, "exit when standard input is closed")
-	early := fs.Bool(EndEarly[2:], false, "exit on the first error during startup instead of retrying")
+	early := fs.Bool("fail-fast", false, "exit on the first error during startup instead of retrying")
+	fs.BoolVar(early, EndEarly[2:], false, "alias for --fail-fast")
 	lies := fs.String(Adversaries[2:], "", "run the Byzantine attacks in this scenario file (only for experiments in mode local)")
 	switch err := fs.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):

@@ -186,9 +186,9 @@ func documented(t *testing.T, text string) {
 	for _, m := range regexp.MustCompile(`# HELP (edgebft_\w+) (.*)\n# TYPE \w+ (\w+)\n`).FindAllStringSubmatch(text, -1) {
 		table += "| `" + m[1] + "` | " + m[3] + " | " + m[2] + " |\n"
 	}
-	page, err := os.ReadFile("../../docs/operations/monitoring.md")
+	page, err := os.ReadFile("../../docs/reference/metrics.md")
 	require.NoError(t, err)
 	_, present, _ := strings.Cut(string(page), "<!-- metrics -->\n")
 	present, _, _ = strings.Cut(present, "<!-- end -->")
-	require.Equal(t, table, present, "docs/operations/monitoring.md has another table between its marks; this one is right:\n%s", table)
+	require.Equal(t, table, present, "docs/reference/metrics.md has another table between its marks; this one is right:\n%s", table)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // TestMain lets this program be the daemon on the machines of the tests.
@@ -64,6 +65,7 @@ func apart(t *testing.T) bool {
 	if os.Getenv(variable) != "" {
 		return true
 	}
+	testenv.Needs(t, "sshd and network namespaces")
 	if os.Geteuid() != 0 {
 		t.Skip("namespaces for machines need root")
 	}

@@ -9,13 +9,13 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/export"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/workloads/kv"
 )
 
 // attachment is a further file of a cell.
@@ -124,27 +124,4 @@ func attachZstd(out *result.Outcome, name string, data []byte) error {
 }
 
 // KVModel is the porcupine model of the key-value application.
-func KVModel() observe.Model {
-	return observe.Model{
-		Key: func(op []byte) (string, bool) {
-			in, err := kv.DecodeInput(op)
-			return strconv.FormatUint(uint64(in.Key), 10), err == nil
-		},
-		Init: func(string) any { return kv.Initial },
-		Step: func(state any, op, res []byte) (bool, any) {
-			in, out, err := kv.Decode(op, res)
-			if err != nil {
-				return false, state
-			}
-			return kv.Step(state.(uint64), in, out)
-		},
-		After: func(op, res []byte) (any, bool) {
-			in, out, err := kv.Decode(op, res)
-			if err != nil || out.Unknown {
-				return nil, false
-			}
-			legal, after := kv.Step(out.Previous, in, out)
-			return after, legal
-		},
-	}
-}
+func KVModel() observe.Model { return setup.KVModel() }

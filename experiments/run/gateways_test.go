@@ -53,8 +53,8 @@ func TestGatewaysOfScenarios(t *testing.T) {
 		{"gateways: {}, workload: {reply_bytes: 20kB}", "gateways: the results of 100 transactions"},
 		{"gateways: {}, workload: {request_bytes: 1048000B}", ""},
 		{"gateways: {delay: 0s, check: 0%}", ""},
-		{"gateways: {delay: 60s}", "gateways: devices wait 2s for a gateway that itself waits 1m0s"},
-		{"gateways: {}, workload: {outstanding: 2}, protocol: rbft", "one operation open"},
+		{"gateways: {delay: 60s}", "gateways: device timeout 2s is too short for the gateway batch delay 1m0s"},
+		{"gateways: {}, workload: {outstanding: 2}, protocol: rbft", "one outstanding operation"},
 	} {
 		if !strings.Contains(tc.text, "protocol") {
 			tc.text += ", protocol: pbft"

@@ -132,7 +132,7 @@ func TestGossipOfScenarios(t *testing.T) {
 	for _, tc := range []struct{ text, want string }{
 		{"gossip: {}", ""},
 		{"gossip: {way: push, offers: false, evict: false}, faults: [{kind: crash, nodes: [m0-9]}]", ""},
-		{"gossip: {hash: md5}", `gossip: no homomorphic hash "md5"`},
+		{"gossip: {hash: md5}", `gossip: unknown homomorphic hash "md5"`},
 		{"gossip: {window: 8}", "gossip: pag: expiry after 8 rounds"},
 		{"gossip: {nodes: 5, successors: 7}", "gossip: pag: epoch 0 has 5 members"},
 		{"gossip: {content: blocks, evict: false}", ""},

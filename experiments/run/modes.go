@@ -8,65 +8,32 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/internal/liars"
+	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // Loopback is the topology of results whose nodes talk over the loopback interface of one
 // machine.
-const Loopback = "loopback"
-
-// unshaped are the topologies whose links need no shaping on real processes: the loopback
-// interface stands in for them, and the result says so.
-var unshaped = []string{"lan", "real"}
+const Loopback = setup.Loopback
 
 // Shape returns the file of the topology whose links the connections between the real processes of a scenario
 // imitate, or nil if the links of the machine are used as they are.
-func Shape(s *scenario.Scenario) ([]byte, error) {
-	switch {
-	case s.TopologyFile != nil:
-		return s.TopologyFile.Data, nil
-	case slices.Contains(unshaped, s.Topology):
-		return nil, nil
-	}
-	return topology.Source(s.Topology)
-}
-
-// maxApart bounds the gateways, and the hosts of clients that are apart: each of the latter is connected to each
-// gateway and replica.
-const maxApart = 64
+func Shape(s *scenario.Scenario) ([]byte, error) { return setup.Shape(s) }
 
 // Apart reports whether each host of the clients of a scenario has an identity, connections and a link of its own on real
 // processes. Otherwise all of them share these, which costs less, and changes nothing where links are not shaped and
 // nobody lies.
-func Apart(s *scenario.Scenario) bool {
-	hosts, shaped := len(s.Spread()), s.TopologyFile != nil || !slices.Contains(unshaped, s.Topology)
-	return s.Mode == scenario.Local && hosts <= maxApart && (needApart(s) || shaped && hosts > 1)
-}
-
-// needApart reports whether there are gateways or Byzantine clients.
-func needApart(s *scenario.Scenario) bool {
-	return s.Gateways != nil || slices.ContainsFunc(s.Adversaries, func(a scenario.Adversary) bool {
-		return slices.ContainsFunc(a.Nodes, func(n scenario.Node) bool { _, is := n.Client(); return is })
-	})
-}
+func Apart(s *scenario.Scenario) bool { return setup.Apart(s) }
 
 // localFaults are the kinds of fault that can strike real processes.
-var localFaults = append([]string{"crash", "pause"}, networkFaults...)
-
-// networkFaults are those of them that strike the network between the processes.
-var networkFaults = []string{"partition", "isolate", "slow-link", "clog"}
+var localFaults = append([]string{"crash", "pause"}, setup.NetworkFaults...)
 
 // OfNetwork reports whether a kind of fault strikes the network between real processes.
-func OfNetwork(kind string) bool { return slices.Contains(networkFaults, kind) }
+func OfNetwork(kind string) bool { return setup.OfNetwork(kind) }
 
 // NamesPrimary reports whether a fault strikes the primary as such.
-func NamesPrimary(f *scenario.Fault) bool {
-	return slices.ContainsFunc(append([][]scenario.Node{f.Nodes, f.From, f.To}, f.Groups...), func(list []scenario.Node) bool {
-		return slices.Contains(list, scenario.Primary)
-	})
-}
+func NamesPrimary(f *scenario.Fault) bool { return setup.NamesPrimary(f) }
 
 // checkMode refuses settings that the mode of a scenario cannot apply. Settings that describe simulated
 // machines (costs, cores, placement, nic, crypto, wire) have no effect on real ones.
@@ -91,10 +58,10 @@ func checkMode(s *scenario.Scenario, fail func(path, format string, args ...any)
 		return fail("hosts", "in mode local all processes share this machine; leave hosts out, or write mode: sim")
 	case s.Cores > 0:
 		return fail("cores", "in mode local replicas have the cores of this machine; leave cores out, or write mode: sim")
-	case s.Gateways != nil && s.Gateways.Count > maxApart:
-		return fail("gateways.count", "in mode local each gateway is a process, and there are at most %d, not %d; write fewer, or mode: sim", maxApart, s.Gateways.Count)
-	case needApart(s) && !Apart(s):
-		return fail("client_hosts", "with gateways or Byzantine clients each client host has its own connections, and each Byzantine client counts as a host; mode local allows at most %d, not %d: use fewer, or write mode: sim", maxApart, len(s.Spread()))
+	case s.Gateways != nil && s.Gateways.Count > setup.MaxApart:
+		return fail("gateways.count", "in mode local each gateway is a process, and there are at most %d, not %d; write fewer, or mode: sim", setup.MaxApart, s.Gateways.Count)
+	case setup.NeedApart(s) && !Apart(s):
+		return fail("client_hosts", "with gateways or Byzantine clients each client host has its own connections, and each Byzantine client counts as a host; mode local allows at most %d, not %d: use fewer, or write mode: sim", setup.MaxApart, len(s.Spread()))
 	case s.Trace.Record != "none":
 		return fail("trace.record", "real processes record no trace; leave it out, or write mode: sim")
 	case s.Trace.Requests:
@@ -136,7 +103,7 @@ func checkAdversaries(s *scenario.Scenario, fail func(path, format string, args 
 // checkMachines refuses what cannot be had on machines of a cluster, where the links are as they are.
 func checkMachines(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
 	switch {
-	case s.TopologyFile != nil || !slices.Contains(unshaped, s.Topology):
+	case s.TopologyFile != nil || !slices.Contains(setup.Unshaped, s.Topology):
 		return fail("topology", "in mode cluster the links are those between the machines, and topology %s would come on top of them; leave topology out, or write mode: local", s.Topology)
 	case len(s.Hosts) > 0:
 		return fail("hosts", "in mode cluster each replica has a machine of its own; leave hosts out, or write mode: sim")

@@ -76,7 +76,7 @@ func TestMistakesInACompositionAreLocated(t *testing.T) {
 		{"compose: [quorum, {backup: {k: 8, cap: 4}}]", "k is 8; it must be 1 to cap, which is 4"},
 		{"compose: [quorum, {chain: {k: 1}}]", "chain takes no parameters; write chain alone"},
 		{"compose: [{quorum: {}, chain: {}}]", "an instance has one name, not 2"},
-		{"compose: [quorum, chain]", "none of them makes progress when a replica fails; add a backup"},
+		{"compose: [quorum, chain]", "no instance makes progress when a replica fails; add a backup"},
 		{"compose: [backup, backup]", "2 instances contain a protocol; at most one may"},
 		{"compose: []", "name at least one"},
 		{"compose: quorum", "a list [..] is needed"},

@@ -12,9 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/edgebft/edgebft/protocols"
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/edgebft/edgebft/protocols"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -165,7 +166,7 @@ func TestMistakes(t *testing.T) {
 		{"{protocol: pbft, f: 8000}", "at most 16384 replicas"},
 		{"{protocol: pbft, f: -1}", "the minimum is 0"},
 		{"{protocol: pbft, options: {bach.max: 3}}", `options.bach.max: unknown option "bach.max"; did you mean "batch.max"?`},
-		{"{protocol: pbft, options: {batch: {max: 0}}}", "option batch.max is 0; allowed is 1 to 1024"},
+		{"{protocol: pbft, options: {batch: {max: 0}}}", "option batch.max is 0; the valid range is 1 to 1024"},
 		{"{protocol: pbft, options: {batch: {delay: 5}}}", `duration "5" has no unit`},
 		{"{protocol: pbft, options: {mac: 1}}", "write true or false"},
 		{"{protocol: pbft, options: {order: fifi}}", `did you mean "fifo"?`},
@@ -254,7 +255,7 @@ func TestMistakes(t *testing.T) {
 		{"{protocol: pbft, adversaries: [{nodes: [0, 1], attack: silent}]}", "2 Byzantine replicas with f=1"},
 		{"{protocol: pbft, adversaries: [{nodes: [0], attack: silent}, {nodes: [0], attack: silent}]}", "node 0 has two attacks"},
 		{"{protocol: pbft, adversaries: [{nodes: [primary], attack: silent}]}", "primary is not allowed here"},
-		{"{protocol: pbft, adversaries: [{nodes: [0], attack: equivocate, options: {share: 101}}]}", "allowed is 0 to 100"},
+		{"{protocol: pbft, adversaries: [{nodes: [0], attack: equivocate, options: {share: 101}}]}", "0 to 100"},
 		{"{protocol: pbft, schema: 2}", "the maximum is 1"},
 	} {
 		_, err := resolve(t, c.text)

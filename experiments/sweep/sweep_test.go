@@ -19,15 +19,16 @@ import (
 	"testing"
 
 	"github.com/anacrolix/chansync"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+	"pgregory.net/rapid"
+
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/testrun"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/internal/strict"
-	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
-	"pgregory.net/rapid"
 )
 
 const fifty = `
@@ -178,7 +179,7 @@ func deadly(at, later int32) Run {
 // smallDisk fills the disk, finds out that it is said, makes room and goes on.
 func smallDisk(cfg Config) error {
 	_, err := Sweep(context.Background(), cfg)
-	if !errors.Is(err, syscall.ENOSPC) || exit.Code(err) != exit.Infrastructure || !strings.Contains(err.Error(), "make room and run the same command again") {
+	if !errors.Is(err, syscall.ENOSPC) || exit.Code(err) != exit.Infrastructure || !strings.Contains(err.Error(), "free disk space and run the same command again") {
 		return fmt.Errorf("on a full disk: %w", err)
 	}
 	left, err := cfg.Store.Leftovers()

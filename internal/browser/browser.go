@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // Look opens a page without a network, runs script in it once it has been drawn, and returns
@@ -55,6 +57,7 @@ func Look(t *testing.T, page []byte, script string) string {
 // chromium returns the program, or skips the test.
 func chromium(t *testing.T) string {
 	t.Helper()
+	testenv.Needs(t, "Chromium")
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
 		if path, err := exec.LookPath(name); err == nil {
 			return path

@@ -53,7 +53,7 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	set := "admin set edge --keys " + strings.Join(keys, ",")
 	require.Contains(t, run(exit.Usage, set+","+keys[0]), "would count twice")
 	require.Contains(t, run(exit.Usage, set+" --approvals 4"), "the valid range is 1 to 3")
-	require.Contains(t, run(exit.Usage, set), "0 of the next administrators have shown that they hold their keys, and 2 must")
+	require.Contains(t, run(exit.Usage, set), "0 of 2 signatures required from the proposed administrators")
 	require.Contains(t, run(0, "admin approve edge/proposal.yaml"), keys[2]+" becomes an administrator")
 	cluster, err := os.ReadFile(filepath.Join(dir, "edge", "cluster.yaml"))
 	require.NoError(t, err)
@@ -67,11 +67,11 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	require.Contains(t, run(0, set), "epoch 1:", "nothing is left to do")
 
 	const replace = "member replace edge 0" // of three, one joins before the other leaves
-	require.Contains(t, run(exit.Usage, replace), "0 of the administrators have approved the change, and 2 must")
+	require.Contains(t, run(exit.Usage, replace), "0 of 2 required administrator approvals")
 	require.Contains(t, run(exit.Usage, "admin approve edge/proposal.yaml --key edge/administrator.key"), "not the private key of a current or proposed administrator")
 	require.Contains(t, run(0, "admin approve edge/proposal.yaml"), "replica 3 joins")
 	approve("c", "c")
-	require.Contains(t, run(exit.Usage, replace), "1 of the administrators")
+	require.Contains(t, run(exit.Usage, replace), "1 of 2 required administrator approvals")
 	approve("b")
 	first, err := os.ReadFile(filepath.Join(dir, "edge", "proposal.yaml"))
 	require.NoError(t, err)
@@ -102,7 +102,7 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	}
 	run(0, "key rotate edge")
 	require.Contains(t, run(exit.Usage, "upgrade edge"), "runs the installed binary")
-	require.Contains(t, run(0, "admin approve edge/proposal.yaml --key a"), "the cluster speaks version 3, not 1")
+	require.Contains(t, run(0, "admin approve edge/proposal.yaml --key a"), "the cluster version changes to 3 (was 1)")
 	require.NotContains(t, run(exit.Usage, "upgrade edge"), "runs the installed binary", "nobody is started again while approvals are gathered")
 	approve("b")
 	require.Equal(t, "edge is at version 3", run(0, "upgrade edge"))

@@ -24,11 +24,13 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/ports"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 const noPrometheus = "no %s here; as root on Debian: apt-get install --no-install-recommends prometheus"
 
 func TestAlerts(t *testing.T) {
+	testenv.Needs(t, "Prometheus")
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skipf(noPrometheus, "promtool")
 	}
@@ -173,6 +175,7 @@ func TestWatch(t *testing.T) {
 	})
 
 	t.Run("prometheus", func(t *testing.T) {
+		testenv.Needs(t, "Prometheus")
 		program, err := exec.LookPath("prometheus")
 		if err != nil {
 			t.Skipf(noPrometheus, "prometheus")

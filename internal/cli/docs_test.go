@@ -98,10 +98,11 @@ func examples(t *testing.T) []string {
 			calls = append(calls, m[1])
 		}
 	}
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	require.NoError(t, err)
+	pages = append([]string{"../../docs/start.md"}, pages...)
 	for _, page := range pages {
-		if slices.Contains(whole, "docs/"+filepath.Base(page)) {
+		if slices.Contains(whole, strings.TrimPrefix(page, "../../")) {
 			continue
 		}
 		text, err := os.ReadFile(page)

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -20,39 +19,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
-var (
-	binaryDir string
-	build     = sync.OnceValues(func() (string, error) {
-		path := filepath.Join(binaryDir, "edgebft")
-		build := exec.Command("go", "build", "-o", path, "github.com/edgebft/edgebft/cmd/edgebft")
-		build.Env = append(build.Environ(), "CGO_ENABLED=0") // as released, also beside the race detector
-		out, err := build.CombinedOutput()
-		if err != nil {
-			err = fmt.Errorf("%w: %s", err, out)
-		}
-		return path, err
-	})
-)
+func TestMain(m *testing.M) { testenv.Main(m) }
 
-func TestMain(m *testing.M) {
-	var err error
-	if binaryDir, err = os.MkdirTemp("", "edgebft"); err != nil {
-		panic(err)
-	}
-	code := m.Run()
-	os.RemoveAll(binaryDir)
-	os.Exit(code)
-}
-
-// binary builds the command once per test process.
-func binary(t *testing.T) string {
-	t.Helper()
-	path, err := build()
-	require.NoError(t, err)
-	return path
-}
+func binary(t *testing.T) string { return testenv.Program(t, "edgebft") }
 
 // Bad input ends with the exit code that the documentation names, says what was wrong and what is
 // allowed, and leaves nothing behind.
@@ -72,7 +44,7 @@ func TestExitCodesAndMessages(t *testing.T) {
 		{[]string{"sim", "--protocol", "pbtf"}, exit.Usage, `did you mean "pbft"?`},
 		{[]string{"sim", "--protocl", "pbft"}, exit.Usage, `did you mean "protocol"?`},
 		{[]string{"sim", "--protocol", "pbft", "--n", "3", "--f", "1"}, exit.Usage, "needs at least 4 replicas, not 3"},
-		{[]string{"sim", "--protocol", "pbft", "--f", "-1"}, exit.Usage, "least allowed is 0"},
+		{[]string{"sim", "--protocol", "pbft", "--f", "-1"}, exit.Usage, "minimum is 0"},
 		{[]string{"sim", "--protocol", "pbft", "--rate=-5/s"}, exit.Usage, "too small"},
 		{[]string{"sim", "--protocol", "pbft", "--duration", "5"}, exit.Usage, "has no unit"},
 		{[]string{"sim", write("a.yaml", "protocol: pbft\nduraton: 5s\n")}, exit.Usage, `a.yaml:2:1: duraton: unknown key "duraton"; did you mean "duration"?`},

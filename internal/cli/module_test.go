@@ -164,7 +164,7 @@ func TestBadNamesOfModules(t *testing.T) {
 	full := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(full, "go.mod"), nil, 0o644))
 	for _, c := range []struct{ name, dir, from, want string }{
-		{"pbft", "x", "../..", "there is one of this name already"},
+		{"pbft", "x", "../..", "the name is already registered"},
 		{"My Protocol", "x", "../..", "lower-case letters"},
 		{"mine", full, "../..", "is not an empty directory"},
 		{"mine", "x", full, "is not a clone of edgebft"},

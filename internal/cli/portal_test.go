@@ -46,7 +46,7 @@ func TestFoundingTogether(t *testing.T) {
 		run(exit.OK, args...)
 		collect = append(collect, name+".yaml")
 	}
-	require.Contains(t, run(exit.Usage, "portal", "key", "new", "north.key"), "exists already")
+	require.Contains(t, run(exit.Usage, "portal", "key", "new", "north.key"), "already exists")
 	require.Contains(t, run(exit.Usage, collect[:13]...), "the entry of watch is missing")
 	require.NoFileExists(t, filepath.Join(dir, "genesis.yaml"))
 	said := run(exit.OK, collect...)
@@ -57,12 +57,12 @@ func TestFoundingTogether(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"--genesis", "genesis.yaml", "--protocol", "raft"}, "take pbft or rbft"},
-		{[]string{"--genesis", "genesis.yaml", "--set", "options.block=0"}, "write 1 or more"},
+		{[]string{"--genesis", "genesis.yaml", "--protocol", "raft"}, "use pbft or rbft"},
+		{[]string{"--genesis", "genesis.yaml", "--set", "options.block=0"}, "set it to 1 or more"},
 		{[]string{"--genesis", "genesis.yaml", "--workload", "kv"}, "only the application market"},
-		{[]string{"--genesis", "genesis.yaml", "--n", "7"}, "leave n and f out"},
+		{[]string{"--genesis", "genesis.yaml", "--n", "7"}, "omit n and f"},
 		{[]string{"--genesis", "genesis.yaml", "--scenario", "founders.yaml"}, "leave founders.yaml out"},
-		{[]string{"--genesis", "genesis.yaml", "--keys", "entries"}, "there is no file *.key"},
+		{[]string{"--genesis", "genesis.yaml", "--keys", "entries"}, "no *.key files"},
 		{[]string{"--genesis", "founders.yaml"}, "founders.yaml:"},
 		{[]string{"--keys", "."}, "--keys requires --genesis"},
 	} {

@@ -84,7 +84,7 @@ func TestThePageOfMarkets(t *testing.T) {
 		"meter roof.key":      {"--slot 2s", "", "offers 1500 Wh at 20"},
 		"meter flat.key":      {"--slot 2s", "", "asks for 1200 Wh at 30"},
 		"parcel simulate":     {"--pause 0s", "", "9.4 °C: anchored"},
-		"parcel anchor":       {says: "9.4 °C: was anchored before"},
+		"parcel anchor":       {says: "9.4 °C: already anchored"},
 		"parcel receive":      {says: "the shipper gets 8500, and 1500 go back"},
 		"cover open":          {names: "COVER"},
 		"cover close":         {says: "closing"},
@@ -129,7 +129,7 @@ func TestThePageOfMarkets(t *testing.T) {
 		}
 	}
 	require.Empty(t, steps, "the page no longer has these")
-	x.until(running["meter roof.key"], "sold 1200 Wh for 30; 1000 Wh of that flowed, charged 8")
+	x.until(running["meter roof.key"], "sold 1200 Wh for 30; 1000 Wh metered, charged 8")
 
 	// The station, the parcel and the market for energy of the demo, beside those of the page.
 	for path, least := range map[string]int{"/v1/stations": 2, "/v1/parcels": 2, "/v1/markets": 2} {
@@ -165,9 +165,9 @@ func TestMarketsRefuseBadInput(t *testing.T) {
 		"meter edgebft.key --slot 1500ms":                 "whole seconds",
 		"meter edgebft.key --flowed 3":                    "requires --buy or --sell",
 		"meter edgebft.key --profile castle":              "home or solar",
-		"parcel order box --price 1":                      "no name of a parcel",
+		"parcel order box --price 1":                      "not a valid parcel name",
 		"parcel order urn:box --price 1 --penalty 5":      "must be used together",
-		"parcel simulate urn:box --celsius 4,-300":        "no temperature",
+		"parcel simulate urn:box --celsius 4,-300":        "not a valid parcel temperature",
 		"parcel anchor events.xml":                        "events.xml: this looks like XML",
 		"cover open " + id + " --insured 1 --threshold 1": "--sum is missing",
 	} {

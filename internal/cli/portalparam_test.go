@@ -82,7 +82,7 @@ func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
 	for range 2 {
 		require.Contains(t, param(0, "tier 2", from, "administrator-2"), "more signatures are needed")
 	}
-	require.Contains(t, param(exit.Usage, "tier 2", from+1, "administrator-0"), "the others have signed tier = 2")
+	require.Contains(t, param(exit.Usage, "tier 2", from+1, "administrator-0"), "the existing signatures are for tier = 2")
 	require.Contains(t, param(0, "tier 2", from, "administrator-0"), fmt.Sprintf("tier is 2 from operation %d on", from))
 	require.NoFileExists(t, filepath.Join(dir, "param.tx"))
 

@@ -21,6 +21,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/ports"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // arraySuite has cells for every part of eight.
@@ -234,6 +235,7 @@ func until(t *testing.T, ctx context.Context, otherwise string, done func() bool
 // An array of 8 tasks on a real Slurm leaves the index and the summaries of one process, byte
 // for byte.
 func TestSlurmArray(t *testing.T) {
+	testenv.Needs(t, "Slurm")
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}

@@ -10,12 +10,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // Run runs a script and returns what it prints. An error of the script fails the test, which is skipped where no
 // Python has the modules.
 func Run(t *testing.T, modules []string, script string, args ...string) string {
 	t.Helper()
+	testenv.Needs(t, "Python with "+strings.Join(modules, " and "))
 	for _, name := range []string{"python3", "/usr/bin/python3"} { // the second has the packages of the system
 		path, err := exec.LookPath(name)
 		if err != nil || exec.Command(path, "-c", "import "+strings.Join(modules, ", ")).Run() != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/nettcp"
@@ -593,10 +594,7 @@ func (s *tcpStage) start() {
 		s.p.t.Cleanup(func() { s.keys.ended(h.Stop) })
 	}
 	for _, h := range s.hosts {
-		for h.Connected() < s.p.n-1 {
-			require.NoError(s.p.t, s.ctx.Err())
-			time.Sleep(time.Millisecond)
-		}
+		testenv.Eventually(s.p.t, "the replica is connected", func() bool { return h.Connected() >= s.p.n-1 })
 	}
 	s.pass(instant)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // TestBackups verifies and restores the backups of released revisions. The new cluster continues at the height of the
@@ -42,7 +43,7 @@ func TestBackups(t *testing.T) {
 		require.Equal(t, source.Protocol, c.Resolved().Protocol)
 		requireStoredOptions(t, c)
 		t.Cleanup(func() { down(t, c) })
-		up(t, c, filepath.Join(programs, node.DaemonName))
+		up(t, c, testenv.Program(t, node.DaemonName))
 		_, state := ask(t, c, want.Height)
 		if source.Application == "kv" { // a restored marketplace has a new chain id, and so another root
 			require.Equal(t, source.Root, state.root(source.RootAt))

@@ -22,6 +22,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/ports"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/kv"
@@ -55,7 +56,7 @@ func TestClusters(t *testing.T) {
 }
 
 func goOn(t *testing.T, archive string, want recorded) {
-	program := filepath.Join(programs, node.DaemonName)
+	program := testenv.Program(t, node.DaemonName)
 	dir := filepath.Join(unpack(t, archive), "cluster")
 	if want.Epoch == 0 {
 		move(t, dir)
@@ -104,7 +105,7 @@ func load(t *testing.T, c *deploy.Cluster, height uint64) uint64 {
 	defer cancel()
 	_, o, err := c.Load(ctx, run.Catalog(), deploy.LoadOptions{
 		Set:    []string{"window.warmup=0s", "window.measure=1s", "window.cooldown=0s"},
-		Logger: slog.New(slog.DiscardHandler), Daemon: filepath.Join(programs, node.DaemonName),
+		Logger: slog.New(slog.DiscardHandler), Daemon: testenv.Program(t, node.DaemonName),
 	})
 	require.NoError(t, err)
 	require.Positive(t, o.Result.Committed)

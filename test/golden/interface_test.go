@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // flagLine is a flag in the help of either program, with the name of its value. Its default is at the end.
@@ -54,7 +56,7 @@ func TestCommands(t *testing.T) {
 			line, old, _ := strings.Cut(old, "\n")
 			words := strings.Fields(line)
 			// Of edgebftd the code is no matter: it once was 2.
-			text, _ := exec.Command(filepath.Join(programs, words[0]), words[1:]...).CombinedOutput()
+			text, _ := exec.Command(testenv.Program(t, words[0]), words[1:]...).CombinedOutput()
 			now := string(text)
 			if _, usage, ok := strings.Cut(old, "\nUsage:\n"); ok {
 				usage, _, _ = strings.Cut(usage, "\n")
@@ -69,7 +71,7 @@ func TestCommands(t *testing.T) {
 				require.Equal(t, was, is, "%s: %s", line, name)
 				if strings.Contains(now, "(alias: "+name+")") { // the parser must accept it too
 					args := append(slices.Clone(words[1:]), name+"=0")
-					out, err := exec.Command(filepath.Join(programs, words[0]), args...).CombinedOutput()
+					out, err := exec.Command(testenv.Program(t, words[0]), args...).CombinedOutput()
 					require.NoError(t, err, "%s: %s: %s", line, name, out)
 				}
 				known++

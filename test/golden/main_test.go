@@ -6,7 +6,6 @@ import (
 	"archive/tar"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -16,36 +15,15 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
-// programs is the directory with the present edgebft and edgebftd.
-var programs string
-
-func TestMain(m *testing.M) {
-	code, err := withPrograms(m.Run)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
-	}
-	os.Exit(code)
-}
-
-func withPrograms(f func() int) (int, error) {
-	var err error
-	if programs, err = os.MkdirTemp("", "edgebft"); err != nil {
-		return 0, err
-	}
-	defer os.RemoveAll(programs)
-	out, err := exec.Command("go", "build", "-o", programs, "github.com/edgebft/edgebft/cmd/edgebft", "github.com/edgebft/edgebft/cmd/edgebftd").CombinedOutput()
-	if err != nil {
-		return 0, fmt.Errorf("%w: %s", err, out)
-	}
-	return f(), nil
-}
+func TestMain(m *testing.M) { testenv.Main(m) }
 
 // edgebft runs the present program in a directory and returns what it prints on stdout.
 func edgebft(t *testing.T, dir string, args ...string) string {
-	cmd := exec.Command(filepath.Join(programs, "edgebft"), args...)
+	cmd := exec.Command(testenv.Program(t, "edgebft"), args...)
 	var said strings.Builder
 	cmd.Dir, cmd.Stderr = dir, &said
 	out, err := cmd.Output()

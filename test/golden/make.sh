@@ -228,7 +228,7 @@ help() { # command...
 	local text below
 	text=$("$@" --help 2>&1) || : # edgebftd ends with 2
 	printf '$ %s --help\n%s\n\n' "$*" "$text"
-	for below in $(sed -n '/^Available Commands:/,/^$/s/^  \([a-z-]*\) .*/\1/p' <<<"$text"); do
+	for below in $(sed -n '/^[A-Za-z]* Commands:/,/^$/s/^  \([a-z-]*\) .*/\1/p' <<<"$text"); do
 		case $below in help | completion) ;; *) help "$@" "$below" ;; esac
 	done
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 type portalStatus struct {
@@ -44,7 +45,7 @@ func TestDemo(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(func() { down(t, c) })
 
-		cmd := exec.CommandContext(t.Context(), filepath.Join(programs, "edgebft"), "portal", "demo", dir, "--listen", "127.0.0.1:0", "--quiet")
+		cmd := exec.CommandContext(t.Context(), testenv.Program(t, "edgebft"), "portal", "demo", dir, "--listen", "127.0.0.1:0", "--quiet")
 		cmd.Stderr = t.Output()
 		out, err := cmd.StdoutPipe()
 		require.NoError(t, err)

@@ -77,7 +77,7 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 	case now == 0:
 		clock = finding{"Ledger clock", "not started", "It advances while a portal collects the clocks of the validators.", false}
 	case behind > late:
-		clock = finding{"Ledger clock", span(behind) + " behind", "Auctions and access do not expire on time. One portal has to run without --standby-clock, or \"edgebft portal clock\" has to run as well.", false}
+		clock = finding{"Ledger clock", span(behind) + " behind", "Auctions and access do not expire on time. One portal has to run without --no-clock, or \"edgebft portal clock\" has to run as well.", false}
 	case behind >= time.Second:
 		clock.Value, clock.Meaning = span(behind)+" behind", "This is normal: it advances about once a second."
 	case behind < -late:

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // Mosquitto is one with the dynamic security plugin, as its package brings it, in a process of its own.
@@ -31,6 +33,7 @@ type Mosquitto struct {
 // NewMosquitto starts one at a free port, which ends with the test. Where none is installed the test is skipped.
 func NewMosquitto(t testing.TB, port int) *Mosquitto {
 	t.Helper()
+	testenv.Needs(t, "Mosquitto")
 	program, err := exec.LookPath("mosquitto")
 	if err != nil {
 		program, err = exec.LookPath("/usr/sbin/mosquitto") // which only root finds

@@ -79,7 +79,7 @@ func TestLostEndOfTheLog(t *testing.T) {
 			c.change = func(cfg *nettcp.Config) { cfg.Confirm, cfg.Failed = 1, func(err error) { failed <- err } }
 			c.start(hurt)
 			c.until("the others say so", func() bool { return len(failed) > 0 })
-			require.ErrorContains(t, <-failed, "has promised more than its log holds")
+			require.ErrorContains(t, <-failed, "log lacks records")
 			c.end(c.hosts[hurt].Stop)
 			c.change = nil
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/ports"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
@@ -219,9 +220,7 @@ func (c *cluster) clients(count int) (done func() int) {
 // until waits; the deadline is for what hangs, no measure.
 func (c *cluster) until(what string, cond func() bool) {
 	c.t.Helper()
-	for end := time.Now().Add(60 * time.Second); !cond(); time.Sleep(time.Millisecond) {
-		require.True(c.t, time.Now().Before(end), "never: %s", what)
-	}
+	testenv.Eventually(c.t, what, cond)
 }
 
 func (c *cluster) more(done func() int, n int) {

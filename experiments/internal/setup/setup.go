@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package setup interprets the links, hosts, faults and history model of a scenario for both runners: package run for
+// the simulator and package deploy for real processes.
+package setup
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/netsim/observe"
+	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/workloads/kv"
+)
+
+// Loopback is the topology of results whose nodes talk over the loopback interface of one
+// machine.
+const Loopback = "loopback"
+
+// Unshaped are the topologies whose links need no shaping on real processes: the loopback
+// interface stands in for them, and the result says so.
+var Unshaped = []string{"lan", "real"}
+
+// Shape returns the file of the topology whose links the connections between the real processes of a scenario
+// imitate, or nil if the links of the machine are used as they are.
+func Shape(s *scenario.Scenario) ([]byte, error) {
+	switch {
+	case s.TopologyFile != nil:
+		return s.TopologyFile.Data, nil
+	case slices.Contains(Unshaped, s.Topology):
+		return nil, nil
+	}
+	return topology.Source(s.Topology)
+}
+
+// MaxApart bounds the gateways, and the hosts of clients that are apart: each of the latter is connected to each
+// gateway and replica.
+const MaxApart = 64
+
+// Apart reports whether each host of the clients of a scenario has an identity, connections and a link of its own on real
+// processes. Otherwise all of them share these, which costs less, and changes nothing where links are not shaped and
+// nobody lies.
+func Apart(s *scenario.Scenario) bool {
+	hosts, shaped := len(s.Spread()), s.TopologyFile != nil || !slices.Contains(Unshaped, s.Topology)
+	return s.Mode == scenario.Local && hosts <= MaxApart && (NeedApart(s) || shaped && hosts > 1)
+}
+
+// NeedApart reports whether there are gateways or Byzantine clients.
+func NeedApart(s *scenario.Scenario) bool {
+	return s.Gateways != nil || slices.ContainsFunc(s.Adversaries, func(a scenario.Adversary) bool {
+		return slices.ContainsFunc(a.Nodes, func(n scenario.Node) bool { _, is := n.Client(); return is })
+	})
+}
+
+// NetworkFaults are those of them that strike the network between the processes.
+var NetworkFaults = []string{"partition", "isolate", "slow-link", "clog"}
+
+// OfNetwork reports whether a kind of fault strikes the network between real processes.
+func OfNetwork(kind string) bool { return slices.Contains(NetworkFaults, kind) }
+
+// NamesPrimary reports whether a fault strikes the primary as such.
+func NamesPrimary(f *scenario.Fault) bool {
+	return slices.ContainsFunc(append([][]scenario.Node{f.Nodes, f.From, f.To}, f.Groups...), func(list []scenario.Node) bool {
+		return slices.Contains(list, scenario.Primary)
+	})
+}
+
+// Interval is how a fault is shown in figures. Triggered faults have no place on
+// the time axis before they strike, and are left out.
+func Interval(f *scenario.Fault, end time.Duration) (result.FaultInterval, bool) {
+	if f.On != nil {
+		return result.FaultInterval{}, false
+	}
+	label := f.Kind
+	if len(f.Nodes) > 0 {
+		names := make([]string, len(f.Nodes))
+		for i, n := range f.Nodes {
+			names[i] = string(n)
+		}
+		label += " " + strings.Join(names, ",")
+	}
+	to := end
+	if f.For > 0 {
+		to = min(end, f.At.Std()+f.For.Std())
+	}
+	if f.Kind == "disk-corrupt" { // at a point in time
+		to = f.At.Std()
+	}
+	return result.FaultInterval{Label: label, FromS: result.Seconds(f.At), ToS: result.Seconds(to)}, true
+}
+
+// KVModel is the porcupine model of the key-value application.
+func KVModel() observe.Model {
+	return observe.Model{
+		Key: func(op []byte) (string, bool) {
+			in, err := kv.DecodeInput(op)
+			return strconv.FormatUint(uint64(in.Key), 10), err == nil
+		},
+		Init: func(string) any { return kv.Initial },
+		Step: func(state any, op, res []byte) (bool, any) {
+			in, out, err := kv.Decode(op, res)
+			if err != nil {
+				return false, state
+			}
+			return kv.Step(state.(uint64), in, out)
+		},
+		After: func(op, res []byte) (any, bool) {
+			in, out, err := kv.Decode(op, res)
+			if err != nil || out.Unknown {
+				return nil, false
+			}
+			legal, after := kv.Step(out.Previous, in, out)
+			return after, legal
+		},
+	}
+}

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package testenv
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"testing"
+)
+
+// programs holds the commands that were built for the tests of this process.
+var programs struct {
+	sync.Mutex
+	dir   string
+	paths map[string]string
+}
+
+// Main runs the tests of a package that calls Program, removes the programs and exits. TestMain calls it.
+func Main(m *testing.M) {
+	var err error
+	if programs.dir, err = os.MkdirTemp("", "edgebft-test"); err != nil {
+		panic(err)
+	}
+	programs.paths = make(map[string]string)
+	code := m.Run()
+	if err := os.RemoveAll(programs.dir); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+	}
+	os.Exit(code)
+}
+
+// Program returns the path of a command of this module, built with the given flags. The tests of a package share it and
+// must not change the file. Commands with the same flags are in one directory.
+func Program(t testing.TB, name string, flags ...string) string {
+	t.Helper()
+	programs.Lock()
+	defer programs.Unlock()
+	if programs.dir == "" {
+		t.Fatal("TestMain must call testenv.Main")
+	}
+	key := filepath.Join(append(slices.Clone(flags), name)...)
+	if path, ok := programs.paths[key]; ok {
+		return path
+	}
+	path := filepath.Join(programs.dir, key)
+	args := slices.Concat([]string{"build", "-ldflags=-w", "-o", path}, flags, []string{"github.com/edgebft/edgebft/cmd/" + name})
+	build := exec.Command("go", args...)
+	if race() { // only the race detector needs cgo, and a build with it would share no compiled package with others
+		build.Env = append(build.Environ(), "CGO_ENABLED=0")
+	}
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building %s: %v: %s", name, err, out)
+	}
+	programs.paths[key] = path
+	return path
+}
+
+func race() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
