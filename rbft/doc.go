@@ -59,9 +59,10 @@
 //     each failed view.
 //  11. If f+1 nodes keep voting for the length of that timeout, the others join them. Without this addition to the
 //     paper, a faulty primary that serves only f+1 correct nodes would never be replaced: no quorum suspects it, and
-//     its accomplices may stop answering clients. The rule lets f Byzantine nodes and one slow node force instance
-//     changes, but each change doubles the timeout. A node that no longer suspects the master withdraws its vote,
-//     unless another node has already left the view: that node may have counted the vote and cannot return.
+//     its accomplices may stop answering clients. The rule lets f Byzantine nodes and one correct node that wrongly
+//     suspects the master force instance changes, but each change doubles the timeout. A node that no longer suspects
+//     the master withdraws its vote, unless another node has already left the view: that node may have counted the vote
+//     and cannot return.
 //  12. Instances are not throttled individually. While execution lags, nodes accept no new client requests, so the
 //     backpressure slows all instances equally.
 //  13. The master's checkpoints cover the service state. A backup's checkpoint is the digest of its order, and a

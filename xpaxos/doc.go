@@ -91,7 +91,7 @@
 //     active replica may end its view at any time. A given replica is in more than half of all groups, and groups with
 //     low IDs come first, so with seven replicas 19 consecutive groups could otherwise time out. Type silence defines
 //     silent replicas and explains why no working group is skipped forever. A Byzantine replica that withholds only
-//     NEW-VIEW, COMMIT or PREPARE still costs one timeout per group.
+//     NEW-VIEW, COMMIT or PREPARE still costs one timeout for each group that includes it.
 //   - Timeouts double after a full cycle of groups without a new commit, not after each view, because t faulty replicas
 //     can make nearly all groups fail.
 //   - The paper has no heartbeat. Replicas request missing data with STATUS: active replicas only when they stall,

@@ -54,7 +54,8 @@
 //     keys.
 //   - A draft grants permission to connect and is not part of the state. It is signed by administrators and kept only
 //     in memory.
-//   - The operator may name the initial leader of an epoch; the default is the initial leader of the previous epoch.
+//   - The operator may name the initial leader of an epoch; the default is the initial leader of the previous epoch, if
+//     it remains a member.
 //   - A node that lost its disk starts every epoch as a non-voting learner until it has recovered in one, because it
 //     may have voted in an epoch of which it has no record. An ended epoch makes no progress, so a node that recovers
 //     in an epoch must have lost its disk before the next epoch began.

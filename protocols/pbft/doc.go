@@ -51,10 +51,10 @@
 //  9. If f+1 replicas report in STATUS that they entered a view by a NEW-VIEW with the same digest, their reports
 //     replace the VIEW-CHANGEs that justify it: one of them is correct and has verified those. Lagging replicas join a
 //     view this way.
-//  10. A replica suspects the primary if nothing was delivered for one timeout while a request was pending, or if one
-//     request waited Fairness times as long. A long queue excuses the latter, for up to 16 times as long, if the
-//     primary serves it in order and at a real pace (probe.Progress.Unfair). The timeout doubles with each view change
-//     that brings no progress, and stays raised only while progress is slow; a primary cannot raise it
+//  10. A replica suspects the primary if nothing was delivered for one timeout while a request or proposal was pending,
+//     or if one request waited Fairness times as long. A long queue excuses the latter, for up to 16 times as long, if
+//     the primary serves it in order and at a real pace (probe.Progress.Unfair). The timeout doubles with each view
+//     change that brings no progress, and stays raised only while progress is slow; a primary cannot raise it
 //     (backoff.Timeout). A primary does not suspect itself while its proposals are still queued. Requests that were
 //     executed before do not count as progress, and the time that a request waited under earlier primaries is not held
 //     against the next. Safety depends on none of these timers.
