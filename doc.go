@@ -5,7 +5,7 @@
 //
 //	edgebft new protocol mine
 //
-// or add this line to your protocol:
+// or add this main function, where mine returns your protocol:
 //
 //	func main() { edgebft.Main(mine()) }
 //
@@ -15,7 +15,7 @@
 //	./mine check --protocol mine --seeds 10000
 //	./mine cluster up --protocol mine && ./mine load --duration 10s && ./mine cluster down --purge
 //
-// A [Program] can also add Abstract instances, applications and topologies.
+// A [Program] can also add applications, topologies and protocol instances for the Abstract framework.
 //
 // [Run] simulates a scenario and returns its result, which is the same on every machine:
 //

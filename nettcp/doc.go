@@ -17,9 +17,9 @@
 // are spread over a pool with one worker per core, and the reader waits for the result to preserve each sender's order.
 // The message then enters its lane's inbox.
 //
-// A lane is one goroutine, and its inbox has one queue per traffic class. Posts from other lanes and the host's control
-// messages have the highest priority, followed by votes, requests and bulk data, so a flood of requests does not delay
-// votes.
+// A lane is one goroutine, and its inbox has one queue per traffic class. Local messages from other lanes and the
+// host's control messages have the highest priority, followed by votes, requests and bulk data, so a flood of requests
+// does not delay votes.
 //
 // # Optimizations
 //
@@ -28,8 +28,8 @@
 //   - Messages that a node sends at the same time to several clients of one process form a bundle with a single MAC
 //     over all messages and receivers. That process holds the keys of all these clients, so separate MACs would add no
 //     security.
-//   - With the rule auth.Batch, the signatures of all frames from one read are verified as a batch. This rule gives the
-//     same result for individual and batch verification.
+//   - With the signature verification rule auth.Batch, the signatures of all frames from one read are verified as a
+//     batch. This rule gives the same result for individual and batch verification.
 //   - Signatures that a handler is likely to verify are added to the batch (protocols.MessageType.Likely). The
 //     handler's own check then hits the cache auth.Known, which holds only valid signatures.
 //   - Frames are not re-encoded to test that they are canonical, because the decoders reject all other encodings.
@@ -91,5 +91,5 @@
 //     messages, like the simulator's clog fault.
 //   - Packet loss cannot be emulated, because TCP would hide it.
 //
-// This package contains no protocol-specific or plotting code, and does not mask latency.
+// This package contains no protocol-specific or plotting code. Protocols see the network's full latency.
 package nettcp

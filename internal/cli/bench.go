@@ -16,8 +16,8 @@ func benchCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "bench [BENCHMARK...]", Short: "benchmark the protocols against baselines on this machine",
 		Long: `Runs the named benchmarks, or all of them. A benchmark alternates between two configurations, usually on
-real processes with TLS on loopback. The output shows both medians, the median ratio of consecutive measurements,
-the target ratio, and the replicas' CPU time per operation. All runs are recorded.
+real processes with TLS on loopback. The output shows both medians, the median ratio within a pair of runs, the
+target ratio, and the replicas' CPU time per operation. All runs are recorded.
 
 A missed target does not fail the command. Use an idle machine; the full set takes less than ten minutes.`,
 		Example: "  edgebft bench --list\n  edgebft bench pbft-raft chain-pbft --profile",

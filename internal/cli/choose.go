@@ -18,9 +18,9 @@ func chooseCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "choose [FILE|NAME]", Short: "recommend a protocol for a cluster by simulating all candidates", Args: cobra.MaximumNArgs(1),
 		Long: `Simulates every protocol that tolerates the required faults on the cluster's machines and links: at the
-expected load, up to the highest load within the latency limit, and with a leader crash. Recommends the protocol
-with the largest margin, or the cheapest of those that meet every requirement twice over, and writes a scenario for
-"edgebft cluster up". If no protocol qualifies, the output shows which requirements to relax.
+expected load, up to the highest load within the latency limit, and with a leader crash. Recommends the cheapest
+protocol that beats every requirement by a factor of two or, failing that, the protocol with the largest margin.
+Writes a scenario for "edgebft cluster up". If no protocol qualifies, the output shows which requirements to relax.
 
 Built-in examples: ` + strings.Join(choose.Examples(), ", ") + ". For the file format, run \"edgebft schema choose\".",
 		Example: "  edgebft choose farm\n  edgebft choose --nodes 4 --topology 5g --rate 50/s --latency 500ms --faults byzantine",

@@ -18,8 +18,7 @@ func clusterCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "cluster", Short: "create, deploy and operate a cluster of real replicas",
 		Long: `Creates, starts, monitors, reconfigures and stops a cluster of real processes, on this machine or over
-SSH.
-DIR defaults to ` + clusterDir + ".",
+SSH. DIR defaults to ` + clusterDir + ".",
 		Example: "  edgebft cluster up --protocol pbft --f 1\n  edgebft load --workload market --duration 30s\n  edgebft cluster fault kill 0\n  edgebft cluster down --purge",
 	}
 	dir := func(args []string) {
@@ -31,9 +30,9 @@ DIR defaults to ` + clusterDir + ".",
 		f := sub.Flags()
 		f.StringVar(&o.File, "scenario", "", "scenario file; flags override its keys")
 		f.StringVar(&o.Fsync, "fsync", "always", "log sync policy: always, never, off (no log), or drill (like always, but kill -9 discards unsynced data)")
-		f.IntVar(&o.Port, "port", 0, "port of the first replica; 0 picks free ports")
+		f.IntVar(&o.Port, "port", 0, "port of the first local replica, or of every replica with --hosts; 0 picks free ports, or 7000 with --hosts")
 		f.StringVar(&o.Genesis, "genesis", "", "marketplace genesis file (edgebft portal genesis); its validators run the replicas, and no load is generated")
-		f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; each remaining validator copies its key to the file \"seed\" in its replica's directory")
+		f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; a validator whose key is not there must copy it to the file \"seed\" in its replica's directory")
 		f.IntVar(&o.Portals, "portals", 1, "number of portals to allocate client ids for, with --genesis")
 		f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")
 		return scenarioFlags(sub)

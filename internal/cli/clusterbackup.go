@@ -20,8 +20,9 @@ func clusterBackupCommand(c *common) *cobra.Command {
 	o := lab.BackupOptions{}
 	cmd := &cobra.Command{
 		Use: "backup [DIR] FILE", Short: "back up the state of a running cluster to a file", Args: cobra.RangeArgs(1, 2),
-		Long: `Writes the state, the cluster's public files and a certificate signed by the replicas to FILE, without
-downtime. The backup contains no private keys: to rebuild the same cluster, also keep ca.key and the seed files.`,
+		Long: `Writes a state snapshot, its certificate (the replicas' signatures) and the cluster's public files to
+FILE, without downtime. The backup contains no private keys: to rebuild the same cluster, also keep ca.key and each
+node's private key (the file "seed").`,
 		Example: "  edgebft cluster backup edge edge-$(date +%F).backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Dir, o.File = clusterDir, args[len(args)-1]; len(args) > 1 {
@@ -58,10 +59,10 @@ certificates, and a marketplace gets a new chain id, so signatures made for the 
 	trusted(cmd, &o.BackupOptions)
 	f := cmd.Flags()
 	f.StringSliceVar(&o.Hosts, "hosts", nil, "replica hosts, in order, as host or host:port (default: this machine)")
-	f.IntVar(&o.Port, "port", 0, "port of the first replica; 0 picks free ports")
+	f.IntVar(&o.Port, "port", 0, "port of the first local replica, or of every replica with --hosts; 0 picks free ports, or 7000 with --hosts")
 	f.StringVar(&o.Fsync, "fsync", "always", "log sync policy: always, never, off (no log), or drill (like always, but kill -9 discards unsynced data)")
 	f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")
-	f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; each remaining validator copies its key to the file \"seed\" in its replica's directory")
+	f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; a validator whose key is not there must copy it to the file \"seed\" in its replica's directory")
 	f.Uint64Var(&o.Seen, "known-height", 0, "last known height of the old cluster, used to report the number of lost requests")
 	alias(f, "known-height", "seen")
 	return cmd

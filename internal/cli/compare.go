@@ -15,8 +15,8 @@ func compareCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "compare A B", Short: "compare two result sets with significance tests", Args: cobra.ExactArgs(2),
 		Long: `Compares two results directories, or two cells (single runs of a suite). The output first lists the
-scenario keys that distinguish A from B as a whole, then pairs the configurations that match in all other keys. A ~
-marks a difference that is not significant. Each side needs at least 4 runs, preferably 7.`,
+scenario keys that differ between all runs of A and all runs of B. It then pairs the configurations that match in
+all other keys. A ~ marks a difference that is not significant. Each side needs at least 4 runs, preferably 7.`,
 		Example: "  edgebft compare results/scalability results/patched\n  edgebft compare --manifest results/scalability/cells/3f9c0a12b4de results/patched/cells/05f1b6c2a9d4",
 		RunE: func(_ *cobra.Command, args []string) error {
 			o.A, o.B = args[0], args[1]

@@ -13,7 +13,8 @@ func loadCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "load [DIR]", Short: "generate client load against a running cluster", Args: cobra.MaximumNArgs(1),
 		Long: `Runs open-loop or closed-loop clients against a running cluster, then prints and records the result.
-Flags override only the load settings of the cluster's scenario.`,
+Flags override only the load settings of the cluster's scenario. The number of clients and the workload are fixed
+when the cluster is created. To use --rate with the market workload, create the cluster with --rate too.`,
 		Example: "  edgebft load --duration 30s\n  edgebft load edge/ --rate 500/s --duration 60s",
 	}
 	set := scenarioFlags(cmd)

@@ -125,8 +125,8 @@ charging does not start before the reservation expires, the deposit is refunded.
 		Use: "show SESSION", Short: "show the status of your session, with its token or bill", Args: cobra.ExactArgs(1),
 	}, &d.User, onID(c, d.Show)), asUser(&cobra.Command{
 		Use: "pay SESSION", Short: "wait for a session to end and accept the bill", Args: cobra.ExactArgs(1),
-		Long: `Pays the station and refunds the rest of the deposit immediately. Otherwise, the session settles a day
-later.`,
+		Long: `Pays the station and refunds the rest of the deposit immediately. Without this command, the session
+settles a day later.`,
 	}, &d.User, onID(c, d.Pay)))
 	return cmd
 }

@@ -24,7 +24,8 @@ func portalCompareCommand(c *common) *cobra.Command {
 cannot forge one, but it can omit a record from a list.
 
 LIST is one of ` + strings.Join(portal.Lists, ", ") + `, with optional filters.
-All lists are compared by default. The ledger may advance meanwhile. Exits with code 4 if the portals differ.`,
+All lists are compared by default. The ledger need not be idle during the comparison. Exits with code 4 if the
+portals differ.`,
 		Example: "  edgebft portal compare http://127.0.0.1:8080 https://portal.example 'devices?class=1&maxPrice=500'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)

@@ -26,9 +26,9 @@ func portalSlotsCommand(c *common) *cobra.Command {
 	var s portal.Slots
 	cmd := &cobra.Command{
 		Use: "slots", Short: "open the trading slots of an energy market", Args: cobra.NoArgs,
-		Long: `Opens the next slot at each gate closure and prints its number, which is its start in Unix seconds. The
-ledger clears each slot automatically. Runs until interrupted and resumes after a restart. The account needs the
-market_operator role.`,
+		Long: `Opens the next trading slot whenever the previous slot stops accepting orders (gate closure). Prints the
+slot's number, which is its start time in Unix seconds. The ledger clears each slot automatically. Runs until
+interrupted and resumes after a restart. The account needs the market_operator role.`,
 		Example: "  edgebft portal slots --key operator.key --market 1 --floor 5 --cap 40",
 	}
 	f := cmd.Flags()
@@ -59,8 +59,8 @@ func portalMeterCommand(c *common) *cobra.Command {
 		Long: `Places an order in each open slot, from a load profile or fixed amounts, and reports the delivered
 energy after the slot. Runs until interrupted and resumes after a restart without duplicating orders.
 
-KEY is the private key file of an account with the meter role, which trades on its own behalf. With --owner, the
-meter is a device and its owner's account trades; add --maker to register a new device.`,
+KEY is the private key file of an account with the meter role, which trades on its own behalf. With --owner, KEY
+belongs to a device that trades on behalf of its owner's account; add --maker to register a new device.`,
 		Example: `  edgebft portal meter meter.key --market 1 --profile solar
   edgebft portal meter meter.key --maker shop/keys/maker.key --owner shop/keys/alice.key --sell 1500 --price 20 --flowed 1000`,
 	}

@@ -20,7 +20,7 @@ func portalParamCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "param NAME VALUE", Short: "propose or co-sign a change to a ledger parameter", Args: cobra.ExactArgs(2),
 		Long: `Signs a parameter change that takes effect at --height. /v1/params lists the parameters, and /v1/status
-shows the current operation count.
+shows the current height, counted in operations.
 
 The change is stored in a file until it has enough signatures. Within a week, each further administrator runs the
 same command with that file and their own key. The first signer must not send other transactions in the meantime.`,
@@ -30,7 +30,7 @@ same command with that file and their own key. The first signer must not send ot
 	f := cmd.Flags()
 	portalURL(f, &url)
 	key := f.String("key", keyFile, "private key file of an administrator's account")
-	from := f.Uint64("height", 0, "first operation that uses the new value; must still be in the future at the last signature")
+	from := f.Uint64("height", 0, "height (operation number) at which the value takes effect; all signatures must be collected before then")
 	file := f.String("file", "param.tx", "file that collects the signatures")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		change, err := paramChange(args[0], args[1], *from)

@@ -132,7 +132,7 @@ func portalClockCommand(c *common) *cobra.Command {
 		Long: `Collects the validators' clock readings, which advance ledger time, for portals that run "serve
 --no-clock". Run several instances on different machines: one is active, and a standby takes over if it stops.
 
-DIR is a portal directory that is not being served. To create extra ones, use "cluster init --portals".`,
+DIR is a portal directory that no running portal uses. To create extra directories, use "cluster init --portals".`,
 		Example: "  edgebft portal clock edgebft-cluster/portal-1",
 	}
 	cmd.Flags().DurationVar(&o.Patience, "timeout", 5*time.Second, "how long ledger time may stall before this process takes over")

@@ -45,8 +45,8 @@ func portalServiceCommand(c *common) *cobra.Command {
 	post := &cobra.Command{
 		Use: "post DEVICE", Short: "request offers to publish your device's readings",
 		Long: `Requests offers from providers, locks the payment for all epochs, and prints the service id. The ledger
-selects the best offer and pays for each epoch in which an auditor counted enough readings. Otherwise, it slashes
-part of the provider's stake and assigns the next epoch to another provider.`,
+selects the best offer and pays for each epoch in which an auditor counted enough readings. If readings fall short,
+the ledger slashes part of the provider's stake and assigns the next epoch to another provider.`,
 		Example: "  edgebft portal service post 00112233445566778899aabbccddeeff --key alice.key --price 1000 --fee 50 --epoch 1h --epochs 24",
 	}
 	f := post.Flags()
@@ -87,7 +87,7 @@ provider role.`,
 	f.Uint64Var(&p.Price, "price", 0, "price per epoch")
 	f.Uint64Var(&p.Stake, "stake", 0, "stake per service; 0 means the stake that the client requires, up to ten times the price")
 	f.StringVar(&p.From, "from", "", "source MQTT topic: mqtt://HOST:1883/TOPIC; append #FIELD.FIELD for JSON messages (default: simulated readings)")
-	f.StringVar(&p.Save, "save", "", "CSV file to append the published readings to; the ledger stores only their anchors")
+	f.StringVar(&p.Save, "save", "", "CSV file to append the published readings to; the ledger stores only their hashes")
 	return onReadings(c, cmd, &p.Portal, &p.Key, &p.Device, func(cmd *cobra.Command) error {
 		if p.Price == 0 {
 			return usageError{errors.New("--price is missing: your price per epoch")}
@@ -102,9 +102,10 @@ func portalAuditCommand(c *common) *cobra.Command {
 	var a portal.Auditor
 	cmd := &cobra.Command{
 		Use: "audit DEVICE", Short: "audit the availability of a device's readings",
-		Long: `Subscribes to the readings, counts the half-second intervals that contain one, and reports the count
-after each epoch. The ledger pays or penalises the provider accordingly. Runs until interrupted and resumes after a
-restart. The account needs the auditor role and must not belong to the owner's or the provider's organisation.`,
+		Long: `Subscribes to the readings, counts the half-second intervals that contain a reading, and reports the
+count after each epoch. The ledger pays or penalises the provider accordingly. Runs until interrupted and resumes
+after a restart. The account needs the auditor role and must not belong to the owner's or the provider's
+organisation.`,
 		Example: "  edgebft portal audit 00112233445566778899aabbccddeeff --key auditor.key",
 	}
 	cmd.Flags().StringVar(&a.Counts, "counts", "edgebft-audit.json", "file that stores the counts of unfinished epochs")

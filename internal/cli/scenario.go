@@ -13,7 +13,7 @@ func scenarioFlags(cmd *cobra.Command) func() []string {
 	keys := []struct{ flag, key, usage string }{
 		{"protocol", "protocol", "protocol name"},
 		{"f", "f", "number of faults to tolerate"},
-		{"n", "n", "replicas"},
+		{"n", "n", "number of replicas"},
 		{"clients", "clients", "number of clients"},
 		{"workload", "workload.app", "application: micro, kv, market, ..."},
 		{"rate", "workload.rate", "open-loop request rate, for example 10k/s"},

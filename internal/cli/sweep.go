@@ -31,8 +31,8 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 	f.StringVar(&o.Shard, "shard", "", "run only shard i/N; auto takes the shard from a Slurm array task, auto/N also from a Kubernetes Indexed Job")
 	f.StringVar(&o.Rerun, "rerun", "", "rerun recorded cells with these statuses: failed, invalid, undecided, stale (comma-separated)")
 	f.BoolVar(&o.FailFast, "fail-fast", false, "stop at the first cell that fails")
-	f.StringSliceVar(&o.Only, "only", nil, "run only the cells that these claims, figures or published tables of the suite need (comma-separated names)")
-	f.StringArrayVar(&o.Where, "where", nil, "run only the cells with this value of an axis, a field or run: key=value or key=value,value (repeatable)")
+	f.StringSliceVar(&o.Only, "only", nil, "run only the cells needed for the named claims, figures or published tables (comma-separated)")
+	f.StringArrayVar(&o.Where, "where", nil, "run only the cells that match key=value[,value]; the key is an axis, a field, or run (repeatable)")
 	f.BoolVar(&o.NoFigures, "no-figures", false, "skip the figures and the report")
 	f.BoolVarP(&o.Verbose, "verbose", "v", false, "log each finished cell to stderr")
 	f.BoolVar(&o.DryRun, "dry-run", false, "print the pending cells without running them")
@@ -48,7 +48,7 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 			o.Suite = args[0]
 			return lab.SweepStatus(c.io(), o)
 		}},
-		&cobra.Command{Use: "expand SUITE", Short: "print the cells of a suite as data", Args: cobra.ExactArgs(1), RunE: func(_ *cobra.Command, args []string) error {
+		&cobra.Command{Use: "expand SUITE", Short: "print the cells of a suite as JSON", Args: cobra.ExactArgs(1), RunE: func(_ *cobra.Command, args []string) error {
 			o.Suite = args[0]
 			return lab.SweepExpand(c.io(), o)
 		}},
