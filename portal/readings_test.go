@@ -216,7 +216,7 @@ func TestAnHourIsBought(t *testing.T) {
 	bought.next()
 	require.Empty(t, bought.lost, "the connection stays")
 	err = again.Run(context.Background())
-	require.ErrorContains(t, err, "has 200")
+	require.ErrorContains(t, err, "balance is 200")
 	w.balances(g, map[string]string{"alice": "1000", "bob": "200"})
 
 	require.NoError(t, saved())

@@ -77,7 +77,7 @@ func administer(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions)
 // settled says why the members of a cluster can never change, nil if they can.
 func (c *Cluster) settled() error {
 	if s := c.Resolved(); !node.Changing(s.Entry()) {
-		return exit.Errorf(exit.Usage, "%s does not support reconfiguration; pbft, rbft, xpaxos, aliph, azyzzyva, quorum, chain, zlight and etcd-raft do", s.Protocol)
+		return exit.Errorf(exit.Usage, "%s does not support reconfiguration; docs/concepts/protocols.md lists the protocols that do", s.Protocol)
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ const (
 // that can be avoided, writes its state to its disk and sends it.
 func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Backup, error) {
 	if !c.Resolved().Certifies() {
-		return nil, exit.Errorf(exit.Usage, "replicas of %s do not sign their state, so a backup could not be verified; pbft and rbft can be backed up", c.Resolved().Protocol)
+		return nil, exit.Errorf(exit.Usage, "replicas of %s do not sign their state, so a backup could not be verified; docs/concepts/protocols.md lists the protocols that can be backed up", c.Resolved().Protocol)
 	}
 	if _, err := os.Lstat(path); err == nil {
 		return nil, exit.Errorf(exit.Usage, "%s already exists; give each backup a unique name, for example with the date", path)

@@ -97,9 +97,9 @@ func TestNinesRefuseBadInput(t *testing.T) {
 		want   string
 	}{
 		{func(o *NinesOptions) { o.T = "0" }, `--t "0": expected a whole number from 1 to 100`},
-		{func(o *NinesOptions) { o.T = "0..2" }, `--t "0..2": allowed`},
+		{func(o *NinesOptions) { o.T = "0..2" }, `--t "0..2": expected`},
 		{func(o *NinesOptions) { o.T = "" }, "a parameter is missing"},
-		{func(o *NinesOptions) { o.Benign = "8..3" }, `--benign "8..3": allowed`},
+		{func(o *NinesOptions) { o.Benign = "8..3" }, `--benign "8..3": expected`},
 		{func(o *NinesOptions) { o.Benign = "3..51" }, "from 1 to 50"},
 		{func(o *NinesOptions) { o.Benign = "99999999999999999999" }, "from 1 to 50"},
 		{func(o *NinesOptions) { o.Sync = "0.999" }, `--sync "0.999": expected a whole number`},

@@ -142,7 +142,7 @@ func TestDeploy(t *testing.T) {
 	require.True(t, list[1].Started && list[2].Started && list[3].Started)
 	require.Empty(t, list[3].Changed)
 	require.Equal(t, []string{"/var/lib/edgebft/node/node.yaml"}, list[2].Changed)
-	require.Contains(t, machines[1].in(t, "cat /run/edgebft.log"), "lost", "it knows that it is not new")
+	require.Contains(t, machines[1].in(t, "cat /run/edgebft.log"), `"boot":"wiped"`, "it knows that it is not new")
 
 	// A machine is lost for good. The others can be brought up to date without it, but none may start again.
 	machines[3].in(t, `kill -9 "$(cat /run/edgebft.pid)"; ip link set eth0 down; rm /usr/local/bin/systemctl`)

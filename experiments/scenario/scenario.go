@@ -50,7 +50,7 @@ type Scenario struct {
 
 	Gossip *Gossip `key:"gossip" later:"1" doc:"dissemination to members outside the committee; {} uses the defaults; none if left out"`
 
-	Membership *Membership `key:"membership" later:"1" doc:"reconfiguration: replicas that join and leave during the run (pbft, rbft, xpaxos, aliph, azyzzyva, quorum, chain, zlight, etcd-raft); the first n are the initial members"`
+	Membership *Membership `key:"membership" later:"1" doc:"reconfiguration: replicas that join and leave during the run; the first n are the initial members"`
 
 	// Hosts, if given, has the host of each replica.
 	Hosts []int `key:"hosts" later:"1" doc:"host of each replica, numbered from 0 without gaps, for example [0, 0, 1, 1]; left out: by placement"`

@@ -61,7 +61,7 @@ func TestFoundingTogether(t *testing.T) {
 		{[]string{"--genesis", "genesis.yaml", "--set", "options.block=0"}, "set it to 1 or more"},
 		{[]string{"--genesis", "genesis.yaml", "--workload", "kv"}, "only the application market"},
 		{[]string{"--genesis", "genesis.yaml", "--n", "7"}, "omit n and f"},
-		{[]string{"--genesis", "genesis.yaml", "--scenario", "founders.yaml"}, "leave founders.yaml out"},
+		{[]string{"--genesis", "genesis.yaml", "--scenario", "founders.yaml"}, "omit founders.yaml"},
 		{[]string{"--genesis", "genesis.yaml", "--keys", "entries"}, "no *.key files"},
 		{[]string{"--genesis", "founders.yaml"}, "founders.yaml:"},
 		{[]string{"--keys", "."}, "--keys requires --genesis"},

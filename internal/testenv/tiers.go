@@ -37,3 +37,15 @@ func Size[T any](quick, all T) T {
 	}
 	return quick
 }
+
+// Sample returns all cases, or in the quick tests n of them, evenly spaced and starting with the first.
+func Sample[S ~[]E, E any](cases S, n int) S {
+	if All() || len(cases) <= n {
+		return cases
+	}
+	sample := make(S, n)
+	for i := range sample {
+		sample[i] = cases[i*len(cases)/n]
+	}
+	return sample
+}

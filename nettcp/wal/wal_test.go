@@ -191,7 +191,7 @@ func TestGroupCommit(t *testing.T) {
 
 func TestBadOptionsAndPlaces(t *testing.T) {
 	_, _, err := Open(t.TempDir(), Options{Policy: "often"})
-	require.ErrorContains(t, err, `policy "often"; allowed are "always", "never" and "drill"`)
+	require.ErrorContains(t, err, `policy "often"; use "always", "never" or "drill"`)
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	_, _, err = Open(file, Options{})

@@ -116,8 +116,8 @@
 //     nor f replicas can lengthen that measurement, and it only delays suspicions and repetitions.
 //  29. A replica that executed a slot in an earlier view never asks for its PREPAREs in a new one, although a lagging
 //     replica may need its COMMIT. So for the slots of NEW-VIEW, the sender of a STATUS and those that answer it
-//     repeat their PREPARE to the replicas whose COMMIT is missing. It is the same vote again, and the budget of the
-//     asking replica bounds how often it is sent.
+//     repeat their PREPARE to the replicas whose COMMIT is missing. It is the same vote again. The sender does so once
+//     per resend period; the others send at most n-2 copies for each PREPARE that the sender's budget allows.
 //
 // Not implemented: the read-only optimisation and proactive key refresh. Package epoch provides reconfiguration of
 // members and keys.

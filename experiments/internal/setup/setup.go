@@ -56,7 +56,7 @@ func NeedApart(s *scenario.Scenario) bool {
 	})
 }
 
-// NetworkFaults are those of them that strike the network between the processes.
+// NetworkFaults are the fault kinds that affect the network between real processes.
 var NetworkFaults = []string{"partition", "isolate", "slow-link", "clog"}
 
 // OfNetwork reports whether a kind of fault strikes the network between real processes.
