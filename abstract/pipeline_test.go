@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/abstract/raliph"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/test/cluster"
@@ -147,7 +148,7 @@ func TestVerificationOverlapsOrdering(t *testing.T) {
 // Instances stop, logs are compacted and replicas restart while requests wait for their verdicts. The first replica is
 // the slowest, so a chain commits requests that its head has only logged.
 func TestUnexecutedRequestsSurviveStopsAndCrashes(t *testing.T) {
-	for seed := range uint64(48) {
+	for seed := range testenv.Size[uint64](8, 48) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 21))
 			at := func() protocols.Time { return protocols.Time(r.Int64N(int64(200 * hop))) }

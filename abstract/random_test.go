@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
@@ -19,7 +20,7 @@ import (
 // generic attacks. The campaign of 100,000 such schedules, with crashes and Byzantine clients,
 // is edgebft check --protocol aliph --seeds 100000.
 func TestRandomSchedules(t *testing.T) {
-	seeds := uint64(60)
+	seeds := testenv.Size[uint64](10, 60)
 	if testing.Short() {
 		seeds = 10
 	}

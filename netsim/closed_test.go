@@ -10,21 +10,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim/internal/arith"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/stretchr/testify/require"
 )
 
 // A lane under Poisson arrivals of equal work is an M/D/1 queue: the mean wait is
 // rho*s/(2(1-rho)).
 func TestMD1Wait(t *testing.T) {
 	const service = 100 * time.Microsecond
-	for _, c := range []struct {
+	for _, c := range testenv.Sample([]struct {
 		rho      float64
 		arrivals int
-	}{{0.5, 500_000}, {0.8, 500_000}, {0.9, 1_000_000}} {
+	}{{0.5, 500_000}, {0.8, 500_000}, {0.9, 1_000_000}}, 1) {
 		t.Run(fmt.Sprint(c.rho), func(t *testing.T) {
 			s := newStage(t, Config{Seed: 3, NoRing: true})
 			free, busy := s.host(HostSpec{}), s.host(HostSpec{Profile: &profile.Profile{StepBase: int64(service) * 1000}})

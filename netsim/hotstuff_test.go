@@ -8,9 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/stretchr/testify/require"
 )
 
 // A protocol of the shape of pipelined HotStuff: clients send commands to all
@@ -239,7 +241,7 @@ func hsNetwork(between time.Duration) *topology.Topology {
 
 // With a free CPU the HotStuff series are closed forms: a block of 400 every two one-way delays.
 func TestHotStuffShape(t *testing.T) {
-	for _, n := range []int{4, 8} {
+	for _, n := range testenv.Sample([]int{4, 8}, 1) {
 		t.Run(fmt.Sprintf("LAN n=%d", n), func(t *testing.T) {
 			rate, latency := runHotStuff(t, Config{Seed: 1, NoRing: true, Topology: hsNetwork(time.Millisecond)}, n, 175, 1024, 50*ms, 100*ms)
 			t.Logf("%.0f op/s, %v", rate, latency)
@@ -247,7 +249,7 @@ func TestHotStuffShape(t *testing.T) {
 			require.InEpsilon(t, 14*ms, latency, 0.05)
 		})
 	}
-	for _, n := range []int{4, 8, 16, 32, 64} {
+	for _, n := range testenv.Sample([]int{4, 8, 16, 32, 64}, 2) {
 		t.Run(fmt.Sprintf("10 ms n=%d", n), func(t *testing.T) {
 			// Free NICs as well: the 43rd copy of a proposal of 13 kB would leave after
 			// 0.4 ms at n = 64, which is 2 % of the view.

@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/edgebft/edgebft/netsim/profile"
-	"github.com/edgebft/edgebft/protocols"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/netsim/profile"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 // testProfile costs something everywhere, with fractions of nanoseconds.
@@ -42,6 +44,9 @@ func TestModesGiveOneTrace(t *testing.T) {
 		for _, logs := range []bool{false, true} {
 			for _, prof := range []*profile.Profile{nil, testProfile()} {
 				t.Run(fmt.Sprintf("jitter %v, logs %v, costs %v", jit, logs, prof != nil), func(t *testing.T) {
+					if jit == 0 || !logs || prof == nil {
+						testenv.Campaign(t)
+					}
 					base := Config{Seed: 5, Profile: prof, Topology: flat(3, 250*time.Microsecond, 1e9)}
 					if jit > 0 {
 						base.Topology = jittered(3, 250*time.Microsecond, jit, 1e9)

@@ -8,12 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // Large clusters are simulated in windows, which changes nothing but the time that it takes.
 func TestLargeClustersHaveWindows(t *testing.T) {
-	for _, cores := range []int{1, 4} {
+	for _, cores := range testenv.Sample([]int{1, 4}, 1) {
 		prof := testProfile()
 		prof.Cores = cores
 		base := Config{Seed: 7, Profile: prof, Topology: jittered(3, 250*us, 100*us, 1e9)}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag/sethash"
 	"github.com/edgebft/edgebft/protocols"
@@ -79,6 +80,9 @@ func TestSchemes(t *testing.T) {
 	long(t)
 	for name, buffermap := range map[string]string{"modexp-512": "hash", "ristretto255": "mac"} {
 		t.Run(name, func(t *testing.T) {
+			if name == "modexp-512" {
+				testenv.Campaign(t)
+			}
 			w := reference(t, 8)
 			w.updates, w.size = 2, 20
 			var err error

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag/sethash"
 	"github.com/edgebft/edgebft/protocols"
@@ -28,7 +29,7 @@ import (
 //
 // A finding names its seed; with that as -pag.first and one schedule it happens again.
 var (
-	schedules = flag.Int("pag.schedules", 6, "random schedules in each campaign")
+	schedules = flag.Int("pag.schedules", testenv.Size(1, 6), "random schedules in each campaign")
 	firstSeed = flag.Uint64("pag.first", 1, "seed of the first one")
 )
 

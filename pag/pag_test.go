@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
@@ -20,7 +21,7 @@ import (
 // All nodes are correct: everything arrives and nobody is blamed.
 func TestCorrect(t *testing.T) {
 	long(t)
-	w := reference(t, 100)
+	w := reference(t, testenv.Size(30, 100))
 	w.run(30)
 	require.Empty(t, w.verdicts())
 	require.Empty(t, w.events)
@@ -116,7 +117,7 @@ func TestLyingSource(t *testing.T) {
 // Messages get lost: what the protocol sends again keeps everybody from being blamed.
 func TestLoss(t *testing.T) {
 	long(t)
-	for _, ppm := range []int64{1000, 10_000, 50_000} {
+	for _, ppm := range testenv.Sample([]int64{1000, 10_000, 50_000}, 1) {
 		t.Run(fmt.Sprint(ppm), func(t *testing.T) {
 			w := reference(t, *nodes)
 			w.updates = 10
@@ -215,6 +216,9 @@ func TestDeterminism(t *testing.T) {
 	for name, change := range map[string]func(w *world){
 		"again": func(*world) {}, "wire": func(w *world) { w.net.Wire = true }, "real": func(w *world) { w.net.Wire, w.net.RealCrypto = true, true },
 	} {
+		if name == "real" && !testenv.All() {
+			continue // real signatures take seconds
+		}
 		again, same := run(change)
 		require.Equal(t, events, same, name)
 		require.Equal(t, trace, again, name)

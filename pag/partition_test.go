@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -48,8 +49,8 @@ func TestMemberThatWasCutOff(t *testing.T) {
 		"sends": {Nodes: []protocols.NodeID{member}, OneWay: true},
 		"hears": {Nodes: others, Peers: []protocols.NodeID{member}, OneWay: true},
 	} {
-		for _, at := range []time.Duration{2050, 2400, 2800} {
-			for _, lasts := range []time.Duration{1000, 1400, 1900, 3000, 5500} {
+		for _, at := range testenv.Sample([]time.Duration{2050, 2400, 2800}, 1) {
+			for _, lasts := range testenv.Sample([]time.Duration{1000, 1400, 1900, 3000, 5500}, 2) {
 				t.Run(fmt.Sprintf("%s/%d+%d", name, at, lasts), func(t *testing.T) {
 					w := small(t)
 					f := links

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -21,7 +22,7 @@ var nodes = flag.Int("pag.nodes", 100, "nodes in the tests that compare with pub
 // few leaves out settings that differ little from others, unless somebody takes the time.
 func few[T any](settings []T) []T {
 	if *nodes < 1000 {
-		return settings[:3]
+		return settings[:testenv.Size(1, 3)]
 	}
 	return settings
 }
@@ -140,6 +141,9 @@ func TestFreeRiders(t *testing.T) {
 		{"hoard", 30, true, 0.9975},
 	} {
 		t.Run(fmt.Sprintf("%s %d%% evict=%v", c.attack, c.percent, c.evict), func(t *testing.T) {
+			if *nodes < 1000 && (c.percent != 10 || !c.evict) {
+				testenv.Campaign(t)
+			}
 			w := reference(t, *nodes)
 			w.updates, w.size, w.evict = 10, 20, c.evict
 			rides := func(id protocols.NodeID) bool { return int(id)*37%100 < c.percent }

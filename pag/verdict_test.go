@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -26,6 +27,7 @@ func (w *world) judge() func(v *Verdict) error {
 // changed.
 func TestFlippedBits(t *testing.T) {
 	long(t)
+	limit := testenv.Size(100, 3000) // flipped bits per verdict
 	seen := map[Offence]bool{}
 	for _, a := range append(Attacks(), protocols.Attack{Name: "silent"}) {
 		w := reference(t, 30)
@@ -40,8 +42,8 @@ func TestFlippedBits(t *testing.T) {
 			require.NoError(t, err)
 			flips := len(b) * 8
 			r := rand.New(rand.NewPCG(1, 2))
-			for i := range min(flips, 3000) {
-				if flips > 3000 {
+			for i := range min(flips, limit) {
+				if flips > limit {
 					i = r.IntN(flips)
 				}
 				c := slices.Clone(b)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/test/cluster"
@@ -57,6 +58,9 @@ func TestAttacks(t *testing.T) {
 		"a boosted backup":                    {"boost", 1, []protocols.NodeID{1}, nil, false, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "a slow master" {
+				testenv.Campaign(t)
+			}
 			w, n := play(t, cluster.Setup{F: c.f, Clients: 8, PerClient: 400, Liars: attackers(t, c.f, c.attack, c.set, c.who...)})
 			w.Finish(t, time.Minute)
 			for i := range w.N {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/test/cluster"
@@ -52,7 +53,7 @@ func (d *doubter) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 // The nodes change to a view in which one leads that lost its disk a moment ago, when it led nobody. It sends no
 // NEW-VIEW, and takes part again all the same.
 func TestNodeThatLearnsIsLeftLater(t *testing.T) {
-	for _, who := range []protocols.NodeID{1, 2} { // they lead the master and the other instance in view 1
+	for _, who := range testenv.Sample([]protocols.NodeID{1, 2}, 1) { // they lead the master and the other instance in view 1
 		wants := false
 		w, _ := play(t, cluster.Setup{Clients: 2, PerClient: 1000, Options: map[string]int64{"checkpoint": 8}, Replica: func(cfg *protocols.Config) []protocols.Node {
 			lanes := newReplica(cfg)

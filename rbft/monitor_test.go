@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/test/cluster"
@@ -336,6 +337,9 @@ func TestWhatIsMonitored(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if c.arrive(0) > 2 { // high request rates take seconds
+				testenv.Campaign(t)
+			}
 			s := perform(t, c.show, nil, nil)
 			if c.changes == 0 {
 				s.Run(t, c.lasts)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
@@ -373,7 +374,7 @@ func TestBackupsDoNotExecute(t *testing.T) {
 
 // 15: a backup whose primary proposes nothing costs nothing: no change, and no memory.
 func TestSilentBackup(t *testing.T) {
-	requests := 4000
+	requests := testenv.Size(500, 4000)
 	if testing.Short() {
 		requests = 500
 	}
@@ -417,6 +418,7 @@ func TestMasterCrash(t *testing.T) {
 
 // 22: clients come and go without anybody being accused.
 func TestDynamicLoad(t *testing.T) {
+	testenv.Campaign(t)
 	var plan []cluster.Shift
 	for i := range 50 {
 		ops := 100
@@ -436,6 +438,7 @@ func TestDynamicLoad(t *testing.T) {
 
 // 23 and 24: what the execution makes of requests, and how long it takes, is nobody's fault.
 func TestExecutionIsNotMeasured(t *testing.T) {
+	perClient := testenv.Size(25, 60)
 	for name, c := range map[string]struct {
 		app  func() protocols.Application
 		cost time.Duration
@@ -444,9 +447,12 @@ func TestExecutionIsNotMeasured(t *testing.T) {
 		"a millisecond each":     {cost: ms},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if c.cost == 0 {
+				testenv.Campaign(t)
+			}
 			n := newNotebook()
 			w := cluster.New(t, cluster.Setup{
-				Entry: Protocol(), Clients: 100, PerClient: 60, App: c.app, Options: map[string]int64{"checkpoint": 16},
+				Entry: Protocol(), Clients: 100, PerClient: perClient, App: c.app, Options: map[string]int64{"checkpoint": 16},
 				Config: func(k *netsim.Config) {
 					k.Observers = append(k.Observers, n)
 					k.Profile = &profile.Profile{Cores: 8, ScalePermille: 1000}
@@ -456,7 +462,7 @@ func TestExecutionIsNotMeasured(t *testing.T) {
 			w.Finish(t, time.Minute)
 			require.Empty(t, n.suspects)
 			require.Empty(t, n.changes)
-			require.Equal(t, 100*60, n.executed[0])
+			require.Equal(t, 100*perClient, n.executed[0])
 		})
 	}
 }
@@ -468,6 +474,7 @@ func (rejecting) Apply([]byte, protocols.Verify) []byte { return []byte("refused
 
 // 28: a node that was cut off during a change is in the same views as the others afterwards.
 func TestLaggardFollowsChange(t *testing.T) {
+	testenv.Campaign(t)
 	silent := func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if p, ok := m.(*pbft.PrePrepare); ok && env.Path() == "i0" && p.View == 0 && env.Now() > protocols.Time(time.Second) {
 			return nil
@@ -527,6 +534,7 @@ func TestNodesAreNotFlattened(t *testing.T) {
 
 	// A client signs a request far ahead and then many old ones, which will never be executed.
 	t.Run("requests that their client is past", func(t *testing.T) {
+		testenv.Campaign(t)
 		sent := make(map[protocols.NodeID]int)
 		w, n := play(t, cluster.Setup{
 			Clients: 3, PerClient: 900, Options: map[string]int64{"checkpoint": 8},

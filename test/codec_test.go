@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/baseline"
 	"github.com/edgebft/edgebft/protocols"
@@ -102,7 +103,7 @@ func agentTypes(t testing.TB) []*protocols.MessageType {
 func TestEveryMessageSurvivesItsCodec(t *testing.T) {
 	eachMessageType(t, func(t *testing.T, mt *protocols.MessageType) {
 		r := rand.New(rand.NewPCG(uint64(mt.Tag), 1))
-		for i := range 200 {
+		for i := range testenv.Size(20, 200) {
 			m := mt.New()
 			if i > 0 { // the first one stays empty
 				fill(reflect.ValueOf(m).Elem(), r)

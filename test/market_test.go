@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
@@ -283,6 +284,9 @@ func TestStoriesThroughProtocols(t *testing.T) {
 				continue // the number of replicas is nothing to the state machine
 			}
 			t.Run(sys.String()+", "+st.Name, func(t *testing.T) {
+				if sys.f > 1 || st.Name != "AC13" {
+					testenv.Campaign(t)
+				}
 				proposals := make(map[int64]uint64)
 				for _, way := range []struct {
 					name  string
@@ -348,7 +352,7 @@ func TestReplayUnderFaults(t *testing.T) {
 		script
 		recovers, restores bool
 	}
-	for _, sys := range systems {
+	for i, sys := range systems {
 		incidents := []incident{
 			{"nothing", script{}, false, false},
 			{"a replica restarts from its log", script{after: middle, then: crash(50*time.Millisecond, false, 1)}, false, false},
@@ -362,7 +366,8 @@ func TestReplayUnderFaults(t *testing.T) {
 			name := fmt.Sprintf("replica %d is killed between the bond-mode close and the payment", r)
 			incidents = append(incidents, incident{name, script{after: closed, then: crash(3*time.Second, false, r)}, r == 0, false})
 		}
-		for _, incident := range incidents {
+		// The quick tests give each system a different incident.
+		for _, incident := range testenv.Size(incidents[(i+1)%len(incidents):][:1], incidents) {
 			t.Run(sys.String()+", "+incident.name, func(t *testing.T) {
 				sc := incident.script
 				sc.system, sc.real = sys, true

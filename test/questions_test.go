@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/abstract/composition"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
@@ -44,6 +45,9 @@ func TestFloodOfQuestionsLeavesThroughput(t *testing.T) {
 		xpaxos.Protocol(), composition.AZyzzyva(pbft.Protocol()),
 	} {
 		t.Run(e.Name, func(t *testing.T) {
+			if e.Name != "pbft" && e.Name != "xpaxos" {
+				testenv.Campaign(t)
+			}
 			t.Parallel()
 			answered := func(liars map[protocols.NodeID]protocols.Adversary) int {
 				net := cluster.OneHop()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/arrival"
@@ -28,7 +29,7 @@ func TestEveryApplicationAssembles(t *testing.T) {
 	require.Len(t, docs, len(names))
 	for _, a := range Apps() {
 		require.Contains(t, names, a.Name)
-		for _, kind := range []string{Open, Closed} {
+		for _, kind := range testenv.Sample([]string{Open, Closed}, 1) {
 			s := Spec{App: a.Name, Kind: kind, Keys: 50, Zipf: a.Zipf, Timeout: time.Second}
 			if kind == Open {
 				s.Arrivals = arrival.Config{Kind: arrival.Poisson, Rate: 100 * arrival.PerSecond}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/protocols"
@@ -201,7 +202,7 @@ func sizes(x *Replica) map[string]int {
 // A run ten times as long needs no more memory, with views that change all the time and a client
 // that has to ask again, and no longer log.
 func TestMemoryIsFlat(t *testing.T) {
-	for _, detect := range []int64{0, 1} {
+	for _, detect := range testenv.Sample([]int64{0, 1}, 1) {
 		whims := actors{}
 		for id := range protocols.NodeID(3) {
 			var acts []act

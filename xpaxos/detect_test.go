@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -245,7 +246,7 @@ func TestOriginOfTheOwnLogStays(t *testing.T) {
 // A primary shows a proposal that nobody has the batch of, or one far up: that stops no view.
 func TestProposalOfNothing(t *testing.T) {
 	for f := 1; f <= 2; f++ {
-		for _, above := range []uint64{1, 100, 10_000} {
+		for _, above := range testenv.Sample([]uint64{1, 100, 10_000}, 2) {
 			w := try(t, setup{F: f, Clients: 2, PerClient: 30, Liars: actors{0: liar{acts: []act{lapse(20*hop, func(auth protocols.Auth, x *Replica) {
 				s := x.open(x.prepared + above)
 				s.proposed, s.view, s.digest = true, x.view, protocols.Digest{7}
@@ -346,7 +347,7 @@ func TestAccusations(t *testing.T) {
 				c.Kind = other
 				require.Equal(t, other == kind, s.believes(c), AccusationName(other))
 			}
-			for i := 0; i < len(proof); i += 1 + len(proof)/500 {
+			for i := 0; i < len(proof); i += 1 + len(proof)/testenv.Size(50, 500) {
 				b := slices.Clone(proof)
 				b[i] ^= 1 << (i % 8)
 				frames(t, s, b)
@@ -473,7 +474,7 @@ func TestWrongAccusationsAreReported(t *testing.T) {
 // anybody of, whatever the view changes, and what checkpoints dropped is not lost. The observer
 // of the protocol reports any accusation.
 func TestNoBenignReplicaIsAccused(t *testing.T) {
-	const seeds = 200
+	seeds := testenv.Size(20, 200)
 	checkpoints, views := 0, 0
 	for seed := range uint64(seeds) {
 		r := rand.New(rand.NewPCG(seed, 25))
@@ -497,8 +498,10 @@ func TestNoBenignReplicaIsAccused(t *testing.T) {
 		checkpoints += w.sent("CHKPT")
 		views += len(w.begun)
 	}
-	require.Greater(t, checkpoints, 10*seeds)
-	require.Greater(t, views, seeds)
+	if testenv.All() {
+		require.Greater(t, checkpoints, 10*seeds)
+		require.Greater(t, views, seeds)
+	}
 }
 
 // An active replica that confirms something else ends the view.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -124,7 +125,7 @@ func TestReplacedDisk(t *testing.T) {
 // Disks may be lost one after the other, until none is the first one, at any time and while messages are
 // late and others restart. What clients were told stays.
 func TestDisksLostInTurn(t *testing.T) {
-	for seed := range uint64(25) {
+	for seed := range testenv.Size[uint64](2, 25) {
 		r := rand.New(rand.NewPCG(seed, 27))
 		f := 1 + r.IntN(2)
 		all := protocols.Replicas(2*f + 1)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/largestate"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/test/cluster"
 	"github.com/edgebft/edgebft/workloads/micro"
@@ -56,7 +57,7 @@ func TestCatchingUpUnderLoad(t *testing.T) {
 	app := func() protocols.Application {
 		return largestate.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: 24 << 20, Most: new(atomic.Int64)}
 	}
-	for _, interval := range []int64{1, 4} { // with 1 the transfer also outlasts the checkpoints that it aims at
+	for _, interval := range testenv.Sample([]int64{1, 4}, 1) { // with 1 the transfer also outlasts the checkpoints that it aims at
 		log = nil
 		w := play(t, setup{Clients: 4, PerClient: 1 << 20, App: app, Options: map[string]int64{"checkpoint": interval, "batch_max": 1}, Config: log.Watch}, wiped)
 		w.Run(t, 2*time.Second)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -83,7 +84,7 @@ func TestOnlyGoodGroupIsTheLast(t *testing.T) {
 // Without Byzantine replicas nothing diverges, however slow the network is and whoever
 // crashes with its disk; and when it is over, things go on.
 func TestSlowAndCrashing(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testenv.Size[uint64](5, 20) {
 		r := rand.New(rand.NewPCG(seed, 12))
 		f := 1 + r.IntN(2)
 		all := protocols.Replicas(2*f + 1)

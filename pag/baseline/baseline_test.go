@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/pag"
@@ -125,7 +126,7 @@ func fabric(c *pag.Config) protocols.Node  { return NewLedger(c, Fabric()) }
 
 // TestEpidemic compares with the numbers of a model of an epidemic without any protocol.
 func TestEpidemic(t *testing.T) {
-	for _, c := range []struct {
+	for _, c := range testenv.Sample([]struct {
 		n, f, window     int
 		delivery, rounds float64 // 0 rounds: 99 % are never reached
 		copies           float64
@@ -135,7 +136,7 @@ func TestEpidemic(t *testing.T) {
 		{1000, 3, 2, 0.9975, 7.0, 1.56},
 		{1000, 5, 1, 0.993, 5.3, 1.69},
 		{1000, 5, 2, 1, 5.0, 2.03},
-	} {
+	}, 1) {
 		t.Run(fmt.Sprintf("n=%d f=%d W=%d", c.n, c.f, c.window), func(t *testing.T) {
 			got := world{n: c.n, f: c.f, window: c.window, rounds: 15, size: 10_000, node: offered}.run(t)
 			t.Logf("%+v", got)
@@ -154,7 +155,7 @@ func TestEpidemic(t *testing.T) {
 // TestFreeRiders: nobody notices them, and the more there are, the fewer updates arrive. (An
 // update may meet free riders only, and not spread at all.)
 func TestFreeRiders(t *testing.T) {
-	for _, riders := range []int{10, 20, 30, 50} {
+	for _, riders := range testenv.Sample([]int{10, 20, 30, 50}, 1) {
 		got := world{n: 1000, f: 3, window: 2, rounds: 20, size: 10, riders: riders, node: plain}.run(t)
 		want := 1.0
 		for range 100 { // s = 1 - e^(-f W s (1-x))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag/roster"
 	"github.com/edgebft/edgebft/protocols"
@@ -22,11 +23,11 @@ import (
 // any more, also where others send it something false.
 func TestCatchUp(t *testing.T) {
 	const edges, total = 16, 600
-	for _, c := range []struct {
+	for _, c := range testenv.Sample([]struct {
 		name  string
 		block uint64
 		state bool
-	}{{"blocks", 50, false}, {"state", 10, true}} {
+	}{{"blocks", 50, false}, {"state", 10, true}}, 1) {
 		t.Run(c.name, func(t *testing.T) {
 			s := setup{Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 1000}, edges: edges, block: c.block, liars: map[protocols.NodeID]protocols.Adversary{}}
 			s.Config = func(cfg *netsim.Config) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"
@@ -53,7 +54,7 @@ func attack(t testing.TB, name string) protocols.Adversary {
 // one validator and a fifth of the edge nodes do.
 func TestEdgesFollow(t *testing.T) {
 	const edges, block, total = 40, 50, 500
-	for _, c := range []struct {
+	for _, c := range testenv.Sample([]struct {
 		name   string
 		dead   bool
 		liar   protocols.Adversary // validator 2
@@ -65,7 +66,7 @@ func TestEdgesFollow(t *testing.T) {
 		{name: "free riders", riders: "hoard", rounds: 12, blamed: "unbalanced"},
 		{name: "a dead validator", dead: true, rounds: 16},
 		{name: "a validator that lies", liar: liar{}, rounds: 16, blamed: "bad-serve"},
-	} {
+	}, 1) {
 		t.Run(c.name, func(t *testing.T) {
 			rides := func(i int) bool { return c.riders != "" && i%5 == 2 }
 			s := setup{Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 1000}, edges: edges, block: block, liars: map[protocols.NodeID]protocols.Adversary{}}

@@ -14,6 +14,7 @@ import (
 	"filippo.io/edwards25519"
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -41,7 +42,7 @@ func claims(n, keys int) []claim {
 // Whatever is bad in a batch is found, and nothing else is called bad.
 func TestBatchesFindWhatIsBad(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
-	for range 200 {
+	for range testenv.Size(20, 200) {
 		list := claims(1+r.IntN(40), 1+r.IntN(5))
 		var want []int
 		for i := range list {

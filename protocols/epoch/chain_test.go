@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -59,7 +60,7 @@ func TestLongChains(t *testing.T) {
 		last, err := Prove(c.founding, links, a)
 		require.NoError(t, err)
 		require.EqualValues(t, len(links), last.Epoch)
-		for _, at := range []int{0, 1, 30, maxLinks, maxLinks + 1, len(links) - 1} {
+		for _, at := range testenv.Sample([]int{0, 1, 30, maxLinks, maxLinks + 1, len(links) - 1}, 2) {
 			for name, spoil := range map[string]func(l *Link){
 				"state":   func(l *Link) { l.State[0]++ },
 				"signers": func(l *Link) { l.Signers = l.Signers[1:] },

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/internal/zoo"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/profile"
@@ -253,7 +254,7 @@ func TestKillAllAfterReply(t *testing.T) {
 // A replica is killed at each moment around its votes, with a disk that takes time. It never votes twice in a view, which the simulator watches.
 // When all are killed after a reply, the operation is still there.
 func TestKills(t *testing.T) {
-	for _, e := range []protocols.Entry{HotStuff(), Jolteon(), Kauri()} {
+	for _, e := range testenv.Sample([]protocols.Entry{HotStuff(), Jolteon(), Kauri()}, 1) {
 		for at := cluster.Hop; at < 24*cluster.Hop; at += 700 * time.Microsecond {
 			for _, victims := range []protocols.Group{{1}, protocols.Replicas(4)} {
 				var log cluster.Events

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/test/cluster"
@@ -37,7 +38,7 @@ func partition(at, d time.Duration, ids ...protocols.NodeID) netsim.Fault {
 
 // Two replicas time out alone, one long after the other. Both vote again, and their TIMEOUTs do not add up to f+1.
 func TestReplicaResumesAfterLoneTimeout(t *testing.T) {
-	for _, e := range []protocols.Entry{Kauri(), HotStuff()} {
+	for _, e := range testenv.Sample([]protocols.Entry{Kauri(), HotStuff()}, 1) {
 		options := brisk(e)
 		options["batch_max"] = 1 // so that every replica always has uncommitted requests, and a timer
 		if e.Name == "hotstuff" {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/test/cluster"
@@ -16,7 +17,7 @@ import (
 // One block occupies the leader's uplink for several times the default timeout. The first burst costs Kauri its tree,
 // to which it has to return.
 func TestTimeoutAdaptsToThinLinks(t *testing.T) {
-	for _, e := range []protocols.Entry{HotStuff(), Jolteon(), Kauri()} {
+	for _, e := range testenv.Sample([]protocols.Entry{HotStuff(), Jolteon(), Kauri()}, 1) {
 		answers := func(options map[string]int64) (n int) {
 			for seed := range uint64(3) { // one run has only about ten full blocks
 				net := cluster.OneHop()

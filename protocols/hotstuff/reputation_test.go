@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/internal/zoo"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
@@ -21,7 +22,7 @@ func rotating() []protocols.Entry { return []protocols.Entry{HotStuff(), Jolteon
 
 // Whichever replica crashes, and whenever, it costs at most two timeouts, once.
 func TestReputationSkipsADeadReplica(t *testing.T) {
-	for _, e := range rotating() {
+	for _, e := range testenv.Sample(rotating(), 1) {
 		healthy := answersIn(t, cluster.New(t, cluster.Setup{Entry: e, Clients: 2, PerClient: 1 << 20}), 100*ms)
 		for id := range protocols.NodeID(4) {
 			for at := time.Duration(0); at < 30*ms; at += 9 * ms {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -42,7 +43,7 @@ func TestReaders(t *testing.T) {
 		})},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			for seed := range uint64(3) {
+			for seed := range testenv.Size[uint64](1, 3) {
 				s := setup{n: n, f: 1, clients: clients, perClient: perClient, seed: seed, options: quick(), config: c.config}
 				s.options["block"] = block
 				s.options["snapshot_every"] = 1 + 24*int64(seed%2)
@@ -98,14 +99,14 @@ func TestReadersMissNothingThatWasBeingCertified(t *testing.T) {
 // reader must get them all, also after an outage of all replicas.
 func TestReadersOfShortBlocks(t *testing.T) {
 	const clients, perClient, total = 48, 20, 960
-	for _, c := range []struct {
+	for _, c := range testenv.Sample([]struct {
 		name   string
 		config func(*netsim.Config)
 	}{
 		{name: "no fault"},
 		{name: "a restart", config: crash(20*time.Millisecond, 20*time.Millisecond, false, 2)},
 		{name: "all restart", config: crash(20*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
-	} {
+	}, 1) {
 		t.Run(c.name, func(t *testing.T) {
 			for _, every := range []int64{100, 16384} { // requests between snapshots
 				s := setup{n: 4, f: 1, clients: clients, perClient: perClient, options: quick(), config: c.config}
@@ -161,7 +162,7 @@ func TestALateReaderGetsTheState(t *testing.T) {
 			return m
 		})
 	}
-	for _, c := range []struct {
+	for _, c := range testenv.Sample([]struct {
 		name   string
 		config func(*netsim.Config)
 		liar   protocols.Adversary // replica 2
@@ -175,9 +176,9 @@ func TestALateReaderGetsTheState(t *testing.T) {
 			c.Data[len(c.Data)/2] ^= 1
 		})},
 		{name: "a replica that promises more", liar: state(func(c *smr.StateChunk) { c.Chunks++ })},
-	} {
+	}, 3) {
 		t.Run(c.name, func(t *testing.T) {
-			for seed := range uint64(6) {
+			for seed := range testenv.Size[uint64](1, 6) {
 				s := setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: quick(), config: c.config}
 				s.options["block"] = 1
 				if c.liar != nil {

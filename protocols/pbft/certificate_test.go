@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -109,7 +110,7 @@ func TestCertificates(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inside := 0
-			for seed := range uint64(4) {
+			for seed := range testenv.Size[uint64](1, 4) {
 				seen := &certified{roots: map[uint64]protocols.Digest{}, events: map[protocols.NodeID]int{}}
 				real := false
 				s := setup{n: n, f: f, clients: clients, perClient: perClient, seed: seed, options: quick(), config: func(cfg *netsim.Config) {
@@ -164,7 +165,9 @@ func TestCertificates(t *testing.T) {
 				require.GreaterOrEqual(t, len(byApplied), 8)
 				inside += seen.inside
 			}
-			require.True(t, inside > 0 || !c.away, "no state was transferred inside a block")
+			if testenv.All() {
+				require.True(t, inside > 0 || !c.away, "no state was transferred inside a block")
+			}
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -19,7 +20,7 @@ import (
 // it was asked for, and another cluster goes on from it.
 func TestCopies(t *testing.T) {
 	const perClient, clients = 200, 8
-	for _, c := range []struct {
+	for _, c := range testenv.Sample([]struct {
 		name    string
 		begin   time.Duration // of the copy
 		config  func(*netsim.Config)
@@ -47,9 +48,9 @@ func TestCopies(t *testing.T) {
 			}
 			return m
 		})},
-	} {
+	}, 1) {
 		t.Run(c.name, func(t *testing.T) {
-			for seed := range uint64(3) {
+			for seed := range testenv.Size[uint64](1, 3) {
 				s := setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: quick(), config: c.config, keepers: protocols.Group{protocols.FirstAgent}}
 				if c.liar != nil {
 					s.adversaries = map[protocols.NodeID]protocols.Adversary{3: c.liar}

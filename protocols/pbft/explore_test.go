@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/explore"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
@@ -24,12 +25,18 @@ func TestPrioritiesFindMistakes(t *testing.T) {
 		"pbft-few-checkpoints": 10, "pbft-hoarder": 100,
 	}
 	for name, seeds := range within {
-		t.Run(name, func(t *testing.T) { find(t, name, 1, seeds, "pctcp") })
+		t.Run(name, func(t *testing.T) {
+			if seeds > 20 {
+				testenv.Campaign(t)
+			}
+			find(t, name, 1, seeds, "pctcp")
+		})
 	}
 }
 
 // Exploration finds every rule of PBFT that is broken on purpose.
 func TestExplorationFindsMistakes(t *testing.T) {
+	testenv.Campaign(t)
 	first := map[string]int64{"pbft-many-replies": 5000} // only one of several thousand schedules shows it
 	for _, m := range pbft.Mistakes() {
 		t.Run(m.Name, func(t *testing.T) { find(t, m.Name, max(first[m.Name], 1), *seeds) })

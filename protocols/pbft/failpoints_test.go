@@ -13,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/explore"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
@@ -58,6 +59,7 @@ func TestOnlyAPointRevealsTheBug(t *testing.T) {
 // Every registered point is reached, and makes its rare thing happen, in some of the
 // schedules that exploration draws; and PBFT survives all of them.
 func TestEveryPointFires(t *testing.T) {
+	testenv.Campaign(t)
 	sp, err := explore.NewSpace(run.Catalog(), "pbft")
 	require.NoError(t, err)
 	camp := explore.Campaign{Space: sp, NewRunner: func() explore.Runner { return explore.NewSimulator(run.Catalog()) }, First: 1, Seeds: *seeds}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/internal/zoo"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/profile"
@@ -97,7 +98,7 @@ func TestFaults(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			for seed := range uint64(5) {
+			for seed := range testenv.Size[uint64](1, 5) {
 				s := setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: quick(), config: c.config, top: c.top}
 				if seed%2 == 1 {
 					s.options["snapshot_every"] = 25
@@ -137,7 +138,7 @@ func TestCatchUp(t *testing.T) {
 // recovered, and are killed with their disks in between; in the end all are killed.
 func TestFaultsOneAfterTheOther(t *testing.T) {
 	const clients, perClient = 3, 1500
-	for seed := range uint64(4) {
+	for seed := range testenv.Size[uint64](1, 4) {
 		options := quick()
 		options["view_change_timeout_max"] = int64(300 * time.Millisecond)
 		options["snapshot_every"] = []int64{25, 16384}[seed%2]
@@ -167,6 +168,7 @@ func TestFaultsOneAfterTheOther(t *testing.T) {
 
 // Ten times as many requests leave as much in every table.
 func TestTablesStayBounded(t *testing.T) {
+	testenv.Campaign(t)
 	w := newWorld(t, setup{n: 4, f: 1, clients: 4, perClient: 2500, options: quick()})
 	size := func() int {
 		o := w.orderers[1]
@@ -305,9 +307,12 @@ func TestMutationsAreCaught(t *testing.T) {
 		}
 		t.Run(c.name, func(t *testing.T) {
 			caught := ""
-			for phase := range 40 {
+			for phase := range testenv.Size(2, 40) {
 				require.Empty(t, violations(t, func(*Orderer) zoo.Rule { return zoo.Rule{} }, phase), "control, phase %d", phase)
-				if v := violations(t, c.bug, phase); len(v) > 0 && caught == "" {
+				if caught != "" {
+					continue
+				}
+				if v := violations(t, c.bug, phase); len(v) > 0 {
 					caught = fmt.Sprintf("phase %d: %s: %s", phase, v[0].Invariant, v[0].Detail)
 				}
 			}
@@ -325,7 +330,7 @@ func TestEncodingChangesNothing(t *testing.T) {
 	lossy := cluster.OneHop()
 	lossy.Paths[0][0].LossPPM = 100_000
 	fetched := uint64(0)
-	for seed := range uint64(6) {
+	for seed := range testenv.Size[uint64](1, 6) {
 		run := func(wire bool) netsim.Stats {
 			options := quick()
 			options["snapshot_every"] = 20
@@ -346,5 +351,7 @@ func TestEncodingChangesNothing(t *testing.T) {
 			require.Equal(t, objects.Node(id).Ops, bytes.Node(id).Ops, "seed %d, replica %d", seed, id)
 		}
 	}
-	require.NotZero(t, fetched)
+	if testenv.All() {
+		require.NotZero(t, fetched)
+	}
 }

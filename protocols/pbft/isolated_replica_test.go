@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/test/cluster"
@@ -16,6 +17,7 @@ import (
 // A replica that was cut off while a client waited for it has left the view. The others go on without it, and
 // still it takes part again after a while.
 func TestLonerIsFollowed(t *testing.T) {
+	testenv.Campaign(t)
 	options := quick()
 	options["view_change_timeout_max"] = int64(300 * time.Millisecond)
 	for loner := range protocols.NodeID(4) {
@@ -57,6 +59,7 @@ func TestLonerIsFollowedForYears(t *testing.T) {
 
 // Who pretends to be one is followed a few times only.
 func TestPretendedLonersAreLeft(t *testing.T) {
+	testenv.Campaign(t)
 	options := quick()
 	options["view_change_timeout_max"] = int64(300 * time.Millisecond)
 	var w *world

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -16,7 +17,7 @@ import (
 // Replicas that lose their disks one after the other vote again although nobody asks for anything, whoever
 // leads, and are killed in between. Then f others may crash for good.
 func TestIdleClusterTakesLearnersBack(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testenv.Size[uint64](2, 20) {
 		r := rand.New(rand.NewPCG(seed, 11))
 		f := 1 + r.IntN(2)
 		n := 3*f + 1

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -89,6 +90,9 @@ func TestRecoveredReplicaIsNotBoundByItsFormerLife(t *testing.T) {
 		twice, late bool
 	}{{name: "lost once"}, {name: "lost twice", twice: true}, {name: "under way for long", late: true}} {
 		t.Run(c.name, func(t *testing.T) {
+			if c.twice {
+				testenv.Campaign(t)
+			}
 			s := newScript(t, 4, 1, map[string]int64{"checkpoint": 1, "windows": 2})
 			ts := uint64(0)
 			again := func(lose bool) {
@@ -241,7 +245,7 @@ func TestOldViewChangeOfAReplicaThatWasNotAsked(t *testing.T) {
 // A liar that answers QUERY-STABLE neither lets a replica that lost its disk vote too
 // early nor keeps it silent for ever.
 func TestLiesAboutTheReachedSlot(t *testing.T) {
-	for _, reached := range []uint64{0, 5, 6 + 3, 1 << 63, ^uint64(0) - 2, ^uint64(0)} {
+	for _, reached := range testenv.Sample([]uint64{0, 5, 6 + 3, 1 << 63, ^uint64(0) - 2, ^uint64(0)}, 2) {
 		s := newScript(t, 7, 2, map[string]int64{"checkpoint": 1, "windows": 2}, 5)
 		serve(s, 0, 1, 5)
 		s.crash(6)
@@ -269,7 +273,7 @@ func TestLiesAboutTheReachedSlot(t *testing.T) {
 // View changes without progress do not make the log grow, whether or not the state at
 // the last stable checkpoint is durable, and what they leave in it is enough to go on.
 func TestLogOfAnIdleCluster(t *testing.T) {
-	for _, every := range []int64{1000, 1} {
+	for _, every := range testenv.Sample([]int64{1000, 1}, 1) {
 		for _, enter := range []bool{true, false} { // the views that are left for begin, or do not
 			s := newScript(t, 4, 1, map[string]int64{"snapshot_every": every})
 			serve(s, 0, 1, 6)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/micro"
@@ -71,6 +72,9 @@ func TestTransferFromLiars(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "rubbish" {
+				testenv.Campaign(t)
+			}
 			asked := false
 			for life := range uint32(4) { // whichever holder it begins with
 				s := behind(t, 10, nil)
@@ -301,7 +305,7 @@ func jumped(t *testing.T, proven, last uint64) *script {
 // fetched it keeps its log until more have it, or no two quorums could agree any more on
 // where a view begins.
 func TestFetchedStateIsNotStable(t *testing.T) {
-	for _, c := range []struct{ proven, last uint64 }{{0, 4}, {0, 8}, {4, 8}, {4, 12}, {8, 16}} {
+	for _, c := range testenv.Sample([]struct{ proven, last uint64 }{{0, 4}, {0, 8}, {4, 8}, {4, 12}, {8, 16}}, 1) {
 		for _, restart := range []bool{false, true} {
 			s := jumped(t, c.proven, c.last)
 			require.Zero(t, s.o(1).h)

@@ -11,11 +11,13 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/explore"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols/raft"
 )
 
 // Exploration finds these with one strategy, within so many schedules.
 func TestExplorationFindsMistakes(t *testing.T) {
+	testenv.Campaign(t)
 	c := run.Catalog()
 	c.Registry = catalog.WithMistakes()
 	for name, within := range map[string]struct {

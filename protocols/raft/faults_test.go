@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/internal/zoo"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/profile"
@@ -74,7 +75,7 @@ func TestFaults(t *testing.T) {
 		{name: "five per cent loss", lossy: true, config: func(c *netsim.Config) { c.Transport = netsim.Datagram }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			for seed := range uint64(6) {
+			for seed := range testenv.Size[uint64](1, 6) {
 				s := setup{n: 3, clients: clients, perClient: perClient, seed: seed, options: quick(), config: c.config}
 				if c.lossy {
 					s.top = lossy
@@ -116,7 +117,7 @@ func TestCatchUpBySnapshot(t *testing.T) {
 // A follower that needs a state can get it from a leader that has restarted and, with the others down, cannot
 // make a newer one.
 func TestCatchUpFromARestartedLeader(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range testenv.Size[uint64](1, 6) {
 		w := newWorld(t, setup{n: 3, clients: 4, perClient: 200, options: quick(), seed: seed, config: func(c *netsim.Config) {
 			partition(30*time.Millisecond, 300*time.Millisecond, ids{2}, ids{0, 1})(c)
 			crash(310*time.Millisecond, 0, false, 1)(c)
@@ -148,7 +149,7 @@ func TestWhoHearsNoLeader(t *testing.T) {
 // Where every request makes a new state, and a state takes many messages, a replica that
 // was away gets one all the same, while the load goes on, and stays with the others.
 func TestCatchUpWithStatesThatFollowEachOther(t *testing.T) {
-	for seed, reply := range []int{100_000, 300_000} {
+	for seed, reply := range testenv.Sample([]int{100_000, 300_000}, 1) {
 		options := quick()
 		options["checkpoint"], options["snapshot_every"], options["trailing"] = 1, 1, 0
 		w := newWorld(t, setup{n: 3, clients: 4, perClient: 1 << 20, reply: reply, seed: uint64(seed), options: options, config: crash(30*time.Millisecond, 100*time.Millisecond, seed == 0, 2)})
@@ -168,6 +169,7 @@ func TestCatchUpWithStatesThatFollowEachOther(t *testing.T) {
 // recovered, and are killed with their disks in between; in the end all are killed. What
 // is not synced yet is lost.
 func TestFaultsOneAfterTheOther(t *testing.T) {
+	testenv.Campaign(t)
 	const clients, perClient = 3, 1000
 	for seed := range uint64(6) {
 		options := quick()

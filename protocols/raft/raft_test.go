@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/internal/zoo"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
@@ -65,7 +66,7 @@ func TestCommonCaseCountsAndDelays(t *testing.T) {
 // A client that asks again before the answer can be there is answered once and gets its
 // operation executed once, whoever it asks and whoever leads.
 func TestDuplicatesAreExecutedOnce(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range testenv.Size[uint64](1, 4) {
 		options := quick()
 		options["client_timeout"], options["client_timeout_max"] = int64(2*time.Millisecond), int64(2*time.Millisecond)
 		w := newWorld(t, setup{n: 3, clients: 3, perClient: 40, seed: seed, options: options, config: crash(40*time.Millisecond, 60*time.Millisecond, false, 0)})
@@ -96,6 +97,7 @@ func TestRequestsInTheNameOfOthersAreRefused(t *testing.T) {
 
 // Ten times as many requests leave as much in every table, and in the log.
 func TestMemoryStaysBounded(t *testing.T) {
+	testenv.Campaign(t)
 	w := newWorld(t, setup{n: 3, clients: 4, perClient: 2500, options: quick()})
 	size := func() int {
 		o := w.orderers[1]
@@ -152,7 +154,7 @@ func TestVotesAreDurable(t *testing.T) {
 // Raft withstands no lies, but whatever a peer says, nobody panics: at worst a replica
 // stops, and says why.
 func TestGarbageStopsAtMost(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range testenv.Size[uint64](2, 40) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		number := func(v *uint64) {
 			switch r.IntN(6) {

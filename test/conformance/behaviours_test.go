@@ -277,7 +277,10 @@ var hosts = []struct {
 func TestBehaviours(t *testing.T) {
 	t.Parallel()
 	everywhere(t, func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host) {
-		for _, b := range behaviours {
+		for i, b := range behaviours {
+			if quickTCP(name) && i > 0 || !quickTCP(name) && !selected(e, i, 10) {
+				continue
+			}
 			if (testing.Short() || sampled(name, e)) && !b.spec.races {
 				continue
 			}
@@ -300,7 +303,10 @@ func TestLiars(t *testing.T) {
 		if e.FaultModel == protocols.Crash {
 			return
 		}
-		for _, attack := range append(adversary.All(e.Messages()), e.Attacks...) {
+		for i, attack := range append(adversary.All(e.Messages()), e.Attacks...) {
+			if quickTCP(name) || !selected(e, i, 8) {
+				continue
+			}
 			if attack.Copies > 1 || testing.Short() && attack.Name != "flood" || sampled(name, e) && attack.Name != "traitor" {
 				continue
 			}
@@ -313,6 +319,11 @@ func TestLiars(t *testing.T) {
 			})
 		}
 	})
+}
+
+// quickTCP reports whether name is a TCP host in the quick tests, which run only the first, fault-free behaviour there.
+func quickTCP(name string) bool {
+	return !full() && !testing.Short() && strings.HasSuffix(name, "/tcp/")
 }
 
 // sampled reports whether only some cases run, for the time that signatures take: those of a rival over TCP, unless -protocol names it.

@@ -73,12 +73,17 @@ func TestMessagesHaveOneEncoding(t *testing.T) {
 		require.NoError(t, err)
 		tables[name] = e.Messages()
 	}
+	rounds := 30
+	if full() {
+		rounds = 400
+	}
 	for name, table := range tables {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			r := rand.New(rand.NewPCG(1, 2))
 			for _, mt := range table.Types() {
 				taken, other := 0, 0
-				for range 400 {
+				for range rounds {
 					m := mt.New()
 					fill(r, reflect.ValueOf(m).Elem(), 0)
 					b, err := m.MarshalMsg(nil)
@@ -96,8 +101,10 @@ func TestMessagesHaveOneEncoding(t *testing.T) {
 					require.NoError(t, err)
 					require.True(t, bytes.Equal(b, again), "%s: %x is taken for %x", mt.Name, b, again)
 				}
-				require.NotZero(t, taken, mt.Name)
-				require.NotZero(t, other, mt.Name)
+				if full() {
+					require.NotZero(t, taken, mt.Name)
+					require.NotZero(t, other, mt.Name)
+				}
 			}
 		})
 	}

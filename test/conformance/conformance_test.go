@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,10 +17,22 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 var only = flag.String("protocol", "", "test only this protocol")
+
+// full reports whether the tests run at their full size, which -protocol also requests.
+func full() bool { return testenv.All() || *only != "" }
+
+// selected reports whether case i runs for a protocol. The quick tests run one case in every stride, at an offset that
+// depends on the protocol. A run with -short makes its own selection.
+func selected(e *protocols.Entry, i, stride int) bool {
+	return full() || testing.Short() || i%stride == slices.Index(protocolNames(), e.Name)%stride
+}
+
+var protocolNames = sync.OnceValue(func() []string { return run.Catalog().Registry.Names() })
 
 // script is one thing that a protocol must survive.
 type script struct {
@@ -152,7 +165,10 @@ func TestProtocolsSurvive(t *testing.T) {
 	}
 	t.Parallel()
 	eachProtocol(t, func(t *testing.T, e *protocols.Entry) {
-		for _, sc := range scripts {
+		for i, sc := range scripts {
+			if !selected(e, i, 16) {
+				continue
+			}
 			keys := sc.keys
 			if sc.tight {
 				var set []string
@@ -173,7 +189,7 @@ func TestProtocolsSurvive(t *testing.T) {
 			t.Run(sc.name, func(t *testing.T) {
 				t.Parallel()
 				seeds := 3
-				if *only == "" && (catalog.IsRival(e.Name) || catalog.IsSingleInstance(e) || strings.HasPrefix(sc.name, "marketplace")) { // the ledger takes most of the time
+				if !full() || *only == "" && (catalog.IsRival(e.Name) || catalog.IsSingleInstance(e) || strings.HasPrefix(sc.name, "marketplace")) { // the ledger takes most of the time
 					seeds = 1
 				}
 				for seed := 1; seed <= seeds; seed++ {
@@ -210,9 +226,14 @@ func TestProtocolsAreDeterministic(t *testing.T) {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}
 	eachProtocol(t, func(t *testing.T, e *protocols.Entry) {
+		t.Parallel()
 		faults := "duration: 600ms, faults: [{kind: crash, at: 200ms, for: 100ms, nodes: [0]}, {kind: partition, at: 400ms, for: 100ms, groups: [[1]]}]"
 		want := simulate(t, e, faults, 5).Sim.TraceHash
-		for _, keys := range []string{"", ", wire: true", ", crypto: real", ", wire: true, crypto: real"} {
+		variants := []string{"", ", wire: true", ", crypto: real", ", wire: true, crypto: real"}
+		if !full() && e.Name != "pbft" { // real cryptography takes most of the time
+			variants = []string{", wire: true"}
+		}
+		for _, keys := range variants {
 			require.Equal(t, want, simulate(t, e, faults+keys, 5).Sim.TraceHash, keys)
 		}
 		require.NotEqual(t, want, simulate(t, e, faults, 6).Sim.TraceHash)

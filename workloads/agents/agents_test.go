@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -324,7 +325,7 @@ func TestAWipedClockStaysSilentForWhatItMayHaveSigned(t *testing.T) {
 // restarts: no clock contradicts itself (checked in newCluster), time only grows,
 // and it goes on once the network is calm.
 func TestRandomSchedules(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range testenv.Size[uint64](10, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 77))
 			f := 1 + int(seed%2)

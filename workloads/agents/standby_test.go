@@ -9,12 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // Collectors in reserve: whoever is started when time stands still takes over, one of them, and the others rest.
 func TestCollectorsInReserve(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testenv.Size[uint64](3, 20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			c := newCluster(t, seed, 1, 100*time.Millisecond, none)
 			all := []*host{c.coll, c.hosts[collectorID+1]}

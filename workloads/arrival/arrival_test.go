@@ -63,8 +63,9 @@ func TestStormPeak(t *testing.T) {
 	last := time.Duration(0)
 	for range n {
 		at, ok := p.Next()
-		require.True(t, ok)
-		require.GreaterOrEqual(t, at, last)
+		if !ok || at < last { // require is too slow for a million calls
+			t.Fatalf("Next returned %v, %v after %v", at, ok, last)
+		}
 		last = at
 		count[at*bins/(10*time.Second)]++
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // committeeOf returns one whose clocks sign as those of the kit do. Founders keep their accounts, and others have none.
@@ -132,7 +134,7 @@ func TestValidatorsChangeTheKeysOfTheirAccounts(t *testing.T) {
 
 // Whatever is open when the rules are raised goes on by the new ones, with all invariants.
 func TestRulesAreRaised(t *testing.T) {
-	seeds := uint64(12)
+	seeds := testenv.Size[uint64](2, 12)
 	if testing.Short() {
 		seeds = 2
 	}

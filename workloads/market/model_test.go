@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/marketmodel"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -27,13 +28,13 @@ func TestTheModelAgrees(t *testing.T) {
 		"all at once":   {grid: 100},
 		"long verdicts": {params: []market.GenesisParam{{Key: market.FinalTenths, Value: 27}, {Key: market.QMode, Value: 1}}},
 	} {
-		for seed, rules := range []uint8{1, 2, 3, 4, 4, 4, 4, 3} {
+		for seed, rules := range testenv.Sample([]uint8{1, 2, 3, 4, 4, 4, 4, 3}, 2) {
 			t.Run(fmt.Sprintf("%s, version %d, seed %d", name, rules, seed), func(t *testing.T) {
 				t.Parallel()
 				judge, err := marketmodel.NewJudge(market.ChanceGenesis(rules, c.params...))
 				require.NoError(t, err)
 				w := market.NewChance(t, 1000+uint64(seed), c.grid, judge.State)
-				for range 2500 {
+				for range testenv.Size(600, 2500) {
 					judge.Apply(w.Next(), w.Verify)
 					judge.Release(judge.Version())
 					require.NoError(t, judge.Err())

@@ -14,11 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 var (
-	randomTxs   = flag.Int("market.random", 100_000, "random transactions in TestRandomTransactions")
+	randomTxs   = flag.Int("market.random", testenv.Size(10_000, 100_000), "random transactions in TestRandomTransactions")
 	randomRules = flag.Uint("market.rules", 0, "the version of the rules in all of its worlds; 0 takes them in turn")
 )
 
@@ -204,7 +205,7 @@ func indices(s *State) map[string]any {
 // TestIndexFollows compares the index after going back with one that is built anew
 // by restoring a snapshot.
 func TestIndexFollows(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testenv.Size[uint64](4, 20) {
 		version := uint8(1 + seed%LatestRules)
 		c := newChance(ruled{t, version}, 100+seed)
 		for range 5 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/arrival"
 	"github.com/edgebft/edgebft/workloads/load"
@@ -113,6 +114,9 @@ func TestMeanWireBytes(t *testing.T) {
 		"w1": 262, "w2": 178, "w2d": 152, "w3": 167, "w3b": 137, "w4": 175, "w4u": 146, "w5": 164, "w5x": 126, "w8": 220,
 	} {
 		t.Run(id, func(t *testing.T) {
+			if id != "w2" && id != "w4" && id != "w8" {
+				testenv.Campaign(t)
+			}
 			s := newStage(t, tableConfig(id), modelled())
 			var g *Generator
 			bytes, count, total := 0, 0, map[market.Type]int{}
@@ -183,6 +187,7 @@ func TestEqualRunsAreEqual(t *testing.T) {
 // Under overload the windows grow with the latency, so that sessions still end
 // well.
 func TestOverload(t *testing.T) {
+	testenv.Campaign(t)
 	s := newStage(t, marketConfig(), modelled())
 	n := 0
 	s.latency = func() time.Duration { n++; return time.Duration(400+n%300) * time.Millisecond }

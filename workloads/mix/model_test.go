@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/marketmodel"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/workloads/load"
 )
 
@@ -21,6 +22,9 @@ func TestSessionsKeepToTheModel(t *testing.T) {
 	}
 	for name, cfg := range configs {
 		t.Run(name, func(t *testing.T) {
+			if name == "all" || name == "w8" {
+				testenv.Campaign(t)
+			}
 			cfg.Devices, cfg.Services, cfg.Users, cfg.Hot = 20, min(cfg.Services, 4), 20, 0
 			s := newStage(t, cfg, modelled())
 			judge, err := marketmodel.NewJudge(s.world.Genesis())

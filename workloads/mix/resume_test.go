@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/workloads/load"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -49,7 +50,7 @@ func (s *stage) again(cfg Config, after time.Duration) {
 // TestLoadsGoOn loads a ledger with each workload three times, at once and much later. The ledger
 // accepts what the later loads send, as long as there is something left to do.
 func TestLoadsGoOn(t *testing.T) {
-	for _, id := range []string{"market", "w1", "w2", "w2d", "w3", "w3b", "w4u", "w5", "w5x", "w6", "w7", "w8", "w9", "whole city"} {
+	for _, id := range testenv.Sample([]string{"market", "w1", "w2", "w2d", "w3", "w3b", "w4u", "w5", "w5x", "w6", "w7", "w8", "w9", "whole city"}, 2) {
 		t.Run(id, func(t *testing.T) {
 			cfg := tableConfig(id)
 			if id == "market" {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/arrival"
 	"github.com/edgebft/edgebft/workloads/load"
@@ -73,6 +74,9 @@ func TestTier2Mixes(t *testing.T) {
 		{"city", "city", 173, nil, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			if c.closing != 0 {
+				testenv.Campaign(t)
+			}
 			cfg := tableConfig(c.id)
 			cfg.Explicit, cfg.Devices = c.closing != 0, 200
 			s := newStage(t, cfg, modelled())

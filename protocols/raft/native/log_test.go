@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -39,6 +40,7 @@ func cutEnd(t *testing.T, log string, size int, truncate bool) {
 // A log that lost its end looks like one whose last write was cut short. The replica finds out all the
 // same, from its own file or, without that, from the others, and comes back as one that lost its disk.
 func TestLostEndOfTheLog(t *testing.T) {
+	testenv.Campaign(t)
 	set := quick()
 	set["snapshot_every"] = 1 << 20 // nothing but the log holds what is cut off
 	c := newCluster(t, 3, 8, t.TempDir(), set)

@@ -267,6 +267,7 @@ func quick() map[string]int64 {
 // A leader that is killed is replaced; it comes back with what it had acknowledged, and
 // all do after they were killed together.
 func TestKills(t *testing.T) {
+	testenv.Campaign(t)
 	c := newCluster(t, 3, 8, t.TempDir(), quick())
 	c.prepare()
 	for i := range c.n {
@@ -343,6 +344,7 @@ func TestCatchUpBySnapshot(t *testing.T) {
 // everything to anybody: its vote does not count, and without it those that are left wait for the
 // leader, instead of going on without what that had acknowledged.
 func TestLostDiskHasNoVote(t *testing.T) {
+	testenv.Campaign(t)
 	c := newCluster(t, 3, 8, t.TempDir(), quick())
 	c.prepare()
 	for i := range c.n {
@@ -409,6 +411,7 @@ func TestServerThatDoesNotKnowIt(t *testing.T) {
 
 // Damage to any file has a replica come back as another server, with the old files put aside.
 func TestDamageIsALostDisk(t *testing.T) {
+	testenv.Campaign(t)
 	set := quick()
 	set["trailing_logs"] = 1 << 20 // followers have a log, and not just snapshots
 	c := newCluster(t, 3, 8, t.TempDir(), set)

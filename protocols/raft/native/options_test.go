@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -19,7 +20,7 @@ func TestExtremeOptions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 3, 8, "", set)
 			require.NoError(t, raft.ValidateConfig(settings(c.options, serverID(0, 0), hclog.NewNullLogger())))
-			if !wait {
+			if !wait || !testenv.All() { // the quick tests only validate the options
 				return
 			}
 			for i := range c.n {

@@ -15,11 +15,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/largestate"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // TestLargeStates shows that three replicas together never have as much in memory as one state.
 func TestLargeStates(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("hashing states of 64 MiB takes long under the race detector, and smaller ones take the same way in TestCatchUpBySnapshot")
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // golden is the store of a replica of raft at revision 2e97fa6 after two starts and three
@@ -54,7 +56,8 @@ func TestReadBoltDamaged(t *testing.T) {
 	state, values, err := ReadBolt(golden)
 	require.NoError(t, err)
 	found := 0
-	for i := range data {
+	step := testenv.Size(17, 1)
+	for i := 0; i < len(data); i += step {
 		for _, flip := range []byte{1 << (i % 4), 255} {
 			data[i] ^= flip
 			s, v, err := parseBolt(data)
@@ -69,7 +72,9 @@ func TestReadBoltDamaged(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, found, 2*1000, "the two roots and the three pages that count")
+	if testenv.All() {
+		require.Greater(t, found, 2*1000, "the two roots and the three pages that count")
+	}
 	for n := 0; n < 5*4096; n += 256 {
 		_, _, err := parseBolt(data[:n])
 		require.Error(t, err, "shortened to %d bytes", n)
