@@ -21,8 +21,8 @@ func TestConnectionsFollowEachOther(t *testing.T) {
 		shape *Path
 		each  int // requests of each client
 	}{
-		{"as they are", nil, 400},
-		{"delayed", &Path{Delay: 3 * time.Millisecond}, 80},
+		{"as they are", nil, testenv.Size(100, 400)},
+		{"delayed", &Path{Delay: 3 * time.Millisecond}, testenv.Size(20, 80)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, 4, nil, 8)

@@ -21,6 +21,7 @@ import (
 
 // TestCopiesOfLargeStates shows that a backup of a large state is in memory as a whole neither at a replica nor at the client.
 func TestCopiesOfLargeStates(t *testing.T) {
+	testenv.Campaign(t)
 	const size = 64 << 20
 	most, _, _, _ := copyLarge(t, size, 2000, 0) // the memory of an endless load would depend on the speed of the machine
 	t.Logf("%d MB in use at most", most/1e6)

@@ -26,6 +26,7 @@ import (
 // a week and are renewed, by another authority from the middle on; connections are replaced all the time; clocks drift, and one board begins with the year 1970
 // whenever it starts; boards restart, lose their disks, and are replaced until no founder is left. Every request is answered, and neither memory nor disks fill up.
 func TestAMonth(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("long, and other tests do each of these things")
 	}

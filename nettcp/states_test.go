@@ -16,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/abstract/composition"
 	"github.com/edgebft/edgebft/internal/largestate"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/workloads/micro"
@@ -24,6 +25,7 @@ import (
 
 // TestLargeStates shows that four replicas together never have as much in memory as one state.
 func TestLargeStates(t *testing.T) {
+	testenv.Campaign(t)
 	const size = 80 << 20
 	require.Less(t, largeStates(t, size), int64(size))
 }
@@ -48,6 +50,7 @@ func BenchmarkLargeStates(b *testing.B) {
 // TestLargeStatesEverywhere shows the same of protocols with replicas of their own, under load: replicas go on
 // from the state in their log, and from that of others.
 func TestLargeStatesEverywhere(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("hashing large states takes long under the race detector, and smaller ones take the same way in other tests")
 	}

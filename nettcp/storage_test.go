@@ -173,6 +173,7 @@ func TestDamagedCountOfLives(t *testing.T) {
 // TestFailingDisks has the disk of one replica after the other fail under load, when it writes, syncs or
 // makes room. The replica ends, and what it had said is there when it comes back with a good disk.
 func TestFailingDisks(t *testing.T) {
+	testenv.Campaign(t)
 	c := newCluster(t, 4, map[string]int64{"checkpoint": 8, "snapshot_every": 50}, 4)
 	c.storage = t.TempDir()
 	log := c.logged()

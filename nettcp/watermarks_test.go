@@ -101,7 +101,7 @@ func TestMixedReleases(t *testing.T) {
 		require.NoError(t, c.hostConfig(protocols.NodeID(i)).Storage.Prepare())
 		c.start(i)
 	}
-	d := c.drive(0, 2000, 64)
+	d := c.drive(0, testenv.Size(300, 2000), 64)
 	for i := range c.n {
 		c.stop(c.hosts[i])
 		c.start(i, later)

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/internal/ocpp"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -82,6 +83,7 @@ func (w *town) charger(t *testing.T, c *Charger) (url string, end func()) {
 
 // People charge, send a parcel, trade energy and buy cover with the programs, while one of four validators is down. All sums are right to the last unit.
 func TestTheOtherMarkets(t *testing.T) {
+	testenv.Campaign(t)
 	w := &town{world: newWorld(t, nil)}
 	w.g = w.portal(0, portalReserve+"=1")
 	require.NoError(t, w.Fault(deploy.Kill, 3, ""))
@@ -116,7 +118,7 @@ func (w *town) charging(t *testing.T) {
 		x, err := d.Reserve(t.Context(), c.ID(), 1, most, time.Minute)
 		require.NoError(t, err)
 		path := fmt.Sprintf("/v1/sessions/%x", x.Session)
-		require.Eventually(t, func() bool { return w.g.get(path)["state"] == "active" }, patience, 10*time.Millisecond)
+		testenv.Eventually(t, path+" is active", func() bool { return w.g.get(path)["state"] == "active" })
 		end()
 		c.Car.Real = 0
 		_, end = w.charger(t, c)
@@ -263,7 +265,7 @@ func (w *town) energy(t *testing.T) {
 	link := w.g.interruptible(t)
 	meters[0].Portal = link.URL
 	end := w.run(meters[0].Run)
-	require.Eventually(t, func() bool { return link.looks.Load() > 1 }, patience, 5*time.Millisecond)
+	testenv.Eventually(t, "the link is polled again", func() bool { return link.looks.Load() > 1 })
 	w.later(35 * time.Minute)
 	require.Contains(t, told(t, said), "bought 1200 Wh for 27")
 	require.NoError(t, end())

@@ -3,15 +3,16 @@
 package portal
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"regexp"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -31,10 +32,10 @@ func (g *gate) text(path string) (status int, text string) {
 func (g *gate) eventually(path string, status int, want string) {
 	g.t.Helper()
 	says := regexp.MustCompile(want)
-	require.Eventually(g.t, func() bool {
+	testenv.Eventually(g.t, fmt.Sprintf("%s answers %d %s", path, status, want), func() bool {
 		got, text := g.text(path)
 		return got == status && says.MatchString(text)
-	}, patience, 10*time.Millisecond, "%s: %d %s", path, status, want)
+	})
 }
 
 // With one validator down people trade on, and the operator sees it. With two down nothing is promised, and nothing lost.

@@ -6,16 +6,17 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // A marketplace whose protocol makes no certificates can be used like any other, also by a portal that was away, and the portal
 // says that it can prove nothing.
 func TestWithoutCertificates(t *testing.T) {
+	testenv.Campaign(t)
 	long(t)
 	for _, protocol := range []string{"aliph", "xpaxos"} {
 		t.Run(protocol, func(t *testing.T) {
@@ -34,7 +35,7 @@ func TestWithoutCertificates(t *testing.T) {
 			}
 			after := here.get(to)["balance"]
 			require.NotEqual(t, before, after)
-			require.Eventually(t, func() bool { return there.get(to)["balance"] == after }, patience, 10*time.Millisecond)
+			testenv.Eventually(t, "the other portal has the new balance", func() bool { return there.get(to)["balance"] == after })
 			there.Kill()
 			there.Start()
 			require.Equal(t, after, there.get(to)["balance"])

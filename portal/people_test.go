@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/browser"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
@@ -61,6 +62,7 @@ func (h *heard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // A newcomer makes a key in the browser, and has an account with 1,200 tokens. The seed of the key, and the invitation, are in nothing
 // that the portal was sent, has written or keeps.
 func TestInvitedInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	long(t)
 	w := newWorld(t, nil)
 	g := w.portal(0)
@@ -122,6 +124,7 @@ func TestInvitedInBrowser(t *testing.T) {
 // Somebody wins two of three devices in the browser, and reads them. Later the plug is off for too long after an auction: the money comes back, and
 // the page says why its owner has a worse reputation. All this over real validators; package page tells the same stories faster.
 func TestAuctionsInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	long(t)
 	const brief, length = "const minute = 60_000n;", "const minute = 3_000n;"
 	w := newWorld(t, func(f *founding.File) {

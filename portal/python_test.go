@@ -13,11 +13,13 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/founders"
 	"github.com/edgebft/edgebft/internal/python"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
 // The example of the Python client works as its first lines say: it registers a device, wins an auction, and opens the key.
 func TestPython(t *testing.T) {
+	testenv.Needs(t, "Python with cryptography")
 	long(t)
 	w := newWorld(t, func(f *founding.File) { f.Params = founding.Params{"w_min_ms": 1000, "minimum_fee": 1} })
 	g := w.portal(0)

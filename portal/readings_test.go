@@ -16,11 +16,11 @@ import (
 	"time"
 
 	paho "github.com/eclipse/paho.mqtt.golang"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/founders"
 	"github.com/edgebft/edgebft/internal/ports"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
@@ -158,6 +158,7 @@ func (r *reader) next() (topic, text string) {
 
 // A plug gives the mean of each minute away, and sells the rest by the hour.
 func TestAnHourIsBought(t *testing.T) {
+	testenv.Campaign(t)
 	w := newWorld(t, func(f *founding.File) {
 		has(f, "alice", 0)
 		has(f, "bob", 1200)
@@ -232,12 +233,15 @@ func TestAnHourIsBought(t *testing.T) {
 
 // Access ends on time, although the broker was killed meanwhile, and the same password works until then.
 func TestAccessAndACrash(t *testing.T) {
+	testenv.Campaign(t)
 	t.Run("embedded", func(t *testing.T) {
+		t.Parallel()
 		w := newWorld(t, nil)
 		g := w.portal(0)
 		accessAndCrashes(w, g, g)
 	})
 	t.Run("mosquitto", func(t *testing.T) {
+		t.Parallel()
 		free, err := ports.Free("127.0.0.1", 1)
 		require.NoError(t, err)
 		m := portaltest.NewMosquitto(t, free[0])
@@ -307,10 +311,10 @@ func accessAndCrashes(w *world, g *gate, crashes ...mortal) {
 		x.Kill()
 		x.Start()
 		// A portal that has not yet noticed that its Mosquitto was gone lets a reader in, and then sends everybody away.
-		require.EventuallyWithT(t, func(c *assert.CollectT) {
+		testenv.Eventually(t, "the reader reconnects", func() bool {
 			r, err = w.reader(long)
-			require.NoError(c, err)
-		}, patience, 10*time.Millisecond)
+			return err == nil
+		})
 		require.True(t, r.subscribe(long.Topic))
 		r.next()
 	}
@@ -324,7 +328,7 @@ func accessAndCrashes(w *world, g *gate, crashes ...mortal) {
 			require.Less(t, at, short.Until)
 		}
 	}
-	require.Eventually(t, func() bool { return now() >= short.Until }, patience, 10*time.Millisecond)
+	testenv.Eventually(t, "the short access expires", func() bool { return now() >= short.Until })
 	_, err = w.reader(short)
 	require.Error(t, err)
 	for len(r.heard) > 0 {
@@ -337,6 +341,7 @@ func accessAndCrashes(w *world, g *gate, crashes ...mortal) {
 
 // A buyer wins a plug in an auction. The plug is off at that moment, and sends the key when it is back.
 func TestAnAuctionIsWon(t *testing.T) {
+	testenv.Campaign(t)
 	long(t)
 	w := newWorld(t, func(f *founding.File) { f.Params = founding.Params{"w_min_ms": 1000} })
 	g := w.portal(0)
@@ -379,10 +384,10 @@ func TestAnAuctionIsWon(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, r.subscribe(b.Topic))
 	r.next()
-	require.Eventually(t, func() bool {
+	testenv.Eventually(t, "readings are saved", func() bool {
 		info, err := os.Stat(bob.Save)
 		return err == nil && info.Size() > 100
-	}, patience, 10*time.Millisecond)
+	})
 	require.NoError(t, end())
 	w.balances(g, map[string]string{"alice": "50800", "bob": "49200"})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -39,6 +40,7 @@ func TestPasswordsInClear(t *testing.T) {
 // People transfer money through a portal that is killed three times. They send the same bytes until they have an answer:
 // everything arrives once, and every repetition gets the first answer.
 func TestNothingArrivesTwice(t *testing.T) {
+	testenv.Campaign(t)
 	w := newWorld(t, nil)
 	g := w.portal(0)
 	alice, bob := w.wallet("alice"), w.wallet("bob")

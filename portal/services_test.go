@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -125,6 +126,7 @@ func (r *raw) measures(value int, heard <-chan string) {
 // In an hour 72 of 7,200 readings may be missing: then the provider is paid. With one more it loses a fifth of its stake, and the next one takes
 // over. The hour is one of the ledger, and passes as fast as readings come.
 func TestUptimeOfAnHour(t *testing.T) {
+	testenv.Campaign(t)
 	long(t)
 	for missing, want := range map[int]struct {
 		verdict           string
@@ -231,6 +233,7 @@ func TestUptimeOfAnHour(t *testing.T) {
 
 // Ledger time is kept by others than the portal, a service runs on short epochs, and everybody who works for it is stopped and started again.
 func TestServicesGoOn(t *testing.T) {
+	testenv.Campaign(t)
 	long(t)
 	w := newWorld(t, func(f *founding.File) { f.Params = founding.Params{"tick_period_ms": 100} })
 	g := w.portal(0, portalReserve+"=1")

@@ -25,6 +25,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/founders"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/thing"
@@ -138,11 +139,11 @@ func TestALyingPortal(t *testing.T) {
 
 	// What the account sent 61 s ago, when it was valid for a minute, arrives now.
 	var now uint64
-	require.Eventually(t, func() bool {
+	testenv.Eventually(t, "ledger time passes one second", func() bool {
 		s, err := c.Status(ctx)
 		now = s.Time
 		return err == nil && now > 1000
-	}, patience, 10*time.Millisecond)
+	})
 	late := w.wallet("alice")
 	late.ValidUntil = now - 61_000 + 60_000
 	op, err := late.Tx(&market.Transfer{To: bob, Amount: 5})

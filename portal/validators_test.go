@@ -23,6 +23,7 @@ import (
 	"github.com/edgebft/edgebft/internal/browser"
 	"github.com/edgebft/edgebft/internal/founders"
 	"github.com/edgebft/edgebft/internal/python"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -89,7 +90,7 @@ func (g *gate) number(path, field string) uint64 {
 func (g *gate) timePasses(ms uint64) {
 	g.t.Helper()
 	until := g.number("/v1/status", "time") + ms
-	require.Eventually(g.t, func() bool { return g.number("/v1/status", "time") >= until }, patience, 10*time.Millisecond, "the ledger's time stands still")
+	testenv.Eventually(g.t, "ledger time advances", func() bool { return g.number("/v1/status", "time") >= until })
 }
 
 func hasty(f *founding.File) {
@@ -127,6 +128,7 @@ func (w *world) pays(g *gate) (enough func() uint64) {
 // While people pay, a founder gets new keys, all founders are replaced, and the rules are raised. Every payment counts once, time goes on, and the
 // fees go to the new validators. So it is for a portal that was away, and for people who trust the founders only.
 func TestValidatorsComeAndGo(t *testing.T) {
+	testenv.Campaign(t)
 	long(t)
 	for _, protocol := range []string{"pbft", "rbft", "xpaxos"} {
 		t.Run(protocol, func(t *testing.T) {
@@ -162,7 +164,7 @@ func TestValidatorsComeAndGo(t *testing.T) {
 			require.Equal(t, map[string]any{"up": 4.0, "all": 4.0}, here.get("/v1/status")["validators"])
 			w.balances(here, nil)
 			away.Start()
-			require.Eventually(t, func() bool { return away.number(account, "balance") == balance }, patience, 10*time.Millisecond)
+			testenv.Eventually(t, "the restarted portal catches up", func() bool { return away.number(account, "balance") == balance })
 
 			if protocol != "xpaxos" {
 				w.proves(here, k, balance, stale)
@@ -271,6 +273,7 @@ func (w *world) restoredAfterChanges(t *testing.T, g *gate, device market.ID, he
 
 // Validators who still have the keys of the genesis keep them in a restored cluster: whoever restores it does not get their votes.
 func TestRestoredWithSomeFounders(t *testing.T) {
+	testenv.Campaign(t)
 	long(t)
 	w := newWorld(t, hasty)
 	g, heir := w.portal(0), w.wallet("auditor").Account

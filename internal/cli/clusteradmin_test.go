@@ -15,11 +15,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // Two of three administrators decide on a cluster of real processes. A command that takes two changes stops at each for their approvals,
 // and lets one member in however often it is given.
 func TestTwoOfThreeAdministrators(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}

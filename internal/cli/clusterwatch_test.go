@@ -208,8 +208,7 @@ func TestWatch(t *testing.T) {
 			`sum(edgebft_root_mismatch_total) + sum(edgebft_epoch)`:                       "0",
 			`count(histogram_quantile(0.5, edgebft_request_duration_seconds_bucket) > 0)`: "4",
 		} {
-			var got string
-			require.Eventually(t, func() bool { got = ask(query); return got == want }, time.Minute, 50*time.Millisecond, "%s: %s, not %s", query, &got, want)
+			testenv.Eventually(t, query+" is "+want, func() bool { return ask(query) == want })
 		}
 
 		// Nothing in the dashboard and the alerts is misspelt.
@@ -262,10 +261,10 @@ func prometheus(t *testing.T, ctx context.Context, program string, targets []str
 			t.Log(log.String())
 		}
 	})
-	require.Eventually(t, func() bool {
+	testenv.Eventually(t, "Prometheus is ready", func() bool {
 		res, err := http.Get("http://" + address + "/-/ready")
 		return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK
-	}, time.Minute, 50*time.Millisecond)
+	})
 	return func(query string) string {
 		res, err := http.Get("http://" + address + "/api/v1/query?query=" + url.QueryEscape(query))
 		require.NoError(t, err)

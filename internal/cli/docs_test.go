@@ -18,6 +18,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // The page of commands says what package exit says.
@@ -152,6 +153,7 @@ func words(line string) []string {
 // Every example in the documentation works, with what makes it long made short: durations,
 // numbers of seeds, and suites, of which only the cells are listed.
 func TestExamplesInTheDocumentationWork(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}
@@ -265,6 +267,14 @@ figures: [{kind: tput-latency}]
 			t.Errorf("no way to try %q in short", call)
 		}
 		verbs[args[0]] = true
+		// Several pages show the same command. One that does not depend on earlier commands runs once.
+		if args[0] == "sim" || args[0] == "check" || slices.Contains(args, "--help") {
+			key := strings.Join(args, "\x00")
+			if tried[key] {
+				continue
+			}
+			tried[key] = true
+		}
 		run(call, args)
 	}
 	for _, c := range command(newCommon(nil)).Commands() {

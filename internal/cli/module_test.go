@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // begin writes a module with a protocol, which uses the module in a directory.
@@ -41,6 +42,7 @@ func goCommand(t *testing.T, dir string, env []string, args ...string) string {
 // A module that somebody else begins has the whole program with its protocol: it simulates, sweeps, searches, and runs a
 // cluster of real processes, whose daemon it is itself.
 func TestAModuleOfOnesOwn(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("it builds a program")
 	}
@@ -105,6 +107,7 @@ figures: [{kind: tput-latency}]
 // The module is whole as others get it from its repository: what the go command leaves out of it (directories with a
 // go.mod of their own, what is not committed) is needed by no package.
 func TestTheModuleComesFromGit(t *testing.T) {
+	testenv.Needs(t, "git")
 	if testing.Short() {
 		t.Skip("it copies the module")
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // terminals run the commands of a page as its reader does.
@@ -68,6 +69,7 @@ func (x *terminals) until(lines *bufio.Scanner, text string) string {
 
 // Every command of the page runs beside the demo, with its times made short, and says what the page promises.
 func TestThePageOfMarkets(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("its goroutines are in other processes")
 	}
@@ -133,7 +135,7 @@ func TestThePageOfMarkets(t *testing.T) {
 
 	// The station, the parcel and the market for energy of the demo, beside those of the page.
 	for path, least := range map[string]int{"/v1/stations": 2, "/v1/parcels": 2, "/v1/markets": 2} {
-		require.Eventually(t, func() bool {
+		testenv.Eventually(t, path+" lists enough items", func() bool {
 			a, err := http.Get(known["PORTAL"] + path)
 			if err != nil {
 				return false
@@ -141,7 +143,7 @@ func TestThePageOfMarkets(t *testing.T) {
 			defer a.Body.Close()
 			var list struct{ Items []any }
 			return json.NewDecoder(a.Body).Decode(&list) == nil && len(list.Items) >= least
-		}, time.Minute, 20*time.Millisecond, path)
+		})
 	}
 }
 

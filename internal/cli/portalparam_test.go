@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
@@ -22,6 +23,7 @@ import (
 
 // A marketplace that was founded before there was tier 2 gets it while it runs: its administrators raise the rules, and name the operation from which it holds.
 func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}

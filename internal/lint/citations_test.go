@@ -60,6 +60,7 @@ func TestUncited(t *testing.T) {
 
 // TestCitations keeps out references to what readers of this repository do not have.
 func TestCitations(t *testing.T) {
+	t.Parallel()
 	root := filepath.Join("..", "..")
 	checked := 0
 	report := func(where, text, known string) {

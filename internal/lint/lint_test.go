@@ -17,19 +17,15 @@ import (
 )
 
 func TestDeterminism(t *testing.T) {
-	for _, pkg := range []string{"protocols/bad", "protocols/good", "rbft/allowed", "experiments"} {
-		t.Run(pkg, func(t *testing.T) {
-			analysistest.Run(t, analysistest.TestData(), Determinism, Module+"/"+pkg)
-		})
-	}
+	t.Parallel()
+	analysistest.Run(t, analysistest.TestData(), Determinism,
+		Module+"/protocols/bad", Module+"/protocols/good", Module+"/rbft/allowed", Module+"/experiments")
 }
 
 func TestLayering(t *testing.T) {
-	for _, pkg := range []string{"protocols/layers", "netsim", "experiments"} {
-		t.Run(pkg, func(t *testing.T) {
-			analysistest.Run(t, analysistest.TestData(), Layering, Module+"/"+pkg)
-		})
-	}
+	t.Parallel()
+	analysistest.Run(t, analysistest.TestData(), Layering,
+		Module+"/protocols/layers", Module+"/netsim", Module+"/experiments")
 }
 
 func TestDeterministicPackages(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 func open(t testing.TB, dir string, opt Options) (*Log, *Recovery) {
@@ -209,7 +210,7 @@ func TestAgainstModel(t *testing.T) {
 		opt := Options{Policy: Never, Segment: 64 << 10, Garbage: 8 << 10}
 		l, _ := open(t, dir, opt)
 		var model []Record
-		for i := range rapid.IntRange(1, 300).Draw(rt, "steps") {
+		for i := range rapid.IntRange(1, testenv.Size(60, 300)).Draw(rt, "steps") {
 			switch rapid.IntRange(0, 40).Draw(rt, "what") {
 			case 0:
 				require.NoError(t, l.Close())

@@ -50,6 +50,7 @@ func begin(t *testing.T, around func(http.Handler) http.Handler) (*Client, *port
 
 // Two programs use one account at once, over a line that loses questions and answers: everything arrives once.
 func TestNothingIsSentTwice(t *testing.T) {
+	t.Parallel()
 	var mu sync.Mutex
 	dice := rand.New(rand.NewPCG(1, 2))
 	roll := func() int {
@@ -201,6 +202,7 @@ func TestFees(t *testing.T) {
 
 // Connections end anywhere, in the middle of an event too, and nothing is missed.
 func TestEventsGoOn(t *testing.T) {
+	t.Parallel()
 	const one = ": connected\n\nevent: transferred\nid: 1.0\ndata: {"
 	lengths := []int{len(one) - 10, len(one) - 7, len(one), 3 * len(one), 400}
 	c, _ := begin(t, func(h http.Handler) http.Handler {
@@ -304,6 +306,7 @@ func TestOnlyWhatValidatorsCertifiedIsBelieved(t *testing.T) {
 
 // Whatever a portal answers, comparing it with another one ends.
 func TestComparingEnds(t *testing.T) {
+	t.Parallel()
 	model := func(n int) string { return fmt.Sprintf("%032x", n) }
 	for name, c := range map[string]struct {
 		page func(n int) (items []string, next string)

@@ -19,6 +19,7 @@ import (
 // TestBackups verifies and restores the backups of released revisions. The new cluster continues at the height of the
 // backup; one of kv has the registers that the cluster of the same name ended with.
 func TestBackups(t *testing.T) {
+	testenv.Campaign(t)
 	type summary struct {
 		Anchor        string
 		Height, Epoch uint64

@@ -5,11 +5,13 @@ package golden
 import (
 	"context"
 	"encoding/hex"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -48,6 +50,9 @@ type recorded struct {
 // so again after one more restart.
 func TestClusters(t *testing.T) {
 	each(t, "*.tar.zst", func(t *testing.T, archive string) {
+		if filepath.Base(archive) != "pbft.tar.zst" {
+			testenv.Campaign(t)
+		}
 		t.Parallel()
 		var want recorded
 		readJSON(t, strings.TrimSuffix(archive, ".tar.zst")+".json", &want)
@@ -146,11 +151,11 @@ func move(t *testing.T, dir string) {
 // change has put its addresses into a signed record. The lock is a UDP socket, as in package ports.
 func lockPorts(t *testing.T, c *deploy.Cluster) {
 	var lock net.PacketConn
-	require.Eventually(t, func() bool {
+	testenv.Eventually(t, c.Replicas[0].Address+" is free", func() bool {
 		var err error
 		lock, err = net.ListenPacket("udp", c.Replicas[0].Address)
 		return err == nil
-	}, patience, 10*time.Millisecond, "%s stays in use", c.Replicas[0].Address)
+	})
 	t.Cleanup(func() { require.NoError(t, lock.Close()) })
 }
 
@@ -289,15 +294,17 @@ func status(t *testing.T, c *deploy.Cluster) []deploy.Status {
 // together waits until all replicas have executed as much as each other, and at least so much, and
 // returns that.
 func together(t *testing.T, c *deploy.Cluster, least uint64) uint64 {
-	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-		list := status(t, c)
-		equal := true
-		for _, st := range list {
-			equal = equal && st.Said.Height >= least && st.Said.Height == list[0].Said.Height
+	var list []deploy.Status
+	defer func() {
+		if t.Failed() {
+			t.Logf("last status: %+v", list)
 		}
-		if equal {
-			return list[0].Said.Height
-		}
-		require.True(t, time.Now().Before(end), "the replicas do not come together above %d: %+v", least, list)
-	}
+	}()
+	testenv.Eventually(t, fmt.Sprintf("the replicas have the same height, at least %d", least), func() bool {
+		list = status(t, c)
+		return !slices.ContainsFunc(list, func(st deploy.Status) bool {
+			return st.Said.Height < least || st.Said.Height != list[0].Said.Height
+		})
+	})
+	return list[0].Said.Height
 }

@@ -48,11 +48,12 @@ func flags(help string) map[string]parameter {
 // the same values and have the same defaults, and exit codes mean what they meant.
 func TestCommands(t *testing.T) {
 	each(t, "interface/help.txt", func(t *testing.T, path string) {
+		t.Parallel()
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)
 		sections := strings.Split("\n"+string(data), "\n$ ")[1:]
 		known := 0
-		for _, old := range sections {
+		for _, old := range testenv.Sample(sections, 16) {
 			line, old, _ := strings.Cut(old, "\n")
 			words := strings.Fields(line)
 			// Of edgebftd the code is no matter: it once was 2.
@@ -81,7 +82,7 @@ func TestCommands(t *testing.T) {
 				known++
 			}
 		}
-		require.Greater(t, known, 200, "the texts are not understood")
+		require.Greater(t, known, testenv.Size(0, 200), "the texts are not understood")
 	})
 }
 

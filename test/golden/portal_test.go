@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -32,6 +31,7 @@ type portalDevice struct{ Device, Key, Owner, Head string }
 // TestDemo reopens the demo marketplace of a released revision: it is the same ledger, has the same devices, and
 // accepts new transactions.
 func TestDemo(t *testing.T) {
+	testenv.Campaign(t)
 	each(t, "portal/demo.tar.zst", func(t *testing.T, archive string) {
 		t.Parallel()
 		var want struct {
@@ -62,10 +62,10 @@ func TestDemo(t *testing.T) {
 
 		var first, status portalStatus
 		get("/v1/status", &first)
-		for end := time.Now().Add(patience); status.Applied <= max(first.Applied, want.Status.Applied); time.Sleep(20 * time.Millisecond) {
-			require.True(t, time.Now().Before(end), "the ledger does not advance: %+v", status)
+		testenv.Eventually(t, "the ledger advances", func() bool {
 			get("/v1/status", &status)
-		}
+			return status.Applied > max(first.Applied, want.Status.Applied)
+		})
 		status.Applied = want.Status.Applied
 		require.Equal(t, want.Status, status)
 		var devices struct{ Items []portalDevice }

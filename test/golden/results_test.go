@@ -12,12 +12,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // TestResults opens the results that released revisions recorded: nothing is run again, and what is
 // drawn and printed has the old numbers.
 func TestResults(t *testing.T) {
 	each(t, "results/store.tar.zst", func(t *testing.T, archive string) {
+		t.Parallel()
 		dir := filepath.Join(unpack(t, archive), "store")
 		before := tables(t, dir)
 		require.NotEmpty(t, before)
@@ -148,11 +151,12 @@ func tables(t *testing.T, dir string) map[string][]map[string]string {
 // it had, and what a scenario leaves out means what it meant.
 func TestSuites(t *testing.T) {
 	each(t, "results/suites.tar.zst", func(t *testing.T, archive string) {
+		t.Parallel()
 		dir := filepath.Join(unpack(t, archive), "suites")
 		files, err := filepath.Glob(filepath.Join(dir, "*.yaml"))
 		require.NoError(t, err)
 		require.NotEmpty(t, files)
-		for _, file := range files {
+		for _, file := range testenv.Sample(files, 3) {
 			old, err := os.ReadFile(strings.TrimSuffix(file, ".yaml") + ".json")
 			require.NoError(t, err)
 			var was, is any

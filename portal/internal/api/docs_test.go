@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/python"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -39,6 +40,7 @@ func blocks(t *testing.T, language string) []string {
 
 // The examples work as they stand, one after the other, with nothing but a shell, curl and openssl.
 func TestExamplesOfThePage(t *testing.T) {
+	testenv.Needs(t, "sh, curl, openssl and sha256sum")
 	for _, program := range []string{"sh", "curl", "openssl", "sha256sum"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip(err)
@@ -75,6 +77,7 @@ func TestExamplesOfThePage(t *testing.T) {
 
 // The Python client accepts good proofs, and no others.
 func TestProofsInPython(t *testing.T) {
+	testenv.Needs(t, "Python with cryptography")
 	b := begin(t)
 	b.send(b.tx(owner, &market.Transfer{To: buyer, Amount: 1}))
 	var keys []string

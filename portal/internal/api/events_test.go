@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -83,11 +84,11 @@ func TestEvents(t *testing.T) {
 	require.Contains(t, mine.next(), "id: 3.0")
 	leave()
 	streams := &b.Handler.(*server).streams
-	require.Eventually(t, func() bool { // otherwise the next sign of life may go to the one that left
+	testenv.Eventually(t, "one stream remains", func() bool { // otherwise the next sign of life may go to the one that left
 		streams.mu.Lock()
 		defer streams.mu.Unlock()
 		return streams.n["127.0.0.1"] == 1
-	}, time.Minute, time.Millisecond)
+	})
 	pay(buyer, owner)
 	// A sign of life takes those along who want nothing of what happened.
 	for heard := ""; heard != ": 4\nid: 4.0"; heard = mine.next() {

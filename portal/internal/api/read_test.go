@@ -15,6 +15,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
 	"github.com/edgebft/edgebft/protocols"
@@ -70,7 +71,7 @@ func everyStory(t *testing.T, scheme protocols.AppScheme) (list []stories.Story)
 func TestStoriesCanBeRead(t *testing.T) {
 	scheme := auth.ModelledApp(1)
 	seen := map[string]bool{}
-	for _, st := range everyStory(t, scheme) {
+	for _, st := range testenv.Sample(everyStory(t, scheme), 5) {
 		t.Run(fmt.Sprint(st.Name, " rules ", st.Genesis.Rules), func(t *testing.T) {
 			c := portaltest.New(t, st.Genesis, scheme)
 			for i := 0; i < len(st.Steps); i += 50 {
@@ -163,7 +164,9 @@ func TestStoriesCanBeRead(t *testing.T) {
 			checkProof(t, c, missing["proof"].(map[string]any))
 		})
 	}
-	require.Greater(t, len(seen), 50, "%v", seen)
+	if testenv.All() {
+		require.Greater(t, len(seen), 50, "%v", seen)
+	}
 }
 
 type party struct {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/order"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
@@ -169,7 +170,7 @@ func TestNobodyIsToldTooEarly(t *testing.T) {
 	require.NoError(t, err)
 	_, m := b.do("POST", "/v1/transactions", string(late), "Prefer", "respond-async")
 	path := "/v1/transactions/" + m["txid"].(string)
-	require.Eventually(t, func() bool { w, _ := b.do("GET", path, ""); return w.Code != http.StatusAccepted }, time.Minute, time.Millisecond)
+	testenv.Eventually(t, "the transaction is no longer pending", func() bool { w, _ := b.do("GET", path, ""); return w.Code != http.StatusAccepted })
 	require.Equal(t, 107.0, b.ok(409, "GET", path, "")["code"])
 	require.Contains(t, b.ok(404, "GET", "/v1/transactions/"+fmt.Sprintf("%064d", 0), "")["detail"], "send the same bytes again")
 }

@@ -15,6 +15,7 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/seal"
@@ -192,7 +193,7 @@ func onlyTheDevicePublishes(t *testing.T, open opener) {
 		v.settled()
 		before := s.broker.Clients()
 		require.NoError(t, line.Close()) // without a word, which is when a last will counts
-		require.Eventually(t, func() bool { return s.broker.Clients() < before }, patience, time.Millisecond)
+		testenv.Eventually(t, "a client is disconnected", func() bool { return s.broker.Clients() < before })
 	}
 	mine := s.login(id, s.pass(owner, hour))
 	mine.publish(live, "1")
@@ -252,7 +253,7 @@ func tooMany(t *testing.T, open opener) {
 	require.Error(t, err)
 	require.Equal(t, 2, s.broker.Clients())
 	first.Disconnect(0)
-	require.Eventually(t, func() bool { return s.broker.Clients() == 1 }, patience, time.Millisecond)
+	testenv.Eventually(t, "one client remains", func() bool { return s.broker.Clients() == 1 })
 	one := s.login("", "")
 	for i := range filters {
 		require.True(t, one.subscribe(fmt.Sprintf("%032x/sensor/1m", i)))

@@ -24,6 +24,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/browser"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
@@ -69,6 +70,7 @@ func (f *fair) portal() *http.ServeMux {
 
 // Every view loads nothing from elsewhere, keeps to its policy, and is no wider than the window, on a telephone too.
 func TestViewsInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	f := open(t)
 	f.crowd()
 	site := browser.Open(t, f.portal())
@@ -82,6 +84,7 @@ func TestViewsInBrowser(t *testing.T) {
 
 // A page that stays open shows what is new.
 func TestPageFollows(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	f := open(t)
 	mux := f.portal()
 	mux.HandleFunc("/stop", func(http.ResponseWriter, *http.Request) { f.up.Store(2) })
@@ -96,6 +99,7 @@ func TestPageFollows(t *testing.T) {
 
 // What somebody has typed and where the keyboard is stay when the page brings itself up to date.
 func TestTypingStays(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	f := open(t)
 	f.crowd()
 	mux := f.portal()
@@ -114,6 +118,7 @@ func TestTypingStays(t *testing.T) {
 
 // Somebody restores a key in the browser, buys two hours of live data, finds the password that the broker knows, and watches.
 func TestBuyInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	f := open(t)
 	f.crowd()
 	f.do(1, &market.ParamSet{Key: market.MinimumFee, Value: 3, EffectiveAt: f.Ledger.Applied() + 2})
@@ -156,6 +161,7 @@ func TestBuyInBrowser(t *testing.T) {
 // Somebody bids on three devices at once. One costs more than the highest bid, a rival bids less on another: two keys arrive, and open
 // what the owner sealed.
 func TestAuctionsInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	f := open(t)
 	f.crowd()
 	plug, saw, freezer := f.devices[0], f.devices[1], f.devices[2]
@@ -204,6 +210,7 @@ func TestAuctionsInBrowser(t *testing.T) {
 
 // An owner who does not send the key gets nothing, and a worse reputation; the pages say why.
 func TestKeyWithheldInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	f := open(t)
 	f.crowd()
 	mux := f.portal()
@@ -227,6 +234,7 @@ func (f *fair) restore(account uint64, site *browser.Site) {
 
 // A newcomer makes a key in the browser, and signs the draft with which a registrar opens the account.
 func TestNewcomerInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	f := open(t)
 	mux := f.portal()
 	mux.HandleFunc("/test/draft", func(w http.ResponseWriter, r *http.Request) {
@@ -271,6 +279,7 @@ func TestNewcomerInBrowser(t *testing.T) {
 
 // The badge says verified only if the record, the chain of owners and the description are right, and what is wrong otherwise.
 func TestVerifiedInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	f := open(t)
 	f.crowd()
 	plug, saw := f.devices[0], f.devices[1]
@@ -338,6 +347,7 @@ func TestVerifiedInBrowser(t *testing.T) {
 
 // What came of checking a device in the table stays when the table is brought up to date.
 func TestVerifiedInTable(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	f := open(t)
 	f.crowd()
 	mux := f.portal()
@@ -353,6 +363,7 @@ func TestVerifiedInTable(t *testing.T) {
 
 // An owner takes a device off the market, sets its prices, and sells it to somebody who signs in another browser.
 func TestOwnerInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	f := open(t)
 	f.crowd()
 	plug := f.devices[0]

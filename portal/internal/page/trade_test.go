@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/browser"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -162,6 +163,7 @@ func TestSheets(t *testing.T) {
 
 // Somebody with a key in the browser charges, orders energy, buys a parcel and is covered, on a telephone. What others do is behind /test/.
 func TestTradeInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	f := open(t)
 	device, parcel := f.device("Town hall", 47377, 8542, 1, 1), market.ID{0xAB}
 	f.do(owner, &market.TariffPut{Station: device, KwhPrice: 25, HourPrice: 60})
