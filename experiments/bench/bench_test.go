@@ -25,6 +25,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
@@ -142,6 +143,7 @@ func TestBrokenRunIsKept(t *testing.T) {
 
 // A profile is taken in a run of its own, which is no measurement.
 func TestProfile(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}
@@ -159,6 +161,7 @@ func TestProfile(t *testing.T) {
 
 // Real processes answer on both sides, the runs are recorded, and nothing else is left.
 func TestRealContest(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}

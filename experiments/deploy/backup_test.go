@@ -23,6 +23,7 @@ import (
 // A backup is taken under load, which does not notice it. A new cluster has the data, and goes on with them. Neither takes the data of
 // the other's replicas.
 func TestBackupAndRestore(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
@@ -163,6 +164,7 @@ func TestBackupOfAnEarlierCluster(t *testing.T) {
 
 // Whoever knows the first members of a cluster can check what later ones signed.
 func TestBackupByLaterMembers(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}

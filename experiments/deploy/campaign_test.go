@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -56,6 +57,7 @@ var short = map[string]int{"checkpoint": 8, "snapshot_every": 100, "block": 64}
 // had written and not synced, and logs are short. Each client raises a register of its own by compare-and-swap, so
 // an operation that was acknowledged and lost, or executed twice, makes the next one fail.
 func TestKillCampaign(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
@@ -89,6 +91,7 @@ func TestKillCampaign(t *testing.T) {
 
 // Votes that add up have their keys in the file of the cluster.
 func TestKillCampaignWithBLS(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}

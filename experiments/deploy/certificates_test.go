@@ -146,6 +146,7 @@ func (c *Cluster) reconnect(t testing.TB, l *ladder, replica int) {
 // All certificates end under load and are renewed, and then the authority is replaced, while no process is started again
 // and every request is answered.
 func TestCertificatesUnderLoad(t *testing.T) {
+	testenv.Campaign(t)
 	c := newCluster(t, "never", "clients=4")
 	c.up(t, daemon(t))
 	before, err := c.Status(context.Background())

@@ -165,6 +165,7 @@ func (c *Cluster) agree(t testing.TB) {
 // TestKilledReplicas kills every replica in turn, and then all at once, under load, and
 // requires that no acknowledged operation is lost and that all states are equal.
 func TestKilledReplicas(t *testing.T) {
+	testenv.Campaign(t)
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=8")
 	c.up(t, program)
@@ -192,6 +193,7 @@ func TestKilledReplicas(t *testing.T) {
 
 // TestPausedReplica stops a replica for a while; then it catches up.
 func TestPausedReplica(t *testing.T) {
+	testenv.Campaign(t)
 	program := daemon(t)
 	c := newCluster(t, "never", "clients=8")
 	c.up(t, program)
@@ -211,6 +213,7 @@ func TestPausedReplica(t *testing.T) {
 
 // TestMarketLoad runs what a user runs: the marketplace with its clocks, over TLS.
 func TestMarketLoad(t *testing.T) {
+	testenv.Campaign(t)
 	program := daemon(t)
 	catalog := run.Catalog()
 	c := newCluster(t, "always", "workload.app=market", "workload.keys=16", "clients=8", "window.warmup=500ms", "window.measure=6s", "workload.options.epochs=60")

@@ -26,6 +26,7 @@ const onSmallDisk = `cp -a "$0/data" "$0/kept" && mount -t tmpfs -o size=9m tmpf
 // TestFullDisk fills the disk of one replica under load. It takes no more part, says why, and tries
 // again, in case somebody makes room; the others answer everything.
 func TestFullDisk(t *testing.T) {
+	testenv.Needs(t, "unshare and user namespaces")
 	if out, err := exec.Command("unshare", "-Urm", "true").CombinedOutput(); err != nil {
 		t.Skipf("small disks need name spaces of users, which are not to be had here: %v: %s", err, out)
 	}

@@ -21,12 +21,14 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // Attacks and gateways show in the results of real processes, and correct nodes pass.
 func TestRunWithLiarsAndGateways(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
@@ -142,6 +144,7 @@ func TestLinksOfGateways(t *testing.T) {
 
 // No file makes a daemon Byzantine, and the flag does so in an experiment on one machine only. None of these gets as far as to listen.
 func TestDaemonsDoNotLieByAccident(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: builds the daemon twice; run without -short")
 	}

@@ -231,6 +231,7 @@ func (x *founded) heights(t testing.TB) (height uint64) {
 // The people of a marketplace found it: nobody else can sign the time of its ledger, and replicas go on with
 // no other beginning than theirs.
 func TestTheGenesisIsTheirs(t *testing.T) {
+	testenv.Campaign(t)
 	x, program := newFounded(t), daemon(t)
 	x.up(t, program)
 	require.Len(t, x.Genesis().Validators, 4)

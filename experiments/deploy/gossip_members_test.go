@@ -10,12 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // Members are processes: a free rider is convicted, and one that is killed only taken for dead and
 // let in again. It takes some seconds, because disputes last for three rounds and rounds for as long as
 // a busy machine may make a process wait.
 func TestRunWithMembers(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("long: more than a dozen processes for several rounds; package run simulates the same members")
 	}

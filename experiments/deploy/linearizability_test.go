@@ -71,6 +71,7 @@ func (l *scramble) reach(t testing.TB, more int64) {
 // few registers together, for every protocol that runs over TCP, and lets porcupine say
 // whether what the clients saw could be.
 func TestHistoriesUnderKillsAndPartitions(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("takes a minute; TestKilledReplicas runs the same processes")
 	}
@@ -83,6 +84,7 @@ func TestHistoriesUnderKillsAndPartitions(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
+			t.Parallel() // most of the time is spent waiting for timeouts
 			c := newCluster(t, "drill", "clients=6", "protocol="+name)
 			c.up(t, program)
 			l := &scramble{random: rand.New(rand.NewPCG(5, 6)), finished: make(chan struct{})}

@@ -135,6 +135,7 @@ func TestShapes(t *testing.T) {
 // TestPartitionOfRealProcesses cuts the primary off, kills it there, and lets it come back into
 // the partition: the others go on in a later view, it does not, and after the end all agree.
 func TestPartitionOfRealProcesses(t *testing.T) {
+	testenv.Campaign(t)
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=8", "options.view_change_timeout=300ms")
 	c.up(t, program)
@@ -178,6 +179,7 @@ func TestPartitionOfRealProcesses(t *testing.T) {
 // TestShapedLoad loads a cluster whose links are those of a topology. Nothing is answered
 // before five messages in a row have taken their least time.
 func TestShapedLoad(t *testing.T) {
+	testenv.Campaign(t)
 	program := daemon(t)
 	catalog := run.Catalog()
 	c := newCluster(t, "never", "clients=8", "topology=lan-10ms", "window.warmup=200ms", "window.measure=1s")
@@ -257,6 +259,7 @@ func TestFaultsOfTheNetwork(t *testing.T) {
 // TestRunWithPartition isolates the primary for a while, in a run of mode local on a topology,
 // and later leaves the clients with one replica: what they have open then waits for the end.
 func TestRunWithPartition(t *testing.T) {
+	testenv.Campaign(t)
 	dir := t.TempDir()
 	s := resolved(t, "fsync=never", "topology=lan-1ms", "window.measure=3s", "workload.timeout=20s", "options.view_change_timeout=300ms", `faults=[{kind: isolate, at: 400ms, for: 800ms, nodes: [primary]}, {kind: partition, at: 1500ms, for: 1s, groups: [[3, c0, c1, c2, c3, c4, c5, c6, c7], [0, 1, 2]]}]`)
 	out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet()})

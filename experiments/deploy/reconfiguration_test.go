@@ -17,6 +17,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
@@ -65,6 +66,7 @@ func (c *Cluster) rotate(t testing.TB) {
 // A cluster under load grows from four members to seven, all founders are replaced, all keys are, its programs are started again one after the other,
 // its version is raised, and it shrinks to four. No acknowledged operation is lost, and none is executed twice. Clients that slept all the while go on.
 func TestMembersComeAndGo(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
@@ -117,6 +119,7 @@ func comeAndGo(t *testing.T, protocol string) {
 
 // Members that fail only by crashing change likewise. Of three nobody can leave before another one has joined.
 func TestMembersThatOnlyCrashComeAndGo(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
@@ -159,6 +162,7 @@ func (c *Cluster) survive(t *testing.T, program string) {
 
 // A cluster that shrank to fewer members than it began with starts again after a power cut: nobody waits for those who have left.
 func TestAShrunkClusterStarts(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
@@ -184,6 +188,7 @@ func TestAShrunkClusterStarts(t *testing.T) {
 
 // A client that knows the founders only, and slept while all of them left, finds the members in the file that the changes left.
 func TestAClientSleeps(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
@@ -222,6 +227,7 @@ func (l *sleeper) Completed(i int, c protocols.Completion) {
 
 // A cluster of a release without administrators gets one while it runs. Nobody can change its members before.
 func TestAppointAnAdministrator(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
@@ -269,6 +275,7 @@ func TestAppointAnAdministrator(t *testing.T) {
 
 // The time of a scenario's ledger goes on, too, when none of the replicas is left whose clocks its genesis names.
 func TestLedgerTimeOutlivesTheFounders(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // loaded loads a cluster for a moment, and requires that all that was executed meanwhile was judged
@@ -39,6 +40,7 @@ func (c *Cluster) loaded(t testing.TB, set ...string) *result.Result {
 // kill -9 of all replicas, and with a replica that has a new disk. No replica knows by then what was
 // executed in the beginning.
 func TestLoadsAfterRestarts(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
@@ -66,6 +68,7 @@ func TestLoadsAfterRestarts(t *testing.T) {
 // A minority that is down keeps nobody from working: two of three replicas are enough where nobody
 // lies.
 func TestLoadWithOneReplicaDown(t *testing.T) {
+	testenv.Campaign(t)
 	program := daemon(t)
 	for _, protocol := range []string{"etcd-raft", "xpaxos", "pbft"} {
 		t.Run(protocol, func(t *testing.T) {
@@ -80,6 +83,7 @@ func TestLoadWithOneReplicaDown(t *testing.T) {
 // When nobody is left to answer, the load has made no progress. That outranks what could not be
 // judged for the same reason.
 func TestLoadWhileAllReplicasDie(t *testing.T) {
+	testenv.Campaign(t)
 	c := newCluster(t, "never", "clients=4", "workload.timeout=1s", "checks.liveness_bound=1s", "options.checkpoint=4", "window={warmup: 0s, measure: 3s, cooldown: 0s}")
 	c.up(t, daemon(t))
 	killed := false
@@ -100,6 +104,7 @@ func TestLoadWhileAllReplicasDie(t *testing.T) {
 // The processes of another cluster have the ports of this one. It does not come up, says who is
 // there, and takes nothing that they say for its own.
 func TestPortsOfAnotherCluster(t *testing.T) {
+	testenv.Campaign(t)
 	program := daemon(t)
 	one, two := newCluster(t, "never"), newCluster(t, "never")
 	one.up(t, program)

@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 func resolved(t testing.TB, set ...string) *scenario.Scenario {
@@ -93,6 +94,7 @@ func TestRun(t *testing.T) {
 // A composition is known to the replicas from their files. Its last requests are speculative
 // when the load is over, and counted all the same.
 func TestRunOfAComposition(t *testing.T) {
+	testenv.Campaign(t)
 	dir := t.TempDir()
 	s := resolved(t, "compose=[quorum, chain, {backup: {k: 4}}]", "window.measure=500ms", "fsync=never")
 	out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet()})
@@ -116,6 +118,7 @@ func TestRunOfAComposition(t *testing.T) {
 // TestRunWithFaults kills the primary, which comes back with its disk, and a backup that comes
 // back without, and pauses a third.
 func TestRunWithFaults(t *testing.T) {
+	testenv.Campaign(t)
 	dir := t.TempDir()
 	s := resolved(t, "window.measure=3s", "workload.timeout=20s", "options.view_change_timeout=200ms",
 		"faults=[{kind: crash, at: 300ms, for: 500ms, nodes: [primary]}, {kind: crash, at: 1500ms, for: 300ms, nodes: [3], disk: wipe}, {kind: pause, at: 2200ms, for: 400ms, nodes: [2]}]")

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/evidence"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/pag"
@@ -94,8 +95,8 @@ func TestFiles(t *testing.T) {
 		v, err := evidence.Decode(data)
 		require.NoError(t, err)
 		require.NoError(t, judge.Prove(v), f.Name)
-		// Any flipped bit makes it fail: the shortest file is tried in every bit, others here and there.
-		step := 1 + len(data)*8/4000
+		// Any flipped bit makes it fail: the full run tries every bit of the shortest file, and a sample of the others.
+		step := 1 + len(data)*8/testenv.Size(60, 4000)
 		for i := 0; i < len(data)*8; i += step {
 			data[i/8] ^= 1 << (i % 8)
 			changed, err := evidence.Decode(data)

@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/explore"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/internal/zoo"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -61,11 +62,11 @@ func TestHuntNeedsAControl(t *testing.T) {
 	m := *mistake(t, "pbft-hasty")
 	wrong := m.Entry()
 	h := hunt(t, &zoo.Mistake{Name: "copy", Of: wrong, Wrong: "nothing", NewReplica: m.NewReplica}, protocols.Entry(m.Of))
-	h.Seeds = 40
+	h.Seeds = testenv.Size(10, 40)
 	got, err := h.Run(context.Background())
 	require.NoError(t, err)
 	require.False(t, got.Found, got.Detail)
-	require.Equal(t, 40, got.Schedules)
+	require.Equal(t, testenv.Size(10, 40), got.Schedules)
 
 	m.Hidden = "for a reason"
 	got, err = (&explore.Hunt{Catalog: new(scenario.Catalog), Mistake: &m, Seeds: 1}).Run(context.Background())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // Schedules of the gossip are data like all others, and draw everything that there is.
@@ -55,11 +56,12 @@ func TestGossipWithstandsRandomSchedules(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}
-	sum := campaign(t, simCatalog(), "pag", 15)
+	seeds := testenv.Size(2, 15)
+	sum := campaign(t, simCatalog(), "pag", seeds)
 	for _, f := range sum.Findings {
 		t.Errorf("seed %d (%s): %s", f.Seed, f.Strategy, f.Outcome.String())
 	}
-	require.Equal(t, 15, sum.Total().OK)
+	require.Equal(t, seeds, sum.Total().OK)
 	require.Equal(t, "pag", sum.Protocol)
 }
 

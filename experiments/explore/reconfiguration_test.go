@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // Members come and go in random schedules with liars, crashes and cuts, and no invariant breaks.
@@ -16,12 +17,15 @@ func TestMembersChangeInRandomSchedules(t *testing.T) {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}
 	for protocol, schedules := range map[string]int{"pbft": 400, "rbft": 100, "etcd-raft": 400, "xpaxos": 400, "aliph": 400, "azyzzyva": 400, "quorum": 40, "chain": 40} {
+		schedules = testenv.Size(4, schedules)
 		sum := campaign(t, simCatalog(), protocol, schedules, "members")
 		for _, f := range sum.Findings {
 			t.Errorf("%s, seed %d (%s): %s", protocol, f.Seed, f.Strategy, f.Outcome.String())
 		}
 		require.Equal(t, schedules, sum.Total().OK)
-		require.Greater(t, sum.Changes, schedules/2, "changes take effect")
+		if testenv.All() {
+			require.Greater(t, sum.Changes, schedules/2, "changes take effect")
+		}
 	}
 }
 
@@ -30,16 +34,18 @@ func TestChangesAtBadMoments(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}
-	t.Run("pbft", func(t *testing.T) { badMoments(t, "options.view_change_timeout=20ms", "protocol=pbft") })
+	t.Run("pbft", func(t *testing.T) { badMoments(t, 12, "options.view_change_timeout=20ms", "protocol=pbft") })
 	t.Run("rbft", func(t *testing.T) {
-		badMoments(t, "options.new_view_timeout=20ms", "protocol=rbft", "workload.outstanding=4", "workload.think=12ms")
+		badMoments(t, 2, "options.new_view_timeout=20ms", "protocol=rbft", "workload.outstanding=4", "workload.think=12ms")
 	})
 }
 
 // badMoments runs them for a protocol; impatient is the setting that makes its views change soon.
-func badMoments(t *testing.T, impatient string, protocol ...string) {
+// The argument sample is the number of cases in the quick tests.
+func badMoments(t *testing.T, sample int, impatient string, protocol ...string) {
 	const members = "{changes: [{at: 20ms, join: [4], leave: [0]}]}"
-	for _, tc := range []struct{ name, membership, faults, more string }{
+	const long = "window.measure=16s"
+	cases := []struct{ name, membership, faults, more string }{
 		{"the one that leaves leads", members, "[]", ""},
 		{"the leader crashes right after the change", "{changes: [{at: 20ms, join: [4], leave: [3]}]}", "[{kind: crash, at: 21500us, for: 300ms, nodes: [0]}]", ""},
 		{"the next leader crashes right after the change", members, "[{kind: crash, at: 21500us, for: 300ms, nodes: [1]}]", ""},
@@ -50,10 +56,14 @@ func badMoments(t *testing.T, impatient string, protocol ...string) {
 		{"a disk is lost between the change and the first checkpoint", members, "[{kind: crash, at: 25ms, for: 20ms, nodes: [1], disk: wipe}]", ""},
 		{"all crash during the handover", members, "[{kind: crash, at: 21300us, for: 50ms, nodes: [0, 1, 2, 3, 4]}]", ""},
 		{"members leave as fast as they may", "{changes: [{at: 20ms, join: [4], leave: [0]}, {at: 20ms, join: [5], leave: [1]}, {at: 20ms, join: [6], leave: [2]}, {at: 20ms, join: [7], leave: [3]}]}", "[]", ""},
-		{"two members lost their disks long ago, and have started again since", "{changes: [{at: 14s, join: [4], leave: [0]}]}", "[{kind: crash, at: 10ms, for: 10ms, nodes: [1], disk: wipe}, {kind: crash, at: 5s, for: 5ms, nodes: [1]}, {kind: crash, at: 6s, for: 10ms, nodes: [2], disk: wipe}, {kind: crash, at: 12s, for: 5ms, nodes: [2]}]", "window.measure=16s"},
+		{"two members lost their disks long ago, and have started again since", "{changes: [{at: 14s, join: [4], leave: [0]}]}", "[{kind: crash, at: 10ms, for: 10ms, nodes: [1], disk: wipe}, {kind: crash, at: 5s, for: 5ms, nodes: [1]}, {kind: crash, at: 6s, for: 10ms, nodes: [2], disk: wipe}, {kind: crash, at: 12s, for: 5ms, nodes: [2]}]", long},
 		{"two more faults, and back", "{changes: [{at: 10ms, join: [4, 5, 6], f: 2}, {at: 20ms, leave: [0, 1], f: 1}, {at: 30ms, leave: [2], f: 1}]}", "[]", ""},
-	} {
+	}
+	for _, tc := range testenv.Sample(cases, sample) {
 		t.Run(tc.name, func(t *testing.T) {
+			if tc.more == long {
+				testenv.Campaign(t)
+			}
 			c := simCatalog()
 			set := []string{"f=1", "clients=3", "topology=lan", "costs=none", "workload.app=kv", "workload.keys=4", "workload.think=3ms", "window.warmup=0s", "window.measure=100ms", "membership=" + tc.membership, "faults=" + tc.faults}
 			if set = append(set, protocol...); tc.more != "" {

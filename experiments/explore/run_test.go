@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/heap"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -49,13 +50,14 @@ func TestPBFTWithstandsRandomSchedules(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}
-	sum := campaign(t, simCatalog(), "pbft", 400)
+	seeds := testenv.Size(20, 400)
+	sum := campaign(t, simCatalog(), "pbft", seeds)
 	for _, f := range sum.Findings {
 		t.Errorf("seed %d (%s): %s", f.Seed, f.Strategy, f.Outcome.String())
 	}
-	require.Equal(t, 400, sum.Ran)
-	require.Equal(t, 400, sum.Total().OK)
-	require.Greater(t, sum.Requests, 1000)
+	require.Equal(t, seeds, sum.Ran)
+	require.Equal(t, seeds, sum.Total().OK)
+	require.Greater(t, sum.Requests, testenv.Size(50, 1000))
 }
 
 // Schedules that random search has once found, shrunk, for a bug that is mended.
@@ -67,7 +69,7 @@ func TestFoundSchedules(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	c := simCatalog()
-	for _, f := range files {
+	for _, f := range testenv.Sample(files, 7) {
 		t.Run(strings.TrimSuffix(filepath.Base(f), ".json"), func(t *testing.T) {
 			s, err := scenario.Load(f)
 			require.NoError(t, err)
@@ -137,7 +139,7 @@ func TestPrioritiesOfPBFT(t *testing.T) {
 	require.NoError(t, err)
 	r := NewSimulator(c)
 	decided := 0
-	for seed := range int64(60) {
+	for seed := range testenv.Size[int64](8, 60) {
 		s := sp.Draw(seed).Scenario
 		out, err := sp.Run(r, s)
 		require.NoError(t, err)
@@ -156,7 +158,7 @@ func TestPrioritiesOfPBFT(t *testing.T) {
 			decided++
 		}
 	}
-	require.Greater(t, decided, 30, "another depth is another order")
+	require.Greater(t, decided, testenv.Size(0, 30), "another depth is another order")
 }
 
 // BenchmarkSchedules reports schedules per second and core: of all kinds as a

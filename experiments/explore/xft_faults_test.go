@@ -11,6 +11,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/testprotocol"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
@@ -54,6 +55,7 @@ func TestAnarchyExcuses(t *testing.T) {
 
 // A campaign counts what was excused, and goes on looking for what is not.
 func TestCampaignsOfCrossFaultProtocols(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}

@@ -6,9 +6,11 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/edgebft/edgebft/internal/python"
 	"github.com/stretchr/testify/require"
 	"gonum.org/v1/plot/vg"
+
+	"github.com/edgebft/edgebft/internal/python"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // drawAll runs the scripts of a directory, each into a picture, and says of each figure which series have no
@@ -34,6 +36,7 @@ print(json.dumps(out))
 
 // The script beside a figure runs from anywhere, and shows every series with its intervals.
 func TestScriptsDrawTheFigureAgain(t *testing.T) {
+	testenv.Needs(t, "Python with matplotlib")
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/explore"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 )
 
@@ -40,7 +41,7 @@ func TestListKnowsEverythingItOffers(t *testing.T) {
 		require.NoError(t, List(w, what, ""))
 		var all []listed
 		require.NoError(t, json.Unmarshal(out.Bytes(), &all))
-		for _, l := range all {
+		for _, l := range testenv.Sample(all, 3) {
 			require.NotEmpty(t, l.Name)
 			require.NotEmpty(t, l.Doc, "%s %s", what, l.Name)
 			require.NoError(t, List(w, what, l.Name))

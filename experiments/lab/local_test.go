@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // TestMain makes this program its own daemon, and a server of echoes, when it is called so, as
@@ -48,6 +49,7 @@ figures: [{kind: tput-latency}]
 // One suite runs in the simulator and on real processes. The results lie apart, have one
 // schema, and are drawn alike; a second sweep finds nothing to do.
 func TestSweepOnRealProcesses(t *testing.T) {
+	testenv.Campaign(t)
 	without(t)
 	_, o := inRoom(t, "both.yaml", both)
 	o.Jobs = 0

@@ -15,10 +15,12 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // Every claim and published number of the embedded suites can be repeated by somebody else.
 func TestEverythingCanBeReproduced(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}
@@ -42,6 +44,7 @@ func TestEverythingCanBeReproduced(t *testing.T) {
 // All suites together say before they start how long they take, under either name; quick they take
 // a fraction of half an hour.
 func TestAllSuitesSayHowLongTheyTake(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}
@@ -67,6 +70,7 @@ func TestAllSuitesSayHowLongTheyTake(t *testing.T) {
 
 // Runs a table, and compares its exact counts; the second time nothing is run.
 func TestReproduceATable(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}

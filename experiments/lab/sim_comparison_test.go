@@ -12,6 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 const paired = `suite: paired
@@ -22,6 +23,7 @@ figures: [{kind: tput-latency}]
 `
 
 func TestLocalSweepShowsSimulatedAndRealSideBySide(t *testing.T) {
+	testenv.Campaign(t)
 	without(t)
 	_, o := inRoom(t, "paired.yaml", paired)
 	// recordedBy returns the suite that ran each cell of a directory.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
@@ -24,6 +25,7 @@ func validates() ValidateOptions {
 
 // Every row runs on both sides, and says how far they are apart.
 func TestValidate(t *testing.T) {
+	testenv.Campaign(t)
 	without(t)
 	t.Chdir(t.TempDir())
 	w, out := capture()
@@ -90,6 +92,7 @@ func TestRowsAreJudged(t *testing.T) {
 }
 
 func TestFloor(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}
@@ -112,6 +115,7 @@ func TestFloor(t *testing.T) {
 
 // A profile of real replicas is one that the simulator takes.
 func TestCalibrateReal(t *testing.T) {
+	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("long, and no goroutine that other tests do not start")
 	}

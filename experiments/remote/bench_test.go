@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // Scenarios run on machines one after the other, with faults, beside what is there already; whatever ends them, nothing stays.
@@ -83,7 +84,7 @@ func TestBench(t *testing.T) {
 
 	// A connection is lost: the machine cleans up by itself, and the next cell has a new one.
 	require.NoError(t, b.hands[2].cmd.Process.Kill())
-	require.Eventually(t, func() bool { return machines[2].in(t, "ls /var/tmp") == "" }, patience, 50*time.Millisecond)
+	testenv.Eventually(t, "the machine has cleaned up", func() bool { return machines[2].in(t, "ls /var/tmp") == "" })
 	require.Error(t, b.hands[2].do("alive"))
 
 	// An interrupted cell leaves no replica.

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/edgebft/edgebft/experiments/figure"
 	"github.com/edgebft/edgebft/experiments/internal/testrun"
 	"github.com/edgebft/edgebft/experiments/result"
@@ -21,7 +23,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/experiments/sweep"
 	"github.com/edgebft/edgebft/internal/browser"
-	"github.com/stretchr/testify/require"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 var keep = flag.String("keep", "", "file to write the report of the test to")
@@ -133,6 +135,7 @@ func TestReport(t *testing.T) {
 
 // In a browser a column sorts and a figure tells its points.
 func TestReportInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
 	b, err := HTML(input(t))
 	require.NoError(t, err)
 	got := browser.Look(t, b, `

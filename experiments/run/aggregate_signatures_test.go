@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // Also where a replica spoils what it sends, which real and modelled sums notice in different places.
@@ -20,6 +22,7 @@ func TestRealSumsGiveTheTraceOfModelledOnes(t *testing.T) {
 
 // One size of the target blockchain:formula, which edgebft reproduce runs from 64 to 400 replicas. The formula counts blocks alone.
 func TestThroughputIsWhatTheLeadersUplinkAllows(t *testing.T) {
+	testenv.Campaign(t)
 	const (
 		n, block    = 21, 400
 		uplink      = 25e6 / 8 // bytes a second

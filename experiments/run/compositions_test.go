@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // requireServes requires that the first instance of a composition served at least 95 % of the requests.
@@ -25,6 +26,9 @@ func TestQuorumServesTheMarketplaceBehindOneGateway(t *testing.T) {
 		f, devices int
 	}{{"registrations", 1, 4}, {"auctions", 2, 32}, {"savs", 1, 32}, {"channels", 5, 128}} {
 		t.Run(c.app, func(t *testing.T) {
+			if c.f > 1 {
+				testenv.Campaign(t)
+			}
 			const text = "{protocol: quorum, topology: t1-site, f: %d, clients: %d, workload: {app: %s}, gateways: {count: 1}, duration: 4s}"
 			r := simulate(t, fmt.Sprintf(text, c.f, c.devices, c.app), Options{}).Result
 			requireServes(t, r)
@@ -42,6 +46,7 @@ func TestQuorumWaitsLongerForLargeRequests(t *testing.T) {
 }
 
 func TestChainKeepsUpWithPBFTOnSignedTransactions(t *testing.T) {
+	testenv.Campaign(t)
 	const text = `{protocol: %s, topology: lan, costs: pi4, clients: 4096, workload: {app: channels}, checks: {linearizability: false},
 		window: {warmup: 500ms, measure: 500ms, cooldown: 0s}}`
 	pbft := simulate(t, fmt.Sprintf(text, "pbft"), Options{}).Result

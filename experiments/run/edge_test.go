@@ -10,6 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -17,8 +18,12 @@ import (
 // with nothing said but their names.
 func TestEveryProtocolRunsOnEveryEdgeTopology(t *testing.T) {
 	registry := catalog.Protocols()
-	for _, topology := range []string{"t1-site", "t2-metro", "t3-edge-cloud", "t4-geo", "t5-xft", "t6-scale", "t7-heterogeneous", "t8-hierarchical"} {
-		for _, name := range registry.Names() {
+	topologies := []string{"t1-site", "t2-metro", "t3-edge-cloud", "t4-geo", "t5-xft", "t6-scale", "t7-heterogeneous", "t8-hierarchical"}
+	for i, topology := range topologies {
+		for j, name := range registry.Names() {
+			if !testenv.All() && i != j%len(topologies) {
+				continue // the quick tests run one topology per protocol
+			}
 			e, err := registry.Lookup(name)
 			require.NoError(t, err)
 			if e.Hosts&protocols.OnSimulator == 0 || !e.Complete {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/pag/blocks"
 )
 
@@ -26,6 +27,9 @@ func TestGossipOfBlocks(t *testing.T) {
 		{"a validator that is down", `, faults: [{kind: crash, at: 1s, nodes: [2]}]}`},
 	} {
 		t.Run(x.name, func(t *testing.T) {
+			if x.name != "a validator that is down" {
+				testenv.Campaign(t)
+			}
 			r := simulate(t, base+x.text, Options{}).Result
 			state, why := r.Judge()
 			require.Equal(t, result.OK, state, why)
@@ -45,6 +49,7 @@ func TestGossipOfBlocks(t *testing.T) {
 // Every founding replica is replaced and switched off, and the cluster grows. Edge nodes check the chain of epochs and go on, also those that were
 // away all the while. A member that cheats late is excluded by validators that no edge node knew at first.
 func TestGossipFollowsTheMembers(t *testing.T) {
+	testenv.Campaign(t)
 	const turnover = `{protocol: pbft, f: 1, duration: 16s, workload: {app: market, kind: open, rate: 30/s}, options: {block: 25}, gossip: {content: blocks, nodes: 16, deadline: 20},
 		membership: {changes: [{at: 1s, join: [4], leave: [0]}, {at: 3s, join: [5], leave: [1]}, {at: 5s, join: [6], leave: [2]},
 			{at: 7s, join: [7], leave: [3]}, {at: 9s, join: [8, 9, 10], f: 2}]},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // small is a gossip in which few bytes travel.
@@ -53,7 +54,7 @@ func TestGossip(t *testing.T) {
 
 // Who deviates or is down is found out, nobody else is, and the others go on without it.
 func TestGossipOfTheUnwilling(t *testing.T) {
-	for _, x := range []struct {
+	cases := []struct {
 		name, text string
 		want       result.Verdicts
 		counted    int
@@ -93,7 +94,8 @@ func TestGossipOfTheUnwilling(t *testing.T) {
 			result.Verdicts{Kinds: map[string]int64{}},
 			60,
 		},
-	} {
+	}
+	for _, x := range testenv.Sample(cases, 2) {
 		t.Run(x.name, func(t *testing.T) {
 			r := simulate(t, x.text, Options{}).Result
 			state, why := r.Judge()

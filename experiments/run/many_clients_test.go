@@ -7,11 +7,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // Thousands of clients on small boards wait longer than a client that is alone would. They do not end the instance that
 // serves them, and where they all have to leave Quorum at once, the next one gets going.
 func TestCrowdsAreServed(t *testing.T) {
+	testenv.Campaign(t)
 	for _, protocol := range []string{"compose: [chain, backup]", "protocol: azyzzyva", "protocol: aliph"} {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()

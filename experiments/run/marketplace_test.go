@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 var benchmarkOutcomes = []struct{ app, outcome string }{
@@ -40,8 +41,11 @@ func TestBenchmarkWorkloadsNeedNoOptions(t *testing.T) {
 		"t3-edge-cloud": "duration: 1s",
 		"ec2":           "duration: 3s",
 	} {
-		for _, protocol := range []string{"pbft", "rbft", "xpaxos", "chain", "quorum"} {
-			for _, w := range benchmarkOutcomes {
+		for i, protocol := range []string{"pbft", "rbft", "xpaxos", "chain", "quorum"} {
+			for j, w := range benchmarkOutcomes {
+				if !testenv.All() && (topology != "t1-site" || j != i%len(benchmarkOutcomes)) {
+					continue // the quick tests run one workload per protocol
+				}
 				t.Run(topology+"/"+protocol+"/"+w.app, func(t *testing.T) {
 					t.Parallel()
 					requireUsefulWork(t, fmt.Sprintf("{protocol: %s, topology: %s, %s, workload: {app: %s}}", protocol, topology, size, w.app), w.outcome)
@@ -57,7 +61,7 @@ func TestBenchmarkWorkloadsUnderOtherLoads(t *testing.T) {
 		"many clients": "{protocol: xpaxos, topology: t1-site, duration: 2s, clients: 128, workload: {app: %s}}",
 		"gateway":      "{protocol: quorum, topology: t1-site, duration: 3s, gateways: {count: 1}, workload: {app: %s}}",
 	} {
-		for _, w := range benchmarkOutcomes {
+		for _, w := range testenv.Sample(benchmarkOutcomes, 1) {
 			t.Run(name+"/"+w.app, func(t *testing.T) {
 				t.Parallel()
 				requireUsefulWork(t, fmt.Sprintf(format, w.app), w.outcome)
@@ -68,7 +72,7 @@ func TestBenchmarkWorkloadsUnderOtherLoads(t *testing.T) {
 
 func TestBenchmarkWorkloadsDoNotRunDry(t *testing.T) {
 	for name, load := range map[string]string{"closed": "clients: 2, workload: {", "open": "workload: {kind: open, rate: 10/s, "} {
-		for _, w := range benchmarkOutcomes {
+		for _, w := range testenv.Sample(benchmarkOutcomes, 1) {
 			t.Run(name+"/"+w.app, func(t *testing.T) {
 				t.Parallel()
 				requireUsefulWork(t, fmt.Sprintf("{protocol: xpaxos, topology: t1-site, window: {warmup: 20s, measure: 10s}, %sapp: %s}}", load, w.app), w.outcome)

@@ -10,11 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // The smallest cells of the quickstart measure whole sessions of all families of
 // transactions, from the opening to the end.
 func TestQuickstartMeasuresWholeSessions(t *testing.T) {
+	testenv.Campaign(t)
 	st, err := suite.Load("quickstart", "")
 	require.NoError(t, err)
 	c := Catalog()

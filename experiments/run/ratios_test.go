@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // A node of RBFT finds its instances equally fast while nothing is wrong, and those of a primary
 // that holds back slower, until it is replaced.
 func TestRatiosOfMonitoredInstances(t *testing.T) {
+	testenv.Campaign(t)
 	const base = `
 protocol: rbft
 workload: {app: micro, kind: open, rate: 2k/s}

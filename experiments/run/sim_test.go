@@ -20,6 +20,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -39,7 +40,7 @@ func TestEveryWorkloadRuns(t *testing.T) {
 	// w3b and w3c wait for their auctions most of the time, so that a short run of them says nothing about
 	// throughput; nor do w2 and w2d, which come fifteen times as fast as on average at the edge of a slot.
 	scarce := map[string]bool{"w2": true, "w2d": true, "w3b": true, "w3c": true}
-	for _, app := range Catalog().Apps {
+	for _, app := range testenv.Sample(Catalog().Apps, 4) {
 		t.Run(app.Name, func(t *testing.T) {
 			out := simulate(t, "{protocol: pbft, clients: 12, seed: 7, duration: 500ms, workload: {app: "+app.Name+", kind: open, rate: 300/s}}", Options{})
 			require.Empty(t, out.Result.Safety.Violations)
@@ -59,14 +60,15 @@ func TestEveryWorkloadRuns(t *testing.T) {
 // The trace does not depend on how the kernel goes about it, on the encoding, or on
 // the cryptography.
 func TestTraceIsTheSameInEveryMode(t *testing.T) {
-	base := "{protocol: pbft, clients: 8, seed: 3, window: {warmup: 10ms, measure: 100ms}, workload: {app: market, kind: closed}"
+	measure := testenv.Size("20ms", "100ms")
+	base := "{protocol: pbft, clients: 8, seed: 3, window: {warmup: 10ms, measure: " + measure + "}, workload: {app: market, kind: closed}"
 	want := simulate(t, base+"}", Options{}).Result.Sim.TraceHash
 	require.Equal(t, want, simulate(t, base+"}", Options{Mode: netsim.Exact}).Result.Sim.TraceHash, "exact")
 	require.Equal(t, want, simulate(t, base+"}", Options{Streams: netsim.StreamsOn}).Result.Sim.TraceHash, "streams")
 	require.Equal(t, want, simulate(t, base+", wire: true}", Options{}).Result.Sim.TraceHash, "wire")
 	require.Equal(t, want, simulate(t, base+", crypto: real}", Options{}).Result.Sim.TraceHash, "real cryptography")
 	require.Equal(t, want, simulate(t, base+", crypto: real, wire: true}", Options{}).Result.Sim.TraceHash, "both")
-	other := simulate(t, "{protocol: pbft, clients: 8, seed: 4, window: {warmup: 10ms, measure: 100ms}, workload: {app: market, kind: closed}}", Options{})
+	other := simulate(t, "{protocol: pbft, clients: 8, seed: 4, window: {warmup: 10ms, measure: "+measure+"}, workload: {app: market, kind: closed}}", Options{})
 	require.NotEqual(t, want, other.Result.Sim.TraceHash)
 }
 
@@ -140,7 +142,7 @@ workload: {kind: open, arrivals: constant, rate: 200/s, timeout: 2s}
 // The collector of ledger time is a client, too: a run does not end while a tick
 // that was invoked in time is under way.
 func TestRunWaitsForTheLastTick(t *testing.T) {
-	for _, seed := range []string{"1", "2", "3", "4", "5", "6"} {
+	for _, seed := range testenv.Sample([]string{"1", "2", "3", "4", "5", "6"}, 2) {
 		out := simulate(t, "{protocol: pbft, seed: "+seed+", duration: 2s, topology: ec2, workload: {app: market, kind: open, rate: 1/s}}", Options{})
 		require.Equal(t, result.Pass, out.Result.Safety.Liveness, "seed %s: %v", seed, out.Result.Safety.Violations)
 	}
@@ -210,6 +212,9 @@ func TestSaturationIsTheSystemsFault(t *testing.T) {
 		"link":        {text + "40k/s}, clients: 1024, n: 16}", true},
 		"few clients": {text + "20k/s}, clients: 2, cores: 8, costs: pi4, options: {log: false}}", false},
 	} {
+		if !testenv.All() && c.bound && name != "lane" {
+			continue // the quick tests run one case of each outcome
+		}
 		r := simulate(t, c.text, Options{}).Result
 		require.Equal(t, c.bound, r.Validity.BottleneckPermille >= 900, "%s: %d", name, r.Validity.BottleneckPermille)
 		require.Greater(t, int64(r.Validity.GeneratorLagP99MS), int64(1e6), name)

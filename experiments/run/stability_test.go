@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // stressed runs a protocol on Raspberry Pis with further keys in YAML. It does not wait for a backlog at the end.
@@ -35,6 +36,9 @@ func TestTimeoutsAdaptToNBIoT(t *testing.T) {
 		{"r-aliph", small},
 	} {
 		t.Run(c.protocol, func(t *testing.T) {
+			if c.protocol != "xpaxos" {
+				testenv.Campaign(t)
+			}
 			committed := func(timing string) int64 {
 				return stressed(t, c.protocol, "topology: nb-iot, clients: 16", c.load, "timing: "+timing).Committed
 			}
@@ -55,7 +59,7 @@ func TestAliphKeepsChainInASpike(t *testing.T) {
 func TestSlowPhaseDoesNotDelayTheNextViewChange(t *testing.T) {
 	for _, protocol := range []string{"pbft", "aardvark", "rbft", "xpaxos", "etcd-raft"} {
 		t.Run(protocol, func(t *testing.T) {
-			for _, victim := range []string{"0", "1", "2"} {
+			for _, victim := range testenv.Sample([]string{"0", "1", "2"}, 1) {
 				got := stressed(t, protocol, "clients: 16, workload: {think: 1s, timeout: 1h}, window: {warmup: 79s, measure: 8s, cooldown: 0s}",
 					"faults: [{kind: slow-link, at: 1s, for: 20s, from: [0, 1, 2], to: [0, 1, 2], delay: 1s}, {kind: crash, at: 80s, nodes: ["+victim+"]}]")
 				require.Greater(t, got.Committed, int64(80), "of 128, with replica %s down", victim)
@@ -66,6 +70,7 @@ func TestSlowPhaseDoesNotDelayTheNextViewChange(t *testing.T) {
 
 // If the nodes propagated all requests at once, the first votes would wait behind them.
 func TestRBFTOrdersWhileABurstIsPropagated(t *testing.T) {
+	testenv.Campaign(t)
 	got := stressed(t, "rbft", "f: 2, topology: t1-site, clients: 4096, workload: {request_bytes: 300B, timeout: 1h}",
 		"window: {warmup: 0s, measure: 2s, cooldown: 0s}")
 	require.Greater(t, got.Committed, int64(2000))

@@ -10,10 +10,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/edgebft/edgebft/experiments/internal/testrun"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/internal/python"
-	"github.com/stretchr/testify/require"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 // swept records runs of two protocols at two rates, one of them invalid.
@@ -75,6 +77,7 @@ func TestColumnsNameTheirUnits(t *testing.T) {
 }
 
 func TestNotebooksReadResults(t *testing.T) {
+	testenv.Needs(t, "Python with pandas")
 	st := swept(t)
 	require.NoError(t, os.Symlink(filepath.Base(st.Dir), filepath.Join(filepath.Dir(st.Dir), "latest")))
 	out := python.Run(t, []string{"pandas"}, `

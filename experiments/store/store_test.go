@@ -13,11 +13,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
 	"github.com/edgebft/edgebft/experiments/internal/testrun"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/stretchr/testify/require"
-	"golang.org/x/sync/errgroup"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 var env = &Environment{Revision: Revision{Commit: "abc", Source: "git"}}
@@ -346,6 +348,7 @@ func TestDiscover(t *testing.T) {
 
 // Changes are told apart wherever they are in the tree and whether git knows the file.
 func TestGitRevisionSeesEveryChange(t *testing.T) {
+	testenv.Needs(t, "git")
 	top := t.TempDir()
 	write := func(name, text string) {
 		p := filepath.Join(top, name)

@@ -11,6 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 func cells(t *testing.T, name, profile string) []*suite.Cell {
@@ -28,9 +29,13 @@ func cells(t *testing.T, name, profile string) []*suite.Cell {
 func TestEmbeddedSuites(t *testing.T) {
 	require.Equal(t, []string{"aliph", "blockchain", "city-day", "contention", "edge", "faults", "marketplace", "pag", "quickstart", "rbft", "rbft-calm", "resilience", "rivals", "scalability", "stress", "turnover", "xpaxos"}, suite.Names())
 	for _, name := range suite.Names() {
-		cells(t, name, "")
 		s, err := suite.Load(name, "")
 		require.NoError(t, err)
+		if !testenv.All() && slices.Contains(s.ProfileNames(), "quick") {
+			cells(t, name, "quick")
+			continue
+		}
+		cells(t, name, "")
 		for _, p := range s.ProfileNames() {
 			cells(t, name, p)
 		}

@@ -29,6 +29,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/testenv"
 )
 
 const fifty = `
@@ -254,6 +255,7 @@ func TestKilledSweepsResumeToTheSameIndex(t *testing.T) {
 // A full disk is said to be full, keeps what is recorded, and the sweep goes on when there
 // is room.
 func TestFullDisk(t *testing.T) {
+	testenv.Needs(t, "unshare and user namespaces")
 	if out, err := exec.Command("unshare", "-Urm", "true").CombinedOutput(); err != nil {
 		t.Skipf("small disks need name spaces of users, which are not to be had here: %v: %s", err, out)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -42,6 +43,7 @@ var source = map[string]string{
 
 // A change makes those results stale that depend on it, and no others.
 func TestSame(t *testing.T) {
+	testenv.Needs(t, "git")
 	dir := t.TempDir()
 	git := func(args ...string) (string, error) {
 		c := exec.Command("git", append([]string{"-c", "user.name=t", "-c", "user.email=t@localhost", "-c", "commit.gpgsign=false"}, args...)...)
