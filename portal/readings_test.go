@@ -235,13 +235,11 @@ func TestAnHourIsBought(t *testing.T) {
 func TestAccessAndACrash(t *testing.T) {
 	testenv.Campaign(t)
 	t.Run("embedded", func(t *testing.T) {
-		t.Parallel()
 		w := newWorld(t, nil)
 		g := w.portal(0)
 		accessAndCrashes(w, g, g)
 	})
 	t.Run("mosquitto", func(t *testing.T) {
-		t.Parallel()
 		free, err := ports.Free("127.0.0.1", 1)
 		require.NoError(t, err)
 		m := portaltest.NewMosquitto(t, free[0])

@@ -84,7 +84,6 @@ func TestHistoriesUnderKillsAndPartitions(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // most of the time is spent waiting for timeouts
 			c := newCluster(t, "drill", "clients=6", "protocol="+name)
 			c.up(t, program)
 			l := &scramble{random: rand.New(rand.NewPCG(5, 6)), finished: make(chan struct{})}
