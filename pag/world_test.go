@@ -177,6 +177,6 @@ func (listener) Finish(protocols.Time) []protocols.Violation { return nil }
 func long(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 }

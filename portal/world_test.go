@@ -117,7 +117,7 @@ func (w *world) up(dir string) {
 func long(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 }
 

@@ -145,7 +145,7 @@ func TestBrokenRunIsKept(t *testing.T) {
 func TestProfile(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	b := testBench(t, 1)
 	b.Profile = true
@@ -163,7 +163,7 @@ func TestProfile(t *testing.T) {
 func TestRealContest(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	b := testBench(t, 1)
 	few := small + "mode=local fsync=off clients=4 "

@@ -28,7 +28,7 @@ const onSmallDisk = `cp -a "$0/data" "$0/kept" && mount -t tmpfs -o size=9m tmpf
 func TestFullDisk(t *testing.T) {
 	testenv.Needs(t, "unshare and user namespaces")
 	if out, err := exec.Command("unshare", "-Urm", "true").CombinedOutput(); err != nil {
-		t.Skipf("small disks need name spaces of users, which are not to be had here: %v: %s", err, out)
+		t.Skipf("needs user namespaces to mount a small disk: %v: %s", err, out)
 	}
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=8", "workload.app=micro", "workload.request_bytes=64kB", "window.warmup=0s", "window.measure=1s", "window.cooldown=0s")

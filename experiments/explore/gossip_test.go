@@ -54,7 +54,7 @@ func TestSchedulesOfTheGossip(t *testing.T) {
 
 func TestGossipWithstandsRandomSchedules(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	seeds := testenv.Size(2, 15)
 	sum := campaign(t, simCatalog(), "pag", seeds)

@@ -14,7 +14,7 @@ import (
 // Members come and go in random schedules with liars, crashes and cuts, and no invariant breaks.
 func TestMembersChangeInRandomSchedules(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	for protocol, schedules := range map[string]int{"pbft": 400, "rbft": 100, "etcd-raft": 400, "xpaxos": 400, "aliph": 400, "azyzzyva": 400, "quorum": 40, "chain": 40} {
 		schedules = testenv.Size(4, schedules)
@@ -32,7 +32,7 @@ func TestMembersChangeInRandomSchedules(t *testing.T) {
 // A change of the members meets the worst moments. It takes effect, and the cluster goes on.
 func TestChangesAtBadMoments(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	t.Run("pbft", func(t *testing.T) { badMoments(t, 12, "options.view_change_timeout=20ms", "protocol=pbft") })
 	t.Run("rbft", func(t *testing.T) {

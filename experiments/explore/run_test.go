@@ -48,7 +48,7 @@ func campaign(t testing.TB, c *scenario.Catalog, protocol string, seeds int, str
 
 func TestPBFTWithstandsRandomSchedules(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	seeds := testenv.Size(20, 400)
 	sum := campaign(t, simCatalog(), "pbft", seeds)
@@ -63,7 +63,7 @@ func TestPBFTWithstandsRandomSchedules(t *testing.T) {
 // Schedules that random search has once found, shrunk, for a bug that is mended.
 func TestFoundSchedules(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	files, err := filepath.Glob("testdata/found/*.json")
 	require.NoError(t, err)
@@ -132,7 +132,7 @@ func TestCarelessQuorumsAreFoundReplayedAndShrunk(t *testing.T) {
 // the seed and by the file.
 func TestPrioritiesOfPBFT(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	c := simCatalog()
 	sp, err := NewSpace(c, "pbft", "pctcp")

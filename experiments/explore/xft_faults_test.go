@@ -57,7 +57,7 @@ func TestAnarchyExcuses(t *testing.T) {
 func TestCampaignsOfCrossFaultProtocols(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	c := simCatalog(testprotocol.Crossed(careless()), testprotocol.Crossed(pbft.Protocol()))
 	tour := func(protocol string) Counts {

@@ -572,7 +572,7 @@ func TestDistributionBand(t *testing.T) {
 
 func TestBuild(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	d := data(t)
 	d.Catalog = testrun.Catalog()
@@ -654,7 +654,7 @@ func TestBuild(t *testing.T) {
 
 func TestSeriesThatWouldHideEachOtherAreSplit(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	d := data(t)
 	fig, err := Build(d, suite.Figure{Kind: "latency-n", By: "protocol", Where: suite.Match{"run": ""}})
@@ -681,7 +681,7 @@ func TestBarsOfFurtherAxesAreSeries(t *testing.T) {
 // One figure looks as it does among all of them.
 func TestOneFigureLooksTheSame(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	style, err := FindStyle("")
 	require.NoError(t, err)
@@ -748,7 +748,7 @@ func TestTimelineOfSeveralFaultsMarksOutages(t *testing.T) {
 // Latencies span orders of magnitude; anything else against throughput starts at zero.
 func TestOnlyLatenciesAreLogarithmicAgainstThroughput(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	d := data(t)
 	for y, want := range map[string]Axis{

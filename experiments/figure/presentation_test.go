@@ -32,7 +32,7 @@ func styled(t *testing.T, d *Data, text string) (*Figure, *Rendered) {
 
 func TestFiguresLookAsTheSuiteWants(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	d := data(t)
 	f, r := styled(t, d, `{kind: tput-latency, name: styled, where: {run: "", f: 1}, heading: For slides, x_label: "op/s", y_label: ms, y_scale: linear, y_max: 20, x_min: 100,

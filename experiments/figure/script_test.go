@@ -38,7 +38,7 @@ print(json.dumps(out))
 func TestScriptsDrawTheFigureAgain(t *testing.T) {
 	testenv.Needs(t, "Python with matplotlib")
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	style, err := FindStyle("")
 	require.NoError(t, err)

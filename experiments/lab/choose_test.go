@@ -19,7 +19,7 @@ import (
 // of this kind has is refused with what would do; and what is written a cluster takes.
 func TestChoose(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	dir := t.TempDir()
 	choose := func(set ...string) (c chosen, err error) {

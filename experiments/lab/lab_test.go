@@ -30,7 +30,7 @@ func capture() (IO, *bytes.Buffer) {
 
 func TestListKnowsEverythingItOffers(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	for _, what := range Listable {
 		w, out := capture()

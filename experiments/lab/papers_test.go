@@ -22,7 +22,7 @@ import (
 func TestEverythingCanBeReproduced(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	w, out := capture()
 	require.NoError(t, Papers(context.Background(), w, PapersOptions{Check: true}))
@@ -46,7 +46,7 @@ func TestEverythingCanBeReproduced(t *testing.T) {
 func TestAllSuitesSayHowLongTheyTake(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	var total time.Duration
 	for _, name := range suite.Names() {
@@ -72,7 +72,7 @@ func TestAllSuitesSayHowLongTheyTake(t *testing.T) {
 func TestReproduceATable(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	dir := t.TempDir()
 	w, out := capture()

@@ -15,7 +15,7 @@ import (
 func TestStressSample(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	for _, c := range []struct {
 		claim string

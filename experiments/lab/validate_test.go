@@ -94,7 +94,7 @@ func TestRowsAreJudged(t *testing.T) {
 func TestFloor(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	without(t)
 	t.Chdir(t.TempDir())
@@ -117,7 +117,7 @@ func TestFloor(t *testing.T) {
 func TestCalibrateReal(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	path := filepath.Join(t.TempDir(), "real.yaml")
 	w, _ := capture()

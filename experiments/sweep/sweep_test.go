@@ -218,7 +218,7 @@ func smallDisk(cfg Config) error {
 // index and summaries are the same bytes as without the interruptions.
 func TestKilledSweepsResumeToTheSameIndex(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	want, err := whole()
 	require.NoError(t, err)
@@ -257,7 +257,7 @@ func TestKilledSweepsResumeToTheSameIndex(t *testing.T) {
 func TestFullDisk(t *testing.T) {
 	testenv.Needs(t, "unshare and user namespaces")
 	if out, err := exec.Command("unshare", "-Urm", "true").CombinedOutput(); err != nil {
-		t.Skipf("small disks need name spaces of users, which are not to be had here: %v: %s", err, out)
+		t.Skipf("needs user namespaces to mount a small disk: %v: %s", err, out)
 	}
 	want, err := whole()
 	require.NoError(t, err)
@@ -618,7 +618,7 @@ func TestJobsAndMemoryBoundWhatRunsAtOnce(t *testing.T) {
 
 func TestAutoFindsTheKneeAndResumes(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	text := `
 suite: knee

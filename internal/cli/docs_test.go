@@ -155,7 +155,7 @@ func words(line string) []string {
 func TestExamplesInTheDocumentationWork(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	edgebft, dir := binary(t), t.TempDir()
 	run := func(call string, args []string) string {

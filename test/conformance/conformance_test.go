@@ -223,7 +223,7 @@ func TestProtocolsSurvive(t *testing.T) {
 // The same seed gives the same trace, encoded or not, and with real cryptography.
 func TestProtocolsAreDeterministic(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	eachProtocol(t, func(t *testing.T, e *protocols.Entry) {
 		t.Parallel()

@@ -18,7 +18,7 @@ import (
 // for its verdict until long after the next ones.
 func TestTheModelAgrees(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	for name, c := range map[string]struct {
 		grid   uint64

@@ -31,7 +31,7 @@ var (
 //	go test ./workloads/market -run TestRandomTransactions -market.random 1000000 -market.rules 4
 func TestRandomTransactions(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long, and no goroutine that other tests do not start")
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	const leg = 2500 // transactions of one world
 	var mu sync.Mutex
