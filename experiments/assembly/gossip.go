@@ -5,7 +5,7 @@ package assembly
 import (
 	"fmt"
 
-	"github.com/edgebft/edgebft/experiments/internal/liars"
+	"github.com/edgebft/edgebft/experiments/internal/byzantine"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag"
@@ -175,7 +175,7 @@ func (a *Assembly) freeRiders() error {
 		ids[i] = scenario.FirstMember + protocols.NodeID(i)
 	}
 	for _, id := range ids {
-		role := liars.Role{Node: id, Self: id, Attack: attack, Options: o, Peers: ids}
+		role := byzantine.Role{Node: id, Self: id, Attack: attack, Options: o, Peers: ids}
 		a.lies[id] = role.New(a.Config)
 	}
 	return nil

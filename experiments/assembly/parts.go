@@ -3,7 +3,7 @@
 package assembly
 
 import (
-	"github.com/edgebft/edgebft/experiments/internal/liars"
+	"github.com/edgebft/edgebft/experiments/internal/byzantine"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
@@ -31,7 +31,7 @@ type protocolKey struct {
 type protocolParts struct {
 	entry   *protocols.Entry
 	table   *protocols.MessageTable
-	attacks *liars.Attacks
+	attacks *byzantine.Attacks
 }
 
 // NewParts returns the parts for scenarios that were resolved against the catalog.
@@ -88,7 +88,7 @@ func (p *Parts) protocol(s *scenario.Scenario) (*protocolParts, error) {
 	if s.Gossip != nil {
 		t.table = withGossip(t.table)
 	}
-	t.attacks = liars.For(s, e, t.table)
+	t.attacks = byzantine.For(s, e, t.table)
 	p.protocols[key] = t
 	return t, nil
 }

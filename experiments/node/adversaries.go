@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/edgebft/edgebft/experiments/internal/liars"
+	"github.com/edgebft/edgebft/experiments/internal/byzantine"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
@@ -36,7 +36,7 @@ var errNoLab = errors.New("this daemon was built for edge nodes (make edge), wit
 
 // Liars are the adversaries of a run on real processes. A nil value has none.
 type Liars struct {
-	roles map[protocols.NodeID]*liars.Role
+	roles map[protocols.NodeID]*byzantine.Role
 	c     *Cluster
 	began atomic.Int64 // of the load, 0 until it is known
 }
@@ -50,10 +50,10 @@ func (x *System) Liars(s *scenario.Scenario) (*Liars, error) {
 func (c *Cluster) LiarsOf(s *scenario.Scenario) (*Liars, error) { return c.liars(s, nil, nil) }
 
 func (c *Cluster) liars(s *scenario.Scenario, table *protocols.MessageTable, agents []workloads.Agent) (*Liars, error) {
-	roles, err := liars.For(s, s.Entry(), table).Roles(s, func(replica protocols.NodeID) []protocols.NodeID {
+	roles, err := byzantine.For(s, s.Entry(), table).Roles(s, func(replica protocols.NodeID) []protocols.NodeID {
 		return append(workloads.Beside(agents, replica), s.GatewaysBeside(replica)...)
 	})
-	l := &Liars{c: c, roles: make(map[protocols.NodeID]*liars.Role)}
+	l := &Liars{c: c, roles: make(map[protocols.NodeID]*byzantine.Role)}
 	for i, r := range roles {
 		if r.Attack.Copies > 1 {
 			return nil, fmt.Errorf("attack %s runs several endpoints with one identity, which real processes do not support", r.Attack.Name)
@@ -104,7 +104,7 @@ func (l *Liars) ofMember(id protocols.NodeID) protocols.Adversary {
 	if r == nil {
 		return nil
 	}
-	own := liars.Role{Node: id, Self: id, Attack: r.Attack, Options: r.Options}
+	own := byzantine.Role{Node: id, Self: id, Attack: r.Attack, Options: r.Options}
 	for _, peer := range r.Peers {
 		own.Peers = append(own.Peers, peer-scenario.FirstMember)
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/edgebft/edgebft/experiments/internal/liars"
+	"github.com/edgebft/edgebft/experiments/internal/byzantine"
 	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/protocols"
@@ -85,7 +85,7 @@ func checkMode(s *scenario.Scenario, fail func(path, format string, args ...any)
 
 // checkAdversaries refuses the attacks that real processes cannot run.
 func checkAdversaries(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
-	roles, err := liars.For(s, s.Entry(), nil).Roles(s, s.GatewaysBeside)
+	roles, err := byzantine.For(s, s.Entry(), nil).Roles(s, s.GatewaysBeside)
 	if err != nil {
 		return fail("adversaries", "%v", err)
 	}

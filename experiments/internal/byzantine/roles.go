@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package liars assigns the attacks of a scenario to its Byzantine nodes, for both the simulator and real processes.
-package liars
+// Package byzantine assigns the attacks of a scenario to its Byzantine nodes, for both the simulator and real processes.
+package byzantine
 
 import (
 	"fmt"
