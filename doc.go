@@ -5,7 +5,7 @@
 //
 //	edgebft new protocol mine
 //
-// or add this main function, where mine returns your protocol:
+// or write this main function, in which mine() returns your protocol:
 //
 //	func main() { edgebft.Main(mine()) }
 //

@@ -2,10 +2,10 @@
 
 // Package abstract is the framework of Guerraoui, Knežević, Quéma, Vukolić, "The Next 700 BFT Protocols" (EuroSys 2010,
 // extended in TOCS 2015): Byzantine fault tolerant protocols composed of instances that may abort. An instance commits
-// requests while its own condition holds: no contention in Quorum, no failure in Chain and ZLight. When it does not,
-// the client asks all replicas to stop it, builds an abort history from the replies of 2f+1, and passes it to the next
-// instance. A Backup over a complete protocol always commits some requests before it ends, so that the composition is
-// live.
+// requests while its own condition holds: no contention in Quorum, no failure in Chain and ZLight. Otherwise, the
+// client asks all replicas to stop the instance, builds an abort history from 2f+1 replies, and passes that history to
+// the next instance. A Backup instance wraps a complete BFT protocol and always commits some requests before it ends,
+// which makes the composition live.
 //
 // A [Kind] implements only the common case of an instance: see packages quorum, chain, zlight and backup. This package
 // implements everything else. [Compose] builds a protocol that cycles through a list of kinds; [Replica] and [Client]
@@ -37,18 +37,18 @@
 //  1. The init history is what f+1 of the 2f+1 ABORTs vouch for, without the client's own request appended. So f+1
 //     replicas have signed everything in it, all nodes compute the same history from the same ABORTs, and any node may
 //     forward the proof, including replicas. The client's request is executed in the next instance like any other.
-//  2. The history of a stopped instance never changes, so a replica signs it once, for all
-//     clients; the signature does not name the client that panicked. A thousand clients cost
-//     one signature per replica, and a flood of PANICs none.
+//  2. The history of a stopped instance never changes, so a replica signs it once, for all clients; the signature does
+//     not name the client that panicked. A thousand clients cost one signature per replica, and a flood of PANICs costs
+//     no further signatures.
 //  3. An ABORT lists the checkpoints that its replica knows to be stable, and all requests after the first of them.
 //     Checkpoints are stable when all replicas have sent the same one (the variant without signatures), and requests
 //     are pruned only below a checkpoint that all replicas report as stable. So any f+1 correct replicas have a stable
-//     checkpoint in common and show everything after it. The abort history begins at the lowest one that f+1 of the
-//     2f+1 report as stable, and so do the replicas that adopt it. If it began at a state that only f+1 replicas have
-//     been in, the replicas of the next instance might later have no checkpoint in common, and nothing could be
-//     extracted.
-//  4. An uninitialised replica that gets a PANIC with a proof signs the init history without
-//     executing it; one without a proof stays silent.
+//     checkpoint in common and show everything after it. The abort history begins at the lowest checkpoint that f+1 of
+//     the 2f+1 ABORTs report as stable, and replicas that adopt the history start from that checkpoint. If the history
+//     began at a state that only f+1 replicas had reached, the replicas of the next instance might later have no
+//     checkpoint in common, and no abort history could be extracted.
+//  4. An uninitialised replica that gets a PANIC with a proof signs the init history without executing it; if it has no
+//     proof, it does not reply.
 //  5. All instances of Backup share one inner protocol, and are sections of its total order:
 //     a Backup begins with the first ordered request that brings a valid proof. What it
 //     executes is final. A replica that did not execute a Backup to its end signs the history that f+1
@@ -80,8 +80,8 @@
 //     than f+1 reports the client retries the current instance, and all replicas answer its second PANIC with their
 //     ABORTs.
 //  9. The first PANIC carries no proof, because nearly always all replicas have seen the instance start. A replica that
-//     has not requests the proof from the client (WHERE), and a repeated PANIC always carries it. A proof includes
-//     identical histories only once.
+//     missed the start requests the proof from the client (WHERE), and a repeated PANIC always carries it. A proof
+//     includes identical histories only once.
 //  10. A replica keeps the histories of 8 stopped instances. A client that needs an older one gets the proof of the
 //     current instance (HERE) and checks it.
 //  11. Executed requests are durable before a replica replies, and so are its stops and stable checkpoints. A replica
@@ -109,31 +109,33 @@
 //     2 log2(c) Backups, so the default quota is about c² at once. The claim is signed in the ABORT, and the quota remains a
 //     function of the proof that the Backup orders first: all correct replicas use the same one.
 //  17. The number of clients that carry a proof (decision 8) falls with n², and a client's first timeout grows with the
-//     size of its operation. Both affect only when an instance ends, not with which history.
+//     size of its operation. Both rules affect only when an instance ends, not its abort history.
 //  18. A replica stops a Quorum when another replica's checkpoint differs from its own, because no request can commit
 //     after the histories have diverged. Stopping is always safe, and a Byzantine replica can end Quorum by silence as well.
-//  19. A client measures its timeouts. It waits four times the longest of: its usual latency in this kind of instance, the
-//     latency of the Backup's inner protocol, and what the round trip of its probes implies; at most eight times
-//     client_timeout_max, which itself grows with that round trip (probe.Bound). In a fast instance a latency counts only as
-//     far as the round trip and the requests served meanwhile explain it, so a slow replica cannot raise it (explained).
-//     Before it sends a request again it sends PROBE (package probe), which every replica answers. It
-//     doubles its wait instead of repeating the request if the instance serves requests in order, if its own copy is still
-//     queued, or, twice, if fewer than f+1 replicas answer. Outside a Backup all replicas but the one that orders
-//     must report progress, so a crash is noticed as early as without probes, and a correct replica stops reporting it
-//     when later requests overtake this one. This only delays PANICs, and by a bounded time.
-//  20. A request names its instance, so those in flight at a switch are wasted. Clients of earlier instances therefore
-//     wait in a lobby, and replicas tell them about the current instance in groups, oldest first: as many as a Backup's
-//     quota but at most 1,024, and in other instances a few, twice as many with each stable checkpoint. A timer admits
-//     more if the cluster runs out of work, and after 32 times the option resend in any case. Where a history has to
-//     wait for the link, only two clients carry it at first. Waiting clients are taken in an order that spreads them
-//     over their hosts (scattered). While wasted requests may still fill a replica's link, it admits no further group
-//     to a fast instance and answers probes as if the instance made progress; for at most 66 times delta. All this only
-//     delays HERE, ABORT and PANIC.
+//  19. A client derives its timeout from measurements. The timeout is four times the largest of three values: the
+//     client's usual latency in this kind of instance, the latency of the Backup's inner protocol, and an estimate from
+//     the round-trip time of its probes. It is capped at eight times client_timeout_max, which itself grows with that
+//     round-trip time (probe.Bound). In a fast instance, each latency sample is capped at the time that the round trip
+//     and the requests served meanwhile account for, so a slow replica cannot inflate the timeout (Client.explained).
+//     Before retransmitting a request, the client sends PROBE (package probe), which every replica answers. The client
+//     doubles its timeout instead of retransmitting if the instance serves requests in order, if its previous
+//     transmission is still queued, or (at most twice) if fewer than f+1 replicas answer. Outside a Backup, all
+//     replicas except the ordering replica must report progress, so a crash is detected as early as without probes. A
+//     correct replica stops reporting progress when later requests overtake the probed request. This only delays
+//     PANICs, and by a bounded time.
+//  20. A request names its instance, so requests in flight during a switch are wasted. Clients of earlier instances
+//     therefore wait in a lobby, and replicas tell them about the current instance in groups, oldest first. In a
+//     Backup, the group size is the quota, up to 1,024. In other instances, it starts small and doubles with each
+//     stable checkpoint. A timer admits more clients when the cluster runs out of work, and at the latest after 32
+//     times the resend interval. If a history must queue for the link, only two clients carry it at first. Waiting
+//     clients are taken in an order that spreads them over their hosts (scattered). While wasted requests may still
+//     saturate its link, but for at most 66 times delta, a replica admits no further group to a fast instance and
+//     answers probes as if the instance were making progress. All this only delays HERE, ABORT and PANIC.
 //  21. While a replica is down, only Backups commit. A client that has not received a message from some replica during
 //     the last Backup sends a conditional PANIC, which has no timestamp, as it enters the next instance. A replica
-//     obeys it only if it also finds some replica silent. So the instances between two Backups cost no timeout, and the
-//     first message of the missing replica ends this. Stopping is always safe; a replica of an older release obeys
-//     without the condition.
+//     obeys it only if it also finds some replica silent. So the instances between two Backups cost no timeout, and
+//     normal operation resumes with the first message from the missing replica. Stopping is always safe; a replica of
+//     an older release obeys without the condition.
 //
 // Not implemented: throughput monitoring by replicas (see package raliph) and read-only requests. Requests are executed
 // on the lane that orders them.

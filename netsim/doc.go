@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package netsim is the deterministic simulator: it runs the nodes of a protocol
-// unchanged on modelled hosts and networks, in virtual time. Same binary, same
-// configuration, same seed: same trace hash, in any process and on any
+// Package netsim is the deterministic simulator: it runs the nodes of a protocol unchanged on modelled hosts and
+// networks, in virtual time. The same binary, configuration and seed give the same trace hash in any process and on any
 // architecture.
 //
 // A simulation is one goroutine over a priority queue. New makes a [Sim]; AddHost, AddNode and AddClients populate it;
-// Run advances it; Stats, Finish and TraceHash report the results. Sims share nothing: use the cores by running many at
-// once. The Example simulates a complete protocol.
+// Run advances it; Stats, Finish and TraceHash report the results. Sims share no state, so run several in parallel to
+// use multiple cores. The Example simulates a complete protocol.
 //
 // A host is a machine at a place (a site of the topology), and it runs processes. A lane is one event loop of a
 // process, a step is one handler call on a lane, and a post is a message between lanes. Admission is the verification
@@ -30,10 +29,10 @@
 //	CPU       start = max(rx, lane busy, core busy)
 //
 // CPU work is counted in picoseconds and rounded up to nanoseconds twice per step: when its work is done, and when all
-// its messages have been handed over. NICs carry fractions of a nanosecond over; a rate-limited NIC takes at least a
-// nanosecond per message. Bytes are the exact encoding of the message in its frame, plus TLS, TCP and Ethernet overhead
-// (WireBytes). How much a packet carries follows from the MTU of the sender's link. Times saturate at 36 years. Outputs
-// leave when the work of the step is done, never during the handler.
+// its messages have been handed over. A NIC carries the remaining fraction of a nanosecond over to its next message; a
+// rate-limited NIC takes at least a nanosecond per message. Bytes are the exact encoding of the message in its frame,
+// plus TLS, TCP and Ethernet overhead (WireBytes). The MTU of the sender's link determines the payload per packet.
+// Times saturate at 36 years. Outputs leave when the work of the step is done, never during the handler.
 //
 // protocols.QueueDelay is estimated from the bytes that the process has sent and the rate of its link (type uplink).
 //
@@ -50,10 +49,10 @@
 // arrived from a peer process, so a receiver that was busy or waited for a core performs fewer reads than the sender
 // performed writes.
 //
-// Processes with fewer than two cores each are single-threaded: admission is part of the step, and the processes share
-// the cores by time slices. A runnable process waits for a core in FIFO order. It keeps the core until it is idle, or
-// until its slice has expired at the end of a step while others wait. A core handed directly to another process needs
-// no wake-up.
+// If a host has fewer than two cores per process, its processes are single-threaded: admission is part of the step, and
+// the cores are time-sliced. A runnable process waits for a core in FIFO order. It releases the core when it becomes
+// idle. If other processes are waiting, it also releases the core at the end of a step once its time slice has expired.
+// A core handed directly to another process needs no wake-up.
 //
 // Without such a profile processes do not sleep, cores are shared message by message, and the receiver performs one
 // read per write.
@@ -61,63 +60,65 @@
 // # Flushes
 //
 // All messages that a step hands to one peer share one flush, that is, one write by the sender and one read by the
-// receiver. Messages from consecutive steps of a backlogged lane also share a flush, up to 16 per flush. A lane that
-// waited only for a core counts as backlogged if input was queued for it when its last step ended. The message that
-// opens a flush pays for the write and the read. Every message pays the per-message and per-byte costs, plus the link
-// overhead of each TLS record and TCP segment that it starts. A broadcast can share a flush only with an earlier
-// broadcast to the same group. A message to one member may also join that flush, and is then counted in it for the
-// whole group. A lane tracks the open flushes of 64 peers (peers that share a slot replace each other) and of two
-// groups. Datagrams are not batched: each takes a system call on both sides, which costs io.udp if the profile defines
-// it. A real host must batch in the same way to be comparable with the simulator.
+// receiver. Messages from consecutive steps of a backlogged lane also share a flush, up to 16 per flush. A lane whose
+// next step was delayed only by the wait for a core also counts as backlogged, provided that it had queued input when
+// its previous step ended. The message that opens a flush pays for the write and the read. Every message pays the
+// per-message and per-byte costs, plus the link overhead of each TLS record and TCP segment that it starts. A broadcast
+// can share a flush only with an earlier broadcast to the same group. A unicast to a member of that group may also join
+// the flush; it then counts towards the flush's message limit for the whole group. A lane tracks open flushes for two
+// groups and, in a 64-slot table, for individual peers; peers that map to the same slot evict each other. Datagrams are
+// not batched: each takes a system call on both sides, which costs io.udp if the profile defines it. A real host must
+// batch in the same way to be comparable with the simulator.
 //
 // # Order
 //
 // With Transport Stream or TCP the messages of one connection (sending process, receiving process, class) never
-// overtake each other. If jitter would reorder a message, it arrives after its predecessor's last packet, plus its own
-// transmission time. The copies of one broadcast are sent to one place after another. The first place, and the first
-// member in each place, are chosen at random per message, so that no member is always last. Messages that depart
-// simultaneously, as they may on an unlimited link, enter connections and lossy paths in the order in which they
-// reached the NIC. Posts and messages to oneself keep the order in which the lane made them. With Sched Fair the copies
-// of a large broadcast share the NIC packet by packet.
+// overtake each other. If jitter would let a message overtake its predecessor, the message instead arrives one
+// transmission time after the predecessor's last packet. A broadcast sends its copies in sequence, grouped by
+// destination place. The first place, and the first member in each place, are chosen at random per message, so that no
+// member is always last. On a link without a rate limit, several messages may depart at the same time; they enter
+// connections and lossy paths in the order in which they reached the NIC. Posts and self-addressed messages are
+// delivered in the order in which the lane sent them. With Sched Fair the copies of a large broadcast share the NIC
+// packet by packet.
 //
 // The event queue is a radix heap with four-bit digits, which moves an event about a third as often as a heap with one
 // bucket per bit. Simultaneous events are ordered by a seeded hash of channel and time, never by insertion order;
-// events on the same channel stay in channel order. Faults come before anything else at their time.
+// events on the same channel stay in channel order. A fault precedes all other events with the same timestamp.
 //
 // # Modes
 //
 // Exact mode uses two events per message: one when it arrives at the NIC, and one when its lane becomes free. Fast mode
-// handles the message early, in the first event. The result is the same for hosts with one lane and one core (or no
-// costs) in runs without faults, so Auto selects Fast in that case. A message falls back to Exact if a timer or local
-// message is due before it has been fully received. Exact and Fast differ when a bounded queue overflows: the loss
-// notice may reach a node after a message whose reception had begun, and an inbox may accept twice its limit. Observers
-// receive events in virtual-time order in either mode; observers of replica and link state (protocols.SystemObserver)
-// may see messages early.
+// handles the message early, in the first event. Both modes give the same result if the run has no faults and the hosts
+// have one lane and either one core or no CPU costs. Auto selects Fast in that case. A message falls back to Exact if a
+// timer or local message is due before it has been fully received. Exact and Fast differ when a bounded queue
+// overflows: the loss notice may reach a node after a message whose reception had begun, and an inbox may accept twice
+// its limit. Observers receive events in virtual-time order in either mode; observers of replica and link state
+// (protocols.SystemObserver) may see messages early.
 //
 // With [Streams] enabled, a broadcast takes one queue entry per destination place instead of one per copy. If the
 // copies have independent jitter, each becomes a separate event one nanosecond before its earliest possible arrival, so
 // arrival times are never clamped. In runs with faults every copy has its own departure event, so that faults apply to
-// it. In such runs Auto processes departures and messages ahead of time only across intervals in which no fault begins
-// or ends and no loss could be reported. All modes, the wire mode and real cryptography give the same trace hash, which
+// it. In such runs, Auto processes a departure or message early only if no fault begins or ends, and no loss could be
+// reported, before its scheduled time. All modes, the wire mode and real cryptography give the same trace hash, which
 // tests verify.
 //
 // Fault-free runs with 64 or more hosts simulate the hosts in sequence, in lookahead windows (windows.go): each host
-// advances by the minimum delay of all paths, since no other host can affect it sooner. This takes less than half the
-// time, because a replica's state stays in the caches. Streams are then off, and each copy is an event in the queue of
-// the receiving host. If a full queue drops a message, the other end is notified one minimum delay later than without
-// windows.
+// advances by the minimum delay of all paths, since no other host can affect it sooner. Windows more than halve the run
+// time, because a replica's state stays in the CPU caches. Streams are then off, and each copy is an event in the queue
+// of the receiving host. If a full queue drops a message, the other end is notified one minimum delay later than
+// without windows.
 //
 // With Config.Priorities messages are delivered by random priority instead of by delay; use this to explore schedules,
 // never to measure. With Config.Manual they arrive when the caller releases them, one at a time.
 //
 // # Durability
 //
-// After Env.Log, the lane's sends and posts are held until the record is durable. This requires a complete sync that
-// starts after the step that logged the record. A lane's input therefore depends only on durable records, and lanes
-// that receive from other lanes inherit this guarantee. One sync runs per host at a time, on behalf of one process, and
-// covers the records that this process had appended when the sync began. With a profile without disk costs, records are
-// durable when their step ends. A crash loses exactly the non-durable records; with a torn log, some of the records
-// being written survive.
+// After Env.Log, the lane's sends and posts are held until the record is durable. A record becomes durable when a sync
+// completes, provided that the sync started after the step that logged the record. A lane's input therefore depends
+// only on durable records, and lanes that receive from other lanes inherit this guarantee. One sync runs per host at a
+// time, on behalf of one process, and covers the records that this process had appended when the sync began. If the
+// profile has no disk costs, records are durable when their step ends. A crash loses exactly the non-durable records;
+// with a torn log, some of the records being written survive.
 //
 // # Faults
 //
@@ -129,8 +130,9 @@
 //   - A connection does not outlive its processes: a message in flight to a process that crashes is lost even if it
 //     arrives after the restart, and no later message waits for it. If the sender crashes before its NIC has sent a
 //     message's last packet, the whole message is lost.
-//   - A step in progress when a pause begins completes; its messages leave after the pause, as do those that waited for
-//     the disk. A paused process verifies nothing: arriving messages are admitted after the pause.
+//   - If a process is paused during a step, the step completes. Its messages, and any messages that were waiting for
+//     the disk, are sent after the pause. A paused process verifies nothing: arriving messages are admitted after the
+//     pause.
 //   - A fault has no effect after its end. When it ends, messages delayed by a slow, rate-limited or clogged link are
 //     released, and a slow CPU or disk finishes its current work at full speed. TCP segments that a lossy link dropped
 //     arrive one retransmission timeout later.
@@ -146,24 +148,30 @@
 //
 // # Bounds
 //
-// Inbox of a lane: Config.Inbox items, then messages are dropped with a notice. Messages held by Config.Priorities:
-// 512, then messages arrive after their normal delays. Outputs waiting for the disk: Config.Inbox, then the lane waits.
-// Log of a lane: Config.Log records, then the run fails. NIC queues: Link.Queue bytes (DefaultQueue if 0), then copies
-// are dropped with a notice. Known digests per node: 256. Loss notices: 4,096 peers per process. Checkpoints per node:
-// 1024. Trace ring buffer: RingRecords, about 12 MB. Connections with jitter: 8 bytes per pair of processes and class
-// up to 4,096 processes, beyond that only state for messages in flight; TCP and lossy paths: one entry per connection
-// used. Nodes declare their own memory bounds, and violations are reported to observers (Config.BoundsEvery).
+//   - A lane's inbox holds Config.Inbox items. Further messages are dropped with a notice.
+//   - Config.Priorities holds back at most 512 messages. Further messages arrive after their normal delays.
+//   - A lane blocks when Config.Inbox of its outputs are waiting for the disk.
+//   - A lane's log holds Config.Log records. Exceeding this limit fails the run.
+//   - A NIC queue holds Link.Queue bytes (DefaultQueue if 0). Further copies are dropped with a notice.
+//   - The simulator keeps 256 known digests and 1,024 checkpoints per node, and loss notices for 4,096 peers per
+//     process.
+//   - The trace ring buffer holds RingRecords records, about 12 MB.
+//   - With up to 4,096 processes, connections with jitter take 8 bytes per process pair and traffic class. Larger runs
+//     keep state only for messages in flight. TCP and lossy paths take one entry per connection used.
+//
+// Nodes declare their own memory bounds, and violations are reported to observers (Config.BoundsEvery).
 //
 // # Randomness
 //
 // Every random number for the network and for faults is a pure function of seed, purpose, source, destination and the
-// source's counter: an extra message disturbs no other draw. Whether a failpoint (Config.Points) fires depends on its
-// name, the node and how often that node has reached it. Env.Rand is an ordinary stream per lane, path and incarnation.
+// source's counter: an additional message does not change any other random draw. Whether a failpoint (Config.Points)
+// fires depends on its name, the node and how often that node has reached it. Env.Rand is an ordinary stream per lane,
+// path and incarnation.
 //
 // # Trace
 //
-// Each process has a 64-bit hash chain over its steps (start, tie key, kind, content, digest of outputs) with
-// checkpoints; clients of one process share one. The trace hash is SHA-256 over (node, steps, chain). For hashing,
-// digests are numbered in order of first occurrence at the node, and seals are omitted. A ring keeps the last records
-// (Recent); a TraceSink gets all records of a time window.
+// Each process has a 64-bit hash chain, with checkpoints, that covers each step's start time, tie-breaking key, kind,
+// content and output digest. The clients of one process share a chain. The trace hash is SHA-256 over (node, steps,
+// chain). For hashing, digests are numbered in order of first occurrence at the node, and seals are omitted. A ring
+// keeps the last records (Recent); a TraceSink gets all records of a time window.
 package netsim

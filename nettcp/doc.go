@@ -47,8 +47,9 @@
 //
 // Clients connect to replicas, and to client processes that have an address, such as gateways ([Host.Reach]).
 //
-// Connections are replaced twice a day without message loss, so that a key removed from the directory does not stay
-// connected. Certificates and CAs can be replaced at run time ([Host.Renew]) and apply to new connections.
+// Connections are replaced twice a day without message loss, so that a peer whose key was removed from the directory
+// does not stay connected. Certificates and CAs can be replaced at run time ([Host.Renew]) and apply to new
+// connections.
 //
 // Messages dropped because a queue is full or a connection broke are counted, and the receiver is notified of the gap
 // (protocols.Lost) before any later message arrives. Order is always preserved.
@@ -65,8 +66,8 @@
 // Some failures cannot be detected locally: a log that lost its tail, a directory restored from an older copy, or a
 // supposedly new node that has run before. To detect them, a replica's messages carry a watermark with its log
 // position. Peers store the latest watermark in their own logs and return it when the replica connects. The replica
-// participates once Config.Confirm peers have done so. If a watermark proves that records are missing, the replica
-// stops and restarts as a node that lost its disk.
+// takes part in the protocol once Config.Confirm peers have returned their watermarks. If a watermark proves that
+// records are missing, the replica stops and restarts as a node that lost its disk.
 //
 // # Rolling upgrades
 //

@@ -10,11 +10,10 @@
 // Start is called once, with the log of the previous incarnation; Receive is called for every message, after the host
 // has verified its seal (MAC or signature); Timeout is called when a timer fires. A client adds Invoke. A handler runs
 // to completion, and all its effects go through its [Env]: it sends, sets timers, logs, emits events and posts to the
-// node's other lanes (event loops). The host invokes operations at a client while fewer than Entry.Outstanding are
-// outstanding; the client completes each with Env.Complete.
+// node's other lanes (event loops). The host keeps at most Entry.Outstanding operations in progress per client; the
+// client completes each operation with Env.Complete.
 //
-// Four rules make one implementation run unchanged, and replayably, on both
-// hosts:
+// Four rules let the same implementation run on both hosts and make its runs replayable:
 //
 //   - no goroutine, channel or lock;
 //   - no clock but Env.Now and Env.Clock, no randomness but Env.Rand;
@@ -41,8 +40,8 @@
 //  4. Return an [Entry], and give it to edgebft.Main in a program of your own, or add one line to experiments/catalog.
 //
 // Three features are optional. A node that reports the sizes of its data structures ([Bounded]) has their bounds
-// checked in every simulation. A [Point] is a failpoint: it marks rare behaviour that schedule exploration triggers
-// often. An event may carry [Numbers], which appear in results.
+// checked in every simulation. A [Point] is a failpoint: it marks a rarely taken code path so that schedule exploration
+// can trigger it frequently. An event may carry [Numbers], which appear in results.
 //
 // Simulation, faults, adversaries, sweeps, plots, the exploration of random schedules and the conformance suite then
 // come for free. The Example of netsim is a complete protocol that tolerates crashes, lost disks and broken links, in
@@ -93,9 +92,8 @@
 //
 // # Nesting
 //
-// Protocols contain protocols. Env.Sub(label) gives the inner one an Env whose
-// path scopes its timers, randomness, log records and messages; the outer node
-// receives everything and routes by Envelope.Path, Timer.Path and Record.Path.
+// Protocols contain protocols. Env.Sub(label) gives an inner protocol an Env whose path scopes its timers, randomness,
+// log records and messages; the outer node receives everything and routes by Envelope.Path, Timer.Path and Record.Path.
 //
 // This package contains no protocol logic, no network and no cryptography (protocols/auth implements [Auth]).
 package protocols

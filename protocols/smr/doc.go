@@ -21,9 +21,9 @@
 // only. MAC-based protocols have no other proof that a third party can verify. [VerifyCertificate] needs nothing but
 // the keys of the replicas. One certificate in sixteen covers the checkpoint digest, too, so that a node can verify a
 // snapshot and resume from it. The block digest ([Executor.Block]) is the root of a Merkle tree over the requests of
-// the block in order ([BlockTree]), and the partial tree is part of the checkpoint digest and of snapshots, so that a
-// replica whose state was transferred in the middle of a block finishes it as the others do. A replica signs only
-// blocks that it has finished itself.
+// the block in order ([BlockTree]). The tree of the unfinished block is part of the checkpoint digest and of snapshots,
+// so a replica computes the same block digest as the others even after a state transfer in mid-block. A replica signs
+// only blocks that it has finished itself.
 //
 // Non-replica agents (protocols.Config.Readers) fetch the requests of certified blocks with FETCH-BLOCK and BLOCK. A
 // replica retains 1.5 times as many recent blocks as certificates (ReplicaOptions.Certificates). If a state transfer
@@ -36,9 +36,9 @@
 // For a backup, a client listed in protocols.Config.Keepers can at any time have the replicas sign the full state, and
 // then copy it ([Copier]). Another cluster can be restored from that copy (protocols.Config.Inherited).
 //
-// CERTIFY is not retransmitted. A replica can lack a certificate if it misses a CERTIFY, or if it lags or leads the
-// others by half as many blocks as it retains certificates. The next block's certificate fills the gap, because it
-// covers the whole prefix. If that takes too long, choose a smaller B.
+// CERTIFY is not retransmitted. A replica can lack a certificate if it misses a CERTIFY, or if it is
+// ReplicaOptions.Certificates/2 blocks behind or ahead of the others. The next block's certificate fills the gap,
+// because it covers the whole prefix. If that takes too long, choose a smaller B.
 //
 // Certificates assume immediate finality: everything that [Replica] executes is final. A speculative shell would have
 // to certify only the released prefix: record (number, block digest, root) at the end of each block, discard the
@@ -56,17 +56,17 @@
 //     proposal's clients for a period (Replica.mustSign, ReplicaOptions.SignFor), so such a client causes at most one
 //     view change per primary and period.
 //   - Overload causes backpressure and is not treated as a failure. After half of its timeout a client sends PROBE,
-//     which names the request without its body. If f+1 replicas answer BUSY, because they execute requests in order, it
-//     backs off instead of retransmitting. One of them is correct, so a faulty primary cannot silence a client alone,
-//     and the deferral is bounded. A replica whose queue is full (pending_max requests or 256 MiB) sends BUSY at once;
-//     admitted requests stay admitted, except that a signed one displaces an unsigned one. Backups announce
-//     retransmitted requests to the primary in an OFFER and send a body only if it is wanted or the request stays
-//     unordered. All this changes only when requests are sent, never what is executed; internal/probe has the details.
-//   - A client has at most window outstanding requests (ReplicaOptions.Window). A request older than the client's
-//     latest window executed requests is considered abandoned: it is neither executed nor waited for.
-//   - The checkpoint digest covers the application's root, the client table and the
-//     number of applied operations, because all three decide future replies, and the
-//     digest of the unfinished block.
+//     which names the request without its body. A replica that is executing requests in order answers BUSY. After f+1
+//     such answers, the client backs off instead of retransmitting. At least one of these replicas is correct, so a
+//     faulty primary cannot silence a client alone, and the deferral is bounded. A replica whose queue is full
+//     (pending_max requests or 256 MiB) sends BUSY at once; admitted requests stay admitted, except that a signed one
+//     displaces an unsigned one. Backups announce retransmitted requests to the primary in an OFFER and send a body
+//     only if it is wanted or the request stays unordered. All this changes only when requests are sent, never what is
+//     executed; internal/probe has the details.
+//   - A client has at most window outstanding requests (ReplicaOptions.Window). Once that many newer requests of the
+//     client have been executed, an older request is considered abandoned: it is neither executed nor waited for.
+//   - The checkpoint digest covers the application's root, the client table and the number of applied operations,
+//     because all three determine future replies. It also covers the digest of the unfinished block.
 //   - A replica that lost its disk signs certificates even while it may not vote. A vote could contradict a vote of an
 //     earlier incarnation. A CERTIFY cannot: it reports the unique state that results from the decided requests,
 //     computed from genesis or from a checkpoint that f+1 replicas vouch for, so signing a block twice gives the same
