@@ -52,12 +52,12 @@ func Meanings() []Meaning {
 		{OK, "all checks passed", "-"},
 		{Infrastructure, "disk, network or host failed", "yes"},
 		{Usage, "bad command line, file or record", "no"},
-		{Safety, "a safety invariant was violated; the line that reproduces it is printed", "no"},
+		{Safety, "a safety invariant was violated; the command that reproduces the violation is printed", "no"},
 		{Liveness, "no progress, or a claim or threshold of a suite failed", "no"},
-		{Invalid, "the measurement is not valid: generator overloaded, replay diverged, merge in conflict", "a few times"},
+		{Invalid, "invalid measurement: the load generator was overloaded, a replay diverged, or merged results conflict", "a few times"},
 		{Incomplete, "cells of a suite are missing or failed", "yes"},
 		{Undecided, "a checker ran out of its budget", "with a larger budget"},
-		{Interrupted, "interrupted; the same command goes on where it stopped", "yes"},
+		{Interrupted, "interrupted; rerun the command to resume", "yes"},
 	}
 }
 

@@ -3,6 +3,7 @@
 package golden
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -25,6 +26,13 @@ var (
 	aliasText   = regexp.MustCompile(`\(alias: (--[a-z-]+)\)`)
 	codeLine    = regexp.MustCompile(`(?m)^ +(\d+)  (.+)$`)
 )
+
+// rewordedExitCodes maps released exit code descriptions to their current wording, which has the same meaning.
+var rewordedExitCodes = map[string]string{
+	"a safety invariant was violated; the line that reproduces it is printed":                "a safety invariant was violated; the command that reproduces the violation is printed",
+	"the measurement is not valid: generator overloaded, replay diverged, merge in conflict": "invalid measurement: the load generator was overloaded, a replay diverged, or merged results conflict",
+	"interrupted; the same command goes on where it stopped":                                 "interrupted; rerun the command to resume",
+}
 
 type parameter struct{ Value, Default string }
 
@@ -78,7 +86,7 @@ func TestCommands(t *testing.T) {
 				known++
 			}
 			for _, code := range codeLine.FindAllStringSubmatch(old, -1) {
-				require.Regexp(t, `(?m)^ +`+code[1]+`  `+regexp.QuoteMeta(code[2]), now, "an exit code has another meaning")
+				require.Regexp(t, `(?m)^ +`+code[1]+`  `+regexp.QuoteMeta(cmp.Or(rewordedExitCodes[code[2]], code[2])), now, "an exit code has another meaning")
 				known++
 			}
 		}
