@@ -86,7 +86,7 @@ func (r *Report) writeProfiles(w io.Writer) error {
 			if _, err := fmt.Fprintf(w, "\n%s, %s: where the CPU time goes\n", c.Name, h.Name); err != nil {
 				return err
 			}
-			if err := sweep.WriteTable(w, []string{"itself", "with calls", "function"}, rows); err != nil {
+			if err := sweep.WriteTable(w, []string{"self", "cumulative", "function"}, rows); err != nil {
 				return err
 			}
 		}

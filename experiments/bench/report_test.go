@@ -89,7 +89,7 @@ func TestTable(t *testing.T) {
 		"other processes used up to 12 % of the machine: measure again when it is idle",
 		"6 pairs of 0.5 s; medians, with 95 % intervals from 6 pairs on; A CPU, 4 cores, go1.26, revision 0123456789, 2026-01-02",
 		"one, Fast: where the CPU time goes",
-		"itself with calls function",
+		"self cumulative function",
 		"60.0 % 61.2 % f",
 	}, got)
 }

@@ -54,6 +54,8 @@ func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Can
 		switch replicas := e.Replicas(n.Survive); {
 		case !e.Complete || e.Hosts&protocols.OnSimulator == 0 || e.Hosts&protocols.OnTCP == 0 || catalog.IsRival(name) && !n.Rivals:
 		case catalog.IsSingleInstance(e): // the candidates aliph and azyzzyva contain these instances
+		case e.FaultModel < n.model() && e.FaultModel == protocols.CrossFault:
+			out = append(out, Unfit{name, "tolerates Byzantine faults only while a majority is correct and synchronous"})
 		case e.FaultModel < n.model():
 			out = append(out, Unfit{name, fmt.Sprintf("tolerates %s faults only", e.FaultModel)})
 		case replicas > n.Nodes:

@@ -91,7 +91,7 @@ func printCertificates(w IO, s *deploy.Certificates) error {
 	if w.JSON {
 		return w.json(s)
 	}
-	fmt.Fprintf(w.Out, "%-12s %-11s %s\n", "certificate", "ends", "")
+	fmt.Fprintf(w.Out, "%-12s %-11s %s\n", "certificate", "expires", "")
 	for _, x := range s.All() {
 		ends := "-"
 		if !x.Ends.IsZero() {

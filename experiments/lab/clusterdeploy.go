@@ -62,5 +62,5 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 		}
 		rows = append(rows, []string{strconv.Itoa(m.Replica), m.Destination, m.Found.Processor, strconv.FormatInt(m.Found.Free>>10, 10), m.Found.Ahead.Round(time.Second).String(), strings.TrimSpace(did)})
 	}
-	return sweep.WriteTable(w.Out, []string{"replica", "machine", "processor", "free MB", "clock", "state"}, rows)
+	return sweep.WriteTable(w.Out, []string{"replica", "machine", "architecture", "free MB", "clock offset", "state"}, rows)
 }

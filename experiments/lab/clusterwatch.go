@@ -188,7 +188,7 @@ func (x *watched) print(w io.Writer, redraw bool) error {
 	line := func(cells ...any) {
 		fmt.Fprintln(&b, strings.TrimRight(fmt.Sprintf(columns, cells...), " "))
 	}
-	line("replica", "state", "role", "view", "height", "requests/s", "p50 ms", "p99 ms", "peers", "free", "trouble")
+	line("replica", "state", "role", "view", "height", "requests/s", "p50 ms", "p99 ms", "peers", "free", "warnings")
 	for i := range x.Replicas {
 		r := &x.Replicas[i]
 		role := r.Role

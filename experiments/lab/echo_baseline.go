@@ -54,7 +54,7 @@ func Floor(ctx context.Context, w IO, o ValidateOptions) error {
 		}
 		table = append(table, []string{r.What, strconv.Itoa(r.Servers), r.P50.String(), r.P99.String(), one})
 	}
-	if err := sweep.WriteTable(w.Out, []string{"what", "processes", "p50 ms", "p99 ms", "one way, messages/s"}, table); err != nil {
+	if err := sweep.WriteTable(w.Out, []string{"configuration", "processes", "p50 ms", "p99 ms", "one way, messages/s"}, table); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(w.Out, "\n%d-byte messages; one client sends to all servers and waits for all replies (with PBFT, for a quorum); %d cores, %s/%s, Go %s, %s\n",

@@ -137,7 +137,7 @@ func printZoo(w IO, caught []explore.Catch) error {
 			rows[i][4] = fmt.Sprint(c.Size.Total())
 		}
 	}
-	if err := sweep.WriteTable(w.Out, []string{"mistake", "breaks", "schedules", "time", "length", "result"}, rows); err != nil {
+	if err := sweep.WriteTable(w.Out, []string{"injected bug", "breaks", "schedules", "time", "length", "result"}, rows); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(w.Out, "median: %d schedules to a finding; length: faults, Byzantine nodes and requests that remain after shrinking\n", explore.Median(caught))

@@ -268,7 +268,7 @@ func detail(w IO, l listed) error {
 		return err
 	}
 	if l.Paper != "" {
-		fmt.Fprintf(w.Out, "%s; %s replicas, %s faults, %s finality\n", l.Paper, l.Replicas, l.FaultModel, l.Finality)
+		fmt.Fprintf(w.Out, "%s; %s replicas, fault model %s, %s finality\n", l.Paper, l.Replicas, l.FaultModel, l.Finality)
 		fmt.Fprintf(w.Out, "throughput: %s\n", protocols.ThroughputShare(*cmp.Or(l.Throughput, new(throughputShare))))
 	}
 	if len(l.Options) == 0 {

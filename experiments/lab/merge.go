@@ -100,7 +100,7 @@ func writeMerged(w IO, all []merged) error {
 		}
 		rows = append(rows, []string{m.Into, m.From, fmt.Sprint(len(m.Added)), fmt.Sprint(len(m.Same)), fmt.Sprint(len(m.Conflicts)), note})
 	}
-	if err := sweep.WriteTable(w.Out, []string{"into", "from", "added", "the same", "conflicts", "note"}, rows); err != nil {
+	if err := sweep.WriteTable(w.Out, []string{"into", "from", "added", "identical", "conflicts", "note"}, rows); err != nil {
 		return err
 	}
 	for _, m := range all {

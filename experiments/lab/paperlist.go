@@ -73,7 +73,7 @@ func listPapers(w IO, ids []string) error {
 	for i, t := range list {
 		rows[i] = []string{t.ID, t.Text, t.Source, minutes(t.quick), minutes(t.full)}
 	}
-	return sweep.WriteTable(w.Out, []string{"id", "what", "source", "quick, minutes", "full, minutes"}, rows)
+	return sweep.WriteTable(w.Out, []string{"id", "description", "source", "quick, minutes", "full, minutes"}, rows)
 }
 
 // checkPapers verifies that everybody can repeat each claim and published number: there must be a quick

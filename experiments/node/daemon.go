@@ -41,7 +41,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	config := fs.String("config", "", "path of the node file (node.yaml)")
 	text := fs.Bool("log-text", false, "write logs as plain text instead of JSON")
 	var check question
-	fs.Var(&check, "check", "check whether the running replica is ready; --check=alive checks liveness only, and --check=caught-up also checks that it has caught up")
+	fs.Var(&check, "check", "check whether the running replica is ready; --check=alive requires only that it is alive, and --check=caught-up requires that it is ready and has caught up")
 	keys := ""
 	fs.BoolFunc("keys", "print the node's public keys, generating its private seed if there is none; --keys=next prints the keys for the next key rotation", func(which string) error {
 		keys = which

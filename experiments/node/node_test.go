@@ -182,7 +182,7 @@ func exposed(t *testing.T, text string) {
 // documented checks that the manual for operators has all metrics, with what they say of themselves.
 func documented(t *testing.T, text string) {
 	t.Helper()
-	table := "| metric | kind | what it says |\n|---|---|---|\n"
+	table := "| metric | type | description |\n|---|---|---|\n"
 	for _, m := range regexp.MustCompile(`# HELP (edgebft_\w+) (.*)\n# TYPE \w+ (\w+)\n`).FindAllStringSubmatch(text, -1) {
 		table += "| `" + m[1] + "` | " + m[3] + " | " + m[2] + " |\n"
 	}

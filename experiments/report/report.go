@@ -196,7 +196,7 @@ func tables(in Input, cards []stats.Card) []table {
 
 func costTable(groups []*stats.Group) table {
 	names := []string{"msgs_per_req", "bytes_per_req", "mac_ops_per_req", "sign_per_req", "verify_per_req", "cpu_ms_per_req", "energy_j_per_req", "cpct_usd"}
-	t := table{Title: "Cost of a request", Note: "A dash is unknown: no CPU profile, energy model or prices, or no request was answered.", Closed: true, Header: []string{"what"}}
+	t := table{Title: "Cost of a request", Note: "A dash is unknown: no CPU profile, energy model or prices, or no request was answered.", Closed: true, Header: []string{"configuration"}}
 	var ms []stats.Metric
 	for _, n := range names {
 		m, err := stats.FindMetric(n)
@@ -218,7 +218,7 @@ func costTable(groups []*stats.Group) table {
 
 // safetyTable counts the verdicts of every check.
 func safetyTable(groups []*stats.Group) table {
-	t := table{Title: "Checks", Note: "Runs with the verdict ok / violated / undecided.", Header: []string{"what", "agreement", "integrity", "validity", "linearizable", "root", "liveness"}}
+	t := table{Title: "Checks", Note: "Runs with the verdict ok / violated / undecided.", Header: []string{"configuration", "agreement", "integrity", "validity", "linearizable", "root", "liveness"}}
 	for _, g := range groups {
 		row := []string{g.Label()}
 		for _, f := range []func(s *result.Safety) result.Verdict{
@@ -241,7 +241,7 @@ func safetyTable(groups []*stats.Group) table {
 }
 
 func cellTable(records []*store.Record) table {
-	t := table{Title: "Cells", Closed: true, Header: []string{"cell", "state", "what", "seed", "goodput ops/s", "p50 ms", "p99 ms", "lost", "revision", "trace hash"}}
+	t := table{Title: "Cells", Closed: true, Header: []string{"cell", "state", "configuration", "seed", "goodput ops/s", "p50 ms", "p99 ms", "lost", "revision", "trace hash"}}
 	for _, r := range records {
 		c := suite.Cell{Run: r.Manifest.Run, Axes: r.Manifest.Axes}
 		what := ""

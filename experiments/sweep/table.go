@@ -109,7 +109,7 @@ func WriteStatuses(w io.Writer, cells []*suite.Cell, list []store.CellStatus) er
 		rows[i] = []string{c.ID, strings.Join(what, "\n"), string(c.Status), c.Reason}
 		shared += min(len(cells[i].Shared), 1)
 	}
-	if err := WriteTable(w, []string{"cell", "what", "status", "reason"}, rows); err != nil {
+	if err := WriteTable(w, []string{"cell", "configuration", "status", "reason"}, rows); err != nil {
 		return err
 	}
 	counts := Counts(list)

@@ -24,7 +24,7 @@ A missed target does not fail the command. Use an idle machine; the full set tak
 	}
 	f := cmd.Flags()
 	f.BoolVar(&o.List, "list", false, "list the benchmarks without running them")
-	f.BoolVar(&quick, "quick", false, "run 2 pairs of 500ms, unless --pairs or --duration is set")
+	f.BoolVar(&quick, "quick", false, "run 2 pairs of 500ms measurements, unless --pairs or --duration is set")
 	f.IntVar(&o.Pairs, "pairs", 6, "number of measurement pairs; a confidence interval needs at least 6")
 	f.DurationVar(&o.Duration, "duration", 2*time.Second, "length of one measurement")
 	f.BoolVar(&o.Profile, "profile", false, "run both configurations once more and print the leader's CPU profile")

@@ -32,8 +32,8 @@ SSH. DIR defaults to ` + clusterDir + ".",
 		f.StringVar(&o.Fsync, "fsync", "always", "log sync policy: always, never, off (no log), or drill (like always, but kill -9 discards unsynced data)")
 		f.IntVar(&o.Port, "port", 0, "port of the first local replica, or of every replica with --hosts; 0 picks free ports, or 7000 with --hosts")
 		f.StringVar(&o.Genesis, "genesis", "", "marketplace genesis file (edgebft portal genesis); its validators run the replicas, and no load is generated")
-		f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; a validator whose key is not there must copy it to the file \"seed\" in its replica's directory")
-		f.IntVar(&o.Portals, "portals", 1, "number of portals to allocate client ids for, with --genesis")
+		f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; if a key is missing, its owner must copy it to the file \"seed\" in the replica's directory")
+		f.IntVar(&o.Portals, "portals", 1, "with --genesis, allocate client ids for this many portals")
 		f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")
 		return scenarioFlags(sub)
 	}

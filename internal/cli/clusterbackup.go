@@ -62,7 +62,7 @@ certificates, and a marketplace gets a new chain id, so signatures made for the 
 	f.IntVar(&o.Port, "port", 0, "port of the first local replica, or of every replica with --hosts; 0 picks free ports, or 7000 with --hosts")
 	f.StringVar(&o.Fsync, "fsync", "always", "log sync policy: always, never, off (no log), or drill (like always, but kill -9 discards unsynced data)")
 	f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")
-	f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; a validator whose key is not there must copy it to the file \"seed\" in its replica's directory")
+	f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; if a key is missing, its owner must copy it to the file \"seed\" in the replica's directory")
 	f.Uint64Var(&o.Seen, "known-height", 0, "last known height of the old cluster, used to report the number of lost requests")
 	alias(f, "known-height", "seen")
 	return cmd

@@ -18,7 +18,7 @@ func clusterCertCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{Use: "cert", Short: "renew certificates and rotate the certificate authority (CA)"}
 	renew := &cobra.Command{
 		Use: "renew [DIR]", Short: "renew the certificates that are due", Args: cobra.MaximumNArgs(1),
-		Long: `Reissues every certificate that has passed two thirds of its lifetime, for the same key. Running
+		Long: `Reissues every certificate that has passed two thirds of its lifetime; keys do not change. Running
 processes reload their certificates within a minute. Requires the CA's private key (ca.key).`,
 		Example: "  edgebft cluster cert renew edge --check",
 		RunE: func(cmd *cobra.Command, args []string) error {

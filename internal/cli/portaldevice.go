@@ -80,7 +80,7 @@ readings are offered at the given prices and auction winners receive their acces
 func hardwareFlags(f *pflag.FlagSet) func(key string) (portal.Hardware, error) {
 	var maker, owner, model, title string
 	var lat, lon float64
-	f.StringVar(&maker, "maker", "", "private key file of the manufacturer's account, to register the device")
+	f.StringVar(&maker, "maker", "", "private key file of the manufacturer's account, needed to register the device")
 	f.StringVar(&owner, "owner", "", "private key file of the owner's account")
 	f.StringVar(&model, "model", "", "device model id; optional if the manufacturer has only one model")
 	f.StringVar(&title, "title", "", "display name of the device")

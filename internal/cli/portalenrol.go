@@ -110,7 +110,7 @@ after a restart.`,
 	f := cmd.Flags()
 	portalURL(f, &r.Portal)
 	key := f.String("key", keyFile, "private key file of a registrar's account")
-	f.StringVar(&r.Guests, "guests", "", "per-registrar file of used invitations; losing it allows their reuse (default: next to the key file)")
+	f.StringVar(&r.Guests, "guests", "", "file that records this registrar's redeemed invitations; if it is lost, they can be redeemed again (default: next to the key file)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if r.Key, err = seedIn(*key); err != nil {
 			return err

@@ -29,9 +29,8 @@ func portalServeCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "serve [DIR]", Short: "serve the marketplace of a cluster over HTTP", Args: cobra.MaximumNArgs(1),
 		Long: `Follows and verifies a cluster's certified blocks, and serves the HTTP API at /v1 (described in
-/openapi.json). Private keys stay with their owners. DIR is a portal directory, or a cluster directory to run its
-first portal.
-DIR defaults to ` + clusterDir + `.
+/openapi.json). Private keys stay with their owners. DIR is a portal directory or a cluster directory; a cluster
+directory selects the cluster's first portal. DIR defaults to ` + clusterDir + `.
 
 With --mosquitto, your own Mosquitto broker (2.0 or later) distributes the readings. Only the portal connects to it.
 Add to mosquitto.conf:
@@ -129,8 +128,8 @@ func portalClockCommand(c *common) *cobra.Command {
 	var o portal.ClockOptions
 	cmd := &cobra.Command{
 		Use: "clock DIR", Short: "advance ledger time for portals that run with --no-clock", Args: cobra.ExactArgs(1),
-		Long: `Collects the validators' clock readings, which advance ledger time, for portals that run "serve
---no-clock". Run several instances on different machines: one is active, and a standby takes over if it stops.
+		Long: `Advances ledger time by collecting the validators' clock readings. Use it when the portals run "serve
+--no-clock". Run several instances on different machines: a standby takes over if the active instance stops.
 
 DIR is a portal directory that no running portal uses. To create extra directories, use "cluster init --portals".`,
 		Example: "  edgebft portal clock edgebft-cluster/portal-1",

@@ -26,7 +26,7 @@ Two runs are drawn side by side, around the point where they diverge.`,
 	f.StringSliceVarP(&o.Files, "out", "o", nil, "files to write")
 	f.StringArrayVar(&o.Beside, "compare", nil, "compare with a second run that overrides this key: path=value (repeatable)")
 	alias(f, "compare", "beside")
-	f.StringVar(&o.Around, "around", "", "record around the first violation, fault, or event (such as committed:17, view-change) instead of --from and --to")
+	f.StringVar(&o.Around, "around", "", "record a window around the first violation, fault or named event (such as committed:17 or view-change); replaces --from and --to")
 	f.DurationVar(&o.From, "from", 0, "start of the recorded window, in virtual time")
 	f.DurationVar(&o.To, "to", 0, "end of the recorded window; 0 means the end of the run")
 	f.IntVar(&o.Limit, "limit", 200, "maximum number of transcript lines")

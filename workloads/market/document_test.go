@@ -57,7 +57,7 @@ func wireFields(t reflect.Type) string {
 // in which they are encoded.
 func TestDocumentation(t *testing.T) {
 	var types, codes strings.Builder
-	types.WriteString("| code | transaction | fields | signed by | refused with |\n|---|---|---|---|---|\n")
+	types.WriteString("| code | transaction | fields | signed by | rejection codes |\n|---|---|---|---|---|\n")
 	for _, typ := range Types() {
 		p := rules[typ].payload()
 		v := reflect.ValueOf(p).Elem()

@@ -1,6 +1,6 @@
 suite: aliph
 doc: "Abstract instances compared with PBFT (single-client latency, peak throughput, large requests), a load that makes Aliph switch instances, and the switching time"
-question: "Are small instances that hand over to each other as fast as published, and what does a switch cost?"
+question: "Are Abstract instances as fast as published, and what does switching between them cost?"
 mode: sim
 quick_cpu: 28s
 # Each instance has a composition of its own, so that what is measured is that instance: a Backup follows where it fails.
@@ -60,10 +60,10 @@ profiles:
   full: {matrix.seed: {count: 7}, "runs[0].matrix.seed": {count: 7}, "runs[1].matrix.seed": {count: 7}}
 figures:
   - {kind: instances, where: {run: changing-load}, title: "Aliph under a load of 1, 10, 50 and 1 clients"}
-  - {kind: switching, where: {run: switching}, title: "Time that a switch takes against the length of the history"}
+  - {kind: switching, where: {run: switching}, title: "Switching time against history length"}
   - {kind: latency-n, by: variant, where: {run: ""}, y: latency_p50, title: "Median latency of one client against the number of replicas"}
   - {kind: peak-n, by: variant, where: {run: peak}, cap: 100ms, title: "Peak throughput against the number of replicas"}
-  - {kind: bars, name: large, by: workload.request_bytes, where: {run: large}, title: "Throughput against the size of requests"}
+  - {kind: bars, name: large, by: workload.request_bytes, where: {run: large}, title: "Throughput against request size"}
 published:
   - id: table
     text: replicas for f = 1

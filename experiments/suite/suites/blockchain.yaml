@@ -1,6 +1,6 @@
 suite: blockchain
 doc: "HotStuff, Kauri and Bullshark with up to 400 replicas on links of 25 Mbit/s, and HotStuff, Jolteon and Bullshark in five regions with crashes"
-question: "What do the protocols of blockchains deliver with a hundred replicas on thin links, and what do crashes cost them?"
+question: "How do blockchain protocols perform with a hundred replicas on low-bandwidth links, and under crash faults?"
 mode: sim
 quick_cpu: 250s
 # As Berger, Toumia and Reiser: computing is free, nobody checks a request, a leader stays, and nothing is asked for twice. The published
@@ -95,7 +95,7 @@ profiles:
     published[0].values: {"HotStuff, 64": 1272/s, "HotStuff BLS, 64": 1532/s, "Kauri, 64": 12150/s}
     published[1].values: {"Kauri, both": 9833/s}
 figures:
-  - {kind: latency-n, name: throughput, by: variant, where: {run: ""}, y: throughput, y_scale: log, title: "Throughput in 21 regions at 25 Mbit/s, with names and with bodies in blocks"}
+  - {kind: latency-n, name: throughput, by: variant, where: {run: ""}, y: throughput, y_scale: log, title: "Throughput in 21 regions at 25 Mbit/s, with request digests (names) or bodies in blocks"}
   - {kind: latency-n, name: regions, by: variant, where: {run: regions}, y: latency_mean, y_scale: log, title: "Latency in five regions at a light load"}
 published:
   - id: formula

@@ -1,6 +1,6 @@
 suite: city-day
 doc: "24 hours of a city with 10,000 devices on PBFT: all transaction families, each with its daily load pattern, and an audit of the ledger's money"
-question: "What does the load of a city look like over a day, and is its money conserved?"
+question: "How does a city's load vary over a day, and does the ledger conserve money?"
 mode: sim
 quick_cpu: 2s
 # Ledger time moves every 5 s, and services are judged every quarter of an hour.
@@ -33,7 +33,7 @@ columns: [rejected, audit]
 figures:
   - kind: load-classes
     name: day
-    title: Transactions of a city over a day from midnight on, by family
+    title: Transactions in a city by family, over 24 hours from midnight
     width: 178mm
     height: 80mm
     colours: {anchor: sky, channel: indigo, service: olive, energy: orange, access: yellow, auction: green, charging: vermilion, supply-chain: wine, register: black, cover: purple, firmware: blue}

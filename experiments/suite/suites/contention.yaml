@@ -1,6 +1,6 @@
 suite: contention
 doc: "Quorum's abort rate by number of clients and jitter, compared with the analytical model, and the rate of conflicting requests"
-question: "How much do clients get in each other's way, and what does it cost?"
+question: "How much contention arises between clients, and what does it cost?"
 mode: sim
 quick_cpu: 53s
 base:
@@ -91,12 +91,12 @@ profiles:
     runs[3].matrix.seed: {count: 1}
     runs[4].matrix.seed: {count: 1}
 figures:
-  - {kind: metric-clients, name: aborts, by: topology, where: {run: ladder}, y: abort_rate, band: divergence_expected, title: "Aborts of Quorum per request, for normal jitter of four deviations"}
-  - {kind: metric-clients, name: formula, by: topology, where: {run: formula}, y: abort_rate_to_expected, title: "Aborts of Quorum relative to the formula, in long runs of 8 clients"}
-  - {kind: tput-latency, name: rungs, by: workload.options.rung, where: {run: rungs}, y: abort_rate, title: "Aborts per request on the rungs of the ladder: clients that take turns (k0) have none"}
-  - {kind: metric-clients, name: overlap, by: topology, where: {run: ladder}, y: overlap, title: "Clients with a request under way"}
-  - {kind: metric-clients, name: conflicts, by: protocol, where: {run: ""}, y: conflict, title: "Share of bids that find two bids under way for one auction, of 1,000 with a Zipf exponent of 0.99"}
-  - {kind: metric-clients, name: markets, by: workload.app, where: {run: markets}, y: abort_rate, band: conflict, names: {charging: charging, supply-chain: supply-chain, energy: energy}, title: "Aborts of Quorum per transaction in three markets, with 8 ms of jitter"}
+  - {kind: metric-clients, name: aborts, by: topology, where: {run: ladder}, y: abort_rate, band: divergence_expected, title: "Quorum aborts per request under normally distributed jitter, for four values of its standard deviation"}
+  - {kind: metric-clients, name: formula, by: topology, where: {run: formula}, y: abort_rate_to_expected, title: "Quorum's abort rate relative to the analytical model, in long runs with 8 clients"}
+  - {kind: tput-latency, name: rungs, by: workload.options.rung, where: {run: rungs}, y: abort_rate, title: "Aborts per request by contention level; clients that take turns (k0) cause no aborts"}
+  - {kind: metric-clients, name: overlap, by: topology, where: {run: ladder}, y: overlap, title: "Clients with a request in flight"}
+  - {kind: metric-clients, name: conflicts, by: protocol, where: {run: ""}, y: conflict, title: "Share of bids submitted while two in-flight bids target the same auction (1,000 auctions, Zipf exponent 0.99)"}
+  - {kind: metric-clients, name: markets, by: workload.app, where: {run: markets}, y: abort_rate, band: conflict, names: {charging: charging, supply-chain: supply-chain, energy: energy}, title: "Quorum aborts per transaction in three markets, with 8 ms of jitter"}
 claims:
   - id: follows-15ms
     text: "the abort rate of Quorum follows the formula: with 4 replicas and 15 ms of jitter it is within 15 % of it"

@@ -1,6 +1,6 @@
 suite: edge
 doc: "throughput, latency, energy and cost of five protocols on boards at one site, in a city, and at two or three sites with a cloud; the effect of gateways between devices and replicas; and the cost of a city's markets"
-question: "What do five protocols deliver on boards behind radio links, with and without gateways?"
+question: "How do five protocols perform on single-board computers over wireless links, with and without gateways?"
 mode: sim
 quick_cpu: 41s
 # Devices append readings of 152 bytes. Nobody asks again before an answer can be there, whatever the radio link.
@@ -57,9 +57,9 @@ figures:
   - {kind: tput-latency, name: edge-cloud, by: variant, where: {run: "", topology: t3-edge-cloud}, title: "T3: Raspberry Pi 5 at sites behind 5G, and one server in the cloud"}
   - {kind: tput-latency, name: energy, by: variant, where: {run: "", topology: t1-site}, y: energy_j_per_req, title: "Energy of a transaction at T1, idle boards included"}
   - {kind: tput-latency, name: cost, by: variant, where: {run: "", topology: t3-edge-cloud}, y: cpct_usd, title: "Cost of a million transactions at T3, with 5G at 2 USD per GB"}
-  - {kind: bars, name: gateways-cost, by: variant, where: {run: gateways, topology: t2-metro}, y: cpct_usd, title: "What gateways change at T2: cost of a transaction, 500 of them per second"}
-  - {kind: bars, name: gateways-cpu, by: variant, where: {run: gateways, topology: t1-site}, y: cpu_ms_per_req, title: "What gateways change at T1: CPU time of replicas and gateways, 500 transactions per second"}
-  - {kind: bars, name: markets-cpu, by: workload.app, where: {run: markets, topology: t1-site}, y: cpu_ms_per_req, title: "CPU time of a transaction of each market at T1, relative to charging, 128 devices"}
+  - {kind: bars, name: gateways-cost, by: variant, where: {run: gateways, topology: t2-metro}, y: cpct_usd, title: "Effect of gateways at T2: transaction cost at 500 transactions per second"}
+  - {kind: bars, name: gateways-cpu, by: variant, where: {run: gateways, topology: t1-site}, y: cpu_ms_per_req, title: "Effect of gateways at T1: CPU time of replicas and gateways at 500 transactions per second"}
+  - {kind: bars, name: markets-cpu, by: workload.app, where: {run: markets, topology: t1-site}, y: cpu_ms_per_req, title: "CPU time per transaction by market at T1 with 128 devices, relative to charging"}
 claims:
   - id: boards
     text: four Raspberry Pi 4 on Wi-Fi order at least 2,000 transactions per second with PBFT

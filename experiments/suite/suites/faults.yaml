@@ -1,6 +1,6 @@
 suite: faults
 doc: every kind of fault and every generic adversary against one cluster of four; each run must stay safe and make progress
-question: "Does PBFT stay safe, and go on, under every kind of fault and every generic attack?"
+question: "Does PBFT remain safe and live under every kind of fault and every generic attack?"
 mode: sim
 quick_cpu: 9s
 base:
@@ -61,7 +61,7 @@ profiles:
   quick: {matrix.seed: {count: 1}}
   laptop: {matrix.seed: {count: 2}}
 figures:
-  - {kind: bars, name: throughput, by: variant, y: throughput, width: 7in, title: "Throughput under faults, relative to the calm run (the load is fixed)"}
-  - {kind: bars, name: tail-latency, by: variant, y: latency_p99, width: 7in, title: "99th percentile latency under faults, relative to the calm run"}
-  - {kind: fault-timeline, name: leader-crash, where: {variant: leader-crash}, title: "The leader crashes and comes back"}
-  - {kind: fault-timeline, name: partition, where: {variant: partition}, title: "A partition and its end"}
+  - {kind: bars, name: throughput, by: variant, y: throughput, width: 7in, title: "Throughput under faults at a fixed load, relative to the fault-free run"}
+  - {kind: bars, name: tail-latency, by: variant, y: latency_p99, width: 7in, title: "99th percentile latency under faults, relative to the fault-free run"}
+  - {kind: fault-timeline, name: leader-crash, where: {variant: leader-crash}, title: "Leader crash and recovery"}
+  - {kind: fault-timeline, name: partition, where: {variant: partition}, title: "Network partition and recovery"}

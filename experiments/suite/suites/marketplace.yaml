@@ -1,6 +1,6 @@
 suite: marketplace
 doc: "goodput, latency and node scalability of Quorum, Chain, RBFT and XPaxos, with PBFT as the reference, under the four marketplace workloads on Raspberry Pi 4"
-question: "What do Quorum, Chain, RBFT and XPaxos deliver for the marketplace on Raspberry Pis?"
+question: "How do Quorum, Chain, RBFT and XPaxos perform under marketplace workloads on Raspberry Pis?"
 mode: sim
 quick_cpu: 225s
 # No protocol or workload option is set: timeouts, ledger periods and the warm-up are derived from the topology.

@@ -1,6 +1,6 @@
 suite: pag
 doc: "PAG with a thousand members: cost of private and accountable gossip by cause, dissemination speed and detection of offenders, compared with three baselines and with the paper"
-question: "What does it cost to bring content to a thousand edge nodes so that free riders are caught and nobody learns who took what?"
+question: "What does gossip to a thousand edge nodes cost if it detects free riders and hides which node received which content?"
 mode: sim
 quick_cpu: 100s
 # The setting of the paper: 300 kbit/s in 40 updates per round. The committee has one client that asks now and then.
@@ -92,18 +92,18 @@ profiles:
     "runs[1].matrix": {gossip.nodes: [100, 1000]}
 columns: [upload, upload_published, delivery, rounds_99, detection, exclusion, verdicts_right, verdicts_wrong, verdicts_missed]
 figures:
-  - {kind: metric-axis, name: fanout, x: gossip.successors, by: protocol, where: {run: ""}, y: upload_published, title: "Upload of a member against its successors, by published sizes", published: {pbft: [[3, 1057], [4, 1378], [5, 1689], [6, 2046], [7, 2405]]}}
-  - {kind: gossip-causes, name: causes, by: variant, where: {run: ways}, title: "What members send for a stream of 300 kbit/s"}
-  - {kind: gossip-causes, name: sizes, by: variant, where: {run: sizes}, title: "The same stream in few large updates or many small ones"}
-  - {kind: gossip-upload, name: upload, by: gossip.successors, where: {run: "", gossip.successors: 3}, title: "Upload of the members, by published sizes", published: {"3": [[939, 0.01], [1058, 0.5], [1176, 0.99], [1252, 1]]}}
-  - {kind: gossip-reached, name: reached, by: variant, where: {run: ways}, title: "How fast updates spread"}
-  - {kind: gossip-reached, name: window, by: variant, where: {run: window}, title: "The same where members forward for one round or two, and have as many predecessors as successors or not"}
-  - {kind: metric-axis, name: members, x: gossip.nodes, by: protocol, where: {run: members}, y: upload, title: "Upload of a member against their number"}
-  - {kind: metric-axis, name: riders, x: gossip.free_riders, by: gossip.evict, where: {run: riders}, y: delivery, title: "What honest members get beside free riders, who are excluded or not"}
+  - {kind: metric-axis, name: fanout, x: gossip.successors, by: protocol, where: {run: ""}, y: upload_published, title: "Upload per member against the number of successors, using published message sizes", published: {pbft: [[3, 1057], [4, 1378], [5, 1689], [6, 2046], [7, 2405]]}}
+  - {kind: gossip-causes, name: causes, by: variant, where: {run: ways}, title: "Breakdown of member upload for a 300 kbit/s stream"}
+  - {kind: gossip-causes, name: sizes, by: variant, where: {run: sizes}, title: "Breakdown of member upload for a 300 kbit/s stream, by number and size of updates"}
+  - {kind: gossip-upload, name: upload, by: gossip.successors, where: {run: "", gossip.successors: 3}, title: "Distribution of member upload, using published message sizes", published: {"3": [[939, 0.01], [1058, 0.5], [1176, 0.99], [1252, 1]]}}
+  - {kind: gossip-reached, name: reached, by: variant, where: {run: ways}, title: "Dissemination speed of updates"}
+  - {kind: gossip-reached, name: window, by: variant, where: {run: window}, title: "Dissemination speed with one or two forwarding rounds, with and without a regular graph (as many predecessors as successors)"}
+  - {kind: metric-axis, name: members, x: gossip.nodes, by: protocol, where: {run: members}, y: upload, title: "Upload per member against the number of members"}
+  - {kind: metric-axis, name: riders, x: gossip.free_riders, by: gossip.evict, where: {run: riders}, y: delivery, title: "Delivery to honest members against the share of free riders, with and without eviction"}
   - {kind: gossip-timeline, name: evictions, by: gossip.evict, where: {run: riders, gossip.free_riders: 50%}, title: "Half of the members forward nothing from the start"}
-  - {kind: metric-axis, name: loss, x: loss, by: protocol, where: {run: loss}, y: upload, title: "What lost messages cost, for five updates of 100 B per round"}
-  - {kind: gossip-reached, name: crash, by: variant, where: {run: crash}, title: "Updates spread all the same where 30 of 300 members crash in round 14, or have clocks that are 30 ms off"}
-  - {kind: disclosure, title: "How many interactions a coalition finds out about"}
+  - {kind: metric-axis, name: loss, x: loss, by: protocol, where: {run: loss}, y: upload, title: "Upload under message loss, for five 100 B updates per round"}
+  - {kind: gossip-reached, name: crash, by: variant, where: {run: crash}, title: "Dissemination continues when 30 of 300 members crash in round 14 or have a clock offset of 30 ms"}
+  - {kind: disclosure, title: "Interactions disclosed to a coalition"}
 published:
   - id: bandwidth
     text: "upload of a member by successors, 300 kbit/s"

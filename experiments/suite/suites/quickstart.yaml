@@ -1,6 +1,6 @@
 suite: quickstart
 doc: the IoT marketplace on PBFT at three cluster sizes and two loads, and one run with a leader crash
-question: "What does the marketplace get from PBFT at three sizes, and what does a crash of the leader cost?"
+question: "How does the marketplace perform on PBFT at three cluster sizes, and what does a leader crash cost?"
 mode: sim
 quick_cpu: 10s
 # Deadlines count in ticks of ledger time. A session, such as an auction from its opening to the key, takes up to 20 of
@@ -31,8 +31,8 @@ runs:
     matrix: {f: [1, 2, 3]}
 figures:
   - {kind: tput-latency, by: n, where: {run: ""}, y: latency_p50, band: latency_p99, title: "Throughput and latency of the marketplace"}
-  - {kind: peak-n, by: protocol, where: {run: capacity}, cap: 1s, title: "Throughput of 256 clients that never pause, against the number of replicas"}
+  - {kind: peak-n, by: protocol, where: {run: capacity}, cap: 1s, title: "Throughput of 256 closed-loop clients without think time, against the number of replicas"}
   - {kind: latency-n, by: workload.rate, where: {run: ""}, y: latency_p50, title: "Median latency against the number of replicas"}
   - {kind: messages-n, by: workload.rate, where: {run: ""}, title: "Messages per request against the number of replicas"}
   - {kind: latency-cdf, by: n, where: {run: "", workload.rate: 800/s}, title: "Distribution of latency at the higher load"}
-  - {kind: fault-timeline, where: {run: leader-crash}, title: "The leader crashes and comes back"}
+  - {kind: fault-timeline, where: {run: leader-crash}, title: "Leader crash and recovery"}

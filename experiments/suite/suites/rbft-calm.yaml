@@ -1,6 +1,6 @@
 suite: rbft-calm
 doc: "no instance changes without faults: an idle hour followed by a few requests, bursts, and clients that join and leave"
-question: "Does RBFT leave its primary alone where nothing is wrong?"
+question: "Does RBFT keep its primary in fault-free runs?"
 mode: sim
 quick_cpu: 16s
 base:

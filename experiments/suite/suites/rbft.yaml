@@ -96,11 +96,11 @@ profiles:
 figures:
   - {kind: tput-latency, by: variant, where: {run: peak}, title: "Throughput and latency without faults"}
   - {kind: bars, name: attacks, by: variant, where: {run: ""}, y: throughput, title: "Throughput under the published attacks, f = 1"}
-  - {kind: bars, name: attacks-f2, by: variant, where: {run: f2}, y: throughput, title: "The same with f = 2"}
-  - {kind: bars, name: attacks-dynamic, by: variant, where: {run: dynamic}, y: throughput, title: "The same under a load that changes"}
-  - {kind: ratio, by: variant, where: {run: monitoring}, title: "What a node sees of a master that holds back from 6 s on"}
-  - {kind: fault-timeline, name: unfair, by: variant, where: {run: unfair, variant: 5 ms late}, title: "A primary that keeps one of two clients waiting as long as it may"}
-  - {kind: fault-timeline, name: too-unfair, by: variant, where: {run: unfair, variant: 17 ms late}, title: "One that does so for longer"}
+  - {kind: bars, name: attacks-f2, by: variant, where: {run: f2}, y: throughput, title: "Throughput under the published attacks, f = 2"}
+  - {kind: bars, name: attacks-dynamic, by: variant, where: {run: dynamic}, y: throughput, title: "Throughput under the published attacks with a dynamic load"}
+  - {kind: ratio, by: variant, where: {run: monitoring}, title: "A node's monitoring of a master primary that starts delaying requests at 6 s"}
+  - {kind: fault-timeline, name: unfair, by: variant, where: {run: unfair, variant: 5 ms late}, title: "An unfair primary delays one of two clients up to the allowed limit"}
+  - {kind: fault-timeline, name: too-unfair, by: variant, where: {run: unfair, variant: 17 ms late}, title: "An unfair primary delays one of two clients beyond the allowed limit"}
 # Published is a loss of about 3 % in the worst case, of all loads and sizes.
 published:
   - id: attacks

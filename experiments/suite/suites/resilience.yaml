@@ -1,6 +1,6 @@
 suite: resilience
 doc: "the faults that a complete protocol must tolerate, many seeds each; every request is eventually answered and no invariant is violated"
-question: "Is every request answered in the end, whatever the seed, under the faults that a complete protocol must survive?"
+question: "Is every request eventually answered, for every seed, under the faults that a complete protocol must tolerate?"
 mode: sim
 quick_cpu: 5s
 base:

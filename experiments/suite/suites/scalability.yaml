@@ -37,7 +37,7 @@ profiles:
   paper: {base.window: {warmup: 1s, measure: 10s, cooldown: 200ms}}
 figures:
   - {kind: peak-n, by: protocol, where: {run: peak}, cap: 100ms, title: "Peak throughput against the number of replicas"}
-  - {kind: tput-latency, by: n, where: {run: peak}, y: latency_p50, band: latency_p99, title: "Throughput and latency on the way to the peak"}
+  - {kind: tput-latency, by: n, where: {run: peak}, y: latency_p50, band: latency_p99, title: "Throughput and latency as the load rises to the peak"}
   - {kind: latency-n, by: protocol, where: {run: ""}, y: latency_p50, band: latency_p99, title: "Latency of 64 clients against the number of replicas"}
   - {kind: messages-n, by: protocol, where: {run: ""}, title: "Messages per request against the number of replicas"}
   - {kind: bytes-n, by: protocol, where: {run: ""}, title: "Bytes per request against the number of replicas"}

@@ -1,6 +1,6 @@
 suite: stress
 doc: "every protocol with default options: under overload, on low-bandwidth links, after a load spike and with each replica crashed in turn"
-question: "Does any protocol collapse under overload, on thin links, after a load spike or with a dead replica?"
+question: "Does any protocol collapse under overload, on low-bandwidth links, after a load spike or with a crashed replica?"
 mode: sim
 quick_cpu: 400s
 base:
@@ -147,12 +147,12 @@ profiles:
       nb-iot-4kB: {topology: nb-iot, workload.request_bytes: 4kB, window.warmup: 10m, window.measure: 2h}
       nb-iot-17kB: {topology: nb-iot, workload.request_bytes: 17kB, window.warmup: 20m, window.measure: 6h}
 figures:
-  - {kind: metric-clients, name: load, where: {run: ""}, panel_by: f, y_scale: log, width: 180mm, title: "Throughput of closed loops up to 8,192 clients"}
+  - {kind: metric-clients, name: load, where: {run: ""}, panel_by: f, y_scale: log, width: 180mm, title: "Throughput with up to 8,192 closed-loop clients"}
   - {kind: claims, name: overload, claims: [overload, overload-open, overload-r-aliph], by: workload.kind, panel_by: f, width: 240mm, y_label: "Share of the peak", title: "Throughput under overload, as a share of the peak"}
-  - {kind: claims, name: thin, claims: [thin], by: workload.request_bytes, order: [128B, 1kB], panel_by: topology, width: 240mm, height: 170mm, y_label: "Default / long timeouts", title: "Throughput on thin links with the default timeouts, as a share of that with very long ones"}
-  - {kind: claims, name: thin-measured, claims: [thin-measured], by: workload.request_bytes, order: [128B, 1kB], panel_by: topology, width: 240mm, height: 170mm, y_label: "Measured / long timeouts", title: "Throughput on thin links without a known topology, as a share of that with very long timeouts"}
-  - {kind: claims, name: spike, where: {run: spike}, claims: [spike, spike-quorum], width: 240mm, y_label: "Time needed / recovery time", title: "Recovery from a spike of 10 s at 10 times the peak: the time that the backlog needs at the peak rate, over the time until latency is back to normal"}
-  - {kind: claims, name: dead, where: {run: dead}, claims: [dead, dead-backup, dead-r-aliph], by: variant, width: 240mm, y_label: "Share of the fault-free rate", title: "Throughput with one dead replica, as a share of the fault-free rate (compositions: of their Backup)"}
+  - {kind: claims, name: thin, claims: [thin], by: workload.request_bytes, order: [128B, 1kB], panel_by: topology, width: 240mm, height: 170mm, y_label: "Default / long timeouts", title: "Throughput on low-bandwidth links with default timeouts, relative to very long timeouts"}
+  - {kind: claims, name: thin-measured, claims: [thin-measured], by: workload.request_bytes, order: [128B, 1kB], panel_by: topology, width: 240mm, height: 170mm, y_label: "Measured / long timeouts", title: "Throughput on low-bandwidth links without a known topology, relative to very long timeouts"}
+  - {kind: claims, name: spike, where: {run: spike}, claims: [spike, spike-quorum], width: 240mm, y_label: "Time needed / recovery time", title: "Recovery from a 10 s spike at 10 times the peak: time to drain the backlog at the peak rate, divided by the time until latency returns to normal"}
+  - {kind: claims, name: dead, where: {run: dead}, claims: [dead, dead-backup, dead-r-aliph], by: variant, width: 240mm, y_label: "Share of the fault-free rate", title: "Throughput with one crashed replica, relative to the fault-free rate (for compositions, the fault-free rate of their Backup)"}
 claims:
   - id: overload
     text: with 8,192 clients every protocol keeps 85 % of its peak

@@ -1,6 +1,6 @@
 suite: turnover
 doc: "reconfiguration: members of a PBFT cluster join, leave and are replaced under steady load, compared with a leader crash"
-question: "What do clients notice when the members of a cluster change?"
+question: "How does reconfiguration affect clients?"
 mode: sim
 quick_cpu: 5s
 base:
@@ -34,8 +34,8 @@ profiles:
   quick: {matrix.seed: {count: 1}, "runs[0].matrix.seed": {count: 1}}
   laptop: {matrix.seed: {count: 2}, "runs[0].matrix.seed": {count: 2}}
 figures:
-  - {kind: latency-tail, name: four, by: variant, where: {run: ""}, title: "Latency while the members of a cluster of four change"}
-  - {kind: latency-tail, name: seven, by: variant, where: {run: seven}, title: "Latency while the members of a cluster of seven change"}
+  - {kind: latency-tail, name: four, by: variant, where: {run: ""}, title: "Latency during reconfiguration of a four-replica cluster"}
+  - {kind: latency-tail, name: seven, by: variant, where: {run: seven}, title: "Latency during reconfiguration of a seven-replica cluster"}
 claims:
   - id: replace-leader
     text: another replica takes the place of the leader in less than a tenth of the time that clients lose when the leader fails

@@ -1,6 +1,6 @@
 suite: xpaxos
 doc: "XPaxos between EC2 regions, compared with Raft, PBFT and AZyzzyva: curves for one and two faults, the latency of each group, CPU, and each replica crashed in turn"
-question: "What does it cost to tolerate lies beside crashes with as many replicas as Raft, between regions of a cloud?"
+question: "Across cloud regions, what does it cost to tolerate both Byzantine and crash faults with as many replicas as Raft?"
 mode: sim
 quick_cpu: 200s
 # As published: closed loops of clients beside the first primary, batches of 20, empty replies, 8 cores. Windows have room for
@@ -85,7 +85,7 @@ figures:
     name: four-kilobytes
     by: variant
     where: {run: "", f: 1, workload.request_bytes: 4096B}
-    title: "The same with requests of 4 kB"
+    title: "Requests of 4 kB, one fault: XPaxos, Raft (published: Paxos), PBFT and AZyzzyva (published: Zyzzyva)"
     published:
       XPaxos: [[200, 101], [1000, 101], [5100, 122], [7800, 199], [8800, 427], [8700, 738]]
       Raft: [[200, 88], [1100, 90], [5200, 96], [8400, 112], [9500, 353], [9500, 674]]

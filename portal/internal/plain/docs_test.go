@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "write the table of names in docs/refere
 
 // The page that describes transactions says which number stands for which name, in all fields that people send.
 func TestNamesOfThePage(t *testing.T) {
-	table := []byte("| field, also of others | numbers |\n|---|---|\n")
+	table := []byte("| field (first use of the enumeration) | values |\n|---|---|\n")
 	seen := map[reflect.Type]bool{}
 	for _, typ := range market.Types() {
 		for f := range reflect.TypeOf(market.NewPayload(typ)).Elem().Fields() {
