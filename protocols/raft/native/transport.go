@@ -4,19 +4,18 @@ package native
 
 import (
 	"fmt"
+	"io"
 	"sync"
 
 	"github.com/hashicorp/raft"
 )
 
-// transport is the transport of the library, which sends to addresses. A replica that lost its
-// disk has the address of the server that it was, whose promises it forgot. So an answer counts only if it
-// comes from the server that was asked. That holds for votes, for entries on the way to a commit, and for the
-// lease of a leader. The library does not say who answers to a snapshot, and need not: what that holds is
-// committed already.
+// transport wraps the library's transport, which sends to addresses. A replica that lost its disk is a new server at
+// the address of the old one, whose votes and entries it no longer has. A response therefore counts only if it comes
+// from the server that the request was meant for. This covers votes, replicated entries and the leader's lease.
 //
-// The server that such a replica is now has promised nothing yet, and answers from the beginning, even if it
-// does not know its configuration: it may belong to one that others have, and they may need its vote.
+// The new server responds from the start, even before it knows a configuration: other servers may already have one
+// that includes it, and may need its vote.
 type transport struct{ *raft.NetworkTransport }
 
 var (
@@ -36,6 +35,17 @@ func from(id raft.ServerID, h raft.RPCHeader, err error) error {
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	err := t.NetworkTransport.AppendEntries(id, to, q, a)
 	return from(id, a.RPCHeader, err)
+}
+
+// InstallSnapshot implements raft.Transport. It first checks with a heartbeat which server has the address. The leader
+// briefly continues to replicate to a server that it has removed, and such a late snapshot would reset the new server
+// to a configuration that does not include it. The library never reapplies the later change from the log.
+func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
+	heartbeat := raft.AppendEntriesRequest{RPCHeader: q.RPCHeader, Term: q.Term}
+	if err := t.AppendEntries(id, to, &heartbeat, new(raft.AppendEntriesResponse)); err != nil {
+		return err
+	}
+	return t.NetworkTransport.InstallSnapshot(id, to, q, a, data)
 }
 
 // RequestVote implements raft.Transport.
