@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,13 +31,20 @@ var (
 // package comment, which may define labels: each at the beginning of a line.
 func uncited(text, known string) []string {
 	text = strings.Join(strings.Fields(text), " ")
-	found := notes.FindAllString(text, -1)
-	for _, m := range labels.FindAllStringSubmatch(text, -1) {
+	lower := strings.ToLower(text)
+	ifContains := func(words ...string) string { // spares most texts the slow expressions
+		if slices.ContainsFunc(words, func(w string) bool { return strings.Contains(lower, w) }) {
+			return text
+		}
+		return ""
+	}
+	found := notes.FindAllString(ifContains("sheet", "facts/", "shared/", "self-check", "scenario", "rule"), -1)
+	for _, m := range labels.FindAllStringSubmatch(ifContains("(", ": "), -1) {
 		if defined := regexp.MustCompile(`(?m)^[\s*-]*` + regexp.QuoteMeta(m[1]+m[2]) + `\b`); !defined.MatchString(known) {
 			found = append(found, m[0])
 		}
 	}
-	if s := sections.FindString(text); s != "" && !publications.MatchString(text) {
+	if s := sections.FindString(ifContains("section", "§")); s != "" && !publications.MatchString(text) {
 		found = append(found, s+" without the name of a publication")
 	}
 	return found
