@@ -62,7 +62,7 @@ type Recorder struct {
 type classRecorder struct {
 	name     string
 	window   *hdrhistogram.Histogram
-	now      *hdrhistogram.Histogram
+	now      *hdrhistogram.PackedHistogram // sparse, because it is scanned every second
 	rows     []LoadRow
 	sum      int64
 	max      int64
@@ -113,7 +113,7 @@ func (r *Recorder) header() error {
 func (r *Recorder) newClass(name string) *classRecorder {
 	return &classRecorder{
 		name: name, c: Class{Name: name},
-		window: hdrhistogram.New(1, r.highest, digits), now: hdrhistogram.New(1, r.highest, digits),
+		window: hdrhistogram.New(1, r.highest, digits), now: hdrhistogram.NewPacked(1, r.highest, digits),
 	}
 }
 
@@ -245,7 +245,7 @@ func (r *Recorder) roll(next int64) {
 			continue
 		}
 		row := c.row(r.second)
-		q := Quantiles(c.now, 500, 990, 1000)
+		q := quantiles(c.now, 500, 990, 1000)
 		row.P50, row.P99, row.Max = q[0], q[1], q[2]
 		if c != r.all {
 			r.write(c.now, c.name, r.second*1000, (r.second+1)*1000)
@@ -255,12 +255,12 @@ func (r *Recorder) roll(next int64) {
 	r.second = next
 }
 
-func (r *Recorder) write(h *hdrhistogram.Histogram, tag string, fromMS, toMS int64) {
+func (r *Recorder) write(h *hdrhistogram.PackedHistogram, tag string, fromMS, toMS int64) {
 	h.SetTag(tag)
 	h.SetStartTimeMs(fromMS)
 	h.SetEndTimeMs(toMS)
 	// Writing to a bytes.Buffer and encoding a valid histogram do not fail.
-	_ = r.writer.OutputIntervalHistogram(h)
+	_ = r.writer.OutputIntervalPackedHistogram(h)
 }
 
 // Load is the load of one run as its clients saw it.
@@ -340,7 +340,9 @@ func (r *Recorder) Finish() *Load {
 	}
 	for _, c := range r.classes {
 		if c.window.TotalCount() > 0 {
-			r.write(c.window, windowTag+c.name, int64(r.start/1e6), int64(r.end/1e6))
+			window := hdrhistogram.NewPacked(1, r.highest, digits)
+			window.MergeFrom(c.window)
+			r.write(window, windowTag+c.name, int64(r.start/1e6), int64(r.end/1e6))
 		}
 	}
 	l.HLog = r.log.Bytes()
@@ -411,6 +413,16 @@ func Quantile(h *hdrhistogram.Histogram, permille int64) int64 { return Quantile
 
 // Quantiles is Quantile for several shares.
 func Quantiles(h *hdrhistogram.Histogram, permilles ...int64) []int64 {
+	return quantiles(h, permilles...)
+}
+
+// histogram is a dense or a packed histogram.
+type histogram interface {
+	TotalCount() int64
+	ValueAtPercentile(float64) int64
+}
+
+func quantiles(h histogram, permilles ...int64) []int64 {
 	out := make([]int64, len(permilles))
 	total := h.TotalCount()
 	if total == 0 {

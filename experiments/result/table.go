@@ -127,8 +127,8 @@ func ints(vs ...int64) []string {
 
 func encodeTable(header []string, n int, row func(i int) []string) ([]byte, error) {
 	var buf bytes.Buffer
-	// One goroutine: more would not change the bytes, but costs memory per cell.
-	z, err := zstd.NewWriter(&buf, zstd.WithEncoderConcurrency(1))
+	// One goroutine: more would not change the bytes, but costs memory per cell, as does the default window of 8 MiB.
+	z, err := zstd.NewWriter(&buf, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(256<<10))
 	if err != nil {
 		return nil, err
 	}

@@ -115,7 +115,7 @@ func (f *requestFile) attach(out *result.Outcome) error {
 }
 
 func attachZstd(out *result.Outcome, name string, data []byte) error {
-	z, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
+	z, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(256<<10))
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}

@@ -45,7 +45,7 @@ func Load(nameOrFile string) (*Topology, error) {
 		if err != nil {
 			return nil, fmt.Errorf("unknown topology %q%s (a file needs an extension or a directory in its name)", nameOrFile, protocols.Suggest(nameOrFile, Names()))
 		}
-		return Parse(nameOrFile+".yaml", data)
+		return parseEmbedded(nameOrFile, data)
 	}
 	data, err := os.ReadFile(nameOrFile)
 	if err != nil {

@@ -380,3 +380,19 @@ replicas: [p], clients: [p], gateways: [p], devices: [q]}`
 		require.True(t, used["."+key], "no file uses %s", key)
 	}
 }
+
+func TestLoadReturnsIndependentCopies(t *testing.T) {
+	for _, name := range Names() {
+		changed, err := Load(name)
+		require.NoError(t, err)
+		changed.Places[0].Link.MTU++
+		changed.Replicas[0]++
+		changed.Paths[0][0].Floor++
+		if jitter := changed.Paths[0][0].Jitter; jitter != nil {
+			jitter.Values[0]++
+		}
+		again, err := Load(name)
+		require.NoError(t, err)
+		require.Equal(t, again.Hash, again.hash(), name)
+	}
+}

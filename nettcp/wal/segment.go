@@ -196,11 +196,17 @@ func readSegment(data []byte, number uint64) segmentContent {
 			continue
 		}
 		at += groupAlign
-		zeros := len(data) - min(at, len(data))
-		if at < len(data) {
-			zeros -= len(bytes.TrimLeft(data[at:], "\x00"))
-		}
-		at += zeros &^ (groupAlign - 1)
+		at += leadingZeros(data[min(at, len(data)):]) &^ (groupAlign - 1)
 	}
 	return c
+}
+
+// leadingZeros counts the zero bytes at the start of b. The unused part of a segment has megabytes of them.
+func leadingZeros(b []byte) int {
+	var zeros [512]byte
+	rest := b
+	for bytes.HasPrefix(rest, zeros[:]) {
+		rest = rest[len(zeros):]
+	}
+	return len(b) - len(bytes.TrimLeft(rest, "\x00"))
 }
