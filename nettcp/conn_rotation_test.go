@@ -62,9 +62,10 @@ func TestConnectionsFollowEachOther(t *testing.T) {
 
 // A connection that its opener never replaces is ended by the other side, and the next one serves.
 func TestConnectionsEndInAnyCase(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 4, nil, 4, 4)
 	for i := range c.n {
-		c.start(i, func(cfg *Config) { cfg.Limits.Stay = time.Second })
+		c.start(i, func(cfg *Config) { cfg.Limits.Stay = 2 * dialMost }) // shorter connections count as failed dials and back off
 	}
 	d := c.drive(0, 200, 16)
 	testenv.Eventually(t, "connections end", func() bool { return d.host.Stats().Disconnects >= 12 })

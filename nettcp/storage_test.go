@@ -198,6 +198,16 @@ func TestFailingDisks(t *testing.T) {
 			}
 			return nil
 		})
+		testenv.Eventually(t, "the replica reports the failure", func() bool {
+			select {
+			case <-d.all: // only a replica under load uses its disk
+				d.wait(t)
+				c.stop(d.host)
+				d = c.drive(0, 3000, 512)
+			default:
+			}
+			return len(failed) > 0
+		})
 		require.ErrorIs(t, <-failed, fault.why)
 		c.stopFailed(c.hosts[i])
 		c.start(i)

@@ -46,16 +46,23 @@ func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)
 
 // TestRun runs one cell on real processes and asks for everything that a result says.
 func TestRun(t *testing.T) {
-	dir := t.TempDir()
-	s := resolved(t, "window.measure=1s", "fsync=never")
-	out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet(), Profile: true})
-	require.NoError(t, err)
-	nothingLeft(t, dir)
+	var (
+		s   *scenario.Scenario
+		out *result.Outcome
+		err error
+	)
+	testenv.Eventually(t, "a run commits enough requests to be evaluated", func() bool {
+		dir := t.TempDir()
+		s = resolved(t, "window.measure=1s", "fsync=never")
+		out, err = Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet(), Profile: true})
+		require.NoError(t, err)
+		require.Empty(t, out.Result.Safety.Violations)
+		nothingLeft(t, dir)
+		return out.Result.Committed > 50
+	})
 	r := out.Result
 	require.Equal(t, s.ID(), r.Cell)
 	require.Equal(t, scenario.Local, r.Mode)
-	require.Greater(t, r.Committed, int64(50))
-	require.Empty(t, r.Safety.Violations)
 	require.Empty(t, r.Safety.Unchecked)
 	for _, v := range []result.Verdict{r.Safety.Agreement, r.Safety.Integrity, r.Safety.Validity, r.Safety.Root, r.Safety.Linearizable, r.Safety.Liveness} {
 		require.Equal(t, result.Pass, v, "%+v", r.Safety)

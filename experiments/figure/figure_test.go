@@ -222,7 +222,9 @@ func TestTeX(t *testing.T) {
 				case c == '%':
 					require.True(t, strings.HasPrefix(strings.TrimSpace(line), "%"), "line %d: %s", i+1, line)
 				}
-				require.GreaterOrEqual(t, depth, 0, "line %d: %s", i+1, line)
+				if depth < 0 {
+					t.Fatalf("line %d closes a brace that is not open: %s", i+1, line)
+				}
 			}
 			require.Zero(t, depth, "line %d: %s", i+1, line)
 		}

@@ -4,9 +4,9 @@ package canonical
 
 import (
 	"bytes"
+	"errors"
 	"testing"
 
-	"github.com/stretchr/testify/require"
 	"github.com/tinylib/msgp/msgp"
 )
 
@@ -50,17 +50,18 @@ func compare(t *testing.T, b []byte) {
 	for _, k := range kinds {
 		want, rest, err := k.theirs(b)
 		got, left, refused := k.ours(b)
-		if err != nil {
-			require.Error(t, refused, "%s %x", k.name, b)
-			continue
+		var ok bool
+		switch {
+		case err != nil:
+			ok = refused != nil
+		case !bytes.Equal(want, b[:len(b)-len(rest)]):
+			ok = errors.Is(refused, ErrForm)
+		default:
+			ok = refused == nil && bytes.Equal(want, got) && bytes.Equal(rest, left)
 		}
-		if !bytes.Equal(want, b[:len(b)-len(rest)]) {
-			require.ErrorIs(t, refused, ErrForm, "%s %x", k.name, b)
-			continue
+		if !ok {
+			t.Fatalf("%s %x: got %x, rest %x, error %v; the library gives %x, rest %x, error %v", k.name, b, got, left, refused, want, rest, err)
 		}
-		require.NoError(t, refused, "%s %x", k.name, b)
-		require.Equal(t, want, got, "%s %x", k.name, b)
-		require.Equal(t, rest, left, "%s %x", k.name, b)
 	}
 }
 

@@ -346,7 +346,9 @@ func (s *script) withinBounds() {
 		}
 		s.bounds = a.replica.Bounds(s.bounds[:0])
 		for _, b := range s.bounds {
-			require.LessOrEqual(s.t, b.Value, b.Max, "replica %d: %s", a.id, b.Quantity)
+			if b.Value > b.Max {
+				s.t.Fatalf("replica %d: %s: %d, above the bound of %d", a.id, b.Quantity, b.Value, b.Max)
+			}
 		}
 	}
 }
