@@ -212,7 +212,7 @@ func (u *unfair) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 			u.late = append(u.late, id)
 			u.env.SetTimer(u.by, timerUnfair, 0)
 		}
-		m = &dispatched{fair}
+		m = dispatch(fair)
 	}
 	u.Node.Receive(e, m, v)
 }
@@ -225,7 +225,7 @@ func (u *unfair) Timeout(t protocols.Timer) {
 	}
 	id := u.late[0]
 	u.late = u.late[1:]
-	u.Node.Receive(&protocols.Envelope{Local: true, Path: u.env.Path()}, &dispatched{[]Ident{id}}, protocols.Verdicts{})
+	u.Node.Receive(&protocols.Envelope{Local: true, Path: u.env.Path()}, dispatch([]Ident{id}), protocols.Verdicts{})
 }
 
 // boost is the propagation of a node that lets its backups begin before anybody else has a copy.
@@ -245,7 +245,7 @@ func (b *boost) Start(env protocols.Env, boot protocols.Boot) {
 func (b *boost) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if a, ok := m.(*accepted); ok {
 		for k := 1; k < b.instances; k++ {
-			b.env.Post(laneInstances+k, &dispatched{[]Ident{ident(a.request, b.env.Auth())}})
+			b.env.Post(laneInstances+k, dispatch([]Ident{ident(a.request, b.env.Auth())}))
 		}
 	}
 	b.Node.Receive(e, m, v)

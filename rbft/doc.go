@@ -80,7 +80,8 @@
 //     immediately, and executes after its state transfer.
 //  19. A node verifies a client's signature once for both verification and propagation, because the host caches valid
 //     signatures by signer and digest (auth.Known). A different body has a different digest, and invalid signatures are
-//     never cached.
+//     never cached. A signature inside the operation does not replace the client's: it covers neither the client nor the
+//     timestamp, so a Byzantine node could use it to consume another client's timestamps.
 //
 // # Overload and thin links
 //
@@ -99,6 +100,8 @@
 //     node's own link. And while that link has a backlog and the open requests fill an instance's pipeline twice, a node
 //     parks the requests of clients (linkBusy). Only a backlog to more than f peers counts, which a slow master cannot
 //     cause, so the backups still get the requests with which they outrun it.
+//   - Under load, PROPAGATE collects requests for a 32nd of their latency, at most an eighth of a resend period
+//     (fillTime). The wait precedes all instances, so it does not affect their comparison.
 //   - A missing body is first queried by identifier (QUERY-REQUESTS). The answer is queued after the peer's PROPAGATE,
 //     so a node fetches only bodies that are not in flight (fetch.go). Peers of an older release get FETCH-REQUESTS
 //     from the fourth attempt on. Queries and votes are repeated at the measured pace, and never while the previous

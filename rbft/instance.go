@@ -28,11 +28,13 @@ type instance struct {
 	every   uint64              // slots between two checkpoints
 	resend  time.Duration
 
-	held map[protocols.RequestKey][]protocols.Digest // f+1 copies are here, and it is not ordered yet
+	held map[protocols.RequestKey][]Ident // f+1 copies are here, and it is not ordered yet
 	done marks
-	// view in which each request above the last stable checkpoint was ordered.
-	view   map[Ident]uint64
-	recent []*OrderedRecord
+	// recent has the batches above the last stable checkpoint. view indexes recent[:indexed]; it is filled on demand,
+	// because a request is rarely proposed twice.
+	indexed int
+	view    map[Ident]uint64
+	recent  []*OrderedRecord
 
 	place   PlaceRecord // the last stable slot, and what the execution's saved state lacks
 	chain   protocols.Digest
@@ -50,7 +52,7 @@ func newInstance(c *protocols.Config, number int) *instance {
 	oc := orderer(c, number)
 	return &instance{
 		cfg: c, number: number, orderer: pbft.NewOrderer(oc), log: oc.Log, every: uint64(oc.Interval), resend: oc.Resend,
-		held: make(map[protocols.RequestKey][]protocols.Digest), done: make(marks), view: make(map[Ident]uint64),
+		held: make(map[protocols.RequestKey][]Ident), done: make(marks), view: make(map[Ident]uint64),
 	}
 }
 
@@ -166,7 +168,7 @@ func identifiers(m protocols.Message) bool {
 func (x *instance) receive(m protocols.Message) {
 	switch m := m.(type) {
 	case *dispatched:
-		x.onDispatched(m.idents)
+		x.onDispatched(m)
 	case *released:
 		for _, id := range m.idents {
 			x.done.add(id.key())
@@ -210,20 +212,20 @@ func (x *instance) Timeout(t protocols.Timer) {
 	}
 }
 
-func (x *instance) onDispatched(idents []Ident) {
-	for _, id := range idents {
-		k := id.key()
-		if x.done.has(k) || x.holds(id) {
+func (x *instance) onDispatched(m *dispatched) {
+	for i := range m.idents {
+		k := m.idents[i].key()
+		held := x.held[k]
+		if x.done.has(k) || slices.Contains(held, m.idents[i]) {
 			continue
 		}
-		x.held[k] = append(x.held[k], id.Digest)
-		r := id.request()
-		x.orderer.Submit(&r)
+		x.held[k] = append(m.idents[i:i+1:i+1], held...) // copies only if the client has signed several bodies
+		x.orderer.Submit(&m.requests[i])
 	}
 	x.orderer.Recheck()
 }
 
-func (x *instance) holds(id Ident) bool { return slices.Contains(x.held[id.key()], id.Digest) }
+func (x *instance) holds(id Ident) bool { return slices.Contains(x.held[id.key()], id) }
 
 // Ready implements smr.Shell: PREPARE waits for f+1 copies of the request at this node
 // (step 4). What was ordered in an earlier view may come again, by a new primary that lags, and
@@ -233,10 +235,10 @@ func (x *instance) Ready(r *protocols.Request, _ bool) bool {
 		return false
 	}
 	id := Ident{r.Client, r.Timestamp, protocols.Digest(r.Ident)}
-	if view, again := x.view[id]; again && view == x.orderer.View() {
-		return false
+	if x.done.has(id.key()) {
+		return !x.orderedIn(x.orderer.View(), id)
 	}
-	if x.holds(id) || x.done.has(id.key()) {
+	if x.holds(id) {
 		return true
 	}
 	if len(x.missing) < missingMax && !slices.Contains(x.missing, id) {
@@ -246,6 +248,18 @@ func (x *instance) Ready(r *protocols.Request, _ bool) bool {
 		x.timer = x.env.SetTimer(x.resend, timerMissing, 0)
 	}
 	return false
+}
+
+// orderedIn reports whether a request above the last stable checkpoint was last ordered in this view.
+func (x *instance) orderedIn(view uint64, id Ident) bool {
+	for _, m := range x.recent[x.indexed:] {
+		for _, id := range m.Idents {
+			x.view[id] = m.View
+		}
+	}
+	x.indexed = len(x.recent)
+	last, ordered := x.view[id]
+	return ordered && last == view
 }
 
 // Accepted implements smr.Shell.
@@ -261,7 +275,6 @@ func (x *instance) Deliver(slot, view uint64, digest protocols.Digest, batch []p
 		m.Idents = append(m.Idents, id)
 		x.done.add(id.key())
 		delete(x.held, id.key())
-		x.view[id] = view
 	}
 	x.recent = append(x.recent, m)
 	x.env.Post(laneMonitor, &ordered{x.number, slot, m.Idents})
@@ -304,11 +317,11 @@ func (x *instance) Stable(slot uint64, digest protocols.Digest) bool {
 
 func (x *instance) settle(slot uint64, digest protocols.Digest) {
 	n := 0
-	for ; n < len(x.recent) && x.recent[n].Slot <= slot; n++ {
-		for _, id := range x.recent[n].Idents {
-			delete(x.view, id)
-		}
+	for n < len(x.recent) && x.recent[n].Slot <= slot {
+		n++
 	}
+	clear(x.view)
+	x.indexed = 0
 	x.recent = append(x.recent[:0], x.recent[n:]...)
 	x.place.Slot, x.place.Digest = slot, digest
 	if !x.log {

@@ -54,7 +54,10 @@ type (
 	// receiving, from propagation to monitoring: copies of open requests keep arriving.
 	receiving struct{}
 	// dispatched, from monitoring to every instance: order these.
-	dispatched struct{ idents []Ident }
+	dispatched struct {
+		idents   []Ident
+		requests []protocols.Request // the same in identifier form, shared by the instances
+	}
 	// wanted, from instances and execution to propagation: these are missing here.
 	wanted struct {
 		idents []Ident
@@ -127,6 +130,14 @@ type (
 		digest protocols.Digest
 	}
 )
+
+func dispatch(idents []Ident) *dispatched {
+	m := &dispatched{idents, make([]protocols.Request, len(idents))}
+	for i := range idents {
+		m.requests[i] = idents[i].request()
+	}
+	return m
+}
 
 // Tag implements protocols.Message.
 func (*accepted) Tag() protocols.Tag    { return 0 }

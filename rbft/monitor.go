@@ -189,7 +189,7 @@ func (x *monitor) onReady(idents []Ident) {
 			x.open++
 		}
 	}
-	m := &dispatched{idents: idents}
+	m := dispatch(idents)
 	for k := range x.instances {
 		x.env.Post(laneInstances+k, m)
 	}

@@ -31,6 +31,8 @@ type propagation struct {
 	bytes    int                      // of their operations
 	done     marks
 
+	announced ready // by the current handler
+
 	out      []protocols.Request // of the next PROPAGATE
 	outBytes int
 	timer    protocols.TimerID // of that
@@ -38,6 +40,7 @@ type propagation struct {
 	late     protocols.TimerID
 	fetched  map[Ident]inquiry
 	lag      time.Duration    // how long requests have recently waited for their copies, at most
+	latency  time.Duration    // moving average of the time from propagation to execution
 	reported protocols.Time   // when the monitor was last told that copies arrive
 	queried  smr.Bitset       // nodes that are known to answer QUERY-REQUESTS
 	answered []protocols.Time // FETCH-REQUESTS of each node
@@ -147,6 +150,7 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 		x.throttled = m.on
 		x.admitParked(x.parked.Len())
 	}
+	x.postAnnounced()
 }
 
 // Timeout implements protocols.Node.
@@ -162,6 +166,7 @@ func (x *propagation) Timeout(t protocols.Timer) {
 		x.intake = 0
 		x.admitParked(1 + x.enough/8)
 	}
+	x.postAnnounced()
 }
 
 func (x *propagation) get(id Ident) *request {
@@ -264,10 +269,18 @@ func (x *propagation) supply(q *request) {
 	x.env.Post(laneExecution, &ready{idents: []Ident{q.id}, requests: []*protocols.Request{q.body}})
 }
 
+// announce passes a request to the execution and the instances at the end of the current handler.
 func (x *propagation) announce(q *request) {
-	m := &ready{idents: []Ident{q.id}, requests: []*protocols.Request{q.body}}
-	x.env.Post(laneExecution, m)
-	x.env.Post(laneMonitor, m)
+	x.announced.idents, x.announced.requests = append(x.announced.idents, q.id), append(x.announced.requests, q.body)
+}
+
+func (x *propagation) postAnnounced() {
+	if len(x.announced.idents) > 0 {
+		m := x.announced
+		x.announced = ready{}
+		x.env.Post(laneExecution, &m)
+		x.env.Post(laneMonitor, &m)
+	}
 }
 
 // propagate puts a request into the next PROPAGATE.
@@ -277,8 +290,20 @@ func (x *propagation) propagate(q *request) {
 	if len(x.out) >= propagateMax || x.outBytes >= propagateBytes {
 		x.flush()
 	} else if x.timer == 0 {
-		x.timer = x.env.SetTimer(x.delay, timerPropagate, 0)
+		x.timer = x.env.SetTimer(x.fillTime(), timerPropagate, 0)
 	}
+}
+
+// fillShare is the inverse of the share of a request's latency that PROPAGATE may take to fill.
+const fillShare = 32
+
+// fillTime is how long the next PROPAGATE collects requests. A longer wait pays only if further requests are likely to
+// arrive during it, which by Little's law takes fillShare open requests.
+func (x *propagation) fillTime() time.Duration {
+	if x.open < fillShare {
+		return x.delay
+	}
+	return max(x.delay, min(x.latency/fillShare, x.resend/8))
 }
 
 func (x *propagation) flush() {
@@ -302,9 +327,10 @@ func (x *propagation) onPropagate(from int, m *Propagate) {
 		}
 		id := ident(r, x.env.Auth())
 		q := x.get(id)
-		_, asked := x.fetched[id] // by an instance, which waits for it
-		if q == nil && !asked && !x.room(r.Client) {
-			continue
+		if q == nil && !x.room(r.Client) {
+			if _, asked := x.fetched[id]; !asked { // by an instance, which waits for it
+				continue
+			}
 		}
 		if q == nil || q.body == nil {
 			if !signed(x.env, r) {
@@ -358,6 +384,9 @@ func (x *propagation) onFetch(from protocols.NodeID, m *Fetch) {
 func (x *propagation) onExecuted(m *executed) {
 	for _, id := range m.idents {
 		if q := x.get(id); q != nil && q.executed == 0 {
+			if q.sent != 0 {
+				x.latency += (x.env.Now().Sub(q.sent) - x.latency) / 16
+			}
 			q.executed, q.sent = m.slot, x.env.Now()
 			if q.body != nil {
 				x.budget.Ordered(*q.body)

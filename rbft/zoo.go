@@ -72,13 +72,13 @@ func unready(lanes []protocols.Node) {
 			for i := range p.Requests {
 				r := &p.Requests[i]
 				if id := (Ident{r.Client, r.Timestamp, protocols.Digest(r.Ident)}); !x.holds(id) {
-					x.held[id.key()] = append(x.held[id.key()], id.Digest)
+					x.held[id.key()] = append(x.held[id.key()], id)
 					added = append(added, id)
 				}
 			}
 			next(m)
 			for _, id := range added {
-				rest := slices.DeleteFunc(x.held[id.key()], func(d protocols.Digest) bool { return d == id.Digest })
+				rest := slices.DeleteFunc(x.held[id.key()], func(held Ident) bool { return held == id })
 				if x.held[id.key()] = rest; len(rest) == 0 {
 					delete(x.held, id.key())
 				}

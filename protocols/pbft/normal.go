@@ -201,8 +201,9 @@ func (o *Orderer) reconsider(s *slot) {
 		return
 	}
 	if o.cfg.StrictReady || s.prepares.Count(m.Digest) < o.weak {
-		for i := range m.Requests {
-			if !o.shell.Ready(&m.Requests[i], !s.heldUnready.Has(i)) {
+		for n := range m.Requests {
+			if i := (s.heldAt + n) % len(m.Requests); !o.shell.Ready(&m.Requests[i], !s.heldUnready.Has(i)) {
+				s.heldAt = i
 				return
 			}
 		}

@@ -30,6 +30,7 @@ type slot struct {
 	acceptedAt  protocols.Time
 	held        *PrePrepare // waits until its requests are ready
 	heldUnready smr.Bitset  // requests whose authenticator failed here
+	heldAt      int         // the request that was last found unready, which is tested first
 
 	// Across views: what VIEW-CHANGE reports.
 	hasP   bool
