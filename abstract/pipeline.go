@@ -86,7 +86,7 @@ func (x *Replica) verifyAhead() {
 			return
 		}
 		if b.verdicts == nil { // as late as possible: the checks depend on the state
-			b.verdicts = smr.NewPrechecked(x.exec.Application(), b.requests)
+			b.verdicts = x.exec.Precheck(b.requests)
 		}
 		checks := b.verdicts.Checks()
 		for b.asked < len(checks) && p.verifying < maxVerifying {

@@ -37,6 +37,7 @@ func (s *Sim) admit(pl *payload, src, dst int32, flags uint32) (v protocols.Verd
 	a := s.authOf(p, dst)
 	s.envelope2 = protocols.Envelope{From: pl.from, To: s.eps[dst].id, Path: pl.path, Type: mt, Size: int(pl.size)}
 	s.parts = mt.Parts(s.parts[:0], a, &s.envelope2, pl.msg)
+	verified := p.stats.Ops[protocols.OpVerify]
 	for i := range s.parts {
 		if s.parts[i].Kind == protocols.PartUnknown {
 			return protocols.Unchecked(), true
@@ -45,7 +46,28 @@ func (s *Sim) admit(pl *payload, src, dst int32, flags uint32) (v protocols.Verd
 			v = v.Fail(i)
 		}
 	}
+	if n := p.stats.Ops[protocols.OpVerify] - verified; n > 0 && v.All() {
+		s.refundSignatures(p, int64(n))
+	}
 	return v, true
+}
+
+// refundSignatures lowers the charge for the n valid signatures in s.parts to what the TCP host pays. It verifies the
+// signatures of a message in one batch, and a signature that answers many clients of one process only once.
+func (s *Sim) refundSignatures(p *proc, n int64) {
+	prof := s.cur.host.prof
+	if prof == nil || prof.Ed25519.Single == 0 {
+		return
+	}
+	price := prof.Ed25519
+	if first := &s.parts[0]; p.pool != nil && len(s.parts) == 1 {
+		if p.lastSigner == first.Signer && p.lastSigned == first.Digest {
+			s.cur.ps -= price.Single
+		}
+		p.lastSigner, p.lastSigned = first.Signer, first.Digest
+	} else if price.Batched > 0 {
+		s.cur.ps -= max(0, n*(price.Single-price.Batched)-price.Batch)
+	}
 }
 
 func (s *Sim) chargeSeal(k protocols.Seal, covered int) {
@@ -198,92 +220,4 @@ func (s *Sim) rewire(ref uint32, dst int32, flags uint32) uint32 {
 	x.msg, x.refs = f.Message, 1
 	s.release(ref)
 	return again
-}
-
-// check is a batch of application signatures under way.
-type check struct {
-	id     uint64
-	checks []protocols.SigCheck
-	ep     int32
-	lane   int32
-	inc    uint32
-	path   string
-	seq    uint32
-}
-
-// Check implements protocols.Env.
-func (e *env) Check(id uint64, checks []protocols.SigCheck) {
-	if !e.enter("Check") {
-		return
-	}
-	s := e.s
-	s.cur.out = fold(fold(s.cur.out, id), uint64(len(checks)))
-	ref, x := s.checks.take()
-	*x = check{id: id, checks: append([]protocols.SigCheck(nil), checks...), ep: e.ep, lane: e.l.id, inc: e.inc, path: e.path, seq: s.nextSeq(e.l)}
-	s.outs = append(s.outs, output{kind: outCheck, ref: ref, inc: e.inc})
-}
-
-// beginCheck hands a check to the cores at the end of the step that asked.
-func (s *Sim) beginCheck(l *lane, ref uint32, at int64) {
-	c := s.checks.get(ref)
-	if l.host.parallel {
-		s.push(l.host, event{at: max(at, s.now), key: s.tie(l.id, l.id, saltCheck, at, c.seq), src: l.id, dst: l.id, kind: evCheck, ref: ref})
-		return
-	}
-	l.insert(item{ready: at, key: s.tie(l.id, l.id, saltCheck, at, c.seq), kind: itemCheck, ep: c.ep, src: -1, ref: ref})
-}
-
-// onCheck runs a check on the least busy core.
-func (s *Sim) onCheck(ref uint32) {
-	c := s.checks.get(ref)
-	l := s.lanes[c.lane]
-	h, p := l.host, l.proc
-	if c.inc != p.inc || p.down {
-		*c = check{}
-		s.checks.put(ref)
-		return
-	}
-	if p.paused {
-		p.asleep = append(p.asleep, event{kind: evCheck, ref: ref})
-		return
-	}
-	s.cur = stepState{proc: p, host: h}
-	bad := s.verifyAll(c)
-	core := h.leastBusy()
-	begin := max(s.now, h.cores[core])
-	end := s.works(h, begin, s.cur.ps)
-	cost := end - begin
-	h.cores[core] = end
-	p.turn.awake = max(p.turn.awake, end)
-	p.stats.AdmissionCPU += cost
-	p.stats.CPU += cost
-	s.checked(l, ref, bad, end)
-	s.wake(l, max(end, l.busy))
-}
-
-// runCheck runs a check as a step of the only core.
-func (s *Sim) runCheck(l *lane, it *item) {
-	bad := s.verifyAll(s.checks.get(it.ref))
-	s.checked(l, it.ref, bad, s.works(l.host, s.cur.start, s.cur.ps))
-}
-
-func (s *Sim) verifyAll(c *check) []int {
-	a := s.authOf(s.cur.proc, c.ep)
-	var bad []int
-	for i := range c.checks {
-		if !a.VerifyApp(c.checks[i]) {
-			bad = append(bad, i)
-		}
-	}
-	return bad
-}
-
-// checked queues the answer to a check.
-func (s *Sim) checked(l *lane, ref uint32, bad []int, at int64) {
-	c := s.checks.get(ref)
-	lref, lo := s.locals.take()
-	*lo = local{msg: &protocols.Checked{ID: c.id, Bad: bad}, from: -1, ep: c.ep, inc: c.inc, path: c.path}
-	l.insert(item{ready: at, key: s.tie(l.id, l.id, saltCheck+1, at, c.seq), kind: itemLocal, ep: c.ep, src: -1, ref: lref})
-	*c = check{}
-	s.checks.put(ref)
 }

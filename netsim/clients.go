@@ -131,6 +131,9 @@ func (c *clientPool) settle() { c.turns.Settle(c.completed, c.invoke) }
 func (c *clientPool) completed(client int, done protocols.Completion) {
 	if cur := &c.s.cur; cur.host.prof != nil {
 		cur.ps += cur.host.prof.StepClient
+		if c.s.cfg.Ledger {
+			cur.ps += cur.host.prof.Ledger.Client
+		}
 	}
 	if c.spec.OnComplete != nil {
 		c.spec.OnComplete(protocols.Time(c.s.cur.start), c.spec.First+protocols.NodeID(client), done)

@@ -130,6 +130,8 @@ type Config struct {
 	// RealCrypto uses SHA-256, HMAC and Ed25519 instead of modelled tokens. The
 	// trace is the same.
 	RealCrypto bool
+	// Ledger indicates that the application is the marketplace, so that hosts also pay the costs of profile.Ledger.
+	Ledger bool
 
 	// Observers receive every event in virtual-time order.
 	Observers []protocols.Observer

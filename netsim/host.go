@@ -66,18 +66,22 @@ type proc struct {
 	index int
 	pool  *clientPool
 
-	turn       turn
-	inc        uint32 // incarnation
-	down       bool
-	wiped      bool
-	lost       bool // started as wiped, in all its lanes
-	forgot     bool // told that it never ran
-	paused     bool
-	crashed    int64 // time of the last crash
-	pausedAt   int64
-	pauses     []uint32 // the faults that pause it
-	stalled    []uint32 // jobs held back by a pause
-	asleep     []event  // evEnter and evCheck held back by a pause: nobody verifies
+	turn     turn
+	inc      uint32 // incarnation
+	down     bool
+	wiped    bool
+	lost     bool // started as wiped, in all its lanes
+	forgot   bool // told that it never ran
+	paused   bool
+	crashed  int64 // time of the last crash
+	pausedAt int64
+	pauses   []uint32 // the faults that pause it
+	stalled  []uint32 // jobs held back by a pause
+	asleep   []event  // evEnter and evCheck held back by a pause: nobody verifies
+	batch    waitingBatch
+	// lastSigner and lastSigned identify the last signature that a client process verified.
+	lastSigner protocols.NodeID
+	lastSigned protocols.Digest
 	counter    uint64
 	written    uint64                      // records of all lanes, if there are several
 	lastDep    [protocols.NumClasses]int64 // departure of the last packet so far
@@ -129,6 +133,10 @@ func (s *Sim) AddHost(spec HostSpec) (HostID, error) {
 	if h.prof != nil && h.prof.Free() {
 		h.prof = nil
 	}
+	if h.prof != s.lastProfile.given {
+		s.lastProfile.given, s.lastProfile.derived = h.prof, h.prof.Derived()
+	}
+	h.prof = s.lastProfile.derived
 	if p := h.prof; p != nil {
 		h.io, h.wake = profile.Sockets{Send: p.Send, Recv: p.Recv}, p.Wake
 		if s.cfg.Transport == Datagram && p.UDP != nil {

@@ -62,7 +62,10 @@ type Sim struct {
 	now     int64
 	until   int64
 
-	hosts    []*host
+	hosts []*host
+	// lastProfile lets hosts of one kind share a derived profile, which keeps it in the cache.
+	lastProfile struct{ given, derived *profile.Profile }
+
 	procs    []*proc
 	lanes    []*lane
 	eps      []endpoint

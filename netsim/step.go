@@ -256,9 +256,18 @@ func (s *Sim) charge(op protocols.Op, size int) {
 	st := &c.proc.stats
 	st.Ops[op]++
 	st.OpBytes[op] += uint64(size)
-	if c.host.prof != nil {
-		c.ps = min(c.ps+c.host.prof.Ops[op].At(size), endOfTime)
+	prof := c.host.prof
+	if prof == nil {
+		return
 	}
+	cost := prof.Ops[op].At(size)
+	switch {
+	case op == protocols.OpVerify && prof.Ed25519.Single > 0:
+		cost = prof.Ed25519.Single
+	case op == protocols.OpApply && s.cfg.Ledger:
+		cost += prof.Ledger.Apply * int64(min(size, protocols.MaxOperation))
+	}
+	c.ps = min(c.ps+cost, endOfTime)
 }
 
 // surcharge adds a share of an operation's price, and counts nothing.

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/edverify"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -243,14 +244,11 @@ func (h *Host) macs(parts []protocols.Part, a *auth.Auth, replica bool) (v proto
 	return v
 }
 
-// leastTogether is how many signatures are worth a worker of their own where they are checked together.
-const leastTogether = 8
-
 // badSignatures checks signatures, by several workers if there are many, and returns which are bad. See spread for checked.
 func (h *Host) badSignatures(parts []protocols.Part, a *auth.Auth) (bad []int, checked bool) {
 	pieces := min(len(parts), runtime.GOMAXPROCS(0))
 	if a.Together() {
-		pieces = min(pieces, len(parts)/leastTogether)
+		pieces = min(pieces, len(parts)/edverify.MinShare)
 	}
 	if pieces < 2 {
 		return a.VerifySignatures(parts), true

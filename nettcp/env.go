@@ -130,24 +130,6 @@ func (e *env) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.Timer
 
 func (e *env) CancelTimer(id protocols.TimerID) { e.l.cancelTimer(id) }
 
-// Check has signatures checked by the workers. The answer comes from another goroutine,
-// in no order with other answers.
-func (e *env) Check(id uint64, checks []protocols.SigCheck) {
-	checks = append([]protocols.SigCheck(nil), checks...)
-	h, l := e.l.h, e.l
-	answer := item{kind: itemLocal, sub: e.sub, from: e.self, fromLane: -1, path: e.path}
-	l.control.add(1)
-	h.goRun(func() {
-		defer l.control.add(-1)
-		bad, checked := h.spread(len(checks), func(i int) bool { return e.auth.VerifyApp(checks[i]) })
-		if !checked {
-			return
-		}
-		answer.msg = &protocols.Checked{ID: id, Bad: bad}
-		l.push(queueLocal, answer)
-	})
-}
-
 func (e *env) Log(m protocols.WireMessage)       { e.record(m, wal.Sync) }
 func (e *env) LogLazily(m protocols.WireMessage) { e.record(m, wal.Lazy) }
 func (e *env) Compact(m protocols.WireMessage)   { e.record(m, wal.Compact) }

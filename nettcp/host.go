@@ -169,7 +169,8 @@ type Host struct {
 	failed    atomic.Bool         // it cannot go on
 	released  atomic.Bool         // opened was closed, or is about to be
 	pool      *semaphore.Weighted // workers of admission
-	known     auth.Known          // signatures that are good
+	checks    appChecks
+	known     auth.Known // signatures that are good
 
 	peers   atomic.Pointer[[]*peer] // replicas, self is nil; changed under mu
 	latest  atomic.Pointer[latest]  // changed under mu

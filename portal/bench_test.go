@@ -41,10 +41,12 @@ func BenchmarkTransaction(b *testing.B) {
 			var took []time.Duration
 			var all sync.WaitGroup
 			per := (b.N + parallel - 1) / parallel
+			start := make(chan struct{})
 			for _, name := range names[:parallel] {
 				wallet := w.wallet(name)
 				wallet.Nonce = nonceOf(b, g, wallet.Account)
 				all.Go(func() {
+					<-start
 					for range per {
 						op, err := wallet.Tx(&market.Transfer{To: 1, Amount: 1})
 						if err != nil {
@@ -63,6 +65,8 @@ func BenchmarkTransaction(b *testing.B) {
 					}
 				})
 			}
+			b.ResetTimer()
+			close(start)
 			all.Wait()
 			require.NotEmpty(b, took)
 			slices.Sort(took)

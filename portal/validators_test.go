@@ -152,7 +152,7 @@ func TestValidatorsComeAndGo(t *testing.T) {
 			}
 			plan, _, err := w.Step(nil, nil, -1)
 			require.NoError(t, err)
-			plan.Settings = []epoch.Setting{{Name: epoch.AppSetting(node.RulesSetting), Value: 3}}
+			plan.Version, plan.Settings = epoch.Newest, []epoch.Setting{{Name: epoch.AppSetting(node.RulesSetting), Value: 5}}
 			w.change(plan)
 			here.timePasses(400)
 			balance := 50_000 + enough()
@@ -160,7 +160,7 @@ func TestValidatorsComeAndGo(t *testing.T) {
 			account := fmt.Sprintf("/v1/accounts/%d", bob)
 			require.Equal(t, balance, here.number(account, "balance"))
 			require.Positive(t, here.number(fmt.Sprintf("/v1/accounts/%d", heir), "balance"))
-			require.Equal(t, "3", here.get("/v1/params")["params"].(map[string]any)["rules_version"])
+			require.Equal(t, "5", here.get("/v1/params")["params"].(map[string]any)["rules_version"])
 			require.Equal(t, map[string]any{"up": 4.0, "all": 4.0}, here.get("/v1/status")["validators"])
 			w.balances(here, nil)
 			away.Start()
@@ -261,7 +261,7 @@ func (w *world) restoredAfterChanges(t *testing.T, g *gate, device market.ID, he
 	require.NoError(t, err)
 	there.timePasses(400)
 	require.Equal(t, before+4, there.number(account, "balance"), "the fee goes to the account of the last validators")
-	require.Equal(t, 3, next.Rules())
+	require.Equal(t, 5, next.Rules())
 
 	next.replace(0, 0)
 	there.timePasses(100)

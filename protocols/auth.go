@@ -90,6 +90,19 @@ type SigCheck struct {
 	Key       [32]byte
 	Message   []byte
 	Signature []byte
+	// Cofactored selects the verification rule of ZIP-215, which allows batches, instead of the rule of crypto/ed25519.
+	// The rules differ for crafted signatures, so all replicas must make the same choice.
+	Cofactored bool
+	// Suspect keeps a signature out of batches, because it is likely to be invalid. It does not affect the verdict.
+	Suspect bool
+}
+
+// Valid reports whether the signature is valid by the rule that c selects.
+func (c SigCheck) Valid(scheme AppScheme) bool {
+	if b, ok := scheme.(BatchScheme); ok {
+		return len(b.VerifyAll([]SigCheck{c})) == 0
+	}
+	return scheme.Verify(c.Key, c.Message, c.Signature)
 }
 
 // AppScheme makes and checks application signatures. Replicas only ever check (through Auth.VerifyApp or Env.Check);
@@ -99,4 +112,11 @@ type AppScheme interface {
 	Public(seed [32]byte) [32]byte
 	Sign(seed [32]byte, message []byte) [64]byte
 	Verify(key [32]byte, message, signature []byte) bool
+}
+
+// BatchScheme is an Ed25519 AppScheme with both rules of a SigCheck. Its Verify uses the rule of crypto/ed25519.
+type BatchScheme interface {
+	AppScheme
+	// VerifyAll returns the indexes of the invalid signatures in ascending order.
+	VerifyAll(checks []SigCheck) (invalid []int)
 }

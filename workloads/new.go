@@ -358,7 +358,10 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	if seed == nil {
 		seed = mix.DerivedSeed(env.Chain)
 	}
-	cluster := mix.Cluster{Chain: env.Chain, Successors: env.Successors, N: env.N, F: env.F, Minimum: env.Minimum, Seed: seed}
+	cluster := mix.Cluster{
+		Chain: env.Chain, Successors: env.Successors, N: env.N, F: env.F, Minimum: env.Minimum, Seed: seed,
+		Cofactored: env.Cofactored, CopyGenesis: env.CopyGenesis,
+	}
 	// The worlds of all processes have one genesis; they differ in the shard that
 	// is played.
 	worlds := make([]*mix.World, len(env.Clients))
@@ -373,13 +376,6 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 		worlds[i] = worlds[0].Shard(i)
 	}
 	w.NewApplication, w.Genesis = worlds[0].Application, worlds[0].Genesis()
-	if env.CopyGenesis {
-		first, err := market.NewTemplate(w.Genesis)
-		if err != nil {
-			return err
-		}
-		w.NewApplication = func() protocols.Application { return first.New() }
-	}
 	w.Due, w.Outcomes = worlds[0].Due, worlds[0].Outcomes()
 	w.Questions = func(process int) []market.Question { return worlds[process].Questions() }
 	if w.Clock, err = w.clocks(env, cfg.Origin, cfg.Tick, worlds[0].ReplicaKeys(), 1); err != nil {

@@ -82,6 +82,8 @@ type Env struct {
 	// protocols with n = 2f+1.
 	N, F    int
 	Minimum bool
+	// Cofactored is market.Genesis.Cofactored for a generated ledger.
+	Cofactored bool
 	// Clients is the number of clients in each client process.
 	Clients []int
 	// Outstanding is the protocol's limit of outstanding operations per client; 0 means 1.

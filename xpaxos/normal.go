@@ -5,7 +5,6 @@ package xpaxos
 import (
 	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // proper reports whether a request has the form that XPaxos orders.
@@ -145,7 +144,7 @@ func (x *Replica) keep(d protocols.Digest, batch []protocols.Request, seq uint64
 	if x.replaying {
 		return
 	}
-	if known := smr.NewPrechecked(x.exec.Application(), batch); len(known.Checks()) > 0 {
+	if known := x.exec.Precheck(batch); len(known.Checks()) > 0 {
 		x.nextCheck++
 		b.known, b.waits = known, true
 		x.checks[x.nextCheck] = b

@@ -172,7 +172,7 @@ func TestRealContest(t *testing.T) {
 		A: Side{"PBFT", few + "protocol=pbft", processes("throughput")},
 		B: Side{"Quorum", few + "protocol=aliph", processes("throughput")},
 	}, {
-		Name: "limits", Unit: perSecond, A: Side{"echo", "", echo(2)}, B: Side{"signatures", "", signatures(1)},
+		Name: "limits", Unit: perSecond, A: Side{"echo", "", echo(2)}, B: Side{"signatures", "", signatures(1, 1)},
 	}})
 	require.NoError(t, err)
 	require.NoError(t, r.Failure())

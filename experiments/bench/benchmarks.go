@@ -2,7 +2,10 @@
 
 package bench
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // Units of contests.
 const (
@@ -25,8 +28,32 @@ const (
 	simulated = "placement=shared topology=lan costs=" + profileFile
 )
 
-// Contests lists all contests.
-func Contests() []Contest {
+// Contests lists all benchmarks, those of the marketplace first.
+func Contests() []Contest { return append(marketBenchmarks(), microBenchmarks()...) }
+
+// signaturesPerTransaction is the mean number of ledger signatures in a transaction of the workload market.
+const signaturesPerTransaction = 1.22
+
+// marketBenchmarks compare goodput with the most that replicas could reach with crypto/ed25519, if all other work were free.
+func marketBenchmarks() (list []Contest) {
+	for _, p := range []struct {
+		protocol, name string
+		// replicas verify the ledger's signatures, and clientChecks of them also the client's.
+		replicas, clientChecks float64
+	}{{"pbft", "PBFT", 4, 0}, {"chain", "Chain", 4, 0}, {"rbft", "RBFT", 4, 4}, {"xpaxos", "XPaxos", 3, 2}} {
+		checks := p.replicas*signaturesPerTransaction + p.clientChecks
+		list = append(list, Contest{
+			Name: "market-" + p.protocol, Unit: "tx/s",
+			Doc: fmt.Sprintf("marketplace goodput of %s with 512 clients versus the CPU limit for %.2f verifications by crypto/ed25519", p.name, checks),
+			A:   Side{p.name, noLog + "workload.app=market checks.linearizability=false mode=local clients=512 protocol=" + p.protocol, processes("goodput")},
+			B:   Side{"signatures", "", signatures(0, checks)},
+			Aim: Aim{Least: 1.4}, Window: 5 * time.Second, // includes a snapshot
+		})
+	}
+	return list
+}
+
+func microBenchmarks() []Contest {
 	return []Contest{
 		{
 			Name: "pbft-raft", Doc: "throughput of PBFT (n=4) versus hashicorp/raft (n=3): 1,024 clients, 128-byte requests, no log", Unit: perSecond,
@@ -50,25 +77,25 @@ func Contests() []Contest {
 		{
 			Name: "xpaxos-signatures", Doc: "throughput of XPaxos versus the CPU limit for one Ed25519 signature and three verifications per operation", Unit: perSecond,
 			A:   Side{"XPaxos", small + noLog + "mode=local clients=256 protocol=xpaxos", processes("throughput")},
-			B:   Side{"signatures", "", signatures(3)},
+			B:   Side{"signatures", "", signatures(1, 3)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
 			Name: "rbft-signatures", Doc: "throughput of RBFT versus the CPU limit for one signature and four verifications", Unit: perSecond,
 			A:   Side{"RBFT", small + noLog + "mode=local clients=256 protocol=rbft", processes("throughput")},
-			B:   Side{"signatures", "", signatures(4)},
+			B:   Side{"signatures", "", signatures(1, 4)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
 			Name: "hotstuff-signatures", Doc: "throughput of HotStuff with 1,024 clients versus the same CPU limit", Unit: perSecond,
 			A:   Side{"HotStuff", many + noLog + "protocol=hotstuff", processes("throughput")},
-			B:   Side{"signatures", "", signatures(4)},
+			B:   Side{"signatures", "", signatures(1, 4)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
 			Name: "jolteon-signatures", Doc: "throughput of Jolteon with 1,024 clients versus the same CPU limit", Unit: perSecond,
 			A:   Side{"Jolteon", many + noLog + "protocol=jolteon", processes("throughput")},
-			B:   Side{"signatures", "", signatures(4)},
+			B:   Side{"signatures", "", signatures(1, 4)},
 			Aim: Aim{Least: 0.8},
 		},
 		{

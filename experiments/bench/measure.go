@@ -125,9 +125,9 @@ func (b *Bench) profileMachine(ctx context.Context) (err error) {
 	return nil
 }
 
-// seed tells equal scenarios of different contests apart, which have one cell each.
+// seed tells equal scenarios of different contests apart, which have one cell each. Released benchmarks keep their seeds.
 func seed(contest string, pair int) int64 {
-	i := slices.IndexFunc(Contests(), func(c Contest) bool { return c.Name == contest })
+	i := slices.IndexFunc(append(microBenchmarks(), marketBenchmarks()...), func(c Contest) bool { return c.Name == contest })
 	return int64(i+1)*1000 + int64(pair) + 1
 }
 

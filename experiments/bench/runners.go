@@ -5,6 +5,7 @@ package bench
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"math"
 	"runtime"
@@ -23,8 +24,6 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/internal/cgroup"
 	"github.com/edgebft/edgebft/netsim"
-	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/auth"
 )
 
 // processes runs the scenario on real processes.
@@ -102,20 +101,22 @@ func (b *Bench) simulate(ctx context.Context, s *scenario.Scenario, o run.Option
 	return out, err
 }
 
-// signatures measures how many operations per second all cores together can do if each is one signature and so
-// many checks, with the keys that replicas have.
-func signatures(checks int) Measure {
+// signatures measures how many operations per second all cores can do if each takes so many signatures and, on average, so
+// many verifications by crypto/ed25519.
+func signatures(signs int, checks float64) Measure {
 	return func(ctx context.Context, b *Bench, _ *scenario.Scenario) (*Value, error) {
-		ring := auth.NewReal(1, []byte("bench"))
-		scope := auth.Scope{Use: auth.PartUse}
+		key, message := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), make([]byte, 64)
+		public := key.Public().(ed25519.PublicKey)
 		var done atomic.Int64
 		var wrong atomic.Bool
 		work := func(until time.Time) {
-			signer, checker := ring.Keys(0), ring.Keys(1)
-			for d := (protocols.Digest{}); time.Now().Before(until) && ctx.Err() == nil; d[0]++ {
-				signature := signer.Sign(scope, d)
-				for range checks {
-					if !checker.CheckSignature(scope, 0, d, signature[:]) {
+			signature := ed25519.Sign(key, message)
+			for due := checks; time.Now().Before(until) && ctx.Err() == nil; due += checks {
+				for range signs {
+					signature = ed25519.Sign(key, message)
+				}
+				for ; due >= 1; due-- {
+					if !ed25519.Verify(public, message, signature) {
 						wrong.Store(true)
 					}
 				}

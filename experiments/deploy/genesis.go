@@ -13,7 +13,7 @@ import (
 )
 
 // FoundedScenario returns the resolved scenario of a cluster for a founded marketplace, with overrides,
-// path=value. Where the protocol makes certificates, every request has one, so that nobody waits for others, and replicas keep
+// path=value. Where the protocol makes certificates, a block is one request or one batch, so that nobody waits for others, and replicas keep
 // enough of them for portals that were away for a while. There is no load, but a scenario has a client.
 func FoundedScenario(catalog *scenario.Catalog, f *founding.File, set []string) (*scenario.Scenario, error) {
 	own := []string{

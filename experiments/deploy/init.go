@@ -120,6 +120,9 @@ func Init(dir string, o InitOptions) error {
 	if o.Scenario.Gossip.Processes() == 0 { // others judge the proofs of a gossip, by the rule that everybody has
 		c.Signatures = string(auth.Batch)
 	}
+	if app, err := o.Scenario.Application(); err == nil && app.Ledger && o.Genesis == nil {
+		c.WorkloadSignatures = string(auth.Batch)
+	}
 	c.ID, c.Origin = int64(binary.BigEndian.Uint64(id[:])>>2|1), o.Now.UnixNano()
 	for i, at := range places[:o.Scenario.N] {
 		address := at.node

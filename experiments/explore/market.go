@@ -49,7 +49,7 @@ func (x *simulation) newMarket() (*market, error) {
 	scheme := netsim.AppSchemeOf(&x.Kernel)
 	w, err := workloads.New(spec, workloads.Env{
 		Scheme: scheme, Chain: marketChain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
-		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()},
+		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Cofactored: true,
 	})
 	return &market{Workload: w, scheme: scheme}, err
 }
@@ -77,5 +77,5 @@ func (m *market) Finish(at protocols.Time) []protocols.Violation {
 
 // verify checks an application signature.
 func (m *market) verify(c protocols.SigCheck) bool {
-	return m.scheme.Verify(c.Key, c.Message, c.Signature)
+	return c.Valid(m.scheme)
 }

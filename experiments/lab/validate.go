@@ -98,13 +98,14 @@ func sideOf(r *result.Result) side {
 
 // validation is the output of edgebft validate --json.
 type validation struct {
-	Host    profile.Host `json:"host"`
-	Profile string       `json:"profile"`
-	Hash    string       `json:"profile_hash"`
-	Date    string       `json:"date"`
-	Cores   int          `json:"cores"`
-	Rounds  int          `json:"rounds"`
-	Rows    []validated  `json:"rows"`
+	Host        profile.Host `json:"host"`
+	Profile     string       `json:"profile"`
+	Hash        string       `json:"profile_hash"`
+	Date        string       `json:"date"`
+	Cores       int          `json:"cores"`
+	Rounds      int          `json:"rounds"`
+	Rows        []validated  `json:"rows"`
+	Marketplace marketRows   `json:"marketplace"`
 }
 
 // validator runs the rows.
@@ -154,7 +155,7 @@ func Validate(ctx context.Context, w IO, o ValidateOptions) error {
 			return exit.Errorf(exit.Liveness, "n = %d, %s: throughput is off by %s and median latency by %s; the targets are %s and %s", r.N, r.Load, signed(r.ThroughputError), signed(r.P50Error), signed(throughputTarget), signed(latencyTarget))
 		}
 	}
-	return nil
+	return out.Marketplace.check()
 }
 
 // newValidator looks for the daemon before anything runs.
@@ -187,6 +188,9 @@ func (v *validator) all(ctx context.Context) (*validation, error) {
 	out := &validation{
 		Host: v.profile.Host, Profile: v.profile.Name, Hash: v.profile.Hash, Date: time.Now().UTC().Format(time.DateOnly),
 		Cores: cgroup.Cores(), Rounds: v.o.Rounds,
+	}
+	if out.Marketplace, err = v.marketplace(ctx); err != nil { // first, while the calibration is fresh
+		return nil, err
 	}
 	for _, n := range v.o.N {
 		rows, err := v.size(ctx, n)
@@ -237,12 +241,7 @@ func (v *validator) row(ctx context.Context, n int, name string, clients int, ra
 		}
 		v.use(now)
 	}
-	set := v.settings(n, clients, rate)
-	real, err := v.scenario(append(set, "mode=local", "fsync=off"))
-	if err != nil {
-		return nil, err
-	}
-	model, err := v.scenario(append(set, "mode=sim", "placement=shared", "cores="+strconv.Itoa(cgroup.Cores()), "costs="+profileFile, "topology=lan"))
+	real, model, err := v.scenarios(v.settings(n, clients, rate))
 	if err != nil {
 		return nil, err
 	}
@@ -286,6 +285,15 @@ func (v *validator) settings(n, clients int, rate int64) []string {
 		set = append(set, "workload.kind=open", "workload.rate="+strconv.FormatInt(rate, 10)+"/s")
 	}
 	return append(set, v.o.Set...)
+}
+
+// scenarios returns the same settings for real processes and for the simulator.
+func (v *validator) scenarios(set []string) (real, model *scenario.Scenario, err error) {
+	if real, err = v.scenario(append(set, "mode=local", "fsync=off")); err != nil {
+		return nil, nil, err
+	}
+	model, err = v.scenario(append(set, "mode=sim", "placement=shared", "cores="+strconv.Itoa(cgroup.Cores()), "costs="+profileFile, "topology=lan"))
+	return real, model, err
 }
 
 func (v *validator) scenario(set []string) (*scenario.Scenario, error) {
@@ -374,7 +382,10 @@ func (x *validation) print(w IO) error {
 	}
 	_, err := fmt.Fprintf(w.Out, "\n%s, %d cores, %s/%s, Go %s, %s; profile %s (%s); medians of %d rounds; targets: throughput within %d %%, median latency within %d %%, where the machine is busy for at most %d %%\n",
 		x.Host.CPU, x.Cores, x.Host.OS, x.Host.Arch, x.Host.Go, x.Date, x.Profile, x.Hash, x.Rounds, throughputTarget/10, latencyTarget/10, judgedUpTo/10)
-	return err
+	if err != nil {
+		return err
+	}
+	return x.Marketplace.print(w)
 }
 
 // rounded writes a rate without a fraction.

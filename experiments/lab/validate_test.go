@@ -44,6 +44,11 @@ func TestValidate(t *testing.T) {
 		require.Positive(t, r.Real.Busy)
 		require.Positive(t, r.Sim.Busy)
 	}
+	require.Len(t, got.Marketplace, len(marketProtocols))
+	for _, r := range got.Marketplace {
+		require.Positive(t, int64(r.Sim), r.Protocol)
+		require.Equal(t, permille(int64(r.Sim-r.Real), int64(r.Real)), r.Error)
+	}
 	entries, err := os.ReadDir(".")
 	require.NoError(t, err)
 	require.Empty(t, entries)
@@ -88,6 +93,24 @@ func TestRowsAreJudged(t *testing.T) {
 			require.Equal(t, tc.judged, r.Judged, r.Why)
 			require.Equal(t, tc.within, r.Within)
 		})
+	}
+}
+
+func TestMarketplaceTargets(t *testing.T) {
+	slower := marketRow{Protocol: "rbft", Real: 1000, Sim: 1150, Error: 150}
+	for _, c := range []struct {
+		row  marketRow
+		miss string
+	}{
+		{marketRow{Real: 1100, Sim: 1000, Error: -90}, ""},
+		{marketRow{Real: 1300, Sim: 1100, Error: -153}, "wrongly ranked below rbft"},
+		{marketRow{Real: 2000, Sim: 1500, Error: -250}, "goodput is off by -25.0 %"},
+		{marketRow{Real: 2000, Sim: 1500, Error: -250, Others: 300}, ""},
+		{marketRow{Sim: 1500}, "real processes accepted no transaction"},
+	} {
+		rows := marketRows{slower, c.row}
+		require.Equal(t, c.miss, rows.miss(&c.row))
+		require.Equal(t, c.miss != "", rows.check() != nil)
 	}
 }
 

@@ -69,3 +69,12 @@ func TestFitOfTooLittle(t *testing.T) {
 	broken := errors.New("no run")
 	require.ErrorIs(t, fit(p, &goal, func(int) (cost, error) { return cost{}, broken }), broken)
 }
+
+func TestFitLedger(t *testing.T) {
+	p := &profile.Profile{Ledger: profile.Ledger{Apply: 100_000}}
+	require.NoError(t, fitLedger(p, cost{replicas: 300, client: 25}, func() (cost, error) {
+		return cost{replicas: 120 + 600*float64(p.Ledger.Apply)/1e6, client: 10}, nil
+	}))
+	require.InDelta(t, 300_000, p.Ledger.Apply, 10)
+	require.EqualValues(t, 15e6, p.Ledger.Client)
+}

@@ -12,6 +12,7 @@
 //	a write and a read                                PBFT with one client: many of them for each request
 //	executing a request, and a client's part in it    PBFT with 256 clients: processes rarely sleep
 //	wake-up latency of a core that was idle           PBFT at 500 requests/s: all processes sleep between them
+//	executing and generating a transaction            PBFT with 512 clients of the marketplace
 //
 // Other protocols, loads and sizes are not fitted; `edgebft validate` and `edgebft bench` compare them.
 package machine
@@ -45,15 +46,16 @@ const (
 )
 
 var references = [numReferences]struct{ name, set string }{
-	quorum: {"Quorum, 1 client", "protocol=aliph clients=1"},
-	single: {"PBFT, 1 client", "protocol=pbft clients=1"},
-	crowd:  {"PBFT, 256 clients", "protocol=pbft clients=256"},
-	rested: {"PBFT, 500 requests/s", "protocol=pbft clients=64 workload.kind=open workload.rate=500/s"},
+	quorum: {"Quorum, 1 client", micro + "protocol=aliph clients=1"},
+	single: {"PBFT, 1 client", micro + "protocol=pbft clients=1"},
+	crowd:  {"PBFT, 256 clients", micro + "protocol=pbft clients=256"},
+	rested: {"PBFT, 500 requests/s", micro + "protocol=pbft clients=64 workload.kind=open workload.rate=500/s"},
 }
 
 // Settings of all references.
 const (
-	common    = "workload.app=micro workload.request_bytes=128B checks.linearizability=false client_hosts=1 options.log=false "
+	micro     = "workload.app=micro workload.request_bytes=128B "
+	common    = "checks.linearizability=false client_hosts=1 options.log=false "
 	real      = common + "mode=local fsync=off window.warmup=300ms window.measure=700ms "
 	simulated = common + "placement=shared topology=lan window.warmup=0s window.cooldown=0s window.measure=200ms costs=" + profileFile + " "
 
@@ -80,7 +82,7 @@ func Measure(ctx context.Context, c *scenario.Catalog, o profile.Options, runs d
 	samples := make([][]cost, numReferences)
 	for range max(rounds/2, 1) {
 		for i := range references {
-			x, err := replicas(ctx, c, i, runs)
+			x, err := replicas(ctx, c, references[i].set, runs)
 			if err != nil {
 				return nil, err
 			}
@@ -96,6 +98,9 @@ func Measure(ctx context.Context, c *scenario.Catalog, o profile.Options, runs d
 	if err != nil {
 		return nil, err
 	}
+	if err := measureLedger(ctx, c, p, max(rounds/2, 1), runs); err != nil {
+		return nil, err
+	}
 	p.Assumed = slices.DeleteFunc(p.Assumed, func(key string) bool { return key == "ops.apply" })
 	return profile.Parse(p.Name, p.Encode()) // that makes the hash, too
 }
@@ -107,7 +112,7 @@ func Again(ctx context.Context, c *scenario.Catalog, p *profile.Profile, runs de
 		if m.Name != measurementOf+references[crowd].name {
 			continue
 		}
-		now, err := replicas(ctx, c, crowd, runs)
+		now, err := replicas(ctx, c, references[crowd].set, runs)
 		if err != nil {
 			return nil, err
 		}
@@ -119,8 +124,8 @@ func Again(ctx context.Context, c *scenario.Catalog, p *profile.Profile, runs de
 }
 
 // replicas runs a reference on real replicas.
-func replicas(ctx context.Context, c *scenario.Catalog, reference int, runs deploy.RunOptions) (cost, error) {
-	s, err := resolve(c, real+references[reference].set)
+func replicas(ctx context.Context, c *scenario.Catalog, set string, runs deploy.RunOptions) (cost, error) {
+	s, err := resolve(c, real+set)
 	if err != nil {
 		return cost{}, err
 	}

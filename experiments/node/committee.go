@@ -25,10 +25,13 @@ const (
 // rulesOf returns the latest rules of a ledger that every program knows which speaks a version. Members vouch for versions, not for
 // rules, so later rules need a later version.
 func rulesOf(version uint32) int64 {
-	if version < epoch.Extended {
+	switch {
+	case version < epoch.Extended:
 		return 3
+	case version < epoch.Cofactored:
+		return 4
 	}
-	return 4
+	return 5
 }
 
 // Committee returns the validators of the marketplace in the epoch of a record. It is nil as long as they are those of the genesis, and for

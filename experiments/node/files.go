@@ -51,8 +51,10 @@ type Cluster struct {
 	// Signatures is the rule for signatures under protocol messages. Clusters whose file does not say it have that of
 	// crypto/ed25519, which is what all had.
 	Signatures string `key:"signatures" enum:"single,batch" doc:"verification rule for signatures on protocol messages: single follows crypto/ed25519; batch (ZIP-215) verifies many at once, in a third of the time or less"`
-	Scenario   string `key:"scenario" doc:"scenario file, in the same directory"`
-	Authority  string `key:"authority" doc:"file with the certificates of one or more CAs that sign the node certificates, in the same directory"`
+	// WorkloadSignatures does not apply to a ledger with a genesis file, whose rules version decides.
+	WorkloadSignatures string `key:"workload_signatures" enum:"single,batch" doc:"verification rule for the transactions of a ledger that is derived from the scenario; default single; it cannot change in an existing cluster"`
+	Scenario           string `key:"scenario" doc:"scenario file, in the same directory"`
+	Authority          string `key:"authority" doc:"file with the certificates of one or more CAs that sign the node certificates, in the same directory"`
 	// TopologyFile is the topology that the links between the processes are shaped like.
 	TopologyFile string    `key:"topology" doc:"topology file for link shaping, in the same directory; if omitted, links are not shaped"`
 	Replicas     []Replica `key:"replicas" doc:"the replicas, in order"`

@@ -4,6 +4,7 @@ package node
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -101,6 +102,7 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 		Scheme: auth.RealApp(), Chain: chain, Successors: c.Restored.successors(), N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin),
 		Collector: protocols.Group{protocols.FirstClient + protocols.NodeID(s.Clients)}, Seed: uint64(s.Seed), Committee: x.present,
+		Cofactored: c.WorkloadSignatures == string(auth.Batch),
 	})
 	return x, err
 }
@@ -238,6 +240,8 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 		cfg.Storage.Genesis = x.Load.NewApplication().Root()
 		if c.founding != nil {
 			cfg.Storage.Genesis = c.founding.Hash()
+		} else if c.WorkloadSignatures == string(auth.Batch) { // a replica with the other rule could diverge
+			cfg.Storage.Genesis = sha256.Sum256(append([]byte("edgebft/workload signatures/batch"), cfg.Storage.Genesis[:]...))
 		}
 		cfg.Storage.Genesis = c.Restored.genesis(cfg.Storage.Genesis)
 	}

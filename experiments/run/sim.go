@@ -121,10 +121,11 @@ func (x *run) build(c *scenario.Catalog) error {
 	if x.load, err = workloads.New(s.Spec(), workloads.Env{
 		Scheme: netsim.AppSchemeOf(&x.Kernel), Chain: chain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Seed: uint64(s.Seed),
-		CopyGenesis: true,
+		CopyGenesis: true, Cofactored: true,
 	}); err != nil {
 		return err
 	}
+	x.Kernel.Ledger = x.load.Genesis != nil
 	if err := x.Equip(x.load.NewApplication, x.load.Agents); err != nil {
 		return err
 	}
@@ -214,7 +215,7 @@ func (x *run) observers() []protocols.Observer {
 	if s.Checks.Linearizability {
 		scheme := netsim.AppSchemeOf(&x.Kernel)
 		hc := observe.HistoryConfig{NewApplication: x.Config.NewApplication, Prepare: x.Prepare, Verify: func(c protocols.SigCheck) bool {
-			return scheme.Verify(c.Key, c.Message, c.Signature)
+			return c.Valid(scheme)
 		}}
 		if s.Workload.App == "kv" && s.Gateways == nil { // requests of a gateway concern several objects
 			hc.Windows = observe.NewWindows(KVModel(), s.Checks.Timeout.Std(), 6*s.Checks.Timeout.Std())

@@ -17,7 +17,9 @@ func validateCommand(c *common) *cobra.Command {
 		Long: `Runs the same scenarios on real processes and in the simulator, using this machine's CPU profile, and
 prints how far simulated throughput and latency are above or below the real values. For each cluster size, a closed
 loop finds the peak throughput; further runs use 1, 10, 50 and 80 % of that peak (unloaded, light, half, near the
-knee). Use an idle machine.`,
+knee). These runs use PBFT with small requests. A second table compares the peak goodput of the marketplace on Quorum,
+Chain, RBFT, XPaxos and PBFT, with f = 1 and eight times as many clients; it is skipped if --set changes anything but
+the window or the seed. Use an idle machine.`,
 		Example: "  edgebft validate\n  edgebft validate --n 4 --rounds 5 --duration 5s --json",
 	}
 	f := cmd.Flags()

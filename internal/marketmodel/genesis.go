@@ -16,7 +16,7 @@ import (
 // New returns the model of a marketplace that package market has accepted.
 func New(g *market.Genesis) *Ledger {
 	l := &Ledger{
-		rules: max(uint64(g.Rules), 1), readings: make(map[market.ID][]market.Reading),
+		rules: max(uint64(g.Rules), 1), cofactored: g.Cofactored, readings: make(map[market.ID][]market.Reading),
 		chain: g.Chain, replicas: g.Replicas, f: g.F, minimum: g.Minimum, quorum: max(g.AdminQuorum, 1), kitty: g.Kitty, next: g.FirstAccount,
 		measured: make(map[market.GenesisMeasurement]bool), params: make(map[market.Param][]setting),
 		accounts: make(map[uint64]*account), models: make(map[market.ID]uint64), devices: make(map[market.ID]*device), sites: make(map[uint32]uint64),

@@ -68,7 +68,9 @@ type Ledger struct {
 	// The operation that is being applied.
 	tx     *market.Tx
 	verify protocols.Verify
-	body   []byte
+
+	cofactored bool // market.Genesis.Cofactored
+	body       []byte
 }
 
 type account struct {
@@ -134,7 +136,10 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known
 	if len(op) >= len(read) && string(op[:len(read)]) == read {
 		return nil, false
 	}
-	l.body, l.verify = nil, verify
+	l.body, l.verify = nil, func(c protocols.SigCheck) bool {
+		c.Cofactored = l.cofactored || l.rules >= 5
+		return verify(c)
+	}
 	code := l.run(op)
 	result = binary.BigEndian.AppendUint16(nil, uint16(code))
 	if code == market.OK {

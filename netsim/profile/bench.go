@@ -21,6 +21,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/edverify"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -44,6 +45,9 @@ const (
 
 // manyConnections is the name of a round trip on several connections.
 var manyConnections = fmt.Sprintf("exchange/64 on %d", connections)
+
+// batchSizes are the numbers of signatures, each with its own key, to which the cost of a batch is fitted.
+var batchSizes = [2]int{edverify.MinBatch, edverify.MinShare}
 
 // bench holds what the tasks work on.
 type bench struct {
@@ -136,10 +140,19 @@ func (b *bench) tasks() []task {
 	add("mac", elapsed(func(int) { b.a.MAC(s, 1, d) }))
 	add("mac_verify", elapsed(func(int) { b.b.CheckMAC(s, 0, d, mac[:]) }))
 	add("sign", elapsed(func(int) { b.a.Sign(s, d) }))
-	add("verify", elapsed(func(int) { b.b.CheckSignature(s, 0, d, sig[:]) }))
+	add("ed25519/single", elapsed(func(int) { b.b.CheckSignature(s, 0, d, sig[:]) }))
 	message := make([]byte, 150)
 	key, appSig := b.app.Public([32]byte{1}), b.app.Sign([32]byte{1}, message)
-	add("app_verify", elapsed(func(int) { b.app.Verify(key, message, appSig[:]) }))
+	add("verify", elapsed(func(int) { ed25519.Verify(key[:], message, appSig[:]) }))
+	claims := make([]edverify.Claim, batchSizes[1])
+	for i := range claims {
+		seed := [32]byte{2, byte(i)}
+		signature := b.app.Sign(seed, message)
+		claims[i] = edverify.Claim{Key: b.app.Public(seed), Message: message, Signature: signature[:], Cofactored: true}
+	}
+	for _, size := range batchSizes {
+		add(fmt.Sprintf("ed25519/%d", size), elapsed(func(int) { edverify.VerifyAll(claims[:size]) }))
+	}
 	for _, size := range applySizes {
 		op := make([]byte, size)
 		add(fmt.Sprintf("apply/%d", size), elapsed(func(i int) { op[0], op[1] = byte(i), byte(i>>8); b.apply(op) }))

@@ -23,6 +23,8 @@
 //   - The emulated profiles scale everything that their source does not give
 //     (socket work, steps, fixed parts of hashing) by their ratio of Ed25519
 //     verification to that of the measured server. Storage times are assumed.
+//   - The keys ed25519 and ledger describe this project's code more than the hardware. The embedded profiles omit them,
+//     and [Profile.Derived] supplies them.
 //
 // A profile models neither the network (see netsim/topology) nor memory.
 package profile

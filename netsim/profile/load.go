@@ -91,6 +91,8 @@ const (
 //	  digest: {linear: [65000, 460]}
 //	  mac: {table: [[64, 155000], [1024, 604000]]}
 //	  ...
+//	ed25519: {single: 13000000, batch: 22000000, batched: 10000000}  # optional
+//	ledger: {apply: 60000, client: 0}                                # optional
 //	price: {month: 2.083, idle: 2.2, load: 5.4}  # optional: US dollars, watts; "energy: included" if it costs no more
 //	assumed: [step, ops.apply]     # optional
 //	measured:                      # optional: name, minimum, median, rounds
@@ -101,7 +103,7 @@ const (
 func Parse(file string, data []byte) (*Profile, error) {
 	d := strict.NewReader(file, data)
 	p := &Profile{ScalePermille: 1000}
-	top := d.Root().Map("schema", "name", "doc", "origin", "host", "scale_permille", "io", "wake", "step", "disk", "ops", "assumed", "measured", "price")
+	top := d.Root().Map("schema", "name", "doc", "origin", "host", "scale_permille", "io", "wake", "step", "disk", "ops", "ed25519", "ledger", "assumed", "measured", "price")
 	top.Need("schema").Int(1, 1)
 	p.Name = top.Need("name").Name()
 	if v := top.Get("doc"); v.Present() {
@@ -138,6 +140,14 @@ func Parse(file string, data []byte) (*Profile, error) {
 	ops := top.Need("ops").Map(opNames()...)
 	for op := range p.Ops {
 		p.Ops[op] = parseCost(ops.Need(protocols.Op(op).String()))
+	}
+	if v := top.Get("ed25519"); v.Present() {
+		m := v.Map("single", "batch", "batched")
+		p.Ed25519 = Ed25519{m.Need("single").Int(0, maxCost), m.Need("batch").Int(0, maxCost), m.Need("batched").Int(0, maxCost)}
+	}
+	if v := top.Get("ledger"); v.Present() {
+		m := v.Map("apply", "client")
+		p.Ledger = Ledger{m.Need("apply").Int(0, maxPerByte), m.Need("client").Int(0, maxCost)}
 	}
 	if v := top.Get("price"); v.Present() {
 		m := v.Map("month", "idle", "load", "energy")
@@ -285,6 +295,12 @@ func (p *Profile) Encode() []byte {
 	fmt.Fprintf(&b, "}\ndisk: {fsync: %d, per_record: %d}\nops:\n", p.Fsync, p.PerRecord)
 	for op := range p.Ops {
 		fmt.Fprintf(&b, "  %s: %s\n", protocols.Op(op), p.Ops[op].encode())
+	}
+	if x := p.Ed25519; x != (Ed25519{}) {
+		fmt.Fprintf(&b, "ed25519: {single: %d, batch: %d, batched: %d}\n", x.Single, x.Batch, x.Batched)
+	}
+	if x := p.Ledger; x != (Ledger{}) {
+		fmt.Fprintf(&b, "ledger: {apply: %d, client: %d}\n", x.Apply, x.Client)
 	}
 	if x := p.Price; x != (Price{}) {
 		fmt.Fprintf(&b, "price: {month: %s", strict.Milli(x.Month))

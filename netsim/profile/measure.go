@@ -248,9 +248,12 @@ func assemble(results []result, real bool) *Profile {
 		}
 		digest.Table = append(digest.Table, [2]int64{int64(size), c})
 	}
-	for _, op := range []protocols.Op{protocols.OpMAC, protocols.OpMACVerify, protocols.OpSign, protocols.OpVerify, protocols.OpAppVerify} {
+	for _, op := range []protocols.Op{protocols.OpMAC, protocols.OpMACVerify, protocols.OpSign, protocols.OpVerify} {
 		p.Ops[op] = Cost{A: at(op.String())}
 	}
+	batch := line(batchSizes, at(fmt.Sprintf("ed25519/%d", batchSizes[0])), at(fmt.Sprintf("ed25519/%d", batchSizes[1])))
+	p.Ed25519 = Ed25519{Single: at("ed25519/single"), Batch: batch.A, Batched: batch.B}
+	p.Ops[protocols.OpAppVerify] = Cost{A: batch.At(1)} // accounts are too many for the larger tables
 	p.Ops[protocols.OpApply] = line(applySizes, at(fmt.Sprintf("apply/%d", applySizes[0])), at(fmt.Sprintf("apply/%d", applySizes[1])))
 	p.Ops[protocols.OpSnapshot] = line(snapshotSizes, at(fmt.Sprintf("snapshot/%d", snapshotSizes[0])), at(fmt.Sprintf("snapshot/%d", snapshotSizes[1])))
 

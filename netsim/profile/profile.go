@@ -116,6 +116,8 @@ type Profile struct {
 	// time and not scaled.
 	Fsync, PerRecord int64
 	Ops              [protocols.NumOps]Cost
+	Ed25519          Ed25519
+	Ledger           Ledger
 	// Price is what such a host costs, which is an assumption in all profiles. The simulator
 	// does not need it.
 	Price Price
@@ -158,7 +160,7 @@ func (p *Profile) Free() bool {
 	for i := range p.Ops {
 		free = free && p.Ops[i].free()
 	}
-	return free
+	return free && p.Ed25519 == Ed25519{} && p.Ledger == Ledger{}
 }
 
 // ceiling is where costs saturate: an eighth of what fits, so that sums of

@@ -286,3 +286,21 @@ func TestLateAfterLongRests(t *testing.T) {
 	require.EqualValues(t, 5+300, w.Late(3600e9))
 	require.EqualValues(t, 5, (&Wake{Latency: 5}).Late(3600e9))
 }
+
+func TestDerivedCosts(t *testing.T) {
+	for name, single := range map[string]int64{"pi4": 148_000_000, "server": 0} {
+		p, err := Load(name)
+		require.NoError(t, err)
+		d := p.Derived()
+		require.Equal(t, single, d.Ed25519.Single)
+		require.Positive(t, d.Ed25519.Batched)
+		require.Positive(t, d.Ledger.Apply)
+		require.Equal(t, p.hash(), d.Hash, "recorded cells are identified by the file")
+
+		d.Ed25519, d.Ledger = Ed25519{1, 2, 3}, Ledger{4, 5}
+		stated, err := Parse(name, d.Encode())
+		require.NoError(t, err)
+		require.Equal(t, d.Ed25519, stated.Derived().Ed25519)
+		require.Equal(t, d.Ledger, stated.Derived().Ledger)
+	}
+}

@@ -9,10 +9,11 @@ import (
 	"encoding/binary"
 	"sync"
 
+	"github.com/edgebft/edgebft/internal/edverify"
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// RealApp returns Ed25519 exactly as crypto/ed25519 makes and judges it. It is
+// RealApp returns Ed25519 as a protocols.BatchScheme. Sign and Verify give the results of crypto/ed25519. It is
 // safe for concurrent use.
 func RealApp() protocols.AppScheme { return &realApp{keys: make(map[[32]byte]ed25519.PrivateKey)} }
 
@@ -49,8 +50,10 @@ func (a *realApp) Sign(seed [32]byte, message []byte) [64]byte {
 }
 
 func (a *realApp) Verify(key [32]byte, message, signature []byte) bool {
-	return len(signature) == ed25519.SignatureSize && ed25519.Verify(key[:], message, signature)
+	return edverify.Verify(edverify.Claim{Key: key, Message: message, Signature: signature})
 }
+
+func (a *realApp) VerifyAll(checks []protocols.SigCheck) []int { return edverify.VerifyAll(checks) }
 
 // ModelledApp returns a stand-in of the same sizes. Signatures verify under the
 // scheme of the same seed only.

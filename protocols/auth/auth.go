@@ -2,7 +2,10 @@
 
 package auth
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"github.com/edgebft/edgebft/internal/edverify"
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // Auth is the protocols.Auth of one Env: keys of a node, the path of the
 // instance, and the Charge that counts operations.
@@ -132,7 +135,7 @@ func (a *Auth) VerifySignatures(parts []protocols.Part) (bad []int) {
 	return bad
 }
 
-// mostTogether bounds what the check of many signatures needs, 2 kB for each. With more at once each costs hardly less.
+// mostTogether bounds the buffers for the verification of many signatures.
 const mostTogether = 256
 
 func (a *Auth) verify(parts []protocols.Part) (good []bool) {
@@ -140,7 +143,7 @@ func (a *Auth) verify(parts []protocols.Part) (good []bool) {
 	open, places := make([]protocols.Part, 0, len(parts)), make([]int, 0, len(parts))
 	for i := range parts {
 		switch p := &parts[i]; {
-		case len(parts) < fewest || !a.Together() || p.Outside:
+		case len(parts) < edverify.MinBatch || !a.Together() || p.Outside:
 			good[i] = a.VerifyPart(p, 0, 0)
 		case p.Kind != protocols.PartSignature || len(p.Proof) != protocols.SignatureSize:
 		case !hasKey(p) && a.known.has(p):
@@ -167,7 +170,7 @@ func (a *Auth) verify(parts []protocols.Part) (good []bool) {
 // VerifyApp implements protocols.Auth.
 func (a *Auth) VerifyApp(c protocols.SigCheck) bool {
 	a.charge.charge(protocols.OpAppVerify, 0)
-	return a.keys.App().Verify(c.Key, c.Message, c.Signature)
+	return c.Valid(a.keys.App())
 }
 
 // Charge implements protocols.Auth.

@@ -35,8 +35,8 @@
 //     any other, but that entry is not counted: the papers count n-1 MACs for a replica and so do we.
 //   - A malformed proof (wrong length, index outside the group) is rejected
 //     before any cryptography and costs nothing.
-//   - Application signatures are always verified by crypto/ed25519, whichever rule a cluster uses for its protocol
-//     messages, so replicas cannot disagree on their validity.
+//   - The application chooses the rule for its own signatures (protocols.SigCheck), whichever rule a cluster uses for its
+//     protocol messages.
 //
 // The package provides no transport security and handles no certificates; the TCP host implements TLS.
 package auth

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/edgebft/edgebft/internal/edverify"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -212,9 +213,6 @@ type peer struct {
 	mu     sync.Mutex
 	looked bool // whether verify was looked up
 	verify ed25519.PublicKey
-	// point is the same key, where signatures are checked together.
-	point   *verifier
-	decoded bool
 }
 
 func (p *peer) has(id protocols.NodeID) bool { return uint32(id-p.first) < p.count }
@@ -392,37 +390,32 @@ func (k *realKeys) Sign(s Scope, d protocols.Digest) (out [protocols.SignatureSi
 }
 
 func (k *realKeys) CheckSignature(s Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool {
-	if len(sig) != protocols.SignatureSize {
-		return false
-	}
-	if !k.together() {
-		return k.checkOutside(s, signer, d, sig)
-	}
-	_, point := k.verification(signer)
-	var in [160]byte
-	return point != nil && point.verify(k.bind(in[:0], s, signer, d), sig)
+	return k.checkWith(s, &protocols.Part{Signer: signer, Digest: d, Proof: sig})
 }
 
 // checkOutside implements batchKeys.
 func (k *realKeys) checkOutside(s Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool {
-	key, _ := k.verification(signer)
-	var in [160]byte
-	return len(key) == ed25519.PublicKeySize && ed25519.Verify(key, k.bind(in[:0], s, signer, d), sig)
+	return k.checkWith(s, &protocols.Part{Signer: signer, Digest: d, Proof: sig, Outside: true})
 }
 
 // checkWith implements foreignKeys.
 func (k *realKeys) checkWith(s Scope, p *protocols.Part) bool {
-	var in [160]byte
-	message := k.bind(in[:0], s, p.Signer, p.Digest)
-	if k.together() && !p.Outside {
-		v := newVerifier(p.Key[:])
-		return v != nil && v.verify(message, p.Proof)
-	}
-	return ed25519.Verify(p.Key[:], message, p.Proof)
+	var in [scratchSize]byte
+	return edverify.Verify(k.claim(in[:0], s, p))
 }
 
-// verification returns the public key of a signer, and the same for the rule Batch.
-func (k *realKeys) verification(signer protocols.NodeID) (ed25519.PublicKey, *verifier) {
+// claim describes the signature of a part, and writes the signed message to buffer. The claim of an unknown signer has
+// no signature, and is therefore invalid.
+func (k *realKeys) claim(buffer []byte, s Scope, p *protocols.Part) edverify.Claim {
+	c := edverify.Claim{Key: p.Key, Message: k.bind(buffer, s, p.Signer, p.Digest), Signature: p.Proof, Cofactored: k.together() && !p.Outside}
+	if !hasKey(p) && copy(c.Key[:], k.verification(p.Signer)) != len(c.Key) {
+		c.Signature = nil
+	}
+	return c
+}
+
+// verification returns the public key of a signer, or nil.
+func (k *realKeys) verification(signer protocols.NodeID) ed25519.PublicKey {
 	p := k.peer(signer)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -432,10 +425,7 @@ func (k *realKeys) verification(signer protocols.NodeID) (ed25519.PublicKey, *ve
 			p.verify = key
 		}
 	}
-	if !p.decoded && p.verify != nil && k.together() {
-		p.decoded, p.point = true, newVerifier(p.verify)
-	}
-	return p.verify, p.point
+	return p.verify
 }
 
 // together implements batchKeys.
@@ -443,20 +433,10 @@ func (k *realKeys) together() bool { return k.batch.Load() }
 
 // checkSignatures implements batchKeys.
 func (k *realKeys) checkSignatures(parts []protocols.Part) (bad []int) {
-	claims := make([]claim, len(parts))
-	room := make([]byte, 0, len(parts)*scratchSize)
-	named := make(map[[32]byte]*verifier) // one for each key, so that its terms are added up
+	claims, buffers := make([]edverify.Claim, len(parts)), make([][scratchSize]byte, len(parts))
 	for i := range parts {
-		p, begin := &parts[i], len(room)
-		var point *verifier
-		if !hasKey(p) {
-			_, point = k.verification(p.Signer)
-		} else if point = named[p.Key]; point == nil {
-			point = newVerifier(p.Key[:])
-			named[p.Key] = point
-		}
-		room = k.bind(room, Scope{Use: PartUse, Path: p.Path, Type: p.Type}, p.Signer, p.Digest)
-		claims[i] = claim{point, room[begin:len(room):len(room)], p.Proof}
+		p := &parts[i]
+		claims[i] = k.claim(buffers[i][:0], Scope{Use: PartUse, Path: p.Path, Type: p.Type}, p)
 	}
-	return verifyAll(claims)
+	return edverify.VerifyAll(claims)
 }

@@ -31,8 +31,10 @@ const (
 	Seated = 2
 	// Extended adds nothing to this package. Members that speak it know more settings of their application: the marketplace's tier 2.
 	Extended = 3
+	// Cofactored adds nothing to this package either. Members that support it know version 5 of the marketplace's rules.
+	Cofactored = 4
 	// Newest is the newest version that this release speaks.
-	Newest = Extended
+	Newest = Cofactored
 )
 
 // MaxAdministrators bounds the administrators of a record.

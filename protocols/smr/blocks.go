@@ -37,7 +37,15 @@ func (b *blockLog) add(r *protocols.Request, executed uint64) {
 	if b.off || b.every == 0 {
 		return
 	}
-	if executed%b.every == 1 || b.every == 1 {
+	b.extend(r, executed, (executed-1)%b.every == 0)
+	if executed%b.every == 0 {
+		b.finish()
+	}
+}
+
+// extend appends a request to the open block, or opens a block with its first request.
+func (b *blockLog) extend(r *protocols.Request, executed uint64, first bool) {
+	if first && !b.off {
 		b.open = keptBlock{end: executed - 1, requests: make([]protocols.Request, 0, min(b.every, 1024))}
 	}
 	if b.open.requests == nil || b.open.end+1 != executed {
@@ -47,16 +55,27 @@ func (b *blockLog) add(r *protocols.Request, executed uint64) {
 	plain := *r
 	plain.Signed, plain.Auth = false, nil
 	b.open.requests, b.open.end = append(b.open.requests, plain), executed
-	if executed%b.every != 0 {
+}
+
+// keptPerBlock limits the history of coalesced blocks, which is logged with every snapshot, to so many requests for each
+// block that may be kept.
+const keptPerBlock = 4
+
+// finish keeps the open block, if there is one.
+func (b *blockLog) finish() {
+	if b.open.requests == nil {
 		return
 	}
 	// After a transfer a replica may execute once more what it had executed.
 	n := len(b.kept)
-	for n > 0 && b.kept[n-1].end >= executed {
+	for n > 0 && b.kept[n-1].end >= b.open.end {
 		n--
 	}
 	clear(b.kept[n:])
 	b.kept = pushOut(b.kept[:n], b.most, b.open)
+	for uint64(len(b.open.requests)) > b.every && b.open.end-b.kept[0].end > keptPerBlock*uint64(b.most) {
+		b.kept[0], b.kept = keptBlock{}, b.kept[1:]
+	}
 	b.open = keptBlock{}
 }
 
@@ -115,7 +134,7 @@ func (x *Replica) recallBlocks(list []Block) {
 		c := m.Certificate
 		if c.Applied == 0 {
 			b.open.end = x.exec.Executed()
-		} else if b.open.end = c.Applied; uint64(len(b.open.requests)) == b.every {
+		} else if b.open.end = c.Applied; uint64(len(b.open.requests)) >= b.every {
 			b.kept, b.open = append(b.kept, b.open), keptBlock{}
 			if len(c.Signers) > 0 {
 				x.certs.kept = append(x.certs.kept, c)
@@ -126,7 +145,7 @@ func (x *Replica) recallBlocks(list []Block) {
 			x.replayed = pushOut(x.replayed, int(x.certs.span()), m)
 		}
 	}
-	if n := uint64(len(b.open.requests)); n > 0 && n == b.every { // complete, without a certificate yet
+	if n := uint64(len(b.open.requests)); n > 0 && n >= b.every { // complete, without a certificate yet
 		b.kept, b.open = append(b.kept, b.open), keptBlock{}
 	}
 }

@@ -25,6 +25,7 @@ type certifier struct {
 	every   uint64 // block size B in requests; 0 is off
 	need    int    // f+1
 	most    int    // certificates kept; less than CertificatesKept stands for that
+	minSpan uint64 // lower bound of span, which counts requests if blocks are coalesced
 	self    protocols.NodeID
 	pending []certifyVotes // ascending, above the last certificate
 	kept    []Certificate  // ascending
@@ -35,7 +36,7 @@ type certifier struct {
 func (c *certifier) limit() int { return max(c.most, CertificatesKept) }
 
 // span is how many blocks away from this replica votes are kept.
-func (c *certifier) span() uint64 { return uint64(c.limit() / 2) }
+func (c *certifier) span() uint64 { return max(uint64(c.limit()/2), c.minSpan) }
 
 // certifyVotes are the votes for the block that ends at applied. Each replica is in
 // one of the choices, once.
@@ -189,17 +190,11 @@ func (v *certifyVotes) add(m *Certify, vote certifyVote) []certifyVote {
 // requests covered.
 const Certified = "certified"
 
-// certifyBlock signs the block that ends with the request just executed, if one does, and sends
-// CERTIFY to the others. For a request that is replayed from the log an earlier life has done so:
-// see certifyReplayed.
-func (x *Replica) certifyBlock(replayed bool) {
-	x.copyDue()
-	block, end := x.exec.Block()
-	if !end {
-		return
-	}
+// certifyBlock signs the block of size requests that ends with the request just executed, and sends CERTIFY. Blocks that
+// are replayed from the log are left to certifyReplayed.
+func (x *Replica) certifyBlock(block protocols.Digest, size uint64, replayed bool) {
 	m := &Certify{Applied: x.exec.Executed(), Block: block}
-	if m.Applied/x.opt.Block%stateEvery == 0 {
+	if m.Applied%(stateEvery*x.opt.Block) < size {
 		m.State, m.Root = x.exec.Digest()
 	} else {
 		m.Root = x.exec.Application().Root()

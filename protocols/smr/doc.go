@@ -25,6 +25,9 @@
 // so a replica computes the same block digest as the others even after a state transfer in mid-block. A replica signs
 // only blocks that it has finished itself.
 //
+// With B = 1, an application can have the requests of each batch certified together, up to 64 at a time (coalesce.go).
+// The windows below then count requests, and a replica retains at most six requests for each certificate.
+//
 // Non-replica agents (protocols.Config.Readers) fetch the requests of certified blocks with FETCH-BLOCK and BLOCK. A
 // replica retains 1.5 times as many recent blocks as certificates (ReplicaOptions.Certificates). If a state transfer
 // left a replica in the middle of a block, it lacks that block, and [Reader] fetches it from another replica. Blocks

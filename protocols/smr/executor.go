@@ -36,6 +36,9 @@ type Executor struct {
 	known  *Prechecked
 	verify protocols.Verify
 
+	forgers      forgers
+	snapshotSize int // of the last snapshot
+
 	// trusts takes signatures for good that nobody has checked: see replay. trusted says that it has.
 	trusts, trusted bool
 
@@ -314,7 +317,7 @@ func (x *Executor) Snapshot() ([]byte, error) {
 
 // snapshot writes the present state, to memory or to the host of an Env: see State.
 func (x *Executor) snapshot(place protocols.Env) (*State, error) {
-	s := &State{env: place}
+	s := &State{env: place, expected: x.snapshotSize + x.snapshotSize/4}
 	head := binary.BigEndian.AppendUint64([]byte(snapshotMagic), x.ordered)
 	head = append(binary.BigEndian.AppendUint32(head, uint32(len(x.epoch))), x.epoch...)
 	_, err := s.Write(x.clients.AppendTo(x.block.appendPeaks(head)))
@@ -325,7 +328,8 @@ func (x *Executor) snapshot(place protocols.Env) (*State, error) {
 		s.Release()
 		return nil, fmt.Errorf("snapshot: %w", err)
 	}
-	x.env.Auth().Charge(protocols.OpSnapshot, int(s.Size()))
+	x.snapshotSize = int(s.Size())
+	x.env.Auth().Charge(protocols.OpSnapshot, x.snapshotSize)
 	return s, nil
 }
 
@@ -426,60 +430,4 @@ func (x *Executor) RestoreFrom(s *State, want protocols.Digest) error {
 	fresh.verify = x.verify // of x, which stays where it is
 	*x = fresh
 	return nil
-}
-
-// Prechecked holds the results of the signature checks of a batch that were made before its execution, on the admission
-// cores. A nil *Prechecked holds no results.
-type Prechecked struct {
-	checks []protocols.SigCheck
-	bad    Bitset
-	next   int
-}
-
-// NewPrechecked collects the checks of a batch.
-func NewPrechecked(app protocols.Application, batch []protocols.Request) *Prechecked {
-	p := &Prechecked{}
-	for i := range batch {
-		p.checks = app.Checks(p.checks, batch[i].Op)
-	}
-	return p
-}
-
-// Checks returns the signatures to verify.
-func (p *Prechecked) Checks() []protocols.SigCheck { return p.checks }
-
-// Answer records which of the checks failed.
-func (p *Prechecked) Answer(bad []int) {
-	for _, i := range bad {
-		p.bad.Add(i)
-	}
-}
-
-// learn records the answer to a check that was not announced.
-func (p *Prechecked) learn(c protocols.SigCheck, ok bool) {
-	c.Message, c.Signature = bytes.Clone(c.Message), bytes.Clone(c.Signature) // they may be scratch
-	if !ok {
-		p.bad.Add(len(p.checks))
-	}
-	p.checks = append(p.checks, c)
-}
-
-func (p *Prechecked) lookup(c protocols.SigCheck) (ok, found bool) {
-	if p == nil {
-		return false, false
-	}
-	// The application asks in the order in which it announced, so the answer is
-	// almost always the next one.
-	for range p.checks {
-		if p.next >= len(p.checks) {
-			p.next = 0
-		}
-		i := p.next
-		p.next++
-		q := &p.checks[i]
-		if q.Key == c.Key && bytes.Equal(q.Signature, c.Signature) && bytes.Equal(q.Message, c.Message) {
-			return !p.bad.Has(i), true
-		}
-	}
-	return false, false
 }

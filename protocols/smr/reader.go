@@ -16,7 +16,8 @@ import (
 // Blocks come in ascending order. There is a gap where no replica has a block any more, or the reader was offline for
 // longer than replicas keep them; with Restore it gets the state after the gap.
 type Reader struct {
-	// Config of the cluster, Block the number of requests of a block.
+	// Config of the cluster, Block the number of requests of a block. With Block 1, replicas may coalesce the requests
+	// of a batch into one block.
 	Config *protocols.Config
 	Block  uint64
 	// Beside is the replica that is asked first.
@@ -142,9 +143,13 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 		r.certified(c)
 		return
 	}
+	size := r.Block
+	if size == 1 { // the block may be coalesced
+		size = uint64(max(1, len(m.Requests)))
+	}
 	// Clients are told of new blocks by all replicas that they asked (see Replica.stream); the first one will do. A later block than the
 	// next one may be meant for an earlier life of this client, and does not show that its sender lacks anything.
-	if from != r.at && r.found == nil && c.Applied <= r.after+r.Block && r.env.Self().IsClient() {
+	if from != r.at && r.found == nil && c.Applied <= r.after+size && r.env.Self().IsClient() {
 		r.at = from
 	}
 	if from != r.at || c.Applied <= r.after || int(m.From) != len(r.requests) {
@@ -161,7 +166,7 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 		}
 		r.found = c
 	}
-	if !r.settled && (len(m.Requests) == 0 || c.Applied > r.after+r.Block) {
+	if !r.settled && (len(m.Requests) == 0 || c.Applied > r.after+size) {
 		if len(m.Requests) > 0 && (r.offer == 0 || c.Applied < r.offer) {
 			r.offer, r.offerer = c.Applied, from
 		}

@@ -55,3 +55,28 @@ func TestLastBlocksOfAnEpochAreSignedAgain(t *testing.T) {
 		require.Equal(t, []protocols.Request{{Timestamp: applied}}, next.blocks.at(applied))
 	}
 }
+
+// A replica cannot change the length or the content of a coalesced block.
+func TestReaderAuthenticatesCoalescedBlocks(t *testing.T) {
+	all := []protocols.Request{*request(0, 1), *request(1, 1), *request(2, 1), *request(3, 1)}
+	hasher := newExecutor(1).env.Auth()
+	cert := Certificate{Applied: 23, Block: NewBlockTree(hasher, RequestDigests(hasher, all[1:])).Root()}
+	for i, requests := range [][]protocols.Request{all[1:], all, all[2:], all[3:], all[:3]} {
+		var got []protocols.Request
+		r := &Reader{
+			Config: &protocols.Config{N: 4, F: 1}, Block: 1, Verify: func(*Certificate) error { return nil },
+			Deliver: func(_ *Certificate, requests []protocols.Request, _ *BlockTree) { got = requests },
+		}
+		r.Start(&hashing{auth: hasher}, 20)
+		r.OnBlock(0, &Block{Certificate: cert, Requests: requests})
+		require.Equal(t, i == 0, got != nil, i)
+	}
+}
+
+type hashing struct {
+	reading
+	auth protocols.Auth
+}
+
+func (h *hashing) Auth() protocols.Auth { return h.auth }
+func (*hashing) Emit(protocols.Event)   {}

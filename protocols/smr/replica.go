@@ -51,6 +51,7 @@ type Replica struct {
 	savedSlot   uint64       // the slot of that
 	certs       certifier
 	blocks      blockLog
+	coalesced   coalesced
 	recent      recent
 	astray      int                 // holders whose batches led elsewhere, since the last state came
 	logged      []protocols.Request // read from the log, and not executed yet: see recall
@@ -343,7 +344,7 @@ func (x *Replica) check(slot uint64, digest protocols.Digest, batch []protocols.
 		c.slot = max(c.slot, slot)
 		return c
 	}
-	known := NewPrechecked(x.exec.Application(), batch)
+	known := x.exec.Precheck(batch)
 	if len(known.Checks()) == 0 {
 		return nil
 	}
@@ -432,6 +433,7 @@ func (x *Replica) execute() {
 		}
 		for i := range d.batch {
 			r := &d.batch[i]
+			x.makeRoom(r, d.replayed)
 			res := x.exec.Apply(r, known)
 			if !d.replayed && (!res.Duplicate || res.Reply != nil) && x.answers(r.Client) {
 				x.reply(r, res.Reply)
@@ -440,14 +442,14 @@ func (x *Replica) execute() {
 				if !d.replayed {
 					x.progress.Served(x.env.Now(), r.Client, len(r.Op))
 				}
-				x.blocks.add(r, x.exec.Executed())
-				x.certifyBlock(d.replayed)
+				x.extendBlock(r, d.replayed)
 				if x.exec.Ended() {
 					x.end(d, i+1)
 					return
 				}
 			}
 		}
+		x.endCoalesced(d.replayed)
 		x.work += uint64(max(len(d.batch), 1))
 		slot, due := d.slot, d.checkpoint
 		x.executed(d)

@@ -16,6 +16,8 @@ type State struct {
 	env    protocols.Env
 	memory bytes.Buffer
 	stored protocols.State // nil while it is in memory
+	// expected is the likely size, which saves growing a large state in memory step by step.
+	expected int
 }
 
 // largeState is the size from which a state is written to the host, in bytes.
@@ -42,6 +44,9 @@ func (s *State) Write(b []byte) (int, error) {
 	}
 	if s.stored != nil {
 		return s.stored.Write(b)
+	}
+	if s.env == nil && s.expected > s.memory.Cap() {
+		s.memory.Grow(s.expected - s.memory.Len())
 	}
 	return s.memory.Write(b)
 }

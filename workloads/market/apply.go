@@ -269,7 +269,7 @@ func (s *State) admit(p Payload, r *rule, verify protocols.Verify) Code {
 		msg := x.signedMessage()
 		for i := range x.Signatures {
 			key, _ := s.signerKey(p, &x.Signatures[i])
-			if !verify(protocols.SigCheck{Key: key, Message: msg, Signature: x.Signatures[i].Sig[:]}) {
+			if !verify(protocols.SigCheck{Key: key, Message: msg, Signature: x.Signatures[i].Sig[:], Cofactored: s.cofactored()}) {
 				return ErrSignature
 			}
 		}
@@ -383,6 +383,7 @@ func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
 	if !s.complete(p, r) {
 		return dst
 	}
+	first := len(dst)
 	if len(s.tx.Signatures) > 0 {
 		msg := s.tx.signedMessage()
 		for i := range s.tx.Signatures {
@@ -397,13 +398,25 @@ func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
 	if in, ok := p.(innerSigned); ok {
 		dst = in.innerChecks(s, dst)
 	}
+	for i := first; i < len(dst); i++ {
+		dst[i].Cofactored = s.cofactored()
+	}
 	return dst
 }
 
 // check asks for one signature inside a payload.
 func (s *State) check(key Key, message []byte, sig Sig) bool {
-	return s.verify(protocols.SigCheck{Key: key, Message: message, Signature: sig[:]})
+	return s.verify(protocols.SigCheck{Key: key, Message: message, Signature: sig[:], Cofactored: s.cofactored()})
 }
+
+// batchRules is the first version of the rules that verifies signatures by ZIP-215 and coalesces blocks.
+const batchRules = 5
+
+func (s *State) cofactored() bool { return s.config.cofactored || s.rules() >= batchRules }
+
+// CoalescesBlocks reports whether replicas may certify a batch of transactions at once where a block would otherwise be a
+// single transaction. Every reader that knows version 5 of the rules accepts such blocks.
+func (s *State) CoalescesBlocks() bool { return s.rules() >= batchRules }
 
 // answer appends a handle to the result, answerID an id, answerCode one of several codes.
 func (s *State) answer(acc uint64) {

@@ -94,4 +94,7 @@
 // Version 4 adds tier 2. Each of its objects has at most one entry in the expiry queue, of a kind of its own, because
 // senders choose the ids of parcels and could reuse a channel's id. The pots of tier 2 have no row until they first
 // hold funds, so upgrading a ledger changes only one row.
+//
+// Version 5 verifies signatures by the cofactored rule of ZIP-215, which allows batch verification. Earlier versions use
+// the rule of crypto/ed25519. Pass each check to protocols.SigCheck.Valid to get the verdict of the right rule.
 package market

@@ -27,7 +27,7 @@ func Example() {
 	if err != nil {
 		panic(err)
 	}
-	verify := func(c protocols.SigCheck) bool { return scheme.Verify(c.Key, c.Message, c.Signature) }
+	verify := func(c protocols.SigCheck) bool { return c.Valid(scheme) }
 
 	wallet := market.Wallet{Scheme: scheme, Chain: 7, Account: 10, Seed: alice}
 	for _, amount := range []uint64{30, 300} {

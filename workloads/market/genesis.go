@@ -21,6 +21,9 @@ type Genesis struct {
 	Successors []uint32
 	// Rules is the version of the rules that the ledger goes by, 1 to LatestRules; 0 means 1.
 	Rules uint8
+	// Cofactored applies the signature rule of version 5 under earlier rules. It is meant for generated workloads. Roots
+	// and snapshots do not cover it, so it must be the same on all replicas and never change.
+	Cofactored bool
 	// Replicas are the accounts of the validators, by replica; their keys sign
 	// clock reports. They get a share of the fees.
 	Replicas []uint64
@@ -180,7 +183,8 @@ func (s *State) forget() {
 
 func (g *Genesis) config() (config, error) {
 	cfg := config{
-		chain: g.Chain, replicas: slices.Clone(g.Replicas), f: g.F, minimum: g.Minimum, adminsMin: max(g.AdminQuorum, 1),
+		cofactored: g.Cofactored,
+		chain:      g.Chain, replicas: slices.Clone(g.Replicas), f: g.F, minimum: g.Minimum, adminsMin: max(g.AdminQuorum, 1),
 		supply: g.Kitty,
 	}
 	n := len(g.Replicas)

@@ -97,7 +97,7 @@ const (
 )
 
 // LatestRules is the greatest version of the rules that there is.
-const LatestRules = 4
+const LatestRules = 5
 
 type paramRow struct {
 	key           Param

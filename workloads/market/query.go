@@ -422,9 +422,9 @@ func (s *State) answerRecord(kind QueryKind, prove bool, in, out *codec) uint8 {
 		status = queryFound
 	}
 	if prove {
-		s.flush()
-		root := s.tree.Root()
-		proof, _ := s.tree.prove(Path(table, kind.key(in.b[from:])))
+		tree := s.currentTree()
+		root := tree.Root()
+		proof, _ := tree.prove(Path(table, kind.key(in.b[from:])))
 		out.hash(&root)
 		proof.fields(out)
 	}

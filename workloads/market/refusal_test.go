@@ -674,7 +674,7 @@ func testRefusals(t testing.TB) {
 		// kit.apply checks that a refused one leaves nothing but nonce and fee.
 		require.Equal(t, row.code, a.apply(a.op()), "row %d, %s", i, typ)
 	}
-	if rulesOf(t) < LatestRules {
+	if rulesOf(t) < tier2Rules {
 		return
 	}
 	for _, typ := range Types() {

@@ -77,7 +77,7 @@ func (s *State) restore(r io.Reader) error {
 		t.clear()
 	}
 	s.index.reset()
-	s.tree = NewTree()
+	s.tree, s.shared = NewTree(), nil
 	s.version, s.floor, s.step = version, version, 2*version+1
 	buf := make([]byte, maxRow)
 	// The first tables say by which rules the ledger goes, and so whether there are more.

@@ -107,6 +107,9 @@ type State struct {
 
 	index index
 	tree  *Tree
+	// A copy of a Template uses shared instead of tree; root is then its last root.
+	shared *sharedTree
+	root   Hash
 
 	// Scratch space, meaningless between calls.
 	tx      Tx
@@ -129,6 +132,8 @@ type config struct {
 	supply    uint64
 	brokers   []uint64 // ascending
 	digest    Hash
+	// cofactored is Genesis.Cofactored.
+	cofactored bool
 	// Of a ledger that was restored from a backup: the chain ids before, the last one first, and the digests of their genesis.
 	former []uint32
 	older  []Hash
@@ -271,6 +276,9 @@ func (s *State) Release(v uint64) {
 // Root implements protocols.Application: the root of the state tree. The number
 // of applied operations is not part of it.
 func (s *State) Root() protocols.Digest {
+	if s.shared != nil && s.sharedRoot() {
+		return protocols.Digest(s.root)
+	}
 	s.flush()
 	return protocols.Digest(s.tree.Root())
 }

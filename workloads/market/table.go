@@ -381,6 +381,8 @@ type anyTable interface {
 	flush(tree *Tree, scratch []byte) []byte
 	write(w *bufio.Writer, c *codec) error
 	read(r *bufio.Reader, buf []byte) error
+	appendChanges(dst []byte) []byte
+	markAll()
 	copyTo(empty anyTable)
 	clear()
 	unreleased() int

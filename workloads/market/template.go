@@ -2,13 +2,12 @@
 
 package market
 
-import "slices"
-
 // Template is a genesis state that is built, hashed and checked once and then copied. A template and all its
 // copies must be used by one goroutine at a time.
 type Template struct {
-	state *State // never changed
-	memo  *hashMemo
+	state *State // its rows never change
+	root  Hash
+	tree  *sharedTree
 }
 
 // NewTemplate builds the state of a genesis, or returns the error of New.
@@ -17,11 +16,11 @@ func NewTemplate(g *Genesis) (*Template, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Template{s, newHashMemo()}, nil
+	return &Template{s, s.tree.Root(), newSharedTree(s.tree)}, nil
 }
 
 // New returns an independent state that equals the one that the function New builds from the genesis. Copies share a
-// hashMemo, the configuration, and the slices and pointers inside rows. Those are replaced and never changed in place;
+// sharedTree, the configuration, and the slices and pointers inside rows. Those are replaced and never changed in place;
 // the undo journal relies on the same rule.
 func (t *Template) New() *State {
 	from := t.state
@@ -31,8 +30,7 @@ func (t *Template) New() *State {
 	for i, table := range from.tables {
 		table.copyTo(s.tables[i])
 	}
-	s.tree = from.tree.clone()
-	s.tree.hasher.memo = t.memo
+	s.shared, s.root = t.tree, t.root
 	return s
 }
 
@@ -49,20 +47,4 @@ func (t *table[K, V]) copyTo(empty anyTable) {
 			to.added(k, &own.val)
 		}
 	}
-}
-
-// clone copies a tree that has not changed since the last call of Root.
-func (t *Tree) clone() *Tree {
-	return &Tree{
-		root: t.root, hash: t.hash, count: t.count,
-		inner: t.inner.clone(), hashes: t.hashes.clone(), leaves: t.leaves.clone(),
-	}
-}
-
-func (p *pool[T]) clone() pool[T] {
-	c := pool[T]{blocks: make([][]T, len(p.blocks)), used: p.used, free: slices.Clone(p.free)}
-	for i, b := range p.blocks {
-		c.blocks[i] = append(make([]T, 0, cap(b)), b...)
-	}
-	return c
 }

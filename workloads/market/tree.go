@@ -34,7 +34,6 @@ type Tree struct {
 	waiting  []newLeaf   // see putSoon
 	renewing []staleHash // scratch space of renew
 	ahead    byte        // see mark
-	hasher   hasher
 }
 
 // An inner node keeps the hashes of its children, so that a change reads the nodes on its way
@@ -332,9 +331,7 @@ func rootHash(count uint64, tree *Hash) Hash {
 // Root is the digest of the set of leaves.
 func (t *Tree) Root() Hash {
 	if t.stale || len(t.ways) > 0 {
-		t.hasher.begin(t.hash)
 		t.renewParts(staleHash{&t.hash, t.root}, 0, t.ways)
-		t.hasher.end()
 		t.stale, t.ways = false, t.ways[:0]
 	}
 	return rootHash(t.count, &t.hash)

@@ -69,9 +69,9 @@ func (t *Tree) rehash(s staleHash) {
 		*s.at = Hash{}
 	case isLeaf(s.ref):
 		l := t.leaves.at(s.ref >> 1)
-		*s.at = t.hasher.sum(tagLeaf, &l.path, &l.value)
+		*s.at = pairHash(tagLeaf, &l.path, &l.value)
 	default:
 		h := t.hashes.at(s.ref >> 1)
-		*s.at = t.hasher.sum(tagNode, &h[0], &h[1])
+		*s.at = pairHash(tagNode, &h[0], &h[1])
 	}
 }

@@ -83,7 +83,7 @@ func (s *channel) payload(g *Generator, step uint8, _ int) (market.Payload, []ma
 // it.
 func (g *Generator) promise(s *channel) *market.Promise {
 	chain := g.w.cluster.Chain
-	scheme := g.env.Scheme()
+	scheme := s.payer.w.Scheme
 	p := market.SignPromise(scheme, s.payer.w.Seed, chain, s.id, s.cum)
 	r := market.Receiver{Chain: chain, Channel: s.id, PayerKey: scheme.Public(s.payer.w.Seed), Deposit: s.deposit, Settle: s.settle}
 	if err := r.Accept(p, s.cum, scheme); err != nil {

@@ -211,10 +211,11 @@ func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 	}
 	g.rolling = make([]bool, g.c.oems.n)
 	g.classify()
+	scheme := generatorScheme(env.Scheme())
 	for _, gr := range g.c.groups() {
 		for i := range gr.n {
 			g.accounts = append(g.accounts, account{w: market.Wallet{
-				Scheme: env.Scheme(), Chain: market.PresentChain(w.cluster.Chain, w.cluster.Successors), Account: g.c.account(gr, i), Seed: seedOf(w.cluster.Chain, gr.kind, w.cfg.Shard, i),
+				Scheme: scheme, Chain: market.PresentChain(w.cluster.Chain, w.cluster.Successors), Account: g.c.account(gr, i), Seed: seedOf(w.cluster.Chain, gr.kind, w.cfg.Shard, i),
 			}})
 		}
 	}

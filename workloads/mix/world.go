@@ -21,6 +21,10 @@ type Cluster struct {
 	// N replicas of which F may fail. Minimum is the ledger's 2f+1 mode.
 	N, F    int
 	Minimum bool
+	// Cofactored is market.Genesis.Cofactored.
+	Cofactored bool
+	// CopyGenesis makes World.Application return copies of a market.Template, for use by one goroutine.
+	CopyGenesis bool
 	// Seed returns the seed of a replica's application key.
 	Seed func(replica int) [32]byte
 }
@@ -83,15 +87,16 @@ type group struct {
 
 // World is the cast of all shards.
 type World struct {
-	cfg     Config
-	cluster Cluster
-	scheme  protocols.AppScheme
-	shards  []cast
-	genesis *market.Genesis
-	bidder  *arrival.Zipf // of the shard's users
-	payee   *arrival.Zipf // of all users
-	sniper  arrival.Sniper
-	past    *past // of the shard; nil is genesis
+	cfg      Config
+	cluster  Cluster
+	scheme   protocols.AppScheme
+	shards   []cast
+	genesis  *market.Genesis
+	template *market.Template // nil without Cluster.CopyGenesis
+	bidder   *arrival.Zipf    // of the shard's users
+	payee    *arrival.Zipf    // of all users
+	sniper   arrival.Sniper
+	past     *past // of the shard; nil is genesis
 }
 
 // Amounts, in base units. All accounts are rich: no session fails for lack of money.
@@ -144,14 +149,21 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 			}
 		}
 	}
-	if _, err := market.New(w.genesis); err != nil {
+	template, err := market.NewTemplate(w.genesis)
+	if err != nil {
 		return nil, fmt.Errorf("mix: %w", err)
+	}
+	if cluster.CopyGenesis {
+		w.template = template
 	}
 	return w, nil
 }
 
 // Application returns a marketplace at the world's genesis.
 func (w *World) Application() protocols.Application {
+	if w.template != nil {
+		return w.template.New()
+	}
 	s, err := market.New(w.genesis)
 	if err != nil {
 		panic("mix: checked genesis: " + err.Error())
@@ -181,7 +193,7 @@ func (w *World) ReplicaKeys() [][32]byte {
 func (w *World) build() {
 	c := &w.cfg
 	g := &market.Genesis{Chain: w.cluster.Chain, Successors: w.cluster.Successors, F: w.cluster.F, Minimum: w.cluster.Minimum, Kitty: 1_000_000}
-	w.genesis = g
+	w.genesis, g.Cofactored = g, w.cluster.Cofactored
 	for i, key := range w.ReplicaKeys() {
 		g.Replicas = append(g.Replicas, uint64(i+1))
 		g.Accounts = append(g.Accounts, market.GenesisAccount{ID: uint64(i + 1), Key: key})

@@ -44,9 +44,9 @@ runs:
         quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 4096, window.measure: 3s}
         quorum: {protocol: quorum, clients: 1280}
         chain: {protocol: chain, clients: 4096}
-        rbft: {protocol: rbft, clients: 1024}
+        rbft: {protocol: rbft, clients: 2048}
         xpaxos: {protocol: xpaxos, clients: 2048, window.warmup: 2500ms}
-        pbft: {protocol: pbft, clients: 2048, window.warmup: 2500ms}
+        pbft: {protocol: pbft, clients: 3072, window.warmup: 2500ms}
   - name: heavy-7
     set: {n: 7, window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}, checks.linearizability: false}
     matrix:

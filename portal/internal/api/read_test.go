@@ -55,7 +55,7 @@ func everyStory(t *testing.T, scheme protocols.AppScheme) (list []stories.Story)
 	require.NoError(t, err)
 	for _, st := range all {
 		versions := []uint8{1, market.LatestRules}
-		if st.Genesis.Rules == market.LatestRules {
+		if uint64(st.Genesis.Rules) >= market.Tier.Since() {
 			versions = versions[1:]
 		}
 		for _, rules := range versions {

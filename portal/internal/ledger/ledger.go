@@ -87,6 +87,7 @@ func (l *Ledger) Applied() uint64 {
 
 // Apply executes the transactions of a certified block, which begins where the last one ended.
 func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
+	l.verifyAhead(requests)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.broken != nil {
@@ -192,7 +193,7 @@ func (l *Ledger) Try(op []byte) market.Code {
 	before := s.Version()
 	result := s.Apply(op, func(c protocols.SigCheck) bool {
 		for i := range checks {
-			if checks[i].Key == c.Key && bytes.Equal(checks[i].Signature, c.Signature) && bytes.Equal(checks[i].Message, c.Message) {
+			if checks[i].Key == c.Key && checks[i].Cofactored == c.Cofactored && bytes.Equal(checks[i].Signature, c.Signature) && bytes.Equal(checks[i].Message, c.Message) {
 				return good[i]
 			}
 		}

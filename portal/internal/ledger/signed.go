@@ -4,6 +4,8 @@ package ledger
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
+	"slices"
 	"sync"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -25,17 +27,42 @@ func (l *Ledger) verify(c protocols.SigCheck) bool {
 	if l.good.has(id) {
 		return true
 	}
-	if !l.scheme.Verify(c.Key, c.Message, c.Signature) {
+	if !c.Valid(l.scheme) {
 		return false
 	}
 	l.good.add(id)
 	return true
 }
 
-// signatureID is one for each key, message and signature: keys have one length, signatures do not have to.
+// verifyAhead verifies the unknown signatures of a block in one batch, and remembers the valid ones for its execution.
+func (l *Ledger) verifyAhead(requests []protocols.Request) {
+	scheme, ok := l.scheme.(protocols.BatchScheme)
+	if !ok || len(requests) < 2 {
+		return
+	}
+	var checks []protocols.SigCheck
+	l.mu.Lock()
+	for i := range requests {
+		checks = l.view.Checks(checks, requests[i].Op)
+	}
+	l.mu.Unlock()
+	checks = slices.DeleteFunc(checks, func(c protocols.SigCheck) bool { return l.good.has(signatureID(&c)) })
+	invalid := scheme.VerifyAll(checks)
+	for i := range checks {
+		if _, found := slices.BinarySearch(invalid, i); !found {
+			l.good.add(signatureID(&checks[i]))
+		}
+	}
+}
+
+// signatureID identifies a check by its rule, key, signature and message.
 func signatureID(c *protocols.SigCheck) [sha256.Size]byte {
-	m, s := sha256.Sum256(c.Message), sha256.Sum256(c.Signature)
-	return sha256.Sum256(append(append(append(make([]byte, 0, 3*sha256.Size), c.Key[:]...), m[:]...), s[:]...))
+	b := make([]byte, 1, 256)
+	if c.Cofactored {
+		b[0] = 1
+	}
+	b = binary.BigEndian.AppendUint32(append(b, c.Key[:]...), uint32(len(c.Signature)))
+	return sha256.Sum256(append(append(b, c.Signature...), c.Message...))
 }
 
 // goodSignatures remembers the last signatures that were found good, signaturesKept of them.

@@ -55,7 +55,7 @@ func New(t testing.TB, g *market.Genesis, scheme protocols.AppScheme) *Cluster {
 }
 
 func (c *Cluster) verify(x protocols.SigCheck) bool {
-	return c.scheme.Verify(x.Key, x.Message, x.Signature)
+	return x.Valid(c.scheme)
 }
 
 // Order has transactions executed as one block and returns their results.

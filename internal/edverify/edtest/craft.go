@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package edtest makes signatures for tests on which the two verification rules disagree.
+package edtest
+
+import (
+	"crypto/ed25519"
+	"crypto/sha512"
+	"slices"
+
+	"filippo.io/edwards25519"
+)
+
+// Craft returns a signature that ZIP-215 accepts and crypto/ed25519 rejects. It does not protect the private key.
+func Craft(key ed25519.PrivateKey, message []byte) []byte {
+	return CraftWith(key, key[32:], message, make([]byte, 32)) // y = 0 has order 4
+}
+
+// CraftWith signs for the given encoding of the public key, and adds a point of small order to R.
+func CraftWith(key ed25519.PrivateKey, public, message, small []byte) []byte {
+	expanded := sha512.Sum512(key.Seed())
+	private := must(edwards25519.NewScalar().SetBytesWithClamping(expanded[:32]))
+	nonce := hashToScalar(message)
+	r := Shift(new(edwards25519.Point).ScalarBaseMult(nonce).Bytes(), small)
+	k := hashToScalar(slices.Concat(r, public, message))
+	return append(r, k.MultiplyAdd(k, private, nonce).Bytes()...)
+}
+
+// Shift adds two encoded points.
+func Shift(a, b []byte) []byte {
+	p := must(new(edwards25519.Point).SetBytes(a))
+	return p.Add(p, must(new(edwards25519.Point).SetBytes(b))).Bytes()
+}
+
+func hashToScalar(data []byte) *edwards25519.Scalar {
+	digest := sha512.Sum512(data)
+	return must(edwards25519.NewScalar().SetUniformBytes(digest[:]))
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}

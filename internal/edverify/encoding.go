@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package edverify
+
+// encode returns the canonical encoding of p: y, and the parity of x in the top bit.
+func encode(p point) [32]byte {
+	var scale element
+	invert(&scale, &p.z)
+	mul(&p.x, &p.x, &scale)
+	mul(&p.y, &p.y, &scale)
+	b := toBytes(p.y)
+	b[31] |= toBytes(p.x)[0] << 7
+	return b
+}
+
+// decoding is an encoded point and, after decode, its affine coordinates.
+type decoding struct {
+	bytes   [32]byte
+	x, y    element
+	onCurve bool
+}
+
+func (d *decoding) point() point {
+	p := point{x: d.x, y: d.y, z: one}
+	mul(&p.t, &d.x, &d.y)
+	return p
+}
+
+// lanes is the number of square roots that are computed in lockstep. Each is a long chain of dependent squarings, and
+// the processor overlaps independent chains.
+const lanes = 4
+
+// decode recovers x = sqrt(u/v) for each encoding, where u = y²-1 and v = dy²+1. It accepts non-canonical encodings.
+func decode(all []decoding) {
+	for ; len(all) > 0; all = all[min(lanes, len(all)):] {
+		group := all[:min(lanes, len(all))]
+		var u, v, w [lanes]element
+		for i := range group {
+			group[i].y = fromBytes(group[i].bytes)
+			square(&u[i], &group[i].y)
+			mul(&v[i], &u[i], &curveD)
+			sub(&u[i], &u[i], &one)
+			add(&v[i], &v[i], &one)
+			mul(&w[i], &u[i], &v[i])
+		}
+		w = rootPower(w, len(group))
+		for i := range group {
+			group[i].finish(&u[i], &v[i], &w[i])
+		}
+	}
+}
+
+// finish takes w = (uv)^((p-5)/8). If u/v is a square, its root is uw or uw times sqrt(-1).
+func (d *decoding) finish(u, v, w *element) {
+	var check element
+	mul(&d.x, u, w)
+	square(&check, &d.x)
+	mul(&check, &check, v)
+	if d.onCurve = equal(&check, u); !d.onCurve {
+		add(&check, &check, u)
+		d.onCurve = equal(&check, &zero)
+		mul(&d.x, &d.x, &sqrtMinusOne)
+	}
+	if toBytes(d.x)[0]&1 != d.bytes[31]>>7 {
+		sub(&d.x, &zero, &d.x)
+	}
+}
+
+// rootPower raises the first n elements to (p-5)/8, which in binary is 250 ones followed by 01.
+func rootPower(x [lanes]element, n int) [lanes]element {
+	// join shifts the exponent of high to the left and adds the exponent of low.
+	join := func(high [lanes]element, shift int, low *[lanes]element) [lanes]element {
+		used := high[:n]
+		for range shift {
+			for i := range used {
+				square(&used[i], &used[i])
+			}
+		}
+		for i := range used {
+			mul(&used[i], &used[i], &low[i])
+		}
+		return high
+	}
+	ones2 := join(x, 1, &x)
+	ones5 := join(join(ones2, 2, &ones2), 1, &x)
+	ones10 := join(ones5, 5, &ones5)
+	ones25 := join(join(ones10, 10, &ones10), 5, &ones5)
+	ones50 := join(ones25, 25, &ones25)
+	ones125 := join(join(ones50, 50, &ones50), 25, &ones25)
+	return join(join(ones125, 125, &ones125), 2, &x)
+}

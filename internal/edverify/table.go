@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package edverify
+
+import (
+	"sync"
+
+	"filippo.io/edwards25519"
+)
+
+// table holds multiples of a point P. Row j has the odd multiples of [2^(j*span)]P below 2^(window-1), so a product
+// with P needs span doublings and about 253/(window+1) additions.
+type table struct {
+	window, span uint // span is a power of two
+	multiples    []addend
+}
+
+const (
+	scalarBits = 256
+	// keyWindow gives 16 multiples per row, and baseWindow 64.
+	keyWindow, baseWindow = 6, 8
+	// shortSpan gives eight rows. A batch shares its doublings, so only single verification gains by them.
+	shortSpan = 32
+)
+
+// newTables returns a table for each point.
+func newTables(points []point, window, span uint) []*table {
+	if len(points) == 0 {
+		return nil
+	}
+	perRow := 1 << (window - 2)
+	size := perRow * int(scalarBits/span)
+	multiples := make([]point, 0, size*len(points))
+	for _, p := range points {
+		for row := range scalarBits / span {
+			if row > 0 {
+				p.double(int(span))
+			}
+			odd, step := p, p
+			step.double(1)
+			multiples = append(multiples, odd)
+			for range perRow - 1 {
+				odd.add(step)
+				multiples = append(multiples, odd)
+			}
+		}
+	}
+	all := make([]addend, len(multiples))
+	normalize(all, multiples)
+	tables := make([]*table, len(points))
+	for i := range tables { // copied, so that one cached table does not keep the others alive
+		tables[i] = &table{window, span, append([]addend(nil), all[i*size:][:size]...)}
+	}
+	return tables
+}
+
+// baseTable is the table of the base point B.
+var baseTable = sync.OnceValue(func() *table {
+	b := []decoding{{bytes: [32]byte(edwards25519.NewGeneratorPoint().Bytes())}}
+	decode(b)
+	return newTables([]point{b[0].point()}, baseWindow, shortSpan)[0]
+})

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package checkqueue groups the application signatures that wait for verification into batches.
+//
+// A host calls Add for each protocols.Env.Check. A free worker calls Take, verifies the batch and calls Finish. No
+// signature is delayed to fill a batch: batches grow only while the workers are busy.
+package checkqueue
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/edverify"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Queue holds waiting signatures, oldest first. T identifies the caller of a Job. The zero value is empty. A Queue is not
+// safe for concurrent use, and is bounded by the windows of the protocols.
+type Queue[T any] struct {
+	checks []protocols.SigCheck
+	jobs   []*Job[T]
+}
+
+// Job is one call of Add.
+type Job[T any] struct {
+	Caller T
+	// Invalid has the indexes of the invalid signatures in ascending order, once Finish has returned the job.
+	Invalid []int
+
+	size, taken, finished int
+}
+
+// Batch is the next work of one worker.
+type Batch[T any] struct {
+	Checks []protocols.SigCheck
+	parts  []part[T]
+}
+
+// part is a range of the signatures of a job.
+type part[T any] struct {
+	job         *Job[T]
+	first, size int
+}
+
+// Add appends a job with a copy of checks, which may be empty.
+func (q *Queue[T]) Add(caller T, checks []protocols.SigCheck) {
+	q.checks = append(q.checks, checks...)
+	q.jobs = append(q.jobs, &Job[T]{Caller: caller, size: len(checks)})
+}
+
+// Empty reports whether all work has been taken.
+func (q *Queue[T]) Empty() bool { return len(q.jobs) == 0 }
+
+// Take removes the share of one of so many free workers.
+func (q *Queue[T]) Take(free int) Batch[T] {
+	waiting := len(q.checks)
+	if waiting > 0 && q.checks[0].Cofactored {
+		free = min(free, waiting/edverify.MinShare)
+	}
+	shares := max(1, free, (waiting+edverify.MaxBatch-1)/edverify.MaxBatch)
+	n := (waiting + shares - 1) / shares
+	b := Batch[T]{Checks: q.checks[:n:n]}
+	q.checks = q.checks[n:]
+	for len(q.jobs) > 0 && (n > 0 || q.jobs[0].size == 0) {
+		j := q.jobs[0]
+		size := min(n, j.size-j.taken)
+		b.parts = append(b.parts, part[T]{j, j.taken, size})
+		if n, j.taken = n-size, j.taken+size; j.taken == j.size {
+			q.jobs = q.jobs[1:]
+		}
+	}
+	if q.Empty() { // the checks refer to messages
+		*q = Queue[T]{}
+	}
+	return b
+}
+
+// Finish takes the ascending indexes of the invalid signatures in b.Checks, and returns the jobs that are now complete.
+// It needs the same mutual exclusion as the Queue.
+func (b Batch[T]) Finish(invalid []int) (complete []*Job[T]) {
+	offset := 0
+	for _, p := range b.parts {
+		j := p.job
+		for ; len(invalid) > 0 && invalid[0] < offset+p.size; invalid = invalid[1:] {
+			j.Invalid = append(j.Invalid, p.first+invalid[0]-offset)
+		}
+		if offset, j.finished = offset+p.size, j.finished+p.size; j.finished == j.size {
+			slices.Sort(j.Invalid)
+			complete = append(complete, j)
+		}
+	}
+	return complete
+}

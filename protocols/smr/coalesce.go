@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package smr
+
+import "github.com/edgebft/edgebft/protocols"
+
+// With blocks of one request, a reader never waits for a block to fill, but every request costs a state root and a
+// round of signatures. Coalescing keeps the first property without the cost: the requests that one batch executes form
+// one block. All replicas execute the same batches, so they agree on these blocks, and none spans a checkpoint.
+//
+// A coalesced block always fits one BLOCK message. A reader takes its length from that message, and the Merkle root in
+// the certificate authenticates it.
+
+// coalescer is an application whose readers may accept coalesced blocks. Readers of earlier releases do not. The answer
+// must depend only on the replicated state. Wrappers do not forward it, because gossip needs blocks of one size.
+type coalescer interface{ CoalescesBlocks() bool }
+
+// maxCoalesced bounds the requests of a coalesced block. Like pieceBytes, it must be the same on all replicas.
+const maxCoalesced = 64
+
+// coalesced is the block that is being executed.
+type coalesced struct {
+	tree            *peak
+	requests, bytes int
+}
+
+// makeRoom ends the coalesced block if r, which is executed next, does not fit. Duplicates are not part of blocks.
+func (x *Replica) makeRoom(r *protocols.Request, replayed bool) {
+	if x.coalesced.bytes+len(r.Op) > pieceBytes {
+		if _, _, duplicate := x.exec.Lookup(r.Key()); !duplicate {
+			x.endCoalesced(replayed)
+		}
+	}
+}
+
+// extendBlock adds the request that was just executed to its block, and certifies the block if it ends there.
+func (x *Replica) extendBlock(r *protocols.Request, replayed bool) {
+	x.copyDue()
+	if x.opt.Block != 1 {
+		x.blocks.add(r, x.exec.Executed())
+		if digest, end := x.exec.Block(); end {
+			x.certifyBlock(digest, x.opt.Block, replayed)
+		}
+		return
+	}
+	c, auth := &x.coalesced, x.env.Auth()
+	x.blocks.extend(r, x.exec.Executed(), c.requests == 0)
+	c.tree, c.requests, c.bytes = c.tree.grow(auth, r.Known(auth)), c.requests+1, c.bytes+len(r.Op)
+	app, ok := x.exec.Application().(coalescer)
+	coalesces := ok && app.CoalescesBlocks()
+	if coalesces {
+		x.certs.minSpan = 2 * maxCoalesced
+	}
+	if !coalesces || c.requests == maxCoalesced || x.exec.Ended() {
+		x.endCoalesced(replayed)
+	}
+}
+
+// endCoalesced certifies the coalesced block, unless it is empty.
+func (x *Replica) endCoalesced(replayed bool) {
+	if c := x.coalesced; c.requests > 0 {
+		x.coalesced = coalesced{}
+		x.blocks.finish()
+		x.certifyBlock(c.tree.root(x.env.Auth()), uint64(c.requests), replayed)
+	}
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package smr
+
+import (
+	"bytes"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Prechecked holds the results of the signature checks of a batch that were made before its execution, on the admission
+// cores. A nil *Prechecked holds no results.
+type Prechecked struct {
+	checks []protocols.SigCheck
+	bad    Bitset
+	next   int
+
+	// senders has the client of each check that Executor.Precheck collected.
+	senders []protocols.NodeID
+	forgers *forgers
+}
+
+// NewPrechecked collects the checks of a batch.
+func NewPrechecked(app protocols.Application, batch []protocols.Request) *Prechecked {
+	p := &Prechecked{}
+	for i := range batch {
+		p.checks = app.Checks(p.checks, batch[i].Op)
+	}
+	return p
+}
+
+// Precheck is NewPrechecked for the executor's application. It marks the checks of clients that have sent an invalid
+// signature as suspect, so that a client forces the bisection of batches only until its first forgery is found.
+func (x *Executor) Precheck(batch []protocols.Request) *Prechecked {
+	p := &Prechecked{forgers: &x.forgers}
+	for i := range batch {
+		client := batch[i].Client
+		p.checks = x.app.Checks(p.checks, batch[i].Op)
+		for len(p.senders) < len(p.checks) {
+			p.checks[len(p.senders)].Suspect = x.forgers.suspect(client)
+			p.senders = append(p.senders, client)
+		}
+	}
+	return p
+}
+
+// Checks returns the signatures to verify.
+func (p *Prechecked) Checks() []protocols.SigCheck { return p.checks }
+
+// Answer records which of the checks failed.
+func (p *Prechecked) Answer(bad []int) {
+	for _, i := range bad {
+		if p.bad.Add(i); i < len(p.senders) {
+			p.forgers.add(p.senders[i])
+		}
+	}
+}
+
+// learn records the answer to a check that was not announced.
+func (p *Prechecked) learn(c protocols.SigCheck, ok bool) {
+	c.Message, c.Signature = bytes.Clone(c.Message), bytes.Clone(c.Signature) // they may be scratch
+	if !ok {
+		p.bad.Add(len(p.checks))
+	}
+	p.checks = append(p.checks, c)
+}
+
+func (p *Prechecked) lookup(c protocols.SigCheck) (ok, found bool) {
+	if p == nil {
+		return false, false
+	}
+	// The application asks in the order in which it announced, so the answer is
+	// almost always the next one.
+	for range p.checks {
+		if p.next >= len(p.checks) {
+			p.next = 0
+		}
+		i := p.next
+		p.next++
+		q := &p.checks[i]
+		if q.Key == c.Key && q.Cofactored == c.Cofactored && bytes.Equal(q.Signature, c.Signature) && bytes.Equal(q.Message, c.Message) {
+			return !p.bad.Has(i), true
+		}
+	}
+	return false, false
+}
+
+// forgers counts, for each client that sent an invalid signature, how many of its next signatures are suspect. It is not
+// replicated, and affects only costs.
+type forgers map[protocols.NodeID]int
+
+const (
+	// probation spreads the cost of one bisection, at most that of some 30 single verifications, over so many signatures.
+	probation = 1024
+	// maxForgers bounds the table, which is emptied when it is full.
+	maxForgers = 1 << 14
+)
+
+func (f *forgers) add(client protocols.NodeID) {
+	if *f == nil || len(*f) >= maxForgers {
+		*f = make(forgers)
+	}
+	(*f)[client] = probation
+}
+
+// suspect reports whether the next signature of a client is suspect.
+func (f *forgers) suspect(client protocols.NodeID) bool {
+	left := (*f)[client]
+	if left == 1 {
+		delete(*f, client)
+	} else if left > 1 {
+		(*f)[client]--
+	}
+	return left > 0
+}

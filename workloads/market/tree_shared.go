@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+)
+
+// sharedTree is one Tree for all copies of a Template. Each copy executes its own transactions and encodes the rows that
+// changed. It reuses a root only if another copy started from the same root with byte-identical changes, so a copy that
+// diverges still gets its own root.
+//
+// The tree holds one version. Every other version holds its difference to a neighbour that is closer to that one.
+type sharedTree struct {
+	tree     *Tree
+	current  *treeVersion
+	versions map[Hash]*treeVersion
+	// steps are the remembered changes, oldest first, and bytes is their approximate size including the differences.
+	steps           []treeStep
+	bytes, maxBytes int
+}
+
+// sharedTreeBytes bounds the history. A copy that falls further behind builds its own tree.
+const sharedTreeBytes = 32 << 20
+
+type treeVersion struct {
+	root Hash
+	// Applying diff to the version toward gives this one. toward is nil for the current version and after eviction.
+	toward *treeVersion
+	diff   []leafNode      // a zero value removes the leaf
+	next   map[string]Hash // by encoded changes
+}
+
+type treeStep struct {
+	from    *treeVersion
+	changes string
+	bytes   int
+}
+
+func newSharedTree(tree *Tree) *sharedTree {
+	first := &treeVersion{root: tree.Root()}
+	return &sharedTree{tree: tree, current: first, versions: map[Hash]*treeVersion{first.root: first}, maxBytes: sharedTreeBytes}
+}
+
+// advance returns the root after some changes, or false if the version before them is no longer available.
+func (s *sharedTree) advance(before Hash, changes []byte) (Hash, bool) {
+	if len(changes) == 0 {
+		return before, true
+	}
+	if v := s.versions[before]; v != nil {
+		if root, known := v.next[string(changes)]; known {
+			return root, true
+		}
+	}
+	if !s.checkOut(before) {
+		return Hash{}, false
+	}
+	from, diff := s.current, hashChanges(changes)
+	s.tree.exchange(diff)
+	root := s.tree.Root()
+	if s.versions[root] == nil {
+		s.versions[root] = &treeVersion{root: root}
+	}
+	s.arrive(s.versions[root], diff)
+	if from.next == nil {
+		from.next = make(map[string]Hash)
+	}
+	step := treeStep{from, string(changes), len(changes) + 2*sha256.Size*cap(diff) + 512}
+	from.next[step.changes] = root
+	s.steps, s.bytes = append(s.steps, step), s.bytes+step.bytes
+	s.evict()
+	return root, true
+}
+
+// arrive notes that the tree now holds v, and that undo leads back.
+func (s *sharedTree) arrive(v *treeVersion, undo []leafNode) {
+	s.current.toward, s.current.diff = v, undo
+	s.current, v.toward, v.diff = v, nil, nil
+}
+
+// checkOut brings the tree to the version with this root, if that is possible.
+func (s *sharedTree) checkOut(root Hash) bool {
+	var path []*treeVersion
+	for v := s.versions[root]; v != s.current; v = v.toward {
+		if v == nil {
+			return false
+		}
+		path = append(path, v)
+	}
+	for _, v := range slices.Backward(path) {
+		s.tree.exchange(v.diff)
+		s.arrive(v, v.diff)
+	}
+	return true
+}
+
+// evict drops the oldest steps, and those of their versions from which no other step starts.
+func (s *sharedTree) evict() {
+	for s.bytes > s.maxBytes && len(s.steps) > 1 {
+		step := s.steps[0]
+		s.steps[0], s.steps, s.bytes = treeStep{}, s.steps[1:], s.bytes-step.bytes
+		to := s.versions[step.from.next[step.changes]]
+		delete(step.from.next, step.changes)
+		for _, v := range []*treeVersion{step.from, to} {
+			if v != nil && v != s.current && len(v.next) == 0 {
+				delete(s.versions, v.root)
+				v.toward, v.diff = nil, nil
+			}
+		}
+	}
+}
+
+// exchange applies a difference, and turns it into its inverse.
+func (t *Tree) exchange(diff []leafNode) {
+	for group := range slices.Chunk(diff, abreast) {
+		var paths [abreast]Hash
+		for i := range group {
+			paths[i] = group[i].path
+		}
+		t.mark(paths[:len(group)])
+		for i, l := range group {
+			group[i].value = Hash{}
+			if ref, _, _, _ := t.descend(&l.path); ref != 0 && t.leaves.at(ref>>1).path == l.path {
+				group[i].value = t.leaves.at(ref >> 1).value
+			}
+			if l.value == (Hash{}) {
+				t.remove(l.path)
+			} else {
+				t.put(l.path, l.value)
+			}
+		}
+	}
+	slices.Reverse(diff)
+}
+
+// appendChanges is flush for a state without its own tree. A deleted row is a zero byte and its path. Any other row is
+// the lengths of its key (1 byte) and value (2 bytes), followed by both.
+func (t *table[K, V]) appendChanges(dst []byte) []byte {
+	if len(t.gone)+len(t.dirty) == 0 {
+		return dst
+	}
+	c := codec{enc: true, b: dst}
+	for i := range t.gone {
+		c.b = append(append(c.b, 0), t.gone[i][:]...)
+	}
+	for i := range t.dirty {
+		head, r := len(c.b), t.dirty[i].row
+		c.b = append(c.b, 0, 0, 0, t.id)
+		t.key(&c, &t.dirty[i].key)
+		value := len(c.b)
+		t.val(&c, &r.val)
+		c.b[head] = byte(value - head - 3)
+		binary.BigEndian.PutUint16(c.b[head+1:], uint16(len(c.b)-value))
+		r.dirty, r.leaf = -1, 1 // any number marks it as part of the tree
+	}
+	clear(t.dirty)
+	t.dirty, t.gone = t.dirty[:0], t.gone[:0]
+	return c.b
+}
+
+func hashChanges(b []byte) (diff []leafNode) {
+	for len(b) > 0 {
+		if b[0] == 0 {
+			diff, b = append(diff, leafNode{path: Hash(b[1:])}), b[1+sha256.Size:]
+			continue
+		}
+		value := 3 + int(b[0])
+		end := value + int(binary.BigEndian.Uint16(b[1:]))
+		diff, b = append(diff, leafNode{sha256.Sum256(b[3:value]), sha256.Sum256(b[value:end])}), b[end:]
+	}
+	return diff
+}
+
+// sharedRoot brings s.root up to date. If it cannot, the state stops sharing.
+func (s *State) sharedRoot() (ok bool) {
+	s.buf = s.buf[:0]
+	for _, t := range s.tables {
+		s.buf = t.appendChanges(s.buf)
+	}
+	if s.root, ok = s.shared.advance(s.root, s.buf); !ok {
+		s.unshare()
+	}
+	return ok
+}
+
+// currentTree returns the tree of the current state. It is valid until any copy of the same template is used.
+func (s *State) currentTree() *Tree {
+	if s.shared != nil && s.sharedRoot() {
+		if s.shared.checkOut(s.root) {
+			return s.shared.tree
+		}
+		s.unshare()
+	}
+	s.flush()
+	return s.tree
+}
+
+// unshare gives a state without pending changes an empty tree, which the next flush fills.
+func (s *State) unshare() {
+	s.shared, s.tree = nil, NewTree()
+	for _, t := range s.tables {
+		t.markAll()
+	}
+}
+
+func (t *table[K, V]) markAll() {
+	for k, r := range t.rows { //lint:allow determinism the tree does not depend on the order of insertion
+		r.leaf = 0
+		t.mark(k, r)
+	}
+}
