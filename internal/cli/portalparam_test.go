@@ -61,7 +61,7 @@ func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
 		t.Helper()
 		return run(code, fmt.Sprintf("portal param %s --height %d --key shop/keys/%s.key --portal %s", change, from, name, lines.Text()))
 	}
-	require.Contains(t, param(exit.Usage, "tier 2", 1<<40, "administrator-0"), "cluster upgrade --rules 4")
+	require.Contains(t, param(exit.Usage, "tier 2", 1<<40, "administrator-0"), "cluster upgrade --rules 5")
 
 	const upgrade = "cluster upgrade shop/cluster --rules 4"
 	run(exit.Usage, upgrade)
