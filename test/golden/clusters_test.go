@@ -82,7 +82,8 @@ func goOn(t *testing.T, archive string, want recorded) {
 	whole(t, c)
 	require.Equal(t, want.Root, state.root(want.RootAt), "the state at height %d is another one than the old program had", want.Height)
 
-	height, state = ask(t, c, load(t, c, height))
+	// A request that was in flight when the load ended, such as a clock tick, may still be executed.
+	height, state = askAllowing(t, c, load(t, c, height), uint64(c.Resolved().Clients)+1)
 
 	down(t, c)
 	up(t, c, program)
@@ -223,6 +224,11 @@ const life = 250 * time.Millisecond
 // ask has operations executed that change nothing, the first right behind height, until every
 // replica has said a root. It returns the height and the state then.
 func ask(t *testing.T, c *deploy.Cluster, height uint64) (uint64, *state) {
+	return askAllowing(t, c, height, 0)
+}
+
+// askAllowing is ask where up to inFlight earlier requests may be executed meanwhile.
+func askAllowing(t *testing.T, c *deploy.Cluster, height, inFlight uint64) (uint64, *state) {
 	x, err := node.NewSystem(c.Cluster, c.Resolved())
 	require.NoError(t, err)
 	n, err := node.LoadNode(filepath.Join(c.Path(deploy.ClientsName(0)), node.NodeFile))
@@ -275,7 +281,9 @@ func ask(t *testing.T, c *deploy.Cluster, height uint64) (uint64, *state) {
 			known = known && st.Said.RootAt > begun
 		}
 	}
-	require.Equal(t, height, together(t, c, height))
+	reached := together(t, c, height)
+	require.LessOrEqual(t, reached, height+inFlight)
+	height = reached
 	for _, st := range status(t, c) {
 		if s.said == "" {
 			s.said = st.Said.Root
