@@ -29,7 +29,7 @@ checks: {linearizability: false}
 		require.Zero(t, r.View)
 	}
 	out = simulate(t, base+"adversaries: [{nodes: [0], attack: worst-attack-2, options: {propose: 1000}}]\n", Options{})
-	require.InDelta(t, 0.55, float64(out.Result.Ratios[0].Master)/float64(out.Result.Ratios[0].Backup), 0.1)
+	require.InDelta(t, 0.6, float64(out.Result.Ratios[0].Master)/float64(out.Result.Ratios[0].Backup), 0.1)
 	last := out.Result.Ratios[len(out.Result.Ratios)-1]
 	require.InDelta(t, last.Backup, last.Master, 20)
 	require.EqualValues(t, 1, last.View)

@@ -119,7 +119,7 @@ func TestWarningsNameTheOption(t *testing.T) {
 func TestBottleneckNamesTheResource(t *testing.T) {
 	for resource, text := range map[string]string{
 		"uplink": "topology: lan-25mbit, clients: 64, workload: {request_bytes: 4kB}",
-		"cpu":    "costs: pi4, cores: 2, clients: 1024, workload: {app: channels}",
+		"cpu":    "costs: pi4, cores: 1, clients: 1024, workload: {app: channels}",
 		"disk":   "costs: pi4, clients: 4",
 	} {
 		v := simulate(t, "{protocol: pbft, window: {warmup: 200ms, measure: 300ms}, "+text+"}", Options{}).Result.Validity
