@@ -90,7 +90,7 @@ func (p *Prechecked) lookup(c protocols.SigCheck) (ok, found bool) {
 type forgers map[protocols.NodeID]int
 
 const (
-	// probation spreads the cost of one bisection, at most that of some 30 single verifications, over so many signatures.
+	// probation is the number of signatures verified singly after a forgery. It limits how often a client forces a bisection.
 	probation = 1024
 	// maxForgers bounds the table, which is emptied when it is full.
 	maxForgers = 1 << 14

@@ -44,7 +44,7 @@ func newSharedTree(tree *Tree) *sharedTree {
 	return &sharedTree{tree: tree, current: first, versions: map[Hash]*treeVersion{first.root: first}, maxBytes: sharedTreeBytes}
 }
 
-// advance returns the root after some changes, or false if the version before them is no longer available.
+// advance applies encoded changes to a version and returns the new root, or false if that version has been evicted.
 func (s *sharedTree) advance(before Hash, changes []byte) (Hash, bool) {
 	if len(changes) == 0 {
 		return before, true
