@@ -152,7 +152,7 @@ func TestValidatorsComeAndGo(t *testing.T) {
 			}
 			plan, _, err := w.Step(nil, nil, -1)
 			require.NoError(t, err)
-			plan.Version, plan.Settings = epoch.Newest, []epoch.Setting{{Name: epoch.AppSetting(node.RulesSetting), Value: 5}}
+			plan.Version, plan.Settings = epoch.MaxVersion(), []epoch.Setting{{Name: epoch.AppSetting(node.RulesSetting), Value: 5}}
 			w.change(plan)
 			here.timePasses(400)
 			balance := 50_000 + enough()

@@ -101,9 +101,9 @@ func comeAndGo(t *testing.T, protocol string) {
 	}
 	raise, _, err := c.Step(nil, nil, -1)
 	require.NoError(t, err)
-	raise.Version = epoch.Newest
+	raise.Version = epoch.MaxVersion()
 	require.NoError(t, c.Change(t.Context(), raise, slog.New(slog.DiscardHandler), nil))
-	require.EqualValues(t, epoch.Newest, c.Record().Version)
+	require.EqualValues(t, epoch.MaxVersion(), c.Record().Version)
 	l.reach(t, l.acked.Load()+100)
 
 	c.turn(t, program, 0, 4, 5, 6)

@@ -67,9 +67,9 @@ func (c *Cluster) Rules() int {
 func (c *Cluster) MayRaise(rules int) error {
 	switch {
 	case c.Genesis() == nil:
-		return exit.Errorf(exit.Usage, "--rules requires a marketplace with a genesis file; the application of %s is derived from its scenario", c.Dir)
-	case rules > market.LatestRules:
-		return exit.Errorf(exit.Usage, "this release supports ledger rules up to version %d, not %d", market.LatestRules, rules)
+		return exit.Errorf(exit.Usage, "--rules requires a marketplace with a genesis file; the application of %s is derived from its scenario and keeps its rules: omit --rules, or create a new cluster", c.Dir)
+	case rules > int(market.MaxRules()):
+		return exit.Errorf(exit.Usage, "this release supports ledger rules up to version %d, not %d", market.MaxRules(), rules)
 	case rules < c.Rules():
 		return exit.Errorf(exit.Usage, "the ledger uses version %d of the rules and cannot be downgraded to %d", c.Rules(), rules)
 	}

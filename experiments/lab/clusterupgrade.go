@@ -43,8 +43,11 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		}
 	}
 	r, raises := c.Record(), o.Rules != 0 && o.Rules > c.Rules()
-	if r.Version >= epoch.Newest && !raises {
+	if r.Version >= epoch.MaxVersion() && !raises {
 		fmt.Fprintf(w.Out, "%s is at version %d, the newest that this release supports\n", o.Dir, r.Version)
+		if o.Rules != 0 {
+			fmt.Fprintf(w.Out, "the ledger already uses version %d of the rules\n", c.Rules())
+		}
 		return nil
 	}
 	if why := c.MayChange(); why != nil {
@@ -55,7 +58,7 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
-	plan.Version = epoch.Newest
+	plan.Version = epoch.MaxVersion()
 	before := 0
 	if raises {
 		before = c.Rules()

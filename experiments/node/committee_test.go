@@ -14,5 +14,5 @@ import (
 // Whoever adds rules adds a version for them. Otherwise replicas of two releases would say that they are ready, and execute differently.
 func TestRulesComeWithAVersion(t *testing.T) {
 	require.Equal(t, []int64{3, 4}, []int64{rulesOf(epoch.Seated), rulesOf(epoch.Extended)})
-	require.EqualValues(t, market.LatestRules, rulesOf(epoch.Newest))
+	require.EqualValues(t, market.MaxRules(), rulesOf(epoch.MaxVersion()))
 }

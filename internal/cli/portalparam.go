@@ -108,7 +108,7 @@ func mayAdminister(cmd *cobra.Command, portal *client.Client, account uint64, ch
 	case !slices.Contains(self.Roles, "admin"):
 		return usageError{fmt.Errorf("--key: account %d is not an administrator", account)}
 	case rules < change.Key.Since():
-		return usageError{fmt.Errorf("this ledger's rules do not support %s; raise them with edgebft cluster upgrade --rules %d", change.Key, market.LatestRules)}
+		return usageError{fmt.Errorf("this ledger's rules do not support %s; raise them with edgebft cluster upgrade --rules %d", change.Key, market.MaxRules())}
 	case change.EffectiveAt <= status.Applied+1:
 		return usageError{fmt.Errorf("--height: the ledger has applied %d operations; choose a later height that leaves time to collect all signatures", status.Applied)}
 	}

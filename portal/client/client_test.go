@@ -32,7 +32,7 @@ func seedOf(account uint64) [32]byte { return [32]byte{byte(account), 0xC1} }
 // begin returns a client of a portal with a cluster behind it. Between them stands whatever around adds.
 func begin(t *testing.T, around func(http.Handler) http.Handler) (*Client, *portaltest.Cluster) {
 	scheme := auth.RealApp()
-	g := &market.Genesis{Chain: 7, Rules: market.LatestRules, F: 1, Replicas: []uint64{11, 12, 13, 14}, AdminQuorum: 1}
+	g := &market.Genesis{Chain: 7, Rules: market.MaxRules(), F: 1, Replicas: []uint64{11, 12, 13, 14}, AdminQuorum: 1}
 	for _, id := range []uint64{1, 2, 11, 12, 13, 14} {
 		g.Accounts = append(g.Accounts, market.GenesisAccount{ID: id, Key: scheme.Public(seedOf(id)), Balance: 1000})
 	}

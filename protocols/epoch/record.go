@@ -33,9 +33,16 @@ const (
 	Extended = 3
 	// Cofactored adds nothing to this package either. Members that support it know version 5 of the marketplace's rules.
 	Cofactored = 4
-	// Newest is the newest version that this release speaks.
-	Newest = Cofactored
+	maxVersion = Cofactored
+
+	// Newest is the highest version in release acca9340.
+	//
+	// Deprecated: A released constant keeps its value. Use MaxVersion.
+	Newest = Extended
 )
+
+// MaxVersion returns the highest cluster version that this release supports.
+func MaxVersion() uint32 { return maxVersion }
 
 // MaxAdministrators bounds the administrators of a record.
 const MaxAdministrators = 64

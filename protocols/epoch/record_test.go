@@ -51,7 +51,7 @@ func (c *court) approve(x *Change) {
 
 func (c *court) ready(r *Record, id protocols.NodeID) Ready {
 	a := c.auth(id)
-	v := Ready{Record: r.Digest(a), Member: id, Newest: Newest}
+	v := Ready{Record: r.Digest(a), Member: id, Newest: maxVersion}
 	v.Signature = a.Sign(TagReady, v.digest(a))
 	return v
 }
@@ -78,7 +78,7 @@ func TestJudge(t *testing.T) {
 		{name: "approved for another record", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Record.Members[0].Address = "elsewhere" }, refuse: "the signature of administrator 0 is not good"},
 		{name: "too few are ready", plan: replace(0, 4), ready: []protocols.NodeID{1, 2}, refuse: "2 of 4 members are ready for it, and 3 have to be"},
 		{name: "one says so twice", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 2}, refuse: "the word of member 2"},
-		{name: "ready for another version", plan: Plan{F: -1, Lead: protocols.Nobody, Version: Newest + 1}, ready: []protocols.NodeID{0, 1, 2, 3}, refuse: "0 of 4 members are ready"},
+		{name: "ready for another version", plan: Plan{F: -1, Lead: protocols.Nobody, Version: maxVersion + 1}, ready: []protocols.NodeID{0, 1, 2, 3}, refuse: "0 of 4 members are ready"},
 		{name: "too many leave at once", plan: Plan{F: -1, Lead: protocols.Nobody, Remove: []protocols.NodeID{0, 1}, Add: []Member{{ID: 4}, {ID: 5}}}, ready: []protocols.NodeID{2, 3, 4}, refuse: "2 members stay with their keys, and 3 have to"},
 		{name: "a number that was given", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Record.Next = 9; c.approve(x) }, refuse: "new members have numbers from 4 on"},
 		{name: "too few for f", plan: Plan{F: 2, Lead: protocols.Nobody, Add: []Member{{ID: 4}}}, ready: []protocols.NodeID{0, 1, 2, 3, 4}, refuse: "5 members are too few for f = 2"},

@@ -155,10 +155,10 @@ func TestSideLanes(t *testing.T) {
 // A program that lacks the version of an epoch starts no replica there.
 func TestANewerVersionIsNotExecuted(t *testing.T) {
 	c := newCourt(4, 1)
-	for version := uint32(1); version <= Newest+1; version++ {
+	for version := uint32(1); version <= maxVersion+1; version++ {
 		next := c.change(t, c.founding, Plan{F: -1, Lead: protocols.Nobody, Version: version}).Record
 		x := restarted(t, c, protocols.Record{Path: Path, Message: &Chain{Links: []Link{c.end(c.founding, &next, 0, 1, 2)}}})
-		require.Equal(t, version <= Newest, x.inner != nil, "version %d", version)
+		require.Equal(t, version <= maxVersion, x.inner != nil, "version %d", version)
 	}
 }
 
@@ -173,11 +173,11 @@ func (a answered) Complete(c protocols.Completion) { *a.result = c.Result }
 // The operator raises no version that a member says it lacks, though the others would be enough: that member would stop.
 func TestNoMemberIsLeftBehind(t *testing.T) {
 	c := newCourt(4, 1)
-	next := c.change(t, c.founding, Plan{F: -1, Lead: protocols.Nobody, Version: Newest}).Record
+	next := c.change(t, c.founding, Plan{F: -1, Lead: protocols.Nobody, Version: maxVersion}).Record
 	var result []byte
 	host := answered{bench{court: c}, &result}
 	o := &Operator{Client: &Client{env: &finisher{Env: host}, own: host, record: c.founding}, busy: true, draft: &Draft{Record: next}, sum: next.Digest(c.auth(0))}
-	old := Ready{Record: o.sum, Member: 2, Newest: Newest - 1}
+	old := Ready{Record: o.sum, Member: 2, Newest: maxVersion - 1}
 	old.Signature = c.auth(2).Sign(TagReady, old.digest(c.auth(2)))
 	o.onReady(2, &old)
 	require.ErrorContains(t, Verdict(result), "member 2 runs a release that supports cluster versions up to 3, not 4")

@@ -48,7 +48,7 @@ func (x *system) known() []Link {
 }
 
 // newest is the newest version that the nodes of this process speak.
-func (x *system) newest() uint32 { return cmp.Or(x.opt.Newest, Newest) }
+func (x *system) newest() uint32 { return cmp.Or(x.opt.Newest, maxVersion) }
 
 // enters tells who wants to know of an epoch.
 func (x *system) enters(r *Record, links []Link) {

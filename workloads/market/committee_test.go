@@ -144,9 +144,9 @@ func TestRulesAreRaised(t *testing.T) {
 		for i := range 2000 {
 			if i == 700 {
 				raise := committeeOf(1, 1, 0, 1, 2, 3)
-				raise.Rules = LatestRules
+				raise.Rules = maxRules
 				c.seat(raise)
-				require.EqualValues(t, LatestRules, c.s.rules())
+				require.EqualValues(t, maxRules, c.s.rules())
 			}
 			c.last = c.s.Apply(c.next(), c.verify)
 			require.NoError(t, Check(c.s), "seed %d, transaction %d", seed, i)

@@ -14,7 +14,7 @@ import (
 // FuzzDecodeTx: what decodes encodes back to the same bytes, and nothing panics a
 // replica, whatever the verifier says.
 func FuzzDecodeTx(f *testing.F) {
-	c := newChance(ruled{f, LatestRules}, 1)
+	c := newChance(ruled{f, maxRules}, 1)
 	seen := make(map[byte]bool)
 	for range 10_000 { // one good transaction of each kind
 		op := c.next()
@@ -25,7 +25,7 @@ func FuzzDecodeTx(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, op []byte) {
 		x, p, err := DecodeTx(op)
-		s, nerr := New(chanceGenesis(LatestRules))
+		s, nerr := New(chanceGenesis(maxRules))
 		require.NoError(t, nerr)
 		if bytes.HasPrefix(op, []byte(domainRead)) {
 			require.Error(t, err)
@@ -60,7 +60,7 @@ func FuzzDecodeTx(f *testing.F) {
 
 // FuzzRestore: no snapshot panics a replica, and one that is taken is sound.
 func FuzzRestore(f *testing.F) {
-	c := newChance(ruled{f, LatestRules}, 2)
+	c := newChance(ruled{f, maxRules}, 2)
 	for range 300 {
 		c.s.Apply(c.next(), c.verify)
 	}
@@ -69,7 +69,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(snap.Bytes())
 	f.Add(snap.Bytes()[:100])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s, err := New(chanceGenesis(LatestRules))
+		s, err := New(chanceGenesis(maxRules))
 		require.NoError(t, err)
 		if s.Restore(bytes.NewReader(b)) == nil {
 			require.NoError(t, Check(s))

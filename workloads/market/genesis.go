@@ -19,7 +19,7 @@ type Genesis struct {
 	Chain uint32
 	// Successors are the chain ids that the ledger got since, each when it was restored from a backup. The last one counts.
 	Successors []uint32
-	// Rules is the version of the rules that the ledger goes by, 1 to LatestRules; 0 means 1.
+	// Rules is the version of the rules that the ledger goes by, 1 to MaxRules; 0 means 1.
 	Rules uint8
 	// Cofactored applies the signature rule of version 5 under earlier rules. It is meant for generated workloads. Roots
 	// and snapshots do not cover it, so it must be the same on all replicas and never change.
@@ -273,8 +273,8 @@ func (g *Genesis) place(s *State) error {
 		s.pots.put(p, 0)
 	}
 	s.pay(Kitty, g.Kitty)
-	if g.Rules > LatestRules {
-		return fmt.Errorf("genesis: unsupported rules version %d; must be 1 to %d", g.Rules, LatestRules)
+	if g.Rules > maxRules {
+		return fmt.Errorf("genesis: unsupported rules version %d; must be 1 to %d", g.Rules, maxRules)
 	}
 	if g.Rules > 1 { // a ledger of version 1 has no such row
 		s.params.put(paramKey{RulesVersion, 0}, uint64(g.Rules))

@@ -109,7 +109,7 @@ func rulesOf(t testing.TB) uint8 {
 
 // underEach runs a test under every version of the rules.
 func underEach(t *testing.T, test func(t testing.TB)) {
-	for rules := range uint8(LatestRules) {
+	for rules := range uint8(maxRules) {
 		t.Run(fmt.Sprint("rules ", rules+1), func(t *testing.T) { test(ruled{t, rules + 1}) })
 	}
 }

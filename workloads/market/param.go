@@ -96,8 +96,15 @@ const (
 	lastParam = SlotWh
 )
 
-// LatestRules is the greatest version of the rules that there is.
-const LatestRules = 5
+const maxRules = 5
+
+// MaxRules returns the highest version of the rules that this release supports.
+func MaxRules() uint8 { return maxRules }
+
+// LatestRules is the highest version of the rules in release acca9340.
+//
+// Deprecated: A released constant keeps its value. Use MaxRules.
+const LatestRules = 4
 
 type paramRow struct {
 	key           Param
@@ -153,7 +160,7 @@ var paramTable = []paramRow{
 	{EVDispute, "ev_dispute_ms", day, 0, math.MaxUint64},
 	{QueryLimit, "query_limit", 500, 1, 500},
 	{QMode, "q_mode", 0, 0, 1},
-	{RulesVersion, "rules_version", 1, 1, LatestRules},
+	{RulesVersion, "rules_version", 1, 1, maxRules},
 	{ReadingsKept, "readings_kept", 60, 0, maxReadings},
 	{AuctionMS, "auction_ms", 7 * day, 1, math.MaxUint64},
 	{RekeyMS, "rekey_ms", 7 * day, 1, math.MaxUint64},

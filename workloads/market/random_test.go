@@ -41,7 +41,7 @@ func TestRandomTransactions(t *testing.T) {
 		for seed := range uint64((*randomTxs + leg - 1) / leg) {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				version := uint8(min(1+seed%(LatestRules+2), LatestRules)) // half of the worlds have all tiers
+				version := uint8(min(1+seed%(maxRules+2), maxRules)) // half of the worlds have all tiers
 				if *randomRules != 0 {
 					version = uint8(*randomRules)
 				}
@@ -94,7 +94,7 @@ func TestRandomTransactions(t *testing.T) {
 	if *randomTxs < 50_000 || t.Failed() {
 		return
 	}
-	for _, typ := range typesOf(cmp.Or(uint64(*randomRules), LatestRules)) {
+	for _, typ := range typesOf(cmp.Or(uint64(*randomRules), maxRules)) {
 		require.NotZero(t, done[typ], "%s never succeeded", typ)
 		require.NotZero(t, refused[typ], "%s was never refused", typ)
 	}
@@ -106,7 +106,7 @@ func TestRandomTransactions(t *testing.T) {
 // restored snapshot goes on like the original.
 func TestRollback(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		version := rapid.Uint8Range(1, LatestRules).Draw(rt, "rules")
+		version := rapid.Uint8Range(1, maxRules).Draw(rt, "rules")
 		c := newChance(ruled{t, version}, rapid.Uint64().Draw(rt, "seed"))
 		roots := map[uint64]protocols.Digest{0: c.s.Root()}
 		compare := func() {
@@ -206,7 +206,7 @@ func indices(s *State) map[string]any {
 // by restoring a snapshot.
 func TestIndexFollows(t *testing.T) {
 	for seed := range testenv.Size[uint64](4, 20) {
-		version := uint8(1 + seed%LatestRules)
+		version := uint8(1 + seed%maxRules)
 		c := newChance(ruled{t, version}, 100+seed)
 		for range 5 {
 			for range 200 {
@@ -291,7 +291,7 @@ func TestJournalIsBounded(t *testing.T) {
 // TestSplitting: how often the root is asked for, and when versions are released,
 // leaves no trace.
 func TestSplitting(t *testing.T) {
-	c := newChance(ruled{t, LatestRules}, 11)
+	c := newChance(ruled{t, maxRules}, 11)
 	var log [][]byte
 	for range 1500 {
 		op := c.next()
@@ -299,7 +299,7 @@ func TestSplitting(t *testing.T) {
 		c.s.Apply(op, c.verify)
 	}
 	for _, batch := range []int{1, 7, 256} {
-		s, err := New(chanceGenesis(LatestRules))
+		s, err := New(chanceGenesis(maxRules))
 		require.NoError(t, err)
 		for i, op := range log {
 			s.Apply(op, c.verify)

@@ -17,7 +17,7 @@ func TestTemplateCopiesAreIndependent(t *testing.T) {
 		require.NoError(t, s.Snapshot(&b))
 		return b.Bytes()
 	}
-	for version := uint8(1); version <= LatestRules; version++ {
+	for version := uint8(1); version <= maxRules; version++ {
 		template, err := NewTemplate(chanceGenesis(version))
 		require.NoError(t, err)
 		for seed := range uint64(3) {

@@ -41,7 +41,7 @@ func seedOf(account uint64) [32]byte { return [32]byte{byte(account), 0xC1} }
 
 func openOffice(t *testing.T) *office {
 	scheme := auth.RealApp()
-	g := &market.Genesis{Chain: 7, Rules: market.LatestRules, F: 1, Replicas: []uint64{11, 12, 13, 14}, FirstAccount: 100}
+	g := &market.Genesis{Chain: 7, Rules: market.MaxRules(), F: 1, Replicas: []uint64{11, 12, 13, 14}, FirstAccount: 100}
 	for _, id := range []uint64{1, 2, 3, 11, 12, 13, 14} {
 		a := market.GenesisAccount{ID: id, Key: scheme.Public(seedOf(id)), Balance: 3000}
 		if id == 1 || id == 3 {

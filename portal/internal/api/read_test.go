@@ -54,7 +54,7 @@ func everyStory(t *testing.T, scheme protocols.AppScheme) (list []stories.Story)
 	all, err := stories.All(scheme)
 	require.NoError(t, err)
 	for _, st := range all {
-		versions := []uint8{1, market.LatestRules}
+		versions := []uint8{1, market.MaxRules()}
 		if uint64(st.Genesis.Rules) >= market.Tier.Since() {
 			versions = versions[1:]
 		}

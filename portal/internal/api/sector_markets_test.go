@@ -19,7 +19,7 @@ import (
 func withStation(t *testing.T, edit func(*market.Genesis)) (*bench, market.ID) {
 	scheme := auth.RealApp()
 	g := genesis(scheme)
-	g.Rules = market.LatestRules
+	g.Rules = market.MaxRules()
 	g.Devices = []market.GenesisDevice{{Key: market.Key{1}, Model: market.ID{0x4D}, Owner: owner, CheckedIn: true}}
 	g.Accounts = append(g.Accounts, market.GenesisAccount{ID: 6, Key: scheme.Public(seedOf(6)), Roles: market.MarketOp})
 	if edit != nil {

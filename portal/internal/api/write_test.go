@@ -105,7 +105,7 @@ func must(t *testing.T, text string) (o object) {
 func TestAfterAnAbsence(t *testing.T) {
 	scheme := auth.ModelledApp(1)
 	g := genesis(scheme)
-	g.Rules = market.LatestRules
+	g.Rules = market.MaxRules()
 	g.Devices = []market.GenesisDevice{{Key: market.Key{9}, Model: market.ID{0x4D}, Owner: owner}}
 	for i := range g.Accounts {
 		if g.Accounts[i].ID == buyer {

@@ -68,7 +68,7 @@ func open(t *testing.T, edit []func(*Config)) *shop {
 	t.Helper()
 	plug := scheme.Public(seedOf(0))
 	g := &market.Genesis{
-		Chain: chain, Rules: market.LatestRules, F: 1, Replicas: []uint64{11, 12, 13, 14}, AdminQuorum: 1,
+		Chain: chain, Rules: market.MaxRules(), F: 1, Replicas: []uint64{11, 12, 13, 14}, AdminQuorum: 1,
 		Models:  []market.GenesisModel{{ID: market.ID{1}, Model: market.Model{OEM: maker}}},
 		Devices: []market.GenesisDevice{{Key: plug, Model: market.ID{1}, Owner: owner}},
 	}

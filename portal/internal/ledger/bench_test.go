@@ -19,7 +19,7 @@ import (
 func BenchmarkLoad(b *testing.B) {
 	const accounts, transfers = 10_000, 1_000_000
 	scheme := auth.ModelledApp(1)
-	g := &market.Genesis{Chain: 1, Rules: market.LatestRules, Replicas: []uint64{1}, AdminQuorum: 1}
+	g := &market.Genesis{Chain: 1, Rules: market.MaxRules(), Replicas: []uint64{1}, AdminQuorum: 1}
 	for i := range uint64(accounts) {
 		seed := [32]byte{byte(i), byte(i >> 8), 1}
 		g.Accounts = append(g.Accounts, market.GenesisAccount{ID: i + 1, Key: scheme.Public(seed), Balance: 1_000_000})

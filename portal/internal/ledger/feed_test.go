@@ -18,7 +18,7 @@ import (
 func neighbourhood(t testing.TB, traders uint64) (l *Ledger, tick []byte) {
 	scheme := auth.ModelledApp(1)
 	seed := func(account uint64) [32]byte { return [32]byte{byte(account), byte(account >> 8)} }
-	g := &market.Genesis{Chain: 9, Replicas: []uint64{1}, Rules: market.LatestRules}
+	g := &market.Genesis{Chain: 9, Replicas: []uint64{1}, Rules: market.MaxRules()}
 	for id := uint64(1); id <= traders+2; id++ {
 		g.Accounts = append(g.Accounts, market.GenesisAccount{ID: id, Key: scheme.Public(seed(id)), Balance: 1000, Roles: market.MarketOp})
 	}

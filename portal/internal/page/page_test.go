@@ -65,7 +65,7 @@ func seedOf(account uint64) [32]byte { return [32]byte{byte(account), 0xA1} }
 func open(t *testing.T) *fair {
 	t.Helper()
 	scheme := auth.RealApp()
-	g := &market.Genesis{Chain: 7, F: 1, Replicas: []uint64{11, 12, 13, 14}, AdminQuorum: 1, FirstAccount: 100, Rules: market.LatestRules}
+	g := &market.Genesis{Chain: 7, F: 1, Replicas: []uint64{11, 12, 13, 14}, AdminQuorum: 1, FirstAccount: 100, Rules: market.MaxRules()}
 	for _, id := range []uint64{1, maker, owner, buyer, rival, 11, 12, 13, 14} {
 		a := market.GenesisAccount{ID: id, Key: scheme.Public(seedOf(id)), Balance: 12_000}
 		switch id {

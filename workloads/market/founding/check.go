@@ -26,8 +26,8 @@ func (f *File) checkValidators() error {
 	if f.Chain == 0 {
 		return f.errorf("", "chain is missing; it is a random number from 1 to 4294967295 that no other ledger has")
 	}
-	if f.Rules > market.LatestRules {
-		return f.errorf("rules", "this release supports ledger rules up to version %d, not %d; upgrade to a later release", market.LatestRules, f.Rules)
+	if f.Rules > int64(market.MaxRules()) {
+		return f.errorf("rules", "this release supports ledger rules up to version %d, not %d; upgrade to a later release", market.MaxRules(), f.Rules)
 	}
 	if n := len(f.Validators); n < 3*f.F+1 {
 		return f.errorf("validators", "%d validators tolerate %d faulty ones; f = %d needs %d", n, max((n-1)/3, 0), f.F, 3*f.F+1)

@@ -173,7 +173,7 @@ func (f *File) Data() []byte { return f.data }
 func (f *File) Encode() ([]byte, error) {
 	f.Schema = 1
 	if f.Rules == 0 {
-		f.Rules = market.LatestRules
+		f.Rules = int64(market.MaxRules())
 	}
 	if err := f.Check(); err != nil {
 		return nil, err

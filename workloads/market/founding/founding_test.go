@@ -51,7 +51,7 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 	s, err := market.New(back.Genesis())
 	require.NoError(t, err)
 	require.Equal(t, back.Root, Key(s.Root()))
-	require.EqualValues(t, market.LatestRules, back.Genesis().Rules, "a new ledger begins with the latest rules")
+	require.EqualValues(t, market.MaxRules(), back.Genesis().Rules, "a new ledger begins with the latest rules")
 	var a market.Account
 	answer, err := market.DecodeAnswer(s.Query(market.NewQuery(market.QueryAccount, uint64(8))))
 	require.NoError(t, err)
