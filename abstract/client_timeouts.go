@@ -24,6 +24,8 @@ const (
 	// A correct fast instance serves at least requestsPerDelta queued requests in delta, or answers within explainedTrips
 	// round trips.
 	requestsPerDelta, explainedTrips = 8, 64
+	// A link carries at least one TCP segment per round trip. Transmission explains at most maxTransmissionTrips of them.
+	bytesPerTrip, maxTransmissionTrips = 1460, 128
 
 	timerResend uint32 = 0x4111
 	timerPanic  uint32 = 0x4112
@@ -123,8 +125,12 @@ func (c *Client) measure(position uint64) {
 // explained returns the latency that the network and a queue of so many requests account for. Without this bound one
 // Byzantine replica could slow a fast instance down step by step, and the timeouts would follow.
 func (c *Client) explained(queued uint64) time.Duration {
-	size := uint64(1 + len(c.current.Op)/bytesPerTimeout)
-	return c.delta/requestsPerDelta*time.Duration(min(queued*size, crowdMax)) + explainedTrips*c.latencies.lastTrip
+	size, trip := uint64(1+len(c.current.Op)/bytesPerTimeout), c.latencies.lastTrip
+	trips := uint64(explainedTrips)
+	if trip > 2*c.delta { // delta is too short for this network, so it does not cover the transmission of the queue
+		trips += min(queued*uint64(len(c.current.Op)/bytesPerTrip), maxTransmissionTrips)
+	}
+	return c.delta/requestsPerDelta*time.Duration(min(queued*size, crowdMax)) + time.Duration(trips)*trip
 }
 
 // timeouts returns after how long a call is repeated, and after how long the client panics.
