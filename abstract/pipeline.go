@@ -14,11 +14,11 @@ import (
 const noteAppended = "appended"
 
 const (
-	// A batch is verified in at least minChunks parts of at most maxChunk signatures, so that it uses several cores.
-	minChunks, maxChunk = 4, 16
+	// maxChunk bounds the signatures of one Env.Check. The host divides them among its cores.
+	maxChunk = 128
 	// maxVerifying bounds the signatures that the host has been asked to verify. Admission uses the same cores, and
 	// would otherwise wait behind a long queue.
-	maxVerifying = 128
+	maxVerifying = 384
 	// maxPending is the number of unexecuted requests at which further requests of clients wait in the queue. It keeps
 	// the abort history short, and the work that Stop has to finish.
 	maxPending = 256
@@ -90,7 +90,7 @@ func (x *Replica) verifyAhead() {
 		}
 		checks := b.verdicts.Checks()
 		for b.asked < len(checks) && p.verifying < maxVerifying {
-			size := min((len(checks)+minChunks-1)/minChunks, maxChunk, len(checks)-b.asked)
+			size := min(maxChunk, len(checks)-b.asked)
 			p.lastID++
 			p.chunks[p.lastID] = chunk{b, b.asked, size}
 			x.env.Check(p.lastID, checks[b.asked:b.asked+size])

@@ -48,9 +48,9 @@ func TestQuorumWaitsLongerForLargeRequests(t *testing.T) {
 func TestChainKeepsUpWithPBFTOnSignedTransactions(t *testing.T) {
 	testenv.Campaign(t)
 	const text = `{protocol: %s, topology: lan, costs: pi4, clients: 4096, workload: {app: channels}, checks: {linearizability: false},
-		window: {warmup: 1s, measure: 1s, cooldown: 0s}}`
+		window: {warmup: 500ms, measure: 500ms, cooldown: 0s}}`
 	pbft := simulate(t, fmt.Sprintf(text, "pbft"), Options{}).Result
 	chain := simulate(t, fmt.Sprintf(text, "chain"), Options{}).Result
 	requireServes(t, chain)
-	require.GreaterOrEqual(t, 100*chain.Committed, 85*pbft.Committed, "both are limited by the core that executes")
+	require.GreaterOrEqual(t, 10*chain.Committed, 9*pbft.Committed)
 }
