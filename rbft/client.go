@@ -165,9 +165,11 @@ func (x *client) Timeout(t protocols.Timer) {
 	if t.Kind != timerClient || q == nil {
 		return
 	}
-	if to := q.retry.OnTimeout(t, x.cfg.Replicas); len(to) > 0 {
-		q.resent++
-		x.env.Multicast(to, q.message)
+	if oldest := x.open[x.oldest]; oldest == nil || !q.retry.Postpone(oldest.retry) {
+		if to := q.retry.OnTimeout(t, x.cfg.Replicas); len(to) > 0 {
+			q.resent++
+			x.env.Multicast(to, q.message)
+		}
 	}
 	if !q.late && q.retry.Unanswered() {
 		q.late, x.limit = true, max(min(x.limit, len(x.open))/2, 1)

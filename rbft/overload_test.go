@@ -103,12 +103,11 @@ func TestFullNodesTellClientsToBackOff(t *testing.T) {
 	require.Empty(t, n.suspects)
 }
 
-// One client has 64 requests to make, and the links need a minute for them.
-func TestClientLimitsItsOpenRequests(t *testing.T) {
-	w, n := play(t, cluster.Setup{Topology: thin(t)})
-	host, err := w.Sim.AddHost(netsim.HostSpec{})
+// addBusyClient adds a client that always has so many large requests to make, and counts their results.
+func addBusyClient(t *testing.T, sim *netsim.Sim, requests int) (x *client, done *int) {
+	host, err := sim.AddHost(netsim.HostSpec{})
 	require.NoError(t, err)
-	closed, err := load.NewClosed(load.ClosedConfig{Config: load.Config{Outstanding: Outstanding, Generator: func(_ protocols.LoadEnv, users int) load.Generator {
+	closed, err := load.NewClosed(load.ClosedConfig{Config: load.Config{Outstanding: requests, Generator: func(_ protocols.LoadEnv, users int) load.Generator {
 		g, err := micro.NewGenerator(17_000, 0, users, 1, 2)
 		require.NoError(t, err)
 		return g
@@ -116,17 +115,37 @@ func TestClientLimitsItsOpenRequests(t *testing.T) {
 	require.NoError(t, err)
 	options, err := protocols.ResolveOptions(Options(), nil)
 	require.NoError(t, err)
-	x, done := newClient(&protocols.Config{Cluster: cluster.ID, Self: c0, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}), 0
-	require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{
+	x, done = newClient(&protocols.Config{Cluster: cluster.ID, Self: c0, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}), new(int)
+	require.NoError(t, sim.AddClients(netsim.ClientsSpec{
 		Host: host, First: c0, Count: 1, Outstanding: Outstanding, Load: closed,
 		New:    func(protocols.NodeID) protocols.Client { return x },
-		Record: func(protocols.Sample) { done++ },
+		Record: func(protocols.Sample) { *done++ },
 	}))
+	return x, done
+}
+
+func TestClientProbesOnlyForItsOldestRequestWhileNoNodeAnswers(t *testing.T) {
+	probes := func(requests int) int {
+		w, _ := play(t, cluster.Setup{}, netsim.Fault{Kind: netsim.FaultPause, For: time.Hour, Nodes: protocols.Replicas(4)})
+		addBusyClient(t, w.Sim, requests)
+		w.Run(t, 2*time.Second)
+		stats := w.Sim.Stats()
+		return int(stats.Type("PROBE").Sent)
+	}
+	one := probes(1)
+	require.Positive(t, one)
+	require.Equal(t, one, probes(initialLimit))
+}
+
+// One client has 64 requests to make, and the links need a minute for them.
+func TestClientLimitsItsOpenRequests(t *testing.T) {
+	w, n := play(t, cluster.Setup{Topology: thin(t)})
+	x, done := addBusyClient(t, w.Sim, Outstanding)
 	for range 30 {
 		w.Run(t, time.Second)
 		require.LessOrEqual(t, len(x.open), 16)
 	}
-	require.Greater(t, done, 20, "the links allow 32, and some are still open")
+	require.Greater(t, *done, 20, "the links allow 32, and some are still open")
 	require.Empty(t, n.changes)
 }
 
@@ -139,4 +158,14 @@ func TestMasterMayCatchUpOnceAfterAShortStall(t *testing.T) {
 	require.True(t, x.mayCatchUp(at, 1000))
 	require.True(t, x.mayCatchUp(at.Add(199*ms), 1000))
 	require.False(t, x.mayCatchUp(at.Add(200*ms), 1000))
+}
+
+func TestPropagateWaitsLongerOnlyUnderLoad(t *testing.T) {
+	for _, c := range []struct {
+		open          int
+		latency, want time.Duration
+	}{{fillShare - 1, time.Second, ms}, {fillShare, 2 * ms, ms}, {fillShare, 160 * ms, 5 * ms}, {fillShare, time.Hour, 10 * ms}} {
+		x := propagation{delay: ms, resend: 80 * ms, open: c.open, latency: c.latency}
+		require.Equal(t, c.want, x.fillTime(), "%+v", c)
+	}
 }

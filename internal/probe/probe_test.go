@@ -154,3 +154,23 @@ func TestProgressTellsOverloadFromUnfairness(t *testing.T) {
 		})
 	}
 }
+
+func TestProbeIsPostponedBehindAnUnansweredOne(t *testing.T) {
+	all, env := protocols.Replicas(4), &client{rand: rand.New(rand.NewPCG(1, 2))}
+	cfg := Config{Replicas: all, Timeout: time.Second, Max: 8 * time.Second, Need: 2, Reports: true}
+	older, newer := NewRetry(env, cfg), NewRetry(env, cfg)
+	older.Start(0, protocols.Nobody, 0)
+	newer.Start(1, protocols.Nobody, 0)
+	require.False(t, newer.Postpone(&older), "no probe was sent")
+	for _, roundEnded := range []bool{false, true} {
+		env.now = env.due
+		older.OnTimeout(protocols.Timer{}, all)
+		require.False(t, older.Postpone(&older))
+		env.due = 0
+		require.True(t, newer.Postpone(&older))
+		require.Greater(t, env.due, env.now)
+		require.Equal(t, roundEnded, newer.Unanswered())
+	}
+	older.OnBusy(3, &Busy{Round: 1})
+	require.False(t, newer.Postpone(&older))
+}

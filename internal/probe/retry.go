@@ -3,6 +3,7 @@
 package probe
 
 import (
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/backoff"
@@ -116,6 +117,17 @@ func (r *Retry) Stop(measure bool) {
 // Unanswered reports whether a round of the current request has ended with fewer than Config.Need answers to its probe.
 // With Config.Reports this means that the path to the replicas, or their inboxes, are congested or down.
 func (r *Retry) Unanswered() bool { return r.silent }
+
+// Postpone handles a timer in place of OnTimeout if a probe is due, but no replica has answered the probes of an older
+// request of the same client. The new probe would only queue behind those. Postpone reports whether it took the timer.
+func (r *Retry) Postpone(older *Retry) bool {
+	if r == older || r.rest == 0 || len(older.peers) == 0 || slices.ContainsFunc(older.peers, func(p peer) bool { return p.probed > 0 }) {
+		return false
+	}
+	r.silent = r.silent || older.silent
+	r.timer = r.env.SetTimer(max(r.rest, older.wait/2), r.cfg.Timer, r.timestamp)
+	return true
+}
 
 // Round returns the number that the probe of the current round carries.
 func (r *Retry) Round() uint32 { return uint32(r.rounds) }
