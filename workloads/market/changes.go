@@ -134,7 +134,7 @@ func eachRow[K comparable, V any](t *table[K, V], f func(K, *V, *V)) {
 	if f == nil {
 		return
 	}
-	rows := t.ascending()
+	rows := sortedRows(t)
 	for i := range rows {
 		f(rows[i].key, nil, &rows[i].row.val)
 	}

@@ -297,7 +297,7 @@ func (k *kit) deviceID(name string) ID { return DeviceID(k.scheme.Public(seedOf(
 // sorted returns all keys by their encoding.
 func (t *table[K, V]) sorted() []K {
 	var keys []K
-	for _, o := range t.ascending() {
+	for _, o := range sortedRows(t) {
 		keys = append(keys, o.key)
 	}
 	return keys

@@ -35,7 +35,16 @@ type table[K comparable, V any] struct {
 	// like any other change. Either may be nil.
 	added   func(K, *V)
 	removed func(K, *V)
+
+	// The methods of the table's tableStore.
+	mut          func(K) *V
+	put, replace func(K, V) *V
+	del          func(K)
 }
+
+// tableStore has the methods that change a table. They are not methods of table because Go compiles the methods of all
+// generic types that State refers to again in every package that uses State, which doubles the module's build time.
+type tableStore[K comparable, V any] struct{ table[K, V] }
 
 type row[K comparable, V any] struct {
 	val   V
@@ -71,9 +80,13 @@ const maxKey = 49
 const rowBlock = 32
 
 func newTable[K comparable, V any](s *State, id byte, key func(*codec, *K), val func(*codec, *V)) *table[K, V] {
-	t := &table[K, V]{id: id, rows: make(map[K]*row[K, V]), key: key, val: val, step: &s.step}
+	t := new(tableStore[K, V])
+	t.table = table[K, V]{
+		id: id, rows: make(map[K]*row[K, V]), key: key, val: val, step: &s.step,
+		mut: t.mut, put: t.put, replace: t.replace, del: t.del,
+	}
 	s.tables = append(s.tables, t)
-	return t
+	return &t.table
 }
 
 // get returns the row for reading, or nil.
@@ -85,7 +98,7 @@ func (t *table[K, V]) get(k K) *V {
 }
 
 // mut returns the row for writing, or nil.
-func (t *table[K, V]) mut(k K) *V {
+func (t *tableStore[K, V]) mut(k K) *V {
 	r := t.rows[k]
 	if r == nil {
 		return nil
@@ -94,7 +107,7 @@ func (t *table[K, V]) mut(k K) *V {
 	return &r.val
 }
 
-func (t *table[K, V]) journal(k K, r *row[K, V]) {
+func (t *tableStore[K, V]) journal(k K, r *row[K, V]) {
 	if r.step == *t.step {
 		return
 	}
@@ -105,14 +118,14 @@ func (t *table[K, V]) journal(k K, r *row[K, V]) {
 
 // record appends a journal entry. A full journal doubles: entries are large, and append grows a large slice by only a
 // quarter, which copies each entry four times on average.
-func (t *table[K, V]) record(u undo[K, V]) {
+func (t *tableStore[K, V]) record(u undo[K, V]) {
 	if len(t.undo) == cap(t.undo) {
 		t.undo = slices.Grow(t.undo, len(t.undo))
 	}
 	t.undo = append(t.undo, u)
 }
 
-func (t *table[K, V]) mark(k K, r *row[K, V]) {
+func (t *tableStore[K, V]) mark(k K, r *row[K, V]) {
 	if r.dirty < 0 {
 		r.dirty = int32(len(t.dirty))
 		t.dirty = append(t.dirty, dirtyRow[K, V]{k, r})
@@ -120,7 +133,7 @@ func (t *table[K, V]) mark(k K, r *row[K, V]) {
 }
 
 // put stores a new row or replaces an old one.
-func (t *table[K, V]) put(k K, v V) *V {
+func (t *tableStore[K, V]) put(k K, v V) *V {
 	if r := t.rows[k]; r != nil {
 		t.journal(k, r)
 		r.val = v
@@ -135,13 +148,13 @@ func (t *table[K, V]) put(k K, v V) *V {
 }
 
 // replace puts a row in the place of another. Unlike put it tells the index, which may go by the value.
-func (t *table[K, V]) replace(k K, v V) *V {
+func (t *tableStore[K, V]) replace(k K, v V) *V {
 	t.del(k)
 	return t.put(k, v)
 }
 
 // del removes a row; an absent one is left alone.
-func (t *table[K, V]) del(k K) {
+func (t *tableStore[K, V]) del(k K) {
 	r := t.rows[k]
 	if r == nil {
 		return
@@ -150,7 +163,7 @@ func (t *table[K, V]) del(k K) {
 	t.drop(k, r)
 }
 
-func (t *table[K, V]) insert(k K, v V) *row[K, V] {
+func (t *tableStore[K, V]) insert(k K, v V) *row[K, V] {
 	if len(t.free) == 0 {
 		block := make([]row[K, V], rowBlock)
 		for i := range block {
@@ -168,7 +181,7 @@ func (t *table[K, V]) insert(k K, v V) *row[K, V] {
 	return r
 }
 
-func (t *table[K, V]) drop(k K, r *row[K, V]) {
+func (t *tableStore[K, V]) drop(k K, r *row[K, V]) {
 	if t.removed != nil {
 		t.removed(k, &r.val)
 	}
@@ -187,7 +200,7 @@ func (t *table[K, V]) drop(k K, r *row[K, V]) {
 }
 
 // path is a row's place in the tree.
-func (t *table[K, V]) path(k K) Hash {
+func (t *tableStore[K, V]) path(k K) Hash {
 	c := codec{enc: true, b: make([]byte, 0, maxKey)}
 	c.b = append(c.b, t.id)
 	t.key(&c, &k)
@@ -195,7 +208,7 @@ func (t *table[K, V]) path(k K) Hash {
 }
 
 // revert takes back every change of steps above step.
-func (t *table[K, V]) revert(step uint64) {
+func (t *tableStore[K, V]) revert(step uint64) {
 	for i := len(t.undo) - 1; i >= t.head && t.undo[i].step > step; i-- {
 		u := &t.undo[i]
 		switch u.kind {
@@ -215,7 +228,7 @@ func (t *table[K, V]) revert(step uint64) {
 }
 
 // release forgets how to take back steps up to step.
-func (t *table[K, V]) release(step uint64) {
+func (t *tableStore[K, V]) release(step uint64) {
 	for t.head < len(t.undo) && t.undo[t.head].step <= step {
 		t.undo[t.head] = undo[K, V]{}
 		t.head++
@@ -231,7 +244,7 @@ func (t *table[K, V]) release(step uint64) {
 
 // trim gives back the room that a first state took: as much journal as there are rows, of
 // which operations need a few entries.
-func (t *table[K, V]) trim() {
+func (t *tableStore[K, V]) trim() {
 	if t.head == len(t.undo) {
 		t.undo, t.head = nil, 0
 	}
@@ -244,7 +257,7 @@ func (t *table[K, V]) trim() {
 }
 
 // flush brings the tree up to date.
-func (t *table[K, V]) flush(tree *Tree, scratch []byte) []byte {
+func (t *tableStore[K, V]) flush(tree *Tree, scratch []byte) []byte {
 	tree.removeAll(t.gone) // one that is there again gets another leaf below
 	t.gone = t.gone[:0]
 	c := codec{enc: true, b: scratch}
@@ -276,8 +289,8 @@ type ordered[K comparable, V any] struct {
 	row *row[K, V]
 }
 
-// ascending returns all rows by their encoded keys.
-func (t *table[K, V]) ascending() []ordered[K, V] {
+// sortedRows returns all rows by their encoded keys.
+func sortedRows[K comparable, V any](t *table[K, V]) []ordered[K, V] {
 	rows := make([]ordered[K, V], 0, len(t.rows))
 	c := codec{enc: true}
 	for k, r := range t.rows { //lint:allow determinism the rows are sorted below
@@ -305,13 +318,13 @@ const maxRow = 4096
 
 // write puts the rows into a snapshot: a count, then per row a u16 length, key and
 // value.
-func (t *table[K, V]) write(w *bufio.Writer, c *codec) error {
+func (t *tableStore[K, V]) write(w *bufio.Writer, c *codec) error {
 	var n [8]byte
 	binary.BigEndian.PutUint64(n[:], uint64(len(t.rows)))
 	if _, err := w.Write(n[:]); err != nil {
 		return err
 	}
-	rows := t.ascending()
+	rows := sortedRows(&t.table)
 	for i := range rows {
 		o := &rows[i]
 		c.b = append(append(c.b[:0], 0, 0), o.enc[:o.n]...)
@@ -326,7 +339,7 @@ func (t *table[K, V]) write(w *bufio.Writer, c *codec) error {
 
 // read replaces the rows by those of a snapshot. Memory grows only by what was
 // read.
-func (t *table[K, V]) read(r *bufio.Reader, buf []byte) error {
+func (t *tableStore[K, V]) read(r *bufio.Reader, buf []byte) error {
 	var n [8]byte
 	if _, err := io.ReadFull(r, n[:]); err != nil {
 		return err
@@ -365,14 +378,14 @@ func (t *table[K, V]) read(r *bufio.Reader, buf []byte) error {
 
 // clear empties the table, journal included. The index over it is the caller's to
 // empty.
-func (t *table[K, V]) clear() {
+func (t *tableStore[K, V]) clear() {
 	clear(t.rows)
 	clear(t.undo)
 	t.undo, t.head = t.undo[:0], 0
 	t.dirty, t.gone, t.free = nil, nil, nil
 }
 
-func (t *table[K, V]) unreleased() int { return len(t.undo) - t.head }
+func (t *tableStore[K, V]) unreleased() int { return len(t.undo) - t.head }
 
 // anyTable is what the state needs of a table whatever it holds.
 type anyTable interface {

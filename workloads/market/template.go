@@ -35,8 +35,8 @@ func (t *Template) New() *State {
 }
 
 // copyTo copies the rows of a flushed table into the same table of another state, and adds them to that state's index.
-func (t *table[K, V]) copyTo(empty anyTable) {
-	to := empty.(*table[K, V])
+func (t *tableStore[K, V]) copyTo(empty anyTable) {
+	to := empty.(*tableStore[K, V])
 	to.rows = make(map[K]*row[K, V], len(t.rows))
 	block := make([]row[K, V], 0, len(t.rows))
 	for k, r := range t.rows { //lint:allow determinism neither the rows nor the index depend on the order of insertion

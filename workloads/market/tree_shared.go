@@ -137,7 +137,7 @@ func (t *Tree) exchange(diff []leafNode) {
 
 // appendChanges is flush for a state without its own tree. A deleted row is a zero byte and its path. Any other row is
 // the lengths of its key (1 byte) and value (2 bytes), followed by both.
-func (t *table[K, V]) appendChanges(dst []byte) []byte {
+func (t *tableStore[K, V]) appendChanges(dst []byte) []byte {
 	if len(t.gone)+len(t.dirty) == 0 {
 		return dst
 	}
@@ -205,7 +205,7 @@ func (s *State) unshare() {
 	}
 }
 
-func (t *table[K, V]) markAll() {
+func (t *tableStore[K, V]) markAll() {
 	for k, r := range t.rows { //lint:allow determinism the tree does not depend on the order of insertion
 		r.leaf = 0
 		t.mark(k, r)
