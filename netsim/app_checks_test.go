@@ -59,3 +59,18 @@ func TestCostOfApplicationSignatures(t *testing.T) {
 		})
 	}
 }
+
+func TestRefundForProtocolSignatures(t *testing.T) {
+	prof := &profile.Profile{Ed25519: profile.Ed25519{Single: 40, Batch: 65, Batched: 30}}
+	refund := func(p *proc, n int, digest byte) int64 {
+		s := Sim{cur: stepState{host: &host{prof: prof}}, parts: slices.Repeat([]protocols.Part{{Digest: protocols.Digest{digest}}}, n)}
+		s.refundSignatures(p, int64(n))
+		return -s.cur.ps
+	}
+	replica, clients := new(proc), &proc{pool: new(clientPool)}
+	require.Zero(t, refund(replica, 6, 1), "a batch would cost more")
+	require.EqualValues(t, 64*40-(65+64*30), refund(replica, 64, 1))
+	require.Zero(t, refund(clients, 1, 1))
+	require.EqualValues(t, 40, refund(clients, 1, 1), "the same signature for the next client")
+	require.Zero(t, refund(clients, 1, 2))
+}

@@ -44,7 +44,7 @@ func marketBenchmarks() (list []Contest) {
 		checks := p.replicas*signaturesPerTransaction + p.clientChecks
 		list = append(list, Contest{
 			Name: "market-" + p.protocol, Unit: "tx/s",
-			Doc: fmt.Sprintf("marketplace goodput of %s with 512 clients versus the CPU limit for %.2f verifications by crypto/ed25519", p.name, checks),
+			Doc: fmt.Sprintf("marketplace goodput of %s with 512 clients versus the CPU limit for %.2f crypto/ed25519 verifications per transaction", p.name, checks),
 			A:   Side{p.name, noLog + "workload.app=market checks.linearizability=false mode=local clients=512 protocol=" + p.protocol, processes("goodput")},
 			B:   Side{"signatures", "", signatures(0, checks)},
 			Aim: Aim{Least: 1.4}, Window: 5 * time.Second, // includes a snapshot

@@ -83,6 +83,22 @@ func TestBadNodeFiles(t *testing.T) {
 	}
 }
 
+func TestSignatureRuleOfAGeneratedLedgerCannotChange(t *testing.T) {
+	c := newCluster(t, "workload.app=market")
+	serve := func() error {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		path := filepath.Join(c.Path(deploy.ReplicaName(1)), node.NodeFile)
+		return node.Serve(ctx, path, node.Catalog(), slog.New(slog.DiscardHandler), new(slog.LevelVar), cancel)
+	}
+	require.NoError(t, serve())
+	data, err := os.ReadFile(c.Path(node.ClusterFile))
+	require.NoError(t, err)
+	edited := strings.Replace(string(data), "workload_signatures: batch", "", 1)
+	require.NoError(t, os.WriteFile(c.Path(node.ClusterFile), []byte(edited), 0o600))
+	require.ErrorContains(t, serve(), "workload_signatures")
+}
+
 func TestBadBLSKeys(t *testing.T) {
 	for want, instead := range map[string]func(c *deploy.Cluster) string{
 		"has no bls key":                    func(*deploy.Cluster) string { return `""` },

@@ -3,6 +3,7 @@
 package run
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -78,11 +79,20 @@ func TestRBFTOrdersWhileABurstIsPropagated(t *testing.T) {
 }
 
 // Only the crashed root had the open requests, so the clients must retransmit while the replicas still wait for it.
-// The outcome depends on the moment of the crash: with most other seeds, recovery takes longer.
+// The root crashes while the first block is uncommitted. Idle replicas would not be waiting, and need a second timeout.
 func TestKauriServesAllClientsOneTimeoutAfterACrash(t *testing.T) {
-	got := stressed(t, "kauri", "seed: 7, clients: 16, workload: {think: 50ms, timeout: 1h}, faults: [{kind: crash, at: 2s, nodes: [0]}]",
-		"window: {warmup: 3200ms, measure: 1s, cooldown: 0s}")
-	require.Greater(t, got.Committed, int64(100))
+	for seed := 1; seed <= 4; seed++ {
+		got := stressed(t, "kauri", "clients: 16, workload: {think: 50ms, timeout: 1h}, faults: [{kind: crash, at: 35ms, nodes: [0]}]",
+			"window: {warmup: 1235ms, measure: 1s, cooldown: 0s}", fmt.Sprint("seed: ", seed))
+		require.Greater(t, got.Committed, int64(100), "seed %d", seed)
+	}
+}
+
+// The queue at the primary takes minutes to send, while probes return within seconds.
+func TestZLightDoesNotAbortWhileLargeRequestsAreSent(t *testing.T) {
+	got := stressed(t, "zlight", "topology: nb-iot, clients: 16, timing: fixed, workload: {request_bytes: 17kB, timeout: 1h}",
+		"window: {warmup: 20m, measure: 2h, cooldown: 0s}")
+	require.Greater(t, got.Committed, int64(295), "the link carries 327")
 }
 
 // The tail fills its own link, so that its answers come later and later. The clients must not get used to that.

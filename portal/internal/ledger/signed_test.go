@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // counting is a scheme in which a signature is the message.
@@ -48,4 +50,34 @@ func TestGoodSignaturesAreCheckedOnce(t *testing.T) {
 	}
 	require.Len(t, l.good.all, signaturesKept)
 	require.Len(t, l.good.ring, signaturesKept)
+}
+
+// batchLog records the size of each batch.
+type batchLog struct {
+	protocols.AppScheme
+	sizes []int
+}
+
+func (b *batchLog) VerifyAll(checks []protocols.SigCheck) []int {
+	b.sizes = append(b.sizes, len(checks))
+	return b.AppScheme.(protocols.BatchScheme).VerifyAll(checks)
+}
+
+func TestBlockIsVerifiedInOneBatch(t *testing.T) {
+	scheme := &batchLog{AppScheme: auth.RealApp()}
+	g := &market.Genesis{Chain: 1, Rules: market.MaxRules(), Replicas: []uint64{1}, AdminQuorum: 1}
+	var ops [][]byte
+	for i := range uint64(8) {
+		w := market.Wallet{Scheme: scheme, Chain: 1, Account: i + 1, Seed: [32]byte{byte(i)}}
+		g.Accounts = append(g.Accounts, market.GenesisAccount{ID: w.Account, Key: scheme.Public(w.Seed), Balance: 100})
+		if i == 5 {
+			w.Seed[1] = 1 // forges
+		}
+		op, err := w.Tx(&market.Transfer{To: w.Account%8 + 1, Amount: 1})
+		require.NoError(t, err)
+		ops = append(ops, op)
+	}
+	l, v := beginning(t, g, scheme)
+	require.NoError(t, l.Apply(v.block(ops...)), "the root is the certified one")
+	require.Equal(t, []int{8, 1}, scheme.sizes, "only the forgery is verified again")
 }
