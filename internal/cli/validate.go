@@ -19,7 +19,7 @@ prints how far simulated throughput and latency are above or below the real valu
 loop finds the peak throughput; further runs use 1, 10, 50 and 80 % of that peak (unloaded, light, half, near the
 knee). These runs use PBFT with small requests. A second table compares the peak goodput of the marketplace on Quorum,
 Chain, RBFT, XPaxos and PBFT, with f = 1 and eight times as many clients; it is skipped if --set changes anything but
-the window or the seed. Use an idle machine.`,
+the keys window.* or seed. Use an idle machine.`,
 		Example: "  edgebft validate\n  edgebft validate --n 4 --rounds 5 --duration 5s --json",
 	}
 	f := cmd.Flags()
