@@ -236,6 +236,8 @@ type conn struct {
 	charge            auth.Charge
 	came              uint32 // when the first request in batch did; 0 if none has
 	brought           []protocols.RequestKey
+
+	heartbeat uint64 // Host.heartbeats when the writer last sent the height
 }
 
 // claim is where a signature is: part of an item of a batch, or one that a handler will probably ask about if its message is
@@ -403,6 +405,7 @@ func (c *conn) frames() error {
 				return err
 			}
 		}
+		c.peer.lastRead.Store(int64(c.h.elapsed())) // after the handshake, or the previous read
 		n, err := c.net.Read(buf[end:])
 		end += n
 		if err != nil && n == 0 {

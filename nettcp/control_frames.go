@@ -4,7 +4,6 @@ package nettcp
 
 import (
 	"encoding/binary"
-	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -48,8 +47,8 @@ func (k *link) appendWords(buf []byte, c *conn) []byte {
 		buf = m.append(appendWord(buf, wordMark, markSize))
 	}
 	if f := k.h.cfg.Height; f != nil && k.class == protocols.ClassOrder {
-		if height := f(); height != c.height {
-			c.height = height
+		if height, beat := f(), k.h.heartbeats.Load(); height != c.height || beat != c.heartbeat {
+			c.height, c.heartbeat = height, beat
 			buf = binary.BigEndian.AppendUint64(appendWord(buf, wordHeight, 8), height)
 		}
 	}
@@ -89,42 +88,6 @@ func (c *conn) onWord(b []byte) error {
 		return violated("control frame of unknown kind %d", kind)
 	}
 	return nil
-}
-
-// Heights returns the number of executed requests that each replica last reported, or 0 if unknown. The entry for this
-// replica is its local height.
-func (h *Host) Heights() []uint64 {
-	all := h.others()
-	list := make([]uint64, len(all))
-	for i, p := range all {
-		switch {
-		case p != nil:
-			list[i] = p.height.Load()
-		case h.cfg.Height != nil:
-			list[i] = h.cfg.Height()
-		}
-	}
-	return list
-}
-
-// tellHeight has idle links say how far the replica is.
-func (h *Host) tellHeight() {
-	t := time.NewTicker(time.Second)
-	defer t.Stop()
-	told := uint64(0)
-	for {
-		select {
-		case <-t.C:
-		case <-h.stop.Done():
-			return
-		}
-		height := h.cfg.Height()
-		if height == told {
-			continue
-		}
-		told = height
-		h.speak()
-	}
 }
 
 // speak sends the other replicas words that they lack, even if no message goes there.

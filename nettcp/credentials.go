@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -32,6 +33,12 @@ func newCredentials(chain tls.Certificate, authorities []*x509.Certificate) (*cr
 	return c, nil
 }
 
+// extends reports whether c differs from old only by additional CAs.
+func (c *credentials) extends(old *credentials) bool {
+	n := len(old.authorities)
+	return c.own.Equal(old.own) && len(c.authorities) > n && slices.EqualFunc(c.authorities[:n], old.authorities, (*x509.Certificate).Equal)
+}
+
 // judged is the time at which certificates are checked. Keys are pinned in the directory, so the beginning of a certificate
 // protects nothing, and a machine that starts with an old date must not refuse all others for it.
 func (h *Host) judged() time.Time {
@@ -48,7 +55,7 @@ func (h *Host) judged() time.Time {
 
 // Renew replaces this process's certificate and trusted CAs for all new connections. Open connections remain until they
 // reach their maximum age (Limits.Life). If the cluster would not accept the certificate, Renew returns an error and
-// changes nothing.
+// changes nothing. Further CAs are always accepted, because replacing an expired CA begins with that step.
 func (h *Host) Renew(own *x509.Certificate, authorities []*x509.Certificate) error {
 	if len(authorities) == 0 {
 		return errors.New("nettcp: no CA certificate")
@@ -60,7 +67,7 @@ func (h *Host) Renew(own *x509.Certificate, authorities []*x509.Certificate) err
 	if err != nil {
 		return fmt.Errorf("nettcp: %w", err)
 	}
-	if _, err := own.Verify(x509.VerifyOptions{Roots: c.pool, DNSName: serverName, CurrentTime: h.judged()}); err != nil {
+	if _, err := own.Verify(x509.VerifyOptions{Roots: c.pool, DNSName: serverName, CurrentTime: h.judged()}); err != nil && !c.extends(h.credentials.Load()) {
 		return fmt.Errorf("nettcp: peers would reject the certificate: %w", err)
 	}
 	h.credentials.Store(c)

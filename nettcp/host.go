@@ -193,6 +193,8 @@ type Host struct {
 	strangers strangers
 
 	refusals sparse
+
+	heartbeats atomic.Uint64 // number of heartbeat intervals since the start
 }
 
 // New returns a host without nodes.
@@ -386,7 +388,7 @@ func (h *Host) Start() (err error) {
 		h.goRun(h.scrub)
 	}
 	if h.cfg.Height != nil {
-		h.goRun(h.tellHeight)
+		h.goRun(h.reportHeight)
 	}
 	if h.replica != nil {
 		h.goRun(h.measureTrips)

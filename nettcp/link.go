@@ -355,8 +355,9 @@ type peer struct {
 
 	standing atomic.Int32 // belongs, hasLeft or forgotten
 
-	height atomic.Uint64 // how many requests it has executed, as it says
-	trips  durations     // of the network, there and back
+	height   atomic.Uint64 // how many requests it has executed, as it says
+	lastRead atomic.Int64  // Host.elapsed when bytes last arrived from it
+	trips    durations     // of the network, there and back
 }
 
 func newPeer(h *Host, m *Member) *peer {

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nettcp
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func TestPeerIsSilentOnlyIfItOwesHeartbeats(t *testing.T) {
+	for version, want := range map[uint16]bool{1: false, heartbeatVersion: true} {
+		p := new(peer)
+		p.links[protocols.ClassOrder] = &link{conn: &conn{version: version}}
+		require.False(t, p.silent(protocols.Time(heartbeatTimeout)))
+		require.Equal(t, want, p.silent(protocols.Time(heartbeatTimeout+1)))
+	}
+}
+
+// Replica 3 has no Height, so it is connected and silent, like a frozen process.
+func TestIdleReplicasNoticeAFrozenPeer(t *testing.T) {
+	testenv.Campaign(t)
+	if testing.Short() {
+		t.Skip("waits for the heartbeat timeout; run without -short")
+	}
+	t.Parallel()
+	c := newCluster(t, 4, nil, 1)
+	var h *Host
+	for i := range 3 {
+		h = c.start(i, func(cfg *Config) { cfg.Height = func() uint64 { return 0 } })
+	}
+	c.start(3)
+	testenv.Eventually(t, "all are connected", func() bool { return h.Connected() == 3 })
+	testenv.Eventually(t, "only replica 3 is silent", func() bool {
+		return h.other(3).silent(h.elapsed().Add(-heartbeatInterval/10)) && h.Responsive() == 2
+	})
+	require.Equal(t, 3, h.Connected())
+}
