@@ -30,6 +30,7 @@ func TestCopies(t *testing.T) {
 		{name: "under load", begin: 30 * time.Millisecond},
 		{name: "nothing moves", begin: 20 * time.Second},
 		{name: "a dead replica", begin: 60 * time.Millisecond, config: crash(20*time.Millisecond, 0, false, 3)},
+		{name: "f+1 survivors", begin: 20 * time.Second, config: crash(19*time.Second, 0, false, 0, 3)},
 		{name: "the holder dies", begin: 20 * time.Second, config: crash(20*time.Second+55*time.Millisecond, 0, false, 3)},
 		{name: "a replica that changes states", begin: 30 * time.Millisecond, liar: lie(func(m protocols.WireMessage) protocols.WireMessage {
 			if s, ok := m.(*smr.StateChunk); ok {

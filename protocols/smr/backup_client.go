@@ -19,7 +19,8 @@ import (
 //	fetch   get the state from the holder (Transfer)
 //
 // If no replica is Byzantine, the copy includes every request that was answered before the Copier started. If a phase
-// times out, the Copier restarts with another source replica and a longer timeout.
+// times out, the Copier restarts with another source replica and a longer timeout. From the second attempt on, f+1
+// replicas at the same position are enough; the copy may then lack requests that only the others have executed.
 type Copier struct {
 	Config *protocols.Config
 	// Holder is the replica that is asked for its state first, preferably not the primary.
@@ -35,6 +36,7 @@ type Copier struct {
 	env      protocols.Env
 	phase    copyPhase
 	attempt  int
+	expected int       // answers that end a look: n-f, or the number of survivors
 	said     []Certify // by replica; those that have not answered have no signature
 	asked    protocols.Time
 	first    uint64 // how far they were at the first look, at firstAt
@@ -100,6 +102,9 @@ func (c *Copier) Again() {
 }
 
 func (c *Copier) look(phase copyPhase) {
+	if phase == copyLook {
+		c.expected = c.Config.N - c.Config.F
+	}
 	c.ask(phase, 0)
 	c.wait(copyPatience)
 }
@@ -146,14 +151,18 @@ func (c *Copier) onCertify(from protocols.NodeID, m *Certify) {
 		c.certify()
 		return
 	}
+	if c.answers() >= c.expected {
+		c.endLook()
+	}
+}
+
+// endLook evaluates the heights that the replicas have reported.
+func (c *Copier) endLook() {
 	heights := []uint64{}
 	for i := range c.said {
 		if c.said[i].Signature != nil {
 			heights = append(heights, c.said[i].Applied)
 		}
-	}
-	if len(heights) < c.Config.N-c.Config.F {
-		return
 	}
 	slices.Sort(heights)
 	// Of the f+1 replicas that answered the last request, one at least is among these, and it may be the only one that has got that far. But a liar can
@@ -179,6 +188,15 @@ func (c *Copier) onCertify(from protocols.NodeID, m *Certify) {
 	c.wait(copyPatience/4 + 8*lead)
 }
 
+// useSurvivors continues with the replicas that have answered, which are fewer than a quorum but enough to sign.
+func (c *Copier) useSurvivors() {
+	c.expected = c.answers()
+	for c.said[c.Holder].Signature == nil {
+		c.Holder = (c.Holder + 1) % protocols.NodeID(c.Config.N)
+	}
+	c.endLook()
+}
+
 // answers is how many replicas have answered.
 func (c *Copier) answers() (n int) {
 	for i := range c.said {
@@ -191,7 +209,7 @@ func (c *Copier) answers() (n int) {
 
 // holds reports whether only the holder is missing, which may be writing its state.
 func (c *Copier) holds() bool {
-	return c.phase == copySign && c.said[c.Holder].Signature == nil && c.answers() >= c.Config.N-1-c.Config.F &&
+	return c.phase == copySign && c.said[c.Holder].Signature == nil && c.answers() >= c.expected-1 &&
 		c.env.Now().Sub(c.asked) < holderPatience<<c.attempt
 }
 
@@ -264,6 +282,8 @@ func (c *Copier) Timeout(t protocols.Timer) {
 		c.look(copyLookAgain)
 	case c.phase == copyFetch && c.came:
 		c.wait(holderPatience)
+	case c.phase == copyLook && c.attempt > 0 && c.answers() > c.Config.F:
+		c.useSurvivors()
 	case c.holds():
 		c.wait(copyPatience / 4)
 	default:
