@@ -40,10 +40,12 @@ spec:
       containers:
         - name: sweep
           image: edgebft:latest
+          imagePullPolicy: IfNotPresent # the tag "latest" would otherwise bypass a locally built image
           command: [/edgebft]
           args: [sweep, quickstart, --shard, auto/8, --rerun, "failed,invalid", --results, /results, --jobs, "1", --no-figures, --quiet]
           resources: {requests: {cpu: "1", memory: 1Gi}, limits: {memory: 2Gi}}
-          volumeMounts: [{name: results, mountPath: /results}]
+          volumeMounts: [{name: results, mountPath: /results}, {name: tmp, mountPath: /tmp}]
       volumes:
         - name: results
           persistentVolumeClaim: {claimName: edgebft-results}
+        - {name: tmp, emptyDir: {}} # the image has no /tmp

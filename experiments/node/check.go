@@ -55,6 +55,9 @@ func Check(path, question string) error {
 		return exit.Wrap(exit.Usage, n.doc.Errorf("", "the replica has no metrics address; set metrics: 127.0.0.1:PORT"))
 	}
 	status, by, said, err := ask(n.Metrics, questions[question])
+	if err != nil && n.MetricsListen != "" { // behind NAT, a machine may not reach its own public address
+		status, by, said, err = ask(n.MetricsListen, questions[question])
+	}
 	if err != nil {
 		return err
 	}

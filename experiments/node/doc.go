@@ -67,6 +67,7 @@
 // At its metrics address, a replica serves:
 //
 //   - /metrics, for Prometheus, and /status, for operators;
+//   - /epochs (the signed chain of reconfigurations);
 //   - /healthz (alive), /readyz (able to serve) and /caughtup (caught up with its peers);
 //   - /counters, which a measurement reads at both ends of its window ([Counters]);
 //   - /order?from=SERIAL, per-block hashes of the executed requests, used to compare replicas ([Order]). These records

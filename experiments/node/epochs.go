@@ -6,8 +6,10 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"net/http"
 	"os"
 	"slices"
+	"strconv"
 	"sync"
 
 	"go.yaml.in/yaml/v3"
@@ -84,16 +86,33 @@ func (c *Cluster) ReadEpochs(path string) error {
 }
 
 func (c *Cluster) adopt(links []epoch.Link) {
-	c.links = links
-	for _, m := range c.Record().Members {
-		for int(m.ID) >= len(c.Replicas) { // it joined after this copy of the files was made
-			c.Replicas = append(c.Replicas, Replica{})
-		}
-		if m.Address != "" {
-			r := &c.Replicas[m.ID]
-			r.Address, r.TLS, r.Verify, r.Agree = m.Address, Key(m.TLS), Key(m.Verify), Key(m.Agree)
+	for i := len(c.links); i < len(links); i++ { // a member may have joined and left in between
+		for _, m := range links[i].Record.Members {
+			for int(m.ID) >= len(c.Replicas) { // it joined after this copy of the files was made
+				c.Replicas = append(c.Replicas, Replica{})
+			}
+			if m.Address != "" {
+				r := &c.Replicas[m.ID]
+				r.Address, r.TLS, r.Verify, r.Agree = m.Address, Key(m.TLS), Key(m.Verify), Key(m.Agree)
+			}
 		}
 	}
+	c.links = links
+}
+
+// serveEpochs answers with the chain of all epochs in the format of EpochsFile, or with an empty body if the parameter
+// "after" already names the current epoch.
+func (x *System) serveEpochs(w http.ResponseWriter, r *http.Request) {
+	record, links := x.Epoch()
+	if after, _ := strconv.ParseUint(r.FormValue("after"), 10, 64); after >= record.Epoch {
+		return
+	}
+	data, err := epoch.Save(links)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	_, _ = w.Write(data) // a client that has disconnected needs no answer
 }
 
 // SaveEpochs writes how the members have changed, if that is news.

@@ -91,7 +91,7 @@ type Cluster struct {
 
 // Replica is one replica in cluster.yaml.
 type Replica struct {
-	Address string `key:"address" doc:"listen address, host:port"`
+	Address string `key:"address" doc:"address at which other nodes reach it, host:port"`
 	TLS     Key    `key:"tls" doc:"Ed25519 public key of its TLS certificate"`
 	Verify  Key    `key:"verify" doc:"Ed25519 public key that verifies its signatures"`
 	Agree   Key    `key:"agree" doc:"X25519 public key for deriving its MAC keys"`
@@ -115,15 +115,16 @@ type Node struct {
 	Node int64 `key:"node" min:"0" max:"1073741823" doc:"replica id, or first client id"`
 	// Seed and Certificate are files beside this one.
 	// Gossip says that this is process Node of the gossip.
-	Gossip      bool   `key:"gossip" doc:"whether this is a gossip process: a member, the source or the registrar"`
-	Seed        string `key:"seed" doc:"file with the private seed from which all of the node's keys are derived"`
-	Certificate string `key:"certificate" doc:"certificate file"`
-	Data        string `key:"data" doc:"directory of the write-ahead log (replicas only)"`
-	Fsync       string `key:"fsync" enum:"always,never,off,drill" doc:"always: the log is synced before any message that depends on it is sent; drill: like always, but unsynced records stay in memory, so that kill -9 loses as much as a machine failure would; never: the operating system decides when to write; off: no log, and the replica restarts as a new node"`
-	Listen      string `key:"listen" doc:"listen address, if different from the address in the cluster file"`
-	Metrics     string `key:"metrics" doc:"address of /metrics, /status, /counters, /order, /certificates, /healthz, /readyz and /caughtup; disabled if omitted"`
-	Pprof       string `key:"pprof" doc:"address of the profiler, on a loopback interface; disabled if omitted"`
-	Log         string `key:"log" enum:"debug,info,warn,error" doc:"minimum log level"`
+	Gossip        bool   `key:"gossip" doc:"whether this is a gossip process: a member, the source or the registrar"`
+	Seed          string `key:"seed" doc:"file with the private seed from which all of the node's keys are derived"`
+	Certificate   string `key:"certificate" doc:"certificate file"`
+	Data          string `key:"data" doc:"directory of the write-ahead log (replicas only)"`
+	Fsync         string `key:"fsync" enum:"always,never,off,drill" doc:"always: the log is synced before any message that depends on it is sent; drill: like always, but unsynced records stay in memory, so that kill -9 loses as much as a machine failure would; never: the operating system decides when to write; off: no log, and the replica restarts as a new node"`
+	Listen        string `key:"listen" doc:"listen address, if different from the address in the cluster file"`
+	Metrics       string `key:"metrics" doc:"address of /metrics, /status, /counters, /order, /certificates, /epochs, /healthz, /readyz and /caughtup; disabled if omitted"`
+	MetricsListen string `key:"metrics_listen" doc:"listen address of a replica's metrics, if different from the address in metrics"`
+	Pprof         string `key:"pprof" doc:"address of the profiler, on a loopback interface; disabled if omitted"`
+	Log           string `key:"log" enum:"debug,info,warn,error" doc:"minimum log level"`
 	// CertTimeShift is for the day when everything has expired.
 	CertTimeShift strict.Duration `key:"cert_time_shift" max:"630720000000000000" doc:"validate certificates this far in the past (for example 8760h), so that expired ones are accepted until they are renewed; default 0"`
 

@@ -41,8 +41,8 @@ const (
 
 // hostView is the part of a host that health depends on.
 type hostView interface {
-	// Connected returns how many other replicas it is connected to.
-	Connected() int
+	// Responsive returns how many other members are connected and not frozen.
+	Responsive() int
 	// Probe calls answered when all lanes have handled the probe, and written when everything that they logged
 	// before is durable.
 	Probe(answered, written func())
@@ -155,8 +155,11 @@ func (x *health) ready() error {
 	if ago, late := x.late(&x.written); late || x.written.Load() == 0 {
 		return fmt.Errorf("the log has not been written for %s", ago)
 	}
-	if peers, _ := x.others(); x.host.Connected() < peers {
-		return fmt.Errorf("connected to %d other replicas; a quorum needs %d", x.host.Connected(), peers)
+	if x.size.Load().removed {
+		return errors.New("this replica was removed from the cluster")
+	}
+	if peers, _ := x.others(); x.host.Responsive() < peers {
+		return fmt.Errorf("connected to %d other replicas that respond; a quorum needs %d", x.host.Responsive(), peers)
 	}
 	if view, _, part := x.stand.now(); !part {
 		return fmt.Errorf("not participating in a view yet; the last known view is %d", view)

@@ -28,7 +28,7 @@ type bench struct {
 	heights   []uint64
 }
 
-func (b *bench) Connected() int { return b.connected }
+func (b *bench) Responsive() int { return b.connected }
 
 func (b *bench) Probe(answered, written func()) {
 	b.set(func() {

@@ -4,6 +4,7 @@ package node
 
 import (
 	"context"
+	"os"
 	"runtime/debug"
 	runtimemetrics "runtime/metrics"
 	"time"
@@ -70,5 +71,13 @@ func keepSmall(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// limitMemory makes the garbage collector respect the limit of a systemd unit or container, unless GOMEMLIMIT is set.
+// A tenth is left for the binary and for kernel buffers.
+func limitMemory(limit int64) {
+	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(min(limit-limit/10, debug.SetMemoryLimit(-1)))
 	}
 }

@@ -58,6 +58,8 @@ type about struct {
 type size struct {
 	epoch        uint64
 	n, f, quorum int
+	version      uint32
+	removed      bool // this replica is no longer a member
 }
 
 // root is the state root at a position in the total order.
@@ -119,6 +121,8 @@ type State struct {
 	// Learns says that the replica lost its disk. It may not vote until the others have told it the votes that
 	// it forgot.
 	Learns bool `json:"learns,omitempty"`
+	// Unready is true if the replica fails the check CanServe; Behind then has the reason.
+	Unready bool `json:"unready,omitempty"`
 	// Behind says why the replica has not caught up with the others, or does not know; until then Height
 	// may be 0 although its log holds more.
 	Behind string `json:"behind,omitempty"`
@@ -133,13 +137,19 @@ type State struct {
 	Network  int64    `json:"network"`
 	Topology string   `json:"topology,omitempty"`
 	Faults   []string `json:"faults,omitempty"`
+	// Release is the version of the binary, and ClusterVersion that of the epoch. Older releases omit all three.
+	Release        string `json:"release,omitempty"`
+	Epoch          uint64 `json:"epoch"`
+	ClusterVersion uint32 `json:"cluster_version,omitempty"`
 }
 
 // status serves State.
 func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
 	view, primary, _ := m.stand.now()
 	st := State{View: view, Primary: int64(primary), Learns: m.stand.learning(), Behind: m.behind(), Height: m.height.Load(), Final: m.final.Load()}
-	going := m.network()
+	going, at := m.network(), m.size.Load()
+	st.Unready = m.health.ready() != nil
+	st.Release, st.Epoch, st.ClusterVersion = version.Read().Version, at.epoch, at.version
 	st.Network, st.Topology, st.Faults = going.Revision, going.Topology, going.Faults
 	if r := m.root.Load(); r != nil {
 		st.RootAt, st.Root = r.index, hex.EncodeToString(r.digest[:])

@@ -3,6 +3,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cgroup"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -161,24 +163,12 @@ func serve(ctx context.Context, path, lies string, catalog *scenario.Catalog, lo
 	return serveReplica(ctx, n, c, logger, ready, look)
 }
 
-// listener opens the address at which a node listens if that is not the one in the file of the
-// cluster; otherwise it returns nil.
-func (n *Node) listener(ctx context.Context) (net.Listener, error) {
-	if n.Listen == "" {
-		return nil, nil
-	}
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", n.Listen)
-	if err != nil {
-		return nil, n.doc.Errorf("listen", "%w", err)
-	}
-	return ln, nil
-}
-
 func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal) (err error) {
 	id := protocols.NodeID(n.Node)
 	if int(id) >= len(c.Replicas) {
 		return wrong(n.doc.Errorf("node", "%d is not a replica of %s, which has 0 to %d; clients are run by edgebft load", id, n.file(n.Cluster), len(c.Replicas)-1))
 	}
+	limitMemory(cgroup.Own().Memory())
 	saved := filepath.Join(n.file(n.Data), EpochsFile)
 	if err := c.ReadEpochs(saved); err != nil {
 		return wrong(err)
@@ -202,7 +192,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	m := newMetrics(x.Entry, id)
 	size := func(r *epoch.Record) *size {
 		n, f := len(r.Members), int(r.F)
-		return &size{epoch: r.Epoch, n: n, f: f, quorum: Quorum(x.Entry, n, f)}
+		return &size{epoch: r.Epoch, n: n, f: f, quorum: Quorum(x.Entry, n, f), version: r.Version, removed: id < r.Next && r.Member(id) == nil}
 	}
 	m.about.self = id
 	m.size.Store(size(c.Record()))
@@ -211,6 +201,10 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 		m.size.Store(size(r))
 		if len(links) <= began { // it goes through what is known
 			return
+		}
+		logger.Info("entered a new epoch", "epoch", r.Epoch, "members", r.Group(), "f", r.F, "cluster_version", r.Version)
+		if size(r).removed {
+			logger.Warn("this replica was removed from the cluster; stop it and delete its files", "epoch", r.Epoch)
 		}
 		if n.Storage() != nil {
 			if err := saveEpochs(saved, links); err != nil {
@@ -245,6 +239,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 		}
 		cfg.Storage.Genesis = c.Restored.genesis(cfg.Storage.Genesis)
 	}
+	n.avoidLoopback(ctx, c, net.DefaultResolver.LookupNetIP, logger)
 	if cfg.Listener, err = n.listener(ctx); err != nil {
 		return wrong(err)
 	}
@@ -284,7 +279,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	m.network = control.Going
 	m.watch(h)
 	state := newHealth(x.Entry, x.Config(id, s), h, m.stand, &m.height, &m.size)
-	if err := n.serve(m, state, h, logger, &open); err != nil {
+	if err := n.serve(x, m, state, h, logger, &open); err != nil {
 		return wrong(err)
 	}
 	if err := h.Start(); err != nil {
@@ -308,7 +303,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 }
 
 // serve opens the addresses of metrics and profiler, and adds them to what is open.
-func (n *Node) serve(m *metrics, state *health, h *nettcp.Host, logger *slog.Logger, open *closers) error {
+func (n *Node) serve(x *System, m *metrics, state *health, h *nettcp.Host, logger *slog.Logger, open *closers) error {
 	if n.Metrics != "" {
 		mux := http.NewServeMux()
 		mux.HandleFunc("GET /metrics", m.serve)
@@ -317,8 +312,9 @@ func (n *Node) serve(m *metrics, state *health, h *nettcp.Host, logger *slog.Log
 		mux.HandleFunc("GET /status", m.status)
 		mux.HandleFunc("GET /counters", m.serveCounters)
 		mux.HandleFunc("GET /order", m.witness.serveOrder)
+		mux.HandleFunc("GET /epochs", x.serveEpochs)
 		serveCertificates(mux, h)
-		site, err := n.open("metrics", n.Metrics, mux, logger)
+		site, err := n.open("metrics", cmp.Or(n.MetricsListen, n.Metrics), mux, logger)
 		if err != nil {
 			return err
 		}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cgroup reports how much processor time the control groups of this process allow. A container or a job of a
-// batch system often has less than the machine, and the kernel then throttles its processes for the rest of a period,
+// Package cgroup reports how much CPU time and memory the control groups of this process allow. A container or a job
+// of a batch system often has less than the machine, and the kernel then throttles its processes for the rest of a period,
 // usually 100 ms.
 package cgroup
 
@@ -156,4 +156,15 @@ func (g Group) Throttling() (t Throttling) {
 		}
 	}
 	return t
+}
+
+// Memory returns the lowest memory limit of the group and its ancestors in bytes, or 0 if there is none. It supports
+// only version 2 of control groups.
+func (g Group) Memory() (limit int64) {
+	for _, d := range g.dirs {
+		if n, err := strconv.ParseInt(word(d, "memory.max"), 10, 64); err == nil && (limit == 0 || n < limit) {
+			limit = n
+		}
+	}
+	return limit
 }

@@ -81,3 +81,16 @@ func TestLimits(t *testing.T) {
 		})
 	}
 }
+
+func TestMemoryIsTheLowestLimit(t *testing.T) {
+	var g Group
+	for _, c := range []struct {
+		text string
+		want int64
+	}{{"max\n", 0}, {"4096\n", 4096}, {"1024\n", 1024}, {"2048\n", 1024}} {
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "memory.max"), []byte(c.text), 0o600))
+		g.dirs = append(g.dirs, dir)
+		require.Equal(t, c.want, g.Memory())
+	}
+}
