@@ -61,6 +61,12 @@ func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Ba
 	if !c.Resolved().Certifies() {
 		return nil, exit.Errorf(exit.Usage, "replicas of %s do not sign their state, so a backup could not be verified; docs/concepts/protocols.md lists the protocols that can be backed up", c.Resolved().Protocol)
 	}
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return nil, exit.Errorf(exit.Usage, "%s is a directory; name the backup file: edgebft cluster backup DIR FILE", path)
+	}
+	if err := checkWritable(filepath.Dir(path)); err != nil {
+		return nil, err
+	}
 	if _, err := os.Lstat(path); err == nil {
 		return nil, exit.Errorf(exit.Usage, "%s already exists; give each backup a unique name, for example with the date", path)
 	}
@@ -157,6 +163,8 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 	if identity.First != first {
 		return nil, exit.Errorf(exit.Usage, "%s is for client %d, but backups are taken by client %d", c.Path(name), identity.First, first)
 	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
 	came, news := make(chan *copied, 1), make(chan int64, 1)
 	// These two belong to the client's lane.
 	var copier *smr.Copier
@@ -164,7 +172,7 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 	system, err := node.NewKeeper(c.Cluster, func(cfg *protocols.Config) protocols.Client {
 		copier = &smr.Copier{
 			Config: cfg, Holder: min(holder, protocols.NodeID(cfg.N-1)),
-			NewState: func() protocols.State { return node.NewState(dir) },
+			NewState: func() protocols.State { return &localState{node.NewState(dir), dir, fail} },
 			Done:     func(cert *smr.Certificate, state protocols.State) { came <- &copied{links, cert, state} },
 			Tell: func(bytes int64) {
 				select {

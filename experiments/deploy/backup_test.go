@@ -191,3 +191,12 @@ func TestBackupByLaterMembers(t *testing.T) {
 	next.up(t, program)
 	next.used(t)
 }
+
+func TestLocalStateReportsDiskErrors(t *testing.T) {
+	var reported error
+	dir := filepath.Join(t.TempDir(), "usb")
+	s := &localState{node.NewState(dir), dir, func(err error) { reported = err }}
+	_, err := s.Write([]byte("state"))
+	require.Error(t, err)
+	require.ErrorContains(t, reported, "cannot write the backup to the directory "+dir)
+}

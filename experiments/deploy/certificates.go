@@ -24,6 +24,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/version"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
@@ -44,11 +45,32 @@ func (l Lifetimes) node() time.Duration      { return cmp.Or(l.Node, year) }
 // whose clock is behind. Programs that take the clock as it is may be an hour behind even then.
 func start(origin time.Time) time.Time { return origin.Add(-time.Hour) }
 
+// earliestDate precedes every release. It applies to binaries without a build date.
+var earliestDate = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// clockSlack is how far the clock may be behind the cluster's creation or the binary's build.
+const clockSlack = 30 * 24 * time.Hour
+
+// checkClock rejects a clock that is so far behind that a new certificate might have expired already.
+func checkClock(origin, now time.Time) error {
+	floor := slices.MaxFunc([]time.Time{earliestDate, origin, version.Built()}, time.Time.Compare)
+	if floor.Sub(now) > clockSlack {
+		return exit.Errorf(exit.Usage, "cannot issue certificates: this machine's date is %s, but the real date is %s or later; set the clock or enable NTP", now.UTC().Format(time.DateOnly), floor.UTC().Format(time.DateOnly))
+	}
+	return nil
+}
+
 func newAuthority(origin, now time.Time, good Lifetimes) (*nettcp.Authority, error) {
+	if err := checkClock(origin, now); err != nil {
+		return nil, err
+	}
 	return nettcp.NewAuthorityBetween("edgebft cluster authority", start(origin), now.Add(good.authority()))
 }
 
 func certify(a *nettcp.Authority, first protocols.NodeID, key [32]byte, origin, now time.Time, good Lifetimes) (*nettcp.Identity, error) {
+	if err := checkClock(origin, now); err != nil {
+		return nil, err
+	}
 	return a.IssueBetween(first, key, start(origin), now.Add(good.node()))
 }
 

@@ -88,6 +88,24 @@ func TestRenewFiles(t *testing.T) {
 	require.Equal(t, exit.Usage, exit.Code(err))
 }
 
+func TestCertificatesAreNotIssuedWithAnOldClock(t *testing.T) {
+	c := newCluster(t, "never")
+	for _, now := range []time.Time{time.Unix(60, 0), time.Now().Add(-year)} {
+		s, err := c.Certificates(t.Context(), now, Lifetimes{})
+		require.NoError(t, err)
+		_, authority := s.AddAuthority()
+		_, member := c.Enrol([]string{""}, now)
+		_, key := c.NewKey(0, now)
+		for _, err := range []error{s.Renew(true), authority, member, key} {
+			require.ErrorContains(t, err, "set the clock")
+		}
+		require.Zero(t, c.certificates(t, Lifetimes{}).Due())
+	}
+	dir := filepath.Join(t.TempDir(), "new")
+	require.ErrorContains(t, Init(dir, InitOptions{Scenario: c.Resolved(), Host: "127.0.0.1", Now: time.Unix(60, 0)}), "set the clock")
+	require.NoDirExists(t, dir)
+}
+
 // The three steps can each be repeated, also after a crash between the two files that the first one writes.
 func TestAuthorityFiles(t *testing.T) {
 	c := newCluster(t, "never")

@@ -105,11 +105,11 @@ func Init(dir string, o InitOptions) error {
 			return err
 		}
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
 	authority, err := newAuthority(o.Now, o.Now, o.Good)
 	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
 	var id [8]byte

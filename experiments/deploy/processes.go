@@ -219,9 +219,13 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 
 // elsewhere reports whether a replica runs on another machine, by the name in its address.
 func (c *Cluster) elsewhere(i int) bool {
-	host, _, err := net.SplitHostPort(c.Replicas[i].Address)
+	return c.there != nil || remoteAddress(c.Replicas[i].Address)
+}
+
+func remoteAddress(address string) bool {
+	host, _, err := net.SplitHostPort(address)
 	ip := net.ParseIP(host)
-	return c.there != nil || err == nil && host != "localhost" && (ip == nil || !ip.IsLoopback())
+	return err == nil && host != "localhost" && (ip == nil || !ip.IsLoopback())
 }
 
 // Up starts all replicas that are down, and waits until all live and a quorum of them is ready: one

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,108 +38,6 @@ func (c *Cluster) Reserve() (release func(), err error) {
 		return nil, err
 	}
 	return func() { _ = f.Close() }, nil
-}
-
-// Enrol makes the directories of replicas that are to join. Those that were made before, and have not joined yet, come first. An address may be a
-// host on which the replica listens at the usual port, or "" for free ports of this machine.
-func (c *Cluster) Enrol(hosts []string, now time.Time) (ids []int, err error) {
-	if err := c.MayTakeKeys(); err != nil && len(hosts) > 0 {
-		return nil, err
-	}
-	authority, err := c.issuer()
-	if err != nil {
-		return nil, err
-	}
-	like, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(c.Present()[0])), node.NodeFile))
-	if err != nil {
-		return nil, err
-	}
-	for id := int(c.Record().Next); id < len(c.Replicas) && len(ids) < len(hosts); id++ {
-		if !c.at(id, hosts[len(ids)]) { // it and those behind it were made for other machines
-			if err := c.forget(id); err != nil {
-				return nil, err
-			}
-			break
-		}
-		ids = append(ids, id)
-	}
-	joined := append([]node.Replica(nil), c.Replicas[c.Founders():]...)
-	for _, host := range hosts[len(ids):] {
-		id := len(c.Replicas)
-		o := InitOptions{Scenario: c.Resolved(), Host: "127.0.0.1", Log: like.Log, Now: now, origin: time.Unix(0, c.Origin)}
-		if host != "" {
-			o.Hosts = []string{host}
-		}
-		at, err := placeOf(o)
-		if err != nil {
-			return nil, exit.Wrap(exit.Usage, err)
-		}
-		if i := slices.IndexFunc(c.Replicas, func(r node.Replica) bool { return r.Address == at.node }); i >= 0 && !c.Gone(i) {
-			return nil, exit.Errorf(exit.Usage, "%s is the address of replica %d; give the new replica another port: host:port", at.node, i)
-		}
-		n := &node.Node{Node: int64(id), Fsync: like.Fsync, Log: like.Log, Metrics: at.metrics}
-		who, err := newParty(int64(id), 1)
-		if err != nil {
-			return nil, err
-		}
-		who.Address = at.node
-		dir := c.Path(ReplicaName(id))
-		if _, err := os.Stat(dir); err == nil { // left by an attempt that failed before it was noted
-			if err := os.RemoveAll(dir); err != nil {
-				return nil, err
-			}
-		}
-		m, err := issue(authority, dir, n, who, o)
-		if err != nil {
-			return nil, err
-		}
-		if st := n.Storage(); st != nil {
-			st.Dir = filepath.Join(dir, node.DataDir)
-			if err := st.Prepare(); err != nil {
-				return nil, err
-			}
-		}
-		joined = append(joined, node.Replica{Address: at.node, TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree})
-		if err := c.SaveJoined(joined); err != nil {
-			return nil, err
-		}
-		ids = append(ids, id)
-	}
-	return ids, nil
-}
-
-// at reports whether a replica was made for a host, "" for this machine.
-func (c *Cluster) at(id int, host string) bool {
-	if host == "" {
-		return !c.elsewhere(id)
-	}
-	address := c.Replicas[id].Address
-	own, _, _ := net.SplitHostPort(address)
-	return host == address || host == own
-}
-
-// forget drops the replicas from a number on. Nobody has let them in.
-func (c *Cluster) forget(from int) error {
-	ctx, cancel := context.WithTimeout(context.Background(), node.Stopping)
-	defer cancel()
-	for id := from; id < len(c.Replicas); id++ {
-		if err := c.Retire(ctx, id); err != nil {
-			return err
-		}
-	}
-	return c.SaveJoined(slices.Clone(c.Replicas[c.Founders():from]))
-}
-
-// placeOf returns where one more replica listens.
-func placeOf(o InitOptions) (place, error) {
-	one := *o.Scenario
-	one.N, one.Gossip = 1, nil
-	o.Scenario = &one
-	all, err := placesOf(o)
-	if err != nil {
-		return place{}, err
-	}
-	return all[0], nil
 }
 
 // Step plans one change: all who join, and as many who leave as may at once. It says nothing of the others: what this directory knows of them may be old.

@@ -217,7 +217,7 @@ func (c *Cluster) liveOn(x *smr.Executor) error {
 // unused returns an error if a directory holds a cluster.
 func unused(dir string) error {
 	if _, err := os.Lstat(filepath.Join(dir, node.ClusterFile)); err == nil {
-		return fmt.Errorf("%s already contains a cluster; remove it (edgebft cluster down --purge) or give another directory", dir)
+		return fmt.Errorf("%s already contains a cluster; use it as it is, or give another directory", dir)
 	}
 	return nil
 }

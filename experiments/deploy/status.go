@@ -9,11 +9,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/experiments/node"
 )
@@ -28,20 +31,29 @@ type Status struct {
 	RSSMB int64  `json:"rss_mb,omitempty"`
 	// Said is the replica's own report.
 	Said node.State `json:"said"`
+	// Reason is why the replica did not answer.
+	Reason string `json:"reason,omitempty"`
 }
 
 // Status asks every replica.
 func (c *Cluster) Status(ctx context.Context) ([]Status, error) {
-	var out []Status
-	for _, i := range c.present() {
-		st, err := c.status(ctx, i)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, st)
+	ids := c.present()
+	out := make([]Status, len(ids))
+	var all errgroup.Group
+	for i, id := range ids {
+		all.Go(func() (err error) {
+			out[i], err = c.status(ctx, id)
+			return err
+		})
+	}
+	if err := all.Wait(); err != nil {
+		return nil, err
 	}
 	return out, nil
 }
+
+// statusTimeout allows for the two round trips of an HTTP request on a radio link.
+const statusTimeout = 3 * time.Second
 
 // status asks one replica.
 func (c *Cluster) status(ctx context.Context, i int) (Status, error) {
@@ -54,9 +66,9 @@ func (c *Cluster) status(ctx context.Context, i int) (Status, error) {
 	if err != nil {
 		return st, err
 	}
-	short, cancel := context.WithTimeout(ctx, time.Second)
+	short, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	if p.pid == 0 && n.Metrics != "" && c.elsewhere(i) && st.ask(short, n) {
+	if p.pid == 0 && n.Metrics != "" && st.ask(short, n) {
 		st.State = "up"
 	}
 	if p.pid != 0 {
@@ -92,14 +104,28 @@ func (p *process) look() (state string, rss int64) {
 // ask reads the replica's own report.
 func (st *Status) ask(ctx context.Context, n *node.Node) bool {
 	data, err := fetch(ctx, n, "/status", 1<<20)
-	return err == nil && json.Unmarshal(data, &st.Said) == nil
+	if err == nil {
+		err = json.Unmarshal(data, &st.Said)
+	}
+	if request, ok := errors.AsType[*url.Error](err); ok {
+		err = request.Err
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		st.Reason = "no answer from " + n.Metrics
+	} else if err != nil {
+		st.Reason = err.Error()
+	}
+	return err == nil
 }
 
 // errAnother says that another node answers at the address of a node, which is down.
-var errAnother = errors.New("another node answers at that address")
+var errAnother = errors.New("a node with another key answers at that address")
 
 // errUnknown says that a node does not know what it is asked, because it runs an older release.
 var errUnknown = errors.New("404 Not Found")
+
+// direct ignores proxies in the environment, as the connections of clients to replicas do.
+var direct = &http.Client{Transport: &http.Transport{IdleConnTimeout: 90 * time.Second}}
 
 // fetch asks a node for at most so many bytes.
 func fetch(ctx context.Context, n *node.Node, path string, most int64) ([]byte, error) {
@@ -112,7 +138,7 @@ func fetchAt(ctx context.Context, n *node.Node, address, path string, most int64
 	if err != nil {
 		return nil, err
 	}
-	res, err := http.DefaultClient.Do(req)
+	res, err := direct.Do(req)
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ type CertOptions struct {
 }
 
 func openCertificates(ctx context.Context, w IO, dir string) (*deploy.Certificates, error) {
-	c, _, err := openCluster(w, dir)
+	c, _, err := openCurrent(ctx, w, dir)
 	if err != nil {
 		return nil, err
 	}

@@ -47,6 +47,10 @@ type ClusterOptions struct {
 	Wait time.Duration
 	// Purge removes the directory.
 	Purge bool
+	// Force lets down continue although replicas that it cannot stop may be running.
+	Force bool
+	// Check makes status fail without a quorum.
+	Check bool
 }
 
 // clusterScenario is the default scenario of a cluster.
@@ -63,6 +67,9 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	}
 	if o.Keys != "" {
 		return exit.Errorf(exit.Usage, "--keys requires --genesis, which lists the validators")
+	}
+	if o.Portals > 1 {
+		return exit.Errorf(exit.Usage, "--portals requires --genesis; create one with: edgebft portal genesis new DIR")
 	}
 	c := w.catalog()
 	set := o.Set
@@ -111,16 +118,6 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	return nil
 }
 
-func openCluster(w IO, dir string) (*deploy.Cluster, *scenario.Catalog, error) {
-	catalog := w.catalog()
-	path := filepath.Join(dir, node.ClusterFile)
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, exit.Errorf(exit.Usage, "%s holds no cluster; create one with: edgebft cluster init %s", dir, dir)
-	}
-	c, err := deploy.Open(dir, catalog)
-	return c, catalog, exit.Wrap(exit.Usage, err)
-}
-
 // ClusterUp starts the replicas of a cluster, which it makes if there is none.
 func ClusterUp(ctx context.Context, w IO, o ClusterOptions) error {
 	if _, err := os.Stat(filepath.Join(o.Dir, node.ClusterFile)); errors.Is(err, fs.ErrNotExist) {
@@ -135,7 +132,7 @@ func ClusterUp(ctx context.Context, w IO, o ClusterOptions) error {
 	} else if o.Genesis != "" {
 		return exit.Errorf(exit.Usage, "%s holds a cluster already; omit --genesis to start it, or choose another directory", o.Dir)
 	} else if len(o.Set) > 0 || o.File != "" {
-		return exit.Errorf(exit.Usage, "%s holds a cluster already, and its scenario cannot change; omit %s, or remove the cluster: edgebft cluster down %s --purge", o.Dir, strings.Join(append(o.Set, o.File), " "), o.Dir)
+		return exit.Errorf(exit.Usage, "%s holds a cluster already, and its scenario cannot change; omit %s, or choose another directory", o.Dir, strings.TrimSpace(strings.Join(append(o.Set, o.File), " ")))
 	}
 	c, catalog, err := openCluster(w, o.Dir)
 	if err != nil {
@@ -151,63 +148,6 @@ func ClusterUp(ctx context.Context, w IO, o ClusterOptions) error {
 		return err
 	}
 	return ClusterStatus(ctx, w, o)
-}
-
-// ClusterStatus prints the state of every replica.
-func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
-	c, _, err := openCluster(w, o.Dir)
-	if err != nil {
-		return err
-	}
-	list, err := c.Status(ctx)
-	if err != nil {
-		return err
-	}
-	n, err := c.Network()
-	if err != nil {
-		return exit.Wrap(exit.Usage, err)
-	}
-	defer warnOfCertificates(ctx, w, c)
-	if w.JSON {
-		return w.json(list)
-	}
-	fmt.Fprintf(w.Out, "%-8s %-22s %-9s %8s %7s %6s %7s %10s\n", "replica", "address", "state", "pid", "rss MB", "view", "primary", "height")
-	for _, st := range list {
-		if st.State == "down" {
-			fmt.Fprintf(w.Out, "%-8d %-22s %-9s\n", st.Replica, st.Address, st.State)
-			continue
-		}
-		pid, rss := strconv.Itoa(st.PID), strconv.FormatInt(st.RSSMB, 10)
-		if st.PID == 0 { // on another machine
-			pid, rss = "-", "-"
-		}
-		view, primary, height := strconv.FormatUint(st.Said.View, 10), strconv.FormatInt(st.Said.Primary, 10), strconv.FormatUint(st.Said.Height, 10)
-		if st.State != "up" {
-			view, primary, height = "-", "-", "-" // it has not answered
-		} else if st.Said.Behind != "" && st.Said.Height == 0 {
-			height = "-"
-		}
-		fmt.Fprintf(w.Out, "%-8d %-22s %-9s %8s %7s %6s %7s %10s\n", st.Replica, st.Address, st.State, pid, rss, view, primary, height)
-	}
-	_, f := c.Size()
-	for _, st := range list {
-		switch {
-		case st.State != "up":
-		case st.Said.Learns:
-			fmt.Fprintf(w.Out, "replica %d lost its disk and may not vote yet; until then it counts towards the f=%d tolerated faults\n", st.Replica, f)
-		case st.Said.Behind != "":
-			fmt.Fprintf(w.Out, "replica %d has not caught up yet: %s\n", st.Replica, st.Said.Behind)
-		}
-	}
-	if c.Topology() != nil || len(n.Lines()) > 0 {
-		printNetwork(w, c, n)
-	}
-	for _, st := range list {
-		if st.State == "up" && st.Said.Network != n.Revision {
-			fmt.Fprintf(w.Out, "replica %d applies revision %d of %s, not %d\n", st.Replica, st.Said.Network, c.Path(node.NetworkFile), n.Revision)
-		}
-	}
-	return nil
 }
 
 // ClusterFault applies a fault to a replica, which is given by its number, or to the network: args are the
@@ -332,6 +272,11 @@ func ClusterDown(ctx context.Context, w IO, o ClusterOptions) error {
 	if err != nil {
 		return err
 	}
+	if !o.Force {
+		if err := checkStoppable(ctx, c, o.Purge); err != nil {
+			return err
+		}
+	}
 	wait, cancel := context.WithTimeout(ctx, o.Wait)
 	defer cancel()
 	if err := c.Down(wait, o.Purge); err != nil {
@@ -347,7 +292,28 @@ func ClusterDown(ctx context.Context, w IO, o ClusterOptions) error {
 	if o.Purge {
 		what = "down, and its files are removed"
 	}
+	if o.Force || slices.ContainsFunc(c.Present(), c.Elsewhere) {
+		what += "; this applies only to the processes that were started from this directory"
+	}
 	fmt.Fprintf(w.Out, "%s is %s\n", o.Dir, what)
+	return nil
+}
+
+// checkStoppable returns an error if a replica would keep running after down. Before a purge, a remote replica that
+// does not answer counts too: this machine may just be on another network.
+func checkStoppable(ctx context.Context, c *deploy.Cluster, purge bool) error {
+	const loss = "ca.key and administrator.key, without which the cluster cannot renew certificates or change members"
+	if purge && slices.ContainsFunc(c.Present(), c.Elsewhere) {
+		if unused, _ := c.NeverRan(); !unused {
+			return exit.Errorf(exit.Usage, "%s was deployed to other machines, and --purge would delete its %s; nothing was changed. Remove the replicas from their machines first, then add --force", c.Dir, loss)
+		}
+	}
+	list, _ := c.Status(ctx) // a directory with invalid node files must remain stoppable
+	for _, st := range list {
+		if st.State == "up" && st.PID == 0 {
+			return exit.Errorf(exit.Usage, "replica %d is running at %s, but was not started from %s; nothing was changed. Stop it where it runs (systemctl stop edgebft), or add --force to leave it running", st.Replica, st.Address, c.Dir)
+		}
+	}
 	return nil
 }
 
@@ -377,7 +343,7 @@ func loading(w IO) func(elapsed, total time.Duration, answered int64) {
 
 // Load drives the clients of a cluster against it, prints the result and records it.
 func Load(ctx context.Context, w IO, o LoadOptions) error {
-	c, catalog, err := openCluster(w, o.Dir)
+	c, catalog, err := openToRead(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}

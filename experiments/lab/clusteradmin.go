@@ -33,7 +33,7 @@ func AdminKey(w IO, path string) error {
 
 // AdminList prints who approves changes of a cluster, as far as is known here.
 func AdminList(w IO, dir string) error {
-	c, _, err := openCluster(w, dir)
+	c, _, err := openToRead(context.Background(), w, dir)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func AdminList(w IO, dir string) error {
 
 // AdminSet has the members agree on who the administrators are, and how many of them have to approve a change; 0 is a majority.
 func AdminSet(ctx context.Context, w IO, dir string, keys []node.Key, approvals int) error {
-	c, _, unlock, err := toChange(w, dir)
+	c, _, unlock, err := toChange(ctx, w, dir)
 	if err != nil {
 		return err
 	}

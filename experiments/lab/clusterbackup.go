@@ -4,6 +4,8 @@ package lab
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"os"
 	"os/signal"
@@ -27,7 +29,7 @@ type BackupOptions struct {
 
 // ClusterBackup copies the state of a running cluster to a file.
 func ClusterBackup(ctx context.Context, w IO, o BackupOptions) error {
-	c, _, err := openCluster(w, o.Dir)
+	c, _, err := openToRead(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}
@@ -71,6 +73,9 @@ func (o *BackupOptions) anchor(w IO) (anchor, whose string, err error) {
 		}
 		return c.Anchor(), "certificate verified with the keys of " + o.Cluster, nil
 	case o.Anchor != "":
+		if b, err := hex.DecodeString(o.Anchor); err != nil || len(b) != sha256.Size {
+			return "", "", exit.Errorf(exit.Usage, "%q is not a valid trust anchor; pass all 64 hexadecimal digits that cluster backup printed", o.Anchor)
+		}
 		return strings.ToLower(o.Anchor), "certificate verified against the trust anchor", nil
 	}
 	return "", "certificate verified only with the keys in the file itself, which could be forged; use --cluster or --anchor to authenticate them", nil

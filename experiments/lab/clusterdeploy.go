@@ -25,7 +25,7 @@ type DeployOptions struct {
 
 // ClusterDeploy brings the replicas of a cluster to their machines.
 func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
-	c, _, err := openCluster(w, o.Dir)
+	c, _, err := openCurrent(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}

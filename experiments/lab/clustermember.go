@@ -13,7 +13,6 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
-	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/remote"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/sweep"
@@ -38,8 +37,10 @@ type MemberOptions struct {
 	F int
 	// Wait bounds how long new replicas may take to come up.
 	Wait time.Duration
-	// SSH says how to reach replicas on other machines, for their new keys.
+	// SSH is the access to other machines, for new keys and for the installation of new members.
 	SSH remote.Options
+	// Force allows a change that lowers the fault tolerance. DryRun only prints what a membership change would do.
+	Force, DryRun bool
 }
 
 // member is one line of edgebft cluster member list.
@@ -55,10 +56,14 @@ type member struct {
 
 // MemberList prints who the members are, as far as is known here.
 func MemberList(w IO, o MemberOptions) error {
-	c, _, err := openCluster(w, o.Dir)
+	c, _, err := openToRead(context.Background(), w, o.Dir)
 	if err != nil {
 		return err
 	}
+	return printMembers(w, c)
+}
+
+func printMembers(w IO, c *deploy.Cluster) error {
 	r := c.Record()
 	list := make([]member, len(c.Replicas))
 	for i := range list {
@@ -109,29 +114,18 @@ func MemberList(w IO, o MemberOptions) error {
 	return nil
 }
 
-// toChange opens a cluster for a command that changes who its members are, or what they run. Two of these at once would undo each other's files.
-func toChange(w IO, dir string) (*deploy.Cluster, *scenario.Catalog, func(), error) {
-	c, _, err := openCluster(w, dir)
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	release, err := c.Reserve()
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	c, catalog, err := openCluster(w, dir) // as the command before left it
-	return c, catalog, release, err
-}
-
 // MemberChange adds members, removes some, or replaces them. What an earlier attempt has done already is not done again.
 func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
-	c, catalog, unlock, err := toChange(w, o.Dir)
+	c, catalog, unlock, err := toChange(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}
 	defer unlock()
 	if err := c.MayChange(); err != nil {
 		return err
+	}
+	if len(o.Remove) > 0 && !o.Replace && slices.Min(o.Remove) >= int(c.Record().Next) && slices.Max(o.Remove) < len(c.Replicas) {
+		return cancelJoin(w, c, o.DryRun)
 	}
 	for _, id := range o.Remove {
 		if id < 0 || id >= len(c.Replicas) || protocols.NodeID(id) >= c.Record().Next {
@@ -167,6 +161,16 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	if err := c.Room(members + len(join) + len(hosts) - len(leave)); err != nil {
 		return err
 	}
+	guard, err := newToleranceGuard(ctx, c, &o)
+	if err != nil {
+		return err
+	}
+	if err := guard.checkChange(len(join)+len(hosts), leave); err != nil {
+		return err
+	}
+	if o.DryRun {
+		return guard.describe(w, len(join)+len(hosts), leave)
+	}
 	known := len(c.Replicas)
 	if !resumed {
 		if err := c.IntendTurnover(nil, nil, nil); err != nil { // Enrol may give its replicas to other machines
@@ -179,15 +183,16 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 			return err
 		}
 	}
-	wait, cancel := context.WithTimeout(ctx, o.Wait)
-	defer cancel()
-	away, err := w.startNew(wait, c, catalog, join)
+	absent, err := w.startNew(ctx, c, catalog, join, &o)
 	if err != nil {
 		return err
 	}
-	if n := members + len(join) - len(leave); len(c.Replicas) > known && n-away < protocols.Quorum(n, c.Most(n)) {
+	if n, away := members+len(join)-len(leave), len(absent); away > 0 && len(c.Replicas) > known && n-away < protocols.Quorum(n, c.Most(n)) {
 		fmt.Fprintf(w.Out, "%d of the next %d members are not deployed yet. Deploy them, then rerun this command: edgebft cluster deploy %s\n", away, n, o.Dir)
 		return nil
+	}
+	if err := guard.checkAbsent(len(join), absent, leave); err != nil {
+		return err
 	}
 	pays := make(map[int]int64)
 	for i := range min(len(join), len(accounts)) { // from behind: an earlier attempt may have let the first ones in
@@ -208,6 +213,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		for _, id := range now {
 			deploy.Pay(plan, id, pays[id])
 		}
+		guard.chooseLeader(plan)
 		if err := w.change(ctx, c, plan); err != nil {
 			return err
 		}
@@ -216,6 +222,8 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		}
 		join = next
 	}
+	wait, cancel := context.WithTimeout(ctx, o.Wait)
+	defer cancel()
 	for id := range c.Replicas { // also those that an earlier attempt left running
 		if c.Gone(id) {
 			if err := c.Retire(wait, id); err != nil {
@@ -226,7 +234,20 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	if err := c.IntendTurnover(nil, nil, nil); err != nil {
 		return err
 	}
-	return MemberList(w, o)
+	for _, st := range absent {
+		fmt.Fprintf(w.Err, "warning: replica %d counts as a fault until it is installed: edgebft cluster deploy %s\n", st.Replica, o.Dir)
+	}
+	return printMembers(w, c)
+}
+
+// cancelJoin withdraws all replicas that are waiting to join. They belong to one unfinished command.
+func cancelJoin(w IO, c *deploy.Cluster, dryRun bool) error {
+	if dryRun {
+		fmt.Fprintln(w.Err, "the waiting replicas would be cancelled; nothing was changed")
+	} else if err := cmp.Or(c.IntendTurnover(nil, nil, nil), c.Withdraw(int(c.Record().Next))); err != nil {
+		return err
+	}
+	return printMembers(w, c)
 }
 
 // seat is what a command says of a new member.
@@ -272,25 +293,39 @@ func (o *MemberOptions) pair(accounts []int64) []seat {
 	return slices.CompactFunc(list, func(a, b seat) bool { return a.replaces == b.replaces })
 }
 
-// startNew starts new replicas on this machine, and returns how many belong to others.
-func (w IO) startNew(ctx context.Context, c *deploy.Cluster, catalog *scenario.Catalog, join []int) (away int, err error) {
-	for _, id := range join {
-		if c.Elsewhere(id) {
-			away++ // cluster deploy brings it there
-			continue
-		}
+// startNew starts the new replicas, the remote ones only if SSH options are given. It returns those that do not answer
+// at their address with their key.
+func (w IO) startNew(ctx context.Context, c *deploy.Cluster, catalog *scenario.Catalog, join []int, o *MemberOptions) ([]deploy.Status, error) {
+	wait, cancel := context.WithTimeout(ctx, o.Wait)
+	defer cancel()
+	for _, id := range slices.DeleteFunc(slices.Clone(join), c.Elsewhere) {
 		daemon, err := deploy.DaemonOf(catalog)
 		if err != nil {
-			return away, err
+			return nil, err
 		}
 		if _, err := c.Start(id, daemon); err != nil {
-			return away, err
+			return nil, err
 		}
-		if err := c.Begun(ctx, id); err != nil {
-			return away, err
+		if err := c.Begun(wait, id); err != nil {
+			return nil, err
 		}
 	}
-	return away, nil
+	if !slices.ContainsFunc(join, c.Elsewhere) {
+		return nil, nil
+	}
+	if ssh := w.ssh(o.SSH); ssh.User != "" || ssh.SSHConfig != "" || len(ssh.Machines) > 0 {
+		ssh.Wait = o.Wait
+		for id := range c.Replicas {
+			if !slices.Contains(join, id) || !c.Elsewhere(id) {
+				ssh.Without = append(ssh.Without, id)
+			}
+		}
+		if _, err := remote.Deploy(ctx, c.Cluster, ssh); err != nil {
+			return nil, err
+		}
+	}
+	list, err := c.Status(ctx)
+	return slices.DeleteFunc(list, func(st deploy.Status) bool { return st.State == "up" || !slices.Contains(join, st.Replica) }), err
 }
 
 // change has the members agree on a plan, and says how that goes.
@@ -310,7 +345,7 @@ func (w IO) change(ctx context.Context, c *deploy.Cluster, plan *epoch.Plan) err
 
 // MemberAdmin appoints an administrator in a cluster of a release that had none, and starts its replicas on this machine again.
 func MemberAdmin(ctx context.Context, w IO, o MemberOptions) error {
-	c, catalog, unlock, err := toChange(w, o.Dir)
+	c, catalog, unlock, err := toChange(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}
@@ -367,89 +402,4 @@ func present(ctx context.Context, w IO, c *deploy.Cluster, daemon string, bound 
 		}
 	}
 	return nil
-}
-
-// KeyRotate gives members new keys, one after the other. Whoever has an old key cannot speak for its replica any more.
-func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
-	c, _, unlock, err := toChange(w, o.Dir)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	if err := cmp.Or(c.MayChange(), c.MayTakeKeys()); err != nil {
-		return err
-	}
-	ids := o.Remove
-	if len(ids) == 0 {
-		ids = c.Present()
-	}
-	for _, id := range ids {
-		if !slices.Contains(c.Present(), id) {
-			return exit.Errorf(exit.Usage, "replica %d is not a member; see edgebft cluster member list", id)
-		}
-	}
-	done, err := c.IntendRotation(ids)
-	if err != nil {
-		return err
-	}
-	if done > 0 {
-		fmt.Fprintf(w.Err, "the keys of replicas %v were rotated before this command paused for approvals; resuming with replica %d\n", ids[:done], ids[done])
-	}
-	for _, id := range ids[done:] {
-		m, there, err := w.newKey(ctx, c, id, o)
-		if err != nil {
-			return err
-		}
-		plan, _, err := c.Step(nil, nil, int(c.Record().F))
-		if err != nil {
-			return err
-		}
-		plan.Add = append(slices.DeleteFunc(plan.Add, func(x epoch.Member) bool { return x.ID == m.ID }), m)
-		c.Reseat(plan)
-		for _, other := range c.Present() {
-			if other != id { // the one that starts again does not lead meanwhile
-				plan.Lead = protocols.NodeID(other)
-			}
-		}
-		if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
-			return err
-		}
-		if there != nil {
-			if err := c.Renewed(id, there); err != nil {
-				return err
-			}
-		}
-		wait, cancel := context.WithTimeout(ctx, o.Wait)
-		if there == nil {
-			err = c.Turned(wait, id)
-		}
-		if err == nil {
-			err = c.CaughtUp(wait, id)
-		}
-		cancel()
-		if err != nil {
-			return err
-		}
-		if !w.Quiet {
-			fmt.Fprintf(w.Err, "replica %d has a new key\n", id)
-		}
-	}
-	_, err = c.IntendRotation(nil)
-	return err
-}
-
-// newKey makes the next key of a replica where it runs, and returns the replica with it; on another machine also the certificate.
-func (w IO) newKey(ctx context.Context, c *deploy.Cluster, id int, o MemberOptions) (epoch.Member, []byte, error) {
-	if !c.Elsewhere(id) {
-		m, err := c.NewKey(id, time.Now())
-		return m, nil, err
-	}
-	m := c.Member(id)
-	var certificate []byte
-	err := remote.NextKeys(ctx, c.Cluster, id, w.ssh(o.SSH), func(k node.Keys) (_ []byte, err error) {
-		m.TLS, m.Verify, m.Agree = protocols.Digest(k.TLS), protocols.Digest(k.Verify), protocols.Digest(k.Agree)
-		certificate, err = c.CertifyNext(id, k, time.Now())
-		return certificate, err
-	})
-	return m, certificate, err
 }

@@ -16,7 +16,7 @@ import (
 // Upgrade starts the replicas on this machine again, one after the other, with the present program, and has the cluster speak the newest version that
 // all members know.
 func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
-	c, catalog, unlock, err := toChange(w, o.Dir)
+	c, catalog, unlock, err := toChange(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}

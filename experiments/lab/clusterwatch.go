@@ -62,7 +62,7 @@ func ClusterWatch(ctx context.Context, w IO, o WatchOptions) error {
 	if o.Interval < 100*time.Millisecond || o.Count < 0 {
 		return exit.Errorf(exit.Usage, "--interval must be at least 100ms, and --count must not be negative")
 	}
-	c, _, err := openCluster(w, o.Dir)
+	c, _, err := openToRead(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}

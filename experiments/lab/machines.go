@@ -42,7 +42,7 @@ func (w IO) bench(ctx context.Context, o *MachineOptions, cells, due []*suite.Ce
 	}
 	var c *node.Cluster
 	if o.Cluster != "" {
-		opened, _, err := openCluster(w, o.Cluster)
+		opened, _, err := openToRead(ctx, w, o.Cluster)
 		if err != nil {
 			return nil, err
 		}

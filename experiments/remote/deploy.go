@@ -102,9 +102,15 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 	o.inTurn()
 	o.Say("checking %d machines", len(all))
 	cluster := strconv.FormatInt(c.ID, 10)
-	if err := lookAtAll(ctx, all, o.Programs, func(m *machine) []string { return m.Found.problems(cluster, strconv.Itoa(m.Replica)) }); err != nil || o.Look {
+	problems := func(m *machine) []string {
+		if list := m.Found.problems(cluster, strconv.Itoa(m.Replica)); len(list) > 0 {
+			return list
+		}
+		return m.Found.keyProblem(c.Replicas[m.Replica].TLS)
+	}
+	if err := lookAtAll(ctx, all, o.Programs, problems); err != nil || o.Look {
 		if i := slices.IndexFunc(all, func(m *machine) bool { return m.Found == nil }); err != nil && i >= 0 {
-			err = fmt.Errorf("%w\nIf the machine is lost, skip it: --exclude %d", err, all[i].Replica)
+			err = fmt.Errorf("%w\n%s", err, all[i].sshRemedy(c.Dir))
 		}
 		return nil, err
 	}
@@ -112,6 +118,19 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 		return nil, err
 	}
 	return nil, roll(ctx, c, all, &o)
+}
+
+// sshRemedy returns the next step for a machine that ssh could not log in to.
+func (m *machine) sshRemedy(dir string) string {
+	switch problem := strings.Join(m.Problems, "\n"); {
+	case strings.Contains(problem, "Host key verification failed"):
+		return "Log in once to verify and accept the host key: ssh " + m.Destination
+	case strings.Contains(problem, "Permission denied"):
+		return "Check --user, and install your SSH key: ssh-copy-id " + m.Destination
+	case m.joins:
+		return fmt.Sprintf("If the address is wrong, cancel the new replica: edgebft cluster member remove %s %d", dir, m.Replica)
+	}
+	return fmt.Sprintf("If the machine is lost, skip it: --exclude %d", m.Replica)
 }
 
 // connect gives the machines a place for the sockets of their shared connections, and returns what ends those.
@@ -177,6 +196,11 @@ func goOn(ctx context.Context, err error) error {
 
 // machines lists where the replicas shall run, without those that have left.
 func machines(c *node.Cluster, o *Options) ([]*machine, error) {
+	for _, id := range o.Without {
+		if id < 0 || id >= len(c.Replicas) {
+			return nil, exit.Errorf(exit.Usage, "cannot exclude replica %d, which does not exist; see edgebft cluster member list", id)
+		}
+	}
 	var ids []int
 	for i := range c.Replicas {
 		if here := (&deploy.Cluster{Cluster: c}); !here.Gone(i) && !slices.Contains(o.Without, i) {

@@ -19,6 +19,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/edgebft/edgebft/deploy/systemd"
 	"github.com/edgebft/edgebft/experiments/deploy"
@@ -180,6 +181,11 @@ func (m *machine) install(ctx context.Context, c *node.Cluster, o *Options) erro
 	secret := slices.IndexFunc(files, func(f file) bool { return f.path == secretFile })
 	if there[secretFile] != "" && secret >= 0 {
 		return fmt.Errorf("the machine's private key (%s) differs from %s; deployment does not change keys, so restore the correct file", secretFile, files[secret].from)
+	}
+	if i := slices.IndexFunc(files, func(f file) bool { return f.path == nodeDir+"/"+node.TLSFile }); i >= 0 {
+		if x, err := node.ReadCertificates(files[i].from); err == nil && x[0].NotAfter.Before(time.Now()) {
+			return fmt.Errorf("%s has expired and was not installed; run: edgebft cluster cert renew %s", files[i].from, c.Dir)
+		}
 	}
 	if err := m.put(ctx, files, o); err != nil {
 		return err

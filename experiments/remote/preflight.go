@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	_ "embed"
+	"encoding/hex"
 	"fmt"
 	"net"
 	"strconv"
@@ -51,6 +52,9 @@ type Found struct {
 	ports []int  // at which somebody listens
 	root  string // yes, or how to become root, or false
 	boot  string // no two machines have the same
+	keys  string // the public keys of its current and next private key; empty if its binary cannot print them
+	// orphaned is true if systemd's directory with the replica's files exists, but the link to it does not.
+	orphaned bool
 }
 
 // look asks a machine what it is and has.
@@ -112,6 +116,10 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 			}
 		case "boot":
 			f.boot = value
+		case "keys":
+			f.keys += value
+		case "orphaned":
+			f.orphaned = true
 		case "due":
 			f.Due = true
 		case "free":
@@ -174,7 +182,22 @@ func (f *Found) problems(cluster, node string) []string {
 		list = append(list, "the machine has no systemd, which is required to supervise the replica")
 	}
 	if f.Cluster != "" && (f.Cluster != cluster || f.Node != node) {
-		list = append(list, fmt.Sprintf("the machine already has replica %s of cluster %s and cannot host replica %s of cluster %s; use another machine, or remove its /var/lib/edgebft if that data is no longer needed", f.Node, f.Cluster, node, cluster))
+		list = append(list, fmt.Sprintf("the machine already has replica %s of cluster %s and cannot host replica %s of cluster %s; use another machine, or %s", f.Node, f.Cluster, node, cluster, cleanup))
+	}
+	if f.orphaned {
+		list = append(list, "the machine still has the files of an earlier replica; "+cleanup)
 	}
 	return list
+}
+
+// cleanup names both directories, because systemd makes the first one a link to the second.
+const cleanup = "if its data and private key are no longer needed, run there: systemctl disable --now edgebft; rm -rf /var/lib/edgebft /var/lib/private/edgebft"
+
+// keyProblem reports a replica that has run with another key than the one in the directory. It could not start with
+// the directory's certificate.
+func (f *Found) keyProblem(key [32]byte) []string {
+	if !f.Data || f.keys == "" || strings.Contains(f.keys, hex.EncodeToString(key[:])) {
+		return nil
+	}
+	return []string{"the replica has another key than this directory records, so the directory is probably a stale copy; use the current copy, or start the replicas and rerun this command to update it"}
 }

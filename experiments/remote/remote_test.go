@@ -77,8 +77,12 @@ func TestDeployLooks(t *testing.T) {
 		require.Empty(t, m.Changed)
 	}
 
-	machines[0].in(t, "rm -r /var/lib/edgebft")
+	machines[0].in(t, "rm -r /var/lib/edgebft; mkdir -p /var/lib/private/edgebft")
 	machines[1].in(t, "umount /var/lib")
+	_, err = ship(o)
+	require.ErrorContains(t, err, "replica 0, m0: the machine still has the files of an earlier replica")
+
+	machines[0].in(t, "rm -r /var/lib/private/edgebft")
 	o.CopySecrets = true
 	_, err = ship(o)
 	require.NoError(t, err)
@@ -189,6 +193,12 @@ func TestDeploy(t *testing.T) {
 	defer cancel()
 	require.NoError(t, c.CaughtUp(wait, 0))
 	require.Equal(t, strings.TrimSpace(string(certificate)), machines[0].in(t, "cat /var/lib/edgebft/node/tls.crt"))
+
+	stale, err := deploy.Open(dir, run.Catalog())
+	require.NoError(t, err)
+	stale.Replicas[0].TLS = node.Key(before.TLS)
+	_, err = Deploy(t.Context(), stale.Cluster, o)
+	require.ErrorContains(t, err, "replica 0, m0: the replica has another key")
 
 	// A cluster that stands still as a whole gets its files everywhere before anybody is waited for.
 	for _, m := range machines {

@@ -59,6 +59,7 @@ SSH. DIR defaults to ` + clusterDir + ".",
 		dir(args)
 		return lab.ClusterStatus(cmd.Context(), c.io(), o)
 	}}
+	status.Flags().BoolVar(&o.Check, "check", false, "exit with code 4 unless a quorum of members is ready")
 	fault := &cobra.Command{
 		Use: "fault KIND ... [DIR]", Short: "inject a replica or network fault", Args: cobra.MinimumNArgs(1),
 		Long: `Replica faults:
@@ -78,8 +79,9 @@ A path is '0->2', '0<->2', or one process (1, c0) for all of its links. Either e
 			return lab.ClusterFault(cmd.Context(), c.io(), clusterDir, args)
 		},
 	}
-	down := &cobra.Command{Use: "down [DIR]", Short: "stop the replicas", Args: cobra.MaximumNArgs(1)}
+	down := &cobra.Command{Use: "down [DIR]", Short: "stop the local replicas", Args: cobra.MaximumNArgs(1)}
 	down.Flags().BoolVar(&o.Purge, "purge", false, "also delete keys, logs and configuration files")
+	down.Flags().BoolVar(&o.Force, "force", false, "continue although replicas may keep running elsewhere")
 	downWait := down.Flags().Duration("wait", 15*time.Second, "grace period before the processes are killed")
 	down.RunE = func(cmd *cobra.Command, args []string) error {
 		dir(args)

@@ -5,6 +5,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/lab"
 )
 
@@ -14,6 +15,12 @@ func trusted(cmd *cobra.Command, o *lab.BackupOptions) {
 	f.StringVar(&o.Cluster, "cluster", "", "require the backup to belong to the cluster in this directory")
 	f.StringVar(&o.Anchor, "anchor", "", "require the backup to match this trust anchor, as printed by cluster backup")
 	cmd.MarkFlagsMutuallyExclusive("cluster", "anchor")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if (f.Changed("cluster") || f.Changed("anchor")) && o.Cluster+o.Anchor == "" { // an unset shell variable
+			return exit.Errorf(exit.Usage, "--cluster or --anchor is empty, so the backup cannot be authenticated")
+		}
+		return nil
+	}
 }
 
 func clusterBackupCommand(c *common) *cobra.Command {

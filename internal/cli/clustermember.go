@@ -56,6 +56,7 @@ remote replica, the private key is generated on its host over SSH.`,
 		},
 	}
 	rotate.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up with its new key")
+	rotate.Flags().BoolVar(&o.Force, "force", false, "rotate even if a restart interrupts the service because a member is down")
 	sshFlags(rotate.Flags(), &o.SSH)
 	cmd.AddCommand(rotate)
 	return cmd
@@ -69,7 +70,7 @@ func clusterUpgradeCommand(c *common) *cobra.Command {
 catch up. For remote replicas, run "edgebft cluster deploy" first.
 
 The members then agree on the highest version that all of them support. Until that step, you can roll back to the
-old binary.`,
+old binary. A marketplace's administrators must approve the step (edgebft cluster admin approve).`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := dirArg(&o, args); err != nil {
 				return err
@@ -113,7 +114,7 @@ to resume.`,
 	remove := &cobra.Command{
 		Use: "remove [DIR] REPLICA...", Short: "remove members from the cluster", Args: cobra.MinimumNArgs(1),
 		Long: `Removes the given replicas from the membership and stops their local processes. A removed replica cannot
-rejoin.`,
+rejoin. Naming a replica that is still waiting to join cancels its addition.`,
 		Example: "  edgebft cluster member remove edge 0",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := memberArgs(&o, args); err != nil {
@@ -156,13 +157,17 @@ one. Restart portals and load generators too before you change the membership.`,
 	}
 	add.Flags().IntVar(&o.Count, "count", 0, "number of new members on this machine (default: 1 without --hosts)")
 	for _, x := range []*cobra.Command{add, replace} {
-		x.Flags().StringSliceVar(&o.Hosts, "hosts", nil, "hosts of the new members; edgebft cluster deploy installs them before they join")
+		x.Flags().StringSliceVar(&o.Hosts, "hosts", nil, "hosts of the new members; with --user, --machines or --ssh-config, they are installed before they join")
+		sshFlags(x.Flags(), &o.SSH)
+		x.Flags().Lookup("machines").Usage = "SSH destinations of the new members, in order (default: their hosts)"
 		x.Flags().Int64SliceVar(&o.Accounts, "accounts", nil, "marketplace accounts that receive the new members' fees; a replacement inherits the old account by default")
 	}
 	admin.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
 	for _, x := range []*cobra.Command{add, remove, replace} {
 		x.Flags().IntVar(&o.F, "f", -1, "number of faults to tolerate after the change; if unset, the maximum for the new membership")
 		x.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for new replicas to start")
+		x.Flags().BoolVar(&o.Force, "force", false, "make the change even if it lowers the fault tolerance")
+		x.Flags().BoolVar(&o.DryRun, "dry-run", false, "print the effect on the fault tolerance, and change nothing")
 	}
 	cmd.AddCommand(list, add, remove, replace, admin)
 	return cmd

@@ -21,6 +21,7 @@ say free "$(df -Pk /var/lib 2>/dev/null | awk 'NR == 2 { print $4 }')"
 if [ "$root" != false ]; then
 	say cluster "$($root sed -n 's/^cluster: *//p' /var/lib/edgebft/cluster.yaml 2>/dev/null)"
 	say node "$($root sed -n 's/^node: *//p' /var/lib/edgebft/node/node.yaml 2>/dev/null)"
+	[ ! -L /var/lib/edgebft ] && $root test -d /var/lib/private/edgebft && say orphaned yes
 	$root test -d /var/lib/edgebft/node/data && say data yes
 	$root test -f /var/lib/edgebft/restart-due && say due yes
 	systemctl is-active --quiet edgebft 2>/dev/null && say active yes
@@ -30,6 +31,10 @@ if [ "$root" != false ]; then
 		*'invalid '*) $root /usr/local/bin/edgebftd --check --config /var/lib/edgebft/node/node.yaml 2>/dev/null && say caught-up yes ;;
 		esac
 		say behind "$(printf %s "$behind" | tr '\n' ' ')"
+		for next in '' .next; do
+			$root test -f "/var/lib/edgebft/node/seed$next" &&
+				say keys "$($root /usr/local/bin/edgebftd "--keys${next:+=next}" --config /var/lib/edgebft/node/node.yaml 2>/dev/null | tr '\n' ' ')"
+		done
 	fi
 fi
 # A refused connection has got there: nobody listens yet. Only bash can tell without further programs.

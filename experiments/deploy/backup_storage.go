@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// checkWritable returns an error unless a file can be written in dir.
+func checkWritable(dir string) error {
+	f, err := os.CreateTemp(dir, ".probe-*")
+	if err == nil {
+		_, err = f.Write([]byte{0})
+		err = errors.Join(err, f.Close(), os.Remove(f.Name()))
+	}
+	if err != nil {
+		return storageError(dir, err)
+	}
+	return nil
+}
+
+func storageError(dir string, err error) error {
+	if file, ok := errors.AsType[*fs.PathError](err); ok { // its name is a temporary one
+		err = file.Err
+	}
+	return exit.Errorf(exit.Infrastructure, "cannot write the backup to the directory %s: %w", dir, err)
+}
+
+// localState reports the errors of the local disk, which a state transfer would blame on the replica.
+type localState struct {
+	protocols.State
+	dir     string
+	onError func(error)
+}
+
+// Write implements io.Writer.
+func (s *localState) Write(b []byte) (int, error) { return s.check(s.State.Write(b)) }
+
+// ReadAt implements io.ReaderAt.
+func (s *localState) ReadAt(b []byte, at int64) (int, error) { return s.check(s.State.ReadAt(b, at)) }
+
+func (s *localState) check(n int, err error) (int, error) {
+	if err != nil && !errors.Is(err, io.EOF) {
+		s.onError(storageError(s.dir, err))
+	}
+	return n, err
+}

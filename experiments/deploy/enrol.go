@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+)
+
+// Enrol makes the directories of replicas that are to join. Those that were made before, and have not joined yet, come first. An address may be a
+// host on which the replica listens at the usual port, or "" for free ports of this machine.
+func (c *Cluster) Enrol(hosts []string, now time.Time) (ids []int, err error) {
+	if err := c.MayTakeKeys(); err != nil && len(hosts) > 0 {
+		return nil, err
+	}
+	for id := int(c.Record().Next); id < len(c.Replicas) && len(ids) < len(hosts); id++ {
+		if !c.at(id, hosts[len(ids)]) { // it and those behind it were made for other machines
+			if err := c.Withdraw(id); err != nil {
+				return nil, err
+			}
+			break
+		}
+		ids = append(ids, id)
+	}
+	joined := append([]node.Replica(nil), c.Replicas[c.Founders():]...)
+	for _, host := range hosts[len(ids):] {
+		id := len(c.Replicas)
+		o := InitOptions{Scenario: c.Resolved(), Host: "127.0.0.1"}
+		if host != "" {
+			o.Hosts, o.Port = []string{host}, c.usualPort()
+		}
+		at, err := placeOf(o)
+		if err != nil {
+			return nil, exit.Wrap(exit.Usage, err)
+		}
+		if i := slices.IndexFunc(c.Replicas, func(r node.Replica) bool { return r.Address == at.node }); i >= 0 && !c.Gone(i) {
+			return nil, exit.Errorf(exit.Usage, "%s is the address of replica %d; give the new replica another port: host:port", at.node, i)
+		}
+		who, err := newParty(int64(id), 1)
+		if err != nil {
+			return nil, err
+		}
+		who.Address = at.node
+		n, err := c.writeReplica(who, at, now)
+		if err != nil {
+			return nil, err
+		}
+		if st := n.Storage(); st != nil {
+			st.Dir = filepath.Join(c.Path(ReplicaName(id)), node.DataDir)
+			if err := st.Prepare(); err != nil {
+				return nil, err
+			}
+		}
+		joined = append(joined, node.Replica{Address: at.node, TLS: who.TLS, Verify: who.Public.Verify, Agree: who.Public.Agree})
+		if err := c.SaveJoined(joined); err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
+}
+
+// writeReplica creates the directory of a new replica, with the settings of an existing member.
+func (c *Cluster) writeReplica(who party, at place, now time.Time) (*node.Node, error) {
+	authority, err := c.issuer()
+	if err != nil {
+		return nil, err
+	}
+	like, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(c.Present()[0])), node.NodeFile))
+	if err != nil {
+		return nil, err
+	}
+	dir := c.Path(ReplicaName(int(who.First)))
+	if err := os.RemoveAll(dir); err != nil { // of a replica that never joined
+		return nil, err
+	}
+	n := &node.Node{Node: int64(who.First), Fsync: like.Fsync, Log: like.Log, Metrics: at.metrics}
+	_, err = issue(authority, dir, n, who, InitOptions{Now: now, origin: time.Unix(0, c.Origin)})
+	return n, err
+}
+
+// usualPort returns the port that most remote members use, or 0 if there is no remote member.
+func (c *Cluster) usualPort() (usual int) {
+	users := make(map[int]int)
+	for _, id := range c.Present() {
+		_, text, _ := net.SplitHostPort(c.Replicas[id].Address)
+		if port, err := strconv.Atoi(text); err == nil && c.elsewhere(id) {
+			if users[port]++; users[port] > users[usual] {
+				usual = port
+			}
+		}
+	}
+	return usual
+}
+
+// at reports whether a replica was made for a host, "" for this machine.
+func (c *Cluster) at(id int, host string) bool {
+	if host == "" {
+		return !c.elsewhere(id)
+	}
+	address := c.Replicas[id].Address
+	own, port, _ := net.SplitHostPort(address)
+	return host == address || host == own && port == strconv.Itoa(cmp.Or(c.usualPort(), firstPort))
+}
+
+// Withdraw undoes Enrol for the replicas from a number on, which must not have joined.
+func (c *Cluster) Withdraw(from int) error {
+	if from < int(c.Record().Next) || from >= len(c.Replicas) {
+		return exit.Errorf(exit.Usage, "replica %d is not waiting to join; see edgebft cluster member list", from)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), node.Stopping)
+	defer cancel()
+	for id := from; id < len(c.Replicas); id++ {
+		if err := c.Retire(ctx, id); err != nil {
+			return err
+		}
+	}
+	return c.SaveJoined(slices.Clone(c.Replicas[c.Founders():from]))
+}
+
+// placeOf returns where one more replica listens.
+func placeOf(o InitOptions) (place, error) {
+	one := *o.Scenario
+	one.N, one.Gossip = 1, nil
+	o.Scenario = &one
+	all, err := placesOf(o)
+	if err != nil {
+		return place{}, err
+	}
+	return all[0], nil
+}

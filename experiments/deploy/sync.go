@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// maxChainBytes bounds a replica's answer with its epochs, of which each takes about 1 kB.
+const maxChainBytes = 16 << 20
+
+// Sync asks the running replicas for later epochs, verifies them and updates the directory. It returns an error if the
+// directory is stale and cannot be updated. It changes nothing if no replica answers, or while another command has
+// reserved the directory. now is the time at which it issues certificates for the members' new keys.
+func (c *Cluster) Sync(ctx context.Context, now time.Time) error {
+	for { // new members may know of still later epochs
+		links, err := c.laterEpochs(ctx)
+		if links == nil {
+			return err
+		}
+		release, err := c.Reserve()
+		if exit.Code(err) == exit.Usage {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		changed, err := c.Refresh()
+		if err == nil && !changed {
+			err = c.adoptEpochs(links, now)
+		}
+		if release(); err != nil {
+			return exit.Errorf(exit.Usage, "%s is stale: it is at epoch %d, and the cluster is at epoch %d; %w", c.Dir, c.Record().Epoch, len(links), err)
+		}
+	}
+}
+
+// laterEpochs returns the longest valid chain that extends the directory's, or nil. The signatures authenticate it, so
+// it does not matter which process answers.
+func (c *Cluster) laterEpochs(ctx context.Context) ([]epoch.Link, error) {
+	known, ids := c.Record(), c.Present()
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	chains := make([][]epoch.Link, len(ids))
+	var all sync.WaitGroup
+	for i, id := range ids {
+		all.Go(func() {
+			n, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(id)), node.NodeFile))
+			if err != nil || n.Metrics == "" {
+				return
+			}
+			anyKey := &node.Node{Metrics: n.Metrics}
+			if data, err := fetch(ctx, anyKey, fmt.Sprint("/epochs?after=", known.Epoch), maxChainBytes); err == nil {
+				chains[i], _ = epoch.Saved(data) // a malformed answer counts as none
+			}
+		})
+	}
+	all.Wait()
+	chains = slices.DeleteFunc(chains, func(links []epoch.Link) bool { return uint64(len(links)) <= known.Epoch })
+	if len(chains) == 0 {
+		return nil, nil
+	}
+	v, err := c.newVerifier()
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(chains, func(a, b []epoch.Link) int { return len(b) - len(a) })
+	for _, links := range chains {
+		// Revoked keys could sign another chain from an earlier epoch.
+		if _, err := c.Proven(links, v.auth); err == nil && links[known.Epoch].Record.Former == known.Digest(v.auth) {
+			return links, nil
+		}
+	}
+	return nil, nil
+}
+
+// adoptEpochs writes the files of members with unknown keys, and then the chain, so that an interrupted call is repeated.
+func (c *Cluster) adoptEpochs(links []epoch.Link, now time.Time) error {
+	record := &links[len(links)-1].Record
+	unknown := slices.DeleteFunc(slices.Clone(record.Members), c.hasFilesOf)
+	for _, m := range unknown {
+		if !remoteAddress(m.Address) {
+			return fmt.Errorf("replica %d runs on this machine from another copy of the directory: use that copy", m.ID)
+		}
+	}
+	for id := c.Record().Next; id < record.Next && int(id) < len(c.Replicas); id++ {
+		if m := record.Member(id); m == nil || node.Key(m.TLS) != c.Replicas[id].TLS { // another replica has joined under this number
+			if err := c.IntendTurnover(nil, nil, nil); err != nil {
+				return err
+			}
+		}
+	}
+	for _, m := range unknown {
+		if err := c.writeFilesOf(m, now); err != nil {
+			return err
+		}
+	}
+	return c.SaveEpochs(links)
+}
+
+// hasFilesOf reports whether the directory has a certificate for a member's key, in use or about to be.
+func (c *Cluster) hasFilesOf(m epoch.Member) bool {
+	if m.Address == "" { // the record leaves it as it is in the cluster file
+		return true
+	}
+	n, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(int(m.ID))), node.NodeFile))
+	return err == nil && slices.ContainsFunc([]string{node.NextSuffix, ""}, func(suffix string) bool {
+		list, err := node.ReadCertificates(n.CertificateFile() + suffix)
+		return err == nil && ed25519.PublicKey(m.TLS[:]).Equal(list[0].PublicKey)
+	})
+}
+
+// writeFilesOf writes the public files of a remote member. Its private key is on its machine.
+func (c *Cluster) writeFilesOf(m epoch.Member, now time.Time) error {
+	id := int(m.ID)
+	certificate, err := c.CertifyNext(id, node.Keys{TLS: node.Key(m.TLS)}, now)
+	if err != nil {
+		return err
+	}
+	if m.ID >= c.Record().Next {
+		at, err := placeOf(InitOptions{Scenario: c.Resolved(), Hosts: []string{m.Address}})
+		if err != nil {
+			return err
+		}
+		if _, err := c.writeReplica(party{Member: nettcp.Member{First: m.ID, TLS: m.TLS}}, at, now); err != nil {
+			return err
+		}
+	}
+	return c.Renewed(id, certificate)
+}

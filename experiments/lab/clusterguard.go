@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// toleranceGuard refuses changes after which the cluster would tolerate fewer faults than it does now.
+type toleranceGuard struct {
+	c       *deploy.Cluster
+	o       *MemberOptions
+	running []int // members
+	before  health
+}
+
+func newToleranceGuard(ctx context.Context, c *deploy.Cluster, o *MemberOptions) (*toleranceGuard, error) {
+	list, err := c.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	g := &toleranceGuard{c: c, o: o}
+	for _, st := range list {
+		if st.State == "up" && !st.Said.Learns && slices.Contains(c.Present(), st.Replica) {
+			g.running = append(g.running, st.Replica)
+		}
+	}
+	if len(g.running) == 0 && slices.ContainsFunc(c.Present(), c.Elsewhere) { // a firewall may block the status ports
+		g.running = c.Present()
+	}
+	members, f := c.Size()
+	g.before = newHealth(c, members, f, len(g.running))
+	if g.before.spare() < 0 && !o.Force {
+		return nil, exit.Errorf(exit.Infrastructure, "cannot reconfigure: %s; see edgebft cluster status %s, or add --force to try anyway", g.before, c.Dir)
+	}
+	return g, nil
+}
+
+// after returns the health after a change in which so many replicas join, of which some are not running.
+func (g *toleranceGuard) after(join, absent int, leave []int) health {
+	members := g.before.members + join - len(leave)
+	f := g.c.Most(members)
+	if g.o.F >= 0 {
+		f = min(f, g.o.F)
+	}
+	stay := slices.DeleteFunc(slices.Clone(g.running), func(id int) bool { return slices.Contains(leave, id) })
+	return newHealth(g.c, members, f, len(stay)+join-absent)
+}
+
+// allows reports whether the operator loses no fault tolerance, or has asked for the loss.
+func (g *toleranceGuard) allows(after health) bool {
+	required := g.before.spare()
+	if g.o.F >= 0 {
+		required = min(required, g.o.F)
+	}
+	return g.o.Force || after.spare() >= required
+}
+
+// checkChange checks a change under the assumption that all new replicas will run.
+func (g *toleranceGuard) checkChange(join int, leave []int) error {
+	switch after := g.after(join, 0, leave); {
+	case g.allows(after):
+		return nil
+	case after.spare() == after.f:
+		return exit.Errorf(exit.Usage, "this change lowers f from %d to %d; nothing was changed. Confirm it with --f %[2]d", g.before.f, after.f)
+	default:
+		return exit.Errorf(exit.Usage, "this change lowers the fault tolerance, because a member is down (afterwards: %s); nothing was changed. Restart or replace that member first, or add --force", after)
+	}
+}
+
+// checkAbsent checks a change whose new replicas are not all running.
+func (g *toleranceGuard) checkAbsent(join int, absent []deploy.Status, leave []int) error {
+	if len(absent) == 0 || g.allows(g.after(join, len(absent), leave)) {
+		return nil
+	}
+	st := absent[0]
+	return exit.Errorf(exit.Usage, `the new replica %d is not running at %s (%s), and would count as a fault; the members are unchanged.
+To install it and continue, rerun this command with --user NAME.
+If the address is wrong, rerun it with the right one, or cancel: edgebft cluster member remove %s %[1]d`, st.Replica, st.Address, st.Reason, g.c.Dir)
+}
+
+// checkRestart checks that the given members can restart in turn without stopping the cluster.
+func (g *toleranceGuard) checkRestart(ids []int) error {
+	stops := g.before.spare() == 0 && g.before.available < g.before.members
+	if stops && !g.o.Force && slices.ContainsFunc(ids, func(id int) bool { return slices.Contains(g.running, id) }) {
+		return exit.Errorf(exit.Usage, "a new key needs a restart, but only %s. Nothing was changed; restart or replace the missing members first, or add --force", g.before)
+	}
+	return nil
+}
+
+// chooseLeader has a running member lead the next epoch. A stopped leader would cost the clients a view change.
+func (g *toleranceGuard) chooseLeader(plan *epoch.Plan) {
+	for _, m := range g.c.Record().Members {
+		if slices.Contains(g.running, int(m.ID)) && !slices.Contains(plan.Remove, m.ID) && plan.Lead == protocols.Nobody {
+			plan.Lead = m.ID
+		}
+	}
+}
+
+// describe prints the outcome of a change without making it.
+func (g *toleranceGuard) describe(w IO, join int, leave []int) error {
+	after := g.after(join, 0, leave)
+	if w.JSON {
+		return w.json(struct {
+			Join  int   `json:"join"`
+			Leave []int `json:"leave"`
+			N     int   `json:"n"`
+			F     int   `json:"f"`
+			Spare int   `json:"spare"`
+		}{join, append([]int{}, leave...), after.members, after.f, after.spare()})
+	}
+	_, err := fmt.Fprintf(w.Out, "now: %s\nchange: add %d, remove %d %v\nonce all new replicas run: %s\nnothing was changed\n", g.before, join, len(leave), leave, after)
+	return err
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/remote"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// KeyRotate gives members new keys, one after the other. Whoever has an old key cannot speak for its replica any more.
+func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
+	c, _, unlock, err := toChange(ctx, w, o.Dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := cmp.Or(c.MayChange(), c.MayTakeKeys()); err != nil {
+		return err
+	}
+	ids := o.Remove
+	if len(ids) == 0 {
+		ids = c.Present()
+	}
+	for _, id := range ids {
+		if !slices.Contains(c.Present(), id) {
+			return exit.Errorf(exit.Usage, "replica %d is not a member; see edgebft cluster member list", id)
+		}
+	}
+	guard, err := newToleranceGuard(ctx, c, &o)
+	if err != nil {
+		return err
+	}
+	if err := guard.checkRestart(ids); err != nil {
+		return err
+	}
+	done, err := c.IntendRotation(ids)
+	if err != nil {
+		return err
+	}
+	if done > 0 {
+		fmt.Fprintf(w.Err, "the keys of replicas %v were rotated before this command paused for approvals; resuming with replica %d\n", ids[:done], ids[done])
+	}
+	for _, id := range ids[done:] {
+		m, there, err := w.newKey(ctx, c, id, o)
+		if err != nil {
+			return err
+		}
+		plan, _, err := c.Step(nil, nil, int(c.Record().F))
+		if err != nil {
+			return err
+		}
+		plan.Add = append(slices.DeleteFunc(plan.Add, func(x epoch.Member) bool { return x.ID == m.ID }), m)
+		c.Reseat(plan)
+		for _, other := range guard.running {
+			if other != id { // the one that starts again does not lead meanwhile
+				plan.Lead = protocols.NodeID(other)
+			}
+		}
+		if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
+			return err
+		}
+		if there != nil {
+			if err := c.Renewed(id, there); err != nil {
+				return err
+			}
+		}
+		wait, cancel := context.WithTimeout(ctx, o.Wait)
+		if there == nil {
+			err = c.Turned(wait, id)
+		}
+		if err == nil {
+			err = c.CaughtUp(wait, id)
+		}
+		cancel()
+		if err != nil {
+			return err
+		}
+		if !w.Quiet {
+			fmt.Fprintf(w.Err, "replica %d has a new key\n", id)
+		}
+	}
+	_, err = c.IntendRotation(nil)
+	return err
+}
+
+// newKey makes the next key of a replica where it runs, and returns the replica with it; on another machine also the certificate.
+func (w IO) newKey(ctx context.Context, c *deploy.Cluster, id int, o MemberOptions) (epoch.Member, []byte, error) {
+	if !c.Elsewhere(id) {
+		m, err := c.NewKey(id, time.Now())
+		return m, nil, err
+	}
+	m := c.Member(id)
+	var certificate []byte
+	err := remote.NextKeys(ctx, c.Cluster, id, w.ssh(o.SSH), func(k node.Keys) (_ []byte, err error) {
+		m.TLS, m.Verify, m.Agree = protocols.Digest(k.TLS), protocols.Digest(k.Verify), protocols.Digest(k.Agree)
+		certificate, err = c.CertifyNext(id, k, time.Now())
+		return certificate, err
+	})
+	return m, certificate, err
+}

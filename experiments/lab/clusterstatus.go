@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+)
+
+// ClusterStatus prints the state of every replica.
+func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
+	c, _, err := openToRead(ctx, w, o.Dir)
+	if err != nil {
+		return err
+	}
+	list, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	n, err := c.Network()
+	if err != nil {
+		return exit.Wrap(exit.Usage, err)
+	}
+	defer warnOfCertificates(ctx, w, c)
+	h := healthOf(c, list)
+	var verdict error
+	if o.Check && h.spare() < 0 {
+		verdict = exit.Errorf(exit.Liveness, "%s", h)
+	}
+	if w.JSON {
+		return cmp.Or(w.json(list), verdict)
+	}
+	printStatus(w, c, n, list)
+	r := c.Record()
+	fmt.Fprintf(w.Out, "epoch %d, cluster version %d%s: %s\n", r.Epoch, r.Version, releases(list), h)
+	return verdict
+}
+
+func printStatus(w IO, c *deploy.Cluster, n *node.Network, list []deploy.Status) {
+	fmt.Fprintf(w.Out, "%-8s %-22s %-9s %8s %7s %6s %7s %10s\n", "replica", "address", "state", "pid", "rss MB", "view", "primary", "height")
+	for _, st := range list {
+		if st.State == "down" {
+			fmt.Fprintf(w.Out, "%-8d %-22s %-9s\n", st.Replica, st.Address, st.State)
+			continue
+		}
+		pid, rss := strconv.Itoa(st.PID), strconv.FormatInt(st.RSSMB, 10)
+		if st.PID == 0 { // on another machine
+			pid, rss = "-", "-"
+		}
+		view, primary, height := strconv.FormatUint(st.Said.View, 10), strconv.FormatInt(st.Said.Primary, 10), strconv.FormatUint(st.Said.Height, 10)
+		if st.State != "up" {
+			view, primary, height = "-", "-", "-" // it has not answered
+		} else if st.Said.Behind != "" && st.Said.Height == 0 {
+			height = "-"
+		}
+		fmt.Fprintf(w.Out, "%-8d %-22s %-9s %8s %7s %6s %7s %10s\n", st.Replica, st.Address, st.State, pid, rss, view, primary, height)
+	}
+	_, f := c.Size()
+	for _, st := range list {
+		switch {
+		case st.Reason != "":
+			fmt.Fprintf(w.Out, "replica %d is unreachable: %s\n", st.Replica, st.Reason)
+		case st.State != "up":
+		case !slices.Contains(c.Present(), st.Replica):
+			fmt.Fprintf(w.Out, "replica %d is waiting to join; rerun the member command that created it\n", st.Replica)
+		case st.Said.Learns:
+			fmt.Fprintf(w.Out, "replica %d lost its disk and may not vote yet; until then it counts towards the f=%d tolerated faults\n", st.Replica, f)
+		case st.Said.Behind != "":
+			fmt.Fprintf(w.Out, "replica %d has not caught up yet: %s\n", st.Replica, st.Said.Behind)
+		}
+	}
+	if c.Topology() != nil || len(n.Lines()) > 0 {
+		printNetwork(w, c, n)
+	}
+	for _, st := range list {
+		if st.State == "up" && st.Said.Network != n.Revision {
+			fmt.Fprintf(w.Out, "replica %d applies revision %d of %s, not %d\n", st.Replica, st.Said.Network, c.Path(node.NetworkFile), n.Revision)
+		}
+	}
+}
+
+// releases lists the versions of the running binaries, for the summary line.
+func releases(list []deploy.Status) string {
+	var names []string
+	for _, st := range list {
+		if name := cmp.Or(st.Said.Release, "unknown"); st.State == "up" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return ", release " + strings.Join(names, " and ")
+}
+
+// health counts the members of an epoch that are available.
+type health struct{ members, f, quorum, available int }
+
+func newHealth(c *deploy.Cluster, members, f, available int) health {
+	return health{members, f, node.Quorum(c.Resolved().Entry(), members, f), available}
+}
+
+// healthOf counts the members that report that they can serve.
+func healthOf(c *deploy.Cluster, list []deploy.Status) health {
+	members, f := c.Size()
+	h := newHealth(c, members, f, 0)
+	for _, st := range list {
+		if st.State == "up" && !st.Said.Learns && !st.Said.Unready && slices.Contains(c.Present(), st.Replica) {
+			h.available++
+		}
+	}
+	return h
+}
+
+// spare is the number of further faults that the cluster tolerates. It is negative without a quorum.
+func (h health) spare() int { return min(h.f, h.available-h.quorum) }
+
+func (h health) String() string {
+	ready := fmt.Sprintf("%d of %d members are ready", h.available, h.members)
+	switch spare := h.spare(); {
+	case spare < 0:
+		return fmt.Sprintf("no quorum: %s, and %d are needed", ready, h.quorum)
+	case spare == 0:
+		return ready + "; the next fault can stop the cluster"
+	}
+	return fmt.Sprintf("%s; %d more may fail", ready, h.spare())
+}
