@@ -51,7 +51,7 @@ func (c *Cluster) Look(ctx context.Context) ([]Look, error) {
 }
 
 func (c *Cluster) look(ctx context.Context, i int) (l Look, err error) {
-	if l.Status, err = c.status(ctx, i); err != nil || l.State != "up" {
+	if l.Status, err = c.status(ctx, i, time.Second); err != nil || l.State != "up" {
 		return l, err
 	}
 	n, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(i)), node.NodeFile))

@@ -42,7 +42,7 @@ func (c *Cluster) Status(ctx context.Context) ([]Status, error) {
 	var all errgroup.Group
 	for i, id := range ids {
 		all.Go(func() (err error) {
-			out[i], err = c.status(ctx, id)
+			out[i], err = c.status(ctx, id, statusTimeout)
 			return err
 		})
 	}
@@ -56,7 +56,7 @@ func (c *Cluster) Status(ctx context.Context) ([]Status, error) {
 const statusTimeout = 3 * time.Second
 
 // status asks one replica.
-func (c *Cluster) status(ctx context.Context, i int) (Status, error) {
+func (c *Cluster) status(ctx context.Context, i int, timeout time.Duration) (Status, error) {
 	p, err := c.process(i)
 	if err != nil {
 		return Status{}, err
@@ -66,7 +66,7 @@ func (c *Cluster) status(ctx context.Context, i int) (Status, error) {
 	if err != nil {
 		return st, err
 	}
-	short, cancel := context.WithTimeout(ctx, statusTimeout)
+	short, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if p.pid == 0 && n.Metrics != "" && st.ask(short, n) {
 		st.State = "up"
@@ -106,6 +106,10 @@ func (st *Status) ask(ctx context.Context, n *node.Node) bool {
 	data, err := fetch(ctx, n, "/status", 1<<20)
 	if err == nil {
 		err = json.Unmarshal(data, &st.Said)
+	}
+	if err == nil && st.Said.ClusterVersion == 0 { // an older release, whose status lacks Unready
+		_, unready := fetch(ctx, n, "/readyz", 1<<10)
+		st.Said.Unready = unready != nil
 	}
 	if request, ok := errors.AsType[*url.Error](err); ok {
 		err = request.Err

@@ -5,9 +5,13 @@ package deploy
 import (
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -87,7 +91,7 @@ func (c *Cluster) laterEpochs(ctx context.Context) ([]epoch.Link, error) {
 // adoptEpochs writes the files of members with unknown keys, and then the chain, so that an interrupted call is repeated.
 func (c *Cluster) adoptEpochs(links []epoch.Link, now time.Time) error {
 	record := &links[len(links)-1].Record
-	unknown := slices.DeleteFunc(slices.Clone(record.Members), c.hasFilesOf)
+	unknown := slices.DeleteFunc(slices.Clone(record.Members), c.knowsKeyOf)
 	for _, m := range unknown {
 		if !remoteAddress(m.Address) {
 			return fmt.Errorf("replica %d runs on this machine from another copy of the directory: use that copy", m.ID)
@@ -108,17 +112,23 @@ func (c *Cluster) adoptEpochs(links []epoch.Link, now time.Time) error {
 	return c.SaveEpochs(links)
 }
 
-// hasFilesOf reports whether the directory has a certificate for a member's key, in use or about to be.
-func (c *Cluster) hasFilesOf(m epoch.Member) bool {
-	if m.Address == "" { // the record leaves it as it is in the cluster file
+// knowsKeyOf reports whether the directory records a member's key, or has its private key, in use or about to be.
+func (c *Cluster) knowsKeyOf(m epoch.Member) bool {
+	if m.Address == "" || int(m.ID) < len(c.Replicas) && c.Replicas[m.ID].TLS == node.Key(m.TLS) {
 		return true
 	}
-	n, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(int(m.ID))), node.NodeFile))
-	return err == nil && slices.ContainsFunc([]string{node.NextSuffix, ""}, func(suffix string) bool {
-		list, err := node.ReadCertificates(n.CertificateFile() + suffix)
-		return err == nil && ed25519.PublicKey(m.TLS[:]).Equal(list[0].PublicKey)
+	return slices.ContainsFunc([]string{node.NextSuffix, ""}, func(suffix string) bool {
+		var seed node.Key
+		text, err := os.ReadFile(filepath.Join(c.Path(ReplicaName(int(m.ID))), node.SeedFile+suffix))
+		if err != nil || seed.ParseScalar(strings.TrimSpace(string(text))) != nil {
+			return !errors.Is(err, fs.ErrNotExist) // a key that cannot be read may be the right one, and must be kept
+		}
+		return ed25519.PublicKey(m.TLS[:]).Equal(nettcp.TLSKey(seed).Public())
 	})
 }
+
+// GuessedNodeFile is the first line of a node file that Sync wrote for a member whose real settings it does not know.
+const GuessedNodeFile = "# Guessed settings: cluster deploy keeps the file on the machine until you delete this line.\n"
 
 // writeFilesOf writes the public files of a remote member. Its private key is on its machine.
 func (c *Cluster) writeFilesOf(m epoch.Member, now time.Time) error {
@@ -133,6 +143,14 @@ func (c *Cluster) writeFilesOf(m epoch.Member, now time.Time) error {
 			return err
 		}
 		if _, err := c.writeReplica(party{Member: nettcp.Member{First: m.ID, TLS: m.TLS}}, at, now); err != nil {
+			return err
+		}
+		path := filepath.Join(c.Path(ReplicaName(id)), node.NodeFile)
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if err := replacePublic(path, append([]byte(GuessedNodeFile), text...)); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ package deploy
 import (
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
@@ -36,8 +38,22 @@ func TestSyncIgnoresChainsWithoutValidSignatures(t *testing.T) {
 		n.Node, n.Metrics = int64(id), server.Listener.Addr().String()
 		require.NoError(t, writeNode(filepath.Join(c.Path(ReplicaName(id)), node.NodeFile), n))
 	}
-	require.NoError(t, c.Sync(t.Context(), time.Now()))
-	require.EqualValues(t, 4, asked.Load())
+	testenv.Eventually(t, "all replicas answer in time", func() bool {
+		asked.Store(0)
+		require.NoError(t, c.Sync(t.Context(), time.Now()))
+		return asked.Load() == 4
+	})
 	require.Zero(t, c.Record().Epoch)
 	require.NoFileExists(t, c.Path(node.EpochsFile))
+}
+
+func TestSyncKeepsAPrivateKeyThatIsInUse(t *testing.T) {
+	c := newCluster(t, "never")
+	next, err := c.NewKey(0, time.Now())
+	require.NoError(t, err)
+	require.NoError(t, os.Remove(filepath.Join(c.Path(ReplicaName(0)), node.NodeFile)))
+	require.True(t, c.knowsKeyOf(c.Member(0)))
+	require.True(t, c.knowsKeyOf(next))
+	next.TLS[0]++
+	require.False(t, c.knowsKeyOf(next))
 }

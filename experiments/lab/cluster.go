@@ -304,14 +304,12 @@ func ClusterDown(ctx context.Context, w IO, o ClusterOptions) error {
 func checkStoppable(ctx context.Context, c *deploy.Cluster, purge bool) error {
 	const loss = "ca.key and administrator.key, without which the cluster cannot renew certificates or change members"
 	if purge && slices.ContainsFunc(c.Present(), c.Elsewhere) {
-		if unused, _ := c.NeverRan(); !unused {
-			return exit.Errorf(exit.Usage, "%s was deployed to other machines, and --purge would delete its %s; nothing was changed. Remove the replicas from their machines first, then add --force", c.Dir, loss)
-		}
+		return exit.Errorf(exit.Usage, "%s has replicas on other machines, and --purge would delete its %s; nothing was changed. Add --force if they were never installed or have been removed", c.Dir, loss)
 	}
 	list, _ := c.Status(ctx) // a directory with invalid node files must remain stoppable
 	for _, st := range list {
 		if st.State == "up" && st.PID == 0 {
-			return exit.Errorf(exit.Usage, "replica %d is running at %s, but was not started from %s; nothing was changed. Stop it where it runs (systemctl stop edgebft), or add --force to leave it running", st.Replica, st.Address, c.Dir)
+			return exit.Errorf(exit.Usage, "replica %d is running at %s, but not as a local process of %s; nothing was changed. Stop it where it runs (systemctl stop edgebft), or add --force to leave it running", st.Replica, st.Address, c.Dir)
 		}
 	}
 	return nil

@@ -3,9 +3,11 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -19,6 +21,7 @@ type toleranceGuard struct {
 	o       *MemberOptions
 	running []int // members
 	before  health
+	blind   bool // no member answers, so all are assumed to run
 }
 
 func newToleranceGuard(ctx context.Context, c *deploy.Cluster, o *MemberOptions) (*toleranceGuard, error) {
@@ -33,7 +36,7 @@ func newToleranceGuard(ctx context.Context, c *deploy.Cluster, o *MemberOptions)
 		}
 	}
 	if len(g.running) == 0 && slices.ContainsFunc(c.Present(), c.Elsewhere) { // a firewall may block the status ports
-		g.running = c.Present()
+		g.running, g.blind = c.Present(), true
 	}
 	members, f := c.Size()
 	g.before = newHealth(c, members, f, len(g.running))
@@ -66,6 +69,8 @@ func (g *toleranceGuard) allows(after health) bool {
 // checkChange checks a change under the assumption that all new replicas will run.
 func (g *toleranceGuard) checkChange(join int, leave []int) error {
 	switch after := g.after(join, 0, leave); {
+	case g.o.F > after.f:
+		return exit.Errorf(exit.Usage, "%d members tolerate at most %d faults, not %d; nothing was changed", after.members, after.f, g.o.F)
 	case g.allows(after):
 		return nil
 	case after.spare() == after.f:
@@ -82,7 +87,7 @@ func (g *toleranceGuard) checkAbsent(join int, absent []deploy.Status, leave []i
 	}
 	st := absent[0]
 	return exit.Errorf(exit.Usage, `the new replica %d is not running at %s (%s), and would count as a fault; the members are unchanged.
-To install it and continue, rerun this command with --user NAME.
+To install it and continue, rerun this command with --user NAME. If a firewall blocks only its status port, add --force.
 If the address is wrong, rerun it with the right one, or cancel: edgebft cluster member remove %s %[1]d`, st.Replica, st.Address, st.Reason, g.c.Dir)
 }
 
@@ -95,11 +100,31 @@ func (g *toleranceGuard) checkRestart(ids []int) error {
 	return nil
 }
 
-// chooseLeader has a running member lead the next epoch. A stopped leader would cost the clients a view change.
-func (g *toleranceGuard) chooseLeader(plan *epoch.Plan) {
+// chooseLeader has a running member lead the next epoch, other than those that leave or restart. A stopped leader would
+// cost the clients a view change. A plan that needs further approvals is not changed: it must be the same in every run.
+func (g *toleranceGuard) chooseLeader(plan *epoch.Plan, except ...protocols.NodeID) {
 	for _, m := range g.c.Record().Members {
-		if slices.Contains(g.running, int(m.ID)) && !slices.Contains(plan.Remove, m.ID) && plan.Lead == protocols.Nobody {
-			plan.Lead = m.ID
+		if slices.Contains(g.running, int(m.ID)) && !slices.Contains(except, m.ID) {
+			led := *plan
+			if led.Lead = m.ID; g.c.Approved(&led) {
+				plan.Lead = m.ID
+			}
+			return
+		}
+	}
+}
+
+// awaitReady waits until so many members are ready, so that the next command finds the promised fault tolerance.
+func (g *toleranceGuard) awaitReady(ctx context.Context, w IO, members int) error {
+	for deadline := time.Now().Add(g.o.Wait); ; time.Sleep(50 * time.Millisecond) {
+		list, err := g.c.Status(ctx)
+		h := healthOf(g.c, list)
+		if err = cmp.Or(err, ctx.Err()); err != nil || h.available >= members || g.blind {
+			return err
+		}
+		if time.Now().After(deadline) {
+			fmt.Fprintf(w.Err, "warning: the members have changed, but after %v: %s\n", g.o.Wait, h)
+			return nil
 		}
 	}
 }

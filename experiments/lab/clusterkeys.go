@@ -62,11 +62,12 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 		}
 		plan.Add = append(slices.DeleteFunc(plan.Add, func(x epoch.Member) bool { return x.ID == m.ID }), m)
 		c.Reseat(plan)
-		for _, other := range guard.running {
+		for _, other := range c.Present() {
 			if other != id { // the one that starts again does not lead meanwhile
 				plan.Lead = protocols.NodeID(other)
 			}
 		}
+		guard.chooseLeader(plan, m.ID)
 		if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
 			return err
 		}

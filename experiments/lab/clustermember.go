@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -125,7 +126,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	if len(o.Remove) > 0 && !o.Replace && slices.Min(o.Remove) >= int(c.Record().Next) && slices.Max(o.Remove) < len(c.Replicas) {
-		return cancelJoin(w, c, o.DryRun)
+		return cancelJoin(ctx, w, c, o.DryRun)
 	}
 	for _, id := range o.Remove {
 		if id < 0 || id >= len(c.Replicas) || protocols.NodeID(id) >= c.Record().Next {
@@ -143,6 +144,8 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	for _, s := range seats {
 		if asked = append(asked, s.host); !o.Replace || !c.Gone(s.replaces) {
 			hosts, accounts = append(hosts, s.host), append(accounts, s.account)
+		} else if !s.taken(c) {
+			return exit.Errorf(exit.Usage, "replica %d has already left, and no member runs at %s; see edgebft cluster member list", s.replaces, s.host)
 		}
 	}
 	join, resumed, err := c.ResumeTurnover(asked, o.Remove)
@@ -194,6 +197,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	if err := guard.checkAbsent(len(join), absent, leave); err != nil {
 		return err
 	}
+	expected := guard.after(len(join), len(absent), leave)
 	pays := make(map[int]int64)
 	for i := range min(len(join), len(accounts)) { // from behind: an earlier attempt may have let the first ones in
 		pays[join[len(join)-1-i]] = accounts[len(accounts)-1-i]
@@ -213,7 +217,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		for _, id := range now {
 			deploy.Pay(plan, id, pays[id])
 		}
-		guard.chooseLeader(plan)
+		guard.chooseLeader(plan, plan.Remove...)
 		if err := w.change(ctx, c, plan); err != nil {
 			return err
 		}
@@ -234,6 +238,9 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	if err := c.IntendTurnover(nil, nil, nil); err != nil {
 		return err
 	}
+	if err := guard.awaitReady(ctx, w, expected.available); err != nil {
+		return err
+	}
 	for _, st := range absent {
 		fmt.Fprintf(w.Err, "warning: replica %d counts as a fault until it is installed: edgebft cluster deploy %s\n", st.Replica, o.Dir)
 	}
@@ -241,7 +248,16 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 }
 
 // cancelJoin withdraws all replicas that are waiting to join. They belong to one unfinished command.
-func cancelJoin(w IO, c *deploy.Cluster, dryRun bool) error {
+func cancelJoin(ctx context.Context, w IO, c *deploy.Cluster, dryRun bool) error {
+	list, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	for _, st := range list { // replicas of older releases do not update the directory
+		if st.Replica >= int(c.Record().Next) && st.Said.Height > 0 {
+			return exit.Errorf(exit.Usage, "replica %d has already joined; first rerun the member command that created it", st.Replica)
+		}
+	}
 	if dryRun {
 		fmt.Fprintln(w.Err, "the waiting replicas would be cancelled; nothing was changed")
 	} else if err := cmp.Or(c.IntendTurnover(nil, nil, nil), c.Withdraw(int(c.Record().Next))); err != nil {
@@ -255,6 +271,14 @@ type seat struct {
 	host     string // "" is this machine
 	account  int64
 	replaces int
+}
+
+// taken reports whether an earlier run of the command may have put a member on the seat's host.
+func (s seat) taken(c *deploy.Cluster) bool {
+	return s.host == "" || slices.ContainsFunc(c.Present(), func(id int) bool {
+		host, _, _ := net.SplitHostPort(c.Replicas[id].Address)
+		return s.host == c.Replicas[id].Address || strings.Trim(s.host, "[]") == host
+	})
 }
 
 // seats returns the new members in the order in which they join: with Replace, that of the numbers of those who leave.

@@ -22,7 +22,7 @@ func openCluster(w IO, dir string) (*deploy.Cluster, *scenario.Catalog, error) {
 	catalog := w.catalog()
 	path := filepath.Join(dir, node.ClusterFile)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, exit.Errorf(exit.Usage, "%s holds no cluster; create one with: edgebft cluster init %s", dir, dir)
+		return nil, nil, exit.Errorf(exit.Usage, "%s holds no cluster; check the name, or create one with: edgebft cluster init %s", dir, dir)
 	}
 	c, err := deploy.Open(dir, catalog)
 	return c, catalog, exit.Wrap(exit.Usage, err)

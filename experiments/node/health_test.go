@@ -104,7 +104,7 @@ func TestAlive(t *testing.T) {
 		b.set(func() { b.stuck = false })
 		time.Sleep(time.Hour)
 		require.NoError(t, x.alive())
-		require.ErrorContains(t, x.ready(), "connected to 0 other replicas; a quorum needs 2")
+		require.ErrorContains(t, x.ready(), "connected to 0 other replicas that respond; a quorum needs 2")
 		b.set(func() { b.stuck = true })
 		time.Sleep(patience - probeEvery)
 		require.NoError(t, x.alive())

@@ -106,7 +106,7 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 		if list := m.Found.problems(cluster, strconv.Itoa(m.Replica)); len(list) > 0 {
 			return list
 		}
-		return m.Found.keyProblem(c.Replicas[m.Replica].TLS)
+		return m.Found.keyProblem(c.Replicas[m.Replica].TLS, m.joins)
 	}
 	if err := lookAtAll(ctx, all, o.Programs, problems); err != nil || o.Look {
 		if i := slices.IndexFunc(all, func(m *machine) bool { return m.Found == nil }); err != nil && i >= 0 {

@@ -143,7 +143,9 @@ func (m *machine) missing(ctx context.Context, files []file) ([]file, map[string
 			there[name] = sum
 		}
 	}
-	return slices.DeleteFunc(files, func(f file) bool { return there[f.path] == f.sum() }), there, err
+	return slices.DeleteFunc(files, func(f file) bool {
+		return there[f.path] == f.sum() || there[f.path] != "" && bytes.HasPrefix(f.data, []byte(deploy.GuessedNodeFile))
+	}), there, err
 }
 
 // makeKeys returns the public keys of the replica there, whose secret is made there if there is none.

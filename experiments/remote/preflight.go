@@ -195,9 +195,12 @@ const cleanup = "if its data and private key are no longer needed, run there: sy
 
 // keyProblem reports a replica that has run with another key than the one in the directory. It could not start with
 // the directory's certificate.
-func (f *Found) keyProblem(key [32]byte) []string {
+func (f *Found) keyProblem(key [32]byte, joins bool) []string {
 	if !f.Data || f.keys == "" || strings.Contains(f.keys, hex.EncodeToString(key[:])) {
 		return nil
+	}
+	if joins {
+		return []string{"the machine has another replica with this number, perhaps a cancelled one; " + cleanup}
 	}
 	return []string{"the replica has another key than this directory records, so the directory is probably a stale copy; use the current copy, or start the replicas and rerun this command to update it"}
 }

@@ -124,6 +124,8 @@ func TestDeploy(t *testing.T) {
 	require.NoError(t, err)
 	require.Positive(t, out.Result.Committed)
 
+	guessed := filepath.Join(dir, deploy.ReplicaName(0), node.NodeFile)
+	require.NoError(t, os.WriteFile(guessed, append([]byte(deploy.GuessedNodeFile), read(t, guessed)...), 0o644))
 	list, err = ship(o)
 	require.NoError(t, err)
 	for i, m := range list {

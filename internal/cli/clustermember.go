@@ -37,6 +37,9 @@ func dirArg(o *lab.MemberOptions, args []string) error {
 	return exit.Errorf(exit.Usage, "%s is not a cluster directory; this command does not accept replica numbers", args[0])
 }
 
+// maxNewMembers bounds the processes that one command starts on this machine.
+const maxNewMembers = 1024
+
 var errNoReplica = exit.Errorf(exit.Usage, "replica numbers are required; edgebft cluster member list shows them")
 
 func clusterKeyCommand(c *common) *cobra.Command {
@@ -104,6 +107,9 @@ to resume.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := dirArg(&o, args); err != nil {
 				return err
+			}
+			if o.Count < 0 || o.Count > maxNewMembers || o.Count+len(o.Hosts) == 0 && cmd.Flags().Changed("count") {
+				return exit.Errorf(exit.Usage, "--count is %d; the valid range is 1 to %d", o.Count, maxNewMembers)
 			}
 			if o.Count == 0 && len(o.Hosts) == 0 {
 				o.Count = 1

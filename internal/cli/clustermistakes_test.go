@@ -69,7 +69,10 @@ func TestMistakesOnALocalCluster(t *testing.T) {
 	o.keepCopy("copy")
 	o.run(0, "up edge", "")
 	o.await("status edge --check", "7 of 7 members are ready; 2 more may fail")
-	o.run(exit.Usage, "down copy", "was not started from copy")
+	o.run(exit.Usage, "down copy", "not as a local process of copy")
+	o.run(exit.Usage, "member add edge --count 0", "valid range")
+	o.run(exit.Usage, "member add edge --count -3", "valid range")
+	o.run(exit.Usage, "member add edge --f 5 --dry-run", "at most 2 faults")
 
 	o.run(exit.Usage, "member remove edge 6", "lowers f from 2 to 1")
 	o.run(0, "member remove edge 4 5 6 --f 1 --dry-run", "4 of 4 members are ready; 1 more may fail")
@@ -111,14 +114,12 @@ func TestMistakesOnARemoteCluster(t *testing.T) {
 	}
 	o.run(0, "init edge --protocol pbft --workload kv --clients 1 --hosts "+strings.Join(hosts[:4], ","), "")
 	o.keepCopy("copy")
-	o.keepCopy("unused")
-	o.run(0, "down unused --purge", "removed")
 	for id := range 4 {
 		o.run(0, fmt.Sprintf("fault start %d edge", id), "")
 	}
 	o.await("status edge --check", "4 of 4 members are ready")
 	o.run(exit.Usage, "down edge --purge", "ca.key")
-	o.run(exit.Usage, "down copy --purge", "is running at")
+	o.run(exit.Usage, "down copy", "is running at")
 	o.run(exit.Usage, "deploy edge --exclude 9", "does not exist")
 
 	for _, typo := range []string{"member replace edge 2 --hosts ", "member add edge --hosts ", "member add copy --hosts "} {
@@ -135,7 +136,10 @@ func TestMistakesOnARemoteCluster(t *testing.T) {
 	o.run(exit.Usage, replace, "is not running")
 	o.run(0, "fault start 4 edge", "")
 	o.await("status edge", "replica 4 is waiting to join")
-	o.run(0, replace, "epoch 1: 4 members")
+	for range 2 {
+		o.run(0, replace, "epoch 1: 4 members")
+	}
+	o.run(exit.Usage, "member replace edge 2 --hosts "+hosts[5], "has already left")
 
 	// The copy had given the number 4 to another replica.
 	o.await("status copy", "epoch 1,")
