@@ -21,7 +21,7 @@
 //   - A run is steady when the two halves of the window differ by at most a tenth,
 //     or by no more than three standard deviations of a Poisson count.
 //   - An open run is saturated when the backlog grows in both halves, by more than
-//     a hundredth of what was offered and by at least ten requests, or when more
+//     a hundredth of what was offered, ten requests and three standard deviations of a Poisson count, or when more
 //     than a hundredth of the requests failed or timed out.
 //   - In the simulator the generator is late only because all clients wait. That is excused, and the run called
 //     saturated instead of invalid, only where a lane, all cores, the disk or the link of a replica was busy for nine

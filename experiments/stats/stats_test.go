@@ -108,6 +108,7 @@ func TestJudge(t *testing.T) {
 		{"halves differ", func(o *result.Outcome) { o.Load.Halves = [2]int64{1000, 700} }, false, false, ""},
 		{"few requests are noise", func(o *result.Outcome) { o.Load.Halves = [2]int64{10, 14} }, true, false, ""},
 		{"backlog grows", func(o *result.Outcome) { o.Load.Backlog = [3]int64{5, 100, 200} }, true, true, ""},
+		{"requests in flight vary", func(o *result.Outcome) { o.Load.Backlog = [3]int64{90, 100, 115} }, true, false, ""},
 		{"backlog wobbles", func(o *result.Outcome) { o.Load.Backlog = [3]int64{5, 100, 50} }, true, false, ""},
 		{"requests time out", func(o *result.Outcome) { o.Result.TimedOut = 21 }, true, true, ""},
 		{"closed loops have no backlog", func(o *result.Outcome) { o.Result.Load, o.Load.Backlog = "closed", [3]int64{5, 100, 200} }, true, false, ""},

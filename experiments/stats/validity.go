@@ -42,6 +42,7 @@ func Judge(out *result.Outcome, g Gates) {
 	if r.Load == "open" {
 		growth := l.Backlog[2] - l.Backlog[0]
 		grows := l.Backlog[1] > l.Backlog[0] && l.Backlog[2] > l.Backlog[1] && growth >= 10 && growth*100 > l.Offered
+		grows = grows && growth*growth > 9*(l.Backlog[0]+l.Backlog[2]) // the requests in flight vary like a Poisson count
 		lost := (r.Failed + r.TimedOut) * 100
 		r.Steady.Saturated = grows || lost > l.Offered
 	}
