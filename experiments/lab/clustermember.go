@@ -164,6 +164,9 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	if err := c.Room(members + len(join) + len(hosts) - len(leave)); err != nil {
 		return err
 	}
+	if err := c.MayTakeKeys(); err != nil && len(hosts) > 0 {
+		return err
+	}
 	guard, err := newToleranceGuard(ctx, c, &o)
 	if err != nil {
 		return err
