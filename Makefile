@@ -39,7 +39,7 @@ staticcheck: ## staticcheck, as pinned in tools/go.mod
 	$(TOOL) staticcheck ./...
 
 fmt: ## format the sources with gofumpt
-	$(TOOL) gofumpt -w $(SOURCES)
+	$(TOOL) gofumpt -w $$(grep -L '^// Code generated' $(SOURCES))
 
 generate: ## regenerate codecs and tables
 	$(GO) generate ./...

@@ -29,7 +29,7 @@ func (z *Abort) MarshalMsg(b []byte) (o []byte, err error) {
 	}
 	o = msgp.AppendUint8(o, uint8(z.Reason))
 	o = msgp.AppendUint32(o, z.Streak)
-	o = msgp.AppendBytes(o, z.Sum[:])
+	o = msgp.AppendBytes(o, (z.Sum)[:])
 	o = msgp.AppendBytes(o, z.Signature)
 	return
 }
@@ -84,7 +84,7 @@ func (z *Abort) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Streak")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Sum[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Sum)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Sum")
 		return
@@ -116,7 +116,7 @@ func (z *Abort) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Abort) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Int32Size + z.History.Msgsize() + msgp.Uint8Size + msgp.Uint32Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Int32Size + z.History.Msgsize() + msgp.Uint8Size + msgp.Uint32Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -191,7 +191,7 @@ func (z *Entry) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x93)
 	o = msgp.AppendInt32(o, int32(z.Client))
 	o = msgp.AppendUint64(o, z.Timestamp)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -221,7 +221,7 @@ func (z *Entry) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Timestamp")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -232,7 +232,7 @@ func (z *Entry) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Entry) Msgsize() (s int) {
-	s = 1 + msgp.Int32Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Int32Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -282,7 +282,7 @@ func (z *ExecutedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -351,7 +351,7 @@ func (z *Fetch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Entries) >= int(zb0002) {
-		z.Entries = z.Entries[:zb0002]
+		z.Entries = (z.Entries)[:zb0002]
 	} else {
 		z.Entries = make([]Entry, zb0002)
 	}
@@ -414,7 +414,7 @@ func (z *Fetched) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -483,7 +483,7 @@ func (z *Here) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Init) >= int(zb0002) {
-		z.Init = z.Init[:zb0002]
+		z.Init = (z.Init)[:zb0002]
 	} else {
 		z.Init = make([]Abort, zb0002)
 	}
@@ -554,7 +554,7 @@ func (z *History) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Stable) >= int(zb0002) {
-		z.Stable = z.Stable[:zb0002]
+		z.Stable = (z.Stable)[:zb0002]
 	} else {
 		z.Stable = make([]Mark, zb0002)
 	}
@@ -576,7 +576,7 @@ func (z *History) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Entries) >= int(zb0003) {
-		z.Entries = z.Entries[:zb0003]
+		z.Entries = (z.Entries)[:zb0003]
 	} else {
 		z.Entries = make([]Entry, zb0003)
 	}
@@ -659,7 +659,7 @@ func (z *InitRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Init) >= int(zb0002) {
-		z.Init = z.Init[:zb0002]
+		z.Init = (z.Init)[:zb0002]
 	} else {
 		z.Init = make([]Abort, zb0002)
 	}
@@ -681,7 +681,7 @@ func (z *InitRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Bodies) >= int(zb0003) {
-		z.Bodies = z.Bodies[:zb0003]
+		z.Bodies = (z.Bodies)[:zb0003]
 	} else {
 		z.Bodies = make([]protocols.Request, zb0003)
 	}
@@ -778,8 +778,8 @@ func (z *Mark) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 3
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.Position)
-	o = msgp.AppendBytes(o, z.State[:])
-	o = msgp.AppendBytes(o, z.History[:])
+	o = msgp.AppendBytes(o, (z.State)[:])
+	o = msgp.AppendBytes(o, (z.History)[:])
 	return
 }
 
@@ -800,12 +800,12 @@ func (z *Mark) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Position")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.State[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.State)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "State")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.History[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.History)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "History")
 		return
@@ -816,7 +816,7 @@ func (z *Mark) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Mark) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -877,7 +877,7 @@ func (z *Panic) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Init) >= int(zb0002) {
-		z.Init = z.Init[:zb0002]
+		z.Init = (z.Init)[:zb0002]
 	} else {
 		z.Init = make([]Abort, zb0002)
 	}
@@ -957,7 +957,7 @@ func (z *Req) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Init) >= int(zb0002) {
-		z.Init = z.Init[:zb0002]
+		z.Init = (z.Init)[:zb0002]
 	} else {
 		z.Init = make([]Abort, zb0002)
 	}
@@ -1011,7 +1011,7 @@ func (z *Resp) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint64(o, z.Instance)
 	o = msgp.AppendUint64(o, z.Timestamp)
 	o = msgp.AppendUint64(o, z.Position)
-	o = msgp.AppendBytes(o, z.History[:])
+	o = msgp.AppendBytes(o, (z.History)[:])
 	o = msgp.AppendBool(o, z.Short)
 	o = msgp.AppendBytes(o, z.Result)
 	return
@@ -1044,7 +1044,7 @@ func (z *Resp) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Position")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.History[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.History)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "History")
 		return
@@ -1081,7 +1081,7 @@ func (z *Resp) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Resp) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BoolSize + msgp.BytesPrefixSize + len(z.Result)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BoolSize + msgp.BytesPrefixSize + len(z.Result)
 	return
 }
 
@@ -1294,7 +1294,7 @@ func (z *StoppedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Init) >= int(zb0002) {
-		z.Init = z.Init[:zb0002]
+		z.Init = (z.Init)[:zb0002]
 	} else {
 		z.Init = make([]Abort, zb0002)
 	}
@@ -1392,7 +1392,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Init) >= int(zb0002) {
-		z.Init = z.Init[:zb0002]
+		z.Init = (z.Init)[:zb0002]
 	} else {
 		z.Init = make([]Abort, zb0002)
 	}
@@ -1459,7 +1459,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Bodies) >= int(zb0005) {
-		z.Bodies = z.Bodies[:zb0005]
+		z.Bodies = (z.Bodies)[:zb0005]
 	} else {
 		z.Bodies = make([]protocols.Request, zb0005)
 	}
@@ -1481,7 +1481,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Former) >= int(zb0006) {
-		z.Former = z.Former[:zb0006]
+		z.Former = (z.Former)[:zb0006]
 	} else {
 		z.Former = make([]StoppedInstance, zb0006)
 	}

@@ -25,7 +25,7 @@ func (z *Accuse) MarshalMsg(b []byte) (o []byte, err error) {
 		return
 	}
 	o = msgp.AppendBytes(o, z.Public)
-	o = msgp.AppendBytes(o, z.Response[:])
+	o = msgp.AppendBytes(o, (z.Response)[:])
 	o = msgp.AppendBytes(o, z.Box)
 	o = msgp.AppendBytes(o, z.Signature)
 	return
@@ -64,7 +64,7 @@ func (z *Accuse) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	}
 	z.Public = bts[:zb0002]
 	bts = bts[zb0002:]
-	bts, err = canonical.ReadExactBytes(bts, z.Response[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Response)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Response")
 		return
@@ -107,7 +107,7 @@ func (z *Accuse) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Accuse) Msgsize() (s int) {
-	s = 1 + z.Exchange.Msgsize() + msgp.BytesPrefixSize + len(z.Public) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Box) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + z.Exchange.Msgsize() + msgp.BytesPrefixSize + len(z.Public) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Box) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -121,8 +121,8 @@ func (z *Ack) MarshalMsg(b []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Exchange")
 		return
 	}
-	o = msgp.AppendBytes(o, z.Attestation[:])
-	o = msgp.AppendBytes(o, z.Cofactor[:])
+	o = msgp.AppendBytes(o, (z.Attestation)[:])
+	o = msgp.AppendBytes(o, (z.Cofactor)[:])
 	o = msgp.AppendBool(o, z.Late)
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Sums)))
 	for za0003 := range z.Sums {
@@ -153,12 +153,12 @@ func (z *Ack) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Exchange")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Attestation[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Attestation)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Attestation")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Cofactor[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Cofactor)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Cofactor")
 		return
@@ -179,7 +179,7 @@ func (z *Ack) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Sums) >= int(zb0002) {
-		z.Sums = z.Sums[:zb0002]
+		z.Sums = (z.Sums)[:zb0002]
 	} else {
 		z.Sums = make([]Sum, zb0002)
 	}
@@ -243,7 +243,7 @@ func (z *Ack) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Ack) Msgsize() (s int) {
-	s = 1 + z.Exchange.Msgsize() + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BoolSize + msgp.ArrayHeaderSize
+	s = 1 + z.Exchange.Msgsize() + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BoolSize + msgp.ArrayHeaderSize
 	for za0003 := range z.Sums {
 		s += 1 + msgp.Uint64Size + msgp.BoolSize + msgp.BytesPrefixSize + len(z.Sums[za0003].Hash)
 	}
@@ -261,7 +261,7 @@ func (z *Answer) MarshalMsg(b []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Exchange")
 		return
 	}
-	o = msgp.AppendBytes(o, z.Accuse[:])
+	o = msgp.AppendBytes(o, (z.Accuse)[:])
 	o = msgp.AppendBytes(o, z.Public)
 	o = msgp.AppendBytes(o, z.Box)
 	o = msgp.AppendBytes(o, z.Signature)
@@ -285,7 +285,7 @@ func (z *Answer) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Exchange")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Accuse[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Accuse)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Accuse")
 		return
@@ -344,7 +344,7 @@ func (z *Answer) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Answer) Msgsize() (s int) {
-	s = 1 + z.Exchange.Msgsize() + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Public) + msgp.BytesPrefixSize + len(z.Box) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + z.Exchange.Msgsize() + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Public) + msgp.BytesPrefixSize + len(z.Box) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -404,7 +404,7 @@ func (z *Attestation) MarshalMsg(b []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Exchange")
 		return
 	}
-	o = msgp.AppendBytes(o, z.Content[:])
+	o = msgp.AppendBytes(o, (z.Content)[:])
 	o = msgp.AppendBytes(o, z.Share)
 	o = msgp.AppendBytes(o, z.Key)
 	o = msgp.AppendBytes(o, z.Forward)
@@ -430,7 +430,7 @@ func (z *Attestation) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Exchange")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Content[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Content)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Content")
 		return
@@ -521,7 +521,7 @@ func (z *Attestation) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Attestation) Msgsize() (s int) {
-	s = 1 + z.Exchange.Msgsize() + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Share) + msgp.BytesPrefixSize + len(z.Key) + msgp.BytesPrefixSize + len(z.Forward) + msgp.BytesPrefixSize + len(z.Rest) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + z.Exchange.Msgsize() + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Share) + msgp.BytesPrefixSize + len(z.Key) + msgp.BytesPrefixSize + len(z.Forward) + msgp.BytesPrefixSize + len(z.Rest) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -610,7 +610,7 @@ func (z *Batch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Items) >= int(zb0004) {
-		z.Items = z.Items[:zb0004]
+		z.Items = (z.Items)[:zb0004]
 	} else {
 		z.Items = make([]Item, zb0004)
 	}
@@ -641,7 +641,7 @@ func (z *Epoch) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x96)
 	o = msgp.AppendUint64(o, z.Number)
 	o = msgp.AppendUint64(o, z.First)
-	o = msgp.AppendBytes(o, z.Seed[:])
+	o = msgp.AppendBytes(o, (z.Seed)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Members)))
 	for za0002 := range z.Members {
 		o = msgp.AppendInt32(o, int32(z.Members[za0002]))
@@ -679,7 +679,7 @@ func (z *Epoch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "First")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Seed[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Seed)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Seed")
 		return
@@ -695,7 +695,7 @@ func (z *Epoch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Members) >= int(zb0002) {
-		z.Members = z.Members[:zb0002]
+		z.Members = (z.Members)[:zb0002]
 	} else {
 		z.Members = make([]protocols.NodeID, zb0002)
 	}
@@ -721,7 +721,7 @@ func (z *Epoch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Sources) >= int(zb0004) {
-		z.Sources = z.Sources[:zb0004]
+		z.Sources = (z.Sources)[:zb0004]
 	} else {
 		z.Sources = make([]protocols.NodeID, zb0004)
 	}
@@ -747,7 +747,7 @@ func (z *Epoch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Joined) >= int(zb0006) {
-		z.Joined = z.Joined[:zb0006]
+		z.Joined = (z.Joined)[:zb0006]
 	} else {
 		z.Joined = make([]protocols.NodeID, zb0006)
 	}
@@ -768,7 +768,7 @@ func (z *Epoch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Epoch) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (len(z.Members) * msgp.Int32Size) + msgp.ArrayHeaderSize + (len(z.Sources) * msgp.Int32Size) + msgp.ArrayHeaderSize + (len(z.Joined) * msgp.Int32Size)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (len(z.Members) * (msgp.Int32Size)) + msgp.ArrayHeaderSize + (len(z.Sources) * (msgp.Int32Size)) + msgp.ArrayHeaderSize + (len(z.Joined) * (msgp.Int32Size))
 	return
 }
 
@@ -1215,7 +1215,7 @@ func (z *Lift) MarshalMsg(b []byte) (o []byte, err error) {
 		return
 	}
 	o = msgp.AppendInt32(o, int32(z.By))
-	o = msgp.AppendBytes(o, z.Ack[:])
+	o = msgp.AppendBytes(o, (z.Ack)[:])
 	o = msgp.AppendBytes(o, z.Key)
 	o = msgp.AppendBytes(o, z.Value)
 	o = msgp.AppendBytes(o, z.Signature)
@@ -1248,7 +1248,7 @@ func (z *Lift) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		z.By = protocols.NodeID(zb0002)
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Ack[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Ack)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Ack")
 		return
@@ -1307,7 +1307,7 @@ func (z *Lift) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Lift) Msgsize() (s int) {
-	s = 1 + z.Exchange.Msgsize() + msgp.Int32Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Key) + msgp.BytesPrefixSize + len(z.Value) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + z.Exchange.Msgsize() + msgp.Int32Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Key) + msgp.BytesPrefixSize + len(z.Value) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -1388,19 +1388,19 @@ func (z *Report) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendInt32(o, int32(z.Node))
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Received)))
 	for za0001 := range z.Received {
-		o = msgp.AppendBytes(o, z.Received[za0001][:])
+		o = msgp.AppendBytes(o, (z.Received[za0001])[:])
 	}
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Sent)))
 	for za0003 := range z.Sent {
-		o = msgp.AppendBytes(o, z.Sent[za0003][:])
+		o = msgp.AppendBytes(o, (z.Sent[za0003])[:])
 	}
 	o = msgp.AppendArrayHeader(o, uint32(len(z.LateReceived)))
 	for za0005 := range z.LateReceived {
-		o = msgp.AppendBytes(o, z.LateReceived[za0005][:])
+		o = msgp.AppendBytes(o, (z.LateReceived[za0005])[:])
 	}
 	o = msgp.AppendArrayHeader(o, uint32(len(z.LateSent)))
 	for za0007 := range z.LateSent {
-		o = msgp.AppendBytes(o, z.LateSent[za0007][:])
+		o = msgp.AppendBytes(o, (z.LateSent[za0007])[:])
 	}
 	o = msgp.AppendBytes(o, z.Signature)
 	return
@@ -1448,12 +1448,12 @@ func (z *Report) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Received) >= int(zb0003) {
-		z.Received = z.Received[:zb0003]
+		z.Received = (z.Received)[:zb0003]
 	} else {
 		z.Received = make([]protocols.Digest, zb0003)
 	}
 	for za0001 := range z.Received {
-		bts, err = canonical.ReadExactBytes(bts, z.Received[za0001][:])
+		bts, err = canonical.ReadExactBytes(bts, (z.Received[za0001])[:])
 		if err != nil {
 			err = msgp.WrapError(err, "Received", za0001)
 			return
@@ -1470,12 +1470,12 @@ func (z *Report) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Sent) >= int(zb0004) {
-		z.Sent = z.Sent[:zb0004]
+		z.Sent = (z.Sent)[:zb0004]
 	} else {
 		z.Sent = make([]protocols.Digest, zb0004)
 	}
 	for za0003 := range z.Sent {
-		bts, err = canonical.ReadExactBytes(bts, z.Sent[za0003][:])
+		bts, err = canonical.ReadExactBytes(bts, (z.Sent[za0003])[:])
 		if err != nil {
 			err = msgp.WrapError(err, "Sent", za0003)
 			return
@@ -1492,12 +1492,12 @@ func (z *Report) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.LateReceived) >= int(zb0005) {
-		z.LateReceived = z.LateReceived[:zb0005]
+		z.LateReceived = (z.LateReceived)[:zb0005]
 	} else {
 		z.LateReceived = make([]protocols.Digest, zb0005)
 	}
 	for za0005 := range z.LateReceived {
-		bts, err = canonical.ReadExactBytes(bts, z.LateReceived[za0005][:])
+		bts, err = canonical.ReadExactBytes(bts, (z.LateReceived[za0005])[:])
 		if err != nil {
 			err = msgp.WrapError(err, "LateReceived", za0005)
 			return
@@ -1514,12 +1514,12 @@ func (z *Report) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.LateSent) >= int(zb0006) {
-		z.LateSent = z.LateSent[:zb0006]
+		z.LateSent = (z.LateSent)[:zb0006]
 	} else {
 		z.LateSent = make([]protocols.Digest, zb0006)
 	}
 	for za0007 := range z.LateSent {
-		bts, err = canonical.ReadExactBytes(bts, z.LateSent[za0007][:])
+		bts, err = canonical.ReadExactBytes(bts, (z.LateSent[za0007])[:])
 		if err != nil {
 			err = msgp.WrapError(err, "LateSent", za0007)
 			return
@@ -1547,7 +1547,7 @@ func (z *Report) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Report) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (len(z.Received) * (32 * msgp.ByteSize)) + msgp.ArrayHeaderSize + (len(z.Sent) * (32 * msgp.ByteSize)) + msgp.ArrayHeaderSize + (len(z.LateReceived) * (32 * msgp.ByteSize)) + msgp.ArrayHeaderSize + (len(z.LateSent) * (32 * msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (len(z.Received) * (32 * (msgp.ByteSize))) + msgp.ArrayHeaderSize + (len(z.Sent) * (32 * (msgp.ByteSize))) + msgp.ArrayHeaderSize + (len(z.LateReceived) * (32 * (msgp.ByteSize))) + msgp.ArrayHeaderSize + (len(z.LateSent) * (32 * (msgp.ByteSize))) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -1564,7 +1564,7 @@ func (z *Serve) MarshalMsg(b []byte) (o []byte, err error) {
 			return
 		}
 	}
-	o = msgp.AppendBytes(o, z.Response[:])
+	o = msgp.AppendBytes(o, (z.Response)[:])
 	o = msgp.AppendBytes(o, z.Salt)
 	o, err = z.Attestation.MarshalMsg(o)
 	if err != nil {
@@ -1597,7 +1597,7 @@ func (z *Serve) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Batches) >= int(zb0002) {
-		z.Batches = z.Batches[:zb0002]
+		z.Batches = (z.Batches)[:zb0002]
 	} else {
 		z.Batches = make([]Batch, zb0002)
 	}
@@ -1608,7 +1608,7 @@ func (z *Serve) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Response[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Response)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Response")
 		return
@@ -1644,7 +1644,7 @@ func (z *Serve) Msgsize() (s int) {
 	for za0001 := range z.Batches {
 		s += z.Batches[za0001].Msgsize()
 	}
-	s += msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Salt) + z.Attestation.Msgsize()
+	s += msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Salt) + z.Attestation.Msgsize()
 	return
 }
 
@@ -2037,7 +2037,7 @@ func (z *Verdict) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0004) {
-		z.Requests = z.Requests[:zb0004]
+		z.Requests = (z.Requests)[:zb0004]
 	} else {
 		z.Requests = make([]KeyRequest, zb0004)
 	}
@@ -2085,7 +2085,7 @@ func (z *Verdict) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Responses) >= int(zb0007) {
-		z.Responses = z.Responses[:zb0007]
+		z.Responses = (z.Responses)[:zb0007]
 	} else {
 		z.Responses = make([]KeyResponse, zb0007)
 	}
@@ -2107,7 +2107,7 @@ func (z *Verdict) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Serves) >= int(zb0008) {
-		z.Serves = z.Serves[:zb0008]
+		z.Serves = (z.Serves)[:zb0008]
 	} else {
 		z.Serves = make([]Serve, zb0008)
 	}
@@ -2129,7 +2129,7 @@ func (z *Verdict) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Owned) >= int(zb0009) {
-		z.Owned = z.Owned[:zb0009]
+		z.Owned = (z.Owned)[:zb0009]
 	} else {
 		z.Owned = make([]*Update, zb0009)
 	}
@@ -2162,7 +2162,7 @@ func (z *Verdict) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Acks) >= int(zb0010) {
-		z.Acks = z.Acks[:zb0010]
+		z.Acks = (z.Acks)[:zb0010]
 	} else {
 		z.Acks = make([]Ack, zb0010)
 	}
@@ -2184,7 +2184,7 @@ func (z *Verdict) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Receipts) >= int(zb0011) {
-		z.Receipts = z.Receipts[:zb0011]
+		z.Receipts = (z.Receipts)[:zb0011]
 	} else {
 		z.Receipts = make([]Receipt, zb0011)
 	}
@@ -2237,7 +2237,7 @@ func (z *Verdict) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Lifts) >= int(zb0014) {
-		z.Lifts = z.Lifts[:zb0014]
+		z.Lifts = (z.Lifts)[:zb0014]
 	} else {
 		z.Lifts = make([]Lift, zb0014)
 	}
@@ -2259,7 +2259,7 @@ func (z *Verdict) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Reports) >= int(zb0015) {
-		z.Reports = z.Reports[:zb0015]
+		z.Reports = (z.Reports)[:zb0015]
 	} else {
 		z.Reports = make([]Report, zb0015)
 	}
@@ -2281,7 +2281,7 @@ func (z *Verdict) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Accuses) >= int(zb0016) {
-		z.Accuses = z.Accuses[:zb0016]
+		z.Accuses = (z.Accuses)[:zb0016]
 	} else {
 		z.Accuses = make([]Accuse, zb0016)
 	}
@@ -2303,7 +2303,7 @@ func (z *Verdict) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Answers) >= int(zb0017) {
-		z.Answers = z.Answers[:zb0017]
+		z.Answers = (z.Answers)[:zb0017]
 	} else {
 		z.Answers = make([]Answer, zb0017)
 	}
@@ -2341,7 +2341,7 @@ func (z *Verdict) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Statements) >= int(zb0019) {
-		z.Statements = z.Statements[:zb0019]
+		z.Statements = (z.Statements)[:zb0019]
 	} else {
 		z.Statements = make([]Statement, zb0019)
 	}

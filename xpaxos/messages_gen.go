@@ -97,7 +97,7 @@ func (z *Accusation) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Changes) >= int(zb0003) {
-		z.Changes = z.Changes[:zb0003]
+		z.Changes = (z.Changes)[:zb0003]
 	} else {
 		z.Changes = make([]ViewChange, zb0003)
 	}
@@ -119,7 +119,7 @@ func (z *Accusation) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Confirms) >= int(zb0004) {
-		z.Confirms = z.Confirms[:zb0004]
+		z.Confirms = (z.Confirms)[:zb0004]
 	} else {
 		z.Confirms = make([]Confirm, zb0004)
 	}
@@ -141,7 +141,7 @@ func (z *Accusation) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Finals) >= int(zb0005) {
-		z.Finals = z.Finals[:zb0005]
+		z.Finals = (z.Finals)[:zb0005]
 	} else {
 		z.Finals = make([]VCFinal, zb0005)
 	}
@@ -246,7 +246,7 @@ func (z *AdoptedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Batches) >= int(zb0002) {
-		z.Batches = z.Batches[:zb0002]
+		z.Batches = (z.Batches)[:zb0002]
 	} else {
 		z.Batches = make([]Batch, zb0002)
 	}
@@ -272,7 +272,7 @@ func (z *AdoptedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 		if cap(z.Batches[za0001].Requests) >= int(zb0004) {
-			z.Batches[za0001].Requests = z.Batches[za0001].Requests[:zb0004]
+			z.Batches[za0001].Requests = (z.Batches[za0001].Requests)[:zb0004]
 		} else {
 			z.Batches[za0001].Requests = make([]protocols.Request, zb0004)
 		}
@@ -311,7 +311,7 @@ func (z *AdoptedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Confirms) >= int(zb0006) {
-		z.Confirms = z.Confirms[:zb0006]
+		z.Confirms = (z.Confirms)[:zb0006]
 	} else {
 		z.Confirms = make([]Confirm, zb0006)
 	}
@@ -381,7 +381,7 @@ func (z *Batch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -454,7 +454,7 @@ func (z *Chain) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Suspects) >= int(zb0002) {
-		z.Suspects = z.Suspects[:zb0002]
+		z.Suspects = (z.Suspects)[:zb0002]
 	} else {
 		z.Suspects = make([]Suspect, zb0002)
 	}
@@ -520,7 +520,7 @@ func (z *Checkpoint) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x95)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendInt32(o, int32(z.Replica))
 	o = msgp.AppendBytes(o, z.Signature)
 	return
@@ -548,7 +548,7 @@ func (z *Checkpoint) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -584,7 +584,7 @@ func (z *Checkpoint) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Checkpoint) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -594,7 +594,7 @@ func (z *Chosen) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 3
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendBytes(o, z.Signature)
 	return
 }
@@ -616,7 +616,7 @@ func (z *Chosen) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -643,7 +643,7 @@ func (z *Chosen) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Chosen) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -654,8 +654,8 @@ func (z *Commit) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x96)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
-	o = msgp.AppendBytes(o, z.Replies[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
+	o = msgp.AppendBytes(o, (z.Replies)[:])
 	o = msgp.AppendInt32(o, int32(z.Follower))
 	o = msgp.AppendBytes(o, z.Signature)
 	return
@@ -683,12 +683,12 @@ func (z *Commit) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Replies[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Replies)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Replies")
 		return
@@ -724,7 +724,7 @@ func (z *Commit) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Commit) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -782,7 +782,7 @@ func (z *CommittedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Batches) >= int(zb0002) {
-		z.Batches = z.Batches[:zb0002]
+		z.Batches = (z.Batches)[:zb0002]
 	} else {
 		z.Batches = make([]Batch, zb0002)
 	}
@@ -808,7 +808,7 @@ func (z *CommittedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 		if cap(z.Batches[za0001].Requests) >= int(zb0004) {
-			z.Batches[za0001].Requests = z.Batches[za0001].Requests[:zb0004]
+			z.Batches[za0001].Requests = (z.Batches[za0001].Requests)[:zb0004]
 		} else {
 			z.Batches[za0001].Requests = make([]protocols.Request, zb0004)
 		}
@@ -842,7 +842,7 @@ func (z *Confirm) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 4
 	o = append(o, 0x94)
 	o = msgp.AppendUint64(o, z.View)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendInt32(o, int32(z.Replica))
 	o = msgp.AppendBytes(o, z.Signature)
 	return
@@ -865,7 +865,7 @@ func (z *Confirm) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "View")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -906,7 +906,7 @@ func (z *Confirm) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Confirm) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -917,8 +917,8 @@ func (z *Entry) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x96)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
-	o = msgp.AppendBytes(o, z.Replies[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
+	o = msgp.AppendBytes(o, (z.Replies)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Signers)))
 	for za0003 := range z.Signers {
 		o = msgp.AppendInt32(o, int32(z.Signers[za0003]))
@@ -952,12 +952,12 @@ func (z *Entry) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Replies[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Replies)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Replies")
 		return
@@ -973,7 +973,7 @@ func (z *Entry) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Signers) >= int(zb0002) {
-		z.Signers = z.Signers[:zb0002]
+		z.Signers = (z.Signers)[:zb0002]
 	} else {
 		z.Signers = make([]protocols.NodeID, zb0002)
 	}
@@ -999,7 +999,7 @@ func (z *Entry) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Signatures) >= int(zb0004) {
-		z.Signatures = z.Signatures[:zb0004]
+		z.Signatures = (z.Signatures)[:zb0004]
 	} else {
 		z.Signatures = make([][]byte, zb0004)
 	}
@@ -1032,7 +1032,7 @@ func (z *Entry) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Entry) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (len(z.Signers) * msgp.Int32Size) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (len(z.Signers) * (msgp.Int32Size)) + msgp.ArrayHeaderSize
 	for za0004 := range z.Signatures {
 		s += msgp.BytesPrefixSize + len(z.Signatures[za0004])
 	}
@@ -1046,7 +1046,7 @@ func (z *Fetch) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x91)
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Digests)))
 	for za0001 := range z.Digests {
-		o = msgp.AppendBytes(o, z.Digests[za0001][:])
+		o = msgp.AppendBytes(o, (z.Digests[za0001])[:])
 	}
 	return
 }
@@ -1074,12 +1074,12 @@ func (z *Fetch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Digests) >= int(zb0002) {
-		z.Digests = z.Digests[:zb0002]
+		z.Digests = (z.Digests)[:zb0002]
 	} else {
 		z.Digests = make([]protocols.Digest, zb0002)
 	}
 	for za0001 := range z.Digests {
-		bts, err = canonical.ReadExactBytes(bts, z.Digests[za0001][:])
+		bts, err = canonical.ReadExactBytes(bts, (z.Digests[za0001])[:])
 		if err != nil {
 			err = msgp.WrapError(err, "Digests", za0001)
 			return
@@ -1091,7 +1091,7 @@ func (z *Fetch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Fetch) Msgsize() (s int) {
-	s = 1 + msgp.ArrayHeaderSize + (len(z.Digests) * (32 * msgp.ByteSize))
+	s = 1 + msgp.ArrayHeaderSize + (len(z.Digests) * (32 * (msgp.ByteSize)))
 	return
 }
 
@@ -1139,7 +1139,7 @@ func (z *Fetched) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Batches) >= int(zb0002) {
-		z.Batches = z.Batches[:zb0002]
+		z.Batches = (z.Batches)[:zb0002]
 	} else {
 		z.Batches = make([]Batch, zb0002)
 	}
@@ -1165,7 +1165,7 @@ func (z *Fetched) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 		if cap(z.Batches[za0001].Requests) >= int(zb0004) {
-			z.Batches[za0001].Requests = z.Batches[za0001].Requests[:zb0004]
+			z.Batches[za0001].Requests = (z.Batches[za0001].Requests)[:zb0004]
 		} else {
 			z.Batches[za0001].Requests = make([]protocols.Request, zb0004)
 		}
@@ -1297,7 +1297,7 @@ func (z *Lazy) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Entries) >= int(zb0002) {
-		z.Entries = z.Entries[:zb0002]
+		z.Entries = (z.Entries)[:zb0002]
 	} else {
 		z.Entries = make([]Entry, zb0002)
 	}
@@ -1319,7 +1319,7 @@ func (z *Lazy) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Batches) >= int(zb0003) {
-		z.Batches = z.Batches[:zb0003]
+		z.Batches = (z.Batches)[:zb0003]
 	} else {
 		z.Batches = make([]Batch, zb0003)
 	}
@@ -1345,7 +1345,7 @@ func (z *Lazy) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 		if cap(z.Batches[za0002].Requests) >= int(zb0005) {
-			z.Batches[za0002].Requests = z.Batches[za0002].Requests[:zb0005]
+			z.Batches[za0002].Requests = (z.Batches[za0002].Requests)[:zb0005]
 		} else {
 			z.Batches[za0002].Requests = make([]protocols.Request, zb0005)
 		}
@@ -1526,7 +1526,7 @@ func (z *NewView) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Chosen) >= int(zb0003) {
-		z.Chosen = z.Chosen[:zb0003]
+		z.Chosen = (z.Chosen)[:zb0003]
 	} else {
 		z.Chosen = make([]Chosen, zb0003)
 	}
@@ -1609,7 +1609,7 @@ func (z *Origin) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Finals) >= int(zb0002) {
-		z.Finals = z.Finals[:zb0002]
+		z.Finals = (z.Finals)[:zb0002]
 	} else {
 		z.Finals = make([]VCFinal, zb0002)
 	}
@@ -1631,7 +1631,7 @@ func (z *Origin) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Confirms) >= int(zb0003) {
-		z.Confirms = z.Confirms[:zb0003]
+		z.Confirms = (z.Confirms)[:zb0003]
 	} else {
 		z.Confirms = make([]Confirm, zb0003)
 	}
@@ -1666,7 +1666,7 @@ func (z *PreCheck) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -1692,7 +1692,7 @@ func (z *PreCheck) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -1703,7 +1703,7 @@ func (z *PreCheck) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *PreCheck) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -1714,7 +1714,7 @@ func (z *Prepare) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x96)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendInt32(o, int32(z.Primary))
 	o = msgp.AppendBytes(o, z.Signature)
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Requests)))
@@ -1750,7 +1750,7 @@ func (z *Prepare) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -1791,7 +1791,7 @@ func (z *Prepare) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0004) {
-		z.Requests = z.Requests[:zb0004]
+		z.Requests = (z.Requests)[:zb0004]
 	} else {
 		z.Requests = make([]protocols.Request, zb0004)
 	}
@@ -1808,7 +1808,7 @@ func (z *Prepare) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Prepare) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signature) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signature) + msgp.ArrayHeaderSize
 	for za0002 := range z.Requests {
 		s += z.Requests[za0002].Msgsize()
 	}
@@ -1822,7 +1822,7 @@ func (z *Proof) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x95)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Signers)))
 	for za0002 := range z.Signers {
 		o = msgp.AppendInt32(o, int32(z.Signers[za0002]))
@@ -1856,7 +1856,7 @@ func (z *Proof) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -1872,7 +1872,7 @@ func (z *Proof) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Signers) >= int(zb0002) {
-		z.Signers = z.Signers[:zb0002]
+		z.Signers = (z.Signers)[:zb0002]
 	} else {
 		z.Signers = make([]protocols.NodeID, zb0002)
 	}
@@ -1898,7 +1898,7 @@ func (z *Proof) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Signatures) >= int(zb0004) {
-		z.Signatures = z.Signatures[:zb0004]
+		z.Signatures = (z.Signatures)[:zb0004]
 	} else {
 		z.Signatures = make([][]byte, zb0004)
 	}
@@ -1931,7 +1931,7 @@ func (z *Proof) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Proof) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (len(z.Signers) * msgp.Int32Size) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (len(z.Signers) * (msgp.Int32Size)) + msgp.ArrayHeaderSize
 	for za0003 := range z.Signatures {
 		s += msgp.BytesPrefixSize + len(z.Signatures[za0003])
 	}
@@ -2040,13 +2040,13 @@ func (z *Reply) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint64(o, z.Timestamp)
 	o = msgp.AppendBytes(o, z.Result)
 	o = msgp.AppendBool(o, z.Short)
-	o = msgp.AppendBytes(o, z.Request[:])
-	o = msgp.AppendBytes(o, z.Batch[:])
+	o = msgp.AppendBytes(o, (z.Request)[:])
+	o = msgp.AppendBytes(o, (z.Batch)[:])
 	o = msgp.AppendUint32(o, z.At)
 	o = msgp.AppendUint32(o, z.Count)
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Way)))
 	for za0003 := range z.Way {
-		o = msgp.AppendBytes(o, z.Way[za0003][:])
+		o = msgp.AppendBytes(o, (z.Way[za0003])[:])
 	}
 	o = msgp.AppendInt32(o, int32(z.Follower))
 	o = msgp.AppendBytes(o, z.Signature)
@@ -2101,12 +2101,12 @@ func (z *Reply) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Short")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Request[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Request)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Request")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Batch[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Batch)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Batch")
 		return
@@ -2132,12 +2132,12 @@ func (z *Reply) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Way) >= int(zb0003) {
-		z.Way = z.Way[:zb0003]
+		z.Way = (z.Way)[:zb0003]
 	} else {
 		z.Way = make([]protocols.Digest, zb0003)
 	}
 	for za0003 := range z.Way {
-		bts, err = canonical.ReadExactBytes(bts, z.Way[za0003][:])
+		bts, err = canonical.ReadExactBytes(bts, (z.Way[za0003])[:])
 		if err != nil {
 			err = msgp.WrapError(err, "Way", za0003)
 			return
@@ -2174,7 +2174,7 @@ func (z *Reply) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Reply) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.BytesPrefixSize + len(z.Result) + msgp.BoolSize + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Uint32Size + msgp.Uint32Size + msgp.ArrayHeaderSize + (len(z.Way) * (32 * msgp.ByteSize)) + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.BytesPrefixSize + len(z.Result) + msgp.BoolSize + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Uint32Size + msgp.Uint32Size + msgp.ArrayHeaderSize + (len(z.Way) * (32 * (msgp.ByteSize))) + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -2187,7 +2187,7 @@ func (z *Signed) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint64(o, z.Index)
 	o = msgp.AppendInt32(o, int32(z.Client))
 	o = msgp.AppendUint64(o, z.Timestamp)
-	o = msgp.AppendBytes(o, z.Reply[:])
+	o = msgp.AppendBytes(o, (z.Reply)[:])
 	o = msgp.AppendInt32(o, int32(z.Replica))
 	o = msgp.AppendBytes(o, z.Signature)
 	return
@@ -2229,7 +2229,7 @@ func (z *Signed) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Timestamp")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Reply[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Reply)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Reply")
 		return
@@ -2265,7 +2265,7 @@ func (z *Signed) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Signed) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Int32Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Int32Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Int32Size + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -2353,7 +2353,7 @@ func (z *SignedReply) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Replicas) >= int(zb0004) {
-		z.Replicas = z.Replicas[:zb0004]
+		z.Replicas = (z.Replicas)[:zb0004]
 	} else {
 		z.Replicas = make([]protocols.NodeID, zb0004)
 	}
@@ -2379,7 +2379,7 @@ func (z *SignedReply) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Signatures) >= int(zb0006) {
-		z.Signatures = z.Signatures[:zb0006]
+		z.Signatures = (z.Signatures)[:zb0006]
 	} else {
 		z.Signatures = make([][]byte, zb0006)
 	}
@@ -2412,7 +2412,7 @@ func (z *SignedReply) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *SignedReply) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Int32Size + msgp.Uint64Size + msgp.BytesPrefixSize + len(z.Result) + msgp.ArrayHeaderSize + (len(z.Replicas) * msgp.Int32Size) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Int32Size + msgp.Uint64Size + msgp.BytesPrefixSize + len(z.Result) + msgp.ArrayHeaderSize + (len(z.Replicas) * (msgp.Int32Size)) + msgp.ArrayHeaderSize
 	for za0002 := range z.Signatures {
 		s += msgp.BytesPrefixSize + len(z.Signatures[za0002])
 	}
@@ -2489,7 +2489,7 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Changes) >= int(zb0002) {
-		z.Changes = z.Changes[:zb0002]
+		z.Changes = (z.Changes)[:zb0002]
 	} else {
 		z.Changes = make([]protocols.NodeID, zb0002)
 	}
@@ -2515,7 +2515,7 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Finals) >= int(zb0004) {
-		z.Finals = z.Finals[:zb0004]
+		z.Finals = (z.Finals)[:zb0004]
 	} else {
 		z.Finals = make([]protocols.NodeID, zb0004)
 	}
@@ -2541,7 +2541,7 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Status) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.BoolSize + msgp.ArrayHeaderSize + (len(z.Changes) * msgp.Int32Size) + msgp.ArrayHeaderSize + (len(z.Finals) * msgp.Int32Size) + msgp.BoolSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.BoolSize + msgp.ArrayHeaderSize + (len(z.Changes) * (msgp.Int32Size)) + msgp.ArrayHeaderSize + (len(z.Finals) * (msgp.Int32Size)) + msgp.BoolSize
 	return
 }
 
@@ -2698,7 +2698,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Chain) >= int(zb0003) {
-		z.Chain = z.Chain[:zb0003]
+		z.Chain = (z.Chain)[:zb0003]
 	} else {
 		z.Chain = make([]Suspect, zb0003)
 	}
@@ -2760,7 +2760,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Log) >= int(zb0007) {
-		z.Log = z.Log[:zb0007]
+		z.Log = (z.Log)[:zb0007]
 	} else {
 		z.Log = make([]CommittedRecord, zb0007)
 	}
@@ -2791,7 +2791,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 		if cap(z.Log[za0002].Batches) >= int(zb0009) {
-			z.Log[za0002].Batches = z.Log[za0002].Batches[:zb0009]
+			z.Log[za0002].Batches = (z.Log[za0002].Batches)[:zb0009]
 		} else {
 			z.Log[za0002].Batches = make([]Batch, zb0009)
 		}
@@ -2817,7 +2817,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 			if cap(z.Log[za0002].Batches[za0003].Requests) >= int(zb0011) {
-				z.Log[za0002].Batches[za0003].Requests = z.Log[za0002].Batches[za0003].Requests[:zb0011]
+				z.Log[za0002].Batches[za0003].Requests = (z.Log[za0002].Batches[za0003].Requests)[:zb0011]
 			} else {
 				z.Log[za0002].Batches[za0003].Requests = make([]protocols.Request, zb0011)
 			}
@@ -2841,7 +2841,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Prepared) >= int(zb0012) {
-		z.Prepared = z.Prepared[:zb0012]
+		z.Prepared = (z.Prepared)[:zb0012]
 	} else {
 		z.Prepared = make([]Prepare, zb0012)
 	}
@@ -2863,7 +2863,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Change) >= int(zb0013) {
-		z.Change = z.Change[:zb0013]
+		z.Change = (z.Change)[:zb0013]
 	} else {
 		z.Change = make([]ViewChange, zb0013)
 	}
@@ -2885,7 +2885,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Final) >= int(zb0014) {
-		z.Final = z.Final[:zb0014]
+		z.Final = (z.Final)[:zb0014]
 	} else {
 		z.Final = make([]VCFinal, zb0014)
 	}
@@ -2907,7 +2907,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Confirm) >= int(zb0015) {
-		z.Confirm = z.Confirm[:zb0015]
+		z.Confirm = (z.Confirm)[:zb0015]
 	} else {
 		z.Confirm = make([]Confirm, zb0015)
 	}
@@ -2929,7 +2929,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.NewView) >= int(zb0016) {
-		z.NewView = z.NewView[:zb0016]
+		z.NewView = (z.NewView)[:zb0016]
 	} else {
 		z.NewView = make([]NewView, zb0016)
 	}
@@ -2951,7 +2951,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Lost) >= int(zb0017) {
-		z.Lost = z.Lost[:zb0017]
+		z.Lost = (z.Lost)[:zb0017]
 	} else {
 		z.Lost = make([]LostRecord, zb0017)
 	}
@@ -2998,7 +2998,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Origins) >= int(zb0019) {
-		z.Origins = z.Origins[:zb0019]
+		z.Origins = (z.Origins)[:zb0019]
 	} else {
 		z.Origins = make([]Origin, zb0019)
 	}
@@ -3175,7 +3175,7 @@ func (z *VCFinal) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Set) >= int(zb0003) {
-		z.Set = z.Set[:zb0003]
+		z.Set = (z.Set)[:zb0003]
 	} else {
 		z.Set = make([]ViewChange, zb0003)
 	}
@@ -3324,7 +3324,7 @@ func (z *ViewChange) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Log) >= int(zb0003) {
-		z.Log = z.Log[:zb0003]
+		z.Log = (z.Log)[:zb0003]
 	} else {
 		z.Log = make([]Entry, zb0003)
 	}
@@ -3360,7 +3360,7 @@ func (z *ViewChange) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Prepares) >= int(zb0005) {
-		z.Prepares = z.Prepares[:zb0005]
+		z.Prepares = (z.Prepares)[:zb0005]
 	} else {
 		z.Prepares = make([]Chosen, zb0005)
 	}
@@ -3382,7 +3382,7 @@ func (z *ViewChange) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Confirms) >= int(zb0006) {
-		z.Confirms = z.Confirms[:zb0006]
+		z.Confirms = (z.Confirms)[:zb0006]
 	} else {
 		z.Confirms = make([]Confirm, zb0006)
 	}
@@ -3425,7 +3425,7 @@ func (z *ViewChange) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Batches) >= int(zb0008) {
-		z.Batches = z.Batches[:zb0008]
+		z.Batches = (z.Batches)[:zb0008]
 	} else {
 		z.Batches = make([]Batch, zb0008)
 	}
@@ -3451,7 +3451,7 @@ func (z *ViewChange) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 		if cap(z.Batches[za0004].Requests) >= int(zb0010) {
-			z.Batches[za0004].Requests = z.Batches[za0004].Requests[:zb0010]
+			z.Batches[za0004].Requests = (z.Batches[za0004].Requests)[:zb0010]
 		} else {
 			z.Batches[za0004].Requests = make([]protocols.Request, zb0010)
 		}
@@ -3578,7 +3578,7 @@ func (z *ViewRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Suspects) >= int(zb0002) {
-		z.Suspects = z.Suspects[:zb0002]
+		z.Suspects = (z.Suspects)[:zb0002]
 	} else {
 		z.Suspects = make([]Suspect, zb0002)
 	}
@@ -3635,7 +3635,7 @@ func (z *ViewRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Change) >= int(zb0006) {
-		z.Change = z.Change[:zb0006]
+		z.Change = (z.Change)[:zb0006]
 	} else {
 		z.Change = make([]ViewChange, zb0006)
 	}
@@ -3657,7 +3657,7 @@ func (z *ViewRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Final) >= int(zb0007) {
-		z.Final = z.Final[:zb0007]
+		z.Final = (z.Final)[:zb0007]
 	} else {
 		z.Final = make([]VCFinal, zb0007)
 	}
@@ -3679,7 +3679,7 @@ func (z *ViewRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Confirm) >= int(zb0008) {
-		z.Confirm = z.Confirm[:zb0008]
+		z.Confirm = (z.Confirm)[:zb0008]
 	} else {
 		z.Confirm = make([]Confirm, zb0008)
 	}
@@ -3701,7 +3701,7 @@ func (z *ViewRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Origin) >= int(zb0009) {
-		z.Origin = z.Origin[:zb0009]
+		z.Origin = (z.Origin)[:zb0009]
 	} else {
 		z.Origin = make([]Origin, zb0009)
 	}

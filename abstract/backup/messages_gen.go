@@ -87,7 +87,7 @@ func (z *Ask) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Init) >= int(zb0003) {
-		z.Init = z.Init[:zb0003]
+		z.Init = (z.Init)[:zb0003]
 	} else {
 		z.Init = make([]abstract.Abort, zb0003)
 	}

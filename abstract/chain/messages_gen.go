@@ -21,7 +21,7 @@ func (z *Chain) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x97)
 	o = msgp.AppendUint64(o, z.Instance)
 	o = msgp.AppendUint64(o, z.Position)
-	o = msgp.AppendBytes(o, z.History[:])
+	o = msgp.AppendBytes(o, (z.History)[:])
 	o = msgp.AppendBool(o, z.Again)
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Items)))
 	for za0004 := range z.Items {
@@ -68,7 +68,7 @@ func (z *Chain) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Position")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.History[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.History)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "History")
 		return
@@ -89,7 +89,7 @@ func (z *Chain) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Items) >= int(zb0002) {
-		z.Items = z.Items[:zb0002]
+		z.Items = (z.Items)[:zb0002]
 	} else {
 		z.Items = make([]Item, zb0002)
 	}
@@ -142,7 +142,7 @@ func (z *Chain) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Init) >= int(zb0005) {
-		z.Init = z.Init[:zb0005]
+		z.Init = (z.Init)[:zb0005]
 	} else {
 		z.Init = make([]abstract.Abort, zb0005)
 	}
@@ -180,7 +180,7 @@ func (z *Chain) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Chain) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BoolSize + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BoolSize + msgp.ArrayHeaderSize
 	for za0004 := range z.Items {
 		s += 1 + z.Items[za0004].Request.Msgsize() + msgp.BytesPrefixSize + len(z.Items[za0004].Answer)
 	}
@@ -262,7 +262,7 @@ func (z *Resp) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint64(o, z.Instance)
 	o = msgp.AppendUint64(o, z.Timestamp)
 	o = msgp.AppendUint64(o, z.Position)
-	o = msgp.AppendBytes(o, z.History[:])
+	o = msgp.AppendBytes(o, (z.History)[:])
 	o = msgp.AppendBytes(o, z.Result)
 	o = msgp.AppendBytes(o, z.MACs)
 	return
@@ -295,7 +295,7 @@ func (z *Resp) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Position")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.History[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.History)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "History")
 		return
@@ -348,7 +348,7 @@ func (z *Resp) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Resp) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Result) + msgp.BytesPrefixSize + len(z.MACs)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Result) + msgp.BytesPrefixSize + len(z.MACs)
 	return
 }
 

@@ -79,7 +79,7 @@ func (z *Order) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]abstract.Req, zb0002)
 	}
@@ -101,7 +101,7 @@ func (z *Order) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Init) >= int(zb0003) {
-		z.Init = z.Init[:zb0003]
+		z.Init = (z.Init)[:zb0003]
 	} else {
 		z.Init = make([]abstract.Abort, zb0003)
 	}

@@ -176,7 +176,7 @@ func (z *Offer) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Keys) >= int(zb0002) {
-		z.Keys = z.Keys[:zb0002]
+		z.Keys = (z.Keys)[:zb0002]
 	} else {
 		z.Keys = make([]Key, zb0002)
 	}

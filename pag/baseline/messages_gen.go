@@ -84,7 +84,7 @@ func (z *Offer) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Updates) >= int(zb0002) {
-		z.Updates = z.Updates[:zb0002]
+		z.Updates = (z.Updates)[:zb0002]
 	} else {
 		z.Updates = make([]Ref, zb0002)
 	}
@@ -173,7 +173,7 @@ func (z *Push) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Updates) >= int(zb0002) {
-		z.Updates = z.Updates[:zb0002]
+		z.Updates = (z.Updates)[:zb0002]
 	} else {
 		z.Updates = make([]*pag.Update, zb0002)
 	}
@@ -309,7 +309,7 @@ func (z *Want) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Updates) >= int(zb0002) {
-		z.Updates = z.Updates[:zb0002]
+		z.Updates = (z.Updates)[:zb0002]
 	} else {
 		z.Updates = make([]Ref, zb0002)
 	}

@@ -128,7 +128,7 @@ func (z *Content) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Operations) >= int(zb0002) {
-		z.Operations = z.Operations[:zb0002]
+		z.Operations = (z.Operations)[:zb0002]
 	} else {
 		z.Operations = make([]Operation, zb0002)
 	}
@@ -422,7 +422,7 @@ func (z *Proof) MarshalMsg(b []byte) (o []byte, err error) {
 	}
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Path)))
 	for za0001 := range z.Path {
-		o = msgp.AppendBytes(o, z.Path[za0001][:])
+		o = msgp.AppendBytes(o, (z.Path[za0001])[:])
 	}
 	return
 }
@@ -455,12 +455,12 @@ func (z *Proof) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Path) >= int(zb0002) {
-		z.Path = z.Path[:zb0002]
+		z.Path = (z.Path)[:zb0002]
 	} else {
 		z.Path = make([]protocols.Digest, zb0002)
 	}
 	for za0001 := range z.Path {
-		bts, err = canonical.ReadExactBytes(bts, z.Path[za0001][:])
+		bts, err = canonical.ReadExactBytes(bts, (z.Path[za0001])[:])
 		if err != nil {
 			err = msgp.WrapError(err, "Path", za0001)
 			return
@@ -472,7 +472,7 @@ func (z *Proof) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Proof) Msgsize() (s int) {
-	s = 1 + z.Certificate.Msgsize() + msgp.ArrayHeaderSize + (len(z.Path) * (32 * msgp.ByteSize))
+	s = 1 + z.Certificate.Msgsize() + msgp.ArrayHeaderSize + (len(z.Path) * (32 * (msgp.ByteSize)))
 	return
 }
 

@@ -115,7 +115,7 @@ func (z *Decision) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Epochs) >= int(zb0002) {
-		z.Epochs = z.Epochs[:zb0002]
+		z.Epochs = (z.Epochs)[:zb0002]
 	} else {
 		z.Epochs = make([]*pag.Epoch, zb0002)
 	}
@@ -230,7 +230,7 @@ func (z *Minutes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Verdicts) >= int(zb0003) {
-		z.Verdicts = z.Verdicts[:zb0003]
+		z.Verdicts = (z.Verdicts)[:zb0003]
 	} else {
 		z.Verdicts = make([]pag.Verdict, zb0003)
 	}
@@ -252,7 +252,7 @@ func (z *Minutes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Petitions) >= int(zb0004) {
-		z.Petitions = z.Petitions[:zb0004]
+		z.Petitions = (z.Petitions)[:zb0004]
 	} else {
 		z.Petitions = make([]Petition, zb0004)
 	}
@@ -371,8 +371,8 @@ func (z *Proven) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// array header, size 3
 	o = append(o, 0x93)
-	o = msgp.AppendBytes(o, z.Roster[:])
-	o = msgp.AppendBytes(o, z.Inside[:])
+	o = msgp.AppendBytes(o, (z.Roster)[:])
+	o = msgp.AppendBytes(o, (z.Inside)[:])
 	o = msgp.AppendBytes(o, z.Result)
 	return
 }
@@ -389,12 +389,12 @@ func (z *Proven) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 3, Got: zb0001}
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Roster[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Roster)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Roster")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Inside[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Inside)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Inside")
 		return
@@ -421,7 +421,7 @@ func (z *Proven) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Proven) Msgsize() (s int) {
-	s = 1 + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Result)
+	s = 1 + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Result)
 	return
 }
 
@@ -533,7 +533,7 @@ func (z *State) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Epochs) >= int(zb0002) {
-		z.Epochs = z.Epochs[:zb0002]
+		z.Epochs = (z.Epochs)[:zb0002]
 	} else {
 		z.Epochs = make([]*pag.Epoch, zb0002)
 	}
@@ -566,7 +566,7 @@ func (z *State) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Barred) >= int(zb0003) {
-		z.Barred = z.Barred[:zb0003]
+		z.Barred = (z.Barred)[:zb0003]
 	} else {
 		z.Barred = make([]Barred, zb0003)
 	}
@@ -616,7 +616,7 @@ func (z *State) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Leaving) >= int(zb0007) {
-		z.Leaving = z.Leaving[:zb0007]
+		z.Leaving = (z.Leaving)[:zb0007]
 	} else {
 		z.Leaving = make([]protocols.NodeID, zb0007)
 	}
@@ -642,7 +642,7 @@ func (z *State) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Joining) >= int(zb0009) {
-		z.Joining = z.Joining[:zb0009]
+		z.Joining = (z.Joining)[:zb0009]
 	} else {
 		z.Joining = make([]protocols.NodeID, zb0009)
 	}
@@ -668,7 +668,7 @@ func (z *State) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Readings) >= int(zb0011) {
-		z.Readings = z.Readings[:zb0011]
+		z.Readings = (z.Readings)[:zb0011]
 	} else {
 		z.Readings = make([]Reading, zb0011)
 	}
@@ -708,7 +708,7 @@ func (z *State) Msgsize() (s int) {
 			s += z.Epochs[za0001].Msgsize()
 		}
 	}
-	s += msgp.ArrayHeaderSize + (len(z.Barred) * (20 + msgp.Int32Size + msgp.Uint8Size + msgp.Uint64Size)) + msgp.ArrayHeaderSize + (len(z.Leaving) * msgp.Int32Size) + msgp.ArrayHeaderSize + (len(z.Joining) * msgp.Int32Size) + msgp.ArrayHeaderSize + (len(z.Readings) * (13 + msgp.Uint64Size + msgp.BoolSize))
+	s += msgp.ArrayHeaderSize + (len(z.Barred) * (20 + msgp.Int32Size + msgp.Uint8Size + msgp.Uint64Size)) + msgp.ArrayHeaderSize + (len(z.Leaving) * (msgp.Int32Size)) + msgp.ArrayHeaderSize + (len(z.Joining) * (msgp.Int32Size)) + msgp.ArrayHeaderSize + (len(z.Readings) * (13 + msgp.Uint64Size + msgp.BoolSize))
 	return
 }
 

@@ -21,7 +21,7 @@ func (z *Ack) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x94)
 	o = msgp.AppendUint64(o, z.Round)
 	o = msgp.AppendInt32(o, int32(z.Author))
-	o = msgp.AppendBytes(o, z.ID[:])
+	o = msgp.AppendBytes(o, (z.ID)[:])
 	o = msgp.AppendBytes(o, z.Signature)
 	return
 }
@@ -52,7 +52,7 @@ func (z *Ack) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		z.Author = protocols.NodeID(zb0002)
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.ID[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.ID)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
@@ -79,7 +79,7 @@ func (z *Ack) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Ack) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -169,7 +169,7 @@ func (z *Batch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -332,7 +332,7 @@ func (z *Fetch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Have) >= int(zb0002) {
-		z.Have = z.Have[:zb0002]
+		z.Have = (z.Have)[:zb0002]
 	} else {
 		z.Have = make([]Authors, zb0002)
 	}
@@ -386,7 +386,7 @@ func (z *Header) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendInt32(o, int32(z.Author))
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Batches)))
 	for za0001 := range z.Batches {
-		o = msgp.AppendBytes(o, z.Batches[za0001][:])
+		o = msgp.AppendBytes(o, (z.Batches[za0001])[:])
 	}
 	o = msgp.AppendBytes(o, z.Parents)
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Late)))
@@ -436,12 +436,12 @@ func (z *Header) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Batches) >= int(zb0003) {
-		z.Batches = z.Batches[:zb0003]
+		z.Batches = (z.Batches)[:zb0003]
 	} else {
 		z.Batches = make([]protocols.Digest, zb0003)
 	}
 	for za0001 := range z.Batches {
-		bts, err = canonical.ReadExactBytes(bts, z.Batches[za0001][:])
+		bts, err = canonical.ReadExactBytes(bts, (z.Batches[za0001])[:])
 		if err != nil {
 			err = msgp.WrapError(err, "Batches", za0001)
 			return
@@ -474,7 +474,7 @@ func (z *Header) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Late) >= int(zb0005) {
-		z.Late = z.Late[:zb0005]
+		z.Late = (z.Late)[:zb0005]
 	} else {
 		z.Late = make([]Link, zb0005)
 	}
@@ -510,7 +510,7 @@ func (z *Header) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Header) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (len(z.Batches) * (32 * msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Parents) + msgp.ArrayHeaderSize + (len(z.Late) * (14 + msgp.Uint64Size + msgp.Int32Size))
+	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (len(z.Batches) * (32 * (msgp.ByteSize))) + msgp.BytesPrefixSize + len(z.Parents) + msgp.ArrayHeaderSize + (len(z.Late) * (14 + msgp.Uint64Size + msgp.Int32Size))
 	return
 }
 
@@ -609,7 +609,7 @@ func (z *Note) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Delivered) >= int(zb0002) {
-		z.Delivered = z.Delivered[:zb0002]
+		z.Delivered = (z.Delivered)[:zb0002]
 	} else {
 		z.Delivered = make([]Authors, zb0002)
 	}
@@ -713,7 +713,7 @@ func (z *Promise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Acked) >= int(zb0002) {
-		z.Acked = z.Acked[:zb0002]
+		z.Acked = (z.Acked)[:zb0002]
 	} else {
 		z.Acked = make([]Vertex, zb0002)
 	}
@@ -735,7 +735,7 @@ func (z *Promise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Certified) >= int(zb0003) {
-		z.Certified = z.Certified[:zb0003]
+		z.Certified = (z.Certified)[:zb0003]
 	} else {
 		z.Certified = make([]Vertex, zb0003)
 	}
@@ -840,7 +840,7 @@ func (z *Vertex) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Batches) >= int(zb0003) {
-		z.Batches = z.Batches[:zb0003]
+		z.Batches = (z.Batches)[:zb0003]
 	} else {
 		z.Batches = make([]Batch, zb0003)
 	}
@@ -866,7 +866,7 @@ func (z *Vertex) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 		if cap(z.Batches[za0001].Requests) >= int(zb0005) {
-			z.Batches[za0001].Requests = z.Batches[za0001].Requests[:zb0005]
+			z.Batches[za0001].Requests = (z.Batches[za0001].Requests)[:zb0005]
 		} else {
 			z.Batches[za0001].Requests = make([]protocols.Request, zb0005)
 		}

@@ -143,7 +143,7 @@ func (z *Chain) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Links) >= int(zb0002) {
-		z.Links = z.Links[:zb0002]
+		z.Links = (z.Links)[:zb0002]
 	} else {
 		z.Links = make([]Link, zb0002)
 	}
@@ -229,7 +229,7 @@ func (z *Change) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Approvals) >= int(zb0002) {
-		z.Approvals = z.Approvals[:zb0002]
+		z.Approvals = (z.Approvals)[:zb0002]
 	} else {
 		z.Approvals = make([]Approval, zb0002)
 	}
@@ -277,7 +277,7 @@ func (z *Change) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Ready) >= int(zb0005) {
-		z.Ready = z.Ready[:zb0005]
+		z.Ready = (z.Ready)[:zb0005]
 	} else {
 		z.Ready = make([]Ready, zb0005)
 	}
@@ -353,7 +353,7 @@ func (z *Draft) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Approvals) >= int(zb0002) {
-		z.Approvals = z.Approvals[:zb0002]
+		z.Approvals = (z.Approvals)[:zb0002]
 	} else {
 		z.Approvals = make([]Approval, zb0002)
 	}
@@ -408,7 +408,7 @@ func (z *Hail) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// array header, size 1
 	o = append(o, 0x91)
-	o = msgp.AppendBytes(o, z.Record[:])
+	o = msgp.AppendBytes(o, (z.Record)[:])
 	return
 }
 
@@ -424,7 +424,7 @@ func (z *Hail) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 1, Got: zb0001}
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Record[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Record)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Record")
 		return
@@ -435,7 +435,7 @@ func (z *Hail) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Hail) Msgsize() (s int) {
-	s = 1 + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -446,8 +446,8 @@ func (z *Handover) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x95)
 	o = msgp.AppendUint64(o, z.Epoch)
 	o = msgp.AppendUint64(o, z.Applied)
-	o = msgp.AppendBytes(o, z.State[:])
-	o = msgp.AppendBytes(o, z.Next[:])
+	o = msgp.AppendBytes(o, (z.State)[:])
+	o = msgp.AppendBytes(o, (z.Next)[:])
 	o = msgp.AppendBytes(o, z.Signature)
 	return
 }
@@ -474,12 +474,12 @@ func (z *Handover) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Applied")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.State[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.State)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "State")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Next[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Next)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Next")
 		return
@@ -506,7 +506,7 @@ func (z *Handover) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Handover) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -521,7 +521,7 @@ func (z *Link) MarshalMsg(b []byte) (o []byte, err error) {
 		return
 	}
 	o = msgp.AppendUint64(o, z.Applied)
-	o = msgp.AppendBytes(o, z.State[:])
+	o = msgp.AppendBytes(o, (z.State)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Signers)))
 	for za0002 := range z.Signers {
 		o = msgp.AppendInt32(o, int32(z.Signers[za0002]))
@@ -555,7 +555,7 @@ func (z *Link) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Applied")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.State[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.State)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "State")
 		return
@@ -571,7 +571,7 @@ func (z *Link) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Signers) >= int(zb0002) {
-		z.Signers = z.Signers[:zb0002]
+		z.Signers = (z.Signers)[:zb0002]
 	} else {
 		z.Signers = make([]protocols.NodeID, zb0002)
 	}
@@ -597,7 +597,7 @@ func (z *Link) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Signatures) >= int(zb0004) {
-		z.Signatures = z.Signatures[:zb0004]
+		z.Signatures = (z.Signatures)[:zb0004]
 	} else {
 		z.Signatures = make([][]byte, zb0004)
 	}
@@ -630,7 +630,7 @@ func (z *Link) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Link) Msgsize() (s int) {
-	s = 1 + z.Record.Msgsize() + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (len(z.Signers) * msgp.Int32Size) + msgp.ArrayHeaderSize
+	s = 1 + z.Record.Msgsize() + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (len(z.Signers) * (msgp.Int32Size)) + msgp.ArrayHeaderSize
 	for za0003 := range z.Signatures {
 		s += msgp.BytesPrefixSize + len(z.Signatures[za0003])
 	}
@@ -676,7 +676,7 @@ func (z *Links) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Links) >= int(zb0002) {
-		z.Links = z.Links[:zb0002]
+		z.Links = (z.Links)[:zb0002]
 	} else {
 		z.Links = make([]Link, zb0002)
 	}
@@ -707,9 +707,9 @@ func (z *Member) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x95)
 	o = msgp.AppendInt32(o, int32(z.ID))
 	o = msgp.AppendString(o, z.Address)
-	o = msgp.AppendBytes(o, z.TLS[:])
-	o = msgp.AppendBytes(o, z.Verify[:])
-	o = msgp.AppendBytes(o, z.Agree[:])
+	o = msgp.AppendBytes(o, (z.TLS)[:])
+	o = msgp.AppendBytes(o, (z.Verify)[:])
+	o = msgp.AppendBytes(o, (z.Agree)[:])
 	return
 }
 
@@ -739,17 +739,17 @@ func (z *Member) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Address")
 		return
 	}
-	bts, err = msgp.ReadExactBytes(bts, z.TLS[:])
+	bts, err = msgp.ReadExactBytes(bts, (z.TLS)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "TLS")
 		return
 	}
-	bts, err = msgp.ReadExactBytes(bts, z.Verify[:])
+	bts, err = msgp.ReadExactBytes(bts, (z.Verify)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Verify")
 		return
 	}
-	bts, err = msgp.ReadExactBytes(bts, z.Agree[:])
+	bts, err = msgp.ReadExactBytes(bts, (z.Agree)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Agree")
 		return
@@ -760,7 +760,7 @@ func (z *Member) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Member) Msgsize() (s int) {
-	s = 1 + msgp.Int32Size + msgp.StringPrefixSize + len(z.Address) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Int32Size + msgp.StringPrefixSize + len(z.Address) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -799,7 +799,7 @@ func (z *Ready) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// array header, size 4
 	o = append(o, 0x94)
-	o = msgp.AppendBytes(o, z.Record[:])
+	o = msgp.AppendBytes(o, (z.Record)[:])
 	o = msgp.AppendInt32(o, int32(z.Member))
 	o = msgp.AppendUint32(o, z.Newest)
 	o = msgp.AppendBytes(o, z.Signature)
@@ -818,7 +818,7 @@ func (z *Ready) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 4, Got: zb0001}
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Record[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Record)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Record")
 		return
@@ -859,7 +859,7 @@ func (z *Ready) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Ready) Msgsize() (s int) {
-	s = 1 + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Int32Size + msgp.Uint32Size + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Int32Size + msgp.Uint32Size + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -869,7 +869,7 @@ func (z *Record) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 10
 	o = append(o, 0x9a)
 	o = msgp.AppendUint64(o, z.Epoch)
-	o = msgp.AppendBytes(o, z.Former[:])
+	o = msgp.AppendBytes(o, (z.Former)[:])
 	o = msgp.AppendUint32(o, z.F)
 	o = msgp.AppendUint8(o, z.Model)
 	o = msgp.AppendUint32(o, z.Version)
@@ -892,7 +892,7 @@ func (z *Record) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint32(o, z.Need)
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Administrators)))
 	for za0004 := range z.Administrators {
-		o = msgp.AppendBytes(o, z.Administrators[za0004][:])
+		o = msgp.AppendBytes(o, (z.Administrators[za0004])[:])
 	}
 	return
 }
@@ -914,7 +914,7 @@ func (z *Record) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Epoch")
 		return
 	}
-	bts, err = msgp.ReadExactBytes(bts, z.Former[:])
+	bts, err = msgp.ReadExactBytes(bts, (z.Former)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Former")
 		return
@@ -945,7 +945,7 @@ func (z *Record) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Settings) >= int(zb0002) {
-		z.Settings = z.Settings[:zb0002]
+		z.Settings = (z.Settings)[:zb0002]
 	} else {
 		z.Settings = make([]Setting, zb0002)
 	}
@@ -982,7 +982,7 @@ func (z *Record) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Members) >= int(zb0004) {
-		z.Members = z.Members[:zb0004]
+		z.Members = (z.Members)[:zb0004]
 	} else {
 		z.Members = make([]Member, zb0004)
 	}
@@ -1018,12 +1018,12 @@ func (z *Record) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Administrators) >= int(zb0006) {
-		z.Administrators = z.Administrators[:zb0006]
+		z.Administrators = (z.Administrators)[:zb0006]
 	} else {
 		z.Administrators = make([]protocols.Digest, zb0006)
 	}
 	for za0004 := range z.Administrators {
-		bts, err = msgp.ReadExactBytes(bts, z.Administrators[za0004][:])
+		bts, err = msgp.ReadExactBytes(bts, (z.Administrators[za0004])[:])
 		if err != nil {
 			err = msgp.WrapError(err, "Administrators", za0004)
 			return
@@ -1035,7 +1035,7 @@ func (z *Record) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Record) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Uint32Size + msgp.Uint8Size + msgp.Uint32Size + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Uint32Size + msgp.Uint8Size + msgp.Uint32Size + msgp.ArrayHeaderSize
 	for za0002 := range z.Settings {
 		s += 1 + msgp.StringPrefixSize + len(z.Settings[za0002].Name) + msgp.Int64Size
 	}
@@ -1043,7 +1043,7 @@ func (z *Record) Msgsize() (s int) {
 	for za0003 := range z.Members {
 		s += z.Members[za0003].Msgsize()
 	}
-	s += msgp.Int32Size + msgp.Uint32Size + msgp.ArrayHeaderSize + (len(z.Administrators) * (32 * msgp.ByteSize))
+	s += msgp.Int32Size + msgp.Uint32Size + msgp.ArrayHeaderSize + (len(z.Administrators) * (32 * (msgp.ByteSize)))
 	return
 }
 

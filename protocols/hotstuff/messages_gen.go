@@ -58,7 +58,7 @@ func (z *Aggregate) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 2
 	o = append(o, 0x92)
 	o = msgp.AppendUint64(o, z.Block.View)
-	o = msgp.AppendBytes(o, z.Block.ID[:])
+	o = msgp.AppendBytes(o, (z.Block.ID)[:])
 	o, err = z.Votes.MarshalMsg(o)
 	if err != nil {
 		err = msgp.WrapError(err, "Votes")
@@ -94,7 +94,7 @@ func (z *Aggregate) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Block", "View")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Block.ID[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Block.ID)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Block", "ID")
 		return
@@ -110,7 +110,7 @@ func (z *Aggregate) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Aggregate) Msgsize() (s int) {
-	s = 1 + 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + z.Votes.Msgsize()
+	s = 1 + 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + z.Votes.Msgsize()
 	return
 }
 
@@ -121,11 +121,11 @@ func (z *Block) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x95)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendUint64(o, z.Height)
-	o = msgp.AppendBytes(o, z.Parent[:])
+	o = msgp.AppendBytes(o, (z.Parent)[:])
 	// array header, size 2
 	o = append(o, 0x92)
 	o = msgp.AppendUint64(o, z.Justify.View)
-	o = msgp.AppendBytes(o, z.Justify.ID[:])
+	o = msgp.AppendBytes(o, (z.Justify.ID)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Requests)))
 	for za0003 := range z.Requests {
 		o, err = z.Requests[za0003].MarshalMsg(o)
@@ -159,7 +159,7 @@ func (z *Block) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Height")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Parent[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Parent)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Parent")
 		return
@@ -179,7 +179,7 @@ func (z *Block) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Justify", "View")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Justify.ID[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Justify.ID)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Justify", "ID")
 		return
@@ -195,7 +195,7 @@ func (z *Block) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0003) {
-		z.Requests = z.Requests[:zb0003]
+		z.Requests = (z.Requests)[:zb0003]
 	} else {
 		z.Requests = make([]protocols.Request, zb0003)
 	}
@@ -212,7 +212,7 @@ func (z *Block) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Block) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize
 	for za0003 := range z.Requests {
 		s += z.Requests[za0003].Msgsize()
 	}
@@ -258,7 +258,7 @@ func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Blocks) >= int(zb0002) {
-		z.Blocks = z.Blocks[:zb0002]
+		z.Blocks = (z.Blocks)[:zb0002]
 	} else {
 		z.Blocks = make([]Block, zb0002)
 	}
@@ -476,7 +476,7 @@ func (z *CreditedBlocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Blocks.Blocks) >= int(zb0003) {
-		z.Blocks.Blocks = z.Blocks.Blocks[:zb0003]
+		z.Blocks.Blocks = (z.Blocks.Blocks)[:zb0003]
 	} else {
 		z.Blocks.Blocks = make([]Block, zb0003)
 	}
@@ -498,7 +498,7 @@ func (z *CreditedBlocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Credits) >= int(zb0004) {
-		z.Credits = z.Credits[:zb0004]
+		z.Credits = (z.Credits)[:zb0004]
 	} else {
 		z.Credits = make([]Credit, zb0004)
 	}
@@ -604,7 +604,7 @@ func (z *CreditedPromise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Credits) >= int(zb0002) {
-		z.Credits = z.Credits[:zb0002]
+		z.Credits = (z.Credits)[:zb0002]
 	} else {
 		z.Credits = make([]Credit, zb0002)
 	}
@@ -663,7 +663,7 @@ func (z *Fetch) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// array header, size 2
 	o = append(o, 0x92)
-	o = msgp.AppendBytes(o, z.ID[:])
+	o = msgp.AppendBytes(o, (z.ID)[:])
 	o = msgp.AppendUint64(o, z.Above)
 	return
 }
@@ -680,7 +680,7 @@ func (z *Fetch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.ID[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.ID)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
@@ -696,7 +696,7 @@ func (z *Fetch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Fetch) Msgsize() (s int) {
-	s = 1 + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Uint64Size
+	s = 1 + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Uint64Size
 	return
 }
 
@@ -748,7 +748,7 @@ func (z *Promise) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 2
 	o = append(o, 0x92)
 	o = msgp.AppendUint64(o, z.Voted.View)
-	o = msgp.AppendBytes(o, z.Voted.ID[:])
+	o = msgp.AppendBytes(o, (z.Voted.ID)[:])
 	o = msgp.AppendUint64(o, z.Lock)
 	o = msgp.AppendUint64(o, z.TimedOut)
 	o = msgp.AppendUint64(o, z.High)
@@ -795,7 +795,7 @@ func (z *Promise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Voted", "View")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Voted.ID[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Voted.ID)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Voted", "ID")
 		return
@@ -831,7 +831,7 @@ func (z *Promise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Blocks) >= int(zb0003) {
-		z.Blocks = z.Blocks[:zb0003]
+		z.Blocks = (z.Blocks)[:zb0003]
 	} else {
 		z.Blocks = make([]Block, zb0003)
 	}
@@ -848,7 +848,7 @@ func (z *Promise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Promise) Msgsize() (s int) {
-	s = 1 + 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + z.Sync.Msgsize() + msgp.ArrayHeaderSize
+	s = 1 + 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + z.Sync.Msgsize() + msgp.ArrayHeaderSize
 	for za0002 := range z.Blocks {
 		s += z.Blocks[za0002].Msgsize()
 	}
@@ -968,7 +968,7 @@ func (z *QC) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 2
 	o = append(o, 0x92)
 	o = msgp.AppendUint64(o, z.Block.View)
-	o = msgp.AppendBytes(o, z.Block.ID[:])
+	o = msgp.AppendBytes(o, (z.Block.ID)[:])
 	o, err = z.Votes.MarshalMsg(o)
 	if err != nil {
 		err = msgp.WrapError(err, "Votes")
@@ -1004,7 +1004,7 @@ func (z *QC) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Block", "View")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Block.ID[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Block.ID)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Block", "ID")
 		return
@@ -1020,7 +1020,7 @@ func (z *QC) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *QC) Msgsize() (s int) {
-	s = 1 + 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + z.Votes.Msgsize()
+	s = 1 + 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + z.Votes.Msgsize()
 	return
 }
 
@@ -1030,7 +1030,7 @@ func (z *Ref) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 2
 	o = append(o, 0x92)
 	o = msgp.AppendUint64(o, z.View)
-	o = msgp.AppendBytes(o, z.ID[:])
+	o = msgp.AppendBytes(o, (z.ID)[:])
 	return
 }
 
@@ -1051,7 +1051,7 @@ func (z *Ref) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "View")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.ID[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.ID)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
@@ -1062,7 +1062,7 @@ func (z *Ref) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Ref) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -1247,7 +1247,7 @@ func (z *Vote) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 2
 	o = append(o, 0x92)
 	o = msgp.AppendUint64(o, z.Block.View)
-	o = msgp.AppendBytes(o, z.Block.ID[:])
+	o = msgp.AppendBytes(o, (z.Block.ID)[:])
 	o = msgp.AppendBytes(o, z.Signature)
 	return
 }
@@ -1279,7 +1279,7 @@ func (z *Vote) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Block", "View")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Block.ID[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Block.ID)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Block", "ID")
 		return
@@ -1306,7 +1306,7 @@ func (z *Vote) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Vote) Msgsize() (s int) {
-	s = 1 + 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 

@@ -53,7 +53,7 @@ func (z *Batch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -122,7 +122,7 @@ func (z *BodyRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -152,7 +152,7 @@ func (z *Checkpoint) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 2
 	o = append(o, 0x92)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -173,7 +173,7 @@ func (z *Checkpoint) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -184,7 +184,7 @@ func (z *Checkpoint) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Checkpoint) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -194,7 +194,7 @@ func (z *CheckpointEntry) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 2
 	o = append(o, 0x92)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -215,7 +215,7 @@ func (z *CheckpointEntry) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -226,7 +226,7 @@ func (z *CheckpointEntry) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *CheckpointEntry) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -236,7 +236,7 @@ func (z *CheckpointRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 2
 	o = append(o, 0x92)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -257,7 +257,7 @@ func (z *CheckpointRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -268,7 +268,7 @@ func (z *CheckpointRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *CheckpointRecord) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -278,7 +278,7 @@ func (z *Chosen) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 2
 	o = append(o, 0x92)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -299,7 +299,7 @@ func (z *Chosen) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -310,7 +310,7 @@ func (z *Chosen) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Chosen) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -321,7 +321,7 @@ func (z *Commit) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -347,7 +347,7 @@ func (z *Commit) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -358,7 +358,7 @@ func (z *Commit) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Commit) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -369,7 +369,7 @@ func (z *CommittedRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -395,7 +395,7 @@ func (z *CommittedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -406,7 +406,7 @@ func (z *CommittedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *CommittedRecord) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -416,7 +416,7 @@ func (z *Entry) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 3
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendUint64(o, z.View)
 	return
 }
@@ -438,7 +438,7 @@ func (z *Entry) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -454,7 +454,7 @@ func (z *Entry) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Entry) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Uint64Size
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Uint64Size
 	return
 }
 
@@ -463,7 +463,7 @@ func (z *FetchBatch) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// array header, size 1
 	o = append(o, 0x91)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -479,7 +479,7 @@ func (z *FetchBatch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 1, Got: zb0001}
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -490,7 +490,7 @@ func (z *FetchBatch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *FetchBatch) Msgsize() (s int) {
-	s = 1 + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -501,7 +501,7 @@ func (z *FetchViewChange) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendInt32(o, int32(z.Replica))
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -531,7 +531,7 @@ func (z *FetchViewChange) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		z.Replica = protocols.NodeID(zb0002)
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -542,7 +542,7 @@ func (z *FetchViewChange) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *FetchViewChange) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -667,13 +667,13 @@ func (z *NewView) MarshalMsg(b []byte) (o []byte, err error) {
 		}
 	}
 	o = msgp.AppendUint64(o, z.Stable)
-	o = msgp.AppendBytes(o, z.StableDigest[:])
+	o = msgp.AppendBytes(o, (z.StableDigest)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Chosen)))
 	for za0003 := range z.Chosen {
 		// array header, size 2
 		o = append(o, 0x92)
 		o = msgp.AppendUint64(o, z.Chosen[za0003].Seq)
-		o = msgp.AppendBytes(o, z.Chosen[za0003].Digest[:])
+		o = msgp.AppendBytes(o, (z.Chosen[za0003].Digest)[:])
 	}
 	return
 }
@@ -706,7 +706,7 @@ func (z *NewView) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.ViewChanges) >= int(zb0002) {
-		z.ViewChanges = z.ViewChanges[:zb0002]
+		z.ViewChanges = (z.ViewChanges)[:zb0002]
 	} else {
 		z.ViewChanges = make([]ViewChangeRef, zb0002)
 	}
@@ -722,7 +722,7 @@ func (z *NewView) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Stable")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.StableDigest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.StableDigest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "StableDigest")
 		return
@@ -738,7 +738,7 @@ func (z *NewView) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Chosen) >= int(zb0003) {
-		z.Chosen = z.Chosen[:zb0003]
+		z.Chosen = (z.Chosen)[:zb0003]
 	} else {
 		z.Chosen = make([]Chosen, zb0003)
 	}
@@ -758,7 +758,7 @@ func (z *NewView) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			err = msgp.WrapError(err, "Chosen", za0003, "Seq")
 			return
 		}
-		bts, err = canonical.ReadExactBytes(bts, z.Chosen[za0003].Digest[:])
+		bts, err = canonical.ReadExactBytes(bts, (z.Chosen[za0003].Digest)[:])
 		if err != nil {
 			err = msgp.WrapError(err, "Chosen", za0003, "Digest")
 			return
@@ -774,7 +774,7 @@ func (z *NewView) Msgsize() (s int) {
 	for za0001 := range z.ViewChanges {
 		s += z.ViewChanges[za0001].Msgsize()
 	}
-	s += msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (len(z.Chosen) * (12 + msgp.Uint64Size + (32 * msgp.ByteSize)))
+	s += msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (len(z.Chosen) * (12 + msgp.Uint64Size + (32 * (msgp.ByteSize))))
 	return
 }
 
@@ -785,7 +785,7 @@ func (z *PrePrepare) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x94)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Requests)))
 	for za0002 := range z.Requests {
 		o, err = z.Requests[za0002].MarshalMsg(o)
@@ -819,7 +819,7 @@ func (z *PrePrepare) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -835,7 +835,7 @@ func (z *PrePrepare) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -852,7 +852,7 @@ func (z *PrePrepare) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *PrePrepare) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize
 	for za0002 := range z.Requests {
 		s += z.Requests[za0002].Msgsize()
 	}
@@ -866,7 +866,7 @@ func (z *Prepare) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -892,7 +892,7 @@ func (z *Prepare) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -903,7 +903,7 @@ func (z *Prepare) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Prepare) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -914,7 +914,7 @@ func (z *PreparedRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -940,7 +940,7 @@ func (z *PreparedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -951,7 +951,7 @@ func (z *PreparedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *PreparedRecord) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -1039,7 +1039,7 @@ func (z *StableRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 2
 	o = append(o, 0x92)
 	o = msgp.AppendUint64(o, z.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -1060,7 +1060,7 @@ func (z *StableRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -1071,7 +1071,7 @@ func (z *StableRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *StableRecord) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -1084,7 +1084,7 @@ func (z *Status) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint32(o, z.Life)
 	o = msgp.AppendUint64(o, z.Since)
 	o = msgp.AppendBool(o, z.Active)
-	o = msgp.AppendBytes(o, z.NewView[:])
+	o = msgp.AppendBytes(o, (z.NewView)[:])
 	o = msgp.AppendUint64(o, z.Stable)
 	o = msgp.AppendUint64(o, z.Delivered)
 	return
@@ -1122,7 +1122,7 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Active")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.NewView[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.NewView)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "NewView")
 		return
@@ -1143,7 +1143,7 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Status) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint32Size + msgp.Uint64Size + msgp.BoolSize + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Uint64Size + msgp.Uint64Size
+	s = 1 + msgp.Uint64Size + msgp.Uint32Size + msgp.Uint64Size + msgp.BoolSize + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Uint64Size + msgp.Uint64Size
 	return
 }
 
@@ -1156,7 +1156,7 @@ func (z *Summary) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendBool(o, z.Active)
 	o = msgp.AppendUint64(o, z.VoteView)
 	o = msgp.AppendUint64(o, z.Stable)
-	o = msgp.AppendBytes(o, z.StableDigest[:])
+	o = msgp.AppendBytes(o, (z.StableDigest)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Prepared)))
 	for za0002 := range z.Prepared {
 		o, err = z.Prepared[za0002].MarshalMsg(o)
@@ -1254,7 +1254,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Stable")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.StableDigest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.StableDigest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "StableDigest")
 		return
@@ -1270,7 +1270,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Prepared) >= int(zb0002) {
-		z.Prepared = z.Prepared[:zb0002]
+		z.Prepared = (z.Prepared)[:zb0002]
 	} else {
 		z.Prepared = make([]Entry, zb0002)
 	}
@@ -1292,7 +1292,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.PrePrepared) >= int(zb0003) {
-		z.PrePrepared = z.PrePrepared[:zb0003]
+		z.PrePrepared = (z.PrePrepared)[:zb0003]
 	} else {
 		z.PrePrepared = make([]Entry, zb0003)
 	}
@@ -1314,7 +1314,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Bodies) >= int(zb0004) {
-		z.Bodies = z.Bodies[:zb0004]
+		z.Bodies = (z.Bodies)[:zb0004]
 	} else {
 		z.Bodies = make([]Batch, zb0004)
 	}
@@ -1340,7 +1340,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 		if cap(z.Bodies[za0004].Requests) >= int(zb0006) {
-			z.Bodies[za0004].Requests = z.Bodies[za0004].Requests[:zb0006]
+			z.Bodies[za0004].Requests = (z.Bodies[za0004].Requests)[:zb0006]
 		} else {
 			z.Bodies[za0004].Requests = make([]protocols.Request, zb0006)
 		}
@@ -1363,7 +1363,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Committed) >= int(zb0007) {
-		z.Committed = z.Committed[:zb0007]
+		z.Committed = (z.Committed)[:zb0007]
 	} else {
 		z.Committed = make([]Entry, zb0007)
 	}
@@ -1385,7 +1385,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.ViewChange) >= int(zb0008) {
-		z.ViewChange = z.ViewChange[:zb0008]
+		z.ViewChange = (z.ViewChange)[:zb0008]
 	} else {
 		z.ViewChange = make([]ViewChange, zb0008)
 	}
@@ -1407,7 +1407,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.NewView) >= int(zb0009) {
-		z.NewView = z.NewView[:zb0009]
+		z.NewView = (z.NewView)[:zb0009]
 	} else {
 		z.NewView = make([]NewView, zb0009)
 	}
@@ -1434,7 +1434,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Lives) >= int(zb0010) {
-		z.Lives = z.Lives[:zb0010]
+		z.Lives = (z.Lives)[:zb0010]
 	} else {
 		z.Lives = make([]uint32, zb0010)
 	}
@@ -1451,7 +1451,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Summary) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.BoolSize + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.BoolSize + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize
 	for za0002 := range z.Prepared {
 		s += z.Prepared[za0002].Msgsize()
 	}
@@ -1478,7 +1478,7 @@ func (z *Summary) Msgsize() (s int) {
 	for za0008 := range z.NewView {
 		s += z.NewView[za0008].Msgsize()
 	}
-	s += z.Learner.Msgsize() + msgp.ArrayHeaderSize + (len(z.Lives) * msgp.Uint32Size)
+	s += z.Learner.Msgsize() + msgp.ArrayHeaderSize + (len(z.Lives) * (msgp.Uint32Size))
 	return
 }
 
@@ -1496,7 +1496,7 @@ func (z *ViewChange) MarshalMsg(b []byte) (o []byte, err error) {
 		// array header, size 2
 		o = append(o, 0x92)
 		o = msgp.AppendUint64(o, z.Checkpoints[za0001].Seq)
-		o = msgp.AppendBytes(o, z.Checkpoints[za0001].Digest[:])
+		o = msgp.AppendBytes(o, (z.Checkpoints[za0001].Digest)[:])
 	}
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Prepared)))
 	for za0003 := range z.Prepared {
@@ -1564,7 +1564,7 @@ func (z *ViewChange) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Checkpoints) >= int(zb0003) {
-		z.Checkpoints = z.Checkpoints[:zb0003]
+		z.Checkpoints = (z.Checkpoints)[:zb0003]
 	} else {
 		z.Checkpoints = make([]CheckpointEntry, zb0003)
 	}
@@ -1584,7 +1584,7 @@ func (z *ViewChange) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			err = msgp.WrapError(err, "Checkpoints", za0001, "Seq")
 			return
 		}
-		bts, err = canonical.ReadExactBytes(bts, z.Checkpoints[za0001].Digest[:])
+		bts, err = canonical.ReadExactBytes(bts, (z.Checkpoints[za0001].Digest)[:])
 		if err != nil {
 			err = msgp.WrapError(err, "Checkpoints", za0001, "Digest")
 			return
@@ -1601,7 +1601,7 @@ func (z *ViewChange) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Prepared) >= int(zb0005) {
-		z.Prepared = z.Prepared[:zb0005]
+		z.Prepared = (z.Prepared)[:zb0005]
 	} else {
 		z.Prepared = make([]Entry, zb0005)
 	}
@@ -1623,7 +1623,7 @@ func (z *ViewChange) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.PrePrepared) >= int(zb0006) {
-		z.PrePrepared = z.PrePrepared[:zb0006]
+		z.PrePrepared = (z.PrePrepared)[:zb0006]
 	} else {
 		z.PrePrepared = make([]Entry, zb0006)
 	}
@@ -1640,7 +1640,7 @@ func (z *ViewChange) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ViewChange) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.Uint32Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (len(z.Checkpoints) * (12 + msgp.Uint64Size + (32 * msgp.ByteSize))) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.Uint32Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (len(z.Checkpoints) * (12 + msgp.Uint64Size + (32 * (msgp.ByteSize)))) + msgp.ArrayHeaderSize
 	for za0003 := range z.Prepared {
 		s += z.Prepared[za0003].Msgsize()
 	}
@@ -1658,7 +1658,7 @@ func (z *ViewChangeAck) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.View)
 	o = msgp.AppendInt32(o, int32(z.Replica))
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -1688,7 +1688,7 @@ func (z *ViewChangeAck) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		z.Replica = protocols.NodeID(zb0002)
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -1699,7 +1699,7 @@ func (z *ViewChangeAck) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ViewChangeAck) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -1750,7 +1750,7 @@ func (z *ViewChangeRef) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x93)
 	o = msgp.AppendInt32(o, int32(z.Replica))
 	o = msgp.AppendUint32(o, z.Life)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -1780,7 +1780,7 @@ func (z *ViewChangeRef) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Life")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -1791,7 +1791,7 @@ func (z *ViewChangeRef) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ViewChangeRef) Msgsize() (s int) {
-	s = 1 + msgp.Int32Size + msgp.Uint32Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Int32Size + msgp.Uint32Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 

@@ -55,7 +55,7 @@ func (z *Fetch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Seqs) >= int(zb0002) {
-		z.Seqs = z.Seqs[:zb0002]
+		z.Seqs = (z.Seqs)[:zb0002]
 	} else {
 		z.Seqs = make([]uint64, zb0002)
 	}
@@ -72,7 +72,7 @@ func (z *Fetch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Fetch) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (len(z.Seqs) * msgp.Uint64Size)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (len(z.Seqs) * (msgp.Uint64Size))
 	return
 }
 
@@ -115,7 +115,7 @@ func (z *Kept) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Batches) >= int(zb0002) {
-		z.Batches = z.Batches[:zb0002]
+		z.Batches = (z.Batches)[:zb0002]
 	} else {
 		z.Batches = make([]Preordered, zb0002)
 	}
@@ -178,7 +178,7 @@ func (z *Matrix) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Rows) >= int(zb0002) {
-		z.Rows = z.Rows[:zb0002]
+		z.Rows = (z.Rows)[:zb0002]
 	} else {
 		z.Rows = make([]Summary, zb0002)
 	}
@@ -309,7 +309,7 @@ func (z *Order) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Matrix.Rows) >= int(zb0003) {
-		z.Matrix.Rows = z.Matrix.Rows[:zb0003]
+		z.Matrix.Rows = (z.Matrix.Rows)[:zb0003]
 	} else {
 		z.Matrix.Rows = make([]Summary, zb0003)
 	}
@@ -331,7 +331,7 @@ func (z *Order) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.UpTo) >= int(zb0004) {
-		z.UpTo = z.UpTo[:zb0004]
+		z.UpTo = (z.UpTo)[:zb0004]
 	} else {
 		z.UpTo = make([]uint64, zb0004)
 	}
@@ -352,7 +352,7 @@ func (z *Order) Msgsize() (s int) {
 	for za0001 := range z.Matrix.Rows {
 		s += z.Matrix.Rows[za0001].Msgsize()
 	}
-	s += msgp.ArrayHeaderSize + (len(z.UpTo) * msgp.Uint64Size)
+	s += msgp.ArrayHeaderSize + (len(z.UpTo) * (msgp.Uint64Size))
 	return
 }
 
@@ -366,7 +366,7 @@ func (z *POAck) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint64(o, z.Name.Era)
 	o = msgp.AppendInt32(o, int32(z.Name.Origin))
 	o = msgp.AppendUint64(o, z.Name.Seq)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendBytes(o, z.Signature)
 	return
 }
@@ -412,7 +412,7 @@ func (z *POAck) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Name", "Seq")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -439,7 +439,7 @@ func (z *POAck) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *POAck) Msgsize() (s int) {
-	s = 1 + 1 + msgp.Uint64Size + msgp.Int32Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + 1 + msgp.Uint64Size + msgp.Int32Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 
@@ -517,7 +517,7 @@ func (z *PORequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0004) {
-		z.Requests = z.Requests[:zb0004]
+		z.Requests = (z.Requests)[:zb0004]
 	} else {
 		z.Requests = make([]protocols.Request, zb0004)
 	}
@@ -726,7 +726,7 @@ func (z *Preordered) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0004) {
-		z.Requests = z.Requests[:zb0004]
+		z.Requests = (z.Requests)[:zb0004]
 	} else {
 		z.Requests = make([]protocols.Request, zb0004)
 	}
@@ -803,7 +803,7 @@ func (z *State) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Executed) >= int(zb0002) {
-		z.Executed = z.Executed[:zb0002]
+		z.Executed = (z.Executed)[:zb0002]
 	} else {
 		z.Executed = make([]uint64, zb0002)
 	}
@@ -820,7 +820,7 @@ func (z *State) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *State) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (len(z.Executed) * msgp.Uint64Size)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (len(z.Executed) * (msgp.Uint64Size))
 	return
 }
 
@@ -877,7 +877,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Seqs) >= int(zb0003) {
-		z.Seqs = z.Seqs[:zb0003]
+		z.Seqs = (z.Seqs)[:zb0003]
 	} else {
 		z.Seqs = make([]uint64, zb0003)
 	}
@@ -915,7 +915,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Summary) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (len(z.Seqs) * msgp.Uint64Size) + msgp.BoolSize + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.Int32Size + msgp.ArrayHeaderSize + (len(z.Seqs) * (msgp.Uint64Size)) + msgp.BoolSize + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 

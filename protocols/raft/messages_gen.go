@@ -101,7 +101,7 @@ func (z *Append) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Entries) >= int(zb0003) {
-		z.Entries = z.Entries[:zb0003]
+		z.Entries = (z.Entries)[:zb0003]
 	} else {
 		z.Entries = make([]Entry, zb0003)
 	}
@@ -219,7 +219,7 @@ func (z *AppendRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Entries) >= int(zb0002) {
-		z.Entries = z.Entries[:zb0002]
+		z.Entries = (z.Entries)[:zb0002]
 	} else {
 		z.Entries = make([]Entry, zb0002)
 	}
@@ -403,7 +403,7 @@ func (z *Batch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -789,7 +789,7 @@ func (z *LogRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Entries) >= int(zb0002) {
-		z.Entries = z.Entries[:zb0002]
+		z.Entries = (z.Entries)[:zb0002]
 	} else {
 		z.Entries = make([]Entry, zb0002)
 	}
@@ -842,7 +842,7 @@ func (z *LogRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Announced) >= int(zb0005) {
-		z.Announced = z.Announced[:zb0005]
+		z.Announced = (z.Announced)[:zb0005]
 	} else {
 		z.Announced = make([]SnapshotRecord, zb0005)
 	}
@@ -918,7 +918,7 @@ func (z *Members) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Voters) >= int(zb0002) {
-		z.Voters = z.Voters[:zb0002]
+		z.Voters = (z.Voters)[:zb0002]
 	} else {
 		z.Voters = make([]uint64, zb0002)
 	}
@@ -940,7 +940,7 @@ func (z *Members) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Learners) >= int(zb0003) {
-		z.Learners = z.Learners[:zb0003]
+		z.Learners = (z.Learners)[:zb0003]
 	} else {
 		z.Learners = make([]uint64, zb0003)
 	}
@@ -962,7 +962,7 @@ func (z *Members) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Outgoing) >= int(zb0004) {
-		z.Outgoing = z.Outgoing[:zb0004]
+		z.Outgoing = (z.Outgoing)[:zb0004]
 	} else {
 		z.Outgoing = make([]uint64, zb0004)
 	}
@@ -984,7 +984,7 @@ func (z *Members) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Next) >= int(zb0005) {
-		z.Next = z.Next[:zb0005]
+		z.Next = (z.Next)[:zb0005]
 	} else {
 		z.Next = make([]uint64, zb0005)
 	}
@@ -1006,7 +1006,7 @@ func (z *Members) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Members) Msgsize() (s int) {
-	s = 1 + msgp.ArrayHeaderSize + (len(z.Voters) * msgp.Uint64Size) + msgp.ArrayHeaderSize + (len(z.Learners) * msgp.Uint64Size) + msgp.ArrayHeaderSize + (len(z.Outgoing) * msgp.Uint64Size) + msgp.ArrayHeaderSize + (len(z.Next) * msgp.Uint64Size) + msgp.BoolSize
+	s = 1 + msgp.ArrayHeaderSize + (len(z.Voters) * (msgp.Uint64Size)) + msgp.ArrayHeaderSize + (len(z.Learners) * (msgp.Uint64Size)) + msgp.ArrayHeaderSize + (len(z.Outgoing) * (msgp.Uint64Size)) + msgp.ArrayHeaderSize + (len(z.Next) * (msgp.Uint64Size)) + msgp.BoolSize
 	return
 }
 
@@ -1105,7 +1105,7 @@ func (z *Snapshot) MarshalMsg(b []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Members")
 		return
 	}
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -1161,7 +1161,7 @@ func (z *Snapshot) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Members")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -1172,7 +1172,7 @@ func (z *Snapshot) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Snapshot) Msgsize() (s int) {
-	s = 1 + 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + z.Members.Msgsize() + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + z.Members.Msgsize() + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -1188,7 +1188,7 @@ func (z *SnapshotRecord) MarshalMsg(b []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Members")
 		return
 	}
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -1219,7 +1219,7 @@ func (z *SnapshotRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Members")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -1230,7 +1230,7 @@ func (z *SnapshotRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *SnapshotRecord) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + z.Members.Msgsize() + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + z.Members.Msgsize() + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 

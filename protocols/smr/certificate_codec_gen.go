@@ -20,8 +20,8 @@ func (z *plainCertificate) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 5
 	o = append(o, 0x95)
 	o = msgp.AppendUint64(o, z.Applied)
-	o = msgp.AppendBytes(o, z.Block[:])
-	o = msgp.AppendBytes(o, z.Root[:])
+	o = msgp.AppendBytes(o, (z.Block)[:])
+	o = msgp.AppendBytes(o, (z.Root)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Signers)))
 	for za0008 := range z.Signers {
 		o = msgp.AppendInt32(o, int32(z.Signers[za0008]))
@@ -50,12 +50,12 @@ func (z *plainCertificate) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Applied")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Block[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Block)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Block")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Root[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Root)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Root")
 		return
@@ -71,7 +71,7 @@ func (z *plainCertificate) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Signers) >= int(zb0002) {
-		z.Signers = z.Signers[:zb0002]
+		z.Signers = (z.Signers)[:zb0002]
 	} else {
 		z.Signers = make([]protocols.NodeID, zb0002)
 	}
@@ -97,7 +97,7 @@ func (z *plainCertificate) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Signatures) >= int(zb0004) {
-		z.Signatures = z.Signatures[:zb0004]
+		z.Signatures = (z.Signatures)[:zb0004]
 	} else {
 		z.Signatures = make([][]byte, zb0004)
 	}
@@ -130,7 +130,7 @@ func (z *plainCertificate) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *plainCertificate) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (len(z.Signers) * msgp.Int32Size) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (len(z.Signers) * (msgp.Int32Size)) + msgp.ArrayHeaderSize
 	for za0009 := range z.Signatures {
 		s += msgp.BytesPrefixSize + len(z.Signatures[za0009])
 	}
@@ -144,9 +144,9 @@ func (z *wholeCertificate) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x97)
 	o = msgp.AppendUint64(o, z.Epoch)
 	o = msgp.AppendUint64(o, z.Applied)
-	o = msgp.AppendBytes(o, z.Block[:])
-	o = msgp.AppendBytes(o, z.Root[:])
-	o = msgp.AppendBytes(o, z.State[:])
+	o = msgp.AppendBytes(o, (z.Block)[:])
+	o = msgp.AppendBytes(o, (z.Root)[:])
+	o = msgp.AppendBytes(o, (z.State)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Signers)))
 	for za0004 := range z.Signers {
 		o = msgp.AppendInt32(o, int32(z.Signers[za0004]))
@@ -180,17 +180,17 @@ func (z *wholeCertificate) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Applied")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Block[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Block)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Block")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Root[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Root)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Root")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.State[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.State)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "State")
 		return
@@ -206,7 +206,7 @@ func (z *wholeCertificate) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Signers) >= int(zb0002) {
-		z.Signers = z.Signers[:zb0002]
+		z.Signers = (z.Signers)[:zb0002]
 	} else {
 		z.Signers = make([]protocols.NodeID, zb0002)
 	}
@@ -232,7 +232,7 @@ func (z *wholeCertificate) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Signatures) >= int(zb0004) {
-		z.Signatures = z.Signatures[:zb0004]
+		z.Signatures = (z.Signatures)[:zb0004]
 	} else {
 		z.Signatures = make([][]byte, zb0004)
 	}
@@ -265,7 +265,7 @@ func (z *wholeCertificate) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *wholeCertificate) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (len(z.Signers) * msgp.Int32Size) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (len(z.Signers) * (msgp.Int32Size)) + msgp.ArrayHeaderSize
 	for za0005 := range z.Signatures {
 		s += msgp.BytesPrefixSize + len(z.Signatures[za0005])
 	}

@@ -20,9 +20,9 @@ func (z *Certify) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x96)
 	o = msgp.AppendUint64(o, z.Epoch)
 	o = msgp.AppendUint64(o, z.Applied)
-	o = msgp.AppendBytes(o, z.Block[:])
-	o = msgp.AppendBytes(o, z.Root[:])
-	o = msgp.AppendBytes(o, z.State[:])
+	o = msgp.AppendBytes(o, (z.Block)[:])
+	o = msgp.AppendBytes(o, (z.Root)[:])
+	o = msgp.AppendBytes(o, (z.State)[:])
 	o = msgp.AppendBytes(o, z.Signature)
 	return
 }
@@ -49,17 +49,17 @@ func (z *Certify) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Applied")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Block[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Block)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Block")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Root[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Root)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Root")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.State[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.State)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "State")
 		return
@@ -86,7 +86,7 @@ func (z *Certify) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Certify) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 

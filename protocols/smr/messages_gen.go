@@ -20,7 +20,7 @@ func (z *BatchesRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 3
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.Slot)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Requests)))
 	for za0006 := range z.Requests {
 		o, err = z.Requests[za0006].MarshalMsg(o)
@@ -49,7 +49,7 @@ func (z *BatchesRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Slot")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -65,7 +65,7 @@ func (z *BatchesRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -82,7 +82,7 @@ func (z *BatchesRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *BatchesRecord) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize
 	for za0006 := range z.Requests {
 		s += z.Requests[za0006].Msgsize()
 	}
@@ -144,7 +144,7 @@ func (z *Block) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -258,7 +258,7 @@ func (z *StateChunk) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 5
 	o = append(o, 0x95)
 	o = msgp.AppendUint64(o, z.Slot)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendUint32(o, z.Chunk)
 	o = msgp.AppendUint32(o, z.Chunks)
 	o = msgp.AppendBytes(o, z.Data)
@@ -282,7 +282,7 @@ func (z *StateChunk) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Slot")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -319,7 +319,7 @@ func (z *StateChunk) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *StateChunk) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Uint32Size + msgp.Uint32Size + msgp.BytesPrefixSize + len(z.Data)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Uint32Size + msgp.Uint32Size + msgp.BytesPrefixSize + len(z.Data)
 	return
 }
 
@@ -329,7 +329,7 @@ func (z *StateRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 4
 	o = append(o, 0x94)
 	o = msgp.AppendUint64(o, z.Slot)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendBytes(o, z.Snapshot)
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Blocks)))
 	for za0002 := range z.Blocks {
@@ -359,7 +359,7 @@ func (z *StateRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Slot")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -391,7 +391,7 @@ func (z *StateRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Blocks) >= int(zb0003) {
-		z.Blocks = z.Blocks[:zb0003]
+		z.Blocks = (z.Blocks)[:zb0003]
 	} else {
 		z.Blocks = make([]Block, zb0003)
 	}
@@ -408,7 +408,7 @@ func (z *StateRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *StateRecord) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Snapshot) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Snapshot) + msgp.ArrayHeaderSize
 	for za0002 := range z.Blocks {
 		s += z.Blocks[za0002].Msgsize()
 	}
@@ -421,7 +421,7 @@ func (z *StoredState) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 3
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.Slot)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Blocks)))
 	for za0002 := range z.Blocks {
 		o, err = z.Blocks[za0002].MarshalMsg(o)
@@ -450,7 +450,7 @@ func (z *StoredState) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Slot")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -466,7 +466,7 @@ func (z *StoredState) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Blocks) >= int(zb0002) {
-		z.Blocks = z.Blocks[:zb0002]
+		z.Blocks = (z.Blocks)[:zb0002]
 	} else {
 		z.Blocks = make([]Block, zb0002)
 	}
@@ -483,7 +483,7 @@ func (z *StoredState) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *StoredState) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize
 	for za0002 := range z.Blocks {
 		s += z.Blocks[za0002].Msgsize()
 	}

@@ -70,7 +70,7 @@ func (z *Certified) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -269,10 +269,10 @@ func (z *Promise) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint64(o, z.Round)
 	o = msgp.AppendUint8(o, z.Step)
 	o = msgp.AppendBool(o, z.Proposed)
-	o = msgp.AppendBytes(o, z.Prevoted[:])
-	o = msgp.AppendBytes(o, z.Committed[:])
+	o = msgp.AppendBytes(o, (z.Prevoted)[:])
+	o = msgp.AppendBytes(o, (z.Committed)[:])
 	o = msgp.AppendUint64(o, z.LockRound)
-	o = msgp.AppendBytes(o, z.Lock[:])
+	o = msgp.AppendBytes(o, (z.Lock)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Valid)))
 	for za0004 := range z.Valid {
 		o, err = z.Valid[za0004].MarshalMsg(o)
@@ -316,12 +316,12 @@ func (z *Promise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Proposed")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Prevoted[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Prevoted)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Prevoted")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Committed[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Committed)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Committed")
 		return
@@ -331,7 +331,7 @@ func (z *Promise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "LockRound")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Lock[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Lock)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Lock")
 		return
@@ -347,7 +347,7 @@ func (z *Promise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Valid) >= int(zb0002) {
-		z.Valid = z.Valid[:zb0002]
+		z.Valid = (z.Valid)[:zb0002]
 	} else {
 		z.Valid = make([]Certified, zb0002)
 	}
@@ -364,7 +364,7 @@ func (z *Promise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Promise) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint8Size + msgp.BoolSize + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint8Size + msgp.BoolSize + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize
 	for za0004 := range z.Valid {
 		s += z.Valid[za0004].Msgsize()
 	}
@@ -428,7 +428,7 @@ func (z *Proposal) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -470,7 +470,7 @@ func (z *Vote) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x94)
 	o = msgp.AppendUint64(o, z.Height)
 	o = msgp.AppendUint64(o, z.Round)
-	o = msgp.AppendBytes(o, z.ID[:])
+	o = msgp.AppendBytes(o, (z.ID)[:])
 	o = msgp.AppendBytes(o, z.Signature)
 	return
 }
@@ -497,7 +497,7 @@ func (z *Vote) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Round")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.ID[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.ID)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
@@ -524,7 +524,7 @@ func (z *Vote) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Vote) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 

@@ -230,7 +230,7 @@ func (z *Merge) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Proof) >= int(zb0003) {
-		z.Proof = z.Proof[:zb0003]
+		z.Proof = (z.Proof)[:zb0003]
 	} else {
 		z.Proof = make([]Certified, zb0003)
 	}
@@ -383,7 +383,7 @@ func (z *Promise) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint64(o, z.Reported)
 	o = msgp.AppendBool(o, z.Proposed)
 	o = msgp.AppendBool(o, z.Committed)
-	o = msgp.AppendBytes(o, z.Voted[:])
+	o = msgp.AppendBytes(o, (z.Voted)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Prepared)))
 	for za0002 := range z.Prepared {
 		o, err = z.Prepared[za0002].MarshalMsg(o)
@@ -437,7 +437,7 @@ func (z *Promise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Committed")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Voted[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Voted)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Voted")
 		return
@@ -453,7 +453,7 @@ func (z *Promise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Prepared) >= int(zb0002) {
-		z.Prepared = z.Prepared[:zb0002]
+		z.Prepared = (z.Prepared)[:zb0002]
 	} else {
 		z.Prepared = make([]Certified, zb0002)
 	}
@@ -470,7 +470,7 @@ func (z *Promise) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Promise) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.BoolSize + msgp.Uint64Size + msgp.BoolSize + msgp.BoolSize + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.BoolSize + msgp.Uint64Size + msgp.BoolSize + msgp.BoolSize + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize
 	for za0002 := range z.Prepared {
 		s += z.Prepared[za0002].Msgsize()
 	}
@@ -523,7 +523,7 @@ func (z *Value) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -571,7 +571,7 @@ func (z *Vote) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x94)
 	o = msgp.AppendUint64(o, z.Slot)
 	o = msgp.AppendUint64(o, z.Round)
-	o = msgp.AppendBytes(o, z.ID[:])
+	o = msgp.AppendBytes(o, (z.ID)[:])
 	o = msgp.AppendBytes(o, z.Signature)
 	return
 }
@@ -598,7 +598,7 @@ func (z *Vote) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Round")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.ID[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.ID)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
@@ -625,7 +625,7 @@ func (z *Vote) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Vote) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }
 

@@ -66,7 +66,7 @@ func (z *Mark) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 3
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.Slot)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendBytes(o, z.Note)
 	return
 }
@@ -88,7 +88,7 @@ func (z *Mark) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Slot")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -115,7 +115,7 @@ func (z *Mark) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Mark) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Note)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Note)
 	return
 }
 
@@ -240,7 +240,7 @@ func (z *Reports) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Numbers) >= int(zb0005) {
-		z.Numbers = z.Numbers[:zb0005]
+		z.Numbers = (z.Numbers)[:zb0005]
 	} else {
 		z.Numbers = make([]uint64, zb0005)
 	}
@@ -257,7 +257,7 @@ func (z *Reports) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Reports) Msgsize() (s int) {
-	s = 1 + 1 + msgp.BytesPrefixSize + len(z.Signatures.Signers) + msgp.BytesPrefixSize + len(z.Signatures.Proof) + msgp.ArrayHeaderSize + (len(z.Numbers) * msgp.Uint64Size)
+	s = 1 + 1 + msgp.BytesPrefixSize + len(z.Signatures.Signers) + msgp.BytesPrefixSize + len(z.Signatures.Proof) + msgp.ArrayHeaderSize + (len(z.Numbers) * (msgp.Uint64Size))
 	return
 }
 
@@ -503,7 +503,7 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Marks) >= int(zb0003) {
-		z.Marks = z.Marks[:zb0003]
+		z.Marks = (z.Marks)[:zb0003]
 	} else {
 		z.Marks = make([]Mark, zb0003)
 	}
@@ -520,7 +520,7 @@ func (z *Status) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Status) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (2 * msgp.Uint64Size) + msgp.Uint32Size + msgp.BoolSize + msgp.BoolSize + msgp.BoolSize + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (2 * (msgp.Uint64Size)) + msgp.Uint32Size + msgp.BoolSize + msgp.BoolSize + msgp.BoolSize + msgp.ArrayHeaderSize
 	for za0002 := range z.Marks {
 		s += z.Marks[za0002].Msgsize()
 	}
@@ -580,7 +580,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Decided) >= int(zb0002) {
-		z.Decided = z.Decided[:zb0002]
+		z.Decided = (z.Decided)[:zb0002]
 	} else {
 		z.Decided = make([]Encoded, zb0002)
 	}
