@@ -137,7 +137,7 @@ func (x *Replica) take(ih *History, bodies []protocols.Request) {
 		x.spare.put(i.Digest, i.request, int(x.opt.historyMax))
 	}
 	if index < x.exec.Executed() {
-		if err := x.exec.Rollback(index); err != nil {
+		if err := x.notary.Rollback(index); err != nil {
 			panic("abstract: " + err.Error()) // everything above the last stable checkpoint can be taken back
 		}
 	}
@@ -153,7 +153,7 @@ func (x *Replica) take(ih *History, bodies []protocols.Request) {
 // and keeps the requests that it replaces, since other replicas may ask for them.
 func (x *Replica) restore(ih *History, snapshot *smr.State) error {
 	base := ih.Last()
-	if err := x.exec.RestoreFrom(snapshot, base.State); err != nil {
+	if err := x.notary.Restore(snapshot, base.State); err != nil {
 		return err
 	}
 	if x.blank() {

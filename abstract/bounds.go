@@ -37,7 +37,7 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 			dst = b.Bounds(dst)
 		}
 	}
-	return dst
+	return x.notary.Bounds(dst)
 }
 
 // Backlog implements protocols.Queued. It counts the requests waiting for an instance and the backlog of the Backup's

@@ -121,7 +121,7 @@ func (x *Replica) settle(position uint64, keep bool) {
 		return
 	}
 	if !keep {
-		x.exec.Release(m.index)
+		x.notary.Release(m.index)
 	}
 	if m.Position != before {
 		x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: m.index, Root: true, Digest: m.root})

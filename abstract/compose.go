@@ -15,7 +15,7 @@ import (
 
 // Options are the framework's own options, which every composition has.
 func Options() []protocols.Option {
-	return []protocols.Option{
+	return append([]protocols.Option{
 		{Name: "delta", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(10 * time.Microsecond), Max: int64(time.Hour), ClientHops: 1, Doc: "maximum expected one-way delay; a client panics after this time multiplied by the message delays of the common case"},
 		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "upper bound of the client timeout, which doubles while nothing commits; measured latency may raise the timeout to eight times this value"},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 16384, Doc: "requests between two checkpoints"},
@@ -23,7 +23,7 @@ func Options() []protocols.Option {
 		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "interval at which a replica requests missing data"},
 		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 1 << 20, Doc: "requests between two durable snapshots"},
 		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist executed requests before replying; if false, a restarted replica is treated as having lost its disk"},
-	}
+	}, smr.NotaryOptions()...)
 }
 
 // Compose builds a protocol that cycles through the given kinds of instance. At most one kind may contain another
@@ -113,11 +113,6 @@ func messages(kinds []Kind) *protocols.MessageTable {
 	for _, t := range probe.MessageTypes() {
 		add(t)
 	}
-	for _, t := range smr.MessageTypes() {
-		if t.Tag == smr.TagFetchState || t.Tag == smr.TagStateChunk {
-			add(t)
-		}
-	}
 	for i := range kinds {
 		for _, t := range kinds[i].Messages {
 			add(t)
@@ -129,6 +124,9 @@ func messages(kinds []Kind) *protocols.MessageTable {
 				add(one)
 			}
 		}
+	}
+	for _, t := range smr.NotaryMessageTypes() { // last: an inner protocol has had some of them since an older wire version
+		add(t)
 	}
 	return protocols.NewMessageTable(list)
 }

@@ -136,6 +136,10 @@
 //     obeys it only if it also finds some replica silent. So the instances between two Backups cost no timeout, and
 //     normal operation resumes with the first message from the missing replica. Stopping is always safe; a replica of
 //     an older release obeys without the condition.
+//  22. Replicas certify only final requests (smr.Notary): those of a Backup, and those that all 3f+1 replicas have
+//     confirmed in one instance, with CHECKPOINT or CONFIRM. Every correct ABORT of that instance contains them, and so
+//     does every abort history. If a block waits for client_timeout_max without progress, the replica stops the instance.
+//     The blocks of a stopped instance are certified after the next request, which starts another instance.
 //
 // Not implemented: throughput monitoring by replicas (see package raliph) and read-only requests. Requests are executed
 // on the lane that orders them.

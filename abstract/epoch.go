@@ -19,6 +19,7 @@ func (x *Replica) Close() {
 	x.transfer.Done()
 	x.snapshot.Release()
 	x.snapshot = nil
+	x.notary.Close()
 }
 
 // changesMembers reports whether a request is one that only a Backup executes.
@@ -40,7 +41,7 @@ func (x *Replica) late(client protocols.NodeID) {
 // end ends the work of this replica behind the request that begins another epoch.
 func (x *Replica) end() {
 	x.gone = true
-	x.changes.Ended(x.exec.End())
+	x.notary.EndEpoch()
 	for x.waiting.len() > 0 {
 		a := x.waiting.take()
 		x.late(a.envelope.From)
@@ -59,7 +60,7 @@ func (x *Replica) genesis() {
 
 // goesOn begins with the state that an epoch begins with, from the own log.
 func (x *Replica) goesOn(state *smr.State, digest protocols.Digest) error {
-	if err := x.exec.RestoreFrom(state, digest); err != nil {
+	if err := x.notary.Restore(state, digest); err != nil {
 		return err
 	}
 	x.changes.Missing = nil

@@ -137,6 +137,7 @@ func (x *Replica) advance() {
 		p.flushDue = false
 		x.Later()
 	}
+	x.notary.Flush()
 }
 
 // drain executes all batches now, and verifies on this lane what has no verdicts yet. It handles no other message

@@ -14,9 +14,11 @@ import (
 // its log has no record of its earlier replies; see barrier.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.budget = env, budget.New(env, x.cfg.N, x.opt.resend)
-	x.exec = smr.NewExecutor(env, x.cfg.NewApplication, 1, true, 0)
-	if x.changes != nil {
-		x.exec.Follow(x.changes)
+	own := boot.For(env.Path()).Records
+	x.notary = smr.NewNotary(env, x.cfg, x.changes, own, x.speculation())
+	x.exec = x.notary.Executor()
+	if (len(own) == 0 || own[0].Message.Tag() != TagSummary) && !x.notary.Inherit() {
+		return
 	}
 	x.genesis()
 	x.transfer = smr.NewTransfer(env, 2*x.opt.resend, func() uint64 {
@@ -26,7 +28,6 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		return x.adoption.ih.Last().Position
 	})
 	x.transfer.StoreLarge()
-	own := boot.For(env.Path()).Records
 	lost := boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !x.opt.log
 	x.replaying = true
 	for _, r := range own {
@@ -36,6 +37,9 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		}
 	}
 	x.replaying = false
+	if x.number > 0 && !x.stopped && x.kindOf(x.number).Final {
+		x.notary.Final(x.exec.Executed())
+	}
 	if x.exec.Ended() {
 		x.end()
 	}
@@ -77,6 +81,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	if boot.Kind != protocols.Fresh && !x.barrier.up {
 		env.Multicast(x.cfg.Replicas, &Where{Instance: x.number}) // the others may have gone on
 	}
+	x.notary.Flush()
 }
 
 // replay repeats what a record of the own log says.
@@ -166,6 +171,7 @@ func (x *Replica) save() {
 		s.Former = append(s.Former, x.former[i].StoppedInstance)
 	}
 	x.env.Compact(s)
+	x.notary.Compacted(base.index)
 	snapshot.Release()
 	x.saved = x.executed
 }

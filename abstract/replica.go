@@ -22,6 +22,7 @@ type Replica struct {
 	proofs reading
 
 	env      protocols.Env
+	notary   *smr.Notary // changes the state
 	exec     *smr.Executor
 	transfer *smr.Transfer
 	slots    []Instance // one per place in the composition
@@ -198,6 +199,9 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		}
 		return
 	}
+	if x.notary.Receive(e.From, m, v) {
+		return
+	}
 	switch m := m.(type) {
 	case *Req:
 		if v.OK(0) && e.From == m.Request.Client && e.From.IsClient() {
@@ -266,6 +270,7 @@ func (x *Replica) Timeout(t protocols.Timer) {
 		if x.inner >= 0 {
 			x.slots[x.inner].InnerTimeout(t)
 		}
+	case x.notary.Timeout(t):
 	case x.transfer.IsTimer(t):
 		x.transfer.OnTimeout()
 	case t.Kind == timerAdoption:
@@ -453,7 +458,7 @@ func (x *Replica) executeItems(items []item, verdicts *smr.Prechecked) (done []D
 		x.wentOn = x.wentOn || before
 		x.answers[r.Client] = answer{r.Timestamp, done[i].Position, done[i].History}
 		if final {
-			x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: x.exec.Executed()})
+			x.finalize()
 		}
 		if m := x.markHere(); m != nil {
 			x.checkpoint(m)
@@ -471,7 +476,8 @@ func (x *Replica) append(r *protocols.Request) { x.apply(x.itemAfter(x.History()
 func (x *Replica) apply(it item, final bool, verdicts *smr.Prechecked) []byte {
 	x.exec.Heed(final)
 	x.budget.Ordered(*it.request)
-	result := x.exec.Apply(it.request, verdicts)
+	result := x.notary.Apply(it.request, verdicts)
+	x.notary.EndBatch() // replicas agree on the history, not on batches
 	it.index = x.exec.Executed()
 	x.lh.items = append(x.lh.items, it)
 	x.executed++

@@ -239,7 +239,7 @@ func (x *Replica) begins(proof []Abort) {
 	x.asked.next = min(x.asked.next, x.asked.sent.Add(x.opt.resend))
 	if after.Final || x.kindOf(x.number).Final {
 		// One history has come out of the Backup, or goes into it, at all correct replicas.
-		x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: x.exec.Executed()})
+		x.finalize()
 	}
 	if x.Full() { // it cannot order anything
 		x.begunAt = longAgo

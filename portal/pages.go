@@ -40,8 +40,8 @@ func (p *process) pages() (http.Handler, error) {
 
 // unproven names the protocol if it makes no certificates.
 func (p *process) unproven() string {
-	if s := p.cluster.Resolved(); !s.Certifies() {
-		return s.Protocol
+	if !p.cluster.CertifiesBlocks(p.cluster.Record()) {
+		return p.cluster.Resolved().Protocol
 	}
 	return ""
 }

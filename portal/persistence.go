@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/workloads/market/journal"
 )
 
 // ledgerFile is the copy of the marketplace in the directory of a portal.
@@ -49,8 +50,11 @@ func (p *process) begin(g *market.Genesis) (*ledger.Ledger, error) {
 		p.Logger.Warn("cannot read the restored state; requesting state transfer from the validators", "error", err)
 		return l, nil
 	}
-	state := x.Application().(*market.State)
-	return l, l.Adopt(&smr.Certificate{Applied: x.Executed(), Root: state.Root()}, state)
+	state, plain := x.Application().(*market.State)
+	if !plain {
+		state = x.Application().(*journal.Ledger).State
+	}
+	return l, l.Adopt(&smr.Certificate{Applied: state.Version(), Root: state.Root()}, state)
 }
 
 // saveNowAndThen returns when ctx is done.

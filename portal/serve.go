@@ -80,6 +80,14 @@ func Serve(ctx context.Context, o Options) (err error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	p := &process{Options: o}
+	if err := p.serve(ctx); !errors.Is(err, link.ErrCertified) {
+		return err
+	}
+	o.Logger.Info("restarting to follow certified blocks")
+	return (&process{Options: p.Options}).serve(ctx)
+}
+
+func (p *process) serve(ctx context.Context) (err error) {
 	if err := p.open(); err != nil {
 		return err
 	}
@@ -87,6 +95,9 @@ func Serve(ctx context.Context, o Options) (err error) {
 	defer cancel(nil)
 	p.fail = cancel
 	if err := p.start(ctx); err != nil {
+		if errors.Is(context.Cause(ctx), link.ErrCertified) {
+			err = link.ErrCertified
+		}
 		return errors.Join(err, p.close())
 	}
 	p.saveNowAndThen(ctx)
@@ -183,6 +194,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	if p.Ready != nil {
 		p.Ready(ln.Addr().String())
 	}
+	p.Listen, p.Ready = ln.Addr().String(), nil // for a restart
 	return nil
 }
 

@@ -33,7 +33,7 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	add("checkpoints that came too early", len(x.ahead.proofs), aheadProofs)
 	add("origins of views", len(x.origins), maxOrigins)
 	add("accusations", len(x.charges), maxCharges)
-	return dst
+	return x.notary.Bounds(dst)
 }
 
 // Backlog implements protocols.Queued. Requests in slots that are not executed yet are not among them.

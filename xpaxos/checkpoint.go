@@ -154,7 +154,7 @@ func (x *Replica) stable(p *Proof) {
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Seq: m.seq, Index: m.index, Digest: m.root, Root: true})
 	x.env.Emit(protocols.Event{Kind: protocols.EventCheckpoint, View: p.View, Seq: m.seq, Digest: m.digest})
 	x.settle(p, m.index)
-	x.exec.Release(x.baseIndex)
+	x.notary.Release(x.baseIndex)
 	x.save()
 	x.ended()
 }
@@ -321,7 +321,7 @@ func (x *Replica) onState(from protocols.NodeID, m *smr.StateChunk) {
 		return
 	}
 	p := proofs[i]
-	restore := x.exec.RestoreFrom
+	restore := x.notary.Restore
 	if seq == 0 {
 		restore = x.begins
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // options are the resolved options.
@@ -32,7 +33,7 @@ func newOptions(o protocols.Options) options {
 // Options are the options of XPaxos.
 func Options() []protocols.Option {
 	const ms = int64(time.Millisecond)
-	return []protocols.Option{
+	return append([]protocols.Option{
 		{Name: "delta", Kind: protocols.OptionDuration, Default: 250 * ms, Min: ms / 10, Max: int64(time.Hour), Hops: 2, Doc: "the bound Δ within which correct, synchronous replicas deliver and handle a message; a view change waits for 2Δ. With a Byzantine replica, safety depends on this bound"},
 		{Name: "batch_max", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: MaxBatch, Doc: "requests per batch"},
 		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: 16 << 20, Doc: "maximum bytes of operations and signatures per batch; a larger request gets its own batch"},
@@ -51,7 +52,7 @@ func Options() []protocols.Option {
 		{Name: "primary", Kind: protocols.OptionChoice, Choices: []string{"lowest", "rotating"}, Doc: "primary of a synchronous group: the lowest ID (give the best sites the lowest IDs), or a different member in each cycle through the groups"},
 		{Name: "detect", Kind: protocols.OptionBool, Doc: "fault detection: view changes also carry prepare logs, and prove faults that would violate safety in anarchy"},
 		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist votes before sending them; if disabled, a restart counts as disk loss"},
-	}
+	}, smr.NotaryOptions()...)
 }
 
 // Protocol registers XPaxos.

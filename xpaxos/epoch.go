@@ -19,6 +19,7 @@ func (x *Replica) Close() {
 	x.fetchedState()
 	x.snapshot.Release()
 	x.snapshot = nil
+	x.notary.Close()
 }
 
 // ended ends the work of this replica if the last stable checkpoint is behind the request that does so.
@@ -27,7 +28,7 @@ func (x *Replica) ended() {
 		return
 	}
 	x.over = true
-	x.changes.Ended(x.exec.End())
+	x.notary.EndEpoch()
 	late := func(r *protocols.Request) bool {
 		x.changes.Late(r.Client)
 		return true
@@ -62,7 +63,7 @@ func (x *Replica) fetchFirst() {
 
 // begins goes on from the state that the epoch begins with.
 func (x *Replica) begins(state *smr.State, digest protocols.Digest) error {
-	if err := x.exec.RestoreFrom(state, digest); err != nil {
+	if err := x.notary.Restore(state, digest); err != nil {
 		return err
 	}
 	x.changes.Missing = nil

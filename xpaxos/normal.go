@@ -394,7 +394,7 @@ func (x *Replica) execute(s *slot, d protocols.Digest) bool {
 		for i := range b.requests {
 			r := &b.requests[i]
 			x.budget.Ordered(*r)
-			res := x.exec.Apply(r, b.known)
+			res := x.notary.Apply(r, b.known)
 			if !res.Duplicate && !x.replaying {
 				x.progress.Served(x.env.Now(), r.Client, len(r.Op))
 			}
@@ -410,6 +410,7 @@ func (x *Replica) execute(s *slot, d protocols.Digest) bool {
 				break
 			}
 		}
+		x.notary.EndBatch()
 		s.replies = tree(auth, leaves)
 		x.work += uint64(len(b.requests))
 	}
@@ -431,7 +432,7 @@ func (x *Replica) rollback(seq uint64) {
 	if s := x.at(seq); s != nil {
 		index = s.index
 	}
-	if err := x.exec.Rollback(index); err != nil {
+	if err := x.notary.Rollback(index); err != nil {
 		panic("xpaxos: " + err.Error()) // everything above the last stable checkpoint can be taken back
 	}
 	for ; x.executed > seq; x.executed-- {

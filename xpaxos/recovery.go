@@ -21,10 +21,9 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.meter = probe.NewMeter(env, probe.MeterConfig{
 		Replicas: x.cfg.Replicas, F: x.cfg.F, Min: x.opt.request / timeoutTrips, Max: x.opt.most - x.opt.request,
 	})
-	x.exec = smr.NewExecutor(env, x.cfg.NewApplication, 1, true, 0)
-	if x.changes != nil {
-		x.exec.Follow(x.changes)
-	}
+	own := boot.For(env.Path()).Records
+	x.notary = smr.NewNotary(env, x.cfg, x.changes, own, x.speculation())
+	x.exec = x.notary.Executor()
 	x.group, x.phase = x.groups.At(0), running
 	for i := range x.answered {
 		x.answered[i] = longAgo
@@ -40,8 +39,11 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	if boot.Kind != protocols.Fresh {
 		env.Emit(protocols.Event{Kind: protocols.EventTransfer})
 	}
-	x.replaying = true
-	for _, r := range boot.For(env.Path()).Records {
+	if (len(own) == 0 || own[0].Message.Tag() != TagSummary) && !x.notary.Inherit() {
+		return
+	}
+	x.baseIndex, x.replaying = x.exec.Executed(), true
+	for _, r := range own {
 		err := x.replay(r.Message)
 		if errors.Is(err, errGap) {
 			gone = true
@@ -72,6 +74,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		x.tellView()
 	}
 	x.wake()
+	x.notary.Flush()
 }
 
 // tellView tells observers in which view this replica is.
@@ -145,7 +148,7 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		x.reenter(m)
 	case *AdoptedRecord:
 		if len(m.Snapshot) > 0 {
-			if err := x.exec.Restore(m.Snapshot, m.Stable.Digest); err != nil {
+			if err := x.notary.Restore(smr.Attached(m.Snapshot, smr.Attachment{}), m.Stable.Digest); err != nil {
 				return err
 			}
 			x.restored(&m.Stable)
@@ -288,6 +291,7 @@ func (x *Replica) summarize(snapshot *smr.State) {
 		s.Lost = []LostRecord{*x.lost.record()}
 	}
 	x.env.Compact(s)
+	x.notary.Compacted(x.baseIndex)
 }
 
 // restart goes on from a summary.
@@ -296,7 +300,7 @@ func (x *Replica) restart(s *Summary) error {
 	defer snapshot.Release()
 	switch {
 	case s.Stable.Seq > 0:
-		if err := x.exec.RestoreFrom(snapshot, s.Stable.Digest); err != nil {
+		if err := x.notary.Restore(snapshot, s.Stable.Digest); err != nil {
 			return err
 		}
 		x.restored(&s.Stable)

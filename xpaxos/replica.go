@@ -29,6 +29,7 @@ type Replica struct {
 
 	env      protocols.Env
 	points   *protocols.Points
+	notary   *smr.Notary // changes the state
 	exec     *smr.Executor
 	transfer *smr.Transfer
 
@@ -231,9 +232,12 @@ func (x *Replica) multicast(to protocols.Group, m protocols.WireMessage) {
 // Receive implements protocols.Node.
 func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if e.Path == x.env.Path() {
-		x.handle(e, m, v)
+		if !x.notary.Receive(e.From, m, v) {
+			x.handle(e, m, v)
+		}
 		x.takeUp()
 		x.wake()
+		x.notary.Flush()
 	}
 }
 
@@ -392,6 +396,7 @@ func (x *Replica) Timeout(t protocols.Timer) {
 	}
 	x.sampleLag()
 	switch {
+	case x.notary.Timeout(t):
 	case x.transfer.IsTimer(t):
 		x.transfer.OnTimeout()
 	case t.Kind == timerNet && t.Arg == x.view && x.change != nil:
@@ -416,6 +421,7 @@ func (x *Replica) Timeout(t protocols.Timer) {
 		x.onWake()
 	}
 	x.wake()
+	x.notary.Flush()
 }
 
 // Executor returns the executor, for reads by tests and by queries of the host.

@@ -429,15 +429,10 @@ func MessageTypes() []protocols.MessageType {
 	}
 }
 
-// Messages returns the table of XPaxos, with the types of probes and of state transfer.
+// Messages returns the table of XPaxos, with the types of probes, state transfer and certificates.
 func Messages() *protocols.MessageTable {
 	types := append(append(asking(MessageTypes()), probe.OfferType(), probe.EchoType()), probe.MessageTypes()...)
-	for _, t := range smr.MessageTypes() {
-		if t.Tag == smr.TagFetchState || t.Tag == smr.TagStateChunk {
-			types = append(types, t)
-		}
-	}
-	return protocols.NewMessageTable(types)
+	return protocols.NewMessageTable(types, smr.NotaryMessageTypes())
 }
 
 // mutate makes a Mutation out of a change to a shallow copy.

@@ -65,7 +65,7 @@ func nested(c *protocols.Config, inner *protocols.Entry, app func() protocols.Ap
 	}
 	in := *c
 	in.Options = c.Options.Nested(prefix(inner), inner.Options, values)
-	in.NewApplication = app
+	in.NewApplication, in.Readers, in.Keepers, in.Inherited = app, nil, nil, nil
 	return &in
 }
 

@@ -9,8 +9,27 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
+
+// portalBlocks are the options with which a protocol certifies blocks for portals.
+var portalBlocks = []epoch.Setting{{Name: scenario.BlockOption, Value: 1}, {Name: "certificates", Value: 1024}}
+
+func asOptions(settings []epoch.Setting) (set []string) {
+	for _, s := range settings {
+		set = append(set, fmt.Sprintf("options.%s=%d", s.Name, s.Value))
+	}
+	return set
+}
+
+// MissingCertificates returns the settings that give a marketplace certified blocks, or nil if it has them or cannot.
+func (c *Cluster) MissingCertificates() []epoch.Setting {
+	if c.Genesis() == nil || !c.Resolved().Certifies() || c.CertifiesBlocks(c.Record()) {
+		return nil
+	}
+	return slices.Clone(portalBlocks)
+}
 
 // FoundedScenario returns the resolved scenario of a cluster for a founded marketplace, with overrides,
 // path=value. Where the protocol makes certificates, a block is one request or one batch, so that nobody waits for others, and replicas keep
@@ -21,13 +40,15 @@ func FoundedScenario(catalog *scenario.Catalog, f *founding.File, set []string) 
 		"workload.app=market", "clients=1",
 	}
 	var s *scenario.Scenario
-	for _, more := range [][]string{nil, {"options.block=1", "options.certificates=1024"}} {
+	for _, more := range [][]string{nil, asOptions(portalBlocks)} {
 		own = append(own, more...)
 		var err error
 		if s, err = scenario.Parse("scenario", []byte("{}"), slices.Concat(own, set)...); err != nil {
 			return nil, err
 		}
-		if err := s.Resolve(catalog); err != nil {
+		if err := s.Resolve(catalog); err != nil && f.Genesis().Minimum && s.Protocol != "xpaxos" {
+			return nil, fmt.Errorf("%w; %d validators with f = %d need --protocol xpaxos", err, len(f.Validators), f.F)
+		} else if err != nil {
 			return nil, err
 		}
 		if credulous(catalog, s) {
@@ -59,7 +80,7 @@ func (o *InitOptions) checkFounded() error {
 		return fmt.Errorf("the application is %s; only the application market supports a genesis file", s.Workload.App)
 	case s.Entry().FaultModel == protocols.Crash:
 		return fmt.Errorf("the replicas of %s trust each other (crash faults only); validators need a Byzantine fault tolerant protocol", s.Protocol)
-	case s.Certifies() && s.Options.Resolved.Int(scenario.BlockOption) == 0:
+	case s.Certifies() && s.Entry().Finality != protocols.Speculative && s.Options.Resolved.Int(scenario.BlockOption) == 0:
 		return fmt.Errorf("options.block is 0, which disables the block certificates that portals need; set it to 1 or more")
 	case s.N != len(f.Validators) || s.F != f.F:
 		return fmt.Errorf("n = %d and f = %d, but the genesis has %d validators with f = %d; omit n and f", s.N, s.F, len(f.Validators), f.F)

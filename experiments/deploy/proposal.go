@@ -172,7 +172,7 @@ func (p *Proposal) Upgrades() bool {
 	before, _ := p.Present.Setting(epoch.AppSetting(node.RulesSetting))
 	after, _ := p.Next.Setting(epoch.AppSetting(node.RulesSetting))
 	same := slices.EqualFunc(p.Present.Members, p.Next.Members, func(a, b epoch.Member) bool { return a.ID == b.ID && a.Verify == b.Verify })
-	return same && (p.Next.Version > p.Present.Version || after > before)
+	return same && (p.Next.Version > p.Present.Version || after > before || len(p.Next.Settings) > len(p.Present.Settings))
 }
 
 // Changes says in words all that the next record has otherwise than the present one.

@@ -45,8 +45,13 @@ func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, 
 	r := c.Record()
 	n, old := len(r.Members), int(r.F)
 	at := min(len(leave), n-r.Stay(old))
-	if at == 0 && len(join) == 0 && len(leave) > 0 {
-		return nil, nil, exit.Errorf(exit.Usage, "cannot remove any of the %d members; add members first", n)
+	if at == 0 && len(join) == 0 && len(leave) > 0 { // 2f+1 members lower f first
+		if most := c.Most(n - len(leave)); f < 0 || f > most {
+			f = most
+		}
+		if f >= old {
+			return nil, nil, exit.Errorf(exit.Usage, "cannot remove any of the %d members; add members first", n)
+		}
 	}
 	plan = &epoch.Plan{F: -1, Lead: protocols.Nobody}
 	if len(join)+len(leave) > 0 {
@@ -65,6 +70,9 @@ func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, 
 	}
 	size := n - at + len(join)
 	most := c.Most(size)
+	if len(leave) > at { // a higher f would keep the others from leaving
+		most = min(most, old)
+	}
 	switch left = leave[at:]; {
 	case f > most && len(left) == 0:
 		return nil, nil, exit.Errorf(exit.Usage, "%d members tolerate at most %d faults, not %d; that requires %d members", size, most, f, c.least(f))
@@ -90,9 +98,10 @@ func (c *Cluster) Most(members int) int {
 	return f
 }
 
-// least is how many members withstand a number of faults. The time of a marketplace of people needs the clocks of 2f+1, whatever its protocol needs.
+// least returns how many members tolerate f faults. A marketplace that was founded with 3f+1 validators needs 2f+1 clock
+// reports, whatever its protocol.
 func (c *Cluster) least(f int) int {
-	if c.Genesis() != nil {
+	if g := c.Ledger(); g != nil && !g.Minimum {
 		return 3*f + 1
 	}
 	return c.Resolved().Entry().Replicas(f)

@@ -142,6 +142,11 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 // succeed makes the cluster that follows on c, whose state is x in the epoch of a record.
 func (c *Cluster) succeed(dir string, catalog *scenario.Catalog, last *epoch.Record, x *smr.Executor, o RestoreOptions) error {
 	s, _, err := c.shaped(catalog)
+	if err == nil && c.CertifiesBlocks(last) && !c.CertifiesBlocks(c.Founding()) {
+		if s, err = s.Clone(asOptions(portalBlocks)...); err == nil {
+			err = s.Resolve(catalog)
+		}
+	}
 	if err != nil {
 		return err
 	}

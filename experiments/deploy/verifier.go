@@ -52,7 +52,7 @@ func (v *verifier) revive(links []epoch.Link, cert *smr.Certificate, state proto
 	if cert.State == (protocols.Digest{}) {
 		return nil, errors.New("the certificate covers a block, not the whole state")
 	}
-	x, err := smr.Revive(v.auth, v.system.Config(0, v.c.Resolved()), v.system.Entry.Outstanding, state, cert.State)
+	x, err := v.system.Revive(v.auth, members, state, cert.State)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/founders"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
@@ -52,7 +53,7 @@ func foundedInit(w IO, o ClusterOptions) error {
 		}{o.Dir, s.N, hash, missing})
 	}
 	fmt.Fprintf(w.Out, "%s: %d replicas of %s with f = %d for the marketplace with genesis %s, portals: %d, fsync %s\n", o.Dir, s.N, s.Protocol, s.F, hash, o.Portals, o.Fsync)
-	if !s.Certifies() {
+	if !s.Certifies() || s.Options.Resolved.Int(scenario.BlockOption) == 0 {
 		fmt.Fprintf(w.Out, "%s produces no certificates: portals read through ordered requests to the validators and cannot provide proofs.\n", s.Protocol)
 	}
 	printMissing(w, missing)

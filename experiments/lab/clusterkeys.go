@@ -44,6 +44,9 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 	if err := guard.checkRestart(ids); err != nil {
 		return err
 	}
+	if err := w.enableRotation(ctx, c); err != nil {
+		return err
+	}
 	done, err := c.IntendRotation(ids)
 	if err != nil {
 		return err
@@ -93,6 +96,21 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	_, err = c.IntendRotation(nil)
 	return err
+}
+
+// enableRotation raises the cluster version if the members are too few to rotate a key under the current one.
+func (w IO) enableRotation(ctx context.Context, c *deploy.Cluster) error {
+	r := c.Record()
+	if c.Turns() > 0 || protocols.FaultModel(r.Model) != protocols.CrossFault || r.Version >= epoch.Cofactored {
+		return nil
+	}
+	plan, _, err := c.Step(nil, nil, int(r.F))
+	if err != nil {
+		return err
+	}
+	plan.Version = epoch.Cofactored
+	fmt.Fprintf(w.Err, "raising the cluster version to %d, which %d members need to rotate keys\n", plan.Version, len(r.Members))
+	return w.change(ctx, c, plan)
 }
 
 // newKey makes the next key of a replica where it runs, and returns the replica with it; on another machine also the certificate.

@@ -43,7 +43,8 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		}
 	}
 	r, raises := c.Record(), o.Rules != 0 && o.Rules > c.Rules()
-	if r.Version >= epoch.MaxVersion() && !raises {
+	certificates := c.MissingCertificates()
+	if r.Version >= epoch.MaxVersion() && !raises && certificates == nil {
 		fmt.Fprintf(w.Out, "%s is at version %d, the newest that this release supports\n", o.Dir, r.Version)
 		if o.Rules != 0 {
 			fmt.Fprintf(w.Out, "the ledger already uses version %d of the rules\n", c.Rules())
@@ -58,7 +59,7 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
-	plan.Version = epoch.MaxVersion()
+	plan.Version, plan.Settings = epoch.MaxVersion(), certificates
 	before := 0
 	if raises {
 		before = c.Rules()
@@ -68,6 +69,9 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	fmt.Fprintf(w.Out, "%s is at version %d\n", o.Dir, c.Record().Version)
+	if certificates != nil {
+		fmt.Fprintln(w.Out, "the validators now certify blocks, so portals can provide proofs")
+	}
 	if raises {
 		fmt.Fprintf(w.Out, "the ledger uses version %d of the rules\n", c.Rules())
 		if uint64(before) < market.Tier.Since() && uint64(c.Rules()) >= market.Tier.Since() {

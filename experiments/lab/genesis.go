@@ -182,6 +182,10 @@ func GenesisNew(w IO, dir string, validators int) error {
 	if err := printGenesis(w, path, f); err != nil || w.JSON {
 		return err
 	}
-	fmt.Fprintf(w.Out, "The private keys of all %d parties are in %s, so use this marketplace for testing only. Start it with: edgebft cluster up --genesis %s --keys %s\n", len(parties), keys, path, keys)
+	protocol := ""
+	if f.Genesis().Minimum {
+		protocol = " --protocol xpaxos"
+	}
+	fmt.Fprintf(w.Out, "The private keys of all %d parties are in %s, so use this marketplace for testing only. Start it with: edgebft cluster up --genesis %s --keys %s%s\n", len(parties), keys, path, keys, protocol)
 	return nil
 }

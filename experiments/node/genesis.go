@@ -11,9 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/gateway"
-	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
-	"github.com/edgebft/edgebft/workloads/market/journal"
 )
 
 // FirstPortal is the first client id of the first portal: far from those of a load, which begin at
@@ -100,11 +98,8 @@ func (x *System) founded(c *Cluster, s *scenario.Scenario) (err error) {
 	x.Load, err = workloads.NewFounded(s.Spec(), c.Ledger(), workloads.Env{
 		Scheme: auth.RealApp(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin), Collector: collectors, Committee: x.present,
 	})
-	if err != nil || s.Certifies() {
-		return err
+	if err == nil && !c.CertifiesBlocks(c.Founding()) {
+		x.addJournal()
 	}
-	// Portals cannot read certified blocks.
-	inside := x.Load.NewApplication
-	x.Load.NewApplication = func() protocols.Application { return journal.New(inside().(*market.State)) }
-	return nil
+	return err
 }

@@ -39,8 +39,9 @@ type System struct {
 	// Load has the application, its agents and the loads of its clients.
 	Load *workloads.Workload
 
-	cluster *Cluster
-	hook    *hook
+	cluster     *Cluster
+	hook        *hook
+	unjournaled func() protocols.Application // nil if the first epoch has no journal
 }
 
 // hook is who is told of epochs.
@@ -86,7 +87,7 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 	if x.Directory, err = c.Directory(); err != nil {
 		return nil, err
 	}
-	if x.Entry, err = c.changing(e, epoch.Options{Entered: x.hook.enter, Prepare: x.prepare}); err != nil {
+	if x.Entry, err = c.changing(e, epoch.Options{Entered: x.hook.enter, Prepare: x.prepare, Application: x.applicationAt, Migrate: x.removeJournal}); err != nil {
 		return nil, err
 	}
 	if x.Entry.Hosts&protocols.OnTCP == 0 {

@@ -145,7 +145,7 @@ func (c *Cluster) Inheritance() (*smr.Executor, error) {
 	}
 	defer state.Release()
 	hasher := auth.New(auth.NewReal(uint64(c.ID), nil).Keys(protocols.FirstClient), "", nil) // no other key is asked for
-	return smr.Revive(hasher, x.Config(protocols.FirstClient, c.scenario), x.Entry.Outstanding, state, digest)
+	return x.Revive(hasher, c.Founding(), state, digest)
 }
 
 // FileState is a protocols.State in a file of its own, for programs that have no log. It belongs to one goroutine.

@@ -159,7 +159,7 @@ const BlockOption = "block"
 // Certifies says whether the protocol makes certificates of blocks that no Byzantine replica can forge, if BlockOption is not 0.
 func (s *Scenario) Certifies() bool {
 	e := s.Entry()
-	return e.FaultModel == protocols.Byzantine && len(s.Compose) == 0 && slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == BlockOption })
+	return e.FaultModel != protocols.Crash && slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == BlockOption })
 }
 
 // Useful returns for how many rounds content is of use.
@@ -218,7 +218,7 @@ func (s *Scenario) checkGossip(c *Catalog) error {
 		}
 		e := s.Entry()
 		if !s.Certifies() {
-			return s.doc.Errorf("gossip.content", "%s certifies no blocks; use pbft or rbft", e.Name)
+			return s.doc.Errorf("gossip.content", "%s certifies no blocks; use a Byzantine fault tolerant protocol", e.Name)
 		}
 		if s.Options.Resolved.Int(BlockOption) == 0 {
 			return s.doc.Errorf("options."+BlockOption, "without certified blocks there is nothing to spread; set the number of requests per block")

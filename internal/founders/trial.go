@@ -32,15 +32,15 @@ var cast = []Account{
 // Trial makes everything that a marketplace needs for trying it out: validators, and one party for each
 // role, with its secret. There are 1,000,000 tokens, and two of three administrators change parameters.
 func Trial(validators int) (*founding.File, []Party, error) {
-	if validators < 4 || validators > 100 {
-		return nil, nil, fmt.Errorf("%d validators; a trial needs at least 4, to tolerate one fault, and allows at most 100", validators)
+	if validators < 3 || validators > 100 {
+		return nil, nil, fmt.Errorf("%d validators; a trial needs at least 4 to tolerate one fault, or 3 with XPaxos, and allows at most 100", validators)
 	}
 	chain, err := NewChain()
 	if err != nil {
 		return nil, nil, err
 	}
 	d := &Description{
-		Chain: int64(chain), F: (validators - 1) / 3, AdminQuorum: 2, Accounts: cast,
+		Chain: int64(chain), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: cast,
 		Models: []Model{{ID: founding.ID{1}, Maker: "maker", Class: "plug", Capabilities: []string{"measures_power", "switches"}}},
 		Vocabulary: founding.Vocabulary{
 			Classes:      map[string]int64{"plug": 1, "thermometer": 2, "camera": 3},

@@ -46,6 +46,8 @@
 //     Retaining f+1 is not enough: the only correct one may have been partitioned, so that no remaining member has the
 //     state. With 3f+1 members, f can be replaced at a time. Under crash faults and in XPaxos, a majority of 2f+1
 //     signs, and a new member must join before an old one leaves.
+//   - Under cross faults, one member may change its key and still count as retained: it keeps its state, and if its old
+//     key was stolen, it is one of the f faulty members anyway. Otherwise 2f+1 members could never rotate a key.
 //   - A change needs no stable checkpoint of its epoch, except where executed requests can be rolled back (XPaxos).
 //     Ordering the change in that epoch shows that a quorum has the state.
 //   - The state includes the epoch's record and whether the epoch has ended, because a replica may reach the end of an

@@ -11,10 +11,7 @@ import (
 // handOver tells the others how the epoch ended here.
 func (x *Replica) handOver() {
 	auth := x.own.Auth()
-	x.next = new(Record)
-	if _, err := x.next.UnmarshalMsg(x.end.Next); err != nil {
-		panic("epoch: cannot decode the membership record in the state: " + err.Error()) // the replica itself has judged it, or enough others
-	}
+	x.next = decodeRecord(x.end.Next)
 	m := &Handover{Epoch: x.record.Epoch, Applied: x.end.Applied, State: x.end.Digest, Next: x.next.Digest(auth)}
 	m.Signature = auth.Sign(TagHandover, m.digest(auth))
 	if x.said = m; x.vouches(x.rank(), m) { // not if this node has started with the key of the next epoch

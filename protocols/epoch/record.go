@@ -31,7 +31,8 @@ const (
 	Seated = 2
 	// Extended adds nothing to this package. Members that speak it know more settings of their application: the marketplace's tier 2.
 	Extended = 3
-	// Cofactored adds nothing to this package either. Members that support it know version 5 of the marketplace's rules.
+	// Cofactored allows key rotation under cross faults. Members that support it know version 5 of the marketplace's
+	// rules, and certificates in speculative protocols.
 	Cofactored = 4
 	maxVersion = Cofactored
 
@@ -130,6 +131,7 @@ func (r *Record) follows(old *Record, former protocols.Digest, least func(f int)
 		}
 	}
 	next, stay, fresh := old.Next, 0, 0
+	mayRotate := r.Model == uint8(protocols.CrossFault) && old.Version >= Cofactored
 	for i := range r.Members {
 		m := &r.Members[i]
 		if m.ID < 0 || m.ID >= protocols.MaxReplicas || r.rank(m.ID) != i {
@@ -139,6 +141,8 @@ func (r *Record) follows(old *Record, former protocols.Digest, least func(f int)
 		switch {
 		case before != nil && (before.Verify == m.Verify || r.Model == uint8(protocols.Crash)): // nobody uses an old key for lies
 			stay++
+		case before != nil && mayRotate && before.Address == m.Address:
+			stay, mayRotate = stay+1, false
 		case before == nil && m.ID < old.Next:
 			return fmt.Errorf("member %d has left; a new member gets a new number, from %d on", m.ID, old.Next)
 		}
@@ -246,6 +250,15 @@ func (r *Record) encode() []byte {
 		panic("epoch: cannot encode a record: " + err.Error())
 	}
 	return b
+}
+
+// decodeRecord decodes the record in a state, which this replica or enough others have validated.
+func decodeRecord(b []byte) *Record {
+	r := new(Record)
+	if _, err := r.UnmarshalMsg(b); err != nil {
+		panic("epoch: cannot decode the membership record in the state: " + err.Error())
+	}
+	return r
 }
 
 // Op returns the operation that asks for a change.

@@ -198,6 +198,11 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
 		Late:      x.owe,
 		Recovered: x.recovered,
 	}
+	if x.opt.Migrate != nil {
+		changes.Migrate = func(app protocols.Application, next []byte) protocols.Application {
+			return x.opt.Migrate(app, decodeRecord(next))
+		}
+	}
 	if blank {
 		changes.Missing = &smr.Missing{State: x.links[len(x.links)-1].State}
 		for rank := range x.record.Members {

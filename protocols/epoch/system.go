@@ -35,6 +35,10 @@ type Options struct {
 	Entered func(r *Record, links []Link)
 	// Prepare is shown every application that a node makes, with the record of the epoch in which it will execute.
 	Prepare func(app protocols.Application, r *Record)
+	// Application, if set, returns the constructor of the application for the epoch of a record, or nil for that of the
+	// configuration. If two epochs differ in it, Migrate converts the state: see smr.Changes.Migrate.
+	Application func(r *Record) func() protocols.Application
+	Migrate     func(app protocols.Application, next *Record) protocols.Application
 	// Beside returns the first client of the process that a client belongs to: what one client of a process has checked, the others need not check
 	// again. All of them belong to one if it is nil.
 	Beside func(client protocols.NodeID) protocols.NodeID
@@ -110,7 +114,12 @@ func (x *system) config(c *protocols.Config, r *Record, self protocols.NodeID) *
 	if set := r.options(); len(set) > 0 {
 		own.Options = c.Options.With(set)
 	}
-	if inside := c.NewApplication; inside != nil && x.opt.Prepare != nil {
+	if x.opt.Application != nil {
+		if other := x.opt.Application(r); other != nil {
+			own.NewApplication = other
+		}
+	}
+	if inside := own.NewApplication; inside != nil && x.opt.Prepare != nil {
 		own.NewApplication = func() protocols.Application {
 			app := inside()
 			x.opt.Prepare(app, r)

@@ -20,7 +20,9 @@ import (
 //
 // If no replica is Byzantine, the copy includes every request that was answered before the Copier started. If a phase
 // times out, the Copier restarts with another source replica and a longer timeout. From the second attempt on, f+1
-// replicas at the same position are enough; the copy may then lack requests that only the others have executed.
+// replicas are enough; the copy may then lack requests that only the others have executed. If a cluster that makes no
+// progress signs no final state, the Copier settles for a state that f+1 replicas have executed. The Root of its
+// certificate is zero if the protocol may still roll that state back.
 type Copier struct {
 	Config *protocols.Config
 	// Holder is the replica that is asked for its state first, preferably not the primary.
@@ -36,6 +38,8 @@ type Copier struct {
 	env      protocols.Env
 	phase    copyPhase
 	attempt  int
+	exact    bool      // see signExact
+	stalled  bool      // the last two looks found the same position
 	expected int       // answers that end a look: n-f, or the number of survivors
 	said     []Certify // by replica; those that have not answered have no signature
 	asked    protocols.Time
@@ -96,6 +100,8 @@ func (c *Copier) Again() {
 		c.transfer.Done()
 		c.transfer = nil
 	}
+	// The two kinds of attempt alternate, because replicas of older releases ignore signExact.
+	c.exact = !c.exact && (c.phase == copyLook && c.answers() <= c.Config.F || c.phase == copySign && c.stalled && c.attempt > 0)
 	c.attempt = min(c.attempt+1, maxAttempts)
 	c.Holder = (c.Holder + 1) % protocols.NodeID(c.Config.N)
 	c.look(copyLook)
@@ -113,10 +119,14 @@ func (c *Copier) look(phase copyPhase) {
 func (c *Copier) ask(phase copyPhase, at uint64) {
 	c.phase, c.at, c.asked = phase, at, c.env.Now()
 	c.said = make([]Certify, c.Config.N)
+	sign, keep := uint32(signState), uint32(keepState)
+	if c.exact {
+		sign, keep = signExact, keepExact
+	}
 	for _, r := range c.Config.Replicas {
-		m := &FetchState{Slot: at, Chunk: signState}
+		m := &FetchState{Slot: at, Chunk: sign}
 		if phase == copySign && r == c.Holder {
-			m.Chunk = keepState
+			m.Chunk = keep
 		}
 		c.env.Send(r, m)
 	}
@@ -184,6 +194,13 @@ func (c *Copier) endLook() {
 	if gone := now.Sub(c.firstAt); top > c.first && gone > 0 {
 		ahead = (top-c.first)*uint64(lead/time.Microsecond)/uint64(gone/time.Microsecond+1) + 1
 	}
+	c.exact = c.exact && ahead == 0
+	c.stalled = ahead == 0
+	if c.expected < c.Config.N-c.Config.F || c.exact { // the holder must be a survivor that has reached the position
+		for c.said[c.Holder].Signature == nil || c.said[c.Holder].Applied < top {
+			c.Holder = (c.Holder + 1) % protocols.NodeID(c.Config.N)
+		}
+	}
 	c.ask(copySign, top+ahead)
 	c.wait(copyPatience/4 + 8*lead)
 }
@@ -191,9 +208,6 @@ func (c *Copier) endLook() {
 // useSurvivors continues with the replicas that have answered, which are fewer than a quorum but enough to sign.
 func (c *Copier) useSurvivors() {
 	c.expected = c.answers()
-	for c.said[c.Holder].Signature == nil {
-		c.Holder = (c.Holder + 1) % protocols.NodeID(c.Config.N)
-	}
 	c.endLook()
 }
 

@@ -18,11 +18,16 @@ import (
 //	FETCH-STATE, another chunk     send pieces of the state that was kept
 //	FETCH-STATE, chunk dropState   it is not needed any more
 //
-// What a replica executed is final, so it may sign any state that it is in. While no keeper asks, none of this costs anything.
+// A replica signs a state once it is final. A stalled cluster may have no final state that f+1 replicas are in, or that
+// includes all acknowledged requests. So with signExact and keepExact, a replica returns to the state after Slot requests
+// if it can, and does not wait for finality. A speculative replica leaves the root out of such a statement, which
+// therefore proves nothing to a reader. While no keeper asks, none of this costs anything.
 const (
 	signState = 1<<32 - 1 - iota
 	keepState
 	dropState
+	signExact
+	keepExact
 )
 
 // signMost is how many states a replica signs for a keeper in one TransferTimeout: each costs about as much as a request.
@@ -35,8 +40,10 @@ const copyKept = 5 * time.Minute
 type copying struct {
 	at     uint64 // the position to sign at, 0 for none
 	keep   bool   // and to keep the state
-	signed int    // states since began
+	exact  bool
+	signed int // states since began
 	began  protocols.Time
+	wanted protocols.Time // when at was set
 
 	// The state that was kept, and when the keeper asked for a piece last.
 	applied  uint64
@@ -46,20 +53,24 @@ type copying struct {
 }
 
 // onKeeperFetchState handles FETCH-STATE from keeper i.
-func (x *Replica) onKeeperFetchState(from protocols.NodeID, i int, m *FetchState) {
+func (x *notary) onKeeperFetchState(from protocols.NodeID, i int, m *FetchState) {
 	if x.copies == nil {
 		x.copies = make([]copying, len(x.cfg.Keepers))
 	}
 	c, now := &x.copies[i], x.env.Now()
 	switch m.Chunk {
-	case signState, keepState:
+	case signState, keepState, signExact, keepExact:
 		if now.Sub(c.began) > x.opt.TransferTimeout {
 			c.began, c.signed = now, 0
 		}
 		if c.signed++; c.signed > signMost {
 			return
 		}
-		c.at, c.keep = max(m.Slot, x.exec.Executed()), m.Chunk == keepState
+		c.keep, c.exact = m.Chunk == keepState || m.Chunk == keepExact, m.Chunk == signExact || m.Chunk == keepExact
+		if c.at = max(m.Slot, x.exec.Executed()); c.exact && m.Slot > 0 && x.exec.reaches(m.Slot) {
+			c.at = m.Slot
+		}
+		c.wanted = now
 		x.copyDue()
 	case dropState:
 		c.drop()
@@ -75,27 +86,42 @@ func (x *Replica) onKeeperFetchState(from protocols.NodeID, i int, m *FetchState
 	}
 }
 
-// copyDue signs the present state for the keepers who asked for this position. If it was to be kept and cannot be, State is zero in
-// the answer, so that the keeper turns to another replica.
-func (x *Replica) copyDue() {
+// copyDue signs the states that keepers have asked for, as far as they are reached and final.
+func (x *notary) copyDue() {
 	for i := range x.copies {
-		c := &x.copies[i]
-		if c.at == 0 || c.at > x.exec.Executed() || x.lacksState() || x.over {
+		c, limit := &x.copies[i], x.final()
+		if c.exact {
+			limit = x.exec.Executed()
+		}
+		if c.at == 0 || c.at > limit || x.lacksState() || x.over {
 			continue
 		}
-		c.at = 0
-		digest, root := x.exec.Digest()
-		m := &Certify{Applied: x.exec.Executed(), Root: root, State: digest}
-		if c.keep && !x.keepCopy(c, m) {
-			m.State = protocols.Digest{}
+		at := c.at
+		if c.at = 0; !x.exec.reaches(at) { // a state transfer has skipped it
+			at = limit
 		}
-		auth := x.env.Auth()
-		m.Signature = auth.Sign(TagCertify, m.Digest(auth))
-		x.env.Send(x.cfg.Keepers[i], m)
+		if err := x.exec.visit(at, func() { x.signCopy(i) }); err != nil {
+			x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: at, Note: err.Error()})
+		}
 	}
 }
 
-func (x *Replica) keepCopy(c *copying, m *Certify) bool {
+// signCopy signs the current state for keeper i. If the state was to be kept and cannot be, State is zero in the answer,
+// so that the keeper turns to another replica.
+func (x *notary) signCopy(i int) {
+	c, m := &x.copies[i], &Certify{Applied: x.exec.Executed()}
+	if m.State, m.Root = x.exec.Digest(); c.exact && x.speculative {
+		m.Root = protocols.Digest{}
+	}
+	if c.keep && !x.keepCopy(c, m) {
+		m.State = protocols.Digest{}
+	}
+	auth := x.env.Auth()
+	m.Signature = auth.Sign(TagCertify, m.Digest(auth))
+	x.env.Send(x.cfg.Keepers[i], m)
+}
+
+func (x *notary) keepCopy(c *copying, m *Certify) bool {
 	now := x.env.Now()
 	if c.snapshot != nil && c.digest == m.State {
 		c.asked = now
@@ -121,7 +147,7 @@ func (c *copying) drop() {
 }
 
 // forgetCopies releases what keepers have not asked for in a while: they may be gone.
-func (x *Replica) forgetCopies(now protocols.Time) {
+func (x *notary) forgetCopies(now protocols.Time) {
 	for i := range x.copies {
 		if c := &x.copies[i]; c.snapshot != nil && now.Sub(c.asked) > copyKept {
 			c.drop()

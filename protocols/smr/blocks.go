@@ -30,20 +30,8 @@ type keptBlock struct {
 	said     *Certify // by this replica, at the end of the block; nil if it got the block with a certificate
 }
 
-// add takes a request that was just executed, with its number in the order. A block of which this replica did
-// not execute all, because its state was transferred on the way, is not kept: another replica
-// has it.
-func (b *blockLog) add(r *protocols.Request, executed uint64) {
-	if b.off || b.every == 0 {
-		return
-	}
-	b.extend(r, executed, (executed-1)%b.every == 0)
-	if executed%b.every == 0 {
-		b.finish()
-	}
-}
-
-// extend appends a request to the open block, or opens a block with its first request.
+// extend appends a request to the open block, or opens a block with its first request. A block that a state transfer has
+// interrupted is not kept; another replica has it.
 func (b *blockLog) extend(r *protocols.Request, executed uint64, first bool) {
 	if first && !b.off {
 		b.open = keptBlock{end: executed - 1, requests: make([]protocols.Request, 0, min(b.every, 1024))}
@@ -96,7 +84,7 @@ func (b *blockLog) at(end uint64) []protocols.Request {
 // blocksUpTo returns the certified blocks up to an index of the history, and the requests of the one
 // that it is in, to be logged. Where an epoch ends, the votes for its last blocks come too late. Those blocks have a certificate without
 // signers then, and the members of the next epoch sign them.
-func (x *Replica) blocksUpTo(index uint64, ends bool) (list []Block) {
+func (x *notary) blocksUpTo(index uint64, ends bool) (list []Block) {
 	add := func(c Certificate, requests []protocols.Request) {
 		for from := 0; from < len(requests); {
 			n := fitting(requests[from:], pieceBytes)
@@ -109,7 +97,7 @@ func (x *Replica) blocksUpTo(index uint64, ends bool) (list []Block) {
 		begin := k.end - uint64(len(k.requests))
 		if c := x.certs.at(k.end); k.end <= index && c != nil {
 			add(*c, k.requests)
-		} else if m := k.said; ends && m != nil && k.end > x.certs.last() {
+		} else if m := k.said; ends && m != nil && k.end <= index && k.end > x.certs.last() {
 			add(Certificate{Applied: m.Applied, Block: m.Block, Root: m.Root, State: m.State}, k.requests)
 		} else if begin < index && index < k.end || k.end == index {
 			add(Certificate{}, k.requests[:index-begin])
@@ -119,7 +107,7 @@ func (x *Replica) blocksUpTo(index uint64, ends bool) (list []Block) {
 }
 
 // recallBlocks takes back what was logged.
-func (x *Replica) recallBlocks(list []Block) {
+func (x *notary) recallBlocks(list []Block) {
 	b := &x.blocks
 	if b.off {
 		return
@@ -154,7 +142,7 @@ func (x *Replica) recallBlocks(list []Block) {
 // with its certificate. If it has the certificate only, it sends that, so that the reader asks another
 // replica. If nothing is certified it does not answer. A client that reads gets the blocks behind that one, too, as soon as
 // they are certified: somebody waits for the transactions in them.
-func (x *Replica) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
+func (x *notary) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 	i := x.cfg.Readers.Index(from)
 	switch {
 	case i < 0:
@@ -170,7 +158,7 @@ func (x *Replica) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 
 // sendBlock sends a piece of a block if the budget of the reader allows it, and reports whether it did. Pieces that
 // begin close to each other count as the same item.
-func (x *Replica) sendBlock(to protocols.NodeID, m *Block) bool {
+func (x *notary) sendBlock(to protocols.NodeID, m *Block) bool {
 	requests, offset := x.blocks.at(m.Certificate.Applied), 0
 	for i := range min(uint64(m.From), uint64(len(requests))) {
 		offset += len(requests[i].Op)
@@ -185,7 +173,7 @@ func (x *Replica) sendBlock(to protocols.NodeID, m *Block) bool {
 
 // blockAfter returns the oldest block that ends after so many requests, from one of its requests on, or a certificate without
 // requests, or nothing.
-func (x *Replica) blockAfter(after uint64, from uint32) (answer Block) {
+func (x *notary) blockAfter(after uint64, from uint32) (answer Block) {
 	kept := x.certs.kept
 	for i := sort.Search(len(kept), func(i int) bool { return kept[i].Applied > after }); i < len(kept); i++ {
 		c := &kept[i]
@@ -213,11 +201,11 @@ type stream struct {
 const streamAhead = 256
 
 // stream sends a client the blocks that have been certified.
-func (x *Replica) stream(i int) {
+func (x *notary) stream(i int) {
 	for s := &x.streams[i]; s.sent < s.most; {
 		b := x.blockAfter(s.sent, 0)
 		at := b.Certificate.Applied
-		if at == 0 || len(b.Requests) == 0 && at > x.exec.Executed() {
+		if at == 0 || len(b.Requests) == 0 && at > x.final() {
 			return // until there is more
 		}
 		if !x.sendBlock(x.cfg.Readers[i], &b) {
@@ -231,7 +219,7 @@ func (x *Replica) stream(i int) {
 }
 
 // streamAll tells all clients that read of a new certificate.
-func (x *Replica) streamAll() {
+func (x *notary) streamAll() {
 	for i := range x.streams {
 		x.stream(i)
 	}

@@ -26,6 +26,7 @@ type certifier struct {
 	need    int    // f+1
 	most    int    // certificates kept; less than CertificatesKept stands for that
 	minSpan uint64 // lower bound of span, which counts requests if blocks are coalesced
+	lag     uint64 // further blocks by which replicas may differ because they learn of finality at different times
 	self    protocols.NodeID
 	pending []certifyVotes // ascending, above the last certificate
 	kept    []Certificate  // ascending
@@ -81,7 +82,7 @@ func (c *certifier) add(signer protocols.NodeID, m *Certify, executed uint64) *C
 	if c.every == 0 || m.Applied == 0 || m.Applied%c.every != 0 || m.Applied <= c.last() {
 		return nil
 	}
-	number, now, span := m.Applied/c.every, executed/c.every, c.span()
+	number, now, span := m.Applied/c.every, executed/c.every, c.span()+c.lag
 	if number > now+span || number+span <= now {
 		return nil
 	}
@@ -190,15 +191,33 @@ func (v *certifyVotes) add(m *Certify, vote certifyVote) []certifyVote {
 // requests covered.
 const Certified = "certified"
 
-// certifyBlock signs the block of size requests that ends with the request just executed, and sends CERTIFY. Blocks that
-// are replayed from the log are left to certifyReplayed.
-func (x *Replica) certifyBlock(block protocols.Digest, size uint64, replayed bool) {
+// addToBlock adds the request that was just executed to the open block.
+func (x *notary) addToBlock(r *protocols.Request, first bool) {
+	if x.speculative {
+		x.tentative = append(x.tentative, tentative{request: r, index: x.exec.Executed(), first: first})
+	} else {
+		x.blocks.extend(r, x.exec.Executed(), first)
+	}
+}
+
+// endBlock ends a block of size requests with the request that was just executed.
+func (x *notary) endBlock(block protocols.Digest, size uint64, replayed bool) {
 	m := &Certify{Applied: x.exec.Executed(), Block: block}
 	if m.Applied%(stateEvery*x.opt.Block) < size {
 		m.State, m.Root = x.exec.Digest()
 	} else {
 		m.Root = x.exec.Application().Root()
 	}
+	if x.speculative {
+		x.tentative[len(x.tentative)-1].ends = m
+	} else {
+		x.certifyBlock(m, replayed)
+	}
+}
+
+// certifyBlock signs a final block and sends CERTIFY. Blocks that are replayed from the log are left to certifyReplayed.
+func (x *notary) certifyBlock(m *Certify, replayed bool) {
+	x.blocks.finish()
 	if c := x.certs.at(m.Applied); c != nil && (c.Block != m.Block || c.Root != m.Root || c.State != m.State && c.State != protocols.Digest{}) {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: m.Applied, Digest: m.Root, Note: protocols.NoteWrongBlock})
 	}
@@ -212,7 +231,7 @@ func (x *Replica) certifyBlock(block protocols.Digest, size uint64, replayed boo
 }
 
 // certify signs a block, and sends CERTIFY if others are to hear of it.
-func (x *Replica) certify(m *Certify, others bool) {
+func (x *notary) certify(m *Certify, others bool) {
 	if x.changes != nil {
 		m.Epoch = x.changes.Epoch
 	}
@@ -227,7 +246,7 @@ func (x *Replica) certify(m *Certify, others bool) {
 // certifyReplayed signs the last blocks of a log that was replayed. Nobody counts votes for earlier ones,
 // and where each request is a block there are thousands. CERTIFY is sent again only if readers want the
 // certificates, since all replicas may have been down.
-func (x *Replica) certifyReplayed() {
+func (x *notary) certifyReplayed() {
 	list := x.replayed
 	x.replayed = nil
 	for _, m := range list {
@@ -236,14 +255,14 @@ func (x *Replica) certifyReplayed() {
 }
 
 // onCertify handles CERTIFY.
-func (x *Replica) onCertify(from protocols.NodeID, m *Certify, authentic bool) {
+func (x *notary) onCertify(from protocols.NodeID, m *Certify, authentic bool) {
 	if authentic && from.IsReplica() && int(from) < x.cfg.N && from != x.env.Self() {
 		x.countCertify(from, m)
 	}
 }
 
-func (x *Replica) countCertify(signer protocols.NodeID, m *Certify) {
-	if c := x.certs.add(signer, m, x.exec.Executed()); c != nil {
+func (x *notary) countCertify(signer protocols.NodeID, m *Certify) {
+	if c := x.certs.add(signer, m, x.final()); c != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.Applied, Digest: c.Root, Note: Certified})
 	}
 	x.streamAll()

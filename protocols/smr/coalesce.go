@@ -25,7 +25,7 @@ type coalesced struct {
 }
 
 // makeRoom ends the coalesced block if r, which is executed next, does not fit. Duplicates are not part of blocks.
-func (x *Replica) makeRoom(r *protocols.Request, replayed bool) {
+func (x *notary) makeRoom(r *protocols.Request, replayed bool) {
 	if x.coalesced.bytes+len(r.Op) > pieceBytes {
 		if _, _, duplicate := x.exec.Lookup(r.Key()); !duplicate {
 			x.endCoalesced(replayed)
@@ -34,17 +34,20 @@ func (x *Replica) makeRoom(r *protocols.Request, replayed bool) {
 }
 
 // extendBlock adds the request that was just executed to its block, and certifies the block if it ends there.
-func (x *Replica) extendBlock(r *protocols.Request, replayed bool) {
+func (x *notary) extendBlock(r *protocols.Request, replayed bool) {
 	x.copyDue()
-	if x.opt.Block != 1 {
-		x.blocks.add(r, x.exec.Executed())
+	if x.opt.Block == 0 {
+		return
+	}
+	if x.opt.Block > 1 {
+		x.addToBlock(r, (x.exec.Executed()-1)%x.opt.Block == 0)
 		if digest, end := x.exec.Block(); end {
-			x.certifyBlock(digest, x.opt.Block, replayed)
+			x.endBlock(digest, x.opt.Block, replayed)
 		}
 		return
 	}
 	c, auth := &x.coalesced, x.env.Auth()
-	x.blocks.extend(r, x.exec.Executed(), c.requests == 0)
+	x.addToBlock(r, c.requests == 0)
 	c.tree, c.requests, c.bytes = c.tree.grow(auth, r.Known(auth)), c.requests+1, c.bytes+len(r.Op)
 	app, ok := x.exec.Application().(coalescer)
 	coalesces := ok && app.CoalescesBlocks()
@@ -57,10 +60,9 @@ func (x *Replica) extendBlock(r *protocols.Request, replayed bool) {
 }
 
 // endCoalesced certifies the coalesced block, unless it is empty.
-func (x *Replica) endCoalesced(replayed bool) {
+func (x *notary) endCoalesced(replayed bool) {
 	if c := x.coalesced; c.requests > 0 {
 		x.coalesced = coalesced{}
-		x.blocks.finish()
-		x.certifyBlock(c.tree.root(x.env.Auth()), uint64(c.requests), replayed)
+		x.endBlock(c.tree.root(x.env.Auth()), uint64(c.requests), replayed)
 	}
 }

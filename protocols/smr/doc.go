@@ -10,8 +10,7 @@
 // calls its [Shell] to check whether a request may be prepared (Ready) and to request the checkpoint digest of a slot
 // (CheckpointDue, answered by Orderer.Checkpoint). The shell executes requests, replies and transfers state. [Replica]
 // is the shell for a standalone protocol. Shell and orderer call each other directly, so they run on the same lane
-// (event loop). Other shells can reuse [Executor], [ClientTable], [Pending] and [Votes]; certificates are part of
-// Replica.
+// (event loop). Other shells can reuse [Executor], [ClientTable], [Pending], [Votes] and [Notary].
 //
 // # Certificates
 //
@@ -43,9 +42,9 @@
 // ReplicaOptions.Certificates/2 blocks behind or ahead of the others. The next block's certificate fills the gap,
 // because it covers the whole prefix. If that takes too long, choose a smaller B.
 //
-// Certificates assume immediate finality: everything that [Replica] executes is final. A speculative shell would have
-// to certify only the released prefix: record (number, block digest, root) at the end of each block, discard the
-// records that Rollback undoes, and sign those that Release has passed.
+// Everything that [Replica] executes is final. A speculative protocol uses a [Notary], which signs a block only when it
+// can no longer be rolled back: at a stable checkpoint, or once the witnesses of a view or instance have confirmed it
+// ([Speculation]).
 //
 // # Decisions
 //

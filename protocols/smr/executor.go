@@ -342,22 +342,30 @@ func (x *Executor) SnapshotAt(index uint64) ([]byte, error) {
 
 // SnapshotTo returns the state at an index that was not released, as SnapshotAt does. A large state is stored by the
 // host of place; if place is nil, it stays in memory.
-func (x *Executor) SnapshotTo(place protocols.Env, index uint64) (*State, error) {
+func (x *Executor) SnapshotTo(place protocols.Env, index uint64) (s *State, err error) {
+	if err := x.visit(index, func() { s, err = x.snapshot(place) }); err != nil {
+		return nil, err
+	}
+	return s, err
+}
+
+// visit rolls back to index, calls read, and executes the later requests again, without replies or events.
+func (x *Executor) visit(index uint64, read func()) error {
 	if !x.reaches(index) {
-		return nil, fmt.Errorf("snapshot at %d: executed %d, only the last %d can be rolled back", index, x.ordered, len(x.undo))
+		return fmt.Errorf("snapshot at %d: executed %d, only the last %d can be rolled back", index, x.ordered, len(x.undo))
 	}
 	again := slices.Clone(x.undo[uint64(len(x.undo))-(x.ordered-index):])
 	if err := x.rewind(index); err != nil {
-		return nil, err
+		return err
 	}
-	s, err := x.snapshot(place)
+	read()
 	deaf := x.deaf
 	for _, u := range again {
 		x.deaf = u.deaf
 		x.do(u.request, u.known)
 	}
 	x.deaf = deaf
-	return s, err
+	return nil
 }
 
 // snapshotMagic begins every snapshot; its last character counts the formats. The former format did not

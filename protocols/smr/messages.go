@@ -12,6 +12,8 @@ package smr
 //msgp:tuple BatchesRecord
 //msgp:tuple FetchBlock
 //msgp:tuple Block
+//msgp:tuple Confirm
+//msgp:tuple BlocksRecord
 //msgp:limit arrays:65536 maps:0
 //msgp:replace protocols.Digest with:[32]byte
 //msgp:replace protocols.NodeID with:int32
@@ -35,6 +37,8 @@ const (
 	TagBlock       protocols.Tag = 0x0106
 	TagStoredState protocols.Tag = 0x0107
 	TagBatches     protocols.Tag = 0x0108
+	tagConfirm     protocols.Tag = 0x0109
+	tagBlocks      protocols.Tag = 0x010a
 )
 
 // chunkSize is the size of one piece of a snapshot on the wire, in bytes;
@@ -125,6 +129,57 @@ func (*FetchBlock) Tag() protocols.Tag { return TagFetchBlock }
 
 // Tag implements protocols.Message.
 func (*Block) Tag() protocols.Tag { return TagBlock }
+
+// Confirm (CONFIRM) states that the sender has a history up to Position in a view or instance: see Speculation.
+type Confirm struct {
+	Term, Position uint64
+	History        protocols.Digest
+	// Ask requests the receiver's CONFIRM.
+	Ask bool
+}
+
+// Tag implements protocols.Message.
+func (*Confirm) Tag() protocols.Tag { return tagConfirm }
+
+// BlocksRecord logs a Notary's blocks up to the state after Applied requests, as StateRecord.Blocks does for a Replica.
+type BlocksRecord struct {
+	Applied uint64
+	Blocks  []Block
+}
+
+// Tag implements protocols.Message.
+func (*BlocksRecord) Tag() protocols.Tag { return tagBlocks }
+
+// NotaryMessageTypes returns the types of a Notary and of state transfer.
+func NotaryMessageTypes() []protocols.MessageType {
+	var shared []protocols.MessageType
+	for _, t := range MessageTypes() {
+		switch t.Tag {
+		case TagCertify, TagFetchBlock, TagBlock:
+			t.Since = 2
+			fallthrough
+		case TagFetchState, TagStateChunk:
+			shared = append(shared, t)
+		}
+	}
+	return append(shared,
+		protocols.MessageType{
+			Tag: tagConfirm, Name: "CONFIRM", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Since: 2,
+			New: func() protocols.WireMessage { return new(Confirm) },
+			Round: func(m protocols.WireMessage) protocols.Round {
+				return protocols.Round{View: m.(*Confirm).Term, Seq: m.(*Confirm).Position}
+			},
+			Mutations: []protocols.Mutation{{Name: "position+1", Apply: func(m protocols.WireMessage, _ *rand.Rand) protocols.WireMessage {
+				c := *m.(*Confirm)
+				c.Position++
+				return &c
+			}}},
+		},
+		protocols.MessageType{
+			Tag: tagBlocks, Name: "blocks record", Class: protocols.ClassBulk, Record: true,
+			New: func() protocols.WireMessage { return new(BlocksRecord) },
+		})
+}
 
 // MessageTypes returns the types that every replica shell uses: REQUEST, REPLY,
 // probes, CERTIFY, state transfer, certified blocks and the records of states.

@@ -22,10 +22,10 @@ func (z *BatchesRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint64(o, z.Slot)
 	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Requests)))
-	for za0006 := range z.Requests {
-		o, err = z.Requests[za0006].MarshalMsg(o)
+	for za0007 := range z.Requests {
+		o, err = z.Requests[za0007].MarshalMsg(o)
 		if err != nil {
-			err = msgp.WrapError(err, "Requests", za0006)
+			err = msgp.WrapError(err, "Requests", za0007)
 			return
 		}
 	}
@@ -69,10 +69,10 @@ func (z *BatchesRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
-	for za0006 := range z.Requests {
-		bts, err = z.Requests[za0006].UnmarshalMsg(bts)
+	for za0007 := range z.Requests {
+		bts, err = z.Requests[za0007].UnmarshalMsg(bts)
 		if err != nil {
-			err = msgp.WrapError(err, "Requests", za0006)
+			err = msgp.WrapError(err, "Requests", za0007)
 			return
 		}
 	}
@@ -83,8 +83,8 @@ func (z *BatchesRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *BatchesRecord) Msgsize() (s int) {
 	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize
-	for za0006 := range z.Requests {
-		s += z.Requests[za0006].Msgsize()
+	for za0007 := range z.Requests {
+		s += z.Requests[za0007].Msgsize()
 	}
 	return
 }
@@ -165,6 +165,129 @@ func (z *Block) Msgsize() (s int) {
 	for za0001 := range z.Requests {
 		s += z.Requests[za0001].Msgsize()
 	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *BlocksRecord) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 2
+	o = append(o, 0x92)
+	o = msgp.AppendUint64(o, z.Applied)
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Blocks)))
+	for za0001 := range z.Blocks {
+		o, err = z.Blocks[za0001].MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Blocks", za0001)
+			return
+		}
+	}
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *BlocksRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 2 {
+		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
+		return
+	}
+	z.Applied, bts, err = canonical.ReadUint64Bytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Applied")
+		return
+	}
+	var zb0002 uint32
+	zb0002, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Blocks")
+		return
+	}
+	if zb0002 > z2c18a699limitArrays {
+		err = msgp.ErrLimitExceeded
+		return
+	}
+	if cap(z.Blocks) >= int(zb0002) {
+		z.Blocks = (z.Blocks)[:zb0002]
+	} else {
+		z.Blocks = make([]Block, zb0002)
+	}
+	for za0001 := range z.Blocks {
+		bts, err = z.Blocks[za0001].UnmarshalMsg(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Blocks", za0001)
+			return
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *BlocksRecord) Msgsize() (s int) {
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize
+	for za0001 := range z.Blocks {
+		s += z.Blocks[za0001].Msgsize()
+	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *Confirm) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 4
+	o = append(o, 0x94)
+	o = msgp.AppendUint64(o, z.Term)
+	o = msgp.AppendUint64(o, z.Position)
+	o = msgp.AppendBytes(o, (z.History)[:])
+	o = msgp.AppendBool(o, z.Ask)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Confirm) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 4 {
+		err = msgp.ArrayError{Wanted: 4, Got: zb0001}
+		return
+	}
+	z.Term, bts, err = canonical.ReadUint64Bytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Term")
+		return
+	}
+	z.Position, bts, err = canonical.ReadUint64Bytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Position")
+		return
+	}
+	bts, err = canonical.ReadExactBytes(bts, (z.History)[:])
+	if err != nil {
+		err = msgp.WrapError(err, "History")
+		return
+	}
+	z.Ask, bts, err = msgp.ReadBoolBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Ask")
+		return
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *Confirm) Msgsize() (s int) {
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BoolSize
 	return
 }
 
@@ -495,6 +618,12 @@ func (z *BatchesRecord) Canonical() any { return z }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Block) Canonical() any { return z }
+
+// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
+func (z *BlocksRecord) Canonical() any { return z }
+
+// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
+func (z *Confirm) Canonical() any { return z }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *FetchBlock) Canonical() any { return z }

@@ -29,7 +29,7 @@ func (o *listening) Receive(_ *protocols.Envelope, m protocols.Message, _ protoc
 // idle cluster nothing else makes it ask.
 func TestNoticesReachANestedOrderer(t *testing.T) {
 	o := new(listening)
-	x := &Replica{env: nested{}, inner: "backup/" + OrdererPath, orderer: o}
+	x := &Replica{notary: notary{env: nested{}}, inner: "backup/" + OrdererPath, orderer: o}
 	lost := &protocols.Notice{Kind: protocols.Lost, Peer: 1}
 	x.Receive(&protocols.Envelope{Local: true}, lost, protocols.Verdicts{})
 	x.Receive(&protocols.Envelope{From: 1}, new(Certify), protocols.Verdicts{})

@@ -31,6 +31,8 @@ type Reader struct {
 	// outstanding.
 	Restore func(c *Certificate, app protocols.Application)
 	Window  int
+	// Speculative must be set with Restore if the replicas use a Notary.
+	Speculative bool
 	// Verify, if not nil, returns an error for an invalid certificate. After a reconfiguration, a certificate may be
 	// from an earlier epoch.
 	Verify func(c *Certificate) error

@@ -78,7 +78,7 @@ func (r *Reader) OnState(from protocols.NodeID, m *StateChunk) {
 	if state == nil {
 		return
 	}
-	x := NewExecutor(r.env, r.Config.NewApplication, readerWindow(r.Window), false, r.Block)
+	x := NewExecutor(r.env, r.Config.NewApplication, readerWindow(r.Window), false, StateBlock(r.Block, r.Speculative))
 	err := x.RestoreFrom(state, digest)
 	state.Release()
 	if err != nil {

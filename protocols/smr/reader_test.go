@@ -43,7 +43,8 @@ func TestLastBlocksOfAnEpochAreSignedAgain(t *testing.T) {
 	var said []*Certify
 	for applied := uint64(1); applied <= 3; applied++ {
 		said = append(said, &Certify{Applied: applied, Block: protocols.Digest{byte(applied)}, Root: protocols.Digest{9, byte(applied)}})
-		old.blocks.add(&protocols.Request{Timestamp: applied}, applied)
+		old.blocks.extend(&protocols.Request{Timestamp: applied}, applied, true)
+		old.blocks.finish()
 		old.blocks.note(said[applied-1])
 	}
 	old.certs.kept = []Certificate{{Applied: 1, Signers: []protocols.NodeID{0, 1}}}

@@ -19,11 +19,11 @@ type readerState struct {
 // onReaderFetchState handles FETCH-STATE from a reader that no replica has the next block for.
 // Slots mean nothing to readers; Slot is the number of requests that it has, plus one. The answer is BLOCK with the
 // certificate of a later state, without requests, and the state.
-func (x *Replica) onReaderFetchState(from protocols.NodeID, m *FetchState) {
+func (x *notary) onReaderFetchState(from protocols.NodeID, m *FetchState) {
 	s, now := &x.forReaders, x.env.Now()
 	if s.snapshot == nil || s.cert.Applied < m.Slot {
 		c := x.certs.whole
-		if c.Applied < m.Slot || !x.exec.reaches(c.Applied) || s.snapshot != nil && now.Sub(s.asked) < x.opt.TransferTimeout/2 || now.Sub(x.made) < makeEvery*x.opt.TransferTimeout {
+		if c.Applied < m.Slot || c.Applied > x.final() || !x.exec.reaches(c.Applied) || s.snapshot != nil && now.Sub(s.asked) < x.opt.TransferTimeout/2 || now.Sub(x.made) < makeEvery*x.opt.TransferTimeout {
 			return // another replica may have one; or this one, later
 		}
 		x.made = now
@@ -49,7 +49,7 @@ func (x *Replica) onReaderFetchState(from protocols.NodeID, m *FetchState) {
 }
 
 // forget releases the state when no reader has asked for it in a while.
-func (s *readerState) forget(now protocols.Time, x *Replica) {
+func (s *readerState) forget(now protocols.Time, x *notary) {
 	if s.snapshot != nil && now.Sub(s.asked) > keepFor*x.opt.TransferTimeout {
 		s.snapshot.Release()
 		*s = readerState{}
@@ -61,7 +61,7 @@ func (s *readerState) forget(now protocols.Time, x *Replica) {
 const heldForReaders = 2048
 
 // released is what of the history will not be taken back, once a checkpoint after so many requests is stable.
-func (x *Replica) released(index uint64) uint64 {
+func (x *notary) released(index uint64) uint64 {
 	if whole := x.certs.whole.Applied; len(x.cfg.Readers) > 0 && whole > 0 && whole < index && index-whole <= heldForReaders {
 		return whole
 	}

@@ -17,6 +17,9 @@ type Changes struct {
 	Judge func(op []byte) (answer, next []byte)
 	// Ended is called when the epoch ends. If the end is replayed from the log, it is called before Start returns.
 	Ended func(End)
+	// Migrate, if set, returns the application with which the epoch of the record next begins, or nil if app continues.
+	// It must be deterministic and leave app unchanged.
+	Migrate func(app protocols.Application, next []byte) protocols.Application
 	// Late is called for clients whose requests will not be answered in this epoch.
 	Late func(protocols.NodeID)
 	// Recovered is called by a multi-lane replica when it may vote, whether or not it had lost its disk. Other replicas
@@ -71,11 +74,7 @@ func (x *Replica) Close() {
 		c.snapshot.Release()
 	}
 	x.checkpoints = nil
-	x.forReaders.snapshot.Release()
-	x.forReaders = readerState{}
-	for i := range x.copies {
-		x.copies[i].drop()
-	}
+	x.close()
 }
 
 // awaiter is an Orderer that can begin without a state of its shell: it delivers nothing before Jump brings one, perhaps that of slot 0.
@@ -106,22 +105,33 @@ func (x *Replica) end(d *delivered, next int) {
 	if o, ok := x.orderer.(settler); ok {
 		o.Settle()
 	}
-	x.over = true
 	clear(x.queue)
 	x.queue, x.head = x.queue[:0], 0
 	clear(x.ordered)
 
-	e := x.exec.End()
-	switch r := e.Record.(type) { // readers go on, too
+	x.endEpoch()
+	for _, c := range late {
+		x.changes.Late(c)
+	}
+}
+
+// endEpoch hands over the current state, with the blocks that readers may still need.
+func (x *notary) endEpoch() {
+	x.over = true
+	last := *x.exec
+	if x.changes.Migrate != nil {
+		if app := x.changes.Migrate(last.app, last.epoch); app != nil {
+			last.app = app
+		}
+	}
+	e := last.End()
+	switch r := e.Record.(type) {
 	case *StateRecord:
 		r.Blocks = x.blocksUpTo(e.Applied, true)
 	case *StoredState:
 		r.Blocks = x.blocksUpTo(e.Applied, true)
 	}
 	x.changes.Ended(e)
-	for _, c := range late {
-		x.changes.Late(c)
-	}
 }
 
 // recordOf returns the log record of a state.
@@ -161,4 +171,4 @@ func StateOf(m protocols.Message) (*State, protocols.Digest) {
 }
 
 // lacksState reports whether this replica waits for the state to begin with.
-func (x *Replica) lacksState() bool { return x.changes != nil && x.changes.Missing != nil }
+func (x *notary) lacksState() bool { return x.changes != nil && x.changes.Missing != nil }

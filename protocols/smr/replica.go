@@ -24,17 +24,11 @@ const OrdererPath = "o"
 // replica keeps at most two snapshots of unstable checkpoints: one to be persisted and one that a peer requested. See
 // certifier, blockLog and transfer for the bounds on certificates, blocks and states.
 type Replica struct {
-	cfg     *protocols.Config
+	notary
 	orderer Orderer
-	opt     ReplicaOptions
 
-	env      protocols.Env
-	points   *protocols.Points
-	inner    string // path of the orderer
-	exec     *Executor
-	transfer Transfer
-	budget   *budget.Budget // for states, blocks and cached replies
-	made     protocols.Time // when a snapshot was last made because somebody asked
+	points *protocols.Points
+	inner  string // path of the orderer
 
 	slot      uint64      // the last one delivered
 	queue     []delivered // ordered, not yet executed
@@ -49,23 +43,14 @@ type Replica struct {
 	work        uint64       // requests ordered in this life, a null batch counts as one
 	saved       uint64       // work at the durable snapshot
 	savedSlot   uint64       // the slot of that
-	certs       certifier
-	blocks      blockLog
-	coalesced   coalesced
 	recent      recent
 	astray      int                 // holders whose batches led elsewhere, since the last state came
 	logged      []protocols.Request // read from the log, and not executed yet: see recall
-	forReaders  readerState
-	streams     []stream  // by reader
-	copies      []copying // by keeper; nil before one asked
 	mustSign    map[protocols.NodeID]protocols.Time
 	signFIFO    []protocols.NodeID
 	relays      relays
 	progress    probe.Progress
-	changes     *Changes // nil: there are none
-	over        bool     // a change ended the work of this replica
 	replaying   bool
-	replayed    []*Certify // blocks of the log that are not signed yet: see certifyReplayed
 }
 
 // ReplicaOptions tunes a Replica.
@@ -133,24 +118,20 @@ const (
 
 // NewReplica returns a replica around an orderer.
 func NewReplica(cfg *protocols.Config, orderer Orderer, opt ReplicaOptions) *Replica {
-	certs := certifier{every: opt.Block, need: protocols.WeakQuorum(cfg.F), most: opt.Certificates, self: cfg.Self}
 	return &Replica{
-		cfg: cfg, orderer: orderer, opt: opt,
-		certs:    certs,
+		notary: newNotary(cfg, opt), orderer: orderer,
 		recent:   recent{limit: opt.Recent, most: min(opt.Recent, leastRecent)},
-		blocks:   blockLog{every: opt.Block, most: certs.limit() + int(certs.span()), off: len(cfg.Readers) == 0},
 		ordered:  make(map[protocols.RequestKey]int),
 		checks:   make(map[protocols.Digest]*batchCheck),
 		checkIDs: make(map[uint64]*batchCheck),
 		mustSign: make(map[protocols.NodeID]protocols.Time),
-		streams:  make([]stream, len(cfg.Readers)),
 	}
 }
 
 // Start implements protocols.Node.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.points = env, protocols.PointsOf(env)
-	x.budget, x.made = budget.New(env, x.cfg.N, x.opt.TransferTimeout), longAgo
+	x.budget = budget.New(env, x.cfg.N, x.opt.TransferTimeout)
 	x.exec = NewExecutor(env, x.cfg.NewApplication, x.opt.Window, true, x.opt.Block)
 	if x.changes != nil {
 		x.exec.Follow(x.changes)
@@ -221,6 +202,9 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 			return // of an instance that is not here
 		}
 	}
+	if x.receive(e.From, m, v) {
+		return
+	}
 	switch m := m.(type) {
 	case *protocols.Request:
 		x.onRequest(e.From, m, v.OK(0) || x.opt.Trusting) // no authenticator is a bad one to admission
@@ -231,17 +215,9 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	case *FetchState:
 		if e.From.IsReplica() && int(e.From) < x.cfg.N {
 			x.onFetchState(e.From, m)
-		} else if x.cfg.Readers.Index(e.From) >= 0 {
-			x.onReaderFetchState(e.From, m)
-		} else if i := x.cfg.Keepers.Index(e.From); i >= 0 {
-			x.onKeeperFetchState(e.From, i, m)
 		}
 	case *StateChunk:
 		x.onState(e.From, m)
-	case *Certify:
-		x.onCertify(e.From, m, v.OK(0))
-	case *FetchBlock:
-		x.onFetchBlock(e.From, m)
 	case *protocols.Checked:
 		x.onChecked(m)
 	case *protocols.Notice:

@@ -92,9 +92,7 @@ func (x *Replica) Save(slot uint64) bool {
 // nothing at or below it will be taken back.
 func (x *Replica) settle(c checkpoint) {
 	x.stable = checkpoint{slot: c.slot, digest: c.digest, index: c.index, work: c.work, known: true}
-	x.exec.Release(x.released(c.index))
-	x.forReaders.forget(x.env.Now(), x)
-	x.forgetCopies(x.env.Now())
+	x.release(c.index)
 }
 
 // adopt makes a stable state durable, and serves it.

@@ -11,7 +11,7 @@ import (
 
 // inherit begins with the state of another cluster (protocols.Config.Inherited): its application, client table and position in the
 // history. Slots begin anew. It reports whether it could.
-func (x *Replica) inherit() bool {
+func (x *notary) inherit() bool {
 	stored, digest, err := x.cfg.Inherited()
 	if err == nil {
 		err = x.exec.RestoreFrom(&State{stored: stored}, digest)

@@ -51,7 +51,7 @@ func TestPatienceEndsWithTheFirstAnswer(t *testing.T) {
 func TestStatesBeingFetchedAreKept(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		env := &stopped{}
-		x := &Replica{env: env, transfer: Transfer{env: env, keep: keep, timeout: time.Second}}
+		x := &Replica{notary: notary{env: env, transfer: Transfer{env: env, keep: keep, timeout: time.Second}}}
 		serve := func(slot uint64) { x.transfer.serve(slot, digest(byte(slot)), inMemory([]byte{byte(slot)})) }
 		ask := func(from, want uint64) {
 			c := x.stateFrom(from)

@@ -113,6 +113,7 @@ func (w *World) ReadLate(t testing.TB, block uint64, window int, begin time.Dura
 	r := &Late{Begin: begin, App: w.App()}
 	r.Reader = smr.Reader{
 		Config: &protocols.Config{N: w.N, F: w.F, NewApplication: w.App}, Block: block, Window: window, Every: 5 * time.Millisecond,
+		Speculative: w.Entry.Finality == protocols.Speculative,
 		Deliver: func(c *smr.Certificate, requests []protocols.Request, _ *smr.BlockTree) {
 			require.Equal(t, c.Applied, r.App.Version()+uint64(len(requests)), "no gap")
 			for i := range requests {

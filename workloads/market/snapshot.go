@@ -108,3 +108,10 @@ func (s *State) restore(r io.Reader) error {
 	}
 	return Check(s)
 }
+
+// SkipTo raises the version as if refused operations had been applied, and releases all earlier versions.
+func (s *State) SkipTo(version uint64) {
+	s.Release(s.version)
+	version = max(version, s.version)
+	s.version, s.floor, s.step = version, version, max(s.step, 2*version+1)
+}

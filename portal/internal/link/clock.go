@@ -29,7 +29,7 @@ type ClockConfig struct {
 // Clock makes ledger time advance while nobody else does, until ctx ends. It has the client ids of a portal, of which it needs one.
 func Clock(ctx context.Context, c ClockConfig) error {
 	s := c.Cluster.Resolved()
-	x, err := newSystem(c.Cluster, c.Node, c.Logger)
+	x, err := newSystem(c.Cluster, c.Node, c.Logger, func(*epoch.Record) {})
 	if err != nil {
 		return err
 	}

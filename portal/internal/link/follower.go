@@ -33,6 +33,7 @@ func followers(c *Config, x *node.System) epoch.NewReader {
 		f := &follower{ledger: c.Ledger, failed: c.Failed}
 		f.Reader = smr.Reader{
 			Config: cfg, Block: uint64(cfg.Options.Int("block")), Window: x.Entry.Outstanding, Beside: protocols.NodeID(c.Portal % cfg.N), Every: poll, Verify: verify,
+			Speculative: x.Entry.Finality == protocols.Speculative,
 			Deliver: func(cert *smr.Certificate, requests []protocols.Request, _ *smr.BlockTree) {
 				f.check(c.Ledger.Apply(cert, requests))
 			},

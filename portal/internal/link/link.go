@@ -48,10 +48,17 @@ type Link struct {
 	end     context.CancelFunc
 }
 
+// ErrCertified is passed to Config.Failed when the validators replace their journal by certificates. A new Link follows these.
+var ErrCertified = errors.New("the validators have enabled certified blocks")
+
 // New makes the connection; Start opens it.
 func New(c Config) (*Link, error) {
 	s := c.Cluster.Resolved()
-	x, err := newSystem(c.Cluster, c.Node, c.Logger)
+	x, err := newSystem(c.Cluster, c.Node, c.Logger, func(r *epoch.Record) {
+		if c.Cluster.CertifiesBlocks(r) && !c.Cluster.CertifiesBlocks(c.Cluster.Record()) {
+			c.Failed(ErrCertified)
+		}
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +75,7 @@ func New(c Config) (*Link, error) {
 		return nil, err
 	}
 	newClient := func(id protocols.NodeID) protocols.Client { return x.Entry.NewClient(x.Config(id, s)) }
-	if s.Certifies() {
+	if c.Cluster.CertifiesBlocks(c.Cluster.Record()) {
 		follow := epoch.Read(newClient(l.reader), x.Config(l.reader, s), followers(&c, x))
 		err = l.host.AddClients(nettcp.ClientsSpec{First: l.reader, Count: 1, New: func(protocols.NodeID) protocols.Client { return follow }})
 	} else {
@@ -92,7 +99,7 @@ func New(c Config) (*Link, error) {
 }
 
 // newSystem builds the system for a process that remembers how the validators have changed.
-func newSystem(c *node.Cluster, n *node.Node, logger *slog.Logger) (*node.System, error) {
+func newSystem(c *node.Cluster, n *node.Node, logger *slog.Logger, onEpoch func(*epoch.Record)) (*node.System, error) {
 	remember, err := c.Remember(n, logger)
 	if err != nil {
 		return nil, err
@@ -101,7 +108,10 @@ func newSystem(c *node.Cluster, n *node.Node, logger *slog.Logger) (*node.System
 	if err != nil {
 		return nil, err
 	}
-	x.Follow(remember)
+	x.Follow(func(r *epoch.Record, links []epoch.Link) {
+		remember(r, links)
+		onEpoch(r)
+	})
 	return x, nil
 }
 

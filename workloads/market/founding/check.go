@@ -29,8 +29,8 @@ func (f *File) checkValidators() error {
 	if f.Rules > int64(market.MaxRules()) {
 		return f.errorf("rules", "this release supports ledger rules up to version %d, not %d; upgrade to a later release", market.MaxRules(), f.Rules)
 	}
-	if n := len(f.Validators); n < 3*f.F+1 {
-		return f.errorf("validators", "%d validators tolerate %d faulty ones; f = %d needs %d", n, max((n-1)/3, 0), f.F, 3*f.F+1)
+	if n := len(f.Validators); n < 2*f.F+1 {
+		return f.errorf("validators", "%d validators tolerate %d faulty ones; f = %d needs %d, or %d with XPaxos", n, max((n-1)/3, 0), f.F, 3*f.F+1, 2*f.F+1)
 	} else if n > market.MaxReports {
 		return f.errorf("validators", "%d validators; at most %d are possible", n, market.MaxReports)
 	}

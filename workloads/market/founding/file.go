@@ -29,7 +29,7 @@ type File struct {
 	Chain int64 `key:"chain" min:"1" max:"4294967295" doc:"random chain ID, included in all signatures"`
 	// Rules of a new file are the latest ones.
 	Rules int64 `key:"rules" min:"1" doc:"version of the ledger rules"`
-	F     int   `key:"f" min:"0" max:"5461" doc:"number of faulty validators to tolerate"`
+	F     int   `key:"f" min:"0" max:"5461" doc:"number of faulty validators to tolerate; fewer than 3f+1 validators must run XPaxos"`
 	// Root is the state that all this describes.
 	Root        Key         `key:"root" doc:"initial state root"`
 	Validators  []Validator `key:"validators" doc:"validators, in replica order"`
@@ -203,7 +203,7 @@ func (f *File) errorf(path, format string, args ...any) error {
 
 // Genesis returns the description that replicas start from.
 func (f *File) Genesis() *market.Genesis {
-	g := &market.Genesis{Chain: uint32(f.Chain), Rules: uint8(f.Rules), F: f.F, AdminQuorum: f.AdminQuorum}
+	g := &market.Genesis{Chain: uint32(f.Chain), Rules: uint8(f.Rules), F: f.F, Minimum: len(f.Validators) <= 3*f.F, AdminQuorum: f.AdminQuorum}
 	for i := range f.Validators {
 		v := &f.Validators[i]
 		g.Replicas = append(g.Replicas, uint64(v.Account))

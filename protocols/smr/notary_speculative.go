@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package smr
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/budget"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Notary gives a speculative protocol the certificates, readers and backups that Replica has. The protocol changes its
+// state only through the Notary, reports which requests are final, and calls Flush at the end of every handler. The
+// Notary records each block when it is executed, and signs it when it is final.
+//
+// Memory: one entry for each request that the executor can roll back, and maxUnreached CONFIRMs for each replica.
+type Notary struct {
+	notary
+	protocol  Speculation
+	confirms  confirmations
+	replaying bool          // until the first Flush
+	logged    *BlocksRecord // until its state is restored; Applied is 0 for the first state of an epoch
+}
+
+// maxFinalityLag is the number of requests by which the final prefixes of two replicas may differ without losing votes.
+const maxFinalityLag = 8192
+
+// NotaryOptions returns the options that a protocol with a Notary must declare.
+func NotaryOptions() []protocols.Option {
+	return []protocols.Option{
+		{Name: "block", Kind: protocols.OptionInt, Min: 0, Max: 1 << 30, Doc: "final requests per certified block; 0 certifies states only for backups"},
+		{Name: "certificates", Kind: protocols.OptionInt, Default: CertificatesKept, Min: CertificatesKept, Max: 16384, Doc: "certificates, and blocks for readers, that a replica retains"},
+	}
+}
+
+// StateBlock returns the block size with which the states of a protocol are encoded, for NewExecutor and Revive.
+// Speculative protocols leave blocks of one request out of their state, so a running cluster can enable them.
+func StateBlock(block uint64, speculative bool) uint64 {
+	if speculative && block == 1 {
+		return 0
+	}
+	return block
+}
+
+// NewNotary returns a notary whose executor is at genesis and keeps one reply per client. changes may be nil. records
+// are the replica's own log records, which it replays before the first Flush.
+func NewNotary(env protocols.Env, cfg *protocols.Config, changes *Changes, records []protocols.Record, s Speculation) *Notary {
+	opt := ReplicaOptions{TransferTimeout: 2 * s.Resend, Block: uint64(cfg.Options.Int("block")), Certificates: cfg.Options.Int("certificates")}
+	n := &Notary{notary: newNotary(cfg, opt), protocol: s, replaying: true}
+	n.env, n.changes, n.speculative, n.certs.lag = env, changes, true, maxFinalityLag/max(opt.Block, 1)
+	n.transfer, n.budget = Transfer{env: env}, budget.New(env, cfg.N, opt.TransferTimeout)
+	n.exec = NewExecutor(env, cfg.NewApplication, 1, true, StateBlock(opt.Block, true))
+	if changes != nil {
+		n.exec.Follow(changes)
+	}
+	for _, r := range records {
+		switch m := r.Message.(type) {
+		case *BlocksRecord:
+			n.logged = m
+		case *StateRecord:
+			n.logged = &BlocksRecord{Blocks: m.Blocks}
+		case *StoredState:
+			n.logged = &BlocksRecord{Blocks: m.Blocks}
+		}
+	}
+	return n
+}
+
+// Executor returns the executor, for reads and snapshots.
+func (n *Notary) Executor() *Executor { return n.exec }
+
+// Inherit loads the backup from which the cluster was restored, if there is one and this is the first epoch. Call it
+// unless the log has a state. If it fails, it emits EventUnfit and returns false.
+func (n *Notary) Inherit() bool {
+	if n.cfg.Inherited == nil || n.changes != nil && n.changes.Epoch > 0 {
+		return true
+	}
+	if !n.inherit() {
+		return false
+	}
+	n.finalIndex = n.exec.Executed()
+	n.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Index: n.finalIndex})
+	n.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: n.finalIndex, Root: true, Digest: n.exec.app.Root()})
+	return true
+}
+
+// Apply is Executor.Apply.
+func (n *Notary) Apply(r *protocols.Request, known *Prechecked) Result {
+	n.makeRoom(r, false)
+	result := n.exec.Apply(r, known)
+	if !result.Duplicate {
+		n.extendBlock(r, false)
+	}
+	return result
+}
+
+// EndBatch ends a batch of requests, which may form one block. All replicas must end batches at the same requests, and
+// no rollback or checkpoint may divide a batch.
+func (n *Notary) EndBatch() { n.endCoalesced(false) }
+
+// Rollback is Executor.Rollback.
+func (n *Notary) Rollback(index uint64) error {
+	if err := n.exec.Rollback(index); err != nil {
+		return err
+	}
+	n.tentative = slices.DeleteFunc(n.tentative, func(t tentative) bool { return t.index > index })
+	n.finalIndex = min(n.finalIndex, index) // only beyond the fault model
+	return nil
+}
+
+// Restore is Executor.RestoreFrom, for a final state.
+func (n *Notary) Restore(s *State, want protocols.Digest) error {
+	if err := n.exec.RestoreFrom(s, want); err != nil {
+		return err
+	}
+	n.tentative, n.finalIndex = nil, n.exec.Executed()
+	if l := n.logged; l != nil && (l.Applied == 0 || l.Applied == n.finalIndex) {
+		n.logged = nil
+		n.recallBlocks(l.Blocks)
+	}
+	return nil
+}
+
+// Final reports that no correct replica will roll back the first index requests that this replica has executed.
+func (n *Notary) Final(index uint64) {
+	if index <= n.finalIndex {
+		return
+	}
+	n.confirms.since = n.env.Now()
+	for len(n.tentative) > 0 && n.tentative[0].index <= index {
+		t := n.tentative[0]
+		n.tentative[0], n.tentative, n.finalIndex = tentative{}, n.tentative[1:], t.index
+		if n.blocks.extend(t.request, t.index, t.first); t.ends != nil {
+			n.certifyBlock(t.ends, n.replaying)
+		}
+	}
+	n.finalIndex = index
+	n.copyDue()
+}
+
+// Release is Final followed by Executor.Release.
+func (n *Notary) Release(index uint64) {
+	n.Final(index)
+	n.release(index)
+}
+
+// Compacted logs the blocks that readers need, after the log was replaced by a summary with the state at index.
+func (n *Notary) Compacted(index uint64) {
+	if blocks := n.blocksUpTo(index, true); len(blocks) > 0 {
+		n.env.Log(&BlocksRecord{Applied: index, Blocks: blocks})
+	}
+}
+
+// EndEpoch calls Changes.Ended with the current state, which must be final.
+func (n *Notary) EndEpoch() {
+	n.Final(n.exec.Executed())
+	n.endEpoch()
+}
+
+// Receive handles a message if it is for the notary, and reports whether it was.
+func (n *Notary) Receive(from protocols.NodeID, m protocols.Message, v protocols.Verdicts) bool {
+	if c, ok := m.(*Confirm); ok {
+		n.onConfirm(from, c)
+		return true
+	}
+	return n.receive(from, m, v)
+}
+
+// Close releases the snapshots that the notary retains.
+func (n *Notary) Close() { n.close() }
+
+// Bounds implements protocols.Bounded.
+func (n *Notary) Bounds(dst []protocols.Bound) []protocols.Bound {
+	return append(n.bounds(dst), protocols.Bound{Quantity: "requests that wait for their block", Value: uint64(len(n.tentative)), Max: uint64(len(n.exec.undo))})
+}
