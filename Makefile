@@ -6,7 +6,7 @@ TOOL     = $(GO) tool -modfile=tools/go.mod
 SOURCES  = $(shell git ls-files '*.go' | grep -v /testdata/)
 
 .DEFAULT_GOAL := help
-.PHONY: help build edge test test-all api race lint vet staticcheck fmt generate fuzz bench quickstart check verify ci
+.PHONY: help build edge dist test test-all api race lint vet staticcheck fmt generate fuzz bench quickstart check verify ci
 
 help: ## list the targets
 	@sed -n 's/^\([a-z]*\):.*## \(.*\)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 12
@@ -16,6 +16,9 @@ build: ## build the lab tool into bin/
 
 edge: ## build the daemon for edge nodes into bin/: arm64, static, without the baseline protocols
 	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) build -tags nobaselines -trimpath -ldflags '-s -w' -o bin/edgebftd-arm64 ./cmd/edgebftd
+
+dist: ## build archives and Debian packages for amd64 and arm64 into dist/
+	deploy/package/build.sh
 
 test: ## run the quick tests, which need only Go
 	$(GO) test ./...

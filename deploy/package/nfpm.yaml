@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+# The Debian package. build.sh runs nfpm in the unpacked archive. The package starts no service.
+name: edgebft
+arch: ${ARCH}
+version: ${VERSION}
+version_schema: none
+section: net
+maintainer: The edgebft authors
+homepage: https://github.com/edgebft/edgebft
+license: Apache-2.0
+description: |
+  Byzantine fault tolerant consensus for edge clusters
+  Simulates, compares and deploys BFT protocols that replicate an IoT marketplace.
+recommends: [openssh-client]
+contents:
+  - {src: bin/*, dst: /usr/lib/edgebft/}
+  - {src: /usr/lib/edgebft/edgebft, dst: /usr/bin/edgebft, type: symlink}
+  - {src: /usr/lib/edgebft/edgebftd, dst: /usr/bin/edgebftd, type: symlink}
+  - {src: LICENSE, dst: /usr/share/doc/edgebft/copyright}
+  - {src: "*.md", dst: /usr/share/doc/edgebft/}
+  - {src: docs, dst: /usr/share/doc/edgebft/docs, type: tree}
+  - {src: deploy, dst: /usr/share/doc/edgebft/deploy, type: tree}
+  - {src: licenses, dst: /usr/share/doc/edgebft/licenses, type: tree}
