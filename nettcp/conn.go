@@ -3,6 +3,7 @@
 package nettcp
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -19,6 +20,11 @@ import (
 
 // rawDial opens a TCP connection to a replica.
 func (h *Host) rawDial(ctx context.Context, to *Member) (net.Conn, error) {
+	if h.cfg.Address != nil {
+		moved := *to
+		moved.Address = cmp.Or(h.cfg.Address(to.First), to.Address)
+		to = &moved
+	}
 	if h.cfg.Dial != nil {
 		return h.cfg.Dial(ctx, to)
 	}
@@ -99,6 +105,10 @@ func (h *Host) serve(raw net.Conn) {
 		h.refuse(raw, why)
 		return
 	}
+	if c == nil {
+		_ = raw.Close() // after an exchange of epochs
+		return
+	}
 	if !h.await(p, c.class) {
 		if c.class == classStream {
 			_ = c.net.Close() // it never was one
@@ -124,6 +134,9 @@ func (h *Host) serve(raw net.Conn) {
 	defer old.Stop()
 	k := p.links[c.class]
 	k.attach(c)
+	if h.revoked(p.member) { // during the handshake
+		k.drop(errRevoked)
+	}
 	k.detach(c, c.read()) // it has logged why it ended
 	c.release()
 	h.leave(p, c)
@@ -137,6 +150,9 @@ func (h *Host) enter(m *Member, x *hello) (*peer, string) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.revoked(m) {
+		return nil, errRevoked.Error()
+	}
 	var p *peer
 	if m.First.IsReplica() {
 		p = h.other(m.First)

@@ -273,6 +273,7 @@ func (h *Host) greet(ctx context.Context, raw net.Conn, p *peer, class byte, fol
 		return fail(err)
 	}
 	if proven.First != p.member.First {
+		p.standing.CompareAndSwap(hasLeft, forgotten) // its successor has its address
 		return fail(fmt.Errorf("%s answers at the address of %s", proven, p.member))
 	}
 	deadline, _ := ctx.Deadline()
@@ -305,14 +306,23 @@ func (h *Host) greet(ctx context.Context, raw net.Conn, p *peer, class byte, fol
 	return t, &x, nil
 }
 
-// letIn takes the greeting of a connection. It returns why the connection is refused, or "".
+// letIn takes the greeting of a connection. It returns why the connection is refused, or "". It returns no
+// connection after an exchange of epochs.
 func (h *Host) letIn(raw net.Conn) (*conn, *peer, string) {
 	ctx, cancel := context.WithTimeout(h.ctx, h.limits.Handshake)
 	defer cancel()
 	var m *Member
-	t := tls.Server(sockets.Direct(raw), h.tlsConfig(func(x *Member) { m = x }))
+	cfg := h.tlsConfig(func(x *Member) { m = x })
+	if h.cfg.Epochs != nil {
+		cfg.NextProtos = []string{epochsProtocol}
+	}
+	t := tls.Server(sockets.Direct(raw), cfg)
 	if err := t.HandshakeContext(ctx); err != nil {
 		return nil, nil, err.Error()
+	}
+	if t.ConnectionState().NegotiatedProtocol == epochsProtocol {
+		h.acceptEpochs(t)
+		return nil, nil, ""
 	}
 	deadline, _ := ctx.Deadline()
 	if err := t.SetDeadline(deadline); err != nil {

@@ -85,6 +85,10 @@ type Config struct {
 	Listener net.Listener
 	// Dial opens connections to replicas. If it is nil, the host uses TCP and the address in the directory.
 	Dial func(ctx context.Context, to *Member) (net.Conn, error)
+	// Address, if set, is called before each dial. A non-empty result overrides the replica's address.
+	Address func(replica protocols.NodeID) string
+	// Epochs, if set, lets the process catch up with reconfigurations that it has missed.
+	Epochs Epochs
 	// Storage holds a replica's write-ahead log. If it is nil, nothing is persisted.
 	Storage *Storage
 	// Confirm is the number of peers that must report their watermark for this replica's log before the replica
@@ -172,9 +176,10 @@ type Host struct {
 	checks    appChecks
 	known     auth.Known // signatures that are good
 
-	peers   atomic.Pointer[[]*peer] // replicas, self is nil; changed under mu
-	latest  atomic.Pointer[latest]  // changed under mu
-	phase   int                     // guarded by mu
+	peers   atomic.Pointer[[]*peer]   // replicas, self is nil; changed under mu
+	latest  atomic.Pointer[latest]    // changed under mu
+	granted atomic.Pointer[Directory] // Config.Directory with the clients of SetClients
+	phase   int                       // guarded by mu
 	mu      sync.RWMutex
 	clients map[protocols.NodeID]*peer // connected processes of clients, by first id
 	ranges  []*peer                    // the same
@@ -191,6 +196,7 @@ type Host struct {
 	conns   connSet
 
 	strangers strangers
+	exchanges atomic.Int32 // accepted exchanges of epochs
 
 	refusals sparse
 
@@ -217,6 +223,7 @@ func New(cfg Config) (*Host, error) {
 		return nil, fmt.Errorf("nettcp: %w", err)
 	}
 	h.credentials.Store(proof)
+	h.granted.Store(cfg.Directory)
 	if h.logger == nil {
 		h.logger = slog.Default()
 	}

@@ -4,6 +4,7 @@ package nettcp
 
 import (
 	"crypto/ed25519"
+	"errors"
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -25,7 +26,7 @@ func (h *Host) member(id protocols.NodeID) *Member {
 	if list := h.latest.Load(); list != nil && id.IsReplica() && int(id) < len(*list) && (*list)[id] != nil {
 		return (*list)[id]
 	}
-	return h.cfg.Directory.Member(id)
+	return h.granted.Load().Member(id)
 }
 
 // holder returns the process that has a key, or nil.
@@ -37,7 +38,7 @@ func (h *Host) holder(key ed25519.PublicKey) *Member {
 			}
 		}
 	}
-	if m := h.cfg.Directory.owner(key); m != nil && h.member(m.First) == m {
+	if m := h.granted.Load().owner(key); m != nil && h.member(m.First) == m {
 		return m
 	}
 	return nil
@@ -107,6 +108,43 @@ func (h *Host) admitPeers(peers []protocols.Peer) {
 	}
 }
 
+var errRevoked = errors.New("its identity was revoked")
+
+// SetClients replaces Directory.Clients on a replica's host. Processes whose keys are no longer listed are disconnected.
+func (h *Host) SetClients(clients []Member) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	old, next := h.granted.Load(), *h.cfg.Directory
+	if next.Clients = clients; slices.Equal(clients, old.Clients) {
+		return nil
+	}
+	if err := next.Check(); err != nil {
+		return err
+	}
+	h.granted.Store(&next)
+	for _, m := range slices.Concat(old.Clients, clients) {
+		if slices.Contains(old.Clients, m) && slices.Contains(clients, m) {
+			continue
+		}
+		for _, k := range h.rings {
+			auth.Forget(k, m.First)
+		}
+		if p := h.clients[m.First]; p != nil {
+			for _, k := range p.links {
+				if k != nil {
+					k.drop(errRevoked)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (h *Host) revoked(m *Member) bool {
+	current := h.member(m.First)
+	return m.First.IsClient() && (current == nil || current.TLS != m.TLS)
+}
+
 // lastLeft is how many of those that left a replica goes on dialling.
 const lastLeft = 4
 
@@ -166,6 +204,9 @@ const (
 
 // reach keeps connections to a replica open if this side has to.
 func (h *Host) reach(p *peer) {
+	if h.cfg.Epochs != nil && p.member.First.IsReplica() {
+		h.goRun(func() { h.offerEpochs(p) })
+	}
 	if !h.dials(p.member) {
 		return
 	}

@@ -66,6 +66,20 @@ func (s *Storage) Fresh() (name, content string, err error) {
 	return freshFile, string(data), err
 }
 
+// CopyTo copies the data of a stopped replica into an empty directory. The copy must never join the cluster.
+func (s *Storage) CopyTo(dir string) error {
+	lock, err := disk.Lock(filepath.Join(s.Dir, lockFile))
+	if errors.Is(err, disk.ErrLocked) {
+		return fmt.Errorf("%s is in use; stop the replica first", s.Dir)
+	} else if err == nil { // a read-only disk cannot be locked
+		defer lock.Close()
+	}
+	if err := os.CopyFS(dir, os.DirFS(s.Dir)); err != nil {
+		return fmt.Errorf("cannot copy %s: %w", s.Dir, err)
+	}
+	return nil
+}
+
 // opened is storage in use.
 type opened struct {
 	lock *os.File

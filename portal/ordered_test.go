@@ -4,23 +4,27 @@ package portal
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // A marketplace whose protocol makes no certificates can be used like any other, also by a portal that was away, and the portal
-// says that it can prove nothing.
+// says that it can prove nothing. After an upgrade, the running portals provide proofs.
 func TestWithoutCertificates(t *testing.T) {
 	testenv.Campaign(t)
 	long(t)
 	for _, protocol := range []string{"aliph", "xpaxos"} {
 		t.Run(protocol, func(t *testing.T) {
-			w := newWorld(t, nil, "protocol="+protocol)
+			w := newWorld(t, nil, "protocol="+protocol, "options.block=0")
 			here, there := w.portal(0), w.portal(1, portalReserve+"=yes")
 			supply := here.get("/v1/totals")["supply"]
 			buyer := w.wallet("alice")
@@ -48,6 +52,34 @@ func TestWithoutCertificates(t *testing.T) {
 			here.eventually("/", http.StatusOK, "The protocol of this marketplace, "+protocol+", makes no certificates")
 			here.eventually("/operator", http.StatusOK, "Enough validators sent matching replies.")
 			require.Equal(t, supply, here.get("/v1/totals")["supply"])
+
+			plan, _, err := w.Step(nil, nil, 1)
+			require.NoError(t, err)
+			plan.Version, plan.Settings = epoch.MaxVersion(), w.MissingCertificates()
+			w.approveAndChange(plan)
+			require.Nil(t, w.MissingCertificates())
+			for _, g := range []*gate{here, there} {
+				testenv.Eventually(t, "the portal proves a balance", func() bool {
+					status, _, _ := g.do(http.MethodGet, to+"?proof=1", nil)
+					return status == http.StatusOK
+				})
+				require.Equal(t, after, g.get(to)["balance"])
+			}
+			next := w.backUpAndRestore(func() { here.Kill(); there.Kill() }).portal(0)
+			require.Equal(t, after, next.get(to)["balance"])
+			require.Nil(t, next.get("/v1/status")["unproven"])
 		})
 	}
+}
+
+func (w *world) approveAndChange(plan *epoch.Plan) {
+	change := func() error { return w.Change(w.t.Context(), plan, slog.New(slog.DiscardHandler), nil) }
+	require.ErrorContains(w.t, change(), "approvals")
+	p, err := w.Waiting()
+	require.NoError(w.t, err)
+	for _, seed := range w.seeds {
+		p.Sign(node.Key(seed))
+	}
+	require.NoError(w.t, p.Write(w.Path(deploy.ProposalFile)))
+	require.NoError(w.t, change())
 }

@@ -6,14 +6,20 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
 	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -36,26 +42,11 @@ func TestRestoredMarketplace(t *testing.T) {
 	pay(here, http.StatusOK)
 	before := here.get(to)["balance"]
 
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	file := filepath.Join(t.TempDir(), "backup")
-	_, err := w.Backup(ctx, file, deploy.BackupOptions{})
-	require.NoError(t, err)
-	lost := pay(here, http.StatusOK)
-	here.Kill()
-	require.NoError(t, w.Down(ctx, false))
-
-	var seeds [][32]byte
-	for _, s := range w.seeds {
-		seeds = append(seeds, s)
-	}
-	dir := filepath.Join(t.TempDir(), "restored")
-	_, err = deploy.Restore(file, dir, node.Catalog(), deploy.RestoreOptions{
-		Anchor: w.Anchor(), Host: "127.0.0.1", Fsync: "always", Log: "info", Now: time.Now(), Seeds: seeds,
+	var lost []byte
+	next := w.backUpAndRestore(func() {
+		lost = pay(here, http.StatusOK)
+		here.Kill()
 	})
-	require.NoError(t, err)
-	next := *w
-	next.up(dir)
 	there := next.portal(0)
 	require.Equal(t, before, there.get(to)["balance"])
 	status, problem, err := there.do(http.MethodPost, "/v1/transactions", lost)
@@ -69,4 +60,93 @@ func TestRestoredMarketplace(t *testing.T) {
 	pay(there, http.StatusOK)
 	require.NotEqual(t, before, there.get(to)["balance"])
 	require.Equal(t, float64(alice.Chain), there.get("/v1/status")["chain"])
+}
+
+// backUpAndRestore takes a backup, calls between, deletes the cluster, and starts the restored one.
+func (w *world) backUpAndRestore(between func()) *world {
+	t := w.t
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
+	b, err := w.Backup(ctx, file, deploy.BackupOptions{})
+	require.NoError(t, err)
+	require.False(t, b.Tentative)
+	between()
+	require.NoError(t, w.Down(ctx, true))
+	require.NoError(t, os.MkdirAll(w.Dir, 0o755)) // for the cleanup
+	o := deploy.RestoreOptions{Anchor: w.Anchor(), Host: "127.0.0.1", Fsync: "always", Log: "info", Now: time.Now()}
+	for _, s := range w.seeds {
+		o.Seeds = append(o.Seeds, s)
+	}
+	_, err = deploy.Restore(file, dir, node.Catalog(), o)
+	require.NoError(t, err)
+	next := *w
+	next.up(dir)
+	return &next
+}
+
+// allBalances returns those of all accounts of the genesis, by name.
+func (w *world) allBalances(g *gate) map[string]int64 {
+	all := make(map[string]int64)
+	for _, a := range w.file.Accounts {
+		balance, err := strconv.ParseInt(g.get(fmt.Sprint("/v1/accounts/", a.Account))["balance"].(string), 10, 64)
+		require.NoError(w.t, err)
+		all[a.Name] = balance
+	}
+	return all
+}
+
+func TestBackupUnderLoadKeepsBalancesAndDescriptions(t *testing.T) {
+	testenv.Campaign(t)
+	long(t)
+	for protocol, validators := range map[string]int{"chain": 4, "aliph": 4, "rbft": 4, "xpaxos": 3} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			w := newWorldOf(t, validators, nil, "protocol="+protocol)
+			old := w.portal(0)
+			descriptions := make(map[string]any)
+			for seed := range byte(2) {
+				p := w.plug(old, seed)
+				p.start()
+				p.stop()
+				path := fmt.Sprint("/v1/things/", old.get(fmt.Sprintf("/v1/devices/%x", p.id))["tdHash"])
+				descriptions[path] = old.get(path)
+			}
+			want, broker := w.allBalances(old), old.get("/v1/status")["broker"].(map[string]any)["key"]
+
+			var paid atomic.Int64
+			var load sync.WaitGroup
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			load.Go(func() {
+				for bob := w.wallet("bob"); ctx.Err() == nil; paid.Add(1) {
+					op, err := bob.Tx(&market.Transfer{To: w.wallet("alice").Account, Amount: 1})
+					assert.NoError(t, err)
+					status, answer, err := old.do(http.MethodPost, "/v1/transactions", op)
+					if !assert.Equal(t, http.StatusOK, status, "%v %v", answer, err) {
+						return
+					}
+				}
+			})
+			testenv.Eventually(t, "the load has started", func() bool { return paid.Load() >= 20 })
+			acknowledged := paid.Load()
+			restored := w.backUpAndRestore(func() {
+				stop()
+				load.Wait()
+				old.Kill()
+			}).portal(0)
+
+			got := w.allBalances(restored)
+			included := want["bob"] - got["bob"]
+			require.GreaterOrEqual(t, included, acknowledged)
+			require.LessOrEqual(t, included, paid.Load())
+			want["bob"], want["alice"] = got["bob"], want["alice"]+included
+			require.Equal(t, want, got)
+			for path, description := range descriptions {
+				require.Equal(t, description, restored.get(path))
+			}
+			require.Equal(t, broker, restored.get("/v1/status")["broker"].(map[string]any)["key"])
+			require.NotEmpty(t, restored.get(fmt.Sprintf("/v1/accounts/%d?proof=1", w.wallet("bob").Account))["proof"])
+		})
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
@@ -20,6 +21,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/link"
 	"github.com/edgebft/edgebft/portal/internal/order"
+	"github.com/edgebft/edgebft/portal/internal/page"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -243,6 +245,10 @@ func (p *process) metrics(w http.ResponseWriter, _ *http.Request) {
 	gauge("validators", "Validators of the cluster.", float64(p.link.N()))
 	if p.broker != nil {
 		gauge("mqtt_clients", "Clients connected to the broker.", float64(p.broker.Clients()))
+	}
+	if list := p.certificates(); len(list) > 0 {
+		first := slices.MinFunc(list, func(a, b page.Certificate) int { return a.End.Compare(b.End) })
+		gauge("tls_expiry_timestamp_seconds", "When the first TLS certificate that this portal needs expires.", float64(first.End.Unix()))
 	}
 	if at := p.ledger.Certified(); !at.IsZero() {
 		gauge("certificate_age_seconds", "Time since the last certified block arrived.", time.Since(at).Seconds())

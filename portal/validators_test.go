@@ -248,7 +248,6 @@ func (w *world) restoredAfterChanges(t *testing.T, g *gate, device market.ID, he
 	require.NoError(t, err)
 	_, err = deploy.Restore(file, dir, node.Catalog(), deploy.RestoreOptions{Anchor: w.Anchor(), Host: "127.0.0.1", Fsync: "always", Log: "info", Now: time.Now()})
 	require.NoError(t, err)
-	require.NoError(t, os.CopyFS(filepath.Join(dir, deploy.PortalName(0), "things"), os.DirFS(filepath.Join(g.dir, "things"))))
 	next := *w
 	next.t = t
 	next.up(dir)

@@ -71,7 +71,12 @@ type world struct {
 
 func newWorld(t testing.TB, change func(*founding.File), set ...string) *world {
 	t.Helper()
-	f, parties, err := founders.Trial(4)
+	return newWorldOf(t, 4, change, set...)
+}
+
+func newWorldOf(t testing.TB, validators int, change func(*founding.File), set ...string) *world {
+	t.Helper()
+	f, parties, err := founders.Trial(validators)
 	require.NoError(t, err)
 	if change != nil {
 		change(f)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package systemd embeds the systemd unit that runs a replica.
+// Package systemd embeds the systemd units that run a replica and a portal.
 package systemd
 
 import _ "embed"
@@ -9,3 +9,8 @@ import _ "embed"
 //
 //go:embed edgebft.service
 var Unit []byte
+
+// PortalUnit is edgebft-portal.service.
+//
+//go:embed edgebft-portal.service
+var PortalUnit []byte

@@ -99,7 +99,7 @@ func (a *Assembly) operator(c *Crew) error {
 		Host: host, First: a.Operator(), Count: 1, Load: a.turns, Outstanding: 1,
 		New: func(id protocols.NodeID) protocols.Client {
 			o := epoch.Operate(a.newClient(id))
-			o.Plan, o.Approve = a.turns.plan, a.turns.approve
+			o.Plan, o.Approve, o.ChooseLeader = a.turns.plan, a.turns.approve, true
 			if c.Ordered != nil {
 				o.Ordered = func(op []byte) { c.Ordered(id, op) }
 			}

@@ -3,6 +3,7 @@
 package backup
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
@@ -44,7 +45,7 @@ const (
 // Head is everything but the state.
 type Head struct {
 	About
-	// Files are the public files of the cluster.
+	// Files are the public files of the cluster, and archives of its portals' files.
 	Files []File
 	// Certificate for the state, encoded.
 	Certificate []byte
@@ -61,7 +62,7 @@ type About struct {
 	Program string `json:"program"`
 }
 
-// File is a public file.
+// File is a named part of a Head.
 type File struct {
 	Name string
 	Data []byte
@@ -102,8 +103,12 @@ func writeParts(w io.Writer, h *Head, state io.Reader, size int64) error {
 	for _, link := range h.Links {
 		list = append(list, File{linkPart, link})
 	}
+	left := maxHead
 	for _, p := range list {
-		if err := writePart(w, p.Name, strings.NewReader(string(p.Data)), int64(len(p.Data))); err != nil {
+		if left -= len(p.Data); left < 0 {
+			return fmt.Errorf("with %s, the files beside the state exceed the limit of %d MiB", p.Name, maxHead>>20)
+		}
+		if err := writePart(w, p.Name, bytes.NewReader(p.Data), int64(len(p.Data))); err != nil {
 			return err
 		}
 	}

@@ -39,6 +39,10 @@ type Backup struct {
 	Bytes     int64 `json:"state_bytes"`
 	FileBytes int64 `json:"file_bytes"`
 	Signers   int   `json:"signers"`
+	// Tentative is true if the state may include requests that were executed but never committed.
+	Tentative bool `json:"tentative"`
+	// Portals is the number of portals whose device descriptions and broker key are included.
+	Portals int `json:"portals"`
 }
 
 // BackupOptions are the settings of a backup.
@@ -47,6 +51,10 @@ type BackupOptions struct {
 	Logger *slog.Logger
 	// Progress, if not nil, is told how many bytes of the state have come.
 	Progress func(bytes int64)
+	// Offline, if set, is the directory of a stopped replica. The state is read from its log, and only it signs.
+	Offline string
+	// Prepare, if set, is called once the state has been copied, before the portals' files are read.
+	Prepare func()
 }
 
 // While a backup brings no news, it looks every backupLook whether enough replicas are connected, and ends after backupPatience.
@@ -58,17 +66,8 @@ const (
 // Backup copies the state of the running cluster to a file, which must not exist. The replicas go on; one of them, not the primary if
 // that can be avoided, writes its state to its disk and sends it.
 func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Backup, error) {
-	if !c.Resolved().Certifies() {
-		return nil, exit.Errorf(exit.Usage, "replicas of %s do not sign their state, so a backup could not be verified; docs/concepts/protocols.md lists the protocols that can be backed up", c.Resolved().Protocol)
-	}
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return nil, exit.Errorf(exit.Usage, "%s is a directory; name the backup file: edgebft cluster backup DIR FILE", path)
-	}
-	if err := checkWritable(filepath.Dir(path)); err != nil {
+	if err := c.CheckBackup(path); err != nil {
 		return nil, err
-	}
-	if _, err := os.Lstat(path); err == nil {
-		return nil, exit.Errorf(exit.Usage, "%s already exists; give each backup a unique name, for example with the date", path)
 	}
 	v, err := c.newVerifier()
 	if err != nil {
@@ -85,11 +84,21 @@ func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Ba
 		}
 		h.Files = append(h.Files, backup.File{Name: name, Data: data})
 	}
-	x, err := c.copyState(ctx, v, filepath.Dir(path), o)
+	copyState := c.copyState
+	if o.Offline != "" {
+		copyState = c.replayState
+	}
+	x, err := copyState(ctx, v, filepath.Dir(path), o)
 	if err != nil {
 		return nil, err
 	}
 	defer x.state.Release()
+	if o.Prepare != nil {
+		o.Prepare()
+	}
+	if err := c.packPortals(&h); err != nil {
+		return nil, err
+	}
 	if h.Certificate, err = x.cert.MarshalMsg(nil); err != nil {
 		return nil, err
 	}
@@ -117,6 +126,7 @@ func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Ba
 	}
 	return &Backup{
 		File: path, Cluster: c.ID, Anchor: c.Anchor(), Height: x.cert.Applied, Epoch: uint64(len(x.links)), Taken: h.Taken, Bytes: x.state.Size(), FileBytes: info.Size(), Signers: len(x.cert.Signers),
+		Tentative: x.cert.Root.IsZero(), Portals: portalsIn(&h),
 	}, nil
 }
 
@@ -151,6 +161,9 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 	}
 	if !ok {
 		return nil, exit.Errorf(exit.Usage, "%s grants no client id for backups: the cluster was created by an earlier release", c.Path(node.ClusterFile))
+	}
+	if err := c.CheckIdentity(int64(first)); err != nil {
+		return nil, err
 	}
 	n, err := node.LoadNode(filepath.Join(c.Path(name), node.NodeFile))
 	if err != nil {
@@ -227,12 +240,12 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 			need := f + 1
 			switch up := host.Connected(); {
 			case up < need:
-				return nil, exit.Errorf(exit.Infrastructure, "%d replicas are reachable, but %d must sign the state; see edgebft cluster status", up, need)
+				return nil, exit.Errorf(exit.Infrastructure, "%d replicas are reachable, but %d must sign the state; see edgebft cluster status, or read a stopped replica with --offline", up, need)
 			case time.Since(last) < backupPatience:
 			case bad != nil:
 				return nil, exit.Errorf(exit.Infrastructure, "no replica returned a state with the certified digest: %w", bad)
 			default:
-				return nil, exit.Errorf(exit.Infrastructure, "%d replicas are connected but returned no certified state within %v; %d replicas on a release that supports backups are needed", up, backupPatience, need)
+				return nil, exit.Errorf(exit.Infrastructure, "%d replicas are connected but returned no certified state within %v; %d replicas on a release that supports backups must have the same state; otherwise use --offline", up, backupPatience, need)
 			}
 		}
 	}

@@ -7,10 +7,28 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/protocols"
 )
+
+// CheckBackup returns the errors of Backup that need no contact with a replica.
+func (c *Cluster) CheckBackup(path string) error {
+	if !c.Resolved().Certifies() {
+		return exit.Errorf(exit.Usage, "replicas of %s do not sign their state, so a backup could not be verified; docs/concepts/protocols.md lists the protocols that can be backed up", c.Resolved().Protocol)
+	}
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return exit.Errorf(exit.Usage, "%s is a directory; name the backup file: edgebft cluster backup DIR FILE", path)
+	}
+	if err := checkWritable(filepath.Dir(path)); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(path); err == nil {
+		return exit.Errorf(exit.Usage, "%s already exists; give each backup a unique name, for example with the date", path)
+	}
+	return nil
+}
 
 // checkWritable returns an error unless a file can be written in dir.
 func checkWritable(dir string) error {

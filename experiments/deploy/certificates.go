@@ -146,17 +146,13 @@ func (c *Cluster) Certificates(ctx context.Context, now time.Time, good Lifetime
 	for i, r := range c.Members {
 		s.add(MemberName(i), protocols.NodeID(i), r.TLS)
 	}
-	for i, g := range c.Clients {
-		s.add(ClientsName(i), protocols.NodeID(g.First), g.TLS)
-	}
-	for i, g := range c.Portals {
-		s.add(PortalName(i), protocols.NodeID(g.First), g.TLS)
+	for _, x := range c.Identities() {
+		if !x.Revoked {
+			s.add(x.Name, protocols.NodeID(x.First), x.TLS)
+		}
 	}
 	for i, g := range c.Operators {
 		s.add(OperatorName(i), protocols.NodeID(g.First), g.TLS)
-	}
-	for i, g := range c.Backups {
-		s.add(BackupName(i), protocols.NodeID(g.First), g.TLS)
 	}
 	for i := range s.Nodes {
 		if err := s.look(&s.Nodes[i], list); err != nil {

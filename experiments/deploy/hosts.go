@@ -45,7 +45,10 @@ func (d *drive) openHosts(ctx context.Context) error {
 			break
 		}
 		dir := d.c.Path(ClientsName(i))
-		var err error
+		err := d.c.CheckIdentity(g.First)
+		if err != nil {
+			return err
+		}
 		if h.node, err = node.LoadNode(filepath.Join(dir, node.NodeFile)); err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}

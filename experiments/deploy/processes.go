@@ -408,18 +408,15 @@ func (c *Cluster) await(ctx context.Context, running []process) error {
 
 // purge removes the files that Init and the processes made, and the directory if it is empty then.
 func (c *Cluster) purge() error {
-	names := []string{node.JoinedFile, node.EpochsFile, AdministratorFile, ProposalFile, intentFile, OperatorName(0), node.ScenarioFile, node.NetworkFile, node.TopologyFile, node.TraceFile, node.CAFile, node.CAKeyFile, node.GossipFile, ClientsName(0)}
+	names := []string{node.JoinedFile, node.EpochsFile, node.AddressesFile, targetsFile, backupMetricsFile, AdministratorFile, ProposalFile, intentFile, OperatorName(0), node.ScenarioFile, node.NetworkFile, node.TopologyFile, node.TraceFile, node.CAFile, node.CAKeyFile, node.GossipFile, ClientsName(0)}
 	if c.GenesisFile == founding.Name { // another one is not from here
 		names = append(names, founding.Name)
 	}
-	for i := range c.Portals {
-		names = append(names, PortalName(i))
+	for _, x := range append(c.Identities(), c.NextIdentities()...) {
+		names = append(names, x.Name)
 	}
 	for i := range c.Replicas { // those that have left, too
 		names = append(names, ReplicaName(i))
-	}
-	for i := range c.Backups {
-		names = append(names, BackupName(i))
 	}
 	if !c.Restored.Empty() {
 		names = append(names, c.Restored.File)

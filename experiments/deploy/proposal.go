@@ -172,7 +172,7 @@ func (p *Proposal) Upgrades() bool {
 	before, _ := p.Present.Setting(epoch.AppSetting(node.RulesSetting))
 	after, _ := p.Next.Setting(epoch.AppSetting(node.RulesSetting))
 	same := slices.EqualFunc(p.Present.Members, p.Next.Members, func(a, b epoch.Member) bool { return a.ID == b.ID && a.Verify == b.Verify })
-	return same && (p.Next.Version > p.Present.Version || after > before || len(p.Next.Settings) > len(p.Present.Settings))
+	return same && (p.Next.Version > p.Present.Version || after > before || slices.Contains(p.Next.Settings, portalBlocks[0]) != slices.Contains(p.Present.Settings, portalBlocks[0]))
 }
 
 // Changes says in words all that the next record has otherwise than the present one.
@@ -211,8 +211,13 @@ func (p *Proposal) Changes() (lines []string) {
 		say("the cluster version changes to %d (was %d)", next.Version, old.Version)
 	}
 	for _, s := range next.Settings {
+		identity, ofIdentity := node.IdentityOf(s)
 		switch id, name, ofMember := s.OfMember(); {
 		case slices.Contains(old.Settings, s):
+		case ofIdentity && identity.Revoked:
+			say("the identity %q is revoked", identity.Name)
+		case ofIdentity:
+			say("the identity %q is granted to the TLS key %s", identity.Name, identity.TLS)
 		case ofMember && name == node.AccountSetting:
 			say("account %d gets the fees of replica %d", s.Value, id)
 		case s.Name == epoch.AppSetting(node.RulesSetting):

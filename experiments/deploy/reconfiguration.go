@@ -134,6 +134,9 @@ func (c *Cluster) Turns() int {
 // Member returns what the others have to know of a replica.
 func (c *Cluster) Member(id int) epoch.Member {
 	r := c.Replicas[id]
+	if m := c.Record().Member(protocols.NodeID(id)); m != nil && m.Address != "" { // a move does not change the record
+		r.Address = m.Address
+	}
 	return epoch.Member{ID: protocols.NodeID(id), Address: r.Address, TLS: protocols.Digest(r.TLS), Verify: protocols.Digest(r.Verify), Agree: protocols.Digest(r.Agree)}
 }
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,13 +38,18 @@ type Restored struct {
 
 // Verify checks a backup by the certificate in it. anchor says which cluster it must be of; "" believes the keys in the file.
 func Verify(path, anchor string, catalog *scenario.Catalog) (*Backup, error) {
-	b, _, err := reviveBackup(path, anchor, catalog, io.Discard, nil)
+	return RestoreOptions{Anchor: anchor}.Verify(path, catalog)
+}
+
+// Verify checks a backup as Restore would, and writes nothing.
+func (o RestoreOptions) Verify(path string, catalog *scenario.Catalog) (*Backup, error) {
+	b, _, err := reviveBackup(path, &o, catalog, io.Discard, nil)
 	return b, err
 }
 
 // reviveBackup checks a backup, and copies its state to w. then, if not nil, gets its cluster, whose files are gone afterwards, and the
 // members who signed.
-func reviveBackup(path, anchor string, catalog *scenario.Catalog, w io.Writer, then func(*Cluster, *epoch.Record, *smr.Executor) error) (b *Backup, cert *smr.Certificate, err error) {
+func reviveBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.Writer, then func(*Cluster, *epoch.Record, *smr.Executor) error) (b *Backup, cert *smr.Certificate, err error) {
 	dir, err := os.MkdirTemp("", "edgebft-backup-")
 	if err != nil {
 		return nil, nil, err
@@ -60,8 +66,8 @@ func reviveBackup(path, anchor string, catalog *scenario.Catalog, w io.Writer, t
 	wrong := func(err error) (*Backup, *smr.Certificate, error) {
 		return nil, nil, exit.Wrap(exit.Usage, fmt.Errorf("%s: %w", path, err))
 	}
-	if got := c.Anchor(); anchor != "" && got != anchor {
-		return wrong(fmt.Errorf("the backup is from another cluster: its anchor is %s, not %s", got, anchor))
+	if got := c.Anchor(); o.Anchor != "" && got != o.Anchor {
+		return wrong(fmt.Errorf("the backup is from another cluster: its anchor is %s, not %s", got, o.Anchor))
 	}
 	links, err := linksOf(r.Links)
 	if err != nil {
@@ -75,6 +81,7 @@ func reviveBackup(path, anchor string, catalog *scenario.Catalog, w io.Writer, t
 	if err != nil {
 		return wrong(err)
 	}
+	v.trustSigner = o.TrustReplica
 	x, err := v.revive(links, &signed, &stream{Reader: io.TeeReader(r, w), size: r.Size})
 	if err != nil {
 		return wrong(err)
@@ -88,6 +95,7 @@ func reviveBackup(path, anchor string, catalog *scenario.Catalog, w io.Writer, t
 	}
 	b = &Backup{
 		File: path, Cluster: c.ID, Anchor: c.Anchor(), Height: signed.Applied, Epoch: uint64(len(links)), Taken: r.Taken, Bytes: r.Size, FileBytes: info.Size(), Signers: len(signed.Signers),
+		Tentative: signed.Root.IsZero(), Portals: portalsIn(&r.Head),
 	}
 	if then != nil {
 		last := c.Founding()
@@ -103,6 +111,8 @@ func reviveBackup(path, anchor string, catalog *scenario.Catalog, w io.Writer, t
 type RestoreOptions struct {
 	// Anchor of the old cluster, "" to believe the keys in the backup.
 	Anchor string
+	// TrustReplica accepts an offline backup, which only one replica has signed.
+	TrustReplica bool
 	// The fields of InitOptions with these names.
 	Host  string
 	Port  int
@@ -119,6 +129,13 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 	if err := unused(dir); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
+	if _, missing := os.Lstat(dir); errors.Is(missing, fs.ErrNotExist) {
+		defer func() {
+			if err != nil {
+				err = errors.Join(err, os.RemoveAll(dir))
+			}
+		}()
+	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
@@ -127,7 +144,7 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 	if err != nil {
 		return nil, err
 	}
-	b, _, err = reviveBackup(path, o.Anchor, catalog, f, func(c *Cluster, last *epoch.Record, x *smr.Executor) error {
+	b, _, err = reviveBackup(path, &o, catalog, f, func(c *Cluster, last *epoch.Record, x *smr.Executor) error {
 		if err := f.Sync(); err != nil {
 			return err
 		}
@@ -169,7 +186,7 @@ func (c *Cluster) succeed(dir string, catalog *scenario.Catalog, last *epoch.Rec
 	if err != nil {
 		return err
 	}
-	return next.liveOn(x)
+	return errors.Join(next.liveOn(x), c.unpackPortals(next), next.WriteTargets())
 }
 
 // nextChains returns the chain ids of all restorations, and one more that none had.
@@ -199,6 +216,9 @@ func (c *Cluster) liveOn(x *smr.Executor) error {
 	}
 	for i, g := range c.Portals {
 		list = append(list, process{PortalName(i), g})
+	}
+	for i, g := range c.Operators {
+		list = append(list, process{OperatorName(i), g})
 	}
 	last := make([]uint32, len(list))
 	x.EachExecuted(func(k protocols.RequestKey) {

@@ -108,13 +108,19 @@ func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
 		return nil
 	}
 	r.Accounts, r.Rules = make([]int64, old.Founders()), int64(committee.Rules)
-	others := slices.DeleteFunc(slices.Clone(committee.Seats), func(s market.Seat) bool { return int(s.Replica) < len(r.Accounts) })
+	others := slices.DeleteFunc(slices.Clone(committee.Seats), func(s market.Seat) bool { return int(s.Replica) < len(r.Accounts) || s.Account == 0 })
+	for i := range r.Accounts { // a successor that has a founder's account keeps that place
+		id := protocols.NodeID(i)
+		account := x.Account(last, id)
+		if last.Member(id) != nil {
+			r.Accounts[i] = int64(account)
+		} else if k := slices.IndexFunc(others, func(s market.Seat) bool { return s.Account == account }); k >= 0 {
+			r.Accounts[i], others = int64(account), slices.Delete(others, k, k+1)
+		}
+	}
 	for i := range r.Accounts {
 		m := last.Member(protocols.NodeID(i))
-		switch {
-		case m != nil:
-			r.Accounts[i] = int64(x.Account(last, m.ID))
-		case len(others) > 0:
+		if m == nil && r.Accounts[i] == 0 && len(others) > 0 {
 			r.Accounts[i], others = int64(others[0].Account), others[1:]
 		}
 		if f := old.Genesis(); f != nil && (m == nil || m.Verify != protocols.Digest(f.Validators[i].Verify)) {

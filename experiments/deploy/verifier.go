@@ -3,14 +3,12 @@
 package deploy
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -20,6 +18,8 @@ type verifier struct {
 	c      *Cluster
 	system *node.System
 	auth   protocols.Auth
+	// trustSigner accepts a state that only one member has signed.
+	trustSigner bool
 }
 
 func (c *Cluster) newVerifier() (*verifier, error) {
@@ -27,17 +27,8 @@ func (c *Cluster) newVerifier() (*verifier, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Only the public keys of others count; its own are drawn.
-	var seed [32]byte
-	if _, err := rand.Read(seed[:]); err != nil {
-		return nil, err
-	}
-	d := x.Directory
-	keys, err := auth.Algorithms{MAC: d.MAC, Signatures: d.Signatures}.Process(d.Cluster, seed, d)
-	if err != nil {
-		return nil, err
-	}
-	return &verifier{c, x, auth.New(keys(protocols.FirstClient), "", nil)}, nil
+	a, err := x.Verifier()
+	return &verifier{c: c, system: x, auth: a}, err
 }
 
 // revive checks the certificate, whose signers are the members to whom links lead, and that the state is the certified one.
@@ -46,7 +37,13 @@ func (v *verifier) revive(links []epoch.Link, cert *smr.Certificate, state proto
 	if err != nil {
 		return nil, err
 	}
-	if err := smr.VerifyCertificate(cert, v.auth, members.Certified(v.auth), len(members.Members), int(members.F)); err != nil {
+	f := int(members.F)
+	if v.trustSigner {
+		f = 0
+	} else if len(cert.Signers) == 1 && f > 0 {
+		return nil, fmt.Errorf("the state is signed by one replica, as in an offline backup, and at least f+1 = %d are needed; add --trust-replica if that replica was not compromised", f+1)
+	}
+	if err := smr.VerifyCertificate(cert, v.auth, members.Certified(v.auth), len(members.Members), f); err != nil {
 		return nil, err
 	}
 	if cert.State == (protocols.Digest{}) {

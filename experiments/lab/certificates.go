@@ -11,6 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/remote"
 )
 
 // CertOptions are the flags of edgebft cluster cert.
@@ -21,6 +22,8 @@ type CertOptions struct {
 	All, Check bool
 	// Retire removes the old authorities instead of adding one.
 	Retire bool
+	// SSH, if it names a user, machines or a configuration, has the changed files deployed. With SSH.Look, nothing changes.
+	SSH remote.Options
 }
 
 func openCertificates(ctx context.Context, w IO, dir string) (*deploy.Certificates, error) {
@@ -37,11 +40,18 @@ func CertRenew(ctx context.Context, w IO, o CertOptions) error {
 	if err != nil {
 		return err
 	}
+	if o.SSH.Look {
+		count := s.Due()
+		if o.All {
+			count = len(s.Nodes)
+		}
+		return w.dryRun("renew %d certificates", count)
+	}
 	if !o.Check {
 		if err := s.Renew(o.All); err != nil {
 			return err
 		}
-		if err := s.Tell(ctx); err != nil {
+		if s, err = w.distribute(ctx, s, &o); err != nil {
 			return err
 		}
 	}
@@ -59,6 +69,12 @@ func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 	s, err := openCertificates(ctx, w, o.Dir)
 	if err != nil {
 		return err
+	}
+	switch {
+	case o.SSH.Look && o.Retire:
+		return w.dryRun("stop trusting %d old CAs", len(s.Authorities)-1)
+	case o.SSH.Look:
+		return w.dryRun("trust a new CA, and replace %s by its private key", node.CAKeyFile)
 	}
 	said := ""
 	if o.Retire {
@@ -78,13 +94,24 @@ func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 		}
 		said += "; next: edgebft cluster cert renew, then edgebft cluster cert authority --retire"
 	}
-	if err := s.Tell(ctx); err != nil {
+	if s, err = w.distribute(ctx, s, &o); err != nil {
 		return err
 	}
 	if !w.JSON {
 		fmt.Fprintln(w.Out, said)
 	}
 	return printCertificates(w, s)
+}
+
+// distribute brings changed certificates to the processes, and returns their state afterwards.
+func (w IO) distribute(ctx context.Context, s *deploy.Certificates, o *CertOptions) (*deploy.Certificates, error) {
+	if err := s.Tell(ctx); err != nil || !usesSSH(&o.SSH) {
+		return s, err
+	}
+	if err := w.deployStep(ctx, o.Dir, o.SSH); err != nil {
+		return nil, fmt.Errorf("the certificates have changed in %s, but edgebft cluster deploy must still copy them: %w", o.Dir, err)
+	}
+	return openCertificates(ctx, w, o.Dir)
 }
 
 func printCertificates(w IO, s *deploy.Certificates) error {

@@ -108,6 +108,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	if err := deploy.Init(o.Dir, deploy.InitOptions{Scenario: s, Host: "127.0.0.1", Port: o.Port, Hosts: o.Hosts, Metrics: true, Fsync: o.Fsync, Log: o.Log, Now: time.Now()}); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
+	w.updateTargets(o.Dir)
 	if w.JSON {
 		return w.json(struct {
 			Cluster string `json:"cluster"`
@@ -304,7 +305,7 @@ func ClusterDown(ctx context.Context, w IO, o ClusterOptions) error {
 func checkStoppable(ctx context.Context, c *deploy.Cluster, purge bool) error {
 	const loss = "ca.key and administrator.key, without which the cluster cannot renew certificates or change members"
 	if purge && slices.ContainsFunc(c.Present(), c.Elsewhere) {
-		return exit.Errorf(exit.Usage, "%s has replicas on other machines, and --purge would delete its %s; nothing was changed. Add --force if they were never installed or have been removed", c.Dir, loss)
+		return exit.Errorf(exit.Usage, "%s has replicas on other machines, and --purge would delete its %s; nothing was changed. Remove them with edgebft cluster uninstall if they were installed, and then add --force", c.Dir, loss)
 	}
 	list, _ := c.Status(ctx) // a directory with invalid node files must remain stoppable
 	for _, st := range list {

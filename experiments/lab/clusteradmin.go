@@ -61,6 +61,12 @@ func AdminList(w IO, dir string) error {
 
 // AdminSet has the members agree on who the administrators are, and how many of them have to approve a change; 0 is a majority.
 func AdminSet(ctx context.Context, w IO, dir string, keys []node.Key, approvals int) error {
+	return AdminChange(ctx, w, MemberOptions{Dir: dir}, keys, approvals)
+}
+
+// AdminChange is AdminSet with the options Dir and DryRun.
+func AdminChange(ctx context.Context, w IO, o MemberOptions, keys []node.Key, approvals int) error {
+	dir := o.Dir
 	c, _, unlock, err := toChange(ctx, w, dir)
 	if err != nil {
 		return err
@@ -84,6 +90,9 @@ func AdminSet(ctx context.Context, w IO, dir string, keys []node.Key, approvals 
 	}
 	if plan.Need < 1 || plan.Need > len(keys) {
 		return exit.Errorf(exit.Usage, "--approvals %d with %d administrators; the valid range is 1 to %d", approvals, len(keys), len(keys))
+	}
+	if o.DryRun {
+		return w.dryRun("replace %d administrators by %d, of which %d must approve a change", len(r.Administrators), len(keys), plan.Need)
 	}
 	if !slices.Equal(plan.Administrators, r.Administrators) || plan.Need != int(r.Need) {
 		if err := w.change(ctx, c, plan); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/remote"
 	"github.com/edgebft/edgebft/internal/founders"
 )
 
@@ -25,17 +26,32 @@ type BackupOptions struct {
 	// Cluster is the directory of the cluster that a backup must be of, and Anchor says the same without one; both are "" to believe the
 	// keys in the backup.
 	Cluster, Anchor string
+	// Offline is the directory of a stopped replica to read the state from. TrustReplica accepts such a backup.
+	Offline      string
+	TrustReplica bool
+	// SSHConfig is a file for ssh -F, to fetch the files of deployed portals.
+	SSHConfig string
 }
 
 // ClusterBackup copies the state of a running cluster to a file.
 func ClusterBackup(ctx context.Context, w IO, o BackupOptions) error {
-	c, _, err := openToRead(ctx, w, o.Dir)
+	c, _, err := openCluster(w, o.Dir)
+	if err == nil {
+		err = c.CheckBackup(o.File) // before any replica is contacted
+	}
+	if err == nil && o.Offline == "" {
+		c, _, err = openToRead(ctx, w, o.Dir)
+	}
 	if err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	opt := deploy.BackupOptions{Logger: warnings(w.Err)}
+	opt := deploy.BackupOptions{Logger: warnings(w.Err), Offline: o.Offline, Prepare: func() {
+		if err := remote.FetchPortalFiles(ctx, c.Cluster, w.ssh(remote.Options{SSHConfig: o.SSHConfig})); err != nil {
+			fmt.Fprintf(w.Err, "warning: the backup has only the portal files that are already in %s: %v\n", o.Dir, err)
+		}
+	}}
 	if w.Terminal && !w.Quiet {
 		opt.Progress = func(bytes int64) { fmt.Fprintf(w.Err, "\rbackup  %d MB ", bytes/1e6) }
 		defer fmt.Fprint(w.Err, "\r\033[K")
@@ -47,6 +63,9 @@ func ClusterBackup(ctx context.Context, w IO, o BackupOptions) error {
 	if err != nil {
 		return err
 	}
+	if err := c.WriteBackupMetrics(b); err != nil {
+		fmt.Fprintln(w.Err, "warning: cannot record the time of the backup:", err)
+	}
 	return printBackup(w, b, "certificate verified with the keys of "+o.Dir)
 }
 
@@ -56,7 +75,7 @@ func BackupVerify(w IO, o BackupOptions) error {
 	if err != nil {
 		return err
 	}
-	b, err := deploy.Verify(o.File, anchor, w.catalog())
+	b, err := deploy.RestoreOptions{Anchor: anchor, TrustReplica: o.TrustReplica}.Verify(o.File, w.catalog())
 	if err != nil {
 		return err
 	}
@@ -87,6 +106,12 @@ func printBackup(w IO, b *deploy.Backup, whose string) error {
 	}
 	fmt.Fprintf(w.Out, "%s: the state after request %d of cluster %d, in epoch %d, taken %s\n", b.File, b.Height, b.Cluster, b.Epoch, b.Taken.Format(time.RFC3339))
 	fmt.Fprintf(w.Out, "%s, with a state of %s; signed by %d replicas: %s\n", size(b.FileBytes), size(b.Bytes), b.Signers, whose)
+	if b.Tentative {
+		fmt.Fprintln(w.Out, "the cluster has not confirmed this state: it may include requests that were never answered")
+	}
+	if b.Portals > 0 {
+		fmt.Fprintf(w.Out, "includes the device descriptions and private broker keys of %d portals; keep the file private\n", b.Portals)
+	}
 	fmt.Fprintf(w.Out, "anchor %s\n", b.Anchor)
 	return nil
 }
@@ -124,7 +149,7 @@ func ClusterRestore(w IO, o RestoreOptions) error {
 		}
 	}
 	b, err := deploy.Restore(o.File, o.Dir, w.catalog(), deploy.RestoreOptions{
-		Anchor: anchor, Host: "127.0.0.1", Port: o.Port, Hosts: o.Hosts, Fsync: o.Fsync, Log: o.Log, Now: time.Now(), Seeds: seeds,
+		Anchor: anchor, TrustReplica: o.TrustReplica, Host: "127.0.0.1", Port: o.Port, Hosts: o.Hosts, Fsync: o.Fsync, Log: o.Log, Now: time.Now(), Seeds: seeds,
 	})
 	if err != nil {
 		return err

@@ -3,15 +3,18 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/remote"
 	"github.com/edgebft/edgebft/experiments/sweep"
@@ -31,7 +34,7 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	list, err := remote.Deploy(ctx, c.Cluster, w.ssh(o.Options))
+	list, err := w.deploy(ctx, c, o.Options)
 	if err != nil && ctx.Err() != nil {
 		err = exit.Errorf(exit.Interrupted, "interrupted; run the same command again to resume")
 	}
@@ -60,7 +63,88 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 		case m.Started:
 			did = fmt.Sprintf("started, %d files updated", len(m.Changed))
 		}
-		rows = append(rows, []string{strconv.Itoa(m.Replica), m.Destination, m.Found.Processor, strconv.FormatInt(m.Found.Free>>10, 10), m.Found.Ahead.Round(time.Second).String(), strings.TrimSpace(did)})
+		rows = append(rows, []string{cmp.Or(m.Portal, strconv.Itoa(m.Replica)), m.Destination, m.Found.Processor, strconv.FormatInt(m.Found.Free>>10, 10), m.Found.Ahead.Round(time.Second).String(), strings.TrimSpace(did)})
 	}
 	return sweep.WriteTable(w.Out, []string{"replica", "machine", "architecture", "free MB", "clock offset", "state"}, rows)
+}
+
+// deploy checks all machines, and then updates the replicas and the portals.
+func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]remote.Machine, error) {
+	o = w.ssh(o)
+	look := o
+	look.Look = true
+	portals, err := remote.DeployPortals(ctx, c.Cluster, look)
+	if err != nil {
+		return nil, err
+	}
+	replicas, err := remote.Deploy(ctx, c.Cluster, o)
+	if err == nil && !o.Look {
+		portals, err = remote.DeployPortals(ctx, c.Cluster, o)
+	}
+	return append(replicas, portals...), err
+}
+
+// usesSSH reports whether the operator has said how to reach the machines.
+func usesSSH(o *remote.Options) bool { return o.User != "" || o.SSHConfig != "" || len(o.Machines) > 0 }
+
+// deployTimeout is how long a replica may take to catch up when another command deploys.
+const deployTimeout = 5 * time.Minute
+
+// deployStep deploys the directory as part of another command, if that was given SSH options.
+func (w IO) deployStep(ctx context.Context, dir string, o remote.Options) error {
+	if !usesSSH(&o) {
+		return nil
+	}
+	c, _, err := openCluster(w, dir)
+	if err == nil && slices.ContainsFunc(c.Present(), c.Elsewhere) {
+		o.Wait = cmp.Or(o.Wait, deployTimeout)
+		_, err = w.deploy(ctx, c, o)
+	}
+	return err
+}
+
+// shareMembership copies the current membership to the machines after a change. They need it only after a disk loss, so
+// an error is a warning.
+func (w IO) shareMembership(ctx context.Context, c *deploy.Cluster, o remote.Options) {
+	if usesSSH(&o) && slices.ContainsFunc(c.Present(), c.Elsewhere) {
+		if err := remote.ShareMembership(ctx, c.Cluster, w.ssh(o)); err != nil {
+			fmt.Fprintf(w.Err, "warning: the change is complete, but some machines lack its files; run edgebft cluster deploy %s later: %v\n", c.Dir, err)
+		}
+	}
+}
+
+// dryRun prints what a command would do.
+func (w IO) dryRun(format string, args ...any) error {
+	plan := fmt.Sprintf(format, args...)
+	if w.JSON {
+		return w.json(struct {
+			Would string `json:"would"`
+		}{plan})
+	}
+	_, err := fmt.Fprintf(w.Out, "this would %s; nothing was changed\n", plan)
+	return err
+}
+
+// ClusterUninstall removes the services, keys and data from some hosts, or from all hosts of a cluster.
+func ClusterUninstall(ctx context.Context, w IO, o MemberOptions) error {
+	c, _, err := openCurrent(ctx, w, o.Dir)
+	if err != nil {
+		return err
+	}
+	o.SSH.Look = o.DryRun
+	list, err := remote.Uninstall(ctx, c.Cluster, o.Hosts, o.Force, w.ssh(o.SSH))
+	if err != nil {
+		return err
+	}
+	if w.JSON {
+		return w.json(list)
+	}
+	verb := "deleted"
+	if o.DryRun {
+		verb = "would delete"
+	}
+	for _, m := range list {
+		fmt.Fprintf(w.Out, "%s: %s %s\n", m.Destination, verb, cmp.Or(strings.Join(m.Had, " and "), "no keys or data, because there are none"))
+	}
+	return nil
 }

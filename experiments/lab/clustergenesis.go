@@ -20,7 +20,12 @@ import (
 // foundedInit makes the files of a cluster for a marketplace that people founded.
 func foundedInit(w IO, o ClusterOptions) error {
 	if o.File != "" {
-		return exit.Errorf(exit.Usage, "a marketplace with its own genesis has no generated load and takes no scenario; omit %s, and configure the replicas with --protocol and --set", o.File)
+		set, err := protocolOf(w.catalog(), o.File)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(w.Err, "using only the protocol and its options from %s; the genesis defines the validators and the ledger\n", o.File)
+		o.Set = append(set, o.Set...)
 	}
 	f, err := founding.Read(o.Genesis)
 	if err != nil {
@@ -42,6 +47,7 @@ func foundedInit(w IO, o ClusterOptions) error {
 	}); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
+	w.updateTargets(o.Dir)
 	missing := missingSeeds(o.Dir, s.N)
 	hash := fmt.Sprintf("%x", f.Hash())
 	if w.JSON {
@@ -58,6 +64,27 @@ func foundedInit(w IO, o ClusterOptions) error {
 	}
 	printMissing(w, missing)
 	return nil
+}
+
+// protocolOf returns the protocol of a scenario file and its options, including derived timeouts, as overrides.
+func protocolOf(catalog *scenario.Catalog, file string) ([]string, error) {
+	s, err := loadScenario(catalog, file, nil)
+	if err != nil {
+		return nil, err
+	}
+	if len(s.Compose) > 0 {
+		return nil, exit.Errorf(exit.Usage, "with --genesis, pass the composition of %s with --set compose=...", file)
+	}
+	set := []string{"protocol=" + s.Protocol}
+	for name, value := range s.Options.Set {
+		set = append(set, "options."+name+"="+value)
+	}
+	for key, value := range s.Derived() {
+		if strings.HasPrefix(key, "options.") {
+			set = append(set, key+"="+value)
+		}
+	}
+	return set, nil
 }
 
 // missingSeeds lists the files into which validators have to put their keys.

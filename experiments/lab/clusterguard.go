@@ -5,13 +5,14 @@ package lab
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
-	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
@@ -20,6 +21,7 @@ type toleranceGuard struct {
 	c       *deploy.Cluster
 	o       *MemberOptions
 	running []int // members
+	stopped []int // replicas that do not answer
 	before  health
 	blind   bool // no member answers, so all are assumed to run
 }
@@ -29,14 +31,19 @@ func newToleranceGuard(ctx context.Context, c *deploy.Cluster, o *MemberOptions)
 	if err != nil {
 		return nil, err
 	}
+	if err := checkOwnProcesses(ctx, c, list); err != nil && !o.Force {
+		return nil, err
+	}
 	g := &toleranceGuard{c: c, o: o}
 	for _, st := range list {
 		if st.State == "up" && !st.Said.Learns && slices.Contains(c.Present(), st.Replica) {
 			g.running = append(g.running, st.Replica)
+		} else if st.State == "down" {
+			g.stopped = append(g.stopped, st.Replica)
 		}
 	}
 	if len(g.running) == 0 && slices.ContainsFunc(c.Present(), c.Elsewhere) { // a firewall may block the status ports
-		g.running, g.blind = c.Present(), true
+		g.running, g.stopped, g.blind = c.Present(), nil, true
 	}
 	members, f := c.Size()
 	g.before = newHealth(c, members, f, len(g.running))
@@ -44,6 +51,19 @@ func newToleranceGuard(ctx context.Context, c *deploy.Cluster, o *MemberOptions)
 		return nil, exit.Errorf(exit.Infrastructure, "cannot reconfigure: %s; see edgebft cluster status %s, or add --force to try anyway", g.before, c.Dir)
 	}
 	return g, nil
+}
+
+// checkOwnProcesses refuses a copy of a local cluster's directory. The replicas would not find new keys that are written there.
+func checkOwnProcesses(ctx context.Context, c *deploy.Cluster, list []deploy.Status) error {
+	for _, st := range list {
+		if st.State != "up" || st.PID != 0 || c.Elsewhere(st.Replica) {
+			continue
+		}
+		if _, err := node.Tell(ctx, c.Path(deploy.ReplicaName(st.Replica))); errors.Is(err, node.ErrNotRunning) {
+			return exit.Errorf(exit.Usage, "replica %d runs on this machine from another copy of %s: use that copy; nothing was changed", st.Replica, c.Dir)
+		}
+	}
+	return nil
 }
 
 // after returns the health after a change in which so many replicas join, of which some are not running.
@@ -102,9 +122,9 @@ func (g *toleranceGuard) checkRestart(ids []int) error {
 
 // chooseLeader has a running member lead the next epoch, other than those that leave or restart. A stopped leader would
 // cost the clients a view change. A plan that needs further approvals is not changed: it must be the same in every run.
-func (g *toleranceGuard) chooseLeader(plan *epoch.Plan, except ...protocols.NodeID) {
+func (g *toleranceGuard) chooseLeader(plan *epoch.Plan, except ...int) {
 	for _, m := range g.c.Record().Members {
-		if slices.Contains(g.running, int(m.ID)) && !slices.Contains(except, m.ID) {
+		if slices.Contains(g.running, int(m.ID)) && !slices.Contains(except, int(m.ID)) {
 			led := *plan
 			if led.Lead = m.ID; g.c.Approved(&led) {
 				plan.Lead = m.ID

@@ -44,6 +44,9 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 	if err := guard.checkRestart(ids); err != nil {
 		return err
 	}
+	if o.DryRun {
+		return w.dryRun("give the replicas %v new keys, and restart them one at a time", ids)
+	}
 	if err := w.enableRotation(ctx, c); err != nil {
 		return err
 	}
@@ -70,7 +73,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 				plan.Lead = protocols.NodeID(other)
 			}
 		}
-		guard.chooseLeader(plan, m.ID)
+		guard.chooseLeader(plan, id)
 		if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
 			return err
 		}
@@ -78,6 +81,10 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 			if err := c.Renewed(id, there); err != nil {
 				return err
 			}
+		}
+		if slices.Contains(guard.stopped, id) {
+			fmt.Fprintf(w.Err, "replica %d is not running; it will use its new key when it starts\n", id)
+			continue
 		}
 		wait, cancel := context.WithTimeout(ctx, o.Wait)
 		if there == nil {
@@ -94,6 +101,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 			fmt.Fprintf(w.Err, "replica %d has a new key\n", id)
 		}
 	}
+	w.shareMembership(ctx, c, o.SSH)
 	_, err = c.IntendRotation(nil)
 	return err
 }

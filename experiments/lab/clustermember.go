@@ -205,29 +205,9 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	for i := range min(len(join), len(accounts)) { // from behind: an earlier attempt may have let the first ones in
 		pays[join[len(join)-1-i]] = accounts[len(accounts)-1-i]
 	}
-	for len(join) > 0 || len(leave) > 0 || c.More(o.F) {
-		now, later := join, leave
-		var next []int
-		if o.Replace { // as many come as leave, so that a command that was interrupted goes on with the right number
-			at := min(len(leave), c.Turns())
-			come := min(max(at, 1), len(join)) // where nobody can leave yet, somebody joins first
-			now, next, leave, later = join[:come], join[come:], leave[:at], leave[at:]
-		}
-		plan, left, err := c.Step(now, leave, o.F)
-		if err != nil {
-			return err
-		}
-		for _, id := range now {
-			deploy.Pay(plan, id, pays[id])
-		}
-		guard.chooseLeader(plan, plan.Remove...)
-		if err := w.change(ctx, c, plan); err != nil {
-			return err
-		}
-		if leave = left; o.Replace {
-			leave = append(left, later...)
-		}
-		join = next
+	steps := memberSteps{guard, join, leave, pays, len(absent) == 0}
+	if err := steps.run(ctx, w); err != nil {
+		return err
 	}
 	wait, cancel := context.WithTimeout(ctx, o.Wait)
 	defer cancel()
@@ -246,6 +226,9 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	for _, st := range absent {
 		fmt.Fprintf(w.Err, "warning: replica %d counts as a fault until it is installed: edgebft cluster deploy %s\n", st.Replica, o.Dir)
+	}
+	if len(o.SSH.Machines) == 0 { // these name only the new members
+		w.shareMembership(ctx, c, o.SSH)
 	}
 	return printMembers(w, c)
 }
@@ -340,7 +323,7 @@ func (w IO) startNew(ctx context.Context, c *deploy.Cluster, catalog *scenario.C
 	if !slices.ContainsFunc(join, c.Elsewhere) {
 		return nil, nil
 	}
-	if ssh := w.ssh(o.SSH); ssh.User != "" || ssh.SSHConfig != "" || len(ssh.Machines) > 0 {
+	if ssh := w.ssh(o.SSH); usesSSH(&ssh) {
 		ssh.Wait = o.Wait
 		for id := range c.Replicas {
 			if !slices.Contains(join, id) || !c.Elsewhere(id) {
@@ -389,44 +372,11 @@ func MemberAdmin(ctx context.Context, w IO, o MemberOptions) error {
 	} else {
 		fmt.Fprintf(w.Out, "the key in %s now authorises reconfigurations; keep it secret\n", c.Path(deploy.AdministratorFile))
 	}
-	if err := present(ctx, w, c, daemon, o.Wait); err != nil {
+	if err := restartLocal(ctx, w, c, daemon, o.Wait); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(c.Present(), c.Elsewhere) {
 		fmt.Fprintf(w.Out, "next: edgebft cluster deploy %s, for the replicas on other machines\n", o.Dir)
-	}
-	return nil
-}
-
-// present starts the replicas on this machine again, one after the other.
-func present(ctx context.Context, w IO, c *deploy.Cluster, daemon string, bound time.Duration) error {
-	lead := int(c.Record().Members[0].ID)
-	list := slices.DeleteFunc(c.Present(), func(id int) bool { return id == lead })
-	for _, id := range append(list, lead) {
-		if c.Elsewhere(id) {
-			continue // edgebft cluster deploy does it there
-		}
-		if id == lead && len(list) > 0 && c.MayChange() == nil { // clients would wait until the others miss it
-			plan, _, err := c.Step(nil, nil, int(c.Record().F))
-			if err != nil {
-				return err
-			}
-			plan.Lead = protocols.NodeID(list[0])
-			if c.Approved(plan) { // it is not worth asking people for
-				if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
-					return err
-				}
-			}
-		}
-		wait, cancel := context.WithTimeout(ctx, bound)
-		err := c.Again(wait, id, daemon)
-		cancel()
-		if err != nil {
-			return fmt.Errorf("%w; the remaining replicas are unchanged; resume with edgebft cluster upgrade %s", err, c.Dir)
-		}
-		if !w.Quiet {
-			fmt.Fprintf(w.Err, "replica %d runs the installed binary\n", id)
-		}
 	}
 	return nil
 }

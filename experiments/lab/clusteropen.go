@@ -52,8 +52,13 @@ func openToRead(ctx context.Context, w IO, dir string) (*deploy.Cluster, *scenar
 func syncCluster(ctx context.Context, w IO, c *deploy.Cluster) error {
 	before := c.Record().Epoch
 	err := c.Sync(ctx, time.Now())
-	if now := c.Record().Epoch; err == nil && now > before && !w.Quiet {
-		fmt.Fprintf(w.Err, "updated %s from epoch %d to the cluster's epoch %d\n", c.Dir, before, now)
+	if now := c.Record().Epoch; err == nil && now > before {
+		if w.updateTargets(c.Dir); !w.Quiet {
+			fmt.Fprintf(w.Err, "updated %s from epoch %d to the cluster's epoch %d\n", c.Dir, before, now)
+		}
+	}
+	if ignored := c.IgnoredAddress(); ignored != nil {
+		fmt.Fprintln(w.Err, "warning:", ignored)
 	}
 	return err
 }
@@ -69,5 +74,23 @@ func toChange(ctx context.Context, w IO, dir string) (*deploy.Cluster, *scenario
 		return nil, nil, nil, err
 	}
 	c, catalog, err := openCluster(w, dir) // as the command before left it
-	return c, catalog, release, err
+	if err != nil {
+		release()
+		return nil, nil, nil, err
+	}
+	return c, catalog, func() {
+		w.updateTargets(dir)
+		release()
+	}, nil
+}
+
+// updateTargets only warns of an error, because the command itself has done its work.
+func (w IO) updateTargets(dir string) {
+	c, _, err := openCluster(w, dir)
+	if err == nil {
+		err = c.WriteTargets()
+	}
+	if err != nil {
+		fmt.Fprintln(w.Err, "warning: cannot update the Prometheus targets:", err)
+	}
 }

@@ -3,12 +3,16 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
+	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -29,6 +33,13 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 			return err
 		}
 	}
+	o.SSH.Look = o.DryRun
+	if err := w.deployStep(ctx, o.Dir, o.SSH); err != nil {
+		return err
+	}
+	if o.DryRun {
+		return w.dryRun("restart the replicas on the installed binary, and set the cluster version to %d (now %d)", epoch.MaxVersion(), c.Record().Version)
+	}
 	daemon, err := deploy.DaemonOf(catalog)
 	if err != nil {
 		return err
@@ -38,7 +49,7 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	if waiting == nil || !waiting.Upgrades() { // otherwise this command has done that before it stopped for approvals
-		if err := present(ctx, w, c, daemon, o.Wait); err != nil {
+		if err := restartLocal(ctx, w, c, daemon, o.Wait); err != nil {
 			return err
 		}
 	}
@@ -76,6 +87,51 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		fmt.Fprintf(w.Out, "the ledger uses version %d of the rules\n", c.Rules())
 		if uint64(before) < market.Tier.Since() && uint64(c.Rules()) >= market.Tier.Since() {
 			fmt.Fprintln(w.Out, "to open the tier 2 markets, the administrators must set an activation height: edgebft portal param tier 2 --help")
+		}
+	}
+	return nil
+}
+
+// restartLocal performs a rolling restart of the replicas on this machine.
+func restartLocal(ctx context.Context, w IO, c *deploy.Cluster, daemon string, bound time.Duration) error {
+	status, err := c.Status(ctx)
+	if err = cmp.Or(err, checkOwnProcesses(ctx, c, status)); err != nil {
+		return err
+	}
+	for _, st := range status { // no other replica may restart before these are back
+		if st.State == "down" && !c.Elsewhere(st.Replica) && slices.Contains(c.Present(), st.Replica) {
+			fmt.Fprintf(w.Err, "starting replica %d, which is down\n", st.Replica)
+			if _, err := c.Start(st.Replica, daemon); err != nil {
+				return err
+			}
+		}
+	}
+	lead := int(c.Record().Members[0].ID)
+	list := slices.DeleteFunc(c.Present(), func(id int) bool { return id == lead })
+	for _, id := range append(list, lead) {
+		if c.Elsewhere(id) {
+			continue // edgebft cluster deploy does it there
+		}
+		if id == lead && len(list) > 0 && c.MayChange() == nil { // clients would wait until the others miss it
+			plan, _, err := c.Step(nil, nil, int(c.Record().F))
+			if err != nil {
+				return err
+			}
+			plan.Lead = protocols.NodeID(list[0])
+			if c.Approved(plan) { // it is not worth asking people for
+				if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
+					return err
+				}
+			}
+		}
+		wait, cancel := context.WithTimeout(ctx, bound)
+		err := c.Again(wait, id, daemon)
+		cancel()
+		if err != nil {
+			return fmt.Errorf("%w; the remaining replicas are unchanged; resume with edgebft cluster upgrade %s", err, c.Dir)
+		}
+		if !w.Quiet {
+			fmt.Fprintf(w.Err, "replica %d runs the installed binary\n", id)
 		}
 	}
 	return nil

@@ -121,8 +121,9 @@ func serveCertificates(mux *http.ServeMux, h *nettcp.Host) {
 }
 
 // Judge says as of when a process checks certificates. A board without a battery starts with an old date; the program and the cluster
-// are older than now for certain.
+// are older than now for certain. It also has the process follow AddressesFile.
 func (c *Cluster) Judge(cfg *nettcp.Config, n *Node) {
+	cfg.Address = c.movedTo
 	cfg.Since, cfg.Back = time.Unix(0, c.Origin), n.CertTimeShift.Std()
 	if built := version.Built(); built.After(cfg.Since) {
 		cfg.Since = built

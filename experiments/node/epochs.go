@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"sync"
 
 	"go.yaml.in/yaml/v3"
 
@@ -51,7 +50,10 @@ func (c *Cluster) readJoined() error {
 		}
 		c.Replicas = slices.Concat(c.Replicas, j.Replicas)
 	}
-	return c.ReadEpochs(c.Path(EpochsFile))
+	if err := c.ReadEpochs(c.Path(EpochsFile)); err != nil {
+		return err
+	}
+	return c.readAddresses()
 }
 
 // Refresh reads again who the replicas are. It reports whether there is news, and changes nothing otherwise, because others may be reading.
@@ -62,6 +64,7 @@ func (c *Cluster) Refresh() (bool, error) {
 		return false, err
 	}
 	c.Replicas, c.links = now.Replicas, now.links
+	c.applyIdentities(c.Record())
 	return true, nil
 }
 
@@ -98,6 +101,8 @@ func (c *Cluster) adopt(links []epoch.Link) {
 		}
 	}
 	c.links = links
+	c.applyAddresses()
+	c.applyIdentities(c.Record())
 }
 
 // serveEpochs answers with the chain of all epochs in the format of EpochsFile, or with an empty body if the parameter
@@ -131,16 +136,9 @@ func (c *Cluster) Remember(n *Node, logger *slog.Logger) (func(*epoch.Record, []
 	if err := c.ReadEpochs(path); err != nil {
 		return nil, err
 	}
-	var mu sync.Mutex
-	saved := len(c.links)
+	file := &epochsFile{path: path, saved: len(c.links)}
 	return func(_ *epoch.Record, links []epoch.Link) {
-		mu.Lock()
-		defer mu.Unlock()
-		if len(links) <= saved {
-			return
-		}
-		saved = len(links)
-		if err := saveEpochs(path, links); err != nil {
+		if err := file.save(links); err != nil {
 			logger.Warn("cannot save the cluster membership; it will be fetched from peers at the next start", "error", err)
 		}
 	}, nil
@@ -226,17 +224,26 @@ func (c *Cluster) changing(e *protocols.Entry, opt epoch.Options) (*protocols.En
 	if c.founders == 0 || !Changing(c.scenario.Entry()) { // no founders: it was put together by hand
 		return e, nil
 	}
-	began, path := c.links, c.Path(EpochsFile)
-	opt.Known = func() []epoch.Link { // as this process or another one saved them last
-		data, err := os.ReadFile(path)
-		if err != nil {
-			return began
-		}
-		links, err := epoch.Saved(data)
-		if err != nil || len(links) < len(began) {
-			return began
-		}
-		return links
-	}
 	return epoch.Of(e, c.Founding(), opt)
+}
+
+// knownLinks returns epoch.Options.Known: the longest chain from the start of this process, from the cluster's file and
+// from an exchange.
+func (x *System) knownLinks() func() []epoch.Link {
+	began, path := x.cluster.links, x.cluster.Path(EpochsFile)
+	return func() []epoch.Link {
+		if x.logOnly {
+			return nil
+		}
+		known := began
+		if links := x.exchanged.Load(); links != nil && len(*links) > len(known) {
+			known = *links
+		}
+		if data, err := os.ReadFile(path); err == nil {
+			if links, err := epoch.Saved(data); err == nil && len(links) >= len(known) {
+				known = links
+			}
+		}
+		return known
+	}
 }

@@ -87,6 +87,8 @@ type Cluster struct {
 	founders int          // replicas that the cluster began with
 	began    []Replica    // these, as they were then
 	links    []epoch.Link // to the last epoch that is known here
+	moved    []move       // from AddressesFile
+	revoked  []int64      // first ids of revoked grants
 }
 
 // Replica is one replica in cluster.yaml.
@@ -206,7 +208,7 @@ func (c *Cluster) Files() []string {
 			list = append(list, name)
 		}
 	}
-	for _, name := range []string{JoinedFile, EpochsFile} {
+	for _, name := range []string{JoinedFile, EpochsFile, AddressesFile} {
 		if _, err := os.Stat(c.Path(name)); err == nil {
 			list = append(list, name)
 		}
@@ -240,11 +242,7 @@ func (c *Cluster) directory(replicas []Replica, clients []Grant) (*nettcp.Direct
 			First: protocols.NodeID(i), Count: 1, Address: r.Address, TLS: r.TLS, Public: auth.Public{Verify: r.Verify, Agree: r.Agree},
 		})
 	}
-	for _, g := range clients {
-		d.Clients = append(d.Clients, nettcp.Member{
-			First: protocols.NodeID(g.First), Count: g.Count, TLS: g.TLS, Public: auth.Public{Verify: g.Verify, Agree: g.Agree},
-		})
-	}
+	d.Clients = membersOf(clients)
 	return d, d.Check()
 }
 

@@ -40,9 +40,9 @@ func (g *Grant) Senders() (first protocols.NodeID, count int) {
 	return protocols.NodeID(g.First) + 2, g.Count - 2
 }
 
-// grants are all ranges of client ids.
+// grants are all ranges of client ids that are not revoked.
 func (c *Cluster) grants() []Grant {
-	return slices.Concat(c.users(), c.Backups, c.Operators)
+	return slices.DeleteFunc(slices.Concat(c.users(), c.Backups, c.Operators), func(g Grant) bool { return slices.Contains(c.revoked, g.First) })
 }
 
 // users are those ranges whose processes have links that can be shaped and cut. The others, which operators use, have them as they are.
@@ -59,8 +59,8 @@ func (c *Cluster) readers() (ids protocols.Group) {
 	if c == nil { // a System that was put together by hand
 		return nil
 	}
-	for i := range c.Portals {
-		ids = append(ids, c.Portals[i].Reader())
+	for _, g := range c.possiblePortals() {
+		ids = append(ids, g.Reader())
 	}
 	return ids
 }
@@ -92,8 +92,8 @@ func (c *Cluster) readGenesis() error {
 // founded builds the application of a marketplace that people founded.
 func (x *System) founded(c *Cluster, s *scenario.Scenario) (err error) {
 	var collectors protocols.Group
-	for i := range c.Portals {
-		collectors = append(collectors, c.Portals[i].Collector())
+	for _, g := range c.possiblePortals() {
+		collectors = append(collectors, g.Collector())
 	}
 	x.Load, err = workloads.NewFounded(s.Spec(), c.Ledger(), workloads.Env{
 		Scheme: auth.RealApp(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin), Collector: collectors, Committee: x.present,

@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	runtimemetrics "runtime/metrics"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/cgroup"
 )
 
 // Garbage of a daemon. Nearly all that is allocated is a message that is soon forgotten, so a
@@ -81,3 +83,6 @@ func limitMemory(limit int64) {
 		debug.SetMemoryLimit(min(limit-limit/10, debug.SetMemoryLimit(-1)))
 	}
 }
+
+// LimitMemory derives the Go runtime's memory limit from the cgroup of this process, unless GOMEMLIMIT is set.
+func LimitMemory() { limitMemory(cgroup.Own().Memory()) }

@@ -15,11 +15,11 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/cgroup"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -42,6 +42,8 @@ type System struct {
 	cluster     *Cluster
 	hook        *hook
 	unjournaled func() protocols.Application // nil if the first epoch has no journal
+	exchanged   atomic.Pointer[[]epoch.Link] // see EpochExchange
+	logOnly     bool                         // ignore later epochs, which would replace the state in the log
 }
 
 // hook is who is told of epochs.
@@ -87,7 +89,7 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 	if x.Directory, err = c.Directory(); err != nil {
 		return nil, err
 	}
-	if x.Entry, err = c.changing(e, epoch.Options{Entered: x.hook.enter, Prepare: x.prepare, Application: x.applicationAt, Migrate: x.removeJournal}); err != nil {
+	if x.Entry, err = c.changing(e, epoch.Options{Known: x.knownLinks(), Entered: x.hook.enter, Prepare: x.prepare, Application: x.applicationAt, Migrate: x.removeJournal}); err != nil {
 		return nil, err
 	}
 	if x.Entry.Hosts&protocols.OnTCP == 0 {
@@ -117,6 +119,17 @@ func (x *System) Config(self protocols.NodeID, s *scenario.Scenario) *protocols.
 		Options: s.Options.Resolved, NewApplication: x.Load.NewApplication, Readers: x.cluster.readers(),
 		Keepers: x.cluster.keepers(), Inherited: x.cluster.inherited(),
 	}
+}
+
+// storageGenesis identifies the initial state in the data of a replica.
+func (x *System) storageGenesis() protocols.Digest {
+	c, genesis := x.cluster, x.Load.NewApplication().Root()
+	if c.founding != nil {
+		genesis = c.founding.Hash()
+	} else if c.WorkloadSignatures == string(auth.Batch) { // a replica with the other rule could diverge
+		genesis = sha256.Sum256(append([]byte("edgebft/workload signatures/batch"), genesis[:]...))
+	}
+	return c.Restored.genesis(genesis)
 }
 
 // Stopping is how long a node may take to stop.
@@ -169,7 +182,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	if int(id) >= len(c.Replicas) {
 		return wrong(n.doc.Errorf("node", "%d is not a replica of %s, which has 0 to %d; clients are run by edgebft load", id, n.file(n.Cluster), len(c.Replicas)-1))
 	}
-	limitMemory(cgroup.Own().Memory())
+	LimitMemory()
 	saved := filepath.Join(n.file(n.Data), EpochsFile)
 	if err := c.ReadEpochs(saved); err != nil {
 		return wrong(err)
@@ -197,18 +210,22 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	}
 	m.about.self = id
 	m.size.Store(size(c.Record()))
-	began := len(c.links)
+	var h *nettcp.Host
+	began, file := len(c.links), &epochsFile{path: saved}
 	x.Follow(func(r *epoch.Record, links []epoch.Link) {
 		m.size.Store(size(r))
 		if len(links) <= began { // it goes through what is known
 			return
 		}
 		logger.Info("entered a new epoch", "epoch", r.Epoch, "members", r.Group(), "f", r.F, "cluster_version", r.Version)
+		if err := h.SetClients(c.clientsAt(r)); err != nil {
+			logger.Error("cannot apply the client identities of this epoch", "error", err)
+		}
 		if size(r).removed {
 			logger.Warn("this replica was removed from the cluster; stop it and delete its files", "epoch", r.Epoch)
 		}
 		if n.Storage() != nil {
-			if err := saveEpochs(saved, links); err != nil {
+			if err := file.save(links); err != nil {
 				logger.Warn("cannot save the cluster membership; it will be fetched from peers at the next start", "error", err)
 			}
 		}
@@ -227,18 +244,22 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 		},
 	}
 	c.Judge(&cfg, n)
+	cfg.Epochs = &epochExchange{x, func(links []epoch.Link) {
+		x.exchanged.Store(&links)
+		// With a quorum, the replica ends its epoch in the usual way and keeps its state.
+		if h.Connected() < m.size.Load().quorum-1 && n.Storage() != nil && file.save(links) == nil {
+			cancel(errMissedEpochs)
+		}
+	}}
+	if err := c.IgnoredAddress(); err != nil {
+		logger.Warn("an edited address is ignored", "reason", err)
+	}
 	if cfg.Sums, err = c.sums(s, id, identity.Seed); err != nil {
 		return wrong(err)
 	}
 	if cfg.Storage != nil {
 		m.about.data = cfg.Storage.Dir
-		cfg.Storage.Genesis = x.Load.NewApplication().Root()
-		if c.founding != nil {
-			cfg.Storage.Genesis = c.founding.Hash()
-		} else if c.WorkloadSignatures == string(auth.Batch) { // a replica with the other rule could diverge
-			cfg.Storage.Genesis = sha256.Sum256(append([]byte("edgebft/workload signatures/batch"), cfg.Storage.Genesis[:]...))
-		}
-		cfg.Storage.Genesis = c.Restored.genesis(cfg.Storage.Genesis)
+		cfg.Storage.Genesis = x.storageGenesis()
 	}
 	n.avoidLoopback(ctx, c, net.DefaultResolver.LookupNetIP, logger)
 	if cfg.Listener, err = n.listener(ctx); err != nil {
@@ -247,8 +268,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	if cfg.Listener != nil {
 		open = append(open, cfg.Listener)
 	}
-	h, err := nettcp.New(cfg)
-	if err != nil {
+	if h, err = nettcp.New(cfg); err != nil {
 		return wrong(err)
 	}
 	lies, err := n.liars(x)

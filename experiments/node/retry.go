@@ -48,6 +48,10 @@ func persist(ctx context.Context, logger *slog.Logger, early bool, life func(ctx
 			time.Sleep(turnPause)
 			continue
 		}
+		if errors.Is(err, errMissedEpochs) {
+			logger.Info("restarting with the current members")
+			continue
+		}
 		if !since.IsZero() && time.Since(since) >= served {
 			pause = firstPause
 		}

@@ -46,6 +46,10 @@ type Options struct {
 	Wait time.Duration
 	// Look changes nothing.
 	Look bool
+	// Portals are the SSH destinations of the first portals, for DeployPortals. They are remembered for later calls.
+	Portals []string
+	// Installed requires that every machine already has its replica's data.
+	Installed bool
 	// Say tells what is being done.
 	Say func(format string, args ...any)
 }
@@ -63,7 +67,9 @@ func (o *Options) inTurn() {
 
 // Machine is what became of the machine of one replica.
 type Machine struct {
-	Replica     int      `json:"replica"`
+	Replica int `json:"replica"`
+	// Portal is the name of a portal; Replica is then -1.
+	Portal      string   `json:"portal,omitempty"`
 	Destination string   `json:"machine"`
 	Found       *Found   `json:"found,omitempty"`
 	Problems    []string `json:"problems,omitempty"`
@@ -78,7 +84,8 @@ type machine struct {
 	Machine
 	address string
 	program string
-	joins   bool // it is no member yet
+	portal  string // what Found.portal is once the portal is installed
+	joins   bool   // it is no member yet
 	// mustStay is why the replica may not start again now.
 	mustStay error
 }
@@ -106,7 +113,10 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 		if list := m.Found.problems(cluster, strconv.Itoa(m.Replica)); len(list) > 0 {
 			return list
 		}
-		return m.Found.keyProblem(c.Replicas[m.Replica].TLS, m.joins)
+		if o.Installed && !m.Found.Data && !m.joins {
+			return []string{"the replica is not installed on this machine; check the address"}
+		}
+		return append(m.Found.keyProblem(c.Replicas[m.Replica].TLS, m.joins), m.Found.staleProblem(c)...)
 	}
 	if err := lookAtAll(ctx, all, o.Programs, problems); err != nil || o.Look {
 		if i := slices.IndexFunc(all, func(m *machine) bool { return m.Found == nil }); err != nil && i >= 0 {
@@ -117,7 +127,31 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 	if err := ownKeys(ctx, c, all, &o); err != nil {
 		return nil, err
 	}
+	if err := shareAddresses(ctx, c, all, &o); err != nil {
+		return nil, goOn(ctx, err)
+	}
 	return nil, roll(ctx, c, all, &o)
+}
+
+// shareAddresses updates the addresses on all machines first. A replica that has moved catches up only once the others dial it.
+func shareAddresses(ctx context.Context, c *node.Cluster, all []*machine, o *Options) error {
+	if !slices.Contains(c.Files(), node.AddressesFile) {
+		return nil
+	}
+	return each(all, func(m *machine) error {
+		return m.update(ctx, []file{{path: stateDir + "/" + node.AddressesFile, from: c.Path(node.AddressesFile)}}, o)
+	})
+}
+
+// label names the machine in messages.
+func (m *machine) label() string {
+	switch {
+	case m.Portal != "":
+		return m.Portal + ", " + m.Destination
+	case m.Replica < 0:
+		return m.Destination
+	}
+	return fmt.Sprintf("replica %d, %s", m.Replica, m.Destination)
 }
 
 // sshRemedy returns the next step for a machine that ssh could not log in to.
@@ -183,7 +217,7 @@ func (m *machine) named(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("replica %d, %s: %w", m.Replica, m.Destination, err)
+	return fmt.Errorf("%s: %w", m.label(), err)
 }
 
 // goOn is what somebody reads whose call did not come to its end.
@@ -249,7 +283,7 @@ func lookAtAll(ctx context.Context, all []*machine, programs []string, problems 
 		group.Go(func() {
 			var others []string
 			for _, x := range all {
-				if x != m {
+				if x != m && x.address != "" {
 					others = append(others, x.address)
 				}
 			}
@@ -260,7 +294,7 @@ func lookAtAll(ctx context.Context, all []*machine, programs []string, problems 
 			}
 			m.Found, m.sudo = f, f.root != "yes"
 			m.Problems = problems(m)
-			if f.OS == "Linux" {
+			if f.OS == "Linux" && m.Replica >= 0 {
 				if m.program, err = programFor(f.Processor, programs); err != nil {
 					m.Problems = append(m.Problems, err.Error())
 				}
@@ -273,7 +307,7 @@ func lookAtAll(ctx context.Context, all []*machine, programs []string, problems 
 	}
 	for i, m := range all {
 		for _, x := range all[:i] {
-			if m.Found != nil && x.Found != nil && m.Found.boot == x.Found.boot {
+			if m.Replica >= 0 && m.Found != nil && x.Found != nil && m.Found.boot == x.Found.boot {
 				m.Problems = append(m.Problems, fmt.Sprintf("the machine also hosts replica %d", x.Replica))
 			}
 		}
@@ -281,7 +315,7 @@ func lookAtAll(ctx context.Context, all []*machine, programs []string, problems 
 	var text []string
 	for _, m := range all {
 		for _, p := range m.Problems {
-			text = append(text, fmt.Sprintf("replica %d, %s: %s", m.Replica, m.Destination, p))
+			text = append(text, m.label()+": "+p)
 		}
 	}
 	if len(text) > 0 {
@@ -362,6 +396,9 @@ func (m *machine) renew(ctx context.Context, c *node.Cluster, all []*machine, o 
 // start starts the replica if it does not run, and again if there is something new for it.
 func (m *machine) start(ctx context.Context, o *Options) error {
 	if m.Found.Active && !m.Found.Due {
+		if slices.ContainsFunc(m.Changed, func(file string) bool { return filepath.Ext(file) == ".crt" }) {
+			_, _ = m.run(ctx, "systemctl reload edgebft", nil) // otherwise the replica reads them within a minute
+		}
 		return nil
 	}
 	m.Started = true
@@ -379,10 +416,10 @@ func (m *machine) wait(ctx context.Context, question string, o *Options) error {
 	return m.ask(ctx, question, o.Wait)
 }
 
-// needsStart reports whether a replica has to start again for a file; certificates it reads by itself within a minute,
-// and of new members it hears from the others.
-func needsStart(path string) bool {
-	return !slices.Contains([]string{nodeDir + "/" + node.TLSFile, nodeDir + "/" + node.TLSFile + node.NextSuffix, stateDir + "/" + node.CAFile, stateDir + "/" + node.JoinedFile, stateDir + "/" + node.EpochsFile}, path)
+// needsStart reports whether a process must restart to use a file. It reloads certificates and addresses by itself, and
+// learns of new members from the others.
+func needsStart(file string) bool {
+	return !slices.Contains([]string{node.TLSFile, node.TLSFile + node.NextSuffix, node.CAFile, node.JoinedFile, node.EpochsFile, node.AddressesFile}, filepath.Base(file))
 }
 
 func rank(f *Found) int {

@@ -11,6 +11,8 @@
 // replica to catch up. Deploy never modifies a replica's data directory, so every step is idempotent and a failed
 // call can be repeated to resume.
 //
+// [DeployPortals] installs a marketplace's portals in the same way, and [Uninstall] removes everything from a machine.
+//
 // A [Bench] runs temporary replicas for experiments, without root or systemd. On each machine, a script executes
 // commands received over ssh. When its input closes, because the experiments finished or the controlling machine
 // failed, the script stops the replica and removes its files.

@@ -148,18 +148,24 @@ func (m *machine) missing(ctx context.Context, files []file) ([]file, map[string
 	}), there, err
 }
 
-// makeKeys returns the public keys of the replica there, whose secret is made there if there is none.
-func (m *machine) makeKeys(ctx context.Context, c *node.Cluster, o *Options) (node.Keys, error) {
-	files, err := load([]file{
-		{path: nodeDir + "/" + node.NodeFile, from: c.Path(deploy.ReplicaName(m.Replica)) + "/" + node.NodeFile},
-		{path: programFile, mode: "755", from: m.program},
-	})
+// update copies those of the files that differ on the machine.
+func (m *machine) update(ctx context.Context, files []file, o *Options) error {
+	files, err := load(files)
 	if err == nil {
 		files, _, err = m.missing(ctx, files)
 	}
-	if err == nil {
-		err = m.put(ctx, files, o)
+	if err != nil {
+		return err
 	}
+	return m.put(ctx, files, o)
+}
+
+// makeKeys returns the public keys of the replica there, whose secret is made there if there is none.
+func (m *machine) makeKeys(ctx context.Context, c *node.Cluster, o *Options) (node.Keys, error) {
+	err := m.update(ctx, []file{
+		{path: nodeDir + "/" + node.NodeFile, from: c.Path(deploy.ReplicaName(m.Replica)) + "/" + node.NodeFile},
+		{path: programFile, mode: "755", from: m.program},
+	}, o)
 	if err != nil {
 		return node.Keys{}, err
 	}
@@ -203,13 +209,16 @@ func (m *machine) put(ctx context.Context, files []file, o *Options) error {
 	if len(files) == 0 {
 		return nil
 	}
-	all := files
+	all, home := files, stateDir
+	if m.Portal != "" {
+		home = portalStateDir
+	}
 	if !m.Found.Due && slices.ContainsFunc(files, func(f file) bool { return needsStart(f.path) }) {
 		// Whoever is interrupted before the restart has to make up for it next time.
-		all = slices.Insert(slices.Clone(files), 0, file{path: stateDir + "/restart-due", mode: "644"})
+		all = slices.Insert(slices.Clone(files), 0, file{path: home + "/restart-due", mode: "644"})
 		m.Found.Due = true
 	}
-	var args, names []string
+	args, names := []string{home}, []string(nil)
 	for i := range all {
 		args = append(args, all[i].path, all[i].mode, all[i].sum())
 	}
@@ -219,7 +228,7 @@ func (m *machine) put(ctx context.Context, files []file, o *Options) error {
 	for _, f := range files {
 		names = append(names, f.path)
 	}
-	o.Say("replica %d, %s: %s", m.Replica, m.Destination, strings.Join(names, " "))
+	o.Say("%s: %s", m.label(), strings.Join(names, " "))
 	if _, err := m.run(ctx, putScript, archive, args...); err != nil {
 		return err
 	}

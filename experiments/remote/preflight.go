@@ -5,13 +5,19 @@ package remote
 import (
 	"bufio"
 	"context"
+	"crypto/x509"
 	_ "embed"
 	"encoding/hex"
+	"encoding/pem"
 	"fmt"
 	"net"
+	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/edgebft/edgebft/experiments/node"
 )
 
 //go:embed script/look.sh
@@ -54,7 +60,10 @@ type Found struct {
 	boot  string // no two machines have the same
 	keys  string // the public keys of its current and next private key; empty if its binary cannot print them
 	// orphaned is true if systemd's directory with the replica's files exists, but the link to it does not.
-	orphaned bool
+	orphaned    bool
+	portal      string // cluster id and first client id of the installed portal
+	epochs      int64  // size of the replica's own copy of the epochs
+	authorities string // installed ca.crt
 }
 
 // look asks a machine what it is and has.
@@ -118,6 +127,12 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 			f.boot = value
 		case "keys":
 			f.keys += value
+		case "portal":
+			f.portal = value
+		case "epochs":
+			f.epochs, _ = strconv.ParseInt(value, 10, 64) // empty in the first epoch
+		case "authorities":
+			f.authorities = strings.ReplaceAll(value, "|", "\n")
 		case "orphaned":
 			f.orphaned = true
 		case "due":
@@ -171,16 +186,7 @@ func (f *Found) unfit() (list []string) {
 
 // problems says what keeps a replica of a cluster from running on a machine as long as it lasts.
 func (f *Found) problems(cluster, node string) []string {
-	list := f.unfit()
-	if f.OS != "Linux" {
-		return list
-	}
-	if f.root == "false" {
-		list = append(list, "the remote user is not root and sudo asks for a password; use root or a user with passwordless sudo")
-	}
-	if f.Systemd == "" {
-		list = append(list, "the machine has no systemd, which is required to supervise the replica")
-	}
+	list := f.serviceProblems()
 	if f.Cluster != "" && (f.Cluster != cluster || f.Node != node) {
 		list = append(list, fmt.Sprintf("the machine already has replica %s of cluster %s and cannot host replica %s of cluster %s; use another machine, or %s", f.Node, f.Cluster, node, cluster, cleanup))
 	}
@@ -190,8 +196,28 @@ func (f *Found) problems(cluster, node string) []string {
 	return list
 }
 
+// serviceProblems lists what keeps the machine from running any service.
+func (f *Found) serviceProblems() []string {
+	list := f.unfit()
+	if f.OS != "Linux" {
+		return list
+	}
+	list = append(list, f.rootProblem()...)
+	if f.Systemd == "" {
+		list = append(list, "the machine has no systemd, which is required to supervise the replica")
+	}
+	return list
+}
+
+func (f *Found) rootProblem() (list []string) {
+	if f.root == "false" {
+		list = append(list, "the remote user is not root and sudo asks for a password; use root or a user with passwordless sudo")
+	}
+	return list
+}
+
 // cleanup names both directories, because systemd makes the first one a link to the second.
-const cleanup = "if its data and private key are no longer needed, run there: systemctl disable --now edgebft; rm -rf /var/lib/edgebft /var/lib/private/edgebft"
+const cleanup = "if its data and private key are no longer needed, run edgebft cluster uninstall for this host, which deletes /var/lib/edgebft and /var/lib/private/edgebft"
 
 // keyProblem reports a replica that has run with another key than the one in the directory. It could not start with
 // the directory's certificate.
@@ -203,4 +229,28 @@ func (f *Found) keyProblem(key [32]byte, joins bool) []string {
 		return []string{"the machine has another replica with this number, perhaps a cancelled one; " + cleanup}
 	}
 	return []string{"the replica has another key than this directory records, so the directory is probably a stale copy; use the current copy, or start the replicas and rerun this command to update it"}
+}
+
+// staleProblem reports a machine that knows a later epoch or CA than the directory. It works while all replicas are down.
+func (f *Found) staleProblem(c *node.Cluster) []string {
+	if own, _ := os.ReadFile(c.Path(node.EpochsFile)); f.epochs > int64(len(own)) { // a longer chain extends a shorter one
+		return []string{fmt.Sprintf("the replica is at a later epoch than this directory; start the replicas and rerun this command, or copy %s/data/epochs from the machine into %s", nodeDir, c.Dir)}
+	}
+	var installed []*x509.Certificate
+	for block, rest := pem.Decode([]byte(f.authorities)); block != nil; block, rest = pem.Decode(rest) {
+		if x, err := x509.ParseCertificate(block.Bytes); err == nil {
+			installed = append(installed, x)
+		}
+	}
+	own, err := node.ReadCertificates(c.AuthorityFile())
+	if err != nil || len(installed) == 0 {
+		return nil
+	}
+	// CAs are appended, and retired from the front.
+	newest := installed[len(installed)-1]
+	added := !slices.ContainsFunc(own, newest.Equal) && !newest.NotAfter.Before(own[len(own)-1].NotAfter)
+	if retired := slices.IndexFunc(own, installed[0].Equal) > 0; added || retired {
+		return []string{"the CA has been replaced since this copy of the directory was made; use the copy that has the current ca.crt and ca.key"}
+	}
+	return nil
 }

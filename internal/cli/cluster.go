@@ -88,6 +88,6 @@ A path is '0->2', '0<->2', or one process (1, c0) for all of its links. Either e
 		o.Wait = *downWait
 		return lab.ClusterDown(cmd.Context(), c.io(), o)
 	}
-	cmd.AddCommand(initCmd, up, clusterDeployCommand(c), status, clusterWatchCommand(c), fault, clusterCertCommand(c), clusterMemberCommand(c), clusterAdminCommand(c), clusterKeyCommand(c), clusterUpgradeCommand(c), clusterBackupCommand(c), clusterRestoreCommand(c), down)
+	cmd.AddCommand(initCmd, up, clusterDeployCommand(c), status, clusterWatchCommand(c), fault, clusterCertCommand(c), clusterMemberCommand(c), clusterAdminCommand(c), clusterKeyCommand(c), clusterIdentityCommand(c), clusterUpgradeCommand(c), clusterBackupCommand(c), clusterRestoreCommand(c), down, clusterUninstallCommand(c))
 	return cmd
 }

@@ -33,13 +33,14 @@ public key.`,
 	}
 	var keys []string
 	var approvals int
+	var dryRun bool
 	set := &cobra.Command{
 		Use: "set [DIR] --keys KEY,...", Short: "replace the administrators", Args: cobra.MaximumNArgs(1),
 		Long: `Replaces the administrators. The current administrators must approve, as for any reconfiguration. Enough
 of the new administrators must also sign, to prove that they hold their keys. If approvals are missing, the command
 writes proposal.yaml; rerun it once that file is signed.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var o lab.MemberOptions
+			o := lab.MemberOptions{DryRun: dryRun}
 			if err := dirArg(&o, args); err != nil {
 				return err
 			}
@@ -52,11 +53,12 @@ writes proposal.yaml; rerun it once that file is signed.`,
 					return exit.Errorf(exit.Usage, "--keys: %w", err)
 				}
 			}
-			return lab.AdminSet(cmd.Context(), c.io(), o.Dir, parsed, approvals)
+			return lab.AdminChange(cmd.Context(), c.io(), o, parsed, approvals)
 		},
 	}
 	set.Flags().StringSliceVar(&keys, "keys", nil, "public keys of the complete new set of administrators")
 	set.Flags().IntVar(&approvals, "approvals", 0, "number of approvals required for a change (default: a majority)")
+	dryRunFlag(set.Flags(), &dryRun)
 	var secret string
 	approve := &cobra.Command{
 		Use: "approve PROPOSAL", Short: "review and sign a proposed reconfiguration", Args: cobra.ExactArgs(1),

@@ -14,6 +14,7 @@ func trusted(cmd *cobra.Command, o *lab.BackupOptions) {
 	f := cmd.Flags()
 	f.StringVar(&o.Cluster, "cluster", "", "require the backup to belong to the cluster in this directory")
 	f.StringVar(&o.Anchor, "anchor", "", "require the backup to match this trust anchor, as printed by cluster backup")
+	f.BoolVar(&o.TrustReplica, "trust-replica", false, "accept an offline backup, which only one replica has signed")
 	cmd.MarkFlagsMutuallyExclusive("cluster", "anchor")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if (f.Changed("cluster") || f.Changed("anchor")) && o.Cluster+o.Anchor == "" { // an unset shell variable
@@ -26,10 +27,10 @@ func trusted(cmd *cobra.Command, o *lab.BackupOptions) {
 func clusterBackupCommand(c *common) *cobra.Command {
 	o := lab.BackupOptions{}
 	cmd := &cobra.Command{
-		Use: "backup [DIR] FILE", Short: "back up the state of a running cluster to a file", Args: cobra.RangeArgs(1, 2),
+		Use: "backup [DIR] FILE", Short: "back up the state of a cluster to a file", Args: cobra.RangeArgs(1, 2),
 		Long: `Writes a state snapshot, its certificate (the replicas' signatures) and the cluster's public files to
-FILE, without downtime. The backup contains no private keys: to rebuild the same cluster, also keep ca.key and each
-node's private key (the file "seed").`,
+FILE, without downtime. A marketplace's backup also has its portals' device descriptions and private broker keys.
+It has no other private keys: to rebuild the same cluster, also keep ca.key and each node's "seed".`,
 		Example: "  edgebft cluster backup edge edge-$(date +%F).backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Dir, o.File = clusterDir, args[len(args)-1]; len(args) > 1 {
@@ -38,6 +39,8 @@ node's private key (the file "seed").`,
 			return lab.ClusterBackup(cmd.Context(), c.io(), o)
 		},
 	}
+	cmd.Flags().StringVar(&o.Offline, "offline", "", "read the state from this directory of a stopped replica, which has node.yaml, seed and data")
+	cmd.Flags().StringVar(&o.SSHConfig, "ssh-config", "", "configuration file for ssh -F, to fetch the files of deployed portals")
 	v := lab.BackupOptions{}
 	verify := &cobra.Command{
 		Use: "verify FILE", Short: "verify a backup against its certificate", Args: cobra.ExactArgs(1),

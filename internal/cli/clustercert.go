@@ -42,6 +42,10 @@ A step is rejected until every reachable process has applied the previous step.`
 		},
 	}
 	authority.Flags().BoolVar(&o.Retire, "retire", false, "trust only the newest CA")
+	for _, x := range []*cobra.Command{renew, authority} {
+		deployFlags(x.Flags(), &o.SSH)
+		dryRunFlag(x.Flags(), &o.SSH.Look)
+	}
 	cmd.AddCommand(renew, authority)
 	return cmd
 }

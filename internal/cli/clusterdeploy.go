@@ -7,13 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/lab"
 )
 
 func clusterDeployCommand(c *common) *cobra.Command {
 	o := lab.DeployOptions{Dir: clusterDir}
 	cmd := &cobra.Command{
-		Use: "deploy [DIR]", Short: "install or update the replicas on their hosts over SSH", Args: cobra.MaximumNArgs(1),
+		Use: "deploy [DIR]", Short: "install or update the replicas and portals on their hosts over SSH", Args: cobra.MaximumNArgs(1),
 		Long: `Installs each replica on its host over SSH: the binary for the host's architecture, a systemd unit and
 the replica's files. All hosts are checked first, and nothing changes if a check fails. The hosts are then updated
 in sequence, waiting for each replica to catch up. The remote user must be root or have passwordless sudo.
@@ -31,9 +32,34 @@ The command is idempotent: rerun it after a change or an error. Replicas restart
 	sshFlags(f, &o.Options)
 	f.IntSliceVar(&o.Without, "exclude", nil, "replicas to skip because their hosts are lost")
 	alias(f, "exclude", "without")
+	f.StringSliceVar(&o.Portals, "portals", nil, "hosts on which to install portal-0, portal-1 and so on; later deployments remember them")
 	f.BoolVar(&o.CopySecrets, "copy-secrets", false, "copy the locally generated private keys instead of generating keys on each host at first start")
 	f.BoolVar(&o.Look, "dry-run", false, "check the hosts without changing anything")
 	alias(f, "dry-run", "look")
 	f.DurationVar(&o.Wait, "wait", 5*time.Minute, "timeout for each replica to catch up")
+	return cmd
+}
+
+func clusterUninstallCommand(c *common) *cobra.Command {
+	o := lab.MemberOptions{}
+	cmd := &cobra.Command{
+		Use: "uninstall [DIR]", Short: "delete the services, keys and data on hosts over SSH", Args: cobra.MaximumNArgs(1),
+		Long: `Stops the replica and the portal on each host, and deletes their units, binaries, keys and data. Without
+--force, it accepts only hosts whose replica was removed and whose portal was revoked. DIR itself is kept.`,
+		Example: "  edgebft cluster uninstall edge --hosts 192.168.1.13 --user root",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("hosts") && len(o.Hosts) == 0 { // an unset shell variable
+				return exit.Errorf(exit.Usage, "--hosts is empty; omit it to uninstall the whole cluster")
+			}
+			o.Dir = append(args, clusterDir)[0]
+			return lab.ClusterUninstall(cmd.Context(), c.io(), o)
+		},
+	}
+	f := cmd.Flags()
+	f.StringSliceVar(&o.Hosts, "hosts", nil, "hosts or SSH destinations (default: those of all current members and portals)")
+	f.StringVar(&o.SSH.User, "user", "", "SSH user on the hosts")
+	f.StringVar(&o.SSH.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")
+	f.BoolVar(&o.Force, "force", false, "also delete current members and portals, and those of other clusters")
+	dryRunFlag(f, &o.DryRun)
 	return cmd
 }

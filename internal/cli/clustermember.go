@@ -61,6 +61,7 @@ remote replica, the private key is generated on its host over SSH.`,
 	rotate.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up with its new key")
 	rotate.Flags().BoolVar(&o.Force, "force", false, "rotate even if a restart interrupts the service because a member is down")
 	sshFlags(rotate.Flags(), &o.SSH)
+	dryRunFlag(rotate.Flags(), &o.DryRun)
 	cmd.AddCommand(rotate)
 	return cmd
 }
@@ -70,7 +71,7 @@ func clusterUpgradeCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "upgrade [DIR]", Short: "restart local replicas on the installed binary and raise the cluster version", Args: cobra.MaximumNArgs(1),
 		Long: `Performs a rolling upgrade: restarts the local replicas on the installed edgebftd, waiting for each to
-catch up. For remote replicas, run "edgebft cluster deploy" first.
+catch up. With --user, it first upgrades the remote replicas and portals.
 
 The members then agree on the highest version that all of them support. Until that step, you can roll back to the
 old binary. A marketplace's administrators must approve the step (edgebft cluster admin approve).`,
@@ -83,6 +84,8 @@ old binary. A marketplace's administrators must approve the step (edgebft cluste
 	}
 	cmd.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
 	cmd.Flags().IntVar(&o.Rules, "rules", 0, "raise the marketplace's ledger rules to this version; irreversible")
+	deployFlags(cmd.Flags(), &o.SSH)
+	dryRunFlag(cmd.Flags(), &o.DryRun)
 	return cmd
 }
 
@@ -134,7 +137,8 @@ rejoin. Naming a replica that is still waiting to join cancels its addition.`,
 	}
 	replace := &cobra.Command{
 		Use: "replace [DIR] REPLICA...", Short: "replace members with new replicas", Args: cobra.MinimumNArgs(1),
-		Long:    `Replaces the replica of a failed or lost host with a new replica and a new key, in one reconfiguration.`,
+		Long: `Replaces members with new replicas that have new keys. A member that is running leaves only after its
+successor has caught up, unless the change needs a signed proposal.`,
 		Example: "  edgebft cluster member replace edge 2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := memberArgs(&o, args); err != nil {
@@ -175,6 +179,27 @@ one. Restart portals and load generators too before you change the membership.`,
 		x.Flags().BoolVar(&o.Force, "force", false, "make the change even if it lowers the fault tolerance")
 		x.Flags().BoolVar(&o.DryRun, "dry-run", false, "print the effect on the fault tolerance, and change nothing")
 	}
-	cmd.AddCommand(list, add, remove, replace, admin)
+	cmd.AddCommand(list, add, remove, replace, memberMoveCommand(c), admin)
+	return cmd
+}
+
+func memberMoveCommand(c *common) *cobra.Command {
+	o := lab.MemberOptions{}
+	cmd := &cobra.Command{
+		Use: "move [DIR] [REPLICA...] --hosts HOST,...", Short: "change the addresses of members",
+		Long: `Records new addresses for the given replicas, or for all members in ascending order. The replicas keep
+their keys and data. The command also works while all of them are stopped.`,
+		Example: "  edgebft cluster member move edge 2 --hosts 192.168.1.33 --user root",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := memberArgs(&o, args); err != nil {
+				return err
+			}
+			return lab.MemberMove(cmd.Context(), c.io(), o)
+		},
+	}
+	cmd.Flags().StringSliceVar(&o.Hosts, "hosts", nil, "new hosts, as host or host:port (default port: the current one)")
+	cmd.Flags().BoolVar(&o.Force, "force", false, "move a replica that still runs at its old address, or is not installed at the new one")
+	deployFlags(cmd.Flags(), &o.SSH)
+	dryRunFlag(cmd.Flags(), &o.DryRun)
 	return cmd
 }

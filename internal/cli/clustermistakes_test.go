@@ -70,6 +70,7 @@ func TestMistakesOnALocalCluster(t *testing.T) {
 	o.run(0, "up edge", "")
 	o.await("status edge --check", "7 of 7 members are ready; 2 more may fail")
 	o.run(exit.Usage, "down copy", "not as a local process of copy")
+	o.run(exit.Usage, "key rotate copy 1", "use that copy")
 	o.run(exit.Usage, "member add edge --count 0", "valid range")
 	o.run(exit.Usage, "member add edge --count -3", "valid range")
 	o.run(exit.Usage, "member add edge --f 5 --dry-run", "at most 2 faults")
@@ -137,12 +138,12 @@ func TestMistakesOnARemoteCluster(t *testing.T) {
 	o.run(0, "fault start 4 edge", "")
 	o.await("status edge", "replica 4 is waiting to join")
 	for range 2 {
-		o.run(0, replace, "epoch 1: 4 members")
+		o.run(0, replace, "epoch 2: 4 members")
 	}
 	o.run(exit.Usage, "member replace edge 2 --hosts "+hosts[5], "has already left")
 
 	// The copy had given the number 4 to another replica.
-	o.await("status copy", "epoch 1,")
+	o.await("status copy", "epoch 2,")
 	o.await("status copy", "4 of 4 members are ready")
 	o.run(0, "cert renew copy --check", "")
 	o.run(exit.Usage, "member add copy --hosts "+hosts[5], "replica 5 is not running")

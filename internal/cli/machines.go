@@ -25,3 +25,14 @@ func machineFlags(f *pflag.FlagSet, o *lab.MachineOptions) {
 	sshFlags(f, &o.Options)
 	o.Wait = time.Minute
 }
+
+func dryRunFlag(f *pflag.FlagSet, p *bool) {
+	f.BoolVar(p, "dry-run", false, "print what the command would do, and change nothing")
+}
+
+// deployFlags adds the flags of a command that includes cluster deploy if it is given a user, machines or a configuration.
+func deployFlags(f *pflag.FlagSet, o *remote.Options) {
+	sshFlags(f, o)
+	f.Lookup("user").Usage += "; also runs cluster deploy"
+	f.IntSliceVar(&o.Without, "exclude", nil, "replicas that the deployment skips because their hosts are lost")
+}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"net"
 	"net/url"
 	"os"
 	"os/signal"
@@ -85,12 +86,24 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 				scheme = "https"
 			}
 			fmt.Fprintf(c.out, "%s://%s\n", scheme, address)
+			notifySystemd()
 		}
+		node.LimitMemory()
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		return served(portal.Serve(ctx, o))
 	}
 	return cmd
+}
+
+// notifySystemd tells a unit of Type=notify that the process is ready. If that fails, systemd reports a timeout.
+func notifySystemd() {
+	if socket := os.Getenv("NOTIFY_SOCKET"); socket != "" {
+		if c, err := net.Dial("unixgram", socket); err == nil {
+			defer c.Close()
+			_, _ = c.Write([]byte("READY=1"))
+		}
+	}
 }
 
 // mosquittoAt reads the address of a Mosquitto.
@@ -131,7 +144,7 @@ func portalClockCommand(c *common) *cobra.Command {
 		Long: `Advances ledger time by collecting the validators' clock readings. Use it when the portals run "serve
 --no-clock". Run several instances on different machines: a standby takes over if the active instance stops.
 
-DIR is a portal directory that no running portal uses. To create extra directories, use "cluster init --portals".`,
+DIR is a portal directory that no running portal uses. To create extra directories, use "cluster identity add".`,
 		Example: "  edgebft portal clock edgebft-cluster/portal-1",
 	}
 	cmd.Flags().DurationVar(&o.Patience, "timeout", 5*time.Second, "how long ledger time may stall before this process takes over")

@@ -108,10 +108,15 @@ type Operator struct {
 	Told func(ready, all int)
 	// Patience is how long it waits for members who are not ready, beyond those who have to be.
 	Patience time.Duration
+	// ChooseLeader lets the operator name another initial leader if the planned one is not ready. Approve must then be
+	// able to sign any record.
+	ChooseLeader bool
 
 	number uint64
+	lead   protocols.NodeID // chosen for this plan, or Nobody
 	busy   bool
 	asked  protocols.Time
+	timer  protocols.TimerID // of the next DRAFT
 	draft  *Draft
 	sum    protocols.Digest
 	ready  []Ready
@@ -157,7 +162,7 @@ func (f *finisher) Complete(c protocols.Completion) { f.o.answered(c) }
 
 // Invoke implements protocols.Client. op is ignored: id is the number of the plan.
 func (o *Operator) Invoke(id uint64, _ []byte) {
-	o.number, o.busy = id, true
+	o.number, o.busy, o.lead = id, true, protocols.Nobody
 	o.propose()
 }
 
@@ -167,6 +172,10 @@ func (o *Operator) propose() {
 	if plan == nil {
 		o.finish(refusal(errors.New("the membership was changed concurrently")))
 		return
+	}
+	if o.lead != protocols.Nobody {
+		led := *plan
+		led.Lead, plan = o.lead, &led
 	}
 	auth := o.own.Auth()
 	r, err := plan.Draft(o.record, auth, o.entry.Replicas)
@@ -182,7 +191,8 @@ func (o *Operator) propose() {
 
 func (o *Operator) ask() {
 	o.own.Multicast(o.draft.Record.Group(), o.draft)
-	o.own.SetTimer(tick, timerDraft, o.draft.Record.Epoch)
+	o.own.CancelTimer(o.timer)
+	o.timer = o.own.SetTimer(tick, timerDraft, o.draft.Record.Epoch)
 }
 
 // onReady handles READY.
@@ -211,6 +221,17 @@ func (o *Operator) order() {
 	r := &o.draft.Record
 	if n := len(o.ready); n < r.quorum() || n < len(r.Members) && o.env.Now().Sub(o.asked) < o.Patience {
 		return
+	}
+	if o.ChooseLeader && o.lead == protocols.Nobody {
+		first := slices.IndexFunc(r.Members, func(m Member) bool {
+			return slices.ContainsFunc(o.ready, func(v Ready) bool { return v.Member == m.ID })
+		})
+		if asked := o.asked; first > 0 {
+			o.lead = r.Members[first].ID
+			o.propose()
+			o.asked = asked // the absent members have had their time
+			return
+		}
 	}
 	o.sent = true
 	slices.SortFunc(o.ready, func(a, b Ready) int { return int(a.Member) - int(b.Member) })

@@ -14,6 +14,7 @@ import (
 
 // Prove returns the record that links lead to from the founding one, or says which of them is not good.
 func Prove(founding *Record, links []Link, auth protocols.Auth) (*Record, error) {
+	founding.judgeBy(auth) // it may be a later record
 	if _, err := founding.prove(links, auth); err != nil {
 		return nil, err
 	}

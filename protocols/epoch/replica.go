@@ -265,6 +265,9 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		}
 		return
 	}
+	if !e.Local && !x.accepts(e.From, m) {
+		return
+	}
 	if e.Path == Path {
 		x.receive(e.From, m)
 		return
@@ -281,6 +284,15 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	}
 }
 
+// accepts makes the simulator as strict as TCP, where a replica with an unknown key can only exchange links.
+func (x *Replica) accepts(from protocols.NodeID, m protocols.Message) bool {
+	return x.isKnown(from) || m.Tag() == TagAsk || m.Tag() == TagLinks
+}
+
+func (x *Replica) isKnown(id protocols.NodeID) bool {
+	return !id.IsReplica() || id < x.record.Next || x.draft != nil && x.draft.record.rank(id) >= 0
+}
+
 // receive handles the messages of this package.
 func (x *Replica) receive(from protocols.NodeID, m protocols.Message) {
 	switch m := m.(type) {
@@ -289,14 +301,20 @@ func (x *Replica) receive(from protocols.NodeID, m protocols.Message) {
 	case *Links:
 		x.onLinks(from, m)
 	case *Ask:
-		x.bring(from, m.Epoch)
+		if x.isKnown(from) {
+			x.bring(from, m.Epoch)
+		} else {
+			x.meet(from, m.Epoch)
+		}
 	case *Draft:
 		x.onDraft(from, m)
 	case *Hail:
 		x.onHail(from, m)
 	case *astray:
 		for _, s := range m.nodes {
-			x.meet(s.node, s.epoch)
+			if x.isKnown(s.node) {
+				x.meet(s.node, s.epoch)
+			}
 		}
 		x.own.Post(m.lane, new(heeded))
 	}
@@ -343,6 +361,14 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound { return bound
 
 // Backlog implements protocols.Queued.
 func (x *Replica) Backlog() int { return backlogOf(x.inner) }
+
+// Executor returns the executor of the current epoch, or nil if this node is not a member.
+func (x *Replica) Executor() *smr.Executor {
+	if inner, ok := x.inner.(interface{ Executor() *smr.Executor }); ok {
+		return inner.Executor()
+	}
+	return nil
+}
 
 // Links returns the links that this replica knows.
 func (x *Replica) Links() []Link { return x.links }

@@ -24,6 +24,16 @@ func (x *notary) inherit() bool {
 	return err == nil
 }
 
+// Export returns the current state of a stopped replica, with a certificate that only this replica has signed. Its Root
+// is zero, because the state may not be final.
+func (x *Executor) Export() (*Certificate, []byte, error) {
+	c, auth := &Certificate{Applied: x.ordered, Signers: []protocols.NodeID{x.env.Self()}}, x.env.Auth()
+	c.State, _ = x.Digest()
+	c.Signatures = [][]byte{auth.Sign(TagCertify, c.Digest(auth))}
+	state, err := x.Snapshot()
+	return c, state, err
+}
+
 // Revive returns an executor restored from a copy of a replica's state, which must have the given checkpoint digest. It
 // needs no host, and is for verifying or reading the copy. outstanding is the protocol's Entry.Outstanding. The state
 // is read once, sequentially, and the caller retains ownership.

@@ -22,6 +22,9 @@ if [ "$root" != false ]; then
 	say cluster "$($root sed -n 's/^cluster: *//p' /var/lib/edgebft/cluster.yaml 2>/dev/null)"
 	say node "$($root sed -n 's/^node: *//p' /var/lib/edgebft/node/node.yaml 2>/dev/null)"
 	[ ! -L /var/lib/edgebft ] && $root test -d /var/lib/private/edgebft && say orphaned yes
+	say portal "$($root sed -n 's/^\(cluster\|node\): *\([0-9][0-9]*\)/\2/p' /var/lib/edgebft-portal/cluster.yaml /var/lib/edgebft-portal/node/node.yaml 2>/dev/null | tr '\n' ' ')"
+	say epochs "$($root stat -c %s /var/lib/edgebft/node/data/epochs 2>/dev/null)"
+	say authorities "$($root cat /var/lib/edgebft/ca.crt 2>/dev/null | tr '\n' '|')"
 	$root test -d /var/lib/edgebft/node/data && say data yes
 	$root test -f /var/lib/edgebft/restart-due && say due yes
 	systemctl is-active --quiet edgebft 2>/dev/null && say active yes

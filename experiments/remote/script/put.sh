@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # Takes a tar archive with the files 0, 1, 2, ... from the standard input, and puts each into its place, whole or not at all.
 # They belong to whom their directories belong. Nothing is replaced before everything has arrived.
-# Arguments: for each file its place, its mode, and the SHA-256 of what has to arrive.
+# Arguments: a private directory for the archive; then for each file its place, its mode, and the SHA-256 of what has to arrive.
 set -eu
-arrived=/var/lib/edgebft/arriving
+arrived=$1/arriving
+shift
 trap 'rm -rf "$arrived"' EXIT
 [ -d "$arrived" ] || { mkdir -p "$arrived" && chmod 700 "$arrived"; }
 tar -xf - -C "$arrived"

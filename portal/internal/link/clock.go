@@ -37,7 +37,9 @@ func Clock(ctx context.Context, c ClockConfig) error {
 	if err != nil {
 		return err
 	}
-	host, err := nettcp.New(nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: c.Logger})
+	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: c.Logger, Epochs: x.EpochExchange()}
+	c.Cluster.Judge(&cfg, c.Node)
+	host, err := nettcp.New(cfg)
 	if err != nil {
 		return err
 	}

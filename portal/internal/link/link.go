@@ -69,7 +69,7 @@ func New(c Config) (*Link, error) {
 	grant := &c.Cluster.Portals[c.Portal]
 	l := &Link{cluster: c.Cluster, system: x, node: c.Node, logger: c.Logger, reader: grant.Reader(), failed: c.Failed}
 	l.stop, l.end = context.WithCancel(context.Background())
-	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: c.Logger}
+	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: c.Logger, Epochs: x.EpochExchange()}
 	c.Cluster.Judge(&cfg, c.Node)
 	if l.host, err = nettcp.New(cfg); err != nil {
 		return nil, err
@@ -102,6 +102,9 @@ func New(c Config) (*Link, error) {
 func newSystem(c *node.Cluster, n *node.Node, logger *slog.Logger, onEpoch func(*epoch.Record)) (*node.System, error) {
 	remember, err := c.Remember(n, logger)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.CheckIdentity(n.Node); err != nil {
 		return nil, err
 	}
 	x, err := node.NewSystem(c, c.Resolved())

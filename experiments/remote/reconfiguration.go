@@ -5,6 +5,7 @@ package remote
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -44,4 +45,33 @@ func NextKeys(ctx context.Context, c *node.Cluster, replica int, o Options, cert
 		return err
 	}
 	return m.named(m.put(ctx, []file{{path: nodeDir + "/" + node.TLSFile + node.NextSuffix, mode: "644", data: certificate}}, &o))
+}
+
+// ShareMembership copies the files that record the membership to the replicas' machines, and restarts nothing.
+func ShareMembership(ctx context.Context, c *node.Cluster, o Options) (err error) {
+	all, err := machines(c, &o)
+	if err != nil {
+		return err
+	}
+	disconnect, err := connect(all)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, disconnect()) }()
+	o.inTurn()
+	return each(all, func(m *machine) (err error) {
+		if m.Found, err = m.look(ctx, nil); err != nil {
+			return err
+		}
+		if m.sudo = m.Found.root != "yes"; m.Found.Cluster != fmt.Sprint(c.ID) {
+			return errors.New("the replica is not installed")
+		}
+		var files []file
+		for _, name := range c.Files() {
+			if name == node.JoinedFile || name == node.EpochsFile {
+				files = append(files, file{path: stateDir + "/" + name, from: c.Path(name)})
+			}
+		}
+		return m.update(ctx, files, &o)
+	})
 }

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+)
+
+// replayState is copyState for the stopped replica of BackupOptions.Offline.
+func (c *Cluster) replayState(ctx context.Context, v *verifier, dir string, o BackupOptions) (x *copied, err error) {
+	scratch, err := os.MkdirTemp(dir, ".replay-")
+	if err != nil {
+		return nil, storageError(dir, err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+	r, err := c.Replay(ctx, o.Offline, scratch)
+	if err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
+	}
+	x = &copied{r.Links, r.Certificate, memoryState{bytes.NewReader(r.State)}}
+	v.trustSigner = true
+	_, err = v.revive(x.links, x.cert, x.state)
+	return x, err
+}
+
+// memoryState is a read-only protocols.State.
+type memoryState struct{ *bytes.Reader }
+
+func (memoryState) Write([]byte) (int, error) { return 0, errors.ErrUnsupported }
+func (memoryState) Release()                  {}

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/backup"
+	"github.com/edgebft/edgebft/experiments/internal/portalfiles"
+)
+
+// portalArchive ends the names of the files in a backup that hold the files of a portal. The certificate does not cover
+// them; a portal verifies each description against its hash.
+const portalArchive = ".portal.tar"
+
+func (c *Cluster) packPortals(h *backup.Head) error {
+	for i := range c.Portals {
+		archive, err := portalfiles.Pack(c.Path(PortalName(i)))
+		if err != nil {
+			return fmt.Errorf("cannot read the files of %s: %w", c.Path(PortalName(i)), err)
+		}
+		if archive != nil {
+			h.Files = append(h.Files, backup.File{Name: strconv.Itoa(i) + portalArchive, Data: archive})
+		}
+	}
+	return nil
+}
+
+func portalsIn(h *backup.Head) (n int) {
+	for _, f := range h.Files {
+		if strings.HasSuffix(f.Name, portalArchive) {
+			n++
+		}
+	}
+	return n
+}
+
+// unpackPortals gives the portals of a restored cluster the files in the backup from which c was opened.
+func (c *Cluster) unpackPortals(restored *Cluster) error {
+	for i := range c.Portals {
+		archive, err := os.ReadFile(c.Path(strconv.Itoa(i) + portalArchive))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err := cmp.Or(err, portalfiles.Unpack(bytes.NewReader(archive), restored.Path(PortalName(i)))); err != nil {
+			return fmt.Errorf("cannot restore the files of %s: %w", PortalName(i), err)
+		}
+	}
+	return nil
+}

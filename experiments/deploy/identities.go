@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/nettcp"
+)
+
+// IdentityToChange returns an identity that can be revoked, or else one that can be added: a revoked or a new one.
+func (c *Cluster) IdentityToChange(name string, revoke bool) (node.ClientIdentity, error) {
+	var names []string
+	known := c.Identities()
+	for i, x := range append(known, c.NextIdentities()...) {
+		exists := i < len(known)
+		switch valid := revoke && exists || !revoke && (!exists || x.Revoked); {
+		case valid && x.Name == name:
+			return x, nil
+		case valid:
+			names = append(names, x.Name)
+		case exists && x.Name == name:
+			return x, exit.Errorf(exit.Usage, "the identity %s already exists; to give it a new key, revoke it first", name)
+		}
+	}
+	return node.ClientIdentity{}, exit.Errorf(exit.Usage, "%q is not a valid identity for this command; choose one of: %s", name, strings.Join(names, ", "))
+}
+
+// NewIdentityKey writes the directory of an identity that is about to be granted, and sets its keys. It reuses the key of
+// an earlier call that has never been granted, so that a proposal keeps its approvals.
+func (c *Cluster) NewIdentityKey(x *node.ClientIdentity, now time.Time) error {
+	authority, err := c.issuer()
+	if err != nil {
+		return err
+	}
+	who, err := newParty(x.First, x.Count)
+	if err != nil {
+		return err
+	}
+	if pending := c.proposedSeed(x); pending != nil {
+		who.seed = pending
+		if who.Member, err = nettcp.MemberOf(who.First, x.Count, "", *pending); err != nil {
+			return err
+		}
+	}
+	x.TLS, x.Verify, x.Agree, x.Revoked = who.TLS, who.Public.Verify, who.Public.Agree, false
+	n := &node.Node{Node: x.First, Fsync: "off", Log: "info"}
+	if _, err = issue(authority, c.Path(x.Name), n, who, InitOptions{Now: now, origin: time.Unix(0, c.Origin)}); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(c.Path(x.Name), proposedFile), c.proposedMark(), 0o644)
+}
+
+// proposedFile names the epoch in which the key beside it was generated. In that epoch, the key cannot be a revoked one.
+const proposedFile = "proposed"
+
+func (c *Cluster) proposedMark() []byte { return fmt.Appendln(nil, c.Record().Epoch) }
+
+func (c *Cluster) proposedSeed(x *node.ClientIdentity) *[32]byte {
+	mark, _ := os.ReadFile(filepath.Join(c.Path(x.Name), proposedFile)) // without it there is no such key
+	seed, err := ReadSecret(filepath.Join(c.Path(x.Name), node.SeedFile))
+	if err != nil || !bytes.Equal(mark, c.proposedMark()) {
+		return nil
+	}
+	return (*[32]byte)(&seed)
+}

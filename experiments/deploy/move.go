@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"bytes"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+)
+
+// Move is a change of the addresses of some members that has not been saved yet.
+type Move struct {
+	// Cluster has the new addresses.
+	Cluster *Cluster
+	ids     []int
+	nodes   []*node.Node
+}
+
+// PlanMove validates new hosts, as host or host:port, for members. A member keeps its port unless one is given.
+func (c *Cluster) PlanMove(ids []int, hosts []string) (*Move, error) {
+	if len(hosts) != len(ids) {
+		return nil, exit.Errorf(exit.Usage, "%d hosts for the %d replicas %v; pass one for each with --hosts, in order", len(hosts), len(ids), ids)
+	}
+	moved := *c.Cluster
+	moved.Replicas = slices.Clone(c.Replicas)
+	m := &Move{Cluster: &Cluster{Cluster: &moved}, ids: ids}
+	for i, id := range ids {
+		if !slices.Contains(c.Present(), id) || slices.Contains(ids[:i], id) {
+			return nil, exit.Errorf(exit.Usage, "replica %d is not a member, or is named twice; see edgebft cluster member list", id)
+		}
+		oldHost, oldPort, _ := net.SplitHostPort(c.Replicas[id].Address)
+		port, _ := strconv.Atoi(oldPort)
+		at, err := placeOf(InitOptions{Scenario: c.Resolved(), Hosts: hosts[i : i+1], Port: port})
+		if err != nil {
+			return nil, exit.Wrap(exit.Usage, err)
+		}
+		n, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(id)), node.NodeFile))
+		if err != nil {
+			return nil, exit.Wrap(exit.Usage, err)
+		}
+		newHost, newPort, _ := net.SplitHostPort(at.node)
+		if host, port, _ := net.SplitHostPort(n.Metrics); host == oldHost && newPort == oldPort {
+			n.Metrics = net.JoinHostPort(newHost, port)
+		} else if host == oldHost {
+			n.Metrics = at.metrics
+		}
+		moved.Replicas[id].Address, m.nodes = at.node, append(m.nodes, n)
+	}
+	for _, id := range ids {
+		for _, other := range c.present() {
+			if address := moved.Replicas[id].Address; other != id && address == moved.Replicas[other].Address {
+				return nil, exit.Errorf(exit.Usage, "replicas %d and %d would both have the address %s", id, other, address)
+			}
+		}
+	}
+	return m, nil
+}
+
+// Save writes the new addresses to the cluster directory. Repeating it completes an interrupted call.
+func (m *Move) Save() error {
+	for i, id := range m.ids {
+		path := filepath.Join(m.Cluster.Path(ReplicaName(id)), node.NodeFile)
+		old, err := node.LoadNode(path)
+		if err != nil {
+			return err
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if old.Metrics != m.nodes[i].Metrics { // comments stay, but a guessed file now has to be deployed
+			text = metricsLine.ReplaceAllLiteral(bytes.TrimPrefix(text, []byte(GuessedNodeFile)), fmt.Appendf(nil, "metrics: %q", m.nodes[i].Metrics))
+			if err := replacePublic(path, text); err != nil {
+				return err
+			}
+		}
+	}
+	return m.Cluster.SaveAddresses(m.ids)
+}
+
+var metricsLine = regexp.MustCompile(`(?m)^metrics: *[^\s#]+`)

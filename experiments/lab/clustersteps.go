@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// memberSteps divides a membership change into the reconfigurations that the members accept.
+type memberSteps struct {
+	*toleranceGuard
+	join, leave []int // what remains to be done
+	accounts    map[int]int64
+	started     bool // all new replicas are running
+}
+
+func (s *memberSteps) run(ctx context.Context, w IO) error {
+	for len(s.join) > 0 || len(s.leave) > 0 || s.c.More(s.o.F) {
+		plan, err := s.next()
+		if err != nil {
+			return err
+		}
+		if s.o.Replace && s.removesRunning(plan) {
+			if err := s.awaitSuccessors(ctx); err != nil {
+				return err
+			}
+		}
+		s.chooseLeader(plan, s.leave...)
+		if err := w.change(ctx, s.c, plan); err != nil {
+			return err
+		}
+		s.join = slices.DeleteFunc(s.join, func(id int) bool { return slices.Contains(s.c.Present(), id) })
+		s.leave = slices.DeleteFunc(s.leave, s.c.Gone)
+	}
+	return nil
+}
+
+// next plans one reconfiguration. A running member is replaced in two, so that it leaves only after its successor has
+// caught up, unless that would need a second round of approvals.
+func (s *memberSteps) next() (*epoch.Plan, error) {
+	if !s.o.Replace {
+		return s.plan(s.join, s.leave, s.o.F)
+	}
+	_, f := s.c.Size()
+	if surplus := len(s.leave) - len(s.join); surplus > 0 { // their successors have joined
+		return s.plan(nil, s.leave[:surplus], s.o.F)
+	}
+	count := min(len(s.leave), s.c.Turns())
+	join := s.join[:min(max(count, 1), len(s.join))]
+	plan, err := s.plan(join, s.leave[:count], s.o.F)
+	if err == nil && len(s.leave) > 0 && (count == 0 || s.started && s.removesRunning(plan) && s.c.Approved(plan)) {
+		return s.plan(join, nil, f)
+	}
+	return plan, err
+}
+
+func (s *memberSteps) plan(join, leave []int, f int) (*epoch.Plan, error) {
+	plan, _, err := s.c.Step(join, leave, f)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range join {
+		deploy.Pay(plan, id, s.accounts[id])
+	}
+	return plan, nil
+}
+
+func (s *memberSteps) removesRunning(plan *epoch.Plan) bool {
+	return slices.ContainsFunc(plan.Remove, func(id protocols.NodeID) bool { return slices.Contains(s.running, int(id)) })
+}
+
+// awaitSuccessors waits until the members that have joined in place of those that are about to leave have the state.
+func (s *memberSteps) awaitSuccessors(ctx context.Context) error {
+	members := s.c.Present()
+	successors := members[len(members)-max(len(s.leave)-len(s.join), 0):]
+	for deadline := time.Now().Add(s.o.Wait); len(successors) > 0 && !s.o.Force && !s.blind; time.Sleep(50 * time.Millisecond) {
+		list, err := s.c.Status(ctx)
+		i := slices.IndexFunc(list, func(st deploy.Status) bool {
+			return slices.Contains(successors, st.Replica) && (st.State != "up" || st.Said.Height == 0 || st.Said.Behind != "")
+		})
+		if err = cmp.Or(err, ctx.Err()); err != nil || i < 0 {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return exit.Errorf(exit.Infrastructure, "replica %d has joined but has not caught up within %v (%s), so no member has left; rerun this command to continue",
+				list[i].Replica, s.o.Wait, cmp.Or(list[i].Reason, list[i].Said.Behind, "state transfer"))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"context"
+	"crypto/ed25519"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/deploy/systemd"
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/portalfiles"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/nettcp"
+)
+
+var (
+	//go:embed script/portal-start.sh
+	portalStartScript string
+	//go:embed script/portal-files.sh
+	portalFilesScript string
+)
+
+// Paths on a portal's machine. The flags are outside the state directory, because systemd reads them as root.
+const (
+	portalStateDir  = "/var/lib/edgebft-portal"
+	portalNodeDir   = portalStateDir + "/node"
+	portalUnitFile  = "/etc/systemd/system/edgebft-portal.service"
+	portalFlagsFile = "/etc/systemd/system/edgebft-portal.env"
+	portalProgram   = "/usr/local/bin/edgebft-portal"
+)
+
+// Files in a portal's directory on the operator's machine.
+const (
+	machineFile = "machine"    // its SSH destination
+	flagsFile   = "portal.env" // the flags of portal serve
+)
+
+// portalMachines returns the machines of the portals that are deployed or named in the options, and not revoked.
+func portalMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
+	if len(o.Portals) > len(c.Portals) {
+		return nil, exit.Errorf(exit.Usage, "%d hosts for %d portals; a marketplace gets more with edgebft cluster identity add", len(o.Portals), len(c.Portals))
+	}
+	for i, g := range c.Portals {
+		name := deploy.PortalName(i)
+		at := deployedAt(c, name)
+		if i < len(o.Portals) && o.Portals[i] != "" {
+			given := o.destination(o.Portals[i])
+			if at != "" && hostOf(at) != hostOf(given) {
+				return nil, exit.Errorf(exit.Usage, "%s is installed on %s, and must not run twice; uninstall it there, or delete %s if that machine is lost or has moved", name, at, filepath.Join(c.Path(name), machineFile))
+			}
+			if at, err = given, c.CheckIdentity(g.First); err != nil {
+				return nil, err
+			}
+		}
+		if at == "" || c.CheckIdentity(g.First) != nil {
+			continue
+		}
+		if err := checkDestination(at); err != nil {
+			return nil, exit.Wrap(exit.Usage, err)
+		}
+		if slices.ContainsFunc(all, func(m *machine) bool { return hostOf(m.Destination) == hostOf(at) }) {
+			return nil, exit.Errorf(exit.Usage, "two portals would run at %s; each needs a machine of its own", at)
+		}
+		m := o.machineAt(at)
+		m.Portal, m.portal = name, fmt.Sprint(c.ID, g.First)
+		all = append(all, m)
+	}
+	return all, nil
+}
+
+// deployedAt returns the SSH destination of a portal, or "" if it is not deployed.
+func deployedAt(c *node.Cluster, portal string) string {
+	text, _ := os.ReadFile(filepath.Join(c.Path(portal), machineFile))
+	return strings.TrimSpace(string(text))
+}
+
+func (o *Options) destination(host string) string {
+	if o.User == "" || strings.Contains(host, "@") {
+		return host
+	}
+	return o.User + "@" + host
+}
+
+func hostOf(destination string) string { return destination[strings.LastIndex(destination, "@")+1:] }
+
+func (o *Options) machineAt(destination string) *machine {
+	return &machine{shell: shell{destination: destination, config: o.SSHConfig}, Machine: Machine{Replica: -1, Destination: destination}}
+}
+
+// DeployPortals installs or updates the portals of a marketplace as systemd services, one at a time.
+func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Machine, err error) {
+	all, err := portalMachines(c, &o)
+	if len(all) == 0 {
+		return nil, err
+	}
+	disconnect, err := connect(all)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, disconnect()) }()
+	if err := lookAtAll(ctx, all, nil, func(m *machine) []string { return m.portalProblems(c, &o) }); err != nil {
+		return nil, fmt.Errorf("%w\nTo skip a portal whose machine is lost, delete the file %q in the portal's directory", err, machineFile)
+	}
+	for _, m := range all {
+		if m.Found.Due, m.Found.Active = false, false; !o.Look { // these describe a replica on the same machine
+			if err := m.installPortal(ctx, c, &o); err != nil {
+				return list, goOn(ctx, m.named(err))
+			}
+		}
+		list = append(list, m.Machine)
+	}
+	return list, nil
+}
+
+func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
+	list := m.Found.serviceProblems()
+	if m.Found.portal != "" && m.Found.portal != m.portal {
+		list = append(list, "the machine has another portal; use another machine, or edgebft cluster uninstall")
+	}
+	if err := checkPortalKey(c, m.Portal); err != nil {
+		list = append(list, err.Error())
+	}
+	var err error
+	if m.program, err = programFor(m.Found.Processor, portalPrograms(o.Programs)); err != nil {
+		list = append(list, fmt.Sprintf("a portal needs the edgebft binary for %s; pass it with --program", m.Found.Processor))
+	}
+	return list
+}
+
+// checkPortalKey keeps a stale directory from installing a revoked key.
+func checkPortalKey(c *node.Cluster, name string) error {
+	n, err := node.LoadNode(filepath.Join(c.Path(name), node.NodeFile))
+	if err != nil {
+		return err
+	}
+	identity, err := n.Identity()
+	if err != nil {
+		return err
+	}
+	key := node.Key(nettcp.TLSKey(identity.Seed).Public().(ed25519.PublicKey))
+	if !slices.ContainsFunc(c.Portals, func(g node.Grant) bool { return g.TLS == key }) {
+		return errors.New("this directory has an old key of the portal; use the current copy, or revoke the identity and add it again")
+	}
+	return nil
+}
+
+// portalPrograms replaces each daemon by the full binary that may be next to it: edgebftd-arm64 by edgebft-arm64.
+func portalPrograms(programs []string) (list []string) {
+	for _, p := range programs {
+		list = append(list, filepath.Join(filepath.Dir(p), strings.Replace(filepath.Base(p), node.DaemonName, "edgebft", 1)))
+	}
+	return list
+}
+
+func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options) error {
+	own := c.Path(m.Portal)
+	if err := m.rememberPortal(own); err != nil {
+		return err
+	}
+	var files []file
+	for _, name := range c.Files() {
+		files = append(files, file{path: portalStateDir + "/" + name, from: c.Path(name), large: name == c.Restored.File})
+	}
+	for _, name := range []string{node.NodeFile, node.TLSFile, node.SeedFile} {
+		files = append(files, file{path: portalNodeDir + "/" + name, mode: "600", from: filepath.Join(own, name)})
+	}
+	files = append(files, file{path: portalFlagsFile, from: filepath.Join(own, flagsFile)}, file{path: portalUnitFile, data: systemd.PortalUnit}, file{path: portalProgram, mode: "755", from: m.program})
+	first, err := m.firstPortalFiles(ctx, own)
+	if err == nil {
+		err = m.update(ctx, append(files, first...), o)
+	}
+	if err != nil {
+		return err
+	}
+	said, err := m.run(ctx, portalStartScript, nil)
+	m.Started = strings.Contains(said, "started")
+	return err
+}
+
+// rememberPortal records the portal's machine, and creates its flags if it has none. They expose nothing to the network.
+func (m *machine) rememberPortal(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, flagsFile)); errors.Is(err, fs.ErrNotExist) {
+		flags := "--listen 127.0.0.1:8080 --mqtt 127.0.0.1:1883"
+		if m.Portal != deploy.PortalName(0) {
+			flags += " --no-clock"
+		}
+		if err := os.WriteFile(filepath.Join(dir, flagsFile), []byte("# Flags of edgebft portal serve. Run cluster deploy after a change.\nFLAGS="+flags+"\n"), 0o644); err != nil {
+			return err
+		}
+	}
+	return os.WriteFile(filepath.Join(dir, machineFile), []byte(m.Destination+"\n"), 0o644)
+}
+
+// firstPortalFiles returns what a portal takes over from its local directory before its first start on the machine.
+func (m *machine) firstPortalFiles(ctx context.Context, dir string) (files []file, err error) {
+	if installed, err := m.run(ctx, sumsScript, nil, portalNodeDir+"/installed"); err != nil || strings.TrimSpace(installed) != "" {
+		return nil, err
+	}
+	if nettcp.Lived(dir) {
+		files = append(files, file{path: portalNodeDir + "/lives", from: filepath.Join(dir, "lives")})
+	}
+	archive, err := portalfiles.Pack(dir)
+	if archive != nil {
+		files = append(files, file{path: portalStateDir + "/restored.tar", mode: "600", data: archive})
+	}
+	return files, err
+}
+
+// FetchPortalFiles copies the device descriptions and broker keys of deployed portals into the cluster directory.
+func FetchPortalFiles(ctx context.Context, c *node.Cluster, o Options) (err error) {
+	all, err := portalMachines(c, &o)
+	if len(all) == 0 {
+		return err
+	}
+	disconnect, err := connect(all)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, disconnect()) }()
+	return each(all, func(m *machine) error {
+		found, err := m.look(ctx, nil)
+		if err != nil {
+			return err
+		}
+		if m.sudo = found.root != "yes"; found.portal != m.portal {
+			return errors.New("the portal is not installed there")
+		}
+		archive, err := m.run(ctx, portalFilesScript, nil)
+		if err != nil {
+			return err
+		}
+		return portalfiles.Unpack(strings.NewReader(archive), c.Path(m.Portal))
+	})
+}

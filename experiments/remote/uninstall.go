@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+)
+
+//go:embed script/uninstall.sh
+var uninstallScript string
+
+// Uninstalled describes what Uninstall found on a machine.
+type Uninstalled struct {
+	Destination string `json:"machine"`
+	// Had lists the installed services.
+	Had []string `json:"had"`
+}
+
+// Uninstall removes services, binaries, keys and data from some hosts, or from all hosts of the cluster if none is given.
+// Without force, it changes nothing unless all that it finds are removed members and revoked portals of this cluster.
+func Uninstall(ctx context.Context, c *node.Cluster, hosts []string, force bool, o Options) (list []Uninstalled, err error) {
+	all, err := machinesToClear(c, hosts, &o)
+	if err != nil {
+		return nil, err
+	}
+	disconnect, err := connect(all)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, disconnect()) }()
+	if err := lookAtAll(ctx, all, nil, func(m *machine) []string { return m.Found.rootProblem() }); err != nil {
+		return nil, fmt.Errorf("%w\nTo skip a machine, name the other hosts", err)
+	}
+	var inUse []string
+	for _, m := range all {
+		had, needed := m.Found.services(c)
+		list = append(list, Uninstalled{m.Destination, had})
+		if needed {
+			inUse = append(inUse, m.Destination+" has "+strings.Join(had, " and "))
+		}
+	}
+	if o.Look {
+		return list, nil
+	}
+	if len(inUse) > 0 && !force {
+		return nil, exit.Errorf(exit.Usage, "nothing was changed, because these keys and data may still be needed:\n  %s\nFirst run member remove or identity revoke, or add --force to delete them", strings.Join(inUse, "\n  "))
+	}
+	if err := each(all, func(m *machine) error { return m.uninstall(ctx, c) }); err != nil {
+		return nil, goOn(ctx, err)
+	}
+	return list, nil
+}
+
+func machinesToClear(c *node.Cluster, hosts []string, o *Options) (all []*machine, err error) {
+	if len(hosts) == 0 {
+		replicas, err := machines(c, o)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range replicas {
+			hosts = append(hosts, m.Destination)
+		}
+		for i := range c.Portals {
+			if at := deployedAt(c, deploy.PortalName(i)); at != "" {
+				hosts = append(hosts, at)
+			}
+		}
+	}
+	for _, host := range hosts {
+		if err := checkDestination(host); err != nil {
+			return nil, exit.Wrap(exit.Usage, err)
+		}
+		if !slices.ContainsFunc(all, func(m *machine) bool { return hostOf(m.Destination) == hostOf(host) }) {
+			all = append(all, o.machineAt(o.destination(host)))
+		}
+	}
+	return all, nil
+}
+
+// services describes what is installed, and reports whether any of it may still be in use.
+func (f *Found) services(c *node.Cluster) (had []string, needed bool) {
+	had = []string{}
+	add := func(inUse bool, format string, args ...any) {
+		had, needed = append(had, fmt.Sprintf(format, args...)), needed || inUse
+	}
+	switch id, err := strconv.Atoi(f.Node); {
+	case f.Cluster == fmt.Sprint(c.ID) && err == nil && (&deploy.Cluster{Cluster: c}).Gone(id):
+		add(false, "the removed replica %d", id)
+	case f.Cluster == fmt.Sprint(c.ID):
+		add(true, "replica %s", f.Node)
+	case f.Cluster != "":
+		add(true, "replica %s of another cluster (%s)", f.Node, f.Cluster)
+	case f.Data || f.orphaned || f.Node != "":
+		add(true, "the files of an unknown replica")
+	}
+	if x := f.portalOf(c); x != nil {
+		add(!x.Revoked, "%s", x.Name)
+	} else if f.portal != "" {
+		add(true, "a portal of another cluster")
+	}
+	return had, needed
+}
+
+// portalOf returns the identity of the installed portal if it belongs to the cluster.
+func (f *Found) portalOf(c *node.Cluster) *node.ClientIdentity {
+	for _, x := range c.Identities() {
+		if f.portal == fmt.Sprint(c.ID, x.First) {
+			return &x
+		}
+	}
+	return nil
+}
+
+func (m *machine) uninstall(ctx context.Context, c *node.Cluster) error {
+	if _, err := m.run(ctx, uninstallScript, nil); err != nil {
+		return err
+	}
+	if x := m.Found.portalOf(c); x != nil {
+		return os.RemoveAll(filepath.Join(c.Path(x.Name), machineFile))
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nettcp
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"io"
+	"time"
+)
+
+// Epochs lets processes exchange membership changes although they cannot connect as usual. A replica that has missed
+// changes rejects the new keys, and may know too few members to confirm its log. So a host periodically offers an
+// exchange to every member that it is not connected to. The exchange needs only a certificate from the cluster's CA,
+// because membership proofs authenticate themselves. The methods must be safe for concurrent use.
+type Epochs interface {
+	// Current returns the number of the last known epoch.
+	Current() uint64
+	// After returns the proof of some epochs that follow the given one, or nil.
+	After(epoch uint64) []byte
+	// Learn verifies and adopts a proof from another process.
+	Learn(proof []byte)
+}
+
+const (
+	epochsProtocol   = "edgebft-epochs/1" // ALPN name
+	maxEpochProof    = 4 << 20
+	exchangeTimeout  = time.Minute
+	minExchangePause = 2 * time.Second
+	maxExchangePause = 30 * time.Second
+	maxExchanges     = 4 // accepted at a time
+)
+
+// offerEpochs runs until the host stops or the replica leaves the cluster.
+func (h *Host) offerEpochs(p *peer) {
+	for pause := minExchangePause; p.standing.Load() == belongs; {
+		select {
+		case <-time.After(pause):
+		case <-h.stop.Done():
+			return
+		}
+		if !p.connected() && !p.way.cut() && h.dialEpochs(p) {
+			pause = min(2*pause, maxExchangePause)
+		} else {
+			pause = minExchangePause
+		}
+	}
+}
+
+// dialEpochs reports whether the replica's address accepted a connection.
+func (h *Host) dialEpochs(p *peer) bool {
+	ctx, cancel := context.WithTimeout(h.ctx, h.limits.Handshake)
+	defer cancel()
+	raw, err := h.rawDial(ctx, h.member(p.member.First))
+	if err != nil || !h.conns.add(raw) {
+		return false
+	}
+	defer h.conns.remove(raw)
+	defer raw.Close()
+	cfg := h.tlsConfig(func(*Member) {})
+	cfg.NextProtos = []string{epochsProtocol}
+	if t := tls.Client(raw, cfg); t.HandshakeContext(ctx) == nil && t.ConnectionState().NegotiatedProtocol == epochsProtocol {
+		h.exchangeEpochs(t)
+	}
+	return true
+}
+
+func (h *Host) acceptEpochs(t *tls.Conn) {
+	defer h.exchanges.Add(-1)
+	if h.exchanges.Add(1) <= maxExchanges {
+		h.exchangeEpochs(t)
+	}
+}
+
+// exchangeEpochs sends this side's epoch number, and then the proof if the other side is behind. Errors are left to the
+// next attempt.
+func (h *Host) exchangeEpochs(t *tls.Conn) {
+	defer t.Close()
+	own, other := h.cfg.Epochs.Current(), uint64(0)
+	if t.SetDeadline(time.Now().Add(exchangeTimeout)) != nil || binary.Write(t, binary.BigEndian, own) != nil || binary.Read(t, binary.BigEndian, &other) != nil {
+		return
+	}
+	if own > other {
+		_, _ = t.Write(h.cfg.Epochs.After(other))
+	} else if own < other {
+		if proof, err := io.ReadAll(io.LimitReader(t, maxEpochProof)); err == nil {
+			h.cfg.Epochs.Learn(proof)
+		}
+	}
+}
