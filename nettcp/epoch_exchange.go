@@ -29,7 +29,6 @@ const (
 	exchangeTimeout  = time.Minute
 	minExchangePause = 2 * time.Second
 	maxExchangePause = 30 * time.Second
-	maxExchanges     = 4 // accepted at a time
 )
 
 // offerEpochs runs until the host stops or the replica leaves the cluster.
@@ -66,9 +65,12 @@ func (h *Host) dialEpochs(p *peer) bool {
 	return true
 }
 
+// acceptEpochs allows one exchange per key, so that a revoked key cannot crowd out the members. Limits.Pending bounds
+// their total.
 func (h *Host) acceptEpochs(t *tls.Conn) {
-	defer h.exchanges.Add(-1)
-	if h.exchanges.Add(1) <= maxExchanges {
+	key := string(t.ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo)
+	if _, busy := h.exchanges.LoadOrStore(key, nil); !busy {
+		defer h.exchanges.Delete(key)
 		h.exchangeEpochs(t)
 	}
 }

@@ -196,7 +196,7 @@ type Host struct {
 	conns   connSet
 
 	strangers strangers
-	exchanges atomic.Int32 // accepted exchanges of epochs
+	exchanges sync.Map // keys with an accepted exchange of epochs
 
 	refusals sparse
 

@@ -186,6 +186,9 @@ func (h *Host) Shape(s Shape) error {
 	paths := make(map[protocols.NodeID]Path, len(ids))
 	for _, id := range ids {
 		m, p := h.member(id), s.Paths[id]
+		if m == nil && h.cfg.Directory.Member(id) != nil { // revoked since the start
+			continue
+		}
 		if m == nil || m == h.self {
 			return fmt.Errorf("nettcp: invalid path from %s to node %d; the target must be another process of the cluster", h.self, id)
 		}

@@ -123,10 +123,13 @@ func TestSpeculativeProtocolsAreBackedUpAndRestored(t *testing.T) {
 				require.GreaterOrEqual(t, int(backup.Certificate.Applied), answered)
 				require.Equal(t, c.faults != nil, backup.Certificate.Root.IsZero(), "only a final state has a certified root")
 
-				s.PerClient, s.Config = 0, crash(time.Second, time.Second, protocols.Replicas(w.N)...)
+				s.PerClient, s.Config = 0, func(cfg *netsim.Config) {
+					crash(4*time.Second, time.Second, protocols.Replicas(w.N)...)(cfg)
+					cfg.Faults = append(cfg.Faults, netsim.Fault{Kind: netsim.FaultCrash, At: 1, For: time.Second, Nodes: protocols.Group{2}, Wipe: true})
+				}
 				s.Inherited = func() (protocols.State, protocols.Digest, error) { return backup.State, backup.Certificate.State, nil }
 				next := cluster.New(t, s)
-				next.Run(t, 5*time.Second)
+				next.Run(t, 8*time.Second)
 				for id := range protocols.NodeID(w.N) {
 					digest, _ := next.Nodes[id][0].(interface{ Executor() *smr.Executor }).Executor().Digest()
 					require.Equal(t, backup.Certificate.State, digest)

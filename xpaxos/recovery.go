@@ -39,7 +39,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	if boot.Kind != protocols.Fresh {
 		env.Emit(protocols.Event{Kind: protocols.EventTransfer})
 	}
-	if (len(own) == 0 || own[0].Message.Tag() != TagSummary) && !x.notary.Inherit() {
+	if !slices.ContainsFunc(own, hasState) && !x.notary.Inherit() {
 		return
 	}
 	x.baseIndex, x.replaying = x.exec.Executed(), true
@@ -75,6 +75,12 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	}
 	x.wake()
 	x.notary.Flush()
+}
+
+// hasState reports whether a record replaces the initial state. A summary before the first checkpoint does not.
+func hasState(r protocols.Record) bool {
+	s, ok := r.Message.(*Summary)
+	return ok && !s.Stable.Digest.IsZero()
 }
 
 // tellView tells observers in which view this replica is.

@@ -61,3 +61,24 @@ groups:
         labels: {severity: warning, problem: full}
         annotations:
           summary: "{{ $labels.job }}: the disk of replica {{ $labels.replica }} has {{ $value | humanizePercentage }} left"
+
+  # Portals need a job of their own, with a name that starts with portal.
+  - name: edgebft-portals-and-backups
+    rules:
+      - alert: EdgebftPortal
+        expr: up{job=~"portal.*"} == 0 or edgebft_portal_certificate_age_seconds > 60
+        for: 5m
+        labels: {severity: critical, problem: stale}
+        annotations:
+          summary: "{{ $labels.instance }}: the portal is down or receives no blocks"
+      - alert: EdgebftPortal
+        expr: edgebft_portal_tls_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning, problem: certificate}
+        annotations:
+          summary: "{{ $labels.instance }}: a certificate of the portal expires within 14 days"
+
+      - alert: EdgebftBackupOld
+        expr: time() - edgebft_backup_timestamp_seconds > 2 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "cluster {{ $labels.cluster }}: no complete backup for two days"

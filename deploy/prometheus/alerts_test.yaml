@@ -131,3 +131,29 @@ tests:
             exp_annotations: {summary: 'edgebft: the p99 log sync time of replica 0 is 850ms'}
           - exp_labels: {severity: warning, problem: full, job: edgebft, replica: "1"}
             exp_annotations: {summary: 'edgebft: the disk of replica 1 has 10% left'}
+
+  - name: portals and backups
+    interval: 1m
+    input_series:
+      - {series: 'up{job="portal",instance="a"}', values: '0x20'}
+      - {series: 'edgebft_portal_certificate_age_seconds{job="portal",instance="b"}', values: '0+60x20'}
+      - {series: 'edgebft_portal_certificate_age_seconds{job="portal",instance="c"}', values: '1x20'}
+      - {series: 'edgebft_portal_tls_expiry_timestamp_seconds{job="portal",instance="c"}', values: '1210000x20'}
+      - {series: 'edgebft_backup_timestamp_seconds{cluster="7"}', values: '-172400x20'}
+    alert_rule_test:
+      - {alertname: EdgebftPortal, eval_time: 4m}
+      - {alertname: EdgebftBackupOld, eval_time: 4m}
+      - alertname: EdgebftPortal
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, problem: stale, job: portal, instance: a}
+            exp_annotations: {summary: 'a: the portal is down or receives no blocks'}
+          - exp_labels: {severity: critical, problem: stale, job: portal, instance: b}
+            exp_annotations: {summary: 'b: the portal is down or receives no blocks'}
+          - exp_labels: {severity: warning, problem: certificate, job: portal, instance: c}
+            exp_annotations: {summary: 'c: a certificate of the portal expires within 14 days'}
+      - alertname: EdgebftBackupOld
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: "7"}
+            exp_annotations: {summary: 'cluster 7: no complete backup for two days'}

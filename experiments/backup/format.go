@@ -106,7 +106,7 @@ func writeParts(w io.Writer, h *Head, state io.Reader, size int64) error {
 	left := maxHead
 	for _, p := range list {
 		if left -= len(p.Data); left < 0 {
-			return fmt.Errorf("with %s, the files beside the state exceed the limit of %d MiB", p.Name, maxHead>>20)
+			return fmt.Errorf("with %s, the files beside the state exceed the limit of %d MiB; add --no-portals, and copy the portals' directories instead", p.Name, maxHead>>20)
 		}
 		if err := writePart(w, p.Name, bytes.NewReader(p.Data), int64(len(p.Data))); err != nil {
 			return err

@@ -53,6 +53,8 @@ type BackupOptions struct {
 	Progress func(bytes int64)
 	// Offline, if set, is the directory of a stopped replica. The state is read from its log, and only it signs.
 	Offline string
+	// NoPortals leaves out the files of portals.
+	NoPortals bool
 	// Prepare, if set, is called once the state has been copied, before the portals' files are read.
 	Prepare func()
 }
@@ -93,10 +95,7 @@ func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Ba
 		return nil, err
 	}
 	defer x.state.Release()
-	if o.Prepare != nil {
-		o.Prepare()
-	}
-	if err := c.packPortals(&h); err != nil {
+	if err := c.packPortals(&h, &o); err != nil {
 		return nil, err
 	}
 	if h.Certificate, err = x.cert.MarshalMsg(nil); err != nil {

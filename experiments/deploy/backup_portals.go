@@ -20,11 +20,17 @@ import (
 // them; a portal verifies each description against its hash.
 const portalArchive = ".portal.tar"
 
-func (c *Cluster) packPortals(h *backup.Head) error {
+func (c *Cluster) packPortals(h *backup.Head, o *BackupOptions) error {
+	if o.NoPortals {
+		return nil
+	}
+	if o.Prepare != nil {
+		o.Prepare()
+	}
 	for i := range c.Portals {
 		archive, err := portalfiles.Pack(c.Path(PortalName(i)))
 		if err != nil {
-			return fmt.Errorf("cannot read the files of %s: %w", c.Path(PortalName(i)), err)
+			return fmt.Errorf("cannot read the files of %s: %w; to leave them out, add --no-portals", c.Path(PortalName(i)), err)
 		}
 		if archive != nil {
 			h.Files = append(h.Files, backup.File{Name: strconv.Itoa(i) + portalArchive, Data: archive})

@@ -47,6 +47,11 @@ func (c *Cluster) PlanMove(ids []int, hosts []string) (*Move, error) {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
 		newHost, newPort, _ := net.SplitHostPort(at.node)
+		for _, listen := range []string{n.Listen, n.MetricsListen} {
+			if host, _, _ := net.SplitHostPort(listen); host == oldHost && newHost != oldHost {
+				return nil, exit.Errorf(exit.Usage, "replica %d is set to listen at %s; change that in its %s first", id, listen, node.NodeFile)
+			}
+		}
 		if host, port, _ := net.SplitHostPort(n.Metrics); host == oldHost && newPort == oldPort {
 			n.Metrics = net.JoinHostPort(newHost, port)
 		} else if host == oldHost {
@@ -76,14 +81,20 @@ func (m *Move) Save() error {
 		if err != nil {
 			return err
 		}
-		if old.Metrics != m.nodes[i].Metrics { // comments stay, but a guessed file now has to be deployed
-			text = metricsLine.ReplaceAllLiteral(bytes.TrimPrefix(text, []byte(GuessedNodeFile)), fmt.Appendf(nil, "metrics: %q", m.nodes[i].Metrics))
-			if err := replacePublic(path, text); err != nil {
-				return err
-			}
+		if old.Metrics != m.nodes[i].Metrics {
+			text = metricsLine.ReplaceAllLiteral(text, fmt.Appendf(nil, "metrics: %q", m.nodes[i].Metrics))
+		}
+		// The comment changes the file, so the next deployment restarts the replica. A guessed file has to be deployed too.
+		text = movedLine.ReplaceAllLiteral(bytes.TrimPrefix(text, []byte(GuessedNodeFile)), nil)
+		text = fmt.Appendf(bytes.TrimRight(text, "\n"), "\n# Moved to %s\n", m.Cluster.Replicas[id].Address)
+		if err := replacePublic(path, text); err != nil {
+			return err
 		}
 	}
 	return m.Cluster.SaveAddresses(m.ids)
 }
 
-var metricsLine = regexp.MustCompile(`(?m)^metrics: *[^\s#]+`)
+var (
+	movedLine   = regexp.MustCompile(`(?m)^# Moved to .*\n`)
+	metricsLine = regexp.MustCompile(`(?m)^metrics: *[^\s#]+`)
+)

@@ -6,15 +6,11 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/nettcp/wal"
@@ -31,14 +27,18 @@ const ProposalFile = "proposal.yaml"
 type Proposal struct {
 	Present, Next *epoch.Record
 	signatures    map[protocols.Digest][]byte // by key; all are good
+	// then, if not nil, is the change that follows Next. Administrators approve both at once.
+	then *Proposal
 }
 
 // proposalText is ProposalFile.
 type proposalText struct {
-	Schema    int            `key:"schema" min:"1" max:"1" doc:"version of this file format"`
-	Present   string         `key:"present" doc:"record of the current epoch, in base64"`
-	Next      string         `key:"next" doc:"record of the proposed epoch, in base64"`
-	Approvals []approvalText `key:"approvals" doc:"administrators' signatures on the proposed record"`
+	Schema        int            `key:"schema" min:"1" max:"1" doc:"version of this file format"`
+	Present       string         `key:"present" doc:"record of the current epoch, in base64"`
+	Next          string         `key:"next" doc:"record of the proposed epoch, in base64"`
+	Approvals     []approvalText `key:"approvals" doc:"administrators' signatures on the proposed record"`
+	Then          string         `key:"then" doc:"record of the epoch after the proposed one, in base64, if both are approved together"`
+	ThenApprovals []approvalText `key:"then_approvals" doc:"administrators' signatures on that record"`
 }
 
 type approvalText struct {
@@ -62,6 +62,14 @@ func ReadProposal(path string) (*Proposal, error) {
 	if err := doc.Decode(text); err != nil {
 		return nil, err
 	}
+	p, err := parseProposal(doc, text.Present, text.Next, "approvals", text.Approvals)
+	if err == nil && text.Then != "" {
+		p.then, err = parseProposal(doc, text.Next, text.Then, "then_approvals", text.ThenApprovals)
+	}
+	return p, err
+}
+
+func parseProposal(doc *strict.Document, present, next, key string, approvals []approvalText) (*Proposal, error) {
 	record := func(text string) *epoch.Record {
 		r := new(epoch.Record)
 		b, err := base64.StdEncoding.DecodeString(text)
@@ -73,16 +81,16 @@ func ReadProposal(path string) (*Proposal, error) {
 		}
 		return r
 	}
-	p := &Proposal{Present: record(text.Present), Next: record(text.Next), signatures: make(map[protocols.Digest][]byte)}
+	p := &Proposal{Present: record(present), Next: record(next), signatures: make(map[protocols.Digest][]byte)}
 	const again = "remove the file and rerun the command that created it"
 	if p.Present == nil || p.Next == nil || p.Next.Former != p.Present.Digest(sha{}) {
 		return nil, doc.Errorf("", "the epoch records are corrupt; %s", again)
 	}
 	message := p.message()
-	for i, a := range text.Approvals {
+	for i, a := range approvals {
 		signature, err := hex.DecodeString(a.Signature)
 		if err != nil || !auth.RealApp().Verify(a.Key, message, signature) {
-			return nil, doc.Errorf(fmt.Sprintf("approvals[%d]", i), "%s has not signed this change; %s", a.Key, again)
+			return nil, doc.Errorf(fmt.Sprintf("%s[%d]", key, i), "%s has not signed this change; %s", a.Key, again)
 		}
 		p.signatures[protocols.Digest(a.Key)] = signature
 	}
@@ -91,25 +99,28 @@ func ReadProposal(path string) (*Proposal, error) {
 
 // Write writes the proposal, whole or not at all.
 func (p *Proposal) Write(path string) error {
-	present, err := p.Present.MarshalMsg(nil)
-	if err != nil {
-		return err
+	encode := func(r *epoch.Record) string {
+		b, _ := r.MarshalMsg(nil) // records always encode
+		return base64.StdEncoding.EncodeToString(b)
 	}
-	next, err := p.Next.MarshalMsg(nil)
-	if err != nil {
-		return err
-	}
-	text := proposalText{Schema: 1, Present: base64.StdEncoding.EncodeToString(present), Next: base64.StdEncoding.EncodeToString(next)}
-	for _, key := range p.Signers() {
-		if signature := p.signatures[key]; signature != nil {
-			text.Approvals = append(text.Approvals, approvalText{node.Key(key), hex.EncodeToString(signature)})
-		}
+	text := proposalText{Schema: 1, Present: encode(p.Present), Next: encode(p.Next), Approvals: p.approvalTexts()}
+	if p.then != nil {
+		text.Then, text.ThenApprovals = encode(p.then.Next), p.then.approvalTexts()
 	}
 	data, err := yaml.Marshal(strict.Text(text, nil))
 	if err != nil {
 		return err
 	}
 	return wal.ReplaceFile(path, "# A proposed cluster reconfiguration. `edgebft cluster admin approve` shows and signs it.\n"+string(data))
+}
+
+func (p *Proposal) approvalTexts() (list []approvalText) {
+	for _, key := range p.Signers() {
+		if signature := p.signatures[key]; signature != nil {
+			list = append(list, approvalText{node.Key(key), hex.EncodeToString(signature)})
+		}
+	}
+	return list
 }
 
 func (p *Proposal) message() []byte { return epoch.ApprovalMessage(p.Next.Digest(sha{})) }
@@ -135,7 +146,9 @@ func (p *Proposal) Sign(secret node.Key) bool {
 		return false
 	}
 	signature := auth.RealApp().Sign(secret, p.message())
-	p.signatures[key] = signature[:]
+	if p.signatures[key] = signature[:]; p.then != nil {
+		p.then.Sign(secret)
+	}
 	return true
 }
 
@@ -244,65 +257,10 @@ func (p *Proposal) Changes() (lines []string) {
 	if next.Need != old.Need {
 		say("a change needs %d approvals (was %d)", next.Need, old.Need)
 	}
-	return lines
-}
-
-// Waiting returns the proposal that waits for approvals in the present epoch, nil if there is none.
-func (c *Cluster) Waiting() (*Proposal, error) {
-	if _, err := os.Stat(c.Path(ProposalFile)); errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	p, err := ReadProposal(c.Path(ProposalFile))
-	if err != nil || p.Next.Former != c.Record().Digest(sha{}) {
-		return nil, err
-	}
-	return p, nil
-}
-
-// propose returns the change of a plan with the approvals that are here: those of ProposalFile, and that of AdministratorFile.
-func (c *Cluster) propose(plan *epoch.Plan) (*Proposal, error) {
-	next, err := plan.Draft(c.Record(), sha{}, c.Resolved().Entry().Replicas)
-	if err != nil {
-		return nil, c.refusal(err)
-	}
-	p, err := c.Waiting()
-	if err != nil {
-		return nil, err
-	}
-	if p == nil || p.Next.Digest(sha{}) != next.Digest(sha{}) {
-		p = &Proposal{Present: c.Record(), Next: next, signatures: make(map[protocols.Digest][]byte)}
-	}
-	switch secret, err := ReadSecret(c.Path(AdministratorFile)); {
-	case err == nil:
-		p.Sign(secret)
-	case !errors.Is(err, fs.ErrNotExist):
-		return nil, err
-	}
-	return p, nil
-}
-
-// Approved reports whether a plan has all approvals that it needs.
-func (c *Cluster) Approved(plan *epoch.Plan) bool {
-	p, err := c.propose(plan)
-	return err == nil && p.Lacks() == ""
-}
-
-// approve returns the approvals of a plan. If they are too few, it leaves the proposal for the administrators, and says so.
-func (c *Cluster) approve(plan *epoch.Plan) ([]epoch.Approval, error) {
-	p, err := c.propose(plan)
-	if err != nil {
-		return nil, err
-	}
-	if lacks := p.Lacks(); lacks != "" {
-		path := c.Path(ProposalFile)
-		if err := p.Write(path); err != nil {
-			return nil, err
+	if p.then != nil {
+		for _, line := range p.then.Changes() {
+			say("in epoch %d, %s", p.then.Next.Epoch, line)
 		}
-		return nil, exit.Errorf(exit.Usage, "%s. Have the administrators sign it in turn, then rerun this command. To sign: edgebft cluster admin approve %s --key SECRET", lacks, path)
 	}
-	return p.approvals(p.Present), nil
-}
-
-func (c *Cluster) refusal(why error) error {
-	return exit.Errorf(exit.Usage, "the cluster rejected the change: %w; edgebft cluster member list %s shows the current members", why, c.Dir)
+	return lines
 }

@@ -216,6 +216,9 @@ func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Log
 	if err := epoch.Verdict(answer); err != nil {
 		return c.refusal(err)
 	}
+	if p, _ := c.Waiting(); p != nil { // its second step
+		return nil
+	}
 	return os.RemoveAll(c.Path(ProposalFile))
 }
 

@@ -31,6 +31,8 @@ type BackupOptions struct {
 	TrustReplica bool
 	// SSHConfig is a file for ssh -F, to fetch the files of deployed portals.
 	SSHConfig string
+	// NoPortals leaves out the files of portals.
+	NoPortals bool
 }
 
 // ClusterBackup copies the state of a running cluster to a file.
@@ -47,8 +49,10 @@ func ClusterBackup(ctx context.Context, w IO, o BackupOptions) error {
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	opt := deploy.BackupOptions{Logger: warnings(w.Err), Offline: o.Offline, Prepare: func() {
+	complete := o.Offline == ""
+	opt := deploy.BackupOptions{NoPortals: o.NoPortals, Logger: warnings(w.Err), Offline: o.Offline, Prepare: func() {
 		if err := remote.FetchPortalFiles(ctx, c.Cluster, w.ssh(remote.Options{SSHConfig: o.SSHConfig})); err != nil {
+			complete = false
 			fmt.Fprintf(w.Err, "warning: the backup has only the portal files that are already in %s: %v\n", o.Dir, err)
 		}
 	}}
@@ -63,8 +67,13 @@ func ClusterBackup(ctx context.Context, w IO, o BackupOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := c.WriteBackupMetrics(b); err != nil {
-		fmt.Fprintln(w.Err, "warning: cannot record the time of the backup:", err)
+	if now := c.Record().Epoch; b.Epoch < now {
+		fmt.Fprintf(w.Err, "warning: the replica stopped in epoch %d, but the cluster reached epoch %d; another replica has a later state\n", b.Epoch, now)
+	}
+	if complete {
+		if err := c.WriteBackupMetrics(b); err != nil {
+			fmt.Fprintln(w.Err, "warning: cannot record the time of the backup:", err)
+		}
 	}
 	return printBackup(w, b, "certificate verified with the keys of "+o.Dir)
 }

@@ -68,18 +68,22 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 	return sweep.WriteTable(w.Out, []string{"replica", "machine", "architecture", "free MB", "clock offset", "state"}, rows)
 }
 
-// deploy checks all machines, and then updates the replicas and the portals.
+// deploy updates the replicas, and then the portals. An installed portal that is unreachable does not hold up the replicas.
 func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]remote.Machine, error) {
 	o = w.ssh(o)
-	look := o
-	look.Look = true
-	portals, err := remote.DeployPortals(ctx, c.Cluster, look)
-	if err != nil {
-		return nil, err
+	if look := o; len(o.Portals) > 0 && !o.Look {
+		look.Look = true
+		if _, err := remote.DeployPortals(ctx, c.Cluster, look); err != nil {
+			return nil, err
+		}
 	}
 	replicas, err := remote.Deploy(ctx, c.Cluster, o)
-	if err == nil && !o.Look {
-		portals, err = remote.DeployPortals(ctx, c.Cluster, o)
+	if err != nil {
+		return replicas, err
+	}
+	portals, err := remote.DeployPortals(ctx, c.Cluster, o)
+	if err != nil && !o.Look {
+		err = fmt.Errorf("the replicas are up to date; on the portals, %w", err)
 	}
 	return append(replicas, portals...), err
 }
@@ -126,13 +130,12 @@ func (w IO) dryRun(format string, args ...any) error {
 }
 
 // ClusterUninstall removes the services, keys and data from some hosts, or from all hosts of a cluster.
-func ClusterUninstall(ctx context.Context, w IO, o MemberOptions) error {
-	c, _, err := openCurrent(ctx, w, o.Dir)
+func ClusterUninstall(ctx context.Context, w IO, dir string, o remote.UninstallOptions) error {
+	c, _, err := openCurrent(ctx, w, dir)
 	if err != nil {
 		return err
 	}
-	o.SSH.Look = o.DryRun
-	list, err := remote.Uninstall(ctx, c.Cluster, o.Hosts, o.Force, w.ssh(o.SSH))
+	list, err := remote.Uninstall(ctx, c.Cluster, o)
 	if err != nil {
 		return err
 	}
@@ -140,7 +143,7 @@ func ClusterUninstall(ctx context.Context, w IO, o MemberOptions) error {
 		return w.json(list)
 	}
 	verb := "deleted"
-	if o.DryRun {
+	if o.Look {
 		verb = "would delete"
 	}
 	for _, m := range list {

@@ -100,9 +100,10 @@ func (g *toleranceGuard) checkChange(join int, leave []int) error {
 	}
 }
 
-// checkAbsent checks a change whose new replicas are not all running.
+// checkAbsent allows a new replica that is not running only in place of a member that is not running either.
 func (g *toleranceGuard) checkAbsent(join int, absent []deploy.Status, leave []int) error {
-	if len(absent) == 0 || g.allows(g.after(join, len(absent), leave)) {
+	dead := slices.DeleteFunc(slices.Clone(leave), func(id int) bool { return slices.Contains(g.running, id) })
+	if len(absent) == 0 || g.o.Force || len(absent) <= len(dead) && g.allows(g.after(join, len(absent), leave)) {
 		return nil
 	}
 	st := absent[0]

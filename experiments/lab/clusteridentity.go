@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
@@ -85,6 +87,15 @@ func IdentityChange(ctx context.Context, w IO, o MemberOptions, name string, rev
 	guard.chooseLeader(plan)
 	if err := w.change(ctx, c, plan); err != nil {
 		return err
+	}
+	switch portal := strings.HasPrefix(name, "portal-"); {
+	case portal && revoke:
+		fmt.Fprintln(w.Err, "ledger time advances only while another portal runs without --no-clock, or portal clock runs. If the key was stolen, also delete the portal's broker.key")
+	case portal && slices.ContainsFunc(c.Present(), c.Elsewhere) && !usesSSH(&o.SSH):
+		fmt.Fprintf(w.Err, "to install the portal: edgebft cluster deploy %s --portals HOST,...\n", o.Dir)
+	}
+	if err := w.deployStep(ctx, o.Dir, o.SSH); err != nil {
+		return fmt.Errorf("the identity has changed, but edgebft cluster deploy must still copy the files: %w", err)
 	}
 	return printIdentities(w, c)
 }

@@ -44,7 +44,9 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 	if err := guard.checkRestart(ids); err != nil {
 		return err
 	}
-	if o.DryRun {
+	if o.DryRun && needsVersionToRotate(c) {
+		return w.dryRun("raise the cluster version to %d, and give the replicas %v new keys one at a time", epoch.Cofactored, ids)
+	} else if o.DryRun {
 		return w.dryRun("give the replicas %v new keys, and restart them one at a time", ids)
 	}
 	if err := w.enableRotation(ctx, c); err != nil {
@@ -106,10 +108,15 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 	return err
 }
 
+func needsVersionToRotate(c *deploy.Cluster) bool {
+	r := c.Record()
+	return c.Turns() == 0 && protocols.FaultModel(r.Model) == protocols.CrossFault && r.Version < epoch.Cofactored
+}
+
 // enableRotation raises the cluster version if the members are too few to rotate a key under the current one.
 func (w IO) enableRotation(ctx context.Context, c *deploy.Cluster) error {
 	r := c.Record()
-	if c.Turns() > 0 || protocols.FaultModel(r.Model) != protocols.CrossFault || r.Version >= epoch.Cofactored {
+	if !needsVersionToRotate(c) {
 		return nil
 	}
 	plan, _, err := c.Step(nil, nil, int(r.F))

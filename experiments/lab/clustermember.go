@@ -364,6 +364,9 @@ func MemberAdmin(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
+	if o.DryRun && len(c.Administrators) == 0 { // otherwise Appoint refuses
+		return w.dryRun("appoint an administrator, and restart the replicas one at a time")
+	}
 	if err := c.Appoint(time.Now()); err != nil {
 		return err
 	}
@@ -375,8 +378,8 @@ func MemberAdmin(ctx context.Context, w IO, o MemberOptions) error {
 	if err := restartLocal(ctx, w, c, daemon, o.Wait); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(c.Present(), c.Elsewhere) {
+	if slices.ContainsFunc(c.Present(), c.Elsewhere) && !usesSSH(&o.SSH) {
 		fmt.Fprintf(w.Out, "next: edgebft cluster deploy %s, for the replicas on other machines\n", o.Dir)
 	}
-	return nil
+	return w.deployStep(ctx, o.Dir, o.SSH)
 }

@@ -44,7 +44,7 @@ func (s *memberSteps) run(ctx context.Context, w IO) error {
 }
 
 // next plans one reconfiguration. A running member is replaced in two, so that it leaves only after its successor has
-// caught up, unless that would need a second round of approvals.
+// caught up.
 func (s *memberSteps) next() (*epoch.Plan, error) {
 	if !s.o.Replace {
 		return s.plan(s.join, s.leave, s.o.F)
@@ -56,10 +56,25 @@ func (s *memberSteps) next() (*epoch.Plan, error) {
 	count := min(len(s.leave), s.c.Turns())
 	join := s.join[:min(max(count, 1), len(s.join))]
 	plan, err := s.plan(join, s.leave[:count], s.o.F)
-	if err == nil && len(s.leave) > 0 && (count == 0 || s.started && s.removesRunning(plan) && s.c.Approved(plan)) {
-		return s.plan(join, nil, f)
+	if err != nil || len(s.leave) == 0 {
+		return plan, err
 	}
-	return plan, err
+	first, err := s.plan(join, nil, f)
+	if err != nil {
+		return nil, err
+	}
+	split := s.started && s.removesRunning(plan)
+	if approved := s.c.Approved(first); approved != s.c.Approved(plan) { // a signed proposal has already decided this
+		split = approved
+	}
+	if count > 0 && !split {
+		return plan, nil
+	}
+	then := &epoch.Plan{F: plan.F, Lead: protocols.Nobody}
+	for _, id := range s.leave[:min(len(join), len(s.leave))] {
+		then.Remove = append(then.Remove, protocols.NodeID(id))
+	}
+	return first, s.c.ApproveBoth(first, then)
 }
 
 func (s *memberSteps) plan(join, leave []int, f int) (*epoch.Plan, error) {

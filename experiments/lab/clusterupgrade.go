@@ -38,7 +38,14 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	if o.DryRun {
-		return w.dryRun("restart the replicas on the installed binary, and set the cluster version to %d (now %d)", epoch.MaxVersion(), c.Record().Version)
+		steps := fmt.Sprintf("restart the replicas on the installed binary, set the cluster version to %d (now %d)", epoch.MaxVersion(), c.Record().Version)
+		if o.Rules != 0 {
+			steps += fmt.Sprintf(", set the ledger rules to %d (now %d)", o.Rules, c.Rules())
+		}
+		if c.MissingCertificates() != nil {
+			steps += ", enable certified blocks"
+		}
+		return w.dryRun("%s", steps)
 	}
 	daemon, err := deploy.DaemonOf(catalog)
 	if err != nil {

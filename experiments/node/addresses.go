@@ -20,6 +20,7 @@ const AddressesFile = "addresses.yaml"
 
 type addressesText struct {
 	Schema   int    `key:"schema" min:"1" max:"1" doc:"version of this file format"`
+	Revision int    `key:"revision" min:"0" doc:"number of changes so far; cluster deploy never installs a lower one"`
 	Replicas []move `key:"replicas" doc:"replicas that have moved"`
 }
 
@@ -28,28 +29,29 @@ type move struct {
 	Address string `key:"address" doc:"address at which other nodes reach it, host:port"`
 }
 
-func (c *Cluster) loadAddresses() ([]move, error) {
+func (c *Cluster) loadAddresses() (text addressesText, err error) {
 	if _, err := os.Stat(c.Path(AddressesFile)); errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return text, nil
 	}
 	doc, err := strict.Read(c.Path(AddressesFile))
 	if err != nil {
-		return nil, err
+		return text, err
 	}
-	text := addressesText{Schema: 1}
+	text.Schema = 1
 	if err := doc.Decode(&text); err != nil {
-		return nil, err
+		return text, err
 	}
 	for i, m := range text.Replicas {
 		if _, _, err := net.SplitHostPort(m.Address); err != nil {
-			return nil, doc.Errorf(fmt.Sprintf("replicas[%d]", i), "%q is not a valid address; write host:port", m.Address)
+			return text, doc.Errorf(fmt.Sprintf("replicas[%d]", i), "%q is not a valid address; write host:port", m.Address)
 		}
 	}
-	return text.Replicas, nil
+	return text, nil
 }
 
-func (c *Cluster) readAddresses() (err error) {
-	c.moved, err = c.loadAddresses()
+func (c *Cluster) readAddresses() error {
+	text, err := c.loadAddresses()
+	c.moved, c.moves = text.Replicas, text.Revision
 	c.applyAddresses()
 	return err
 }
@@ -64,7 +66,8 @@ func (c *Cluster) applyAddresses() {
 
 // movedTo reads the file again, so that running processes follow a move. It returns "" for a replica that has not moved.
 func (c *Cluster) movedTo(replica protocols.NodeID) string {
-	moved, err := c.loadAddresses()
+	text, err := c.loadAddresses()
+	moved := text.Replicas
 	if err != nil {
 		moved = c.moved
 	}
@@ -81,12 +84,16 @@ func (c *Cluster) SaveAddresses(ids []int) error {
 		c.moved = append(c.moved, move{id, c.Replicas[id].Address})
 	}
 	slices.SortFunc(c.moved, func(a, b move) int { return a.Replica - b.Replica })
-	text := "schema: 1\nreplicas:\n"
+	c.moves++
+	text := fmt.Sprintf("schema: 1\nrevision: %d\nreplicas:\n", c.moves)
 	for _, m := range c.moved {
 		text += fmt.Sprintf("  - {replica: %d, address: %q}\n", m.Replica, m.Address)
 	}
 	return publish(c.Path(AddressesFile), text)
 }
+
+// AddressesRevision returns the revision of AddressesFile, or 0 without one.
+func (c *Cluster) AddressesRevision() int { return c.moves }
 
 // IgnoredAddress returns an error if the address of a member was edited in the cluster file, which counts only until the
 // first reconfiguration.

@@ -88,6 +88,7 @@ type Cluster struct {
 	began    []Replica    // these, as they were then
 	links    []epoch.Link // to the last epoch that is known here
 	moved    []move       // from AddressesFile
+	moves    int          // its revision
 	revoked  []int64      // first ids of revoked grants
 }
 

@@ -62,7 +62,7 @@ func (c *Cluster) Identities() (all []ClientIdentity) {
 func (c *Cluster) NextIdentities() (all []ClientIdentity) {
 	for _, kind := range identityKinds {
 		list, first, count := c.grantsOf(kind)
-		if n := len(*list); n < MaxPortals && (kind == "clients" || kind == "portal" && c.GenesisFile != "") {
+		if n := len(*list); n < MaxPortals && (kind == "clients" && len(c.Gateways) == 0 || kind == "portal" && c.GenesisFile != "") {
 			all = append(all, ClientIdentity{Name: fmt.Sprintf("%s-%d", kind, n), Grant: Grant{First: int64(first) + int64(n*count), Count: count}})
 		}
 	}

@@ -326,7 +326,7 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 		return s, err
 	}
 	for p := range total {
-		if there := c.machine(p); there != home {
+		if there := c.machine(p); there != home && !slices.Contains(c.revoked, int64(c.first(p))) {
 			paths[there].Cut = side[there] != side[home] && side[there] >= 0 && side[home] >= 0
 			s.Paths[c.first(p)] = paths[there]
 		}

@@ -278,6 +278,11 @@ func machines(c *node.Cluster, o *Options) ([]*machine, error) {
 
 // lookAtAll looks at all machines at once and returns everything that is wrong, in one error. problems judges what was found.
 func lookAtAll(ctx context.Context, all []*machine, programs []string, problems func(m *machine) []string) error {
+	for _, program := range programs {
+		if _, err := os.Stat(program); err != nil {
+			return exit.Errorf(exit.Usage, "--program: %w", err)
+		}
+	}
 	var group sync.WaitGroup
 	for _, m := range all {
 		group.Go(func() {
@@ -377,8 +382,8 @@ func (m *machine) renew(ctx context.Context, c *node.Cluster, all []*machine, o 
 		return m.mustStay
 	}
 	for _, x := range all {
-		if !m.Found.Active || !m.Found.Due {
-			break // it does not run, or stays as it is
+		if !m.Found.Active || !m.Found.Due || m.unreachable() {
+			break // it does not serve, or stays as it is
 		}
 		if x == m || x.joins || !x.Found.Active && !x.Started {
 			continue
@@ -392,6 +397,9 @@ func (m *machine) renew(ctx context.Context, c *node.Cluster, all []*machine, o 
 	}
 	return m.wait(ctx, node.CaughtUp, o)
 }
+
+// unreachable reports whether the replica did not even answer on its own machine, as after a change of address.
+func (m *machine) unreachable() bool { return !m.Found.CaughtUp && !m.Found.alive }
 
 // start starts the replica if it does not run, and again if there is something new for it.
 func (m *machine) start(ctx context.Context, o *Options) error {

@@ -5,6 +5,7 @@ package remote
 import (
 	"context"
 	"crypto/ed25519"
+	"debug/buildinfo"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -53,11 +54,7 @@ func portalMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 		name := deploy.PortalName(i)
 		at := deployedAt(c, name)
 		if i < len(o.Portals) && o.Portals[i] != "" {
-			given := o.destination(o.Portals[i])
-			if at != "" && hostOf(at) != hostOf(given) {
-				return nil, exit.Errorf(exit.Usage, "%s is installed on %s, and must not run twice; uninstall it there, or delete %s if that machine is lost or has moved", name, at, filepath.Join(c.Path(name), machineFile))
-			}
-			if at, err = given, c.CheckIdentity(g.First); err != nil {
+			if at, err = o.destination(o.Portals[i]), c.CheckIdentity(g.First); err != nil {
 				return nil, err
 			}
 		}
@@ -107,8 +104,8 @@ func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Mach
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
-	if err := lookAtAll(ctx, all, nil, func(m *machine) []string { return m.portalProblems(c, &o) }); err != nil {
-		return nil, fmt.Errorf("%w\nTo skip a portal whose machine is lost, delete the file %q in the portal's directory", err, machineFile)
+	if err := lookAtAll(ctx, all, o.Programs, func(m *machine) []string { return m.portalProblems(c, &o) }); err != nil {
+		return nil, fmt.Errorf("%w\nIf a portal's address has changed, pass it to cluster deploy --portals; if its machine is lost, revoke its identity", err)
 	}
 	for _, m := range all {
 		if m.Found.Due, m.Found.Active = false, false; !o.Look { // these describe a replica on the same machine
@@ -125,6 +122,9 @@ func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
 	list := m.Found.serviceProblems()
 	if m.Found.portal != "" && m.Found.portal != m.portal {
 		list = append(list, "the machine has another portal; use another machine, or edgebft cluster uninstall")
+	}
+	if old := deployedAt(c, m.Portal); old != "" && hostOf(old) != hostOf(m.Destination) && m.Found.portal != m.portal {
+		list = append(list, fmt.Sprintf("the portal is installed on %s and must not run twice; uninstall it there, or delete %s if that machine is lost", old, filepath.Join(c.Path(m.Portal), machineFile)))
 	}
 	if err := checkPortalKey(c, m.Portal); err != nil {
 		list = append(list, err.Error())
@@ -156,7 +156,10 @@ func checkPortalKey(c *node.Cluster, name string) error {
 // portalPrograms replaces each daemon by the full binary that may be next to it: edgebftd-arm64 by edgebft-arm64.
 func portalPrograms(programs []string) (list []string) {
 	for _, p := range programs {
-		list = append(list, filepath.Join(filepath.Dir(p), strings.Replace(filepath.Base(p), node.DaemonName, "edgebft", 1)))
+		p = filepath.Join(filepath.Dir(p), strings.Replace(filepath.Base(p), node.DaemonName, "edgebft", 1))
+		if info, err := buildinfo.ReadFile(p); err == nil && filepath.Base(info.Path) != node.DaemonName {
+			list = append(list, p)
+		}
 	}
 	return list
 }
@@ -218,8 +221,11 @@ func (m *machine) firstPortalFiles(ctx context.Context, dir string) (files []fil
 // FetchPortalFiles copies the device descriptions and broker keys of deployed portals into the cluster directory.
 func FetchPortalFiles(ctx context.Context, c *node.Cluster, o Options) (err error) {
 	all, err := portalMachines(c, &o)
-	if len(all) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(all) == 0 {
+		return checkPortalsRanHere(c)
 	}
 	disconnect, err := connect(all)
 	if err != nil {
@@ -234,10 +240,27 @@ func FetchPortalFiles(ctx context.Context, c *node.Cluster, o Options) (err erro
 		if m.sudo = found.root != "yes"; found.portal != m.portal {
 			return errors.New("the portal is not installed there")
 		}
-		archive, err := m.run(ctx, portalFilesScript, nil)
-		if err != nil {
-			return err
-		}
-		return portalfiles.Unpack(strings.NewReader(archive), c.Path(m.Portal))
+		return m.fetchPortal(ctx, c.Path(m.Portal))
 	})
+}
+
+// checkPortalsRanHere detects a copy of the directory that predates the portals' first start or deployment.
+func checkPortalsRanHere(c *node.Cluster) error {
+	for i := range c.Portals {
+		if nettcp.Lived(c.Path(deploy.PortalName(i))) {
+			return nil
+		}
+	}
+	if len(c.Portals) == 0 {
+		return nil
+	}
+	return errors.New("no portal has run from this directory or was deployed from it; if one runs elsewhere, name its host with cluster deploy --portals")
+}
+
+func (m *machine) fetchPortal(ctx context.Context, dir string) error {
+	archive, err := m.run(ctx, portalFilesScript, nil)
+	if err != nil {
+		return err
+	}
+	return portalfiles.Unpack(strings.NewReader(archive), dir)
 }

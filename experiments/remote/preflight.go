@@ -64,6 +64,8 @@ type Found struct {
 	portal      string // cluster id and first client id of the installed portal
 	epochs      int64  // size of the replica's own copy of the epochs
 	authorities string // installed ca.crt
+	addresses   int    // revision of the installed addresses.yaml
+	alive       bool   // the replica answers at its metrics address
 }
 
 // look asks a machine what it is and has.
@@ -131,6 +133,10 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 			f.portal = value
 		case "epochs":
 			f.epochs, _ = strconv.ParseInt(value, 10, 64) // empty in the first epoch
+		case "alive":
+			f.alive = true
+		case "addresses":
+			f.addresses, _ = strconv.Atoi(value) // empty before the first move
 		case "authorities":
 			f.authorities = strings.ReplaceAll(value, "|", "\n")
 		case "orphaned":
@@ -231,10 +237,13 @@ func (f *Found) keyProblem(key [32]byte, joins bool) []string {
 	return []string{"the replica has another key than this directory records, so the directory is probably a stale copy; use the current copy, or start the replicas and rerun this command to update it"}
 }
 
-// staleProblem reports a machine that knows a later epoch or CA than the directory. It works while all replicas are down.
+// staleProblem reports a machine that knows a later epoch, address or CA than the directory. It works while all replicas are down.
 func (f *Found) staleProblem(c *node.Cluster) []string {
 	if own, _ := os.ReadFile(c.Path(node.EpochsFile)); f.epochs > int64(len(own)) { // a longer chain extends a shorter one
 		return []string{fmt.Sprintf("the replica is at a later epoch than this directory; start the replicas and rerun this command, or copy %s/data/epochs from the machine into %s", nodeDir, c.Dir)}
+	}
+	if f.addresses > c.AddressesRevision() {
+		return []string{fmt.Sprintf("members have moved since this copy of the directory was made; copy %s/%s from the machine into %s, and repeat those moves", stateDir, node.AddressesFile, c.Dir)}
 	}
 	var installed []*x509.Certificate
 	for block, rest := pem.Decode([]byte(f.authorities)); block != nil; block, rest = pem.Decode(rest) {

@@ -3,6 +3,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
@@ -28,10 +29,20 @@ type Uninstalled struct {
 	Had []string `json:"had"`
 }
 
-// Uninstall removes services, binaries, keys and data from some hosts, or from all hosts of the cluster if none is given.
-// Without force, it changes nothing unless all that it finds are removed members and revoked portals of this cluster.
-func Uninstall(ctx context.Context, c *node.Cluster, hosts []string, force bool, o Options) (list []Uninstalled, err error) {
-	all, err := machinesToClear(c, hosts, &o)
+// UninstallOptions select the hosts, and what may be deleted besides removed members and revoked portals.
+type UninstallOptions struct {
+	Options
+	// Hosts default to those of all members and portals.
+	Hosts []string
+	// Force allows the cluster's members and portals, and OtherCluster those of the cluster with that id.
+	Force        bool
+	OtherCluster string
+}
+
+// Uninstall removes services, binaries, keys and data from hosts. It first copies the device descriptions and broker keys
+// of the cluster's portals into its directory.
+func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list []Uninstalled, err error) {
+	all, err := machinesToClear(c, o.Hosts, &o.Options)
 	if err != nil {
 		return nil, err
 	}
@@ -45,17 +56,23 @@ func Uninstall(ctx context.Context, c *node.Cluster, hosts []string, force bool,
 	}
 	var inUse []string
 	for _, m := range all {
+		portalCluster, _, _ := strings.Cut(m.Found.portal, " ")
+		for _, id := range []string{m.Found.Cluster, portalCluster} {
+			if id != "" && id != fmt.Sprint(c.ID) && id != o.OtherCluster {
+				return nil, exit.Errorf(exit.Usage, "%s belongs to another cluster; nothing was changed. Check the address, or add --other-cluster %s", m.Destination, id)
+			}
+		}
 		had, needed := m.Found.services(c)
 		list = append(list, Uninstalled{m.Destination, had})
 		if needed {
 			inUse = append(inUse, m.Destination+" has "+strings.Join(had, " and "))
 		}
 	}
+	if len(inUse) > 0 && !o.Force {
+		return nil, exit.Errorf(exit.Usage, "nothing was changed, because these keys and data may still be needed:\n  %s\nFirst run member remove or identity revoke, or add --force to delete them", strings.Join(inUse, "\n  "))
+	}
 	if o.Look {
 		return list, nil
-	}
-	if len(inUse) > 0 && !force {
-		return nil, exit.Errorf(exit.Usage, "nothing was changed, because these keys and data may still be needed:\n  %s\nFirst run member remove or identity revoke, or add --force to delete them", strings.Join(inUse, "\n  "))
 	}
 	if err := each(all, func(m *machine) error { return m.uninstall(ctx, c) }); err != nil {
 		return nil, goOn(ctx, err)
@@ -89,7 +106,7 @@ func machinesToClear(c *node.Cluster, hosts []string, o *Options) (all []*machin
 	return all, nil
 }
 
-// services describes what is installed, and reports whether any of it may still be in use.
+// services describes what is installed, and reports whether the cluster may still need any of it.
 func (f *Found) services(c *node.Cluster) (had []string, needed bool) {
 	had = []string{}
 	add := func(inUse bool, format string, args ...any) {
@@ -101,14 +118,14 @@ func (f *Found) services(c *node.Cluster) (had []string, needed bool) {
 	case f.Cluster == fmt.Sprint(c.ID):
 		add(true, "replica %s", f.Node)
 	case f.Cluster != "":
-		add(true, "replica %s of another cluster (%s)", f.Node, f.Cluster)
+		add(false, "replica %s of cluster %s", f.Node, f.Cluster)
 	case f.Data || f.orphaned || f.Node != "":
 		add(true, "the files of an unknown replica")
 	}
 	if x := f.portalOf(c); x != nil {
 		add(!x.Revoked, "%s", x.Name)
 	} else if f.portal != "" {
-		add(true, "a portal of another cluster")
+		add(false, "a portal of another cluster")
 	}
 	return had, needed
 }
@@ -124,11 +141,15 @@ func (f *Found) portalOf(c *node.Cluster) *node.ClientIdentity {
 }
 
 func (m *machine) uninstall(ctx context.Context, c *node.Cluster) error {
-	if _, err := m.run(ctx, uninstallScript, nil); err != nil {
+	x := m.Found.portalOf(c)
+	current := x != nil && hostOf(cmp.Or(deployedAt(c, x.Name), m.Destination)) == hostOf(m.Destination)
+	if current {
+		if err := m.fetchPortal(ctx, c.Path(x.Name)); err != nil {
+			return fmt.Errorf("cannot save the files of %s: %w", x.Name, err)
+		}
+	}
+	if _, err := m.run(ctx, uninstallScript, nil); err != nil || !current {
 		return err
 	}
-	if x := m.Found.portalOf(c); x != nil {
-		return os.RemoveAll(filepath.Join(c.Path(x.Name), machineFile))
-	}
-	return nil
+	return os.RemoveAll(filepath.Join(c.Path(x.Name), machineFile))
 }

@@ -41,6 +41,7 @@ It has no other private keys: to rebuild the same cluster, also keep ca.key and 
 	}
 	cmd.Flags().StringVar(&o.Offline, "offline", "", "read the state from this directory of a stopped replica, which has node.yaml, seed and data")
 	cmd.Flags().StringVar(&o.SSHConfig, "ssh-config", "", "configuration file for ssh -F, to fetch the files of deployed portals")
+	cmd.Flags().BoolVar(&o.NoPortals, "no-portals", false, "leave out the portals' device descriptions and broker keys")
 	v := lab.BackupOptions{}
 	verify := &cobra.Command{
 		Use: "verify FILE", Short: "verify a backup against its certificate", Args: cobra.ExactArgs(1),

@@ -9,6 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/lab"
+	"github.com/edgebft/edgebft/experiments/remote"
 )
 
 func clusterDeployCommand(c *common) *cobra.Command {
@@ -41,25 +42,26 @@ The command is idempotent: rerun it after a change or an error. Replicas restart
 }
 
 func clusterUninstallCommand(c *common) *cobra.Command {
-	o := lab.MemberOptions{}
+	o := remote.UninstallOptions{}
 	cmd := &cobra.Command{
 		Use: "uninstall [DIR]", Short: "delete the services, keys and data on hosts over SSH", Args: cobra.MaximumNArgs(1),
 		Long: `Stops the replica and the portal on each host, and deletes their units, binaries, keys and data. Without
---force, it accepts only hosts whose replica was removed and whose portal was revoked. DIR itself is kept.`,
+--force, it accepts only hosts whose replica was removed and whose portal was revoked. DIR is kept, and receives
+the portal's device descriptions and broker key.`,
 		Example: "  edgebft cluster uninstall edge --hosts 192.168.1.13 --user root",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("hosts") && len(o.Hosts) == 0 { // an unset shell variable
 				return exit.Errorf(exit.Usage, "--hosts is empty; omit it to uninstall the whole cluster")
 			}
-			o.Dir = append(args, clusterDir)[0]
-			return lab.ClusterUninstall(cmd.Context(), c.io(), o)
+			return lab.ClusterUninstall(cmd.Context(), c.io(), append(args, clusterDir)[0], o)
 		},
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&o.Hosts, "hosts", nil, "hosts or SSH destinations (default: those of all current members and portals)")
-	f.StringVar(&o.SSH.User, "user", "", "SSH user on the hosts")
-	f.StringVar(&o.SSH.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")
-	f.BoolVar(&o.Force, "force", false, "also delete current members and portals, and those of other clusters")
-	dryRunFlag(f, &o.DryRun)
+	f.StringVar(&o.User, "user", "", "SSH user on the hosts")
+	f.StringVar(&o.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")
+	f.BoolVar(&o.Force, "force", false, "also delete current members and portals")
+	f.StringVar(&o.OtherCluster, "other-cluster", "", "also delete the replicas and portals of the cluster with this id")
+	dryRunFlag(f, &o.Look)
 	return cmd
 }

@@ -39,6 +39,7 @@ unused portal-N or clients-N, which gets 64 client ids, or a revoked identity. N
 		dryRunFlag(x.Flags(), &o.DryRun)
 		x.Flags().BoolVar(&o.Force, "force", false, "try even if no quorum answers on its status ports")
 	}
+	deployFlags(add.Flags(), &o.SSH)
 	cmd.AddCommand(list, add, revoke)
 	return cmd
 }

@@ -138,7 +138,7 @@ rejoin. Naming a replica that is still waiting to join cancels its addition.`,
 	replace := &cobra.Command{
 		Use: "replace [DIR] REPLICA...", Short: "replace members with new replicas", Args: cobra.MinimumNArgs(1),
 		Long: `Replaces members with new replicas that have new keys. A member that is running leaves only after its
-successor has caught up, unless the change needs a signed proposal.`,
+successor has caught up.`,
 		Example: "  edgebft cluster member replace edge 2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := memberArgs(&o, args); err != nil {
@@ -172,6 +172,8 @@ one. Restart portals and load generators too before you change the membership.`,
 		x.Flags().Lookup("machines").Usage = "SSH destinations of the new members, in order (default: their hosts)"
 		x.Flags().Int64SliceVar(&o.Accounts, "accounts", nil, "marketplace accounts that receive the new members' fees; a replacement inherits the old account by default")
 	}
+	deployFlags(admin.Flags(), &o.SSH)
+	dryRunFlag(admin.Flags(), &o.DryRun)
 	admin.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
 	for _, x := range []*cobra.Command{add, remove, replace} {
 		x.Flags().IntVar(&o.F, "f", -1, "number of faults to tolerate after the change; if unset, the maximum for the new membership")

@@ -70,6 +70,9 @@ func TestRevokedIdentityIsDisconnected(t *testing.T) {
 		o.run(0, "identity revoke edge clients-0", "revoked")
 	}
 	testenv.Eventually(t, "the thief has no connection", func() bool { return thief.host.Connected() == 0 })
+	o.run(0, "fault heal edge", "")
+	o.run(0, "down edge", "")
+	o.run(0, "up edge", "")
 	for i, name := range []string{"clients-0", "clients-1"} {
 		o.run(0, "identity add edge "+name, "")
 		client := newCounter(t, o.open("edge"), name)

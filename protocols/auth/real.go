@@ -237,6 +237,8 @@ type keyring struct {
 	// it was looked up in the maps below before.
 	recent [recentPeers]atomic.Pointer[peer]
 
+	forgotten atomic.Uint64 // calls of Forget; a lookup that overlaps one is not cached
+
 	mu           sync.RWMutex
 	peers, older map[protocols.NodeID]*peer // by first id; at most maxPeers/2 each
 }
@@ -270,14 +272,18 @@ func (k *keyring) peer(id protocols.NodeID) *peer {
 	if p := slot.Load(); p != nil && p.has(id) {
 		return p
 	}
+	before := k.forgotten.Load()
 	p := k.known(id)
 	if p.mac != nil && (id.IsReplica() || slot.Load() == nil) {
-		slot.Store(p)
+		if slot.Store(p); k.forgotten.Load() != before {
+			slot.Store(nil)
+		}
 	}
 	return p
 }
 
 func (k *keyring) known(id protocols.NodeID) *peer {
+	before := k.forgotten.Load()
 	first, count := k.src.span(id)
 	k.mu.RLock()
 	p := k.peers[first]
@@ -302,6 +308,9 @@ func (k *keyring) known(id protocols.NodeID) *peer {
 	if other := k.peers[first]; other != nil {
 		return other
 	}
+	if k.forgotten.Load() != before {
+		return p
+	}
 	if len(k.peers) == maxPeers/2 {
 		k.older, k.peers = k.peers, make(map[protocols.NodeID]*peer)
 	}
@@ -320,8 +329,11 @@ func Forget(k Keys, id protocols.NodeID) {
 	defer r.mu.Unlock()
 	delete(r.peers, first)
 	delete(r.older, first)
-	if slot := &r.recent[recentAt(first)]; slot.Load() != nil && slot.Load().has(first) {
-		slot.Store(nil)
+	r.forgotten.Add(1)
+	for i := range r.recent { // a large range of clients fills several slots
+		if p := r.recent[i].Load(); p != nil && p.has(first) {
+			r.recent[i].Store(nil)
+		}
 	}
 }
 

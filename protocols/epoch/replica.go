@@ -186,7 +186,7 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
 	inner := nodes[0].(instance)
 	x.inner, x.at = inner, at
 	changes := &smr.Changes{
-		Epoch: x.record.Epoch, Own: x.record.encode(),
+		Epoch: x.record.Epoch, Own: x.record.encode(), Applied: (&Trail{links: x.links}).Begun(),
 		Judge: func(op []byte) (answer, next []byte) {
 			answer, r, _ := x.record.judge(x.sum, op, x.own.Auth(), x.entry.Replicas)
 			if r != nil {

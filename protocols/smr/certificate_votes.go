@@ -203,7 +203,9 @@ func (x *notary) addToBlock(r *protocols.Request, first bool) {
 // endBlock ends a block of size requests with the request that was just executed.
 func (x *notary) endBlock(block protocols.Digest, size uint64, replayed bool) {
 	m := &Certify{Applied: x.exec.Executed(), Block: block}
-	if m.Applied%(stateEvery*x.opt.Block) < size {
+	// An epoch may enable the blocks of a speculative protocol, and readers then need a state to start from.
+	first := x.speculative && x.changes != nil && x.changes.Epoch > 0 && m.Applied-size == x.changes.Applied
+	if first || m.Applied%(stateEvery*x.opt.Block) < size {
 		m.State, m.Root = x.exec.Digest()
 	} else {
 		m.Root = x.exec.Application().Root()

@@ -11,6 +11,8 @@ type Changes struct {
 	// Epoch is the number of the current epoch, and Own its record, which is empty in the first one.
 	Epoch uint64
 	Own   []byte
+	// Applied is the number of requests executed before this epoch.
+	Applied uint64
 	// Judge returns the reply to a reconfiguration operation, and nil for all other operations. The application has
 	// also executed it, as an unknown operation. If the request starts a new epoch, next is its record. The reply
 	// depends only on the operation.

@@ -24,6 +24,7 @@ if [ "$root" != false ]; then
 	[ ! -L /var/lib/edgebft ] && $root test -d /var/lib/private/edgebft && say orphaned yes
 	say portal "$($root sed -n 's/^\(cluster\|node\): *\([0-9][0-9]*\)/\2/p' /var/lib/edgebft-portal/cluster.yaml /var/lib/edgebft-portal/node/node.yaml 2>/dev/null | tr '\n' ' ')"
 	say epochs "$($root stat -c %s /var/lib/edgebft/node/data/epochs 2>/dev/null)"
+	say addresses "$($root sed -n 's/^revision: *//p' /var/lib/edgebft/addresses.yaml 2>/dev/null)"
 	say authorities "$($root cat /var/lib/edgebft/ca.crt 2>/dev/null | tr '\n' '|')"
 	$root test -d /var/lib/edgebft/node/data && say data yes
 	$root test -f /var/lib/edgebft/restart-due && say due yes
@@ -33,6 +34,7 @@ if [ "$root" != false ]; then
 		case $behind in # an earlier release does not know the question
 		*'invalid '*) $root /usr/local/bin/edgebftd --check --config /var/lib/edgebft/node/node.yaml 2>/dev/null && say caught-up yes ;;
 		esac
+		$root /usr/local/bin/edgebftd --check=alive --config /var/lib/edgebft/node/node.yaml 2>/dev/null && say alive yes
 		say behind "$(printf %s "$behind" | tr '\n' ' ')"
 		for next in '' .next; do
 			$root test -f "/var/lib/edgebft/node/seed$next" &&

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// Waiting returns the proposal that waits for approvals in the present epoch, nil if there is none.
+func (c *Cluster) Waiting() (*Proposal, error) {
+	if _, err := os.Stat(c.Path(ProposalFile)); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	p, err := ReadProposal(c.Path(ProposalFile))
+	if err == nil && p.then != nil && p.Next.Epoch == c.Record().Epoch {
+		p = p.then
+	}
+	if err != nil || p.Next.Former != c.Record().Digest(sha{}) {
+		return nil, err
+	}
+	return p, nil
+}
+
+// propose returns the change of a plan with the approvals that are here: those of ProposalFile, and that of AdministratorFile.
+func (c *Cluster) propose(plan *epoch.Plan) (*Proposal, error) {
+	next, err := plan.Draft(c.Record(), sha{}, c.Resolved().Entry().Replicas)
+	if err != nil {
+		return nil, c.refusal(err)
+	}
+	p, err := c.Waiting()
+	if err != nil {
+		return nil, err
+	}
+	if p == nil || p.Next.Digest(sha{}) != next.Digest(sha{}) {
+		p = &Proposal{Present: c.Record(), Next: next, signatures: make(map[protocols.Digest][]byte)}
+	}
+	switch secret, err := ReadSecret(c.Path(AdministratorFile)); {
+	case err == nil:
+		p.Sign(secret)
+	case !errors.Is(err, fs.ErrNotExist):
+		return nil, err
+	}
+	return p, nil
+}
+
+// Approved reports whether a plan has all approvals that it needs.
+func (c *Cluster) Approved(plan *epoch.Plan) bool {
+	p, err := c.propose(plan)
+	return err == nil && p.Lacks() == ""
+}
+
+// approve returns the approvals of a plan. If they are too few, it leaves the proposal for the administrators, and says so.
+func (c *Cluster) approve(plan *epoch.Plan) ([]epoch.Approval, error) {
+	p, err := c.propose(plan)
+	if err != nil {
+		return nil, err
+	}
+	return c.approvalsOf(p)
+}
+
+// ApproveBoth returns nil if first has its approvals. Otherwise it leaves one proposal for first and then, and returns
+// the error of Change.
+func (c *Cluster) ApproveBoth(first, then *epoch.Plan) error {
+	p, err := c.propose(first)
+	if err != nil {
+		return err
+	}
+	next, err := then.Draft(p.Next, sha{}, c.Resolved().Entry().Replicas)
+	if err == nil && (p.then == nil || p.then.Next.Digest(sha{}) != next.Digest(sha{})) {
+		p.then = &Proposal{Present: p.Next, Next: next, signatures: make(map[protocols.Digest][]byte)}
+	}
+	_, err = c.approvalsOf(p)
+	return err
+}
+
+func (c *Cluster) approvalsOf(p *Proposal) ([]epoch.Approval, error) {
+	if lacks := p.Lacks(); lacks != "" {
+		path := c.Path(ProposalFile)
+		if err := p.Write(path); err != nil {
+			return nil, err
+		}
+		return nil, exit.Errorf(exit.Usage, "%s. Have the administrators sign it in turn, then rerun this command. To sign: edgebft cluster admin approve %s --key SECRET", lacks, path)
+	}
+	return p.approvals(p.Present), nil
+}
+
+func (c *Cluster) refusal(why error) error {
+	return exit.Errorf(exit.Usage, "the cluster rejected the change: %w; edgebft cluster member list %s shows the current members", why, c.Dir)
+}
