@@ -12,6 +12,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -28,7 +29,9 @@ func (h *Host) rawDial(ctx context.Context, to *Member) (net.Conn, error) {
 	if h.cfg.Dial != nil {
 		return h.cfg.Dial(ctx, to)
 	}
-	d := net.Dialer{KeepAliveConfig: keepAlive}
+	d := net.Dialer{KeepAliveConfig: keepAlive, Control: func(_, _ string, socket syscall.RawConn) error {
+		return limitRetransmission(socket, max(h.limits.Write, keepAlive.Idle+time.Duration(keepAlive.Count)*keepAlive.Interval))
+	}}
 	return d.DialContext(ctx, "tcp", to.Address)
 }
 

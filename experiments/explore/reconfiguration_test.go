@@ -34,7 +34,7 @@ func TestChangesAtBadMoments(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	t.Run("pbft", func(t *testing.T) { badMoments(t, 12, "options.view_change_timeout=20ms", "protocol=pbft") })
+	t.Run("pbft", func(t *testing.T) { badMoments(t, 13, "options.view_change_timeout=20ms", "protocol=pbft") })
 	t.Run("rbft", func(t *testing.T) {
 		badMoments(t, 2, "options.new_view_timeout=20ms", "protocol=rbft", "workload.outstanding=4", "workload.think=12ms")
 	})
@@ -57,6 +57,7 @@ func badMoments(t *testing.T, sample int, impatient string, protocol ...string) 
 		{"all crash during the handover", members, "[{kind: crash, at: 21300us, for: 50ms, nodes: [0, 1, 2, 3, 4]}]", ""},
 		{"members leave as fast as they may", "{changes: [{at: 20ms, join: [4], leave: [0]}, {at: 20ms, join: [5], leave: [1]}, {at: 20ms, join: [6], leave: [2]}, {at: 20ms, join: [7], leave: [3]}]}", "[]", ""},
 		{"two members lost their disks long ago, and have started again since", "{changes: [{at: 14s, join: [4], leave: [0]}]}", "[{kind: crash, at: 10ms, for: 10ms, nodes: [1], disk: wipe}, {kind: crash, at: 5s, for: 5ms, nodes: [1]}, {kind: crash, at: 6s, for: 10ms, nodes: [2], disk: wipe}, {kind: crash, at: 12s, for: 5ms, nodes: [2]}]", long},
+		{"a member is down during two replacements", "{changes: [{at: 20ms, join: [4], leave: [2]}, {at: 20ms, join: [5], leave: [3]}]}", "[{kind: crash, at: 10ms, for: 12s, nodes: [1]}]", long},
 		{"two more faults, and back", "{changes: [{at: 10ms, join: [4, 5, 6], f: 2}, {at: 20ms, leave: [0, 1], f: 1}, {at: 30ms, leave: [2], f: 1}]}", "[]", ""},
 	}
 	for _, tc := range testenv.Sample(cases, sample) {

@@ -5,9 +5,11 @@
 package remote
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -25,21 +27,30 @@ func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == node.DaemonName {
 		os.Exit(node.Daemon(os.Args[1:]))
 	}
+	if os.Args[0] == portalProgram { // a stand-in that runs until it is stopped; package portal tests the real one
+		stopped, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+		<-stopped.Done()
+		cancel()
+		return
+	}
 	os.Exit(m.Run())
 }
 
-// systemctl stands for systemd, which runs once per system: it knows one unit, and keeps nothing running.
+// systemctl stands in for systemd, which runs once per system. It does not restart failed units.
 const systemctl = `#!/bin/sh
-pid=/run/edgebft.pid
+for unit; do :; done
+pid=/run/$unit.pid
 running() { [ -f $pid ] && kill -0 "$(cat $pid)" 2>/dev/null; }
+stop() { if running; then kill "$(cat $pid)"; while running; do sleep 0.05; done; fi; }
 case $1 in
 --version) echo "systemd 0 (test)" ;;
 daemon-reload | enable) ;;
 is-active) running ;;
+disable) stop ;;
 restart)
 	echo "$(date +%s)" >>/run/restarts
-	if running; then kill "$(cat $pid)"; while running; do sleep 0.05; done; fi
-	setsid $(sed -n 's/^ExecStart=//p' /etc/systemd/system/edgebft.service) </dev/null >>/run/edgebft.log 2>&1 &
+	stop
+	setsid $(sed -n 's/^ExecStart=//p' /etc/systemd/system/$unit.service) </dev/null >>/run/$unit.log 2>&1 &
 	echo $! >$pid
 	;;
 *) echo "systemctl $*: not here" >&2; exit 1 ;;
@@ -80,7 +91,7 @@ func apart(t *testing.T) bool {
 	}
 	self, err := os.Executable()
 	require.NoError(t, err)
-	cmd := exec.Command("unshare", "-n", self, "-test.run=^"+t.Name()+"$", "-test.v")
+	cmd := exec.Command("unshare", "-n", self, "-test.run=^"+t.Name()+"$", "-test.v", fmt.Sprint("-test.short=", testing.Short()))
 	cmd.Env = append(os.Environ(), variable+"=1")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -105,7 +116,7 @@ func startMachines(t *testing.T, n int) (list []*testMachine, config string) {
 		require.NoError(t, cmd.Start())
 		m := &testMachine{name: name, pid: fmt.Sprint(cmd.Process.Pid)}
 		t.Cleanup(func() {
-			m.in(t, `[ ! -f /run/edgebft.pid ] || kill -9 "$(cat /run/edgebft.pid)" 2>/dev/null || true`)
+			m.in(t, `kill -9 $(cat /run/edgebft*.pid 2>/dev/null) 2>/dev/null || true`)
 			_ = cmd.Process.Kill()
 			_ = cmd.Wait() // it was killed
 		})
@@ -153,3 +164,9 @@ func (m *testMachine) restarts(t testing.TB) string {
 }
 
 const patience = 2 * time.Minute
+
+// installed lists the files and running services that deployments have left on the machine.
+func (m *testMachine) installed(t testing.TB) string {
+	return m.in(t, `find /var/lib /usr/local/bin /etc/systemd/system ! -type d ! -name systemctl
+for unit in edgebft edgebft-portal; do if /usr/local/bin/systemctl is-active $unit; then echo $unit; fi; done`)
+}

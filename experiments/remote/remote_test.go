@@ -89,6 +89,34 @@ func TestDeployLooks(t *testing.T) {
 	for i, m := range machines {
 		require.Equal(t, strings.TrimSpace(string(read(t, filepath.Join(dir, deploy.ReplicaName(i), node.SeedFile)))), m.in(t, "cat /var/lib/edgebft/node/seed"))
 	}
+
+	// A machine gets a new address. Without the old one, the other replica's connections have to time out, which is slow.
+	if !testing.Short() {
+		machines[0].in(t, "ip addr flush dev eth0")
+	}
+	machines[0].in(t, "ip addr add 10.77.0.33/24 dev eth0")
+	c, err := deploy.Open(dir, run.Catalog())
+	require.NoError(t, err)
+	move, err := c.PlanMove([]int{0}, []string{"10.77.0.33"})
+	require.NoError(t, err)
+	require.NoError(t, move.Save())
+	list, err = ship(o)
+	require.NoError(t, err)
+	require.True(t, list[0].Started)
+	require.Contains(t, machines[1].in(t, "cat /var/lib/edgebft/addresses.yaml"), "10.77.0.33")
+
+	_, err = Uninstall(t.Context(), c.Cluster, UninstallOptions{Options: o})
+	require.ErrorContains(t, err, "m1 has replica 1")
+	other := *c.Cluster
+	other.ID++
+	_, err = Uninstall(t.Context(), &other, UninstallOptions{Options: o, Force: true})
+	require.ErrorContains(t, err, "belongs to another cluster")
+	require.NotEmpty(t, machines[0].installed(t))
+	for range 2 {
+		_, err = Uninstall(t.Context(), c.Cluster, UninstallOptions{Options: o, Force: true})
+		require.NoError(t, err)
+		require.Empty(t, machines[0].installed(t)+machines[1].installed(t))
+	}
 }
 
 // A cluster comes to four machines, stays as it is when nothing is new, and is renewed where something is.

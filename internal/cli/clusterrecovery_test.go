@@ -3,8 +3,10 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -112,4 +114,35 @@ func TestOfflineBackupIsRestored(t *testing.T) {
 			o.run(0, "member add next", "")
 		})
 	}
+}
+
+// One proposal covers both steps of a replacement. A member without an account joins first, and must not take the
+// replaced validator's place in the restored cluster.
+func TestReplacedValidatorKeepsItsAccountInARestore(t *testing.T) {
+	o := newOperator(t)
+	require.NoError(t, exec.Command(binary(t), "portal", "genesis", "new", filepath.Join(o.dir, "shop")).Run())
+	o.run(0, "up edge --genesis shop/genesis.yaml --keys shop/keys", "")
+	for _, change := range []string{"member add edge", "member replace edge 1"} {
+		o.run(exit.Usage, change, "admin approve")
+		for i := range 2 {
+			o.run(0, fmt.Sprintf("admin approve edge/proposal.yaml --key shop/keys/administrator-%d.key", i), "")
+		}
+		o.run(0, change, "5 members")
+	}
+	o.run(0, "backup edge file --no-portals", "")
+	o.run(0, "restore file next --cluster edge --keys shop/keys", "")
+	require.Equal(t, []int64{1, 2, 3, 4}, o.open("next").Restored.Accounts)
+}
+
+func TestNewEpochDoesNotBeginWithADeadLeader(t *testing.T) {
+	out, err := exec.Command(binary(t), "sim", "--protocol", "pbft", "--clients", "2", "--json",
+		"--set", "workload={app: kv, kind: closed, think: 200ms}", "--set", "window={warmup: 6s, measure: 14s}",
+		"--set", "faults=[{kind: crash, nodes: [0], at: 2s}]", "--set", "membership={changes: [{at: 10s, join: [4], leave: [3]}]}").Output()
+	require.NoError(t, err)
+	var result struct {
+		Latency struct{ Max float64 } `json:"latency_ms"`
+	}
+	require.NoError(t, json.Unmarshal(out, &result))
+	require.Positive(t, result.Latency.Max)
+	require.Less(t, result.Latency.Max, 500.0, "simulated time; a view change takes longer")
 }

@@ -61,7 +61,7 @@ func TestFoundingTogether(t *testing.T) {
 		{[]string{"--genesis", "genesis.yaml", "--set", "options.block=0"}, "set it to 1 or more"},
 		{[]string{"--genesis", "genesis.yaml", "--workload", "kv"}, "only the application market"},
 		{[]string{"--genesis", "genesis.yaml", "--n", "7"}, "omit n and f"},
-		{[]string{"--genesis", "genesis.yaml", "--scenario", "founders.yaml"}, "omit founders.yaml"},
+		{[]string{"--genesis", "genesis.yaml", "--scenario", "founders.yaml"}, `unknown key "chain"`},
 		{[]string{"--genesis", "genesis.yaml", "--keys", "entries"}, "no *.key files"},
 		{[]string{"--genesis", "founders.yaml"}, "founders.yaml:"},
 		{[]string{"--keys", "."}, "--keys requires --genesis"},
@@ -69,6 +69,11 @@ func TestFoundingTogether(t *testing.T) {
 		require.Contains(t, run(exit.Usage, append([]string{"cluster", "init", "edge"}, c.args...)...), c.want, "%v", c.args)
 		require.NoDirExists(t, filepath.Join(dir, "edge"), "%v", c.args)
 	}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "chosen.yaml"), []byte("{protocol: rbft, options: {new_view_timeout: 7s}}"), 0o644))
+	run(0, "cluster", "init", "chosen", "--genesis", "genesis.yaml", "--scenario", "chosen.yaml")
+	chosen, err := os.ReadFile(filepath.Join(dir, "chosen", "scenario.yaml"))
+	require.NoError(t, err)
+	require.Contains(t, string(chosen), "new_view_timeout: 7s")
 
 	require.Contains(t, run(exit.OK, "cluster", "init", "edge", "--genesis", "genesis.yaml", "--protocol", "rbft"), "edge/replica-0/seed, edge/replica-1/seed")
 	require.NoFileExists(t, filepath.Join(dir, "edge", "replica-0", "seed"))

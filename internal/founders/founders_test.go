@@ -130,7 +130,7 @@ func TestCollecting(t *testing.T) {
 }
 
 func TestTrialsAreComplete(t *testing.T) {
-	for _, n := range []int{4, 7} {
+	for _, n := range []int{3, 4, 7} {
 		f, parties, err := Trial(n)
 		require.NoError(t, err)
 		require.Len(t, parties, n+len(cast))
@@ -139,6 +139,6 @@ func TestTrialsAreComplete(t *testing.T) {
 		require.NoError(t, err)
 		require.NotEqual(t, f.Chain, other.Chain)
 	}
-	_, _, err := Trial(3)
+	_, _, err := Trial(2)
 	require.Error(t, err)
 }

@@ -89,6 +89,7 @@ var layers = []layer{
 	{"internal/browser", []string{"internal/testenv"}, []string{"github.com/stretchr/testify"}},
 	{"internal/python", []string{"internal/testenv"}, []string{"github.com/stretchr/testify"}},
 	{"internal/disk", none, none},
+	{"experiments/internal/portalfiles", []string{"internal/disk"}, none},
 	{"internal/sockets", none, none},
 	{"protocols/raft/native/internal/nosync", none, []string{"github.com/hashicorp/raft-wal"}},
 	{"protocols/raft/native/internal/walfiles", []string{"internal/disk"}, []string{"github.com/hashicorp/raft-wal"}},

@@ -53,3 +53,11 @@ func tcpInfo(c net.Conn) *unix.TCPInfo {
 	}
 	return info
 }
+
+// limitRetransmission closes a connection whose data stays unacknowledged for the timeout. Keepalive covers only idle
+// connections, so a peer that lost power or changed its address would otherwise be redialled after up to 15 minutes.
+func limitRetransmission(socket syscall.RawConn, timeout time.Duration) error {
+	return socket.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(timeout.Milliseconds())) // some emulators lack it
+	})
+}

@@ -6,6 +6,7 @@ package nettcp
 
 import (
 	"net"
+	"syscall"
 	"time"
 )
 
@@ -14,3 +15,6 @@ func roundTrip(net.Conn) (time.Duration, bool) { return 0, false }
 
 // unsentBytes is known on Linux only.
 func unsentBytes(net.Conn) int { return 0 }
+
+// limitRetransmission keeps the system's default.
+func limitRetransmission(syscall.RawConn, time.Duration) error { return nil }

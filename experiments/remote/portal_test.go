@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package remote
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/founders"
+)
+
+func newMarketplace(t *testing.T) *deploy.Cluster {
+	genesis, _, err := founders.Trial(4)
+	require.NoError(t, err)
+	s, err := deploy.FoundedScenario(run.Catalog(), genesis, nil)
+	require.NoError(t, err)
+	dir := filepath.Join(t.TempDir(), "edge")
+	require.NoError(t, deploy.Init(dir, deploy.InitOptions{Scenario: s, Host: "127.0.0.1", Fsync: "always", Log: "info", Now: time.Now(), Genesis: genesis, Portals: 1}))
+	c, err := deploy.Open(dir, run.Catalog())
+	require.NoError(t, err)
+	return c
+}
+
+func TestPortalMovesWithItsFiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: copies the test binary twice over SSH")
+	}
+	t.Parallel()
+	if !apart(t) {
+		return
+	}
+	machines, config := startMachines(t, 2)
+	c := newMarketplace(t).Cluster
+	self, err := os.Executable()
+	require.NoError(t, err)
+	o := Options{SSHConfig: config, Programs: []string{self}, Say: t.Logf}
+	install := func(hosts ...string) ([]Machine, error) {
+		o := o
+		o.Portals = hosts
+		return DeployPortals(t.Context(), c, o)
+	}
+	for _, hosts := range [][]string{{"m0"}, nil} {
+		list, err := install(hosts...)
+		require.NoError(t, err)
+		require.Len(t, list, 1)
+		require.Equal(t, "1", machines[0].restarts(t))
+	}
+	machines[0].in(t, "echo secret >"+portalNodeDir+"/broker.key")
+	require.NoError(t, FetchPortalFiles(t.Context(), c, o))
+	require.Equal(t, "secret\n", string(read(t, c.Path("portal-0/broker.key"))))
+
+	description := portalNodeDir + "/things/" + strings.Repeat("a", 64) + ".td.json"
+	machines[0].in(t, "mkdir "+filepath.Dir(description)+"; echo sensor >"+description)
+	_, err = install("m1")
+	require.ErrorContains(t, err, "must not run twice")
+	_, err = Uninstall(t.Context(), c, UninstallOptions{Options: o, Hosts: []string{"m0"}})
+	require.ErrorContains(t, err, "m0 has portal-0")
+	_, err = Uninstall(t.Context(), c, UninstallOptions{Options: o, Hosts: []string{"m0"}, Force: true})
+	require.NoError(t, err)
+	require.Empty(t, machines[0].installed(t))
+	_, err = install("m1")
+	require.NoError(t, err)
+	require.Equal(t, "secret\nsensor", machines[1].in(t, "cat "+portalNodeDir+"/broker.key "+description))
+}

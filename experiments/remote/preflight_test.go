@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package remote
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+)
+
+func TestStaleDirectoryIsDetectedFromInstalledFiles(t *testing.T) {
+	c := newMarketplace(t)
+	old := string(read(t, c.AuthorityFile()))
+	certificates, err := c.Certificates(t.Context(), time.Now().Add(time.Hour), deploy.Lifetimes{})
+	require.NoError(t, err)
+	_, err = certificates.AddAuthority()
+	require.NoError(t, err)
+	both := string(read(t, c.AuthorityFile()))
+	next := strings.TrimPrefix(both, old)
+	for _, tc := range []struct {
+		name, own string
+		found     Found
+		want      string
+	}{
+		{"empty machine", old, Found{}, "^$"},
+		{"adding a CA", both, Found{authorities: old}, "^$"},
+		{"retiring a CA", next, Found{authorities: both}, "^$"},
+		{"machine missed both steps", next, Found{authorities: old}, "^$"},
+		{"directory missed the new CA", old, Found{authorities: both}, "CA has been replaced"},
+		{"directory missed the retirement", both, Found{authorities: next}, "CA has been replaced"},
+		{"directory missed both steps", old, Found{authorities: next}, "CA has been replaced"},
+		{"directory missed an epoch", old, Found{epochs: 900}, "later epoch"},
+		{"directory missed a move", old, Found{addresses: 1}, "members have moved"},
+	} {
+		require.NoError(t, os.WriteFile(c.AuthorityFile(), []byte(tc.own), 0o644))
+		require.Regexp(t, tc.want, strings.Join(tc.found.staleProblem(c.Cluster), ""), tc.name)
+	}
+}
