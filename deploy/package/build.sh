@@ -14,7 +14,7 @@ GOBIN=$work go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.0
 mkdir "$work/dist"
 for arch in arm64 amd64; do
 	name=edgebft_${VERSION}_$arch
-	GOOS=linux GOARCH=$arch go build -trimpath -ldflags '-s -w' -o "$work/$name/bin/" ./cmd/edgebft ./cmd/edgebftd
+	GOOS=linux GOARCH=$arch go build -buildvcs=true -trimpath -ldflags '-s -w' -o "$work/$name/bin/" ./cmd/edgebft ./cmd/edgebftd
 	if [ $arch = amd64 ]; then # for cluster deploy from a workstation to boards
 		for program in edgebft edgebftd; do cp "$work/edgebft_${VERSION}_arm64/bin/$program" "$work/$name/bin/$program-arm64"; done
 	fi

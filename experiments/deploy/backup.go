@@ -262,6 +262,9 @@ func (c *Cluster) spare(ctx context.Context) (protocols.NodeID, error) {
 		if st.State != "up" {
 			continue
 		}
+		if st.Said.Release == "" && c.Resolved().Entry().Finality == protocols.Speculative {
+			return 0, exit.Errorf(exit.Usage, "replica %d runs a release in which %s does not sign its state; first run edgebft cluster upgrade %s", st.Replica, c.Resolved().Protocol, c.Dir)
+		}
 		up, height = up+1, max(height, st.Said.Height)
 		if at := members.Index(protocols.NodeID(st.Replica)); at >= 0 && st.Said.Behind == "" && st.Said.Primary != int64(st.Replica) {
 			best = at

@@ -4,6 +4,8 @@ package deploy
 
 import (
 	"context"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -199,4 +201,17 @@ func TestLocalStateReportsDiskErrors(t *testing.T) {
 	_, err := s.Write([]byte("state"))
 	require.Error(t, err)
 	require.ErrorContains(t, reported, "cannot write the backup to the directory "+dir)
+}
+
+func TestBackupRefusesAReleaseWithoutCertificates(t *testing.T) {
+	c := newCluster(t, "never", "protocol=xpaxos")
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte(`{"height": 5}`))
+	}))
+	defer server.Close()
+	n := node.DefaultNode()
+	n.Node, n.Metrics = 0, server.Listener.Addr().String()
+	require.NoError(t, writeNode(filepath.Join(c.Path(ReplicaName(0)), node.NodeFile), n))
+	_, err := c.Backup(t.Context(), filepath.Join(t.TempDir(), "backup"), BackupOptions{})
+	require.ErrorContains(t, err, "first run edgebft cluster upgrade")
 }

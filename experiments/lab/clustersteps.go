@@ -63,11 +63,14 @@ func (s *memberSteps) next() (*epoch.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if count == 0 { // 2f+1 members cannot swap one, and approve each step separately
+		return first, nil
+	}
 	split := s.started && s.removesRunning(plan)
 	if approved := s.c.Approved(first); approved != s.c.Approved(plan) { // a signed proposal has already decided this
 		split = approved
 	}
-	if count > 0 && !split {
+	if !split {
 		return plan, nil
 	}
 	then := &epoch.Plan{F: plan.F, Lead: protocols.Nobody}

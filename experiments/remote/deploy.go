@@ -164,7 +164,7 @@ func (m *machine) sshRemedy(dir string) string {
 	case m.joins:
 		return fmt.Sprintf("If the address is wrong, cancel the new replica: edgebft cluster member remove %s %d", dir, m.Replica)
 	}
-	return fmt.Sprintf("If the machine is lost, skip it: --exclude %d", m.Replica)
+	return fmt.Sprintf("Check the address; edgebft cluster member move corrects it. If the machine is lost, skip it: --exclude %d", m.Replica)
 }
 
 // connect gives the machines a place for the sockets of their shared connections, and returns what ends those.

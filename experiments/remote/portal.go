@@ -5,6 +5,7 @@ package remote
 import (
 	"context"
 	"crypto/ed25519"
+	"crypto/sha256"
 	"debug/buildinfo"
 	_ "embed"
 	"errors"
@@ -41,8 +42,9 @@ const (
 
 // Files in a portal's directory on the operator's machine.
 const (
-	machineFile = "machine"    // its SSH destination
-	flagsFile   = "portal.env" // the flags of portal serve
+	machineFile       = "machine"             // its SSH destination
+	flagsFile         = "portal.env"          // the flags of portal serve
+	deployedFlagsFile = "portal.env.deployed" // the flags that this directory deployed last
 )
 
 // portalMachines returns the machines of the portals that are deployed or named in the options, and not revoked.
@@ -126,6 +128,9 @@ func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
 	if old := deployedAt(c, m.Portal); old != "" && hostOf(old) != hostOf(m.Destination) && m.Found.portal != m.portal {
 		list = append(list, fmt.Sprintf("the portal is installed on %s and must not run twice; uninstall it there, or delete %s if that machine is lost", old, filepath.Join(c.Path(m.Portal), machineFile)))
 	}
+	if m.Found.portal == m.portal && !m.knowsFlags(c.Path(m.Portal)) {
+		list = append(list, fmt.Sprintf("its flags were not deployed from this directory; copy %s from the machine to %s", portalFlagsFile, filepath.Join(c.Path(m.Portal), flagsFile)))
+	}
 	if err := checkPortalKey(c, m.Portal); err != nil {
 		list = append(list, err.Error())
 	}
@@ -134,6 +139,14 @@ func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
 		list = append(list, fmt.Sprintf("a portal needs the edgebft binary for %s; pass it with --program", m.Found.Processor))
 	}
 	return list
+}
+
+// knowsFlags keeps a stale directory from reverting the flags, which could turn TLS off.
+func (m *machine) knowsFlags(dir string) bool {
+	return m.Found.portalFlags == "" || slices.ContainsFunc([]string{flagsFile, deployedFlagsFile}, func(name string) bool {
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		return err == nil && fmt.Sprintf("%x", sha256.Sum256(text)) == m.Found.portalFlags
+	})
 }
 
 // checkPortalKey keeps a stale directory from installing a revoked key.
@@ -169,6 +182,10 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 	if err := m.rememberPortal(own); err != nil {
 		return err
 	}
+	flags, err := os.ReadFile(filepath.Join(own, flagsFile))
+	if err != nil {
+		return err
+	}
 	var files []file
 	for _, name := range c.Files() {
 		files = append(files, file{path: portalStateDir + "/" + name, from: c.Path(name), large: name == c.Restored.File})
@@ -176,10 +193,13 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 	for _, name := range []string{node.NodeFile, node.TLSFile, node.SeedFile} {
 		files = append(files, file{path: portalNodeDir + "/" + name, mode: "600", from: filepath.Join(own, name)})
 	}
-	files = append(files, file{path: portalFlagsFile, from: filepath.Join(own, flagsFile)}, file{path: portalUnitFile, data: systemd.PortalUnit}, file{path: portalProgram, mode: "755", from: m.program})
+	files = append(files, file{path: portalFlagsFile, data: flags}, file{path: portalUnitFile, data: systemd.PortalUnit}, file{path: portalProgram, mode: "755", from: m.program})
 	first, err := m.firstPortalFiles(ctx, own)
 	if err == nil {
 		err = m.update(ctx, append(files, first...), o)
+	}
+	if err == nil {
+		err = os.WriteFile(filepath.Join(own, deployedFlagsFile), flags, 0o644)
 	}
 	if err != nil {
 		return err

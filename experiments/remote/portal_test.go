@@ -54,6 +54,14 @@ func TestPortalMovesWithItsFiles(t *testing.T) {
 		require.Len(t, list, 1)
 		require.Equal(t, "1", machines[0].restarts(t))
 	}
+	require.Equal(t, "/var/lib/private/edgebft-portal", machines[0].in(t, "realpath "+portalStateDir))
+	require.NoError(t, os.WriteFile(c.Path("portal-0/portal.env"), []byte("FLAGS=--no-clock\n"), 0o644))
+	_, err = install()
+	require.NoError(t, err)
+	require.Equal(t, "FLAGS=--no-clock", machines[0].in(t, "cat "+portalFlagsFile+"; echo FLAGS= >"+portalFlagsFile))
+	_, err = install()
+	require.ErrorContains(t, err, "its flags were not deployed from this directory")
+
 	machines[0].in(t, "echo secret >"+portalNodeDir+"/broker.key")
 	require.NoError(t, FetchPortalFiles(t.Context(), c, o))
 	require.Equal(t, "secret\n", string(read(t, c.Path("portal-0/broker.key"))))

@@ -62,6 +62,7 @@ type Found struct {
 	// orphaned is true if systemd's directory with the replica's files exists, but the link to it does not.
 	orphaned    bool
 	portal      string // cluster id and first client id of the installed portal
+	portalFlags string // SHA-256 of its flags
 	epochs      int64  // size of the replica's own copy of the epochs
 	authorities string // installed ca.crt
 	addresses   int    // revision of the installed addresses.yaml
@@ -131,6 +132,8 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 			f.keys += value
 		case "portal":
 			f.portal = value
+		case "portal-flags":
+			f.portalFlags = value
 		case "epochs":
 			f.epochs, _ = strconv.ParseInt(value, 10, 64) // empty in the first epoch
 		case "alive":
@@ -193,7 +196,9 @@ func (f *Found) unfit() (list []string) {
 // problems says what keeps a replica of a cluster from running on a machine as long as it lasts.
 func (f *Found) problems(cluster, node string) []string {
 	list := f.serviceProblems()
-	if f.Cluster != "" && (f.Cluster != cluster || f.Node != node) {
+	if f.Cluster == cluster && f.Node != node {
+		list = append(list, fmt.Sprintf("the machine already has replica %s of this cluster; check the order of the hosts. If that replica was removed, run edgebft cluster uninstall for this host", f.Node))
+	} else if f.Cluster != "" && f.Cluster != cluster {
 		list = append(list, fmt.Sprintf("the machine already has replica %s of cluster %s and cannot host replica %s of cluster %s; use another machine, or %s", f.Node, f.Cluster, node, cluster, cleanup))
 	}
 	if f.orphaned {

@@ -163,7 +163,7 @@ func TestDeploy(t *testing.T) {
 	}
 
 	// One machine has lost everything, another one gets a new setting, and for a third a call was interrupted before the restart.
-	secret := machines[1].in(t, `cat /var/lib/edgebft/node/seed; kill -9 "$(cat /run/edgebft.pid)"; rm -rf /var/lib/edgebft`)
+	secret := machines[1].in(t, `cat /var/lib/edgebft/node/seed; kill -9 "$(cat /run/edgebft.pid)"; rm -rf /var/lib/edgebft /var/lib/private`)
 	_, err = ship(o)
 	require.ErrorContains(t, err, "the private key of replica 1 is missing")
 	machines[1].in(t, "umask 077; echo "+secret+" >/var/lib/edgebft/node/seed")

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // shell runs scripts on a machine, over one connection that they share.
@@ -50,6 +51,7 @@ func (s *shell) run(ctx context.Context, script string, in io.Reader, args ...st
 	var out, said bytes.Buffer
 	cmd := s.command(ctx, script, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, &out, &said
+	cmd.WaitDelay = 5 * time.Second // after an interruption, the shared connection keeps the pipes open
 	err := cmd.Run()
 	if text := strings.TrimSpace(said.String()); err != nil && text != "" {
 		err = errors.New(text)

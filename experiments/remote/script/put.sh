@@ -1,8 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # Takes a tar archive with the files 0, 1, 2, ... from the standard input, and puts each into its place, whole or not at all.
 # They belong to whom their directories belong. Nothing is replaced before everything has arrived.
-# Arguments: a private directory for the archive; then for each file its place, its mode, and the SHA-256 of what has to arrive.
+# Arguments: the unit's state directory; then for each file its place, its mode, and the SHA-256 of what has to arrive.
 set -eu
+# This is systemd's layout. systemd would move a plain directory there, but cannot do so across file systems.
+if [ ! -e "$1" ]; then
+	ln -sfn "private/${1##*/}" "$1"
+	install -d -m 700 /var/lib/private "/var/lib/private/${1##*/}"
+fi
 arrived=$1/arriving
 shift
 trap 'rm -rf "$arrived"' EXIT
