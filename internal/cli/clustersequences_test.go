@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -45,6 +46,7 @@ func TestRandomCommandSequences(t *testing.T) {
 		t.Run(fmt.Sprintf("%d-%s", seed, protocol), func(t *testing.T) {
 			s := &sequence{operator: newOperator(t), rand: rand.New(rand.NewPCG(uint64(seed), 1)), f: 1, down: -1}
 			s.run(0, "init edge --f 1 --workload kv --clients 1 --protocol "+protocol, "")
+			s.reservePorts()
 			s.keepCopy("copy")
 			s.run(0, "up edge", "")
 			s.counter = newCounter(t, s.open("edge"), "clients-0")
@@ -68,12 +70,27 @@ type sequence struct {
 // members returns the current members in random order.
 func (s *sequence) members() []int {
 	s.play("member list edge", 0) // learns the outcome of an interrupted command
+	s.reservePorts()
 	ids := s.open("edge").Present()
 	if !slices.Contains(ids, s.down) {
 		s.down = -1
 	}
 	s.rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	return ids
+}
+
+// reservePorts keeps parallel clusters from taking the ports of a stopped replica, in the way that package ports does.
+func (s *sequence) reservePorts() {
+	c := s.open("edge")
+	for _, id := range c.Present() {
+		n, err := node.LoadNode(filepath.Join(c.Path(deploy.ReplicaName(id)), node.NodeFile))
+		require.NoError(s.t, err)
+		for _, address := range []string{c.Replicas[id].Address, n.Metrics} {
+			if socket, err := net.ListenPacket("udp", address); err == nil { // otherwise it is already reserved
+				s.t.Cleanup(func() { require.NoError(s.t, socket.Close()) })
+			}
+		}
+	}
 }
 
 // step plays one command, with a mistake in most cases.
