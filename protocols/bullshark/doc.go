@@ -42,7 +42,7 @@
 //  9. Certificates are logged before the ACK that depends on them. Otherwise a power failure could leave a certified
 //     header whose parent no replica can prove.
 //  10. A replica that lost its disk makes and acknowledges headers only in rounds that are more than two above its
-//     recovery horizon (see package slots).
+//     recovery horizon (see package slots), and only after it has delivered an anchor above the horizon.
 //  11. Fast skip (option leaders): a replica does not wait for the anchor of an author that has sent no header since it
 //     last missed its turn. That only ends a timer early; the schedule of anchors, on which safety rests, is unchanged.
 //     With round-robin a dead author costs a timeout every 2n rounds.

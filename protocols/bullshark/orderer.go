@@ -164,12 +164,12 @@ func (o *Orderer) promise(acked ...Vertex) {
 }
 
 // graduate ends the silence of a replica that lost its disk. Its earlier life had the certificates of a round at most one above the horizon, and
-// acknowledged headers one round further.
+// acknowledged headers one round further. Certificates alone do not show that it has the state; a delivered anchor does.
 func (o *Orderer) graduate() {
 	if !o.Learns() {
 		return
 	}
-	if horizon, ok := o.Horizon(); ok && o.complete >= 2 && o.complete-2 >= horizon {
+	if horizon, ok := o.Horizon(); ok && o.complete >= 2 && o.complete-2 >= horizon && o.anchor > horizon {
 		o.mute = horizon + 2
 		o.promise()
 		o.Graduate(o.View(), o.Primary())

@@ -59,8 +59,8 @@
 //   - The operator may name the initial leader of an epoch; the default is the initial leader of the previous epoch, if
 //     it remains a member.
 //   - A node that lost its disk starts every epoch as a non-voting learner until it has recovered in one, because it
-//     may have voted in an epoch of which it has no record. An ended epoch makes no progress, so a node that recovers
-//     in an epoch must have lost its disk before the next epoch began.
+//     may have voted in an epoch of which it has no record. Recovery needs a quorum, and members that have ended the
+//     epoch do not take part. So a node that recovers in an epoch lost its disk before the next epoch began.
 //   - A change that raises f must retain enough members that one with the state remains if the new f fail immediately
 //     ([Stay]).
 //   - Replicas reject a change without giving the reason, because replies are part of the state and a later release may

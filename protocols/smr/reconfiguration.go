@@ -85,6 +85,9 @@ type awaiter interface{ AwaitState() }
 // settler is an Orderer that logs what it has decided only when it is asked to: others remind it otherwise, but not of the last request.
 type settler interface{ Settle() }
 
+// ender is an Orderer that keeps deciding empty slots after the end of its epoch, and must let no learner recover there.
+type ender interface{ EndEpoch() }
+
 // waiter is an Orderer that knows which requests wait to be ordered.
 type waiter interface {
 	EachPending(f func(*protocols.Request))
@@ -106,6 +109,9 @@ func (x *Replica) end(d *delivered, next int) {
 	}
 	if o, ok := x.orderer.(settler); ok {
 		o.Settle()
+	}
+	if o, ok := x.orderer.(ender); ok {
+		o.EndEpoch()
 	}
 	clear(x.queue)
 	x.queue, x.head = x.queue[:0], 0

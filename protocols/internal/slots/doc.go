@@ -30,7 +30,7 @@
 //     independently. As a result, each batch is written twice.
 //   - A replica that lost its disk queries the others for their positions. Its recovery horizon is the lowest position
 //     that a quorum does not exceed. Any quorum of answers is enough for safety, and Byzantine replicas cannot raise
-//     the horizon.
+//     the horizon. A replica whose epoch has ended does not count, because the learner may have voted in the next epoch.
 //   - A replica whose state differs from one that f+1 others vouch for executes nothing more, and fetches a later state.
 //
 // # Adaptive timers

@@ -16,6 +16,7 @@ type status struct {
 	peers  []peer
 	life   uint32
 	learns bool
+	ended  bool // see EndEpoch
 	urged  bool // another replica waits for a decision
 
 	doubts bool       // messages were lost, or this replica was down
@@ -214,6 +215,7 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 	b.urged = b.urged || m.Urges
 	answer := b.standing()
 	answer.Life, answer.Answer = m.Life, true
+	answer.Learns = b.learns || b.ended && m.Learns // such an answer does not count for the horizon
 	if b.stable.Slot > m.Stable && b.stable.Slot <= b.delivered {
 		answer.Marks = append(answer.Marks, b.stable)
 	}
@@ -227,6 +229,9 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 
 // Learns reports whether this replica lost its disk and may promise nothing yet.
 func (b *Base) Learns() bool { return b.learns }
+
+// EndEpoch is called before this replica signs the end of its epoch. From then on it contributes to no recovery horizon.
+func (b *Base) EndEpoch() { b.ended = true }
 
 // Horizon returns a position that a quorum of others had not passed when this replica had lost its disk. ok is false until it knows one.
 func (b *Base) Horizon() (position uint64, ok bool) {

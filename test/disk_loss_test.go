@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+func slotProtocols(t *testing.T, run func(t *testing.T, e *protocols.Entry)) {
+	for _, name := range []string{"hotstuff", "jolteon", "kauri", "tendermint", "bullshark", "spinning", "prime"} {
+		e, err := catalog.Protocols().Lookup(name)
+		require.NoError(t, err)
+		t.Run(name, func(t *testing.T) { run(t, e) })
+	}
+}
+
+// Replica 0 loses its disk at diskLoss, and the messages that it needs are dropped until healing.
+const (
+	diskLoss = protocols.Time(2 * time.Second)
+	healing  = protocols.Time(15 * time.Second)
+)
+
+// loseDisk sets up that schedule. The returned function runs it, and requires a recovery, but only after healing.
+func loseDisk(t *testing.T, s cluster.Setup, needed ...protocols.Tag) (*cluster.World, func()) {
+	drop := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if slices.Contains(needed, m.Tag()) && env.Now() < healing && (to != 0 || env.Now() >= diskLoss) {
+			return nil
+		}
+		return m
+	})
+	var events cluster.Events
+	s.Taps = map[protocols.NodeID]protocols.Adversary{0: drop, 1: drop, 2: drop, 3: drop}
+	s.Config = events.With(netsim.Fault{Kind: netsim.FaultCrash, At: diskLoss, For: time.Millisecond, Nodes: protocols.Group{0}, Wipe: true})
+	w := cluster.New(t, s)
+	return w, func() {
+		w.Run(t, time.Minute)
+		i := slices.IndexFunc(events, func(e cluster.Event) bool { return e.Node == 0 && e.Note == protocols.NoteRecovered })
+		require.NotEqual(t, -1, i, "the replica recovers")
+		require.GreaterOrEqual(t, events[i].At, healing)
+	}
+}
+
+// An operator who waits for each recovery must be able to replace all disks in turn.
+func TestRecoveryWaitsForTheState(t *testing.T) {
+	slotProtocols(t, func(t *testing.T, e *protocols.Entry) {
+		_, check := loseDisk(t, cluster.Setup{Entry: *e, Clients: 2, PerClient: 80, Options: map[string]int64{"checkpoint": 8, "snapshot_every": 1}}, smr.TagStateChunk)
+		check()
+	})
+}
+
+// singleChange makes an operator submit one reconfiguration.
+type singleChange struct{ env protocols.LoadEnv }
+
+func (s *singleChange) Start(env protocols.LoadEnv, _ int) {
+	s.env = env
+	env.WakeAt(1)
+}
+func (s *singleChange) Wake(protocols.Time)               { s.env.Invoke(0, 0, nil) }
+func (*singleChange) Completed(int, protocols.Completion) {}
+
+// Only replica 0 has entered epoch 1. If it recovered in epoch 0, it could sign a second time in epoch 1.
+func TestNoRecoveryInAnEndedEpoch(t *testing.T) {
+	slotProtocols(t, func(t *testing.T, inner *protocols.Entry) {
+		key, scheme := [32]byte{7}, netsim.AppSchemeOf(&netsim.Config{Seed: 1, Cluster: cluster.ID})
+		e, err := epoch.Of(inner, epoch.Founding(protocols.Byzantine, make([]epoch.Member, 4), 1, 1, []protocols.Digest{scheme.Public(key)}), epoch.Options{})
+		require.NoError(t, err)
+		options, err := protocols.ResolveOptions(e.Options, nil)
+		require.NoError(t, err)
+		newOperator := func(id protocols.NodeID) protocols.Client {
+			o := epoch.Operate(e.NewClient(&protocols.Config{Cluster: cluster.ID, Self: id, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}))
+			o.Plan = func(uint64) *epoch.Plan { return &epoch.Plan{F: 1, Lead: protocols.Nobody} }
+			o.Approve = func(record []byte) []epoch.Approval {
+				signature := scheme.Sign(key, record)
+				return []epoch.Approval{{Signature: signature[:]}}
+			}
+			return o
+		}
+		w, check := loseDisk(t, cluster.Setup{Entry: *e, Clients: 1, PerClient: 1}, epoch.TagHandover, epoch.TagLinks)
+		host, err := w.Sim.AddHost(netsim.HostSpec{})
+		require.NoError(t, err)
+		require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{Host: host, First: protocols.FirstClient + 1, Count: 1, Outstanding: 1, Load: new(singleChange), New: newOperator}))
+		check()
+	})
+}
