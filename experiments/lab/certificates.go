@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -23,7 +24,7 @@ type CertOptions struct {
 	// Retire removes the old authorities instead of adding one.
 	Retire bool
 	// SSH, if it names a user, machines or a configuration, has the changed files deployed. With SSH.Look, nothing changes.
-	SSH remote.Options
+	SSH *remote.Options
 }
 
 func openCertificates(ctx context.Context, w IO, dir string) (*deploy.Certificates, error) {
@@ -36,6 +37,7 @@ func openCertificates(ctx context.Context, w IO, dir string) (*deploy.Certificat
 
 // CertRenew renews the certificates of a cluster that are due, and prints what ends when.
 func CertRenew(ctx context.Context, w IO, o CertOptions) error {
+	o.SSH = cmp.Or(o.SSH, new(remote.Options))
 	s, err := openCertificates(ctx, w, o.Dir)
 	if err != nil {
 		return err
@@ -66,6 +68,7 @@ func CertRenew(ctx context.Context, w IO, o CertOptions) error {
 
 // CertAuthority adds a new authority to a cluster, or retires the old ones.
 func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
+	o.SSH = cmp.Or(o.SSH, new(remote.Options))
 	s, err := openCertificates(ctx, w, o.Dir)
 	if err != nil {
 		return err
@@ -105,10 +108,10 @@ func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 
 // distribute brings changed certificates to the processes, and returns their state afterwards.
 func (w IO) distribute(ctx context.Context, s *deploy.Certificates, o *CertOptions) (*deploy.Certificates, error) {
-	if err := s.Tell(ctx); err != nil || !usesSSH(&o.SSH) {
+	if err := s.Tell(ctx); err != nil || !usesSSH(o.SSH) {
 		return s, err
 	}
-	if err := w.deployStep(ctx, o.Dir, o.SSH); err != nil {
+	if err := w.deployStep(ctx, o.Dir, *o.SSH); err != nil {
 		return nil, fmt.Errorf("the certificates have changed in %s, but edgebft cluster deploy must still copy them: %w", o.Dir, err)
 	}
 	return openCertificates(ctx, w, o.Dir)

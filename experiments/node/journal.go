@@ -10,6 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/journal"
 )
@@ -33,14 +34,14 @@ func (c *Cluster) CertifiesBlocks(r *epoch.Record) bool {
 }
 
 func (x *System) addJournal() {
-	x.unjournaled = x.Load.NewApplication
-	x.Load.NewApplication = func() protocols.Application { return journal.New(x.unjournaled().(*market.State)) }
+	x.unjournaled = &workloads.Workload{NewApplication: x.Load.NewApplication}
+	x.Load.NewApplication = func() protocols.Application { return journal.New(x.unjournaled.NewApplication().(*market.State)) }
 }
 
 // applicationAt is epoch.Options.Application.
 func (x *System) applicationAt(r *epoch.Record) func() protocols.Application {
 	if x.unjournaled != nil && x.cluster.CertifiesBlocks(r) {
-		return x.unjournaled
+		return x.unjournaled.NewApplication
 	}
 	return nil
 }
@@ -53,7 +54,7 @@ func (x *System) removeJournal(app protocols.Application, next *epoch.Record) pr
 		return nil
 	}
 	var snapshot bytes.Buffer
-	ledger := x.unjournaled().(*market.State)
+	ledger := x.unjournaled.NewApplication().(*market.State)
 	if err := cmp.Or(old.State.Snapshot(&snapshot), ledger.Restore(&snapshot)); err != nil {
 		panic("node: cannot copy the ledger in memory: " + err.Error())
 	}

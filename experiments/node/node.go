@@ -41,7 +41,7 @@ type System struct {
 
 	cluster     *Cluster
 	hook        *hook
-	unjournaled func() protocols.Application // nil if the first epoch has no journal
+	unjournaled *workloads.Workload          // nil if the first epoch has no journal
 	exchanged   atomic.Pointer[[]epoch.Link] // see EpochExchange
 	logOnly     bool                         // ignore later epochs, which would replace the state in the log
 }

@@ -222,12 +222,12 @@ func (m *machine) put(ctx context.Context, files []file, o *Options) error {
 	for i := range all {
 		args = append(args, all[i].path, all[i].mode, all[i].sum())
 	}
-	archive, w := io.Pipe()
-	go func() { _ = w.CloseWithError(writeArchive(w, all)) }() // whoever reads gets the error
-	defer archive.Close()
 	for _, f := range files {
 		names = append(names, f.path)
 	}
+	archive, w := io.Pipe()
+	go func() { _ = w.CloseWithError(writeArchive(w, all)) }() // whoever reads gets the error
+	defer archive.Close()
 	o.Say("%s: %s", m.label(), strings.Join(names, " "))
 	if _, err := m.run(ctx, putScript, archive, args...); err != nil {
 		return err

@@ -6,10 +6,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/edgebft/edgebft/experiments/lab"
+	"github.com/edgebft/edgebft/experiments/remote"
 )
 
 func clusterCertCommand(c *common) *cobra.Command {
-	o := lab.CertOptions{}
+	o := lab.CertOptions{SSH: new(remote.Options)}
 	dir := func(args []string) {
 		if o.Dir = clusterDir; len(args) > 0 {
 			o.Dir = args[0]
@@ -43,7 +44,7 @@ A step is rejected until every reachable process has applied the previous step.`
 	}
 	authority.Flags().BoolVar(&o.Retire, "retire", false, "trust only the newest CA")
 	for _, x := range []*cobra.Command{renew, authority} {
-		deployFlags(x.Flags(), &o.SSH)
+		deployFlags(x.Flags(), o.SSH)
 		dryRunFlag(x.Flags(), &o.SSH.Look)
 	}
 	cmd.AddCommand(renew, authority)
