@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Waiting returns the proposal that waits for approvals in the present epoch, nil if there is none.
+// Waiting returns the pending proposal of the current epoch, or nil.
 func (c *Cluster) Waiting() (*Proposal, error) {
 	if _, err := os.Stat(c.Path(ProposalFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -27,7 +27,7 @@ func (c *Cluster) Waiting() (*Proposal, error) {
 	return p, nil
 }
 
-// propose returns the change of a plan with the approvals that are here: those of ProposalFile, and that of AdministratorFile.
+// propose returns the proposal for a plan, with the signatures from ProposalFile and AdministratorFile.
 func (c *Cluster) propose(plan *epoch.Plan) (*Proposal, error) {
 	next, err := plan.Draft(c.Record(), sha{}, c.Resolved().Entry().Replicas)
 	if err != nil {

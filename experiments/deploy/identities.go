@@ -64,7 +64,7 @@ const proposedFile = "proposed"
 func (c *Cluster) proposedMark() []byte { return fmt.Appendln(nil, c.Record().Epoch) }
 
 func (c *Cluster) proposedSeed(x *node.ClientIdentity) *[32]byte {
-	mark, _ := os.ReadFile(filepath.Join(c.Path(x.Name), proposedFile)) // without it there is no such key
+	mark, _ := os.ReadFile(filepath.Join(c.Path(x.Name), proposedFile)) // missing if no key was proposed
 	seed, err := ReadSecret(filepath.Join(c.Path(x.Name), node.SeedFile))
 	if err != nil || !bytes.Equal(mark, c.proposedMark()) {
 		return nil

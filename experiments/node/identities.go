@@ -28,7 +28,7 @@ const firstAdded = protocols.FirstClient + 5_000_000
 
 // ClientIdentity is the identity of a process that is not a replica.
 type ClientIdentity struct {
-	// Name is that of its directory: clients-N, portal-N or backup-N.
+	// Name is the directory name: clients-N, portal-N or backup-N.
 	Name string
 	Grant
 	Revoked bool

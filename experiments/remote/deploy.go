@@ -85,7 +85,7 @@ type machine struct {
 	address string
 	program string
 	portal  string // what Found.portal is once the portal is installed
-	joins   bool   // it is no member yet
+	joins   bool   // the replica has not joined yet
 	// mustStay is why the replica may not start again now.
 	mustStay error
 }
