@@ -6,7 +6,7 @@ TOOL     = $(GO) tool -modfile=tools/go.mod
 SOURCES  = $(shell git ls-files '*.go' | grep -v /testdata/)
 
 .DEFAULT_GOAL := help
-.PHONY: help build edge dist test test-all api race lint vet staticcheck fmt generate fuzz bench quickstart check verify ci
+.PHONY: help build edge dist test test-all api race lint vet staticcheck fmt generate fuzz bench quickstart check mutants verify ci
 
 help: ## list the targets
 	@sed -n 's/^\([a-z]*\):.*## \(.*\)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 12
@@ -58,6 +58,9 @@ quickstart: ## the embedded suite: table, figures, report.html
 
 check: ## 10,000 random schedules of PBFT
 	$(GO) run ./cmd/edgebft check --protocol pbft --seeds 10000
+
+mutants: ## mutation testing of the protocols; MUTANTS='-sample 0 ./rbft' runs all mutants of one package
+	$(GO) run ./internal/mutants $(MUTANTS)
 
 verify: ## what must hold before a change is sent
 	.ci/run tidy format licence vet staticcheck lint generate api test

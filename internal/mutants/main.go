@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Command mutants measures the tests and edgebft check by mutation testing; make mutants runs it. It disables one rule of
+// a protocol at a time and reports whether the tests of the rule's package, or a short check, fail. sites.go defines the
+// rules.
+//
+// The sources stay unchanged. All selected mutants are compiled into one binary through go build -overlay, and an
+// environment variable activates one of them. A first run of each test, without a mutant, records which mutants would
+// have changed a decision in it. Only those tests are repeated for a mutant.
+//
+// The command exits with code 1 if a mutant survives that is not explained in testdata/survivors.txt of its package.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// defaultPackages are the protocols and the layers that they share.
+var defaultPackages = []string{
+	"./abstract/...", "./rbft", "./xpaxos", "./protocols/internal/...", "./protocols/aardvark", "./protocols/bullshark",
+	"./protocols/epoch", "./protocols/hotstuff", "./protocols/pbft", "./protocols/prime", "./protocols/raft",
+	"./protocols/smr", "./protocols/spinning", "./protocols/tendermint",
+}
+
+type options struct {
+	root                    string // of the module
+	packages                []string
+	sample, schedules, jobs int
+	seed                    uint64
+	tests, retry            string
+	list                    bool
+}
+
+func main() {
+	o := options{root: "."}
+	flag.IntVar(&o.sample, "sample", 300, "number of mutants; 0 means all")
+	flag.Uint64Var(&o.seed, "seed", 1, "seed of the sample")
+	flag.IntVar(&o.schedules, "schedules", 300, "maximum number of check schedules per mutant; 0 runs only the tests")
+	flag.IntVar(&o.jobs, "jobs", runtime.GOMAXPROCS(0), "number of mutants run in parallel")
+	flag.StringVar(&o.tests, "run", ".", "run only the tests that match this regular expression")
+	flag.StringVar(&o.retry, "retry", "", "run only the unexplained survivors in this file of earlier output")
+	flag.BoolVar(&o.list, "list", false, "list the mutants without running them")
+	flag.Parse()
+	if o.packages = flag.Args(); len(o.packages) == 0 {
+		o.packages = defaultPackages
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, os.Stdout, o)
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "mutants:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, w io.Writer, o options) error {
+	if o.sample < 0 || o.schedules < 0 || o.jobs < 1 {
+		return errors.New("-sample and -schedules must be at least 0, and -jobs at least 1")
+	}
+	if _, err := regexp.Compile(o.tests); err != nil {
+		return fmt.Errorf("-run: %w", err)
+	}
+	all, err := generate(o.root, o.packages)
+	if err != nil {
+		return err
+	}
+	if err := readReasons(o.root, all); err != nil {
+		return err
+	}
+	selected := slices.Clone(all)
+	if o.retry != "" {
+		earlier, err := os.ReadFile(o.retry)
+		if err != nil {
+			return err
+		}
+		selected = slices.DeleteFunc(selected, func(m *mutant) bool {
+			return !strings.Contains(string(earlier), m.key+"\t"+unexplained)
+		})
+	}
+	selected = sample(selected, o.sample, o.seed)
+	fmt.Fprintf(w, "%d of %d mutants, seed %d\n", len(selected), len(all), o.seed)
+	if o.list {
+		for _, m := range selected {
+			fmt.Fprintln(w, m)
+		}
+		return nil
+	}
+	results, err := evaluate(ctx, w, o, selected)
+	if err != nil {
+		return err
+	}
+	return report(w, results)
+}

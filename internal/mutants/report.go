@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+const (
+	// reasonsFile lists the harmless survivors of a package: the key of a mutant on one line, and the reason on the
+	// following lines, indented.
+	reasonsFile = "testdata/survivors.txt"
+	unexplained = "SURVIVED"
+)
+
+// readReasons attaches the reasons to the known survivors. An entry without a mutant or without a reason is an error.
+func readReasons(root string, all []*mutant) error {
+	for i, first := range all {
+		if i > 0 && all[i-1].dir == first.dir {
+			continue
+		}
+		path := filepath.Join(root, first.dir, reasonsFile)
+		text, err := os.ReadFile(path)
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		for entry := range strings.Lines(strings.NewReplacer("\r", "", "\n\t", "\t", "\n ", "\t").Replace(string(text))) {
+			key, reason, _ := strings.Cut(strings.TrimSpace(entry), "\t")
+			if key == "" || key[0] == '#' {
+				continue
+			}
+			at := slices.IndexFunc(all, func(m *mutant) bool { return m.dir == first.dir && m.key == key })
+			if at < 0 {
+				return fmt.Errorf("%s: there is no mutant %q; update or remove the entry", path, key)
+			}
+			if all[at].reason = strings.Join(strings.Fields(reason), " "); reason == "" {
+				return fmt.Errorf("%s: %q has no reason; add it on the next line, indented", path, key)
+			}
+		}
+	}
+	return nil
+}
+
+type result struct {
+	*mutant
+	killer           string // the job that failed; empty for a survivor
+	reached, byCheck bool
+}
+
+func (r result) String() string {
+	verdict := unexplained
+	switch {
+	case r.killer != "":
+		verdict = "killed by " + r.killer
+	case r.reason != "":
+		verdict = "harmless: " + r.reason
+	case !r.reached:
+		verdict += " (no test reaches it)"
+	}
+	return r.mutant.String() + "\t" + verdict
+}
+
+// score counts results. Harmless survivors lower the score like all others.
+type score struct{ mutants, byTests, byCheck, harmless, unexplained int }
+
+func (s *score) add(r result) {
+	s.mutants++
+	switch {
+	case r.byCheck:
+		s.byCheck++
+	case r.killer != "":
+		s.byTests++
+	case r.reason != "":
+		s.harmless++
+	default:
+		s.unexplained++
+	}
+}
+
+func (s score) print(w io.Writer, name string) {
+	fmt.Fprintf(w, "| %s | %d | %d | %d | %d | %d | %.1f %% |\n", name, s.mutants, s.byTests, s.byCheck, s.harmless, s.unexplained,
+		100*float64(s.byTests+s.byCheck)/float64(max(s.mutants, 1)))
+}
+
+// report prints the scores as a Markdown table. The results must be sorted by package.
+func report(w io.Writer, results []result) error {
+	fmt.Fprint(w, "\n| package | mutants | killed by tests | by check | harmless | unexplained | score |\n|---|--:|--:|--:|--:|--:|--:|\n")
+	var current, total score
+	for i, r := range results {
+		current.add(r)
+		total.add(r)
+		if i+1 == len(results) || results[i+1].dir != r.dir {
+			current.print(w, "`"+r.dir+"`")
+			current = score{}
+		}
+	}
+	total.print(w, "all")
+	if total.unexplained > 0 {
+		return fmt.Errorf("%d mutants survived; add a test for each, or explain in %s of its package why it is harmless", total.unexplained, reasonsFile)
+	}
+	return nil
+}

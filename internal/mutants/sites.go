@@ -1,0 +1,297 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"go/ast"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/tools/go/packages"
+)
+
+// Kinds of mutant.
+const (
+	// A rejection is a condition that depends on a message and whose branch only leaves the function or the loop
+	// iteration. Each operand of || is a rejection of its own. The mutant makes it false.
+	rejection = "reject"
+	// A verification is a call that checks a signature, a certificate or the verdicts of admission. The mutant makes it
+	// true.
+	verification = "verify"
+	// A quorum comparison has f or a quorum size on one side. The mutant lowers that side by one.
+	quorumComparison = "quorum"
+	// A durable write is a call that logs a record before messages are sent. The mutant skips it.
+	durableWrite = "log"
+)
+
+var (
+	// apparatus matches the files with attacks, injected bugs and observers, which are not part of a running replica.
+	apparatus = regexp.MustCompile(`^(zoo|attack|evidence|observe|invariants|queries|questions|forge)`)
+	threshold = regexp.MustCompile(`^(?i:f|quorum|weak|weakquorum|need|majority)$`)
+	verifier  = regexp.MustCompile(`^(Verify\w*|Signed|Certifies|Reported|OK|All)$`)
+	logger    = regexp.MustCompile(`^(?i:log|compact|promise)$`)
+)
+
+// mutant is one disabled rule.
+type mutant struct {
+	kind      string
+	dir, file string // relative to the module's root
+	line      int
+	// key identifies the mutant in its package by function, kind and text, so that unrelated edits do not change it.
+	key string
+	// start and end are byte offsets in the file; op and opAt are the operator of a comparison and its offset.
+	start, end, opAt int
+	op               string
+	left             bool   // the quorum size is the left operand
+	reason           string // why the mutant is harmless, if it is a known survivor
+}
+
+func (m *mutant) String() string { return fmt.Sprintf("%s:%d\t%s", m.file, m.line, m.key) }
+
+// generate returns all mutants of some packages, in source order.
+func generate(root string, patterns []string) ([]*mutant, error) {
+	const mode = packages.NeedName | packages.NeedModule | packages.NeedSyntax | packages.NeedTypes | packages.NeedTypesInfo
+	pkgs, err := packages.Load(&packages.Config{Dir: root, Mode: mode}, patterns...)
+	if err != nil {
+		return nil, err
+	}
+	var all []*mutant
+	for _, p := range pkgs {
+		if len(p.Errors) > 0 {
+			return nil, p.Errors[0]
+		}
+		if p.Module == nil || !p.Module.Main {
+			return nil, fmt.Errorf("%s is not a package of this module", p.PkgPath)
+		}
+		f := finder{pkg: p, keys: map[string]int{}}
+		for _, file := range p.Syntax {
+			if ast.IsGenerated(file) || apparatus.MatchString(filepath.Base(p.Fset.File(file.Pos()).Name())) {
+				continue
+			}
+			for _, d := range file.Decls {
+				if fn, ok := d.(*ast.FuncDecl); ok && fn.Body != nil {
+					f.function(fn)
+				}
+			}
+		}
+		all = append(all, f.found...)
+	}
+	slices.SortStableFunc(all, bySource)
+	return all, nil
+}
+
+func bySource(a, b *mutant) int {
+	return cmp.Or(cmp.Compare(a.dir, b.dir), cmp.Compare(a.file, b.file), a.start-b.start, b.end-a.end, cmp.Compare(a.op, b.op))
+}
+
+// sample returns the n mutants with the lowest seeded hashes, so that an edit changes little of a sample.
+func sample(all []*mutant, n int, seed uint64) []*mutant {
+	if n == 0 || n >= len(all) {
+		return all
+	}
+	rank := func(m *mutant) []byte {
+		sum := sha256.Sum256(fmt.Append(nil, seed, m.dir, m.key))
+		return sum[:]
+	}
+	drawn := slices.SortedFunc(slices.Values(all), func(a, b *mutant) int { return bytes.Compare(rank(a), rank(b)) })[:n]
+	slices.SortFunc(drawn, bySource)
+	return drawn
+}
+
+// finder collects the mutants of one package.
+type finder struct {
+	pkg   *packages.Package
+	found []*mutant
+	keys  map[string]int
+
+	name    string                // of the current function
+	tainted map[types.Object]bool // its variables that depend on a message
+	negated map[ast.Expr]bool     // calls whose negation is a rejection already
+}
+
+func (f *finder) function(fn *ast.FuncDecl) {
+	f.name, f.tainted, f.negated = fn.Name.Name, map[types.Object]bool{}, map[ast.Expr]bool{}
+	inputs := fn.Type.Params.List
+	if fn.Recv != nil {
+		f.name = strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*") + "." + f.name
+		inputs = slices.Concat(inputs, fn.Recv.List)
+	}
+	handler := slices.ContainsFunc(inputs, func(p *ast.Field) bool { return isMessage(f.pkg.TypesInfo.TypeOf(p.Type)) })
+	for _, p := range inputs {
+		if t := f.pkg.TypesInfo.TypeOf(p.Type); isMessage(t) || handler && strings.HasSuffix(t.String(), ".NodeID") {
+			for _, name := range p.Names {
+				f.taint(name)
+			}
+		}
+	}
+	ast.Inspect(fn.Body, f.propagate)
+	ast.Inspect(fn.Body, f.visit)
+}
+
+// isMessage reports whether values of a type come from another node: messages, their parts, envelopes and verdicts.
+func isMessage(t types.Type) bool {
+	switch t := types.Unalias(t).(type) {
+	case *types.Pointer:
+		return isMessage(t.Elem())
+	case *types.Slice:
+		return isMessage(t.Elem())
+	case *types.Named:
+		codec, _, _ := types.LookupFieldOrMethod(t, true, nil, "UnmarshalMsg")
+		return codec != nil || slices.Contains([]string{"Envelope", "Verdicts", "Message"}, t.Obj().Name())
+	}
+	return false
+}
+
+func (f *finder) taint(e ast.Expr) {
+	if id, ok := e.(*ast.Ident); ok && id.Name != "_" && f.pkg.TypesInfo.ObjectOf(id) != nil {
+		f.tainted[f.pkg.TypesInfo.ObjectOf(id)] = true
+	}
+}
+
+func (f *finder) dependsOnMessage(e ast.Node) bool {
+	for n := range ast.Preorder(e) {
+		if id, ok := n.(*ast.Ident); ok && f.tainted[f.pkg.TypesInfo.Uses[id]] {
+			return true
+		}
+	}
+	return false
+}
+
+// propagate marks the local variables that are computed from a message.
+func (f *finder) propagate(n ast.Node) bool {
+	switch n := n.(type) {
+	case *ast.AssignStmt:
+		for i, left := range n.Lhs {
+			if f.dependsOnMessage(n.Rhs[min(i, len(n.Rhs)-1)]) {
+				f.taint(left)
+			}
+		}
+	case *ast.RangeStmt:
+		if f.dependsOnMessage(n.X) {
+			f.taint(n.Key)
+			f.taint(n.Value)
+		}
+	case *ast.TypeSwitchStmt:
+		for _, clause := range n.Body.List {
+			if v := f.pkg.TypesInfo.Implicits[clause]; v != nil && f.dependsOnMessage(n.Assign) {
+				f.tainted[v] = true
+			}
+		}
+	}
+	return true
+}
+
+func (f *finder) visit(n ast.Node) bool {
+	switch n := n.(type) {
+	case *ast.IfStmt:
+		if leaves(n.Body.List) {
+			f.rejections(n.Cond)
+		}
+	case *ast.SwitchStmt:
+		for _, s := range n.Body.List {
+			if c := s.(*ast.CaseClause); n.Tag == nil && (len(c.Body) == 0 || leaves(c.Body)) {
+				for _, cond := range c.List {
+					f.rejections(cond)
+				}
+			}
+		}
+	case *ast.CallExpr:
+		if verifier.MatchString(lastName(n.Fun)) && f.is(n, types.IsBoolean) && !f.negated[n] {
+			f.add(verification, n)
+		}
+	case *ast.BinaryExpr:
+		if n.Op.Precedence() == token.EQL.Precedence() && f.is(n.X, types.IsInteger) && isThreshold(n.X) != isThreshold(n.Y) &&
+			f.pkg.TypesInfo.Types[n.X].Value == nil && f.pkg.TypesInfo.Types[n.Y].Value == nil {
+			m := f.add(quorumComparison, n)
+			m.op, m.opAt, m.left = n.Op.String(), f.pkg.Fset.Position(n.OpPos).Offset, isThreshold(n.X)
+		}
+	case *ast.ExprStmt:
+		if call, ok := n.X.(*ast.CallExpr); ok && logger.MatchString(lastName(call.Fun)) {
+			f.add(durableWrite, call)
+		}
+	}
+	return true
+}
+
+func (f *finder) is(e ast.Expr, class types.BasicInfo) bool {
+	t, ok := f.pkg.TypesInfo.TypeOf(e).Underlying().(*types.Basic)
+	return ok && t.Info()&class != 0
+}
+
+// leaves reports whether a branch only leaves its function or loop iteration, possibly after one call or increment that
+// reports the rejection.
+func leaves(body []ast.Stmt) bool {
+	if len(body) == 0 || len(body) > 2 {
+		return false
+	}
+	if len(body) == 2 {
+		_, calls := body[0].(*ast.ExprStmt)
+		if _, counts := body[0].(*ast.IncDecStmt); !calls && !counts {
+			return false
+		}
+	}
+	switch last := body[len(body)-1].(type) {
+	case *ast.BranchStmt:
+		return last.Tok == token.CONTINUE
+	case *ast.ReturnStmt:
+		return true
+	}
+	return false
+}
+
+func (f *finder) rejections(cond ast.Expr) {
+	if or, ok := ast.Unparen(cond).(*ast.BinaryExpr); ok && or.Op == token.LOR {
+		f.rejections(or.X)
+		f.rejections(or.Y)
+	} else if f.dependsOnMessage(cond) {
+		f.add(rejection, cond)
+		if not, ok := cond.(*ast.UnaryExpr); ok {
+			f.negated[not.X] = true
+		}
+	}
+}
+
+// isThreshold reports whether an expression is f, a quorum size, or arithmetic on one of them.
+func isThreshold(e ast.Expr) bool {
+	switch e := ast.Unparen(e).(type) {
+	case *ast.BinaryExpr:
+		return isThreshold(e.X) || isThreshold(e.Y)
+	case *ast.CallExpr:
+		return threshold.MatchString(lastName(e.Fun))
+	}
+	return threshold.MatchString(lastName(e))
+}
+
+// lastName returns c for the expression a.b.c.
+func lastName(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.Ident:
+		return e.Name
+	case *ast.SelectorExpr:
+		return e.Sel.Name
+	}
+	return ""
+}
+
+func (f *finder) add(kind string, e ast.Expr) *mutant {
+	start := f.pkg.Fset.Position(e.Pos())
+	file := strings.TrimPrefix(start.Filename, f.pkg.Module.Dir+"/")
+	key := fmt.Sprintf("%s: %s %s", f.name, kind, types.ExprString(e))
+	if f.keys[key]++; f.keys[key] > 1 {
+		key += fmt.Sprintf(" #%d", f.keys[key])
+	}
+	m := &mutant{
+		kind: kind, dir: filepath.Dir(file), file: file, line: start.Line, key: key,
+		start: start.Offset, end: f.pkg.Fset.Position(e.End()).Offset,
+	}
+	f.found = append(f.found, m)
+	return m
+}
