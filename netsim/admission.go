@@ -18,6 +18,7 @@ func (s *Sim) admit(pl *payload, src, dst int32, flags uint32) (v protocols.Verd
 		if mt.Seal != protocols.SealNone {
 			s.chargeSeal(mt.Seal, int(pl.cover))
 		}
+		s.types[pl.typ].BadSeals++
 		return v, false
 	}
 	if mt.Seal != protocols.SealNone {
@@ -28,6 +29,7 @@ func (s *Sim) admit(pl *payload, src, dst int32, flags uint32) (v protocols.Verd
 			ok = flags&flagBad == 0
 		}
 		if !ok {
+			s.types[pl.typ].BadSeals++
 			return v, false
 		}
 	}
@@ -46,7 +48,9 @@ func (s *Sim) admit(pl *payload, src, dst int32, flags uint32) (v protocols.Verd
 			v = v.Fail(i)
 		}
 	}
-	if n := p.stats.Ops[protocols.OpVerify] - verified; n > 0 && v.All() {
+	if !v.All() {
+		s.types[pl.typ].BadParts++
+	} else if n := p.stats.Ops[protocols.OpVerify] - verified; n > 0 {
 		s.refundSignatures(p, int64(n))
 	}
 	return v, true

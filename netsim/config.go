@@ -153,6 +153,12 @@ type Config struct {
 	// Interactive allows Inject during the run; it selects the settings that faults need (Exact, no streams) even if
 	// Faults is empty.
 	Interactive bool
+	// Filter, if set, is called for every copy of a message when it departs, and drops the copy by returning false. It
+	// needs Interactive and the transport Datagram.
+	Filter func(Transit) bool
+	// OnStep, if set, is called after every handler, with the message that the handler received. For a timer, a start or
+	// a local message, only At and To are set.
+	OnStep func(Transit)
 
 	// Sink receives the full trace of the window [SinkFrom, SinkTo); SinkTo 0
 	// means the end.
@@ -321,6 +327,9 @@ func (c *Config) check() error {
 	}
 	if c.Sched == Fair && c.Forward == Store {
 		return errors.New("netsim: sched Fair is modelled with forward Cut; choose FIFO")
+	}
+	if c.Filter != nil && (!c.Interactive || c.Transport != Datagram) {
+		return errors.New("netsim: Filter needs Interactive and the transport Datagram")
 	}
 	if c.Mode == Fast && (len(c.Faults) > 0 || c.Interactive) {
 		return errors.New("netsim: mode Fast handles messages ahead of time and cannot be combined with faults; choose Auto or Exact")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -33,6 +34,9 @@ type Fault struct {
 	Peers []protocols.NodeID
 	// OneWay restricts the fault to messages from Nodes to Peers.
 	OneWay bool
+	// Messages restricts a FaultClog to the message types with these names. It needs the transport Datagram, in which
+	// other messages can overtake them.
+	Messages []string
 	// Groups are the sets of a partition.
 	Groups [][]protocols.NodeID
 
@@ -52,6 +56,8 @@ type Fault struct {
 // Trigger names the Nth event of a kind, at one node or at any.
 type Trigger struct {
 	Event protocols.EventKind
+	// Note, if not empty, must equal the event's note.
+	Note string
 	// Node is Nobody for any.
 	Node protocols.NodeID
 	// Nth counts from 1.
@@ -81,6 +87,9 @@ func (f *Fault) String() string {
 		s += fmt.Sprintf(" between %v and %v", f.Nodes, f.Peers)
 	default:
 		s += fmt.Sprintf(" of %v", f.Nodes)
+	}
+	if len(f.Messages) > 0 {
+		s += " for " + strings.Join(f.Messages, ", ")
 	}
 	if f.Wipe {
 		s += " without disk"
@@ -137,6 +146,9 @@ func (f *Fault) check(t Transport) error {
 	}
 	if f.Wipe && f.Kind != FaultCrash && f.Kind != FaultRecover {
 		return bad("wipe belongs to crash and recover")
+	}
+	if len(f.Messages) > 0 && (f.Kind != FaultClog || t != Datagram) {
+		return bad("only a clog with transport \"datagram\" can select messages")
 	}
 	if f.Amnesia && !f.Wipe {
 		return bad("amnesia applies only to a wiped node; set Wipe")

@@ -65,7 +65,7 @@ func (s *Sim) trigger(at int64, node protocols.NodeID, ev *protocols.Event) {
 		if x.On == nil || x.fired || x.On.Until > 0 && at >= int64(x.On.Until) {
 			continue
 		}
-		if x.On.Event == ev.Kind && (x.On.Node == protocols.Nobody || x.On.Node == node) {
+		if x.On.Event == ev.Kind && (x.On.Note == "" || x.On.Note == ev.Note) && (x.On.Node == protocols.Nobody || x.On.Node == node) {
 			if x.seen++; x.seen == x.On.Nth {
 				s.schedule(i, max(later(at, int64(x.At)), s.now))
 				continue

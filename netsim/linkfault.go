@@ -25,9 +25,9 @@ type effects struct {
 
 // linkEffects sums up the active faults of links for a message between two
 // processes.
-func (s *Sim) linkEffects(src, dst *proc) (fx effects) {
+func (s *Sim) linkEffects(src, dst *proc, mt *protocols.MessageType) (fx effects) {
 	for _, x := range s.active {
-		if !x.hits(src, dst) {
+		if !x.hits(src, dst) || len(x.Messages) > 0 && !slices.Contains(x.Messages, mt.Name) {
 			continue
 		}
 		switch x.Kind {
@@ -140,7 +140,7 @@ func (s *Sim) departsClear(ref uint32, pl *payload, dst int32, dep int64, flags,
 	var fx effects
 	at := dep
 	if len(s.active) > 0 {
-		if fx = s.linkEffects(src, to); fx.blocked || fx.slow {
+		if fx = s.linkEffects(src, to, pl.mt); fx.blocked || fx.slow {
 			return false
 		}
 		at = s.delayAndDamage(&fx, pl, dst, dep, &flags)
@@ -172,10 +172,14 @@ func (s *Sim) depart(ref uint32, pl *payload, dst int32, fx effects, dep, at int
 // meetFaults applies the faults of links to a copy that departs now. It returns
 // when it goes on, or false if it does not.
 func (s *Sim) meetFaults(ref uint32, pl *payload, dst int32, flags *uint32) (fx effects, at int64, ok bool) {
+	if s.cfg.Filter != nil && !s.cfg.Filter(s.transit(pl, dst)) {
+		s.dropCopy(ref, pl, dst, DropPartition)
+		return fx, 0, false
+	}
 	if len(s.active) == 0 {
 		return fx, s.now, true
 	}
-	fx = s.linkEffects(s.eps[pl.src].proc, s.eps[dst].proc)
+	fx = s.linkEffects(s.eps[pl.src].proc, s.eps[dst].proc, pl.mt)
 	if fx.blocked {
 		s.dropCopy(ref, pl, dst, DropPartition)
 		return fx, 0, false

@@ -40,7 +40,7 @@ func (s *Sim) leave(l *lane, o *output) {
 // leaveNet sends the copies of an output, none before the given time.
 func (s *Sim) leaveNet(l *lane, o *output, notyet int64) {
 	pl := s.payloads.get(o.ref)
-	if len(s.listeners) > 0 && pl.mt.Once != nil {
+	if len(s.listeners) > 0 && (pl.mt.Once != nil || pl.mt.Evidence != nil) {
 		s.said(pl, o.at)
 	}
 	h := l.host

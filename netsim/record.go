@@ -5,7 +5,6 @@ package netsim
 import (
 	"encoding/binary"
 	"fmt"
-	"strconv"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -226,7 +225,7 @@ func (r *Record) String() string {
 	if r.Event != nil {
 		return r.eventString()
 	}
-	t := fmt.Sprintf("%5d.%06d ms  %-6s", r.At/1e6, r.At%1e6, nodeName(r.Node))
+	t := fmt.Sprintf("%5d.%06d ms  %-6s", r.At/1e6, r.At%1e6, r.Node.Name())
 	if r.Lane > 0 {
 		t += fmt.Sprintf(" lane %d", r.Lane)
 	}
@@ -237,9 +236,9 @@ func (r *Record) String() string {
 		case r.Kind == RecordSend && r.Peer == protocols.Nobody:
 			t += fmt.Sprintf(" to %d nodes", r.Copies)
 		case r.Kind == RecordSend:
-			t += " to " + nodeName(r.Peer)
+			t += " to " + r.Peer.Name()
 		default:
-			t += " from " + nodeName(r.Peer)
+			t += " from " + r.Peer.Name()
 		}
 		t += fmt.Sprintf(", %d B", r.Size)
 	}
@@ -250,19 +249,6 @@ func (r *Record) String() string {
 		t += " " + r.Note
 	}
 	return t
-}
-
-// nodeName is how people read a node: replicas by number, clients c0, c1, ...,
-// agents a0, a1, ...
-func nodeName(id protocols.NodeID) string {
-	switch role, number := Role(id); role {
-	case "":
-		return "-"
-	case "replica":
-		return strconv.Itoa(number)
-	default:
-		return role[:1] + strconv.Itoa(number)
-	}
 }
 
 // Role returns the role of a node ("replica", "client" or "agent") and its number within that role. The role is "" for
@@ -281,7 +267,7 @@ func Role(id protocols.NodeID) (role string, number int) {
 
 func (r *Record) eventString() string {
 	ev := r.Event
-	t := fmt.Sprintf("%5d.%06d ms  %-6s  %s", r.At/1e6, r.At%1e6, nodeName(r.Node), ev.Kind)
+	t := fmt.Sprintf("%5d.%06d ms  %-6s  %s", r.At/1e6, r.At%1e6, r.Node.Name(), ev.Kind)
 	if ev.View > 0 {
 		t += fmt.Sprintf(" view %d", ev.View)
 	}
@@ -292,7 +278,7 @@ func (r *Record) eventString() string {
 		t += fmt.Sprintf(" index %d", ev.Index)
 	}
 	if ev.Timestamp > 0 {
-		t += fmt.Sprintf(" request %d of %s", ev.Timestamp, nodeName(ev.Client))
+		t += fmt.Sprintf(" request %d of %s", ev.Timestamp, ev.Client.Name())
 	}
 	if ev.Note != "" {
 		t += ": " + ev.Note

@@ -35,3 +35,6 @@ func ringOf(cfg *Config) *auth.Ring {
 
 // Public returns the public keys of a node, if the cryptography is real.
 func (s *Sim) Public(id protocols.NodeID) (auth.Public, bool) { return s.keyring.Public(id) }
+
+// KeysOf returns the keys that a node has in simulations with this configuration.
+func KeysOf(cfg *Config, id protocols.NodeID) auth.Keys { return ringOf(cfg).Keys(id) }

@@ -3,9 +3,12 @@
 package netsim
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
+	"strings"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -75,6 +78,8 @@ type TypeStats struct {
 	Name                   string
 	Tag                    protocols.Tag
 	Sent, Bytes, Delivered uint64
+	// BadSeals counts the copies that failed authentication, BadParts those with a part that failed admission.
+	BadSeals, BadParts uint64
 }
 
 // Stats describes a run so far.
@@ -116,6 +121,21 @@ func (s *Stats) Type(name string) TypeStats {
 		}
 	}
 	return TypeStats{}
+}
+
+// Rejections describes the messages that failed authentication or admission, by type.
+func (s *Stats) Rejections() string {
+	describe := func(count func(TypeStats) uint64) string {
+		var list []string
+		for _, t := range s.Types {
+			if count(t) > 0 {
+				list = append(list, fmt.Sprintf("%d of %d %s", count(t), t.Sent, t.Name))
+			}
+		}
+		return cmp.Or(strings.Join(list, ", "), "none")
+	}
+	return "failed authentication: " + describe(func(t TypeStats) uint64 { return t.BadSeals }) +
+		"; failed admission: " + describe(func(t TypeStats) uint64 { return t.BadParts })
 }
 
 // Stats returns the counters. It costs time proportional to the number of nodes.

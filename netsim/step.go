@@ -160,6 +160,9 @@ func (s *Sim) step(l *lane, it *item, start int64, core int) {
 	if p.pool != nil {
 		p.pool.settle()
 	}
+	if s.cfg.OnStep != nil {
+		s.stepped(it, kind == stepMessage)
+	}
 	if it.kind == itemMessage {
 		s.release(it.ref)
 	}

@@ -113,7 +113,7 @@ type Observer interface {
 }
 
 // SendObserver is an Observer that also sees sent messages. The simulator calls Sent for each message whose type
-// declares MessageType.Once, before any copy is received. The call happens when the message leaves its lane, that is,
+// declares Once or Evidence, before any copy is received. The call happens when the message leaves its lane, that is,
 // once the lane's earlier log records are durable; a message lost in a crash before then is not reported. A host may
 // run nodes ahead of time, so calls for different nodes may not be in time order.
 type SendObserver interface {

@@ -203,6 +203,11 @@ type MessageType struct {
 	// and path with the same subject and different contents (as defined by Trace). nil and the zero round guarantee
 	// nothing.
 	Once func(m WireMessage) Round
+	// Excludes lists types that contradict this one: a correct node never sends both about the same view and slot, in
+	// either order. Both types must declare Once, which gives the view and slot.
+	Excludes []Tag
+	// Evidence declares what a message states, and which messages must precede it. nil declares nothing.
+	Evidence *Evidence
 	// Mutations lists plausible falsifications; may be empty.
 	Mutations []Mutation
 	// Questions returns the expensive queries that one of n replicas can derive from a message of this type that it
@@ -247,6 +252,16 @@ func NewMessageTable(lists ...[]MessageType) *MessageTable {
 			}
 			t.byTag[mt.Tag>>8][mt.Tag&0xff] = &mt
 			t.list = append(t.list, &mt)
+		}
+	}
+	for _, mt := range t.list {
+		for _, tag := range mt.Excludes {
+			if other := t.Lookup(tag); other == nil || other == mt || other.Once == nil || mt.Once == nil {
+				panic(fmt.Sprintf("protocols: %q excludes tag %#04x; that must be another type of the table, and both need Once", mt.Name, tag))
+			}
+		}
+		if mt.Evidence != nil && mt.Evidence.States == nil {
+			panic(fmt.Sprintf("protocols: the Evidence of %q needs States", mt.Name))
 		}
 	}
 	sort.Slice(t.list, func(i, j int) bool { return t.list[i].Tag < t.list[j].Tag })

@@ -4,6 +4,7 @@ package protocols
 
 import (
 	"math/rand/v2"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -27,6 +28,19 @@ func (id NodeID) IsReplica() bool { return id >= 0 && id < FirstClient }
 
 // IsClient reports whether id lies in the range of clients.
 func (id NodeID) IsClient() bool { return id >= FirstClient && id < FirstAgent }
+
+// Name returns the id as transcripts show it: 0 for a replica, c0 for a client, a0 for an agent, and - for Nobody.
+func (id NodeID) Name() string {
+	switch {
+	case id < 0:
+		return "-"
+	case id.IsReplica():
+		return strconv.Itoa(int(id))
+	case id.IsClient():
+		return "c" + strconv.Itoa(int(id-FirstClient))
+	}
+	return "a" + strconv.Itoa(int(id-FirstAgent))
+}
 
 // Group is a fixed list of recipients. It must not be modified once it has been
 // passed to an Env, which may cache what it derives from it.

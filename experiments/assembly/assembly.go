@@ -86,6 +86,7 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 	}
 	a.Config = protocols.Config{Cluster: o.Cluster, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N), Options: s.Options.Resolved}
 	a.Kernel = a.kernel()
+	a.observeProofs()
 	if s.Membership != nil {
 		if err = a.changeMembers(); err != nil {
 			return nil, err

@@ -92,7 +92,7 @@ func (t *Faults) All() ([]netsim.Fault, error) {
 func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 	base := netsim.Fault{At: protocols.Time(f.At), For: f.For.Std(), Delay: f.Delay.Std(), Jitter: f.Jitter.Std()}
 	if f.On != nil {
-		base.On = &netsim.Trigger{Node: protocols.Nobody, Nth: uint64(f.On.Count)}
+		base.On = &netsim.Trigger{Node: protocols.Nobody, Nth: uint64(f.On.Count), Note: f.On.Note}
 		if f.On.Node != "" {
 			base.On.Node = NodeID(f.On.Node)
 		}
@@ -161,6 +161,7 @@ func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 		base.Room = int64(f.Room)
 		return nodes(netsim.FaultDiskFull), nil
 	case "clog":
+		base.Messages = f.Messages
 		return paths(netsim.FaultClog, 0), nil
 	case "slow-cpu":
 		base.Permille = int64(f.Slowdown) * 1000

@@ -100,10 +100,10 @@ func attackOptions(a *protocols.Attack, horizon time.Duration, d draw) map[strin
 }
 
 // memberAttacks are the generic attacks of replicas that come and go.
-var memberAttacks = []string{"bad-macs", "double-vote", "equivocate", "mutate", "replay", "selective", "silent-to", "stale"}
+var memberAttacks = []string{"bad-macs", "double-vote", "equivocate", "forge", "mutate", "replay", "selective", "silent-to", "stale"}
 
 // clientAttacks are the generic attacks that make sense for a client.
-var clientAttacks = []string{"bad-macs", "double-vote", "equivocate", "mutate", "replay", "selective", "silent-to", "stale"}
+var clientAttacks = []string{"bad-macs", "double-vote", "equivocate", "forge", "mutate", "replay", "selective", "silent-to", "stale"}
 
 // traitorClient adds a Byzantine client.
 func (sp *Space) traitorClient(s *scenario.Scenario, horizon time.Duration, d draw) {

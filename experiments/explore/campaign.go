@@ -65,12 +65,17 @@ type Summary struct {
 	Strategies []Counts `json:"strategies"`
 	// Unchecked names the invariants that the protocol makes no statement about.
 	Unchecked []string `json:"unchecked,omitempty"`
+	// Gaps lists what the campaign could not attack or check.
+	Gaps Gaps `json:"gaps,omitzero"`
 	// Events, Requests and Virtual are totals over all runs.
 	Events   uint64        `json:"events"`
 	Requests int           `json:"requests"`
 	Virtual  time.Duration `json:"virtual_ns"`
 	// Changes of the members that took effect.
 	Changes int `json:"changes,omitempty"`
+	// Recoveries and Rebuilds are the totals of the outcomes.
+	Recoveries int `json:"recoveries,omitempty"`
+	Rebuilds   int `json:"rebuilds,omitempty"`
 	// Wall depends on the machine.
 	Wall time.Duration `json:"wall_ns"`
 	// Findings in ascending order of seed; without KeepGoing at most one.
@@ -107,7 +112,9 @@ func (f *Finding) ReplayLine() string {
 		protocol = "'" + protocol + "'"
 	}
 	line := fmt.Sprintf("edgebft check --protocol %s --first-seed %d --seeds 1", protocol, f.Seed)
-	if f.Schedule.restricted != "" { // the schedule of a seed depends on the strategies
+	if f.Schedule.twinRounds > 0 {
+		line += fmt.Sprintf(" --twins %d", f.Schedule.twinRounds)
+	} else if f.Schedule.restricted != "" { // the schedule of a seed depends on the strategies
 		line += " --strategy " + f.Schedule.restricted
 	}
 	if f.Schedule.pointless {
@@ -123,6 +130,15 @@ func (f *Finding) ReplayLine() string {
 		line += " --option " + x
 	}
 	return line
+}
+
+// TraceLine returns the shell command that shows the messages around the finding.
+func (f *Finding) TraceLine() string {
+	flag := "--check"
+	if f.Schedule.harm {
+		flag = "--black-box"
+	}
+	return fmt.Sprintf(`edgebft trace %s --around violation "$(%s --show)"`, flag, f.ReplayLine())
 }
 
 // Total adds the counts of all strategies.
@@ -171,7 +187,7 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 	// A schedule makes much garbage and keeps little.
 	defer heap.Floor()()
 	begin := time.Now()
-	r := &tour{c: c, next: c.First, end: c.First + int64(c.Seeds), begin: begin}
+	r := &tour{c: c, next: c.First, end: c.First + int64(c.Seeds), begin: begin, sent: make(map[protocols.Tag]uint64)}
 	r.sum = Summary{Protocol: c.Space.Name(), First: c.First, Seeds: c.Seeds}
 	drawn := c.Space.chosen
 	if st, ok := c.Space.periodic(); ok {
@@ -191,7 +207,7 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 		workers.Go(func() { r.work(ctx, c.NewRunner()) })
 	}
 	workers.Wait()
-	r.sum.Wall = time.Since(begin)
+	r.sum.Wall, r.sum.Gaps = time.Since(begin), c.Space.gaps(r.sent)
 	sort.Slice(r.sum.Findings, func(i, j int) bool { return r.sum.Findings[i].Seed < r.sum.Findings[j].Seed })
 	if !c.KeepGoing && len(r.sum.Findings) > 1 {
 		r.sum.Findings = r.sum.Findings[:1]
@@ -214,6 +230,7 @@ type tour struct {
 	mu   sync.Mutex
 	next int64
 	sum  Summary
+	sent map[protocols.Tag]uint64
 	err  error
 }
 
@@ -255,6 +272,11 @@ func (r *tour) finish(sched Schedule, out Outcome, err error) {
 	s.Events += out.Events
 	s.Requests += out.Requests
 	s.Changes += out.Changes
+	s.Recoveries += out.Recoveries
+	s.Rebuilds += out.Rebuilds
+	for _, t := range out.types {
+		r.sent[t.Tag] += t.Sent
+	}
 	s.Virtual += out.Virtual
 	s.Wall = time.Since(r.begin)
 	for i := range s.Strategies {
@@ -338,7 +360,9 @@ func (sp *Space) excuse(s *scenario.Scenario) string {
 			}
 		}
 	}
-	for _, n := range s.Forgetful() {
+	first := *s
+	first.Faults = slices.DeleteFunc(slices.Clone(s.Faults), afterRecovery)
+	for _, n := range first.Forgetful() {
 		faulty[n] = true
 	}
 	for _, f := range s.Faults {

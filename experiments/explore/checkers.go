@@ -36,7 +36,7 @@ func newJudges(x *simulation) *judges {
 	j.history = observe.NewHistory(h)
 	j.checker = observe.New(observe.Config{
 		N: x.s.Machines(), Finality: x.Entry.Finality, StopAtFirst: true, Restarts: true, History: j.history,
-		Correct: x.Correct,
+		Correct: x.Correct, Table: x.Kernel.Table,
 	})
 	return j
 }

@@ -39,7 +39,6 @@ func nodes(replicas []int) []scenario.Node {
 
 // draw1 appends faults of a random selection of the kinds to the scenario.
 func (f *faultDraw) draw1(kinds []string, st Strategy) {
-	f.wiped = make(map[int]bool)
 	if st.lossy {
 		f.s.Faults = append(f.s.Faults, scenario.Fault{
 			Kind: "loss", For: strict.Duration(f.horizon), Loss: strict.PPM(f.between(100_000, 666_000)),

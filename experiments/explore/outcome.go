@@ -4,6 +4,7 @@ package explore
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -55,6 +56,8 @@ type Outcome struct {
 	At     protocols.Time
 	Node   protocols.NodeID
 	Detail string
+	// Stalled is, for a run without progress, the time of GST or of the last answer after it.
+	Stalled protocols.Time `json:",omitempty"`
 	// TraceHash identifies the run.
 	TraceHash string
 	// Events and Virtual measure the length of the simulation.
@@ -66,12 +69,16 @@ type Outcome struct {
 	Offered int
 	// Changes of the members that took effect.
 	Changes int `json:",omitempty"`
+	// Recoveries counts recoveries from a disk loss, Rebuilds the replicas that checks.restarts has rebuilt.
+	Recoveries, Rebuilds int `json:",omitempty"`
 	// Share is the share of the fault-free rate, in percent, in the best window that a throughput schedule ran.
 	Share int `json:",omitempty"`
 	// Anarchy says that a cross-fault protocol was freed of its promises during the run.
 	Anarchy bool `json:",omitempty"`
 	// Points that were on, and how often each fired.
 	Points []netsim.PointStats `json:",omitempty"`
+
+	types []netsim.TypeStats
 }
 
 // bad reports whether a campaign stops at the outcome.
@@ -87,7 +94,11 @@ func (o *Outcome) String() string {
 	case OK:
 		return "ok"
 	case NoProgress, Violation:
-		return fmt.Sprintf("%s of %s at %s, node %d: %s", o.Verdict, o.Invariant, time.Duration(o.At), o.Node, o.Detail)
+		where := ""
+		if o.Node != protocols.Nobody {
+			where = ", node " + o.Node.Name()
+		}
+		return fmt.Sprintf("%s of %s at %s%s: %s", o.Verdict, o.Invariant, time.Duration(o.At).Round(time.Microsecond), where, o.Detail)
 	default:
 		return fmt.Sprintf("%s (%s): %s", o.Verdict, o.Invariant, o.Detail)
 	}
@@ -104,7 +115,7 @@ type Runner interface {
 // decide about deliveries. Faults that wait for an event strike only if they can be over after three quarters
 // of the load.
 func CalmAt(s *scenario.Scenario) time.Duration {
-	end := s.Schedule.For.Std()
+	end := s.Schedule.For.Std() + time.Duration(len(strings.Fields(s.Schedule.Partitions)))*s.Schedule.Tick.Std()
 	for i := range s.Faults {
 		f := &s.Faults[i]
 		if f.On != nil {

@@ -11,12 +11,13 @@ import (
 
 // progress is an observer that knows the leader and the position of each replica.
 type progress struct {
-	faulty  []bool   // Byzantine replicas, whose events are ignored
-	absent  []bool   // replicas that are no members, or not yet
-	at      []uint64 // highest index executed or adopted
-	epoch   uint64   // of the members
-	view    uint64
-	primary protocols.NodeID
+	faulty     []bool   // Byzantine replicas, whose events are ignored
+	absent     []bool   // replicas that are no members, or not yet
+	at         []uint64 // highest index executed or adopted
+	epoch      uint64   // of the members
+	view       uint64
+	primary    protocols.NodeID
+	lastAnswer protocols.Time
 }
 
 func newProgress(s *scenario.Scenario) *progress {
@@ -29,7 +30,10 @@ func newProgress(s *scenario.Scenario) *progress {
 }
 
 // Observe implements protocols.Observer.
-func (p *progress) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (p *progress) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+	if ev.Kind == protocols.EventAccepted {
+		p.lastAnswer = at
+	}
 	if int(node) >= len(p.at) || node < 0 || p.faulty[node] {
 		return
 	}

@@ -3,8 +3,10 @@
 package explore
 
 import (
+	"errors"
 	"fmt"
 	"math"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -22,6 +24,9 @@ type Simulator struct {
 	parts *assembly.Parts
 	// Harm judges only what users notice; see Space.Harm.
 	Harm bool
+	// Sink, SinkFrom and SinkTo record each run, as in netsim.Config.
+	Sink             netsim.TraceSink
+	SinkFrom, SinkTo protocols.Time
 }
 
 // NewSimulator returns a runner for the scenarios of a catalog.
@@ -30,14 +35,16 @@ func NewSimulator(c *scenario.Catalog) *Simulator { return &Simulator{parts: ass
 // simulation is one run.
 type simulation struct {
 	*assembly.Assembly
-	s        *scenario.Scenario
-	harm     bool
-	market   *market // nil for other applications
-	progress *progress
-	judges   *judges
-	anarchy  *observe.Anarchy // nil for protocols that anarchy does not excuse
-	loads    []*load.Closed   // of correct clients
-	offered  int              // requests submitted before more load was offered for replicas that were behind; 0 if none was
+	s          *scenario.Scenario
+	harm       bool
+	restarts   *restarts // nil without checks.restarts
+	recoveries *recoveries
+	market     *market // nil for other applications
+	progress   *progress
+	judges     *judges
+	anarchy    *observe.Anarchy // nil for protocols that anarchy does not excuse
+	loads      []*load.Closed   // of correct clients
+	offered    int              // requests submitted before more load was offered for replicas that were behind; 0 if none was
 	// target is the index that every correct replica has to reach: that of the first one when all original
 	// requests were answered. Later requests may be missing for ever, because a Byzantine primary may always
 	// leave one replica out until the next checkpoint.
@@ -51,23 +58,24 @@ func (r *Simulator) Run(s *scenario.Scenario) (Outcome, error) {
 		return r.runThroughput(s)
 	}
 	x := &simulation{s: s, harm: r.Harm, progress: newProgress(s)}
-	if err := x.build(r.parts); err != nil {
+	if err := x.build(r); err != nil {
 		return Outcome{}, err
 	}
 	return x.run()
 }
 
 // build makes the simulation of a scenario.
-func (x *simulation) build(parts *assembly.Parts) error {
+func (x *simulation) build(r *Simulator) error {
 	s := x.s
 	if err := honours(s); err != nil {
 		return err
 	}
 	var err error
-	if x.Assembly, err = parts.Begin(s, assembly.Options{Cluster: uint64(s.Seed) + 1, Apart: true}); err != nil {
+	if x.Assembly, err = r.parts.Begin(s, assembly.Options{Cluster: uint64(s.Seed) + 1, Apart: true}); err != nil {
 		return err
 	}
 	x.Kernel.NoRing = true
+	x.Kernel.Sink, x.Kernel.SinkFrom, x.Kernel.SinkTo = r.Sink, r.SinkFrom, r.SinkTo
 	x.Kernel.BoundsEvery = 16 // few steps, and crowded tables: small windows, many views
 	if err := x.equip(); err != nil {
 		return err
@@ -82,12 +90,22 @@ func (x *simulation) build(parts *assembly.Parts) error {
 		x.progress.faulty[i] = x.Faulty(protocols.NodeID(i))
 	}
 	x.judges = newJudges(x)
+	x.recoveries = &recoveries{correct: x.Correct, epoch: make([]uint64, s.Machines()), highest: make([]uint64, s.Machines())}
 	observers := []protocols.Observer{x.progress, x.judges.checker}
 	if x.harm {
 		observers[1] = harm{x.judges.checker}
 		entry := *x.Entry
 		entry.Observers = nil
 		x.Entry = &entry
+	} else {
+		observers = append(observers, x.recoveries)
+	}
+	if s.Checks.Restarts && !x.harm {
+		x.restarts = newRestarts(x)
+		x.Kernel.OnStep, observers = x.restarts.onStep, append(observers, x.restarts)
+	}
+	if s.Schedule.Kind == scenario.Rounds {
+		x.Kernel.Filter, x.Kernel.Interactive = newPartitioner(s.Schedule, x.Lies).passes, true
 	}
 	if x.market != nil {
 		observers = append(observers, x.market)
@@ -119,7 +137,11 @@ func (x *simulation) build(parts *assembly.Parts) error {
 func (x *simulation) run() (Outcome, error) {
 	total := x.s.Window.Total()
 	calm := CalmAt(x.s)
-	err := x.advance(protocols.Time(max(total, calm)))
+	first := max(total, calm)
+	if x.s.Schedule.Kind == scenario.Rounds && len(x.s.Faults) == 0 { // most rounds end long before their tick
+		first = total
+	}
+	err := x.advance(protocols.Time(first))
 	bound := x.s.Checks.LivenessBound.Std()
 	end := protocols.Time(max(total, calm) + bound)
 	exhausted := false
@@ -145,17 +167,30 @@ func (x *simulation) run() (Outcome, error) {
 		out.Detail = fmt.Sprintf("%d events and still %d requests unanswered (%s)", out.Events, out.Requests-out.Answered, x.progress)
 	case x.waiting() > 0:
 		out.Verdict, out.Invariant = NoProgress, "liveness"
-		out.Detail = fmt.Sprintf("%d of %d requests unanswered %s after GST (%s)", out.Requests-out.Answered, out.Requests, x.s.Checks.LivenessBound, x.progress)
+		out.Detail = fmt.Sprintf("%d of %d requests unanswered %s after GST (%s)", out.Requests-out.Answered, out.Requests, bound.Round(time.Millisecond), x.progress)
 	case !x.settled():
 		out.Verdict, out.Invariant, out.Node = NoProgress, "convergence", x.progress.behind(x.target)
-		out.Detail = fmt.Sprintf("replica %d did not catch up within %s after GST (%s)", out.Node, x.s.Checks.LivenessBound, x.progress)
+		out.Detail = fmt.Sprintf("replica %d did not catch up within %s after GST (%s)", out.Node, bound.Round(time.Millisecond), x.progress)
 	case !out.Anarchy:
 		x.judges.finish(&out)
+	}
+	if exhausted || out.Verdict == NoProgress {
+		x.explainStall(&out)
 	}
 	if out.Anarchy && out.Verdict != OK {
 		out.Verdict, out.Invariant = Excused, ExcuseAnarchyStalled
 	}
 	return out, nil
+}
+
+// explainStall adds what helps to find the cause of a run without progress.
+func (x *simulation) explainStall(out *Outcome) {
+	stats := x.Sim.Stats()
+	out.Detail += "; " + stats.Rejections()
+	out.Stalled = max(x.progress.lastAnswer, protocols.Time(CalmAt(x.s)), 1)
+	if out.Node.IsReplica() {
+		out.Stalled = max(protocols.Time(CalmAt(x.s)), 1)
+	}
 }
 
 // outcome ends the simulation, which failed with err if that is not nil, and checks safety. ended reports that the
@@ -164,12 +199,18 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 	stats := x.Sim.Stats()
 	out = Outcome{Node: protocols.Nobody, At: stats.Now, Virtual: time.Duration(stats.Now), Events: stats.Events, TraceHash: stats.TraceHash, Points: x.Sim.PointStats()}
 	out.Requests, out.Answered = x.requests()
-	out.Changes = x.Changed()
+	out.Changes, out.Recoveries, out.types = x.Changed(), x.recoveries.count, stats.Types
+	if x.restarts != nil {
+		out.Rebuilds = x.restarts.rebuilt
+	}
 	if out.Offered = x.offered; out.Offered == 0 {
 		out.Offered = out.Requests
 	}
 	if err != nil {
 		out.Verdict, out.Invariant, out.Detail = Violation, "contract", err.Error()
+		if errors.As(err, new(panicError)) {
+			out.Invariant = "panic"
+		}
 		return out, true
 	}
 	found := x.Sim.Finish()
@@ -229,8 +270,18 @@ func (x *simulation) settled() bool {
 }
 
 // advance runs to a time, unless a checker stops the run before.
-func (x *simulation) advance(to protocols.Time) error {
-	err := x.Sim.Run(to)
+func (x *simulation) advance(to protocols.Time) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = panicError(fmt.Sprintf("%v\n%s", p, debug.Stack()))
+		}
+	}()
+	err = x.Sim.Run(to)
 	x.stopped = x.stopped || err == nil && x.Sim.Now() < to
 	return err
 }
+
+// panicError is a panic of a node, with its stack.
+type panicError string
+
+func (e panicError) Error() string { return string(e) }

@@ -23,10 +23,14 @@ type Schedule struct {
 	// See Space.WithoutPoints, Benign, Harm and Fix.
 	pointless, benign, harm bool
 	fixed                   []string
+	twinRounds              int
 }
 
 // Draw returns the schedule of a seed.
 func (sp *Space) Draw(seed int64) Schedule {
+	if sp.twinRounds > 0 {
+		return sp.enumerated(seed)
+	}
 	d := sp.stream(seed, "strategy")
 	pick := d.IntN(sp.total)
 	i := 0
@@ -55,13 +59,8 @@ func (sp *Space) Draw(seed int64) Schedule {
 		mix = benign
 	}
 
-	s := scenario.Default()
+	s := sp.newScenario(seed, st)
 	s.Timing = scenario.TimingFixed // timeouts that are too short are part of the search
-	s.Name = fmt.Sprintf("%s, seed %d", st.Name, seed)
-	if s.Compose = sp.compose; s.Compose == nil {
-		s.Protocol = sp.entry.Name
-	}
-	s.Seed = seed
 	horizon := sp.cluster(s, st, sp.stream(seed, "cluster"))
 	sp.fix(&s.Options)
 	if st.priorities {
@@ -76,7 +75,7 @@ func (sp *Space) Draw(seed int64) Schedule {
 		most = 0
 	}
 	byzantine := sp.adversaries(s, st, most, horizon, sp.stream(seed, "adversaries"))
-	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon, byzantine: byzantine}
+	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon, byzantine: byzantine, wiped: make(map[int]bool)}
 	f.wipes = most - len(byzantine)
 	f.liars = sp.entry.FaultModel != protocols.Crash && mix != benign
 	if mix == benign || st.cut { // a replica that lost its disk needs a majority of others that hear each other
@@ -94,13 +93,26 @@ func (sp *Space) Draw(seed int64) Schedule {
 		s.Workload.Outstanding = int(d.between(1, int64(min(most, 8))))
 		s.Workload.ReplyBytes /= 32 // replicas store as many replies for each client
 	}
+	if st.shape != nil {
+		f.draw = sp.stream(seed, "shape")
+		st.shape(sp, &f)
+	}
 	s.Points = sp.switchOn(seed)
 	return sp.schedule(seed, st, s)
 }
 
+func (sp *Space) newScenario(seed int64, st Strategy) *scenario.Scenario {
+	s := scenario.Default()
+	s.Name, s.Seed, s.F = fmt.Sprintf("%s, seed %d", st.Name, seed), seed, 1
+	if s.Compose = sp.compose; s.Compose == nil {
+		s.Protocol = sp.entry.Name
+	}
+	return s
+}
+
 // schedule returns a drawn scenario with the settings that a finding needs to name it again.
 func (sp *Space) schedule(seed int64, st Strategy, s *scenario.Scenario) Schedule {
-	return Schedule{Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, pointless: sp.pointless, benign: sp.benign, harm: sp.harm, fixed: sp.fixed}
+	return Schedule{Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, pointless: sp.pointless, benign: sp.benign, harm: sp.harm, fixed: sp.fixed, twinRounds: sp.twinRounds}
 }
 
 // large makes the replies of some schedules so long that a state, which holds the last
@@ -133,7 +145,6 @@ func (sp *Space) switchOn(seed int64) []string {
 // cluster draws size, options and network, and returns the length of the safety
 // phase.
 func (sp *Space) cluster(s *scenario.Scenario, st Strategy, d draw) time.Duration {
-	s.F = 1
 	if d.oneIn(6) {
 		s.F = 2
 	}
@@ -238,7 +249,7 @@ func (sp *Space) load(s *scenario.Scenario, st Strategy, horizon time.Duration, 
 	total := horizon + horizon/3
 	w.Think = strict.Duration((total / time.Duration(requests)).Round(time.Microsecond))
 	s.Window = scenario.Window{Measure: strict.Duration(total)}
-	if sp.market && d.oneIn(40) {
+	if sp.market && st.shape == nil && d.oneIn(40) {
 		drawMarket(s, horizon, sp.city && w.Keys == 4)
 	}
 	s.Checks.Linearizability = w.App == "kv" && d.oneIn(4) // the order as a witness is always checked

@@ -5,6 +5,7 @@ package explore
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -156,6 +157,13 @@ func (sh *shrinker) schedule() bool {
 		return true
 	}
 	changed := false
+	for sh.try(func(s *scenario.Scenario) bool {
+		last := strings.LastIndexByte(s.Schedule.Partitions, ' ')
+		s.Schedule.Partitions = s.Schedule.Partitions[:max(last, 0)]
+		return last > 0
+	}) {
+		changed = true
+	}
 	for sh.try(func(s *scenario.Scenario) bool { s.Schedule.Depth--; return s.Schedule.Depth > 0 }) {
 		changed = true
 	}

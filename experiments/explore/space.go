@@ -36,6 +36,7 @@ type Space struct {
 	total      int    // weights of chosen
 	restricted string // names of chosen, if not all that apply
 	key        uint64
+	twinRounds int // see EnumerateTwins
 }
 
 // NewSpace returns the space of a protocol of the catalog, or of a composition as
@@ -157,7 +158,7 @@ func (sp *Space) choose(names []string) error {
 	for _, s := range strategies {
 		if why := sp.unusable(s); why == "" {
 			usable = append(usable, s.Name)
-			if !s.members && !s.throughput {
+			if !s.throughput {
 				usual = append(usual, s.Name)
 			}
 		}

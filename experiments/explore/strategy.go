@@ -2,6 +2,8 @@
 
 package explore
 
+import "github.com/edgebft/edgebft/experiments/scenario"
+
 // Strategy is a way of choosing faults.
 type Strategy struct {
 	Name, Doc string
@@ -28,8 +30,10 @@ type Strategy struct {
 	priorities bool
 	// cut schedules have links between replicas that fail for good.
 	cut bool
-	// members join and leave. Such schedules are drawn only if the strategy is named, so that seeds keep their schedules.
+	// members join and leave.
 	members bool
+	// shape, if set, completes the schedule after all other draws.
+	shape func(sp *Space, f *faultDraw)
 	// throughput schedules check the declared share of the fault-free rate. Unless strategies are named, they take
 	// every throughputEvery-th seed, so that the other seeds keep their schedules.
 	throughput bool
@@ -55,7 +59,13 @@ var strategies = []Strategy{
 	{Name: "long", Doc: "50 to 200 requests and small windows: checkpoints, state transfer and compacted logs under crashes", weight: 5, faults: []string{"crash", "pause", "isolate", "partition", "loss", "clog"}, byzantine: 1, long: true},
 	{Name: "pctcp", Doc: "random priorities of messages instead of delays, for bugs of depth 1 to 3 (PCTCP), with f Byzantine replicas and, in half of them, failing leaders", weight: 12, faults: []string{"isolate", "crash"}, byzantine: 2, own: true, leaders: true, priorities: true},
 	{Name: "links", Doc: "links between replicas fail permanently, but a majority stays connected; for crash fault tolerant protocols only", weight: 10, faults: []string{"crash", "slow-link"}, cut: true},
-	{Name: "members", Doc: "reconfiguration: replicas join and leave, singly or in groups, under crashes, partitions and a few Byzantine faults; runs only if selected by name", weight: 10, faults: []string{"crash", "pause", "isolate", "partition", "slow-link", "loss", "clog"}, byzantine: 1, members: true},
+	{Name: "members", Doc: "reconfiguration: replicas join and leave, singly or in groups, under crashes, partitions and a few Byzantine faults", weight: 4, faults: []string{"crash", "pause", "isolate", "partition", "slow-link", "loss", "clog"}, byzantine: 1, members: true},
+	{Name: "forgery", Doc: "f replicas forge requests, certificates and proposals, while leaders fail and other replicas restart", weight: 16, faults: []string{"isolate", "crash", "loss"}, byzantine: 2, attack: "forge", leaders: true},
+	{Name: "held", Doc: "one or two message types are held back, often for all but one replica, which then crashes", weight: 6, faults: []string{"isolate"}, byzantine: 1, shape: (*Space).holdTypes},
+	{Name: "handover", Doc: "as held, during a reconfiguration", weight: 3, members: true, shape: (*Space).holdTypes},
+	{Name: "disks", Doc: "all replicas lose their disks in turn, each after the previous one has recovered", weight: 2, long: true, shape: (*Space).loseDisks},
+	{Name: "restarts", Doc: "after every handler, the replica is rebuilt from its log and must not contradict its earlier messages", weight: 1, faults: []string{"isolate"}, leaders: true, shape: (*Space).checkRestarts},
+	{Name: scenario.Rounds, Doc: "one identity is shared by two replicas, and each phase of the first rounds has its own partition", weight: 12, byzantine: 2, attack: "twins", shape: (*Space).sampleRounds},
 	{Name: "delays", Doc: "no faults: random delays and contention, and timers of any length", weight: 4, faults: []string{"slow-link"}},
 	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, throughput: true},
 }

@@ -24,7 +24,8 @@ func honours(s *scenario.Scenario) error {
 		{"workload.options", "exploration passes no options to kv and micro: leave them out", !isMarket(w.App) && len(w.Options.Values) > 0},
 		{"checks.liveness", "exploration always checks liveness: leave checks.liveness out", !s.Checks.Liveness},
 		{"checks.throughput", "throughput is checked only with kv and micro, without gossip or reconfiguration", s.Checks.Throughput && (isMarket(w.App) || s.Gossip != nil || s.Membership != nil)},
-		{"trace", "exploration records no trace: leave trace out", s.Trace.Record != "none" || s.Trace.Requests},
+		{"checks.restarts", "replicas are rebuilt only with kv and micro, without gossip or reconfiguration", s.Checks.Restarts && (isMarket(w.App) || s.Gossip != nil || s.Membership != nil)},
+		{"trace", "exploration records no trace: leave trace out and use edgebft trace --check", s.Trace.Record != "none" || s.Trace.Requests},
 	} {
 		if x.bad {
 			return s.Document().Errorf(x.path, "%s, or run the scenario with edgebft sim", x.what)

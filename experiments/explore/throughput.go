@@ -42,11 +42,7 @@ func declaredShare(e *protocols.Entry, s *scenario.Scenario) int {
 // view change could make a Byzantine replica the leader, which may slow most protocols down as it likes.
 func (sp *Space) drawThroughput(seed int64, st Strategy) Schedule {
 	d := sp.stream(seed, Throughput)
-	s := scenario.Default()
-	s.Name, s.Seed, s.F = fmt.Sprintf("%s, seed %d", st.Name, seed), seed, 1
-	if s.Compose = sp.compose; s.Compose == nil {
-		s.Protocol = sp.entry.Name
-	}
+	s := sp.newScenario(seed, st)
 	if d.oneIn(8) {
 		s.F = 2
 	}
@@ -104,7 +100,7 @@ func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
 	faultFree := clone(s)
 	faultFree.Faults, faultFree.Adversaries, faultFree.Points, faultFree.Schedule = nil, nil, nil, scenario.Schedule{}
 	reference := &simulation{s: faultFree, harm: r.Harm, progress: newProgress(s)}
-	if err := reference.build(r.parts); err != nil {
+	if err := reference.build(&Simulator{parts: r.parts}); err != nil {
 		return Outcome{}, err
 	}
 	share := declaredShare(reference.Entry, s)
@@ -123,7 +119,7 @@ func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
 	}
 
 	x := &simulation{s: s, harm: r.Harm, progress: newProgress(s)}
-	if err := x.build(r.parts); err != nil {
+	if err := x.build(r); err != nil {
 		return Outcome{}, err
 	}
 	enough := (want*share + 99) / 100
@@ -140,6 +136,7 @@ func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
 	out.Verdict, out.Invariant = NoProgress, Throughput
 	out.Detail = fmt.Sprintf("at most %d answers in %s, against %d without faults: %d %%, and %s declares %d %% (%s)",
 		got, s.Window.Measure, want, out.Share, x.Entry.Name, share, x.progress)
+	x.explainStall(&out)
 	if out.Anarchy {
 		out.Verdict, out.Invariant = Excused, ExcuseAnarchyStalled
 	}

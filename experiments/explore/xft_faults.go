@@ -55,7 +55,7 @@ func (f *faultDraw) few(bound time.Duration) {
 	var frail []int
 	for _, r := range f.Perm(f.s.Machines()) {
 		if len(frail) < f.wipes && !slices.Contains(f.byzantine, r) {
-			frail = append(frail, r)
+			frail, f.wiped[r] = append(frail, r), true
 		}
 	}
 	if len(frail) == 0 {

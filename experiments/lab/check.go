@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -39,6 +40,8 @@ type CheckOptions struct {
 	Show bool
 	// Scenario is one schedule to run instead: a file, or JSON text.
 	Scenario string
+	// Twins enumerates the Twins schedules of so many rounds. Seeds then number these, and Seeds 0 means all.
+	Twins int
 	// Zoo searches for known mistakes instead, those that are named or all.
 	Zoo      bool
 	Mistakes []string
@@ -80,6 +83,20 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 	}
 	if one != nil {
 		return checkOne(w, runner, sp, one)
+	}
+	coverage := func(*explore.Summary) string { return "random, not exhaustive" }
+	if o.Twins != 0 {
+		count, space, err := sp.EnumerateTwins(o.Twins)
+		if err != nil {
+			return exit.Errorf(exit.Usage, "--twins: %v", err)
+		}
+		if o.First < 1 || o.First > int64(count) {
+			return exit.Errorf(exit.Usage, "--first-seed is %d; the schedules of %d rounds are numbered 1 to %d", o.First, o.Twins, count)
+		}
+		o.Seeds = min(cmp.Or(o.Seeds, count), count+1-int(o.First))
+		coverage = func(s *explore.Summary) string {
+			return fmt.Sprintf("%d of all %d Twins schedules (%s)", s.Ran, count, space)
+		}
 	}
 	campaign := explore.Campaign{
 		Space: sp, NewRunner: func() explore.Runner {
@@ -132,7 +149,7 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 		if err := w.json(sum); err != nil {
 			return err
 		}
-	} else if err := printSummary(w, sum); err != nil {
+	} else if err := printSummary(w, sum, coverage(&sum)); err != nil {
 		return err
 	}
 	found := campaignVerdict(runner, sp, &sum, o.Shrink)
@@ -158,7 +175,7 @@ func campaignVerdict(r explore.Runner, sp *explore.Space, sum *explore.Summary, 
 			rev = store.Discover("").Revision.String()
 		}
 		codes = append(codes, codeOf(f.Outcome.Verdict))
-		lines = append(lines, fmt.Sprintf("seed %d (%s%s): %s\nreproduce: %s   # rev %s", f.Seed, f.Strategy, points(f), f.Outcome.String(), f.ReplayLine(), rev))
+		lines = append(lines, fmt.Sprintf("seed %d (%s%s): %s\nreproduce: %s   # rev %s\ntrace: %s", f.Seed, f.Strategy, points(f), f.Outcome.String(), f.ReplayLine(), rev, f.TraceLine()))
 		if i == 0 && shrink > 0 {
 			lines = append(lines, shrunk(r, sp, f, shrink))
 		}
@@ -170,7 +187,7 @@ func campaignVerdict(r explore.Runner, sp *explore.Space, sum *explore.Summary, 
 		lines = append(lines, fmt.Sprintf("%d of %d schedules are undecided: a checker ran out of its budget", n, sum.Ran))
 		for i := range sum.Undecided {
 			f := &sum.Undecided[i]
-			lines = append(lines, fmt.Sprintf("seed %d (%s%s): %s\nreproduce: %s", f.Seed, f.Strategy, points(f), f.Outcome.String(), f.ReplayLine()))
+			lines = append(lines, fmt.Sprintf("seed %d (%s%s): %s\nreproduce: %s\ntrace: %s", f.Seed, f.Strategy, points(f), f.Outcome.String(), f.ReplayLine(), f.TraceLine()))
 		}
 	}
 	code := exit.Worst(codes)
@@ -189,7 +206,7 @@ func points(f *explore.Finding) string {
 }
 
 // checkOne runs one schedule as the exploration would.
-func checkOne(w IO, r explore.Runner, sp *explore.Space, s *scenario.Scenario) error {
+func checkOne(w IO, r *explore.Simulator, sp *explore.Space, s *scenario.Scenario) error {
 	out, err := sp.Run(r, s)
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
@@ -202,7 +219,15 @@ func checkOne(w IO, r explore.Runner, sp *explore.Space, s *scenario.Scenario) e
 		fmt.Fprintf(w.Out, "%s\ntrace hash %s\n", out.String(), out.TraceHash)
 	}
 	if code := codeOf(out.Verdict); code != exit.OK {
-		return exit.Errorf(code, "%s", out.String())
+		text, err := json.Marshal(s)
+		if err != nil {
+			return err
+		}
+		flag := "--check"
+		if r.Harm {
+			flag = "--black-box"
+		}
+		return exit.Errorf(code, "%s\ntrace: edgebft trace %s --around violation '%s'", out.String(), flag, quotable(text))
 	}
 	return nil
 }
@@ -228,7 +253,7 @@ func shrunk(r explore.Runner, sp *explore.Space, f *explore.Finding, budget int)
 	return fmt.Sprintf("shrunk in %d runs (%s): edgebft check --scenario '%s'", sh.Runs, sh.Outcome.String(), quotable(b))
 }
 
-func printSummary(w IO, s explore.Summary) error {
+func printSummary(w IO, s explore.Summary, coverage string) error {
 	var rows [][]string
 	line := func(c explore.Counts) []string {
 		var why []string
@@ -265,10 +290,14 @@ func printSummary(w IO, s explore.Summary) error {
 	for _, name := range s.Unchecked {
 		fmt.Fprintf(w.Out, "%s: not checked, because %s declares no guaranteed share of throughput (Entry.Throughput)\n", name, s.Protocol)
 	}
+	fmt.Fprint(w.Out, s.Gaps)
+	if s.Recoveries+s.Rebuilds > 0 {
+		fmt.Fprintf(w.Out, "replicas recovered from a disk loss %d times, and were rebuilt after a handler %d times\n", s.Recoveries, s.Rebuilds)
+	}
 	if s.Changes > 0 {
 		fmt.Fprintf(w.Out, "members changed %d times\n", s.Changes)
 	}
-	_, err := fmt.Fprintf(w.Out, "%s: seeds %d to %d, %d requests, %d events, %s of virtual time in %s (%.0f schedules/s); random, not exhaustive\n",
-		s.Protocol, s.First, s.First+int64(s.Ran)-1, s.Requests, s.Events, s.Virtual.Round(time.Second), s.Wall.Round(time.Millisecond), float64(s.Ran)/s.Wall.Seconds())
+	_, err := fmt.Fprintf(w.Out, "%s: seeds %d to %d, %d requests, %d events, %s of virtual time in %s (%.0f schedules/s); %s\n",
+		s.Protocol, s.First, s.First+int64(s.Ran)-1, s.Requests, s.Events, s.Virtual.Round(time.Second), s.Wall.Round(time.Millisecond), float64(s.Ran)/s.Wall.Seconds(), coverage)
 	return err
 }

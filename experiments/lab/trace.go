@@ -3,10 +3,10 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,9 +16,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
-	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/experiments/run"
-	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/explore"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/export"
 	"github.com/edgebft/edgebft/protocols"
@@ -42,31 +40,34 @@ type TraceOptions struct {
 	// Limit bounds the lines of a transcript, Bytes each file.
 	Limit int
 	Bytes int64
-}
-
-// traced is a run to be recorded.
-type traced struct {
-	title string
-	s     *scenario.Scenario
+	// Check runs a scenario as edgebft check does, which is the default for one with keys that only check supports.
+	// BlackBox implies it, and is as CheckOptions.Harm.
+	Check, BlackBox bool
 }
 
 // runs resolves the runs to record.
-func (o *TraceOptions) runs(c *scenario.Catalog) ([]traced, error) {
+func (o *TraceOptions) runs(w IO) ([]traced, error) {
 	cells := o.Cells
 	if len(cells) == 0 {
 		cells = []string{""}
 	}
 	var out []traced
 	add := func(cell string, set []string) error {
-		t := traced{title: strings.TrimSpace(cell + " " + strings.Join(set, " "))}
+		t := traced{title: strings.TrimSpace(cell + " " + strings.Join(set, " ")), catalog: w.catalog(), blackBox: o.BlackBox}
 		var err error
 		if info, e := os.Stat(cell); e == nil && info.IsDir() {
 			if len(set) > 0 {
 				return exit.Errorf(exit.Usage, "%s is a recorded cell, whose scenario is fixed; omit %s, or pass a scenario", cell, strings.Join(set, ", "))
 			}
-			_, t.s, err = readCell(c, cell)
-		} else {
-			t.s, err = loadScenario(c, cell, set)
+			_, t.s, err = readCell(t.catalog, cell)
+		} else if t.s, err = readScenario(cell, set); err == nil {
+			if o.Check || o.BlackBox || t.s.CheckOnly() {
+				t.catalog, t.title = explored(w), cmp.Or(t.s.Name, t.title)
+				t.space, err = explore.NewSpace(t.catalog, explore.Selection(t.s))
+			} else {
+				err = t.s.Resolve(t.catalog)
+			}
+			err = exit.Wrap(exit.Usage, err)
 		}
 		if err != nil {
 			return err
@@ -95,8 +96,7 @@ func (o *TraceOptions) runs(c *scenario.Catalog) ([]traced, error) {
 
 // Trace runs one or two cells or scenarios again, and records their messages.
 func Trace(ctx context.Context, w IO, o TraceOptions) error {
-	c := w.catalog()
-	runs, err := o.runs(c)
+	runs, err := o.runs(w)
 	if err != nil {
 		return err
 	}
@@ -105,14 +105,13 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	}
 	options := export.Options{Limit: o.Bytes, Title: runs[0].title}
 	if o.Around != "" {
-		if o.From, o.To, options.Look, err = around(ctx, c, runs[0].s, o.Around); err != nil {
+		if o.From, o.To, options.Look, err = around(ctx, &runs[0], o.Around); err != nil {
 			return err
 		}
 	}
 	if len(runs) == 2 {
-		return traceBoth(ctx, w, c, runs, o, options)
+		return traceBoth(ctx, w, runs, o, options)
 	}
-	s := runs[0].s
 	files, err := traceFiles(o.Files, options)
 	if err != nil {
 		return err
@@ -121,12 +120,12 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	for _, f := range files {
 		sinks = append(sinks, f)
 	}
-	text := &transcript{out: w.Out, left: o.Limit}
+	text := &transcript{limit: o.Limit, focus: options.Look}
 	if len(sinks) == 0 {
 		sinks = append(sinks, text)
 	}
-	out, err := run.Sim(ctx, c, s, run.Options{Sink: export.Tee(sinks...), SinkFrom: o.From, SinkTo: o.To})
-	text.flush()
+	out, err := runs[0].record(ctx, export.Tee(sinks...), o.From, o.To)
+	text.print(w.Out, o.Around)
 	for _, f := range files {
 		if e := f.Close(); err == nil {
 			err = e
@@ -135,14 +134,14 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	if err != nil {
 		return errors.Join(err, removeAll(o.Files))
 	}
-	if err := w.traced(o.Files, out.Result); err != nil {
+	if err := w.traced(o.Files, out.result); err != nil {
 		return err
 	}
-	return verdict(s, out.Result)
+	return out.verdict
 }
 
 // traceBoth writes a page with two runs.
-func traceBoth(ctx context.Context, w IO, c *scenario.Catalog, runs []traced, o TraceOptions, page export.Options) (err error) {
+func traceBoth(ctx context.Context, w IO, runs []traced, o TraceOptions, page export.Options) (err error) {
 	f, err := os.OpenFile(o.Files[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return exit.Wrap(exit.Usage, fmt.Errorf("trace: %w", err))
@@ -156,22 +155,22 @@ func traceBoth(ctx context.Context, w IO, c *scenario.Catalog, runs []traced, o 
 		}
 	}()
 	left, right := export.Beside(f, page, export.Options{Limit: o.Bytes, Title: runs[1].title})
-	var results []*result.Result
+	var results []any
 	for i, sink := range []export.Exporter{left, right} {
-		out, err := run.Sim(ctx, c, runs[i].s, run.Options{Sink: sink, SinkFrom: o.From, SinkTo: o.To})
+		out, err := runs[i].record(ctx, sink, o.From, o.To)
 		if err != nil {
 			return err
 		}
 		if err := sink.Close(); err != nil {
 			return err
 		}
-		results = append(results, out.Result)
+		results = append(results, out.result)
 	}
 	return w.traced(o.Files, results...)
 }
 
 // traced reports the written files.
-func (w IO) traced(files []string, results ...*result.Result) error {
+func (w IO) traced(files []string, results ...any) error {
 	var names []string
 	for _, name := range files {
 		abs, err := filepath.Abs(name)
@@ -182,9 +181,9 @@ func (w IO) traced(files []string, results ...*result.Result) error {
 	}
 	if w.JSON {
 		out := struct {
-			Files  []string       `json:"files"`
-			Result *result.Result `json:"result"`
-			Beside *result.Result `json:"beside,omitempty"`
+			Files  []string `json:"files"`
+			Result any      `json:"result"`
+			Beside any      `json:"beside,omitempty"`
 		}{Files: names, Result: results[0]}
 		if len(results) > 1 {
 			out.Beside = results[1]
@@ -204,20 +203,20 @@ const (
 )
 
 // around runs a scenario to find an event, and the window of virtual time around it.
-func around(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, what string) (from, to time.Duration, at protocols.Time, err error) {
+func around(ctx context.Context, t *traced, what string) (from, to time.Duration, at protocols.Time, err error) {
 	name, slot, _ := strings.Cut(what, ":")
 	look := &lookout{}
 	switch {
 	case what == "violation":
-		out, err := run.Sim(ctx, c, s, run.Options{})
+		out, err := t.record(ctx, nil, 0, 0)
 		if err != nil {
 			return 0, 0, 0, err
 		}
-		if len(out.Result.Safety.Violations) == 0 {
+		if !out.violated {
 			return 0, 0, 0, exit.Errorf(exit.Usage, "this run has no violation to record; omit --around")
 		}
-		first := protocols.Time(out.Result.Safety.Violations[0].AtS)
-		look.is = func(r *netsim.Record) bool { return r.End >= first }
+		look.at = out.violation
+		look.is = func(r *netsim.Record) bool { return r.At >= out.violation }
 	case what == "fault":
 		look.is = func(r *netsim.Record) bool { return r.Kind == netsim.RecordFault }
 	default:
@@ -238,10 +237,10 @@ func around(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, what
 			return r.Event != nil && r.Event.Kind.String() == name && (slot == "" || r.Event.Seq == seq)
 		}
 	}
-	if _, err := run.Sim(ctx, c, s, run.Options{Sink: look}); err != nil {
+	if _, err := t.record(ctx, look, 0, 0); err != nil {
 		return 0, 0, 0, err
 	}
-	if !look.found {
+	if !look.found && what != "violation" { // a violation may come after the last record
 		return 0, 0, 0, exit.Errorf(exit.Usage, "--around %s: no such event in this run", what)
 	}
 	return time.Duration(look.before[look.next]), time.Duration(look.last) + 1, look.at, nil
@@ -266,11 +265,11 @@ func (l *lookout) Record(r *netsim.Record) {
 		l.last = max(l.last, r.At)
 	case !l.found:
 		if l.found = l.is(r); l.found {
-			l.at = r.At
+			l.at = cmp.Or(l.at, r.At)
 		}
 		l.before[l.next] = r.At
 		l.next = (l.next + 1) % recordsBefore
-		l.last = r.At
+		l.last = max(l.last, r.At)
 	}
 }
 
@@ -303,44 +302,4 @@ func removeAll(names []string) error {
 		err = errors.Join(err, os.Remove(name))
 	}
 	return err
-}
-
-// transcript prints records as text: the handled message first, then the effects of handling it. (The
-// simulator reports a step when it is over, after the messages that the step sent.)
-type transcript struct {
-	out  io.Writer
-	left int
-	cut  bool
-	held []string
-}
-
-// Record implements netsim.TraceSink.
-func (t *transcript) Record(r *netsim.Record) {
-	switch r.Kind {
-	case netsim.RecordReceive: // the record of its handling follows
-	case netsim.RecordSend, netsim.RecordEvent:
-		t.held = append(t.held, r.String())
-	default:
-		t.print(r.String())
-		t.flush()
-	}
-}
-
-// flush prints records that belong to no step before the end.
-func (t *transcript) flush() {
-	for _, line := range t.held {
-		t.print("  " + line)
-	}
-	t.held = t.held[:0]
-}
-
-func (t *transcript) print(line string) {
-	switch {
-	case t.left > 0:
-		t.left--
-		fmt.Fprintln(t.out, line)
-	case !t.cut:
-		t.cut = true
-		fmt.Fprintln(t.out, "... truncated; raise --limit, narrow --from and --to, or write a file with --out")
-	}
 }

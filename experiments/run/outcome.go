@@ -297,6 +297,10 @@ func (x *run) safety(r *result.Result, found []protocols.Violation) {
 		Unchecked: rep.Unchecked,
 	}
 	for _, v := range found {
+		if v.Invariant == observe.Liveness {
+			stats := x.Sim.Stats()
+			v.Detail += "; " + stats.Rejections()
+		}
 		r.Safety.Violations = append(r.Safety.Violations, result.Violation{Invariant: v.Invariant, AtS: result.Seconds(v.At), Node: int(v.Node), Detail: v.Detail})
 	}
 }

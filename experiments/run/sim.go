@@ -200,7 +200,7 @@ func (x *run) observers() []protocols.Observer {
 	for i := range x.progress.faulty {
 		x.progress.faulty[i] = x.Faulty(protocols.NodeID(i))
 	}
-	oc := observe.Config{N: s.Machines(), Correct: x.Correct, Finality: x.Entry.Finality, Restarts: true}
+	oc := observe.Config{N: s.Machines(), Correct: x.Correct, Finality: x.Entry.Finality, Restarts: true, Table: x.Kernel.Table}
 	oc.StopAtFirst = x.anarchy == nil           // violations that anarchy may excuse do not end the run
 	if s.Checks.Liveness && s.Gateways == nil { // with gateways it is the devices that wait
 		oc.Deadline = end

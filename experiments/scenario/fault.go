@@ -25,8 +25,9 @@ type Fault struct {
 	Groups [][]Node `key:"groups" doc:"sides of a partition; unlisted replicas form one more group, and unlisted clients reach all groups; listing primary overrides the group of its id"`
 	OneWay bool     `key:"one_way" doc:"drop only the messages that the first group sends"`
 	// From and To select directed paths; empty means all nodes.
-	From []Node `key:"from" doc:"senders of the paths concerned; all if left out"`
-	To   []Node `key:"to" doc:"receivers of the paths concerned; all if left out"`
+	From     []Node   `key:"from" doc:"senders of the paths concerned; all if left out"`
+	To       []Node   `key:"to" doc:"receivers of the paths concerned; all if left out"`
+	Messages []string `key:"messages" later:"1" doc:"names of the message types that a clog holds back; all if left out"`
 
 	Disk      string          `key:"disk" enum:"keep,torn,wipe,forget" doc:"disk of a crashed node when it restarts: everything durable (keep); perhaps also a part of the last write (torn); nothing (wipe); nothing, and the node boots as if it had never run, which makes it Byzantine (forget)"`
 	Delay     strict.Duration `key:"delay" max:"3600000000000000" doc:"additional one-way delay"`
@@ -51,6 +52,7 @@ type Fault struct {
 type Trigger struct {
 	Event string `key:"event" doc:"kind of event, for example view-change"`
 	Node  Node   `key:"node" doc:"the node that emits it; any if left out"`
+	Note  string `key:"note" later:"1" doc:"text of the event, for example recovered from a lost disk; any if left out"`
 	Count int    `key:"count" min:"1" doc:"occurrence of the event that triggers the fault"`
 }
 
@@ -81,7 +83,7 @@ var faultKinds = []FaultKind{
 	{Name: "corrupt", Doc: "paths corrupt messages, which then fail authentication", Need: []string{"corrupt"}, May: []string{"from", "to"}, Clients: true},
 	{Name: "reorder", Doc: "paths hold messages back past later ones (datagram)", Need: []string{"reorder"}, May: []string{"from", "to"}, Clients: true},
 	{Name: "capacity", Doc: "paths carry no more than a rate; further messages wait in a queue, and are lost when it is full", Need: []string{"rate"}, May: []string{"from", "to"}, Clients: true},
-	{Name: "clog", Doc: "paths stop for a while and then deliver in a burst", Need: []string{"for"}, May: []string{"from", "to"}, Clients: true},
+	{Name: "clog", Doc: "paths stop for a while and then deliver in a burst", Need: []string{"for"}, May: []string{"from", "to", "messages"}, Clients: true},
 	{Name: "slow-cpu", Doc: "nodes compute more slowly", Need: []string{"nodes", "slowdown"}, Clients: true},
 	{Name: "slow-disk", Doc: "durable writes take longer", Need: []string{"nodes", "fsync"}},
 	{Name: "disk-corrupt", Doc: "records on the disks of nodes become unreadable; a node detects this when it restarts, and starts without its disk", Need: []string{"nodes", "corrupt"}, Instant: true},
@@ -124,7 +126,7 @@ func (f *Fault) given() map[string]bool {
 		"duplicate": f.Duplicate != 0, "corrupt": f.Corrupt != 0,
 		"slowdown": f.Slowdown != 0, "offset": f.Offset != 0, "drift": f.Drift != 0,
 		"fsync": f.Fsync != 0, "for": f.For != 0, "reorder": f.Reorder != 0, "rate": f.Rate != 0, "room": f.Room != 0, "misdirect": f.Misdirect != 0,
-		"shape": f.Shape != "", "amplitude": f.Amplitude != 0, "period": f.Period != 0,
+		"shape": f.Shape != "", "amplitude": f.Amplitude != 0, "period": f.Period != 0, "messages": len(f.Messages) > 0,
 	}
 	return set
 }

@@ -4,7 +4,6 @@ package scenario
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/protocols"
@@ -98,8 +97,8 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.resolveAdversaries(c, entry); err != nil {
 		return err
 	}
-	if s.Checks.Throughput && !c.Explores {
-		return s.doc.Errorf("checks.throughput", "only edgebft check compares a run with a fault-free one; use edgebft check --scenario, or set it to false")
+	if err := s.checkExploration(c, entry); err != nil {
+		return err
 	}
 	if err := s.checkPoints(c, entry); err != nil {
 		return err
@@ -191,43 +190,6 @@ func (s *Scenario) checkHosts(app *App) error {
 		return nil
 	}
 	return s.doc.Errorf("nic.sched", "fair is modelled for one node per host, not together with %s; choose fifo", why)
-}
-
-// checkSchedule validates the schedule that decides the order of messages.
-func (s *Scenario) checkSchedule(c *Catalog) error {
-	x := &s.Schedule
-	fail := func(key, format string, args ...any) error { return s.doc.Errorf("schedule."+key, format, args...) }
-	if x.Kind != PCTCP {
-		if x.Depth != 0 || x.Messages != 0 || x.Tick != 0 || x.For != 0 {
-			return s.doc.Errorf("schedule", "depth, messages, tick and for belong to kind: pctcp; write it, or leave them out")
-		}
-		return nil
-	}
-	switch {
-	case !c.Explores:
-		return fail("kind", "pctcp looks for bugs, and its delays say nothing about performance: leave schedule out, or run the scenario with edgebft check --scenario")
-	case x.Depth < 1:
-		return fail("depth", "depth %d; it must be at least 1", x.Depth)
-	case x.Messages < x.Depth:
-		return fail("messages", "%d messages; there must be at least as many as the depth, %d", x.Messages, x.Depth)
-	case x.Tick < strict.Duration(time.Microsecond):
-		return fail("tick", "a tick of %s; it must be at least 1us", x.Tick)
-	case x.For < 1:
-		return fail("for", "for %s; set how long priorities apply, for example 100ms", x.For)
-	case s.Costs != CostsNone:
-		return fail("kind", "pctcp decides when messages arrive, and ignores CPU costs: write costs: none")
-	case s.Transport == "tcp":
-		return fail("kind", "pctcp decides when messages arrive, which transport tcp would do: write transport: stream or datagram")
-	case s.Reorder > 0:
-		return fail("kind", "pctcp decides the order of messages: leave reorder out")
-	}
-	for i := range s.Faults {
-		switch kind := s.Faults[i].Kind; kind {
-		case "slow-link", "reorder", "clog", "capacity":
-			return s.doc.Errorf(fmt.Sprintf("faults[%d].kind", i), "%s delays messages, and schedule.kind pctcp decides when they arrive: leave one of the two out", kind)
-		}
-	}
-	return nil
 }
 
 func (s *Scenario) resolveNetwork(c *Catalog) error {

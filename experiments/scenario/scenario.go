@@ -100,15 +100,19 @@ type Scenario struct {
 	derived  map[string]string
 }
 
-// Schedule decides when messages arrive, at the beginning of a run that is explored. All other keys are 0
-// unless Kind is pctcp.
+// Schedule decides when messages arrive, at the beginning of a run that is explored. Keys that do not belong to its Kind
+// are zero.
 type Schedule struct {
-	Kind string `key:"kind" enum:"delays,pctcp" doc:"delays of the network (delays, if left out), or random priorities that find every bug of that depth with a known probability (pctcp); only edgebft check uses it"`
+	Kind string `key:"kind" enum:"delays,pctcp,rounds" doc:"delays of the network (delays, if left out), random priorities that find every bug of that depth with a known probability (pctcp), or one partition per round (rounds); only edgebft check uses it"`
 	// Depth and Messages are the d and k of that probability.
 	Depth    int             `key:"depth" min:"0" max:"8" doc:"bug depth: number of messages that must arrive in a specific order (pctcp)"`
 	Messages int             `key:"messages" min:"0" max:"1000000" doc:"estimated number of messages sent while priorities apply (pctcp)"`
-	Tick     strict.Duration `key:"tick" max:"3600000000000" doc:"time between two deliveries (pctcp)"`
+	Tick     strict.Duration `key:"tick" max:"3600000000000" doc:"time between two deliveries (pctcp); maximum duration of a round (rounds)"`
 	For      strict.Duration `key:"for" max:"3600000000000000" doc:"how long priorities apply; network delays apply afterwards (pctcp)"`
+
+	Partitions string `key:"partitions" later:"1" doc:"one word per round, with one letter for each replica and then for the twin: on side a, on side b, on both (x) or on neither (o); clients alternate between a and b (rounds)"`
+	Phases     bool   `key:"phases" later:"1" doc:"each phase of the protocol counts as a round (rounds)"`
+	Silent     bool   `key:"silent" later:"1" doc:"Byzantine replicas send nothing after the last round (rounds)"`
 }
 
 // Prices replace those of profiles, topologies and package cost where they are not 0.
@@ -236,6 +240,7 @@ type Checks struct {
 	Liveness        bool            `key:"liveness" doc:"all requests must be answered after the network stabilises (GST)"`
 	LivenessBound   strict.Duration `key:"liveness_bound" max:"3600000000000000" doc:"time allowed for those answers, and the longest allowed stall of all clients while no fault is active; 0 is a minute"`
 	Throughput      bool            `key:"throughput" later:"1" doc:"after the faults and a warm-up, one of 16 windows must reach the share of the fault-free rate that the protocol declares; for edgebft check only"`
+	Restarts        bool            `key:"restarts" later:"1" doc:"after every handler, a copy of the replica is rebuilt from its log and must not contradict what the replica has sent; for edgebft check only"`
 }
 
 // Adversary makes nodes Byzantine.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/lab"
 )
 
@@ -22,11 +23,11 @@ func checkCommand(c *common) *cobra.Command {
 		},
 		Long: `Generates one schedule of faults, delays, and Byzantine replicas and clients per seed. Each schedule
 runs in the simulator and ends with a synchronous period (after GST). The search stops at the first violation and
-prints the command that replays it.
+prints the commands that replay and trace it.
 
 With --zoo, the command searches for injected bugs: protocol variants that break one rule, some taken from published
 protocols. This measures how effective the search is. To list the bugs, run "edgebft list mistakes".`,
-		Example: "  edgebft check --protocol pbft --seeds 100000\n  edgebft check --zoo\n  edgebft check --zoo pbft-lowest-view etcd-raft-old-terms",
+		Example: "  edgebft check --protocol pbft --seeds 100000\n  edgebft check --protocol jolteon --twins 3\n  edgebft check --zoo\n  edgebft check --zoo pbft-lowest-view etcd-raft-old-terms",
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if o.Mistakes = args; o.Zoo && !cmd.Flags().Changed("seeds") {
@@ -34,6 +35,12 @@ protocols. This measures how effective the search is. To list the bugs, run "edg
 		}
 		if o.Zoo && !cmd.Flags().Changed("shrink") {
 			o.Shrink = lab.ZooShrink
+		}
+		if cmd.Flags().Changed("twins") && o.Twins == 0 {
+			return exit.Errorf(exit.Usage, "--twins is the number of rounds; it must be at least 1")
+		}
+		if o.Twins != 0 && !cmd.Flags().Changed("seeds") {
+			o.Seeds = 0
 		}
 		return lab.Check(cmd.Context(), c.io(), o)
 	}
@@ -53,9 +60,13 @@ protocols. This measures how effective the search is. To list the bugs, run "edg
 	f.IntVar(&o.Shrink, "shrink", 300, "maximum runs spent on shrinking a failing schedule; 0 disables shrinking")
 	f.StringVar(&o.Scenario, "scenario", "", "run one schedule: a file, or the JSON printed by --show or with a finding")
 	f.BoolVar(&o.Show, "show", false, "print the schedules as scenarios without running them")
+	f.IntVar(&o.Twins, "twins", 0, "enumerate all Twins schedules with this many rounds; seeds then number the schedules")
 	f.BoolVar(&o.Zoo, "zoo", false, fmt.Sprintf("search for the named injected bugs, or all; changes the defaults to --seeds %d --shrink %d", lab.ZooSeeds, lab.ZooShrink))
 	for _, other := range []string{"protocol", "keep-going", "no-failpoints", "benign", "option", "scenario", "show"} {
 		cmd.MarkFlagsMutuallyExclusive("zoo", other)
+	}
+	for _, other := range []string{"zoo", "strategy", "benign", "scenario"} {
+		cmd.MarkFlagsMutuallyExclusive("twins", other)
 	}
 	return cmd
 }

@@ -29,6 +29,8 @@ Two runs are drawn side by side, around the point where they diverge.`,
 	f.StringVar(&o.Around, "around", "", "record a window around the first violation, fault or named event (such as committed:17 or view-change); replaces --from and --to")
 	f.DurationVar(&o.From, "from", 0, "start of the recorded window, in virtual time")
 	f.DurationVar(&o.To, "to", 0, "end of the recorded window; 0 means the end of the run")
+	f.BoolVar(&o.Check, "check", false, "run the scenario as edgebft check does, to replay one of its schedules")
+	f.BoolVar(&o.BlackBox, "black-box", false, "run the scenario as edgebft check --black-box does")
 	f.IntVar(&o.Limit, "limit", 200, "maximum number of transcript lines")
 	f.Int64Var(&o.Bytes, "cap", 100<<20, "maximum size of each file in bytes, before compression")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

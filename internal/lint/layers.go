@@ -61,7 +61,7 @@ var layers = []layer{
 	{"nettcp", []string{"protocols", "protocols/auth", "internal/disk", "internal/sockets", "internal/edverify"}, nil},
 	{"workloads", []string{"internal/canonical", "protocols", "internal/undo", "internal/csvtable"}, []string{msgp, "go.yaml.in/yaml/v3", "filippo.io/edwards25519"}},
 	{"workloads/market/founding", []string{"workloads/...", "internal/strict"}, []string{"go.yaml.in/yaml/v3"}},
-	{"experiments", []string{"protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "netsim/...", "nettcp/...", "workloads/...", "internal/disk", "internal/strict", "internal/ports", "internal/cgroup", "internal/zoo", "internal/marketmodel", "internal/pings", "internal/clienttap", "internal/founders", "internal/sockets", "internal/bls", "deploy/systemd"}, nil},
+	{"experiments", []string{"protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "netsim/...", "nettcp/...", "workloads/...", "internal/disk", "internal/strict", "internal/ports", "internal/cgroup", "internal/zoo", "internal/scripted", "internal/marketmodel", "internal/pings", "internal/clienttap", "internal/founders", "internal/sockets", "internal/bls", "deploy/systemd"}, nil},
 	{"deploy/systemd", none, none},
 	{"portal", []string{"protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "nettcp/...", "workloads/...", "experiments/node", "experiments/deploy", "experiments/scenario", "internal/founders", "internal/disk", "internal/strict", "internal/testenv"}, nil},
 	{"cmd", []string{"experiments/..."}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync", "golang.org/x/term"}},

@@ -22,7 +22,6 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
-	"strings"
 	"syscall"
 )
 
@@ -85,7 +84,7 @@ func run(ctx context.Context, w io.Writer, o options) error {
 			return err
 		}
 		selected = slices.DeleteFunc(selected, func(m *mutant) bool {
-			return !strings.Contains(string(earlier), m.key+"\t"+unexplained)
+			return !regexp.MustCompile(regexp.QuoteMeta(m.file) + `:\d+\t` + regexp.QuoteMeta(m.key) + `\t` + unexplained).Match(earlier)
 		})
 	}
 	selected = sample(selected, o.sample, o.seed)

@@ -16,6 +16,8 @@ type Config struct {
 	// It must not change during the run.
 	Correct  func(protocols.NodeID) bool
 	Finality protocols.Finality
+	// Table is needed to check MessageType.Excludes; it may be nil.
+	Table *protocols.MessageTable
 	// Window is how much of the order is kept, in requests and in slots; 0 means
 	// 65,536.
 	Window int
@@ -82,6 +84,9 @@ func New(cfg Config) *Checker {
 	c.order = newOrder(&c.cfg, c.found)
 	c.slots = newSlots(cfg.Window, c.found)
 	c.vows = newPromises(cfg.N, c.found)
+	if cfg.Table != nil {
+		c.vows.excludes = exclusions(cfg.Table)
+	}
 	c.broke = make(map[breach]bool)
 	c.live = newLiveness(&c.cfg, c.found)
 	c.audits = &audits{found: c.found, last: make([]*audited, cfg.N), gap: cfg.AuditGap}

@@ -54,7 +54,7 @@ func (c *clientState) close(i int) {
 func (o *order) check(at protocols.Time, node protocols.NodeID, index uint64, e *entry) {
 	c := o.client(e.client)
 	if !c.executed.add(e.timestamp) {
-		o.found.violate(Integrity, at, node, "request %d/%d is executed a second time, at index %d", e.client, e.timestamp, index)
+		o.found.violate(Integrity, at, node, "request %s/%d is executed a second time, at index %d", e.client.Name(), e.timestamp, index)
 		return
 	}
 	if !o.cfg.Correct(e.client) {
@@ -65,11 +65,11 @@ func (o *order) check(at protocols.Time, node protocols.NodeID, index uint64, e 
 		return
 	}
 	if i < 0 {
-		o.found.violate(Validity, at, node, "request %d/%d at index %d was never invoked by that client", e.client, e.timestamp, index)
+		o.found.violate(Validity, at, node, "request %s/%d at index %d was never invoked by that client", e.client.Name(), e.timestamp, index)
 		return
 	}
 	if c.open[i].digest != e.digest {
-		o.found.violate(Validity, at, node, "request %d/%d at index %d has digest %s, the client invoked %s", e.client, e.timestamp, index, e.digest, c.open[i].digest)
+		o.found.violate(Validity, at, node, "request %s/%d at index %d has digest %s, the client invoked %s", e.client.Name(), e.timestamp, index, e.digest, c.open[i].digest)
 	}
 	c.open[i].executed = true
 	c.close(i)

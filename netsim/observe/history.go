@@ -4,6 +4,7 @@ package observe
 
 import (
 	"sort"
+	"time"
 
 	"github.com/edgebft/edgebft/internal/clienttap"
 	"github.com/edgebft/edgebft/protocols"
@@ -226,11 +227,11 @@ func (h *History) settle(at protocols.Time, o *operation) {
 	}
 	delete(h.open, protocols.RequestKey{Client: o.client, Timestamp: o.timestamp})
 	if o.back < o.before {
-		h.found.violate(Linearizable, at, o.client, "operation %d/%d at index %d was answered at %d ns, before an operation was invoked (at %d ns) that precedes it in the order",
-			o.client, o.timestamp, o.index, o.back, o.before)
+		h.found.violate(Linearizable, at, o.client, "operation %s/%d at index %d was answered at %s, before an operation was invoked (at %s) that precedes it in the order",
+			o.client.Name(), o.timestamp, o.index, time.Duration(o.back), time.Duration(o.before))
 	}
 	if o.haveWant && string(o.want) != string(o.result) {
-		h.found.violate(Linearizable, at, o.client, "operation %d/%d at index %d was answered %x, the order gives %x", o.client, o.timestamp, o.index, clip(o.result), clip(o.want))
+		h.found.violate(Linearizable, at, o.client, "operation %s/%d at index %d was answered %x, the order gives %x", o.client.Name(), o.timestamp, o.index, clip(o.result), clip(o.want))
 	}
 }
 
@@ -249,7 +250,7 @@ func (h *History) root(at protocols.Time, node protocols.NodeID, index uint64, r
 func (h *History) finish(at protocols.Time) {
 	if h.judge.Finality == protocols.Immediate {
 		for _, o := range h.answeredUnordered() {
-			h.found.violate(Linearizable, at, o.client, "operation %d/%d was answered but is not in the order", o.client, o.timestamp)
+			h.found.violate(Linearizable, at, o.client, "operation %s/%d was answered but is not in the order", o.client.Name(), o.timestamp)
 		}
 	}
 	if h.cfg.Windows != nil {

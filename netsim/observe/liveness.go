@@ -105,7 +105,7 @@ func (l *liveness) finish(at protocols.Time) {
 				continue
 			}
 			if count++; count <= 4 {
-				late = append(late, fmt.Sprintf("%d/%d of %s", id, w.timestamp, time.Duration(w.at)))
+				late = append(late, fmt.Sprintf("%s/%d of %s", id.Name(), w.timestamp, time.Duration(w.at)))
 			}
 			if first == protocols.Nobody {
 				first = id

@@ -212,8 +212,8 @@ func (o *order) settle(at protocols.Time, node protocols.NodeID, index uint64, e
 	if have := o.at(index); have != nil {
 		if !have.same(e) && !r.strays {
 			r.strays = true
-			o.found.violate(Agreement, at, node, "executes request %d/%d (%s) at index %d, where others executed %d/%d (%s)",
-				e.client, e.timestamp, e.digest, index, have.client, have.timestamp, have.digest)
+			o.found.violate(Agreement, at, node, "executes request %s/%d (%s) at index %d, where others executed %s/%d (%s)",
+				e.client.Name(), e.timestamp, e.digest, index, have.client.Name(), have.timestamp, have.digest)
 		}
 		r.chain, r.known = have.chain, true
 		return

@@ -49,11 +49,7 @@ func (s *slots) committed(at protocols.Time, node protocols.NodeID, ev *protocol
 	case !x.set || x.seq < ev.Seq:
 		*x = slot{seq: ev.Seq, digest: ev.Digest, node: node, set: true}
 	case x.seq == ev.Seq && x.digest != ev.Digest:
-		where := ""
-		if ev.Path != "" {
-			where = " of " + ev.Path
-		}
-		s.found.violate(Agreement, at, node, "decides %s in slot %d%s (view %d), replica %d decided %s", ev.Digest, ev.Seq, where, ev.View, x.node, x.digest)
+		s.found.violate(Agreement, at, node, "decides %s in slot %d%s (view %d), replica %d decided %s", ev.Digest, ev.Seq, of(ev.Path), ev.View, x.node, x.digest)
 	}
 }
 

@@ -226,7 +226,7 @@ func (w *Windows) check(x *object, at protocols.Time) {
 	}
 	switch verdict {
 	case porcupine.Illegal:
-		w.found.violate(Linearizable, at, protocols.Nobody, "porcupine: no order of the %d operations on %q up to %d ns explains their results", len(history), x.key, int64(at))
+		w.found.violate(Linearizable, at, protocols.Nobody, "porcupine: no order of the %d operations on %q up to %s explains their results", len(history), x.key, time.Duration(at))
 	case porcupine.Unknown:
 		w.giveUp(fmt.Sprintf("%d operations on %q were too many to search in %s", len(history), x.key, limit))
 	}

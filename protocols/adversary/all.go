@@ -32,6 +32,7 @@ func All(table *protocols.MessageTable) []protocols.Attack {
 		{"flood", "floods all replicas with copies of recent messages (keeps 16)", floodOptions(), newFlood},
 		{"twins", "runs two correct replicas with one identity, each connected to a subset of the other nodes; the subsets are redrawn every period", twinsOptions(), newTwins},
 		{"questions", "follows the protocol, but keeps querying all replicas for old and recent decisions, batches and states, using the queries in the message table (keeps 256 for each of 16 kinds)", questionOptions(), newQuestions},
+		{"forge", "sends requests that no client signed, defective or stale certificates, messages of other replicas as its own, and messages with a changed field (keeps 8 of each type)", forgeOptions(), newForger},
 	}
 	out := make([]protocols.Attack, len(list))
 	for i := range list {

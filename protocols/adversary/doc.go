@@ -12,6 +12,9 @@
 // A type also declares the queries that can be derived from its messages (MessageType.Questions). The attack
 // "questions" sends them repeatedly, and shows whether a protocol limits what it serves on request.
 //
+// The attack "forge" needs no declarations. It finds requests, lists, digests and numbers in a message by reflection
+// ([Forgeable]), and it deceives its own node into building proposals and certificates from invented input.
+//
 // Common rules:
 //
 //   - Messages to oneself, posts between lanes, logs and events are left alone.

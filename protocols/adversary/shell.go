@@ -79,6 +79,10 @@ func (s *shell) Node(index int, inner protocols.Node) protocols.Node {
 	if c, ok := inner.(protocols.Client); ok {
 		return &client{node: n, inner: c}
 	}
+	if f, ok := n.lane.act.(*forger); ok {
+		f.puppet = &puppet{node: inner}
+		n.inner = f.puppet
+	}
 	return &n
 }
 
@@ -171,6 +175,21 @@ func (e *env) MulticastBad(to protocols.Group, m protocols.WireMessage, bad func
 		return
 	}
 	e.Env.Multicast(to, m)
+}
+
+// Auth implements protocols.Env.
+func (e *env) Auth() protocols.Auth {
+	if f, ok := e.lane.act.(*forger); ok {
+		return f.notes.watch(e.Env.Auth(), f.puppet.isDeceived)
+	}
+	return e.Env.Auth()
+}
+
+// Emit implements protocols.Env. A forger corrupts its own log, which is no reason for the host to stop.
+func (e *env) Emit(ev protocols.Event) {
+	if _, forges := e.lane.act.(*forger); !forges || ev.Kind != protocols.EventUnfit {
+		e.Env.Emit(ev)
+	}
 }
 
 // NewState implements protocols.StateEnv.

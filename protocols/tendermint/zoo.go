@@ -9,11 +9,10 @@ import (
 
 // Mistakes are Tendermint with one rule broken.
 func Mistakes() []zoo.Mistake {
-	const rare = "two replicas must each be alone in locking a different value, and a Byzantine replica must then fall silent; TestTwoLocks runs that schedule"
 	all := []zoo.Mistake{
 		{
 			Name: "tendermint-no-valid-value", Wrong: "a proposer proposes its locked value or a new one, and a later polka releases no lock",
-			Breaks: "liveness", Source: "tendermint/tendermint, issue 9251", NewReplica: mistaken(noValidValue), Hidden: rare,
+			Breaks: "liveness", Source: "tendermint/tendermint, issue 9251", NewReplica: mistaken(noValidValue),
 		},
 		{
 			Name: "tendermint-nil-unlocks", Wrong: "a polka for nil unlocks, although a locked replica sends PREVOTE for nil against other values",
@@ -21,7 +20,7 @@ func Mistakes() []zoo.Mistake {
 		},
 		{
 			Name: "tendermint-lasting-locks", Wrong: "a lock is never released",
-			Breaks: "liveness", Source: "Saltini, arXiv 1901.07160 (IBFT)", NewReplica: mistaken(lastingLocks), Hidden: rare,
+			Breaks: "liveness", Source: "Saltini, arXiv 1901.07160 (IBFT)", NewReplica: mistaken(lastingLocks),
 		},
 	}
 	for i := range all {

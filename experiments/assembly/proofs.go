@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package assembly
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/observe"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// observeProofs adds the observer of MessageType.Evidence to the protocol's own, so that each epoch gets one.
+func (a *Assembly) observeProofs() {
+	table, entry, own := a.Kernel.Table, *a.Entry, a.Entry.Observers
+	if !slices.ContainsFunc(table.Types(), func(mt *protocols.MessageType) bool { return mt.Evidence != nil }) {
+		return
+	}
+	entry.Observers = func(c *protocols.Config, correct func(protocols.NodeID) bool) (all []protocols.Observer) {
+		if own != nil {
+			all = own(c, correct)
+		}
+		return append(all, observe.NewProofs(c, table, netsim.KeysOf(&a.Kernel, 0), correct))
+	}
+	a.Entry = &entry
+}

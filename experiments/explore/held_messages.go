@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// holdTypes holds back some message types for a large part of the safety phase. In most schedules one replica is
+// spared, so that it gets ahead alone. It then crashes, if possible without its disk, and misses the messages too.
+func (sp *Space) holdTypes(f *faultDraw) {
+	s := f.s
+	hold := f.hold(s.MessageTypes(sp.entry))
+	if !f.oneIn(4) && !f.volatile {
+		spared := f.IntN(s.N)
+		at := hold.At + strict.Duration(time.Duration(f.between(int64(hold.For/8), int64(hold.For*3/4))).Truncate(time.Microsecond))
+		crash := scenario.Fault{Kind: "crash", At: at, For: strict.Duration(f.duration(0, hold.For.Std()/16)), Nodes: nodes([]int{spared})}
+		if !f.oneIn(4) && f.lose(spared) {
+			crash.Disk = "wipe"
+		}
+		rest := hold
+		rest.At, rest.For, rest.To = at, hold.At+hold.For-at, crash.Nodes
+		for r := range s.Machines() {
+			if r != spared {
+				hold.To = append(hold.To, node(r))
+			}
+		}
+		s.Faults = append(s.Faults, crash, rest)
+	}
+	s.Faults = append(s.Faults, hold)
+	f.sort()
+}
+
+// hold returns a clog until GST for one type, or for two types of one layer.
+func (f *faultDraw) hold(types []*protocols.MessageType) scenario.Fault {
+	layer := types[f.IntN(len(types))].Tag >> 8
+	if f.s.Membership != nil && !f.oneIn(4) {
+		layer = epoch.TagHandover >> 8
+	}
+	types = slices.DeleteFunc(types, func(mt *protocols.MessageType) bool { return mt.Tag>>8 != layer })
+	at := f.duration(0, f.horizon/2)
+	fault := scenario.Fault{Kind: "clog", At: strict.Duration(at), For: strict.Duration(f.horizon - at)}
+	for _, i := range f.subset(len(types), 2) {
+		fault.Messages = append(fault.Messages, types[i].Name)
+	}
+	f.s.Transport = "datagram"
+	return fault
+}

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/observe"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+)
+
+// Bounds of checks.restarts.
+const (
+	rebuiltSteps  = 150 // handlers of each replica after which it is rebuilt
+	inboxKept     = 24  // recent messages that a rebuilt replica may receive again
+	rebuiltTimers = 24  // timers that fire in a rebuilt replica
+)
+
+func (*Space) checkRestarts(f *faultDraw) {
+	f.s.Checks.Restarts, f.s.Workload.ReplyBytes = !f.volatile, 0
+}
+
+// restarts implements checks.restarts. After each handler it starts a copy of the replica from the durable log, outside
+// the simulation, and tempts the copy to contradict the original: timers fire, and recent messages arrive again in
+// another order, those of one Byzantine sender in mutated form.
+type restarts struct {
+	x        *simulation
+	random   *rand.Rand
+	replicas []replicaHistory
+	rebuilt  int
+	found    []protocols.Violation
+}
+
+type replicaHistory struct {
+	steps           int
+	inbox, promises []netsim.Transit
+}
+
+func newRestarts(x *simulation) *restarts {
+	return &restarts{x: x, random: rand.New(rand.NewPCG(uint64(x.s.Seed), hash("restarts"))), replicas: make([]replicaHistory, x.s.N)}
+}
+
+// Sent implements protocols.SendObserver.
+func (r *restarts) Sent(_ protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
+	if node.IsReplica() && r.replicas[node].steps < rebuiltSteps {
+		r.replicas[node].promises = append(r.replicas[node].promises, netsim.Transit{Path: path, Type: mt, Message: m})
+	}
+}
+
+// Observe implements protocols.Observer.
+func (*restarts) Observe(protocols.Time, protocols.NodeID, *protocols.Event) {}
+
+// Finish implements protocols.Observer.
+func (r *restarts) Finish(protocols.Time) []protocols.Violation { return r.found }
+
+// onStep is the netsim.Config.OnStep.
+func (r *restarts) onStep(t netsim.Transit) {
+	if !t.To.IsReplica() || !r.x.Correct(t.To) || len(r.found) > 0 {
+		return
+	}
+	h := &r.replicas[t.To]
+	if t.Message != nil {
+		h.inbox = append(h.inbox[max(0, len(h.inbox)+1-inboxKept):], t)
+	}
+	if len(h.promises) == 0 || h.steps >= rebuiltSteps {
+		return
+	}
+	h.steps++
+	r.rebuilt++
+	if invariant, detail := r.rebuild(t.To, t.At, h); detail != "" {
+		r.found = []protocols.Violation{{Invariant: invariant, At: t.At, Node: t.To, Detail: "if it restarts from its log here, it " + detail}}
+	}
+}
+
+// rebuild returns the invariant that a copy of the replica violates, or "".
+func (r *restarts) rebuild(id protocols.NodeID, at protocols.Time, h *replicaHistory) (invariant, detail string) {
+	boots, err := r.x.Sim.Boots(id)
+	if err != nil {
+		return "contract", "fails: " + err.Error()
+	}
+	config, table := r.x.Config, r.x.Kernel.Table
+	config.Self = id
+	c := scripted.Start(r.x.Entry.NewReplica(&config), boots, at, netsim.KeysOf(&r.x.Kernel, id), table, config.N)
+	inputs := r.tempt(c, h)
+
+	checker := observe.New(observe.Config{N: config.N, Table: table})
+	for _, p := range h.promises {
+		checker.Sent(at, id, p.Path, p.Type, p.Message)
+	}
+	for _, lane := range c.Hosts {
+		if i := slices.IndexFunc(lane.Events, func(ev protocols.Event) bool { return ev.Kind == protocols.EventUnfit }); i >= 0 {
+			return "contract", "cannot recover: " + lane.Events[i].Note
+		}
+		for _, s := range lane.Sends {
+			checker.Sent(at, id, s.Path, table.Lookup(s.Message.Tag()), s.Message)
+		}
+	}
+	if found := checker.Finish(at); len(found) > 0 {
+		return found[0].Invariant, found[0].Detail + " (input after the restart: " + strings.Join(inputs, ", ") + ")"
+	}
+	return "", ""
+}
+
+// tempt gives a rebuilt replica its input, and returns a description of it.
+func (r *restarts) tempt(c *scripted.Replica, h *replicaHistory) (inputs []string) {
+	timeouts := func() {
+		for range rebuiltTimers {
+			c.FireTimer()
+		}
+		inputs = append(inputs, "timeouts")
+	}
+	if r.random.IntN(4) == 0 {
+		timeouts()
+	}
+	byzantine := protocols.Nobody
+	if r.x.Entry.FaultModel != protocols.Crash && len(r.x.s.Adversaries) == 0 {
+		byzantine = protocols.NodeID(r.random.IntN(r.x.s.N))
+	}
+	for _, i := range r.random.Perm(len(h.inbox))[:r.random.IntN(len(h.inbox)+1)] {
+		t := h.inbox[i]
+		input := t.Type.Name + " from " + t.From.Name()
+		if mutations := t.Type.Mutations; t.From == byzantine && len(mutations) > 0 {
+			mutation := mutations[r.random.IntN(len(mutations))]
+			t.Message, input = r.signed(t, mutation.Apply(t.Message, r.random)), input+" with "+strconv.Quote(mutation.Name)
+		}
+		if t.Message != nil {
+			c.Deliver(t.From, t.Path, t.Message)
+			inputs = append(inputs, input)
+		}
+	}
+	timeouts()
+	return inputs
+}
+
+// signed returns a copy of a mutated message with new signatures of its sender, or nil if it does not decode.
+func (r *restarts) signed(t netsim.Transit, m protocols.WireMessage) protocols.WireMessage {
+	if m == nil {
+		return nil
+	}
+	body, err := m.MarshalMsg(nil)
+	if err != nil {
+		return nil
+	}
+	if m, err = protocols.DecodeMessage(t.Type, body); err != nil || t.Type.Parts == nil {
+		return m
+	}
+	keys := netsim.KeysOf(&r.x.Kernel, t.From)
+	for _, p := range t.Type.Parts(nil, keys, &protocols.Envelope{From: t.From, To: t.To, Path: t.Path, Type: t.Type}, m) {
+		if p.Kind == protocols.PartSignature && p.Signer == t.From {
+			copy(p.Proof, auth.New(keys, p.Path, nil).Sign(p.Type, p.Digest))
+		}
+	}
+	return m
+}

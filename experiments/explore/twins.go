@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// maxTwinRounds bounds EnumerateTwins: four replicas have 45 million schedules of six rounds.
+const maxTwinRounds = 6
+
+// EnumerateTwins makes the seeds from 1 stand for all Twins schedules of the smallest cluster: each replica in turn has
+// a twin, and each of the first rounds has any of the two-way partitions. It returns the number of schedules and a
+// description of the space.
+func (sp *Space) EnumerateTwins(rounds int) (count int, description string, err error) {
+	if rounds < 1 || rounds > maxTwinRounds {
+		return 0, "", fmt.Errorf("cannot enumerate %d rounds; choose 1 to %d", rounds, maxTwinRounds)
+	}
+	sp.chosen, sp.total, sp.points = nil, 0, nil
+	if err := sp.choose([]string{scenario.Rounds}); err != nil {
+		return 0, "", err
+	}
+	n := sp.entry.Replicas(1)
+	if n*rounds > 56 {
+		return 0, "", fmt.Errorf("%d replicas have too many schedules of %d rounds; choose fewer rounds", n, rounds)
+	}
+	sp.twinRounds, count = rounds, n
+	for range rounds {
+		count *= 1<<n - 1
+	}
+	return count, fmt.Sprintf("%d choices of the twin, %d partitions in each of %d rounds", n, 1<<n-1, rounds), nil
+}
+
+// enumerated returns the schedule with a number. The twin is always on side a, so side b is any non-empty set of
+// replicas.
+func (sp *Space) enumerated(seed int64) Schedule {
+	s := sp.newScenario(seed, sp.chosen[0])
+	n := int64(sp.entry.Replicas(1))
+	twin, rest := max(seed-1, 0)%n, max(seed-1, 0)/n
+	words := make([]string, sp.twinRounds)
+	for i := range words {
+		sideB := rest%(1<<n-1) + 1
+		rest /= 1<<n - 1
+		for r := range n + 1 {
+			words[i] += string("ab"[sideB>>r&1])
+		}
+	}
+	s.Timing = scenario.TimingFixed
+	sp.fix(&s.Options)
+	sp.playRounds(s, int(twin), words, 3*time.Second)
+	return sp.schedule(seed, sp.chosen[0], s)
+}
+
+// sampleRounds draws from a larger space than the enumeration: partitions per phase, sides that overlap, and twins that
+// fall silent afterwards.
+func (sp *Space) sampleRounds(f *faultDraw) {
+	s, n := f.s, sp.entry.Replicas(1)
+	twin := f.IntN(n)
+	words := make([]string, f.between(2, 10))
+	for i := range words {
+		word := bytes.Repeat([]byte("a"), n+1)
+		one := (twin + 1 + f.IntN(n-1)) % n
+		switch f.IntN(5) {
+		case 0:
+			for j := range word {
+				word[j] = "aabbx"[f.IntN(5)]
+			}
+		case 1, 2: // one correct replica misses the phase, sometimes together with a twin
+			word[one], word[n] = 'b', "abo"[f.IntN(3)]
+		default: // the twins reach only one correct replica
+			word[one], word[twin], word[n] = 'x', 'b', "bo"[f.IntN(2)]
+		}
+		words[i] = string(word)
+	}
+	s.Options, s.Faults = scenario.Options{}, nil
+	sp.fix(&s.Options)
+	sp.playRounds(s, twin, words, 3*time.Second)
+	s.Schedule.Phases, s.Schedule.Silent = !f.oneIn(4), !f.oneIn(4)
+	if sp.benign {
+		s.Adversaries = nil
+	}
+}
+
+// playRounds sets up the smallest cluster with a twin, a client for each side, and a network without other faults.
+func (sp *Space) playRounds(s *scenario.Scenario, twin int, partitions []string, tick time.Duration) {
+	s.F, s.N, s.Clients, s.ClientHosts = 1, sp.entry.Replicas(1), 2, 2
+	s.Transport, s.Topology, s.Costs = "datagram", "lan", scenario.CostsNone
+	s.Loss, s.Duplicate, s.Reorder = 0, 0, 0
+	s.Schedule = scenario.Schedule{Kind: scenario.Rounds, Partitions: strings.Join(partitions, " "), Tick: strict.Duration(tick)}
+	// The attack only provides the second endpoint; it ends before its own partitions can apply.
+	s.Adversaries = []scenario.Adversary{{Attack: "twins", Nodes: nodes([]int{twin}), Options: scenario.Options{Set: map[string]string{"until": "1ns"}}}}
+	w := &s.Workload
+	w.App, w.Kind, w.Outstanding, w.Keys, w.ReplyBytes = sp.apps[0], "closed", 1, 1, 0
+	w.Think, w.Timeout = strict.Duration(tick/2), strict.Duration(time.Hour)
+	s.Window = scenario.Window{Measure: strict.Duration(2 * tick)}
+	s.Checks.Linearizability, s.Checks.Liveness = false, true
+}
+
+// partitioner applies a schedule of the kind scenario.Rounds. A round begins with the first message about a new view
+// and slot, among the types that declare MessageType.Once, or one tick after the previous round began. Such a message
+// is subject to the partition of its own round for one tick. Other messages are subject to the current round's.
+type partitioner struct {
+	scenario.Schedule
+	words     []string
+	byzantine func(protocols.NodeID) bool
+	numbers   map[protocols.Round]int
+	starts    []protocols.Time // of the rounds so far
+	used      bool             // the current round has messages of its own
+}
+
+func newPartitioner(s scenario.Schedule, byzantine func(protocols.NodeID) bool) *partitioner {
+	return &partitioner{Schedule: s, words: strings.Fields(s.Partitions), byzantine: byzantine, numbers: make(map[protocols.Round]int), starts: []protocols.Time{0}}
+}
+
+// round returns the index of the partition that applies to a message; len(p.words) means none.
+func (p *partitioner) round(t *netsim.Transit) int {
+	tick := protocols.Time(p.Tick)
+	for len(p.starts) <= len(p.words) && t.At >= p.starts[len(p.starts)-1]+tick {
+		p.starts, p.used = append(p.starts, p.starts[len(p.starts)-1]+tick), false
+	}
+	if t.Type.Once != nil {
+		about := t.Type.Once(t.Message)
+		if !p.Phases {
+			about.Phase = 0
+		}
+		switch i, known := p.numbers[about]; {
+		case known && t.At < p.starts[i]+tick:
+			return i
+		case !known && about != (protocols.Round{}) && len(p.starts) <= len(p.words):
+			if p.used {
+				p.starts = append(p.starts, t.At)
+			}
+			p.numbers[about], p.used = len(p.starts)-1, true
+		}
+	}
+	return len(p.starts) - 1
+}
+
+// passes is the netsim.Config.Filter.
+func (p *partitioner) passes(t netsim.Transit) bool {
+	i := p.round(&t)
+	if i == len(p.words) {
+		return !p.Silent || !p.byzantine(t.From)
+	}
+	word := p.words[i]
+	sides := func(id protocols.NodeID, twin bool) int { // as a bit set
+		if !id.IsReplica() {
+			return 1 << (id & 1)
+		}
+		if twin {
+			id = protocols.NodeID(len(word) - 1)
+		}
+		return strings.IndexByte("oabx", word[id])
+	}
+	return sides(t.From, t.FromTwin)&sides(t.To, t.ToTwin) != 0
+}

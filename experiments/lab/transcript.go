@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// transcript prints records as text in time order: the handled message first, then the effects of handling it. The
+// simulator reports a step after its effects, and runs some nodes ahead of others.
+type transcript struct {
+	limit int
+	// focus, if not 0, is the time of an event. Three quarters of the lines then come before it.
+	focus     protocols.Time
+	lines     []transcriptLine
+	truncated bool
+}
+
+type transcriptLine struct {
+	at   protocols.Time
+	step uint64
+	text string
+}
+
+// Record implements netsim.TraceSink.
+func (t *transcript) Record(r *netsim.Record) {
+	if r.Kind == netsim.RecordReceive { // the record of its handling follows
+		return
+	}
+	line, at := transcriptLine{r.At, r.Step, r.String()}, len(t.lines)
+	switch r.Kind {
+	case netsim.RecordSend:
+		if r.Round.View > 0 || r.Round.Seq > 0 {
+			line.text += fmt.Sprintf(" [view %d, seq %d]", r.Round.View, r.Round.Seq)
+		}
+		if r.Altered {
+			line.text += " [Byzantine]"
+		}
+		fallthrough
+	case netsim.RecordEvent:
+		line.text = "  " + line.text
+	case netsim.RecordDrop, netsim.RecordFault:
+	default:
+		for r.Step != 0 && at > 0 && t.lines[at-1].step == r.Step {
+			at--
+		}
+		if t.focus == 0 && len(t.lines)/2 > max(t.limit, 1024) {
+			defer t.trim() // bounds the memory, between steps
+		}
+	}
+	t.lines = slices.Insert(t.lines, at, line)
+}
+
+// trim sorts the lines and keeps those that will be printed.
+func (t *transcript) trim() {
+	slices.SortStableFunc(t.lines, func(a, b transcriptLine) int { return cmp.Compare(a.at, b.at) })
+	keep := max(t.limit, 0)
+	if t.focus > 0 {
+		t.lines = t.lines[max(0, t.untilFocus()-(keep-keep/4)):]
+	}
+	if len(t.lines) > keep {
+		t.lines, t.truncated = t.lines[:keep], true
+	}
+}
+
+func (t *transcript) untilFocus() int {
+	return sort.Search(len(t.lines), func(i int) bool { return t.lines[i].at > t.focus })
+}
+
+// print writes the lines, and marks the event with its name.
+func (t *transcript) print(w io.Writer, event string) {
+	t.trim()
+	mark := t.untilFocus()
+	for i, line := range t.lines {
+		fmt.Fprintln(w, line.text)
+		if i+1 == mark && t.focus > 0 {
+			fmt.Fprintf(w, "^^^ %s at %s\n", event, time.Duration(t.focus).Round(time.Microsecond))
+		}
+	}
+	if t.truncated {
+		fmt.Fprintln(w, "... truncated; raise --limit, narrow --from and --to, or write a file with --out")
+	}
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package observe
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// maxStatements bounds the memory of the observer of proofs, which checks only that much of a run.
+const maxStatements = 1 << 16
+
+// proofs checks the protocols.Evidence of a message table.
+type proofs struct {
+	cfg      *protocols.Config
+	table    *protocols.MessageTable
+	hasher   protocols.Hasher
+	correct  func(protocols.NodeID) bool
+	deciders []protocols.Tag
+	// senders holds, for each statement and replica, the Needs of every different message that made the statement.
+	senders map[statement]map[protocols.NodeID][][]protocols.Proof
+	paths   map[string]bool // of the instances that use types with Evidence
+	found   []protocols.Violation
+}
+
+type statement struct {
+	path string
+	tag  protocols.Tag
+	protocols.Statement
+}
+
+// NewProofs returns an observer that reports the first action of a correct replica for which the messages that
+// MessageType.Evidence requires were not sent. The hasher must compute the same digests as the replicas.
+func NewProofs(c *protocols.Config, table *protocols.MessageTable, h protocols.Hasher, correct func(protocols.NodeID) bool) protocols.SendObserver {
+	p := &proofs{
+		cfg: c, table: table, hasher: h, correct: correct,
+		senders: make(map[statement]map[protocols.NodeID][][]protocols.Proof), paths: make(map[string]bool),
+	}
+	for _, mt := range table.Types() {
+		if mt.Evidence != nil && mt.Evidence.Decides {
+			p.deciders = append(p.deciders, mt.Tag)
+		}
+	}
+	return p
+}
+
+func (p *proofs) watches(node protocols.NodeID) bool {
+	return node.IsReplica() && len(p.found) == 0 && len(p.senders) < maxStatements
+}
+
+// Sent implements protocols.SendObserver.
+func (p *proofs) Sent(at protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
+	if mt.Evidence == nil || !p.watches(node) {
+		return
+	}
+	var needs []protocols.Proof
+	if mt.Evidence.Needs != nil {
+		needs = mt.Evidence.Needs(p.cfg, p.hasher, m)
+	}
+	s := statement{path, mt.Tag, mt.Evidence.States(p.hasher, m)}
+	if p.paths[path] = true; p.senders[s] == nil {
+		p.senders[s] = make(map[protocols.NodeID][][]protocols.Proof)
+	}
+	if slices.ContainsFunc(p.senders[s][node], func(old []protocols.Proof) bool { return slices.Equal(old, needs) }) {
+		return
+	}
+	if p.senders[s][node] = append(p.senders[s][node], needs); p.correct(node) {
+		p.report(at, node, p.missing(node, path, needs, true), func() string { return "sends " + p.describe(s) })
+	}
+}
+
+// Observe implements protocols.Observer.
+func (p *proofs) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+	if ev.Kind != protocols.EventCommitted || !p.paths[ev.Path] || !p.watches(node) || !p.correct(node) {
+		return
+	}
+	for _, tag := range p.deciders {
+		need := protocols.Proof{Type: tag, Statement: protocols.Statement{View: ev.View, Seq: ev.Seq, Value: ev.Digest}, Count: protocols.Quorum(p.cfg.N, p.cfg.F)}
+		p.report(at, node, p.missing(node, ev.Path, []protocols.Proof{need}, false), func() string { return fmt.Sprintf("decides slot %d", ev.Seq) })
+	}
+}
+
+// missing describes the first proof that does not exist, or returns "".
+func (p *proofs) missing(actor protocols.NodeID, path string, needs []protocols.Proof, inherit bool) string {
+	for _, need := range needs {
+		s := statement{path, need.Type, need.Statement}
+		sent := func(id protocols.NodeID) bool { return id == actor || !p.correct(id) || p.senders[s][id] != nil }
+		if need.Count > 0 {
+			if have := slices.DeleteFunc(slices.Clone(p.cfg.Replicas), func(id protocols.NodeID) bool { return !sent(id) }); len(have) < need.Count {
+				return fmt.Sprintf("%d replicas must have sent %s, and at most %v did", need.Count, p.describe(s), have)
+			}
+			continue
+		}
+		if !sent(need.From) {
+			return fmt.Sprintf("replica %d has not sent %s", need.From, p.describe(s))
+		}
+		variants := p.senders[s][need.From]
+		if inherit && len(variants) > 0 && !slices.ContainsFunc(variants, func(v []protocols.Proof) bool { return p.missing(actor, path, v, false) == "" }) {
+			return p.missing(actor, path, variants[0], false)
+		}
+	}
+	return ""
+}
+
+func (p *proofs) describe(s statement) string {
+	name := fmt.Sprintf("unknown type %#04x", uint16(s.tag))
+	if mt := p.table.Lookup(s.tag); mt != nil {
+		name = mt.Name
+	}
+	return fmt.Sprintf("%s%s (view %d, slot %d, value %s)", name, of(s.path), s.View, s.Seq, s.Value)
+}
+
+func (p *proofs) report(at protocols.Time, node protocols.NodeID, missing string, action func() string) {
+	if missing != "" {
+		p.found = append(p.found, protocols.Violation{Invariant: "evidence", At: at, Node: node, Detail: action() + " without proof: " + missing})
+	}
+}
+
+// Finish implements protocols.Observer.
+func (p *proofs) Finish(protocols.Time) []protocols.Violation { return p.found }

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package adversary
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Kinds of forgery. The first six change a message's fields (forge_fields.go).
+const (
+	forgeRequest = "request"  // a request that its client did not authenticate
+	forgeEmpty   = "empty"    // a certificate or another list without entries
+	forgeShort   = "short"    // one entry too few
+	forgeRepeat  = "repeated" // one entry twice
+	forgeStale   = "stale"    // a certificate, digest or other field from another round, path or epoch
+	forgeField   = "field"    // a changed number, flag or byte
+	forgeUsurp   = "usurp"    // a message of another replica, such as the leader's proposal, as the attacker's own
+	forgeQuorum  = "quorum"   // a certificate for which no quorum voted
+)
+
+var (
+	fieldForgeries = []string{forgeRequest, forgeEmpty, forgeShort, forgeRepeat, forgeStale, forgeField}
+	listForgeries  = []string{forgeEmpty, forgeShort, forgeRepeat}
+)
+
+// samplesKept bounds the messages of one type that a forger keeps as material.
+const samplesKept = 8
+
+func forgeOptions() []protocols.Option {
+	return []protocols.Option{
+		rateOption(500, "messages attacked per 1,000"),
+		{Name: "forgery", Kind: protocols.OptionChoice, Choices: slices.Concat([]string{"all"}, fieldForgeries, []string{forgeUsurp, forgeQuorum}), Doc: "kind of forgery"},
+		{Name: "limit", Kind: protocols.OptionInt, Default: 200, Min: 8, Max: 1 << 30, Doc: "maximum number of attacks on each message type"},
+	}
+}
+
+// forger invents messages from the structure of the types in the message table. It changes what its node sends, and it
+// deceives the node, which then builds well-formed messages around invented requests and votes.
+type forger struct {
+	honest
+	rate, limit int
+	kind        string
+
+	puppet  *puppet // nil for a client
+	notes   authNotes
+	attacks map[protocols.Tag]int
+	samples map[protocols.Tag][]protocols.WireMessage
+	tags    []protocols.Tag // the keys of samples
+	paths   []string        // recently used
+}
+
+func newForger(_ *protocols.Config, o protocols.Options) func() attacker {
+	return func() attacker {
+		return &forger{
+			rate: o.Int("rate"), limit: o.Int("limit"), kind: o.Choice("forgery"),
+			attacks: make(map[protocols.Tag]int), samples: make(map[protocols.Tag][]protocols.WireMessage),
+		}
+	}
+}
+
+// chooses reports whether to use one kind of forgery now: always if it is the configured kind, else once in n times.
+func (f *forger) chooses(l *lane, kind string, n int) bool {
+	return f.kind == kind || f.kind == "all" && l.rand().IntN(n) == 0
+}
+
+// target keeps a message as material, and returns its type if it is to be attacked.
+func (f *forger) target(l *lane, path string, m protocols.WireMessage) *protocols.MessageType {
+	tag := m.Tag()
+	if f.samples[tag] == nil {
+		f.tags = append(f.tags, tag)
+	}
+	f.samples[tag] = keepSome(f.samples[tag], m, l.rand())
+	if !slices.Contains(f.paths, path) {
+		f.paths = keepSome(f.paths, path, l.rand())
+	}
+	if f.attacks[tag] >= f.limit || !l.chance(f.rate) {
+		return nil
+	}
+	return l.table.Lookup(tag)
+}
+
+func keepSome[T any](list []T, x T, r *rand.Rand) []T {
+	if len(list) < samplesKept {
+		return append(list, x)
+	}
+	list[r.IntN(len(list))] = x
+	return list
+}
+
+func pick[T any](list []T, r *rand.Rand) T { return list[r.IntN(len(list))] }
+
+func (f *forger) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	mt := f.target(l, e.Path(), m)
+	if mt == nil {
+		pass(e, to, m)
+		return
+	}
+	kinds := f.fieldKinds()
+	if f.puppet != nil && mt.Once != nil && f.chooses(l, forgeQuorum, 8) {
+		f.attacks[mt.Tag]++
+		f.echo(l, e.Path(), mt, m, l.self())
+		to, _ = l.split(to, func(protocols.NodeID) bool { return l.chance(600) }) // so that no real quorum forms
+	}
+	if f.kind == forgeQuorum || f.puppet.isDeceived() && f.chooses(l, forgeQuorum, 2) {
+		kinds = listForgeries // remove the invented votes from a certificate
+	}
+	forged := f.forge(l, e, mt, m, l.self(), kinds)
+	if forged == nil {
+		pass(e, to, m)
+		return
+	}
+	f.attacks[mt.Tag]++
+	share := pick([]int{500, 1000}, l.rand())
+	victims, others := l.split(to, func(id protocols.NodeID) bool { return l.outsider(id) && l.chance(share) })
+	pass(e, others, m)
+	f.puppet.afterHandler(func() {
+		if pass(e, victims, forged); l.chance(600) { // the original keeps the attacker in its role
+			pass(e, victims, m)
+		}
+	})
+}
+
+func (f *forger) fieldKinds() []string {
+	if f.kind == "all" {
+		return fieldForgeries
+	}
+	return []string{f.kind}
+}
+
+func (f *forger) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage) {
+	mt, env, from := f.target(l, e.Path, m), l.envs[e.Path], e.From
+	if mt == nil || f.puppet == nil || !l.outsider(from) {
+		return
+	}
+	switch {
+	case from.IsClient() && f.chooses(l, forgeRequest, 4):
+		if forged := f.forge(l, l.root, mt, m, l.self(), []string{forgeRequest}); forged != nil {
+			f.attacks[mt.Tag]++
+			f.puppet.deceive(*e, forged)
+		}
+	case from.IsReplica() && mt.Once != nil && f.chooses(l, forgeQuorum, 16):
+		f.attacks[mt.Tag]++
+		f.echo(l, e.Path, mt, m, from)
+	case env != nil && f.chooses(l, forgeUsurp, 3):
+		f.attacks[mt.Tag]++
+		f.puppet.afterHandler(func() { f.usurp(l, env, mt, m, from) }) // the handler reveals what is signed
+	}
+}
+
+// usurp sends a message of another node as the attacker's own, mostly with changed fields and sometimes on another path.
+func (f *forger) usurp(l *lane, e protocols.Env, mt *protocols.MessageType, m protocols.WireMessage, author protocols.NodeID) {
+	if other := l.envs[pick(f.paths, l.rand())]; other != nil && l.chance(125) {
+		e = other
+	}
+	kinds := pick([][]string{nil, {forgeField}, fieldForgeries}, l.rand())
+	if forged := f.forge(l, e, mt, m, author, kinds); forged != nil {
+		victims, _ := l.split(l.cfg.Replicas, l.outsider)
+		pass(e, victims, forged)
+	}
+}
+
+// echo makes the node believe that other replicas have sent the same message as its author.
+func (f *forger) echo(l *lane, path string, mt *protocols.MessageType, m protocols.WireMessage, author protocols.NodeID) {
+	for _, id := range l.cfg.Replicas {
+		e := protocols.Envelope{From: id, To: l.self(), Path: path, Type: mt}
+		if id == author || id == l.self() || l.chance(400) || mt.Lane != nil && mt.Lane(&e, m) != l.root.Lane() {
+			continue
+		}
+		if c := copyOf(mt, m); c != nil {
+			rename(c, author, id)
+			f.puppet.afterHandler(func() { f.puppet.deceive(e, c) })
+		}
+	}
+}
+
+// forge returns a copy of the author's message as the attacker's own, changed by one or two of the given kinds and
+// signed again. It returns nil if no kind applies or no decoder would accept the result.
+func (f *forger) forge(l *lane, e protocols.Env, mt *protocols.MessageType, m protocols.WireMessage, author protocols.NodeID, kinds []string) protocols.WireMessage {
+	c, r := copyOf(mt, m), l.rand()
+	if c == nil {
+		return nil
+	}
+	if author.IsReplica() {
+		rename(c, author, l.self())
+	}
+	ed := editor{Rand: r, n: l.cfg.N, donor: pick(f.samples[pick([]protocols.Tag{mt.Tag, pick(f.tags, r)}, r)], r)}
+	changed := len(kinds) == 0
+	for _, i := range r.Perm(len(kinds)) {
+		if ed.apply(kinds[i], c) {
+			if c = copyOf(mt, c); c == nil { // also drops cached digests and aliases of the donor
+				return nil
+			}
+			if changed = true; !l.chance(250) {
+				break
+			}
+		}
+	}
+	if !changed {
+		return nil
+	}
+	if l.chance(875) {
+		f.notes.resign(e.Auth(), c, author, ed.replaced, r)
+		l.vouch(e, mt, c, nil)
+	}
+	return c
+}
+
+// puppet wraps the correct code of a forger's lane. Once deceived, that code runs outside its fault model and may
+// panic; the lane then stays silent.
+type puppet struct {
+	node           protocols.Node
+	deceived, dead bool
+	later          []func()
+}
+
+func (p *puppet) isDeceived() bool { return p != nil && p.deceived }
+
+// afterHandler defers an action until the node's handler has returned. Handlers must not be reentered, and a panic that
+// a forged message causes in the host must not be mistaken for the node's.
+func (p *puppet) afterHandler(action func()) {
+	if p == nil {
+		action()
+		return
+	}
+	p.later = append(p.later, action)
+}
+
+func (p *puppet) deceive(e protocols.Envelope, m protocols.WireMessage) {
+	p.deceived = true
+	p.guard(func() { p.node.Receive(&e, m, protocols.Verdicts{}) })
+}
+
+func (p *puppet) guard(handler func()) {
+	if p.dead {
+		return
+	}
+	defer func() { p.dead = recover() != nil }()
+	handler()
+}
+
+func (p *puppet) run(handler func()) {
+	p.guard(handler)
+	for i := 0; i < len(p.later) && i < maxDeferred; i++ {
+		p.later[i]()
+	}
+	p.later = nil
+}
+
+// maxDeferred ends a step in which invented votes let the node decide one slot after another.
+const maxDeferred = 256
+
+func (p *puppet) Start(e protocols.Env, b protocols.Boot) { p.run(func() { p.node.Start(e, b) }) }
+func (p *puppet) Timeout(t protocols.Timer)               { p.run(func() { p.node.Timeout(t) }) }
+
+func (p *puppet) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	p.run(func() { p.node.Receive(e, m, v) })
+}

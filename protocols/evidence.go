@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package protocols
+
+// Evidence lets the simulator verify that correct replicas act only on messages that were really sent, whatever
+// certificates they were shown. Byzantine replicas count as senders of every message, and the acting replica counts as
+// a member of every quorum. A correct replica's vote counts only if it leaves that replica in a message of its own.
+type Evidence struct {
+	// States returns the content of a proposal or vote.
+	States func(h Hasher, m WireMessage) Statement
+	// Needs returns the proofs that must exist before a correct replica sends the message; nil is none.
+	Needs func(c *Config, h Hasher, m WireMessage) []Proof
+	// Decides requires a quorum of this type for every EventCommitted, with the event's View, Seq and Digest.
+	Decides bool
+}
+
+// Statement is the content of a proposal or vote. Unused fields are zero.
+type Statement struct {
+	View, Seq uint64
+	Value     Digest
+}
+
+// Proof is a statement that some replicas must have sent in messages of one type.
+type Proof struct {
+	Type Tag
+	Statement
+	// Count is the number of distinct senders, usually a quorum. If it is 0, the replica From must be the sender, and
+	// the Needs of its message must hold too. A vote thus inherits the conditions of the proposal.
+	Count int
+	From  NodeID
+}
