@@ -56,6 +56,10 @@
 //     keys.
 //   - A draft grants permission to connect and is not part of the state. It is signed by administrators and kept only
 //     in memory.
+//   - READY does not test the new key or address of a member that stays, so the operator waits for a quorum without such
+//     members, unless [Plan.Force] is set. The addresses that the first change adds to the founding record are trusted.
+//   - Rules that earlier releases lack, such as distinct member keys, apply only to drafts, so that all releases agree
+//     on an ordered change.
 //   - The operator may name the initial leader of an epoch; the default is the initial leader of the previous epoch, if
 //     it remains a member.
 //   - A node that lost its disk starts every epoch as a non-voting learner until it has recovered in one, because it
@@ -82,5 +86,5 @@
 // # Limits
 //
 // Reconfiguration requires replicas that support smr.Changes: PBFT, RBFT, etcd-raft, XPaxos, and compositions of
-// package abstract that have a Backup.
+// package abstract that have a Backup. A cluster can be reconfigured 16,384 times.
 package epoch

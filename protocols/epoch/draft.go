@@ -30,7 +30,7 @@ func (x *Replica) onDraft(from protocols.NodeID, m *Draft) {
 		return
 	}
 	if x.draft == nil || x.draft.sum != sum {
-		if m.Record.follows(x.record, x.sum, x.entry.Replicas) != nil || m.Record.approved(sum, x.record, m.Approvals, auth) != nil || m.Record.rank(x.env.Self()) < 0 || !x.fits(&m.Record) {
+		if m.Record.checkProposal(x.record, x.sum, x.entry.Replicas) != nil || m.Record.approved(sum, x.record, m.Approvals, auth) != nil || m.Record.rank(x.env.Self()) < 0 || !x.fits(&m.Record) {
 			return
 		}
 		x.draft = &drafted{record: &m.Record, sum: sum, heard: make([]bool, len(m.Record.Members))}

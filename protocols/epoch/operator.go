@@ -27,6 +27,8 @@ type Plan struct {
 	// Administrators, if there are any, take the place of the present ones, and Need of them have to approve later changes.
 	Administrators []protocols.Digest
 	Need           int
+	// Force lets the next quorum depend on members whose keys or addresses change. A wrong one then stops the cluster.
+	Force bool
 }
 
 // Draft returns the record that makes a plan true, or says why the members would refuse it. least is the smallest cluster for a number of faults.
@@ -36,7 +38,7 @@ func (p *Plan) Draft(old *Record, h protocols.Hasher, least func(f int) int) (*R
 	if err != nil {
 		return nil, err
 	}
-	return r, r.follows(old, former, least)
+	return r, r.checkProposal(old, former, least)
 }
 
 // Apply returns the record that makes a plan true.
@@ -123,6 +125,8 @@ type Operator struct {
 	sent   bool   // the change is being ordered
 	change []byte // as an operation
 	answer []byte // of the cluster, once the change took effect; the operator only lacks the proof
+
+	untested protocols.Group // see Record.untested
 }
 
 // Operate makes an operator of a client of an entry that Of returned.
@@ -179,6 +183,9 @@ func (o *Operator) propose() {
 	}
 	auth := o.own.Auth()
 	r, err := plan.Draft(o.record, auth, o.entry.Replicas)
+	if o.untested = nil; err == nil && !plan.Force {
+		o.untested, err = r.untested(o.record)
+	}
 	if err != nil {
 		o.finish(refusal(err))
 		return
@@ -218,8 +225,13 @@ func (o *Operator) onReady(_ protocols.NodeID, m protocols.Message) {
 
 // order has the change ordered once all are ready, or enough and the others had their time.
 func (o *Operator) order() {
-	r := &o.draft.Record
-	if n := len(o.ready); n < r.quorum() || n < len(r.Members) && o.env.Now().Sub(o.asked) < o.Patience {
+	r, tested := &o.draft.Record, 0
+	for _, v := range o.ready {
+		if !slices.Contains(o.untested, v.Member) {
+			tested++
+		}
+	}
+	if tested < r.quorum() || len(o.ready) < len(r.Members) && o.env.Now().Sub(o.asked) < o.Patience {
 		return
 	}
 	if o.ChooseLeader && o.lead == protocols.Nobody {

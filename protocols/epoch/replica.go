@@ -41,6 +41,8 @@ type Replica struct {
 	said *Handover
 	// replays counts the ticks that the replica may take to come to an end again that an earlier life has signed.
 	replays int
+	// endSigned is true if an earlier incarnation signed the end. Unlike replays, it does not expire.
+	endSigned bool
 	// votes of the members for the end, by rank.
 	votes []*Handover
 	late  []protocols.NodeID // clients whose requests the next epoch will answer
@@ -93,7 +95,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 				x.add(c.Links[i])
 			}
 		} else if _, ended := r.Message.(*Over); ended {
-			x.replays = replayTicks
+			x.replays, x.endSigned = replayTicks, true
 		}
 	}
 	x.announce()
@@ -115,7 +117,7 @@ func (x *Replica) enter(r *Record, sum protocols.Digest) {
 	r.judgeBy(x.own.Auth())
 	x.rosters.enter(r)
 	x.votes = make([]*Handover, len(r.Members))
-	x.end, x.next, x.said, x.draft, x.replays = nil, nil, nil, nil, 0
+	x.end, x.next, x.said, x.draft, x.replays, x.endSigned = nil, nil, nil, nil, 0, false
 }
 
 // announce has the host know the present members.
@@ -195,6 +197,7 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
 			return answer, next
 		},
 		Ended:     func(e smr.End) { x.end = &e },
+		EndSigned: x.endSigned,
 		Late:      x.owe,
 		Recovered: x.recovered,
 	}
@@ -340,7 +343,7 @@ func (x *Replica) settle() {
 	if x.end != nil && x.said == nil && x.replays > 0 { // the links that had to wait for this end
 		x.takeSaved()
 	}
-	if x.stale && x.said == nil && x.replays == 0 { // otherwise the summary would take the word of the end with it
+	if x.stale && x.said == nil && !x.endSigned { // otherwise the summary would take the word of the end with it
 		x.stale = false
 		x.own.Compact(&Chain{Links: x.links, Lost: x.lost})
 	}

@@ -17,8 +17,11 @@ type Changes struct {
 	// also executed it, as an unknown operation. If the request starts a new epoch, next is its record. The reply
 	// depends only on the operation.
 	Judge func(op []byte) (answer, next []byte)
-	// Ended is called when the epoch ends. If the end is replayed from the log, it is called before Start returns.
+	// Ended is called when the epoch ends. If the end is replayed from the log, it is called before Start returns,
+	// unless the replay waits for signature checks.
 	Ended func(End)
+	// EndSigned is true if an earlier incarnation signed the end of this epoch.
+	EndSigned bool
 	// Migrate, if set, returns the application with which the epoch of the record next begins, or nil if app continues.
 	// It must be deterministic and leave app unchanged.
 	Migrate func(app protocols.Application, next []byte) protocols.Application
@@ -65,7 +68,12 @@ func (x *Executor) End() End {
 }
 
 // Follow installs the reconfiguration hooks. Call it before Start.
-func (x *Replica) Follow(c *Changes) { x.changes = c }
+func (x *Replica) Follow(c *Changes) {
+	x.changes = c
+	if o, ok := x.orderer.(ender); ok && c != nil && c.EndSigned {
+		o.EndEpoch()
+	}
+}
 
 // Close releases the snapshots that the replica retains for peers. The replica must receive no further calls.
 func (x *Replica) Close() {

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// startOperator returns an operator that has proposed a plan.
+func startOperator(t *testing.T, c *court, plan Plan) (*Operator, *scripted.Host) {
+	inner := puppets()
+	e, err := Of(&inner, c.founding, Options{})
+	require.NoError(t, err)
+	o, h := Operate(e.NewClient(new(protocols.Config))), scripted.NewHost(c.ring.Keys(operatorID), e.Messages(), 4)
+	o.Plan = func(uint64) *Plan { return &plan }
+	o.Approve = func([]byte) []Approval { return nil }
+	o.Start(h.Env(""), protocols.Boot{})
+	o.Invoke(0, nil)
+	return o, h
+}
+
+func TestOperatorWaitsForAQuorumOfValidReadies(t *testing.T) {
+	c := newCourt(4, 1)
+	next := c.firstLink(t).Record
+	ready := func(r *Record, signer, member protocols.NodeID) *Ready {
+		v := c.ready(r, signer)
+		v.Member = member
+		return &v
+	}
+	for _, tc := range []struct {
+		name    string
+		third   protocols.WireMessage
+		ordered bool
+	}{
+		{"valid", ready(&next, 3, 3), true},
+		{"other message", new(Hail), false},
+		{"other record", ready(c.founding, 3, 3), false},
+		{"repeated", ready(&next, 2, 2), false},
+		{"removed member", ready(&next, 0, 0), false},
+		{"forged", ready(&next, 2, 3), false},
+	} {
+		o, h := startOperator(t, c, replace(0, 4))
+		h.Deliver(o, 1, Path, ready(&next, 1, 1))
+		h.Deliver(o, 2, Path, ready(&next, 2, 2))
+		h.Deliver(o, 3, Path, tc.third)
+		h.Advance(o, o.Patience)
+		require.Equal(t, tc.ordered, o.sent, tc.name)
+	}
+}
+
+// A member signs READY with its old key at its old address, so the new ones may be wrong.
+func TestQuorumDoesNotDependOnUntestedKeysOrAddresses(t *testing.T) {
+	rotate := func(m *Member) { m.Verify[0]++ }
+	move := func(m *Member) { m.Address += "0" }
+	for _, tc := range []struct {
+		name                    string
+		edit                    func(*Member)
+		members, edited, ready  int // the first so many
+		force, founded, ordered bool
+		refusal                 string
+	}{
+		{name: "new key, all ready", edit: rotate, members: 4, edited: 1, ready: 4, ordered: true},
+		{name: "new key, one down", edit: rotate, members: 4, edited: 1, ready: 3},
+		{name: "new key, one down, forced", edit: rotate, members: 4, edited: 1, ready: 3, force: true, ordered: true},
+		{name: "new key in the first change, one down", edit: rotate, members: 4, edited: 1, ready: 3, founded: true},
+		{name: "new TLS key, one down", edit: func(m *Member) { m.TLS[0]++ }, members: 4, edited: 1, ready: 3},
+		{name: "new address, one down", edit: move, members: 4, edited: 1, ready: 3},
+		{name: "two new addresses", edit: move, members: 4, edited: 2, refusal: "2 members; at most 1"},
+		{name: "first addresses", edit: move, members: 4, edited: 4, ready: 3, founded: true, ordered: true},
+		{name: "only member", edit: move, members: 1, edited: 1, ready: 1, ordered: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			c, plan := newCourt(tc.members, tc.members/4), update()
+			c.history(t, 0)
+			for _, m := range c.founding.Members[:tc.edited] {
+				tc.edit(&m)
+				plan.Add = append(plan.Add, m)
+			}
+			if tc.founded {
+				c.founding = Founding(protocols.Byzantine, c.founding.Members, 1, 1, c.founding.Administrators)
+			}
+			plan.Force = tc.force
+			o, h := startOperator(t, c, plan)
+			for _, v := range c.change(t, c.founding, plan, protocols.Replicas(tc.ready)...).Ready {
+				h.Deliver(o, v.Member, Path, &v)
+			}
+			h.Advance(o, o.Patience)
+			require.Equal(t, tc.ordered, o.sent)
+			if tc.refusal != "" {
+				require.Len(t, h.Completions, 1)
+				require.ErrorContains(t, Verdict(h.Completions[0].Result), tc.refusal)
+			}
+		})
+	}
+}
+
+func TestClientDropsUncheckedRepliesAndOtherEpochs(t *testing.T) {
+	o, _ := startOperator(t, newCourt(4, 1), update())
+	inner := o.inner.(*puppetClient)
+	o.Receive(&protocols.Envelope{Path: label(1)}, new(protocols.Reply), protocols.Verdicts{})
+	o.Receive(new(protocols.Envelope), new(protocols.Reply), protocols.Unchecked())
+	require.Empty(t, inner.heard)
+	o.Receive(new(protocols.Envelope), new(protocols.Reply), protocols.Verdicts{})
+	require.Len(t, inner.heard, 1)
+}
+
+func TestSharedLinksAndRostersOnlyGrow(t *testing.T) {
+	var p proven
+	p.add([]Link{})
+	require.Nil(t, p.all())
+	p.add(make([]Link, 2))
+	p.add(make([]Link, 1))
+	require.Len(t, p.all(), 2)
+
+	var r rosters
+	r.enter(&Record{F: 1})
+	r.enter(&Record{F: 2})
+	require.Equal(t, 1, r.of(0).f)
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// maxEpoch is the number of links that Chain and Links can decode. A replica in a later epoch could not read its log.
+const maxEpoch = 16384
+
+// checkProposal is follows with further rules for operators and for members that sign READY. Earlier releases lack these
+// rules, so they must not be applied to ordered changes or to links.
+func (r *Record) checkProposal(old *Record, former protocols.Digest, minMembers func(f int) int) error {
+	if err := r.follows(old, former, minMembers); err != nil {
+		return err
+	}
+	if r.Epoch > maxEpoch {
+		return fmt.Errorf("epoch %d exceeds the limit of %d reconfigurations; restore a backup into a new cluster", r.Epoch, maxEpoch)
+	}
+	same := func(a, b protocols.Digest) bool { return a == b && !a.IsZero() } // simulated members have no keys
+	for _, m := range r.Members {
+		if old.Member(m.ID) != nil && !old.alteredBy(&m) { // an existing duplicate must not block other changes
+			continue
+		}
+		for _, other := range r.Members {
+			if other.ID != m.ID && (same(m.Verify, other.Verify) || same(m.TLS, other.TLS) || same(m.Agree, other.Agree)) {
+				return fmt.Errorf("members %d and %d have the same key, whose holder would count twice; generate a new key for member %[1]d", m.ID, other.ID)
+			}
+		}
+	}
+	return nil
+}
+
+// alteredBy reports whether m gives a member of the record another key or address. The founding record has only the
+// signing keys; adding the rest is not an alteration.
+func (r *Record) alteredBy(m *Member) bool {
+	before := r.Member(m.ID)
+	return before != nil && (before.Verify != m.Verify || before.Address != "" && *before != *m)
+}
+
+// untested returns the members whose READY an operator does not count towards the quorum: they sign it with their old
+// key at their old address, so the new ones may be wrong. If the quorum needs all members, one of them has to count.
+func (r *Record) untested(old *Record) (protocols.Group, error) {
+	var altered protocols.Group
+	for _, m := range r.Members {
+		if old.alteredBy(&m) {
+			altered = append(altered, m.ID)
+		}
+	}
+	spare := len(r.Members) - r.quorum()
+	if limit := max(spare, 1); len(altered) > limit {
+		return nil, fmt.Errorf("the change alters the keys or addresses of %d members; at most %d may change at once, or a mistake would cost the quorum; split the change", len(altered), limit)
+	}
+	return altered[:min(len(altered), spare)], nil
+}

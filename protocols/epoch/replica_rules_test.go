@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/pbft"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+const operatorID = protocols.FirstClient
+
+// puppetClient is a client that only records what it receives.
+type puppetClient struct{ puppet }
+
+func (*puppetClient) Invoke(uint64, []byte) {}
+
+func minMembers(f int) int { return 3*f + 1 }
+
+// puppets returns a protocol whose replicas and clients do nothing.
+func puppets() protocols.Entry {
+	return protocols.Entry{
+		Outstanding: 1, Replicas: minMembers, Messages: pbft.Protocol().Messages,
+		NewReplica: func(*protocols.Config) []protocols.Node { return []protocols.Node{new(puppet)} },
+		NewClient:  func(*protocols.Config) protocols.Client { return new(puppetClient) },
+	}
+}
+
+// hosted is a replica on a scripted host.
+type hosted struct {
+	*Replica
+	host *scripted.Host
+}
+
+func hostReplica(t *testing.T, c *court, inner protocols.Entry, id protocols.NodeID, kind protocols.BootKind) *hosted {
+	e, err := Of(&inner, c.founding, Options{})
+	require.NoError(t, err)
+	cfg := &protocols.Config{Self: id, NewApplication: func() protocols.Application { return checkingApp{} }}
+	cfg.Options, err = protocols.ResolveOptions(e.Options, nil)
+	require.NoError(t, err)
+	x := &hosted{e.NewReplica(cfg)[0].(*Replica), scripted.NewHost(c.ring.Keys(id), e.Messages(), 4)}
+	x.Start(x.host.Env(""), protocols.Boot{Kind: kind})
+	return x
+}
+
+func (x *hosted) restart() {
+	x.Replica = &Replica{system: x.system, cfg: x.cfg, lanes: x.lanes}
+	x.Start(x.host.Env(""), x.host.Crash())
+}
+
+func (x *hosted) puppet() *puppet { return x.inner.(*puppet) }
+
+func (x *hosted) deliver(from protocols.NodeID, m protocols.WireMessage) {
+	x.host.Deliver(x, from, Path, m)
+}
+
+// finish ends the replica's epoch with the state and the record of a link.
+func (x *hosted) finish(l Link) {
+	x.puppet().changes.Ended(smr.End{Applied: l.Applied, Digest: l.State, Record: &smr.StateRecord{Digest: l.State}, Next: l.Record.encode()})
+	x.settle()
+}
+
+// update returns a plan that adds members or changes their keys and addresses.
+func update(members ...Member) Plan { return Plan{F: -1, Lead: protocols.Nobody, Add: members} }
+
+// firstLink returns a link that replaces member 0 by member 4.
+func (c *court) firstLink(t *testing.T) Link {
+	return c.end(c.founding, &c.change(t, c.founding, replace(0, 4)).Record, 0, 1, 2)
+}
+
+func TestReadyRequiresAValidDraftAndAQuorumOfHails(t *testing.T) {
+	c := newCourt(4, 1)
+	key, unknown := protocols.Digest{1}, update()
+	unknown.Settings = []Setting{{"unknown", 1}}
+	for _, tc := range []struct {
+		name                                             string
+		plan                                             Plan
+		hails                                            protocols.Group
+		fromReplica, unapproved, otherHail, wiped, ready bool
+	}{
+		{name: "valid", plan: replace(0, 4), ready: true},
+		{name: "sent by a replica", plan: update(), fromReplica: true},
+		{name: "not approved", plan: update(), unapproved: true},
+		{name: "gap in the member IDs", plan: replace(0, 5)},
+		{name: "receiver is removed", plan: replace(1, 4)},
+		{name: "unknown option", plan: unknown},
+		{name: "distinct keys", plan: update(Member{ID: 4, Verify: key}, Member{ID: 5}), hails: protocols.Group{2, 3, 4}, ready: true},
+		{name: "shared key", plan: update(Member{ID: 4, Verify: key}, Member{ID: 5, Verify: key}), hails: protocols.Group{2, 3, 4}},
+		{name: "one member hails twice", plan: update(), hails: protocols.Group{2, 2}},
+		{name: "a removed member hails", plan: replace(0, 4), hails: protocols.Group{0, 2}},
+		{name: "hails for another draft", plan: update(), otherHail: true},
+		{name: "disk lost", plan: update(), wiped: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			change, from, boot := c.change(t, c.founding, tc.plan), operatorID, protocols.Fresh
+			hail := &Hail{Record: change.Record.Digest(c.auth(0))}
+			switch {
+			case tc.fromReplica:
+				from = 2
+			case tc.unapproved:
+				change.Approvals = nil
+			case tc.otherHail:
+				hail.Record[0]++
+			case tc.wiped:
+				boot = protocols.Wiped
+			}
+			if tc.hails == nil {
+				tc.hails = protocols.Group{2, 3}
+			}
+			x := hostReplica(t, c, puppets(), 1, boot)
+			x.deliver(from, &Draft{Record: change.Record, Approvals: change.Approvals})
+			for _, id := range tc.hails {
+				x.deliver(id, hail)
+			}
+			require.Equal(t, tc.ready, len(scripted.Sent[*Ready](x.host)) > 0)
+		})
+	}
+}
+
+func TestDraftOfAnotherEpochTriggersCatchUp(t *testing.T) {
+	c := newCourt(4, 1)
+	x, links := hostReplica(t, c, puppets(), 1, protocols.Fresh), &Links{Links: []Link{c.firstLink(t)}}
+	x.deliver(operatorID, &Draft{Record: Record{Epoch: 2}})
+	require.Equal(t, []*Ask{{}}, scripted.Sent[*Ask](x.host))
+	x.deliver(operatorID, links)
+	x.host.Sends = nil
+	x.deliver(operatorID, &Draft{Record: Record{Epoch: 1}})
+	require.Equal(t, []*Links{links}, scripted.Sent[*Links](x.host))
+}
+
+func TestLinkRequiresAQuorumOfMatchingHandovers(t *testing.T) {
+	c := newCourt(4, 1)
+	link := c.firstLink(t)
+	valid := func(*Handover) {}
+	vote := func(signer protocols.NodeID, spoil func(*Handover)) *Handover {
+		a := c.auth(signer)
+		m := &Handover{Applied: link.Applied, State: link.State, Next: link.Record.Digest(a)}
+		spoil(m)
+		m.Signature = a.Sign(TagHandover, m.digest(a))
+		return m
+	}
+	for _, tc := range []struct {
+		name  string
+		from  protocols.NodeID
+		third *Handover
+		links int
+	}{
+		{"valid", 3, vote(3, valid), 1},
+		{"repeated", 2, vote(2, valid), 0},
+		{"signed by another member", 3, vote(2, valid), 0},
+		{"not a member", operatorID, vote(operatorID, valid), 0},
+		{"other epoch", 3, vote(3, func(m *Handover) { m.Epoch++ }), 0},
+		{"other position", 3, vote(3, func(m *Handover) { m.Applied++ }), 0},
+		{"other state", 3, vote(3, func(m *Handover) { m.State[0]++ }), 0},
+		{"other record", 3, vote(3, func(m *Handover) { m.Next[0]++ }), 0},
+	} {
+		x, second := hostReplica(t, c, puppets(), 1, protocols.Fresh), vote(2, valid)
+		x.finish(link)
+		x.deliver(2, second)
+		x.deliver(tc.from, tc.third)
+		require.Len(t, x.Links(), tc.links, tc.name)
+		if tc.links == 0 {
+			require.Same(t, second, x.votes[2], "a retransmission is not processed")
+		}
+		last, err := Prove(c.founding, x.Links(), c.auth(0))
+		require.NoError(t, err, tc.name)
+		require.EqualValues(t, tc.links, last.Epoch, tc.name)
+	}
+}
+
+func TestReplicaFollowsOnlyValidLinks(t *testing.T) {
+	c := newCourt(4, 1)
+	for _, tc := range []struct {
+		name  string
+		spoil func(*Link)
+		links int
+	}{
+		{"valid", func(*Link) {}, 1},
+		{"other state", func(l *Link) { l.State[0]++ }, 0},
+		{"missing signature", func(l *Link) { l.Signatures = l.Signatures[:2] }, 0},
+		{"skipped epoch", func(l *Link) { l.Record.Epoch++; *l = c.end(c.founding, &l.Record, 0, 1, 2) }, 0},
+	} {
+		x, link := hostReplica(t, c, puppets(), 1, protocols.Fresh), c.firstLink(t)
+		tc.spoil(&link)
+		x.deliver(2, &Links{Links: []Link{link}})
+		require.Len(t, x.Links(), tc.links, tc.name)
+	}
+}
+
+func TestUnknownReplicaCanOnlyExchangeLinks(t *testing.T) {
+	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Fresh)
+	x.deliver(9, &Handover{Epoch: 1})
+	require.Empty(t, x.host.Sends)
+	x.deliver(9, &Ask{Epoch: 1})
+	require.Len(t, scripted.Sent[*Ask](x.host), 1)
+}
+
+// The first epoch has the state, and the cost per message, of a cluster without epochs.
+func TestFirstEpochIsTransparent(t *testing.T) {
+	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Fresh)
+	require.Empty(t, x.puppet().changes.Own)
+	e := &protocols.Envelope{From: 2, To: 1}
+	translated, _ := x.at.envelope(e)
+	require.Same(t, e, translated)
+}
+
+func TestSignaturesNameSignersByRank(t *testing.T) {
+	c, d := newCourt(4, 1), protocols.Digest{1}
+	for _, group := range []protocols.Group{{0, 1, 2, 3}, {1, 2, 3, 4}} {
+		a, signature := &vault{c.auth(1), newTenure(group, nil)}, c.auth(group[2]).Sign(TagReady, d)
+		for rank := range protocols.NodeID(5) {
+			require.Equal(t, rank == 2, a.VerifyPart(part(&Member{ID: rank}, TagReady, d, signature), 0, 0), "rank %d of %v", rank, group)
+		}
+	}
+	require.False(t, c.founding.Certified(c.auth(0))(4, d, nil), "rank out of range")
+}
+
+func TestOfRejectsUnsupportedProtocols(t *testing.T) {
+	noLanes, noHooks, noResume := puppets(), puppets(), puppets()
+	noLanes.NewReplica = func(*protocols.Config) []protocols.Node { return nil }
+	noHooks.NewReplica = func(*protocols.Config) []protocols.Node { return []protocols.Node{new(sideLane)} }
+	noResume.Outstanding = 2
+	for _, e := range []*protocols.Entry{&noLanes, &noHooks, &noResume} {
+		_, err := Of(e, newCourt(4, 1).founding, Options{})
+		require.ErrorContains(t, err, "not implemented")
+	}
+}

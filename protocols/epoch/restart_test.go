@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"io"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/protocols/tendermint"
+)
+
+// checkingApp is a stateless application that has a signature verified before each operation.
+type checkingApp struct{ protocols.Application }
+
+func (checkingApp) Apply([]byte, protocols.Verify) []byte { return nil }
+func (checkingApp) Version() uint64                       { return 0 }
+func (checkingApp) Snapshot(io.Writer) error              { return nil }
+func (checkingApp) Root() protocols.Digest                { return protocols.Digest{} }
+
+func (checkingApp) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck {
+	return append(dst, protocols.SigCheck{})
+}
+
+// exchange delivers posts and the messages of the ordering protocol until none is left.
+func exchange(nodes []*hosted) {
+	for busy := true; busy; {
+		busy = false
+		for _, x := range nodes {
+			self, sends, posts := x.cfg.Self, x.host.Sends, x.host.Posts
+			x.host.Sends, x.host.Posts, busy = nil, nil, busy || len(sends)+len(posts) > 0
+			for _, p := range posts {
+				x.Receive(&protocols.Envelope{From: self, To: self, Path: p.Path, Local: true}, p.Message, protocols.Verdicts{})
+			}
+			for _, s := range sends {
+				for _, to := range s.To {
+					if to.IsReplica() && s.Path != Path {
+						nodes[to].host.Deliver(nodes[to], self, s.Path, s.Message)
+					}
+				}
+			}
+		}
+	}
+}
+
+// Replaying the log waits for signature checks, so a restarted replica answers STATUS before it reaches the end again.
+func TestRestartedSignerGivesNoRecoveryHorizon(t *testing.T) {
+	c := newCourt(4, 1)
+	var nodes []*hosted
+	for id := range protocols.NodeID(4) {
+		nodes = append(nodes, hostReplica(t, c, tendermint.Protocol(), id, protocols.Fresh))
+	}
+	x := nodes[1]
+	givesHorizon := func() bool {
+		x.host.Sends = nil
+		x.host.Deliver(x, 0, smr.OrdererPath, &slots.Status{Learns: true})
+		answers := scripted.Sent[*slots.Status](x.host)
+		require.Len(t, answers, 1)
+		return !answers[0].Learns
+	}
+	x.restart()
+	require.True(t, givesHorizon(), "before the end")
+
+	client := auth.New(c.ring.Keys(operatorID), "", nil)
+	r := &protocols.Request{Client: operatorID, Timestamp: 1, Signed: true, Op: c.change(t, c.founding, update(), 0, 1, 2).Op()}
+	r.Auth = client.Sign(protocols.TagRequest, r.Digest(client))
+	for _, n := range nodes {
+		n.host.Deliver(n, operatorID, "", r)
+	}
+	exchange(nodes)
+	require.NotNil(t, x.said)
+	require.False(t, givesHorizon(), "after the end")
+
+	x.restart()
+	require.Nil(t, x.end)
+	require.False(t, givesHorizon(), "during the replay")
+
+	exchange(nodes)
+	x.deliver(2, &Links{Links: []Link{c.end(c.founding, x.next, 0, 2, 3)}})
+	x.host.Sends = nil
+	x.host.Deliver(x, 0, label(1)+"/"+smr.OrdererPath, &slots.Status{Learns: true})
+	require.False(t, scripted.Sent[*slots.Status](x.host)[0].Learns, "in the next epoch")
+}
+
+func TestSignedEndSurvivesASlowReplay(t *testing.T) {
+	c := newCourt(4, 1)
+	link := c.firstLink(t)
+	x := hostReplica(t, c, puppets(), 1, protocols.Wiped)
+	x.at.Log(new(protocols.Request))
+	x.finish(link)
+	for range 2 {
+		x.restart()
+		x.deliver(2, &Links{Links: []Link{link}})
+		require.Empty(t, x.Links(), "a signer waits for its replay")
+		x.host.Advance(x, replayTicks*slowTick)
+	}
+}
+
+func TestNewEpochAndItsStateAreDurable(t *testing.T) {
+	c := newCourt(4, 1)
+	link := c.firstLink(t)
+	x := hostReplica(t, c, puppets(), 1, protocols.Fresh)
+	vote := protocols.Record{Path: smr.OrdererPath, Message: new(Ask)}
+	x.at.Sub(vote.Path).Log(vote.Message)
+	x.restart()
+	require.Contains(t, x.puppet().boot.Records, vote)
+
+	x.finish(link)
+	x.deliver(2, &Links{Links: []Link{link}})
+	require.NotContains(t, x.host.Records, vote, "the old epoch is pruned")
+
+	x.host.Records = append(x.host.Records, vote)
+	x.restart()
+	require.NotContains(t, x.host.Records, vote, "a restart completes interrupted pruning")
+	require.Len(t, x.Links(), 1)
+	require.Nil(t, x.puppet().changes.Missing)
+}
+
+func TestDiskLossIsRememberedUntilRecovery(t *testing.T) {
+	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Wiped)
+	x.restart()
+	require.Equal(t, protocols.Wiped, x.puppet().boot.Kind)
+	x.puppet().changes.Recovered()
+	x.host.Advance(x, tick)
+	x.restart()
+	require.Equal(t, protocols.Recovered, x.puppet().boot.Kind)
+}
