@@ -168,6 +168,7 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 		}
 		r.found = c
 	}
+	c = r.found // the certificates of later pieces are not verified
 	if !r.settled && (len(m.Requests) == 0 || c.Applied > r.after+size) {
 		if len(m.Requests) > 0 && (r.offer == 0 || c.Applied < r.offer) {
 			r.offer, r.offerer = c.Applied, from
@@ -185,7 +186,7 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	}
 	auth := r.env.Auth()
 	tree := NewBlockTree(auth, RequestDigests(auth, r.requests))
-	if tree.Root() != c.Block {
+	if tree.Root() != c.Block || slices.ContainsFunc(r.requests, hasIdentifier) {
 		r.refuse(from, c, errOtherBlock)
 		return
 	}
@@ -199,6 +200,9 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	}
 	r.Deliver(c, requests, tree)
 }
+
+// hasIdentifier reports whether a request names its own digest, which then proves nothing about its other fields.
+func hasIdentifier(r protocols.Request) bool { return len(r.Ident) != 0 }
 
 func (r *Reader) verify(c *Certificate) error {
 	if r.Verify != nil {

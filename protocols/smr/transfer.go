@@ -300,7 +300,7 @@ func (t *Transfer) OnStateChunk(from protocols.NodeID, m *StateChunk) (slot uint
 
 // OnState returns the complete state when the last chunk has arrived, and nil otherwise. The caller takes ownership.
 func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, digest protocols.Digest, snapshot *State) {
-	if len(t.holders) > 0 && (t.quiet > 0 || from == protocols.NodeID(t.holders[t.at])) {
+	if len(t.holders) > 0 && from.IsReplica() && (t.quiet > 0 || from == protocols.NodeID(t.holders[t.at])) {
 		t.hear()
 		if t.span.to > 0 {
 			t.answered.Add(int(from))
