@@ -79,7 +79,7 @@ func (c *certifier) at(applied uint64) *Certificate {
 // first vote of another replica for a block counts, but the last vote of this replica:
 // after it has replaced a wrong state by that of another replica, it votes again.
 func (c *certifier) add(signer protocols.NodeID, m *Certify, executed uint64) *Certificate {
-	if c.every == 0 || m.Applied == 0 || m.Applied%c.every != 0 || m.Applied <= c.last() {
+	if c.every == 0 || m.Applied%c.every != 0 || m.Applied <= c.last() {
 		return nil
 	}
 	number, now, span := m.Applied/c.every, executed/c.every, c.span()+c.lag

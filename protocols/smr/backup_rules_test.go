@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package smr
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// testCopier is a Copier whose first holder is replica 0.
+type testCopier struct {
+	Copier
+	host *scripted.Host
+}
+
+func newTestCopier() *testCopier {
+	h, cfg := newHost(keeperID)
+	c := &testCopier{Copier{Config: cfg}, h}
+	c.Start(h.Env(""), protocols.Boot{})
+	return c
+}
+
+// answer delivers matching statements on the state at a position.
+func (c *testCopier) answer(applied uint64, from ...protocols.NodeID) {
+	for _, id := range from {
+		c.host.Deliver(c, id, "", certifyBy(id, Certify{Applied: applied, State: digest(1)}))
+	}
+}
+
+// reportIdle answers both looks with position 10.
+func (c *testCopier) reportIdle() {
+	c.answer(10, 0, 1, 2)
+	c.host.Advance(c, lookApart)
+	c.answer(10, 0, 1, 2)
+}
+
+// recipients waits, and returns the replicas that have been sent m.
+func (c *testCopier) recipients(wait time.Duration, m FetchState) (to protocols.Group) {
+	c.host.Advance(c, wait)
+	for _, s := range c.host.Sends {
+		if *s.Message.(*FetchState) == m {
+			to = append(to, s.To...)
+		}
+	}
+	return to
+}
+
+func TestCopierFetchesOnlyACertifiedState(t *testing.T) {
+	valid := Certify{Applied: 10, State: digest(1)}
+	for name, row := range map[string]struct {
+		envelope protocols.Envelope
+		second   Certify
+		verdicts protocols.Verdicts
+	}{
+		"valid":         {envelope: protocols.Envelope{From: 1}, second: valid},
+		"same signer":   {envelope: protocols.Envelope{From: 0}, second: valid},
+		"no sender":     {envelope: protocols.Envelope{From: protocols.Nobody}, second: valid},
+		"not a member":  {envelope: protocols.Envelope{From: 4}, second: valid},
+		"other path":    {envelope: protocols.Envelope{From: 1, Path: "other"}, second: valid},
+		"bad signature": {envelope: protocols.Envelope{From: 1}, second: valid, verdicts: protocols.Verdicts{}.Fail(0)},
+		"other state":   {envelope: protocols.Envelope{From: 1}, second: Certify{Applied: 10, State: digest(2)}},
+	} {
+		c := newTestCopier()
+		c.reportIdle()
+		c.answer(10, 0)
+		c.Receive(&row.envelope, certifyBy(1, row.second), row.verdicts)
+		require.Equal(t, name == "valid", len(c.recipients(pace, FetchState{Slot: 10})) > 0, name)
+	}
+}
+
+func TestCopierRejectsAnOlderStateThanRequested(t *testing.T) {
+	c := newTestCopier()
+	c.reportIdle()
+	c.answer(9, 0, 1)
+	require.Empty(t, c.recipients(pace, FetchState{Slot: 9}))
+}
+
+func TestCopierRequestsTentativeStatesOnlyWithoutAWeakQuorum(t *testing.T) {
+	for answers, exact := range []bool{true, true, false} {
+		c := newTestCopier()
+		c.answer(10, protocols.Replicas(4)[:answers]...)
+		require.Equal(t, exact, len(c.recipients(copyPatience, FetchState{Chunk: signExact})) > 0, "%d answers", answers)
+	}
+}
+
+func TestCopierRetriesWithAWeakQuorumOfSurvivors(t *testing.T) {
+	for name, row := range map[string]struct{ survivors, holder protocols.Group }{
+		"f":   {protocols.Group{2}, nil},
+		"f+1": {protocols.Group{2, 3}, protocols.Group{2}},
+	} {
+		c := newTestCopier()
+		for _, wait := range []time.Duration{copyPatience, copyPatience + lookApart, 0} {
+			c.answer(10, row.survivors...)
+			c.host.Advance(c, wait)
+		}
+		require.Equal(t, row.holder, c.recipients(0, FetchState{Slot: 10, Chunk: keepState}), name)
+	}
+}
+
+func TestOnlyChunksOfTheHolderExtendTheCopierTimeout(t *testing.T) {
+	for _, from := range []protocols.NodeID{0, 2} {
+		c := newTestCopier()
+		c.reportIdle()
+		c.answer(10, 0, 1)
+		c.host.Deliver(c, from, "", &StateChunk{Slot: 10, Digest: digest(1), Chunks: 2, Data: make([]byte, chunkSize)})
+		c.host.Advance(c, holderPatience)
+		require.Equal(t, from == 0, c.Holder == 0, "from %d", from)
+	}
+}
+
+func TestKeeperGetsOnlyTheStateKeptForIt(t *testing.T) {
+	x := newTestReplica(0, ReplicaOptions{})
+	x.commit(request(0, 1))
+	require.Empty(t, x.handle(keeperID, &FetchState{Slot: 1}), "not kept")
+	require.Empty(t, x.handle(clientID, &FetchState{Slot: 1, Chunk: keepState}), "not a keeper")
+	require.Equal(t, x.stateDigest(), x.handle(keeperID, &FetchState{Slot: 1, Chunk: keepState})[0].(*Certify).State)
+	require.Empty(t, x.handle(keeperID, &FetchState{Slot: 2}), "other position")
+	x.requireRateLimited(t, keeperID, &FetchState{Slot: 1})
+}

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package smr
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func TestCertificateNeedsValidVotesAtABlockBoundary(t *testing.T) {
+	for name, c := range map[string]struct {
+		applied      uint64
+		from, signer protocols.NodeID
+	}{
+		"valid":          {2, 2, 2},
+		"genesis":        {0, 2, 2},
+		"inside a block": {3, 2, 2},
+		"forged":         {2, 2, 1},
+		"not a member":   {2, 4, 4},
+	} {
+		x := newTestReplica(0, ReplicaOptions{Block: 2})
+		x.handle(1, certifyBy(1, Certify{Applied: c.applied}))
+		x.handle(c.from, certifyBy(c.signer, Certify{Applied: c.applied}))
+		require.Equal(t, name == "valid", len(x.Certificates()) > 0, name)
+	}
+}
+
+// certifiedReplica returns a replica with stateEvery certified blocks of two requests.
+func certifiedReplica() *testReplica {
+	x := newTestReplica(0, ReplicaOptions{Block: 2, Certificates: stateEvery})
+	for i := range 2 * stateEvery {
+		x.commit(&protocols.Request{Client: clientID, Timestamp: uint64(i + 1), Op: []byte("op")})
+		for _, m := range takeSent[*Certify](x.host) {
+			x.handle(1, certifyBy(1, *m))
+		}
+	}
+	return x
+}
+
+func TestReplicaServesCertifiedDataOnlyToReaders(t *testing.T) {
+	x := certifiedReplica()
+	require.NotEmpty(t, x.handle(readerID, &FetchBlock{}))
+	require.Empty(t, x.handle(1, &FetchBlock{}), "a replica")
+	require.Empty(t, x.handle(clientID, &FetchBlock{}), "a client")
+	require.Empty(t, x.handle(readerID, &FetchState{Slot: 2*stateEvery + 1}), "a state that is not certified")
+	x.requireRateLimited(t, readerID, &FetchState{Slot: 2 * stateEvery})
+}
+
+func newNotaryHost() *scripted.Host {
+	return scripted.NewHost(testRing.Keys(0), protocols.NewMessageTable(NotaryMessageTypes()), 4)
+}
+
+// newTestNotary starts the notary of replica 0 from the host's log. Term 3 has one request, and witnesses 0 and 1.
+func newTestNotary(t *testing.T, h *scripted.Host) *Notary {
+	t.Helper()
+	options, err := protocols.ResolveOptions(NotaryOptions(), map[string]int64{"block": 1})
+	require.NoError(t, err)
+	_, cfg := newHost(0)
+	cfg.Options = options
+	return NewNotary(h.Env(""), cfg, nil, h.Records, Speculation{
+		Term:   func() (uint64, protocols.Group, uint64) { return 3, protocols.Group{0, 1}, 1 },
+		At:     func(position uint64) (protocols.Digest, uint64, bool) { return digest(byte(position)), position, true },
+		Resend: time.Second,
+	})
+}
+
+func TestNotarySignsOnlyWhatAllWitnessesConfirm(t *testing.T) {
+	valid := Confirm{Term: 3, Position: 1, History: digest(1)}
+	for name, c := range map[string]struct {
+		from    protocols.NodeID
+		confirm Confirm
+	}{
+		"valid":         {1, valid},
+		"not a witness": {2, valid},
+		"not a member":  {4, valid},
+		"no sender":     {protocols.Nobody, valid},
+		"other term":    {1, Confirm{Term: 2, Position: 1, History: digest(1)}},
+		"other history": {1, Confirm{Term: 3, Position: 1, History: digest(2)}},
+	} {
+		h := newNotaryHost()
+		n := newTestNotary(t, h)
+		n.Apply(request(0, 1), nil)
+		require.True(t, n.Receive(c.from, &c.confirm, protocols.Verdicts{}), name)
+		n.Flush()
+		require.Equal(t, name == "valid", len(scripted.Sent[*Certify](h)) > 0, name)
+	}
+}
+
+func TestNotaryServesCompactedBlocksAfterACrash(t *testing.T) {
+	h := newNotaryHost()
+	n := newTestNotary(t, h)
+	n.Apply(request(0, 1), nil)
+	n.Final(1)
+	n.Flush()
+	n.Receive(1, certifyBy(1, *scripted.Sent[*Certify](h)[0]), protocols.Verdicts{})
+	state, err := n.Executor().SnapshotTo(nil, 1)
+	require.NoError(t, err)
+	want, _ := n.Executor().Digest()
+	n.Compacted(1)
+
+	h.Crash()
+	n = newTestNotary(t, h)
+	require.NoError(t, n.Restore(state, want))
+	n.Receive(readerID, &FetchBlock{}, protocols.Verdicts{})
+	blocks := scripted.Sent[*Block](h)
+	require.Len(t, blocks, 1)
+	require.Equal(t, request(0, 1).Key(), blocks[0].Requests[0].Key())
+}

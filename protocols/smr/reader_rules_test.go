@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package smr
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// testReader reads the blocks of certifiedReplica after the first one, from replica 0.
+type testReader struct {
+	Reader
+	host      *scripted.Host
+	delivered []Certificate
+}
+
+func newTestReader() *testReader {
+	h, cfg := newHost(readerID)
+	r := &testReader{Reader: Reader{Config: cfg, Block: 2, Every: time.Second}, host: h}
+	r.Deliver = func(c *Certificate, _ []protocols.Request, _ *BlockTree) { r.delivered = append(r.delivered, *c) }
+	r.Start(h.Env(""), 2)
+	return r
+}
+
+// reportGap has all replicas answer with a later block than the next one.
+func (r *testReader) reportGap(later Block) {
+	for id := range protocols.NodeID(4) {
+		r.OnBlock(id, &later)
+	}
+	r.host.Sends = nil
+}
+
+func TestReaderDeliversOnlyTheNextCertifiedBlock(t *testing.T) {
+	source := certifiedReplica()
+	for name, spoil := range map[string]func(*Block){
+		"valid":                         func(*Block) {},
+		"already delivered":             func(m *Block) { *m = source.blockAfter(0, 0) },
+		"after a gap":                   func(m *Block) { *m = source.blockAfter(4, 0) },
+		"wrong offset":                  func(m *Block) { m.From = 1 },
+		"forged root":                   func(m *Block) { m.Certificate.Root[0]++ },
+		"other request":                 func(m *Block) { m.Requests[0] = *request(9, 1) },
+		"identifier in place of a body": func(m *Block) { m.Requests[0] = *identifierOf(&m.Requests[0]) },
+	} {
+		r, m := newTestReader(), source.blockAfter(2, 0)
+		m.Requests = slices.Clone(m.Requests)
+		spoil(&m)
+		r.OnBlock(0, &m)
+		require.Equal(t, name == "valid", len(r.delivered) > 0, name)
+	}
+}
+
+func TestReaderDeliversTheCertificateThatItVerified(t *testing.T) {
+	r, m := newTestReader(), certifiedReplica().blockAfter(2, 0)
+	forged := m.Certificate
+	forged.Root[0]++
+	r.OnBlock(0, &Block{Certificate: m.Certificate, Requests: m.Requests[:1]})
+	r.OnBlock(0, &Block{Certificate: forged, From: 1, Requests: m.Requests[1:]})
+	require.Equal(t, []Certificate{m.Certificate}, r.delivered)
+}
+
+func TestEmptyPieceDoesNotExtendTheReaderTimeout(t *testing.T) {
+	r, later := newTestReader(), certifiedReplica().blockAfter(4, 0)
+	r.reportGap(later)
+	timers := slices.Clone(r.host.Timers)
+	r.OnBlock(0, &Block{Certificate: later.Certificate})
+	require.Empty(t, r.host.Sends)
+	require.Equal(t, timers, r.host.Timers)
+	r.OnBlock(0, &later)
+	require.Len(t, r.delivered, 1)
+}
+
+func TestLateReaderFetchesOnlyAStateThatItCanResumeFrom(t *testing.T) {
+	later := certifiedReplica().blockAfter(4, 0)
+	for name, m := range map[string]Certify{
+		"valid":               {Applied: 32, Block: digest(1), State: digest(2)},
+		"not newer":           {Applied: 2, Block: digest(1), State: digest(2)},
+		"no state digest":     {Applied: 32, Block: digest(1)},
+		"signed for a backup": {Applied: 32, State: digest(2)},
+	} {
+		r := newTestReader()
+		r.Restore = func(*Certificate, protocols.Application) {}
+		r.reportGap(later)
+		r.OnBlock(0, &Block{Certificate: Certificate{
+			Applied: m.Applied, Block: m.Block, State: m.State,
+			Signers: []protocols.NodeID{0, 1}, Signatures: [][]byte{certifyBy(0, m).Signature, certifyBy(1, m).Signature},
+		}})
+		require.Equal(t, name == "valid", len(r.host.Sends) > 0, name)
+	}
+}
+
+func TestLateReaderRestoresTheStateOfItsSource(t *testing.T) {
+	r, source := newTestReader(), certifiedReplica()
+	var root protocols.Digest
+	r.Restore = func(_ *Certificate, app protocols.Application) { root = app.Root() }
+	r.reportGap(source.blockAfter(4, 0))
+	answer := source.handle(readerID, &FetchState{Slot: 3})
+	r.OnBlock(0, answer[0].(*Block))
+	r.OnState(1, answer[1].(*StateChunk))
+	require.Zero(t, root, "not from the source")
+	r.OnState(0, answer[1].(*StateChunk))
+	require.Equal(t, source.Executor().Application().Root(), root)
+	require.EqualValues(t, 2*stateEvery, r.After())
+}

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package smr
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// newTestTransfer returns a transfer from replica 1 for which the states at slots 4 to 6 are vouched for, and those
+// from slot 5 on are useful.
+func newTestTransfer() (*Transfer, *scripted.Host) {
+	h, _ := newHost(0)
+	x := NewTransfer(h.Env(""), time.Second, func() uint64 { return 5 })
+	for slot := uint64(4); slot <= 6; slot++ {
+		x.Fetch(slot, protocols.Digest{}, []int{1})
+	}
+	h.Sends = nil
+	return x, h
+}
+
+func TestTransferIgnoresInvalidChunks(t *testing.T) {
+	data, junk := bytes.Repeat([]byte{1}, chunkSize), make([]byte, chunkSize+1)
+	for name, m := range map[string]*StateChunk{
+		"older state":  {Slot: 5, Chunk: 0, Chunks: 3, Data: junk[:chunkSize]},
+		"duplicate":    {Slot: 6, Chunk: 0, Chunks: 3, Data: junk[:chunkSize]},
+		"out of range": {Slot: 6, Chunk: 3, Chunks: 3, Data: junk[:chunkSize]},
+		"too long":     {Slot: 6, Chunk: 1, Chunks: 3, Data: junk},
+		"too short":    {Slot: 6, Chunk: 1, Chunks: 3, Data: junk[:chunkSize-1]},
+		"empty":        {Slot: 6, Chunk: 2, Chunks: 3, Data: junk[:0]},
+	} {
+		x, _ := newTestTransfer()
+		x.OnState(1, &StateChunk{Slot: 6, Chunk: 0, Chunks: 3, Data: data})
+		x.OnState(1, m)
+		x.OnState(1, &StateChunk{Slot: 6, Chunk: 1, Chunks: 3, Data: data})
+		_, _, got, _ := x.OnStateChunk(1, &StateChunk{Slot: 6, Chunk: 2, Chunks: 3, Data: data})
+		require.True(t, bytes.Equal(bytes.Repeat(data, 3), got), name)
+	}
+}
+
+func TestTransferAcceptsOnlyUsefulVouchedStates(t *testing.T) {
+	for name, m := range map[string]*StateChunk{
+		"valid":               {Slot: 5, Chunks: 1, Data: []byte{1}},
+		"already ordered":     {Slot: 4, Chunks: 1, Data: []byte{1}},
+		"other digest":        {Slot: 5, Chunks: 1, Data: []byte{1}, Digest: digest(1)},
+		"unrequested batches": {Slot: 5, Chunks: 1, Data: []byte(batchesMagic)},
+	} {
+		x, _ := newTestTransfer()
+		_, _, _, complete := x.OnStateChunk(1, m)
+		require.Equal(t, name == "valid", complete, name)
+	}
+}
+
+func TestTransferRestartsWhenItsSourceSwitchesToANewerState(t *testing.T) {
+	x, h := newTestTransfer()
+	x.OnState(1, &StateChunk{Slot: 5, Chunk: 0, Chunks: 3, Data: make([]byte, chunkSize)})
+	require.Empty(t, h.Sends)
+	x.OnState(1, &StateChunk{Slot: 6, Chunk: 1, Chunks: 3, Data: make([]byte, chunkSize)})
+	require.Equal(t, []*FetchState{{Slot: 5, Chunk: 0}}, scripted.Sent[*FetchState](h))
+}
+
+func TestFailpointSwitchesTheSourceOfATransfer(t *testing.T) {
+	x, h := newTestTransfer()
+	x.points = protocols.NewPoints(func(p *protocols.Point) bool { return p == &pointNextHolder })
+	x.Fetch(7, protocols.Digest{}, []int{1, 2})
+	_, _, _, complete := x.OnStateChunk(1, &StateChunk{Slot: 7, Chunks: 1, Data: []byte{1}})
+	require.False(t, complete)
+	require.Equal(t, protocols.Group{2}, h.Sends[0].To)
+}
+
+// The set of sources that have answered is a bitmap, in which the ID of a client would take up to 128 MiB.
+func TestTransferDoesNotRecordClientsAsSources(t *testing.T) {
+	x, _ := newTestTransfer()
+	x.lacks = func() (uint64, bool) { return 4, true }
+	for range 3 { // after a backoff, late chunks of earlier sources count as answers
+		x.Next()
+	}
+	for _, from := range []protocols.NodeID{1, 2, clientID} {
+		x.OnState(from, &StateChunk{})
+	}
+	require.Equal(t, []int{1, 2}, x.answered.AppendMembers(nil))
+}
+
+func TestFetchStateFirstDecodesOnlySpans(t *testing.T) {
+	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: 1}).First())
+	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: signState}).First())
+	require.EqualValues(t, 5, (&FetchState{Slot: span{4, 9}.slot(), Chunk: withBatches}).First())
+}
+
+func TestDurableCheckpointIsServedAfterACrash(t *testing.T) {
+	x := newTestReplica(0, ReplicaOptions{SnapshotEvery: 1})
+	x.commit(request(0, 1))
+	require.True(t, x.stabilize())
+	want := x.stateDigest()
+	x.restart()
+	require.Equal(t, want, x.stateDigest())
+	require.Empty(t, x.handle(1, &FetchState{Slot: 2}), "a later state")
+	require.Empty(t, x.handle(4, &FetchState{Slot: 1}), "not a member")
+	require.Empty(t, x.handle(clientID, &FetchState{Slot: 1}), "a client")
+	x.requireRateLimited(t, 1, &FetchState{Slot: 1})
+}
+
+var catchUpOptions = ReplicaOptions{Recent: leastRecent, SnapshotEvery: 100}
+
+// caughtUpReplica returns a replica that has fetched two batches, each of which fills a log record.
+func caughtUpReplica(t *testing.T) *testReplica {
+	t.Helper()
+	x, source := newTestReplica(0, catchUpOptions), newTestReplica(1, catchUpOptions)
+	for timestamp := range uint64(2) {
+		source.commit(&protocols.Request{Client: clientID, Timestamp: timestamp + 1, Op: make([]byte, pieceBytes)})
+	}
+	source.stabilize()
+	x.Behind(2, source.stateDigest(), []int{1})
+	for _, m := range source.handle(0, x.host.Sends[0].Message) {
+		require.Zero(t, x.stub.slot, "the source sends nothing after the batches")
+		x.handle(1, m)
+	}
+	require.Equal(t, source.stateDigest(), x.stateDigest())
+	return x
+}
+
+func TestFetchedBatchesAreDurable(t *testing.T) {
+	x := caughtUpReplica(t)
+	want := x.stateDigest()
+	x.restart()
+	require.Equal(t, want, x.stateDigest())
+	require.EqualValues(t, 2, x.stub.slot)
+}
+
+func TestIncompleteBatchRecordsAreNotExecuted(t *testing.T) {
+	for name, c := range map[string]struct {
+		kept  int
+		unfit bool
+	}{
+		"a torn tail is ignored":         {0, false},
+		"a missing record is corruption": {1, true},
+	} {
+		x := caughtUpReplica(t)
+		require.Len(t, x.host.Records, 2)
+		x.host.Records = x.host.Records[c.kept : c.kept+1]
+		x.restart()
+		require.Zero(t, x.Executor().Executed(), name)
+		require.Equal(t, c.unfit, emitted(x.host, protocols.EventUnfit), name)
+	}
+}
+
+// If the batches of f+1 sources do not lead to the checkpoint, the local state is wrong.
+func TestDivergedReplicaFallsBackToASnapshot(t *testing.T) {
+	x, source := newTestReplica(0, catchUpOptions), newTestReplica(1, catchUpOptions)
+	x.commit(request(9, 1))
+	source.commit(request(0, 1))
+	source.commit(request(0, 2))
+	source.stabilize()
+	x.Behind(2, source.stateDigest(), []int{1, 2, 3})
+	for attempt, batches := range []bool{true, true, false} {
+		last := x.host.Sends[len(x.host.Sends)-1]
+		require.Equal(t, batches, last.Message.(*FetchState).Chunk&withBatches != 0, "attempt %d", attempt)
+		x.host.Deliver(x, last.To[0], "", source.handle(0, last.Message)[0])
+	}
+	require.Equal(t, source.stateDigest(), x.stateDigest())
+}
