@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rbft
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func TestInstanceChangeNeedsAQuorumAndIsDurable(t *testing.T) {
+	for _, view := range []uint64{0, votesAhead, votesAhead + 1} {
+		l, m := startLane(t, newMonitor), &InstanceChange{CPI: view}
+		for _, from := range []protocols.NodeID{0, 1, 1, 4, c0} {
+			l.receive(from, m)
+		}
+		l.Deliver(l.node, 3, "other", m)
+		require.Empty(t, l.Posts, "two valid votes against view %d", view)
+		l.receive(3, m)
+		require.Equal(t, []*leave{{view + 1}}, postedTo[*leave](l.Host, laneInstances))
+		l.restart()
+		require.Equal(t, []*leave{{view + 1}}, postedTo[*leave](l.Host, laneInstances))
+	}
+}
+
+func TestVoteAndItsWithdrawalAreDurable(t *testing.T) {
+	l := startLane(t, newMonitor)
+	l.post(&lostPrimary{})
+	l.restart()
+	require.Equal(t, []*InstanceChange{{CPI: 0}}, scripted.Sent[*InstanceChange](l.Host))
+	l.node.votes.masterDoesWell()
+	l.restart()
+	require.Empty(t, l.Sends)
+}
+
+func TestMasterHasToOrderOnlyOneBodyPerTimestamp(t *testing.T) {
+	bodies := []Ident{identOf(1), {Client: c0, Timestamp: 1}}
+	for count, votes := range []bool{true, false} {
+		l := startLane(t, newMonitor)
+		l.post(&ready{idents: bodies})
+		l.post(&ordered{slot: 1, idents: bodies[:count]})
+		l.Advance(l.node, 2*l.node.limits.stall)
+		require.Equal(t, votes, len(l.Sends) > 0, "%d ordered", count)
+	}
+}
+
+// Byzantine primaries can silence f instances, but not f+1.
+func TestCongestionExcusesOnlyTheSilenceOfMoreThanFInstances(t *testing.T) {
+	for count, votes := range map[int64]bool{1: true, 2: false} {
+		l := startLane(t, func(c *protocols.Config) *monitor {
+			c.Options = c.Options.With(map[string]int64{"instances": count})
+			return newMonitor(c)
+		})
+		l.post(&ready{idents: []Ident{identOf(1)}})
+		for range 4 {
+			l.post(&receiving{})
+			l.Advance(l.node, l.node.limits.stall/2)
+		}
+		require.Equal(t, votes, len(l.Sends) > 0, "%d instances", count)
+	}
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rbft
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func TestDiskLossIsDurableUntilAllInstancesHaveLoggedIt(t *testing.T) {
+	for logged, lost := range []bool{true, true, false} {
+		l := startLane(t, newExecution)
+		l.boot(protocols.Boot{Kind: protocols.Wiped})
+		for k := range logged {
+			l.post(&noted{k})
+		}
+		l.restart()
+		require.Equal(t, []*begin{{lost}}, postedTo[*begin](l.Host, laneInstances), "%d instances", logged)
+	}
+}
+
+func TestExecutionSkipsSlotsThatAreDeliveredAgain(t *testing.T) {
+	l := startLane(t, newExecution)
+	order := func(slots ...uint64) {
+		for _, slot := range slots {
+			l.post(&delivered{&OrderedRecord{Slot: slot, Idents: []Ident{identOf(slot)}}})
+		}
+	}
+	supply := func(slot uint64) {
+		r := signedRequest(c0, slot)
+		l.post(&ready{[]Ident{identOf(slot)}, []*protocols.Request{&r}})
+	}
+	order(1, 1, 2)
+	supply(1)
+	supply(2)
+	require.Len(t, scripted.Sent[*protocols.Reply](l.Host), 2, "repeated while it waits for its body")
+	order(2, 3)
+	supply(3)
+	require.Len(t, scripted.Sent[*protocols.Reply](l.Host), 3, "repeated after its execution")
+}
+
+func TestBackupInstanceResumesAtItsStableCheckpoint(t *testing.T) {
+	l := startInstance(t, 1)
+	require.True(t, l.node.Stable(l.node.every, protocols.Digest{1}))
+	l.restart()
+	l.post(&begin{})
+	require.Equal(t, l.node.every+1, l.node.orderer.Least())
+	require.Equal(t, protocols.Digest{1}, l.node.chain)
+}
+
+func TestMasterReplaysOnlyTheOrderAfterTheSavedState(t *testing.T) {
+	l := startInstance(t, 0)
+	for slot := uint64(1); slot <= 2; slot++ {
+		l.node.Deliver(slot, 0, protocols.Digest{}, []protocols.Request{identOf(slot).request()})
+	}
+	l.node.Stable(2, protocols.Digest{1})
+	l.post(&saved{1})
+	l.restart()
+	l.post(&begin{})
+	want := &OrderedRecord{Slot: 2, Idents: []Ident{identOf(2)}}
+	require.Equal(t, []*delivered{{want}}, postedTo[*delivered](l.Host, laneExecution))
+}
+
+func TestCompactionKeepsExactlyTheBodiesAfterTheSavedState(t *testing.T) {
+	const open = recordMax + 1 // more than one record holds
+	l, m := startLane(t, newPropagation), propagateOf(1)
+	for i := range open {
+		m.Requests = append(m.Requests, signedRequest(c0+1+protocols.NodeID(i/window), uint64(i)))
+	}
+	for part := range slices.Chunk(m.Requests, propagateMax) {
+		l.receive(1, &Propagate{Requests: part})
+	}
+	l.post(&executed{1, []Ident{identOf(1)}})
+	l.post(&saved{1})
+	l.restart()
+	l.post(&known{slot: 1})
+	recovered := postedTo[*ready](l.Host, laneExecution)[0].idents
+	require.Equal(t, open, len(recovered))
+	require.False(t, slices.Contains(recovered, identOf(1)))
+}
