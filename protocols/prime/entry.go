@@ -24,7 +24,7 @@ func Protocol() protocols.Entry {
 		o := newOrderer(c)
 		return []protocols.Node{o.Replica(o)}
 	}
-	e.NewClient = slots.NewHomedClient
+	e.NewClient, e.Observers = slots.NewHomedClient, observers
 	e.Throughput = protocols.ThroughputShare{AfterGST: 50, Byzantine: 20}
 	return e
 }
@@ -64,14 +64,14 @@ func messages() *protocols.MessageTable {
 		)), func(m *PORequest) []protocols.Request { return m.Requests })),
 		slots.Promise(slots.Type("PO-ACK", func(m *POAck) (round, digest) { return named(m.Name), m.Digest },
 			slots.Lie("origin+1", func(m *POAck) { m.Name.Origin++ }), slots.Lie("digest", func(m *POAck) { m.Digest[0] ^= 1 }))),
-		slots.Type("PO-SUMMARY", func(m *Summary) (round, digest) { return round{View: m.Era, Seq: m.weight(), Phase: 7}, digest{} },
-			slots.Lie("short", func(m *Summary) { m.Seqs = nil }), slots.Lie("renew", func(m *Summary) { m.Renew = true })),
+		observed(slots.Type("PO-SUMMARY", func(m *Summary) (round, digest) { return round{View: m.Era, Seq: m.weight(), Phase: 7}, digest{} },
+			slots.Lie("short", func(m *Summary) { m.Seqs = nil }), slots.Lie("renew", func(m *Summary) { m.Renew = true }))),
 		slots.Type("SUMMARY-MATRIX", func(m *Matrix) (round, digest) { return round{Seq: uint64(len(m.Rows)), Phase: 7}, digest{} },
 			slots.Lie("twice", func(m *Matrix) { m.Rows = slices.Concat(m.Rows, m.Rows) })),
 		slots.Bulk(slots.Type("FETCH", func(m *Fetch) (round, digest) { return round{View: m.Era, Phase: 8}, digest{} },
 			slots.Lie("short", func(m *Fetch) { m.Seqs = nil }))),
-		slots.Bulk(slots.Type("PREORDERED", func(m *Preordered) (round, digest) { return named(m.Name), digest{} },
-			slots.Lie("seq+1", func(m *Preordered) { m.Name.Seq++ }), slots.Lie("drop request", func(m *Preordered) { m.Requests = slots.Shorter(m.Requests) }))),
+		observed(slots.Bulk(slots.Type("PREORDERED", func(m *Preordered) (round, digest) { return named(m.Name), digest{} },
+			slots.Lie("seq+1", func(m *Preordered) { m.Name.Seq++ }), slots.Lie("drop request", func(m *Preordered) { m.Requests = slots.Shorter(m.Requests) })))),
 		slots.Type("PING", func(m *Ping) (round, digest) { return round{View: m.View, Phase: 8}, digest{} },
 			slots.Lie("accuse", func(m *Ping) { m.Worst, m.Allowed = unknown, 0 }), slots.Lie("excuse", func(m *Ping) { m.Worst, m.Allowed = 0, unknown })),
 		slots.Type("PONG", func(*Pong) (round, digest) { return round{Phase: 8}, digest{} }, slots.Lie("early", func(m *Pong) { m.At = 0 })),

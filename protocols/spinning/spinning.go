@@ -55,6 +55,7 @@ func Protocol() protocols.Entry {
 				return &phases.Traitor{Rate: o.Int("rate")}
 			}),
 	}
+	e.Observers = phases.Observers
 	e.Throughput = slots.RotatingThroughput()
 	return e
 }

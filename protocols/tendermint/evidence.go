@@ -3,78 +3,69 @@
 package tendermint
 
 import (
-	"fmt"
-
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/phases"
 )
 
-// judge watches the locks of correct replicas: who has precommitted a value sends PREVOTE for another one only after a polka for that. It shares no
-// code with the orderer.
-type judge struct {
-	correct func(protocols.NodeID) bool
-	quorum  int
-	locks   []Vote // the last PRECOMMIT for a value, of each replica
-	// prevotes has who voted for what, of the last heights.
-	prevotes [heightsJudged]map[ballot]map[protocols.NodeID]bool
-	heights  [heightsJudged]uint64
-	found    []protocols.Violation
+// evidence checks that a correct replica
+//
+//   - sends PRECOMMIT for a value only after a polka for it in that round,
+//   - decides only after a quorum of PRECOMMITs for that value and round, and
+//   - sends PREVOTE against its lock only after a polka for the other value since it locked.
+type evidence struct {
+	phases.Audit
+	tally phases.Tally
+	locks []phases.Subject // per replica, its last PRECOMMIT for a value
 }
 
-type ballot struct {
-	round uint64
-	id    protocols.Digest
-}
-
-const heightsJudged = 64
+var _ protocols.SendObserver = (*evidence)(nil)
 
 func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
-	return []protocols.Observer{&judge{correct: correct, quorum: (c.N-c.F)/2 + 1, locks: make([]Vote, c.N)}}
+	return []protocols.Observer{&evidence{Audit: phases.NewAudit(c, correct), locks: make([]phases.Subject, c.N)}}
+}
+
+func subjectOf(path string, t protocols.Tag, v *Vote) phases.Subject {
+	return phases.Subject{Tag: t, Slot: v.Height, Round: v.Round, ID: v.ID, Path: path}
 }
 
 // Sent implements protocols.SendObserver.
-func (j *judge) Sent(at protocols.Time, node protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage) {
-	if !node.IsReplica() || int(node) >= len(j.locks) || !j.correct(node) {
+func (e *evidence) Sent(at protocols.Time, node protocols.NodeID, path string, _ *protocols.MessageType, m protocols.WireMessage) {
+	if !e.Correct(node) {
 		return
 	}
 	switch m := m.(type) {
+	case *Prevote:
+		if !m.Vote.ID.IsZero() {
+			e.prevote(at, node, subjectOf(path, TagPrevote, &m.Vote))
+		}
 	case *Precommit:
 		if !m.Vote.ID.IsZero() {
-			j.locks[node] = m.Vote
+			e.locks[node] = subjectOf(path, TagPrecommit, &m.Vote)
+			e.tally.Of(e.locks[node]).Add(node)
+			e.Require(at, node, "sends PRECOMMIT", e.tally.Of(subjectOf(path, TagPrevote, &m.Vote)), "PREVOTE")
 		}
-	case *Prevote:
-		j.prevote(at, node, &m.Vote)
 	}
 }
 
-func (j *judge) prevote(at protocols.Time, node protocols.NodeID, v *Vote) {
-	i := v.Height % heightsJudged
-	if v.ID.IsZero() || j.heights[i] > v.Height {
+func (e *evidence) prevote(at protocols.Time, node protocols.NodeID, s phases.Subject) {
+	votes, lock := e.tally.Of(s), &e.locks[node]
+	votes.Add(node)
+	if votes == nil || lock.Path != s.Path || lock.Slot != s.Slot || lock.Round >= s.Round || lock.ID == s.ID {
 		return
 	}
-	if j.heights[i] < v.Height {
-		j.heights[i], j.prevotes[i] = v.Height, make(map[ballot]map[protocols.NodeID]bool)
+	unlocks := func(v *phases.Votes) bool {
+		return v.Tag == TagPrevote && v.ID == s.ID && lock.Round <= v.Round && v.Round < s.Round && e.Plausible(v)
 	}
-	votes, key := j.prevotes[i], ballot{v.Round, v.ID}
-	if votes[key] == nil {
-		votes[key] = make(map[protocols.NodeID]bool)
+	if !e.tally.Any(s.Path, s.Slot, unlocks) {
+		e.Violate(at, node, "sends PREVOTE for %s in round %d of height %d; it has locked %s in round %d, and there was no polka since",
+			s.ID, s.Round, s.Slot, lock.ID, lock.Round)
 	}
-	votes[key][node] = true
-	lock := &j.locks[node]
-	if lock.Height != v.Height || lock.Round >= v.Round || lock.ID == v.ID || len(j.found) > 0 {
-		return
-	}
-	for round := lock.Round; round < v.Round; round++ {
-		if len(votes[ballot{round, v.ID}]) >= j.quorum { // the correct part of a polka
-			return
-		}
-	}
-	j.found = append(j.found, protocols.Violation{Invariant: "evidence", At: at, Node: node, Detail: fmt.Sprintf(
-		"sends PREVOTE for %s in round %d of height %d; it has locked %s in round %d, and there was no polka since", v.ID, v.Round, v.Height, lock.ID, lock.Round,
-	)})
 }
 
 // Observe implements protocols.Observer.
-func (*judge) Observe(protocols.Time, protocols.NodeID, *protocols.Event) {}
-
-// Finish implements protocols.Observer.
-func (j *judge) Finish(protocols.Time) []protocols.Violation { return j.found }
+func (e *evidence) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+	if ev.Kind == protocols.EventCommitted && e.Correct(node) {
+		s := subjectOf(ev.Path, TagPrecommit, &Vote{Height: ev.Seq, Round: ev.View, ID: ev.Digest})
+		e.Require(at, node, "decides", e.tally.Of(s), "PRECOMMIT")
+	}
+}

@@ -8,6 +8,7 @@
 //	MERGE                    Engine.Leave, onMerge, justification
 //	catching up              Engine.help, onDecision (DECISION)
 //	restart, lost disk       Engine.Begun, resume, graduate
+//	checks in simulations    Observers, Audit
 //
 // # Decisions
 //

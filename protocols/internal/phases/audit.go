@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package phases
+
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// Audit is the common part of the observers that compare the actions of correct replicas with the votes that were
+// sent. Only votes of correct replicas are recorded: a faulty replica may sign without sending, so it counts as a voter
+// for everything.
+type Audit struct {
+	correct           slots.Set
+	quorum, f, faulty int
+	found             []protocols.Violation
+}
+
+// NewAudit returns an Audit for the replicas of c.
+func NewAudit(c *protocols.Config, correct func(protocols.NodeID) bool) Audit {
+	a := Audit{quorum: protocols.Quorum(c.N, c.F), f: c.F}
+	for id := range protocols.NodeID(c.N) {
+		if correct(id) {
+			a.correct.Add(id)
+		} else {
+			a.faulty++
+		}
+	}
+	return a
+}
+
+// Correct reports whether a node is a correct replica.
+func (a *Audit) Correct(node protocols.NodeID) bool { return a.correct.Has(node) }
+
+// Supports reports whether a correct replica can hold a quorum of these votes. The replica's own vote always counts,
+// because it may still wait for the disk, or a crash may have come between logging and sending it. The replica can
+// pass the certificate on, so the result then holds for all replicas. Unknown (nil) votes support everything.
+func (a *Audit) Supports(v *Votes, node protocols.NodeID) bool {
+	if v == nil || v.certified {
+		return true
+	}
+	count := v.count + a.faulty
+	if !v.voters.Has(node) {
+		count++
+	}
+	v.certified = count >= a.quorum
+	return v.certified
+}
+
+// Plausible is Supports for a certificate whose collector is unknown. It allows for f unseen votes even if fewer
+// replicas are faulty.
+func (a *Audit) Plausible(v *Votes) bool {
+	return v.certified || v.count+max(a.f, a.faulty) >= a.quorum
+}
+
+// Require records a violation unless the votes support an action of a correct replica. name is the votes' message type.
+func (a *Audit) Require(at protocols.Time, node protocols.NodeID, action string, v *Votes, name string) {
+	if !a.Supports(v, node) {
+		a.Violate(at, node, "%s in round %d of slot %d, but only %d correct replicas sent a matching %s (quorum %d, faulty %d)",
+			action, v.Round, v.Slot, v.count, name, a.quorum, a.faulty)
+	}
+}
+
+// Violate records a violation. Only the first is kept.
+func (a *Audit) Violate(at protocols.Time, node protocols.NodeID, format string, args ...any) {
+	if len(a.found) == 0 {
+		a.found = []protocols.Violation{{Invariant: "evidence", At: at, Node: node, Detail: fmt.Sprintf(format, args...)}}
+	}
+}
+
+// Finish implements protocols.Observer.
+func (a *Audit) Finish(protocols.Time) []protocols.Violation { return a.found }
+
+// Subject identifies matching votes.
+type Subject struct {
+	Tag         protocols.Tag
+	Slot, Round uint64
+	ID          protocols.Digest
+	Path        string
+}
+
+// Votes holds the correct replicas that voted for a subject. nil means that the votes are unknown.
+type Votes struct {
+	Subject
+	voters    slots.Set
+	count     int
+	certified bool // see Audit.Supports
+}
+
+// Add records the vote of a correct replica.
+func (v *Votes) Add(voter protocols.NodeID) {
+	if v != nil && !v.voters.Has(voter) {
+		v.voters.Add(voter)
+		v.count++
+	}
+}
+
+// Bounds of a Tally. The votes of older slots and of further subjects are unknown, and so are not checked.
+const (
+	talliedSlots    = 64
+	subjectsPerSlot = 256
+)
+
+// Tally holds the votes of recent slots. The zero value is empty.
+type Tally struct {
+	ring [talliedSlots]struct {
+		slot  uint64
+		votes []Votes
+	}
+}
+
+// Of returns the votes for a subject, or nil if they are unknown. The result is valid until the next call.
+func (t *Tally) Of(s Subject) *Votes {
+	entry := &t.ring[s.Slot%talliedSlots]
+	if entry.slot > s.Slot {
+		return nil
+	}
+	if entry.slot < s.Slot {
+		entry.slot, entry.votes = s.Slot, entry.votes[:0]
+	}
+	for i := range entry.votes {
+		if entry.votes[i].Subject == s {
+			return &entry.votes[i]
+		}
+	}
+	if len(entry.votes) == subjectsPerSlot {
+		return nil
+	}
+	entry.votes = append(entry.votes, Votes{Subject: s})
+	return &entry.votes[len(entry.votes)-1]
+}
+
+// Any reports whether the known votes for any subject of a slot on a path satisfy f.
+func (t *Tally) Any(path string, slot uint64, f func(*Votes) bool) bool {
+	votes := t.ring[slot%talliedSlots].votes
+	for i := range votes {
+		if v := &votes[i]; v.Slot == slot && v.Path == path && f(v) {
+			return true
+		}
+	}
+	return false
+}
