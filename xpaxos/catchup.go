@@ -274,7 +274,7 @@ func (x *Replica) sendEntries(to protocols.NodeID, above uint64) {
 // sendVotes sends an active replica PREPAREs, COMMITs and states again that it may have missed.
 func (x *Replica) sendVotes(to protocols.NodeID, m *Status) {
 	size := 0
-	for seq := max(m.Committed, x.base.Seq) + 1; seq <= x.prepared && size < lazyBytes; seq++ {
+	for seq := max(min(m.Committed, x.prepared), x.base.Seq) + 1; seq <= x.prepared && size < lazyBytes; seq++ {
 		s := x.at(seq)
 		if x.queued(to, s.sentAt) {
 			break

@@ -308,8 +308,11 @@ func reselect(h protocols.Hasher, finals []*VCFinal, confirmed protocols.Digest)
 
 // forks reports whether the prepare log of a VIEW-CHANGE is not what its view began with.
 func (s *selection) forks(m *ViewChange, seq uint64) bool {
-	if seq <= s.base.Seq || seq > s.base.Seq+uint64(len(s.batches)) || seq <= m.Stable.Seq {
+	if seq > s.base.Seq+uint64(len(s.batches)) || seq <= m.Stable.Seq {
 		return false
+	}
+	if seq <= s.base.Seq { // a correct replica makes that checkpoint stable before it adopts the view
+		return true
 	}
 	p := m.prepared(seq)
 	return p == nil || p.Digest != s.batches[seq-s.base.Seq-1]
@@ -335,7 +338,7 @@ func (x *Replica) judge() {
 		asked = true
 		q := &ForkQuery{View: x.view, Seq: a.Seq, Change: a.Changes[0]}
 		x.multicast(x.groups.At(q.Change.Pre).Members, q)
-		x.onForkQuery(q)
+		x.onForkQuery(x.env.Self(), q)
 	}
 	if asked {
 		x.env.SetTimer(2*x.opt.delta, timerFork, x.view)
@@ -444,7 +447,10 @@ func (x *Replica) origin(view uint64) int {
 
 // onForkQuery handles FORK-II-QUERY: replicas that were active in the view of the prepare log know
 // what that view began with.
-func (x *Replica) onForkQuery(q *ForkQuery) {
+func (x *Replica) onForkQuery(from protocols.NodeID, q *ForkQuery) {
+	if q.View != q.Change.View {
+		return
+	}
 	i := x.origin(q.Change.Pre)
 	if i < 0 || len(x.origins[i].Finals) == 0 || !q.Change.valid(&x.groups) || !q.Change.validPrepares(&x.groups) {
 		return
@@ -455,9 +461,12 @@ func (x *Replica) onForkQuery(q *ForkQuery) {
 		finals[i] = &o.Finals[i]
 	}
 	if s, ok := reselect(x.env.Auth(), finals, q.Change.Confirms[0].Digest); ok && s.forks(&q.Change, q.Seq) {
-		x.accuse(&Accusation{
+		a := &Accusation{
 			Kind: ForkII, View: q.View, Accused: q.Change.Replica, Seq: q.Seq, Changes: []ViewChange{q.Change}, Confirms: q.Change.Confirms, Finals: o.Finals,
-		})
+		}
+		if !x.accuse(a) { // the broadcast may have come before the sender could use it
+			x.serve(from, a, a.View, uint64(a.Accused))
+		}
 	}
 }
 
@@ -471,20 +480,28 @@ type accusationKey struct {
 // maxCharges bounds the accusations that a replica remembers; further ones are not forwarded.
 const maxCharges = 1 << 12
 
-// accuse tells everybody of a proven fault, once.
-func (x *Replica) accuse(a *Accusation) {
+// accuse tells everybody of a proven fault, once, and reports whether it did so now.
+func (x *Replica) accuse(a *Accusation) bool {
+	if x.excludes(a) {
+		x.change.accused[a.Accused] = true
+	}
 	k := accusationKey{a.Accused, a.Kind, a.View}
 	if x.replaying || x.charges[k] || len(x.charges) == maxCharges {
-		return
+		return false
 	}
 	x.charges[k] = true
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: a.View, Seq: a.Seq, Peer: a.Accused, Note: noteAccuses + AccusationName(a.Kind)})
 	x.multicast(x.cfg.Replicas, a)
-	// Other kinds show in what all active replicas have: a replica that proves its own
-	// fault to one of them cannot make them disagree.
-	if c := x.change; c != nil && c.accused != nil && a.View == x.view && c.rest == nil && a.Kind == ForkII && slices.Contains(c.digests, a.Changes[0].digest(x.env.Auth())) {
-		c.accused[a.Accused] = true
-	}
+	return true
+}
+
+// excludes reports whether an accusation, if valid, removes another replica from the current view change. Only FORK-II
+// does. Other kinds show in the set that all active replicas have, so a replica that proves its own fault to one of
+// them cannot make them disagree.
+func (x *Replica) excludes(a *Accusation) bool {
+	c := x.change
+	return c != nil && c.accused != nil && c.rest == nil && !c.accused[a.Accused] && a.View == x.view &&
+		a.Kind == ForkII && len(a.Changes) > 0 && slices.Contains(c.digests, a.Changes[0].digest(x.env.Auth()))
 }
 
 // noteAccuses begins the Note of an event that names a faulty replica: Peer.
@@ -492,7 +509,7 @@ const noteAccuses = "accuses: "
 
 // onAccusation handles STATE-LOSS, FORK-I and FORK-II of others.
 func (x *Replica) onAccusation(a *Accusation) {
-	if !x.opt.detect || x.charges[accusationKey{a.Accused, a.Kind, a.View}] {
+	if !x.opt.detect || x.charges[accusationKey{a.Accused, a.Kind, a.View}] && !x.excludes(a) {
 		return
 	}
 	auth := x.env.Auth()

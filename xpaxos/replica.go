@@ -312,7 +312,7 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 		x.onAccusation(m)
 	case *ForkQuery:
 		if v.All() && x.opt.detect {
-			x.onForkQuery(m)
+			x.onForkQuery(e.From, m)
 		}
 	case *PreCheck:
 		if x.due(e, m, v, m.View, true) {

@@ -221,7 +221,10 @@ func (m *ViewChange) valid(g *Groups) bool {
 
 // proper reports whether a VIEW-CHANGE is one that a correct replica may send here.
 func (x *Replica) proper(m *ViewChange) bool {
-	return m.valid(&x.groups) && (!x.opt.detect || m.validPrepares(&x.groups) && uint64(len(m.Prepares)) <= 2*x.opt.window)
+	if !x.opt.detect { // choose would prefer an unverified prepare log to committed entries
+		return m.valid(&x.groups) && len(m.Prepares) == 0
+	}
+	return m.valid(&x.groups) && m.validPrepares(&x.groups) && uint64(len(m.Prepares)) <= 2*x.opt.window
 }
 
 // onViewChange handles VIEW-CHANGE.
