@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package xpaxos
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+func recallOf(id protocols.NodeID, nextView uint64, log ...Entry) *Recall {
+	return &Recall{Change: ViewChange{View: nextView, Replica: id, Log: log}}
+}
+
+func wipedPassive(t *testing.T) *fixture {
+	return newFixture(t, 4, 5).boot(protocols.Boot{Kind: protocols.Wiped})
+}
+
+func TestWipedReplicaIgnoresInvalidRecalls(t *testing.T) {
+	forged := entryOf(0, 1, digestOf(1), 0, 0, 0)
+	forged.Signers = nodes{0, 1, 2}
+	requireIgnored(t, wipedPassive, 0, recallOf(0, 1, entryOf(0, 1, digestOf(1), 0, 1, 2)), messageCases{
+		"other sender":             recallOf(1, 1),
+		"earlier view":             recallOf(0, 0),
+		"forged entry":             recallOf(0, 1, forged),
+		"entry without a follower": recallOf(0, 1, entryOf(0, 1, digestOf(1), 0, 1)),
+	})
+}
+
+func TestWipedReplicaNeedsAQuorumInItsView(t *testing.T) {
+	f := wipedPassive(t).receive(0, recallOf(0, 1)).receive(1, recallOf(1, 1))
+	require.False(t, f.reacts(1, recallOf(1, 1)), "second RECALL")
+	sentOnce[*Status](f.receive(2, recallOf(2, 2)))
+	f.Advance(f.x, time.Second)
+	require.NotContains(t, f.notes(protocols.EventProtocol), protocols.NoteRecovered)
+	require.Contains(t, f.receive(2, recallOf(2, 1)).notes(protocols.EventProtocol), protocols.NoteRecovered)
+}
+
+func TestReplayRejectsInconsistentRecords(t *testing.T) {
+	source := followerAtSlot2(t).stabilize().x
+	state, err := source.exec.Snapshot()
+	require.NoError(t, err)
+	good, bad := source.base, Proof{Seq: 2, Digest: protocols.Digest{1}}
+	for name, c := range map[string]struct{ valid, invalid protocols.WireMessage }{
+		"PREPARE of another view":    {prepareOf(1, 1), signAs(0, prepareOf(1, 1), func(p *Prepare) { p.View++ })},
+		"PREPARE after a gap":        {prepareOf(1, 1), prepareOf(2, 2)},
+		"checkpoint without a state": {&Summary{Stable: good, Snapshot: state}, &LazyCheckpoint{Proof: good}},
+		"summary with another state": {&Summary{Stable: good, Snapshot: state}, &Summary{Stable: bad, Snapshot: state}},
+		"NEW-VIEW with another state": {
+			&AdoptedRecord{Stable: good, Snapshot: state}, &AdoptedRecord{Stable: bad, Snapshot: state},
+		},
+		"epoch with another initial state": {
+			&Summary{Stable: Proof{Digest: good.Digest}, Snapshot: state},
+			&Summary{Stable: Proof{Digest: bad.Digest}, Snapshot: state},
+		},
+	} {
+		for failures, m := range []protocols.WireMessage{c.valid, c.invalid} {
+			f := newFixture(t, 1, 3, func(x *Replica) { x.Follow(new(smr.Changes)) })
+			f.boot(protocols.Boot{Kind: protocols.Recovered, Records: []protocols.Record{{Message: m}}})
+			require.Len(t, f.notes(protocols.EventUnfit), failures, name)
+		}
+	}
+}
+
+func TestReplaySkipsEntriesBelowTheCheckpoint(t *testing.T) {
+	f := passiveAtSlot2(t).stabilize()
+	for seq := uint64(2); seq <= 3; seq++ {
+		f.Env("").Log(&CommittedRecord{Entry: committedAt(seq), Batches: []Batch{{Requests: batchOf(seq)}}})
+	}
+	require.EqualValues(t, 3, f.boot(f.Crash()).x.exec.Executed())
+}
+
+func TestRestartedReplicaRepeatsItsViewChangeAndFinal(t *testing.T) {
+	f := passiveAtSlot2(t).enter(1)
+	own := sentOnce[*ViewChange](f)
+	final := sentOnce[*VCFinal](f.receive(0, changeOf(0, 1)).waitTwoDelta())
+	f.boot(f.Crash()).receive(0, changeOf(0, 1), changeOf(1, 1), &Status{View: 1, Changes: nodes{2}, Finals: nodes{2}})
+	require.Equal(t, encode(own), encode(sentOnce[*ViewChange](f)))
+	require.Equal(t, encode(final), encode(sentOnce[*VCFinal](f)))
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package xpaxos
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func chainOf(s *Suspect) *Chain { return &Chain{Suspects: []Suspect{*s}} }
+
+// followerOfView1 returns replica 2 of three when it has just entered view 1.
+func followerOfView1(t *testing.T) *fixture { return newFixture(t, 2, 3).enter(1) }
+
+// exchange delivers the VIEW-CHANGEs of the other two replicas, and a VC-FINAL with the same set as the replica's own.
+func (f *fixture) exchange(a, b *ViewChange) *fixture {
+	final := *sentOnce[*VCFinal](f.receive(a.Replica, a).receive(b.Replica, b))
+	final.Replica = f.x.group.Members.Without(final.Replica)[0]
+	return f.receive(final.Replica, signAs(final.Replica, &final))
+}
+
+// awaitingNewView returns the follower of view 1 after it has selected batches 1 and 2.
+func awaitingNewView(t *testing.T) *fixture {
+	return passiveAtSlot2(t).enter(1).exchange(changeOf(0, 1), changeOf(1, 1))
+}
+
+func TestReplicaIgnoresInvalidSuspects(t *testing.T) {
+	invalid := messageCases{}
+	for name, s := range map[string]*Suspect{
+		"forged signature": signAs(1, suspectOf(0, 1)),
+		"passive replica":  suspectOf(1, 1),
+		"earlier view":     suspectOf(0, 0),
+		"too far ahead":    suspectOf(groupOfThree(maxFuture+2).Primary, maxFuture+2),
+	} {
+		invalid[name], invalid[name+" in a chain"] = s, chainOf(s)
+	}
+	requireIgnored(t, followerOfView1, 0, chainOf(suspectOf(0, 1)), invalid)
+}
+
+func TestReplicaIgnoresInvalidViewChanges(t *testing.T) {
+	unsigned := committedAt(1)
+	unsigned.Signatures = unsigned.Signatures[:1]
+	requireIgnored(t, followerOfView1, 0, changeOf(0, 1, committedAt(1), committedAt(2)), messageCases{
+		"forged signature":              signAs(1, changeOf(0, 1)),
+		"not a member":                  changeOf(3, 1),
+		"second of a replica":           changeOf(2, 1, committedAt(1)),
+		"repeated slot":                 changeOf(0, 1, committedAt(1), committedAt(1)),
+		"slot beyond any window":        changeOf(0, 1, committedAt(2*MaxWindow+1)),
+		"entry of the new view":         changeOf(0, 1, entryOf(1, 1, digestOf(1), 0, 2)),
+		"entry of another group":        changeOf(0, 1, entryOf(0, 1, digestOf(1), 0, 2)),
+		"entry without a signature":     changeOf(0, 1, unsigned),
+		"entry without signers":         changeOf(0, 1, Entry{Seq: 1}),
+		"checkpoint without signatures": signAs(0, &ViewChange{View: 1, Stable: Proof{Seq: 2, Signers: nodes{0, 1}}}),
+	})
+}
+
+// Without fault detection nothing verifies a prepare log, which would take precedence over entries of earlier views.
+func TestPrepareLogCannotReplaceCommitsWithoutDetection(t *testing.T) {
+	invented := signAs(1, &ViewChange{View: 1, Replica: 1, Pre: 9, Primary: 1, Prepares: newViewOf(1, 9, 2).Chosen})
+	f := passiveAtSlot2(t).enter(1)
+	f.receive(1, invented).receive(0, changeOf(0, 1), finalOf(0, 1, changeOf(0, 1), changeOf(1, 1))).waitTwoDelta()
+	require.Equal(t, []protocols.Digest{digestOf(1), digestOf(2)}, f.x.change.choice.batches)
+
+	f = followerOfView1(t).receive(0, finalOf(0, 1, changeOf(0, 1), invented))
+	require.Equal(t, []string{"a VC-FINAL with an invalid VIEW-CHANGE"}, f.notes(protocols.EventSuspect))
+}
+
+func TestReplicaIgnoresUnauthorizedFinals(t *testing.T) {
+	a, b := changeOf(0, 1), changeOf(1, 1)
+	requireIgnored(t, followerOfView1, 0, finalOf(0, 1, a, b), messageCases{
+		"forged signature": signAs(1, finalOf(0, 1, a, b)),
+		"passive replica":  finalOf(1, 1, a, b),
+	})
+	f := followerOfView1(t).receive(0, finalOf(0, 1, a, b))
+	require.False(t, f.reacts(0, finalOf(0, 1, a, changeOf(2, 1))), "second VC-FINAL")
+}
+
+func TestInvalidFinalEndsTheView(t *testing.T) {
+	a, b := changeOf(0, 1), changeOf(1, 1)
+	require.EqualValues(t, 1, followerOfView1(t).receive(0, finalOf(0, 1, a, b)).x.view)
+	for name, set := range map[string][]*ViewChange{
+		"other view":              {a, changeOf(1, 2)},
+		"repeated replica":        {a, a},
+		"not a member":            {a, changeOf(3, 1)},
+		"without its sender":      {b, changeOf(2, 1)},
+		"one short of a quorum":   {a},
+		"quorum with a lost disk": {a, signAs(1, &ViewChange{View: 1, Replica: 1, Forgot: true})},
+		"forged VIEW-CHANGE":      {a, signAs(0, changeOf(1, 1))},
+		"malformed VIEW-CHANGE":   {a, changeOf(1, 1, entryOf(0, 1, digestOf(1), 0))},
+	} {
+		require.EqualValues(t, 2, followerOfView1(t).receive(0, finalOf(0, 1, set...)).x.view, name)
+	}
+}
+
+func TestViewChangeIsVerifiedOnce(t *testing.T) {
+	f := followerOfView1(t).exchange(changeOf(0, 1), changeOf(1, 1))
+	require.Equal(t, 4, f.keys.verified, "SUSPECT, two VIEW-CHANGEs and VC-FINAL")
+}
+
+func TestFollowerIgnoresUnauthorizedNewViews(t *testing.T) {
+	f := awaitingNewView(t)
+	require.False(t, f.reacts(0, signAs(1, newViewOf(0, 1, 1, 2))), "forged signatures")
+	require.False(t, f.reacts(1, newViewOf(1, 1, 1, 2)), "not the primary")
+	require.False(t, f.reacts(1, newViewOf(0, 1, 1)), "truncated and relayed")
+	require.Len(t, scripted.Sent[*Commit](f.receive(0, newViewOf(0, 1, 1, 2)).Host), 2)
+}
+
+func TestNewViewMustMatchTheSelection(t *testing.T) {
+	for name, edit := range map[string]func(*NewView){
+		"other base":   func(m *NewView) { m.Base, m.Chosen[0].Seq, m.Chosen[1].Seq = 1, 2, 3 },
+		"other slot":   func(m *NewView) { m.Chosen[1].Seq++ },
+		"other batch":  func(m *NewView) { m.Chosen[1].Digest = digestOf(1) },
+		"missing slot": func(m *NewView) { m.Chosen = m.Chosen[:1] },
+	} {
+		f := awaitingNewView(t).receive(0, signAs(0, newViewOf(0, 1, 1, 2), edit))
+		require.Equal(t, []string{"NEW-VIEW proposes something else"}, f.notes(protocols.EventSuspect), name)
+		require.Empty(t, scripted.Sent[*Commit](f.Host), name)
+	}
+}
