@@ -85,3 +85,12 @@ func TestTallyBoundsSubjectsPerSlot(t *testing.T) {
 	require.Nil(t, tally.Of(Subject{Round: subjectsPerSlot}))
 	require.NotNil(t, tally.Of(Subject{}))
 }
+
+func TestPlausibleAllowsForFUnseenVotes(t *testing.T) {
+	a := NewAudit(&protocols.Config{N: 4, F: 1}, func(protocols.NodeID) bool { return true })
+	var v Votes
+	v.Add(0)
+	require.False(t, a.Plausible(&v))
+	v.Add(1)
+	require.True(t, a.Plausible(&v))
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package prime
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/workloads/micro"
+)
+
+var ring = auth.NewModelled(1, 1)
+
+func authOf(id protocols.NodeID) protocols.Auth { return auth.New(ring.Keys(id), smr.OrdererPath, nil) }
+
+// signatures returns the signatures of some replicas over a subject.
+func signatures(t protocols.Tag, subject protocols.Digest, signers ...protocols.NodeID) slots.Signatures {
+	var b slots.Ballot
+	for _, id := range signers {
+		b.Add(id, authOf(id).Sign(t, subject))
+	}
+	return b.Signatures(len(signers))
+}
+
+// requests returns one signed request per timestamp.
+func requests(timestamps ...uint64) (list []protocols.Request) {
+	client := auth.New(ring.Keys(protocols.FirstClient), "", nil)
+	for _, timestamp := range timestamps {
+		r := protocols.Request{Client: protocols.FirstClient, Timestamp: timestamp, Signed: true}
+		r.Auth = client.Sign(protocols.TagRequest, r.Digest(client))
+		list = append(list, r)
+	}
+	return list
+}
+
+// countingKeys counts signature verifications.
+type countingKeys struct {
+	auth.Keys
+	verified int
+}
+
+func (k *countingKeys) CheckSignature(s auth.Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool {
+	k.verified++
+	return k.Keys.CheckSignature(s, signer, d, sig)
+}
+
+// replica is one of four replicas on a scripted host. A batch holds at most two requests.
+type replica struct {
+	*Orderer
+	host *scripted.Host
+	keys *countingKeys
+	node protocols.Node
+}
+
+func newReplica(t *testing.T, self protocols.NodeID) *replica {
+	t.Helper()
+	options, err := protocols.ResolveOptions(Protocol().Options, map[string]int64{"batch_max": 2})
+	require.NoError(t, err)
+	r := &replica{keys: &countingKeys{Keys: ring.Keys(self)}}
+	r.host = scripted.NewHost(r.keys, messages(), 4)
+	r.boot(&protocols.Config{
+		Self: self, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options,
+		NewApplication: func() protocols.Application { return micro.New(micro.Config{}) },
+	}, protocols.Boot{})
+	return r
+}
+
+func (r *replica) boot(c *protocols.Config, boot protocols.Boot) {
+	r.Orderer = newOrderer(c)
+	r.node = r.Replica(r.Orderer)
+	r.node.Start(r.host.Env(""), boot)
+}
+
+func (r *replica) restart() { r.boot(r.Config.Config, r.host.Crash()) }
+
+func (r *replica) deliver(from protocols.NodeID, m protocols.WireMessage) {
+	r.host.Deliver(r.node, from, smr.OrdererPath, m)
+}
+
+// requireIgnored delivers a message, and requires that nothing is verified, sent or logged.
+func (r *replica) requireIgnored(t *testing.T, from protocols.NodeID, m protocols.WireMessage, why string) {
+	t.Helper()
+	e, verdicts := r.host.Admit(from, smr.OrdererPath, m)
+	work := func() [3]int { return [3]int{r.keys.verified, len(r.host.Sends), len(r.host.Records)} }
+	before := work()
+	r.node.Receive(e, m, verdicts)
+	require.Equal(t, before, work(), why)
+}
+
+func ackBy(signer protocols.NodeID, n Name, list []protocols.Request) *POAck {
+	a := authOf(signer)
+	digest := slots.BatchDigest(a, list)
+	return &POAck{n, digest, a.Sign(TagPOAck, n.subject(a, digest))}
+}
+
+func requestBy(signer protocols.NodeID, n Name, list []protocols.Request) *PORequest {
+	return &PORequest{n, list, ackBy(signer, n, list).Signature}
+}
+
+// preordered returns a batch with the PO-ACKs of replicas 0 to 2.
+func preordered(n Name, list []protocols.Request) *Preordered {
+	a := authOf(0)
+	return &Preordered{n, list, signatures(TagPOAck, n.subject(a, slots.BatchDigest(a, list)), 0, 1, 2)}
+}
+
+func signSummary(m Summary) *Summary {
+	a := authOf(m.By)
+	m.Signature = a.Sign(TagSummary, m.subject(a))
+	return &m
+}
+
+// summaryBy returns a summary that covers the batches of replica 0 up to seq.
+func summaryBy(signer protocols.NodeID, seq uint64) *Summary {
+	return signSummary(Summary{By: signer, Seqs: []uint64{seq, 0, 0, 0}})
+}
+
+// firstBatch names the first batch of replica 0.
+var firstBatch = Name{Seq: 1}
