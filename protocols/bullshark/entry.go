@@ -22,7 +22,7 @@ func Protocol() protocols.Entry {
 		protocols.Option{Name: "linger", Kind: protocols.OptionDuration, Default: int64(50 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Doc: "how long a replica that could advance to the next round waits for headers with requests to be certified"},
 		protocols.Option{Name: "depth", Kind: protocols.OptionInt, Default: 50, Min: 2, Max: 1000, Doc: "rounds below an anchor whose headers are delivered with it"},
 		slots.LeadersOption("leader selection: reputation does not wait for the anchor of an author that has been silent since it missed a turn"))
-	e.Messages, e.Attacks = messages, attacks()
+	e.Messages, e.Attacks, e.Observers = messages, attacks(), observers
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
 		o := newOrderer(c)
 		return []protocols.Node{o.Replica(o)}

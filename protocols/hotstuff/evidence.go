@@ -3,102 +3,369 @@
 package hotstuff
 
 import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// judge compares the votes and commits of correct replicas with what was said before, and so sees a broken rule long before two replicas
-// disagree. It shares no code with the orderer, and knows blocks by their views: where a leader has proposed several, the mildest counts.
-type judge struct {
-	kind    kind
-	correct func(protocols.NodeID) bool
-	views   map[uint64]*said
-	order   []uint64 // the same, as they came
+// evidence checks the votes, certificates and commits of correct replicas against the messages that were really sent,
+// and so detects a broken rule long before two replicas disagree. It shares only the block ids and the leader schedule
+// with the orderer.
+//
+// Faulty replicas count as signers of everything. The replica under check counts too, because it may use its own
+// signature without sending it; other replicas can rely on that signature once it has been sent in a certificate.
+type evidence struct {
+	schedule *rules
+	correct  func(protocols.NodeID) bool
+	need     int // correct signers in a quorum
+	// hashers are the hash functions that the run may use. The first vote for a known block selects one.
+	hashers []protocols.Hasher
+	batch   []protocols.Request // scratch copy, because hashing writes to a request
+
+	genesis sentBlock
+	views   []*sentView // ascending
+	floor   uint64      // lower views are pruned, and pass every check
+	voted   []Ref       // the highest vote of each replica
 	locks   []uint64
 	found   []protocols.Violation
 }
 
-// said is what left the replicas for one view.
-type said struct {
-	proposed     bool
-	oldest, best uint64 // views of the QCs in its proposals
-	shown        bool   // one of them follows its QC, or a TC that names no higher one
+// sentView holds what was sent for one view.
+type sentView struct {
+	view     uint64
+	blocks   []*sentBlock
+	overflow bool                        // more blocks were proposed than are kept
+	timeouts map[protocols.NodeID]uint64 // the lowest QC view that each correct replica reported
+	ended    bool                        // a correct replica could have a QC or a TC of this view
 }
 
-// viewsJudged bounds the views that are remembered.
-const viewsJudged = 4096
+// sentBlock is a proposed block without its requests.
+type sentBlock struct {
+	node
+	hasher  protocols.Hasher
+	authors slots.Set
+	voters  slots.Set // correct ones
+	shown   bool      // a proposal carried a TC of the previous view that names no higher QC
+}
+
+// Bounds of the observer's memory: views, and blocks in one view.
+const (
+	maxSentViews  = 1024
+	maxSentBlocks = 32
+)
+
+// observed passes the messages of a type to observers without declaring them promises.
+func observed(mt protocols.MessageType) protocols.MessageType {
+	if mt.Once == nil {
+		mt.Once = func(protocols.WireMessage) protocols.Round { return protocols.Round{} }
+	}
+	return mt
+}
 
 func (k kind) observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
-	return []protocols.Observer{&judge{kind: k, correct: correct, views: make(map[uint64]*said), locks: make([]uint64, c.N)}}
+	return k.rules(c).observers(correct)
 }
 
-func (j *judge) of(view uint64) *said {
-	s := j.views[view]
-	if s == nil {
-		if len(j.order) == viewsJudged {
-			delete(j.views, j.order[0])
-			j.order = j.order[1:]
+func (r *rules) observers(correct func(protocols.NodeID) bool) []protocols.Observer {
+	faulty := len(slices.DeleteFunc(slices.Clone(protocols.Replicas(r.n)), correct))
+	if r.n == 1 || faulty > r.f { // nothing is sent, or nothing is guaranteed
+		return nil
+	}
+	return []protocols.Observer{&evidence{
+		schedule: r, correct: correct, need: protocols.Quorum(r.n, r.f) - faulty,
+		hashers: []protocols.Hasher{auth.NewModelled(0, 0).Keys(0), sha256Hasher{}},
+		genesis: sentBlock{node: node{Block: new(Block), standing: &standing{next: r.leader(1)}}},
+		voted:   make([]Ref, r.n), locks: make([]uint64, r.n),
+	}}
+}
+
+type sha256Hasher struct{}
+
+func (sha256Hasher) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
+
+func (e *evidence) search(view uint64) (int, bool) {
+	return slices.BinarySearchFunc(e.views, view, func(v *sentView, view uint64) int { return cmp.Compare(v.view, view) })
+}
+
+// at returns the record of a view, and creates it if necessary.
+func (e *evidence) at(view uint64) *sentView {
+	i, ok := e.search(view)
+	if !ok {
+		e.views = slices.Insert(e.views, i, &sentView{view: view})
+	}
+	return e.views[i]
+}
+
+// incomplete reports whether messages of a view may be missing from the record.
+func (e *evidence) incomplete(view uint64) bool {
+	i, ok := e.search(view)
+	return view < e.floor || ok && e.views[i].overflow
+}
+
+// block returns a proposed block, or nil.
+func (e *evidence) block(ref Ref) *sentBlock {
+	if ref == (Ref{}) {
+		return &e.genesis
+	}
+	if i, ok := e.search(ref.View); ok && ref.View >= e.floor {
+		for _, b := range e.views[i].blocks {
+			if b.id == ref.ID {
+				return b
+			}
 		}
-		s = new(said)
-		j.views[view], j.order = s, append(j.order, view)
 	}
-	return s
+	return nil
 }
 
-func (j *judge) violate(at protocols.Time, node protocols.NodeID, format string, args ...any) {
-	if len(j.found) == 0 {
-		j.found = append(j.found, protocols.Violation{Invariant: "evidence", At: at, Node: node, Detail: fmt.Sprintf(format, args...)})
+// mayHaveQC reports whether enough votes were sent for a replica to have a QC of a block.
+func (e *evidence) mayHaveQC(replica protocols.NodeID, ref Ref) bool {
+	b := e.block(ref)
+	if b == nil {
+		return e.incomplete(ref.View)
 	}
+	votes := b.voters.Len()
+	return b == &e.genesis || votes >= e.need || votes+1 == e.need && !b.voters.Has(replica)
+}
+
+// mayHaveTC reports whether enough TIMEOUTs were sent for a replica to have a TC that names no QC above maxHigh.
+func (e *evidence) mayHaveTC(replica protocols.NodeID, view, maxHigh uint64) bool {
+	count, timeouts := 0, e.at(view).timeouts
+	for id := range protocols.NodeID(e.schedule.n) {
+		if high, sent := timeouts[id]; sent && high <= maxHigh || !sent && id == replica {
+			count++
+		}
+	}
+	return count >= e.need || view < e.floor
+}
+
+// mayLeave reports whether a replica may be in the turn that follows a view.
+func (e *evidence) mayLeave(replica protocols.NodeID, view uint64) bool {
+	v := e.at(view)
+	v.ended = v.ended || v.overflow || e.mayHaveTC(replica, view, math.MaxUint64) ||
+		slices.ContainsFunc(v.blocks, func(b *sentBlock) bool { return e.mayHaveQC(replica, b.ref()) })
+	return v.ended
 }
 
 // Sent implements protocols.SendObserver.
-func (j *judge) Sent(at protocols.Time, node protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage) {
-	if !node.IsReplica() || int(node) >= len(j.locks) {
+func (e *evidence) Sent(at protocols.Time, from protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage) {
+	if !from.IsReplica() || int(from) >= e.schedule.n || e.found != nil {
 		return
 	}
+	if len(e.views) >= maxSentViews {
+		e.views = slices.Delete(e.views, 0, maxSentViews/2)
+		e.floor = max(e.floor, e.views[0].view)
+	}
+	correct := e.correct(from)
 	switch m := m.(type) {
 	case *Propose:
-		s, qc := j.of(m.Block.View), m.Block.Justify.View
-		if !s.proposed || qc < s.oldest {
-			s.oldest = qc
+		if ref := e.recordProposal(from, m); correct {
+			e.report(at, from, e.checkCertificates(from, QC{m.Block.Justify, m.Votes}, &m.TC))
+			if len(e.hashers) == 1 { // a leader votes for its own block
+				e.report(at, from, e.recordVote(from, ref))
+			}
 		}
-		s.proposed, s.best = true, max(s.best, qc)
-		s.shown = s.shown || qc+1 == m.Block.View || m.TC.View+1 == m.Block.View && !slices.ContainsFunc(m.TC.Timeouts.Numbers, func(high uint64) bool { return high > qc })
+	case *Forward:
+		if !correct {
+			e.recordProposal(from, &m.Propose)
+		}
 	case *Vote:
-		if j.correct(node) {
-			j.vote(at, node, m.Block.View)
+		if correct {
+			e.report(at, from, e.recordVote(from, m.Block))
+		}
+	case *Aggregate:
+		if correct && slots.Set(m.Votes.Signers).Has(from) {
+			e.report(at, from, e.recordVote(from, m.Block))
+		}
+	case *Timeout:
+		if correct {
+			e.recordTimeout(from, m.View, m.High)
+		}
+	case *Sync:
+		if correct {
+			e.report(at, from, e.checkCertificates(from, m.QC, &m.TC))
 		}
 	}
 }
 
-func (j *judge) vote(at protocols.Time, node protocols.NodeID, view uint64) {
-	s := j.views[view]
-	switch {
-	case s == nil || !s.proposed:
-	case j.kind == twoChain && !s.shown:
-		j.violate(at, node, "votes in view %d, whose proposal has the QC of view %d and no TC that allows that", view, s.best)
-	case j.kind != twoChain && s.best < j.locks[node]:
-		j.violate(at, node, "votes in view %d for a block with the QC of view %d, and is locked in view %d", view, s.best, j.locks[node])
-	case j.views[s.oldest] != nil:
-		j.locks[node] = max(j.locks[node], j.views[s.oldest].oldest)
+func (e *evidence) report(at protocols.Time, replica protocols.NodeID, err error) {
+	if err != nil && e.found == nil {
+		e.found = []protocols.Violation{{Invariant: "evidence", At: at, Node: replica, Detail: err.Error()}}
 	}
 }
 
-// Observe implements protocols.Observer. A commit needs proposals in successive views, from the committed block on or later.
-func (j *judge) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if ev.Kind != protocols.EventCommitted || j.kind == overTree || !j.correct(node) || len(j.order) == viewsJudged {
+// recordProposal records a block under its id for each possible hash function, and returns the last of these ids.
+func (e *evidence) recordProposal(from protocols.NodeID, m *Propose) (ref Ref) {
+	if m.Leader < 0 || int(m.Leader) >= e.schedule.n || m.Leader != from && e.correct(m.Leader) {
+		return ref // a copy or a forgery
+	}
+	v, header := e.at(m.Block.View), m.Block
+	header.Requests = nil
+	for _, h := range e.hashers {
+		e.batch = append(e.batch[:0], m.Block.Requests...)
+		n := e.schedule.proposed(h, m, header.id(h, slots.KnownDigest(h, e.batch)))
+		n.Block, n.credit.Signers, ref = &header, slices.Clone(n.credit.Signers), n.ref()
+		b := e.block(ref)
+		if b == nil {
+			if v.overflow = len(v.blocks) == maxSentBlocks; v.overflow {
+				break
+			}
+			b = &sentBlock{node: *n, hasher: h}
+			v.blocks = append(v.blocks, b)
+		}
+		b.authors.Add(m.Leader)
+		b.shown = b.shown || m.TC.View+1 == b.View && m.TC.Timeouts.Highest() <= b.Justify.View
+	}
+	return ref
+}
+
+func (e *evidence) recordTimeout(from protocols.NodeID, view, high uint64) {
+	v := e.at(view)
+	if v.timeouts == nil {
+		v.timeouts = make(map[protocols.NodeID]uint64)
+	}
+	if old, ok := v.timeouts[from]; !ok || high < old {
+		v.timeouts[from] = high
+	}
+}
+
+// checkCertificates checks the certificates that a correct replica sends, and records its own signatures in them.
+func (e *evidence) checkCertificates(from protocols.NodeID, qc QC, tc *TC) error {
+	for i, id := range slots.Set(tc.Timeouts.Signers).All() {
+		if id == from && i < len(tc.Timeouts.Numbers) {
+			e.recordTimeout(from, tc.View, tc.Timeouts.Numbers[i])
+		}
+	}
+	switch {
+	case tc.View > 0 && !e.mayHaveTC(from, tc.View, math.MaxUint64):
+		return fmt.Errorf("sends a TC of view %d, in which no quorum timed out", tc.View)
+	case !e.mayHaveQC(from, qc.Block):
+		return fmt.Errorf("sends a QC for a block of view %d that no quorum voted for", qc.Block.View)
+	case qc.Block.View > 0 && slots.Set(qc.Votes.Signers).Has(from):
+		return e.recordVote(from, qc.Block)
+	}
+	return nil
+}
+
+// recordVote records and checks the vote of a correct replica.
+func (e *evidence) recordVote(voter protocols.NodeID, ref Ref) error {
+	b := e.block(ref)
+	switch {
+	case b == nil && e.incomplete(ref.View), b != nil && b.voters.Has(voter):
+		return nil
+	case b == nil || b == &e.genesis:
+		return fmt.Errorf("votes in view %d for a block that was never proposed", ref.View)
+	}
+	e.hashers = append(e.hashers[:0], b.hasher)
+	b.voters.Add(voter)
+	certified := e.block(b.Justify)
+	if err := cmp.Or(e.checkJustification(voter, b), e.checkLeader(b, certified), e.checkPromises(voter, b, certified)); err != nil {
+		return fmt.Errorf("votes in view %d for a block with the QC of view %d, but %w", b.View, b.Justify.View, err)
+	}
+	return nil
+}
+
+func (e *evidence) checkJustification(voter protocols.NodeID, b *sentBlock) error {
+	r, qc := e.schedule, b.Justify.View
+	first := r.first(b.View)
+	base := max(qc, first-1) // the blocks above it are in flight
+	switch {
+	case !e.mayHaveQC(voter, b.Justify):
+		return errors.New("no quorum voted for that QC's block")
+	case qc+1 < first && !e.mayLeave(voter, first-1):
+		return errors.New("no quorum ended the previous turn")
+	case r.kind == twoChain && qc+1 != b.View && (!b.shown || !e.mayHaveTC(voter, b.View-1, qc)):
+		return errors.New("no TC allows that QC")
+	case b.View <= base || b.View > base+r.pipeline:
+		return errors.New("that QC is outside the pipeline")
+	case b.View == base+1 && b.Parent != b.Justify.ID:
+		return errors.New("the parent is not that QC's block")
+	}
+	return nil
+}
+
+// checkLeader checks the author of a block, and continues the election. certified is nil if that block is pruned.
+func (e *evidence) checkLeader(b, certified *sentBlock) error {
+	leader := e.schedule.leader(b.View)
+	if e.schedule.reputation {
+		if certified == nil || certified.standing == nil {
+			return nil
+		}
+		if b.standing == nil {
+			b.standing = e.schedule.elect(&certified.node, &b.node)
+		}
+		if certified.View+1 == b.View {
+			leader = certified.standing.next
+		}
+	}
+	if !b.authors.Has(leader) {
+		return fmt.Errorf("the leader, replica %d, did not propose it", leader)
+	}
+	return nil
+}
+
+// checkPromises checks a vote against the voter's earlier votes.
+func (e *evidence) checkPromises(voter protocols.NodeID, b, certified *sentBlock) error {
+	last := e.voted[voter]
+	if e.schedule.kind == twoChain || b.View <= last.View { // aggregates and QCs can reveal votes out of order
+		return nil
+	}
+	if b.Justify.View < e.locks[voter] {
+		return fmt.Errorf("the voter is locked in view %d", e.locks[voter])
+	}
+	if e.voted[voter] = b.ref(); certified != nil {
+		e.locks[voter] = max(e.locks[voter], certified.Justify.View)
+	}
+	if last.View <= b.Justify.View || last.View < e.schedule.first(b.View) {
+		return nil
+	}
+	for b != nil && b.View > last.View+1 {
+		b = e.block(Ref{b.View - 1, b.Parent})
+	}
+	if b != nil && b.Parent != last.ID {
+		return fmt.Errorf("it does not extend the voter's block in flight of view %d", last.View)
+	}
+	return nil
+}
+
+// Observe implements protocols.Observer. A commit needs a chain of certified blocks that starts at the committed block
+// or later.
+func (e *evidence) Observe(at protocols.Time, replica protocols.NodeID, ev *protocols.Event) {
+	if ev.Kind != protocols.EventCommitted || e.found != nil || !e.correct(replica) || ev.View < e.floor {
 		return
 	}
-	for _, view := range slices.Backward(j.order) {
-		last := j.views[view]
-		if before := j.views[view-1]; last.best+1 >= view && (j.kind == twoChain && view > ev.View || view > ev.View+1 && before != nil && before.best+2 >= view) {
+	from, _ := e.search(ev.View + 1)
+	for _, v := range e.views[from:] {
+		if v.overflow || slices.ContainsFunc(v.blocks, func(b *sentBlock) bool {
+			head := e.committedBy(b)
+			return (head.View > ev.View || head == Ref{ev.View, ev.Digest}) && e.mayHaveQC(replica, b.ref())
+		}) {
 			return
 		}
 	}
-	j.violate(at, node, "commits the block of view %d, and no blocks from there on were proposed in successive views", ev.View)
+	e.report(at, replica, fmt.Errorf("commits a block of view %d without enough consecutive certified blocks", ev.View))
+}
+
+// committedBy returns the block that a QC of b commits, or the genesis. Under Kauri all blocks of one turn count as
+// consecutive.
+func (e *evidence) committedBy(b *sentBlock) Ref {
+	consecutive := func(b *sentBlock) bool {
+		return b != nil && (b.Justify.View+1 == b.View || e.schedule.kind == overTree && b.Justify.View >= e.schedule.first(b.View))
+	}
+	if e.schedule.kind != twoChain && consecutive(b) {
+		b = e.block(b.Justify)
+	}
+	if !consecutive(b) {
+		return Ref{}
+	}
+	return b.Justify
 }
 
 // Finish implements protocols.Observer.
-func (j *judge) Finish(protocols.Time) []protocols.Violation { return j.found }
+func (e *evidence) Finish(protocols.Time) []protocols.Violation { return e.found }

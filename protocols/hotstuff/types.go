@@ -95,15 +95,15 @@ func (k kind) messages() *protocols.MessageTable {
 		})))
 	credited.Since = 2
 	table := slots.Table(
-		propose, forward, timeout,
+		propose, observed(forward), observed(timeout),
 		slots.Promise(slots.Type("VOTE", func(m *Vote) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
 			slots.Lie("view+1", func(m *Vote) { m.Block.View++ }), slots.Lie("id", func(m *Vote) { m.Block.ID[0] ^= 1 }))),
-		slots.Type("AGGREGATE", func(m *Aggregate) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
-			slots.Lie("id", func(m *Aggregate) { m.Block.ID[0] ^= 1 }), slots.Lie("signers", func(m *Aggregate) { m.Votes.Signers = []byte{0x0f} })),
+		observed(slots.Type("AGGREGATE", func(m *Aggregate) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
+			slots.Lie("id", func(m *Aggregate) { m.Block.ID[0] ^= 1 }), slots.Lie("signers", func(m *Aggregate) { m.Votes.Signers = []byte{0x0f} }))),
 		slots.Type("ADOPT", func(m *Adopt) (round, digest) { return round{Seq: m.Turn, Phase: phaseRepair}, digest{} }),
-		slots.Type("SYNC", func(m *Sync) (round, digest) {
+		observed(slots.Type("SYNC", func(m *Sync) (round, digest) {
 			return round{View: m.QC.Block.View, Seq: m.TC.View, Phase: phaseRepair}, m.QC.Block.ID
-		}, slots.Lie("QC+1", func(m *Sync) { m.QC.Block.View++ }), slots.Lie("TC+1", func(m *Sync) { m.TC.View++ }), slots.Lie("no QC", func(m *Sync) { m.QC = QC{} })),
+		}, slots.Lie("QC+1", func(m *Sync) { m.QC.Block.View++ }), slots.Lie("TC+1", func(m *Sync) { m.TC.View++ }), slots.Lie("no QC", func(m *Sync) { m.QC = QC{} }))),
 		slots.Bulk(slots.Type("FETCH", func(m *Fetch) (round, digest) { return round{Seq: m.Above, Phase: phaseRepair}, m.ID })),
 		slots.Bulk(slots.Type("BLOCKS", func(m *Blocks) (round, digest) {
 			return round{Seq: uint64(len(m.Blocks)), Phase: phaseRepair}, digest{}

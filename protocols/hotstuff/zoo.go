@@ -18,7 +18,7 @@ func Mistakes() []zoo.Mistake {
 	}
 	return []zoo.Mistake{
 		{
-			Name: "jolteon-any-link", Of: published(Jolteon()), Wrong: "two certified blocks commit the first although their views are not consecutive",
+			Name: "jolteon-any-link", Of: twoChain.observeShortTurns(published(Jolteon())), Wrong: "two certified blocks commit the first although their views are not consecutive",
 			Breaks: "agreement", Source: "Bano et al., Twins, OPODIS 2021 (the first Fast-HotStuff)", NewReplica: twoChain.mistaken(1, anyLink),
 		},
 		{
@@ -30,11 +30,11 @@ func Mistakes() []zoo.Mistake {
 			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.mistaken(0, forgottenVote),
 		},
 		{
-			Name: "hotstuff-parent-links", Of: published(HotStuff()), Wrong: "three certified blocks commit the first although their views are not consecutive",
+			Name: "hotstuff-parent-links", Of: threeChain.observeShortTurns(published(HotStuff())), Wrong: "three certified blocks commit the first although their views are not consecutive",
 			Breaks: "agreement", Source: "relab/hotstuff, issue 249", NewReplica: threeChain.mistaken(1, anyLink),
 		},
 		{
-			Name: "hotstuff-short-turns", Of: published(HotStuff()), Wrong: "the leader changes in every view, so three consecutive QCs need four consecutive correct leaders",
+			Name: "hotstuff-short-turns", Of: threeChain.observeShortTurns(published(HotStuff())), Wrong: "the leader changes in every view, so three consecutive QCs need four consecutive correct leaders",
 			Breaks: "liveness", Source: "Giridharan et al., BeeGees, PODC 2023", NewReplica: threeChain.mistaken(1, func(*Orderer) zoo.Rule { return zoo.Rule{} }),
 		},
 		{
@@ -62,6 +62,16 @@ func Mistakes() []zoo.Mistake {
 func published(e protocols.Entry) protocols.Entry {
 	o := &e.Options[slices.IndexFunc(e.Options, func(o protocols.Option) bool { return o.Name == "leaders" })]
 	o.Default, o.Legacy, o.Weakens = int64(slices.Index(o.Choices, slots.RoundRobin)), "", true
+	return e
+}
+
+// observeShortTurns gives the observers of an entry the leader schedule of replicas whose turns last one view.
+func (k kind) observeShortTurns(e protocols.Entry) protocols.Entry {
+	e.Observers = func(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
+		r := k.rules(c)
+		r.turn = 1
+		return r.observers(correct)
+	}
 	return e
 }
 

@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bullshark
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// evidence builds the DAG from the HEADERs and ACKs that were really sent, and checks the headers, ACKs and commits of
+// correct replicas against it. Faulty replicas count as signers of everything. It shares only the header ids with the
+// orderer.
+type evidence struct {
+	correct      func(protocols.NodeID) bool
+	n, quorum    int
+	need         int                // correct signers in a quorum
+	hashers      []protocols.Hasher // the hash functions that the run may use
+	rounds       map[uint64][]position
+	floor, top   uint64 // rounds below floor are pruned; top is the highest round that a correct replica signed in
+	unknownBelow uint64 // the highest round of an acknowledged header that was not kept, so that its links are unknown
+	lastAuthor   int    // of the last commit; the search for the next one starts there
+	found        []protocols.Violation
+}
+
+// position holds what was sent for one author in one round.
+type position struct {
+	headers   []*Header
+	acked     []*ackedHeader
+	certified *ackedHeader
+	links     int  // certified headers of the next round that link to this anchor
+	ordered   bool // it is in the history of an anchor with enough links
+}
+
+type ackedHeader struct {
+	id      protocols.Digest
+	header  *Header   // nil if it was not kept
+	signers slots.Set // correct ones
+}
+
+// Bounds of the observer's memory: rounds on either side of the highest one, and headers in one position.
+const (
+	maxSentRounds  = 128
+	maxSentHeaders = 8
+)
+
+func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
+	faulty, quorum := len(slices.DeleteFunc(slices.Clone(protocols.Replicas(c.N)), correct)), protocols.Quorum(c.N, c.F)
+	if c.N == 1 || faulty > c.F { // nothing is sent, or nothing is guaranteed
+		return nil
+	}
+	return []protocols.Observer{&evidence{
+		correct: correct, n: c.N, quorum: quorum, need: quorum - faulty, rounds: make(map[uint64][]position),
+		hashers: []protocols.Hasher{auth.NewModelled(0, 0).Keys(0), sha256Hasher{}},
+	}}
+}
+
+type sha256Hasher struct{}
+
+func (sha256Hasher) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
+
+// at returns a position; nil if it is outside the rounds that are kept, or if the author is not a replica.
+func (e *evidence) at(round uint64, author protocols.NodeID) *position {
+	if round < e.floor || round > e.top+maxSentRounds || author < 0 || int(author) >= e.n {
+		return nil
+	}
+	r := e.rounds[round]
+	if r == nil {
+		r = make([]position, e.n)
+		e.rounds[round] = r
+	}
+	return &r[author]
+}
+
+// Sent implements protocols.SendObserver.
+func (e *evidence) Sent(at protocols.Time, from protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage) {
+	if !from.IsReplica() || int(from) >= e.n || e.found != nil {
+		return
+	}
+	switch m := m.(type) {
+	case *Header:
+		if p := e.at(m.Round, from); p != nil && m.Author == from && len(p.headers) < maxSentHeaders {
+			p.headers = append(p.headers, m)
+		}
+		if e.correct(from) {
+			e.report(at, from, e.checkParents(m))
+		}
+	case *Ack:
+		if e.correct(from) && m.Round >= e.floor {
+			e.report(at, from, e.recordAck(from, m))
+		}
+	}
+}
+
+func (e *evidence) report(at protocols.Time, replica protocols.NodeID, err error) {
+	if err != nil {
+		e.found = []protocols.Violation{{Invariant: "evidence", At: at, Node: replica, Detail: err.Error()}}
+	}
+}
+
+// checkParents checks a header that a correct replica signs. The weak links of a faulty author are exempt, because a
+// voter ignores those below its own cut.
+func (e *evidence) checkParents(h *Header) error {
+	parents := slots.Set(h.Parents)
+	if h.Round != 1 && parents.Len() < e.quorum {
+		return fmt.Errorf("signs a header of round %d with %d parents; a quorum is %d", h.Round, parents.Len(), e.quorum)
+	}
+	for l := range h.links {
+		if l.Round < e.floor || l.Round+1 < h.Round && !e.correct(h.Author) {
+			continue
+		}
+		if p := e.at(l.Round, l.Author); p == nil || p.certified == nil {
+			return fmt.Errorf("signs a header of round %d that links to replica %d in round %d, whose header no quorum acknowledged",
+				h.Round, l.Author, l.Round)
+		}
+	}
+	return nil
+}
+
+// links yields the parents and the weak links.
+func (m *Header) links(yield func(Link) bool) {
+	for _, id := range slots.Set(m.Parents).All() {
+		if !yield(Link{m.Round - 1, id}) {
+			return
+		}
+	}
+	slices.Values(m.Late)(yield)
+}
+
+// recordAck records and checks the ACK of a correct replica.
+func (e *evidence) recordAck(from protocols.NodeID, m *Ack) error {
+	p := e.at(m.Round, m.Author)
+	if p == nil {
+		return fmt.Errorf("acknowledges a header of replica %d in round %d, which cannot exist yet", m.Author, m.Round)
+	}
+	var a *ackedHeader
+	for _, other := range p.acked {
+		if other.id == m.ID {
+			a = other
+		} else if other.signers.Has(from) {
+			return fmt.Errorf("acknowledges two headers of replica %d in round %d", m.Author, m.Round)
+		}
+	}
+	if a == nil {
+		a = &ackedHeader{id: m.ID, header: e.headerOf(p, m.ID)}
+		p.acked = append(p.acked, a)
+		switch {
+		case e.correct(m.Author) && a.header == nil:
+			return fmt.Errorf("acknowledges a header of round %d that replica %d never sent", m.Round, m.Author)
+		case e.correct(m.Author):
+			a.signers.Add(m.Author)
+		case a.header == nil:
+			e.unknownBelow = max(e.unknownBelow, m.Round)
+		default:
+			if err := e.checkParents(a.header); err != nil {
+				return err
+			}
+		}
+	}
+	if a.signers.Add(from); p.certified == nil && a.signers.Len() >= e.need {
+		p.certified = a
+		e.countLink(a.header)
+	}
+	for e.top = max(e.top, m.Round); e.floor+maxSentRounds < e.top; e.floor++ {
+		delete(e.rounds, e.floor)
+	}
+	return nil
+}
+
+func (e *evidence) headerOf(p *position, id protocols.Digest) *Header {
+	for _, hasher := range e.hashers {
+		for _, h := range p.headers {
+			if h.id(hasher) == id {
+				return h
+			}
+		}
+	}
+	return nil
+}
+
+// countLink applies the rule for direct commits to a newly certified header.
+func (e *evidence) countLink(h *Header) {
+	if h == nil || h.Round%2 == 1 {
+		return
+	}
+	author := protocols.NodeID((h.Round - 1) / 2 % uint64(e.n))
+	if anchor := e.at(h.Round-1, author); anchor != nil && slots.Set(h.Parents).Has(author) {
+		if anchor.links++; anchor.links+e.quorum > e.n {
+			e.markHistory(anchor)
+		}
+	}
+}
+
+func (e *evidence) markHistory(p *position) {
+	if p == nil || p.ordered || p.certified == nil {
+		return
+	}
+	p.ordered = true
+	if h := p.certified.header; h != nil {
+		for l := range h.links {
+			e.markHistory(e.at(l.Round, l.Author))
+		}
+	}
+}
+
+// Observe implements protocols.Observer. A committed header must be in the history of an anchor with enough links.
+func (e *evidence) Observe(at protocols.Time, replica protocols.NodeID, ev *protocols.Event) {
+	if ev.Kind != protocols.EventCommitted || e.found != nil || !e.correct(replica) || ev.View < e.floor {
+		return
+	}
+	r := e.rounds[ev.View]
+	for i := range r {
+		author := (e.lastAuthor + i) % e.n
+		if p := &r[author]; p.certified != nil && p.certified.id == ev.Digest {
+			if e.lastAuthor = author; !p.ordered && ev.View >= e.unknownBelow {
+				e.report(at, replica, fmt.Errorf("commits the header of replica %d in round %d, which no anchor with %d links reaches",
+					author, ev.View, e.n-e.quorum+1))
+			}
+			return
+		}
+	}
+	e.report(at, replica, fmt.Errorf("commits a header of round %d that no quorum acknowledged", ev.View))
+}
+
+// Finish implements protocols.Observer.
+func (e *evidence) Finish(protocols.Time) []protocols.Violation { return e.found }

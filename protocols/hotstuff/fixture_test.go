@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hotstuff
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/workloads/micro"
+)
+
+var ring = auth.NewModelled(1, 1)
+
+type settings = map[string]int64
+
+// fixture is one replica of four; the test plays the others. Kauri's first tree has root 0, inner nodes 1 and 2, and
+// leaf 3 below node 1. Leaders are chosen round-robin unless the settings differ, and a batch holds one request.
+type fixture struct {
+	kind    kind
+	config  *protocols.Config
+	host    *scripted.Host
+	replica protocols.Node
+	o       *Orderer
+}
+
+func withReputation() settings {
+	return settings{"leaders": int64(slices.Index(leadersOption().Choices, slots.Reputation))}
+}
+
+func newFixture(t *testing.T, k kind, self protocols.NodeID, more settings) *fixture {
+	e := [...]func() protocols.Entry{threeChain: HotStuff, twoChain: Jolteon, overTree: Kauri}[k]()
+	if k != overTree {
+		e = published(e)
+	}
+	all := settings{"batch_max": 1}
+	maps.Copy(all, more)
+	options, err := protocols.ResolveOptions(e.Options, all)
+	require.NoError(t, err)
+	f := &fixture{kind: k, host: scripted.NewHost(ring.Keys(self), e.Messages(), 4), config: &protocols.Config{
+		Cluster: 1, Self: self, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options,
+		NewApplication: func() protocols.Application { return micro.New(micro.Config{ReplyBytes: 8}) },
+	}}
+	f.start(protocols.Boot{})
+	return f
+}
+
+func (f *fixture) start(boot protocols.Boot) {
+	f.o = newOrderer(f.config, f.kind.rules(f.config))
+	f.replica = f.o.Replica(f.o)
+	f.replica.Start(f.host.Env(""), boot)
+}
+
+func (f *fixture) signedDigest(p *Propose) protocols.Digest {
+	return p.Block.id(f.keys(0), slots.BatchDigest(f.keys(0), p.Block.Requests))
+}
+
+// ref names the block of a proposal; nil is the genesis.
+func (f *fixture) ref(p *Propose) Ref {
+	if p == nil {
+		return Ref{}
+	}
+	return f.o.proposed(f.keys(0), p, f.signedDigest(p)).ref()
+}
+
+func (f *fixture) vote(from protocols.NodeID, block Ref) *Vote {
+	keys := f.keys(from)
+	if f.o.sums != nil {
+		return &Vote{block, keys.Share(TagVote, block.subject(keys))}
+	}
+	return &Vote{block, keys.Sign(TagVote, block.subject(keys))}
+}
+
+func (f *fixture) votes(block Ref, signers ...protocols.NodeID) (s slots.Signatures) {
+	var all [][]byte
+	for _, id := range signers {
+		(*slots.Set)(&s.Signers).Add(id)
+		all = append(all, f.vote(id, block).Signature)
+	}
+	if s.Proof = slices.Concat(all...); f.o.sums != nil {
+		s.Proof = f.o.sums.Sum(all)
+	}
+	return s
+}
+
+func (f *fixture) qc(p *Propose) QC {
+	if p == nil {
+		return QC{}
+	}
+	return QC{f.ref(p), f.votes(f.ref(p), 0, 1, 2)}
+}
+
+func (f *fixture) timeout(from protocols.NodeID, view, high uint64) *Timeout {
+	return &Timeout{view, high, f.keys(from).Sign(TagTimeout, timeoutSubject(f.keys(from), view, high))}
+}
+
+func (f *fixture) tc(view, high uint64, signers ...protocols.NodeID) TC {
+	tc := TC{View: view}
+	for _, id := range signers {
+		tc.Timeouts.Add(id, high, f.timeout(id, view, high).Signature)
+	}
+	return tc
+}
+
+// proposal returns an unsigned proposal of the round-robin leader, with a parent and the QC of a block.
+func (f *fixture) proposal(view uint64, parent, certified *Propose) *Propose {
+	qc := f.qc(certified)
+	p := &Propose{Block: Block{View: view, Height: 1, Parent: f.ref(parent).ID, Justify: qc.Block}, Votes: qc.Votes, Leader: f.o.leader(view)}
+	if parent != nil {
+		p.Block.Height += parent.Block.Height
+	}
+	return p
+}
+
+func (f *fixture) sign(p *Propose) *Propose {
+	p.Signature = f.keys(p.Leader).Sign(TagPropose, f.signedDigest(p))
+	return p
+}
+
+// votesFor signs and delivers a proposal, and reports whether the replica votes for it.
+func (f *fixture) votesFor(p *Propose) bool {
+	f.deliver(p.Leader, f.sign(p))
+	return f.o.voted == f.ref(p)
+}
+
+// chain delivers proposals for views 1 to last, each with the QC of its parent, and returns them indexed by view.
+func (f *fixture) chain(last uint64) []*Propose {
+	blocks := []*Propose{nil}
+	for view := range last {
+		blocks = append(blocks, f.proposal(view+1, blocks[view], blocks[view]))
+		f.votesFor(blocks[view+1])
+	}
+	return blocks
+}
+
+func (f *fixture) keys(id protocols.NodeID) *auth.Auth {
+	return auth.New(ring.Keys(id), f.o.Env.Path(), nil)
+}
+
+func (f *fixture) deliver(from protocols.NodeID, m protocols.WireMessage) {
+	f.host.Deliver(f.replica, from, f.o.Env.Path(), m)
+}
+
+// wipe restarts the replica without its log. The other replicas report that they are at position 1.
+func (f *fixture) wipe() {
+	f.start(protocols.Boot{Kind: protocols.Wiped, Incarnation: 1})
+	for _, id := range f.config.Replicas.Without(f.config.Self) {
+		f.deliver(id, &slots.Status{Position: 1, Life: 1, Answer: true})
+	}
+}
+
+// requests returns one signed request for each of some clients.
+func requests(clients ...protocols.NodeID) (batch []protocols.Request) {
+	for _, id := range clients {
+		r := protocols.Request{Client: protocols.FirstClient + id, Timestamp: 1, Op: make([]byte, 16), Signed: true}
+		keys := auth.New(ring.Keys(r.Client), "", nil)
+		r.Auth = keys.Sign(protocols.TagRequest, r.Digest(keys))
+		batch = append(batch, r)
+	}
+	return batch
+}
+
+// requireViolation requires one violation whose text contains want, or none if want is empty.
+func requireViolation(t *testing.T, o protocols.Observer, want string) {
+	t.Helper()
+	if found := o.Finish(0); want == "" {
+		require.Empty(t, found)
+	} else {
+		require.Len(t, found, 1)
+		require.Contains(t, found[0].Detail, want)
+	}
+}
