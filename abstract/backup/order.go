@@ -183,7 +183,7 @@ func (o *order) Restore(r io.Reader) error {
 	}
 	in := order{ordered: o.ordered, begins: o.begins, checks: o.checks, version: binary.BigEndian.Uint64(head[:]), first: readPoint(head[8:])}
 	n := binary.BigEndian.Uint32(head[8+pointSize:])
-	if n > recent || uint64(n) > in.version || in.version > 1<<62 {
+	if uint64(n) != min(in.version, recent) || in.version > 1<<62 { // the root does not cover n
 		return errOrder
 	}
 	in.released = in.version

@@ -130,3 +130,16 @@ func FuzzAsk(f *testing.F) {
 		require.Equal(t, a, b2)
 	})
 }
+
+// The root does not cover how many requests a snapshot holds. A replica that accepted too few would have to abstain from
+// the current Backup.
+func TestRestoreRejectsOmittedRequests(t *testing.T) {
+	o := newOrder()
+	o.ApplyFrom(protocols.FirstClient, []byte{1}, nil)
+	o.ApplyFrom(protocols.FirstClient, []byte{2}, nil)
+	root := o.Root()
+	require.NoError(t, newOrder().Restore(bytes.NewReader(snapshotOf(t, o))))
+	o.first, o.asks = o.asks[0].point, o.asks[1:]
+	require.Equal(t, root, o.Root())
+	require.ErrorIs(t, newOrder().Restore(bytes.NewReader(snapshotOf(t, o))), errOrder)
+}
