@@ -219,6 +219,9 @@ func (x *Replica) onFetched(m *Fetched) {
 	news := false
 	for i := range m.Requests {
 		r := &m.Requests[i]
+		if len(r.Ident) != 0 { // the identifier form claims a digest without the body
+			continue
+		}
 		if d := r.Digest(x.env.Auth()); wanted[d] && x.spare.byDigest[d] == nil {
 			x.spare.put(d, r, int(x.opt.historyMax)+len(a.ih.Entries))
 			news = true

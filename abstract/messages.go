@@ -132,12 +132,17 @@ func (m *Req) Digest(h protocols.Hasher) protocols.Digest {
 }
 
 // Part returns the authenticator of the request at a replica: the client's MAC at an index of Auth, made for the
-// instance of the framework at path.
+// instance of the framework at path. A request in the identifier form has no proof: it has the digest of the real
+// request, so the client's MAC would be valid for it without the operation and with any timestamp.
 func (m *Req) Part(h protocols.Hasher, path string, index int) protocols.Part {
-	return protocols.Part{
+	p := protocols.Part{
 		Kind: protocols.PartMAC, Signer: m.Request.Client, Path: path, Type: TagReq, Digest: m.Digest(h), Proof: m.Auth,
 		Index: index, Size: len(m.Auth) / protocols.MACSize,
 	}
+	if len(m.Request.Ident) != 0 {
+		p.Proof = nil
+	}
+	return p
 }
 
 // Resp (RESP) is a replica's answer. A client compares Instance, Timestamp, Position,

@@ -199,6 +199,9 @@ func (c *instance) check(m *Chain, digest protocols.Digest, self int) (rest []by
 	}
 	for i := range m.Items {
 		r := &m.Items[i].Request
+		if len(r.Request.Ident) != 0 { // the identifier form keeps all MACs valid without the operation
+			return nil, false
+		}
 		// Admission has checked those MACs of the client that are there.
 		if r.Instance != m.Instance || !r.Request.Client.IsClient() || len(r.Auth) != max(0, c.f+1-self)*protocols.MACSize {
 			return nil, false

@@ -99,6 +99,11 @@ func (z *instance) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 	if !ok || e.From != primary || z.x.Env().Self() == primary || !v.All() {
 		return
 	}
+	for i := range o.Requests {
+		if r := &o.Requests[i]; r.Instance != o.Instance || !r.Request.Client.IsClient() {
+			return
+		}
+	}
 	if o.Again {
 		for i := range o.Requests {
 			if d, again, _ := z.x.Repeated(&o.Requests[i].Request); again {
