@@ -33,7 +33,9 @@ import (
 // that a replica sends to other replicas.
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		datadriven.RunTest(t, path, transcript)
+		if !strings.HasSuffix(path, ".txt") { // transcripts have no extension
+			datadriven.RunTest(t, path, transcript)
+		}
 	})
 }
 

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package raliph
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/micro"
+)
+
+const client = protocols.FirstClient
+
+var ring = auth.NewModelled(1, 1)
+
+// hostFor returns the host and configuration of a node in a cluster of four replicas.
+func hostFor(t *testing.T, e *protocols.Entry, self protocols.NodeID) (*scripted.Host, *protocols.Config) {
+	options, err := protocols.ResolveOptions(e.Options, nil)
+	require.NoError(t, err)
+	return scripted.NewHost(ring.Keys(self), e.Messages(), 4), &protocols.Config{
+		Self: self, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options,
+		NewApplication: func() protocols.Application { return micro.New(micro.Config{ReplyBytes: 8}) },
+	}
+}
+
+func TestMonitorCountsExecutedRequestsOnce(t *testing.T) {
+	w := newMonitor(limits{}, 2, 0, 0, func(k protocols.RequestKey) bool { return k.Timestamp <= 2*every })
+	total := func(timestamp uint64) int {
+		w.answered(protocols.RequestKey{Client: client, Timestamp: timestamp}, 0, 1)
+		return int(w.answers)
+	}
+	require.Equal(t, every, total(every))
+	require.Equal(t, every, total(2*every-1), "overlaps the previous feedback")
+	require.Equal(t, every, total(3*every), "not executed")
+	require.Equal(t, 2*every, total(2*every))
+}
+
+func TestReplicaPanicStopsOnlyItsInstance(t *testing.T) {
+	e := Protocol()
+	h, config := hostFor(t, &e, 1)
+	r := e.NewReplica(config)[0].(*replica)
+	r.Start(h.Env(""), protocols.Boot{})
+	h.Deliver(r, 0, "", &Panic{Instance: 2})
+	h.Deliver(r, client, "", &Panic{Instance: 1})
+	require.False(t, r.Stopped())
+	h.Deliver(r, 0, "", &Panic{Instance: 1})
+	require.True(t, r.Stopped())
+}
+
+func TestClientSkipsChainOnWeakQuorumOfCompleteAborts(t *testing.T) {
+	e := Protocol()
+	for complete, skips := range []bool{false, false, true} {
+		h, config := hostFor(t, &e, client)
+		c := e.NewClient(config)
+		c.Start(h.Env(""), protocols.Boot{})
+		c.Invoke(1, []byte("operation"))
+		for id := range protocols.NodeID(3) {
+			m := &abstract.Abort{Instance: 1, Next: 2, Replica: id, History: abstract.History{Stable: []abstract.Mark{{}}}}
+			if int(id) < complete {
+				m.Reason = abstract.Complete
+			}
+			a := auth.New(ring.Keys(id), "", nil)
+			m.Signature, h.Sends = a.Sign(abstract.TagAbort, m.Digest(a)), nil
+			h.Deliver(c, id, "", m)
+		}
+		require.Equal(t, skips, len(scripted.Sent[*abstract.Panic](h)) > 0, "%d complete", complete)
+		require.Equal(t, !skips, len(scripted.Sent[*Feedback](h)) > 0, "%d complete", complete)
+	}
+}
