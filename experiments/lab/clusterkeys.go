@@ -75,6 +75,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 				plan.Lead = protocols.NodeID(other)
 			}
 		}
+		plan.Force = o.Force
 		guard.chooseLeader(plan, id)
 		if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
 			return err

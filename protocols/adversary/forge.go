@@ -186,7 +186,7 @@ func (f *forger) forge(l *lane, e protocols.Env, mt *protocols.MessageType, m pr
 	if author.IsReplica() {
 		rename(c, author, l.self())
 	}
-	ed := editor{Rand: r, n: l.cfg.N, donor: pick(f.samples[pick([]protocols.Tag{mt.Tag, pick(f.tags, r)}, r)], r)}
+	ed := editor{Rand: r, hasher: e.Auth(), n: l.cfg.N, donor: pick(f.samples[pick([]protocols.Tag{mt.Tag, pick(f.tags, r)}, r)], r)}
 	changed := len(kinds) == 0
 	for _, i := range r.Perm(len(kinds)) {
 		if ed.apply(kinds[i], c) {

@@ -90,6 +90,7 @@ func rename(m protocols.WireMessage, author, to protocols.NodeID) {
 // editor changes the fields of a message.
 type editor struct {
 	*rand.Rand
+	hasher   protocols.Hasher
 	n        int                   // replicas
 	donor    protocols.WireMessage // the source of stale values
 	replaced []replacement
@@ -123,6 +124,13 @@ func (ed *editor) apply(kind string, m protocols.WireMessage) bool {
 		for _, d := range fields(ed.donor, func(f field) bool { return !isScalar(f) }) {
 			donors[d.Type()] = append(donors[d.Type()], d.Value)
 		}
+		if ed.IntN(4) == 0 { // one more entry, even in a list that correct replicas leave empty
+			return some(func(f field) {
+				f.Set(reflect.Append(f.Value, pick(append(donors[f.Type().Elem()], reflect.Zero(f.Type().Elem())), ed.Rand)))
+			}, func(f field) bool {
+				return f.Kind() == reflect.Slice && !isBytes(f.Value) && f.Type().Elem().Kind() != reflect.Pointer
+			})
+		}
 		return some(func(f field) { f.Set(pick(donors[f.Type()], ed.Rand)) }, func(f field) bool { return donors[f.Type()] != nil })
 	case forgeField:
 		return some(ed.scalar, func(f field) bool { return isScalar(f) || isBytes(f.Value) && f.Len() > 0 })
@@ -144,9 +152,13 @@ func encode(v reflect.Value) []byte {
 }
 
 func (ed *editor) request(r *protocols.Request) {
-	if len(r.Ident) > 0 || ed.IntN(3) == 0 {
+	switch choice := ed.IntN(4); {
+	case choice == 0 || len(r.Ident) > 0:
 		r.Timestamp++
-	} else {
+	case choice == 1: // the identifier form has the digest of the body
+		d := r.Digest(ed.hasher)
+		r.Op, r.Ident = nil, d[:]
+	default:
 		r.Op = append(slices.Clip(r.Op), 1)
 	}
 	if ed.IntN(8) == 0 {
@@ -175,7 +187,7 @@ func (ed *editor) scalar(f field) {
 
 // number prefers the next round, and the next one with the same leader.
 func (ed *editor) number(x uint64) uint64 {
-	return pick([]uint64{x + 1, x + 1, x + 1, x - 1, x - 1, x + 2, x + uint64(ed.n), 0, x + 1<<40, math.MaxUint64}, ed.Rand)
+	return pick([]uint64{x + 1, x + 1, x + 1, x - 1, x - 1, x + 2, x + uint64(ed.n), 0, x + 1<<40, math.MaxUint64, math.MaxUint64 - 1<<ed.IntN(10)}, ed.Rand)
 }
 
 // entries returns the length of a list. A byte string counts as a list of signatures if its length allows that.
