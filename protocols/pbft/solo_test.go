@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pbft
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// solo is the only running replica of four; the test sends for the others. The checkpoint interval is 4, the window 8.
+type solo struct{ *actor }
+
+func newSolo(t *testing.T, id protocols.NodeID) solo {
+	return solo{newScript(t, 4, 1, map[string]int64{"batch_bytes": 1}, others(4, id)...).actors[id]}
+}
+
+// receive discards the earlier output and passes m to the orderer once for each sender.
+func (r solo) receive(m protocols.WireMessage, from ...protocols.NodeID) {
+	r.s.queue = nil
+	for _, id := range from {
+		r.o.Receive(&protocols.Envelope{From: id, To: r.id}, m, protocols.Verdicts{})
+	}
+}
+
+// wait advances the clock without firing timers.
+func (r solo) wait(d time.Duration) { r.s.now = r.s.now.Add(d) }
+
+// enter makes replica 3 accept a NEW-VIEW because replicas 1 and 2 vouch for it.
+func (r solo) enter(m *NewView) {
+	m.ViewChanges = []ViewChangeRef{{Replica: 1}, {Replica: 2}, {Replica: 3}}
+	r.receive(&Status{View: m.View, Active: true, NewView: r.o.digestOf(m)}, 1, 2)
+	r.receive(m, r.o.cfg.Primary(m.View))
+	require.True(r.s.t, r.o.Active())
+	require.Equal(r.s.t, m.View, r.o.View())
+}
+
+// emptyViewChange returns the VIEW-CHANGE of a replica with an empty log.
+func emptyViewChange(view uint64, from protocols.NodeID) *ViewChange {
+	return &ViewChange{View: view, Replica: from, Checkpoints: []CheckpointEntry{{}}}
+}
+
+// hasSent reports whether the replica has sent a message of type M since the last call of receive.
+func hasSent[M protocols.WireMessage](r solo) bool { return len(sent[M](r.s, r.id)) > 0 }
