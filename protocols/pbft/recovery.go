@@ -233,8 +233,8 @@ func (o *Orderer) recoverSummary(m *Summary) []Entry {
 			s.accepted, s.digest = true, e.Digest
 			s.batch, s.hasBody = s.body(e.Digest)
 			s.voted = s.hasBody
+			o.next = max(o.next, e.Seq) // slots that only earlier views used are free
 		}
-		o.next = max(o.next, e.Seq)
 		o.highest = max(o.highest, e.Seq)
 	}
 	o.log.each(o.h, func(s *slot) {

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pbft
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func TestInconsistentRecordsDoNotEraseVotes(t *testing.T) {
+	outside := Entry{Seq: 9, Digest: dg(9)} // shares its place in the ring with slot 1
+	type record = protocols.WireMessage
+	for name, next := range map[string]func(*Summary) record{
+		"consistent log":              func(*Summary) record { return &LifeRecord{Replica: 1, Life: 1} },
+		"Q outside the window":        func(m *Summary) record { m.PrePrepared = append(m.PrePrepared, outside); return nil },
+		"P outside the window":        func(m *Summary) record { m.Prepared = append(m.Prepared, outside); return nil },
+		"decision outside the window": func(m *Summary) record { m.Committed = append(m.Committed, outside); return nil },
+		"outdated stable checkpoint":  func(*Summary) record { return &StableRecord{0, dg(9)} },
+		"unreached stable checkpoint": func(*Summary) record { return &StableRecord{4, dg(9)} },
+	} {
+		r := newSolo(t, 3)
+		r.receive(propose(0, 1), 0)
+		r.receive(&Prepare{Seq: 1}, 1)
+		want, summary := r.o.viewChangeMessage(1), r.o.summary()
+		m := next(summary)
+		r.o.env.Compact(summary)
+		if m != nil {
+			r.o.env.Log(m)
+		}
+		r.start(protocols.Recovered)
+		r.o.Leave(1)
+		require.Equal(t, want, sent[*ViewChange](r.s, 3)[0], name)
+	}
+}
+
+// Q keeps proposals of earlier views that NEW-VIEW dropped. A primary that skipped their slots would stall its view.
+func TestRestartedPrimaryLeavesNoGap(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		r := newSolo(t, 1)
+		r.receive(propose(0, 3), 0)
+		for _, m := range []*ViewChange{emptyViewChange(1, 2), emptyViewChange(1, 3)} {
+			r.receive(m, m.Replica)
+			r.receive(&ViewChangeAck{1, m.Replica, r.o.digestOf(m)}, 0)
+		}
+		r.o.Submit(request(1, 1, 4))
+		if compacted {
+			r.o.compact()
+		}
+		r.start(protocols.Recovered)
+		r.s.queue = nil
+		r.o.Submit(request(2, 1, 4))
+		require.EqualValues(t, 2, sent[*PrePrepare](r.s, 1)[0].Seq, "compacted: %v", compacted)
+	}
+}
+
+func TestQueryStableNeedsRecordedIncarnation(t *testing.T) {
+	for name, life := range map[string]uint32{"valid": 2, "earlier incarnation": 1, "second loss too soon": 3} {
+		r := newSolo(t, 3)
+		r.receive(&QueryStable{Life: 2}, 1)
+		r.receive(&QueryStable{Life: life}, 1)
+		require.Equal(t, name == "valid", hasSent[*ReplyStable](r), name)
+	}
+}
+
+func TestLearnerCountsFirstReplyToItsIncarnation(t *testing.T) {
+	r := newSolo(t, 3)
+	r.start(protocols.Wiped)
+	r.receive(&ReplyStable{Life: 1, Reached: 5}, 0)
+	r.receive(&ReplyStable{Life: 1}, 0, 1)
+	r.receive(&ReplyStable{Life: 0}, 2)
+	require.False(t, r.o.born.Known)
+	r.receive(&ReplyStable{Life: 1}, 2)
+	require.Equal(t, LearnerRecord{Life: 1, Known: true, Above: 5 + 8}, r.o.born)
+}
+
+func TestLearnerEndsBoundedNumberOfViews(t *testing.T) {
+	r := newSolo(t, 3)
+	for i, leaves := range []bool{true, true, false} { // f+1 views per MaxTimeout
+		r.enter(&NewView{View: 4 * uint64(i+1)})
+		r.receive(&QueryStable{Life: 1}, 0)
+		require.Equal(t, leaves, hasSent[*ViewChange](r), "attempt %d", i)
+	}
+}
+
+func TestNullRequestsAreOrderedOnlyForLearners(t *testing.T) {
+	for name, m := range map[string]*Status{
+		"valid":                {Life: 1},
+		"second loss too soon": {Life: 2},
+		"already voting":       {Life: 1, Active: true},
+		"another view":         {Life: 1, View: 1},
+	} {
+		r := newSolo(t, 0)
+		r.receive(&QueryStable{Life: 1}, 3)
+		r.receive(m, 3)
+		require.Equal(t, name == "valid", hasSent[*PrePrepare](r), name)
+	}
+}
