@@ -143,7 +143,7 @@ func prePreparedSince(vc *ViewChange, n uint64, e Entry) bool {
 // sender's window and speak of earlier views only.
 func (vc *ViewChange) validate(window, interval int) bool {
 	top := vc.Stable + uint64(window)
-	if top < vc.Stable || vc.Stable%uint64(interval) != 0 || len(vc.Checkpoints) == 0 || vc.Checkpoints[0].Seq != vc.Stable {
+	if top < vc.Stable || len(vc.Checkpoints) == 0 || vc.Checkpoints[0].Seq != vc.Stable {
 		return false
 	}
 	for i, c := range vc.Checkpoints {

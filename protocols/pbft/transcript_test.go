@@ -34,6 +34,9 @@ import (
 //	state
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		if strings.HasSuffix(path, ".txt") { // not a transcript
+			return
+		}
 		p := &play{}
 		datadriven.RunTest(t, path, p.step)
 	})
