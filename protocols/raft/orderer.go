@@ -172,6 +172,7 @@ func (o *Orderer) rebuild() {
 	l.hard.Commit = proto.Uint64(min(max(l.hard.GetCommit(), o.delivered, l.prev), l.last()))
 	o.applied, o.members, o.leads, o.leader = l.prev, l.members, false, protocols.Nobody
 	o.led = raft.None
+	clear(o.inFlight) // a leader steps down here, and its entries may be overwritten
 	node, err := raft.NewRawNode(&raft.Config{
 		ID: o.self, ElectionTick: ticks, HeartbeatTick: 1, Storage: l, Applied: l.prev,
 		MaxSizePerMsg: appendBytes, MaxCommittedSizePerReady: 4 * appendBytes, MaxInflightMsgs: 2*o.cfg.Pipeline + 2,

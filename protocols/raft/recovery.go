@@ -193,6 +193,9 @@ func (o *Orderer) Jump(slot uint64, digest protocols.Digest) {
 	o.pump()
 }
 
+// maxAnnouncedPerRecord is the decoder's limit for LogRecord.Announced.
+const maxAnnouncedPerRecord = 16
+
 // compact replaces the durable log by what is above the durable state, if that is new.
 func (o *Orderer) compact() {
 	if o.log.snapshot.Index != o.durable || o.compacted == o.durable {
@@ -207,11 +210,15 @@ func (o *Orderer) compact() {
 		}
 	}
 	o.announced = keep
+	inline := min(len(keep), maxAnnouncedPerRecord)
 	o.env.Compact(&LogRecord{
 		Life: o.life, Term: l.hard.GetTerm(), Vote: l.hard.GetVote(), Commit: l.hard.GetCommit(),
 		Slot: l.snapshot.Index, SlotTerm: l.snapshot.Term, Members: l.snapshot.Members,
-		Entries: fromEntries(l.entries[l.snapshot.Index-l.prev:]), Announced: append([]SnapshotRecord(nil), keep...),
+		Entries: fromEntries(l.entries[l.snapshot.Index-l.prev:]), Announced: append([]SnapshotRecord(nil), keep[:inline]...),
 	})
+	for _, a := range keep[inline:] {
+		o.env.Log(&a)
+	}
 	l.compact(o.floor())
 }
 

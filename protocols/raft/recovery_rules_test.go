@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package raft
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func TestSecondCandidateIsRejectedAfterRestart(t *testing.T) {
+	r := newSolo(1)
+	r.receive(0, &RequestVote{Head: r.head(0, 1)})
+	require.Len(t, scripted.Sent[*Vote](r.h), 1)
+	r.start(r.h.Crash(), 0)
+	r.receive(2, &RequestVote{Head: r.head(2, 1)})
+	require.Empty(t, scripted.Sent[*Vote](r.h))
+	require.True(t, scripted.Sent[*VoteReply](r.h)[0].Reject)
+}
+
+func TestDiskLossSurvivesRestart(t *testing.T) {
+	r := newSolo(1)
+	r.start(protocols.Boot{Kind: protocols.Wiped, Incarnation: 5}, 0)
+	r.start(r.h.Crash(), 0)
+	require.Equal(t, []*Join{{Life: 5}}, scripted.Sent[*Join](r.h))
+}
+
+func TestSettledCommitIndexSurvivesRestart(t *testing.T) {
+	r := newSolo(1)
+	r.replicate(3)
+	r.o.Settle()
+	r.start(r.h.Crash(), 0)
+	require.EqualValues(t, 3, r.delivered)
+}
+
+// The replica crashes when the fetched state is durable, but before Jump.
+func TestAnnouncedSnapshotSurvivesRestart(t *testing.T) {
+	r := newSolo(1)
+	r.receive(0, r.snapshot(4))
+	r.start(r.h.Crash(), 4)
+	require.True(t, r.o.joined())
+	require.True(t, r.o.log.matches(4, 1))
+}
+
+// During a slow transfer the leader announces more snapshots than a LogRecord can hold.
+func TestManyAnnouncedSnapshotsSurviveCompaction(t *testing.T) {
+	r := newSolo(1)
+	for i := range uint64(announcedMax) {
+		r.receive(0, r.snapshot(4*(i+1)))
+	}
+	require.NotPanics(t, func() { r.o.Jump(4, stateDigest) }, "the host decodes every record")
+	r.start(r.h.Crash(), 4)
+	for slot := uint64(8); slot <= 4*announcedMax; slot += 4 {
+		require.True(t, r.o.Vouched(slot, stateDigest), "slot %d", slot)
+	}
+}
+
+func TestDurableStateCompactsLog(t *testing.T) {
+	for name, reach := range map[string]func(*solo){
+		"checkpoint during delivery": func(r *solo) { r.replicate(4) },
+		"checkpoint after delivery": func(r *solo) {
+			r.lateCheckpoints = true
+			r.replicate(4)
+			r.o.Checkpoint(4, stateDigest)
+		},
+		"state transfer while a newer snapshot is announced": func(r *solo) {
+			r.receive(0, r.snapshot(4))
+			r.receive(0, r.snapshot(8))
+			r.o.Jump(4, stateDigest)
+		},
+	} {
+		r := newSolo(1)
+		reach(r)
+		require.Empty(t, r.o.log.entries, name)
+		require.Len(t, r.h.Records, 1, name)
+		r.start(r.h.Crash(), 4)
+		require.EqualValues(t, 4, r.o.log.prev, name)
+	}
+}
+
+func TestInstallKeepsOnlyEntriesThatFollowSnapshot(t *testing.T) {
+	for term, kept := range map[uint64]int{1: 1, 2: 0} {
+		var l log
+		l.append(toEntries(1, []Entry{{Term: 1}, {Term: 1}, {Term: 1}}))
+		l.install(&SnapshotRecord{Index: 2, Term: term})
+		require.EqualValues(t, 2, l.prev)
+		require.Len(t, l.entries, kept)
+	}
+}
