@@ -28,7 +28,9 @@ func (sp *Space) loseDisks(f *faultDraw) {
 	}
 	bulk := slices.DeleteFunc(s.MessageTypes(sp.entry), func(mt *protocols.MessageType) bool { return mt.Class != protocols.ClassBulk })
 	if len(bulk) > 0 && f.oneIn(2) {
-		s.Faults = append(s.Faults, f.hold(bulk))
+		hold := f.hold(bulk)
+		hold.For /= 2
+		s.Faults = append(s.Faults, hold)
 	}
 }
 

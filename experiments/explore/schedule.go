@@ -193,9 +193,12 @@ func (sp *Space) cluster(s *scenario.Scenario, st Strategy, d draw) time.Duratio
 	if s.Topology != "lan" {
 		scale = max(scale, 0)
 	}
-	ratio := d.between(-4, 2)
+	ratio, limit := d.between(-4, 2), 8*time.Second
 	if st.leaders { // time for several views
 		scale, ratio = min(scale, 0), d.between(1, 4)
+	}
+	if st.slow {
+		scale, ratio, limit = min(scale, 0), d.between(3, 5), time.Minute
 	}
 	s.Options = scenario.Options{Set: options(sp.entry.Options, scale, d)}
 	if st.long || st.leaders && d.oneIn(2) {
@@ -204,7 +207,7 @@ func (sp *Space) cluster(s *scenario.Scenario, st Strategy, d draw) time.Duratio
 	// From a few milliseconds of a run with fast timers to several time-outs of
 	// one with slow ones (the defaults are in the order of a second).
 	horizon := time.Duration(times(int64(time.Second), scale+ratio))
-	horizon = max(20*time.Millisecond, min(horizon, 8*time.Second)).Round(time.Microsecond)
+	horizon = max(20*time.Millisecond, min(horizon, limit)).Round(time.Microsecond)
 	if sp.entry.FaultModel == protocols.CrossFault {
 		return sp.synchrony(s, horizon, d)
 	}

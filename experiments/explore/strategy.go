@@ -26,6 +26,8 @@ type Strategy struct {
 	// long schedules have many requests and small windows, so that checkpoints,
 	// snapshots, certificates and transfers of state come often.
 	long bool
+	// slow schedules last for many timeouts.
+	slow bool
 	// priorities decide which message is delivered next.
 	priorities bool
 	// cut schedules have links between replicas that fail for good.
@@ -62,8 +64,8 @@ var strategies = []Strategy{
 	{Name: "members", Doc: "reconfiguration: replicas join and leave, singly or in groups, under crashes, partitions and a few Byzantine faults", weight: 4, faults: []string{"crash", "pause", "isolate", "partition", "slow-link", "loss", "clog"}, byzantine: 1, members: true},
 	{Name: "forgery", Doc: "f replicas forge requests, certificates and proposals, while leaders fail and other replicas restart", weight: 16, faults: []string{"isolate", "crash", "loss"}, byzantine: 2, attack: "forge", leaders: true},
 	{Name: "held", Doc: "one or two message types are held back, often for all but one replica, which then crashes", weight: 6, faults: []string{"isolate"}, byzantine: 1, shape: (*Space).holdTypes},
-	{Name: "handover", Doc: "as held, during a reconfiguration", weight: 3, members: true, shape: (*Space).holdTypes},
-	{Name: "disks", Doc: "all replicas lose their disks in turn, each after the previous one has recovered", weight: 2, long: true, shape: (*Space).loseDisks},
+	{Name: "handover", Doc: "as held, during a reconfiguration", weight: 3, members: true, slow: true, shape: (*Space).holdTypes},
+	{Name: "disks", Doc: "all replicas lose their disks in turn, each after the previous one has recovered", weight: 2, long: true, slow: true, shape: (*Space).loseDisks},
 	{Name: "restarts", Doc: "after every handler, the replica is rebuilt from its log and must not contradict its earlier messages", weight: 1, faults: []string{"isolate"}, leaders: true, shape: (*Space).checkRestarts},
 	{Name: scenario.Rounds, Doc: "one identity is shared by two replicas, and each phase of the first rounds has its own partition", weight: 12, byzantine: 2, attack: "twins", shape: (*Space).sampleRounds},
 	{Name: "delays", Doc: "no faults: random delays and contention, and timers of any length", weight: 4, faults: []string{"slow-link"}},

@@ -48,7 +48,6 @@ func Mistakes() []zoo.Mistake {
 		{
 			Name: "hotstuff-own-timers", Of: published(HotStuff()), Wrong: "a replica moves to the next leader when its own timer expires, without a TC",
 			Breaks: "liveness", Source: "Guo et al., The Computer Journal, 2024", NewReplica: threeChain.mistaken(0, ownTimers),
-			Hidden: "needs a network that keeps the replicas in different views forever; after GST the next QC synchronizes them",
 		},
 		{
 			Name: "kauri-no-lock", Of: Kauri(), Wrong: "a replica votes for a block whose QC is older than its lock",
