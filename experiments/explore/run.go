@@ -3,6 +3,7 @@
 package explore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -214,6 +215,7 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 		return out, true
 	}
 	found := x.Sim.Finish()
+	slices.SortStableFunc(found, func(a, b protocols.Violation) int { return cmp.Compare(a.At, b.At) }) // the cause first
 	void := never
 	if x.anarchy != nil {
 		if at, ok := x.anarchy.Void(); ok {

@@ -20,9 +20,10 @@ type proofs struct {
 	correct  func(protocols.NodeID) bool
 	deciders []protocols.Tag
 	// senders holds, for each statement and replica, the Needs of every different message that made the statement.
-	senders map[statement]map[protocols.NodeID][][]protocols.Proof
-	paths   map[string]bool // of the instances that use types with Evidence
-	found   []protocols.Violation
+	senders   map[statement]map[protocols.NodeID][][]protocols.Proof
+	paths     map[string]bool // of the instances that use types with Evidence
+	restarted protocols.Group
+	found     []protocols.Violation
 }
 
 type statement struct {
@@ -67,7 +68,7 @@ func (p *proofs) Sent(at protocols.Time, node protocols.NodeID, path string, mt 
 		return
 	}
 	if p.senders[s][node] = append(p.senders[s][node], needs); p.correct(node) {
-		p.report(at, node, p.missing(node, path, needs, true), func() string { return "sends " + p.describe(s) })
+		p.report(at, node, p.missing(protocols.Nobody, path, needs, true), func() string { return "sends " + p.describe(s) })
 	}
 }
 
@@ -82,11 +83,14 @@ func (p *proofs) Observe(at protocols.Time, node protocols.NodeID, ev *protocols
 	}
 }
 
-// missing describes the first proof that does not exist, or returns "".
+// missing describes the first proof that does not exist, or returns "". The actor counts as a sender: its events
+// are reported before the votes that wait for its log.
 func (p *proofs) missing(actor protocols.NodeID, path string, needs []protocols.Proof, inherit bool) string {
 	for _, need := range needs {
 		s := statement{path, need.Type, need.Statement}
-		sent := func(id protocols.NodeID) bool { return id == actor || !p.correct(id) || p.senders[s][id] != nil }
+		sent := func(id protocols.NodeID) bool {
+			return id == actor || !p.correct(id) || slices.Contains(p.restarted, id) || p.senders[s][id] != nil
+		}
 		if need.Count > 0 {
 			if have := slices.DeleteFunc(slices.Clone(p.cfg.Replicas), func(id protocols.NodeID) bool { return !sent(id) }); len(have) < need.Count {
 				return fmt.Sprintf("%d replicas must have sent %s, and at most %v did", need.Count, p.describe(s), have)
@@ -115,6 +119,13 @@ func (p *proofs) describe(s statement) string {
 func (p *proofs) report(at protocols.Time, node protocols.NodeID, missing string, action func() string) {
 	if missing != "" {
 		p.found = append(p.found, protocols.Violation{Invariant: "evidence", At: at, Node: node, Detail: action() + " without proof: " + missing})
+	}
+}
+
+// Restarted implements netsim.Restarter.
+func (p *proofs) Restarted(node protocols.NodeID) {
+	if !slices.Contains(p.restarted, node) {
+		p.restarted = append(p.restarted, node)
 	}
 }
 
