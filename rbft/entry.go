@@ -114,9 +114,11 @@ func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []proto
 
 // newReplica returns the lanes of a node.
 func newReplica(c *protocols.Config) []protocols.Node {
-	nodes := []protocols.Node{newExecution(c), newVerification(c), newPropagation(c), newMonitor(c)}
+	x := newExecution(c)
+	nodes := []protocols.Node{x, newVerification(c), newPropagation(c), newMonitor(c)}
 	for k := range instances(c) {
-		nodes = append(nodes, newInstance(c, k))
+		x.instances = append(x.instances, newInstance(c, k))
+		nodes = append(nodes, x.instances[k])
 	}
 	return nodes
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
@@ -14,6 +15,13 @@ import (
 func (x *execution) Follow(c *smr.Changes) {
 	x.changes = c
 	x.Replica.Follow(c)
+	if c.LegacyBatchDigest {
+		for k, in := range x.instances {
+			oc := orderer(x.cfg, k)
+			oc.LegacyBatchDigest = true
+			in.orderer = pbft.NewOrderer(oc)
+		}
+	}
 }
 
 // AwaitState holds back what the master orders until Jump brings a state. The instances need none to vote.

@@ -15,6 +15,7 @@ import (
 type execution struct {
 	*smr.Replica
 	*remote
+	instances []*instance // for Follow, which runs before their lanes start
 }
 
 // remote stands for the master instance. It puts bodies in the place of identifiers.

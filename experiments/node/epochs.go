@@ -224,6 +224,7 @@ func (c *Cluster) changing(e *protocols.Entry, opt epoch.Options) (*protocols.En
 	if c.founders == 0 || !Changing(c.scenario.Entry()) { // no founders: it was put together by hand
 		return e, nil
 	}
+	opt.LegacyBatchDigest = c.BatchDigest < 2
 	return epoch.Of(e, c.Founding(), opt)
 }
 

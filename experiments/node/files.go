@@ -55,6 +55,8 @@ type Cluster struct {
 	WorkloadSignatures string `key:"workload_signatures" enum:"single,batch" doc:"verification rule for the transactions of a ledger that is derived from the scenario; default single; it cannot change in an existing cluster"`
 	Scenario           string `key:"scenario" doc:"scenario file, in the same directory"`
 	Authority          string `key:"authority" doc:"file with the certificates of one or more CAs that sign the node certificates, in the same directory"`
+	// BatchDigest is 0 in clusters that a release up to acca9340 created.
+	BatchDigest int `key:"batch_digest" min:"0" max:"2" doc:"version of RBFT's batch digest below cluster version 4; 1 if omitted; it cannot change in an existing cluster"`
 	// TopologyFile is the topology that the links between the processes are shaped like.
 	TopologyFile string    `key:"topology" doc:"topology file for link shaping, in the same directory; if omitted, links are not shaped"`
 	Replicas     []Replica `key:"replicas" doc:"the replicas, in order"`
@@ -137,9 +139,9 @@ type Node struct {
 	adversaries *scenario.Scenario // of the flag Adversaries; nil without it
 }
 
-// DefaultCluster is a cluster with nothing but defaults.
+// DefaultCluster returns the defaults of a new cluster.
 func DefaultCluster() *Cluster {
-	return &Cluster{Schema: 1, MAC: string(auth.CMAC), Signatures: string(auth.Single), Scenario: ScenarioFile, Authority: CAFile}
+	return &Cluster{Schema: 1, MAC: string(auth.CMAC), Signatures: string(auth.Single), Scenario: ScenarioFile, Authority: CAFile, BatchDigest: 2}
 }
 
 // DefaultNode is a node with nothing but defaults.
@@ -163,6 +165,7 @@ func LoadCluster(path string, catalog *scenario.Catalog) (*Cluster, error) {
 		return nil, err
 	}
 	c := DefaultCluster()
+	c.BatchDigest = 0 // a file without the key predates it
 	if err := doc.Decode(c); err != nil {
 		return nil, err
 	}

@@ -129,6 +129,9 @@ func (x *System) storageGenesis() protocols.Digest {
 	} else if c.WorkloadSignatures == string(auth.Batch) { // a replica with the other rule could diverge
 		genesis = sha256.Sum256(append([]byte("edgebft/workload signatures/batch"), genesis[:]...))
 	}
+	if c.BatchDigest == 2 && x.Entry.Name == "rbft" { // with the other digest, logged votes would not match their batches
+		genesis = sha256.Sum256(append([]byte("edgebft/batch digest/2"), genesis[:]...))
+	}
 	return c.Restored.genesis(genesis)
 }
 

@@ -99,6 +99,29 @@ func TestSignatureRuleOfAGeneratedLedgerCannotChange(t *testing.T) {
 	require.ErrorContains(t, serve(), "workload_signatures")
 }
 
+func TestBatchDigestOfAnRBFTClusterCannotChange(t *testing.T) {
+	c := newCluster(t, "protocol=rbft")
+	serve := func() error {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		path := filepath.Join(c.Path(deploy.ReplicaName(1)), node.NodeFile)
+		return node.Serve(ctx, path, node.Catalog(), slog.New(slog.DiscardHandler), new(slog.LevelVar), cancel)
+	}
+	require.NoError(t, serve())
+	data, err := os.ReadFile(c.Path(node.ClusterFile))
+	require.NoError(t, err)
+	edited := strings.Replace(string(data), "batch_digest: 2", "", 1)
+	require.NoError(t, os.WriteFile(c.Path(node.ClusterFile), []byte(edited), 0o600))
+	require.ErrorContains(t, serve(), "revert the change")
+
+	old, err := node.LoadCluster(c.Path(node.ClusterFile), node.Catalog())
+	require.NoError(t, err)
+	require.NoError(t, node.Write(c.Path(node.ClusterFile), old))
+	data, err = os.ReadFile(c.Path(node.ClusterFile))
+	require.NoError(t, err)
+	require.NotContains(t, string(data), "batch_digest", "older releases reject the key")
+}
+
 func TestBadBLSKeys(t *testing.T) {
 	for want, instead := range map[string]func(c *deploy.Cluster) string{
 		"has no bls key":                    func(*deploy.Cluster) string { return `""` },

@@ -32,7 +32,7 @@ const (
 	// Extended adds nothing to this package. Members that speak it know more settings of their application: the marketplace's tier 2.
 	Extended = 3
 	// Cofactored allows key rotation under cross faults. Members that support it know version 5 of the marketplace's
-	// rules, and certificates in speculative protocols.
+	// rules, and certificates in speculative protocols. It also ends Options.LegacyBatchDigest.
 	Cofactored = 4
 	maxVersion = Cofactored
 

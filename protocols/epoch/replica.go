@@ -201,6 +201,7 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
 		Late:      x.owe,
 		Recovered: x.recovered,
 	}
+	changes.LegacyBatchDigest = x.opt.LegacyBatchDigest && x.record.Version < Cofactored
 	if x.opt.Migrate != nil {
 		changes.Migrate = func(app protocols.Application, next []byte) protocols.Application {
 			return x.opt.Migrate(app, decodeRecord(next))

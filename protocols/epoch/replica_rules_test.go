@@ -230,3 +230,21 @@ func TestOfRejectsUnsupportedProtocols(t *testing.T) {
 		require.ErrorContains(t, err, "not implemented")
 	}
 }
+
+func TestOnlyOldClustersBelowVersion4UseTheLegacyBatchDigest(t *testing.T) {
+	c := newCourt(4, 1)
+	for _, old := range []bool{false, true} {
+		for _, version := range []uint32{Extended, Cofactored} {
+			x := hostReplica(t, c, puppets(), 1, protocols.Fresh)
+			x.opt.LegacyBatchDigest = old
+			x.restart()
+			require.Equal(t, old, x.puppet().changes.LegacyBatchDigest)
+			next := c.change(t, c.founding, Plan{F: -1, Lead: protocols.Nobody, Version: version}).Record
+			link := c.end(c.founding, &next, 0, 1, 2)
+			x.finish(link)
+			x.deliver(2, &Links{Links: []Link{link}})
+			require.EqualValues(t, 1, x.puppet().changes.Epoch)
+			require.Equal(t, old && version == Extended, x.puppet().changes.LegacyBatchDigest)
+		}
+	}
+}

@@ -28,6 +28,9 @@ type Options struct {
 	Known func() []Link
 	// Newest is the newest version that the nodes speak; 0 is that of the release.
 	Newest uint32
+	// LegacyBatchDigest is true for a cluster that a release up to acca9340 created. RBFT then keeps that release's batch
+	// digest in epochs below version Cofactored.
+	LegacyBatchDigest bool
 	// MaxFaults is the largest f of any epoch, 0 if that is not known. Where replicas have more lanes for more faults, it spares lanes that
 	// would never have work.
 	MaxFaults int

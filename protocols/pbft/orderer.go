@@ -26,6 +26,9 @@ type OrdererConfig struct {
 	// StrictReady demands Ready for every request, also where f+1 PREPAREs vouch
 	// for the batch (RBFT's anti-boost rule).
 	StrictReady bool
+	// LegacyBatchDigest omits the client and timestamp of identifier-form requests from batch digests, like releases
+	// up to acca9340. A Byzantine replica can then alter both, so set it only for compatibility with those releases.
+	LegacyBatchDigest bool
 	// BatchMax requests and BatchBytes of operations and their authenticators bound a
 	// batch, unless it is one request; a batch waits up to BatchDelay to fill while another is in flight, and up to
 	// IdleDelay while none is.

@@ -3,6 +3,7 @@
 package pbft
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -213,15 +214,15 @@ func digestRequests(h protocols.Hasher, batch []protocols.Request) {
 // batchDigest covers every field of every request, authenticators included. The
 // empty batch, the null request, has the zero digest.
 func batchDigest(h protocols.Hasher, batch []protocols.Request) protocols.Digest {
-	return digestInto(new([]byte), h, batch)
+	return digestInto(new([]byte), h, batch, false)
 }
 
 // batchDigest is the same with room that is used again.
 func (o *Orderer) batchDigest(batch []protocols.Request) protocols.Digest {
-	return digestInto(&o.scratch, o.env.Auth(), batch)
+	return digestInto(&o.scratch, o.env.Auth(), batch, o.cfg.LegacyBatchDigest)
 }
 
-func digestInto(room *[]byte, h protocols.Hasher, batch []protocols.Request) protocols.Digest {
+func digestInto(room *[]byte, h protocols.Hasher, batch []protocols.Request, legacy bool) protocols.Digest {
 	if len(batch) == 0 {
 		return protocols.Digest{}
 	}
@@ -232,6 +233,9 @@ func digestInto(room *[]byte, h protocols.Hasher, batch []protocols.Request) pro
 		b = append(b, d[:]...)
 		b = append(b, byte(len(r.Ident)), flag(r.Signed), byte(len(r.Auth)>>16), byte(len(r.Auth)>>8), byte(len(r.Auth)))
 		b = append(b, r.Auth...)
+		if len(r.Ident) != 0 && !legacy { // an identifier only claims its digest, which therefore does not bind its key
+			b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(b, uint32(r.Client)), r.Timestamp)
+		}
 	}
 	*room = b
 	return h.Digest(b)

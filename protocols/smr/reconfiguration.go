@@ -22,6 +22,8 @@ type Changes struct {
 	Ended func(End)
 	// EndSigned is true if an earlier incarnation signed the end of this epoch.
 	EndSigned bool
+	// LegacyBatchDigest is true if this epoch must use the batch digest of releases up to acca9340.
+	LegacyBatchDigest bool
 	// Migrate, if set, returns the application with which the epoch of the record next begins, or nil if app continues.
 	// It must be deterministic and leave app unchanged.
 	Migrate func(app protocols.Application, next []byte) protocols.Application

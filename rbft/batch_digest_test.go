@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rbft
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/pbft"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// A Byzantine primary gives one replica a new request's digest under the key of an executed request.
+func TestBatchDigestBindsTheKeysOfIdentifiers(t *testing.T) {
+	// The digest of a batch is taken from the proposal of a correct primary.
+	digestOf := func(id Ident) protocols.Digest {
+		h, x := scripted.NewHost(testRing.Keys(0), Messages(), 4), newInstance(testConfig(t, 0), 0)
+		x.Start(h.Env(""), protocols.Boot{})
+		x.onDispatched(dispatch([]Ident{id}))
+		h.Advance(x, x.resend)
+		return scripted.Sent[*pbft.PrePrepare](h)[0].Digest
+	}
+	run := func(second Ident) (history []uint64) {
+		master, exec := startInstance(t, 0), startLane(t, newExecution)
+		for i, id := range []Ident{identOf(1), second, identOf(3)} {
+			slot := uint64(i + 1)
+			r, d := signedRequest(c0, slot), digestOf(identOf(slot))
+			exec.post(&ready{[]Ident{identOf(slot)}, []*protocols.Request{&r}})
+			master.post(dispatch([]Ident{identOf(slot)}))
+			master.Deliver(master.node, 0, "i0", &pbft.PrePrepare{Seq: slot, Digest: d, Requests: []protocols.Request{id.request()}})
+			for _, from := range []protocols.NodeID{1, 3} {
+				master.Deliver(master.node, from, "i0", &pbft.Prepare{Seq: slot, Digest: d})
+				master.Deliver(master.node, from, "i0", &pbft.Commit{Seq: slot, Digest: d})
+			}
+		}
+		for _, m := range postedTo[*delivered](master.Host, laneExecution) {
+			exec.post(m)
+		}
+		for _, e := range exec.Events {
+			if e.Kind == protocols.EventExecuted {
+				history = append(history, e.Timestamp)
+			}
+		}
+		return history
+	}
+	correct, victim := run(identOf(2)), run(Ident{c0, 1, identOf(2).Digest})
+	require.Equal(t, []uint64{1, 2, 3}, correct)
+	require.Equal(t, correct[:len(victim)], victim)
+}
+
+func TestInstancesAcceptTheReleasedBatchDigestOnlyInLegacyEpochs(t *testing.T) {
+	id := identOf(1)
+	released := authOf(0).Digest(slices.Concat([]byte("edgebft/pbft/batch/v1"), id.Digest[:], []byte{32, 1, 0, 0, 0}))
+	for _, legacy := range []bool{false, true} {
+		for k := range 2 {
+			l := startLane(t, func(c *protocols.Config) protocols.Node {
+				lanes := newReplica(c)
+				lanes[laneExecution].(*execution).Follow(&smr.Changes{LegacyBatchDigest: legacy})
+				return lanes[laneInstances+k]
+			})
+			l.post(dispatch([]Ident{id}))
+			m := &pbft.PrePrepare{Seq: 1, Digest: released, Requests: []protocols.Request{id.request()}}
+			l.Deliver(l.node, protocols.NodeID(k), label(k), m)
+			require.Equal(t, legacy, len(scripted.Sent[*pbft.Prepare](l.Host)) > 0, "instance %d", k)
+		}
+	}
+}
