@@ -44,6 +44,7 @@ type Reader struct {
 	passed   int              // replicas that did not have the next block
 	offer    uint64           // end of the first later block that one of them had
 	offerer  protocols.NodeID
+	tried    Bitset       // replicas whose offer was taken and has brought no block
 	settled  bool         // for that one
 	found    *Certificate // of the block that is being fetched
 	requests []protocols.Request
@@ -82,14 +83,18 @@ func (r *Reader) again(at protocols.NodeID) {
 func (r *Reader) pass() {
 	r.passed++
 	switch {
+	case r.settled:
+		r.begin((r.at + 1) % protocols.NodeID(r.Config.N))
 	case r.passed < r.Config.N:
 		r.again((r.at + 1) % protocols.NodeID(r.Config.N))
 	case r.offer > 0 && r.Restore != nil:
 		r.catchUp(r.offerer)
 	case r.offer > 0:
 		r.settled = true
+		r.tried.Add(int(r.offerer))
 		r.again(r.offerer)
 	default:
+		r.tried.Clear()
 		r.passed = 0 // until the timer runs out
 	}
 }
@@ -141,8 +146,10 @@ func (r *Reader) Timeout(t protocols.Timer) bool {
 // OnBlock handles BLOCK.
 func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	c := &m.Certificate
-	if r.late.on && from == r.at {
-		r.certified(c)
+	if r.late.on {
+		if from == r.at {
+			r.certified(c)
+		}
 		return
 	}
 	size := r.Block
@@ -151,10 +158,13 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	}
 	// Clients are told of new blocks by all replicas that they asked (see Replica.stream); the first one will do. A later block than the
 	// next one may be meant for an earlier life of this client, and does not show that its sender lacks anything.
-	if from != r.at && r.found == nil && c.Applied <= r.after+size && r.env.Self().IsClient() {
-		r.at = from
+	if from != r.at {
+		if r.found == nil && c.Applied <= r.after+size && from.IsReplica() && r.env.Self().IsClient() {
+			r.onStreamed(from, m)
+		}
+		return
 	}
-	if from != r.at || c.Applied <= r.after || int(m.From) != len(r.requests) {
+	if c.Applied <= r.after || int(m.From) != len(r.requests) {
 		return
 	}
 	if r.found == nil || r.found.Applied != c.Applied || r.found.Block != c.Block {
@@ -163,14 +173,14 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 			return
 		}
 		if len(r.requests) > 0 { // it went on to a later block
-			r.again(r.at)
+			r.pass()
 			return
 		}
 		r.found = c
 	}
 	c = r.found // the certificates of later pieces are not verified
 	if !r.settled && (len(m.Requests) == 0 || c.Applied > r.after+size) {
-		if len(m.Requests) > 0 && (r.offer == 0 || c.Applied < r.offer) {
+		if len(m.Requests) > 0 && !r.tried.Has(int(from)) && (r.offer == 0 || c.Applied < r.offer) {
 			r.offer, r.offerer = c.Applied, from
 		}
 		r.pass()
@@ -184,21 +194,44 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 		r.ask()
 		return
 	}
-	auth := r.env.Auth()
-	tree := NewBlockTree(auth, RequestDigests(auth, r.requests))
-	if tree.Root() != c.Block || slices.ContainsFunc(r.requests, hasIdentifier) {
-		r.refuse(from, c, errOtherBlock)
+	if err := r.accept(from, c, r.requests); err != nil {
+		r.refuse(from, c, err)
+	}
+}
+
+// onStreamed handles BLOCK from a replica other than the current source. Only a complete and valid block changes the
+// reader's state, so that a Byzantine replica cannot divert it from a correct source.
+func (r *Reader) onStreamed(from protocols.NodeID, m *Block) {
+	c := &m.Certificate
+	if c.Applied <= r.after || m.From != 0 || uint64(len(m.Requests)) < r.Block {
 		return
 	}
-	requests := slices.Clip(r.requests)
-	r.after = c.Applied
+	err := r.verify(c)
+	if err == nil {
+		err = r.accept(from, c, slices.Clone(m.Requests))
+	}
+	if err != nil {
+		r.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Index: c.Applied, Note: err.Error()})
+	}
+}
+
+// accept delivers a block if its requests match the verified certificate, and continues with its sender.
+func (r *Reader) accept(from protocols.NodeID, c *Certificate, requests []protocols.Request) error {
+	auth := r.env.Auth()
+	tree := NewBlockTree(auth, RequestDigests(auth, requests))
+	if tree.Root() != c.Block || slices.ContainsFunc(requests, hasIdentifier) {
+		return errOtherBlock
+	}
+	r.at, r.after = from, c.Applied
+	r.tried.Clear()
 	if r.env.Self().IsClient() && r.after-r.told < streamAhead/2*r.Block {
 		r.found, r.requests, r.heard = nil, nil, true
 		r.passed, r.offer, r.settled = 0, 0, false
 	} else {
 		r.begin(from) // it may have more
 	}
-	r.Deliver(c, requests, tree)
+	r.Deliver(c, slices.Clip(requests), tree)
+	return nil
 }
 
 // hasIdentifier reports whether a request names its own digest, which then proves nothing about its other fields.

@@ -15,8 +15,8 @@ type latecomer struct {
 	on       bool
 	cert     Certificate // of the state that is being fetched
 	transfer *Transfer   // nil before
-	// chunks came since the reader looked last; idle counts in a row how often none did.
-	chunks, idle int
+	idle     int         // periods of Reader.Every without a certificate
+	skipped  int         // sources whose transfer has failed
 }
 
 // idleMost is how often in a row a holder of a state may bring nothing, in Reader.Every.
@@ -27,7 +27,7 @@ func (r *Reader) catchUp(at protocols.NodeID) {
 	if r.late.transfer != nil {
 		r.late.transfer.Done()
 	}
-	r.late = latecomer{on: true}
+	r.late = latecomer{on: true, skipped: r.late.skipped}
 	r.at, r.found, r.requests = at, nil, nil
 	r.env.Send(at, &FetchState{Slot: r.after + 1})
 	r.env.CancelTimer(r.timer)
@@ -37,16 +37,14 @@ func (r *Reader) catchUp(at protocols.NodeID) {
 // lateTime goes on after the timer.
 func (r *Reader) lateTime() {
 	l := &r.late
-	if l.chunks > 0 {
-		l.idle = 0
-	} else if l.idle++; l.idle > idleMost {
+	if l.transfer != nil { // it has its own timer
+		return
+	}
+	if l.idle++; l.idle > idleMost {
 		r.catchUp((r.at + 1) % protocols.NodeID(r.Config.N))
 		return
 	}
-	l.chunks = 0
-	if l.transfer == nil { // the question, or its answer, may be lost
-		r.env.Send(r.at, &FetchState{Slot: r.after + 1})
-	}
+	r.env.Send(r.at, &FetchState{Slot: r.after + 1}) // the question, or its answer, may be lost
 	r.timer = r.env.SetTimer(r.Every, timerReader, 0)
 }
 
@@ -65,6 +63,13 @@ func (r *Reader) certified(c *Certificate) {
 	l.cert = *c
 	l.transfer = NewTransfer(r.env, idleMost*r.Every, func() uint64 { return c.Applied })
 	l.transfer.Fetch(c.Applied, c.State, []int{int(r.at)})
+	l.transfer.onSkip = func() {
+		l.skipped++
+		r.catchUp((r.at + 1) % protocols.NodeID(r.Config.N))
+	}
+	// If f+1 sources have failed, the state may really be that large, or the link that slow.
+	doublings := min(l.skipped/(r.Config.F+1), 16)
+	l.transfer.patience, l.transfer.limit = leastPatience<<doublings, min(leastLimit<<doublings, maxChunks)
 }
 
 // OnState handles STATE.
@@ -73,7 +78,6 @@ func (r *Reader) OnState(from protocols.NodeID, m *StateChunk) {
 	if l.transfer == nil {
 		return
 	}
-	l.chunks++
 	_, digest, state := l.transfer.OnState(from, m)
 	if state == nil {
 		return

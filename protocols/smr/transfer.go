@@ -27,6 +27,8 @@ type Transfer struct {
 	wait    time.Duration
 	least   func() uint64 // lowest slot whose state is of use
 	vouched func(slot uint64, digest protocols.Digest) bool
+	// onSkip, if set, replaces Next for an owner that chooses the next source itself.
+	onSkip func()
 
 	// The own stable state.
 	slot     uint64
@@ -229,6 +231,10 @@ func (t *Transfer) hear() {
 
 // Next skips the current source.
 func (t *Transfer) Next() {
+	if t.onSkip != nil {
+		t.onSkip()
+		return
+	}
 	t.plain = false
 	t.at = (t.at + 1) % len(t.holders)
 	if t.passed++; t.passed >= len(t.holders) {
