@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -160,6 +161,9 @@ func (x *Replica) catchUp(s *State, slot uint64, digest protocols.Digest) error 
 	if err != nil {
 		return err
 	}
+	if slices.ContainsFunc(requests, hasIdentifier) {
+		return errBatches
+	}
 	if after > x.slot || slot <= x.slot || x.lacksState() {
 		return fmt.Errorf("batches: they start after slot %d and end at slot %d, but the last local slot is %d", after, slot, x.slot)
 	}
@@ -202,6 +206,10 @@ func (x *Replica) executedSlot() uint64 {
 
 // logBatches logs what leads from the durable state to another one: batches that are known, and the requests after them.
 func (x *Replica) logBatches(known []recentBatch, requests []protocols.Request, slot uint64, digest protocols.Digest) {
+	if x.torn {
+		x.env.Log(&BatchesRecord{})
+		x.torn = false
+	}
 	var list []protocols.Request
 	size := 0
 	add := func(more []protocols.Request) {
@@ -229,6 +237,9 @@ const maxPiece = 4096
 func (x *Replica) recall(m *BatchesRecord) bool {
 	x.logged = append(x.logged, m.Requests...)
 	if m.Slot == 0 {
+		if len(m.Requests) == 0 {
+			x.logged = nil
+		}
 		return true
 	}
 	if x.cfg.Inherited != nil && !x.stable.known && !x.inherit() {

@@ -87,6 +87,7 @@ var _ protocols.StateHolder = (*StoredState)(nil)
 
 // BatchesRecord logs requests fetched from peers, without their authenticators. They advance the preceding state to a
 // later one. The last record of a sequence carries the resulting slot and digest; without it the sequence is ignored.
+// An empty record separates such an incomplete sequence from the next one.
 type BatchesRecord struct {
 	Slot     uint64
 	Digest   protocols.Digest

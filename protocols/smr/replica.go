@@ -46,6 +46,7 @@ type Replica struct {
 	recent      recent
 	astray      int                 // holders whose batches led elsewhere, since the last state came
 	logged      []protocols.Request // read from the log, and not executed yet: see recall
+	torn        bool                // the log ends with an incomplete sequence of BatchesRecords
 	mustSign    map[protocols.NodeID]protocols.Time
 	signFIFO    []protocols.NodeID
 	relays      relays
@@ -164,7 +165,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		x.recent.fit(c.snapshot)
 		x.stable = checkpoint{slot: c.slot, digest: c.digest, index: x.exec.Executed(), known: true}
 	}
-	x.logged, x.slot = nil, x.stable.slot
+	x.torn, x.logged, x.slot = len(x.logged) > 0, nil, x.stable.slot
 	if x.cfg.Inherited != nil && !x.stable.known && !x.lacksState() && !x.inherit() {
 		return
 	}

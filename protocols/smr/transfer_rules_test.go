@@ -165,3 +165,37 @@ func TestDivergedReplicaFallsBackToASnapshot(t *testing.T) {
 	}
 	require.Equal(t, source.stateDigest(), x.stateDigest())
 }
+
+// fetchBatches has the replica fetch the batches up to the last checkpoint of replica 1.
+func (x *testReplica) fetchBatches(source *testReplica) {
+	x.host.Sends = nil
+	x.Behind(source.stub.slot, source.stateDigest(), []int{1})
+	for _, m := range source.handle(0, x.host.Sends[0].Message) {
+		x.handle(1, m)
+	}
+}
+
+// After the crash the replica catches up to an earlier checkpoint than the torn records reach.
+func TestTornBatchRecordsAreNotPartOfTheNextSequence(t *testing.T) {
+	x, source := newTestReplica(0, catchUpOptions), newTestReplica(1, catchUpOptions)
+	x.env.Log(&BatchesRecord{Requests: []protocols.Request{*request(0, 1), *request(0, 2)}})
+	x.restart()
+	source.commit(request(0, 1))
+	source.stabilize()
+	x.fetchBatches(source)
+	x.restart()
+	require.False(t, emitted(x.host, protocols.EventUnfit))
+	require.Equal(t, source.stateDigest(), x.stateDigest())
+}
+
+// The checkpoint digest does not expose an identifier whose operation has no lasting effect.
+func TestFetchedBatchesMustContainBodies(t *testing.T) {
+	body := &protocols.Request{Client: clientID, Timestamp: 1}
+	for name, r := range map[string]*protocols.Request{"body": body, "identifier": identifierOf(body)} {
+		x, source := newTestReplica(0, catchUpOptions), newTestReplica(1, catchUpOptions)
+		source.commit(r)
+		source.stabilize()
+		x.fetchBatches(source)
+		require.Equal(t, name == "body", x.Executor().Executed() == 1, name)
+	}
+}
