@@ -3,8 +3,8 @@
 package protocols
 
 // Evidence lets the simulator verify that correct replicas act only on messages that were really sent, whatever
-// certificates they were shown. Byzantine replicas count as senders of every message, and so do restarted ones, whose
-// votes may have been logged but not sent. Any other vote counts once it has been sent to another node, so send a vote
+// certificates they were shown. Byzantine replicas count as senders of every message, and restarted ones as senders of the
+// votes that they may have logged before. Any other vote counts once it has been sent to another node, so send a vote
 // before the messages that depend on it. If a leader keeps its own vote, lower Proof.Count by one.
 type Evidence struct {
 	// States returns the content of a proposal or vote.

@@ -20,10 +20,12 @@ type proofs struct {
 	correct  func(protocols.NodeID) bool
 	deciders []protocols.Tag
 	// senders holds, for each statement and replica, the Needs of every different message that made the statement.
-	senders   map[statement]map[protocols.NodeID][][]protocols.Proof
-	paths     map[string]bool // of the instances that use types with Evidence
-	restarted protocols.Group
-	found     []protocols.Violation
+	senders map[statement]map[protocols.NodeID][][]protocols.Proof
+	paths   map[string]bool // of the instances that use types with Evidence
+	// latest holds the highest view and slot of correct replicas, and restarts its value at each replica's last restart.
+	latest   protocols.Round
+	restarts map[protocols.NodeID]protocols.Round
+	found    []protocols.Violation
 }
 
 type statement struct {
@@ -38,6 +40,7 @@ func NewProofs(c *protocols.Config, table *protocols.MessageTable, h protocols.H
 	p := &proofs{
 		cfg: c, table: table, hasher: h, correct: correct,
 		senders: make(map[statement]map[protocols.NodeID][][]protocols.Proof), paths: make(map[string]bool),
+		restarts: make(map[protocols.NodeID]protocols.Round),
 	}
 	for _, mt := range table.Types() {
 		if mt.Evidence != nil && mt.Evidence.Decides {
@@ -68,6 +71,7 @@ func (p *proofs) Sent(at protocols.Time, node protocols.NodeID, path string, mt 
 		return
 	}
 	if p.senders[s][node] = append(p.senders[s][node], needs); p.correct(node) {
+		p.latest.View, p.latest.Seq = max(p.latest.View, s.View), max(p.latest.Seq, s.Seq)
 		p.report(at, node, p.missing(protocols.Nobody, path, needs, true), func() string { return "sends " + p.describe(s) })
 	}
 }
@@ -89,7 +93,7 @@ func (p *proofs) missing(actor protocols.NodeID, path string, needs []protocols.
 	for _, need := range needs {
 		s := statement{path, need.Type, need.Statement}
 		sent := func(id protocols.NodeID) bool {
-			return id == actor || !p.correct(id) || slices.Contains(p.restarted, id) || p.senders[s][id] != nil
+			return id == actor || !p.correct(id) || p.mayHaveLogged(id, s) || p.senders[s][id] != nil
 		}
 		if need.Count > 0 {
 			if have := slices.DeleteFunc(slices.Clone(p.cfg.Replicas), func(id protocols.NodeID) bool { return !sent(id) }); len(have) < need.Count {
@@ -123,10 +127,12 @@ func (p *proofs) report(at protocols.Time, node protocols.NodeID, missing string
 }
 
 // Restarted implements netsim.Restarter.
-func (p *proofs) Restarted(node protocols.NodeID) {
-	if !slices.Contains(p.restarted, node) {
-		p.restarted = append(p.restarted, node)
-	}
+func (p *proofs) Restarted(node protocols.NodeID) { p.restarts[node] = p.latest }
+
+// mayHaveLogged reports whether a replica may have crashed between logging a statement and sending it.
+func (p *proofs) mayHaveLogged(id protocols.NodeID, s statement) bool {
+	then, restarted := p.restarts[id]
+	return restarted && s.View <= then.View+1 && s.Seq <= then.Seq+1
 }
 
 // Finish implements protocols.Observer.

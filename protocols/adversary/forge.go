@@ -21,13 +21,14 @@ const (
 	forgeQuorum  = "quorum"   // a certificate for which no quorum voted
 )
 
-var (
-	fieldForgeries = []string{forgeRequest, forgeEmpty, forgeShort, forgeRepeat, forgeStale, forgeField}
-	listForgeries  = []string{forgeEmpty, forgeShort, forgeRepeat}
-)
+var fieldForgeries = []string{forgeRequest, forgeEmpty, forgeShort, forgeRepeat, forgeStale, forgeField}
 
-// samplesKept bounds the messages of one type that a forger keeps as material.
-const samplesKept = 8
+const (
+	// samplesKept bounds the messages of one type that a forger keeps as material.
+	samplesKept = 8
+	// inventingSends covers a proposal, the votes for it and the resulting certificate.
+	inventingSends = 6
+)
 
 func forgeOptions() []protocols.Option {
 	return []protocols.Option{
@@ -44,12 +45,13 @@ type forger struct {
 	rate, limit int
 	kind        string
 
-	puppet  *puppet // nil for a client
-	notes   authNotes
-	attacks map[protocols.Tag]int
-	samples map[protocols.Tag][]protocols.WireMessage
-	tags    []protocols.Tag // the keys of samples
-	paths   []string        // recently used
+	puppet    *puppet // nil for a client
+	inventing int     // messages left for inventQuorum
+	notes     authNotes
+	attacks   map[protocols.Tag]int
+	samples   map[protocols.Tag][]protocols.WireMessage
+	tags      []protocols.Tag // the keys of samples
+	paths     []string        // recently used
 }
 
 func newForger(_ *protocols.Config, o protocols.Options) func() attacker {
@@ -76,7 +78,7 @@ func (f *forger) target(l *lane, path string, m protocols.WireMessage) *protocol
 	if !slices.Contains(f.paths, path) {
 		f.paths = keepSome(f.paths, path, l.rand())
 	}
-	if f.attacks[tag] >= f.limit || !l.chance(f.rate) {
+	if f.attacks[tag] >= f.limit || f.inventing == 0 && !l.chance(f.rate) {
 		return nil
 	}
 	return l.table.Lookup(tag)
@@ -98,16 +100,14 @@ func (f *forger) send(l *lane, e protocols.Env, to protocols.Group, m protocols.
 		pass(e, to, m)
 		return
 	}
-	kinds := f.fieldKinds()
-	if f.puppet != nil && mt.Once != nil && f.chooses(l, forgeQuorum, 8) {
-		f.attacks[mt.Tag]++
-		f.echo(l, e.Path(), mt, m, l.self())
-		to, _ = l.split(to, func(protocols.NodeID) bool { return l.chance(600) }) // so that no real quorum forms
+	if f.inventing == 0 && f.puppet != nil && mt.Once != nil && f.chooses(l, forgeQuorum, 12) {
+		f.inventing = inventingSends
 	}
-	if f.kind == forgeQuorum || f.puppet.isDeceived() && f.chooses(l, forgeQuorum, 2) {
-		kinds = listForgeries // remove the invented votes from a certificate
+	if f.inventing > 0 {
+		f.inventQuorum(l, e, mt, to, m)
+		return
 	}
-	forged := f.forge(l, e, mt, m, l.self(), kinds)
+	forged := f.forge(l, e, mt, m, l.self(), f.fieldKinds())
 	if forged == nil {
 		pass(e, to, m)
 		return
@@ -121,6 +121,23 @@ func (f *forger) send(l *lane, e protocols.Env, to protocols.Group, m protocols.
 			pass(e, victims, m)
 		}
 	})
+}
+
+// inventQuorum sends a message to only some replicas, so that no real quorum forms, and invents the missing votes. The
+// node then builds a certificate, which is sent in several variants that may lack the invented votes.
+func (f *forger) inventQuorum(l *lane, e protocols.Env, mt *protocols.MessageType, to protocols.Group, m protocols.WireMessage) {
+	f.inventing--
+	f.attacks[mt.Tag]++
+	some, _ := l.split(to, func(protocols.NodeID) bool { return l.chance(400) })
+	if pass(e, some, m); mt.Once != nil && l.chance(300) {
+		f.echo(l, e.Path(), mt, m, l.self())
+	}
+	victims, _ := l.split(to, l.outsider)
+	for _, kind := range []string{forgeEmpty, forgeShort, forgeShort, forgeRepeat, forgeRepeat} {
+		if forged := f.forge(l, e, mt, m, l.self(), []string{kind}); forged != nil && f.puppet.deceived {
+			f.puppet.afterHandler(func() { pass(e, victims, forged) })
+		}
+	}
 }
 
 func (f *forger) fieldKinds() []string {
@@ -141,8 +158,9 @@ func (f *forger) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage
 			f.attacks[mt.Tag]++
 			f.puppet.deceive(*e, forged)
 		}
-	case from.IsReplica() && mt.Once != nil && f.chooses(l, forgeQuorum, 16):
+	case from.IsReplica() && mt.Once != nil && (f.inventing > 0 || f.chooses(l, forgeQuorum, 16)):
 		f.attacks[mt.Tag]++
+		f.inventing = max(f.inventing, 2)
 		f.echo(l, e.Path, mt, m, from)
 	case env != nil && f.chooses(l, forgeUsurp, 3):
 		f.attacks[mt.Tag]++

@@ -29,12 +29,13 @@ type evidence struct {
 	hashers []protocols.Hasher
 	batch   []protocols.Request // scratch copy, because hashing writes to a request
 
-	genesis sentBlock
-	views   []*sentView // ascending
-	floor   uint64      // lower views are pruned, and pass every check
-	voted   []Ref       // the highest vote of each replica
-	locks   []uint64
-	found   []protocols.Violation
+	genesis   sentBlock
+	views     []*sentView // ascending
+	floor     uint64      // lower views are pruned, and pass every check
+	voted     []Ref       // the highest vote of each replica
+	locks     []uint64
+	restarted slots.Set
+	found     []protocols.Violation
 }
 
 // sentView holds what was sent for one view.
@@ -259,6 +260,8 @@ func (e *evidence) recordVote(voter protocols.NodeID, ref Ref) error {
 	switch {
 	case b == nil && e.incomplete(ref.View), b != nil && b.voters.Has(voter):
 		return nil
+	case b == nil && e.restarted.Has(voter): // a leader may have logged its block, and crashed before sending it
+		return nil
 	case b == nil || b == &e.genesis:
 		return fmt.Errorf("votes in view %d for a block that was never proposed", ref.View)
 	}
@@ -365,6 +368,13 @@ func (e *evidence) committedBy(b *sentBlock) Ref {
 		return Ref{}
 	}
 	return b.Justify
+}
+
+// Restarted implements netsim.Restarter.
+func (e *evidence) Restarted(replica protocols.NodeID) {
+	if replica.IsReplica() {
+		e.restarted.Add(replica)
+	}
 }
 
 // Finish implements protocols.Observer.
