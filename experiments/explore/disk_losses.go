@@ -3,13 +3,11 @@
 package explore
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
 // loseDisks wipes all replicas in turn, as an operator may: each one after the previous one has reported its recovery.
@@ -39,38 +37,3 @@ func (sp *Space) loseDisks(f *faultDraw) {
 func afterRecovery(f scenario.Fault) bool {
 	return f.On != nil && f.On.Note == protocols.NoteRecovered && len(f.Nodes) == 1
 }
-
-// recoveries checks the invariant "recovery": a replica that reports its recovery from a disk loss is back in the epoch
-// in which it may have voted before.
-type recoveries struct {
-	correct        func(protocols.NodeID) bool
-	epoch, highest []uint64 // by replica
-	count          int
-	found          []protocols.Violation
-}
-
-// Observe implements protocols.Observer.
-func (r *recoveries) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if ev.Kind != protocols.EventProtocol || !node.IsReplica() {
-		return
-	}
-	switch ev.Note {
-	case protocols.NoteMember:
-		r.epoch[node] = ev.Seq
-	case protocols.NoteRecovered:
-		if r.count++; r.correct(node) && r.epoch[node] < r.highest[node] {
-			r.found = append(r.found, protocols.Violation{Invariant: "recovery", At: at, Node: node, Detail: fmt.Sprintf(
-				"reports its recovery from a disk loss in epoch %d, but has already voted in epoch %d", r.epoch[node], r.highest[node])})
-		}
-	}
-}
-
-// Sent implements protocols.SendObserver.
-func (r *recoveries) Sent(_ protocols.Time, node protocols.NodeID, path string, _ *protocols.MessageType, _ protocols.WireMessage) {
-	if node.IsReplica() && r.epoch[node] > r.highest[node] {
-		r.highest[node] = max(r.highest[node], epoch.OfPath(path))
-	}
-}
-
-// Finish implements protocols.Observer.
-func (r *recoveries) Finish(protocols.Time) []protocols.Violation { return r.found }

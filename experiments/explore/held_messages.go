@@ -17,6 +17,9 @@ import (
 func (sp *Space) holdTypes(f *faultDraw) {
 	s := f.s
 	hold := f.hold(s.MessageTypes(sp.entry))
+	if s.Membership != nil && f.oneIn(2) { // everything that tells a replica of the next epoch
+		hold.At, hold.For, hold.Messages = 0, hold.At+hold.For, []string{"HANDOVER", "LINKS"}
+	}
 	if !f.oneIn(4) && !f.volatile {
 		spared := f.IntN(s.N)
 		at := hold.At + strict.Duration(time.Duration(f.between(int64(hold.For/8), int64(hold.For*3/4))).Truncate(time.Microsecond))
@@ -40,7 +43,7 @@ func (sp *Space) holdTypes(f *faultDraw) {
 // hold returns a clog until GST for one type, or for two types of one layer.
 func (f *faultDraw) hold(types []*protocols.MessageType) scenario.Fault {
 	layer := types[f.IntN(len(types))].Tag >> 8
-	if f.s.Membership != nil && !f.oneIn(4) {
+	if f.s.Membership != nil && f.oneIn(2) {
 		layer = epoch.TagHandover >> 8
 	}
 	types = slices.DeleteFunc(types, func(mt *protocols.MessageType) bool { return mt.Tag>>8 != layer })

@@ -91,7 +91,7 @@ func (x *simulation) build(r *Simulator) error {
 		x.progress.faulty[i] = x.Faulty(protocols.NodeID(i))
 	}
 	x.judges = newJudges(x)
-	x.recoveries = &recoveries{correct: x.Correct, epoch: make([]uint64, s.Machines()), highest: make([]uint64, s.Machines())}
+	x.recoveries = newRecoveries(x)
 	observers := []protocols.Observer{x.progress, x.judges.checker}
 	if x.harm {
 		observers[1] = harm{x.judges.checker}
