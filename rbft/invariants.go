@@ -143,7 +143,7 @@ func (x *reasons) prepared(at protocols.Time, node protocols.NodeID, b *proposed
 			}
 		}
 		if others < x.f {
-			x.blame(at, node, "sends PREPARE for request %d of client %d, which only %d other nodes have propagated", k.Timestamp, k.Client, others)
+			x.blame(at, node, "sends PREPARE for request %d of client %s, which only %d other nodes have propagated", k.Timestamp, k.Client.Name(), others)
 			return
 		}
 	}
@@ -179,7 +179,7 @@ func (x *reasons) Observe(at protocols.Time, node protocols.NodeID, ev *protocol
 	}
 	switch {
 	case ev.Kind == protocols.EventSuspect && ev.Peer.IsClient() && x.correct(ev.Peer):
-		x.blame(at, node, "blames client %d, which is correct: %s", ev.Peer, ev.Note)
+		x.blame(at, node, "blames client %s, which is correct: %s", ev.Peer.Name(), ev.Note)
 	case ev.Kind == protocols.EventSuspect && (ev.Note == noteSlow || ev.Note == noteUnfair) && x.ordered[node] < leastLatencies:
 		x.blame(at, node, "suspects the master of high latency after only %d requests", x.ordered[node])
 	case ev.Kind == protocols.EventProtocol && ev.Note == NoteChange:

@@ -51,6 +51,7 @@ type Catch struct {
 	Shows  string `json:"shows,omitempty"`
 	Detail string `json:"detail,omitempty"`
 	Replay string `json:"replay,omitempty"`
+	Trace  string `json:"trace,omitempty"`
 	// Scenario is the shrunk schedule, and Size its length.
 	Scenario *scenario.Scenario `json:"scenario,omitempty"`
 	Size     Size               `json:"size,omitzero"`
@@ -129,7 +130,7 @@ func (h *Hunt) Run(ctx context.Context) (Catch, error) {
 			continue
 		}
 		c.Found, c.Seed, c.Strategy = true, f.Seed, f.Strategy
-		c.Shows, c.Detail, c.Replay = f.Outcome.Invariant, f.Outcome.Detail, f.ReplayLine()
+		c.Shows, c.Detail, c.Replay, c.Trace = f.Outcome.Invariant, f.Outcome.Detail, f.ReplayLine(), f.TraceLine()
 		small := Shrink(wrong, control, f, h.Shrink)
 		c.Scenario, c.Size = small.Scenario, sizeOf(small.Scenario, &small.Outcome)
 		return c, nil

@@ -97,3 +97,17 @@ func BenchmarkZoo(b *testing.B) {
 		})
 	}
 }
+
+// Both need two lone locks and a Byzantine replica that then falls silent.
+func TestRoundsFindTendermintsLivenessBugs(t *testing.T) {
+	if testenv.Campaign(t); testing.Short() {
+		t.Skip("slow, and adds no coverage for the race detector; run without -short")
+	}
+	for _, name := range []string{"tendermint-no-valid-value", "tendermint-lasting-locks"} {
+		h := hunt(t, mistake(t, name))
+		h.Strategies, h.Seeds, h.Shrink = []string{"rounds"}, 5000, 0
+		got, err := h.Run(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, "liveness", got.Shows, name)
+	}
+}

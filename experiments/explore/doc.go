@@ -23,8 +23,8 @@
 //
 // The faults of a schedule stay within the protocol's fault model: at most f replicas are Byzantine or restart without
 // their disk, counted together over the whole run; schedules of crash-fault protocols have neither. Any number of
-// replicas may crash and keep their disk. Successive faults are therefore never drawn: a replica that lost its disk,
-// recovered from that, and votes while another one is faulty, or loses its disk again.
+// replicas may crash and keep their disk. Only the strategy disks has successive faults: each replica loses its disk
+// after the previous one has recovered.
 //
 // Cross fault tolerant (XFT) protocols guarantee consistency only outside anarchy, which is measured
 // ([observe.Anarchy]) rather than inferred from the scenario. About a third of their schedules have benign faults of
@@ -53,7 +53,8 @@
 // In a schedule with the marketplace the agreed order is replayed on a further copy, which is compared with
 // an independent model of it.
 //
-// A campaign is a sample, never an exhaustive search. It reports how many schedules ran per strategy.
+// A campaign is a sample, except with [Space.EnumerateTwins]. It reports how many schedules ran per strategy, and what
+// it could not attack or check ([Gaps]).
 //
 // In strategy pctcp random priorities decide in the safety phase which message is delivered next ([netsim.Priorities]):
 // a bug that shows whenever d messages come in one order is found with a probability of at least 1/(w(w+1)/2 * k^(d-1))

@@ -96,6 +96,10 @@ func TestDrawStaysWithinWhatTheProtocolPromises(t *testing.T) {
 					}
 				}
 				for _, f := range s.Faults {
+					if afterRecovery(f) {
+						require.True(t, faulty[f.On.Node], "the loss waits for the previous one")
+						delete(faulty, f.On.Node)
+					}
 					kinds[f.Kind]++
 					lasts := f.Kind == "disk-corrupt" || sched.Strategy == "links" && f.Kind == "corrupt"
 					require.Equal(t, !lasts, f.For > 0, "every other fault ends")

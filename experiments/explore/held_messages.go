@@ -15,8 +15,11 @@ import (
 // holdTypes holds back some message types for a large part of the safety phase. In most schedules one replica is
 // spared, so that it gets ahead alone. It then crashes, if possible without its disk, and misses the messages too.
 func (sp *Space) holdTypes(f *faultDraw) {
-	s := f.s
-	hold := f.hold(s.MessageTypes(sp.entry))
+	s, types := f.s, f.s.MessageTypes(sp.entry)
+	if len(types) == 0 {
+		return
+	}
+	hold := f.hold(types)
 	if s.Membership != nil && f.oneIn(2) { // everything that tells a replica of the next epoch
 		hold.At, hold.For, hold.Messages = 0, hold.At+hold.For, []string{"HANDOVER", "LINKS"}
 	}

@@ -140,6 +140,11 @@ func printZoo(w IO, caught []explore.Catch) error {
 	if err := sweep.WriteTable(w.Out, []string{"injected bug", "breaks", "schedules", "time", "length", "result"}, rows); err != nil {
 		return err
 	}
+	for i := range caught {
+		if caught[i].Found {
+			fmt.Fprintln(w.Out, "trace:", caught[i].Trace)
+		}
+	}
 	_, err := fmt.Fprintf(w.Out, "median: %d schedules to a finding; length: faults, Byzantine nodes and requests that remain after shrinking\n", explore.Median(caught))
 	return err
 }

@@ -21,6 +21,8 @@
 //     as a witness, replayed on an application of its own, in one pass; and
 //     an independent model with porcupine ([Windows]).
 //
+// [NewProofs] is a separate observer of the invariant evidence, for message types that declare protocols.Evidence.
+//
 // An [Anarchy] checks no invariant. It reports when the faults of a run exceeded the XFT model, and thus whether the
 // Checker's verdicts count against the protocol.
 //

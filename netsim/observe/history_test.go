@@ -129,8 +129,8 @@ func TestNotLinearizable(t *testing.T) {
 			w.execute(0, 1, c0, 1)
 			w.answer(20, c0, 1, 7)
 		}, []string{
-			"linearizable 1048576: operation 1048576/1 at index 1 was answered 07, the order gives 00",
-			"linearizable -1: porcupine: no order of the 1 operations on \"\\x00\" up to 21 ns explains their results",
+			"linearizable 1048576: operation c0/1 at index 1 was answered 07, the order gives 00",
+			"linearizable -1: porcupine: no order of the 1 operations on \"\\x00\" up to 21ns explains their results",
 		}},
 		{"real time", func(w *world) { // reads behind, writes before: each reply fits the order
 			w.ask(10, c0, 1, 'p', 0, 5)
@@ -140,13 +140,13 @@ func TestNotLinearizable(t *testing.T) {
 			w.execute(0, 2, c0, 1)
 			w.answer(40, c0+1, 1, 0)
 		}, []string{
-			"linearizable 1048576: operation 1048576/1 at index 2 was answered at 20 ns, before an operation was invoked (at 30 ns) that precedes it in the order",
-			"linearizable -1: porcupine: no order of the 2 operations on \"\\x00\" up to 41 ns explains their results",
+			"linearizable 1048576: operation c0/1 at index 2 was answered at 20ns, before an operation was invoked (at 30ns) that precedes it in the order",
+			"linearizable -1: porcupine: no order of the 2 operations on \"\\x00\" up to 41ns explains their results",
 		}},
 		{"answered, not ordered", func(w *world) {
 			w.ask(10, c0, 1, 'g', 0)
 			w.answer(20, c0, 1, 0)
-		}, []string{"linearizable 1048576: operation 1048576/1 was answered but is not in the order"}},
+		}, []string{"linearizable 1048576: operation c0/1 was answered but is not in the order"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(Config{}, true)
@@ -436,7 +436,7 @@ func TestLoadIsRecorded(t *testing.T) {
 	require.Len(t, inner.got, 1)
 	v, violations, _ := w.verdict()
 	require.Equal(t, False, v)
-	require.Contains(t, violations[0], "operation 1048578/1 at index 1 was answered 03, the order gives 00")
+	require.Contains(t, violations[0], "operation c2/1 at index 1 was answered 03, the order gives 00")
 }
 
 // hasher is a Hasher for requests.

@@ -118,11 +118,11 @@ func TestViolations(t *testing.T) {
 		{"different order", Config{}, func(r *run) {
 			r.invoke(c0, 1).invoke(c0+1, 2)
 			r.execute(0, 1, c0, 1).execute(0, 2, c0+1, 2).execute(1, 1, c0+1, 2).execute(1, 2, c0, 1)
-		}, []string{"agreement 1: executes request 1048577/2 (02000000) at index 1, where others executed 1048576/1 (01000000)"}},
+		}, []string{"agreement 1: executes request c1/2 (02000000) at index 1, where others executed c0/1 (01000000)"}},
 		{"different body", Config{}, func(r *run) {
 			r.invoke(c0, 1).execute(0, 1, c0, 1)
 			r.emit(1, protocols.Event{Kind: protocols.EventExecuted, Index: 1, Client: c0, Timestamp: 1, Digest: digest(9)})
-		}, []string{"agreement 1: executes request 1048576/1 (09000000) at index 1, where others executed 1048576/1 (01000000)"}},
+		}, []string{"agreement 1: executes request c0/1 (09000000) at index 1, where others executed c0/1 (01000000)"}},
 		{"a Byzantine replica is not judged", Config{Correct: byzantine}, func(r *run) {
 			good(r, 2, 0, 1).execute(3, 1, c0, 2).execute(3, 9, c0, 2).commit(3, "", 1, 1).commit(0, "", 1, 2).root(3, 1, 4).root(0, 1, 5)
 			r.event(3, protocols.EventTransfer, 99)
@@ -142,12 +142,12 @@ func TestViolations(t *testing.T) {
 		},
 		{"a gap", Config{}, func(r *run) {
 			good(r, 3, 0).execute(1, 1, c0, 1).execute(1, 3, c0, 3).execute(1, 4, c0, 3)
-		}, []string{"integrity 1: executes index 3 after 1", "integrity 1: request 1048576/3 is executed a second time, at index 4"}},
+		}, []string{"integrity 1: executes index 3 after 1", "integrity 1: request c0/3 is executed a second time, at index 4"}},
 		{
 			"twice",
 			Config{},
 			func(r *run) { good(r, 2, 0).execute(0, 3, c0, 1) },
-			[]string{"integrity 0: request 1048576/1 is executed a second time, at index 3"},
+			[]string{"integrity 0: request c0/1 is executed a second time, at index 3"},
 		},
 		{"index 0", Config{}, func(r *run) { r.invoke(c0, 1).execute(0, 0, c0, 1) }, []string{"integrity 0: executes index 0; the order begins at 1"}},
 		{
@@ -180,7 +180,7 @@ func TestViolations(t *testing.T) {
 		{"final orders differ", Config{Finality: protocols.Speculative}, func(r *run) {
 			r.invoke(c0, 1).invoke(c0, 2)
 			r.execute(0, 1, c0, 1).execute(1, 1, c0, 2).event(0, protocols.EventFinal, 1).event(1, protocols.EventFinal, 1)
-		}, []string{"agreement 1: executes request 1048576/2 (02000000) at index 1, where others executed 1048576/1 (01000000)"}},
+		}, []string{"agreement 1: executes request c0/2 (02000000) at index 1, where others executed c0/1 (01000000)"}},
 		{
 			"a state from nowhere",
 			Config{},
@@ -191,11 +191,11 @@ func TestViolations(t *testing.T) {
 			"invented",
 			Config{},
 			func(r *run) { r.execute(0, 1, c0, 1) },
-			[]string{"validity 0: request 1048576/1 at index 1 was never invoked by that client"},
+			[]string{"validity 0: request c0/1 at index 1 was never invoked by that client"},
 		},
 		{"falsified", Config{}, func(r *run) {
 			r.invoke(c0, 1).emit(0, protocols.Event{Kind: protocols.EventExecuted, Index: 1, Client: c0, Timestamp: 1, Digest: digest(9)})
-		}, []string{"validity 0: request 1048576/1 at index 1 has digest 09000000, the client invoked 01000000"}},
+		}, []string{"validity 0: request c0/1 at index 1 has digest 09000000, the client invoked 01000000"}},
 		{"a Byzantine client may say anything", Config{Correct: byzantine}, func(r *run) { r.execute(0, 1, c0+1, 77) }, nil},
 		{
 			"accepted, not executed",
@@ -232,7 +232,7 @@ func TestViolations(t *testing.T) {
 			"never answered before the deadline",
 			Config{Deadline: 6},
 			func(r *run) { good(r, 1, 0).invoke(c0, 2).invoke(c0+1, 9).invoke(c0+2, 1) },
-			[]string{"liveness 1048576: 2 requests invoked before 6ns were never answered: 1048576/2 of 4ns, 1048577/9 of 5ns"},
+			[]string{"liveness 1048576: 2 requests invoked before 6ns were never answered: c0/2 of 4ns, c1/9 of 5ns"},
 		},
 		{"a client that restarted forgot", Config{Deadline: 6}, func(r *run) {
 			r.invoke(c0, 1).invoke(c0, 1<<32|1).execute(0, 1, c0, 1<<32|1).accept(c0, 1<<32|1)

@@ -104,9 +104,9 @@ func (ed *editor) apply(kind string, m protocols.WireMessage) bool {
 			return false
 		}
 		f := pick(found, ed.Rand)
-		before := encode(f.Value)
+		before := hashInput(f.Value)
 		if change(f); len(before) > 0 {
-			ed.replaced = append(ed.replaced, replacement{before, encode(f.Value)})
+			ed.replaced = append(ed.replaced, replacement{before, hashInput(f.Value)})
 		}
 		return true
 	}
@@ -140,8 +140,8 @@ func (ed *editor) apply(kind string, m protocols.WireMessage) bool {
 
 func isScalar(f field) bool { return f.CanInt() || f.CanUint() || f.Kind() == reflect.Bool }
 
-// encode returns the bytes by which a number or digest most likely enters a hash, or nil.
-func encode(v reflect.Value) []byte {
+// hashInput returns the bytes by which a number or digest most likely enters a hash, or nil.
+func hashInput(v reflect.Value) []byte {
 	switch {
 	case v.CanUint():
 		return binary.BigEndian.AppendUint64(nil, v.Uint())[8-v.Type().Size():]
