@@ -107,10 +107,9 @@ func TestTraceFilesAndTranscript(t *testing.T) {
 
 func TestTheTranscriptHoldsNothingBack(t *testing.T) {
 	var out bytes.Buffer
-	text := &transcript{out: &out, left: 10}
+	text := &transcript{limit: 10}
 	text.Record(&netsim.Record{Kind: netsim.RecordSend})
-	require.Empty(t, out.String(), "a step comes before what it sends")
-	text.flush()
+	text.print(&out, "")
 	require.NotEmpty(t, out.String())
 }
 
@@ -221,12 +220,12 @@ func TestNothingIsOverwritten(t *testing.T) {
 func TestSummaryNamesAnarchy(t *testing.T) {
 	var out bytes.Buffer
 	s := explore.Summary{Protocol: "xft", Ran: 9, Wall: time.Second, Strategies: []explore.Counts{{Ran: 9, OK: 5, Anarchy: 6, Excused: map[string]int{explore.ExcuseAnarchy: 3, explore.ExcuseAnarchyStalled: 1}}}}
-	require.NoError(t, printSummary(IO{Out: &out}, s))
+	require.NoError(t, printSummary(IO{Out: &out}, s, ""))
 	require.Contains(t, out.String(), "anarchy 3, anarchy-stalled 1")
 	require.Contains(t, out.String(), "anarchy: 6 of 9 schedules, in which the protocol gives no guarantees; 3 lost consistency, 1 made no progress\n")
 	out.Reset()
 	s.Strategies[0].Anarchy = 0
-	require.NoError(t, printSummary(IO{Out: &out}, s))
+	require.NoError(t, printSummary(IO{Out: &out}, s, ""))
 	require.NotContains(t, out.String(), "anarchy:")
 }
 

@@ -278,7 +278,7 @@ func TestBehaviours(t *testing.T) {
 	t.Parallel()
 	everywhere(t, func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host) {
 		for i, b := range behaviours {
-			if quickTCP(name) && i > 0 || !quickTCP(name) && !selected(e, i, 10) {
+			if quickTCP(name) && i > 0 || !quickTCP(name) && !sampled(name, e) && !selected(e, i, 10) {
 				continue
 			}
 			if (testing.Short() || sampled(name, e)) && !b.spec.races {
@@ -304,7 +304,7 @@ func TestLiars(t *testing.T) {
 			return
 		}
 		for i, attack := range append(adversary.All(e.Messages()), e.Attacks...) {
-			if quickTCP(name) || !selected(e, i, 8) {
+			if quickTCP(name) || !sampled(name, e) && !selected(e, i, 8) {
 				continue
 			}
 			if attack.Copies > 1 || testing.Short() && attack.Name != "flood" || sampled(name, e) && attack.Name != "traitor" {

@@ -5,6 +5,7 @@ package conformance
 import (
 	"flag"
 	"os"
+	"runtime/debug"
 	"testing"
 )
 
@@ -19,5 +20,6 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
+	debug.SetGCPercent(400) // thousands of short runs keep little memory
 	os.Exit(m.Run())
 }
