@@ -14,7 +14,7 @@ import (
 // state at its last stable mark, if this replica was never there, and for the bodies of
 // requests.
 type adoption struct {
-	instance uint64
+	instance uint64 // that the proof starts, or the previous one: see awaitsBackup
 	proof    []Abort
 	ih       History
 	wait     time.Duration
@@ -50,11 +50,15 @@ const (
 
 // adopt begins to take over an init history.
 func (x *Replica) adopt(proof []Abort, ih History) {
+	x.startAdoption(&adoption{instance: proof[0].Next, proof: proof, ih: ih})
+}
+
+func (x *Replica) startAdoption(a *adoption) {
 	x.abandon()
 	if x.blank() { // the state of this history will do
 		x.transfer.Done()
 	}
-	x.adoption = &adoption{instance: proof[0].Next, proof: proof, ih: ih, wait: x.opt.resend}
+	x.adoption, a.wait = a, x.opt.resend
 	if !x.tryAdopt() {
 		x.env.SetTimer(x.adoption.wait, timerAdoption, x.adoption.instance)
 	}
@@ -108,7 +112,12 @@ func (x *Replica) tryAdopt() bool {
 	}
 	x.log(rec)
 	x.take(&a.ih, rec.Bodies)
-	x.begins(a.proof)
+	if a.instance < a.proof[0].Next {
+		x.number, x.proof = a.instance, a.proof
+		x.leave(&StoppedRecord{StoppedInstance: x.ended(History{}, Overtaken)})
+	} else {
+		x.begins(a.proof)
+	}
 	x.release()
 	return true
 }

@@ -86,9 +86,8 @@
 //     current instance (HERE) and checks it.
 //  11. Executed requests are durable before a replica replies, and so are its stops and stable checkpoints. A replica
 //     that lost its disk has no record of its replies in earlier instances. It abstains from every instance that it may
-//     have started, which it determines from the proofs of 2f+1 others, and counts among the f faulty replicas until a
-//     later instance starts. It takes part in a Backup immediately, but the inner protocol counts it as faulty until
-//     that protocol has ordered enough requests, which may take long while other instances are active.
+//     have started, which it determines from the proofs of 2f+1 others, and counts among the f faulty replicas until it
+//     has recovered (decision 23). It takes part in a Backup immediately.
 //  12. At most history_max requests are executed above the last stable checkpoint; further ones wait (queue), one per
 //     client, and a client that waits too long panics.
 //  13. A request in the history of a Backup is committed, even if its client comes too late for that instance: all
@@ -140,6 +139,11 @@
 //     confirmed in one instance, with CHECKPOINT or CONFIRM. Every correct ABORT of that instance contains them, and so
 //     does every abort history. If a block waits for client_timeout_max without progress, the replica stops the instance.
 //     The blocks of a stopped instance are certified after the next request, which starts another instance.
+//  23. A replica reports its recovery from a disk loss when its inner protocol votes again, it holds the history of the
+//     current instance durably, and it is barred from no later instance. This needs no clients: the replica sends PANIC
+//     for the instances that it is barred from, and starts the next one with their ABORTs. Only a client can start a
+//     Backup, so there the replica just adopts the init history, and hands out the proof in place of an ABORT. Replicas
+//     of older releases ignore this PANIC; among them, recovery needs client requests.
 //
 // Not implemented: throughput monitoring by replicas (see package raliph) and read-only requests. Requests are executed
 // on the lane that orders them.

@@ -333,7 +333,7 @@ type StableRecord struct {
 func (*StableRecord) Tag() protocols.Tag { return TagStable }
 
 // LostRecord logs that this replica lost its disk: it takes no part in instances up to
-// Barred, or in any as long as that is 0. See barrier.
+// Barred, or in any as long as that is 0; 1 marks the end of the recovery. See barrier.
 type LostRecord struct {
 	Barred uint64
 }

@@ -59,6 +59,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	for _, s := range x.slots { // an inner protocol may have something ordered at once
 		s.Start(env, boot)
 	}
+	x.startRejoin()
 	if x.blank() {
 		x.transfer.Fetch(0, x.changes.Missing.State, x.changes.Missing.Holders)
 	}
@@ -92,7 +93,7 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 	case *Summary:
 		return x.resume(m)
 	case *InitRecord:
-		if m.Instance == 1 {
+		if m.Instance == 1 && len(m.Init) == 0 {
 			x.number = 1
 			return nil
 		}
@@ -109,7 +110,8 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 			return fmt.Errorf("instance %d begins with a history that does not follow from the log", m.Instance)
 		}
 		x.take(&ih, m.Bodies)
-		x.number, x.proof, x.stopped, x.streak = m.Instance, m.Init, false, x.streakAfter(m.Init)
+		x.number, x.proof, x.streak = m.Instance, m.Init, x.streakAfter(m.Init)
+		x.stopped = x.awaitsBackup()
 		x.begun, x.initDigest, x.initIndex, x.place.fresh = x.lh.len(), x.History(), x.exec.Executed(), 0
 		x.follows()
 		x.place.ordered, x.wentOn = m.Ordered, false
@@ -141,6 +143,9 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		x.settle(m.Position, false)
 	case *LostRecord:
 		x.barrier = barrier{up: m.Barred == 0, barred: m.Barred}
+		if m.Barred == notBarred {
+			x.barrier = barrier{}
+		}
 	}
 	return nil
 }
@@ -214,7 +219,7 @@ func (x *Replica) resume(s *Summary) error {
 // part in: its forgotten answers may be part of a commit there. 2f+1 others say where they
 // are, with proof. If this replica had begun instance i, f+1 correct replicas signed ABORTs
 // of i-1, one of whom is among those; so it may have begun the one after the latest that it
-// is told of, and none later. Until a later one begins it counts among the f faulty. Backup
+// is told of, and none later. Until tryRejoin succeeds it counts among the f faulty. Backup
 // is excepted: what a replica says there follows from the total order alone.
 type barrier struct {
 	up      bool   // nothing is known yet

@@ -71,6 +71,7 @@ type Replica struct {
 	served    Mark           // the state that was handed out last
 	snapshot  *smr.State
 	barrier   barrier
+	rejoin    *rejoin      // nil unless the replica recovers from a disk loss
 	asked     repeater     // of WHERE
 	changes   *smr.Changes // of the members; nil: there are none
 	gone      bool         // the epoch has ended
@@ -189,6 +190,11 @@ func (x *Replica) log(m protocols.WireMessage) {
 
 // Receive implements protocols.Node.
 func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	x.receive(e, m, v)
+	x.tryRejoin()
+}
+
+func (x *Replica) receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	defer x.advance()
 	if e.From.IsReplica() && int(e.From) < x.cfg.N {
 		x.heard[e.From] = x.env.Now()
@@ -215,7 +221,11 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		// primary that keeps it back.
 		if e.From.IsClient() && (!x.gone || m.Instance < x.number) {
 			x.onPanic(e.From, m)
+		} else if e.From.IsReplica() && int(e.From) < x.cfg.N {
+			x.onPeerPanic(e.From, m)
 		}
+	case *rejoined:
+		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: x.number, Note: protocols.NoteRecovered})
 	case *probe.Probe:
 		if e.From.IsClient() {
 			x.onProbe(e.From, m)
@@ -241,6 +251,7 @@ func (x *Replica) onPeer(e *protocols.Envelope, m protocols.Message, v protocols
 	case *Abort:
 		if v.OK(0) {
 			x.onAbort(e.From, m)
+			x.collectAbort(e.From, m)
 		}
 	case *Checkpoint:
 		x.onCheckpoint(e.From, m)
@@ -264,6 +275,7 @@ func (x *Replica) onPeer(e *protocols.Envelope, m protocols.Message, v protocols
 
 // Timeout implements protocols.Node.
 func (x *Replica) Timeout(t protocols.Timer) {
+	defer x.tryRejoin()
 	defer x.advance()
 	switch {
 	case t.Path != x.env.Path():
@@ -279,6 +291,8 @@ func (x *Replica) Timeout(t protocols.Timer) {
 		x.tellMore(t.Arg)
 	case t.Kind == timerLobby:
 		x.onLobbyTime()
+	case t.Kind == timerRejoin:
+		x.onRejoinTime()
 	case t.Kind == timerBarrier:
 		x.askAround()
 	case t.Kind == timerFlush && t.Arg == x.number && !x.stopped:
@@ -344,7 +358,7 @@ func (x *Replica) release() {
 	held := x.held
 	x.held = nil
 	for i := range held {
-		x.Receive(&held[i].envelope, held[i].message, held[i].verdicts)
+		x.receive(&held[i].envelope, held[i].message, held[i].verdicts)
 	}
 	for n := x.waiting.len(); n > 0 && x.waiting.len() > 0 && (x.stopped || !x.busy()); n-- { // some may have to wait again
 		a := x.waiting.take()

@@ -58,29 +58,36 @@ func (x *Replica) onPanic(from protocols.NodeID, m *Panic) {
 // stopFor stops the instance that a PANIC names, and answers the client. If p is set, the client may only be waiting
 // in a queue, and the instance may continue.
 func (x *Replica) stopFor(from protocols.NodeID, m *Panic, p *openPanic) {
+	if x.stopInstance(from, m, p) {
+		x.sendAbort(from, m.Instance, m.Again)
+	}
+}
+
+// stopInstance is stopFor without the answer, and reports whether one is due.
+func (x *Replica) stopInstance(from protocols.NodeID, m *Panic, p *openPanic) bool {
 	switch {
 	case x.bars(m.Instance):
-		return
+		return false
 	case m.Instance > x.number:
 		if x.kindOf(m.Instance).Final {
 			x.ask(from)
-			return
+			return false
 		}
 		if len(m.Init) == 0 {
 			x.ask(from)
 			x.env.Send(from, &Where{Instance: x.number})
-			return
+			return false
 		}
 		if m.Init[0].Next != m.Instance {
-			return
+			return false
 		}
 		if x.crowdDelay() > x.opt.delta && p != nil && x.queues(m.Instance, p) {
-			return // the one that orders brings its own proof: with another one nothing could be committed
+			return false // the one that orders brings its own proof: with another one nothing could be committed
 		}
 		ih, err := x.proofs.check(x.env.Auth(), x.env.Path(), m.Init, x.cfg.N, x.cfg.F)
 		if err != nil {
 			x.refuse(from, err)
-			return
+			return false
 		}
 		x.overtaken(m.Init, &ih)
 		x.abandon()
@@ -89,11 +96,11 @@ func (x *Replica) stopFor(from protocols.NodeID, m *Panic, p *openPanic) {
 		x.release()
 	case m.Instance == x.number && !x.stopped && !x.kindOf(x.number).Final:
 		if p != nil && x.queues(m.Instance, p) {
-			return
+			return false
 		}
 		x.Stop(Panicked)
 	}
-	x.sendAbort(from, m.Instance, m.Again)
+	return true
 }
 
 // refuse notes an invalid proof.
@@ -188,8 +195,8 @@ func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
 		} else if instance < x.number {
 			x.redirect(to)
 		}
-	case instance < x.number:
-		x.budget.Send(to, &Here{Instance: x.number, Init: x.proof}, x.number, 0)
+	case instance < x.provenInstance():
+		x.sendProof(to)
 	}
 }
 
@@ -334,8 +341,8 @@ func (x *Replica) ask(who protocols.NodeID) {
 
 // onWhere handles WHERE.
 func (x *Replica) onWhere(from protocols.NodeID, m *Where) {
-	if x.number > m.Instance {
-		x.budget.Send(from, &Here{Instance: x.number, Init: x.proof}, x.number, 0)
+	if x.provenInstance() > m.Instance {
+		x.sendProof(from)
 	}
 }
 
@@ -350,5 +357,6 @@ func (x *Replica) onHere(from protocols.NodeID, m *Here) {
 	}
 	if len(m.Init) > 0 {
 		x.begin(m.Init)
+		x.noteInstance(m.Init)
 	}
 }

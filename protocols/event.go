@@ -63,7 +63,7 @@ func (k EventKind) String() string {
 }
 
 // Notes of EventProtocol for a replica that lost its disk. Until it has recovered, it counts among the f faulty
-// replicas.
+// replicas. It emits NoteRecovered once, when it votes in all instances and holds the state durably.
 const (
 	NoteLost      = "lost its disk"
 	NoteRecovered = "recovered from a lost disk"

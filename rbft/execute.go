@@ -16,6 +16,8 @@ type execution struct {
 	*smr.Replica
 	*remote
 	instances []*instance // for Follow, which runs before their lanes start
+	voting    int         // instances that have posted able
+	recovered bool        // one of them has recovered from a disk loss
 }
 
 // remote stands for the master instance. It puts bodies in the place of identifiers.
@@ -133,9 +135,7 @@ func (x *execution) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 	case *repeat:
 		x.Repeat(m.key)
 	case *able:
-		if x.changes != nil {
-			x.changes.Recovered()
-		}
+		x.onAble(m)
 	case *noted:
 		if x.unaware--; x.unaware == 0 {
 			x.losses.Compact(&LossRecord{Over: true})
@@ -157,6 +157,21 @@ func (x *execution) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 		x.proceed()
 	}
 	x.report()
+}
+
+// onAble reports the recovery from a disk loss once all instances vote. The master does so only after a stable
+// checkpoint, whose state the execution has reached.
+func (x *execution) onAble(m *able) {
+	x.recovered = x.recovered || m.recovered
+	if x.voting++; x.voting != instances(x.cfg) {
+		return
+	}
+	if x.recovered {
+		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.told, Note: protocols.NoteRecovered})
+	}
+	if x.changes != nil {
+		x.changes.Recovered()
+	}
 }
 
 // Timeout implements protocols.Node.

@@ -114,7 +114,7 @@ func (x *instance) begin(lost bool) {
 		x.env.Post(laneExecution, &noted{x.number})
 	}
 	if boot.Kind != protocols.Fresh && !x.learns {
-		x.tellAble()
+		x.env.Post(laneExecution, &able{})
 	}
 	x.tell(x.orderer.View(), true)
 	for _, m := range x.early {
@@ -390,13 +390,6 @@ func (x *instance) tell(view uint64, active bool) {
 	x.env.Post(laneMonitor, &entered{x.number, view, active})
 }
 
-// tellAble says that the master may vote.
-func (x *instance) tellAble() {
-	if x.number == 0 {
-		x.env.Post(laneExecution, &able{})
-	}
-}
-
 // watched is the environment of the orderer; the monitor has to know of its views.
 type watched struct {
 	protocols.Env
@@ -405,6 +398,10 @@ type watched struct {
 
 // Emit implements protocols.Env.
 func (w watched) Emit(ev protocols.Event) {
+	if ev.Note == protocols.NoteRecovered { // the execution reports it for the whole node
+		w.x.env.Post(laneExecution, &able{recovered: true})
+		return
+	}
 	if ev.Kind == protocols.EventNewView || ev.Kind == protocols.EventViewChange {
 		ev.Index = uint64(w.x.number)
 	}
@@ -418,10 +415,6 @@ func (w watched) Emit(ev protocols.Event) {
 		w.x.tell(ev.View, false)
 	case protocols.EventNewView:
 		w.x.tell(ev.View, true)
-	case protocols.EventProtocol:
-		if ev.Note == protocols.NoteRecovered {
-			w.x.tellAble()
-		}
 	case protocols.EventSuspect:
 		if ev.Note == protocols.NoteLost {
 			w.x.env.Post(laneMonitor, &lostPrimary{w.x.number, ev.View})

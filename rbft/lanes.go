@@ -41,8 +41,8 @@ type (
 	begin struct{ lost bool }
 	// noted, from an instance to execution: it will remember the loss.
 	noted struct{ instance int }
-	// able, from the master to execution: it has not lost its disk, or has recovered from that.
-	able struct{}
+	// able, from an instance to execution: it has not lost its disk, or has recovered from that.
+	able struct{ recovered bool }
 	// repeat, from propagation to execution: a client asks again for what was executed.
 	repeat struct{ key protocols.RequestKey }
 	// ready, from propagation to execution and monitoring: of these there are f+1 copies, or

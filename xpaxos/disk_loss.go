@@ -252,6 +252,12 @@ func (m *ViewChange) lastPrepared() uint64 {
 	return m.Stable.Seq
 }
 
+// rejoined is posted by a replica to itself, and arrives when its recovery is durable.
+type rejoined struct{}
+
+// Tag implements protocols.Message.
+func (*rejoined) Tag() protocols.Tag { return 0 }
+
 // rejoin makes this replica a full member again.
 func (x *Replica) rejoin() {
 	snapshot, err := x.exec.SnapshotTo(x.env, x.baseIndex)
@@ -267,7 +273,7 @@ func (x *Replica) rejoin() {
 		x.begin(m)
 	}
 	x.summarize(snapshot)
-	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: x.view, Seq: x.base.Seq, Note: protocols.NoteRecovered})
+	x.env.Post(x.env.Lane(), &rejoined{})
 	if x.phase == running {
 		x.tellView()
 	}

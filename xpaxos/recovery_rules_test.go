@@ -36,8 +36,11 @@ func TestWipedReplicaNeedsAQuorumInItsView(t *testing.T) {
 	require.False(t, f.reacts(1, recallOf(1, 1)), "second RECALL")
 	sentOnce[*Status](f.receive(2, recallOf(2, 2)))
 	f.Advance(f.x, time.Second)
-	require.NotContains(t, f.notes(protocols.EventProtocol), protocols.NoteRecovered)
-	require.Contains(t, f.receive(2, recallOf(2, 1)).notes(protocols.EventProtocol), protocols.NoteRecovered)
+	require.Empty(t, f.Posts)
+	require.Len(t, f.receive(2, recallOf(2, 1)).Posts, 1)
+	require.NotContains(t, f.notes(protocols.EventProtocol), protocols.NoteRecovered, "the log is not durable yet")
+	f.x.Receive(&protocols.Envelope{Local: true}, f.Posts[0].Message, protocols.Verdicts{})
+	require.Contains(t, f.notes(protocols.EventProtocol), protocols.NoteRecovered)
 }
 
 func TestReplayRejectsInconsistentRecords(t *testing.T) {

@@ -256,6 +256,9 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 	case *probe.Probe:
 		x.onProbe(e.From, m)
 		return
+	case *rejoined:
+		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: x.view, Seq: x.base.Seq, Note: protocols.NoteRecovered})
+		return
 	case *protocols.Checked:
 		x.onChecked(m)
 		return

@@ -83,6 +83,27 @@ type instance struct {
 	// says that it has taken over a state.
 	latest *order
 	busy   bool
+	// The inner protocol has reported its view; it is recovering from a disk loss.
+	hasView, learns bool
+}
+
+// observe receives the events of the inner protocol.
+func (b *instance) observe(kind protocols.EventKind, note string) {
+	switch {
+	case kind == protocols.EventTransfer:
+		b.ordered(b.latest)
+	case kind == protocols.EventNewView || kind == protocols.EventViewChange:
+		b.hasView, b.learns = true, b.learns || note == protocols.NoteLearns
+	case note == protocols.NoteRecovered:
+		b.learns = false
+	}
+}
+
+// Recovery reports whether the inner protocol is recovering from a disk loss, and whether it is known to vote and has
+// executed all delivered requests.
+func (b *instance) Recovery() (learns, ready bool) {
+	shell, ok := b.node.(interface{ Waiting() int })
+	return b.learns, b.hasView && !b.learns && (!ok || shell.Waiting() == 0)
 }
 
 // Start implements abstract.Instance.
@@ -92,7 +113,7 @@ func (b *instance) Start(env protocols.Env, boot protocols.Boot) {
 		return b.latest
 	})
 	b.node = together(b.inner, b.inner.NewReplica(c))
-	b.node.Start(quiet{Env: env.Sub(abstract.InnerPath), moved: func() { b.ordered(b.latest) }}, boot)
+	b.node.Start(quiet{Env: env.Sub(abstract.InnerPath), observe: b.observe}, boot)
 }
 
 // Inner implements abstract.Instance.
@@ -207,14 +228,17 @@ func (b *instance) k() uint64 {
 // and its results concern the inner order only, so that they are not passed on.
 type quiet struct {
 	protocols.Env
-	done  func(protocols.Completion)
-	moved func() // its state came from others
+	done    func(protocols.Completion)
+	observe func(kind protocols.EventKind, note string)
 }
 
 // Emit implements protocols.Env.
 func (q quiet) Emit(ev protocols.Event) {
-	if ev.Kind == protocols.EventTransfer && q.moved != nil {
-		q.moved()
+	if q.observe != nil {
+		q.observe(ev.Kind, ev.Note)
+	}
+	if ev.Note == protocols.NoteRecovered { // the composition reports its own recovery
+		return
 	}
 	switch ev.Kind {
 	case protocols.EventExecuted, protocols.EventRolledBack, protocols.EventFinal, protocols.EventTransfer,
@@ -228,7 +252,7 @@ func (q quiet) Emit(ev protocols.Event) {
 func (q quiet) Complete(c protocols.Completion) { q.done(c) }
 
 // Sub implements protocols.Env.
-func (q quiet) Sub(label string) protocols.Env { return quiet{q.Env.Sub(label), q.done, q.moved} }
+func (q quiet) Sub(label string) protocols.Env { return quiet{q.Env.Sub(label), q.done, q.observe} }
 
 // QueueDelay implements protocols.QueueEnv.
 func (q quiet) QueueDelay(to protocols.NodeID) time.Duration {

@@ -24,6 +24,7 @@ type stand struct {
 	between map[string]struct{} // paths of orderers that are between two views
 	fresh   bool                // the replica never ran before
 	lost    bool                // the replica says that it lost its disk and may not vote yet
+	reports bool                // the protocol reported the loss in this epoch, so only NoteRecovered ends it
 }
 
 func newStand(e *protocols.Entry) *stand {
@@ -56,16 +57,18 @@ func (s *stand) observe(ev *protocols.Event) {
 	}
 	switch ev.Note {
 	case protocols.NoteMember, protocols.NoteNoMember: // what it was in before is over
-		s.epoch = ev.Seq
+		s.epoch, s.reports = ev.Seq, false
 		clear(s.between)
 		s.view, s.primary, s.known = 0, protocols.Nobody, false
 		return
 	case protocols.NoteLearns, protocols.NoteLost:
-		s.lost = true
-	case protocols.NoteRecovered, protocols.NoteFollows:
+		s.lost, s.reports = true, true
+	case protocols.NoteRecovered:
 		s.lost = false
+	case protocols.NoteFollows:
+		s.lost = s.lost && s.reports
 	default:
-		s.lost = s.lost && (ev.Kind != protocols.EventNewView || ev.Index > 0)
+		s.lost = s.lost && (s.reports || ev.Kind != protocols.EventNewView || ev.Index > 0)
 	}
 	switch {
 	case s.composed:
@@ -100,6 +103,8 @@ func (s *stand) compose(ev *protocols.Event) {
 		s.learns = true
 	case ev.Kind == protocols.EventProtocol && ev.Note == protocols.NoteLost:
 		s.known = false
+	case ev.Kind == protocols.EventProtocol && ev.Note == protocols.NoteRecovered:
+		s.view, s.known, s.learns = ev.View, true, false
 	}
 	if b, ok := ev.Numbers.(protocols.InstanceBegun); ok {
 		s.view, s.known = b.Instance, !b.Out
@@ -121,7 +126,7 @@ func (s *stand) joined() (view uint64, primary protocols.NodeID) {
 func (s *stand) now() (view uint64, primary protocols.NodeID, part bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.view, s.primary, s.known && !s.learns && len(s.between) == 0
+	return s.view, s.primary, s.known && !s.learns && !s.lost && len(s.between) == 0
 }
 
 // neverRan reports whether this is the first life of the replica.

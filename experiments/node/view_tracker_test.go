@@ -44,7 +44,9 @@ func TestStand(t *testing.T) {
 		{name: "between two views", model: protocols.Byzantine, boot: protocols.Fresh, events: []event{enters(1, "o", 0), leaves(2, "o", "")}, view: 1, primary: 1},
 		{name: "in the next one", model: protocols.Byzantine, boot: protocols.Fresh, events: []event{leaves(2, "o", ""), enters(2, "o", 0)}, view: 2, primary: 1, part: true},
 		{name: "without its disk", boot: protocols.Wiped, events: []event{leaves(3, "o", protocols.NoteLearns)}, view: 3, primary: 2, learns: true},
-		{name: "may vote again", boot: protocols.Wiped, events: []event{leaves(3, "o", protocols.NoteLearns), enters(3, "o", 0)}, view: 3, primary: 1, part: true},
+		{name: "may vote again", boot: protocols.Wiped, events: []event{leaves(3, "o", protocols.NoteLearns), enters(3, "o", 0), says(3, protocols.NoteRecovered)}, view: 3, primary: 1, part: true},
+		{name: "idle composition has recovered", composed: true, boot: protocols.Wiped, events: []event{says(0, protocols.NoteLost), says(2, protocols.NoteRecovered)}, view: 2, part: true},
+		{name: "only the inner protocol votes", composed: true, boot: protocols.Wiped, events: []event{says(0, protocols.NoteLost), begins(1, false), enters(0, "b/o", 0)}, view: 1, primary: 1, learns: true},
 		{name: "has said nothing yet", boot: protocols.Wiped, learns: true},
 		{name: "found its log damaged", boot: protocols.Recovered, events: []event{says(3, protocols.NoteLost), leaves(3, "", protocols.NoteLearns)}, view: 3, primary: 2, learns: true},
 		{name: "knows again what it forgot", boot: protocols.Wiped, events: []event{leaves(3, "", protocols.NoteLearns), says(3, protocols.NoteRecovered), leaves(3, "", protocols.NoteFollows)}, view: 3, primary: 2, part: true},
@@ -53,14 +55,14 @@ func TestStand(t *testing.T) {
 		{name: "both instances", model: protocols.Byzantine, boot: protocols.Fresh, events: []event{leaves(1, "0/o", ""), leaves(1, "1/o", ""), enters(1, "0/o", 0), enters(1, "1/o", 1)}, view: 1, primary: 1, part: true},
 		{name: "one instance learns", boot: protocols.Wiped, events: []event{
 			leaves(1, "0/o", protocols.NoteLearns), {Kind: protocols.EventViewChange, Path: "1/o", Index: 1, Note: protocols.NoteLearns}, enters(1, "0/o", 0),
-		}, view: 1, primary: 1},
+		}, view: 1, primary: 1, learns: true},
 		{name: "a lane is late for the next epoch", boot: protocols.Wiped, events: []event{
 			{Kind: protocols.EventProtocol, Path: "members", Seq: 1, Note: protocols.NoteMember}, leaves(0, "i1", protocols.NoteLearns), enters(2, "e1/i0", 0),
 		}, view: 2, primary: 1, part: true},
 		{name: "composition", composed: true, boot: protocols.Recovered, events: []event{begins(4, false), leaves(1, "b", "")}, view: 4, part: true},
 		{name: "composition without its disk", composed: true, boot: protocols.Wiped, events: []event{says(0, protocols.NoteLost)}, learns: true},
 		{name: "composition with a new instance", composed: true, boot: protocols.Wiped, events: []event{says(0, protocols.NoteLost), begins(6, false)}, view: 6, learns: true},
-		{name: "composition that may vote again", composed: true, boot: protocols.Wiped, events: []event{says(0, protocols.NoteLost), begins(6, false), enters(0, "b/o", 0)}, view: 6, primary: 1, part: true},
+		{name: "composition that may vote again", composed: true, boot: protocols.Wiped, events: []event{says(0, protocols.NoteLost), begins(6, false), enters(0, "b/o", 0), says(6, protocols.NoteRecovered)}, view: 6, primary: 1, part: true},
 		{name: "composition in which it has to stay out", composed: true, boot: protocols.Recovered, events: []event{begins(6, true)}, view: 6},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

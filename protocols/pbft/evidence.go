@@ -41,7 +41,7 @@ const Evidence = "evidence"
 //   - a view begins with VIEW-CHANGEs of 2f+1 and a NEW-VIEW that follows from some;
 //   - VIEW-CHANGE has in P what its sender sent COMMIT for, and in Q what it voted for;
 //   - no vote is given in a view that was left (but what was said before is said again;
-//     and a replica that recovered from a lost disk does not know what it left).
+//     and a replica that lost its disk does not know what it left).
 //
 // It has code of its own for quorums and for what follows from VIEW-CHANGEs, or it would share the
 // mistakes of the replicas that it judges.
@@ -286,8 +286,8 @@ func (e *evidence) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 		return
 	}
 	switch ev.Kind {
-	case protocols.EventProtocol:
-		if ev.Note == protocols.NoteRecovered {
+	case protocols.EventViewChange:
+		if ev.Note == protocols.NoteLearns {
 			e.said[node].left = 0
 		}
 	case protocols.EventCommitted:

@@ -325,6 +325,10 @@ func (o *Orderer) Submit(r *protocols.Request) {
 
 // Receive implements protocols.Node.
 func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if _, ok := m.(*rejoined); ok {
+		o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.h, Note: protocols.NoteRecovered})
+		return
+	}
 	if n, ok := m.(*protocols.Notice); ok && e.Local {
 		if n.Kind == protocols.Lost && n.Peer.IsReplica() {
 			// Something is missing, and in an idle cluster nobody else will notice.

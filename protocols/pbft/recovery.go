@@ -468,7 +468,6 @@ func (o *Orderer) graduate() {
 		return
 	}
 	o.learner = nil
-	o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.h, Note: protocols.NoteRecovered})
 	if o.view == 0 {
 		o.active, o.voteView = true, 0
 		o.tellView()
@@ -479,4 +478,11 @@ func (o *Orderer) graduate() {
 	o.born.Done, o.born.View = true, o.view
 	rec := o.born
 	o.record(&rec)
+	o.env.Post(o.env.Lane(), &rejoined{})
 }
+
+// rejoined is posted by a replica to itself, and arrives when its recovery is durable.
+type rejoined struct{}
+
+// Tag implements protocols.Message.
+func (*rejoined) Tag() protocols.Tag { return 0 }

@@ -90,6 +90,7 @@ type Orderer struct {
 	ticking       bool
 	durableDigest protocols.Digest
 	learns        bool   // observers were told that this replica may not vote yet
+	rejoining     bool   // rejoined has been posted, and no view reported since
 	changing      uint64 // index of the last change of members that was proposed
 	awaits        bool   // there is no state to deliver to: see AwaitState
 	snapshots     []int  // per replica: ticks for which it was sent nothing but a snapshot
@@ -152,15 +153,15 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	})
 	o.recover(boot)
 	o.rebuild()
-	if !o.joined() {
-		o.tellView()
-	}
 	o.heard = env.Now()
 	o.draw()
 	if boot.Kind == protocols.Fresh && o.cfg.Self == 0 && !o.awaits {
 		_ = o.node.Campaign() // nobody has to wait for the first leader
 	}
-	o.pump()
+	o.pump() // applies the logged changes of the members
+	if o.learns = o.life > 0 && !o.restored(); o.learns {
+		o.tellView()
+	}
 	o.watch()
 	o.join()
 }
@@ -247,6 +248,10 @@ func (o *Orderer) find(slot uint64, digest protocols.Digest) *SnapshotRecord {
 // Receive implements protocols.Node.
 func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	if o.dead != nil {
+		return
+	}
+	if _, ok := m.(*rejoined); ok {
+		o.onRejoined()
 		return
 	}
 	if d, ok := m.(*stored); ok && e.Local {
@@ -349,6 +354,11 @@ func (o *Orderer) pump() {
 		}
 	}
 	o.inside = false
+	if o.learns && !o.rejoining && o.restored() {
+		o.rejoining = true
+		o.Settle()
+		o.env.Post(o.env.Lane(), &rejoined{})
+	}
 }
 
 // ready does what Raft wants done: it sends what may leave at once, logs, sends what
@@ -463,12 +473,10 @@ func (o *Orderer) deliver(e *raftpb.Entry) {
 // tellView tells observers which replica leads, and whether this one may vote yet.
 func (o *Orderer) tellView() {
 	ev := protocols.Event{Kind: protocols.EventNewView, View: o.view, Peer: o.leader}
-	learned := o.learns
-	if o.learns = !o.joined(); learned && !o.learns {
-		o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.delivered, Note: protocols.NoteRecovered})
-	}
 	if o.learns {
 		ev.Kind, ev.Note = protocols.EventViewChange, protocols.NoteLearns
+	} else {
+		o.rejoining = false
 	}
 	o.env.Emit(ev)
 }
@@ -490,7 +498,7 @@ func (o *Orderer) follow(rd *raft.Ready) {
 		return
 	}
 	o.leader, _ = replicaOf(o.led)
-	if v := o.term*uint64(o.cfg.N) + uint64(o.leader); v != o.view || o.learns && o.joined() {
+	if v := o.term*uint64(o.cfg.N) + uint64(o.leader); v != o.view || o.rejoining && !o.learns {
 		o.view = v
 		o.tellView()
 	}

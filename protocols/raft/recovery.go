@@ -3,6 +3,8 @@
 package raft
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
@@ -65,6 +67,27 @@ func (o *Orderer) reborn(incarnation uint32) {
 // joined reports whether this replica is a member.
 func (o *Orderer) joined() bool { return o.members.voter(o.cfg.Self) == o.self }
 
+// restored reports whether this replica has a state and has fully replaced the member that it was before its disk
+// loss. During the joint configuration, that lost member still counts toward a majority.
+func (o *Orderer) restored() bool {
+	outgoing := o.members.Outgoing
+	return o.joined() && !o.awaits && (len(outgoing) == 0 || slices.Contains(outgoing, o.self))
+}
+
+// rejoined is posted by a replica to itself, and arrives when its recovery is durable.
+type rejoined struct{}
+
+// Tag implements protocols.Message.
+func (*rejoined) Tag() protocols.Tag { return 0 }
+
+func (o *Orderer) onRejoined() {
+	o.learns = false
+	o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.delivered, Note: protocols.NoteRecovered})
+	if o.leader != protocols.Nobody {
+		o.tellView()
+	}
+}
+
 // join asks to be a member, again and again.
 func (o *Orderer) join() {
 	if o.joined() {
@@ -111,9 +134,6 @@ func (o *Orderer) change(e *raftpb.Entry) {
 		cc = x
 	}
 	o.members = membersOf(o.node.ApplyConfChange(cc))
-	if o.learns && o.joined() && o.leader != protocols.Nobody {
-		o.tellView()
-	}
 }
 
 // onSnapshot handles SNAPSHOT, and returns what Raft is told of it: nothing before the

@@ -384,6 +384,9 @@ func (x *Replica) look() {
 	}
 	learned := x.learns
 	x.learns = x.life > 0 && !x.lib.member()
+	if learned && !x.learns {
+		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: protocols.NoteRecovered})
+	}
 	if v := term*uint64(x.cfg.N) + uint64(leader); v > x.view || learned && !x.learns {
 		x.view = v
 		ev := protocols.Event{Kind: protocols.EventNewView, View: v, Peer: leader}
