@@ -98,13 +98,32 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 		}
 	}
 	faulty := s.Byzantine()
-	if a.Entry.FaultModel == protocols.CrossFault { // losing a log is such a fault, too
+	if a.Entry.FaultModel == protocols.CrossFault && !lossesInTurn(s) { // losing a log is such a fault, too
 		faulty = append(faulty, s.Forgetful()...)
 	}
 	for _, n := range faulty {
 		a.faulty[NodeID(n)] = true
 	}
 	return a, nil
+}
+
+// lossesInTurn reports whether several disks are lost, each after the replica that lost the previous one has recovered.
+func lossesInTurn(s *scenario.Scenario) bool {
+	var wiped []scenario.Node
+	single := *s
+	for i, f := range s.Faults {
+		if single.Faults = s.Faults[i : i+1]; len(single.Forgetful()) == 0 {
+			continue
+		}
+		if f.Disk != "wipe" || len(f.Nodes) != 1 {
+			return false
+		}
+		if n := len(wiped); n > 0 && (f.On == nil || f.On.Note != protocols.NoteRecovered || f.On.Node != wiped[n-1]) {
+			return false
+		}
+		wiped = append(wiped, f.Nodes[0])
+	}
+	return len(wiped) > 1
 }
 
 // kernel translates the keys of the network.
@@ -216,6 +235,7 @@ func (a *Assembly) Anarchy() (*observe.Anarchy, error) {
 	}
 	return observe.NewAnarchy(observe.AnarchyConfig{
 		N: s.N, T: s.F, Delta: s.Options.Resolved.Duration(protocols.DeltaOption), Adversary: a.Lies, Volatile: s.Volatile(),
+		Recovers: lossesInTurn(s),
 	})
 }
 

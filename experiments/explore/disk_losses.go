@@ -15,10 +15,12 @@ import (
 // loseDisks wipes all replicas in turn, as an operator may: each one after the previous one has reported its recovery.
 // In half of the schedules, state transfer or another bulk message is held back meanwhile.
 func (sp *Space) loseDisks(f *faultDraw) {
-	if sp.benign || f.volatile {
+	s := f.s
+	delete(s.Options.Set, "log") // without a log there is no disk to lose
+	sp.fix(&s.Options)
+	if sp.benign || s.Volatile() {
 		return
 	}
-	s := f.s
 	fault := scenario.Fault{Kind: "crash", Disk: "wipe", At: strict.Duration(f.duration(f.horizon/16, f.horizon/4))}
 	for _, r := range f.Perm(s.N) {
 		fault.Nodes, fault.For = nodes([]int{r}), strict.Duration(f.duration(0, f.horizon/50))

@@ -34,6 +34,8 @@ type AnarchyConfig struct {
 	Adversary func(protocols.NodeID) bool
 	// Volatile says that replicas keep no log, so that whatever restarts has lost it.
 	Volatile bool
+	// Recovers says that a replica that lost its log is correct again once it emits protocols.NoteRecovered.
+	Recovers bool
 	// Changed, if not nil, is told of every change of the number of faulty replicas, in the
 	// order of time.
 	Changed func(at protocols.Time, f SystemFaults)
@@ -132,6 +134,7 @@ type changeKind uint8
 const ( // ends come first
 	linkWorks changeKind = iota
 	nodeStarts
+	nodeRecovers
 	linkFails
 	nodeStops
 	nodeLies
@@ -168,8 +171,18 @@ func NewAnarchy(cfg AnarchyConfig) (*Anarchy, error) {
 	return a, nil
 }
 
-// Observe implements protocols.Observer: what protocols do does not matter.
-func (a *Anarchy) Observe(protocols.Time, protocols.NodeID, *protocols.Event) {}
+// Observe implements protocols.Observer: see AnarchyConfig.Recovers.
+func (a *Anarchy) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+	if !a.cfg.Recovers || ev.Note != protocols.NoteRecovered || node < 0 || int(node) >= a.cfg.N {
+		return
+	}
+	if a.cfg.Adversary != nil && a.cfg.Adversary(node) {
+		return
+	}
+	x := uint8(node)
+	a.liars &^= 1 << x
+	a.change(at, nodeRecovers, x, 0)
+}
 
 // System implements protocols.SystemObserver.
 func (a *Anarchy) System(ev *protocols.SystemEvent) {
@@ -314,7 +327,7 @@ func (a *Anarchy) apply(end protocols.Time) {
 
 // judge looks at the condition that begins at a time.
 func (a *Anarchy) judge(at protocols.Time, worse bool) {
-	if a.now.liars == 0 && a.cfg.Changed == nil {
+	if a.now.liars == 0 && a.cfg.Changed == nil && !a.in {
 		return
 	}
 	f := a.now.faults(at, 0)
@@ -393,6 +406,9 @@ func (c *condition) apply(x *change) (worse bool) {
 	case nodeStarts:
 		c.down &^= 1 << x.a
 		c.nodeSince[x.a] = x.at
+	case nodeRecovers: // it has caught up, so its crash needs no grace
+		c.liars &^= 1 << x.a
+		c.nodeSince[x.a] = -1
 	case linkFails:
 		c.late[link]++
 	case nodeStops:
