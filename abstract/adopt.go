@@ -107,6 +107,9 @@ func (x *Replica) tryAdopt() bool {
 	}
 	x.adoption = nil
 	rec := &InitRecord{Instance: a.instance, Init: a.proof, Ordered: x.place.ordered}
+	if rec.Instance == 1 {
+		rec.Instance = 0 // see InitRecord
+	}
 	for p := shared + 1; p <= a.ih.Len(); p++ {
 		rec.Bodies = append(rec.Bodies, *x.body(a.ih.At(p)))
 	}

@@ -291,6 +291,9 @@ func (*ExecutedRecord) Tag() protocols.Tag { return TagExecuted }
 // InitRecord logs the beginning of an instance. Bodies are those requests of the init
 // history that the log did not have yet. Early versions put the state at its last stable
 // checkpoint into Snapshot if it came from others.
+//
+// If Init holds the ABORTs of Instance itself, the replica has only adopted the history (decision 23). Instance 1 is
+// then logged as 0, because releases up to acca9340 ignore the contents of a record of instance 1.
 type InitRecord struct {
 	Instance uint64
 	Init     []Abort             `msg:",limit=16384"`

@@ -93,6 +93,9 @@ func (x *Replica) Lose(instance uint64) {
 	if x.number == instance && x.stopped {
 		return
 	}
+	if a := x.adoption; a != nil && a.instance <= instance { // its completion would reopen the instance
+		x.abandon()
+	}
 	x.drain()
 	x.number = instance
 	x.leave(&StoppedRecord{StoppedInstance: x.ended(History{}, Overtaken)})

@@ -110,7 +110,7 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 			return fmt.Errorf("instance %d begins with a history that does not follow from the log", m.Instance)
 		}
 		x.take(&ih, m.Bodies)
-		x.number, x.proof, x.streak = m.Instance, m.Init, x.streakAfter(m.Init)
+		x.number, x.proof, x.streak = max(m.Instance, 1), m.Init, x.streakAfter(m.Init)
 		x.stopped = x.awaitsBackup()
 		x.begun, x.initDigest, x.initIndex, x.place.fresh = x.lh.len(), x.History(), x.exec.Executed(), 0
 		x.follows()
