@@ -90,3 +90,28 @@ func TestInstallKeepsOnlyEntriesThatFollowSnapshot(t *testing.T) {
 		require.Len(t, l.entries, kept)
 	}
 }
+
+func TestRecoveryIsReportedOnceAfterJointConfiguration(t *testing.T) {
+	r := newSolo(1)
+	r.start(protocols.Boot{Kind: protocols.Wiped, Incarnation: 5}, 0)
+	// install transfers a state in which the replica is a voter, and counts the reports of this incarnation.
+	install := func(slot uint64, outgoing []uint64) (reports int) {
+		m := r.snapshot(slot)
+		m.Members.Voters[1], m.Members.Outgoing = r.o.self, outgoing
+		r.receive(0, m)
+		r.o.Jump(slot, stateDigest)
+		r.receive(0, &Heartbeat{Head: r.head(0, 2)})
+		require.True(t, r.o.joined())
+		for _, e := range r.h.Events {
+			if e.Note == protocols.NoteRecovered {
+				reports++
+			}
+		}
+		return reports
+	}
+	require.Zero(t, install(4, founders(3).Voters), "the lost member still counts")
+	require.Equal(t, 1, install(8, nil))
+	require.Equal(t, 1, install(12, nil))
+	r.start(r.h.Crash(), 12)
+	require.Zero(t, install(16, nil))
+}
