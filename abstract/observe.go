@@ -55,7 +55,7 @@ func (s seat) is(o seat) bool {
 	return s.client == o.client && s.timestamp == o.timestamp && (s.digest == o.digest || s.digest == 0 || o.digest == 0)
 }
 
-func (s seat) String() string { return fmt.Sprintf("%d/%d", s.client, s.timestamp) }
+func (s seat) String() string { return fmt.Sprintf("%s/%d", s.client.Name(), s.timestamp) }
 
 // commitment is a position of the longest commit history, and the lowest instance that
 // committed it.

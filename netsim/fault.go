@@ -82,11 +82,11 @@ func (f *Fault) String() string {
 	case len(f.Groups) > 0:
 		s += fmt.Sprintf(" between %v", f.Groups)
 	case f.isLink() && f.OneWay:
-		s += fmt.Sprintf(" from %v to %v", f.Nodes, f.Peers)
+		s += fmt.Sprintf(" from %s to %s", names(f.Nodes), names(f.Peers))
 	case f.isLink():
-		s += fmt.Sprintf(" between %v and %v", f.Nodes, f.Peers)
+		s += fmt.Sprintf(" between %s and %s", names(f.Nodes), names(f.Peers))
 	default:
-		s += fmt.Sprintf(" of %v", f.Nodes)
+		s += " of " + names(f.Nodes)
 	}
 	if len(f.Messages) > 0 {
 		s += " for " + strings.Join(f.Messages, ", ")
@@ -101,6 +101,19 @@ func (f *Fault) String() string {
 		s += " with a torn log"
 	}
 	return s
+}
+
+func names(ids []protocols.NodeID) string {
+	if len(ids) == 0 {
+		return "all"
+	}
+	list := make([]string, len(ids))
+	for i, id := range ids {
+		if list[i] = id.Name(); id == Leader {
+			list[i] = "leader"
+		}
+	}
+	return fmt.Sprint(list)
 }
 
 type faultState struct {

@@ -28,10 +28,11 @@ func (s *Sim) transit(pl *payload, dst int32) Transit {
 }
 
 func (s *Sim) stepped(it *item, received bool) {
-	t := Transit{At: protocols.Time(s.now), To: s.eps[it.ep].id}
+	t := Transit{To: s.eps[it.ep].id}
 	if received {
 		t = s.transit(s.payloads.get(it.ref), it.ep)
 	}
+	t.At = protocols.Time(s.cur.start)
 	s.cfg.OnStep(t)
 }
 

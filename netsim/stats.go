@@ -95,6 +95,8 @@ type Stats struct {
 	Events, Steps, Deliveries uint64
 	// Pending events now.
 	Pending int
+	// Untriggered counts the faults whose event has not occurred.
+	Untriggered int
 	// TraceHash is SHA-256 over (node, steps, chain) in the order of creation.
 	TraceHash string
 	// Stopped holds the reason given to Stop, if any.
@@ -150,6 +152,11 @@ func (s *Sim) Stats() Stats {
 			n.Clients = len(p.eps)
 		}
 		st.Nodes = append(st.Nodes, n)
+	}
+	for _, x := range s.faults {
+		if !x.fired {
+			st.Untriggered++
+		}
 	}
 	for _, t := range s.types[1:] {
 		st.Types = append(st.Types, t.TypeStats)

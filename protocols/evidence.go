@@ -6,6 +6,17 @@ package protocols
 // certificates they were shown. Byzantine replicas count as senders of every message, and restarted ones as senders of the
 // votes that they may have logged before. Any other vote counts once it has been sent to another node, so send a vote
 // before the messages that depend on it. If a leader keeps its own vote, lower Proof.Count by one.
+//
+// Every type that a Proof names must declare Evidence too. For example, a COMMIT that needs a quorum of PREPAREs:
+//
+//	prepare.Evidence = &Evidence{States: func(_ Hasher, m WireMessage) Statement { return m.(*Prepare).statement() }}
+//	commit.Evidence = &Evidence{
+//		States: func(_ Hasher, m WireMessage) Statement { return m.(*Commit).statement() },
+//		Needs: func(c *Config, _ Hasher, m WireMessage) []Proof {
+//			return []Proof{{Type: TagPrepare, Statement: m.(*Commit).statement(), Count: Quorum(c.N, c.F)}}
+//		},
+//		Decides: true,
+//	}
 type Evidence struct {
 	// States returns the content of a proposal or vote.
 	States func(h Hasher, m WireMessage) Statement

@@ -204,7 +204,7 @@ type MessageType struct {
 	// nothing.
 	Once func(m WireMessage) Round
 	// Excludes lists types that contradict this one: a correct node never sends both about the same view and slot, in
-	// either order. Both types must declare Once, which gives the view and slot.
+	// either order. Both types must declare Once, which gives the view and slot; its phase is ignored.
 	Excludes []Tag
 	// Evidence declares what a message states, and which messages must precede it. nil declares nothing.
 	Evidence *Evidence

@@ -251,8 +251,8 @@ func (o *observer) everyone(c *commits) bool {
 // compare checks what stands at a place in the order of a replica.
 func (o *observer) compare(at protocols.Time, node protocols.NodeID, index uint64, s *seat) {
 	if a, ok := o.calls[index]; ok && s.view > a.view && s.key != a.key {
-		o.violate(Preserved, at, node, "commits request %d/%d at index %d in view %d, but request %d/%d was acknowledged at that index in view %d",
-			s.key.Client, s.key.Timestamp, index, s.view-1, a.key.Client, a.key.Timestamp, a.view)
+		o.violate(Preserved, at, node, "commits request %s/%d at index %d in view %d, but request %s/%d was acknowledged at that index in view %d",
+			s.key.Client.Name(), s.key.Timestamp, index, s.view-1, a.key.Client.Name(), a.key.Timestamp, a.view)
 	}
 }
 

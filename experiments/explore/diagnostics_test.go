@@ -110,3 +110,10 @@ func TestGapsNameWhatIsNotAttacked(t *testing.T) {
 	want := Gaps{Unforgeable: []string{"OPAQUE"}, Unmutated: []string{"OPAQUE"}, Unsent: []string{"REPLY"}, NoPromises: true, NoEvidence: true}
 	require.Equal(t, want, sp.gaps(map[protocols.Tag]uint64{protocols.TagRequest: 1, 0xF0FF: 1}))
 }
+
+func TestUntriggeredFaultsAreCounted(t *testing.T) {
+	const fault = "{kind: pause, for: 1ms, nodes: [1], on: {event: "
+	out, err := runText(t, simCatalog(), nil, "protocol: pbft, faults: ["+fault+"executed}}, "+fault+"executed, note: typo}}]")
+	require.NoError(t, err)
+	require.Equal(t, 1, out.Untriggered)
+}

@@ -71,6 +71,8 @@ type Outcome struct {
 	Changes int `json:",omitempty"`
 	// Recoveries counts recoveries from a disk loss, Rebuilds the replicas that checks.restarts has rebuilt.
 	Recoveries, Rebuilds int `json:",omitempty"`
+	// Untriggered counts the faults whose event did not occur.
+	Untriggered int `json:",omitempty"`
 	// Share is the share of the fault-free rate, in percent, in the best window that a throughput schedule ran.
 	Share int `json:",omitempty"`
 	// Anarchy says that a cross-fault protocol was freed of its promises during the run.

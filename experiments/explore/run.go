@@ -50,6 +50,7 @@ type simulation struct {
 	// requests were answered. Later requests may be missing for ever, because a Byzantine primary may always
 	// leave one replica out until the next checkpoint.
 	target  uint64
+	planned int  // faults, including those that cannot end before GST
 	stopped bool // a checker has seen enough
 }
 
@@ -81,6 +82,7 @@ func (x *simulation) build(r *Simulator) error {
 	if err := x.equip(); err != nil {
 		return err
 	}
+	x.planned = len(x.Kernel.Faults)
 	x.Kernel.Faults = slices.DeleteFunc(x.Kernel.Faults, func(f netsim.Fault) bool {
 		if f.On != nil { // the fault has to be over when the calm phase begins
 			f.On.Until = protocols.Time(CalmAt(s)-f.For) - f.At
@@ -201,6 +203,7 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 	out = Outcome{Node: protocols.Nobody, At: stats.Now, Virtual: time.Duration(stats.Now), Events: stats.Events, TraceHash: stats.TraceHash, Points: x.Sim.PointStats()}
 	out.Requests, out.Answered = x.requests()
 	out.Changes, out.Recoveries, out.types = x.Changed(), x.recoveries.count, stats.Types
+	out.Untriggered = x.planned - len(x.Kernel.Faults) + stats.Untriggered
 	if x.restarts != nil {
 		out.Rebuilds = x.restarts.rebuilt
 	}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -69,6 +70,9 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 		sp.WithoutPoints()
 	}
 	if o.Benign {
+		if i := slices.IndexFunc(o.Strategies, func(s string) bool { return s == "forgery" || s == "disks" }); i >= 0 {
+			return exit.Errorf(exit.Usage, "--benign removes all faults of the strategy %s; omit one of them", o.Strategies[i])
+		}
 		sp.Benign()
 	}
 	if o.Harm {
@@ -218,6 +222,9 @@ func checkOne(w IO, r *explore.Simulator, sp *explore.Space, s *scenario.Scenari
 	} else {
 		fmt.Fprintf(w.Out, "%s\ntrace hash %s\n", out.String(), out.TraceHash)
 	}
+	if out.Untriggered > 0 {
+		fmt.Fprintf(w.Err, "warning: %d faults never began, because their event (on) did not occur in time to end before GST\n", out.Untriggered)
+	}
 	if code := codeOf(out.Verdict); code != exit.OK {
 		text, err := json.Marshal(s)
 		if err != nil {
@@ -250,7 +257,11 @@ func shrunk(r explore.Runner, sp *explore.Space, f *explore.Finding, budget int)
 	if err != nil {
 		return err.Error()
 	}
-	return fmt.Sprintf("shrunk in %d runs (%s): edgebft check --scenario '%s'", sh.Runs, sh.Outcome.String(), quotable(b))
+	command := "edgebft check"
+	if s, ok := r.(*explore.Simulator); ok && s.Harm {
+		command += " --black-box"
+	}
+	return fmt.Sprintf("shrunk in %d runs (%s): %s --scenario '%s'", sh.Runs, sh.Outcome.String(), command, quotable(b))
 }
 
 func printSummary(w IO, s explore.Summary, coverage string) error {

@@ -145,6 +145,9 @@ func printZoo(w IO, caught []explore.Catch) error {
 			fmt.Fprintln(w.Out, "trace:", caught[i].Trace)
 		}
 	}
+	if explore.Median(caught) == 0 {
+		return nil
+	}
 	_, err := fmt.Fprintf(w.Out, "median: %d schedules to a finding; length: faults, Byzantine nodes and requests that remain after shrinking\n", explore.Median(caught))
 	return err
 }

@@ -103,13 +103,13 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	if w.JSON && len(o.Files) == 0 {
 		return exit.Errorf(exit.Usage, "--json requires an output file, for example --out run.jsonl")
 	}
-	options := export.Options{Limit: o.Bytes, Title: runs[0].title}
+	options := export.Options{Limit: o.Bytes}
 	if o.Around != "" {
 		if o.From, o.To, options.Look, err = around(ctx, &runs[0], o.Around); err != nil {
 			return err
 		}
 	}
-	if len(runs) == 2 {
+	if options.Title = runs[0].title; len(runs) == 2 {
 		return traceBoth(ctx, w, runs, o, options)
 	}
 	files, err := traceFiles(o.Files, options)
@@ -125,6 +125,9 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 		sinks = append(sinks, text)
 	}
 	out, err := runs[0].record(ctx, export.Tee(sinks...), o.From, o.To)
+	if o.Around == "violation" && out.stalled {
+		o.Around = "GST, or the last answer after it,"
+	}
 	text.print(w.Out, o.Around)
 	for _, f := range files {
 		if e := f.Close(); err == nil {
@@ -216,6 +219,10 @@ func around(ctx context.Context, t *traced, what string) (from, to time.Duration
 			return 0, 0, 0, exit.Errorf(exit.Usage, "this run has no violation to record; omit --around")
 		}
 		look.at = out.violation
+		if t.space != nil && out.verdict != nil {
+			finding, _, _ := strings.Cut(out.verdict.Error(), "\n")
+			t.title += ": " + finding
+		}
 		look.is = func(r *netsim.Record) bool { return r.At >= out.violation }
 	case what == "fault":
 		look.is = func(r *netsim.Record) bool { return r.Kind == netsim.RecordFault }

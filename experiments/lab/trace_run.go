@@ -29,6 +29,7 @@ type traceOutcome struct {
 	result    any   // for --json
 	verdict   error // nil if all invariants held
 	violated  bool
+	stalled   bool // violation is the time since which there was no progress
 	violation protocols.Time
 }
 
@@ -51,7 +52,7 @@ func (t *traced) record(ctx context.Context, sink netsim.TraceSink, from, to tim
 	if err != nil {
 		return traceOutcome{}, exit.Wrap(exit.Usage, err)
 	}
-	r := traceOutcome{result: out, violated: out.Verdict != explore.OK, violation: cmp.Or(out.Stalled, out.At)}
+	r := traceOutcome{result: out, violated: out.Verdict != explore.OK, stalled: out.Stalled > 0, violation: cmp.Or(out.Stalled, out.At)}
 	if code := codeOf(out.Verdict); code != exit.OK {
 		r.verdict = exit.Errorf(code, "%s", out.String())
 	}

@@ -22,6 +22,7 @@ type transcript struct {
 	focus     protocols.Time
 	lines     []transcriptLine
 	truncated bool
+	nodes     []netsim.NodeInfo
 }
 
 type transcriptLine struct {
@@ -30,12 +31,19 @@ type transcriptLine struct {
 	text string
 }
 
+// Introduce implements netsim.TraceIntroducer.
+func (t *transcript) Introduce(nodes []netsim.NodeInfo) { t.nodes = nodes }
+
 // Record implements netsim.TraceSink.
 func (t *transcript) Record(r *netsim.Record) {
 	if r.Kind == netsim.RecordReceive { // the record of its handling follows
 		return
 	}
 	line, at := transcriptLine{r.At, r.Step, r.String()}, len(t.lines)
+	if r.Node.IsReplica() && r.Process > 0 && r.Process < len(t.nodes) &&
+		slices.ContainsFunc(t.nodes[:r.Process], func(n netsim.NodeInfo) bool { return n.ID == t.nodes[r.Process].ID }) {
+		line.text += " [twin]"
+	}
 	switch r.Kind {
 	case netsim.RecordSend:
 		if r.Round.View > 0 || r.Round.Seq > 0 {

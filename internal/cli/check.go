@@ -42,6 +42,16 @@ protocols. This measures how effective the search is. To list the bugs, run "edg
 		if o.Twins != 0 && !cmd.Flags().Changed("seeds") {
 			o.Seeds = 0
 		}
+		for _, name := range []string{"protocol", "first-seed", "seeds", "strategy", "option", "benign", "no-failpoints", "show"} {
+			if o.Scenario != "" && cmd.Flags().Changed(name) {
+				fmt.Fprintf(c.io().Err, "warning: --%s has no effect with --scenario; change the scenario instead\n", name)
+			}
+		}
+		for _, name := range []string{"zoo", "strategy", "benign", "scenario"} {
+			if o.Twins != 0 && cmd.Flags().Changed(name) {
+				return exit.Errorf(exit.Usage, "--twins enumerates its own schedules; omit --%s", name)
+			}
+		}
 		return lab.Check(cmd.Context(), c.io(), o)
 	}
 	f := cmd.Flags()
@@ -64,9 +74,6 @@ protocols. This measures how effective the search is. To list the bugs, run "edg
 	f.BoolVar(&o.Zoo, "zoo", false, fmt.Sprintf("search for the named injected bugs, or all; changes the defaults to --seeds %d --shrink %d", lab.ZooSeeds, lab.ZooShrink))
 	for _, other := range []string{"protocol", "keep-going", "no-failpoints", "benign", "option", "scenario", "show"} {
 		cmd.MarkFlagsMutuallyExclusive("zoo", other)
-	}
-	for _, other := range []string{"zoo", "strategy", "benign", "scenario"} {
-		cmd.MarkFlagsMutuallyExclusive("twins", other)
 	}
 	return cmd
 }
