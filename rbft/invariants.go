@@ -4,8 +4,10 @@ package rbft
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -86,7 +88,7 @@ func (x *reasons) Sent(at protocols.Time, node protocols.NodeID, _ string, _ *pr
 			x.copied(id.key(), node)
 		}
 	case *pbft.PrePrepare:
-		if x.batch(m.Digest) != nil {
+		if x.batch(m.Digest) != nil || !x.correct(node) && !matchesDigest(m) {
 			return
 		}
 		if len(x.young) == reasonsKept {
@@ -102,6 +104,14 @@ func (x *reasons) Sent(at protocols.Time, node protocols.NodeID, _ string, _ *pr
 			x.prepared(at, node, x.batch(m.Digest))
 		}
 	}
+}
+
+// matchesDigest reports whether a proposal has the digest that it claims, with modelled or real cryptography.
+func matchesDigest(m *pbft.PrePrepare) bool {
+	matches := func(ring *auth.Ring) bool {
+		return pbft.BatchDigest(ring.Keys(0), slices.Clone(m.Requests)) == m.Digest
+	}
+	return matches(auth.NewModelled(0, 0)) || matches(auth.NewReal(0, nil))
 }
 
 func (x *reasons) batch(d protocols.Digest) *proposed {

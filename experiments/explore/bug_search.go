@@ -108,7 +108,7 @@ func (h *Hunt) Run(ctx context.Context) (Catch, error) {
 	begin, control := time.Now(), newRunner()
 	for c.Schedules < h.Seeds {
 		campaign := Campaign{
-			Space: wrong, NewRunner: newRunner,
+			Space: wrong, NewRunner: newRunner, stormsFail: true,
 			First: h.First + int64(c.Schedules), Seeds: h.Seeds - c.Schedules, Jobs: h.Jobs,
 		}
 		sum, err := campaign.Run(ctx)

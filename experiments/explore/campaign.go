@@ -36,6 +36,9 @@ type Campaign struct {
 	// Progress, if not nil, is told about every finished schedule, from one
 	// goroutine at a time.
 	Progress func(Summary)
+
+	// stormsFail makes a run that exhausts its budget a finding. A hunt verifies that the correct protocol does not.
+	stormsFail bool
 }
 
 // Counts says how the schedules of one strategy ended.
@@ -317,7 +320,7 @@ func (r *tour) finish(sched Schedule, out Outcome, err error) {
 		sort.Slice(s.Undecided, func(i, j int) bool { return s.Undecided[i].Seed < s.Undecided[j].Seed })
 		s.Undecided = s.Undecided[:min(len(s.Undecided), maxUndecided)]
 	}
-	if out.bad() {
+	if out.bad() || r.c.stormsFail && out.Invariant == "budget" {
 		s.Findings = append(s.Findings, Finding{Schedule: sched, Seed: sched.Seed, Strategy: sched.Strategy, Outcome: out, Points: sched.Scenario.Points})
 	}
 	if r.c.Progress != nil {

@@ -51,6 +51,7 @@ type simulation struct {
 	// leave one replica out until the next checkpoint.
 	target  uint64
 	planned int  // faults, including those that cannot end before GST
+	steps   int  // handlers so far
 	stopped bool // a checker has seen enough
 }
 
@@ -76,7 +77,7 @@ func (x *simulation) build(r *Simulator) error {
 	if x.Assembly, err = r.parts.Begin(s, assembly.Options{Cluster: uint64(s.Seed) + 1, Apart: true}); err != nil {
 		return err
 	}
-	x.Kernel.NoRing = true
+	x.Kernel.NoRing, x.Kernel.OnStep = true, x.onStep
 	x.Kernel.Sink, x.Kernel.SinkFrom, x.Kernel.SinkTo = r.Sink, r.SinkFrom, r.SinkTo
 	x.Kernel.BoundsEvery = 16 // few steps, and crowded tables: small windows, many views
 	if err := x.equip(); err != nil {
@@ -105,7 +106,7 @@ func (x *simulation) build(r *Simulator) error {
 	}
 	if s.Checks.Restarts && !x.harm {
 		x.restarts = newRestarts(x)
-		x.Kernel.OnStep, observers = x.restarts.onStep, append(observers, x.restarts)
+		observers = append(observers, x.restarts)
 	}
 	if s.Schedule.Kind == scenario.Rounds {
 		x.Kernel.Filter, x.Kernel.Interactive = newPartitioner(s.Schedule, x.Lies).passes, true
@@ -136,20 +137,29 @@ func (x *simulation) build(r *Simulator) error {
 	return x.Build(crew)
 }
 
+// onStep ends a run that has used up its budget, even in a message storm that takes little virtual time.
+func (x *simulation) onStep(t netsim.Transit) {
+	if x.steps++; x.steps == overrun*Budget && !x.s.Checks.Throughput {
+		x.Sim.Stop("budget")
+	}
+	if x.restarts != nil {
+		x.restarts.onStep(t)
+	}
+}
+
 // run lets the faults play, calms the network and waits for the answers.
 func (x *simulation) run() (Outcome, error) {
 	total := x.s.Window.Total()
 	calm := CalmAt(x.s)
 	first := max(total, calm)
-	if x.s.Schedule.Kind == scenario.Rounds && len(x.s.Faults) == 0 { // most rounds end long before their tick
-		first = total
+	if x.s.Schedule.Kind == scenario.Rounds { // most rounds end long before their tick
+		first = max(total, CalmAt(&scenario.Scenario{Faults: x.s.Faults, Window: x.s.Window}))
 	}
 	err := x.advance(protocols.Time(first))
 	bound := x.s.Checks.LivenessBound.Std()
 	end := protocols.Time(max(total, calm) + bound)
-	exhausted := false
 	step, rested := firstSlice, time.Duration(0)
-	for slice, round := 0, 0; err == nil && !x.stopped && !exhausted && !x.settled() && x.Sim.Now() < end; slice++ {
+	for round := 0; err == nil && !x.stopped && !x.settled() && x.Sim.Now() < end; {
 		if x.waiting() > 0 {
 			rested = 0
 		} else if rested += step; rested > min(pause(round), bound/16) {
@@ -158,8 +168,8 @@ func (x *simulation) run() (Outcome, error) {
 		}
 		err = x.advance(min(end, x.Sim.Now().Add(step)))
 		step = max(firstSlice, min(2*step, bound/64))
-		exhausted = slice%8 == 7 && x.Sim.Stats().Events > overrun*Budget
 	}
+	exhausted := x.steps >= overrun*Budget
 	out, ended := x.outcome(err)
 	if ended {
 		return out, nil
@@ -241,10 +251,10 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 // never is later than every run.
 const never = protocols.Time(math.MaxInt64)
 
-// Budget is how many events a run needs at most, but for a few in 100,000. One that goes on after overrun times as many is undecided.
+// Budget is how many events a run needs at most, but for a few in 100,000. One that goes on after overrun times as many handlers is undecided.
 const (
 	Budget  = 5_000_000
-	overrun = 4
+	overrun = 2
 )
 
 const (

@@ -63,12 +63,16 @@ func (sp *Space) enumerated(seed int64) Schedule {
 // fall silent afterwards.
 func (sp *Space) sampleRounds(f *faultDraw) {
 	s, n := f.s, sp.entry.Replicas(1)
-	twin := f.IntN(n)
+	twin, threePhases := f.IntN(n), f.oneIn(2)
 	words := make([]string, f.between(2, 10))
 	for i := range words {
 		word := bytes.Repeat([]byte("a"), n+1)
 		one := (twin + 1 + f.IntN(n-1)) % n
-		switch f.IntN(5) {
+		pattern := f.IntN(5)
+		if threePhases { // a proposal that one replica misses, then two votes that only one replica completes
+			pattern = []int{1, 3, 3}[i%3]
+		}
+		switch pattern {
 		case 0:
 			for j := range word {
 				word[j] = "aabbx"[f.IntN(5)]
@@ -84,6 +88,16 @@ func (sp *Space) sampleRounds(f *faultDraw) {
 	sp.fix(&s.Options)
 	sp.playRounds(s, twin, words, 3*time.Second)
 	s.Schedule.Phases, s.Schedule.Silent = !f.oneIn(4), !f.oneIn(4)
+	// Messages that help replicas to catch up would undo much of what the partitions do.
+	hold := scenario.Fault{Kind: "clog", For: s.Window.Measure}
+	for _, mt := range s.MessageTypes(sp.entry) {
+		if mt.Class == protocols.ClassOrder && mt.Once == nil && !f.oneIn(3) {
+			hold.Messages = append(hold.Messages, mt.Name)
+		}
+	}
+	if len(hold.Messages) > 0 && f.oneIn(2) {
+		s.Faults = []scenario.Fault{hold}
+	}
 	if sp.benign {
 		s.Adversaries = nil
 	}

@@ -242,13 +242,13 @@ func (t *traitor) another(a *adversary.Actor, e protocols.Env, m *PrePrepare) *P
 			batch = slices.Clone(s.Requests)
 		}
 	}
-	d := batchDigest(e.Auth(), batch)
+	d := BatchDigest(e.Auth(), batch)
 	if len(batch) == 0 {
 		return nil
 	}
 	if d == m.Digest { // nothing to vary: one request twice
 		batch = append(batch, batch[0])
-		d = batchDigest(e.Auth(), batch)
+		d = BatchDigest(e.Auth(), batch)
 	}
 	return &PrePrepare{m.View, m.Seq, d, batch}
 }

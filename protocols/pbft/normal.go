@@ -71,7 +71,7 @@ func (o *Orderer) propose(due bool) {
 // put proposes a batch for the next slot.
 func (o *Orderer) put(batch []protocols.Request) {
 	o.next++
-	pp := &PrePrepare{View: o.view, Seq: o.next, Digest: o.batchDigest(batch), Requests: batch}
+	pp := &PrePrepare{View: o.view, Seq: o.next, Digest: o.BatchDigest(batch), Requests: batch}
 	s := o.log.at(pp.Seq)
 	o.accept(s, pp.Digest, batch)
 	s.voted = true
@@ -140,7 +140,7 @@ func (o *Orderer) onPrePrepare(from protocols.NodeID, m *PrePrepare, v protocols
 	s := o.log.at(m.Seq)
 	if !o.active && o.learner == nil {
 		// This replica has left the view and votes no more, but it counts COMMITs, and would have to fetch the batch.
-		if len(s.bodies) == 0 && o.batchDigest(m.Requests) == m.Digest {
+		if len(s.bodies) == 0 && o.BatchDigest(m.Requests) == m.Digest {
 			s.keepDecided(m.Digest, m.Requests)
 			o.advance(s)
 		}
@@ -156,7 +156,7 @@ func (o *Orderer) onPrePrepare(from protocols.NodeID, m *PrePrepare, v protocols
 		}
 		return
 	}
-	if o.batchDigest(m.Requests) != m.Digest {
+	if o.BatchDigest(m.Requests) != m.Digest {
 		o.env.Emit(protocols.Event{Kind: protocols.EventSuspect, View: m.View, Seq: m.Seq, Peer: from, Note: "digest does not match batch"})
 		return
 	}

@@ -74,7 +74,7 @@ type Orderer struct {
 	// decide says what follows from VIEW-CHANGEs: the function of that name.
 	decide func(s []*ViewChange, quorum, weak, window int) (decision, bool)
 
-	scratch []byte // of batchDigest
+	scratch []byte // of BatchDigest
 
 	// The view that this replica is in or moves to; active once it takes part.
 	// voteView is the last view it took part in: votes in the log are of that view.

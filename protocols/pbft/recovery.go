@@ -44,7 +44,7 @@ func (o *Orderer) recover(boot protocols.Boot) {
 		case *BodyRecord:
 			digestRequests(o.env.Auth(), m.Requests)
 			if o.inWindow(m.Seq) {
-				s, d := o.log.at(m.Seq), o.batchDigest(m.Requests)
+				s, d := o.log.at(m.Seq), o.BatchDigest(m.Requests)
 				s.keepBody(d, m.Requests)
 				s.needsLog(d)
 				if s.accepted && s.digest == d && !s.hasBody {
@@ -217,7 +217,7 @@ func (o *Orderer) recoverSummary(m *Summary) []Entry {
 	bodies := make(map[protocols.Digest][]protocols.Request, len(m.Bodies))
 	for _, b := range m.Bodies {
 		digestRequests(o.env.Auth(), b.Requests)
-		bodies[o.batchDigest(b.Requests)] = b.Requests
+		bodies[o.BatchDigest(b.Requests)] = b.Requests
 	}
 	for _, e := range m.PrePrepared {
 		if !o.inWindow(e.Seq) {

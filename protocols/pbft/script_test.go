@@ -577,6 +577,6 @@ func propose(view, seq uint64, batch ...*protocols.Request) *PrePrepare {
 	for _, r := range batch {
 		m.Requests = append(m.Requests, *r)
 	}
-	m.Digest = batchDigest(plainAuth{}, m.Requests)
+	m.Digest = BatchDigest(plainAuth{}, m.Requests)
 	return m
 }

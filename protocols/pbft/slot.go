@@ -211,14 +211,14 @@ func digestRequests(h protocols.Hasher, batch []protocols.Request) {
 	}
 }
 
-// batchDigest covers every field of every request, authenticators included. The
+// BatchDigest covers every field of every request, authenticators included. The
 // empty batch, the null request, has the zero digest.
-func batchDigest(h protocols.Hasher, batch []protocols.Request) protocols.Digest {
+func BatchDigest(h protocols.Hasher, batch []protocols.Request) protocols.Digest {
 	return digestInto(new([]byte), h, batch, false)
 }
 
-// batchDigest is the same with room that is used again.
-func (o *Orderer) batchDigest(batch []protocols.Request) protocols.Digest {
+// BatchDigest is the same with room that is used again.
+func (o *Orderer) BatchDigest(batch []protocols.Request) protocols.Digest {
 	return digestInto(&o.scratch, o.env.Auth(), batch, o.cfg.LegacyBatchDigest)
 }
 

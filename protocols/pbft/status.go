@@ -519,7 +519,7 @@ func (o *Orderer) onBatch(m *Batch) {
 		return
 	}
 	digestRequests(o.env.Auth(), m.Requests)
-	d := o.batchDigest(m.Requests)
+	d := o.BatchDigest(m.Requests)
 	o.log.each(o.h, func(s *slot) {
 		lead, count := s.commits.Leader()
 		switch {
