@@ -98,7 +98,8 @@ func (sp *Space) sampleRounds(f *faultDraw) {
 	if len(hold.Messages) > 0 && f.oneIn(2) {
 		s.Faults = []scenario.Fault{hold}
 	}
-	if sp.benign {
+	// Under XFT, a twin together with partitions is anarchy. The default mix omits the twin, so that the run is checked.
+	if sp.benign || sp.entry.FaultModel == protocols.CrossFault && sp.restricted == "" {
 		s.Adversaries = nil
 	}
 }
