@@ -95,13 +95,14 @@ func init() {
 	add(TypeDeviceCheckIn, newRule("DeviceCheckIn", (*State).deviceCheckIn, self).or(ErrDeviceUnknown, ErrNotOwner, ErrRevoked))
 	add(TypeDeviceCheckOut, newRule("DeviceCheckOut", (*State).deviceCheckOut, self).or(ErrDeviceUnknown, ErrNotOwner, ErrBusy))
 	add(TypeOwnershipTransfer, newRule("OwnershipTransfer", (*State).ownershipTransfer, self, RoleCounterparty).
-		or(ErrDeviceUnknown, ErrStaleLink, ErrNotOwner, ErrRevoked, ErrBusy, ErrFunds))
-	add(TypeDeviceRevoke, newRule("DeviceRevoke", (*State).deviceRevoke, self).or(ErrDeviceUnknown, ErrRole))
+		or(ErrDeviceUnknown, ErrStaleLink, ErrNotOwner, ErrRevoked, ErrBusy, ErrFunds, ErrTermsChanged))
+	add(TypeDeviceRevoke, newRule("DeviceRevoke", (*State).deviceRevoke, self).or(ErrDeviceUnknown, ErrRole, ErrBusy))
 	add(TypeDeviceDescribe, newRule("DeviceDescribe", (*State).deviceDescribe, self).or(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrBusy).of(2))
+	add(TypeGatewaySet, newRule("GatewaySet", (*State).gatewaySet, self).or(ErrDeviceUnknown, ErrNotOwner, ErrRole).of(fairRules))
 	add(TypeAnchorReadings, newRule("AnchorReadings", (*State).anchorReadings, self).or(ErrRole, ErrSlotReplay))
 	add(TypeReadingAppend, newRule("ReadingAppend", (*State).readingAppend, self).or(ErrDeviceUnknown, ErrRole, ErrRevoked, ErrSequence, ErrTimestamp))
 	add(TypeAuctionOpen, newRule("AuctionOpen", (*State).auctionOpen, self).
-		or(ErrDeviceUnknown, ErrRevoked, ErrNotCheckedIn, ErrAuctionLive, ErrPhase, ErrWindowShort, ErrLateEnd, ErrTerm, ErrReserve, ErrEscrow, ErrLimit))
+		or(ErrDeviceUnknown, ErrRevoked, ErrNotCheckedIn, ErrAuctionLive, ErrPhase, ErrWindowShort, ErrLateEnd, ErrTerm, ErrReserve, ErrEscrow, ErrFunds, ErrLimit))
 	add(TypeAuctionBatchOpen, newRule("AuctionBatchOpen", (*State).auctionBatchOpen, self).or(ErrLimit, ErrPhase, ErrWindowShort, ErrLateEnd))
 	add(TypeBidCommit, newRule("BidCommit", (*State).bidCommit, self).or(ErrPhase, ErrSelfBid, ErrDuplicateBid, ErrEscrow, ErrFunds, ErrLimit))
 	add(TypeBidReveal, newRule("BidReveal", (*State).bidReveal, self).or(ErrPhase, ErrCommitment, ErrEscrow, ErrReserve))
@@ -110,9 +111,9 @@ func init() {
 	add(TypeAwardPay, newRule("AwardPay", (*State).awardPay, self).or(ErrAlreadyAwarded, ErrPhase, ErrNotWinner, ErrPayLate, ErrEscrow, ErrFunds))
 	add(TypeKeyDeliver, newRule("KeyDeliver", (*State).keyDeliver, self).or(ErrPhase, ErrNotOwner, ErrKeyLate, ErrSealed))
 	add(TypeAwardCancel, newRule("AwardCancel", (*State).awardCancel, self).or(ErrPhase))
-	add(TypeTopicPut, newRule("TopicPut", (*State).topicPut, self).or(ErrDeviceUnknown, ErrNotOwner, ErrTopicKind))
-	add(TypeAccessBuy, newRule("AccessBuy", (*State).accessBuy, self).or(ErrTopicKind, ErrRevoked, ErrUnits, ErrMaximumTotal, ErrFunds, ErrSealed, ErrOverflow))
-	add(TypeServicePost, newRule("ServicePost", (*State).servicePost, self).or(ErrBudget, ErrFunds, ErrLimit))
+	add(TypeTopicPut, newRule("TopicPut", (*State).topicPut, self).or(ErrDeviceUnknown, ErrNotOwner, ErrTopicKind, ErrUnits, ErrLimit))
+	add(TypeAccessBuy, newRule("AccessBuy", (*State).accessBuy, self).or(ErrTopicKind, ErrRevoked, ErrTermsChanged, ErrUnits, ErrMaximumTotal, ErrFunds, ErrSealed, ErrOverflow))
+	add(TypeServicePost, newRule("ServicePost", (*State).servicePost, self).or(ErrBudget, ErrFunds, ErrLimit, ErrRole))
 	add(TypeProviderOffer, newRule("ProviderOffer", (*State).providerOffer, self).or(ErrRole, ErrWindow, ErrPrice, ErrQoS, ErrStake, ErrLimit))
 	add(TypeVerdictCommit, newRule("VerdictCommit", (*State).verdictCommit, self).or(ErrWindow, ErrNotInPanel, ErrVoterStake))
 	add(TypeVerdictReveal, newRule("VerdictReveal", (*State).verdictReveal, self).or(ErrWindow, ErrNotInPanel, ErrSeal))
@@ -133,8 +134,8 @@ func init() {
 	tier2(TypeFirmwareAnnounce, newRule("FirmwareAnnounce", (*State).firmwareAnnounce, self).or(ErrRole, ErrModel, ErrFirmwareVersion))
 	tier2(TypeFirmwareAck, newRule("FirmwareAck", (*State).firmwareAck, self).or(ErrDeviceUnknown, ErrRole, ErrFirmwareHash))
 	tier2(TypeFeatureUnlock, newRule("FeatureUnlock", (*State).featureUnlock, self).or(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrFunds))
-	tier2(TypeEpcisAnchor, newRule("EpcisAnchor", (*State).epcisAnchor, self).or(ErrDuplicateEvent, ErrCustody, ErrUnknownRecipient))
-	tier2(TypeShipmentEscrow, newRule("ShipmentEscrow", (*State).shipmentEscrow, self).or(ErrPurchaseOrder, ErrUnknownRecipient, ErrFunds, ErrLimit))
+	tier2(TypeEpcisAnchor, newRule("EpcisAnchor", (*State).epcisAnchor, self).or(ErrDuplicateEvent, ErrCustody, ErrUnknownRecipient, ErrFunds, ErrTermsChanged))
+	tier2(TypeShipmentEscrow, newRule("ShipmentEscrow", (*State).shipmentEscrow, self).or(ErrPurchaseOrder, ErrUnknownRecipient, ErrTermsChanged, ErrFunds, ErrLimit))
 	tier2(TypeTariffPut, newRule("TariffPut", (*State).tariffPut, self).or(ErrDeviceUnknown, ErrNotOwner))
 	tier2(TypeSessionReserve, newRule("SessionReserve", (*State).sessionReserve, self).or(ErrNotCheckedIn, ErrEVSEBusy, ErrTariffChanged, ErrTimestamp, ErrEscrow, ErrFunds, ErrLimit))
 	tier2(TypeSessionStart, newRule("SessionStart", (*State).sessionStart, self).or(ErrSessionState, ErrRole))
@@ -144,8 +145,8 @@ func init() {
 	tier2(TypeEnergyOrder, newRule("EnergyOrder", (*State).energyOrder, self).or(ErrGate, ErrPriceBand, ErrFunds, ErrLimit))
 	tier2(TypeSlotClear, newRule("SlotClear", (*State).slotClear, self).or(ErrCleared, ErrGate))
 	tier2(TypeMeterDeliver, newRule("MeterDeliver", (*State).meterDeliver, self).or(ErrEnergyMeter))
-	tier2(TypeCoverOpen, newRule("CoverOpen", (*State).coverOpen, self).or(ErrDeviceUnknown, ErrRevoked, ErrUnknownRecipient, ErrFunds, ErrLimit))
-	tier2(TypeCoverPay, newRule("CoverPay", (*State).coverPay, self).or(ErrCoverState, ErrWrongParty, ErrRevoked, ErrUnits, ErrFunds, ErrLimit))
+	tier2(TypeCoverOpen, newRule("CoverOpen", (*State).coverOpen, self).or(ErrDeviceUnknown, ErrRevoked, ErrUnknownRecipient, ErrTermsChanged, ErrFunds, ErrLimit))
+	tier2(TypeCoverPay, newRule("CoverPay", (*State).coverPay, self).or(ErrCoverState, ErrWrongParty, ErrRevoked, ErrTermsChanged, ErrUnits, ErrFunds, ErrLimit))
 	tier2(TypeCoverClose, newRule("CoverClose", (*State).coverClose, self).or(ErrCoverState, ErrWrongParty))
 }
 
@@ -165,7 +166,7 @@ func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 		s.scratch[s.tx.Type] = p
 	}
 	c := &s.in // one of its own would escape through the interface
-	*c = codec{b: s.tx.Payload, first: s.rules() < 2}
+	*c = codec{b: s.tx.Payload, first: s.rules() < 2, legacy: !s.fair()}
 	p.fields(c)
 	if !c.done() {
 		return nil, nil

@@ -348,6 +348,9 @@ func (s *State) keyDeliver(p *KeyDeliver) Code {
 	k := partyKey{a.Device, a.Winner}
 	if old := s.grants.get(k); old != nil && old.End > now {
 		g.Start, g.End = old.Start, max(old.End, g.End)
+		if s.fairAt(a.Opened) { // the winner pays for a whole term
+			g.End = addSat(old.End, a.Term)
+		}
 	}
 	s.grants.put(k, g)
 	s.endAuction(p.Auction, a, PhaseDelivered)
@@ -404,7 +407,7 @@ func (s *State) endAuction(id ID, a *Auction, phase Phase) {
 	a.Phase = phase
 	a.Candidate = 0
 	s.devices.mut(a.Device).LiveAuction = ID{}
-	s.closed(a.Requester)
+	s.settleDeposit(id, a)
 	for _, bidder := range s.index.bidders[id] {
 		s.closed(bidder)
 	}

@@ -2,6 +2,8 @@
 
 package market
 
+import "cmp"
+
 func (s *State) auctionOpen(p *AuctionOpen) Code {
 	if p.Mode == Bond && p.Kind != FirstPrice {
 		return ErrLimit
@@ -12,22 +14,64 @@ func (s *State) auctionOpen(p *AuctionOpen) Code {
 	if code := s.windows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS); code != OK {
 		return code
 	}
-	term, least, code := s.price(s.devices.get(p.Device), p.Term)
+	terms, code := s.auctionTerms(*p, false)
+	if code == OK {
+		s.answerID(s.startAuction(&terms))
+	}
+	return code
+}
+
+// auctionTerms checks a request against the owner's terms and returns the auction to start. If atFloor is set, the
+// reserve is the owner's minimum, and the requested one only bounds it.
+func (s *State) auctionTerms(p AuctionOpen, atFloor bool) (AuctionOpen, Code) {
+	d := s.devices.get(p.Device)
+	bound := s.fair() && d.Owner != s.tx.Sender
+	if bound && (s.until(p.CommitUntil) < cmp.Or(d.WindowMS, s.param(WMin)) || p.Mode == Bond && uint64(p.PayMS) < s.param(WMin)) {
+		return p, ErrWindowShort
+	}
+	term, least, code := s.price(d, p.Term)
 	if code != OK {
-		return code
+		return p, code
+	}
+	if bound {
+		term, least, _ = s.price(d, 0)
 	}
 	if p.Reserve < least {
-		return ErrReserve
+		return p, ErrReserve
 	}
-	if !s.bondSuffices(p.Mode, p.Bond, p.Reserve) {
-		return ErrEscrow
+	if p.Term = term; bound || atFloor {
+		p.Reserve = least
 	}
-	if s.atLimit(s.tx.Sender) {
-		return ErrLimit
+	switch {
+	case !s.bondSuffices(p.Mode, p.Bond, p.Reserve), bound && p.Mode == Bond && p.Bond > p.Reserve:
+		return p, ErrEscrow
+	case s.accounts.get(s.tx.Sender).Balance < s.auctionDeposit(s.tx.Sender, &p):
+		return p, ErrFunds
+	case s.atLimit(s.tx.Sender):
+		return p, ErrLimit
 	}
-	p.Term = term
-	s.answerID(s.startAuction(p))
-	return OK
+	return p, OK
+}
+
+// auctionDeposit is what a requester locks for occupying another account's device.
+func (s *State) auctionDeposit(requester uint64, p *AuctionOpen) uint64 {
+	if s.devices.get(p.Device).Owner == requester {
+		return 0
+	}
+	return s.holdCost(s.until(p.RevealUntil), s.position())
+}
+
+// settleDeposit returns the deposit to a requester who honoured a bid. Any other requester pays the owner, except for
+// the hours that a cancellation cut off.
+func (s *State) settleDeposit(id ID, a *Auction) {
+	fee := a.Deposit
+	if b := s.bids.get(partyKey{id, a.Requester}); b != nil && (b.State == BidWon || b.State == BidLost) {
+		fee = 0
+	} else if s.Now() < a.end() {
+		fee -= min(fee, s.holdCost(s.until(a.RevealUntil), a.Opened))
+	}
+	s.unlock(a.Requester, PotBids, a.Deposit, a.Owner, fee)
+	a.Deposit = 0
 }
 
 // mayAuction judges the device: known, not revoked, checked in, no auction live.
@@ -101,12 +145,12 @@ func (s *State) startAuctionFor(requester uint64, p *AuctionOpen) ID {
 	id := AuctionID(s.config.chain, p.Device, s.tx.Sender, s.tx.Nonce)
 	d := s.devices.mut(p.Device)
 	d.LiveAuction = id
-	s.auctions.put(id, Auction{
+	a := s.auctions.put(id, Auction{
 		Device: p.Device, Owner: d.Owner, Requester: requester, Kind: p.Kind, Mode: p.Mode, Phase: PhaseCommit,
 		Reserve: p.Reserve, Bond: p.Bond, Term: p.Term, CommitUntil: p.CommitUntil, RevealUntil: p.RevealUntil,
-		PayMS: p.PayMS, Opened: s.position(),
+		PayMS: p.PayMS, Opened: s.position(), Deposit: s.auctionDeposit(requester, p),
 	})
-	s.opened(requester)
+	s.lock(requester, PotBids, a.Deposit)
 	end := p.RevealUntil
 	if p.Kind == English {
 		end = p.CommitUntil
@@ -130,24 +174,15 @@ func (s *State) auctionBatchOpen(p *AuctionBatchOpen) Code {
 	}
 	for _, device := range p.Devices {
 		code := s.mayAuction(device)
-		var term, least uint64
-		if code == OK {
-			term, least, code = s.price(s.devices.get(device), p.Term)
-		}
-		if code == OK && least > p.MaxPrice {
-			code = ErrReserve
-		}
-		if code == OK && !s.bondSuffices(p.Mode, p.Bond, least) {
-			code = ErrEscrow
-		}
-		if code == OK && s.atLimit(s.tx.Sender) {
-			code = ErrLimit
+		terms := AuctionOpen{
+			Device: device, Kind: p.Kind, Mode: p.Mode, Reserve: p.MaxPrice, Bond: p.Bond,
+			Term: p.Term, CommitUntil: p.CommitUntil, RevealUntil: p.RevealUntil, PayMS: p.PayMS,
 		}
 		if code == OK {
-			s.startAuction(&AuctionOpen{
-				Device: device, Kind: p.Kind, Mode: p.Mode, Reserve: least, Bond: p.Bond,
-				Term: term, CommitUntil: p.CommitUntil, RevealUntil: p.RevealUntil, PayMS: p.PayMS,
-			})
+			terms, code = s.auctionTerms(terms, true)
+		}
+		if code == OK {
+			s.startAuction(&terms)
 		}
 		s.answerCode(code)
 	}

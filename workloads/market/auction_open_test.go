@@ -58,7 +58,7 @@ func TestOwnerTakesTheDeviceBack(t *testing.T) {
 	require.Equal(t, uint32(1), k.account("bob").Open)
 	k.refuse(ErrPhase, "carol", &BidCommit{sealed, fill32(1), 1000})
 	device, _ := k.s.Device(d1)
-	k.ok("alice", &OwnershipTransfer{d1, device.Head, accountNamed("carol"), 5}, k.signer("carol", RoleCounterparty))
+	k.ok("alice", &OwnershipTransfer{d1, device.Head, accountNamed("carol"), 5, 0}, k.signer("carol", RoleCounterparty))
 
 	k.ok("carol", &BidOpen{english, 1000})
 	k.refuse(ErrBusy, "alice", &DeviceCheckOut{d2})
@@ -87,7 +87,7 @@ func TestTermAndPriceOfTheOwner(t *testing.T) {
 			k.ok("alice", &DeviceCheckOut{d1})
 		}
 	}
-	offer := func(least, hourly, term uint64) { k.ok("alice", &DeviceCheckIn{d1, 0, least, hourly, term}) }
+	offer := func(least, hourly, term uint64) { k.ok("alice", &DeviceCheckIn{d1, 0, least, hourly, term, 0}) }
 	try(ErrTerm, 100*365*day, 1000)
 	try(ErrTerm, month+1, 1000)
 	try(OK, month, 1000) // the parameter's, as the owner has said nothing

@@ -36,7 +36,7 @@ func (s *State) sessionReserve(p *SessionReserve) Code {
 		return ErrTariffChanged
 	case p.Expires <= now || p.Expires-now > s.param(ReserveMS):
 		return ErrTimestamp
-	case p.MaxCost < tariff.Price(0, 0):
+	case p.MaxCost < max(tariff.Price(0, 0), s.noShowFee(tariff, p.Expires)):
 		return ErrEscrow
 	case s.accounts.get(driver).Balance < p.MaxCost:
 		return ErrFunds
@@ -47,10 +47,19 @@ func (s *State) sessionReserve(p *SessionReserve) Code {
 	s.lock(driver, PotSessions, p.MaxCost)
 	v := s.sessions.put(id, Session{
 		Station: p.Station, Connector: p.Connector, Driver: driver, Operator: d.Owner, Tariff: *tariff, Opened: s.position(), State: SessionReserved, MaxCost: p.MaxCost,
+		NoShowFee: s.noShowFee(tariff, p.Expires),
 	})
 	s.postpone(&v.Due, p.Expires, ExpireSession, id)
 	s.answerID(id)
 	return OK
+}
+
+// noShowFee is the price of holding a connector without charging: the tariff's time price, and at least HoldPrice.
+func (s *State) noShowFee(t *Tariff, expires uint64) uint64 {
+	if !s.fair() {
+		return 0
+	}
+	return max(mulDivUp(s.until(expires), t.HourPrice, hourMS), s.holdCost(s.until(expires), s.position()))
 }
 
 // occupies reports whether a session has its connector.
@@ -72,7 +81,7 @@ func (s *State) sessionStart(p *SessionStart) Code {
 		return ErrRole
 	}
 	v = s.sessions.mut(p.Session)
-	v.State, v.StartWh, v.StartTime = SessionActive, p.MeterWh, p.Time
+	v.State, v.StartWh, v.StartTime, v.NoShowFee = SessionActive, p.MeterWh, p.Time, 0
 	s.postpone(&v.Due, addSat(s.Now(), addSat(s.paramAt(SessionMS, v.Opened), s.paramAt(EVDispute, v.Opened))), ExpireSession, p.Session)
 	return OK
 }
@@ -114,7 +123,7 @@ func (s *State) sessionExpire(p *SessionExpire) Code {
 	return OK
 }
 
-// endSession pays what was reported at the stop, which is nothing if there was none, and returns the rest.
+// endSession pays what was reported at the stop, or the fee for an unused reservation, and returns the rest.
 func (s *State) endSession(id ID) {
 	next := *s.sessions.get(id)
 	if next.State == SessionStopped {
@@ -123,7 +132,7 @@ func (s *State) endSession(id ID) {
 		next.State = SessionExpired
 	}
 	v := s.sessions.replace(id, next)
-	s.unlock(v.Driver, PotSessions, v.MaxCost, v.Operator, v.Cost)
+	s.unlock(v.Driver, PotSessions, v.MaxCost, v.Operator, v.Cost+v.NoShowFee)
 	s.postpone(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireSession, id)
 }
 

@@ -31,6 +31,7 @@ const (
 	ErrCoSignature      Code = 112
 	ErrOverflow         Code = 113
 	ErrLimit            Code = 114
+	ErrTermsChanged     Code = 115
 	ErrKeyInUse         Code = 120
 	ErrUnknownRecipient Code = 121
 	ErrNoRekey          Code = 122
@@ -138,6 +139,7 @@ var codeNames = map[Code]string{
 	ErrSessionState: "session state", ErrMeter: "meter", ErrSlotExists: "slot exists", ErrGate: "gate",
 	ErrPriceBand: "price band or duplicate order", ErrCleared: "cleared", ErrEnergyMeter: "energy meter",
 	ErrTopicKind: "topic kind", ErrUnits: "units", ErrMaximumTotal: "maximum total", ErrCoverState: "cover state",
+	ErrTermsChanged: "terms differ from those signed",
 }
 
 // String returns number and name, "303 wrong phase".

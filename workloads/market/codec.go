@@ -2,7 +2,10 @@
 
 package market
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // ID is a 16-byte identifier of a device, auction, topic, service or channel.
 type ID [16]byte
@@ -27,6 +30,8 @@ type codec struct {
 	bad bool
 	// first says that a payload is decoded for version 1 of the rules: see later.
 	first bool
+	// legacy says that a payload is decoded for a version before fairRules: see added.
+	legacy bool
 }
 
 func (c *codec) fail() {
@@ -158,6 +163,27 @@ func (c *codec) later(v *uint16) {
 		return
 	}
 	if c.u16(v); *v == 0 {
+		c.fail()
+	}
+}
+
+// added is the group of fields that version 5 of the rules has appended to a payload or record. The group is encoded
+// only if one of its fields is nonzero, so nothing may follow it.
+func (c *codec) added(fields ...*uint64) {
+	nonzero := func(v *uint64) bool { return *v != 0 }
+	if c.enc && !slices.ContainsFunc(fields, nonzero) {
+		return
+	}
+	if !c.enc && (c.legacy || c.off == len(c.b)) {
+		for _, v := range fields {
+			*v = 0
+		}
+		return
+	}
+	for _, v := range fields {
+		c.u64(v)
+	}
+	if !slices.ContainsFunc(fields, nonzero) {
 		c.fail()
 	}
 }

@@ -15,7 +15,7 @@
 //
 // apply.go holds the table that defines each transaction type: its decoder, required signatures and handler.
 // payload_*.go are the transactions' fields, record.go the state's rows, and one file per family holds the rules:
-// account and rekey, committee, clock (with expiry queue and beacon), registry, auction_open and auction, service and
+// account and rekey, committee, clock (with expiry queue and beacon), registry, readings, access, auction_open and auction, service and
 // verdict (SAVS), channel; and for tier 2, whose rows are defined with its payloads, charging, energy, supply,
 // insurance and firmware. invariant*.go check a single state, monitor*.go a state transition. table.go is a table
 // with undo, tree.go the Merkle tree over all tables. Sign and Wallet build transactions.
@@ -97,4 +97,8 @@
 //
 // Version 5 verifies signatures by the cofactored rule of ZIP-215, which allows batch verification. Earlier versions use
 // the rule of crypto/ed25519. Pass each check to protocols.SigCheck.Valid to get the verdict of the right rule.
+//
+// Version 5 also applies four principles to every transaction type; docs/reference/fairness.md has the table. A payer
+// signs the terms. The terms of a sale belong to the owner. An account that decides about a party's money was chosen by
+// that party. Occupying anything costs something and ends. Objects keep the terms of the version that opened them.
 package market

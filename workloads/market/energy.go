@@ -23,7 +23,7 @@ func worthDown(wh uint64, price uint32) uint64 { return mulDiv(wh, uint64(price)
 func (s *State) slotOpen(p *SlotOpen) Code {
 	id, now := SlotID(p.Market, p.Slot), s.Now()
 	switch {
-	case !s.accounts.get(s.tx.Sender).Has(MarketOp):
+	case !s.accounts.get(s.tx.Sender).Has(MarketOp), s.fair() && !s.operates(p.Market):
 		return ErrRole
 	case s.slots.get(id) != nil:
 		return ErrSlotExists
@@ -35,9 +35,23 @@ func (s *State) slotOpen(p *SlotOpen) Code {
 		return ErrLimit
 	}
 	s.opened(s.tx.Sender)
-	v := s.slots.put(id, Slot{Operator: s.tx.Sender, Gate: p.Gate, Floor: p.Floor, Cap: p.Cap, State: SlotOpened})
+	v := s.slots.put(id, Slot{Operator: s.tx.Sender, Gate: p.Gate, Floor: p.Floor, Cap: p.Cap, State: SlotOpened, Opened: s.fairPosition()})
 	s.postpone(&v.Due, p.Gate, ExpireSlot, id)
 	return OK
+}
+
+// operates reports whether a market is unused or has a slot of the sender. Traders choose the operator with the market.
+func (s *State) operates(market uint32) bool {
+	_, found := slices.BinarySearch(s.index.operators[market], s.tx.Sender)
+	return found || len(s.index.operators[market]) == 0
+}
+
+// collateral is the charge for delivering none of so much energy. Slots from before fairRules require no collateral.
+func (v *Slot) collateral(wh uint32) uint64 {
+	if v.Opened == 0 {
+		return 0
+	}
+	return worthUp(uint64(wh), v.Cap)
 }
 
 func (s *State) energyOrder(p *EnergyOrder) Code {
@@ -48,9 +62,9 @@ func (s *State) energyOrder(p *EnergyOrder) Code {
 	}
 	k := partyKey{id, sender}
 	o, known := read(s.orders, k)
-	side, lock := &o.Sell, uint64(0)
+	side, held, lock := &o.Sell, &o.Collateral, v.collateral(p.Wh)
 	if p.Side == Buy {
-		side, lock = &o.Buy, worthUp(uint64(p.Wh), p.Price)
+		side, held, lock = &o.Buy, &o.Lock, worthUp(uint64(p.Wh), p.Price)
 	}
 	switch {
 	case p.Price < v.Floor || p.Price > v.Cap || p.Wh == 0 || uint64(p.Wh) > s.param(SlotWh) || side.Wh != 0:
@@ -67,7 +81,7 @@ func (s *State) energyOrder(p *EnergyOrder) Code {
 	s.debit(sender, lock)
 	s.pay(PotOrders, lock)
 	*side = Limit{Wh: p.Wh, Price: p.Price}
-	o.Lock += lock
+	*held += lock
 	s.orders.put(k, o)
 	return OK
 }
@@ -110,12 +124,19 @@ func (s *State) clearSlot(id ID) {
 		a.Open--
 		locked, paid, earned = locked+o.Lock, paid+o.Buy.Amount, earned+o.Sell.Amount
 		o.Lock = 0
+		s.releaseCollateral(traders[i], o, o.Collateral-v.collateral(o.Sell.FilledWh))
 	}
 	v.Residue = paid - earned
 	s.draw(PotOrders, locked)
 	s.pay(Kitty, v.Residue)
 	s.closed(v.Operator)
 	s.postpone(&v.Due, addSat(s.Now(), min(s.param(TRetain), ordersKept)), ExpireSlot, id)
+}
+
+func (s *State) releaseCollateral(seller uint64, o *Order, amount uint64) {
+	o.Collateral -= amount
+	s.draw(PotOrders, amount)
+	s.credit(seller, amount)
 }
 
 // ranked returns the orders of one side, the best price first. They come by ascending account, which breaks ties.
@@ -183,6 +204,7 @@ func (s *State) meterDeliver(p *MeterDeliver) Code {
 	}
 	o = s.orders.mut(k)
 	o.Metered, o.DeliveredWh = true, p.Wh
+	s.releaseCollateral(k.party, o, o.Collateral)
 	most := int64(s.param(SlotWh))
 	if imbalance := max(-most, min(most, int64(p.Wh)-int64(o.Sell.FilledWh)+int64(o.Buy.FilledWh))); imbalance < 0 {
 		o.Charged = min(worthUp(uint64(-imbalance), v.Cap), s.accounts.get(k.party).Balance)
@@ -190,8 +212,14 @@ func (s *State) meterDeliver(p *MeterDeliver) Code {
 		s.pay(Kitty, o.Charged)
 	} else {
 		o.Credited = min(worthDown(uint64(imbalance), v.Floor), s.Pot(Kitty))
+		if v.Opened != 0 { // otherwise a false report drains the treasury
+			o.Credited = min(o.Credited, v.Balancing)
+		}
 		s.draw(Kitty, o.Credited)
 		s.credit(k.party, o.Credited)
+	}
+	if v.Opened != 0 && o.Charged != o.Credited {
+		s.slots.mut(id).Balancing += o.Charged - o.Credited
 	}
 	return OK
 }
@@ -208,6 +236,9 @@ func (s *State) slotDue(id ID) {
 		s.slots.del(id)
 	default:
 		for _, acc := range slices.Clone(traders[:min(len(traders), ordersAtOnce)]) {
+			forfeit := s.orders.get(partyKey{id, acc}).Collateral // of a seller whose meter never reported
+			s.draw(PotOrders, forfeit)
+			s.pay(Kitty, forfeit)
 			s.orders.del(partyKey{id, acc})
 		}
 		next := addSat(s.Now(), 1)

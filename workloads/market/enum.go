@@ -207,6 +207,7 @@ const (
 	TypeOwnershipTransfer  Type = 0x14
 	TypeDeviceRevoke       Type = 0x15
 	TypeDeviceDescribe     Type = 0x19
+	TypeGatewaySet         Type = 0x1A
 	TypeAnchorReadings     Type = 0x20
 	TypeReadingAppend      Type = 0x21
 	TypeAuctionOpen        Type = 0x30

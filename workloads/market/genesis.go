@@ -100,6 +100,7 @@ type GenesisDevice struct {
 	Attrs     []Attr
 	CheckedIn bool
 	MinPrice  uint64
+	Gateway   uint64 // as in GatewaySet; needs version 5 of the rules
 }
 
 // GenesisService places a service that runs from time 0, its first epoch active
@@ -469,6 +470,9 @@ func (d *GenesisDevice) place(s *State, known func(uint64, string) error) error 
 		s.addLink(id, v, d.Owner, 0)
 	}
 	v.CheckedIn = d.CheckedIn
+	if s.tx.Sender = d.Owner; d.Gateway != 0 && (!s.fair() || s.gatewaySet(&GatewaySet{id, d.Gateway}) != OK) {
+		return fmt.Errorf("genesis: gateway %d of device %x needs the gateway role and rules version %d", d.Gateway, id, fairRules)
+	}
 	return nil
 }
 
@@ -491,6 +495,10 @@ func (v *GenesisService) place(s *State, known func(uint64, string) error) error
 	if v.Start > MaxSupply {
 		return fmt.Errorf("genesis: service %x starts at %d ms; at most 2^62 are allowed", v.ID, v.Start)
 	}
+	auditor, ok := s.auditorFor(v.Client, p)
+	if !ok || p.IntervalMS != 0 && !s.fair() {
+		return fmt.Errorf("genesis: service %x needs an auditor outside the client's organisation; naming an auditor or interval needs rules version %d", v.ID, fairRules)
+	}
 	edge := v.Start + uint64(p.EpochMS)
 	budget := (p.PriceMax + p.PanelFee) * uint64(p.Epochs)
 	s.pay(PotBudgets, budget)
@@ -501,6 +509,7 @@ func (v *GenesisService) place(s *State, known func(uint64, string) error) error
 		Client: v.Client, SpecHash: p.SpecHash, QMin: p.QMin, DelayMS: p.DelayMS, UptimeBps: p.UptimeBps, PriceMax: p.PriceMax,
 		EpochMS: p.EpochMS, Epochs: p.Epochs, Mechanism: p.Mechanism, Trust: p.Trust, SampleK: p.SampleK, MinStake: p.MinStake,
 		HystBps: p.HystBps, PanelFee: p.PanelFee, State: ServiceActive, Budget: budget, Active: v.Provider, Start: v.Start, NextEdge: edge,
+		Auditor: auditor, IntervalMS: p.IntervalMS,
 	})
 	s.offers.put(partyKey{v.ID, v.Provider}, Offer{
 		Price: v.Price, Stake: v.Stake, State: OfferActive, LastTill: p.Epochs, Qs: 1, Q: [qualityWindow]uint16{v.Q},

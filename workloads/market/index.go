@@ -24,16 +24,24 @@ type index struct {
 	fixed    []uint32            // epochs that have a beacon, ascending
 	seated   []uint16            // replicas that have a seat, ascending
 	queue    expiryHeap
+	auditors []uint64        // ascending
+	topics   map[ID][]ID     // of a device, ascending
+	grantees map[ID][]uint64 // of a device or topic, ascending
 
-	events   map[eventKey]bool // of parcels, by their hashes
-	occupied map[partyKey]ID   // the session that has a connector of a station
-	traders  map[ID][]uint64   // of a slot, ascending
-	covers   map[ID][]ID       // of a device, those that watch it, ascending
+	events    map[eventKey]bool   // of parcels, by their hashes
+	occupied  map[partyKey]ID     // the session that has a connector of a station
+	traders   map[ID][]uint64     // of a slot, ascending
+	operators map[uint32][]uint64 // of a market, ascending, once for each slot
+	covers    map[ID][]ID         // of a device, those that watch it, ascending
 }
 
 // reset empties the index.
 func (x *index) reset() {
 	x.voters, x.fixed, x.seated, x.queue = nil, nil, nil, nil
+	x.auditors = nil
+	x.topics = make(map[ID][]ID)
+	x.grantees = make(map[ID][]uint64)
+	x.operators = make(map[uint32][]uint64)
 	x.byKey = make(map[Key]uint64)
 	x.classes = make(map[uint16]*idSet)
 	x.bidders = make(map[ID][]uint64)
@@ -53,12 +61,18 @@ func (x *index) attach(s *State) {
 	x.reset()
 	s.accounts.added = func(k uint64, a *Account) {
 		x.byKey[a.Key] = k
+		if a.Has(Auditor) {
+			x.auditors = insertSorted(x.auditors, k)
+		}
 		if a.Has(Voter) {
 			x.voters = insertSorted(x.voters, k)
 		}
 	}
 	s.accounts.removed = func(k uint64, a *Account) {
 		delete(x.byKey, a.Key)
+		if a.Has(Auditor) {
+			x.auditors = removeSorted(x.auditors, k)
+		}
 		if a.Has(Voter) {
 			x.voters = removeSorted(x.voters, k)
 		}
@@ -76,8 +90,16 @@ func (x *index) attach(s *State) {
 	s.bids.removed = func(k partyKey, _ *Bid) { removeChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
 	s.offers.added = func(k partyKey, _ *Offer) { addChild(x.offerers, k.object, k.party, cmp.Compare[uint64]) }
 	s.offers.removed = func(k partyKey, _ *Offer) { removeChild(x.offerers, k.object, k.party, cmp.Compare[uint64]) }
-	s.grants.added = func(k partyKey, _ *Grant) { addChild(x.granted, k.party, k.object, compareID) }
-	s.grants.removed = func(k partyKey, _ *Grant) { removeChild(x.granted, k.party, k.object, compareID) }
+	s.grants.added = func(k partyKey, _ *Grant) {
+		addChild(x.granted, k.party, k.object, compareID)
+		addChild(x.grantees, k.object, k.party, cmp.Compare[uint64])
+	}
+	s.grants.removed = func(k partyKey, _ *Grant) {
+		removeChild(x.granted, k.party, k.object, compareID)
+		removeChild(x.grantees, k.object, k.party, cmp.Compare[uint64])
+	}
+	s.topics.added = func(k ID, t *Topic) { addChild(x.topics, t.Device, k, compareID) }
+	s.topics.removed = func(k ID, t *Topic) { removeChild(x.topics, t.Device, k, compareID) }
 	s.services.added = func(k ID, _ *Service) { addChild(x.sites, ServiceSite(k), k, compareID) }
 	s.services.removed = func(k ID, _ *Service) { removeChild(x.sites, ServiceSite(k), k, compareID) }
 	s.anchors.added = func(k anchorKey, _ *Anchor) { addChild(x.anchored, k.site, k.slot, cmp.Compare[uint64]) }
@@ -102,6 +124,14 @@ func (x *index) attachTier2(s *State) {
 	s.events.removed = func(k partyKey, e *ParcelEvent) { delete(x.events, eventKey{k.object, e.EventHash}) }
 	s.orders.added = func(k partyKey, _ *Order) { addChild(x.traders, k.object, k.party, cmp.Compare[uint64]) }
 	s.orders.removed = func(k partyKey, _ *Order) { removeChild(x.traders, k.object, k.party, cmp.Compare[uint64]) }
+	s.slots.added = func(k ID, v *Slot) {
+		market, _ := SlotOf(k)
+		addChild(x.operators, market, v.Operator, cmp.Compare[uint64])
+	}
+	s.slots.removed = func(k ID, v *Slot) {
+		market, _ := SlotOf(k)
+		removeChild(x.operators, market, v.Operator, cmp.Compare[uint64])
+	}
 	s.sessions.added = func(k ID, v *Session) {
 		if v.occupies() {
 			x.occupied[partyKey{v.Station, uint64(v.Connector)}] = k

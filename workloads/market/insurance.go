@@ -27,6 +27,8 @@ func (s *State) coverOpen(p *CoverOpen) Code {
 		return ErrRevoked
 	case s.accounts.get(p.Insured) == nil:
 		return ErrUnknownRecipient
+	case p.Gateway != 0 && p.Gateway != d.Gateway:
+		return ErrTermsChanged
 	case s.accounts.get(insurer).Balance < p.Sum:
 		return ErrFunds
 	case s.atLimit(insurer):
@@ -36,6 +38,7 @@ func (s *State) coverOpen(p *CoverOpen) Code {
 	s.lock(insurer, PotCovers, p.Sum)
 	s.covers.put(id, Cover{
 		Insurer: insurer, Insured: p.Insured, Device: p.Device, Unit: p.Unit, Threshold: p.Threshold, Sum: p.Sum, MinutePrice: p.MinutePrice, State: CoverOpened,
+		Opened: s.fairPosition(), Gateway: p.Gateway,
 	})
 	s.answerID(id)
 	return OK
@@ -49,22 +52,28 @@ func (s *State) coverPay(p *CoverPay) Code {
 	}
 	total, until := mulSat(uint64(p.Minutes), v.MinutePrice), addSat(max(v.PaidUntil, s.Now()), uint64(p.Minutes)*minuteMS)
 	d, places := s.devices.get(v.Device), coversMost
+	var rent uint64
 	if d.Owner == v.Insured {
 		places *= 2
+	} else if len(s.index.covers[v.Device]) >= coversMost/2 {
+		rent = s.holdCost(uint64(p.Minutes)*minuteMS, s.position())
 	}
 	switch {
 	case v.Insured != s.tx.Sender:
 		return ErrWrongParty
 	case d.Revoked:
 		return ErrRevoked
+	case v.Gateway != 0 && v.Gateway != d.Gateway:
+		return ErrTermsChanged
 	case p.Minutes == 0 || until-s.Now() > coverAhead:
 		return ErrUnits
-	case s.accounts.get(v.Insured).Balance < total:
+	case s.accounts.get(v.Insured).Balance < addSat(total, rent):
 		return ErrFunds
-	case !v.watches() && len(s.index.covers[v.Device]) >= places:
+	case !v.watches() && len(s.index.covers[v.Device]) >= places && !s.evictLapsedCover(v.Device):
 		return ErrLimit
 	}
-	s.debit(v.Insured, total)
+	s.debit(v.Insured, total+rent)
+	s.credit(d.Owner, rent)
 	s.credit(v.Insurer, total)
 	next := *v
 	next.PaidUntil, next.Premiums = until, addSat(v.Premiums, total)
@@ -74,6 +83,17 @@ func (s *State) coverPay(p *CoverPay) Code {
 		s.covers.replace(p.Cover, next)
 	}
 	return OK
+}
+
+// evictLapsedCover closes the device's first policy whose paid time is over, and reports whether there was one.
+func (s *State) evictLapsedCover(device ID) bool {
+	covers := s.index.covers[device]
+	i := slices.IndexFunc(covers, func(id ID) bool { return s.covers.get(id).PaidUntil <= s.Now() })
+	if i < 0 || !s.fair() {
+		return false
+	}
+	s.endCover(covers[i], 0)
+	return true
 }
 
 func (s *State) coverClose(p *CoverClose) Code {
@@ -92,18 +112,18 @@ func (s *State) coverClose(p *CoverClose) Code {
 	return OK
 }
 
-// triggerCovers pays the covers that a reading meets. The time that counts is the ledger's, not the reading's. For a device
-// that has an account, no gateway's word will do.
+// triggerCovers pays the covers that a reading meets. The time that counts is the ledger's, not the reading's. A policy trusts
+// the device and the gateway that it names. One from before fairRules trusts any gateway unless the device has an account.
 func (s *State) triggerCovers(p *ReadingAppend, d *Device) {
 	covers := s.index.covers[p.Device]
 	if len(covers) == 0 {
 		return
 	}
-	if own := s.AccountOf(d.Key); own != 0 && own != s.tx.Sender {
-		return
-	}
+	own := s.AccountOf(d.Key)
 	for _, id := range slices.Clone(covers) {
-		if v := s.covers.get(id); v.Unit == p.Unit && p.Value >= v.Threshold && s.Now() < v.PaidUntil {
+		v := s.covers.get(id)
+		trusted := s.tx.Sender == own || s.tx.Sender == v.Gateway || v.Opened == 0 && own == 0
+		if trusted && v.Unit == p.Unit && p.Value >= v.Threshold && s.Now() < v.PaidUntil {
 			s.endCover(id, p.Seq)
 		}
 	}

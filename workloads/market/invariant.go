@@ -201,6 +201,9 @@ func (c *checker) auctions() {
 		}
 		c.account(a.Owner, "auction")
 		c.sum(&c.pots[PotAwards], a.Escrow)
+		if a.live() {
+			c.sum(&c.pots[PotBids], a.Deposit)
+		}
 		if a.live() != (d.LiveAuction == id) {
 			c.fail("auction %x in phase %s, its device has %x live", id, a.Phase, d.LiveAuction)
 		}
@@ -316,6 +319,9 @@ func (c *checker) services() {
 	for id, r := range s.services.rows {
 		v := &r.val
 		c.account(v.Client, "service")
+		if v.Auditor != 0 {
+			c.account(v.Auditor, "service")
+		}
 		c.sum(&c.pots[PotBudgets], v.Budget)
 		if v.State == ServiceEnded {
 			if v.Budget != 0 || v.Pending != 0 {

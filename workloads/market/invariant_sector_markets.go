@@ -80,7 +80,8 @@ func (c *checker) parcels() {
 			}
 			events++
 			head = NextEvent(head, id, e)
-			if (n == 0) != (e.BizStep == Commissioning) || known && (e.BizStep == Shipping && e.Party != custodian || e.BizStep == Receiving && e.Party != receiver) {
+			packs := s.fair() && n > 0 && e.BizStep == Commissioning && (!known || e.Party == custodian && receiver == 0)
+			if (n == 0 || packs) != (e.BizStep == Commissioning) || known && (e.BizStep == Shipping && e.Party != custodian || e.BizStep == Receiving && e.Party != receiver) {
 				c.fail("custody: event %d of parcel %x is step %d by %d; it was with %d, on its way to %d", n, id, e.BizStep, e.Party, custodian, receiver)
 			}
 			switch e.BizStep {
@@ -114,10 +115,11 @@ func (c *checker) shipments() {
 			c.queued(v.Deadline, ExpirePurchaseOrder, id)
 			c.count(v.Buyer, "shipment")
 			c.sum(&c.pots[PotShipments], v.Amount)
+			c.sum(&c.pots[PotShipments], v.Deposit)
 		case ShipmentDelivered:
 			want = v.earned()
 		}
-		if v.Paid != want || v.PenaltyBps > 10_000 {
+		if v.Paid != want || v.Payee != 0 && v.Shipper != 0 && v.Shipper != v.Payee || v.PenaltyBps > 10_000 {
 			c.fail("shipments: shipment %x in state %d paid %d of %d, want %d", id, v.State, v.Paid, v.Amount, want)
 		}
 	}
@@ -140,7 +142,7 @@ func (c *checker) sessions() {
 		if v.State == SessionStopped || v.State == SessionClosed {
 			price = v.Tariff.Price(v.StopWh-v.StartWh, v.StopTime-v.StartTime)
 		}
-		if v.Cost != min(price, v.MaxCost) || v.Overrun != price-v.Cost {
+		if v.Cost != min(price, v.MaxCost) || v.Overrun != price-v.Cost || v.NoShowFee > v.MaxCost-v.Cost {
 			c.fail("sessions: session %x costs %d and %d over, the tariff says %d and the lock %d", id, v.Cost, v.Overrun, price, v.MaxCost)
 		}
 	}
@@ -167,12 +169,13 @@ func (c *checker) slots() {
 		o, v := &r.val, s.slots.get(k.object)
 		c.account(k.party, "order")
 		c.sum(&c.pots[PotOrders], o.Lock)
+		c.sum(&c.pots[PotOrders], o.Collateral)
 		switch {
 		case v == nil:
 			c.fail("order of %d is in slot %x, which does not exist", k.party, k.object)
 		case v.State == SlotOpened:
 			c.count(k.party, "order")
-			if o.Lock != worthUp(uint64(o.Buy.Wh), o.Buy.Price) || o.Buy.FilledWh != 0 || o.Sell.FilledWh != 0 || o.Metered {
+			if o.Lock != worthUp(uint64(o.Buy.Wh), o.Buy.Price) || o.Collateral != v.collateral(o.Sell.Wh) || o.Buy.FilledWh != 0 || o.Sell.FilledWh != 0 || o.Metered {
 				c.fail("energy: order of %d in the open slot %x has %d locked, or is filled", k.party, k.object, o.Lock)
 			}
 		case o.Lock != 0:

@@ -92,8 +92,15 @@ const (
 	SessionMS
 	// SlotWh is the most energy that one order is for, and the greatest imbalance that is billed. It bounds what a lying meter or seller takes in a slot.
 	SlotWh
+)
 
-	lastParam = SlotWh
+// Parameters of version 5 of the rules.
+const (
+	// HoldPrice is the price of occupying a device, connector or parcel, per started hour.
+	HoldPrice Param = SlotWh + 1 + iota
+	// EscrowMS is the maximum lifetime of a shipment's escrow.
+	EscrowMS
+	lastParam = EscrowMS
 )
 
 const maxRules = 5
@@ -168,6 +175,8 @@ var paramTable = []paramRow{
 	{ReserveMS, "reserve_ms", hourMS, 1, math.MaxUint64},
 	{SessionMS, "session_ms", day, 1, math.MaxUint64},
 	{SlotWh, "slot_wh", 25_000, 1, math.MaxUint32},
+	{HoldPrice, "hold_price", 1, 0, math.MaxUint32},
+	{EscrowMS, "escrow_ms", 90 * day, 1, math.MaxUint64},
 }
 
 // Params returns the keys of all parameters in ascending order, those of all versions of the rules.
@@ -192,6 +201,8 @@ func (p Param) row() *paramRow {
 // Since is the version of the rules that brought the parameter.
 func (p Param) Since() uint64 {
 	switch {
+	case p >= HoldPrice:
+		return fairRules
 	case p >= Tier:
 		return 4
 	case p > QMode:

@@ -4,7 +4,8 @@ package market
 
 // AuctionOpen opens an auction on a checked-in device. Times are in ms; an
 // English auction ends at CommitUntil and never later than RevealUntil. Term 0 stands for the longest that the
-// owner allows; under version 1 of the rules it is no time at all.
+// owner allows; under version 1 of the rules it is no time at all. Since version 5, another account than the owner
+// gets the owner's term and reserve: its Term is a minimum and its Reserve a maximum.
 type AuctionOpen struct {
 	Device      ID
 	Kind        AuctionKind

@@ -136,6 +136,8 @@ type Session struct {
 	// Cost is what the operator gets once the session is closed, and Overrun what the tariff asks beyond MaxCost, which nobody pays.
 	Cost, Overrun uint64
 	Due           uint64 // when the present state ends by itself; the last two end with the row
+	// NoShowFee (since version 5) goes to the operator if the reservation expires unused. It is 0 after the start.
+	NoShowFee uint64
 }
 
 func (v *Session) fields(c *codec) {
@@ -155,4 +157,5 @@ func (v *Session) fields(c *codec) {
 	c.u64(&v.Cost)
 	c.u64(&v.Overrun)
 	c.u64(&v.Due)
+	c.added(&v.NoShowFee)
 }

@@ -117,6 +117,8 @@ type Slot struct {
 	MatchedWh uint64
 	Residue   uint64
 	Due       uint64 // when the present state ends by itself
+	// Since version 5: the slot's position in the order, and the shortfall charges less the surplus credits.
+	Opened, Balancing uint64
 }
 
 func (v *Slot) fields(c *codec) {
@@ -130,6 +132,7 @@ func (v *Slot) fields(c *codec) {
 	c.u64(&v.MatchedWh)
 	c.u64(&v.Residue)
 	c.u64(&v.Due)
+	c.added(&v.Opened, &v.Balancing)
 }
 
 // Limit is one side of an Order; Wh is 0 if there is none.
@@ -154,6 +157,8 @@ type Order struct {
 	Metered           bool
 	DeliveredWh       int32
 	Charged, Credited uint64
+	// Collateral (since version 5) covers the seller's shortfall until the meter reports.
+	Collateral uint64
 }
 
 func (v *Order) fields(c *codec) {
@@ -164,4 +169,5 @@ func (v *Order) fields(c *codec) {
 	c.i32(&v.DeliveredWh)
 	c.u64(&v.Charged)
 	c.u64(&v.Credited)
+	c.added(&v.Collateral)
 }

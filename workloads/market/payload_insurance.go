@@ -11,6 +11,8 @@ type CoverOpen struct {
 	Threshold   int64
 	Sum         uint64
 	MinutePrice uint64
+	// Gateway (since version 5) is the device's gateway if the insurer accepts its readings, and otherwise 0.
+	Gateway uint64
 }
 
 // Type implements Payload.
@@ -23,6 +25,7 @@ func (p *CoverOpen) fields(c *codec) {
 	c.i64(&p.Threshold)
 	c.u64(&p.Sum)
 	c.u64(&p.MinutePrice)
+	c.added(&p.Gateway)
 }
 
 // CoverPay pays minutes in advance. They begin now, or where those that are paid end.
@@ -71,6 +74,8 @@ type Cover struct {
 	Premiums         uint64 // paid so far
 	Reading          uint64 // the number of the one that has paid the sum, or 0
 	Due              uint64 // when a closing cover ends, or one that has ended is forgotten
+	// Since version 5: the policy's position in the order, and CoverOpen.Gateway.
+	Opened, Gateway uint64
 }
 
 func (v *Cover) fields(c *codec) {
@@ -86,4 +91,5 @@ func (v *Cover) fields(c *codec) {
 	c.u64(&v.Premiums)
 	c.u64(&v.Reading)
 	c.u64(&v.Due)
+	c.added(&v.Opened, &v.Gateway)
 }

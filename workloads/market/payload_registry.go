@@ -93,6 +93,8 @@ type DeviceCheckIn struct {
 	MinPrice  uint64
 	HourPrice uint64
 	Term      uint64 // ms
+	// WindowMS (since version 5) is the minimum bidding time of an auction that another account opens; 0 means WMin.
+	WindowMS uint64
 }
 
 // Type implements Payload.
@@ -104,6 +106,7 @@ func (p *DeviceCheckIn) fields(c *codec) {
 	c.u64(&p.MinPrice)
 	c.u64(&p.HourPrice)
 	c.u64(&p.Term)
+	c.added(&p.WindowMS)
 }
 
 // DeviceCheckOut closes a device to new auctions. Since version 2 of the rules it ends one that nobody has bid in.
@@ -120,6 +123,9 @@ type OwnershipTransfer struct {
 	PrevLink Hash
 	To       uint64
 	Price    uint64
+	// GrantsUntil (since version 5) is the latest end of a third party's grant that the buyer accepts; 0 means
+	// GrantTerm from now.
+	GrantsUntil uint64
 }
 
 // Type implements Payload.
@@ -130,6 +136,7 @@ func (p *OwnershipTransfer) fields(c *codec) {
 	c.hash(&p.PrevLink)
 	c.u64(&p.To)
 	c.u64(&p.Price)
+	c.added(&p.GrantsUntil)
 }
 
 // DeviceRevoke withdraws a device for good, with a reason code.
@@ -144,6 +151,20 @@ func (*DeviceRevoke) Type() Type { return TypeDeviceRevoke }
 func (p *DeviceRevoke) fields(c *codec) {
 	c.id(&p.Device)
 	c.u8(&p.Reason)
+}
+
+// GatewaySet appoints the gateway that may append a device's readings; 0 dismisses it. The device's owner sends it.
+type GatewaySet struct {
+	Device  ID
+	Gateway uint64
+}
+
+// Type implements Payload.
+func (*GatewaySet) Type() Type { return TypeGatewaySet }
+
+func (p *GatewaySet) fields(c *codec) {
+	c.id(&p.Device)
+	c.u64(&p.Gateway)
 }
 
 // AnchorReadings anchors the Merkle root of a site's readings of one slot.
@@ -220,6 +241,9 @@ type AccessBuy struct {
 	Units    uint32
 	MaxTotal uint64
 	Cred     []byte
+	// UnitMS and Payee (since version 5) are the topic's unit and the device's owner as the buyer saw them. UnitMS 0
+	// means the longest unit that the topic has had, and Payee 0 accepts any owner.
+	UnitMS, Payee uint64
 }
 
 // Type implements Payload.
@@ -230,4 +254,5 @@ func (p *AccessBuy) fields(c *codec) {
 	c.u32(&p.Units)
 	c.u64(&p.MaxTotal)
 	c.bytes(&p.Cred, MaxSealed)
+	c.added(&p.UnitMS, &p.Payee)
 }

@@ -18,6 +18,11 @@ type ServicePost struct {
 	HystBps   uint16
 	PanelFee  uint64 // per epoch
 	Budget    uint64
+	// Auditor (since version 5) is the only account that may report. For Sampling and Uptime, 0 selects the oldest
+	// auditor outside the client's organisation. For TEE, 0 admits every attested reporter. Voting requires 0.
+	Auditor uint64
+	// IntervalMS (since version 5) is the agreed time between two readings, or 0. The auditor applies it.
+	IntervalMS uint64
 }
 
 // Type implements Payload.
@@ -38,6 +43,7 @@ func (p *ServicePost) fields(c *codec) {
 	c.u16(&p.HystBps)
 	c.u64(&p.PanelFee)
 	c.u64(&p.Budget)
+	c.added(&p.Auditor, &p.IntervalMS)
 }
 
 // ProviderOffer offers to provide a service, under a locked stake. Since version 2 of the rules another one

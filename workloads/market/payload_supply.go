@@ -57,6 +57,7 @@ type EpcisAnchor struct {
 	EpcCount uint16
 	Parent   ID // of the parcel
 	// ReadPoint is an account: for Commissioning the one that may report temperatures beside the custodian, or 0; for Shipping the one that is to receive.
+	// Since version 5, for Receiving it is the shipper to pay if the escrow names no payee.
 	ReadPoint uint64
 	EventTime uint64 // as the document says; no rule looks at it
 	ZoneMin   int16  // the offset of its time zone in minutes
@@ -87,6 +88,9 @@ type ShipmentEscrow struct {
 	Deadline   uint64
 	MaxTemp    int16 // tenths of °C
 	PenaltyBps uint16
+	// Payee (since version 5) is the seller, who must hold the parcel or commission it. If Payee is 0, the consignee
+	// names the shipper on receipt.
+	Payee uint64
 }
 
 // Type implements Payload.
@@ -99,6 +103,7 @@ func (p *ShipmentEscrow) fields(c *codec) {
 	c.u64(&p.Deadline)
 	c.i16(&p.MaxTemp)
 	c.u16(&p.PenaltyBps)
+	c.added(&p.Payee)
 }
 
 // Parcel is a row of table 0F: who has it, and the chain of its events.
@@ -170,6 +175,9 @@ type Shipment struct {
 	Excursions       uint32 // readings above MaxTemp
 	Paid             uint64 // to the shipper; the buyer got the rest back
 	Due              uint64 // the deadline, and once it has ended when it is forgotten
+	// Since version 5: the escrow's position in the order, its payee (0 if the receipt is to name it), and the deposit that the buyer
+	// locked in addition to Amount.
+	Opened, Payee, Deposit uint64
 }
 
 func (v *Shipment) fields(c *codec) {
@@ -184,4 +192,5 @@ func (v *Shipment) fields(c *codec) {
 	c.u32(&v.Excursions)
 	c.u64(&v.Paid)
 	c.u64(&v.Due)
+	c.added(&v.Opened, &v.Payee, &v.Deposit)
 }

@@ -57,7 +57,7 @@ func (c *chance) supply() (uint64, Payload, []Signer) {
 		id = pick(c, c.s.channels) // senders choose these ids, and may choose that of something else
 	}
 	if c.n(5) == 0 {
-		return c.trader(), &ShipmentEscrow{id, c.one("alice", "bob"), c.amount(), c.soon(4000), int16(c.n(100) - 20), uint16(c.n(11_000))}, nil
+		return c.trader(), &ShipmentEscrow{id, c.one("alice", "bob"), c.amount(), c.soon(4000), int16(c.n(100) - 20), uint16(c.n(11_000)), 0}, nil
 	}
 	v, known := c.s.Parcel(id)
 	sender := v.Custodian
@@ -129,7 +129,7 @@ func (c *chance) cover() (uint64, Payload, []Signer) {
 	v, _ := c.s.Cover(id)
 	switch c.n(6) {
 	case 0:
-		return c.trader(), &CoverOpen{c.trader(), d, uint16(1 + c.n(5)/4), int64(c.n(12)), c.amount(), c.amount()}, nil
+		return c.trader(), &CoverOpen{c.trader(), d, uint16(1 + c.n(5)/4), int64(c.n(12)), c.amount(), c.amount(), 0}, nil
 	case 1, 2:
 		return v.Insured, &CoverPay{id, uint32(c.n(3))}, nil
 	case 3:

@@ -45,6 +45,8 @@ type Device struct {
 	ReadTime    uint64
 	ReadHead    Hash // of the chain of readings
 	LiveAuction ID   // zero if none is live
+	// Since version 5: see DeviceCheckIn and GatewaySet.
+	WindowMS, Gateway uint64
 }
 
 func (d *Device) fields(c *codec) {
@@ -71,6 +73,7 @@ func (d *Device) fields(c *codec) {
 	c.u64(&d.ReadTime)
 	c.hash(&d.ReadHead)
 	c.id(&d.LiveAuction)
+	c.added(&d.WindowMS, &d.Gateway)
 }
 
 // Reading is one of a device's readings.
@@ -139,6 +142,7 @@ type Auction struct {
 	Escrow     uint64 // award escrow
 	Extensions uint16
 	KeyHash    Hash
+	Deposit    uint64 // locked by the requester while the auction is live; since version 5
 }
 
 func (a *Auction) fields(c *codec) {
@@ -164,6 +168,7 @@ func (a *Auction) fields(c *codec) {
 	c.u64(&a.Escrow)
 	c.u16(&a.Extensions)
 	c.hash(&a.KeyHash)
+	c.added(&a.Deposit)
 }
 
 // live reports whether the auction still binds its device.
@@ -221,6 +226,11 @@ type Topic struct {
 	UnitPrice uint64
 	UnitMS    uint64
 	MinUnits  uint16
+	// LongestMS (since version 5) is the longest earlier unit if that exceeds UnitMS, and otherwise 0.
+	LongestMS uint64
+	// Suspended (since version 5) is the position of the device's sale, or 0. The topic sells no access until the new
+	// owner sets a price.
+	Suspended uint64
 }
 
 func (t *Topic) fields(c *codec) {
@@ -229,6 +239,7 @@ func (t *Topic) fields(c *codec) {
 	c.u64(&t.UnitPrice)
 	c.u64(&t.UnitMS)
 	c.u16(&t.MinUnits)
+	c.added(&t.LongestMS, &t.Suspended)
 }
 
 // Service is a row of table 09.
@@ -260,6 +271,10 @@ type Service struct {
 	LastSwitch uint32 // epoch of the last change of provider
 	Pending    uint32 // verdicts due and not settled
 	Judged     uint32 // epochs below this one are settled
+	// Since version 5: see ServicePost.
+	Auditor, IntervalMS uint64
+	// BonusPool (since version 5) is the stake slashed in this service, less the bonuses paid.
+	BonusPool uint64
 }
 
 func (v *Service) fields(c *codec) {
@@ -288,6 +303,7 @@ func (v *Service) fields(c *codec) {
 	c.u32(&v.LastSwitch)
 	c.u32(&v.Pending)
 	c.u32(&v.Judged)
+	c.added(&v.Auditor, &v.IntervalMS, &v.BonusPool)
 }
 
 // qualityWindow is how many measured buckets make a provider's quality.

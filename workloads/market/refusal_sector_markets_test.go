@@ -149,12 +149,12 @@ var tier2Refusals = []refusal{
 	{ErrCustody, atFair("alice", repacks(func(p *EpcisAnchor) { p.EventType, p.Action = AggregationEvent, ActionAdd }))},
 	{ErrUnknownRecipient, atFair("alice", just(event(3, Shipping, 999)))},
 
-	{OK, atFair("bob", just(&ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 1500}))},
-	{ErrPurchaseOrder, atFair("bob", just(&ShipmentEscrow{fairParcel, 121, 100, 60, 80, 1500}))},
-	{ErrPurchaseOrder, atFair("bob", just(&ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 10_001}))},
-	{ErrUnknownRecipient, atFair("bob", just(&ShipmentEscrow{fairParcel, 999, 100, 1000, 80, 1500}))},
-	{ErrFunds, atFair("poor", just(&ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 1500}))},
-	{ErrLimit, crowded("bob", just(&ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 1500}))},
+	{OK, atFair("bob", just(&ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 1500, 0}))},
+	{ErrPurchaseOrder, atFair("bob", just(&ShipmentEscrow{fairParcel, 121, 100, 60, 80, 1500, 0}))},
+	{ErrPurchaseOrder, atFair("bob", just(&ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 10_001, 0}))},
+	{ErrUnknownRecipient, atFair("bob", just(&ShipmentEscrow{fairParcel, 999, 100, 1000, 80, 1500, 0}))},
+	{ErrFunds, atFair("poor", just(&ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 1500, 0}))},
+	{ErrLimit, crowded("bob", just(&ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 1500, 0}))},
 
 	{OK, atFair("alice", func(f *fair) Payload { return &TariffPut{Station: f.d1} })},
 	{ErrDeviceUnknown, atFair("alice", just(&TariffPut{}))},

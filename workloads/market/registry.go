@@ -2,6 +2,8 @@
 
 package market
 
+import "cmp"
+
 func (s *State) modelPut(p *ModelPut) Code {
 	if !s.accounts.get(s.tx.Sender).Has(OEM) {
 		return ErrRole
@@ -65,7 +67,7 @@ func (s *State) deviceCheckIn(p *DeviceCheckIn) Code {
 	}
 	d = s.devices.mut(p.Device)
 	d.CheckedIn = true
-	d.Flags, d.MinPrice, d.HourPrice, d.Term = p.Flags, p.MinPrice, p.HourPrice, p.Term
+	d.Flags, d.MinPrice, d.HourPrice, d.Term, d.WindowMS = p.Flags, p.MinPrice, p.HourPrice, p.Term, p.WindowMS
 	return OK
 }
 
@@ -122,6 +124,11 @@ func (s *State) ownershipTransfer(p *OwnershipTransfer) Code {
 		return ErrBusy
 	case s.accounts.get(p.To).Balance < p.Price:
 		return ErrFunds
+	case s.fair() && s.GrantsUntil(p.Device, p.To) > cmp.Or(p.GrantsUntil, addSat(s.Now(), s.param(GrantTerm))):
+		return ErrTermsChanged
+	}
+	if s.fair() {
+		s.endTenure(p.Device)
 	}
 	s.debit(p.To, p.Price)
 	s.credit(s.tx.Sender, p.Price)
@@ -129,13 +136,33 @@ func (s *State) ownershipTransfer(p *OwnershipTransfer) Code {
 	return OK
 }
 
+// endTenure ends the owner's grants, appointments and prices before a sale. Third parties keep what they paid for.
+func (s *State) endTenure(device ID) {
+	d := s.devices.mut(device)
+	d.Gateway = 0
+	s.endGrant(device, d.Owner)
+	for _, topic := range s.index.topics[device] {
+		s.endGrant(topic, d.Owner)
+		if s.topics.get(topic).Kind == Live {
+			s.topics.mut(topic).Suspended = s.position()
+		}
+	}
+	if t := s.tariffs.mut(device); t != nil { // drivers signed the revision for another payee
+		t.Revision++
+	}
+}
+
 func (s *State) deviceRevoke(p *DeviceRevoke) Code {
 	d := s.devices.get(p.Device)
 	if d == nil {
 		return ErrDeviceUnknown
 	}
-	if d.OEM != s.tx.Sender && !s.accounts.get(s.tx.Sender).Has(Registrar) {
+	switch {
+	case d.OEM == s.tx.Sender:
+	case s.fair() && d.Owner != s.tx.Sender, !s.fair() && !s.accounts.get(s.tx.Sender).Has(Registrar):
 		return ErrRole
+	case s.fair() && d.LiveAuction != ID{}: // the owner must not escape from bids
+		return ErrBusy
 	}
 	if d.Revoked {
 		return OK // the first reason stands
@@ -146,178 +173,4 @@ func (s *State) deviceRevoke(p *DeviceRevoke) Code {
 		s.abandonAuction(live)
 	}
 	return OK
-}
-
-// anchorReadings takes the anchors of a site from its gateway: an account of the
-// role whose org number is the site's. The site that belongs to a service (see
-// ServiceSite) is open to the service's active provider as well, whose slot is the
-// epoch that runs: another one would stand in the way of the providers after it.
-func (s *State) anchorReadings(p *AnchorReadings) Code {
-	a := s.accounts.get(s.tx.Sender)
-	if !a.Has(Gateway) || a.Org != p.Site {
-		switch provides, runs := s.providesSite(p.Site, p.Slot); {
-		case !provides:
-			return ErrRole
-		case !runs:
-			return ErrSlotReplay
-		}
-	}
-	if last := s.sites.get(p.Site); last != nil && p.Slot <= *last {
-		return ErrSlotReplay
-	}
-	s.anchors.put(anchorKey{p.Site, p.Slot}, Anchor{
-		Gateway: s.tx.Sender, SlotMS: p.SlotMS, Count: p.Count, Root: p.Root, Sum: p.Sum, Min: p.Min, Max: p.Max, Time: s.Now(), At: s.position(),
-	})
-	s.sites.put(p.Site, p.Slot)
-	if s.forgets() {
-		s.forgetAnchors(p.Site)
-	}
-	return OK
-}
-
-// ServiceSite is the site number under which the provider of a service anchors
-// the epochs' data, slot = epoch, before they are sampled.
-func ServiceSite(service ID) uint32 {
-	return uint32(service[0])<<24 | uint32(service[1])<<16 | uint32(service[2])<<8 | uint32(service[3])
-}
-
-// providesSite reports whether the sender is the active provider of a service of the
-// site, and whether the slot is the present epoch of such a service.
-func (s *State) providesSite(site uint32, slot uint64) (provides, runs bool) {
-	for _, id := range s.index.sites[site] {
-		if v := s.services.get(id); v.State == ServiceActive && v.Active == s.tx.Sender {
-			provides = true
-			runs = runs || slot == uint64(v.Epoch)
-		}
-	}
-	return provides, runs
-}
-
-// readingAppend takes readings from the device's own account, or from a gateway
-// on its behalf.
-func (s *State) readingAppend(p *ReadingAppend) Code {
-	d := s.devices.get(p.Device)
-	if d == nil {
-		return ErrDeviceUnknown
-	}
-	a := s.accounts.get(s.tx.Sender)
-	if a.Key != d.Key && !a.Has(Gateway) {
-		return ErrRole
-	}
-	if d.Revoked {
-		return ErrRevoked
-	}
-	if p.Seq != d.ReadSeq+1 {
-		return ErrSequence
-	}
-	if p.Time <= d.ReadTime && d.ReadSeq > 0 || p.Time > addSat(s.Now(), s.param(ReadingDrift)) {
-		return ErrTimestamp
-	}
-	if s.rules() >= 2 {
-		s.keepReading(p)
-	}
-	s.triggerCovers(p, d)
-	d = s.devices.mut(p.Device)
-	d.ReadSeq, d.ReadTime = p.Seq, p.Time
-	d.ReadHead = under(domainReading).bytes(p.Device[:]).bytes(d.ReadHead[:]).u64(p.Seq).u64(p.Time).u64(uint64(p.Value)).u16(p.Unit).hash()
-	return OK
-}
-
-// keepReading adds to the device's last readings, of which only so many stay.
-func (s *State) keepReading(p *ReadingAppend) {
-	var old []Reading
-	if r := s.readings.get(p.Device); r != nil {
-		old = r.Last
-	}
-	kept := int(s.param(ReadingsKept))
-	if kept == 0 {
-		s.readings.del(p.Device)
-		return
-	}
-	old = old[max(len(old)-kept+1, 0):]
-	last := make([]Reading, 0, len(old)+1)
-	last = append(append(last, old...), Reading{p.Seq, p.Time, p.Value, p.Unit})
-	s.readings.put(p.Device, Readings{last})
-}
-
-func (s *State) topicPut(p *TopicPut) Code {
-	d := s.devices.get(p.Device)
-	switch {
-	case d == nil:
-		return ErrDeviceUnknown
-	case d.Owner != s.tx.Sender:
-		return ErrNotOwner
-	case p.Kind != Public && p.Kind != Live:
-		return ErrTopicKind
-	}
-	id := TopicID(s.config.chain, p.Device, p.Topic)
-	s.topics.put(id, Topic{Device: p.Device, Kind: p.Kind, UnitPrice: p.UnitPrice, UnitMS: p.UnitMS, MinUnits: p.MinUnits})
-	s.answerID(id)
-	return OK
-}
-
-// accessBuy pays the owner of the moment. Buying again extends from the end of
-// what the consumer has.
-func (s *State) accessBuy(p *AccessBuy) Code {
-	t := s.topics.get(p.Topic)
-	if t == nil || t.Kind != Live {
-		return ErrTopicKind
-	}
-	d := s.devices.get(t.Device)
-	if d.Revoked {
-		return ErrRevoked
-	}
-	if p.Units == 0 || p.Units < uint32(t.MinUnits) {
-		return ErrUnits
-	}
-	total, fits := mulFits(uint64(p.Units), t.UnitPrice)
-	if !fits || total > p.MaxTotal {
-		return ErrMaximumTotal
-	}
-	if s.accounts.get(s.tx.Sender).Balance < total {
-		return ErrFunds
-	}
-	keeps := s.rules() >= 2
-	if keeps && len(p.Cred) != SealedSize && len(p.Cred) != 0 {
-		return ErrSealed
-	}
-	now := s.Now()
-	g := Grant{Start: now, End: now, Ref: p.Topic, Purchase: true}
-	if keeps {
-		g.Sealed = string(p.Cred)
-	}
-	k := partyKey{p.Topic, s.tx.Sender}
-	if old := s.grants.get(k); old != nil {
-		if old.End > now {
-			g.Start, g.End = old.Start, old.End
-		}
-		if g.Sealed == "" { // who buys again need not make a new one
-			g.Sealed = old.Sealed
-		}
-	}
-	span, fits := mulFits(uint64(p.Units), t.UnitMS)
-	if g.End+span < g.End || !fits {
-		return ErrOverflow
-	}
-	g.End += span
-	s.debit(s.tx.Sender, total)
-	s.credit(d.Owner, total)
-	s.grants.put(k, g)
-	return OK
-}
-
-// AccessCheck reports whether a consumer may read a topic at a time. Everybody, account 0
-// included, may read a public one. A live one takes a grant: of the topic, which is bought, or
-// of the whole device, which is won in an auction.
-func (s *State) AccessCheck(topic ID, consumer, now uint64) bool {
-	t := s.topics.get(topic)
-	if t == nil {
-		return false
-	}
-	return t.Kind == Public || s.granted(topic, consumer, now) || s.granted(t.Device, consumer, now)
-}
-
-func (s *State) granted(object ID, consumer, now uint64) bool {
-	g := s.grants.get(partyKey{object, consumer})
-	return g != nil && g.Start <= now && now < g.End
 }

@@ -19,6 +19,10 @@ func (s *State) servicePost(p *ServicePost) Code {
 	if p.EpochMS < 10 || p.Epochs == 0 || p.QMin > maxRep || p.UptimeBps > maxRep || s.atLimit(client) {
 		return ErrLimit
 	}
+	auditor, ok := s.auditorFor(client, p)
+	if !ok {
+		return ErrRole
+	}
 	id := ServiceID(s.config.chain, client, s.tx.Nonce)
 	s.debit(client, p.Budget)
 	s.pay(PotBudgets, p.Budget)
@@ -28,11 +32,36 @@ func (s *State) servicePost(p *ServicePost) Code {
 		Client: client, SpecHash: p.SpecHash, QMin: p.QMin, DelayMS: p.DelayMS, UptimeBps: p.UptimeBps, PriceMax: p.PriceMax,
 		EpochMS: p.EpochMS, Epochs: p.Epochs, Mechanism: p.Mechanism, Trust: p.Trust, SampleK: p.SampleK, MinStake: p.MinStake,
 		HystBps: p.HystBps, PanelFee: p.PanelFee, Opened: s.position(), State: ServiceOpen, Budget: p.Budget, NextEdge: edge,
+		Auditor: auditor, IntervalMS: p.IntervalMS,
 	})
 	s.schedule(edge, ExpireServiceEpoch, id)
 	s.answerID(id)
 	return OK
 }
+
+// auditorFor resolves ServicePost.Auditor. The default cannot change after the client has signed, because accounts keep
+// their roles and new accounts get higher numbers.
+func (s *State) auditorFor(client uint64, p *ServicePost) (auditor uint64, ok bool) {
+	eligible := func(acc uint64) bool {
+		a := s.accounts.get(acc)
+		return a != nil && (a.Has(Auditor) || p.Mechanism == TEE) && a.Org != s.accounts.get(client).Org
+	}
+	switch {
+	case !s.fair(), p.Mechanism == Voting:
+		return 0, p.Auditor == 0
+	case p.Auditor != 0:
+		return p.Auditor, eligible(p.Auditor)
+	case p.Mechanism == TEE:
+		return 0, true
+	}
+	if i := slices.IndexFunc(s.index.auditors, eligible); i >= 0 {
+		return s.index.auditors[i], true
+	}
+	return 0, false
+}
+
+// admits reports whether an account may report on the service. Services from before fairRules name no auditor.
+func (v *Service) admits(reporter uint64) bool { return v.Auditor == 0 || v.Auditor == reporter }
 
 func (s *State) providerOffer(p *ProviderOffer) Code {
 	provider := s.tx.Sender
@@ -43,6 +72,9 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 	v := s.services.get(p.Service)
 	if v == nil || v.State == ServiceEnded {
 		return ErrWindow
+	}
+	if v.Auditor != 0 && s.accounts.get(v.Auditor).Org == a.Org { // no report on this provider would count
+		return ErrRole
 	}
 	if p.Price > v.PriceMax {
 		return ErrPrice
@@ -266,6 +298,10 @@ func (s *State) settle(id ID, v *Service, epoch uint32, verdict Verdict, q uint1
 		a.Rep += uint16((maxRep - uint64(a.Rep)) / s.paramAt(RepGainDivisor, v.Opened))
 		kitty := s.Pot(Kitty)
 		bonus := min(max(bps(kitty, s.paramAt(KittyBps, v.Opened)), s.paramAt(KittyMin, v.Opened)), kitty)
+		if s.fairAt(v.Opened) { // otherwise a sham service drains the treasury
+			bonus = min(bonus, v.BonusPool)
+			v.BonusPool -= bonus
+		}
 		s.draw(Kitty, bonus)
 		s.credit(j.Provider, bonus)
 	case Fail:
@@ -275,6 +311,9 @@ func (s *State) settle(id ID, v *Service, epoch uint32, verdict Verdict, q uint1
 			o.Stake -= j.Slashed
 			s.draw(PotOffers, j.Slashed)
 			s.pay(Kitty, j.Slashed)
+			if s.fairAt(v.Opened) {
+				v.BonusPool = addSat(v.BonusPool, j.Slashed)
+			}
 		}
 		s.loseRep(j.Provider, v.Opened)
 	}

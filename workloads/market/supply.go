@@ -2,7 +2,10 @@
 
 package market
 
-import "math"
+import (
+	"cmp"
+	"math"
+)
 
 // eventsAtOnce bounds the events of a parcel that one entry of the expiry queue forgets.
 const eventsAtOnce = 256
@@ -20,11 +23,22 @@ func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 	if named && s.accounts.get(p.ReadPoint) == nil {
 		return ErrUnknownRecipient
 	}
-	if p.BizStep == Commissioning {
-		s.parcels.put(id, Parcel{Custodian: s.tx.Sender, Sensor: p.ReadPoint, EpcRoot: p.EpcRoot, EpcCount: p.EpcCount})
+	if s.parcels.get(id) == nil {
+		fee := s.holdCost(hourMS, s.position())
+		if s.accounts.get(s.tx.Sender).Balance < fee {
+			return ErrFunds
+		}
+		s.debit(s.tx.Sender, fee)
+		s.pay(Kitty, fee)
+		s.parcels.put(id, Parcel{Custodian: s.tx.Sender, Sensor: p.ReadPoint})
+	}
+	if e := s.escrowOf(id); p.BizStep == Receiving && e.Buyer == s.tx.Sender && e.Consignee == e.Buyer && !e.pays(p.ReadPoint) {
+		return ErrTermsChanged
 	}
 	v := s.parcels.mut(id)
 	switch p.BizStep {
+	case Commissioning:
+		v.EpcRoot, v.EpcCount = p.EpcRoot, p.EpcCount
 	case Shipping:
 		v.Receiver = p.ReadPoint
 	case Receiving:
@@ -47,8 +61,12 @@ func (s *State) mayCapture(p *EpcisAnchor) bool {
 	if p.EventType >= TransformationEvent || p.Action == ActionDelete {
 		return false
 	}
-	if v == nil || p.BizStep == Commissioning {
-		return v == nil && p.BizStep == Commissioning
+	if v == nil {
+		return p.BizStep == Commissioning && cmp.Or(s.escrowOf(p.Parent).Payee, sender) == sender
+	}
+	if p.BizStep == Commissioning { // the first packing of an empty parcel sets its contents
+		packs := p.EventType == AggregationEvent && p.Action == ActionAdd && p.EpcCount != 0
+		return s.fair() && packs && sender == v.Custodian && v.Receiver == 0 && v.EpcCount == 0 && v.EpcRoot == Hash{}
 	}
 	listed := p.EpcCount != 0 || p.EpcRoot != Hash{}
 	if listed && (p.EpcCount != v.EpcCount || p.EpcRoot != v.EpcRoot) || p.EventType == AggregationEvent && p.Action == ActionAdd {
@@ -63,6 +81,19 @@ func (s *State) mayCapture(p *EpcisAnchor) bool {
 	return sender == v.Custodian
 }
 
+// escrowOf returns the escrow that waits for a parcel, or the zero value.
+func (s *State) escrowOf(parcel ID) Shipment {
+	if v := s.shipments.get(parcel); v != nil && v.State == ShipmentLocked && s.Now() < v.Deadline {
+		return *v
+	}
+	return Shipment{}
+}
+
+// pays reports whether the shipper was chosen as payee, by the escrow or else by the receipt.
+func (v *Shipment) pays(namedOnReceipt uint64) bool {
+	return v.Opened == 0 || cmp.Or(v.Payee, namedOnReceipt) == v.Shipper
+}
+
 // triggerShipment shows an event to the money that waits for its parcel, if there is any.
 func (s *State) triggerShipment(id ID, e *ParcelEvent) {
 	v := s.shipments.get(id)
@@ -74,7 +105,7 @@ func (s *State) triggerShipment(id ID, e *ParcelEvent) {
 		s.shipments.mut(id).Shipper = e.Party
 	case e.BizStep == SensorReporting && int(e.Disposition)-TempOffset > int(v.MaxTemp) && v.Excursions < math.MaxUint32:
 		s.shipments.mut(id).Excursions++
-	case e.BizStep == Receiving && e.Party == v.Consignee:
+	case e.BizStep == Receiving && e.Party == v.Consignee && v.pays(e.ReadPoint):
 		s.endShipment(id, ShipmentDelivered, v.earned())
 	}
 }
@@ -88,22 +119,28 @@ func (v *Shipment) earned() uint64 {
 }
 
 func (s *State) shipmentEscrow(p *ShipmentEscrow) Code {
-	buyer := s.tx.Sender
+	buyer, parcel := s.tx.Sender, s.parcels.get(p.Parcel)
+	old, exists := read(s.shipments, p.Parcel)
+	deposit := s.holdCost(s.until(p.Deadline), s.position())
 	switch {
-	case s.shipments.get(p.Parcel) != nil || p.Deadline <= s.Now() || p.PenaltyBps > 10_000:
+	case exists && (old.State == ShipmentLocked || !s.fair()), p.Deadline <= s.Now(), p.PenaltyBps > 10_000,
+		s.fair() && s.until(p.Deadline) > s.param(EscrowMS):
 		return ErrPurchaseOrder
-	case s.accounts.get(p.Consignee) == nil:
+	case s.accounts.get(p.Consignee) == nil, p.Payee != 0 && s.accounts.get(p.Payee) == nil:
 		return ErrUnknownRecipient
-	case s.accounts.get(buyer).Balance < p.Amount:
+	case p.Payee != 0 && parcel != nil && parcel.Custodian != p.Payee:
+		return ErrTermsChanged
+	case s.accounts.get(buyer).Balance < addSat(p.Amount, deposit):
 		return ErrFunds
 	case s.atLimit(buyer):
 		return ErrLimit
 	}
-	s.lock(buyer, PotShipments, p.Amount)
+	s.lock(buyer, PotShipments, p.Amount+deposit)
 	v := s.shipments.put(p.Parcel, Shipment{
 		Buyer: buyer, Consignee: p.Consignee, Amount: p.Amount, Deadline: p.Deadline, MaxTemp: p.MaxTemp, PenaltyBps: p.PenaltyBps, State: ShipmentLocked,
+		Due: old.Due, Opened: s.fairPosition(), Payee: p.Payee, Deposit: deposit,
 	})
-	if parcel := s.parcels.get(p.Parcel); parcel != nil && parcel.Receiver != 0 {
+	if parcel != nil && parcel.Receiver != 0 {
 		v.Shipper = parcel.Custodian
 	}
 	s.postpone(&v.Due, p.Deadline, ExpirePurchaseOrder, p.Parcel)
@@ -113,7 +150,13 @@ func (s *State) shipmentEscrow(p *ShipmentEscrow) Code {
 func (s *State) endShipment(id ID, state ShipmentState, toShipper uint64) {
 	v := s.shipments.mut(id)
 	v.State, v.Paid = state, toShipper
-	s.unlock(v.Buyer, PotShipments, v.Amount, v.Shipper, toShipper)
+	forfeit := v.Deposit
+	if state == ShipmentDelivered { // an escrow of next to nothing must not occupy a parcel for free
+		forfeit -= min(v.Deposit, v.Amount)
+	}
+	s.draw(PotShipments, forfeit)
+	s.pay(Kitty, forfeit)
+	s.unlock(v.Buyer, PotShipments, v.Amount+v.Deposit-forfeit, v.Shipper, toShipper)
 	s.postpone(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpirePurchaseOrder, id)
 }
 

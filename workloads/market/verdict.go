@@ -274,7 +274,7 @@ func (s *State) sampleReport(p *SampleReport) Code {
 	if v == nil {
 		return ErrNotDue
 	}
-	if s.rules() >= 2 && s.partial(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
+	if !v.admits(s.tx.Sender) || s.rules() >= 2 && s.partial(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
 		return ErrRole
 	}
 	if p.K != v.SampleK || p.Fails > p.K {
@@ -315,7 +315,7 @@ func (s *State) uptimeReport(p *UptimeReport) Code {
 	if v == nil || v.Mechanism != Uptime {
 		return ErrReportGap
 	}
-	if s.partial(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
+	if !v.admits(s.tx.Sender) || s.partial(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
 		return ErrRole
 	}
 	j := s.verdicts.get(epochKey{p.Service, p.Epoch})
@@ -362,7 +362,7 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 	partial := func(acc uint64) bool {
 		return s.rules() >= 2 && v != nil && s.partial(acc, v, s.providerOf(p.Service, v, p.Epoch))
 	}
-	if partial(s.tx.Sender) {
+	if partial(s.tx.Sender) || v != nil && !v.admits(s.tx.Sender) {
 		return ErrRole
 	}
 	vouched := false

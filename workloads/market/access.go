@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"cmp"
+)
+
+// maxTopics bounds the topics of a device under fairRules, and with them the work of a sale.
+const maxTopics = 64
+
+func (s *State) topicPut(p *TopicPut) Code {
+	d := s.devices.get(p.Device)
+	switch {
+	case d == nil:
+		return ErrDeviceUnknown
+	case d.Owner != s.tx.Sender:
+		return ErrNotOwner
+	case p.Kind != Public && p.Kind != Live:
+		return ErrTopicKind
+	}
+	id := TopicID(s.config.chain, p.Device, p.Topic)
+	t := Topic{Device: p.Device, Kind: p.Kind, UnitPrice: p.UnitPrice, UnitMS: p.UnitMS, MinUnits: p.MinUnits}
+	switch old, exists := read(s.topics, id); {
+	case !s.fair():
+	case p.Kind == Live && p.UnitMS == 0:
+		return ErrUnits
+	case !exists && len(s.index.topics[p.Device]) >= maxTopics:
+		return ErrLimit
+	case max(old.UnitMS, old.LongestMS) > p.UnitMS:
+		t.LongestMS = max(old.UnitMS, old.LongestMS)
+	}
+	s.topics.put(id, t)
+	s.answerID(id)
+	return OK
+}
+
+// accessBuy pays the owner of the moment. Buying again extends from the end of
+// what the consumer has.
+func (s *State) accessBuy(p *AccessBuy) Code {
+	t := s.topics.get(p.Topic)
+	if t == nil || t.Kind != Live {
+		return ErrTopicKind
+	}
+	d := s.devices.get(t.Device)
+	if d.Revoked {
+		return ErrRevoked
+	}
+	if s.fair() && (t.Suspended != 0 || t.UnitMS < cmp.Or(p.UnitMS, t.LongestMS, 1) || cmp.Or(p.Payee, d.Owner) != d.Owner) {
+		return ErrTermsChanged
+	}
+	if p.Units == 0 || p.Units < uint32(t.MinUnits) {
+		return ErrUnits
+	}
+	total, fits := mulFits(uint64(p.Units), t.UnitPrice)
+	if !fits || total > p.MaxTotal {
+		return ErrMaximumTotal
+	}
+	if s.accounts.get(s.tx.Sender).Balance < total {
+		return ErrFunds
+	}
+	keeps := s.rules() >= 2
+	if keeps && len(p.Cred) != SealedSize && len(p.Cred) != 0 {
+		return ErrSealed
+	}
+	now := s.Now()
+	g := Grant{Start: now, End: now, Ref: p.Topic, Purchase: true}
+	if keeps {
+		g.Sealed = string(p.Cred)
+	}
+	k := partyKey{p.Topic, s.tx.Sender}
+	if old := s.grants.get(k); old != nil {
+		if old.End > now {
+			g.Start, g.End = old.Start, old.End
+		}
+		if g.Sealed == "" { // who buys again need not make a new one
+			g.Sealed = old.Sealed
+		}
+	}
+	span, fits := mulFits(uint64(p.Units), t.UnitMS)
+	if g.End+span < g.End || !fits {
+		return ErrOverflow
+	}
+	g.End += span
+	s.debit(s.tx.Sender, total)
+	s.credit(d.Owner, total)
+	s.grants.put(k, g)
+	return OK
+}
+
+// AccessCheck reports whether a consumer may read a topic at a time. Everybody, account 0
+// included, may read a public one. A live one takes a grant: of the topic, which is bought, or
+// of the whole device, which is won in an auction.
+func (s *State) AccessCheck(topic ID, consumer, now uint64) bool {
+	t := s.topics.get(topic)
+	if t == nil {
+		return false
+	}
+	return t.Kind == Public || s.granted(topic, consumer, now) || s.granted(t.Device, consumer, now)
+}
+
+func (s *State) granted(object ID, consumer, now uint64) bool {
+	g := s.grants.get(partyKey{object, consumer})
+	return g != nil && g.Start <= now && now < g.End
+}
+
+func (s *State) endGrant(object ID, consumer uint64) {
+	if s.granted(object, consumer, s.Now()) {
+		s.grants.mut(partyKey{object, consumer}).End = s.Now()
+	}
+}
+
+// GrantsUntil returns the latest end of the running grants that would outlast the sale of a device to a buyer, or 0.
+func (s *State) GrantsUntil(device ID, buyer uint64) (end uint64) {
+	d, _ := read(s.devices, device)
+	for _, object := range append([]ID{device}, s.index.topics[device]...) {
+		for _, consumer := range s.index.grantees[object] {
+			if g := s.grants.get(partyKey{object, consumer}); consumer != d.Owner && consumer != buyer && g.End > s.Now() {
+				end = max(end, g.End)
+			}
+		}
+	}
+	return end
+}

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+// anchorReadings takes the anchors of a site from its gateway: an account of the
+// role whose org number is the site's. The site that belongs to a service (see
+// ServiceSite) is open to the service's active provider as well, whose slot is the
+// epoch that runs: another one would stand in the way of the providers after it.
+func (s *State) anchorReadings(p *AnchorReadings) Code {
+	a := s.accounts.get(s.tx.Sender)
+	if !a.Has(Gateway) || a.Org != p.Site || s.fair() && len(s.index.sites[p.Site]) > 0 {
+		switch provides, runs := s.providesSite(p.Site, p.Slot); {
+		case !provides:
+			return ErrRole
+		case !runs:
+			return ErrSlotReplay
+		}
+	}
+	if last := s.sites.get(p.Site); last != nil && p.Slot <= *last {
+		return ErrSlotReplay
+	}
+	s.anchors.put(anchorKey{p.Site, p.Slot}, Anchor{
+		Gateway: s.tx.Sender, SlotMS: p.SlotMS, Count: p.Count, Root: p.Root, Sum: p.Sum, Min: p.Min, Max: p.Max, Time: s.Now(), At: s.position(),
+	})
+	s.sites.put(p.Site, p.Slot)
+	if s.forgets() {
+		s.forgetAnchors(p.Site)
+	}
+	return OK
+}
+
+// ServiceSite is the site number under which the provider of a service anchors
+// the epochs' data, slot = epoch, before they are sampled.
+func ServiceSite(service ID) uint32 {
+	return uint32(service[0])<<24 | uint32(service[1])<<16 | uint32(service[2])<<8 | uint32(service[3])
+}
+
+// providesSite reports whether the sender is the active provider of a service of the
+// site, and whether the slot is the present epoch of such a service.
+func (s *State) providesSite(site uint32, slot uint64) (provides, runs bool) {
+	for _, id := range s.index.sites[site] {
+		if v := s.services.get(id); v.State == ServiceActive && v.Active == s.tx.Sender {
+			provides = true
+			runs = runs || slot == uint64(v.Epoch)
+		}
+	}
+	return provides, runs
+}
+
+func (s *State) gatewaySet(p *GatewaySet) Code {
+	switch d, gateway := s.devices.get(p.Device), s.accounts.get(p.Gateway); {
+	case d == nil:
+		return ErrDeviceUnknown
+	case d.Owner != s.tx.Sender:
+		return ErrNotOwner
+	case p.Gateway != 0 && (gateway == nil || !gateway.Has(Gateway)):
+		return ErrRole
+	}
+	s.devices.mut(p.Device).Gateway = p.Gateway
+	return OK
+}
+
+// readingAppend takes readings from the device's own account, or from a gateway
+// on its behalf.
+func (s *State) readingAppend(p *ReadingAppend) Code {
+	d := s.devices.get(p.Device)
+	if d == nil {
+		return ErrDeviceUnknown
+	}
+	a := s.accounts.get(s.tx.Sender)
+	if a.Key != d.Key && (!a.Has(Gateway) || s.fair() && d.Gateway != s.tx.Sender) {
+		return ErrRole
+	}
+	if d.Revoked {
+		return ErrRevoked
+	}
+	if p.Seq != d.ReadSeq+1 {
+		return ErrSequence
+	}
+	if p.Time <= d.ReadTime && d.ReadSeq > 0 || p.Time > addSat(s.Now(), s.param(ReadingDrift)) {
+		return ErrTimestamp
+	}
+	if s.rules() >= 2 {
+		s.keepReading(p)
+	}
+	s.triggerCovers(p, d)
+	d = s.devices.mut(p.Device)
+	d.ReadSeq, d.ReadTime = p.Seq, p.Time
+	d.ReadHead = under(domainReading).bytes(p.Device[:]).bytes(d.ReadHead[:]).u64(p.Seq).u64(p.Time).u64(uint64(p.Value)).u16(p.Unit).hash()
+	return OK
+}
+
+// keepReading adds to the device's last readings, of which only so many stay.
+func (s *State) keepReading(p *ReadingAppend) {
+	var old []Reading
+	if r := s.readings.get(p.Device); r != nil {
+		old = r.Last
+	}
+	kept := int(s.param(ReadingsKept))
+	if kept == 0 {
+		s.readings.del(p.Device)
+		return
+	}
+	old = old[max(len(old)-kept+1, 0):]
+	last := make([]Reading, 0, len(old)+1)
+	last = append(append(last, old...), Reading{p.Seq, p.Time, p.Value, p.Unit})
+	s.readings.put(p.Device, Readings{last})
+}
