@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"flag"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
+)
+
+// A trial plays one story of honest parties while colluding strangers send random transactions between its steps.
+type trial struct {
+	*kit
+	strangers *strangers
+	// floor is the least wealth that each honest account may end with: its initial wealth, changed by what it signed.
+	floor map[uint64]int64
+	// gifts is what strangers chose to pay to honest accounts. It excuses no loss and no blocking.
+	gifts    int64
+	initial  int64 // of othersWealth
+	findings []string
+}
+
+const trialTreasury = 1_000_000
+
+// trialAborted ends a story after a finding.
+type trialAborted struct{}
+
+func (x *trial) check(holds bool, finding string) {
+	if !holds {
+		x.findings = append(x.findings, finding)
+		panic(trialAborted{})
+	}
+}
+
+// since5 returns a field's value, or 0 under rules that do not have the field.
+func (x *trial) since5(v uint64) uint64 {
+	if !x.s.fair() {
+		return 0
+	}
+	return v
+}
+
+// send applies an honest transaction at once.
+func (x *trial) send(name string, p Payload, co ...Signer) Code {
+	op, err := Sign(x.scheme, x.envelope(name), p, append(co, x.signer(name, RoleSender))...)
+	require.NoError(x.t, err)
+	x.last = x.s.Apply(op, x.verify)
+	return CodeOf(x.last)
+}
+
+// try lets the strangers overtake an honest transaction that is already written.
+func (x *trial) try(name string, p Payload, co ...Signer) Code {
+	x.interfere()
+	return x.send(name, p, co...)
+}
+
+// must is try for a transaction that no stranger may hinder.
+func (x *trial) must(name string, p Payload, co ...Signer) {
+	x.check(x.try(name, p, co...) == OK, p.Type().String()+" was hindered")
+}
+
+func (x *trial) interfere() {
+	for range x.strangers.IntN(x.strangers.burst + 1) {
+		typ := drawOne(x.strangers, x.strangers.types...)
+		gift := typ == TypeTransfer || typ == TypeAccessBuy || typ == TypeChannelClaim
+		account := func(sign int64) {
+			for _, a := range kitAccounts {
+				x.floor[a.id] += sign * x.wealth(a.id)
+				x.gifts += sign * x.wealth(a.id)
+			}
+		}
+		if gift {
+			account(-1)
+		}
+		p := x.strangers.act(typ)
+		if gift {
+			account(1)
+		}
+		if r, ok := p.(*AccountRekey); ok && trialParties[r.Account] != "" {
+			x.check(x.send(trialParties[r.Account], &RekeyObject{r.Key}) == OK, "an account was taken over")
+		}
+		x.check(x.s.Pot(Kitty) >= trialTreasury, "the treasury paid a stranger")
+	}
+}
+
+// advance moves the clock to a time, if that is ahead.
+func (x *trial) advance(to uint64) {
+	if to > x.s.Now() {
+		require.Equal(x.t, OK, CodeOf(x.s.Apply(x.tickTo(to, 0, 1, 2), x.verify)))
+	}
+}
+
+// outwait lets everything end that ends by itself, while the strangers are silent.
+func (x *trial) outwait() {
+	for range 5 { // an auction in bond mode has that many deadlines in a row
+		x.advance(x.s.Now() + 20*day)
+	}
+}
+
+// blocked requires that the strangers pay for an occupation that rejected an honest party, and that it ends.
+func (x *trial) blocked(what string, retry func() Code) {
+	x.outwait()
+	x.check(x.othersWealth()-x.gifts > x.initial, what+" was blocked for free")
+	x.check(retry() == OK, what+" stays blocked")
+	x.strangers.burst = 0
+}
+
+// pays records a payment that the payer signed, and that the payee is entitled to.
+func (x *trial) pays(payer, payee string, amount uint64) {
+	x.floor[accountNamed(payer)] -= int64(amount)
+	x.floor[accountNamed(payee)] += int64(amount)
+}
+
+func (x *trial) wealth(id uint64) int64 {
+	a := x.s.accounts.get(id)
+	return int64(a.Balance + a.FreeStake)
+}
+
+func (x *trial) othersWealth() int64 {
+	sum := int64(x.s.Pot(Kitty))
+	for _, a := range kitAccounts {
+		sum += x.wealth(a.id)
+	}
+	return sum
+}
+
+// trialParties are the honest accounts that strangers name in their transactions.
+var trialParties = func() map[uint64]string {
+	m := make(map[uint64]string)
+	for _, name := range []string{"alice", "bob", "carol", "p1", "auditor", "gateway"} {
+		m[accountNamed(name)] = name
+	}
+	return m
+}()
+
+// runTrial plays the story that a seed selects. Money is conserved, so strangers gain nothing unsigned if every honest
+// account reaches its floor and the treasury loses nothing.
+func runTrial(t testing.TB, rules uint8, seed uint64) (x *trial) {
+	story := trialStories[seed%uint64(len(trialStories))]
+	gang := newStrangers(seed, story.focus)
+	k := newKit(ruled{t, rules}, withDevice("d1"), withDevice("theirs"), gang.join, func(g *Genesis) {
+		g.Kitty, g.Params, g.Devices[1].Owner = trialTreasury, nil, firstStranger
+		for i := range g.Accounts {
+			g.Accounts[i].Roles |= map[string]uint16{"alice": Meter, "bob": Meter, "carol": MarketOp}[trialParties[g.Accounts[i].ID]]
+		}
+	})
+	gang.kit = k
+	x = &trial{kit: k, strangers: gang, floor: make(map[uint64]int64)}
+	for _, a := range kitAccounts {
+		x.floor[a.id] = x.wealth(a.id)
+	}
+	x.initial = x.othersWealth()
+	defer func() {
+		if r := recover(); r != nil && r != (trialAborted{}) {
+			panic(r)
+		}
+	}()
+	x.advance(1000)
+	story.play(x)
+	for range 4 { // time for the strangers' own schemes
+		x.interfere()
+		x.advance(x.s.Now() + hour)
+	}
+	require.NoError(t, Check(x.s), "seed %d", seed)
+	x.outwait()
+	for _, a := range kitAccounts {
+		x.check(x.wealth(a.id) >= x.floor[a.id], a.name+" lost money")
+	}
+	x.check(!x.s.devices.get(x.deviceID("d1")).Revoked, "a stranger revoked a device")
+	return x
+}
+
+func TestStrangersCannotCauseUnfairOutcomes(t *testing.T) {
+	t.Parallel()
+	accepted, total, seed := make(map[Type]int), 0, uint64(0)
+	for ; total < testenv.Size(10_000, *unfairTransactions); seed++ {
+		x := runTrial(t, maxRules, seed)
+		if len(x.findings) > 0 {
+			t.Fatalf("seed %d: %s, after these transactions of strangers:\n%s", seed, x.findings, x.strangers)
+		}
+		for _, p := range x.strangers.accepted {
+			accepted[p.Type()]++
+			total++
+		}
+	}
+	t.Logf("%d stories, %d accepted transactions of strangers, of %d types: %v", seed, total, len(accepted), accepted)
+	require.GreaterOrEqual(t, len(accepted), 40, "the strangers must reach most rules")
+}
+
+var unfairTransactions = flag.Int("unfair", 50_000, "accepted transactions of strangers in the full search for unfair outcomes")
+
+// The search must find each kind of unfair outcome that version 4 allows.
+func TestSearchFindsUnfairOutcomesOfVersion4(t *testing.T) {
+	t.Parallel()
+	missing := []string{
+		"auction: the device was blocked for free", "auction: the term is shorter than the owner's",
+		"access: the time is shorter than quoted", "sale: a stranger keeps reading",
+		"service: a stranger decided the verdict", "charging: the connector was blocked for free",
+		"energy: a stranger was paid without a meter report", "energy: SlotOpen was hindered",
+		"parcel: the parcel was blocked for free", "parcel: EpcisAnchor was hindered",
+		"insurance: a false reading paid out", "insurance: ReadingAppend was hindered",
+		"channel: a stranger revoked a device", "energy: the treasury paid a stranger",
+	}
+	for seed := uint64(0); seed < 20_000 && len(missing) > 0; seed++ {
+		story := trialStories[seed%uint64(len(trialStories))].name + ": "
+		if !slices.ContainsFunc(missing, func(m string) bool { return strings.HasPrefix(m, story) }) {
+			continue
+		}
+		for _, f := range runTrial(t, 4, seed).findings {
+			if i := slices.Index(missing, story+f); i >= 0 {
+				t.Logf("seed %d: %s", seed, missing[i])
+				missing = slices.Delete(missing, i, i+1)
+			}
+		}
+	}
+	require.Empty(t, missing)
+}

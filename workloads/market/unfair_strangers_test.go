@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// strangers are colluding accounts of different organisations, with any roles but validator and administrator. They
+// fill payloads by reflection, so a new transaction type or field is searched without a change here.
+type strangers struct {
+	*rand.Rand
+	kit *kit
+	// types is this trial's random subset: a scheme is likelier among few types, and no other payment masks it.
+	types    []Type
+	burst    int // maximum number of transactions between two honest steps
+	accepted []Payload
+}
+
+const (
+	firstStranger = 200
+	numStrangers  = 3
+)
+
+func newStrangers(seed uint64, focus *regexp.Regexp) *strangers {
+	g := &strangers{Rand: rand.New(rand.NewPCG(seed, 0))}
+	g.burst = drawOne(g, 2, 8, 32)
+	rare, common := drawOne(g, 0, 2, 16), drawOne(g, 8, 12, 16)
+	g.types = []Type{drawOne(g, Types()...)}
+	for _, t := range Types() {
+		if related := focus.MatchString(t.String()); related && g.IntN(16) < common {
+			g.types = append(g.types, t, t, t)
+		} else if !related && g.IntN(16) < rare {
+			g.types = append(g.types, t)
+		}
+	}
+	return g
+}
+
+func drawOne[T any](g *strangers, values ...T) T { return values[g.IntN(len(values))] }
+
+func strangerSigner(role Role, id uint64) Signer {
+	if id == firstStranger+numStrangers-1 { // this one has the key of the strangers' device
+		return Signer{role, id, seedOf("theirs")}
+	}
+	return Signer{role, id, [32]byte{byte(id)}}
+}
+
+func (g *strangers) join(genesis *Genesis) {
+	for id := uint64(firstStranger); id < firstStranger+numStrangers; id++ {
+		genesis.Accounts = append(genesis.Accounts, GenesisAccount{
+			ID: id, Key: modelled.Public(strangerSigner(RoleSender, id).Seed), Org: uint32(id),
+			Roles:   drawOne(g, allRoles, allRoles&uint16(g.Uint32())) &^ (Replica | Admin),
+			Balance: drawOne[uint64](g, 0, kitBalance, kitBalance, kitBalance), FreeStake: 10_000,
+		})
+	}
+}
+
+func (g *strangers) member() uint64 { return firstStranger + g.Uint64N(numStrangers) }
+
+func (g *strangers) String() string {
+	var b strings.Builder
+	for _, p := range g.accepted {
+		fmt.Fprintf(&b, "%s %+v\n", p.Type(), p)
+	}
+	return b.String()
+}
+
+// act sends random transactions of a type until the ledger accepts one, which it returns. It gives up after six.
+func (g *strangers) act(t Type) Payload {
+	for range 6 {
+		p, sender := NewPayload(t), g.member()
+		v := reflect.ValueOf(p).Elem()
+		for i := range v.NumField() {
+			g.fill(v.Field(i), v.Type().Field(i).Name)
+		}
+		if g.send(sender, p, g.complete(sender, p)...) == OK {
+			g.accepted = append(g.accepted, p)
+			return p
+		}
+	}
+	return nil
+}
+
+func (g *strangers) send(sender uint64, p Payload, co ...Signer) Code {
+	s := g.kit.s
+	e := Envelope{Chain: kitChain, Sender: sender, Nonce: s.accounts.get(sender).Nonce + 1, ValidUntil: Forever}
+	op, err := Sign(modelled, e, p, append(co, strangerSigner(RoleSender, sender))...)
+	if err != nil {
+		return ErrEncoding
+	}
+	return CodeOf(s.Apply(op, g.kit.verify))
+}
+
+func (g *strangers) fill(f reflect.Value, name string) {
+	switch v := f.Addr().Interface().(type) {
+	case *ID:
+		*v = g.id(name)
+	case *[]ID:
+		*v = []ID{g.id("Device")}
+	case *Hash:
+		v[0] = byte(g.number(name))
+	case *[]byte:
+		*v = make([]byte, SealedSize)
+	default:
+		if f.CanUint() {
+			f.SetUint(g.number(name))
+		} else if f.CanInt() {
+			f.SetInt(int64(g.number(name)))
+		}
+	}
+}
+
+func anyRow[V any](g *strangers, t *table[ID, V]) ID {
+	if len(t.rows) == 0 {
+		return ID{}
+	}
+	return drawOne(g, slices.SortedFunc(maps.Keys(t.rows), compareID)...)
+}
+
+func (g *strangers) id(field string) ID {
+	switch s := g.kit.s; field {
+	case "Device", "Station":
+		return anyRow(g, s.devices)
+	case "Auction":
+		return anyRow(g, s.auctions)
+	case "Topic":
+		return anyRow(g, s.topics)
+	case "Service":
+		return anyRow(g, s.services)
+	case "Channel":
+		return anyRow(g, s.channels)
+	case "Session":
+		return anyRow(g, s.sessions)
+	case "Cover":
+		return anyRow(g, s.covers)
+	case "Model":
+		return drawOne(g, anyRow(g, s.models), ID{2})
+	}
+	return drawOne(g, trialParcel, ID{2})
+}
+
+// number draws a value that is plausible for a field, and sometimes an extreme one.
+func (g *strangers) number(field string) uint64 {
+	one := func(values ...uint64) uint64 { return drawOne(g, values...) }
+	account := func() uint64 {
+		if g.IntN(2) == 0 {
+			return g.member()
+		}
+		return drawOne(g, slices.Sorted(maps.Keys(trialParties))...)
+	}
+	if g.IntN(50) == 0 && field != "Epochs" { // endless services would only fill the expiry queue
+		return one(0, 1, math.MaxUint64)
+	}
+	switch now := g.kit.s.Now(); field {
+	case "To", "Consignee", "Insured", "Account", "ReadPoint", "Site":
+		return account()
+	case "Payee", "Auditor", "Gateway":
+		return one(0, account())
+	case "CommitUntil", "RevealUntil", "Deadline", "Expires", "Gate", "Until", "Time":
+		return now + one(1, 5000, minuteMS, hour, hour, 2*hour, 6*day)
+	case "Term", "UnitMS", "WindowMS", "PayMS", "SettleMS", "GrantsUntil", "IntervalMS":
+		return one(0, 0, 0, 1, hour, 365*day)
+	case "EpochMS", "TotalMS":
+		return hour
+	case "UpMS":
+		return one(0, hour)
+	case "Scheme", "Unit", "Connector", "Revision", "Q":
+		return 1
+	case "Mode", "Side", "Verdict", "Action", "EventType", "Market", "Slot", "Version":
+		return one(1, 2)
+	case "Kind", "Epochs", "Units", "Minutes":
+		return one(1, 2, 3)
+	case "Mechanism", "BizStep":
+		return one(1, 2, 3, 4)
+	case "Epoch", "Topic", "K", "SampleK", "Fails", "MinUnits", "ImageHash", "QMin":
+		return one(0, 1)
+	case "EpcRoot", "EpcCount", "DelayMS", "Roles":
+		return 0
+	case "EventHash":
+		return g.Uint64()
+	case "Price", "Floor", "PriceMax", "PanelFee":
+		return one(0, 5, 20, 500)
+	}
+	return one(0, 1, 100, 1000, 1000, 9000)
+}
+
+// complete sets the fields that chance would not hit, and returns the further signers.
+func (g *strangers) complete(sender uint64, p Payload) []Signer {
+	s, fresh := g.kit.s, [32]byte{0, byte(g.Uint32()), byte(g.Uint32())}
+	bid := (sender-firstStranger)*3000 + 1000
+	switch p := p.(type) {
+	case *AccountOpen:
+		p.Key = modelled.Public(fresh)
+		return []Signer{{RoleNewKey, 0, fresh}}
+	case *AccountRekey:
+		p.Key, p.Account = modelled.Public(fresh), accountNamed(drawOne(g, "alice", "bob"))
+		return []Signer{{RoleNewKey, 0, fresh}}
+	case *DeviceRegister:
+		p.DeviceKey = modelled.Public(fresh)
+		return []Signer{strangerSigner(RoleOwner, g.member()), {RoleDevice, 0, fresh}}
+	case *OwnershipTransfer:
+		p.To, p.PrevLink = g.member(), s.devices.get(p.Device).Head
+		return []Signer{strangerSigner(RoleCounterparty, p.To)}
+	case *ReadingAppend:
+		p.Seq = s.devices.get(p.Device).ReadSeq + 1
+	case *BidCommit:
+		p.Commitment = BidCommitment(kitChain, p.Auction, sender, bid, Hash{})
+	case *BidReveal:
+		p.Amount, p.Salt = bid, Hash{}
+	case *AwardPay:
+		p.Amount = bid
+	case *VerdictCommit:
+		p.Seal = VoteSeal(p.Service, p.Epoch, sender, Fail, 0, Hash{}, Hash{})
+	case *VerdictReveal:
+		*p = VerdictReveal{Service: p.Service, Epoch: p.Epoch, Verdict: Fail}
+	case *ChannelClaim:
+		p.PayerSig = SignPromise(modelled, strangerSigner(RoleSender, g.member()).Seed, kitChain, p.Channel, p.Cum).Sig
+	}
+	if may, must := Partner(p); must || may && g.IntN(2) == 0 {
+		return []Signer{strangerSigner(RoleCounterparty, g.member())}
+	}
+	return nil
+}
