@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 func TestInconsistentRecordsDoNotEraseVotes(t *testing.T) {
@@ -97,4 +98,18 @@ func TestNullRequestsAreOrderedOnlyForLearners(t *testing.T) {
 		r.receive(m, 3)
 		require.Equal(t, name == "valid", hasSent[*PrePrepare](r), name)
 	}
+}
+
+// A post arrives once the log is durable. An operator replaces the next disk after this report.
+func TestLearnerReportsRecoveryWhenDurable(t *testing.T) {
+	r := newSolo(t, 3)
+	r.start(protocols.Wiped)
+	r.receive(&ReplyStable{Life: 1}, 0, 1, 2)
+	require.Empty(t, r.posts)
+	r.o.h = r.o.born.Above
+	r.o.graduate()
+	require.Zero(t, r.rejoins)
+	require.Len(t, r.posts, 1)
+	r.replica.Receive(&protocols.Envelope{From: 3, To: 3, Path: smr.OrdererPath, Local: true}, r.posts[0], protocols.Verdicts{})
+	require.Equal(t, 1, r.rejoins)
 }

@@ -62,11 +62,13 @@ type actor struct {
 	timers   []armed
 	ticket   protocols.TimerID
 	executed []protocols.RequestKey
-	slots    []protocols.Digest // decided, by slot-1
-	inbox    []packet           // of a Byzantine replica
-	left     []protocols.Time   // when it left for the next view
-	unfit    string             // why it cannot go on with its records
-	checks   []uint64           // ids of Check that wait for their answer
+	slots    []protocols.Digest  // decided, by slot-1
+	inbox    []packet            // of a Byzantine replica
+	left     []protocols.Time    // when it left for the next view
+	unfit    string              // why it cannot go on with its records
+	checks   []uint64            // ids of Check that wait for their answer
+	posts    []protocols.Message // not delivered by the script
+	rejoins  int                 // reports of protocols.NoteRecovered
 }
 
 type armed struct {
@@ -476,7 +478,7 @@ func (e *scriptEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
 		}
 	}
 }
-func (e *scriptEnv) Post(int, protocols.Message) {}
+func (e *scriptEnv) Post(_ int, m protocols.Message) { e.a.posts = append(e.a.posts, m) }
 func (e *scriptEnv) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
 	e.a.ticket++
 	e.a.timers = append(e.a.timers, armed{e.a.s.now.Add(d), protocols.Timer{ID: e.a.ticket, Path: e.path, Kind: kind, Arg: arg}})
@@ -518,6 +520,10 @@ func (e *scriptEnv) Emit(ev protocols.Event) {
 		}
 		a.slots[ev.Seq-1] = ev.Digest
 		s.note(a.id, fmt.Sprintf("decides n%d %s in v%d", ev.Seq, s.name(ev.Digest), ev.View))
+	case protocols.EventProtocol:
+		if ev.Note == protocols.NoteRecovered {
+			a.rejoins++
+		}
 	case protocols.EventUnfit:
 		a.unfit = ev.Note
 	case protocols.EventViewChange:
