@@ -32,6 +32,8 @@ type auction struct {
 	price            uint64
 	escrow           uint64
 	extensions       uint64
+	fair             bool   // opened under version 5 of the rules
+	deposit          uint64 // of the requester
 }
 
 type bid struct {
@@ -127,11 +129,52 @@ func (l *Ledger) cheap(mode market.AuctionMode, bond, reserve uint64) bool {
 	return l.rules > 1 && mode == market.Bond && bond < share(reserve, l.present(market.NoRevealBps))
 }
 
+// requested reports whether the sender is bound by the terms of the device's owner.
+func (l *Ledger) requested(d *device) bool { return l.fair() && l.tx.Sender != d.owner }
+
+// request opens an auction on the owner's terms. The term of a is the sender's minimum and its reserve the maximum.
+func (l *Ledger) request(a auction) (id market.ID, code market.Code) {
+	term, reserve, _ := l.asks(a.device, 0)
+	window, bonded := l.present(market.WMin), a.mode == market.Bond
+	a.deposit = l.holdCost(a.reveal - l.now)
+	switch {
+	case a.commit-l.now < cmp.Or(a.device.window, window), bonded && a.pay < window:
+		return id, market.ErrWindowShort
+	case a.term > term:
+		return id, market.ErrTerm
+	case a.reserve < reserve:
+		return id, market.ErrReserve
+	case l.cheap(a.mode, a.bond, reserve), bonded && a.bond > reserve:
+		return id, market.ErrEscrow
+	case l.sender().balance < a.deposit:
+		return id, market.ErrFunds
+	case l.crowded(l.tx.Sender):
+		return id, market.ErrLimit
+	}
+	l.sender().balance -= a.deposit
+	a.term, a.reserve, a.requester = term, reserve, l.tx.Sender
+	return l.begin(a, l.tx.Sender, l.tx.Nonce), market.OK
+}
+
+// settleDeposit divides the deposit of an auction that ends in the given phase between requester and owner.
+func (l *Ledger) settleDeposit(a *auction, phase market.Phase) {
+	var refund uint64
+	switch b := a.bids[a.requester]; {
+	case b != nil && (b.state == market.BidWon || b.state == market.BidLost):
+		refund = a.deposit
+	case phase == market.PhaseCancelled && a.phase == market.PhaseCommit && l.now < a.end():
+		refund = min(a.deposit, l.holdCostAt(a.reveal-l.now, a.opened))
+	}
+	l.accounts[a.requester].balance += refund
+	l.accounts[a.owner].balance += a.deposit - refund
+	a.deposit = 0
+}
+
 // begin opens an auction.
 func (l *Ledger) begin(a auction, sender, nonce uint64) market.ID {
 	a.id = name("BFTMKT/auction/v1", l.chain, a.device.id, sender, nonce)
 	a.owner, a.phase, a.opened, a.bids = a.device.owner, market.PhaseCommit, l.applied, make(map[uint64]*bid)
-	a.device.auction = a.id
+	a.device.auction, a.fair = a.id, l.fair()
 	l.auctions[a.id] = &a
 	l.expect(a.end(), market.ExpireAuctionClose, a.id)
 	return a.id
@@ -145,6 +188,14 @@ func (l *Ledger) auctionOpen(p *market.AuctionOpen) market.Code {
 		return code
 	}
 	d := l.devices[p.Device]
+	if l.requested(d) {
+		id, code := l.request(auction{
+			device: d, kind: p.Kind, mode: p.Mode, reserve: p.Reserve, bond: p.Bond, term: p.Term,
+			pay: uint64(p.PayMS), commit: p.CommitUntil, reveal: p.RevealUntil,
+		})
+		l.body = id[:]
+		return code
+	}
 	term, least, code := l.asks(d, p.Term)
 	switch {
 	case code != market.OK:
@@ -176,11 +227,16 @@ func (l *Ledger) auctionBatchOpen(p *market.AuctionBatchOpen) market.Code {
 		code := l.offered(id)
 		d := l.devices[id]
 		var term, least uint64
-		if code == market.OK {
+		if code == market.OK && !l.requested(d) {
 			term, least, code = l.asks(d, p.Term)
 		}
 		switch {
 		case code != market.OK:
+		case l.requested(d):
+			_, code = l.request(auction{
+				device: d, kind: p.Kind, mode: p.Mode, reserve: p.MaxPrice, bond: p.Bond, term: p.Term,
+				pay: uint64(p.PayMS), commit: p.CommitUntil, reveal: p.RevealUntil,
+			})
 		case least > p.MaxPrice:
 			code = market.ErrReserve
 		case l.cheap(p.Mode, p.Bond, least):
@@ -413,7 +469,11 @@ func (l *Ledger) keyDeliver(p *market.KeyDeliver) market.Code {
 	l.fees += fee
 	a.escrow = 0
 	g := l.access(a.device.id, a.winner)
-	g.end = max(g.end, after(l.now, a.term))
+	if a.fair {
+		g.end = after(g.end, a.term)
+	} else {
+		g.end = max(g.end, after(l.now, a.term))
+	}
 	if l.rules > 1 {
 		g.sealed = string(p.SealedKey)
 	}
@@ -453,6 +513,7 @@ func (l *Ledger) abandon(a *auction) {
 
 // finish lets go of the device.
 func (l *Ledger) finish(a *auction, phase market.Phase) {
+	l.settleDeposit(a, phase)
 	a.phase, a.device.auction = phase, market.ID{}
 	wait := l.present(market.TRetain)
 	if l.rules > 2 && len(a.bids) > 0 {

@@ -22,6 +22,7 @@ type session struct {
 	until            uint64 // the state lasts
 	start            market.SessionStart
 	stop             market.SessionStop
+	noShowFee        uint64
 }
 
 // plugged reports whether the session has its connector.
@@ -84,6 +85,12 @@ func (l *Ledger) occupant(d *device, connector uint8) *session {
 	return nil
 }
 
+// noShowFee is the price of a reservation that expires unused.
+func (l *Ledger) noShowFee(d *device, expires uint64) uint64 {
+	ms := expires - l.now
+	return l.since5(max(price(market.Tariff{HourPrice: d.tariff.HourPrice}, 0, ms), l.holdCost(ms)))
+}
+
 func (l *Ledger) sessionReserve(p *market.SessionReserve) market.Code {
 	d := l.devices[p.Station]
 	switch {
@@ -95,7 +102,7 @@ func (l *Ledger) sessionReserve(p *market.SessionReserve) market.Code {
 		return market.ErrTariffChanged
 	case p.Expires <= l.now || p.Expires > after(l.now, l.present(market.ReserveMS)):
 		return market.ErrTimestamp
-	case p.MaxCost < price(d.tariff, 0, 0):
+	case p.MaxCost < price(d.tariff, 0, 0), p.MaxCost < l.noShowFee(d, p.Expires):
 		return market.ErrEscrow
 	case l.sender().balance < p.MaxCost:
 		return market.ErrFunds
@@ -105,6 +112,7 @@ func (l *Ledger) sessionReserve(p *market.SessionReserve) market.Code {
 	s := &session{
 		id: name("BFTMKT/session/v1", l.chain, l.tx.Sender, l.tx.Nonce), station: d, connector: p.Connector,
 		driver: l.tx.Sender, operator: d.owner, tariff: d.tariff, opened: l.applied, most: p.MaxCost,
+		noShowFee: l.noShowFee(d, p.Expires),
 	}
 	l.sender().balance -= p.MaxCost
 	l.sessions[s.id] = s
@@ -133,7 +141,7 @@ func (l *Ledger) sessionStart(p *market.SessionStart) market.Code {
 	case !l.fromStation(s):
 		return market.ErrRole
 	}
-	s.start = *p
+	s.start, s.noShowFee = *p, 0
 	l.advance(s, market.SessionActive, after(after(l.now, l.param(market.SessionMS, s.opened)), l.param(market.EVDispute, s.opened)))
 	return market.OK
 }
@@ -185,7 +193,7 @@ func (l *Ledger) expireSession(s *session) {
 
 // endSession pays the operator of a session that is closed, and the rest to the driver.
 func (l *Ledger) endSession(s *session, state market.SessionState) {
-	var cost uint64
+	cost := s.noShowFee
 	if state == market.SessionClosed {
 		cost, _ = s.bill()
 	}

@@ -20,6 +20,7 @@ func (l *Ledger) locked() (sessions, orders, shipments, covers uint64) {
 	}
 	for _, v := range ordered(l.slots) {
 		for _, who := range v.accounts() {
+			orders += v.traders[who].collateral
 			if v.state == market.SlotOpened {
 				orders += v.traders[who].buy.lock()
 			}
@@ -27,7 +28,7 @@ func (l *Ledger) locked() (sessions, orders, shipments, covers uint64) {
 	}
 	for _, v := range ordered(l.shipments) {
 		if v.state == market.ShipmentLocked {
-			shipments += v.terms.Amount
+			shipments += v.terms.Amount + v.deposit
 		}
 	}
 	for _, v := range ordered(l.covers) {
@@ -40,12 +41,8 @@ func (l *Ledger) locked() (sessions, orders, shipments, covers uint64) {
 
 // compareTier2 returns the first difference in the rows of tier 2. Of each it takes the fields that the model knows.
 func (l *Ledger) compareTier2(s *market.State) error {
-	var first error
-	same := func(what string, id market.ID, got, want any) {
-		if first == nil && got != want {
-			first = fmt.Errorf("%s %x is %+v; it should be %+v", what, id, got, want)
-		}
-	}
+	var diff differences
+	same := diff.same
 	for _, id := range slices.SortedFunc(maps.Keys(l.models), compare) {
 		got, _ := s.Announced(id)
 		same("the firmware of model", id, got, l.announced[id])
@@ -66,6 +63,7 @@ func (l *Ledger) compareTier2(s *market.State) error {
 			Station: v.station.id, Connector: v.connector, Driver: v.driver, Operator: v.operator, Tariff: v.tariff, Opened: v.opened,
 			State: v.state, MaxCost: v.most, StartWh: v.start.MeterWh, StartTime: v.start.Time,
 			StopWh: v.stop.MeterWh, StopTime: v.stop.Time, RecordHash: v.stop.RecordHash, Due: v.until,
+			NoShowFee: v.noShowFee,
 		}
 		if v.state == market.SessionStopped || v.state == market.SessionClosed {
 			want.Cost, want.Overrun = v.bill()
@@ -79,12 +77,13 @@ func (l *Ledger) compareTier2(s *market.State) error {
 		want := got
 		want.Operator, want.Gate, want.Floor, want.Cap = v.operator, v.terms.Gate, v.terms.Floor, v.terms.Cap
 		want.State, want.Price, want.Due = v.state, v.price, v.until
+		want.Opened, want.Balancing = v.opened, v.balancing
 		same("slot", v.id, got, want)
 		same("the number of traders in slot", v.id, len(s.Traders(v.id)), len(v.traders))
 		for _, who := range v.accounts() {
 			o, _ := s.Order(v.id, who)
-			same("an order in slot", v.id,
-				trader{order{o.Buy.Wh, o.Buy.Price, o.Buy.FilledWh}, order{o.Sell.Wh, o.Sell.Price, o.Sell.FilledWh}, o.Metered}, *v.traders[who])
+			buy, sell := order{o.Buy.Wh, o.Buy.Price, o.Buy.FilledWh}, order{o.Sell.Wh, o.Sell.Price, o.Sell.FilledWh}
+			same("an order in slot", v.id, trader{buy, sell, o.Metered, o.Collateral}, *v.traders[who])
 		}
 	}
 	for _, v := range ordered(l.parcels) {
@@ -99,15 +98,17 @@ func (l *Ledger) compareTier2(s *market.State) error {
 		want := got
 		want.Buyer, want.Consignee, want.Shipper, want.Amount = v.buyer, v.terms.Consignee, v.shipper, v.terms.Amount
 		want.State, want.Excursions = v.state, v.excursions
+		want.Opened, want.Payee, want.Deposit = v.opened, v.terms.Payee, v.deposit
 		same("the escrow of parcel", v.terms.Parcel, got, want)
 	}
 	for _, v := range ordered(l.covers) {
 		got, _ := s.Cover(v.id)
 		want := got
 		want.Insurer, want.Insured, want.Sum, want.State, want.PaidUntil = v.insurer, v.terms.Insured, v.terms.Sum, v.state, v.paid
+		want.Opened, want.Gateway = v.opened, v.terms.Gateway
 		same("cover", v.id, got, want)
 	}
-	return cmp.Or(first, l.compareForgotten(s))
+	return cmp.Or(diff.first, l.compareForgotten(s))
 }
 
 // compareForgotten looks for rows that the marketplace keeps longer than the model.

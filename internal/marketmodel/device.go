@@ -3,7 +3,10 @@
 package marketmodel
 
 import (
+	"cmp"
 	"encoding/binary"
+	"maps"
+	"slices"
 
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -18,6 +21,8 @@ type device struct {
 	floor     uint64
 	hourly    uint64 // price of an hour at least
 	term      uint64 // ms, for which it may be auctioned; 0 for the usual
+	window    uint64 // minimum bidding time in ms; 0 for the default
+	gateway   uint64
 	about     about
 	open      bool // checked in
 	revoked   bool
@@ -94,7 +99,7 @@ func (l *Ledger) deviceCheckIn(p *market.DeviceCheckIn) market.Code {
 	case d.revoked:
 		return market.ErrRevoked
 	}
-	d.open, d.floor, d.hourly, d.term = true, p.MinPrice, p.HourPrice, p.Term
+	d.open, d.floor, d.hourly, d.term, d.window = true, p.MinPrice, p.HourPrice, p.Term, p.WindowMS
 	return market.OK
 }
 
@@ -147,10 +152,66 @@ func (l *Ledger) ownershipTransfer(p *market.OwnershipTransfer) market.Code {
 		return market.ErrBusy
 	case l.accounts[p.To].balance < p.Price:
 		return market.ErrFunds
+	case l.fair() && l.encumbered(d, p):
+		return market.ErrTermsChanged
+	}
+	if l.fair() {
+		l.endSellersRights(d)
 	}
 	l.accounts[p.To].balance -= p.Price
 	l.sender().balance += p.Price
 	l.hand(d, p.To)
+	return market.OK
+}
+
+// topicsOf returns the IDs of a device's topics.
+func (l *Ledger) topicsOf(d *device) []market.ID {
+	all := slices.SortedFunc(maps.Keys(l.topics), compare)
+	return slices.DeleteFunc(all, func(id market.ID) bool { return l.topics[id].Device != d.id })
+}
+
+// encumbered reports whether a third party has a running grant that ends later than the buyer accepts.
+func (l *Ledger) encumbered(d *device, p *market.OwnershipTransfer) bool {
+	limit := max(l.now, cmp.Or(p.GrantsUntil, after(l.now, l.present(market.GrantTerm))))
+	for _, object := range append(l.topicsOf(d), d.id) {
+		for _, who := range slices.Sorted(maps.Keys(l.accounts)) {
+			if who != d.owner && who != p.To && l.grants[holding{object, who}].end > limit {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// endSellersRights ends the grants, gateway and prices of an owner that sells its device.
+func (l *Ledger) endSellersRights(d *device) {
+	for _, object := range append(l.topicsOf(d), d.id) {
+		if g := l.grants[holding{object, d.owner}]; g.end > l.now {
+			g.end = l.now
+			l.grants[holding{object, d.owner}] = g
+		}
+		if t := l.topics[object]; t.Kind == market.Live {
+			t.Suspended = l.applied
+			l.topics[object] = t
+		}
+	}
+	d.gateway = 0
+	if d.tariff.Revision != 0 {
+		d.tariff.Revision++
+	}
+}
+
+func (l *Ledger) gatewaySet(p *market.GatewaySet) market.Code {
+	d, gateway := l.devices[p.Device], l.accounts[p.Gateway]
+	switch {
+	case d == nil:
+		return market.ErrDeviceUnknown
+	case d.owner != l.tx.Sender:
+		return market.ErrNotOwner
+	case p.Gateway != 0 && (gateway == nil || !gateway.has(market.Gateway)):
+		return market.ErrRole
+	}
+	d.gateway = p.Gateway
 	return market.OK
 }
 
@@ -159,8 +220,11 @@ func (l *Ledger) deviceRevoke(p *market.DeviceRevoke) market.Code {
 	switch {
 	case d == nil:
 		return market.ErrDeviceUnknown
-	case d.oem != l.tx.Sender && !l.sender().has(market.Registrar):
+	case d.oem == l.tx.Sender:
+	case l.fair() && d.owner != l.tx.Sender, !l.fair() && !l.sender().has(market.Registrar):
 		return market.ErrRole
+	case l.fair() && d.auction != market.ID{}:
+		return market.ErrBusy
 	}
 	if a := l.auctions[d.auction]; a != nil && !d.revoked {
 		l.abandon(a)
@@ -170,7 +234,10 @@ func (l *Ledger) deviceRevoke(p *market.DeviceRevoke) market.Code {
 }
 
 func (l *Ledger) anchorReadings(p *market.AnchorReadings) market.Code {
-	if a := l.sender(); !a.has(market.Gateway) || a.org != p.Site {
+	reserved := l.fair() && slices.ContainsFunc(ordered(l.services), func(v *service) bool {
+		return binary.BigEndian.Uint32(v.id[:]) == p.Site
+	})
+	if a := l.sender(); reserved || !a.has(market.Gateway) || a.org != p.Site {
 		// The provider of a service may anchor the data of its present epoch.
 		provides, present := false, false
 		for _, v := range ordered(l.services) {
@@ -198,7 +265,7 @@ func (l *Ledger) readingAppend(p *market.ReadingAppend) market.Code {
 	switch {
 	case d == nil:
 		return market.ErrDeviceUnknown
-	case l.sender().key != d.key && !l.sender().has(market.Gateway):
+	case l.sender().key != d.key && (!l.sender().has(market.Gateway) || l.fair() && d.gateway != l.tx.Sender):
 		return market.ErrRole
 	case d.revoked:
 		return market.ErrRevoked
@@ -225,9 +292,19 @@ func (l *Ledger) topicPut(p *market.TopicPut) market.Code {
 		return market.ErrNotOwner
 	case p.Kind != market.Public && p.Kind != market.Live:
 		return market.ErrTopicKind
+	case l.fair() && p.Kind == market.Live && p.UnitMS == 0:
+		return market.ErrUnits
 	}
 	id := name("BFTMKT/topic/v1", l.chain, p.Device, p.Topic)
-	l.topics[id] = market.Topic{Device: p.Device, Kind: p.Kind, UnitPrice: p.UnitPrice, UnitMS: p.UnitMS, MinUnits: p.MinUnits}
+	old, known := l.topics[id]
+	if l.fair() && !known && len(l.topicsOf(d)) >= 64 {
+		return market.ErrLimit
+	}
+	t := market.Topic{Device: p.Device, Kind: p.Kind, UnitPrice: p.UnitPrice, UnitMS: p.UnitMS, MinUnits: p.MinUnits}
+	if longest := max(old.LongestMS, old.UnitMS); l.fair() && longest > t.UnitMS {
+		t.LongestMS = longest
+	}
+	l.topics[id] = t
 	l.body = id[:]
 	return market.OK
 }
@@ -243,6 +320,8 @@ func (l *Ledger) accessBuy(p *market.AccessBuy) market.Code {
 	switch {
 	case d.revoked:
 		return market.ErrRevoked
+	case t.Suspended != 0, p.Payee != 0 && p.Payee != d.owner, l.fair() && t.UnitMS < cmp.Or(p.UnitMS, t.LongestMS, 1):
+		return market.ErrTermsChanged
 	case p.Units == 0 || p.Units < uint32(t.MinUnits):
 		return market.ErrUnits
 	case !fits(t.UnitPrice, uint64(p.Units)) || price > p.MaxTotal:

@@ -12,19 +12,22 @@ import (
 
 // slot is a time for which neighbours trade energy.
 type slot struct {
-	id       market.ID
-	operator uint64
-	terms    market.SlotOpen
-	state    market.SlotState
-	until    uint64 // the state lasts
-	price    uint32 // at which it was cleared
-	traders  map[uint64]*trader
+	id        market.ID
+	operator  uint64
+	terms     market.SlotOpen
+	state     market.SlotState
+	until     uint64 // the state lasts
+	price     uint32 // at which it was cleared
+	traders   map[uint64]*trader
+	opened    uint64 // position in the order; 0 before version 5 of the rules
+	balancing uint64 // shortfall charges less surplus credits
 }
 
 // trader is what an account does in a slot.
 type trader struct {
-	buy, sell order
-	metered   bool
+	buy, sell  order
+	metered    bool
+	collateral uint64
 }
 
 // order is for no energy if there is none.
@@ -82,10 +85,24 @@ func (l *Ledger) enter(s *slot, state market.SlotState, until uint64) {
 	l.expect(until, market.ExpireSlot, s.id)
 }
 
+// operatedByOthers reports whether a market has slots, and none of them is the sender's.
+func (l *Ledger) operatedByOthers(number uint32) bool {
+	slots := slices.DeleteFunc(ordered(l.slots), func(s *slot) bool { return s.terms.Market != number })
+	return len(slots) > 0 && !slices.ContainsFunc(slots, func(s *slot) bool { return s.operator == l.tx.Sender })
+}
+
+// collateral is the amount that a seller locks for energy.
+func (s *slot) collateral(wh uint32) uint64 {
+	if s.opened == 0 {
+		return 0
+	}
+	return costs(uint64(wh), s.terms.Cap)
+}
+
 func (l *Ledger) slotOpen(p *market.SlotOpen) market.Code {
 	id := slotName(p.Market, p.Slot)
 	switch {
-	case !l.sender().has(market.MarketOp):
+	case !l.sender().has(market.MarketOp), l.fair() && l.operatedByOthers(p.Market):
 		return market.ErrRole
 	case l.slots[id] != nil:
 		return market.ErrSlotExists
@@ -97,6 +114,7 @@ func (l *Ledger) slotOpen(p *market.SlotOpen) market.Code {
 		return market.ErrLimit
 	}
 	l.slots[id] = &slot{id: id, operator: l.tx.Sender, terms: *p, traders: make(map[uint64]*trader)}
+	l.slots[id].opened = l.since5(l.applied)
 	l.enter(l.slots[id], market.SlotOpened, p.Gate)
 	return market.OK
 }
@@ -110,7 +128,7 @@ func (l *Ledger) energyOrder(p *market.EnergyOrder) market.Code {
 	if !known {
 		t = &trader{}
 	}
-	o, lock := order{wh: p.Wh, price: p.Price}, uint64(0)
+	o, lock := order{wh: p.Wh, price: p.Price}, s.collateral(p.Wh)
 	if p.Side == market.Buy {
 		lock = o.lock()
 	}
@@ -124,6 +142,7 @@ func (l *Ledger) energyOrder(p *market.EnergyOrder) market.Code {
 	}
 	l.sender().balance -= lock
 	*t.side(p.Side) = o
+	t.collateral = s.collateral(t.sell.wh)
 	s.traders[l.tx.Sender] = t
 	return market.OK
 }
@@ -160,7 +179,9 @@ func (l *Ledger) match(s *slot) {
 	for _, who := range s.accounts() {
 		t := s.traders[who]
 		cost, income := costs(uint64(t.buy.filled), s.price), earns(uint64(t.sell.filled), s.price)
-		l.accounts[who].balance += t.buy.lock() - cost + income
+		released := t.collateral - s.collateral(t.sell.filled)
+		t.collateral -= released
+		l.accounts[who].balance += t.buy.lock() - cost + income + released
 		paid += cost
 		earned += income
 	}
@@ -190,13 +211,21 @@ func (l *Ledger) meterDeliver(p *market.MeterDeliver) market.Code {
 		return market.ErrEnergyMeter
 	}
 	t, a := s.traders[who], l.accounts[who]
-	t.metered = true
+	a.balance += t.collateral
+	t.metered, t.collateral = true, 0
 	if over := int64(p.Wh) - (int64(t.sell.filled) - int64(t.buy.filled)); over < 0 {
 		charge := min(costs(min(uint64(-over), l.present(market.SlotWh)), s.terms.Cap), a.balance)
 		a.balance -= charge
 		l.kitty += charge
+		if s.opened != 0 {
+			s.balancing += charge
+		}
 	} else {
 		credit := min(earns(min(uint64(over), l.present(market.SlotWh)), s.terms.Floor), l.kitty)
+		if s.opened != 0 {
+			credit = min(credit, s.balancing)
+			s.balancing -= credit
+		}
 		l.kitty -= credit
 		a.balance += credit
 	}
@@ -212,6 +241,7 @@ func (l *Ledger) expireSlot(s *slot) {
 		delete(l.slots, s.id)
 	default:
 		for _, who := range s.accounts()[:min(len(s.traders), ordersGo)] {
+			l.kitty += s.traders[who].collateral
 			delete(s.traders, who)
 		}
 		next := after(l.now, 1)

@@ -64,7 +64,7 @@ func New(g *market.Genesis) *Ledger {
 	for i := range g.Devices {
 		x := &g.Devices[i]
 		d := l.register(x.Key, x.Model, x.Owner)
-		d.open, d.floor = x.CheckedIn, x.MinPrice
+		d.open, d.floor, d.gateway = x.CheckedIn, x.MinPrice, x.Gateway
 		d.about = about{x.TDHash, x.Lat, x.Lon, x.Caps, x.Attrs}
 	}
 	for i := range g.Services {
@@ -74,6 +74,8 @@ func New(g *market.Genesis) *Ledger {
 			active: x.Provider, verdicts: make(map[uint32]*verdict),
 			offers: map[uint64]*offer{x.Provider: {price: x.Price, next: x.Price, stake: x.Stake, till: uint64(x.Post.Epochs), quality: []uint64{uint64(x.Q)}}},
 		}
+		v.fair = l.fair()
+		v.auditor, _ = l.chooseAuditor(x.Client, &x.Post)
 		l.services[x.ID] = v
 		l.expect(x.Start+uint64(x.Post.EpochMS), market.ExpireServiceEpoch, x.ID)
 	}
@@ -113,6 +115,7 @@ func (l *Ledger) Compare(s *market.State) error {
 	var bids, awards, deposits, budgets, offers, votes uint64
 	for _, a := range ordered(l.auctions) {
 		awards += a.escrow
+		bids += a.deposit
 		for _, who := range a.bidders() {
 			bids += a.bids[who].locked
 		}
@@ -199,7 +202,7 @@ func (l *Ledger) Compare(s *market.State) error {
 			return fmt.Errorf("the last readings of device %x are %v; they should be %v", id, got, l.readings[id])
 		}
 	}
-	return l.compareTier2(s)
+	return cmp.Or(l.compareTerms(s), l.compareTier2(s))
 }
 
 // Judge is a marketplace that compares everything it does with the model.
@@ -217,6 +220,9 @@ func NewJudge(g *market.Genesis) (*Judge, error) {
 
 // Apply implements protocols.Application.
 func (j *Judge) Apply(op []byte, verify protocols.Verify) []byte {
+	if c := j.DueCommittee(); c != nil { // the model follows an upgrade of the rules, but not a change of validators
+		j.model.rules = max(j.model.rules, uint64(min(c.Rules, market.MaxRules())))
+	}
 	result := j.State.Apply(op, verify)
 	if j.err != nil {
 		return result

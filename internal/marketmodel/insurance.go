@@ -3,7 +3,6 @@
 package marketmodel
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/edgebft/edgebft/workloads/market"
@@ -16,6 +15,7 @@ type cover struct {
 	terms   market.CoverOpen
 	state   market.CoverState
 	paid    uint64 // until
+	opened  uint64 // position in the order; 0 before version 5 of the rules
 }
 
 func (c *cover) live() bool { return c.state == market.CoverOpened || c.state == market.CoverClosing }
@@ -31,6 +31,8 @@ func (l *Ledger) coverOpen(p *market.CoverOpen) market.Code {
 		return market.ErrRevoked
 	case l.accounts[p.Insured] == nil:
 		return market.ErrUnknownRecipient
+	case p.Gateway != 0 && p.Gateway != d.gateway:
+		return market.ErrTermsChanged
 	case l.sender().balance < p.Sum:
 		return market.ErrFunds
 	case l.crowded(l.tx.Sender):
@@ -38,7 +40,9 @@ func (l *Ledger) coverOpen(p *market.CoverOpen) market.Code {
 	}
 	id := name("BFTMKT/cover/v1", l.chain, l.tx.Sender, l.tx.Nonce)
 	l.sender().balance -= p.Sum
-	l.covers[id] = &cover{id: id, insurer: l.tx.Sender, terms: *p, state: market.CoverOpened}
+	l.covers[id] = &cover{
+		id: id, insurer: l.tx.Sender, terms: *p, state: market.CoverOpened, opened: l.since5(l.applied),
+	}
 	l.body = id[:]
 	return market.OK
 }
@@ -52,34 +56,41 @@ func (l *Ledger) coverPay(p *market.CoverPay) market.Code {
 		return market.ErrWrongParty
 	case l.devices[c.terms.Device].revoked:
 		return market.ErrRevoked
+	case c.terms.Gateway != 0 && c.terms.Gateway != l.devices[c.terms.Device].gateway:
+		return market.ErrTermsChanged
 	case p.Minutes == 0 || max(c.paid, l.now)-l.now+uint64(p.Minutes)*minute > 31*24*60*minute:
 		return market.ErrUnits
 	}
 	premium := portion(c.terms.MinutePrice, uint64(p.Minutes), 1)
-	if l.sender().balance < premium {
+	owner, paid := l.devices[c.terms.Device].owner, l.paidCovers(c.terms.Device)
+	places, rent := 256, uint64(0)
+	if owner == l.tx.Sender {
+		places = 512
+	} else if c.opened != 0 && len(paid) >= 128 {
+		rent = l.holdCost(uint64(p.Minutes) * minute)
+	}
+	if l.sender().balance < after(premium, rent) {
 		return market.ErrFunds
 	}
-	if c.paid == 0 && l.watched(c) {
-		return market.ErrLimit
+	if c.paid == 0 && len(paid) >= places {
+		lapsed := slices.IndexFunc(paid, func(other *cover) bool { return other.paid <= l.now })
+		if !l.fair() || lapsed < 0 {
+			return market.ErrLimit
+		}
+		l.endCover(paid[lapsed], market.CoverClosed, paid[lapsed].insurer)
 	}
-	l.sender().balance -= premium
+	l.sender().balance -= premium + rent
+	l.accounts[owner].balance += rent
 	l.accounts[c.insurer].balance += premium
 	c.paid = after(max(c.paid, l.now), uint64(p.Minutes)*minute)
 	return market.OK
 }
 
-// watched reports whether the device of a cover has no place for another one that was paid for.
-func (l *Ledger) watched(c *cover) bool {
-	places := 256
-	if l.devices[c.terms.Device].owner == c.terms.Insured {
-		places = 512
-	}
-	for _, other := range ordered(l.covers) {
-		if other.live() && other.paid > 0 && other.terms.Device == c.terms.Device {
-			places--
-		}
-	}
-	return places <= 0
+// paidCovers returns the live policies on a device that were ever paid for, by ID.
+func (l *Ledger) paidCovers(device market.ID) []*cover {
+	return slices.DeleteFunc(ordered(l.covers), func(c *cover) bool {
+		return !c.live() || c.paid == 0 || c.terms.Device != device
+	})
 }
 
 func (l *Ledger) coverClose(p *market.CoverClose) market.Code {
@@ -101,12 +112,12 @@ func (l *Ledger) coverClose(p *market.CoverClose) market.Code {
 
 // claim pays the covers that a reading is a case for.
 func (l *Ledger) claim(p *market.ReadingAppend) {
-	for _, who := range slices.Sorted(maps.Keys(l.accounts)) {
-		if l.accounts[who].key == l.devices[p.Device].key && who != l.tx.Sender {
-			return // the device could have said so itself
-		}
-	}
+	itself := l.holder(l.devices[p.Device].key)
 	for _, c := range ordered(l.covers) {
+		// A policy from before version 5 trusts any gateway, unless the device has an account.
+		if trusted := l.tx.Sender == itself || l.tx.Sender == c.terms.Gateway || c.opened == 0 && itself == 0; !trusted {
+			continue
+		}
 		if c.live() && l.now < c.paid && c.terms.Device == p.Device && c.terms.Unit == p.Unit && p.Value >= c.terms.Threshold {
 			l.endCover(c, market.CoverPaidOut, c.terms.Insured)
 		}

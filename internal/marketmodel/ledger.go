@@ -150,7 +150,8 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known
 
 func (l *Ledger) run(op []byte) market.Code {
 	tx, p, err := market.DecodeTx(op)
-	if err != nil || l.rules == 1 && newer(p) || l.present(market.Tier) < 2 && tier2(p) {
+	if err != nil || l.rules == 1 && newer(p) || !l.fair() && needsVersion5(p) ||
+		l.present(market.Tier) < 2 && tier2(p) {
 		return market.ErrEncoding
 	}
 	l.tx = tx
@@ -351,6 +352,8 @@ func (l *Ledger) execute(p market.Payload) market.Code {
 		return l.deviceRevoke(p)
 	case *market.DeviceDescribe:
 		return l.deviceDescribe(p)
+	case *market.GatewaySet:
+		return l.gatewaySet(p)
 	case *market.AnchorReadings:
 		return l.anchorReadings(p)
 	case *market.ReadingAppend:

@@ -25,6 +25,10 @@ type service struct {
 	switched uint32 // epoch of the last change of provider
 	idle     uint32 // edges without any
 	verdicts map[uint32]*verdict
+
+	fair      bool   // posted under version 5 of the rules
+	auditor   uint64 // the only reporter, unless 0
+	bonusPool uint64 // stake slashed less bonuses paid
 }
 
 type offer struct {
@@ -62,6 +66,26 @@ type ballot struct {
 	quality uint16
 }
 
+// chooseAuditor returns the auditor of a new service, and whether the client's choice is valid.
+func (l *Ledger) chooseAuditor(client uint64, p *market.ServicePost) (uint64, bool) {
+	if !l.fair() || p.Mechanism == market.Voting || p.Mechanism == market.TEE && p.Auditor == 0 {
+		return 0, p.Auditor == 0
+	}
+	for _, who := range slices.Sorted(maps.Keys(l.accounts)) {
+		a := l.accounts[who]
+		qualified := a.org != l.accounts[client].org && (a.has(market.Auditor) || p.Mechanism == market.TEE)
+		if qualified && (p.Auditor == 0 || p.Auditor == who) {
+			return who, true
+		}
+	}
+	return 0, false
+}
+
+// excludes reports whether a service, which may be nil, names an auditor other than the reporter.
+func (v *service) excludes(reporter uint64) bool {
+	return v != nil && v.auditor != 0 && v.auditor != reporter
+}
+
 func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 	each := p.PriceMax + p.PanelFee
 	switch {
@@ -72,11 +96,15 @@ func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 	case p.EpochMS < 10 || p.Epochs == 0 || p.QMin > full || p.UptimeBps > full || l.crowded(l.tx.Sender):
 		return market.ErrLimit
 	}
+	auditor, ok := l.chooseAuditor(l.tx.Sender, p)
+	if !ok {
+		return market.ErrRole
+	}
 	id := name("BFTMKT/service/v1", l.chain, l.tx.Sender, l.tx.Nonce)
 	l.sender().balance -= p.Budget
 	l.services[id] = &service{
 		id: id, client: l.tx.Sender, terms: *p, opened: l.applied, state: market.ServiceOpen, budget: p.Budget,
-		offers: make(map[uint64]*offer), verdicts: make(map[uint32]*verdict),
+		offers: make(map[uint64]*offer), verdicts: make(map[uint32]*verdict), fair: l.fair(), auditor: auditor,
 	}
 	l.expect(after(l.now, uint64(p.EpochMS)), market.ExpireServiceEpoch, id)
 	l.body = id[:]
@@ -90,6 +118,8 @@ func (l *Ledger) providerOffer(p *market.ProviderOffer) market.Code {
 		return market.ErrRole
 	case v == nil || v.state == market.ServiceEnded:
 		return market.ErrWindow
+	case v.auditor != 0 && l.accounts[v.auditor].org == l.sender().org:
+		return market.ErrRole
 	case p.Price > v.terms.PriceMax:
 		return market.ErrPrice
 	case p.Q < v.terms.QMin || p.Q > full:
@@ -297,6 +327,10 @@ func (l *Ledger) settle(v *service, j *verdict, result market.Verdict, quality u
 		client.balance += v.terms.PriceMax - j.price
 		p.rep += (full - p.rep) / l.param(market.RepGainDivisor, v.opened)
 		bonus := min(max(share(l.kitty, l.param(market.KittyBps, v.opened)), l.param(market.KittyMin, v.opened)), l.kitty)
+		if v.fair {
+			bonus = min(bonus, v.bonusPool)
+			v.bonusPool -= bonus
+		}
 		l.kitty -= bonus
 		p.balance += j.price + bonus
 	case market.Fail:
@@ -305,6 +339,9 @@ func (l *Ledger) settle(v *service, j *verdict, result market.Verdict, quality u
 			fine := share(o.stake, l.param(market.SlashBps, v.opened))
 			o.stake -= fine
 			l.kitty += fine
+			if v.fair {
+				v.bonusPool += fine
+			}
 		}
 		l.punish(j.provider, v.opened)
 	}
@@ -569,7 +606,7 @@ func (l *Ledger) late(v *service, delay uint16) (late, missing bool) {
 func (l *Ledger) sampleReport(p *market.SampleReport) market.Code {
 	v, j := l.due(p.Service, p.Epoch, market.Sampling)
 	switch {
-	case !l.sender().has(market.Auditor):
+	case !l.sender().has(market.Auditor), v.excludes(l.tx.Sender):
 		return market.ErrRole
 	case v == nil:
 		return market.ErrNotDue
@@ -594,7 +631,7 @@ func (l *Ledger) sampleReport(p *market.SampleReport) market.Code {
 func (l *Ledger) attestedVerdict(p *market.AttestedVerdict) market.Code {
 	v, j := l.due(p.Service, p.Epoch, market.TEE)
 	biased := func(who uint64) bool { return l.rules > 1 && v != nil && l.biased(v, l.kept(v, p.Epoch), who) }
-	if biased(l.tx.Sender) {
+	if biased(l.tx.Sender) || v.excludes(l.tx.Sender) {
 		return market.ErrRole
 	}
 	signed := under("BFTMKT/tee/v1", p.Service, p.Epoch, p.Counter, uint8(p.Verdict), p.QBucket, p.Measurement)
@@ -637,7 +674,7 @@ func (l *Ledger) uptimeReport(p *market.UptimeReport) market.Code {
 		return market.ErrReportGap
 	}
 	j := v.verdicts[p.Epoch]
-	if l.biased(v, l.kept(v, p.Epoch), l.tx.Sender) { // a third party
+	if l.biased(v, l.kept(v, p.Epoch), l.tx.Sender) || v.excludes(l.tx.Sender) { // a third party
 		return market.ErrRole
 	}
 	if j == nil || !j.open || p.UpMS > p.TotalMS || p.TotalMS != uint64(v.terms.EpochMS) || !v.judged(p.Epoch) {

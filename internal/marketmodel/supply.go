@@ -33,6 +33,19 @@ type shipment struct {
 	terms          market.ShipmentEscrow
 	state          market.ShipmentState
 	excursions     uint32
+	opened         uint64 // position in the order; 0 before version 5 of the rules
+	deposit        uint64
+	until          uint64 // when an escrow that has ended is pruned
+}
+
+// binds reports whether an escrow, which may be nil, still waits for the delivery.
+func (l *Ledger) binds(s *shipment) bool {
+	return s != nil && s.state == market.ShipmentLocked && l.now < s.terms.Deadline
+}
+
+// unconfirmed reports whether a receipt had to name the shipper and does not.
+func (s *shipment) unconfirmed(p *market.EpcisAnchor) bool {
+	return s.opened != 0 && s.terms.Payee == 0 && p.ReadPoint != s.shipper
 }
 
 const eventsGo = 256 // at a time
@@ -47,6 +60,13 @@ func repacks(p *market.EpcisAnchor, v *parcel) bool {
 	}
 	listed := contents{p.EpcRoot, p.EpcCount}
 	return p.EventType == market.AggregationEvent && p.Action == market.ActionAdd || listed != contents{} && listed != v.contents
+}
+
+// packsFirst reports whether the custodian fills an empty parcel that is not in transit.
+func (l *Ledger) packsFirst(p *market.EpcisAnchor, v *parcel) bool {
+	packs := p.BizStep == market.Commissioning && p.EventType == market.AggregationEvent && p.Action == market.ActionAdd
+	empty := v != nil && v.contents == contents{}
+	return l.fair() && packs && p.EpcCount > 0 && empty && v.custodian == l.tx.Sender && v.receiver == 0
 }
 
 // entitled reports whether a step is for an account to take.
@@ -65,16 +85,30 @@ func entitled(who uint64, step market.BizStep, v *parcel) bool {
 func (l *Ledger) epcisAnchor(p *market.EpcisAnchor) market.Code {
 	v, who := l.parcels[p.Parent], l.tx.Sender
 	names := p.BizStep == market.Shipping || p.BizStep == market.Commissioning && p.ReadPoint != 0 // an account
+	escrow, fee := l.shipments[p.Parent], l.holdCost(hour)
 	switch {
 	case v != nil && slices.ContainsFunc(v.events, func(e event) bool { return e.hash == p.EventHash }):
 		return market.ErrDuplicateEvent
-	case repacks(p, v) || !entitled(who, p.BizStep, v):
+	case !l.packsFirst(p, v) && (repacks(p, v) || !entitled(who, p.BizStep, v)):
+		return market.ErrCustody
+	case v == nil && l.binds(escrow) && escrow.terms.Payee != 0 && escrow.terms.Payee != who:
 		return market.ErrCustody
 	case names && l.accounts[p.ReadPoint] == nil:
 		return market.ErrUnknownRecipient
+	case v == nil && l.sender().balance < fee:
+		return market.ErrFunds
+	case p.BizStep == market.Receiving && l.binds(escrow) && who == escrow.buyer && who == escrow.terms.Consignee &&
+		escrow.unconfirmed(p):
+		return market.ErrTermsChanged
 	}
 	switch p.BizStep {
 	case market.Commissioning:
+		if v != nil {
+			v.contents = contents{p.EpcRoot, p.EpcCount}
+			break
+		}
+		l.sender().balance -= fee
+		l.kitty += fee
 		v = &parcel{id: p.Parent, custodian: who, sensor: p.ReadPoint, contents: contents{p.EpcRoot, p.EpcCount}}
 		l.parcels[v.id] = v
 	case market.Shipping:
@@ -103,7 +137,7 @@ func (l *Ledger) follow(s *shipment, p *market.EpcisAnchor) {
 		s.shipper = l.tx.Sender
 	case p.BizStep == market.SensorReporting && int(p.Disposition)-1000 > int(s.terms.MaxTemp):
 		s.excursions++
-	case p.BizStep == market.Receiving && l.tx.Sender == s.terms.Consignee:
+	case p.BizStep == market.Receiving && l.tx.Sender == s.terms.Consignee && !s.unconfirmed(p):
 		earned := s.terms.Amount
 		if s.excursions > 0 {
 			earned -= share(earned, uint64(s.terms.PenaltyBps))
@@ -125,21 +159,30 @@ func (l *Ledger) forgetEvents(v *parcel) {
 }
 
 func (l *Ledger) shipmentEscrow(p *market.ShipmentEscrow) market.Code {
+	old, v, deposit := l.shipments[p.Parcel], l.parcels[p.Parcel], l.holdCost(p.Deadline-l.now)
 	switch {
-	case l.shipments[p.Parcel] != nil || p.Deadline <= l.now || p.PenaltyBps > full:
+	case old != nil && (!l.fair() || old.state == market.ShipmentLocked), p.Deadline <= l.now, p.PenaltyBps > full,
+		l.fair() && p.Deadline-l.now > l.present(market.EscrowMS):
 		return market.ErrPurchaseOrder
-	case l.accounts[p.Consignee] == nil:
+	case l.accounts[p.Consignee] == nil, p.Payee != 0 && l.accounts[p.Payee] == nil:
 		return market.ErrUnknownRecipient
-	case l.sender().balance < p.Amount:
+	case p.Payee != 0 && v != nil && v.custodian != p.Payee:
+		return market.ErrTermsChanged
+	case l.sender().balance < after(p.Amount, deposit):
 		return market.ErrFunds
 	case l.crowded(l.tx.Sender):
 		return market.ErrLimit
 	}
-	s := &shipment{buyer: l.tx.Sender, terms: *p, state: market.ShipmentLocked}
-	if v := l.parcels[p.Parcel]; v != nil && v.receiver != 0 {
+	if old != nil {
+		l.forget(old.until, market.ExpirePurchaseOrder, p.Parcel)
+	}
+	s := &shipment{
+		buyer: l.tx.Sender, terms: *p, state: market.ShipmentLocked, opened: l.since5(l.applied), deposit: deposit,
+	}
+	if v != nil && v.receiver != 0 {
 		s.shipper = v.custodian
 	}
-	l.sender().balance -= p.Amount
+	l.sender().balance -= p.Amount + deposit
 	l.shipments[p.Parcel] = s
 	l.expect(p.Deadline, market.ExpirePurchaseOrder, p.Parcel)
 	return market.OK
@@ -148,8 +191,13 @@ func (l *Ledger) shipmentEscrow(p *market.ShipmentEscrow) market.Code {
 // endShipment gives the buyer back what the shipper has not earned.
 func (l *Ledger) endShipment(s *shipment, state market.ShipmentState, rest uint64) {
 	l.forget(s.terms.Deadline, market.ExpirePurchaseOrder, s.terms.Parcel)
-	l.accounts[s.buyer].balance += rest
-	s.state = state
+	var refund uint64
+	if state == market.ShipmentDelivered {
+		refund = min(s.deposit, s.terms.Amount)
+	}
+	l.accounts[s.buyer].balance += rest + refund
+	l.kitty += s.deposit - refund
+	s.state, s.until = state, l.retention()
 	l.expect(l.retention(), market.ExpirePurchaseOrder, s.terms.Parcel)
 }
 

@@ -68,6 +68,7 @@ func TestDocumentation(t *testing.T) {
 			return c.b
 		}
 		plain := encode()
+		var fields []string
 		for i := range v.NumField() { // changing a field changes bytes after those of the one before
 			f := v.Field(i)
 			if f.Kind() == reflect.Slice {
@@ -76,7 +77,13 @@ func TestDocumentation(t *testing.T) {
 				f.Set(reflect.ValueOf(ones(f.Type())))
 			}
 			changed, at := encode(), 0
-			for at < len(plain) && changed[at] == plain[at] {
+			field := v.Type().Field(i).Name + " " + wireType(f.Type())
+			if f.Kind() == reflect.Uint64 && len(changed) > len(plain) { // see codec.added
+				field += fmt.Sprintf(" (since %d)", fairRules)
+			}
+			fields = append(fields, field)
+			padded := append(bytes.Clone(plain), make([]byte, len(changed))...) // omitted fields are zero
+			for at < len(changed) && changed[at] == padded[at] {
 				at++
 			}
 			require.Greater(t, at, last, "%s: field %d is encoded before the one above it", typ, i)
@@ -97,7 +104,7 @@ func TestDocumentation(t *testing.T) {
 		if since := rules[typ].since; since > 1 {
 			name = fmt.Sprintf("%s, since %d", name, since)
 		}
-		fmt.Fprintf(&types, "| 0x%02x | %s | %s | %s | %s |\n", uint8(typ), name, wireFields(v.Type()), strings.Join(signers, ", "), strings.Join(refusals, " "))
+		fmt.Fprintf(&types, "| 0x%02x | %s | %s | %s | %s |\n", uint8(typ), name, strings.Join(fields, " · "), strings.Join(signers, ", "), strings.Join(refusals, " "))
 	}
 	codes.WriteString("| code | meaning |\n|---|---|\n")
 	for _, c := range Codes() {

@@ -31,3 +31,22 @@ func (c Chance) Next() []byte { return c.c.next() }
 
 // Verify checks application signatures.
 func (c Chance) Verify(x protocols.SigCheck) bool { return c.c.verify(x) }
+
+// RaiseRules upgrades a ledger of the kit to version 5 of the rules with its next operation.
+func RaiseRules(s *State) {
+	c := committeeOf(1, 1, 0, 1, 2, 3)
+	c.Rules = fairRules
+	s.SetCommittee(c)
+}
+
+// EachRuleCase calls replay with the history of each fairness and upgrade case. RaiseRules precedes ops[raisedAt].
+func EachRuleCase(t *testing.T, replay func(t *testing.T, g *Genesis, ops [][]byte, raisedAt int)) {
+	for rules, cases := range map[uint8][]ruleCase{tier2Rules: upgradeCases, fairRules: fairnessCases} {
+		for _, c := range cases {
+			t.Run(c.name, func(t *testing.T) {
+				k := c.run(t, rules)
+				replay(t, k.genesis, k.log, k.raisedAt)
+			})
+		}
+	}
+}

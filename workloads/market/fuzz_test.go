@@ -15,11 +15,11 @@ import (
 // replica, whatever the verifier says.
 func FuzzDecodeTx(f *testing.F) {
 	c := newChance(ruled{f, maxRules}, 1)
-	seen := make(map[byte]bool)
-	for range 10_000 { // one good transaction of each kind
+	seen := make(map[[2]byte]bool)
+	for range 10_000 { // one good transaction of each type and payload length, so with and without added fields
 		op := c.next()
-		if len(op) > EnvelopeSize && CodeOf(c.s.Apply(op, c.verify)) == OK && !seen[op[5]] {
-			seen[op[5]] = true
+		if len(op) > EnvelopeSize && CodeOf(c.s.Apply(op, c.verify)) == OK && !seen[[2]byte{op[5], op[35]}] {
+			seen[[2]byte{op[5], op[35]}] = true
 			f.Add(op)
 		}
 	}

@@ -3,7 +3,9 @@
 package market_test
 
 import (
+	"flag"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +14,8 @@ import (
 	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/workloads/market"
 )
+
+var modelWorlds = flag.Int("market.model", testenv.Size(1, 3), "seeds for version 5 of the rules in TestTheModelAgrees")
 
 // The marketplace does what its model does, whatever comes: in some worlds all times are multiples
 // of 100 ms, so that much is due at once and the order in which it is done shows; in some an epoch waits
@@ -28,18 +32,43 @@ func TestTheModelAgrees(t *testing.T) {
 		"all at once":   {grid: 100},
 		"long verdicts": {params: []market.GenesisParam{{Key: market.FinalTenths, Value: 27}, {Key: market.QMode, Value: 1}}},
 	} {
-		for seed, rules := range testenv.Sample([]uint8{1, 2, 3, 4, 4, 4, 4, 3}, 2) {
-			t.Run(fmt.Sprintf("%s, version %d, seed %d", name, rules, seed), func(t *testing.T) {
+		type versions struct{ first, last uint8 }
+		worlds := slices.Concat(
+			testenv.Sample([]versions{{1, 1}, {2, 2}, {3, 3}, {4, 4}, {4, 4}, {4, 4}, {4, 4}, {3, 3}}, 2),
+			slices.Repeat([]versions{{5, 5}, {4, 5}}, *modelWorlds))
+		for seed, rules := range worlds {
+			t.Run(fmt.Sprintf("%s, version %d to %d, seed %d", name, rules.first, rules.last, seed), func(t *testing.T) {
 				t.Parallel()
-				judge, err := marketmodel.NewJudge(market.ChanceGenesis(rules, c.params...))
+				judge, err := marketmodel.NewJudge(market.ChanceGenesis(rules.first, c.params...))
 				require.NoError(t, err)
 				w := market.NewChance(t, 1000+uint64(seed), c.grid, judge.State)
-				for range testenv.Size(600, 2500) {
+				n := testenv.Size(600, 2500)
+				for i := range n {
+					if i == n/2 && rules.last > rules.first {
+						market.RaiseRules(judge.State)
+					}
 					judge.Apply(w.Next(), w.Verify)
 					judge.Release(judge.Version())
 					require.NoError(t, judge.Err())
 				}
+				require.EqualValues(t, rules.last, judge.Param(market.RulesVersion))
 			})
 		}
 	}
+}
+
+// The table tests reach durations and limits that random transactions do not.
+func TestTheModelAgreesOnRuleCases(t *testing.T) {
+	verify := market.NewChance(t, 0, 0, nil).Verify
+	market.EachRuleCase(t, func(t *testing.T, g *market.Genesis, ops [][]byte, raisedAt int) {
+		judge, err := marketmodel.NewJudge(g)
+		require.NoError(t, err)
+		for i, op := range ops {
+			if i == raisedAt {
+				market.RaiseRules(judge.State)
+			}
+			judge.Apply(op, verify)
+		}
+		require.NoError(t, judge.Err())
+	})
 }

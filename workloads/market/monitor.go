@@ -19,8 +19,15 @@ type Monitor struct {
 	channels    map[ID]Channel
 	auctions    map[ID]Auction
 	grants      map[partyKey]uint64
+	owners      map[ID]tenure // of the devices and topics that have grants
 	settled     map[epochKey]settled
 	tier2       tier2Rows
+}
+
+// tenure identifies a period of ownership. Every sale changes the head, even a sale to the same owner.
+type tenure struct {
+	owner uint64
+	head  Hash
 }
 
 // settled is what a Monitor keeps of a judgement.
@@ -53,7 +60,7 @@ func (m *Monitor) look(s *State) {
 		seen: true, now: c.Now, tick: c.Tick, kitty: s.Pot(Kitty), fees: s.Pot(Fees),
 		accounts: make(map[uint64]Account, len(s.accounts.rows)), channels: make(map[ID]Channel, len(s.channels.rows)),
 		auctions: make(map[ID]Auction, len(s.auctions.rows)), grants: make(map[partyKey]uint64, len(s.grants.rows)),
-		settled: make(map[epochKey]settled, len(s.verdicts.rows)), tier2: lookAtTier2(s),
+		settled: make(map[epochKey]settled, len(s.verdicts.rows)), owners: make(map[ID]tenure), tier2: lookAtTier2(s),
 	}
 	for id, r := range s.accounts.rows {
 		m.accounts[id] = r.val
@@ -66,6 +73,13 @@ func (m *Monitor) look(s *State) {
 	}
 	for k, r := range s.grants.rows {
 		m.grants[k] = r.val.End
+		device := k.object
+		if t := s.topics.get(k.object); t != nil {
+			device = t.Device
+		}
+		if d := s.devices.get(device); d != nil {
+			m.owners[k.object] = tenure{d.Owner, d.Head}
+		}
 	}
 	for k, r := range s.verdicts.rows {
 		if j := &r.val; j.State == JudgementSettled {
@@ -183,9 +197,16 @@ func (m *Monitor) channelsAfter(_ *State, old *Monitor) error {
 	return nil
 }
 
-func (m *Monitor) grantsAfter(_ *State, old *Monitor) error {
+// grantsAfter checks that no grant shrinks, except that under fairRules a sale must end the seller's grants.
+func (m *Monitor) grantsAfter(s *State, old *Monitor) error {
 	for k, end := range old.grants {
-		if m.grants[k] < end {
+		before := old.owners[k.object]
+		sold := s.fair() && k.party == before.owner && m.owners[k.object] != before
+		if sold && m.grants[k] != min(end, m.now) {
+			return fmt.Errorf("grants: grant of seller %d on %x ends at %d after a sale at %d",
+				k.party, k.object, m.grants[k], m.now)
+		}
+		if !sold && m.grants[k] < end {
 			return fmt.Errorf("grants: grant of %d on %x shrank from %d to %d", k.party, k.object, end, m.grants[k])
 		}
 	}

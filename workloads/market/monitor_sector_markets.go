@@ -38,6 +38,12 @@ func (t *tier2Rows) credited(old *tier2Rows) (sum uint64) {
 func (m *Monitor) tier2After(_ *State, old *Monitor) error {
 	for id, before := range old.tier2.shipments {
 		now, ok := m.tier2.shipments[id]
+		if before.State != ShipmentLocked && now.State == ShipmentLocked && now.Opened > before.Opened {
+			continue // a new escrow replaced one that had ended
+		}
+		if ok && now.Opened != before.Opened {
+			return fmt.Errorf("shipments: shipment %x was replaced in state %d", id, before.State)
+		}
 		ended, late := !ok || now.State != before.State, m.now >= before.Due
 		if before.State != ShipmentLocked && (ok && now != before || !ok && !late) ||
 			before.State == ShipmentLocked && ended && late == (now.State == ShipmentDelivered) {

@@ -28,7 +28,7 @@ var (
 // declares. It wants every kind of transaction to succeed and to fail, and in the end
 // replays everything from genesis. The long run is
 //
-//	go test ./workloads/market -run TestRandomTransactions -market.random 1000000 -market.rules 4
+//	go test ./workloads/market -run TestRandomTransactions -market.random 1000000 -market.rules 5
 func TestRandomTransactions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
@@ -41,7 +41,7 @@ func TestRandomTransactions(t *testing.T) {
 		for seed := range uint64((*randomTxs + leg - 1) / leg) {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				version := uint8(min(1+seed%(maxRules+2), maxRules)) // half of the worlds have all tiers
+				version := []uint8{5, 4, 1, 2, 3, 5, 5}[seed%7] // a short run includes the latest rules
 				if *randomRules != 0 {
 					version = uint8(*randomRules)
 				}
@@ -198,14 +198,16 @@ func indices(s *State) map[string]any {
 	return map[string]any{
 		"keys": s.index.byKey, "voters": append([]uint64{}, s.index.voters...), "classes": classes, "bidders": s.index.bidders,
 		"events": s.index.events, "occupied": s.index.occupied, "traders": s.index.traders, "covers": s.index.covers,
-		"offerers": s.index.offerers, "granted": s.index.granted, "sites": s.index.sites, "anchored": s.index.anchored, "params": params, "queue": queue, "fixed": append([]uint32{}, s.index.fixed...),
+		"auditors": append([]uint64{}, s.index.auditors...), "topics": s.index.topics, "grantees": s.index.grantees,
+		"operators": s.index.operators,
+		"offerers":  s.index.offerers, "granted": s.index.granted, "sites": s.index.sites, "anchored": s.index.anchored, "params": params, "queue": queue, "fixed": append([]uint32{}, s.index.fixed...),
 	}
 }
 
 // TestIndexFollows compares the index after going back with one that is built anew
 // by restoring a snapshot.
 func TestIndexFollows(t *testing.T) {
-	for seed := range testenv.Size[uint64](4, 20) {
+	for seed := range testenv.Size[uint64](maxRules, 20) {
 		version := uint8(1 + seed%maxRules)
 		c := newChance(ruled{t, version}, 100+seed)
 		for range 5 {

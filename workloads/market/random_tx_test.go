@@ -40,6 +40,11 @@ func chanceEdits(rules uint8) []func(*Genesis) {
 			g.Params = append(g.Params, GenesisParam{ReserveMS, 800}, GenesisParam{SessionMS, 600}, GenesisParam{EVDispute, 500}, GenesisParam{SlotWh, 2500})
 			withTier2(g)
 		}
+		if rules >= fairRules {
+			g.Params = append(g.Params, GenesisParam{HoldPrice, 7}, GenesisParam{EscrowMS, 3600})
+			withGateway(g)
+			withRivals(g)
+		}
 		withTEE(g)
 	}}
 }
@@ -183,7 +188,12 @@ func (c *chance) fresh() []byte {
 	if c.s.rules() >= tier2Rules && c.n(5) < 2 {
 		kind = 36
 	}
+	if c.s.fair() && c.n(12) == 0 {
+		kind = 37
+	}
 	switch kind {
+	case 37:
+		sender, p, co = c.version5()
 	case 36:
 		sender, p, co = c.tier2()
 	case 35:
@@ -242,7 +252,7 @@ func (c *chance) fresh() []byte {
 			if c.n(6) == 0 {
 				head = LinkGenesis(kitChain, d, accountNamed("oem")) // what it was once
 			}
-			p = &OwnershipTransfer{d, head, to, c.amount()}
+			p = &OwnershipTransfer{d, head, to, c.amount(), 0}
 			sign(RoleCounterparty, to)
 		case 2:
 			if c.n(12) == 0 {
@@ -251,9 +261,9 @@ func (c *chance) fresh() []byte {
 			}
 			fallthrough
 		default:
-			p = &DeviceCheckIn{d, 0, c.u(1500), 0, 0}
+			p = &DeviceCheckIn{d, 0, c.u(1500), 0, 0, 0}
 			if c.s.rules() > 1 {
-				p = &DeviceCheckIn{d, 0, c.u(1500), c.u(5_000_000), c.u(4) * 600}
+				p = &DeviceCheckIn{d, 0, c.u(1500), c.u(5_000_000), c.u(4) * 600, 0}
 			}
 		}
 	case 13:
@@ -262,7 +272,7 @@ func (c *chance) fresh() []byte {
 		if c.n(2) == 0 {
 			p = &TopicPut{d, fill32(byte(c.n(3))), TopicKind(c.n(4)), c.amount(), c.u(1000), uint16(c.n(3))}
 		} else {
-			sender, p = c.trader(), &AccessBuy{pick(c, c.s.topics), uint32(c.n(5)), c.amount() * 3, c.sealed()}
+			sender, p = c.trader(), &AccessBuy{pick(c, c.s.topics), uint32(c.n(5)), c.amount() * 3, c.sealed(), 0, 0}
 		}
 	case 14:
 		if c.n(2) == 0 {
@@ -395,6 +405,9 @@ func (c *chance) fresh() []byte {
 	default:
 		sender, p = c.one("admin1", "admin2", "alice"), &ParamSet{settable[c.n(len(settable))], c.u(50), c.s.Version() + c.u(40)}
 		sign(RoleAdmin, accountNamed("admin3"))
+	}
+	if c.s.fair() { // earlier versions must draw the same numbers as ever
+		sender = c.adaptToVersion5(sender, p)
 	}
 	if c.n(25) == 0 {
 		sender = c.acc() // who has no business here

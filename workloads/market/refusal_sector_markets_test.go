@@ -31,7 +31,7 @@ func newFair(t testing.TB, edit ...func(*Genesis)) *fair {
 		id     *ID
 		device string
 	}{{&f.cover, "d1"}, {&f.lapsed, "d2"}} {
-		k.ok("carol", &CoverOpen{121, k.deviceID(c.device), 1, 100, 5000, 2})
+		k.ok("carol", &CoverOpen{121, k.deviceID(c.device), 1, 100, 5000, 2, 0})
 		*c.id = k.resultID()
 	}
 	k.ok("oem", &DeviceRevoke{Device: k.deviceID("d2")})
@@ -106,7 +106,7 @@ func unlocks(device string, price uint64) func(*fair) Payload {
 }
 
 func insures(device string, insured, sum uint64) func(*fair) Payload {
-	return func(f *fair) Payload { return &CoverOpen{insured, f.deviceID(device), 1, 100, sum, 2} }
+	return func(f *fair) Payload { return &CoverOpen{insured, f.deviceID(device), 1, 100, sum, 2, 0} }
 }
 
 func repacks(edit func(*EpcisAnchor)) func(*fair) Payload {
@@ -229,7 +229,7 @@ var tier2Refusals = []refusal{
 	{ErrUnits, atFair("bob", func(f *fair) Payload { return &CoverPay{f.cover, coverAhead/minuteMS + 1} })},
 	{ErrFunds, func(t testing.TB) attempt {
 		f := newFair(t)
-		f.ok("carol", &CoverOpen{150, f.d1, 1, 100, 1, 11})
+		f.ok("carol", &CoverOpen{150, f.d1, 1, 100, 1, 11, 0})
 		return f.try("poor", &CoverPay{f.resultID(), 1})
 	}},
 	{ErrLimit, func(t testing.TB) attempt {

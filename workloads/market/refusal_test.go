@@ -50,8 +50,10 @@ func refusalsUnder(version uint8) []refusal {
 		return refusals
 	case version < tier2Rules:
 		return slices.Concat(refusals, newerRefusals)
+	case version < fairRules:
+		return slices.Concat(refusals, newerRefusals, tier2Refusals)
 	}
-	return slices.Concat(refusals, newerRefusals, tier2Refusals)
+	return slices.Concat(refusals, newerRefusals, tier2Refusals, version5Refusals)
 }
 
 // refusals has, for every type of transaction, one that is good (OK) and one for each
@@ -212,7 +214,7 @@ var refusals = []refusal{
 		return a.try("dave", &AwardCancel{a.id})
 	}},
 
-	{OK, on("alice", "d1", func(d ID) Payload { return &TopicPut{Device: d, Kind: Live} })},
+	{OK, on("alice", "d1", func(d ID) Payload { return &TopicPut{Device: d, Kind: Live, UnitMS: 1} })},
 	{ErrDeviceUnknown, on("alice", "fresh", func(d ID) Payload { return &TopicPut{Device: d, Kind: Live} })},
 	{ErrNotOwner, on("bob", "d1", func(d ID) Payload { return &TopicPut{Device: d, Kind: Live} })},
 	{ErrTopicKind, on("alice", "d1", func(d ID) Payload { return &TopicPut{Device: d, Kind: 3} })},
@@ -362,7 +364,7 @@ func kitAt50(t testing.TB, edit ...func(*Genesis)) *kit {
 	for _, d := range []string{"d1", "d2", "out", "revoked", "busy"} {
 		all = append(all, withDevice(d))
 	}
-	k := newKit(t, all...)
+	k := newKit(t, append(all, withGateway)...)
 	k.ok("alice", &DeviceCheckOut{k.deviceID("out")})
 	k.ok("oem", &DeviceRevoke{Device: k.deviceID("revoked")})
 	k.ok("dave", &AuctionOpen{Device: k.deviceID("busy"), Kind: FirstPrice, Mode: Full, Reserve: 1000, CommitUntil: 1 << 28, RevealUntil: 1 << 29})
@@ -422,14 +424,14 @@ func sells(name, device string, price uint64, stale bool) func(testing.TB) attem
 		if stale {
 			d.Head[0] ^= 1
 		}
-		return k.try(name, &OwnershipTransfer{k.deviceID(device), d.Head, 122, price}, k.signer("carol", RoleCounterparty))
+		return k.try(name, &OwnershipTransfer{k.deviceID(device), d.Head, 122, price, 0}, k.signer("carol", RoleCounterparty))
 	}
 }
 
 func auctions(device string, edit func(*AuctionOpen)) func(testing.TB) attempt {
 	return func(t testing.TB) attempt {
 		k := kitAt50(t)
-		p := &AuctionOpen{Device: k.deviceID(device), Kind: FirstPrice, Mode: Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 150}
+		p := &AuctionOpen{Device: k.deviceID(device), Kind: FirstPrice, Mode: Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 150, PayMS: 50}
 		edit(p)
 		return k.try("bob", p)
 	}
@@ -674,7 +676,7 @@ func testRefusals(t testing.TB) {
 		// kit.apply checks that a refused one leaves nothing but nonce and fee.
 		require.Equal(t, row.code, a.apply(a.op()), "row %d, %s", i, typ)
 	}
-	if rulesOf(t) < tier2Rules {
+	if rulesOf(t) < maxRules {
 		return
 	}
 	for _, typ := range Types() {

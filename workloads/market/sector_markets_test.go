@@ -185,7 +185,7 @@ func TestCoversOfStrangers(t *testing.T) {
 	f := latestFair(t)
 	f.watch(coversMost + 1)
 	require.Len(t, f.s.index.covers[f.d1], coversMost)
-	f.ok("carol", &CoverOpen{120, f.d1, 1, 100, 5000, 0})
+	f.ok("carol", &CoverOpen{120, f.d1, 1, 100, 5000, 0, 0})
 	f.ok("alice", &CoverPay{f.resultID(), 1})
 	before := f.balance("alice")
 	f.ok("gateway", &ReadingAppend{f.d1, 1, 1, 100, 1})
@@ -205,7 +205,7 @@ func TestAParcelWithACarrier(t *testing.T) {
 		f.ok(name, p)
 	}
 	alice, bob, dave := f.balance("alice"), f.balance("bob"), f.balance("dave")
-	f.ok("bob", &ShipmentEscrow{fill16(1), 121, 999, 1000, -180, 1500})
+	f.ok("bob", &ShipmentEscrow{fill16(1), 121, 999, 1000, -180, 1500, 0})
 	says("alice", Commissioning, accountNamed("d1"), 0)
 	says("alice", Shipping, accountNamed("carol"), 0)
 	says("alice", Shipping, accountNamed("dave"), 0) // a correction
@@ -253,7 +253,7 @@ func TestTier2IsForgotten(t *testing.T) {
 		apply(120, f.account("alice").Nonce+1, p)
 	}
 	f.monitor = Monitor{}
-	f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0})
+	f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0, 0})
 	f.ok("carol", &CoverClose{f.cover})
 	before, _ := f.s.Parcel(fairParcel)
 	for _, now := range []uint64{3 * day, 4 * day} {
@@ -275,7 +275,7 @@ func TestTier2IsRead(t *testing.T) {
 	f := latestFair(t)
 	f.ok("d1", &FirmwareAck{f.d1, 2, fill32(2)})
 	f.ok("alice", &FeatureUnlock{f.d1, 7, 1000, 0})
-	f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0})
+	f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0, 0})
 	slot := SlotID(1, clearedSlot)
 	for kind, c := range map[QueryKind]struct {
 		into Record
@@ -302,12 +302,12 @@ func TestTier2IsRead(t *testing.T) {
 
 func TestCheckFindsFaultsOfTier2(t *testing.T) {
 	f := latestFair(t)
-	f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0})
+	f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0, 0})
 	f.ok("bob", &EnergyOrder{1, openSlot, Buy, 1000, 30})
 	f.ok("alice", &EnergyOrder{1, openSlot, Sell, 500, 10})
 	f.ok("carol", &EnergyOrder{1, openSlot, Sell, 500, 35})
 	f.ok("d1", &SessionStop{f.running, 1010, 10, Hash{}})
-	f.ok("dave", &ShipmentEscrow{ID{1}, 121, 100, 2000, 80, 0})
+	f.ok("dave", &ShipmentEscrow{ID{1}, 121, 100, 2000, 80, 0, 0})
 	f.at(1000)
 	slot := SlotID(1, openSlot)
 	for i, c := range []struct {

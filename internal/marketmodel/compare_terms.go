@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marketmodel
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// differences records the first row that differs from the model.
+type differences struct{ first error }
+
+func (d *differences) same(what string, id market.ID, got, want any) {
+	if d.first == nil && got != want {
+		d.first = fmt.Errorf("%s %x is %+v; it should be %+v", what, id, got, want)
+	}
+}
+
+// compareTerms returns the first difference in the terms of devices, auctions, topics and services.
+func (l *Ledger) compareTerms(s *market.State) error {
+	var diff differences
+	for _, d := range ordered(l.devices) {
+		type terms struct{ owner, window, gateway uint64 }
+		got, _ := s.Device(d.id)
+		diff.same("device", d.id, terms{got.Owner, got.WindowMS, got.Gateway}, terms{d.owner, d.window, d.gateway})
+	}
+	for _, a := range ordered(l.auctions) {
+		type terms struct{ reserve, term, deposit uint64 }
+		got, _ := s.Auction(a.id)
+		diff.same("auction", a.id, terms{got.Reserve, got.Term, got.Deposit}, terms{a.reserve, a.term, a.deposit})
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(l.topics), compare) {
+		got, _ := s.Topic(id)
+		diff.same("topic", id, got, l.topics[id])
+	}
+	for _, v := range ordered(l.services) {
+		type terms struct{ auditor, interval, bonusPool uint64 }
+		got, _ := s.Service(v.id)
+		diff.same("service", v.id, terms{got.Auditor, got.IntervalMS, got.BonusPool},
+			terms{v.auditor, v.terms.IntervalMS, v.bonusPool})
+	}
+	return diff.first
+}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marketmodel
+
+import "github.com/edgebft/edgebft/workloads/market"
+
+const hour = 60 * minute
+
+// fair reports whether the rules of docs/reference/fairness.md apply.
+func (l *Ledger) fair() bool { return l.rules >= 5 }
+
+// since5 returns the value of a record field that is 0 before version 5 of the rules.
+func (l *Ledger) since5(value uint64) uint64 {
+	if !l.fair() {
+		return 0
+	}
+	return value
+}
+
+// holdCost is the price of occupying something for a duration.
+func (l *Ledger) holdCost(ms uint64) uint64 { return l.holdCostAt(ms, l.applied) }
+
+// holdCostAt uses the price at a position in the order.
+func (l *Ledger) holdCostAt(ms, position uint64) uint64 {
+	return l.since5(portion(ms/hour+min(ms%hour, 1), l.param(market.HoldPrice, position), 1))
+}
+
+// needsVersion5 reports whether a payload has a type or field that earlier rules cannot decode.
+func needsVersion5(p market.Payload) bool {
+	switch p := p.(type) {
+	case *market.GatewaySet:
+		return true
+	case *market.DeviceCheckIn:
+		return p.WindowMS != 0
+	case *market.OwnershipTransfer:
+		return p.GrantsUntil != 0
+	case *market.AccessBuy:
+		return p.UnitMS != 0 || p.Payee != 0
+	case *market.ServicePost:
+		return p.Auditor != 0 || p.IntervalMS != 0
+	case *market.ShipmentEscrow:
+		return p.Payee != 0
+	case *market.CoverOpen:
+		return p.Gateway != 0
+	}
+	return false
+}

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+// withGateway appoints the kit's gateway for all devices so far, if the rules require an appointment.
+func withGateway(g *Genesis) {
+	if g.Rules < fairRules {
+		return
+	}
+	for i := range g.Devices {
+		g.Devices[i].Gateway = accountNamed("gateway")
+	}
+}
+
+// withRivals makes oem2 a second gateway and market operator, and dave a second auditor.
+func withRivals(g *Genesis) {
+	roles := map[uint64]uint16{accountNamed("oem2"): Gateway | MarketOp, accountNamed("dave"): Auditor}
+	for i := range g.Accounts {
+		g.Accounts[i].Roles |= roles[g.Accounts[i].ID]
+	}
+}
+
+// mostly returns the usual value three times out of four.
+func (c *chance) mostly(usual uint64, others ...uint64) uint64 {
+	if c.n(4) > 0 {
+		return usual
+	}
+	return others[c.n(len(others))]
+}
+
+// version5 drafts a GatewaySet, or a step towards the sale of a device with running grants.
+func (c *chance) version5() (uint64, Payload, []Signer) {
+	d := pick(c, c.s.devices)
+	owner := c.ownerOf(d)
+	switch c.n(10) {
+	case 0, 1:
+		return owner, &GatewaySet{d, c.mostly(c.one("gateway", "gateway", "oem2"), 0, owner, 999)}, nil
+	case 2:
+		to := c.trader()
+		return owner, &OwnershipTransfer{d, c.headOf(d), to, c.u(100), 0}, c.partner(to)
+	case 3, 4:
+		return owner, &DeviceCheckIn{Device: d, MinPrice: c.u(1000)}, nil
+	case 5, 6:
+		return owner, &TopicPut{d, Hash{}, Live, c.u(20), c.u(5) * 1000, 0}, nil
+	}
+	topic := pick(c, c.s.topics)
+	t, _ := c.s.Topic(topic)
+	return c.mostly(c.trader(), c.ownerOf(t.Device)), &AccessBuy{Topic: topic, Units: 1, MaxTotal: 100}, nil
+}
+
+// adaptToVersion5 sets the fields that version 5 of the rules added to a payload, and returns its sender.
+func (c *chance) adaptToVersion5(sender uint64, p Payload) uint64 {
+	auditor := func(service ID) uint64 {
+		if v, _ := c.s.Service(service); v.Auditor != 0 {
+			return c.mostly(v.Auditor, c.one("auditor", "dave"))
+		}
+		return sender
+	}
+	switch p := p.(type) {
+	case *ParamSet:
+		p.Key = Param(c.mostly(uint64(p.Key), uint64(HoldPrice)))
+	case *DeviceCheckIn:
+		p.WindowMS = c.mostly(0, 10, 100)
+	case *DeviceRevoke:
+		return c.mostly(c.ownerOf(p.Device), sender, accountNamed("registrar"))
+	case *OwnershipTransfer:
+		end := c.s.GrantsUntil(p.Device, p.To)
+		p.GrantsUntil = []uint64{0, end, end - 1}[c.n(3)]
+	case *AuctionOpen:
+		p.PayMS, p.Term = uint32(c.mostly(50, 49, 100)), c.mostly(0, p.Term)
+	case *AccessBuy:
+		t, _ := c.s.Topic(p.Topic)
+		p.UnitMS, p.Payee = c.mostly(t.UnitMS, 0, 0, t.UnitMS+1), c.mostly(c.ownerOf(t.Device), 0, c.trader())
+	case *ReadingAppend:
+		return c.mostly(sender, c.one("gateway", "oem2"))
+	case *ServicePost:
+		p.Auditor, p.IntervalMS = c.mostly(0, c.one("auditor", "dave"), c.trader()), c.mostly(0, 100)
+	case *SampleReport:
+		return auditor(p.Service)
+	case *UptimeReport:
+		return auditor(p.Service)
+	case *SlotOpen:
+		return c.mostly(sender, sender, accountNamed("oem2"))
+	case *ShipmentEscrow:
+		v, _ := c.s.Parcel(p.Parcel)
+		p.Payee = c.mostly(v.Custodian*c.u(2), c.trader(), c.trader(), 999)
+		return c.mostly(sender, p.Consignee)
+	case *EpcisAnchor:
+		switch p.BizStep {
+		case Receiving:
+			v, _ := c.s.Shipment(p.Parent)
+			p.ReadPoint = c.mostly(v.Shipper, 0, p.ReadPoint)
+		case Commissioning:
+			if p.EpcCount = uint16(c.n(2)); c.n(2) == 0 {
+				p.EventType, p.Action = AggregationEvent, ActionAdd
+			}
+		}
+	case *CoverOpen:
+		d, _ := c.s.Device(p.Device)
+		p.Gateway = c.mostly(d.Gateway, 0, c.one("gateway", "oem2"))
+	}
+	return sender
+}
