@@ -43,7 +43,7 @@ func (l *Ledger) accountRekey(p *market.AccountRekey) market.Code {
 		return market.ErrRole
 	case a == nil:
 		return market.ErrUnknownRecipient
-	case a.has(market.Replica), a.has(market.Admin) && !self:
+	case a.has(market.Replica) && (!l.seated || !self), a.has(market.Admin) && !self:
 		return market.ErrRole
 	case l.holder(p.Key) != 0:
 		return market.ErrKeyInUse

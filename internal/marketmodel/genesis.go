@@ -221,6 +221,7 @@ func NewJudge(g *market.Genesis) (*Judge, error) {
 // Apply implements protocols.Application.
 func (j *Judge) Apply(op []byte, verify protocols.Verify) []byte {
 	if c := j.DueCommittee(); c != nil { // the model follows an upgrade of the rules, but not a change of validators
+		j.model.seated = true
 		j.model.rules = max(j.model.rules, uint64(min(c.Rules, market.MaxRules())))
 	}
 	result := j.State.Apply(op, verify)

@@ -29,6 +29,7 @@ type Ledger struct {
 	rules          uint64 // their version
 	chain          uint32
 	replicas       []uint64
+	seated         bool // a committee holds the clock keys, so validators may rekey their accounts
 	f              int
 	minimum        bool // 2f+1 replicas: the least of f+1 clocks
 	admins, quorum int

@@ -43,7 +43,7 @@ func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 	var times []uint64
 	for _, r := range p.Reports {
 		if int(r.Replica) < len(l.replicas) && l.verify(protocols.SigCheck{
-			Key: l.accounts[l.replicas[r.Replica]].key, Message: under("BFTMKT/clock/v1", l.chain, l.tx.Nonce, r.Time), Signature: slices.Clone(r.Sig[:]),
+			Key: l.accounts[l.replicas[r.Replica]].first, Message: under("BFTMKT/clock/v1", l.chain, l.tx.Nonce, r.Time), Signature: slices.Clone(r.Sig[:]),
 		}) {
 			times = append(times, r.Time)
 		}
