@@ -96,7 +96,7 @@ func TestTheOtherMarkets(t *testing.T) {
 	w.balances(w.g, nil)
 	for name, tokens := range w.g.get("/v1/totals")["pots"].(map[string]any) {
 		if name == "kitty" {
-			require.Equal(t, "6", tokens)
+			require.Equal(t, "7", tokens, "6 from energy trading and 1 for the parcel ID")
 		} else if name != "stakes" {
 			require.Equal(t, "0", tokens, name)
 		}
@@ -189,11 +189,11 @@ func (w *town) station(t *testing.T) {
 
 func (w *town) parcel(t *testing.T) {
 	const name = "urn:epc:id:sscc:4012345.0000000017"
-	buyer, shipper := w.person(t, "buyer", "", 20_000), w.person(t, "shipper", "", 0)
+	buyer, shipper := w.person(t, "buyer", "", 20_000), w.person(t, "shipper", "", 1)
 	var said []string
 	trip := Trip{Carrier: Carrier{User: shipper.User, Told: func(s string) { said = append(said, s) }}, Parcel: name, Save: t.TempDir(), Celsius: []float64{9.1, 9.4}}
 	require.ErrorContains(t, trip.Ship(t.Context()), "--to")
-	id, err := (&Escrow{User: buyer.User, Parcel: name, Amount: 10_000, Within: 48 * time.Hour, Celsius: 8, Penalty: 15}).Lock(t.Context())
+	id, err := (&Escrow{User: buyer.User, Parcel: name, Payee: shipper.number, Amount: 10_000, Within: 48 * time.Hour, Celsius: 8, Penalty: 15}).Lock(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, trip.Ship(t.Context()))
 
@@ -237,11 +237,11 @@ func (w *town) energy(t *testing.T) {
 		wh, flowed  int32
 		price       uint32
 		has, endsAt uint64
-	}{{-1200, -1200, 30, 1000, 973}, {-800, -800, 24, 1000, 982}, {-1000, -1000, 18, 1000, 1000}, {900, 900, 10, 0, 19}, {1500, 1000, 20, 0, 20}} {
+	}{{-1200, -1200, 30, 1000, 973}, {-800, -800, 24, 1000, 982}, {-1000, -1000, 18, 1000, 1000}, {900, 900, 10, 36, 36 + 19}, {1500, 1000, 20, 0, 60 + 20}} {
 		p := w.person(t, fmt.Sprint(i), "meter", h.has)
 		m := &Meter{Portal: w.g.url, Hardware: Hardware{Key: p.Key}, Schedule: street, Profile: Fixed(h.wh, h.flowed), Price: &h.price, Told: func(s string) { said <- s }}
 		if h.wh != h.flowed { // this one is a device of the household
-			p = w.person(t, "household", "", 0)
+			p = w.person(t, "household", "", 60) // the collateral
 			m.Hardware = w.hardware(m.Key, p)
 		}
 		meters, want[p] = append(meters, m), h.endsAt
@@ -281,6 +281,8 @@ func (w *town) cover(t *testing.T) {
 		insurer, insured, sensor := w.person(t, name+"insurer", "", 10_000), w.person(t, name+"insured", "", 100), w.person(t, name, "", 0)
 		device, _ := w.register(w.g, sensor.Key, 0, 0)
 		gives, has, measures := Covers{User: insurer.User}, Covers{User: insured.User}, Covers{User: sensor.User}
+		_, err := gives.Open(t.Context(), market.CoverOpen{Insured: insured.number, Device: device, Gateway: insured.number})
+		require.ErrorContains(t, err, "the device has no gateway")
 		c, err := gives.Open(t.Context(), market.CoverOpen{Insured: insured.number, Device: device, Unit: 1, Threshold: 100, Sum: 5000, MinutePrice: 2})
 		require.NoError(t, err)
 		c, err = has.Pay(t.Context(), c.ID, 30)

@@ -4,6 +4,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -19,7 +20,7 @@ func portalCoverCommand(c *common) *cobra.Command {
 	open := &cobra.Command{
 		Use: "open DEVICE", Short: "offer an insurance policy to an account and lock the payout", Args: cobra.ExactArgs(1),
 		Long: `Offers a policy and prints its id and terms. A device reading at or above the threshold during the paid
-period triggers the full payout. You must trust the device and anyone who holds its key.`,
+period triggers the full payout. You must trust the device, anyone who holds its key, and the --gateway account.`,
 		Example: "  edgebft portal cover open 00112233445566778899aabbccddeeff --key shop/keys/alice.key --insured 13 --threshold 100 --sum 5000 --minute-price 2",
 	}
 	f := open.Flags()
@@ -28,24 +29,30 @@ period triggers the full payout. You must trust the device and anyone who holds 
 	f.Uint16Var(&terms.Unit, "unit", 1, "unit number of the reading, as listed at /v1/vocabulary")
 	f.Uint64Var(&terms.Sum, "sum", 0, "payout amount")
 	f.Uint64Var(&terms.MinutePrice, "minute-price", 0, "premium per minute")
+	f.Uint64Var(&terms.Gateway, "gateway", 0, "the device's appointed gateway account, if its readings also count")
 	needs(open, "insured", "threshold", "sum", "minute-price")
-	asUser(open, &u.User, onID(c, func(ctx context.Context, device market.ID) (string, error) {
+	asUser(open, &u.User, onCover(c, func(ctx context.Context, device market.ID) (portal.Cover, error) {
 		terms.Device = device
 		x, err := u.Open(ctx, terms)
-		return fmt.Sprintf("%x\n%v", x.ID, x), err
+		if err == nil && !c.json {
+			fmt.Fprintf(c.out, "%x\n", x.ID)
+		}
+		return x, err
 	}))
 
 	show := &cobra.Command{Use: "show COVER", Short: "show a policy's terms and paid period", Args: cobra.ExactArgs(1)}
 	portalURL(show.Flags(), &u.Portal)
-	untilInterrupted(show, onID(c, u.Show))
+	untilInterrupted(show, onCover(c, u.Show))
 
 	pay := &cobra.Command{Use: "pay COVER", Short: "prepay the premium, starting now or extending the paid period", Args: cobra.ExactArgs(1)}
+	pay.Long = `Prepays the premium. Under rules version 5, if the device has 128 or more paid policies, its owner is
+also paid hold_price (1 token by default) per hour.`
 	minutes := pay.Flags().Uint32("minutes", 0, "number of minutes to pay for")
 	needs(pay, "minutes")
-	asUser(pay, &u.User, onID(c, func(ctx context.Context, cover market.ID) (portal.Cover, error) { return u.Pay(ctx, cover, *minutes) }))
+	asUser(pay, &u.User, onCover(c, func(ctx context.Context, cover market.ID) (portal.Cover, error) { return u.Pay(ctx, cover, *minutes) }))
 
 	end := &cobra.Command{Use: "close COVER", Short: "stop accepting premiums and reclaim the locked payout when the paid period ends", Args: cobra.ExactArgs(1)}
-	asUser(end, &u.User, onID(c, u.Close))
+	asUser(end, &u.User, onCover(c, u.Close))
 
 	report := &cobra.Command{
 		Use: "report", Short: "submit a device reading to the ledger", Args: cobra.NoArgs,
@@ -57,6 +64,9 @@ key; the device needs its own account ("portal account open").`,
 	needs(report, "value")
 	asUser(report, &u.User, func(ctx context.Context, _ []string) error {
 		number, err := u.Report(ctx, *value, *unit)
+		if err == nil && c.json {
+			return json.NewEncoder(c.out).Encode(map[string]any{"reading": fmt.Sprint(number)})
+		}
 		if err == nil {
 			fmt.Fprintf(c.out, "reading %d is in the ledger\n", number)
 		}
@@ -64,4 +74,28 @@ key; the device needs its own account ("portal account open").`,
 	})
 	cmd.AddCommand(open, show, pay, end, report)
 	return cmd
+}
+
+// onCover is the action of a command that takes an ID and prints a policy.
+func onCover(c *common, run func(context.Context, market.ID) (portal.Cover, error)) action {
+	return func(ctx context.Context, args []string) error {
+		id, err := portal.ParseID(args[0])
+		if err != nil {
+			return usageError{err}
+		}
+		x, err := run(ctx, id)
+		if err != nil {
+			return err
+		}
+		if !c.json {
+			c.line(x.String())
+			return nil
+		}
+		return json.NewEncoder(c.out).Encode(map[string]any{
+			"cover": fmt.Sprintf("%x", x.ID), "state": x.State, "device": x.Device, "gateway": fmt.Sprint(x.Gateway),
+			"insurer": fmt.Sprint(x.Insurer), "insured": fmt.Sprint(x.Insured), "unit": x.Unit,
+			"threshold": fmt.Sprint(x.Threshold), "sum": fmt.Sprint(x.Sum), "minutePrice": fmt.Sprint(x.MinutePrice),
+			"remainingMs": fmt.Sprint(x.Left.Milliseconds()),
+		})
+	}
 }

@@ -4,6 +4,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -46,6 +47,10 @@ interrupted and resumes after a restart. The account needs the market_operator r
 		}
 		s.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		s.Opened = func(slot uint64, gate time.Time) {
+			if c.json {
+				_ = json.NewEncoder(c.out).Encode(map[string]any{"market": s.Market, "slot": fmt.Sprint(slot), "gate": gate.UTC()})
+				return
+			}
 			fmt.Fprintf(c.out, "slot %d takes orders until %s\n", slot, gate.Format(time.TimeOnly))
 		}
 		return s.Run(ctx)
@@ -58,6 +63,9 @@ func portalMeterCommand(c *common) *cobra.Command {
 		Use: "meter KEY", Short: "simulate a household that trades energy with its neighbours", Args: cobra.ExactArgs(1),
 		Long: `Places an order in each open slot, from a load profile or fixed amounts, and reports the delivered
 energy after the slot. Runs until interrupted and resumes after a restart without duplicating orders.
+
+Under rules version 5, a seller locks the offer's value at the price cap as collateral. The collateral for energy sold
+is forfeited unless the meter reports within a day of gate closure.
 
 KEY is the private key file of an account with the meter role, which trades on its own behalf. With --owner, KEY
 belongs to a device that trades on behalf of its owner's account; add --maker to register a new device.`,
@@ -103,6 +111,9 @@ belongs to a device that trades on behalf of its owner's account; add --maker to
 			return err
 		}
 		m.Logger, m.Told = slog.New(slog.NewTextHandler(c.err, nil)), c.line
+		if c.json {
+			m.Told, m.OnTrade = nil, func(t portal.EnergyTrade) { _ = json.NewEncoder(c.out).Encode(t) }
+		}
 		return m.Run(ctx)
 	})
 }

@@ -4,6 +4,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -16,16 +17,18 @@ import (
 func portalParcelCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "parcel", Short: "track shipments with EPCIS 2.0 events and pay on delivery",
-		Long: `A parcel is identified by the URI in its events, such as urn:epc:id:sscc:0614141.1234567890. The events
-stay in their files; the ledger stores only their hashes.`,
+		Long: `A parcel is named by a URI, such as urn:epc:id:sscc:0614141.1234567890. The GS1 Digital Link and the
+element string of the same key name the same parcel. The events stay in their files; the ledger stores only their
+hashes. Under rules version 5, a new parcel ID costs hold_price (1 token by default).`,
 	}
 	var t portal.Trip
-	t.Told = c.line
+	var payees []uint
 	anchor := &cobra.Command{
 		Use: "anchor FILE...", Short: "anchor the events of EPCIS 2.0 documents in the ledger", Args: cobra.MinimumNArgs(1),
 		Long: `Reads documents or single events in JSON or JSON-LD, and anchors the commissioning, shipping, receiving
-and temperature events in time order. Nothing is submitted if any event is malformed or describes repacking. Events
-already in the ledger are skipped.`,
+and temperature events in time order. Events that do not concern the ledger are skipped and counted. All files are
+checked against the ledger first, and nothing is submitted if an event is malformed or would be rejected. After an
+interruption, rerun the command to submit the rest.`,
 		Example: "  edgebft portal parcel anchor events.json --key shop/keys/alice.key",
 	}
 	simulate := &cobra.Command{
@@ -42,6 +45,19 @@ already in the ledger are skipped.`,
 		x.Flags().Uint64Var(&t.To, "to", 0, "recipient account of shipped parcels (default: the account chosen by the buyer)")
 		x.Flags().Uint64Var(&t.Sensor, "sensor", 0, "additional account allowed to report temperatures of new parcels")
 	}
+	for _, x := range []*cobra.Command{anchor, receive} {
+		x.Flags().UintSliceVar(&payees, "payee", nil, "seller `accounts` that a receipt may pay; required if the order names no payee")
+	}
+	prepare := func(stream bool) *parcelReport {
+		for _, number := range payees {
+			t.Payees = append(t.Payees, uint64(number))
+		}
+		r := &parcelReport{c: c, stream: stream}
+		if t.OnEvent = r.add; !c.json {
+			t.Told = c.line
+		}
+		return r
+	}
 	for x, run := range map[*cobra.Command]func(context.Context) error{simulate: t.Ship, receive: t.Receive} {
 		x.Flags().StringVar(&t.Save, "save", "edgebft-events", "directory for the anchored documents")
 		asUser(x, &t.User, func(ctx context.Context, args []string) error {
@@ -49,6 +65,7 @@ already in the ledger are skipped.`,
 			if err := t.Check(); err != nil {
 				return usageError{err}
 			}
+			defer prepare(true).printCost()
 			return run(ctx)
 		})
 	}
@@ -57,10 +74,63 @@ already in the ledger are skipped.`,
 		if err != nil {
 			return usageError{err}
 		}
-		return t.Anchor(ctx, events)
+		r := prepare(false)
+		defer r.printCost()
+		if err := t.Anchor(ctx, events); err != nil && ctx.Err() != nil { // a cancellation would exit with code 0
+			return fmt.Errorf("interrupted after %d events: rerun the command to anchor the rest", len(r.Events))
+		} else if err != nil {
+			return err
+		}
+		return r.printTotals()
 	})
 	cmd.AddCommand(portalParcelOrder(c), anchor, simulate, receive)
 	return cmd
+}
+
+// parcelReport collects the results of a command's events.
+type parcelReport struct {
+	Anchored  int                  `json:"anchored"`
+	Duplicate int                  `json:"duplicate"`
+	Skipped   int                  `json:"skipped"`
+	Cost      uint64               `json:"cost,string"`
+	Events    []portal.EventResult `json:"events"`
+
+	c      *common
+	stream bool // --json prints one line per event
+}
+
+func (r *parcelReport) add(e portal.EventResult) {
+	r.Events, r.Cost = append(r.Events, e), r.Cost+e.Cost
+	switch e.Status {
+	case "anchored":
+		r.Anchored++
+	case "duplicate":
+		r.Duplicate++
+	default:
+		r.Skipped++
+	}
+	if r.stream && r.c.json {
+		_ = json.NewEncoder(r.c.out).Encode(e)
+	}
+	if e.Shipper != 0 && !r.c.quiet {
+		fmt.Fprintf(r.c.err, "The shipper is account %d.\n", e.Shipper)
+	}
+}
+
+func (r *parcelReport) printCost() {
+	if r.Cost != 0 && !r.c.quiet {
+		fmt.Fprintf(r.c.err, "Tokens paid for new parcel IDs: %d\n", r.Cost)
+	}
+}
+
+func (r *parcelReport) printTotals() error {
+	if r.c.json {
+		return json.NewEncoder(r.c.out).Encode(r)
+	}
+	if !r.c.quiet {
+		fmt.Fprintf(r.c.err, "%d anchored, %d already in the ledger, %d skipped\n", r.Anchored, r.Duplicate, r.Skipped)
+	}
+	return nil
 }
 
 func portalParcelOrder(c *common) *cobra.Command {
@@ -68,11 +138,14 @@ func portalParcelOrder(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "order PARCEL", Short: "place the payment for a parcel in escrow until delivery", Args: cobra.ExactArgs(1),
 		Long: `Locks the payment and prints the parcel's ledger id. The shipper is paid on timely delivery, less the
-penalty if the parcel exceeded its temperature limit.`,
-		Example: "  edgebft portal parcel order urn:epc:id:sscc:0614141.1234567890 --key shop/keys/bob.key --price 10000 --max-celsius 8 --penalty 15",
+penalty if the parcel exceeded its temperature limit. Name the seller with --payee; otherwise the receipt for a parcel
+that does not exist yet must name the seller. Under rules version 5, a deposit of hold_price (1 token by default) per
+hour of --within is also locked, and is forfeited without delivery.`,
+		Example: "  edgebft portal parcel order urn:epc:id:sscc:0614141.1234567890 --key shop/keys/bob.key --payee 12 --price 10000 --max-celsius 8 --penalty 15",
 	}
 	f := cmd.Flags()
 	f.Uint64Var(&e.Amount, "price", 0, "payment to the shipper")
+	f.Uint64Var(&e.Payee, "payee", 0, "seller account to pay (default: the custodian, if the parcel exists)")
 	f.Uint64Var(&e.Consignee, "to", 0, "recipient account (default: your account)")
 	f.DurationVar(&e.Within, "within", 48*time.Hour, "delivery deadline, after which the payment is refunded in full")
 	f.Float64Var(&e.Celsius, "max-celsius", 0, "temperature limit, to a tenth of a degree")
@@ -89,12 +162,32 @@ penalty if the parcel exceeded its temperature limit.`,
 		if err := e.Check(); err != nil {
 			return usageError{err}
 		}
-		id, err := e.Lock(ctx)
-		if err == nil {
-			fmt.Fprintf(c.out, "%x\n", id)
+		o, err := e.Place(ctx)
+		if err != nil {
+			return err
 		}
-		return err
+		return printParcelOrder(c, &e, &o)
 	})
+}
+
+func printParcelOrder(c *common, e *portal.Escrow, o *portal.ParcelOrder) (err error) {
+	if id := fmt.Sprintf("%x", o.Parcel); c.json {
+		err = json.NewEncoder(c.out).Encode(map[string]any{
+			"parcel": id, "name": e.Parcel, "price": fmt.Sprint(e.Amount), "payee": fmt.Sprint(o.Payee),
+			"deposit": fmt.Sprint(o.Deposit), "deadline": o.Deadline.UTC(),
+		})
+	} else {
+		c.line(id)
+	}
+	if o.Warning != "" {
+		fmt.Fprintln(c.err, "warning:", o.Warning)
+	} else if e.Payee == 0 {
+		fmt.Fprintf(c.err, "The payee is account %d, which has the parcel.\n", o.Payee)
+	}
+	if o.Deposit != 0 && !c.quiet {
+		fmt.Fprintf(c.err, "A deposit of %d is also locked. Delivery refunds it, up to the amount paid.\n", o.Deposit)
+	}
+	return err
 }
 
 // noLimit is a temperature in °C that no parcel has.

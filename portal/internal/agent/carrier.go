@@ -3,11 +3,10 @@
 package agent
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"slices"
 
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/epcis"
@@ -21,8 +20,65 @@ type Carrier struct {
 	To uint64
 	// Sensor, if not 0, is an account that may report the temperatures of new parcels, beside whoever has them.
 	Sensor uint64
-	// Told, if not nil, is told what became of each event, in words.
-	Told func(string)
+	// Payees are the shippers that a receipt may pay. They are required for an escrow that names no payee.
+	Payees []uint64
+	// Told, if set, is called with the result of each event as text, and OnEvent with the same result as a value.
+	Told    func(string)
+	OnEvent func(EventResult)
+}
+
+// EventResult is the outcome of one step or temperature of one parcel.
+type EventResult struct {
+	Parcel string `json:"name,omitempty"`
+	// ID is the parcel's ledger ID and Hash the anchored hash, in hex. Both are empty for a skipped event.
+	ID      string   `json:"parcel,omitempty"`
+	Hash    string   `json:"eventHash,omitempty"`
+	BizStep string   `json:"bizStep"`
+	Celsius *float64 `json:"celsius,omitempty"`
+	// Status is "anchored", "duplicate" or "skipped". Note is the reason for skipping, or a remark.
+	Status string `json:"status"`
+	Note   string `json:"note,omitempty"`
+	// Cost is the price of a new parcel ID.
+	Cost uint64 `json:"cost,string,omitempty"`
+	// The remaining fields are set by a receipt that settles an escrow. Refunded excludes the deposit.
+	Shipper    uint64 `json:"shipper,string,omitempty"`
+	Paid       uint64 `json:"paid,string,omitempty"`
+	Refunded   uint64 `json:"refunded,string,omitempty"`
+	Excursions uint32 `json:"excursions,omitempty"`
+}
+
+const (
+	eventAnchored  = "anchored"
+	eventDuplicate = "duplicate"
+	eventSkipped   = "skipped"
+)
+
+func (r *EventResult) subject() string {
+	if r.Celsius != nil {
+		return fmt.Sprintf("%s %.1f °C", r.Parcel, *r.Celsius)
+	}
+	if r.Status == eventSkipped {
+		return fmt.Sprintf("%s %.40q", cmp.Or(r.Parcel, "event"), r.BizStep)
+	}
+	return r.Parcel + " " + r.BizStep
+}
+
+func (r *EventResult) text() string {
+	switch r.Status {
+	case eventSkipped:
+		return r.subject() + ": skipped: " + r.Note
+	case eventDuplicate:
+		return r.subject() + ": already anchored"
+	}
+	text := r.subject() + ": anchored as " + r.Hash
+	if r.Shipper != 0 {
+		text += fmt.Sprintf("; the shipper gets %d, and %d go back to the buyer (temperatures over the limit: %d)",
+			r.Paid, r.Refunded, r.Excursions)
+	}
+	if r.Note != "" {
+		text += "; " + r.Note
+	}
+	return text
 }
 
 // Events are those of some documents, in the order of their times.
@@ -40,148 +96,76 @@ func ReadEvents(files ...string) (list Events, _ error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
-		if !slices.ContainsFunc(more, func(e epcis.Event) bool { return len(e.Anchors()) > 0 }) {
-			return nil, fmt.Errorf("%s: no event has a temperature, or the bizStep commissioning, shipping or receiving", name)
-		}
 		list = append(list, more...)
 	}
-	slices.SortStableFunc(list, func(a, b epcis.Event) int { return a.Time.Compare(b.Time) })
+	epcis.Reconcile(list)
 	return list, nil
 }
 
-// parcel is what the portal says of one. Custodian is 0 if the ledger does not know it.
-type parcel struct {
-	Custodian, Receiver, Sensor uint64 `json:",string"`
-	EpcRoot                     hash
-	EpcCount                    uint16
-}
-
-// courier is a Carrier at work.
+// courier is a Carrier that is connected to a portal.
 type courier struct {
 	*Carrier
 	*visit
-	self *client.Account
+	self  *client.Account
+	rules parcelRules
+	// explicit is set if the user named the parcel, so that an event is an error where a file's would be skipped.
+	explicit bool
 }
 
-func (c *Carrier) arrive(ctx context.Context) (*courier, error) {
+func (c *Carrier) arrive(ctx context.Context, explicit bool) (*courier, error) {
 	v, a, err := c.login(ctx)
-	return &courier{c, v, a}, err
+	if err != nil {
+		return nil, err
+	}
+	rules, err := v.parcelRules(ctx)
+	return &courier{c, v, a, rules, explicit}, err
 }
 
-// Anchor sends events one after the other, and ends at the first that is refused. Those that the ledger has are passed over, so the same may be given again.
+// Anchor checks all events against the ledger, and sends them only if none would be rejected. Events that the ledger
+// already has are not sent again, so a second call completes an interrupted one.
 func (c *Carrier) Anchor(ctx context.Context, list Events) error {
-	w, err := c.arrive(ctx)
+	w, err := c.arrive(ctx, false)
 	if err != nil {
 		return err
 	}
-	return w.anchor(ctx, list)
-}
-
-func (w *courier) parcel(ctx context.Context, x market.ID) (p parcel, err error) {
-	if err = ask(ctx, w.client, fmt.Sprintf("/v1/parcels/%x", x), &p); absent(err) {
-		return p, nil
+	steps, err := w.plan(ctx, list)
+	if err != nil {
+		return fmt.Errorf("%w; nothing was sent", err)
 	}
-	return p, err
+	return w.execute(ctx, steps)
 }
 
-func (w *courier) anchor(ctx context.Context, list Events) error {
-	for _, e := range list {
-		anchors := e.Anchors()
-		if len(anchors) == 0 {
-			w.tell("%s %.40q: skipped: the ledger does not support this step and the event has no temperature", e.Parcel, e.BizStep)
+func (w *courier) execute(ctx context.Context, steps []parcelStep) error {
+	for i := range steps {
+		s := &steps[i]
+		if s.Status == eventAnchored {
+			if err := w.send(ctx, s); err != nil {
+				return fmt.Errorf("%s: stopped after %d of %d events (rerun the command to complete them): %w",
+					s.subject(), i, len(steps), err)
+			}
 		}
-		for _, a := range anchors {
-			what := e.Parcel + " " + e.BizStep
-			if a.BizStep == market.SensorReporting {
-				what = fmt.Sprintf("%s %.1f °C", e.Parcel, float64(*e.Tenths)/10)
-			}
-			outcome, err := w.send(ctx, &e, &a)
-			if err != nil {
-				return fmt.Errorf("%s: %w", what, err)
-			}
-			w.tell("%s: %s", what, outcome)
+		if s.Status != eventSkipped {
+			s.ID, s.Hash = fmt.Sprintf("%x", s.anchor.Parent), fmt.Sprintf("%x", s.anchor.EventHash)
+		}
+		if w.Told != nil {
+			w.Told(s.text())
+		}
+		if w.OnEvent != nil {
+			w.OnEvent(s.EventResult)
 		}
 	}
 	return nil
 }
 
-// send sends one of the anchors of an event, and says what came of it.
-func (w *courier) send(ctx context.Context, e *epcis.Event, a *market.EpcisAnchor) (string, error) {
-	p, err := w.parcel(ctx, a.Parent)
-	if err != nil {
-		return "", err
+func (w *courier) send(ctx context.Context, s *parcelStep) error {
+	_, err := w.self.Send(ctx, &s.anchor)
+	if refused(err, market.ErrDuplicateEvent) { // an interrupted run's transaction was still pending
+		s.Status, s.Cost, err = eventDuplicate, 0, nil
 	}
-	before, err := w.shipment(ctx, a.Parent)
-	if err != nil {
-		return "", err
+	if err != nil || s.Shipper == 0 {
+		return err
 	}
-	switch a.BizStep {
-	case market.Commissioning:
-		a.ReadPoint = w.Sensor
-	case market.Shipping:
-		if a.ReadPoint, err = w.receiver(&before); err != nil {
-			return "", err
-		}
-	}
-	if a.BizStep != market.Commissioning && p.EpcCount == 0 { // nobody has said what is in it
-		a.EpcCount, a.EpcRoot = 0, market.Hash{}
-	}
-	why := p.objects(a, w.self.Number)
-	if why != nil && a.BizStep == market.SensorReporting && e.Anchor.BizStep == market.Receiving {
-		return fmt.Sprintf("skipped: %v", why), nil
-	}
-	_, err = w.self.Send(ctx, a) // whatever speaks against it: the ledger may have it already
-	switch {
-	case refused(err, market.ErrDuplicateEvent):
-		return "already anchored", nil
-	case refused(err, market.ErrCustody) && why != nil:
-		return "", why
-	case err != nil:
-		return "", err
-	}
-	outcome := fmt.Sprintf("anchored as %x", a.EventHash)
-	if a.BizStep != market.Receiving || before.State != "locked" {
-		return outcome, nil
-	}
-	s, err := w.shipment(ctx, a.Parent)
-	if s.State != "locked" {
-		outcome += fmt.Sprintf("; the shipper gets %d, and %d go back to the buyer (temperatures over the limit: %d)", s.Paid, s.Amount-s.Paid, s.Excursions)
-	}
-	return outcome, err
-}
-
-// receiver is the account that a parcel is shipped to.
-func (w *courier) receiver(s *shipment) (uint64, error) {
-	switch {
-	case w.To != 0:
-		return w.To, nil
-	case s.Consignee == 0:
-		return 0, errors.New("the parcel has no escrow; specify the recipient account with --to")
-	}
-	return s.Consignee, nil
-}
-
-// objects returns why the ledger would not take an event of the parcel from an account, which it only answers with a code.
-func (p *parcel) objects(a *market.EpcisAnchor, sender uint64) error {
-	other := a.EpcCount != 0 && (a.EpcCount != p.EpcCount || a.EpcRoot != market.Hash(p.EpcRoot))
-	switch step := a.BizStep; {
-	case p.Custodian == 0 && step != market.Commissioning:
-		return errors.New("unknown parcel: its first event must be commissioning")
-	case p.Custodian == 0:
-	case other:
-		return fmt.Errorf("%w: the event's contents differ from the %d items listed at commissioning", epcis.ErrRepacking, p.EpcCount)
-	case step == market.Commissioning:
-		return fmt.Errorf("a parcel of this name was commissioned before, and account %d has it", p.Custodian)
-	case step == market.Receiving && sender != p.Receiver:
-		return fmt.Errorf("the parcel is not in transit to account %d", sender)
-	case step != market.Receiving && sender != p.Custodian && (step != market.SensorReporting || sender != p.Sensor):
-		return fmt.Errorf("account %d has the parcel, not %d", p.Custodian, sender)
-	}
-	return nil
-}
-
-func (c *Carrier) tell(format string, args ...any) {
-	if c.Told != nil {
-		c.Told(fmt.Sprintf(format, args...))
-	}
+	escrow, err := w.shipment(ctx, s.anchor.Parent)
+	s.Paid, s.Refunded, s.Excursions = escrow.Paid, escrow.Amount-escrow.Paid, escrow.Excursions
+	return err
 }

@@ -24,20 +24,21 @@ type Escrow struct {
 	Within time.Duration
 	// If a temperature above Celsius is reported, the buyer keeps Penalty percent.
 	Celsius, Penalty float64
+	// Payee is the account of the seller. If it is 0, the payee is the custodian of an existing parcel; for a new parcel
+	// the receipt must name the payee (Carrier.Payees).
+	Payee uint64
 }
 
-// shipment is what the portal says of an escrow.
-type shipment struct {
-	Consignee, Amount, Paid uint64 `json:",string"`
-	State                   string
-	Excursions              uint32
-}
-
-func (v *visit) shipment(ctx context.Context, parcel market.ID) (s shipment, err error) {
-	if err = ask(ctx, v.client, fmt.Sprintf("/v1/parcels/%x/shipment", parcel), &s); absent(err) {
-		return s, nil
-	}
-	return s, err
+// ParcelOrder describes an escrow that was locked.
+type ParcelOrder struct {
+	Parcel market.ID
+	// Payee is the only account that the escrow can pay, or 0 if the ledger has recorded none.
+	Payee uint64
+	// Deposit is locked in addition to the price. Delivery refunds it, up to the price.
+	Deposit  uint64
+	Deadline time.Time
+	// Warning explains who can be paid if Payee is 0.
+	Warning string
 }
 
 // Check returns what is wrong with it.
@@ -56,17 +57,66 @@ func (e *Escrow) Check() error {
 
 // Lock locks the money, and returns the ledger's id of the parcel.
 func (e *Escrow) Lock(ctx context.Context) (parcel market.ID, _ error) {
+	o, err := e.Place(ctx)
+	return o.Parcel, err
+}
+
+// Place locks the money and returns the terms of the escrow.
+func (e *Escrow) Place(ctx context.Context) (o ParcelOrder, _ error) {
 	if err := e.Check(); err != nil {
-		return parcel, err
+		return o, err
 	}
-	parcel, _ = epcis.ParcelID(e.Parcel)
 	v, a, err := e.login(ctx)
 	if err != nil {
-		return parcel, err
+		return o, err
 	}
+	if o, err = e.terms(ctx, v, a.Number); err != nil {
+		return o, err
+	}
+	buyer, err := v.account(ctx, a.Number)
+	if err != nil {
+		return o, err
+	}
+	if buyer.Balance < e.Amount || buyer.Balance-e.Amount < o.Deposit+uint64(a.Fee()) {
+		return o, fmt.Errorf("account %d has %d tokens and needs the price of %d, a deposit of %d and a fee of %d: add funds",
+			a.Number, buyer.Balance, e.Amount, o.Deposit, a.Fee())
+	}
+	deadline := v.Time + uint64(e.Within.Milliseconds())
+	o.Deadline = v.moment(deadline)
 	_, err = a.Send(ctx, &market.ShipmentEscrow{
-		Parcel: parcel, Consignee: cmp.Or(e.Consignee, a.Number), Amount: e.Amount, Deadline: v.Time + uint64(e.Within.Milliseconds()),
+		Parcel: o.Parcel, Consignee: cmp.Or(e.Consignee, a.Number), Amount: e.Amount, Deadline: deadline, Payee: o.Payee,
 		MaxTemp: int16(math.Round(10 * e.Celsius)), PenaltyBps: uint16(math.Round(100 * e.Penalty)),
 	})
-	return parcel, err
+	return o, err
+}
+
+// terms checks the order against the ledger and determines its ID, payee and deposit.
+func (e *Escrow) terms(ctx context.Context, v *visit, buyer uint64) (o ParcelOrder, _ error) {
+	rules, err := v.parcelRules(ctx)
+	if err != nil {
+		return o, err
+	}
+	p, err := v.findParcel(ctx, cmp.Or(e.Payee, buyer), e.Parcel)
+	if err != nil {
+		return o, err
+	}
+	ms := uint64(e.Within.Milliseconds())
+	o = ParcelOrder{Parcel: p.id, Payee: cmp.Or(e.Payee, p.Custodian), Deposit: (ms + hour - 1) / hour * rules.holdPrice}
+	switch {
+	case p.ordered:
+		return o, fmt.Errorf("account %d has already ordered this parcel: wait until %s, or use another parcel name",
+			p.escrow.Buyer, v.moment(p.escrow.Deadline).Format(time.RFC3339))
+	case p.Custodian != 0 && p.Custodian != o.Payee:
+		return o, fmt.Errorf("account %d has the parcel, not %d: check --payee and the parcel name", p.Custodian, o.Payee)
+	case !rules.fair:
+		o.Payee, o.Warning = 0, "before rules version 5, an escrow has no payee and pays the first shipper: "+
+			"pass --payee with the receipt to check that account"
+	case ms > rules.escrowMS:
+		return o, fmt.Errorf("the delivery period %v exceeds the ledger's limit of %v: shorten --within",
+			e.Within, time.Duration(rules.escrowMS)*time.Millisecond)
+	case o.Payee == 0:
+		o.Warning = "the order names no payee, so any account can ship the parcel: " +
+			"the receipt must name the seller with --payee"
+	}
+	return o, cmp.Or(v.checkNamedAccount(ctx, "--payee", e.Payee), v.checkNamedAccount(ctx, "--to", e.Consignee))
 }

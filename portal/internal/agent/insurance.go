@@ -24,6 +24,8 @@ type Cover struct {
 	Unit             uint16
 	Threshold        int64  `json:",string"`
 	Sum, MinutePrice uint64 `json:",string"`
+	// Gateway is the account whose readings count in addition to those of the device, or 0.
+	Gateway uint64 `json:",string"`
 	// Left is how much of the paid time is still to come.
 	Left time.Duration `json:"-"`
 }
@@ -34,22 +36,58 @@ func (c Cover) String() string {
 	if c.State == "open" || c.State == "closing" {
 		text += fmt.Sprintf(", and %v are paid for", c.Left.Round(time.Second))
 	}
+	if c.Gateway != 0 {
+		text += fmt.Sprintf("; readings from gateway account %d also count", c.Gateway)
+	}
 	return text
 }
 
 // Open offers cover, and locks its sum.
 func (u *Covers) Open(ctx context.Context, terms market.CoverOpen) (Cover, error) {
+	if err := u.checkGateway(ctx, fmt.Sprintf("%x", terms.Device), terms.Gateway); err != nil {
+		return Cover{}, err
+	}
 	return u.send(ctx, &terms, market.ID{})
 }
 
 // Pay pays minutes in advance.
 func (u *Covers) Pay(ctx context.Context, cover market.ID, minutes uint32) (Cover, error) {
+	c, err := u.Show(ctx, cover)
+	if err == nil {
+		err = u.checkGateway(ctx, c.Device, c.Gateway)
+	}
+	if err != nil && !absent(err) { // the ledger rejects an unknown policy with its own code
+		return Cover{}, err
+	}
 	return u.send(ctx, &market.CoverPay{Cover: cover, Minutes: minutes}, cover)
 }
 
 // Close takes no more minutes. The sum comes back after the last one that is paid.
 func (u *Covers) Close(ctx context.Context, cover market.ID) (Cover, error) {
 	return u.send(ctx, &market.CoverClose{Cover: cover}, cover)
+}
+
+// checkGateway returns an error if a policy names a gateway that the device's owner has not appointed.
+func (u *Covers) checkGateway(ctx context.Context, device string, gateway uint64) error {
+	if gateway == 0 {
+		return nil
+	}
+	v, err := call(ctx, u.Portal)
+	if err != nil {
+		return err
+	}
+	var d struct {
+		Gateway uint64 `json:",string"`
+	}
+	switch err := ask(ctx, v.client, "/v1/devices/"+device, &d); {
+	case err != nil, d.Gateway == gateway:
+		return err
+	case d.Gateway == 0:
+		return fmt.Errorf("the device has no gateway: its owner must appoint account %d (GatewaySet, rules version 5), "+
+			"or the insurer must open a policy without --gateway", gateway)
+	}
+	return fmt.Errorf("the device's gateway is account %d, not %d: the insurer must open a policy with --gateway %[1]d "+
+		"or without a gateway", d.Gateway, gateway)
 }
 
 // send returns the cover after a transaction, which makes one if it names none.

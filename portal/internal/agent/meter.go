@@ -30,6 +30,26 @@ type Meter struct {
 	Logger *slog.Logger
 	// Told, if not nil, is told each order and each report, in words.
 	Told func(string)
+	// OnTrade, if set, is called with each order and each report.
+	OnTrade func(EnergyTrade)
+}
+
+// EnergyTrade is an order of a Meter, or its settlement after the meter's report.
+type EnergyTrade struct {
+	// Event is "order" or "report", and Side is "buy" or "sell".
+	Event string `json:"event"`
+	Side  string `json:"side"`
+	Slot  uint64 `json:"slot,string"`
+	// Wh is the energy ordered, or in a report the energy traded.
+	Wh uint32 `json:"wh"`
+	// An order has a limit price per kWh, and a seller's order locks collateral.
+	Price      uint32 `json:"price"`
+	Collateral uint64 `json:"collateral,string"`
+	// A report has the metered energy, the value of the trade, and the charge or credit for the imbalance.
+	MeteredWh uint32 `json:"meteredWh"`
+	Amount    uint64 `json:"amount,string"`
+	Charged   uint64 `json:"charged,string"`
+	Credited  uint64 `json:"credited,string"`
 }
 
 // What a household needs of the portal's answers.
@@ -39,6 +59,7 @@ type (
 		Slot              uint64 `json:",string"`
 		Buy, Sell         limit
 		Metered           bool
+		Collateral        uint64 `json:",string"`
 		Charged, Credited uint64 `json:",string"`
 	}
 	limit struct {
@@ -58,6 +79,8 @@ type household struct {
 	meter, trader *client.Account
 	// due has the slots that are to be reported on, each with the time at which that is given up.
 	due map[uint64]uint64
+	// secured has the slots in which collateral awaits a report.
+	secured map[uint64]bool
 }
 
 // Run trades until ctx ends.
@@ -65,11 +88,16 @@ func (m *Meter) Run(ctx context.Context) error {
 	if err := m.Check(); err != nil {
 		return err
 	}
-	h := &household{Meter: m, log: orSilent(m.Logger), due: make(map[uint64]uint64)}
+	h := &household{Meter: m, log: orSilent(m.Logger), due: make(map[uint64]uint64), secured: make(map[uint64]bool)}
 	if err := h.settle(ctx); err != nil {
 		return quiet(ctx, err)
 	}
-	return again(ctx, m.Pause, func() error { return h.look(ctx) })
+	err := again(ctx, m.Pause, func() error { return h.look(ctx) })
+	if len(h.secured) > 0 {
+		h.log.Warn("the collateral for energy sold is forfeited unless the meter reports: restart it within a day of "+
+			"gate closure", "slots", slices.Sorted(maps.Keys(h.secured)))
+	}
+	return err
 }
 
 // settle finds the accounts, and the orders that nothing is reported on yet.
@@ -92,6 +120,9 @@ func (h *household) settle(ctx context.Context) (err error) {
 	_, err = all(ctx, h.client, fmt.Sprintf("/v1/accounts/%d/orders?limit=500", h.trader.Number), func(o order) {
 		if o.Market == h.Market && !o.Metered {
 			h.due[o.Slot] = h.Time + reportFor
+			if o.Collateral != 0 {
+				h.secured[o.Slot] = true
+			}
 		}
 	})
 	return err
@@ -124,6 +155,7 @@ func (h *household) look(ctx context.Context) error {
 		}
 		if over || now >= h.due[n] {
 			delete(h.due, n)
+			delete(h.secured, n)
 		}
 	}
 	return nil
@@ -155,11 +187,44 @@ func (h *household) place(ctx context.Context, s *slot) error {
 		h.log.Warn("order skipped: the price is outside the slot's price band", "price", price, "floor", s.Floor, "cap", s.Cap)
 		return nil
 	}
-	_, err := h.trader.Send(ctx, p)
-	if err == nil {
-		h.tell(s.Slot, "%s %d Wh at %d", verb, p.Wh, p.Price)
+	trade := EnergyTrade{Event: "order", Side: "buy", Slot: s.Slot, Wh: p.Wh, Price: p.Price}
+	if p.Side == market.Sell {
+		trade.Side = "sell"
 	}
-	return err
+	if p.Side == market.Sell && s.Opened != 0 {
+		trade.Collateral = (uint64(p.Wh)*uint64(s.Cap) + 999) / 1000
+		if ok, err := h.canSecure(ctx, trade.Collateral); !ok {
+			return err
+		}
+	}
+	if _, err := h.trader.Send(ctx, p); err != nil {
+		return err
+	}
+	if trade.Collateral != 0 {
+		h.secured[s.Slot] = true
+		h.log.Info("collateral is locked until the meter reports", "slot", s.Slot, "tokens", trade.Collateral)
+	}
+	h.tell(trade, "%s %d Wh at %d", verb, p.Wh, p.Price)
+	return nil
+}
+
+// canSecure reports whether the seller can lock collateral and the meter can pay for the reports that release it. It
+// logs a lack of funds.
+func (h *household) canSecure(ctx context.Context, collateral uint64) (bool, error) {
+	needs := map[uint64]uint64{h.trader.Number: collateral + uint64(h.trader.Fee())}
+	needs[h.meter.Number] += uint64(h.trader.Fee()) * uint64(len(h.secured)+1)
+	for _, number := range slices.Sorted(maps.Keys(needs)) {
+		x, err := h.account(ctx, number)
+		if err != nil {
+			return false, err
+		}
+		if x.Balance < needs[number] {
+			h.log.Warn("offer skipped: add funds for the collateral and for the fees of the order and the meter's report",
+				"account", number, "balance", x.Balance, "needed", needs[number])
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 // report says how much of what was traded has flowed. What flows beyond that is between the household and the grid's supplier.
@@ -176,16 +241,24 @@ func (h *household) report(ctx context.Context, slot uint64) error {
 	if o, err = h.order(ctx, slot); err != nil {
 		return err
 	}
-	verb, side := "sold", o.Sell
+	verb, name, side := "sold", "sell", o.Sell
 	if o.Buy.Wh != 0 {
-		verb, side = "bought", o.Buy
+		verb, name, side = "bought", "buy", o.Buy
 	}
-	h.tell(slot, "%s %d Wh for %d; %d Wh metered, charged %d, credited %d", verb, side.FilledWh, side.Amount, max(wh, -wh), o.Charged, o.Credited)
+	t := EnergyTrade{
+		Event: "report", Side: name, Slot: slot, Wh: side.FilledWh, MeteredWh: uint32(max(wh, -wh)),
+		Amount: side.Amount, Charged: o.Charged, Credited: o.Credited,
+	}
+	h.tell(t, "%s %d Wh for %d; %d Wh metered, charged %d, credited %d",
+		verb, t.Wh, t.Amount, t.MeteredWh, t.Charged, t.Credited)
 	return nil
 }
 
-func (h *household) tell(slot uint64, format string, args ...any) {
+func (h *household) tell(t EnergyTrade, format string, args ...any) {
 	if h.Told != nil {
-		h.Told(fmt.Sprintf("slot %d, from %s: ", slot, begins(slot).Format(time.TimeOnly)) + fmt.Sprintf(format, args...))
+		h.Told(fmt.Sprintf("slot %d, from %s: ", t.Slot, begins(t.Slot).Format(time.TimeOnly)) + fmt.Sprintf(format, args...))
+	}
+	if h.OnTrade != nil {
+		h.OnTrade(t)
 	}
 }

@@ -38,6 +38,7 @@ func begins(slot uint64) time.Time { return time.Unix(int64(min(slot, 1<<40)), 0
 // What households and operators need of the portal's answers.
 type slot struct {
 	Slot, Gate uint64 `json:",string"`
+	Opened     uint64 `json:",string"` // 0 before rules version 5
 	Floor, Cap uint32
 	State      string
 	Price      uint32
@@ -105,6 +106,9 @@ func (s *Slots) open(ctx context.Context, v *visit, a *client.Account, number ui
 	if absent(err) {
 		x.Gate = uint64(begins(number).Add(-s.Gate).UnixMilli() - v.Origin.UnixMilli())
 		_, err = a.Send(ctx, &market.SlotOpen{Market: s.Market, Slot: number, Gate: x.Gate, Floor: s.Floor, Cap: s.Cap})
+	}
+	if refused(err, market.ErrRole) { // Run has checked the role itself
+		return fmt.Errorf("market %d belongs to another operator: choose an unused number with --market", s.Market)
 	}
 	if err == nil && s.Opened != nil {
 		s.Opened(number, v.moment(x.Gate))

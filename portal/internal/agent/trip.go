@@ -43,25 +43,24 @@ func (t *Trip) Ship(ctx context.Context) error {
 	if err := t.Check(); err != nil {
 		return err
 	}
-	w, err := t.arrive(ctx)
+	w, err := t.arrive(ctx, true)
 	if err != nil {
 		return err
 	}
-	x, _ := epcis.ParcelID(t.Parcel)
-	p, err := w.parcel(ctx, x)
+	p, err := w.findParcel(ctx, w.self.Number, t.Parcel)
 	if err != nil {
 		return err
 	}
-	s, err := w.shipment(ctx, x)
-	if err != nil {
-		return err
+	var steps []market.BizStep
+	if p.Custodian == 0 {
+		steps = append(steps, market.Commissioning)
 	}
-	to, err := w.receiver(&s)
-	if err == nil && p.Custodian == 0 {
-		err = t.step(ctx, w, market.Commissioning, 0)
+	if p.Receiver == 0 || p.Receiver != w.recipient(&p) || p.Custodian != w.self.Number && p.Sensor != w.self.Number {
+		steps = append(steps, market.Shipping)
 	}
-	if err == nil && p.Receiver != to {
-		err = t.step(ctx, w, market.Shipping, 0)
+	err = t.dryRun(ctx, w, steps)
+	for i := 0; err == nil && i < len(steps); i++ {
+		err = t.step(ctx, w, steps[i], 0)
 	}
 	for i := 0; err == nil && i < len(t.Celsius); i++ {
 		if err = rest(ctx, max(t.Pause, time.Millisecond)); err == nil { // equal temperatures in one ms would be one event
@@ -71,12 +70,30 @@ func (t *Trip) Ship(ctx context.Context) error {
 	return err
 }
 
+// dryRun checks some steps and the temperature reports against the ledger without sending them.
+func (t *Trip) dryRun(ctx context.Context, w *courier, steps []market.BizStep) error {
+	var list Events
+	for i, celsius := range append(make([]float64, len(steps)), t.Celsius...) {
+		step := market.SensorReporting
+		if i < len(steps) {
+			step = steps[i]
+		}
+		_, more, err := t.event(step, time.UnixMilli(int64(i)).UTC(), celsius)
+		if err != nil {
+			return err
+		}
+		list = append(list, more...)
+	}
+	_, err := w.plan(ctx, list)
+	return err
+}
+
 // Receive says that the parcel has arrived, which pays its shipper.
 func (t *Trip) Receive(ctx context.Context) error {
 	if err := t.Check(); err != nil {
 		return err
 	}
-	w, err := t.arrive(ctx)
+	w, err := t.arrive(ctx, true)
 	if err != nil {
 		return err
 	}
@@ -99,11 +116,15 @@ func (t *Trip) step(ctx context.Context, w *courier, step market.BizStep, celsiu
 	if err != nil {
 		return err
 	}
+	steps, err := w.plan(ctx, list)
+	if err != nil {
+		return err
+	}
 	if err := os.MkdirAll(t.Save, 0o755); err != nil {
 		return err
 	}
 	if err := disk.Replace(filepath.Join(t.Save, fmt.Sprintf("%s-%x.json", list[0].BizStep, list[0].Anchor.EventHash[:8])), text); err != nil {
 		return err
 	}
-	return w.anchor(ctx, list)
+	return w.execute(ctx, steps)
 }

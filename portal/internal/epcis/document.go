@@ -4,11 +4,14 @@ package epcis
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 const (
@@ -20,8 +23,8 @@ const (
 
 var errTooMany = fmt.Errorf("more than %d events, counted for each parcel: split the document", EventsMost)
 
-// Read returns the events of a document, of the answer to a query, or the one event that r has, in the order of their times. One that is wrong, or
-// repacks goods, has the whole refused.
+// Read returns the events of a document, a query result or a single event, in time order. An event that does not
+// concern the ledger is returned with Skip set. Any other event must be well formed.
 func Read(r io.Reader) ([]Event, error) {
 	text, err := io.ReadAll(io.LimitReader(r, DocumentMost+1))
 	if err != nil {
@@ -44,8 +47,34 @@ func Read(r io.Reader) ([]Event, error) {
 			return nil, errTooMany
 		}
 	}
-	slices.SortStableFunc(events, func(a, b Event) int { return a.Time.Compare(b.Time) })
+	Reconcile(events)
 	return events, nil
+}
+
+// Reconcile sorts events by time, and skips those that an error declaration among them retracts. At equal times,
+// commissioning precedes packing, and packing precedes other steps.
+func Reconcile(events []Event) {
+	retracted := make(map[market.Hash]bool)
+	for i := range events {
+		if events[i].Skip == skipDeclaration {
+			retracted[events[i].identity] = true
+		}
+	}
+	for i := range events {
+		if e := &events[i]; retracted[e.identity] && e.Skip != skipDeclaration {
+			*e = Event{Parcel: e.Parcel, BizStep: e.BizStep, Time: e.Time, Skip: "an errorDeclaration retracts the event"}
+		}
+	}
+	rank := func(e *Event) int {
+		switch {
+		case e.Anchor.BizStep != market.Commissioning:
+			return 2
+		case e.Packs():
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Or(a.Time.Compare(b.Time), rank(&a)-rank(&b)) })
 }
 
 // eventList has the events of a document as they are written. It is not read beyond EventsMost.

@@ -66,6 +66,7 @@ func TestDocumentsAsPeopleSaveThem(t *testing.T) {
 func TestTemperatures(t *testing.T) {
 	for reports, tenths := range map[string]int{
 		`{"type":"Temperature","value":9.1,"uom":"CEL"}`:                                                         91,
+		`{"type":"Temperature","percRank":95,"percValue":14,"uom":"CEL","exception":"ALARM_CONDITION"}`:          140,
 		`{"type":"Temperature","value":8.01,"uom":"CEL"}`:                                                        81,
 		`{"type":"gs1:Temperature","value":46.4,"uom":"FAH"}`:                                                    80,
 		`{"type":"https://gs1.org/voc/Temperature","value":255.15,"uom":"KEL"}`:                                  -180,
@@ -103,17 +104,61 @@ var refusals = map[string]string{
 	with(`"eventTimeZoneOffset":"-03:30",`, ""):                          "eventTimeZoneOffset is",
 	with(`"-03:30"`, `"+15:00"`):                                         "eventTimeZoneOffset is",
 	with(`.5-03:30`, ""):                                                 "eventTime is",
-	with(`["`+pallet+`"]`, `[]`):                                         "names no parcel",
 	with(`["`+pallet+`"]`, `7`):                                          "epcList has the wrong type: got number",
 	with(pallet, "box 7"):                                                "not a valid parcel name",
-	with(`"action"`, `"errorDeclaration":{},"action"`):                   "cannot be retracted",
-	with("ObjectEvent", "TransformationEvent"):                           "does not support repacking: type",
-	with("ObjectEvent", "AssociationEvent"):                              "does not support repacking: type",
-	with("OBSERVE", "DELETE"):                                            "does not support repacking: action",
-	with("shipping", "unpacking"):                                        "does not support repacking: bizStep",
-	strings.Replace(packing, "packing", "shipping", 1):                   "does not support repacking: an AggregationEvent",
 	measured("storing", `{"type":"Temperature","value":9}`):              "CEL, FAH or KEL",
 	measured("storing", `{"type":"Temperature","value":-1,"uom":"KEL"}`): "not a valid parcel temperature",
+}
+
+var skips = map[string]string{
+	with(`["`+pallet+`"]`, `[]`):                                                "names no parcel",
+	with(`"epcList"`, `"quantityList"`, `.5-03:30`, ""):                         "names no parcel",
+	with(`"action"`, `"errorDeclaration":{},"eventID":"a:1","action"`):          "cannot retract",
+	with("ObjectEvent", "TransformationEvent"):                                  "type TransformationEvent",
+	with("ObjectEvent", "AssociationEvent"):                                     "type AssociationEvent",
+	with("ObjectEvent", "firm:Audit"):                                           "type firm:Audit",
+	with("OBSERVE", "DELETE"):                                                   "deletion",
+	with("shipping", "unpacking", pallet, "box 7"):                              "does not support this step",
+	measured("storing", `{"type":"Temperature","exception":"ALARM_CONDITION"}`): "alarm has no value",
+}
+
+func TestReadSkipsIrrelevantEvents(t *testing.T) {
+	for text, reason := range skips {
+		list := read(t, document(text, shipping))
+		require.Contains(t, list[0].Skip, reason)
+		require.Empty(t, list[0].Anchors(), text)
+		require.Len(t, list[1].Anchors(), 1, text)
+	}
+	list := read(t, document(shipping, with(`"action"`, `"errorDeclaration":{},"action"`)))
+	require.Empty(t, list[0].Anchors(), "the retracted event")
+}
+
+func TestEquivalentNamesHaveOneID(t *testing.T) {
+	for link, names := range map[string][]string{
+		"00/106141412345678908": {
+			"urn:epc:id:sscc:0614141.1234567890", "urn:epc:id:sscc:061414123.14567890", "(00) 1 0614141 234567890 8",
+			"00106141412345678908", "http://firm.example:81/track/00/106141412345678908/?linkType=all",
+		},
+		"01/09521234000013/21/a%2F1.2": {
+			"urn:epc:id:sgtin:9521234.000001.a%2F1.2", "(01)09521234000013(10)L7(21)a/1.2",
+			"https://firm.example/01/9521234000013/10/L7/21/a%2f1.2",
+		},
+		"8003/095212340000137":  {"urn:epc:id:grai:9521234.00001.7"},
+		"8004/9521234x":         {"urn:epc:id:giai:9521234.x"},
+		"401/9521234x":          {"urn:epc:id:ginc:9521234.x"},
+		"402/95212340000000068": {"urn:epc:id:gsin:9521234.000000006"},
+	} {
+		for _, name := range append(names, resolver+link) {
+			id, err := ParcelID(name)
+			require.NoError(t, err)
+			require.Equal(t, LiteralID(resolver+link), id, name)
+		}
+	}
+	for _, name := range []string{"urn:box", "urn:epc:id:sscc:0614141.12", "https://firm.example/00/106141412345678909"} {
+		require.Equal(t, name, canonical(name))
+	}
+	_, err := ParcelID("(00)106141412345678909")
+	require.ErrorContains(t, err, "check digit")
 }
 
 func TestRefusalsNameTheCause(t *testing.T) {
@@ -148,6 +193,9 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	f.Add([]byte(document(packing, measured("receiving", `{"type":"Temperature","value":48,"uom":"FAH"}`))))
 	for text := range refusals {
+		f.Add([]byte(text))
+	}
+	for text := range skips {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {

@@ -29,7 +29,15 @@ type Event struct {
 	Anchor market.EpcisAnchor
 	// Tenths is the highest temperature in the event in tenths of °C, if there is one.
 	Tenths *int
+	// Skip is the reason why the event does not concern the ledger, or empty. Parcel may be empty if Skip is set.
+	Skip string
+
+	contents string // the literal names of the parent's children, sorted, one per line
+	unpacks  bool
+	identity market.Hash // equal for an event and its error declaration
 }
+
+const skipDeclaration = "an errorDeclaration cannot retract an event that is already in the ledger"
 
 // event is how one is written.
 type event struct {
@@ -56,43 +64,48 @@ var (
 	// standard is what may stand before the name of a step that the Core Business Vocabulary has.
 	standard = regexp.MustCompile(`^(urn:epcglobal:cbv:bizstep:|(cbv:|https?://(ref|ns)\.gs1\.org/cbv/)BizStep-)`)
 	zone     = regexp.MustCompile(`^[+-]((0\d|1[0-3]):[0-5]\d|14:00)$`)
-	uri      = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:[!-~]{1,500}$`)
 )
 
-// ParcelID is the ledger's id of the parcel with a name.
-func ParcelID(name string) (market.ID, error) {
-	if !uri.MatchString(name) {
-		return market.ID{}, fmt.Errorf("%.80q is not a valid parcel name: expected a URI of 500 characters at most, like urn:epc:id:sscc:0614141.1234567890", name)
-	}
-	h := sha256.Sum256([]byte("BFTMKT/parcel/v1" + name))
-	return market.ID(h[:len(market.ID{})]), nil
-}
-
-// readEvent returns what an event says about each of its parcels.
-func readEvent(text []byte) ([]Event, error) {
+// readEvent returns one Event for each parcel of an event, or a single one if the event is skipped.
+func readEvent(text []byte) (_ []Event, err error) {
 	var e event
 	if err := decode(text, &e); err != nil {
 		return nil, err
 	}
 	x := Event{BizStep: standard.ReplaceAllString(e.BizStep, "")}
+	if x.identity, err = identity(text); err != nil {
+		return nil, err
+	}
+	names, badTime := e.parcels(), e.when(&x)
+	if len(names) == 1 {
+		if x.Anchor.Parent, err = ParcelID(names[0]); err == nil {
+			x.Parcel = names[0]
+		}
+	}
+	if x.Skip = e.irrelevant(names); x.Skip != "" {
+		return []Event{x}, nil
+	}
 	if err := e.what(&x); err != nil {
 		return nil, err
 	}
-	if err := e.when(&x); err != nil {
-		return nil, err
+	if x.Skip != "" {
+		return []Event{x}, nil
 	}
-	var err error
-	if x.Tenths, err = warmest(e.SensorElements); err != nil {
-		return nil, err
+	if badTime != nil {
+		return nil, badTime
 	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, text); err != nil {
 		return nil, err
 	}
 	x.Anchor.EventHash = sha256.Sum256(compact.Bytes())
-	names, err := e.parcels(&x.Anchor)
-	if err != nil {
-		return nil, err
+	if items := x.items(); len(items) > math.MaxUint16 {
+		return nil, fmt.Errorf("the event lists %d items; the limit is %d", len(items), math.MaxUint16)
+	} else if !x.unpacks {
+		x.Anchor.EpcCount, x.Anchor.EpcRoot = digest(items)
+	}
+	if len(names) > EventsMost {
+		return nil, errTooMany
 	}
 	list := make([]Event, len(names))
 	for i, name := range names {
@@ -105,31 +118,63 @@ func readEvent(text []byte) ([]Event, error) {
 	return list, nil
 }
 
-// what reads type, action and step.
-func (e *event) what(x *Event) error {
+// identity hashes the fields that an error declaration repeats from the event that it retracts.
+func identity(text []byte) (market.Hash, error) {
+	var fields map[string]any
+	if err := decode(text, &fields); err != nil {
+		return market.Hash{}, err
+	}
+	for _, name := range []string{"errorDeclaration", "recordTime", "@context"} {
+		delete(fields, name)
+	}
+	sorted, err := json.Marshal(fields)
+	return sha256.Sum256(sorted), err
+}
+
+// irrelevant returns the reason to skip an event regardless of its step, or "".
+func (e *event) irrelevant(parcels []string) string {
+	switch kind := market.EventType(slices.Index(types, e.Type) + 1); {
+	case kind >= market.TransformationEvent, uri.MatchString(e.Type): // extensions name their types by URI
+		return fmt.Sprintf("the ledger does not track events of type %.80s", e.Type)
+	case e.Error != nil:
+		return skipDeclaration
+	case kind != 0 && len(parcels) == 0:
+		return "the event names no parcel"
+	}
+	return ""
+}
+
+// what reads type, action, step, contents and temperature, and sets Skip if they leave nothing to anchor.
+func (e *event) what(x *Event) (err error) {
 	a := &x.Anchor
 	a.EventType = market.EventType(slices.Index(types, e.Type) + 1)
 	a.Action = market.EventAction(slices.Index(actions, e.Action) + 1)
 	a.BizStep = market.BizStep(slices.Index(steps, x.BizStep) + 1)
-	packs := a.EventType == market.AggregationEvent && a.Action == market.ActionAdd
-	if packs && x.BizStep == "packing" { // for the first time, or the ledger refuses it
-		a.BizStep = market.Commissioning
-	}
-	switch {
-	case a.EventType == 0:
+	if a.EventType == 0 {
 		return fmt.Errorf("type is %.40q, and has to be one of %s", e.Type, strings.Join(types, ", "))
-	case a.EventType >= market.TransformationEvent:
-		return fmt.Errorf("%w: type is %s", ErrRepacking, e.Type)
+	}
+	if e.Parent != "" {
+		x.contents = strings.Join(e.listed(), "\n")
+	}
+	if x.Packs() && (x.BizStep == "packing" || x.BizStep == "") {
+		x.BizStep, a.BizStep = "packing", market.Commissioning
+	}
+	x.unpacks = a.EventType == market.AggregationEvent && a.Action == market.ActionDelete
+	// Some systems record receiving and unpacking as one event.
+	if a.Action == market.ActionDelete && (!x.unpacks || a.BizStep != market.Receiving) {
+		a.BizStep, x.Skip = 0, "the ledger does not track unpacking or deletion"
+		return nil
+	}
+	if x.Tenths, err = warmest(e.SensorElements); err != nil {
+		return err
+	}
+	switch empty := len(x.Anchors()) == 0; {
+	case empty && alarmed(e.SensorElements):
+		x.Skip = "the temperature alarm has no value to compare with the limit"
+	case empty:
+		x.Skip = "the ledger does not support this step and the event has no temperature"
 	case a.Action == 0:
 		return fmt.Errorf("action is %.40q, and has to be one of %s", e.Action, strings.Join(actions, ", "))
-	case a.Action == market.ActionDelete:
-		return fmt.Errorf("%w: action is DELETE", ErrRepacking)
-	case packs && a.BizStep != market.Commissioning:
-		return fmt.Errorf("%w: an AggregationEvent adds to a parcel, and its bizStep is neither commissioning nor packing", ErrRepacking)
-	case x.BizStep == "repackaging" || x.BizStep == "unpacking":
-		return fmt.Errorf("%w: bizStep is %s", ErrRepacking, x.BizStep)
-	case e.Error != nil:
-		return errors.New("errorDeclaration is not supported, because anchored events cannot be retracted: anchor the correct event")
 	}
 	return nil
 }
@@ -148,23 +193,22 @@ func (e *event) when(x *Event) (err error) {
 	return nil
 }
 
-// parcels returns the names of those that the event is about. If it has a parent, the others are its contents, which go into the anchor.
-func (e *event) parcels(a *market.EpcisAnchor) ([]string, error) {
-	all := append(e.EPCs, e.Children...)
-	if len(all) > math.MaxUint16 {
-		return nil, fmt.Errorf("the event lists %d items; the limit is %d", len(all), math.MaxUint16)
-	}
+// listed returns the identifiers in epcList and childEPCs, sorted and without duplicates.
+func (e *event) listed() []string {
+	all := slices.Concat(e.EPCs, e.Children)
 	slices.Sort(all)
-	all = slices.Compact(all)
+	return slices.Compact(all)
+}
+
+// parcels returns the names of the event's parcels: its parent, or else the listed identifiers.
+func (e *event) parcels() []string {
 	switch {
-	case e.Parent == "" && (len(all) == 0 || a.EventType == market.AggregationEvent):
-		return nil, errors.New("the event names no parcel: set parentID, or epcList in an ObjectEvent")
-	case e.Parent == "":
-		return all, nil
-	case len(all) > 0:
-		a.EpcCount, a.EpcRoot = uint16(len(all)), sha256.Sum256([]byte(strings.Join(all, "\n")))
+	case e.Parent != "":
+		return []string{e.Parent}
+	case e.Type == "AggregationEvent":
+		return nil
 	}
-	return []string{e.Parent}, nil
+	return e.listed()
 }
 
 // Anchors returns the transactions for an event, in their order: its step, if the ledger has that, and its temperature. Where there are both, the
@@ -173,6 +217,9 @@ func (e *Event) Anchors() []market.EpcisAnchor {
 	var list []market.EpcisAnchor
 	if s := e.Anchor.BizStep; s != 0 && s != market.SensorReporting {
 		list = append(list, e.Anchor)
+		if e.Anchor.EventType == market.AggregationEvent && s != market.Commissioning {
+			list[0].Action = market.ActionObserve // the ledger records the step, but no change of contents
+		}
 	}
 	if e.Tenths == nil {
 		return list

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"strings"
 
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -15,12 +16,14 @@ type sensorElement struct {
 }
 
 type sensorReport struct {
-	Type  string   `json:"type"`
-	Value *float64 `json:"value,omitempty"`
-	Min   *float64 `json:"minValue,omitempty"`
-	Mean  *float64 `json:"meanValue,omitempty"`
-	Max   *float64 `json:"maxValue,omitempty"`
-	Unit  string   `json:"uom"`
+	Type       string   `json:"type"`
+	Value      *float64 `json:"value,omitempty"`
+	Min        *float64 `json:"minValue,omitempty"`
+	Mean       *float64 `json:"meanValue,omitempty"`
+	Max        *float64 `json:"maxValue,omitempty"`
+	Percentile *float64 `json:"percValue,omitempty"`
+	Exception  string   `json:"exception,omitempty"`
+	Unit       string   `json:"uom"`
 }
 
 // temperature matches the type of a report, as a word or a URI.
@@ -40,7 +43,7 @@ func warmest(elements []sensorElement) (tenths *int, _ error) {
 			if !temperature.MatchString(r.Type) {
 				continue
 			}
-			for _, v := range []*float64{r.Value, r.Min, r.Mean, r.Max} {
+			for _, v := range []*float64{r.Value, r.Min, r.Mean, r.Max, r.Percentile} {
 				if v == nil {
 					continue
 				}
@@ -56,6 +59,18 @@ func warmest(elements []sensorElement) (tenths *int, _ error) {
 		}
 	}
 	return tenths, nil
+}
+
+// alarmed reports whether a temperature sensor raised an alarm.
+func alarmed(elements []sensorElement) bool {
+	for _, e := range elements {
+		for _, r := range e.Reports {
+			if temperature.MatchString(r.Type) && strings.HasSuffix(r.Exception, "ALARM_CONDITION") {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func celsius(v float64, unit string) (c float64, _ error) {

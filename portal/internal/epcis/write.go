@@ -11,6 +11,9 @@ import (
 
 // Write returns a document with one event of a parcel. The temperature, in °C, is for the step of a sensor.
 func Write(parcel string, step market.BizStep, at time.Time, celsius float64) ([]byte, error) {
+	if !uri.MatchString(parcel) { // EPCIS does not allow element strings
+		parcel = canonical(parcel)
+	}
 	stamp := at.Format("2006-01-02T15:04:05.000Z07:00")
 	e := event{Type: "ObjectEvent", Time: stamp, Zone: at.Format("-07:00"), Action: "OBSERVE", BizStep: steps[step-1], EPCs: []string{parcel}}
 	switch step {

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func TestMeterOffersOnlyWithCollateral(t *testing.T) {
+	for _, c := range []struct {
+		rules      uint8
+		seller     uint64
+		collateral []uint64
+		logged     string
+	}{
+		{5, depotSeller, []uint64{61}, "collateral is locked"},
+		{5, depotPoor, nil, "balance=1 needed=61"},
+		{4, depotPoor, []uint64{0}, ""},
+	} {
+		d := openDepot(t, c.rules)
+		d.submit(depotBuyer, &market.SlotOpen{Market: 1, Slot: 7200, Gate: hour, Cap: 40})
+		var locked []uint64
+		var log strings.Builder
+		h := &household{log: slog.New(slog.NewTextHandler(&log, nil)), due: map[uint64]uint64{}, secured: map[uint64]bool{}}
+		h.Meter = &Meter{
+			Portal: d.url, Hardware: Hardware{Key: seedOf(c.seller)}, Schedule: Schedule{Market: 1, Length: time.Hour},
+			Profile: Fixed(1501, 0), OnTrade: func(x EnergyTrade) { locked = append(locked, x.Collateral) },
+		}
+		require.NoError(t, h.settle(t.Context()))
+		require.NoError(t, h.look(t.Context()))
+		require.Equal(t, c.collateral, locked)
+		require.Equal(t, 1+len(locked), d.Sent())
+		require.Contains(t, log.String(), c.logged)
+	}
+}
+
+func TestSlotsRejectsAnotherOperatorsMarket(t *testing.T) {
+	d := openDepot(t, 5)
+	d.submit(depotBuyer, &market.SlotOpen{Market: 1, Slot: 1, Gate: hour})
+	s := Slots{User: *d.user(depotStranger), Schedule: Schedule{Market: 1, Length: time.Hour}}
+	require.ErrorContains(t, s.Run(t.Context()), "another operator")
+}

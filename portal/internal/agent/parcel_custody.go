@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/portal/internal/epcis"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+var errNoRecipient = errors.New("the parcel has no escrow; specify the recipient account with --to")
+
+// custody applies the ledger's rules to a local copy of one parcel, and explains each rejection.
+type custody struct {
+	*courier
+	parcel
+	// history has the parcel's events in the input, and position is the index of the current one.
+	history  []*epcis.Event
+	position int
+	// Events before shippedUpTo precede an anchored shipping, and those before custodyFrom an anchored change of
+	// custodian. A rerun must not send events that the first run skipped.
+	shippedUpTo, custodyFrom int
+	anchored                 map[market.Hash]bool
+	// untracked, if set, applies to all events of the parcel.
+	untracked *eventSkip
+}
+
+// apply completes a step's transaction and updates the copy. The error is an *eventSkip or a reason for rejection.
+func (c *custody) apply(e *epcis.Event, s *parcelStep) (err error) {
+	switch step := s.anchor.BizStep; {
+	case c.untracked != nil:
+		return c.untracked
+	case c.anchored[s.anchor.EventHash]:
+		s.Status = eventDuplicate
+	case c.position < c.custodyFrom, c.position < c.shippedUpTo && step != market.SensorReporting:
+		return &eventSkip{reason: "the ledger already has a later handover of the parcel"}
+	case step == market.Commissioning && c.Custodian == 0:
+		err = c.commission(e, s)
+	case step == market.Commissioning:
+		err = c.pack(e, s)
+	case step == market.Shipping:
+		err = c.ship(e, s)
+	case step == market.Receiving:
+		err = c.receive(e, s)
+	default:
+		err = c.measure(e, s)
+	}
+	c.anchored[s.anchor.EventHash] = err == nil
+	return err
+}
+
+func (c *custody) commission(e *epcis.Event, s *parcelStep) error {
+	if err := c.checkSeller(); err != nil {
+		return err
+	}
+	s.anchor.ReadPoint, s.Cost = c.Carrier.Sensor, c.rules.holdPrice
+	c.Custodian, c.parcel.Sensor = c.self.Number, c.Carrier.Sensor
+	if c.rules.fair && !e.Packs() && s.anchor.EpcCount == 0 {
+		return nil // the first packing sets the contents; earlier rules accept them only now
+	}
+	return c.fill(&s.anchor)
+}
+
+// fill sets the contents, which the ledger accepts only once, to the result of all packing before the next shipping.
+func (c *custody) fill(a *market.EpcisAnchor) (err error) {
+	a.EpcCount, a.EpcRoot, err = epcis.Packed(c.history[c.position:])
+	c.EpcCount, c.EpcRoot = a.EpcCount, hash(a.EpcRoot)
+	return err
+}
+
+// pack handles the packing or repeated commissioning of an existing parcel.
+func (c *custody) pack(e *epcis.Event, s *parcelStep) error {
+	switch {
+	case c.Custodian != c.self.Number:
+		return fmt.Errorf("a parcel of this name was commissioned before, and account %d has it", c.Custodian)
+	case !e.Packs():
+		return &eventSkip{reason: "the parcel is already commissioned"}
+	case c.Receiver != 0 && !e.Lists(market.Hash(c.EpcRoot)):
+		return fmt.Errorf("%w: the parcel is in transit to account %d", epcis.ErrRepacking, c.Receiver)
+	case c.EpcCount != 0:
+		return &eventSkip{reason: fmt.Sprintf("the contents are recorded only once (items: %d)", c.EpcCount)}
+	case !c.rules.fair:
+		return &eventSkip{reason: "before rules version 5, contents are recorded only together with the commissioning"}
+	}
+	if c.Receiver == 0 {
+		if err := c.fill(&s.anchor); err != nil || c.EpcCount != 0 {
+			return err
+		}
+	}
+	return &eventSkip{reason: "the packing leaves no serialised items in the parcel"}
+}
+
+// checkSeller rejects the first shipping under an escrow that pays another account. Forwarders may ship afterwards.
+func (c *custody) checkSeller() error {
+	if payee := c.escrow.Payee; c.ordered && c.escrow.Shipper == 0 && payee != 0 && payee != c.self.Number {
+		return fmt.Errorf("the escrow pays account %d, not %d: use that account's key, or ask the buyer to order "+
+			"another parcel with --payee %[2]d", payee, c.self.Number)
+	}
+	return nil
+}
+
+// recipient returns the account that a parcel is shipped to, or 0.
+func (w *courier) recipient(p *parcel) uint64 {
+	if w.To == 0 && p.ordered {
+		return p.escrow.Consignee
+	}
+	return w.To
+}
+
+func (c *custody) ship(e *epcis.Event, s *parcelStep) error {
+	to := c.recipient(&c.parcel)
+	switch {
+	case c.Custodian != c.self.Number:
+		return fmt.Errorf("account %d has the parcel, not %d", c.Custodian, c.self.Number)
+	case to == 0 && c.escrow.State == "delivered": // the buyer passes it on outside the marketplace
+		return &eventSkip{errNoRecipient.Error(), true}
+	case to == 0:
+		return errNoRecipient
+	}
+	if err := c.checkSeller(); err != nil {
+		return err
+	}
+	if !c.matchContents(e, &s.anchor) {
+		s.Note = "the listed contents differ from the recorded contents, which remain unchanged"
+	}
+	s.anchor.ReadPoint, c.Receiver = to, to
+	if c.escrow.Shipper == 0 {
+		c.escrow.Shipper = c.self.Number
+	}
+	return nil
+}
+
+func (c *custody) measure(e *epcis.Event, s *parcelStep) error {
+	switch sender := c.self.Number; {
+	case c.Custodian == 0:
+		return &eventSkip{"unknown parcel: its first event must be commissioning", true}
+	case sender != c.Custodian && sender != c.parcel.Sensor:
+		return &eventSkip{fmt.Sprintf("account %d has the parcel, not %d", c.Custodian, sender), true}
+	}
+	c.matchContents(e, &s.anchor) // a temperature counts whichever items it was measured on
+	return nil
+}
+
+func (c *custody) receive(e *epcis.Event, s *parcelStep) error {
+	sender := c.self.Number
+	switch {
+	case c.Custodian == 0 && !c.ordered:
+		return &eventSkip{reason: "unknown parcel: the ledger has no parcel or order with this name"}
+	case c.Custodian == 0:
+		return errors.New("unknown parcel: the seller must anchor its shipping first")
+	case c.Custodian == sender && c.Receiver == 0:
+		return &eventSkip{reason: fmt.Sprintf("the parcel is not in transit to account %d, which already has it", sender)}
+	case c.Receiver != sender:
+		return fmt.Errorf("the parcel is not in transit to account %d", sender)
+	case !c.matchContents(e, &s.anchor):
+		return fmt.Errorf(`%w: the event's contents differ from the %d items that were packed (to accept the parcel `+
+			`anyway, run "parcel receive" first)`, epcis.ErrRepacking, c.EpcCount)
+	}
+	if c.ordered && c.escrow.Consignee == sender {
+		if err := c.checkShipper(); err != nil {
+			return err
+		}
+		s.Shipper, c.ordered, c.escrow.State = c.escrow.Shipper, false, "delivered"
+		if c.escrow.Opened != 0 {
+			s.anchor.ReadPoint = s.Shipper
+		}
+	} else if !c.ordered && c.escrow.Consignee == sender && c.escrow.State != "delivered" {
+		s.Note = "the escrow has expired, so the shipper is not paid"
+	}
+	c.Custodian, c.Receiver = sender, 0
+	return nil
+}
+
+// checkShipper rejects a receipt that would pay an account that the buyer did not choose.
+func (c *custody) checkShipper() error {
+	switch s := &c.escrow; {
+	case s.Payee != 0 && s.Payee != s.Shipper:
+		return fmt.Errorf("account %d shipped the parcel, but the escrow pays account %d: it is refunded at its deadline",
+			s.Shipper, s.Payee)
+	case slices.Contains(c.Payees, s.Shipper):
+	case len(c.Payees) > 0, s.Payee == 0 && s.Opened != 0:
+		return fmt.Errorf("account %d shipped the parcel and would be paid up to %d: if it is your seller, confirm with "+
+			"--payee %[1]d; otherwise the price is refunded at the deadline", s.Shipper, s.Amount)
+	}
+	return nil
+}
+
+// matchContents reports whether an event is consistent with the recorded contents, and leaves a list in its anchor
+// only if the ledger accepts it.
+func (c *custody) matchContents(e *epcis.Event, a *market.EpcisAnchor) bool {
+	listed := a.EpcCount != 0 && c.EpcCount != 0
+	if listed && e.Lists(market.Hash(c.EpcRoot)) {
+		a.EpcCount, a.EpcRoot = c.EpcCount, market.Hash(c.EpcRoot)
+		return true
+	}
+	a.EpcCount, a.EpcRoot = 0, market.Hash{}
+	return !listed
+}

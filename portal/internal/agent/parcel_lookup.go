@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/portal/internal/epcis"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// parcelRules are the ledger's parameters for parcels. They are all zero before rules version 5.
+type parcelRules struct {
+	fair                bool
+	holdPrice, escrowMS uint64
+}
+
+func (v *visit) parcelRules(ctx context.Context) (r parcelRules, err error) {
+	version, err := param(ctx, v.client, market.RulesVersion)
+	if r.fair = version >= 5; err != nil || !r.fair {
+		return r, err
+	}
+	if r.holdPrice, err = param(ctx, v.client, market.HoldPrice); err == nil {
+		r.escrowMS, err = param(ctx, v.client, market.EscrowMS)
+	}
+	return r, err
+}
+
+// parcel is the ledger's state for a parcel ID. Custodian is 0 until the parcel is commissioned.
+type parcel struct {
+	Custodian, Receiver, Sensor uint64 `json:",string"`
+	EpcRoot                     hash
+	EpcCount                    uint16
+
+	id      market.ID
+	escrow  shipment
+	ordered bool // the escrow is locked and has not expired
+}
+
+// shipment is an escrow. State is empty if there is none, and Opened is 0 if it predates rules version 5.
+type shipment struct {
+	Buyer, Consignee, Shipper, Payee uint64 `json:",string"`
+	Amount, Paid, Deadline, Opened   uint64 `json:",string"`
+	State                            string
+	Excursions                       uint32
+}
+
+func (v *visit) shipment(ctx context.Context, parcel market.ID) (s shipment, err error) {
+	if err = ask(ctx, v.client, fmt.Sprintf("/v1/parcels/%x/shipment", parcel), &s); absent(err) {
+		return s, nil
+	}
+	return s, err
+}
+
+// findParcel reads the parcel that has some equivalent names. It uses the canonical ID unless the literal ID of a name
+// is more relevant to party.
+func (v *visit) findParcel(ctx context.Context, party uint64, names ...string) (best parcel, err error) {
+	if best.id, err = epcis.ParcelID(names[0]); err != nil {
+		return best, err
+	}
+	ids := []market.ID{best.id}
+	for _, name := range names {
+		if x := epcis.LiteralID(name); !slices.Contains(ids, x) {
+			ids = append(ids, x)
+		}
+	}
+	for _, x := range ids {
+		p := parcel{id: x}
+		if err := ask(ctx, v.client, fmt.Sprintf("/v1/parcels/%x", x), &p); err != nil && !absent(err) {
+			return best, err
+		}
+		if p.escrow, err = v.shipment(ctx, x); err != nil {
+			return best, err
+		}
+		p.ordered = p.escrow.State == "locked" && v.Time < p.escrow.Deadline
+		if x == best.id || p.relevance(party) > best.relevance(party) {
+			best = p
+		}
+	}
+	return best, nil
+}
+
+// relevance ranks the IDs of one parcel. A stranger who claims the unused ID cannot reach the two highest ranks.
+func (p *parcel) relevance(party uint64) int {
+	switch {
+	case p.Custodian == party, p.ordered && p.escrow.Buyer == party:
+		return 4
+	case p.ordered && p.escrow.Opened == 0:
+		return 3
+	case p.ordered:
+		return 2
+	case p.Custodian != 0:
+		return 1
+	}
+	return 0
+}
+
+// checkNamedAccount returns an error if a flag names an account that does not exist. 0 names no account.
+func (v *visit) checkNamedAccount(ctx context.Context, flag string, number uint64) error {
+	if number == 0 {
+		return nil
+	}
+	_, err := v.account(ctx, number)
+	if absent(err) {
+		return fmt.Errorf("account %d does not exist: check %s", number, flag)
+	}
+	return err
+}

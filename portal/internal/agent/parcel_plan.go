@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/portal/internal/epcis"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// parcelStep is a transaction and its expected result. It is sent if the status is eventAnchored.
+type parcelStep struct {
+	EventResult
+	anchor market.EpcisAnchor
+	skip   *eventSkip
+}
+
+// eventSkip is a reason to leave an event out without refusing its file.
+type eventSkip struct {
+	reason string
+	// suspect suggests a wrong key or a missing flag. It is an error if all other events are skipped too.
+	suspect bool
+}
+
+func (s *eventSkip) Error() string { return s.reason }
+
+// plan simulates events on the ledger's current state and returns their steps, or the first reason for a rejection.
+func (w *courier) plan(ctx context.Context, list Events) (steps []parcelStep, _ error) {
+	histories, contents := make(map[market.ID][]*epcis.Event), epcis.OnlyContents(list)
+	for i := range list {
+		x := list[i].Anchor.Parent
+		histories[x] = append(histories[x], &list[i])
+	}
+	parcels := make(map[market.ID]*custody)
+	for i := range list {
+		e, x := &list[i], list[i].Anchor.Parent
+		if e.Skip != "" {
+			result := EventResult{Parcel: e.Parcel, BizStep: e.BizStep, Status: eventSkipped, Note: e.Skip}
+			steps = append(steps, parcelStep{EventResult: result})
+			continue
+		}
+		if parcels[x] == nil {
+			parcels[x] = &custody{courier: w, history: histories[x], anchored: make(map[market.Hash]bool)}
+			if err := parcels[x].load(ctx, contents[x]); err != nil {
+				return nil, err
+			}
+		}
+		more, err := parcels[x].steps(e)
+		if err != nil {
+			return nil, err
+		}
+		steps = append(steps, more...)
+	}
+	if !slices.ContainsFunc(steps, func(s parcelStep) bool { return s.Status != eventSkipped }) {
+		for _, s := range steps {
+			if s.skip != nil && s.skip.suspect {
+				return nil, fmt.Errorf("%s: %w", s.Parcel, s.skip)
+			}
+		}
+	}
+	return steps, cmp.Or(
+		w.checkNamedAccount(ctx, "--to", w.To), w.checkNamedAccount(ctx, "--sensor", w.Sensor), w.checkFunds(ctx, steps))
+}
+
+func (w *courier) checkFunds(ctx context.Context, steps []parcelStep) error {
+	var ids, fees uint64
+	for i := range steps {
+		if steps[i].Status == eventAnchored {
+			ids, fees = ids+steps[i].Cost, fees+uint64(w.self.Fee())
+		}
+	}
+	x, err := w.account(ctx, w.self.Number)
+	if err == nil && x.Balance < ids+fees {
+		return fmt.Errorf("account %d has %d tokens and needs %d (%d for new parcel IDs, %d in fees): add funds",
+			w.self.Number, x.Balance, ids+fees, ids, fees)
+	}
+	return err
+}
+
+// load reads the parcel and its anchored events, and decides whether it concerns the ledger.
+func (c *custody) load(ctx context.Context, onlyContents bool) (err error) {
+	var names []string
+	has := make(map[market.BizStep]bool)
+	for _, e := range c.history {
+		names, has[e.Anchor.BizStep] = append(names, e.Parcel), true
+	}
+	// A pallet may hold thousands of items that are only commissioned and packed. They need no requests.
+	measured := slices.ContainsFunc(c.history, func(e *epcis.Event) bool { return e.Tenths != nil })
+	if !onlyContents || measured || has[market.Shipping] || has[market.Receiving] {
+		if c.parcel, err = c.findParcel(ctx, c.self.Number, names...); err != nil {
+			return err
+		}
+	}
+	switch {
+	case c.Custodian != 0:
+		return c.loadEvents(ctx)
+	case c.ordered, c.explicit:
+	case onlyContents:
+		c.untracked = &eventSkip{reason: "the item is part of another parcel's contents"}
+	case has[market.Shipping] && c.To == 0:
+		c.untracked = &eventSkip{errNoRecipient.Error(), true}
+	case has[market.Shipping]:
+	case !has[market.Commissioning]:
+		c.untracked = &eventSkip{reason: "the ledger has no parcel or order with this name"}
+	case c.history[0].TradeItem():
+		c.untracked = &eventSkip{reason: "a trade item becomes a parcel only when it is ordered or shipped"}
+	}
+	return nil
+}
+
+func (c *custody) loadEvents(ctx context.Context) error {
+	path := fmt.Sprintf("/v1/parcels/%x/events?limit=500", c.id)
+	var creation market.Hash
+	_, err := all(ctx, c.client, path, func(e struct {
+		EventHash hash
+		Number    uint64 `json:",string"`
+	},
+	) {
+		if c.anchored[market.Hash(e.EventHash)] = true; e.Number == 0 {
+			creation = market.Hash(e.EventHash)
+		}
+	})
+	for i, e := range c.history {
+		h, step := e.Anchor.EventHash, e.Anchor.BizStep
+		if c.anchored[h] && step == market.Shipping {
+			c.shippedUpTo = i + 1
+		}
+		if c.anchored[h] && step == market.Receiving {
+			c.custodyFrom = i + 1
+		} else if e.Skip == "" && (creation == h || creation == impliedCommissioning(h)) {
+			c.custodyFrom = i
+		}
+	}
+	return err
+}
+
+// impliedCommissioning returns the hash under which the shipping event of a new parcel also commissions it.
+func impliedCommissioning(shipping market.Hash) market.Hash {
+	return sha256.Sum256(append(shipping[:], "commissioning"...))
+}
+
+// steps returns the steps for the parcel's next event.
+func (c *custody) steps(e *epcis.Event) (steps []parcelStep, _ error) {
+	for c.history[c.position] != e {
+		c.position++
+	}
+	anchors := e.Anchors()
+	if c.untracked == nil && c.Custodian == 0 && e.Anchor.BizStep == market.Shipping {
+		first := e.Anchor
+		first.BizStep, first.EventHash = market.Commissioning, impliedCommissioning(first.EventHash)
+		anchors = slices.Insert(anchors, 0, first)
+	}
+	for _, a := range anchors {
+		s := parcelStep{EventResult: EventResult{Parcel: e.Parcel, BizStep: e.BizStep, Status: eventAnchored}, anchor: a}
+		s.anchor.Parent = c.id
+		if a.BizStep == market.SensorReporting {
+			celsius := float64(*e.Tenths) / 10
+			s.Celsius = &celsius
+		} else if a.BizStep != e.Anchor.BizStep {
+			s.BizStep = "commissioning"
+		}
+		if err := c.apply(e, &s); errors.As(err, &s.skip) && !c.explicit {
+			s.Status, s.Note = eventSkipped, s.skip.reason
+		} else if err != nil {
+			return nil, fmt.Errorf("%s: %w", s.subject(), err)
+		}
+		steps = append(steps, s)
+	}
+	return steps, nil
+}
