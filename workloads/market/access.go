@@ -6,8 +6,8 @@ import (
 	"cmp"
 )
 
-// maxTopics bounds the topics of a device under fairRules, and with them the work of a sale.
-const maxTopics = 64
+// maxTopics bounds the topics of a device under fairRules, because a sale rewrites them.
+const maxTopics = 256
 
 func (s *State) topicPut(p *TopicPut) Code {
 	d := s.devices.get(p.Device)

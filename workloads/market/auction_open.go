@@ -58,19 +58,20 @@ func (s *State) auctionDeposit(requester uint64, p *AuctionOpen) uint64 {
 	if s.devices.get(p.Device).Owner == requester {
 		return 0
 	}
-	return s.holdCost(s.until(p.RevealUntil), s.position())
+	return s.holdCost(s.until(s.latestEnd(p.Mode, p.RevealUntil, p.PayMS, s.position())), s.position())
 }
 
-// settleDeposit returns the deposit to a requester who honoured a bid. Any other requester pays the owner, except for
-// the hours that a cancellation cut off.
+// settleDeposit pays the deposit to the owner. The requester gets back as much as its own honoured bid, or the cost of
+// the time that a cancellation cut off.
 func (s *State) settleDeposit(id ID, a *Auction) {
-	fee := a.Deposit
+	var refund uint64
 	if b := s.bids.get(partyKey{id, a.Requester}); b != nil && (b.State == BidWon || b.State == BidLost) {
-		fee = 0
-	} else if s.Now() < a.end() {
-		fee -= min(fee, s.holdCost(s.until(a.RevealUntil), a.Opened))
+		refund = max(b.Amount, a.Reserve) // a cancelled bid may still be sealed
 	}
-	s.unlock(a.Requester, PotBids, a.Deposit, a.Owner, fee)
+	if s.Now() < a.end() {
+		refund = max(refund, s.holdCost(s.until(s.latestEnd(a.Mode, a.RevealUntil, a.PayMS, a.Opened)), a.Opened))
+	}
+	s.unlock(a.Requester, PotBids, a.Deposit, a.Owner, a.Deposit-min(a.Deposit, refund))
 	a.Deposit = 0
 }
 
@@ -129,14 +130,18 @@ func (s *State) windows(mode AuctionMode, commitUntil, revealUntil uint64, payMS
 	if revealUntil-commitUntil < s.param(WMin) {
 		return ErrWindowShort
 	}
-	end := revealUntil
-	if mode == Bond {
-		end = addSat(end, uint64(payMS)*s.param(Cascade))
-	}
-	if s.rules() >= 2 && end > addSat(s.Now(), s.param(AuctionMS)) {
+	if s.rules() >= 2 && s.latestEnd(mode, revealUntil, payMS, s.position()) > addSat(s.Now(), s.param(AuctionMS)) {
 		return ErrLateEnd
 	}
 	return OK
+}
+
+// latestEnd is the end of an auction's last window for bidders.
+func (s *State) latestEnd(mode AuctionMode, revealUntil uint64, payMS uint32, opened uint64) uint64 {
+	if mode == Bond {
+		return addSat(revealUntil, uint64(payMS)*s.paramAt(Cascade, opened))
+	}
+	return revealUntil
 }
 
 func (s *State) startAuction(p *AuctionOpen) ID { return s.startAuctionFor(s.tx.Sender, p) }

@@ -55,8 +55,8 @@ func (s *State) coverPay(p *CoverPay) Code {
 	var rent uint64
 	if d.Owner == v.Insured {
 		places *= 2
-	} else if len(s.index.covers[v.Device]) >= coversMost/2 {
-		rent = s.holdCost(uint64(p.Minutes)*minuteMS, s.position())
+	} else if v.Opened != 0 && s.congested(v.Device) {
+		rent = mulSat(until/hourMS-max(v.PaidUntil, s.Now())/hourMS, s.paramAt(HoldPrice, v.Opened))
 	}
 	switch {
 	case v.Insured != s.tx.Sender:
@@ -83,6 +83,17 @@ func (s *State) coverPay(p *CoverPay) Code {
 		s.covers.replace(p.Cover, next)
 	}
 	return OK
+}
+
+// congested reports whether policies within their paid time take half of a device's places.
+func (s *State) congested(device ID) bool {
+	paid := 0
+	for _, id := range s.index.covers[device] {
+		if s.covers.get(id).PaidUntil > s.Now() {
+			paid++
+		}
+	}
+	return paid >= coversMost/2
 }
 
 // evictLapsedCover closes the device's first policy whose paid time is over, and reports whether there was one.

@@ -150,10 +150,7 @@ func (s *State) shipmentEscrow(p *ShipmentEscrow) Code {
 func (s *State) endShipment(id ID, state ShipmentState, toShipper uint64) {
 	v := s.shipments.mut(id)
 	v.State, v.Paid = state, toShipper
-	forfeit := v.Deposit
-	if state == ShipmentDelivered { // an escrow of next to nothing must not occupy a parcel for free
-		forfeit -= min(v.Deposit, v.Amount)
-	}
+	forfeit := v.Deposit - min(v.Deposit, toShipper) // an escrow that pays next to nothing must not be free
 	s.draw(PotShipments, forfeit)
 	s.pay(Kitty, forfeit)
 	s.unlock(v.Buyer, PotShipments, v.Amount+v.Deposit-forfeit, v.Shipper, toShipper)

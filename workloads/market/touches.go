@@ -47,6 +47,7 @@ type access struct {
 // time. Some things cannot be said without the state, and count as if they commuted: taking a device out of the market and the bids
 // in its live auction, a reading and the covers that it pays, the end of a session and the next reservation of its connector,
 // the announcement of firmware and the word of a device that it runs it, revoking a device and what it does in a session or as a meter.
+// The same goes for the sale of a device and purchases of its topics, and for the first slots of two operators in a market.
 // The kitty counts as a balance.
 var touched = func() (t [256][]access) {
 	now := access{space: spaceNow, mode: commute.Read}
@@ -69,7 +70,7 @@ var touched = func() (t [256][]access) {
 	add(at(32, object(spaceModel, 16, commute.Read)), TypeDeviceRegister)
 	add(object(spaceDevice, 16, commute.Exclusive), TypeDeviceCheckIn, TypeDeviceCheckOut, TypeOwnershipTransfer, TypeDeviceRevoke, TypeDeviceDescribe, TypeAuctionOpen, TypeFeatureUnlock, TypeTariffPut, TypeGatewaySet)
 	add(object(spaceFirmware, 16, commute.Exclusive), TypeFirmwareAck)
-	add(object(spaceSeries, 16, commute.Exclusive), TypeReadingAppend, TypeGatewaySet)
+	add(object(spaceSeries, 16, commute.Exclusive), TypeReadingAppend, TypeGatewaySet, TypeOwnershipTransfer)
 	add(object(spaceSite, 4, commute.Exclusive), TypeAnchorReadings)
 	add(object(spaceAuction, 16, commute.Add), TypeBidCommit, TypeBidReveal)
 	add(object(spaceAuction, 16, commute.Exclusive), TypeBidOpen, TypeAuctionClose, TypeAwardPay, TypeKeyDeliver, TypeAwardCancel)
