@@ -17,13 +17,14 @@ type Transit struct {
 	Path             string
 	Type             *protocols.MessageType
 	Message          protocols.WireMessage
+	Size             int // bytes on the wire
 }
 
 func (s *Sim) transit(pl *payload, dst int32) Transit {
 	twin := func(ep int32) bool { spec := s.eps[ep].proc.spec; return spec != nil && spec.Twin }
 	return Transit{
 		At: protocols.Time(s.now), From: pl.from, To: s.eps[dst].id, FromTwin: twin(pl.src), ToTwin: twin(dst),
-		Path: pl.path, Type: pl.mt, Message: pl.msg,
+		Path: pl.path, Type: pl.mt, Message: pl.msg, Size: int(pl.size),
 	}
 }
 

@@ -139,7 +139,10 @@ func (x *simulation) build(r *Simulator) error {
 
 // onStep ends a run that has used up its budget, even in a message storm that takes little virtual time.
 func (x *simulation) onStep(t netsim.Transit) {
-	if x.steps++; x.steps == overrun*Budget && !x.s.Checks.Throughput {
+	if x.steps++; x.steps > longRun {
+		x.steps += t.Size / bytesPerStep
+	}
+	if x.steps >= overrun*Budget && !x.s.Checks.Throughput {
 		x.Sim.Stop("budget")
 	}
 	if x.restarts != nil {
@@ -255,6 +258,13 @@ const never = protocols.Time(math.MaxInt64)
 const (
 	Budget  = 5_000_000
 	overrun = 2
+)
+
+// After longRun handlers, each bytesPerStep of a message count as another handler. A storm of large messages would
+// otherwise take many minutes to exhaust the budget.
+const (
+	longRun      = 200_000
+	bytesPerStep = 256
 )
 
 const (
