@@ -34,7 +34,7 @@ type ParcelOrder struct {
 	Parcel market.ID
 	// Payee is the only account that the escrow can pay, or 0 if the ledger has recorded none.
 	Payee uint64
-	// Deposit is locked in addition to the price. Delivery refunds it, up to the price.
+	// Deposit is locked in addition to the price. Delivery refunds it, up to the amount paid.
 	Deposit  uint64
 	Deadline time.Time
 	// Warning explains who can be paid if Payee is 0.
