@@ -17,7 +17,7 @@ type Transit struct {
 	Path             string
 	Type             *protocols.MessageType
 	Message          protocols.WireMessage
-	Size             int // bytes on the wire
+	Size             int // of the encoding, in bytes
 }
 
 func (s *Sim) transit(pl *payload, dst int32) Transit {
