@@ -34,6 +34,7 @@ type auction struct {
 	extensions       uint64
 	fair             bool   // opened under version 5 of the rules
 	deposit          uint64 // of the requester
+	latest           uint64 // end of the time that the deposit pays for
 }
 
 type bid struct {
@@ -136,7 +137,11 @@ func (l *Ledger) requested(d *device) bool { return l.fair() && l.tx.Sender != d
 func (l *Ledger) request(a auction) (id market.ID, code market.Code) {
 	term, reserve, _ := l.asks(a.device, 0)
 	window, bonded := l.present(market.WMin), a.mode == market.Bond
-	a.deposit = l.holdCost(a.reveal - l.now)
+	a.latest = a.reveal
+	if bonded {
+		a.latest = after(a.reveal, a.pay*l.present(market.Cascade))
+	}
+	a.deposit = l.holdCost(a.latest - l.now)
 	switch {
 	case a.commit-l.now < cmp.Or(a.device.window, window), bonded && a.pay < window:
 		return id, market.ErrWindowShort
@@ -159,12 +164,13 @@ func (l *Ledger) request(a auction) (id market.ID, code market.Code) {
 // settleDeposit divides the deposit of an auction that ends in the given phase between requester and owner.
 func (l *Ledger) settleDeposit(a *auction, phase market.Phase) {
 	var refund uint64
-	switch b := a.bids[a.requester]; {
-	case b != nil && (b.state == market.BidWon || b.state == market.BidLost):
-		refund = a.deposit
-	case phase == market.PhaseCancelled && a.phase == market.PhaseCommit && l.now < a.end():
-		refund = min(a.deposit, l.holdCostAt(a.reveal-l.now, a.opened))
+	if b := a.bids[a.requester]; b != nil && (b.state == market.BidWon || b.state == market.BidLost) {
+		refund = cmp.Or(b.amount, a.reserve) // a sealed bid counts as the reserve
 	}
+	if phase == market.PhaseCancelled && l.now < a.end() {
+		refund = max(refund, l.holdCostAt(a.latest-l.now, a.opened))
+	}
+	refund = min(refund, a.deposit)
 	l.accounts[a.requester].balance += refund
 	l.accounts[a.owner].balance += a.deposit - refund
 	a.deposit = 0

@@ -297,7 +297,7 @@ func (l *Ledger) topicPut(p *market.TopicPut) market.Code {
 	}
 	id := name("BFTMKT/topic/v1", l.chain, p.Device, p.Topic)
 	old, known := l.topics[id]
-	if l.fair() && !known && len(l.topicsOf(d)) >= 64 {
+	if l.fair() && !known && len(l.topicsOf(d)) >= 256 {
 		return market.ErrLimit
 	}
 	t := market.Topic{Device: p.Device, Kind: p.Kind, UnitPrice: p.UnitPrice, UnitMS: p.UnitMS, MinUnits: p.MinUnits}

@@ -63,11 +63,13 @@ func (l *Ledger) coverPay(p *market.CoverPay) market.Code {
 	}
 	premium := portion(c.terms.MinutePrice, uint64(p.Minutes), 1)
 	owner, paid := l.devices[c.terms.Device].owner, l.paidCovers(c.terms.Device)
+	running := slices.DeleteFunc(slices.Clone(paid), func(other *cover) bool { return other.paid <= l.now })
 	places, rent := 256, uint64(0)
 	if owner == l.tx.Sender {
 		places = 512
-	} else if c.opened != 0 && len(paid) >= 128 {
-		rent = l.holdCost(uint64(p.Minutes) * minute)
+	} else if c.opened != 0 && len(running) >= 128 {
+		hours := (max(c.paid, l.now)%hour + uint64(p.Minutes)*minute) / hour
+		rent = hours * l.param(market.HoldPrice, c.opened)
 	}
 	if l.sender().balance < after(premium, rent) {
 		return market.ErrFunds

@@ -191,10 +191,7 @@ func (l *Ledger) shipmentEscrow(p *market.ShipmentEscrow) market.Code {
 // endShipment gives the buyer back what the shipper has not earned.
 func (l *Ledger) endShipment(s *shipment, state market.ShipmentState, rest uint64) {
 	l.forget(s.terms.Deadline, market.ExpirePurchaseOrder, s.terms.Parcel)
-	var refund uint64
-	if state == market.ShipmentDelivered {
-		refund = min(s.deposit, s.terms.Amount)
-	}
+	refund := min(s.deposit, s.terms.Amount-rest)
 	l.accounts[s.buyer].balance += rest + refund
 	l.kitty += s.deposit - refund
 	s.state, s.until = state, l.retention()

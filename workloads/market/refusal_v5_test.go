@@ -32,10 +32,10 @@ var version5Refusals = []refusal{
 	{ErrUnits, on("alice", "d1", func(d ID) Payload { return &TopicPut{Device: d, Kind: Live} })},
 	{ErrLimit, func(t testing.TB) attempt {
 		k := kitAt50(t)
-		for i := range byte(65) { // the last replaces the first
-			k.ok("alice", &TopicPut{Device: k.deviceID("d1"), Topic: Hash{i % 64}, Kind: Public})
+		for i := range 257 { // the last replaces the first
+			k.ok("alice", &TopicPut{Device: k.deviceID("d1"), Topic: Hash{byte(i)}, Kind: Public})
 		}
-		return k.try("alice", &TopicPut{Device: k.deviceID("d1"), Topic: Hash{64}, Kind: Public})
+		return k.try("alice", &TopicPut{Device: k.deviceID("d1"), Topic: Hash{0, 1}, Kind: Public})
 	}},
 	{ErrTermsChanged, buysOnTerms(1001, 120)},
 	{ErrTermsChanged, buysOnTerms(1000, 122)},

@@ -44,6 +44,13 @@ var fairnessCases = []ruleCase{
 		k.at(hourMS)
 		k.ok("alice", &DeviceCheckOut{k.d1})
 	}},
+	{"the refund is at most the bid", gains{"alice": 3000, "bob": -3000}, func(k *ruleKit) {
+		k.ok("admin1", &ParamSet{HoldPrice, 1000, k.s.Version() + 2}, k.signer("admin2", RoleAdmin))
+		k.award(k.request("bob"), "bob")
+	}},
+	{"the deposit covers the payment windows", gains{"bob": -730}, func(k *ruleKit) {
+		k.ok("bob", &AuctionOpen{k.d1, FirstPrice, Bond, 1000, 100, 0, 50, 100, day})
+	}},
 	{"a second term follows the first", gains{"alice": 4000, "bob": -4000}, func(k *ruleKit) {
 		k.award(k.request("alice"), "bob")
 		k.award(k.request("alice"), "bob")
@@ -196,6 +203,14 @@ var fairnessCases = []ruleCase{
 		k.ship()
 		k.ok("bob", event(3, Receiving, 0))
 	}},
+	{"a penalty reduces the refund", gains{"alice": -10, "dave": -50, "treasury": 60}, func(k *ruleKit) {
+		k.escrow("dave", 900, 120)
+		k.ship()
+		warm := event(3, SensorReporting, 0)
+		warm.Disposition = TempOffset + 81
+		k.ok("alice", warm)
+		k.ok("bob", event(4, Receiving, 0))
+	}},
 	{"an ended escrow is replaced", gains{"dave": -50, "bob": -21_601, "treasury": 50}, func(k *ruleKit) {
 		k.escrow("dave", 0, 0)
 		k.refuse(ErrPurchaseOrder, "bob", &ShipmentEscrow{Parcel: fairParcel, Consignee: 121, Deadline: day})
@@ -221,15 +236,18 @@ var fairnessCases = []ruleCase{
 		k.gained(gains{"bob": 498, "dave": -2, "carol": -996})
 		k.ok("d1", &ReadingAppend{k.d1, 2, 2, 100, 1})
 	}},
-	{"a crowded device earns rent", gains{"alice": 20, "bob": -122, "dave": -142, "carol": -756}, func(k *ruleKit) {
+	{"a crowded device earns rent", gains{"alice": 10, "bob": -122, "dave": -132, "carol": -756}, func(k *ruleKit) {
 		k.crowd(127)
 		k.ok("bob", &CoverPay{k.policy("bob", k.d1, 0), 61})
-		k.ok("dave", &CoverPay{k.policy("dave", k.d1, 0), 61})
+		id := k.policy("dave", k.d1, 0)
+		for _, minutes := range []uint32{59, 1, 1} { // only the second payment reaches a full hour
+			k.ok("dave", &CoverPay{id, minutes})
+		}
 	}},
-	{"a lapsed policy makes room", gains{"alice": 10, "bob": -12, "carol": -498}, func(k *ruleKit) {
+	{"a lapsed policy makes room and causes no rent", gains{"bob": -120, "carol": -380}, func(k *ruleKit) {
 		k.crowd(256)
 		lowest := k.s.covers.sorted()[0]
-		p := &CoverPay{k.policy("bob", k.d1, 0), 1}
+		p := &CoverPay{k.policy("bob", k.d1, 0), 60}
 		k.refuse(ErrLimit, "bob", p)
 		k.at(minuteMS)
 		k.ok("bob", p)

@@ -40,7 +40,7 @@ var upgradeCases = []ruleCase{
 		k.raise()
 		k.refuse(ErrTermsChanged, "bob", &AccessBuy{Topic: id, Units: 1, MaxTotal: 5})
 	}},
-	{"a service keeps auditors and bonus", gains{"alice": -321, "p1": 1100, "dave": 7, "treasury": -1000}, func(k *ruleKit) {
+	{"a service keeps its terms", gains{"alice": -321, "p1": 1100, "dave": 7, "treasury": -1000}, func(k *ruleKit) {
 		id := k.service(Sampling, 0)
 		k.raise()
 		k.ok("dave", &SampleReport{Service: id, K: 1})
@@ -68,6 +68,12 @@ var upgradeCases = []ruleCase{
 		k.escrow("bob", 900, 0)
 		k.raise()
 		k.at(day)
+	}},
+	{"a policy pays no rent", gains{"bob": -120, "carol": -380}, func(k *ruleKit) {
+		id := k.policy("bob", k.d1, 0)
+		k.crowd(128)
+		k.raise()
+		k.ok("bob", &CoverPay{id, 60})
 	}},
 	{"a policy trusts an unnamed gateway", gains{"bob": 498, "carol": -498}, func(k *ruleKit) {
 		k.ok("bob", &CoverPay{k.policy("bob", k.d0, 0), 1})

@@ -30,6 +30,10 @@ func TestVersion4IsUnchanged(t *testing.T) {
 	unchanged(t, 4, "9cf3e82f36b2e5122ad7e4220401960e", "6fbbe45e760871098f6b6944aaedb3cb")
 }
 
+func TestVersion5IsUnchanged(t *testing.T) {
+	unchanged(t, 5, "0c02b092612595c611175a6ed6df56c2", "fe018bed2c1123f7101875c9f6aecfd2")
+}
+
 func unchanged(t *testing.T, version uint8, histories ...string) {
 	for seed, want := range histories {
 		c := newChance(ruled{t, version}, 5000+uint64(seed))
