@@ -48,6 +48,9 @@ func (x *trial) auction() {
 	}
 	x.interfere()
 	x.advance(x.s.Now() + minuteMS/2)
+	if a, _ = x.s.Auction(x.s.devices.get(device).LiveAuction); a.Bids == 0 && x.strangers.IntN(2) == 0 {
+		x.advance(a.CommitUntil) // or too late for an auction without bids
+	}
 	if bid() != OK && a.Price < amount {
 		x.blocked("the device", bid)
 	}
