@@ -166,6 +166,9 @@ func (l *Ledger) settleDeposit(a *auction, phase market.Phase) {
 	var refund uint64
 	if b := a.bids[a.requester]; b != nil && (b.state == market.BidWon || b.state == market.BidLost) {
 		refund = cmp.Or(b.amount, a.reserve) // a sealed bid counts as the reserve
+		if b.state == market.BidWon {
+			refund = a.price
+		}
 	}
 	if phase == market.PhaseCancelled && l.now < a.end() {
 		refund = max(refund, l.holdCostAt(a.latest-l.now, a.opened))

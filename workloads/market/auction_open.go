@@ -67,6 +67,9 @@ func (s *State) settleDeposit(id ID, a *Auction) {
 	var refund uint64
 	if b := s.bids.get(partyKey{id, a.Requester}); b != nil && (b.State == BidWon || b.State == BidLost) {
 		refund = max(b.Amount, a.Reserve) // a cancelled bid may still be sealed
+		if b.State == BidWon {
+			refund = a.Price
+		}
 	}
 	if s.Now() < a.end() {
 		refund = max(refund, s.holdCost(s.until(s.latestEnd(a.Mode, a.RevealUntil, a.PayMS, a.Opened)), a.Opened))
