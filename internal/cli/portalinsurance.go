@@ -4,7 +4,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -64,13 +63,10 @@ key; the device needs its own account ("portal account open").`,
 	needs(report, "value")
 	asUser(report, &u.User, func(ctx context.Context, _ []string) error {
 		number, err := u.Report(ctx, *value, *unit)
-		if err == nil && c.json {
-			return json.NewEncoder(c.out).Encode(map[string]any{"reading": fmt.Sprint(number)})
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			fmt.Fprintf(c.out, "reading %d is in the ledger\n", number)
-		}
-		return err
+		return c.result(fields{"reading": fmt.Sprint(number)}, "reading %d is in the ledger\n", number)
 	})
 	cmd.AddCommand(open, show, pay, end, report)
 	return cmd
@@ -87,15 +83,11 @@ func onCover(c *common, run func(context.Context, market.ID) (portal.Cover, erro
 		if err != nil {
 			return err
 		}
-		if !c.json {
-			c.line(x.String())
-			return nil
-		}
-		return json.NewEncoder(c.out).Encode(map[string]any{
+		return c.result(fields{
 			"cover": fmt.Sprintf("%x", x.ID), "state": x.State, "device": x.Device, "gateway": fmt.Sprint(x.Gateway),
 			"insurer": fmt.Sprint(x.Insurer), "insured": fmt.Sprint(x.Insured), "unit": x.Unit,
 			"threshold": fmt.Sprint(x.Threshold), "sum": fmt.Sprint(x.Sum), "minutePrice": fmt.Sprint(x.MinutePrice),
 			"remainingMs": fmt.Sprint(x.Left.Milliseconds()),
-		})
+		}, "%v\n", x)
 	}
 }

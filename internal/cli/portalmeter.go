@@ -47,11 +47,8 @@ interrupted and resumes after a restart. The account needs the market_operator r
 		}
 		s.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		s.Opened = func(slot uint64, gate time.Time) {
-			if c.json {
-				_ = json.NewEncoder(c.out).Encode(map[string]any{"market": s.Market, "slot": fmt.Sprint(slot), "gate": gate.UTC()})
-				return
-			}
-			fmt.Fprintf(c.out, "slot %d takes orders until %s\n", slot, gate.Format(time.TimeOnly))
+			_ = c.result(fields{"market": s.Market, "slot": fmt.Sprint(slot), "gate": gate.UTC()},
+				"slot %d takes orders until %s\n", slot, gate.Format(time.TimeOnly))
 		}
 		return s.Run(ctx)
 	})
@@ -110,9 +107,11 @@ belongs to a device that trades on behalf of its owner's account; add --maker to
 		if m.Hardware, err = hardware(args[0]); err != nil {
 			return err
 		}
-		m.Logger, m.Told = slog.New(slog.NewTextHandler(c.err, nil)), c.line
-		if c.json {
-			m.Told, m.OnTrade = nil, func(t portal.EnergyTrade) { _ = json.NewEncoder(c.out).Encode(t) }
+		m.Logger = slog.New(slog.NewTextHandler(c.err, nil))
+		if !c.json {
+			m.Told = c.line
+		} else {
+			m.OnTrade = func(t portal.EnergyTrade) { _ = json.NewEncoder(c.out).Encode(t) }
 		}
 		return m.Run(ctx)
 	})

@@ -170,15 +170,11 @@ hour of --within is also locked, and is forfeited without delivery.`,
 	})
 }
 
-func printParcelOrder(c *common, e *portal.Escrow, o *portal.ParcelOrder) (err error) {
-	if id := fmt.Sprintf("%x", o.Parcel); c.json {
-		err = json.NewEncoder(c.out).Encode(map[string]any{
-			"parcel": id, "name": e.Parcel, "price": fmt.Sprint(e.Amount), "payee": fmt.Sprint(o.Payee),
-			"deposit": fmt.Sprint(o.Deposit), "deadline": o.Deadline.UTC(),
-		})
-	} else {
-		c.line(id)
-	}
+func printParcelOrder(c *common, e *portal.Escrow, o *portal.ParcelOrder) error {
+	err := c.result(fields{
+		"parcel": fmt.Sprintf("%x", o.Parcel), "name": e.Parcel, "price": fmt.Sprint(e.Amount),
+		"payee": fmt.Sprint(o.Payee), "deposit": fmt.Sprint(o.Deposit), "deadline": o.Deadline.UTC(),
+	}, "%x\n", o.Parcel)
 	if o.Warning != "" {
 		fmt.Fprintln(c.err, "warning:", o.Warning)
 	} else if e.Payee == 0 {
