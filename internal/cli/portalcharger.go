@@ -4,6 +4,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -30,7 +31,7 @@ func portalChargerCommand(c *common) *cobra.Command {
 		Use: "charger KEY", Short: "run billing for a real or simulated OCPP 2.0.1 charging station", Args: cobra.ExactArgs(1),
 		Long: `Acts as the charging station management system (CSMS): authorises drivers who have a reservation, and
 records the start and end of each session in the ledger. Prints the station's id and connection URL, then one record
-per session. The command resumes after a restart.
+per session. Stops a charge when its deposit is spent. The command resumes after a restart.
 
 KEY is the station's private key file. With --maker and --owner, a new station is registered. With --owner, setting
 any price flag replaces the whole tariff.`,
@@ -83,7 +84,13 @@ any price flag replaces the whole tariff.`,
 			x.Charges = strings.TrimSuffix(key, founders.KeySuffix) + "-charges.json"
 		}
 		x.Logger, x.Stopped = slog.New(slog.NewTextHandler(c.err, nil)), c.line
-		x.Ready = func(url string) { fmt.Fprintf(c.out, "%x\n%s\n", x.ID(), url) }
+		x.Ready = func(url string) {
+			if station := fmt.Sprintf("%x", x.ID()); c.json {
+				_ = json.NewEncoder(c.out).Encode(map[string]string{"station": station, "url": url})
+			} else {
+				c.line(station + "\n" + url)
+			}
+		}
 		return x.Run(ctx)
 	})
 }
@@ -108,7 +115,8 @@ func portalChargeCommand(c *common) *cobra.Command {
 	reserve := &cobra.Command{
 		Use: "reserve STATION", Short: "reserve a connector and lock the maximum payment", Args: cobra.ExactArgs(1),
 		Long: `Prints the session id, the token to enter at the station, and the tariff. Keep the token secret. If
-charging does not start before the reservation expires, the deposit is refunded.`,
+charging does not start before the reservation expires, the deposit is refunded less the printed no-show fee:
+the hourly price for the length of the reservation, and at least the ledger's hold cost.`,
 		Example: "  edgebft portal charge reserve 00112233445566778899aabbccddeeff --key shop/keys/bob.key --max 2000",
 	}
 	most := reserve.Flags().Uint64("max", 0, "maximum payment, locked as a deposit")
@@ -120,13 +128,63 @@ charging does not start before the reservation expires, the deposit is refunded.
 			return "", usageError{errors.New("--connector must be at least 1")}
 		}
 		x, err := d.Reserve(ctx, station, *connector, *most, *lasts)
+		if err == nil && c.json {
+			return chargeJSON(x)
+		}
 		return fmt.Sprintf("%x\n%v", x.Session, x), err
-	})), asUser(&cobra.Command{
+	})), chargeStartCommand(c), asUser(&cobra.Command{
 		Use: "show SESSION", Short: "show the status of your session, with its token or bill", Args: cobra.ExactArgs(1),
-	}, &d.User, onID(c, d.Show)), asUser(&cobra.Command{
+	}, &d.User, onID(c, chargeResult(c, d.Show))), asUser(&cobra.Command{
 		Use: "pay SESSION", Short: "wait for a session to end and accept the bill", Args: cobra.ExactArgs(1),
 		Long: `Pays the station and refunds the rest of the deposit immediately. Without this command, the session
 settles a day later.`,
-	}, &d.User, onID(c, d.Pay)))
+	}, &d.User, onID(c, chargeResult(c, d.Pay))))
 	return cmd
+}
+
+func chargeStartCommand(c *common) *cobra.Command {
+	var d portal.Driver
+	cmd := &cobra.Command{
+		Use: "start SESSION", Short: "start your reserved session at a station without a keypad", Args: cobra.ExactArgs(1),
+		Long: `Sends the session's token to the operator's charger, which asks the station to start. Plug in first: you
+pay for whichever car is at the reserved connector.`,
+		Example: "  edgebft portal charge start 00112233445566778899aabbccddeeff --charger http://127.0.0.1:9000",
+	}
+	charger := cmd.Flags().String("charger", "", "URL of the station's charger, as published by its operator")
+	needs(cmd, "charger")
+	return asUser(cmd, &d.User, onID(c, func(ctx context.Context, session market.ID) (string, error) {
+		x, err := d.Start(ctx, session, *charger)
+		if err == nil && c.json {
+			return chargeJSON(x)
+		}
+		return "the station has accepted the start", err
+	}))
+}
+
+// chargeResult formats the session that run returns as text or JSON.
+func chargeResult(
+	c *common, run func(context.Context, market.ID) (portal.Charging, error),
+) func(context.Context, market.ID) (string, error) {
+	return func(ctx context.Context, session market.ID) (string, error) {
+		x, err := run(ctx, session)
+		if err == nil && c.json {
+			return chargeJSON(x)
+		}
+		return x.String(), err
+	}
+}
+
+// chargeJSON encodes a session. As in the HTTP API, 64-bit numbers are strings.
+func chargeJSON(x portal.Charging) (string, error) {
+	t, decimal := x.Tariff, fmt.Sprint
+	text, err := json.Marshal(map[string]any{
+		"session": fmt.Sprintf("%x", x.Session), "state": x.State, "token": x.Token,
+		"maxCost": decimal(x.Locked), "noShowFee": decimal(x.NoShowFee), "cost": decimal(x.Cost),
+		"wh": decimal(x.Wh), "durationMs": decimal(x.Took.Milliseconds()),
+		"tariff": map[string]any{
+			"revision": t.Revision, "stepWh": t.StepWh, "kwhPrice": decimal(t.KwhPrice),
+			"hourPrice": decimal(t.HourPrice), "flat": decimal(t.Flat), "minPrice": decimal(t.MinPrice),
+		},
+	})
+	return string(text), err
 }

@@ -5,6 +5,7 @@ package agent
 import (
 	"context"
 	"crypto/subtle"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/ocpp"
+	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -33,9 +35,13 @@ const (
 type bridge struct {
 	*Charger
 	*visit
-	log    *slog.Logger
-	sender *client.Account
-	news   chan struct{}
+	log      *slog.Logger
+	sender   *client.Account
+	endpoint *ocpp.Endpoint
+	// news wakes report, and usage wakes enforce.
+	news, usage chan struct{}
+	// lookups is a semaphore for the token lookups of remote starts.
+	lookups chan struct{}
 
 	mu   sync.Mutex // for the book and its charges
 	book *book[*charge]
@@ -69,14 +75,38 @@ func (b *bridge) reservation(ctx context.Context, shown string) (session, ocpp.S
 	for i := 0; err == nil && i < len(list); i++ {
 		var want string
 		if want, err = b.token(ctx, &list[i]); want != "" && subtle.ConstantTimeCompare([]byte(want), []byte(strings.ToLower(shown))) == 1 {
-			return list[i], ocpp.Accepted
+			if _, err = b.reporter(ctx, &list[i]); err == nil {
+				return list[i], ocpp.Accepted
+			}
 		}
+	}
+	if errors.Is(err, errSold) {
+		b.log.Error("rejected a driver whose session cannot be billed", "error", err)
+		return session{}, ocpp.Blocked
 	}
 	if err != nil {
 		b.log.Warn("cannot fetch reservations from the portal", "error", err)
 		return session{}, ocpp.Unknown
 	}
 	return session{}, ocpp.Invalid
+}
+
+var errSold = errors.New("the station was sold")
+
+// reporter returns an account that may report a session: the owner at the time of the reservation, or the station's own.
+func (b *bridge) reporter(ctx context.Context, s *session) (*client.Account, error) {
+	if b.Owner == nil || b.sender.Number == s.Operator {
+		return b.sender, nil
+	}
+	err := ask(ctx, b.client, fmt.Sprintf("/v1/accounts?key=%x", auth.RealApp().Public(b.Key)), new(struct{}))
+	if absent(err) {
+		err = fmt.Errorf("%w, and account %d cannot report a session that pays account %d: open an account for the "+
+			"station's key, or pass the buyer's key as --owner for new sessions", errSold, b.sender.Number, s.Operator)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return b.client.Account(ctx, b.Key)
 }
 
 // Authorize implements ocpp.Biller.
@@ -92,14 +122,16 @@ func (b *bridge) Transaction(ctx context.Context, e *ocpp.TransactionEvent) (ocp
 		return "", err
 	}
 	err = b.bind(ctx, c)
-	select {
-	case b.news <- struct{}{}:
-	default:
+	for _, wake := range []chan struct{}{b.news, b.usage} {
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
-	case c.bound() && !c.Over && c.spent(e.Timestamp):
+	case c.unfunded(e.Timestamp):
 		return ocpp.NoCredit, err
 	case e.Token == nil && (c.Status == ocpp.Accepted || c.Status == ""):
 		return "", err
@@ -126,8 +158,20 @@ func (b *bridge) keep(e *ocpp.TransactionEvent) (*charge, error) {
 		}
 		i, b.book.list = len(b.book.list), append(b.book.list, &charge{Transaction: e.Transaction.ID})
 	}
-	b.book.list[i].take(e, readings)
-	return b.book.list[i], b.book.write()
+	c := b.book.list[i]
+	before := *c
+	c.take(e, readings)
+	if c.Latest != before.Latest {
+		c.Received = uint64(time.Now().UnixMilli())
+	}
+	// A register is due when the EVSE becomes known, and at the end.
+	metered := slices.ContainsFunc(readings, func(r ocpp.Reading) bool { return r.Location == c.Location })
+	if !metered && (c.First == nil && c.Connector != before.Connector || c.Over != before.Over && c.Connector != 0) {
+		b.log.Warn("the station sent no usable meter value, so energy may go unbilled: add "+
+			"Energy.Active.Import.Register to TxStartedMeasurands, TxUpdatedMeasurands and TxEndedMeasurands of its "+
+			"SampledDataCtrlr", "transaction", c.Transaction, "event", e.Type)
+	}
+	return c, b.book.write()
 }
 
 func (b *bridge) makeRoom() error {
@@ -157,15 +201,23 @@ func (b *bridge) bind(ctx context.Context, c *charge) error {
 	case status != ocpp.Accepted || c.Connector == 0: // the cable may come after the token
 	case c.Connector != int(s.Connector):
 		status = ocpp.NotAtThisLocation
-	case slices.ContainsFunc(b.book.list, func(other *charge) bool { return other.Session == s.Session }):
+	case b.inUse(s.Session):
 		status = ocpp.ConcurrentTx
 	default:
+		for _, earlier := range b.book.list {
+			earlier.Done = earlier.Done || earlier.Session == s.Session
+		}
 		c.Session, c.Tariff, c.Locked = s.Session, s.Tariff, s.MaxCost
 	}
 	if c.Status = status; status != ocpp.Accepted {
 		b.log.Warn("a car is charging without a reservation and will not be billed", "transaction", c.Transaction, "status", status, "offline", c.Offline)
 	}
 	return b.book.write()
+}
+
+// inUse reports whether a transaction has used a reservation. The caller holds b.mu.
+func (b *bridge) inUse(session id) bool {
+	return slices.ContainsFunc(b.book.list, func(c *charge) bool { return c.Session == session && !c.abandoned() })
 }
 
 func (b *bridge) copyOf(c *charge) charge {
@@ -210,13 +262,17 @@ func (b *bridge) settle(ctx context.Context, c *charge) error {
 			return err
 		}
 		if !s.occupies() {
-			return b.finish(c, s.State != expired && err == nil, "the session has ended before the station reported")
+			return b.finish(c, s.State != expired && err == nil, "the session expired before a meter reading was submitted")
 		}
 		p, err := b.next(ctx, c, &s)
 		if p == nil || err != nil {
 			return err
 		}
-		if _, err = b.sender.Send(ctx, p); refused(err, market.ErrRole, market.ErrMeter) {
+		sender, err := b.reporter(ctx, &s)
+		if err != nil {
+			return err
+		}
+		if _, err = sender.Send(ctx, p); refused(err, market.ErrRole, market.ErrMeter) {
 			return b.finish(c, false, err.Error())
 		}
 		if err != nil {
@@ -225,30 +281,54 @@ func (b *bridge) settle(ctx context.Context, c *charge) error {
 	}
 }
 
-// next returns the start or the stop of a session, or nil if the station has not said enough.
+// next returns the start or the stop of a session, or nil if there is still time to wait for the station.
 func (b *bridge) next(ctx context.Context, c *charge, s *session) (market.Payload, error) {
-	x := b.copyOf(c)
-	if s.State == reserved {
-		now, err := b.now(ctx)
-		if err != nil || x.First == nil || !x.Whole && now+lastCall < s.Due {
-			return nil, err
-		}
-		return x.start(), nil
+	now, err := b.now(ctx)
+	if err != nil {
+		return nil, err
 	}
-	if !x.Over {
-		return nil, nil
+	left := s.Due - min(s.Due, now)
+	if s.State == reserved {
+		return b.nextStart(c, left)
 	}
 	longest, err := param(ctx, b.client, market.SessionMS)
 	if err != nil {
 		return nil, err
 	}
+	window, err := param(ctx, b.client, market.EVDispute)
+	if err != nil {
+		return nil, err
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	// An offline station gets most of the dispute window. The last quarter allows for an outage of this process.
+	if c.Done || !c.Over && left > max(window/4, min(lastCall, longest/2)) {
+		return nil, nil
+	}
+	if !c.Over {
+		b.log.Warn("the session is about to expire; billing the last known reading", "transaction", c.Transaction)
+	}
 	p, err := c.stop(s, longest)
 	if err != nil {
 		return nil, err
 	}
 	return p, b.book.write()
+}
+
+// nextStart returns the start of a session whose reservation has left ms to run, or nil. It does not insist on a
+// reading, because some stations send both registers in the last event, long after the reservation.
+func (b *bridge) nextStart(c *charge, left uint64) (market.Payload, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	ready := c.Whole && (c.First != nil || c.Flowing)
+	if c.abandoned() || !ready && left > lastCall {
+		return nil, nil
+	}
+	if c.First == nil {
+		c.Unmetered = true
+		return c.start(), b.book.write()
+	}
+	return c.start(), nil
 }
 
 // finish says that the ledger needs nothing more of a charge, and why if it is not paid.

@@ -5,6 +5,7 @@ package agent
 import (
 	"crypto/sha256"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,6 +32,15 @@ type charge struct {
 	First, Last *register `json:",omitempty"`
 	Whole, Over bool
 	Offline     bool
+	// Location is the meter of First. Readings of other meters are not comparable with it.
+	Location ocpp.Location `json:",omitempty"`
+	// Latest is the station's time of the latest event, and Received the local time of its arrival, in ms since 1970.
+	Latest, Received uint64 `json:",omitempty"`
+	// Flowing is set once the station reports the state Charging.
+	Flowing bool `json:",omitempty"`
+	// Unmetered is set if the start was submitted before any reading, and Incomplete if the stop was submitted before the
+	// last event.
+	Unmetered, Incomplete bool `json:",omitempty"`
 
 	// Record is there once the stop is made, and Done once the ledger needs nothing more.
 	Record string `json:",omitempty"`
@@ -48,10 +58,12 @@ func (c *charge) bound() bool { return c.Session != id{} }
 // take adds an event, with its readings.
 func (c *charge) take(e *ocpp.TransactionEvent, readings []ocpp.Reading) {
 	if c.Record != "" || c.Done {
+		c.Over = c.Over || e.Type == ocpp.Ended
 		return
 	}
 	seq, at := *e.SeqNo, uint64(e.Timestamp.UnixMilli())
 	c.Offline = c.Offline || e.Offline
+	c.Latest, c.Flowing = max(c.Latest, at), c.Flowing || e.Transaction.State == ocpp.Charging
 	if e.EVSE != nil && c.Connector == 0 {
 		c.Connector, c.Status = e.EVSE.ID, ""
 	}
@@ -65,6 +77,14 @@ func (c *charge) take(e *ocpp.TransactionEvent, readings []ocpp.Reading) {
 		c.Over, c.Ended = true, at
 	}
 	c.Whole = c.Whole || e.Type == ocpp.Started
+	c.takeReadings(seq, readings)
+}
+
+func (c *charge) takeReadings(seq int32, readings []ocpp.Reading) {
+	if c.First == nil && len(readings) > 0 {
+		c.Location = readings[0].Location
+	}
+	readings = slices.DeleteFunc(slices.Clone(readings), func(r ocpp.Reading) bool { return r.Location != c.Location })
 	if len(readings) == 0 {
 		return
 	}
@@ -77,6 +97,9 @@ func (c *charge) take(e *ocpp.TransactionEvent, readings []ocpp.Reading) {
 		if ms := first.Time.UnixMilli(); ms > 0 {
 			c.Began = min(c.Began, uint64(ms))
 		}
+	}
+	if last.Begins && last.Wh == c.First.Wh { // a repetition does not replace a later reading
+		seq = -1
 	}
 	if c.Last == nil || seq > c.Last.Seq {
 		c.Last = &register{seq, last.Wh}
@@ -99,36 +122,66 @@ func (c *charge) show(token string, seq int32, at uint64) {
 
 // start is what the ledger is told of the beginning. Time before the driver has shown the token is free.
 func (c *charge) start() *market.SessionStart {
-	p := &market.SessionStart{Session: market.ID(c.Session), MeterWh: c.First.Wh, Time: c.Began}
+	p := &market.SessionStart{Session: market.ID(c.Session), Time: c.Began}
+	if c.First != nil {
+		p.MeterWh = c.First.Wh
+	}
 	if !c.Over || c.Shown < c.Ended {
 		p.Time = max(c.Began, c.Shown)
 	}
 	return p
 }
 
-// spent says whether the charge costs more by a time than the driver has locked.
-func (c *charge) spent(at time.Time) bool {
+// energy returns the Wh between the first and the last reading.
+func (c *charge) energy() uint64 {
 	if c.First == nil || c.Last == nil {
-		return false
+		return 0
 	}
-	from, t := c.start(), market.Tariff(c.Tariff)
-	return t.Price(max(c.Last.Wh, from.MeterWh)-from.MeterWh, max(uint64(at.UnixMilli()), from.Time)-from.Time) > c.Locked
+	return c.Last.Wh - min(c.First.Wh, c.Last.Wh)
+}
+
+// abandoned reports whether the transaction ended without any sign of charging. Its reservation can be used again.
+func (c *charge) abandoned() bool { return c.Over && c.First == nil && !c.Flowing && !c.Unmetered }
+
+// spent reports whether the charge costs more by a time than the driver has locked.
+func (c *charge) spent(at time.Time) bool {
+	from, t := c.start().Time, market.Tariff(c.Tariff)
+	return t.Price(c.energy(), max(uint64(at.UnixMilli()), from)-from) > c.Locked
+}
+
+// unfunded reports whether the transaction is running at a time although its session cannot pay for more.
+func (c *charge) unfunded(at time.Time) bool {
+	return c.bound() && !c.Over && (c.Done || c.Record != "" || c.spent(at))
 }
 
 // stop makes the record, and what the ledger is told of the end. It would refuse a register or a clock that has gone back and more time
 // than longest, and then nothing would be paid: these are brought within bounds, and the record has what the station said.
+//
+// If the first reading arrived after the start was submitted, the stop is offset so that the ledger bills the true
+// difference.
 func (c *charge) stop(s *session, longest uint64) (*market.SessionStop, error) {
-	wh := s.StartWh
-	if c.Last != nil {
-		wh = c.Last.Wh
+	from, to := s.StartWh, s.StartWh
+	if c.First != nil && (c.Unmetered || c.First.Wh < from) {
+		from = c.First.Wh
 	}
-	record, err := json.Marshal(object{
-		"station": s.Station, "session": s.Session, "transactionId": c.Transaction, "evseId": c.Connector, "offline": c.Offline,
-		"startWh": s.StartWh, "stopWh": wh, "startTime": s.StartTime, "stopTime": c.Ended,
-	})
+	if c.Last != nil {
+		to = c.Last.Wh
+	}
+	if !c.Over {
+		c.Incomplete, c.Ended = true, max(c.Latest, s.StartTime)
+	}
+	fields := object{
+		"station": s.Station, "session": s.Session, "transactionId": c.Transaction, "evseId": c.Connector,
+		"offline": c.Offline, "startWh": from, "stopWh": to, "startTime": s.StartTime, "stopTime": c.Ended,
+	}
+	if c.Incomplete {
+		fields["incomplete"] = true
+	}
+	record, err := json.Marshal(fields)
 	c.Record = string(record)
 	return &market.SessionStop{
-		Session: market.ID(c.Session), MeterWh: max(wh, s.StartWh), Time: s.StartTime + min(max(c.Ended, s.StartTime)-s.StartTime, longest),
+		Session: market.ID(c.Session), MeterWh: s.StartWh + to - min(from, to),
+		Time:       s.StartTime + min(max(c.Ended, s.StartTime)-s.StartTime, longest),
 		RecordHash: sha256.Sum256(record),
 	}, err
 }

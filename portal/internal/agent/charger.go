@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -47,12 +48,14 @@ func (c *Charger) Run(ctx context.Context) (err error) {
 		return fmt.Errorf("%w: the simulated station does not support TLS", ocpp.ErrSettings)
 	}
 	b := &bridge{Charger: c, log: orSilent(c.Logger), news: make(chan struct{}, 1)}
+	b.usage, b.lookups = make(chan struct{}, 1), make(chan struct{}, 1)
 	if b.book, err = openBook[*charge](c.Charges, "the station's charging sessions", "--charges"); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, b.book.close()) }()
 	b.book.list = slices.DeleteFunc(b.book.list, func(c *charge) bool { return c == nil })
 	e := &ocpp.Endpoint{Name: cmp.Or(c.Name, "station"), Password: c.Password, Certificate: c.Certificate, Key: c.CertificateKey, Biller: b, Logger: b.log}
+	b.endpoint, e.Drivers = e, http.HandlerFunc(b.serveStart)
 	url, err := e.Listen(cmp.Or(c.Listen, "127.0.0.1:0"))
 	if err != nil {
 		return err
@@ -66,6 +69,8 @@ func (c *Charger) Run(ctx context.Context) (err error) {
 	if c.Car != nil {
 		w := &wallbox{Car: *c.Car, bridge: b, line: &ocpp.Station{URL: url, Password: c.Password}}
 		all.Go(func() error { return quiet(ctx, w.run(ctx)) })
+	} else { // the simulated station obeys NoCredit
+		all.Go(func() error { return b.enforce(ctx) })
 	}
 	if c.Ready != nil {
 		c.Ready(url)

@@ -23,13 +23,23 @@ type Charging struct {
 	// From the stop on: what the station has reported, and what that costs.
 	Wh, Cost uint64
 	Took     time.Duration
+	// NoShowFee is what the driver pays, or has paid, if the reservation expires unused.
+	NoShowFee uint64
 }
 
 func (c Charging) String() string {
 	switch t := &c.Tariff; c.State {
 	case reserved, active:
-		return fmt.Sprintf("%s, token %s: %d locked; %d per kWh, %d per hour, %d for each charge, at least %d", c.State, c.Token, c.Locked, t.KwhPrice, t.HourPrice, t.Flat, t.MinPrice)
+		text := fmt.Sprintf("%s, token %s: %d locked; %d per kWh, %d per hour, %d for each charge, at least %d",
+			c.State, c.Token, c.Locked, t.KwhPrice, t.HourPrice, t.Flat, t.MinPrice)
+		if c.NoShowFee != 0 {
+			text += fmt.Sprintf("; no-show fee %d if the reservation expires unused", c.NoShowFee)
+		}
+		return text
 	case expired:
+		if c.NoShowFee != 0 {
+			return fmt.Sprintf("expired: no-show fee %d paid, %d refunded", c.NoShowFee, c.Locked-c.NoShowFee)
+		}
 		return fmt.Sprintf("expired: all %d refunded", c.Locked)
 	}
 	return fmt.Sprintf("%s: %d Wh in %v cost %d of the %d that were locked", c.State, c.Wh, c.Took, c.Cost, c.Locked)
@@ -55,6 +65,9 @@ func (d *Driver) Reserve(ctx context.Context, station market.ID, connector uint8
 	if err != nil {
 		return c, err
 	}
+	if err := v.checkChargeDeposit(ctx, market.Tariff(t), most, uint64(lasts.Milliseconds())); err != nil {
+		return c, err
+	}
 	r, err := a.Send(ctx, &market.SessionReserve{Station: station, Connector: connector, Revision: t.Revision, MaxCost: most, Expires: v.Time + uint64(lasts.Milliseconds())})
 	if err != nil {
 		return c, err
@@ -64,6 +77,28 @@ func (d *Driver) Reserve(ctx context.Context, station market.ID, connector uint8
 		return c, err
 	}
 	return d.Show(ctx, x)
+}
+
+// checkChargeDeposit rejects a deposit that covers less than the cheapest session or the no-show fee for ms.
+func (v *visit) checkChargeDeposit(ctx context.Context, t market.Tariff, deposit, ms uint64) error {
+	if least := t.Price(0, 0); deposit < least {
+		return fmt.Errorf("a maximum payment of %d is below the station's minimum of %d: raise --max", deposit, least)
+	}
+	const noShowRules, hourMS = 5, 3_600_000
+	rules, err := param(ctx, v.client, market.RulesVersion)
+	if err != nil || rules < noShowRules {
+		return err
+	}
+	hold, err := param(ctx, v.client, market.HoldPrice)
+	if err != nil {
+		return err
+	}
+	noShow := market.Tariff{HourPrice: t.HourPrice, MinPrice: (ms + hourMS - 1) / hourMS * hold}
+	if fee := noShow.Price(0, ms); deposit < fee {
+		return fmt.Errorf("a maximum payment of %d does not cover the no-show fee of %d: raise --max or shorten --for",
+			deposit, fee)
+	}
+	return nil
 }
 
 // Show says how a session of the driver is.
@@ -77,6 +112,7 @@ func (d *Driver) Show(ctx context.Context, x market.ID) (c Charging, _ error) {
 		return c, err
 	}
 	c = Charging{Session: x, State: s.State, Tariff: market.Tariff(s.Tariff), Locked: s.MaxCost, Cost: s.Cost}
+	c.NoShowFee = s.NoShowFee
 	if s.occupies() {
 		station, err := deviceOf(ctx, v.client, market.ID(s.Station))
 		if err == nil {

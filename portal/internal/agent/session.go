@@ -25,15 +25,16 @@ type (
 		Flat      uint64 `json:",string"`
 	}
 	session struct {
-		Session, Station   id
-		Connector          uint8
-		Tariff             tariff
-		State              string
-		RecordHash         hash
-		Driver, Due        uint64 `json:",string"`
-		MaxCost, Cost      uint64 `json:",string"`
-		StartWh, StartTime uint64 `json:",string"`
-		StopWh, StopTime   uint64 `json:",string"`
+		Session, Station    id
+		Connector           uint8
+		Tariff              tariff
+		State               string
+		RecordHash          hash
+		Driver, Due         uint64 `json:",string"`
+		Operator, NoShowFee uint64 `json:",string"`
+		MaxCost, Cost       uint64 `json:",string"`
+		StartWh, StartTime  uint64 `json:",string"`
+		StopWh, StopTime    uint64 `json:",string"`
 	}
 )
 

@@ -4,7 +4,6 @@
 // heartbeats and connector status, requests authorisation of tokens, and reports its transactions. [Endpoint] is the
 // side of the management system, for one station, and [Station] is the station's side.
 //
-// Every other call is answered with an error, and the endpoint makes no calls itself: nothing is started, stopped or
-// configured remotely. Fields that billing does not need are not checked. The package does not depend on the
-// marketplace.
+// The endpoint acknowledges routine notifications and can ask the station to start or stop a transaction. Fields that
+// billing does not need are not checked. The package does not depend on the marketplace.
 package ocpp

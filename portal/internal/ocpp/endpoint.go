@@ -13,8 +13,11 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gorilla/websocket"
@@ -31,6 +34,9 @@ const (
 
 // ErrSettings says that an endpoint cannot be opened as it was described.
 var ErrSettings = errors.New("invalid station settings")
+
+// identity matches the name of a station.
+var identity = regexp.MustCompile(`^[\w*=:+|@.~-]+$`)
 
 // Biller decides who charges, and keeps what stations report. Its methods are called one at a time.
 type Biller interface {
@@ -49,17 +55,22 @@ type Endpoint struct {
 	Certificate, Key string
 	Biller           Biller
 	Logger           *slog.Logger
+	// Drivers, if set, serves POST requests. It must authenticate them: drivers do not have the station's password.
+	Drivers http.Handler
 
 	listener net.Listener
 	talking  sync.Mutex // held by the connection that is served
 	mu       sync.Mutex
 	hangUp   context.CancelFunc // of the newest connection
+	current  atomic.Pointer[connection]
+
+	messageTimeout time.Duration // for the rest of a message that has begun; 0 means Heartbeat
 }
 
 // Listen opens an address, and returns the URL for the station. Serve closes it.
 func (e *Endpoint) Listen(address string) (string, error) {
-	if e.Name == "" || url.QueryEscape(e.Name) != e.Name || path.Clean("/"+e.Name) != "/"+e.Name {
-		return "", fmt.Errorf("%w: its name %q must consist of letters, digits, - and _", ErrSettings, e.Name)
+	if !identity.MatchString(e.Name) || e.Name == "." || e.Name == ".." {
+		return "", fmt.Errorf("%w: its name %q must consist of letters, digits and any of .*-_=:+|@", ErrSettings, e.Name)
 	}
 	if n := len(e.Password); n != 0 && (n < passwordLeast || n > passwordMost) {
 		return "", fmt.Errorf("%w: its password has %d characters, and OCPP requires %d to %d", ErrSettings, n, passwordLeast, passwordMost)
@@ -77,7 +88,7 @@ func (e *Endpoint) Listen(address string) (string, error) {
 	if e.listener, err = net.ListenTCP("tcp", at); err != nil {
 		return "", err
 	}
-	u := url.URL{Scheme: "ws", Host: e.listener.Addr().String(), Path: "/ocpp/" + e.Name}
+	u := url.URL{Scheme: "ws", Host: e.listener.Addr().String(), Path: "/ocpp/" + e.Name, RawPath: "/ocpp/" + e.Name}
 	if e.Certificate != "" {
 		u.Scheme = "wss"
 	}
@@ -91,7 +102,8 @@ func (e *Endpoint) Close() error { return e.listener.Close() }
 func (e *Endpoint) Serve(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &http.Server{
-		Handler: http.HandlerFunc(e.greet), ReadTimeout: patience, IdleTimeout: patience, MaxHeaderBytes: 16 << 10,
+		Handler: http.HandlerFunc(e.greet), MaxHeaderBytes: 16 << 10,
+		ReadHeaderTimeout: patience / 3, ReadTimeout: patience, WriteTimeout: 3 * patience, IdleTimeout: patience,
 		BaseContext: func(net.Listener) context.Context { return ctx }, ErrorLog: slog.NewLogLogger(e.Logger.Handler(), slog.LevelDebug),
 	}
 	context.AfterFunc(ctx, func() { _ = s.Close() })
@@ -110,17 +122,37 @@ func (e *Endpoint) Serve(ctx context.Context) (err error) {
 	return err
 }
 
-// greet lets the station in, and nobody else.
+// fromWebPage reports whether a web page may have made a request. Some websocket libraries send the server's own host as
+// Origin. A page has that origin only if it is served from this machine, and it cannot remove its browser's headers.
+func fromWebPage(r *http.Request) bool {
+	origin := r.Header.Get("Origin")
+	if origin == "" {
+		return false
+	}
+	if _, host, found := strings.Cut(origin, "://"); found {
+		origin = host
+	}
+	name := (&url.URL{Host: r.Host}).Hostname()
+	local := name == "localhost" || net.ParseIP(name).IsLoopback() // any other name allows DNS rebinding
+	browser := strings.HasPrefix(r.UserAgent(), "Mozilla/") || r.Header.Get("Accept-Language") != "" ||
+		r.Header.Get("Sec-Fetch-Mode") != ""
+	return browser || !local || origin != r.Host && strings.Trim(origin, "[]") != name
+}
+
+// greet authenticates the station and serves its connection.
 func (e *Endpoint) greet(w http.ResponseWriter, r *http.Request) {
 	user, password, _ := r.BasicAuth()
 	got, want := sha256.Sum256([]byte(user+":"+password)), sha256.Sum256([]byte(e.Name+":"+e.Password))
 	switch {
+	case r.Method == http.MethodPost && e.Drivers != nil:
+		e.Drivers.ServeHTTP(w, r)
+		return
 	case e.Password != "" && subtle.ConstantTimeCompare(got[:], want[:]) != 1:
 		w.Header().Set("WWW-Authenticate", `Basic realm="OCPP"`)
 		http.Error(w, "log in with the name of the station and its password", http.StatusUnauthorized)
 		return
-	case e.Password == "" && r.Header.Get("Origin") != "": // any page in a browser on this machine could call
-		http.Error(w, "a station that sends the header Origin needs a password", http.StatusForbidden)
+	case e.Password == "" && fromWebPage(r):
+		http.Error(w, "a station that runs in a browser or sends a foreign Origin needs a password", http.StatusForbidden)
 		return
 	case path.Base(r.URL.Path) != e.Name:
 		http.Error(w, "the station's endpoint is /ocpp/"+e.Name, http.StatusNotFound)
@@ -153,32 +185,13 @@ func (e *Endpoint) greet(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// talk answers calls until the connection ends.
-func (e *Endpoint) talk(ctx context.Context, c *websocket.Conn) error {
-	alive := func() error { return c.SetReadDeadline(time.Now().Add(3 * Heartbeat)) }
-	pong := c.PingHandler()
-	c.SetPingHandler(func(data string) error { return errors.Join(alive(), pong(data)) })
-	c.SetReadLimit(MessageMost)
-	for {
-		if err := errors.Join(ctx.Err(), alive()); err != nil {
-			return err
-		}
-		_, text, err := c.ReadMessage()
-		if err != nil {
-			return err
-		}
-		if answer := e.answer(ctx, text); answer != nil {
-			if err := errors.Join(c.SetWriteDeadline(time.Now().Add(patience)), c.WriteJSON(answer)); err != nil {
-				return err
-			}
-		}
-	}
-}
-
 // answer returns the answer to a message, and nil to one that is an answer itself.
 func (e *Endpoint) answer(ctx context.Context, text []byte) []any {
 	f, err := readFrame(text)
 	if f.kind == kindResult || f.kind == kindError {
+		if c := e.current.Load(); c != nil {
+			c.deliver(f)
+		}
 		return nil
 	}
 	var result any
@@ -193,22 +206,28 @@ func (e *Endpoint) answer(ctx context.Context, text []byte) []any {
 	return []any{kindResult, f.id, result}
 }
 
-// others are the calls that stations make and the endpoint does not take.
-var others = []string{
-	"ClearedChargingLimit", "DataTransfer", "FirmwareStatusNotification", "Get15118EVCertificate", "GetCertificateStatus", "LogStatusNotification",
-	"MeterValues", "NotifyChargingLimit", "NotifyCustomerInformation", "NotifyDisplayMessages", "NotifyEVChargingNeeds", "NotifyEVChargingSchedule",
-	"NotifyEvent", "NotifyMonitoringReport", "NotifyReport", "PublishFirmwareStatusNotification", "ReportChargingProfiles", "ReservationStatusUpdate",
-	"SecurityEventNotification", "SignCertificate",
+// notifications are the calls whose response is empty.
+var notifications = []string{
+	"ClearedChargingLimit", "FirmwareStatusNotification", "LogStatusNotification", "MeterValues", "NotifyChargingLimit",
+	"NotifyCustomerInformation", "NotifyDisplayMessages", "NotifyEvent", "NotifyMonitoringReport", "NotifyReport",
+	"PublishFirmwareStatusNotification", "ReportChargingProfiles", "ReservationStatusUpdate",
+	"SecurityEventNotification", "StatusNotification",
+}
+
+// unsupported are the calls that request certificates or charging schedules.
+var unsupported = []string{
+	"Get15118EVCertificate", "GetCertificateStatus", "NotifyEVChargingNeeds", "NotifyEVChargingSchedule",
+	"SignCertificate",
 }
 
 func (e *Endpoint) call(ctx context.Context, f *frame) (any, *Error) {
 	switch f.action {
 	case "BootNotification":
-		return clock{now(), Accepted, int(Heartbeat.Seconds())}, readRequest(f.payload, new(BootNotification))
+		return clock{now(), Accepted, int(Heartbeat.Seconds())}, readRequest(f.payload, new(unchecked))
 	case "Heartbeat":
-		return clock{CurrentTime: now()}, readRequest(f.payload, new(heartbeat))
-	case "StatusNotification":
-		return struct{}{}, readRequest(f.payload, new(StatusNotification))
+		return clock{CurrentTime: now()}, readRequest(f.payload, new(unchecked))
+	case "DataTransfer":
+		return outcome{"UnknownVendorId"}, readRequest(f.payload, new(unchecked))
 	case "Authorize":
 		var a Authorize
 		if err := readRequest(f.payload, &a); err != nil {
@@ -227,7 +246,10 @@ func (e *Endpoint) call(ctx context.Context, f *frame) (any, *Error) {
 		}
 		return verdict(status), nil
 	}
-	if slices.Contains(others, f.action) {
+	if slices.Contains(notifications, f.action) {
+		return struct{}{}, readRequest(f.payload, new(unchecked))
+	}
+	if slices.Contains(unsupported, f.action) {
 		return nil, fault("NotSupported", "%s is not needed for billing", f.action)
 	}
 	return nil, fault("NotImplemented", "there is no action %q", f.action)

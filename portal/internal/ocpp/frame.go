@@ -13,8 +13,9 @@ import (
 const Subprotocol = "ocpp2.0.1"
 
 const (
-	// MessageMost bounds a message, in bytes. The last event of a transaction may have all its samples. A longer one ends the connection.
-	MessageMost = 1 << 20
+	// MessageMost bounds a message, in bytes. The last event of a transaction may repeat all its samples, which take
+	// about 3 MB a day for a three-phase meter.
+	MessageMost = 8 << 20
 	// idMost bounds the ids of messages and transactions, and tokens; textMost the description of an error.
 	idMost   = 36
 	textMost = 255

@@ -2,7 +2,10 @@
 
 package ocpp
 
-import "time"
+import (
+	"encoding/json"
+	"time"
+)
 
 // BootNotification is the first call of a station after its start.
 type BootNotification struct {
@@ -13,8 +16,17 @@ type BootNotification struct {
 	} `json:"chargingStation"`
 }
 
-// heartbeat asks for the time, and says that the station is alive.
-type heartbeat struct{}
+// unchecked is a payload none of whose fields is used.
+type unchecked struct{}
+
+// label is a string that is decoded as empty if the station sends another type.
+type label string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (l *label) UnmarshalJSON(text []byte) error {
+	_ = json.Unmarshal(text, (*string)(l))
+	return nil
+}
 
 // StatusNotification says how a connector is.
 type StatusNotification struct {
@@ -27,7 +39,7 @@ type StatusNotification struct {
 // Token is what a driver shows to a station.
 type Token struct {
 	Token string `json:"idToken"`
-	Type  string `json:"type"`
+	Type  label  `json:"type"`
 }
 
 // Authorize asks whether a token may charge.
@@ -42,16 +54,20 @@ const (
 	Ended   = "Ended"
 )
 
+// Charging is the state of a transaction while energy flows.
+const Charging = "Charging"
+
 // TransactionEvent is a step of a transaction. Token and EVSE stand in the first event at which they are known, and need not in later ones.
 type TransactionEvent struct {
 	Type      string    `json:"eventType"`
 	Timestamp time.Time `json:"timestamp"`
-	Trigger   string    `json:"triggerReason"`
+	Trigger   label     `json:"triggerReason"`
 	// SeqNo rises from event to event. Offline says that the station had no connection when this happened.
 	SeqNo       *int32 `json:"seqNo"`
 	Offline     bool   `json:"offline,omitempty"`
 	Transaction struct {
-		ID string `json:"transactionId"`
+		ID    string `json:"transactionId"`
+		State label  `json:"chargingState,omitempty"`
 	} `json:"transactionInfo"`
 	Token       *Token       `json:"idToken,omitempty"`
 	EVSE        *EVSE        `json:"evse,omitempty"`
@@ -70,6 +86,7 @@ type Status string
 const (
 	Accepted          Status = "Accepted"
 	Invalid           Status = "Invalid"
+	Blocked           Status = "Blocked"
 	Unknown           Status = "Unknown"
 	NoCredit          Status = "NoCredit"
 	ConcurrentTx      Status = "ConcurrentTx"
@@ -117,23 +134,13 @@ func required(fields ...field) *Error {
 	return nil
 }
 
-func (*heartbeat) check() *Error { return nil }
-
-func (b *BootNotification) check() *Error {
-	s := &b.ChargingStation
-	return required(field{"reason", b.Reason != ""}, field{"chargingStation.model", s.Model != ""}, field{"chargingStation.vendorName", s.VendorName != ""})
-}
-
-func (s *StatusNotification) check() *Error {
-	return required(field{"timestamp", !s.Timestamp.IsZero()}, field{"connectorStatus", s.ConnectorStatus != ""},
-		field{"evseId", s.EVSE != nil}, field{"connectorId", s.Connector != nil})
-}
+func (*unchecked) check() *Error { return nil }
 
 func (t *Token) check() *Error {
 	if len(t.Token) > idMost {
 		return fault("PropertyConstraintViolation", "idToken has %d characters; the limit is %d", len(t.Token), idMost)
 	}
-	return required(field{"idToken.type", t.Type != ""})
+	return nil
 }
 
 func (a *Authorize) check() *Error {
@@ -144,7 +151,7 @@ func (a *Authorize) check() *Error {
 }
 
 func (e *TransactionEvent) check() *Error {
-	if err := required(field{"eventType", e.Type != ""}, field{"timestamp", !e.Timestamp.IsZero()}, field{"triggerReason", e.Trigger != ""},
+	if err := required(field{"eventType", e.Type != ""}, field{"timestamp", !e.Timestamp.IsZero()},
 		field{"seqNo", e.SeqNo != nil}, field{"transactionInfo.transactionId", e.Transaction.ID != ""}); err != nil {
 		return err
 	}

@@ -3,8 +3,11 @@
 package ocpp
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"math"
+	"math/bits"
 	"slices"
 	"time"
 )
@@ -41,46 +44,133 @@ type Sample struct {
 	} `json:"unitOfMeasure,omitzero"`
 }
 
-// Reading is the register at a time. Begins says that the station calls it the first of the transaction.
-type Reading struct {
-	Wh     uint64
-	Time   time.Time
-	Begins bool
+// UnmarshalJSON implements json.Unmarshaler. It omits malformed parts, so that they cannot invalidate the event.
+func (v *MeterValue) UnmarshalJSON(text []byte) error {
+	var raw struct {
+		Timestamp    label
+		SampledValue []Sample
+	}
+	_ = json.Unmarshal(text, &raw)
+	v.Timestamp, _ = time.Parse(time.RFC3339, string(raw.Timestamp))
+	v.Samples = raw.SampledValue
+	return nil
 }
 
-// Readings returns the registers in an event, the earliest first. The error names one that cannot be read; the others are returned all the same.
+// UnmarshalJSON implements json.Unmarshaler. It accepts a quoted number, and leaves a malformed sample without a value.
+func (s *Sample) UnmarshalJSON(text []byte) error {
+	type fields Sample
+	var raw struct {
+		fields
+		Value json.Number `json:"value"`
+	}
+	malformed := json.Unmarshal(text, &raw) != nil
+	*s = Sample(raw.fields)
+	if value, err := raw.Value.Float64(); err == nil && !malformed {
+		s.Value = &value
+	}
+	return nil
+}
+
+// Location is an index into locations. The zero value is the outlet.
+type Location int
+
+// locations lists the meters that can be billed, best first. The car's meter is not trusted, and the meter at the grid
+// inlet also counts other cars.
+var locations = []string{"Outlet", "Cable", "Body"}
+
+// source returns the meter of a sample and its phase (0 for the total). ok is false unless it is a billable register.
+func (s *Sample) source() (at Location, phase int, ok bool) {
+	at = Location(slices.Index(locations, cmp.Or(s.Location, "Outlet")))
+	phase = slices.Index([]string{"", "L1", "L2", "L3", "", "L1-N", "L2-N", "L3-N"}, s.Phase)
+	return at, phase % 4, at >= 0 && phase >= 0 && cmp.Or(s.Measurand, register) == register
+}
+
+// Reading is the register at a time. Begins is set if the station marks it as the first of the transaction.
+type Reading struct {
+	Wh       uint64
+	Time     time.Time
+	Begins   bool
+	Location Location
+}
+
+// Readings returns the registers in an event, ordered by location and then from first to last. The error describes a
+// sample that cannot be read; the others are still returned.
 func (e *TransactionEvent) Readings() (list []Reading, err error) {
-	for _, v := range e.MeterValues {
-		r, found, wrong := v.reading()
-		if wrong != nil {
-			err = wrong
-		} else if found {
-			list = append(list, r)
+	for at := range Location(len(locations)) {
+		groups, wrong := e.groups(at)
+		err = cmp.Or(err, wrong)
+		phases := 0
+		for _, g := range groups {
+			phases = max(phases, g.phaseCount())
+		}
+		slices.SortStableFunc(groups, func(a, b *sampleGroup) int {
+			return cmp.Or(cmp.Compare(contextOrder[a.context], contextOrder[b.context]), a.time.Compare(b.time))
+		})
+		for _, g := range groups {
+			if wh := g.total(); g.phaseCount() == phases && !math.IsNaN(wh) { // a partial sum is not a reading
+				list = append(list, Reading{uint64(math.Round(wh)), g.time, g.context == Begin, at})
+			}
 		}
 	}
-	slices.SortStableFunc(list, func(a, b Reading) int { return a.Time.Compare(b.Time) })
 	return list, err
 }
 
-// reading takes the register of all phases, or adds up those of single ones if there is none.
-func (v *MeterValue) reading() (r Reading, found bool, err error) {
-	var byPhase [4]float64 // all together, L1, L2, L3
-	var has [4]bool
-	for _, s := range v.Samples {
-		phase := slices.Index([]string{"", "L1", "L2", "L3", "", "L1-N", "L2-N", "L3-N"}, s.Phase)
-		if s.Measurand != "" && s.Measurand != register || s.Location != "" && s.Location != "Outlet" || phase < 0 {
-			continue
-		}
-		if byPhase[phase%4], err = s.wh(); err != nil {
-			return r, false, err
-		}
-		has[phase%4], found, r.Begins = true, true, r.Begins || s.Context == Begin
+// contextOrder takes precedence over timestamps: stations repeat the first sample under the time of the last.
+var contextOrder = map[string]int{Begin: -1, End: 1}
+
+// maxPhaseSkew is the longest time between the samples of one reading.
+const maxPhaseSkew = 2 * time.Second
+
+// sampleGroup holds the samples of one reading, which may be spread over several meter values.
+type sampleGroup struct {
+	time    time.Time
+	context string
+	wh      [4]float64 // total, L1, L2, L3; NaN if unreadable
+	present uint8      // one bit for each element of wh
+}
+
+func (g *sampleGroup) phaseCount() int {
+	if g.present&1 != 0 {
+		return 3
 	}
-	if !has[0] {
-		byPhase[0] = byPhase[1] + byPhase[2] + byPhase[3]
+	return bits.OnesCount8(g.present)
+}
+
+func (g *sampleGroup) total() float64 {
+	if g.present&1 != 0 {
+		return g.wh[0]
 	}
-	r.Wh, r.Time = uint64(math.Round(byPhase[0])), v.Timestamp
-	return r, found, nil
+	return g.wh[1] + g.wh[2] + g.wh[3]
+}
+
+// groups collects the register samples of one meter.
+func (e *TransactionEvent) groups(at Location) (list []*sampleGroup, err error) {
+	values := slices.Clone(e.MeterValues)
+	for i := range values {
+		values[i].Timestamp = cmp.Or(values[i].Timestamp, e.Timestamp)
+	}
+	slices.SortStableFunc(values, func(a, b MeterValue) int { return a.Timestamp.Compare(b.Timestamp) })
+	latest := make(map[string]*sampleGroup) // by context
+	for _, v := range values {
+		for _, s := range v.Samples {
+			location, phase, ok := s.source()
+			if !ok || location != at {
+				continue
+			}
+			g := latest[s.Context]
+			if g == nil || g.present&(1<<phase) != 0 || v.Timestamp.Sub(g.time) > maxPhaseSkew {
+				g = &sampleGroup{time: v.Timestamp, context: s.Context}
+				latest[s.Context], list = g, append(list, g)
+			}
+			wh, wrong := s.wh()
+			if wrong != nil {
+				wh, err = math.NaN(), wrong
+			}
+			g.wh[phase] = wh
+			g.present |= 1 << phase
+		}
+	}
+	return list, err
 }
 
 func (s *Sample) wh() (float64, error) {

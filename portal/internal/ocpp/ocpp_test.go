@@ -75,7 +75,7 @@ func startedWith(old, other string) string { return strings.Replace(started, old
 // calls has messages, and the beginning of the answer to each.
 var calls = [][2]string{
 	{`[2,"a","BootNotification",{"reason":"PowerUp","chargingStation":{"model":"M","vendorName":"V","serialNumber":"1"}}]`, `[3,"a",{"currentTime":"20`},
-	{`[2,"a","BootNotification",{"reason":"PowerUp"}]`, `[4,"a","OccurrenceConstraintViolation","chargingStation.model is missing",{}]`},
+	{`[2,"a","BootNotification",{"reason":"PowerUp"}]`, `[3,"a",{"currentTime":"20`},
 	{` [2, "b", "Heartbeat", {} ] `, `[3,"b",{"currentTime":"20`},
 	{`[2,"b","Heartbeat",null]`, `[4,"b","FormatViolation"`},
 	{`[2,"c","StatusNotification",{"timestamp":"2026-03-01T07:00:00Z","connectorStatus":"Available","evseId":1,"connectorId":1}]`, `[3,"c",{}]`},
@@ -89,7 +89,17 @@ var calls = [][2]string{
 	{startedWith(`08:00:00+01:00`, `8 o'clock`), `[4,"e","PropertyConstraintViolation"`},
 	{startedWith(`t1`, strings.Repeat("t", 37)), `[4,"e","PropertyConstraintViolation"`},
 	{startedWith(`t1`, `full`), `[4,"e","InternalError"`},
-	{`[2,"f","MeterValues",{}]`, `[4,"f","NotSupported"`},
+	{startedWith(`"triggerReason":"CablePluggedIn",`, ""), `[3,"e",{}]`},
+	{startedWith(`"CablePluggedIn"`, "7"), `[3,"e",{}]`},
+	{startedWith(`1.5`, `"n/a"`), `[3,"e",{}]`},
+	{startedWith(`07:00:00Z`, ""), `[3,"e",{}]`},
+	{`[2,"d","Authorize",{"idToken":{"idToken":"good"}}]`, `[3,"d",{"idTokenInfo":{"status":"Accepted"`},
+	{`[2,"f","MeterValues",{}]`, `[3,"f",{}]`},
+	{`[2,"f","SecurityEventNotification",{}]`, `[3,"f",{}]`},
+	{`[2,"f","NotifyEvent",{}]`, `[3,"f",{}]`},
+	{`[2,"f","FirmwareStatusNotification",{}]`, `[3,"f",{}]`},
+	{`[2,"f","DataTransfer",{}]`, `[3,"f",{"status":"UnknownVendorId"}]`},
+	{`[2,"f","SignCertificate",{}]`, `[4,"f","NotSupported"`},
 	{`[2,"f","` + strings.Repeat("ä", 300) + `",{}]`, `[4,"f","NotImplemented"`},
 	{`[3,"x",{}]`, ""},
 	{`[4,"x","GenericError","",{}]`, ""},
@@ -111,8 +121,9 @@ func TestCallsAreAnswered(t *testing.T) {
 		require.True(t, strings.HasPrefix(string(text), x[1]), "%s got %s", x[0], text)
 	}
 	_ = c.WriteMessage(websocket.TextMessage, make([]byte, MessageMost+1))
-	_, _, err := c.ReadMessage()
-	require.Error(t, err)
+	_, text, err := c.ReadMessage()
+	require.NoError(t, err)
+	require.Contains(t, string(text), `[4,"-1","FormatViolation","the message exceeds the limit of 8388608 bytes`)
 }
 
 func TestOnlyTheStationIsLetIn(t *testing.T) {
@@ -121,7 +132,7 @@ func TestOnlyTheStationIsLetIn(t *testing.T) {
 	beat := func(url, password string) error {
 		s := &Station{URL: url, Password: password}
 		defer s.Close()
-		return s.Call(t.Context(), "Heartbeat", heartbeat{}, nil)
+		return s.Call(t.Context(), "Heartbeat", unchecked{}, nil)
 	}
 	require.NoError(t, beat(url, password))
 	require.ErrorContains(t, beat(url, ""), "401")
@@ -138,10 +149,10 @@ func TestOnlyTheStationIsLetIn(t *testing.T) {
 	// A station that comes back takes the place of its old connection.
 	s := &Station{URL: url}
 	defer s.Close()
-	require.NoError(t, s.Call(t.Context(), "Heartbeat", heartbeat{}, nil))
+	require.NoError(t, s.Call(t.Context(), "Heartbeat", unchecked{}, nil))
 	require.NoError(t, beat(url, ""))
-	require.Error(t, s.Call(t.Context(), "Heartbeat", heartbeat{}, nil))
-	require.ErrorContains(t, s.Call(t.Context(), "Reset", heartbeat{}, nil), "NotImplemented")
+	require.Error(t, s.Call(t.Context(), "Heartbeat", unchecked{}, nil))
+	require.ErrorContains(t, s.Call(t.Context(), "Reset", unchecked{}, nil), "NotImplemented")
 
 	_, err = endpoint("").Listen(":0")
 	require.ErrorContains(t, err, "needs a password")

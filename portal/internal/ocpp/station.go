@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"path"
 	"strconv"
 	"sync"
@@ -51,7 +52,11 @@ func (s *Station) Call(ctx context.Context, action string, request, into any) er
 func (s *Station) connect(ctx context.Context) error {
 	login := &http.Request{Header: make(http.Header)}
 	if s.Password != "" {
-		login.SetBasicAuth(path.Base(s.URL), s.Password)
+		name, err := url.PathUnescape(path.Base(s.URL))
+		if err != nil {
+			return err
+		}
+		login.SetBasicAuth(name, s.Password)
 	}
 	d := websocket.Dialer{Subprotocols: []string{Subprotocol}, HandshakeTimeout: patience}
 	c, answer, err := d.DialContext(ctx, s.URL, login.Header)
@@ -75,15 +80,22 @@ func (s *Station) exchange(ctx context.Context, action string, request any) (fra
 	if err := errors.Join(c.SetWriteDeadline(deadline), c.SetReadDeadline(deadline), c.WriteJSON([]any{kindCall, id, action, request})); err != nil {
 		return frame{}, err
 	}
-	_, text, err := c.ReadMessage()
-	if err != nil {
-		return frame{}, err
+	for {
+		_, text, err := c.ReadMessage()
+		if err != nil {
+			return frame{}, err
+		}
+		f, wrong := readFrame(text)
+		if wrong != nil || f.kind != kindCall && f.id != id {
+			return f, fmt.Errorf("%.80q is not a response to call %s", text, id)
+		}
+		if f.kind != kindCall {
+			return f, nil
+		}
+		if err := c.WriteJSON(errorFrame(f.id, fault("NotSupported", "this station takes no commands"))); err != nil {
+			return frame{}, err
+		}
 	}
-	f, wrong := readFrame(text)
-	if wrong != nil || f.id != id || f.kind == kindCall {
-		return f, fmt.Errorf("%.80q is not a response to call %s", text, id)
-	}
-	return f, nil
 }
 
 // Close ends the connection, if there is one.

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/internal/ocpp"
+)
+
+// mustStop reports whether a transaction is running unpaid at a local time.
+func (c *charge) mustStop(now time.Time) bool {
+	if !c.bound() {
+		// A driver who mistyped the token may try again, as long as no energy flows.
+		rejected := c.Status != "" && c.Status != ocpp.Accepted
+		return !c.Over && rejected && (c.Status != ocpp.Invalid || c.energy() > 0)
+	}
+	at := time.UnixMilli(int64(c.Latest))
+	if c.Received != 0 { // time is also billed between events
+		at = at.Add(max(now.Sub(time.UnixMilli(int64(c.Received))), 0))
+	}
+	return c.unfunded(at)
+}
+
+// enforce asks the station to stop unpaid transactions until ctx ends. It works while the portal is down. A request is
+// repeated if the station did not respond or has delivered more energy since.
+func (b *bridge) enforce(ctx context.Context) error {
+	answered := make(map[string]uint64)
+	for {
+		unpaid := b.unpaid()
+		for transaction, wh := range unpaid {
+			if before, ok := answered[transaction]; ok && before == wh {
+				continue
+			}
+			switch err := b.endpoint.RequestStop(ctx, transaction); {
+			case errors.Is(err, ocpp.ErrUnreachable):
+				delete(unpaid, transaction)
+			case err != nil:
+				b.log.Warn("cannot stop a transaction that has no funds", "transaction", transaction, "error", err)
+			default:
+				b.log.Info("the station is stopping a transaction that has no funds", "transaction", transaction)
+			}
+		}
+		answered = unpaid
+		select {
+		case <-b.usage:
+		case <-time.After(retry):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// unpaid returns the energy in Wh of each transaction that must stop.
+func (b *bridge) unpaid() map[string]uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	energy := make(map[string]uint64)
+	for _, c := range b.book.list {
+		if c.mustStop(time.Now()) {
+			energy[c.Transaction] = c.energy()
+		}
+	}
+	return energy
+}

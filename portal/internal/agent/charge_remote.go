@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/internal/ocpp"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// A remote start is a POST request to the charger with the session's token. A reservation alone never starts a charge:
+// another car might be plugged in before the driver arrives.
+const (
+	remoteStartPath     = "/start"
+	remoteStartMaxBytes = 1024
+	remoteStartTimeout  = time.Minute
+	// invalidTokenDelay keeps anonymous requests from using up the charger's rate limit at the portal.
+	invalidTokenDelay = 250 * time.Millisecond
+)
+
+// Start asks the station to start a reserved session, so that the driver need not enter the token. charger is the HTTP
+// or websocket URL of the station's Charger. Start returns when the station has accepted the request.
+func (d *Driver) Start(ctx context.Context, x market.ID, charger string) (Charging, error) {
+	schemes := map[string]string{"http": "http", "ws": "http", "https": "https", "wss": "https"}
+	u, err := url.Parse(charger)
+	if err != nil || schemes[u.Scheme] == "" || u.Host == "" {
+		return Charging{}, fmt.Errorf("%w: %q is not a valid charger URL; use the form https://HOST:PORT",
+			ocpp.ErrSettings, charger)
+	}
+	c, err := d.Show(ctx, x)
+	if err != nil || c.State == active {
+		return c, err
+	}
+	if c.State != reserved {
+		return c, fmt.Errorf("session %x is %s: reserve the connector again", x, c.State)
+	}
+	target := url.URL{Scheme: schemes[u.Scheme], Host: u.Host, Path: remoteStartPath}
+	return c, postStartToken(ctx, target.String(), c.Token)
+}
+
+func postStartToken(ctx context.Context, target, token string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, strings.NewReader("token="+token))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	request.Close = true
+	response, err := (&http.Client{Timeout: remoteStartTimeout}).Do(request)
+	if err != nil {
+		return fmt.Errorf("cannot reach the charger; ask the station's operator for its URL: %w", err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusNoContent {
+		return nil
+	}
+	reason, _ := io.ReadAll(io.LimitReader(response.Body, remoteStartMaxBytes))
+	return fmt.Errorf("remote start failed: %s returned %d %q", target, response.StatusCode, bytes.TrimSpace(reason))
+}
+
+// serveStart handles a driver's request for a remote start.
+func (b *bridge) serveStart(w http.ResponseWriter, r *http.Request) {
+	r.Body = http.MaxBytesReader(w, r.Body, remoteStartMaxBytes)
+	shown := strings.ToLower(r.PostFormValue("token"))
+	if r.URL.Path != remoteStartPath || len(shown) != 2*tokenBytes {
+		http.Error(w, "post the form field token (20 hexadecimal digits) to "+remoteStartPath, http.StatusBadRequest)
+		return
+	}
+	s, status := b.throttledReservation(r.Context(), shown)
+	b.mu.Lock()
+	started := b.inUse(s.Session) || s.State == active || b.Car != nil // a simulated car starts by itself
+	b.mu.Unlock()
+	switch {
+	case status == ocpp.Invalid:
+		http.Error(w, "the token has no reservation at this station: check the charger's URL", http.StatusForbidden)
+		return
+	case status != ocpp.Accepted:
+		http.Error(w, "the charger cannot bill now: retry, or contact its operator", http.StatusServiceUnavailable)
+		return
+	case !started:
+		if err := b.endpoint.RequestStart(r.Context(), int(s.Connector), shown); err != nil {
+			http.Error(w, fmt.Sprintf("%v; check connector %d and retry", err, s.Connector), http.StatusBadGateway)
+			return
+		}
+	}
+	w.WriteHeader(http.StatusNoContent)
+}
+
+// throttledReservation looks up one token at a time.
+func (b *bridge) throttledReservation(ctx context.Context, shown string) (session, ocpp.Status) {
+	select {
+	case b.lookups <- struct{}{}:
+	case <-time.After(lookFor):
+		return session{}, ocpp.Unknown
+	}
+	s, status := b.reservation(ctx, shown)
+	if status == ocpp.Accepted {
+		<-b.lookups
+	} else {
+		time.AfterFunc(invalidTokenDelay, func() { <-b.lookups })
+	}
+	return s, status
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ocpp
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gorilla/websocket"
+)
+
+// connection is the websocket of a station.
+type connection struct {
+	socket *websocket.Conn
+	closed chan struct{}
+	// writing is also held while a call is handled, so that its response precedes any command that it causes.
+	writing sync.Mutex
+	// turn is a semaphore: OCPP allows one outstanding call in each direction.
+	turn    chan struct{}
+	pending atomic.Pointer[pendingCommand]
+}
+
+// write sends the message that compose returns, unless it is nil.
+func (c *connection) write(compose func() []any) error {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	message := compose()
+	if message == nil {
+		return nil
+	}
+	return errors.Join(c.socket.SetWriteDeadline(time.Now().Add(patience)), c.socket.WriteJSON(message))
+}
+
+// talk answers calls until the connection ends.
+func (e *Endpoint) talk(ctx context.Context, socket *websocket.Conn) error {
+	c := &connection{socket: socket, closed: make(chan struct{}), turn: make(chan struct{}, 1)}
+	e.current.Store(c)
+	defer close(c.closed)
+	defer e.current.Store(nil)
+	alive := func() error { return socket.SetReadDeadline(time.Now().Add(3 * Heartbeat)) }
+	pong := socket.PingHandler()
+	for {
+		socket.SetPingHandler(func(data string) error { return errors.Join(alive(), pong(data)) })
+		if err := errors.Join(ctx.Err(), alive()); err != nil {
+			return err
+		}
+		_, message, err := socket.NextReader()
+		if err != nil {
+			return err
+		}
+		socket.SetPingHandler(pong) // pings do not extend the deadline of a message
+		if err := e.receive(ctx, c, message); err != nil {
+			return err
+		}
+	}
+}
+
+// receive reads and answers one message.
+func (e *Endpoint) receive(ctx context.Context, c *connection, message io.Reader) error {
+	if err := c.socket.SetReadDeadline(time.Now().Add(cmp.Or(e.messageTimeout, Heartbeat))); err != nil {
+		return err
+	}
+	text, err := io.ReadAll(io.LimitReader(message, MessageMost+1))
+	if err != nil {
+		return err
+	}
+	if len(text) <= MessageMost {
+		return c.write(func() []any { return e.answer(ctx, text) })
+	}
+	f := abridge(io.MultiReader(bytes.NewReader(text), message))
+	if _, err := io.Copy(io.Discard, message); err != nil {
+		return err
+	}
+	return c.write(func() []any { return e.rejectOversized(ctx, &f) })
+}

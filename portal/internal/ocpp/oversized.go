@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ocpp
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"slices"
+)
+
+// Bounds on the memory that an oversized message can occupy.
+const (
+	maxPartBytes = 256 << 10 // one field or meter value
+	maxParts     = 32        // fields, and meter values at each end
+)
+
+// rejectOversized bills an abridged event, because the station will not send a shorter one, and reports the limit.
+func (e *Endpoint) rejectOversized(ctx context.Context, f *frame) []any {
+	effect := "it was ignored"
+	if f.payload != nil {
+		if _, err := e.call(ctx, f); err == nil {
+			effect = "only its first and last meter readings were stored"
+		} else if err.Code == InternalError {
+			return errorFrame(f.id, err)
+		}
+	}
+	err := fault("FormatViolation", "the message exceeds the limit of %d bytes, so %s; send fewer samples "+
+		"(SampledDataCtrlr.TxEndedInterval, AlignedDataCtrlr.TxEndedInterval)", MessageMost, effect)
+	e.Logger.Warn("rejected a message from the station", "reason", err.Description)
+	if f.kind == kindResult || f.kind == kindError {
+		return nil
+	}
+	return errorFrame(f.id, err)
+}
+
+// partReader decodes a stream of JSON in parts of bounded size.
+type partReader struct {
+	input   *io.LimitedReader
+	decoder *json.Decoder
+}
+
+func (p partReader) expect(delimiter json.Delim) bool {
+	token, err := p.decoder.Token()
+	return err == nil && token == delimiter
+}
+
+func (p partReader) decode(into any) bool {
+	err := p.decoder.Decode(into)
+	p.input.N = maxPartBytes
+	return err == nil
+}
+
+// abridge reads a message of any length. Only a well-formed TransactionEvent gets a payload, which lacks the
+// intermediate meter values.
+func abridge(message io.Reader) (f frame) {
+	input := &io.LimitedReader{R: message, N: maxPartBytes}
+	p := partReader{input, json.NewDecoder(input)}
+	if !p.expect('[') || !p.decode(&f.kind) || !p.decode(&f.id) || f.id == "" || len(f.id) > idMost {
+		return frame{id: noID}
+	}
+	if f.kind == kindCall && p.decode(&f.action) && f.action == "TransactionEvent" && p.expect('{') {
+		f.payload = p.event()
+	}
+	return f
+}
+
+func (p partReader) event() json.RawMessage {
+	fields := make(map[string]any)
+	for p.decoder.More() {
+		token, _ := p.decoder.Token()
+		name, ok := token.(string)
+		if name == "meterValue" {
+			fields[name], ok = p.outerMeterValues()
+		} else if ok {
+			fields[name] = new(json.RawMessage)
+			ok = p.decode(fields[name])
+		}
+		if !ok || len(fields) > maxParts {
+			return nil
+		}
+	}
+	if !p.expect('}') {
+		return nil
+	}
+	payload, _ := json.Marshal(fields) // nil on failure
+	return payload
+}
+
+// outerMeterValues returns the first and last meter values that have a register, and those marked Begin or End.
+func (p partReader) outerMeterValues() ([]MeterValue, bool) {
+	if !p.expect('[') {
+		return nil, false
+	}
+	var kept, tail []MeterValue
+	for p.decoder.More() {
+		var v MeterValue
+		if !p.decode(&v) {
+			return nil, false
+		}
+		v.Samples = slices.DeleteFunc(v.Samples, func(s Sample) bool { _, _, ok := s.source(); return !ok })
+		v.Samples = slices.Clone(v.Samples[:min(len(v.Samples), maxParts)])
+		marked := slices.ContainsFunc(v.Samples, func(s Sample) bool { return contextOrder[s.Context] != 0 })
+		switch {
+		case len(v.Samples) == 0:
+		case len(kept) < maxParts || marked && len(kept) < 2*maxParts:
+			kept = append(kept, v)
+		default:
+			tail = append(tail[max(len(tail)+1-maxParts, 0):], v)
+		}
+	}
+	return append(kept, tail...), p.expect(']')
+}
