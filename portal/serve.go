@@ -16,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/httpserver"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/broker"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
@@ -152,10 +153,14 @@ func (p *process) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	var lastHeard func(market.ID) (at, since time.Time)
+	if p.broker != nil {
+		lastHeard = p.broker.LastHeard
+	}
 	handler, err := api.New(p.ledger, p.queue, api.Options{
 		Genesis: f.Hash(), Founded: f.Data(), Cluster: uint64(p.cluster.ID), Unproven: p.unproven(), Validators: func() (up, all int) { return p.link.Up(), p.link.N() },
 		Epochs: p.link.Epochs, Certified: p.ledger.Certified, Origin: func() time.Time { return time.Unix(0, p.cluster.Origin) },
-		Reads: p.Reads, Writes: p.Writes, Streams: p.Streams,
+		Reads: p.Reads, Writes: p.Writes, Streams: p.Streams, LastHeard: lastHeard,
 		Vocabulary: f.Vocabulary, Things: filepath.Join(p.Dir, "things"), Broker: mqtt, Live: live, Log: p.Logger,
 	})
 	if err != nil {
@@ -177,10 +182,9 @@ func (p *process) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	p.server = &http.Server{
-		Handler: mux, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10,
-		BaseContext: func(net.Listener) context.Context { return ctx }, ErrorLog: slog.NewLogLogger(p.Logger.Handler(), slog.LevelDebug),
-	}
+	p.server = httpserver.New(mux)
+	p.server.BaseContext = func(net.Listener) context.Context { return ctx }
+	p.server.ErrorLog = slog.NewLogLogger(p.Logger.Handler(), slog.LevelDebug)
 	go func() {
 		err := error(nil)
 		if p.Certificate != "" {

@@ -5,12 +5,15 @@
     df = edgebft.results("results/quickstart")
     df.groupby(["n", "workload.rate"]).latency_p50_ms.median()
 """
+import re
 from pathlib import Path
 
 import pandas as pd
 
 # States whose numbers say nothing: a check failed, or the load generator or the host spoilt the measurement.
 UNUSABLE = ["failed", "invalid"]
+
+ESCAPED = re.compile(r"(^|[;\t\r\n])'(?=['\"\x00-\x08\v\f\x0e-\x20]*[=+@-])")  # keeps spreadsheets from evaluating text
 
 TEXT = ["cell", "config_hash", "state", "reason", "run", "axes", "mode", "protocol", "workload", "load", "topology", "costs", "variant", "trace_hash"]
 
@@ -30,6 +33,9 @@ def results(directory, usable=True):
     for file in files:
         # Only an empty cell is missing: a variant may be called none.
         frame = pd.read_csv(file, dtype={name: str for name in TEXT}, keep_default_na=False, na_values=[""])
+        for name in frame:
+            if any(isinstance(cell, str) and "'" in cell for cell in frame[name]):
+                frame[name] = frame[name].str.replace(ESCAPED, r"\1", regex=True)
         frame["run"] = frame["run"].fillna("")  # the matrix of the suite has no name
         frame.insert(0, "suite", file.resolve().parent.name)
         frames.append(frame)

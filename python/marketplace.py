@@ -27,6 +27,10 @@ TYPES = {  # code and fields; copy what else you need from docs/reference/transa
     "BidReveal": "33 id u64 h32", "KeyDeliver": "37 id bytes h32", "TopicPut": "3a id h32 u8 u64 u64 u16", "AccessBuy": "3b id u32 u64 bytes",
     "SessionReserve": "61 id u8 u32 u64 u64", "SessionStop": "63 id u64 u64 h32", "EnergyOrder": "71 u32 u64 u8 u32 u32",
     "EpcisAnchor": "22 u8 u8 u16 u16 h32 h32 u16 id u64 u64 i16", "ShipmentEscrow": "23 id u64 u64 u64 i16 u16", "CoverPay": "81 id u32",
+    "OwnershipTransfer": "14 id h32 u64 u64", "GatewaySet": "1a id u64",
+}
+OPTIONAL = {  # how many further u64 fields a type takes from version 5 of the rules on
+    "DeviceCheckIn": 1, "OwnershipTransfer": 1, "AccessBuy": 2, "ServicePost": 2, "ShipmentEscrow": 1, "CoverOpen": 1,
 }
 SENDER, NEW_KEY, OWNER, DEVICE, COUNTERPARTY, ADMINISTRATOR = range(6)  # as what somebody signs
 
@@ -50,6 +54,16 @@ def encode(kinds, values):
         else:
             out += struct.pack(">" + SIZES[kind], v)
     return out
+
+
+def encode_payload(kind, fields):
+    """Returns the code and payload of a transaction. Optional fields default to 0, and are omitted if all are 0."""
+    code, *kinds = TYPES[kind].split()
+    extra, count = list(fields[len(kinds):]), OPTIONAL.get(kind, 0)
+    if not len(kinds) <= len(fields) <= len(kinds) + count:
+        raise ValueError(f"{kind} takes {len(kinds)} fields and {count} optional ones, not {len(fields)}")
+    tail = encode(["u64"] * count, extra + [0] * (count - len(extra))) if any(extra) else b""
+    return int(code, 16), encode(kinds, fields[:len(kinds)]) + tail
 
 
 class Refused(Exception):
@@ -149,10 +163,9 @@ class Account:
             if fee > 100:  # a portal can name any
                 raise ValueError(f"the portal wants {fee} for a transaction; give fee if that is right")
         now, me = self.portal.ask("/v1/status"), self.portal.ask(f"/v1/accounts/{self.number}")
-        code, *kinds = TYPES[kind].split()
-        payload = encode(kinds, fields)
+        code, payload = encode_payload(kind, fields)
         until = int(now["time"]) + 60_000 - secrets.randbelow(30_000)  # so what is held back dies, and no two are equal
-        tx = struct.pack(">BIBQQQIH", 1, now["chain"], int(code, 16), self.number, int(me["nonce"]) + 1, until, fee, len(payload)) + payload
+        tx = struct.pack(">BIBQQQIH", 1, now["chain"], code, self.number, int(me["nonce"]) + 1, until, fee, len(payload)) + payload
         signers = sorted([(SENDER, self.number, self.seed), *others])
         return self.portal.post(tx + bytes([len(signers)]) + b"".join(
             struct.pack(">BQ", role, who) + Ed25519PrivateKey.from_private_bytes(seed).sign(b"BFTMKT/tx/v1" + tx) for role, who, seed in signers))

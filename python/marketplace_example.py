@@ -26,7 +26,7 @@ thing = json.dumps({
 portal.ask(f"/v1/things/{sha(thing).hex()}", thing, "PUT", "application/td+json")
 model = bytes.fromhex(portal.ask("/v1/models")["items"][0]["model"])
 maker.send("DeviceRegister", account_key(secret), model, sha(thing), 52520, 13405, 0, [], others=[(OWNER, alice.number, alice.seed), (DEVICE, 0, secret)])
-alice.send("DeviceCheckIn", device, 0, 500, 0, 0)  # from 500 on, whatever the time
+alice.send("DeviceCheckIn", device, 0, 500, 0, 3_600_000)  # at least 500 for a term of one hour
 print("registered", device.hex())
 
 # Bob asks for an hour and bids 800, which nobody sees before all have bid.

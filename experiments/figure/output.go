@@ -4,7 +4,6 @@ package figure
 
 import (
 	"bytes"
-	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"html"
@@ -16,12 +15,14 @@ import (
 	"strings"
 
 	"gonum.org/v1/plot/vg"
+
+	"github.com/edgebft/edgebft/internal/safecsv"
 )
 
 // CSV returns exactly the plotted points, guides and intervals excluded.
 func (r *Rendered) CSV() ([]byte, error) {
 	var buf bytes.Buffer
-	w := csv.NewWriter(&buf)
+	w := safecsv.NewWriter(&buf)
 	header := []string{"panel", "series", "line", "x", "y", "x_lo", "x_hi", "y_lo", "y_hi", "saturated", "runs", "label", "panel_title"}
 	for _, c := range caveats[1:] {
 		header = append(header, c.column)

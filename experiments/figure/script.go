@@ -28,7 +28,7 @@ func (r *Rendered) Stub() []byte {
 	s := script{r: r}
 	s.line("# Draws %s.csv again, as the figure looks; change what you like. With a name of a file, it draws that:", f.Name)
 	s.line("#   python3 %s.py figure.pdf", f.Name)
-	s.line("import csv\nimport sys\nfrom pathlib import Path\n\nimport matplotlib.pyplot as plt\nfrom matplotlib.markers import MarkerStyle\nfrom matplotlib.transforms import Bbox\n")
+	s.line("import csv\nimport re\nimport sys\nfrom pathlib import Path\n\nimport matplotlib.pyplot as plt\nfrom matplotlib.markers import MarkerStyle\nfrom matplotlib.transforms import Bbox\n")
 	s.line("NAME = %s", quote(f.Name))
 	s.line("WIDTH, HEIGHT = %.3f, %.3f  # inches", r.Width.Points()/72, r.Height.Points()/72)
 	s.line("FONT, LINE, MARKER = %g, %g, %g  # points", l.style.Font.Points(), l.style.Line.Points(), 2*l.style.Marker.Points())

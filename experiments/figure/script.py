@@ -1,6 +1,7 @@
 HERE = Path(__file__).resolve().parent
+ESCAPED = re.compile(r"(^|[;\t\r\n])'(?=['\"\x00-\x08\v\f\x0e-\x20]*[=+@-])")  # keeps spreadsheets from evaluating text
 with open(HERE / (NAME + ".csv"), newline="", encoding="utf-8") as f:
-    ROWS = list(csv.DictReader(f))
+    ROWS = [{name: ESCAPED.sub(r"\1", cell) for name, cell in row.items()} for row in csv.DictReader(f)]
 
 plt.rcParams.update({
     "font.family": "sans-serif",

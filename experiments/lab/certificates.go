@@ -159,10 +159,7 @@ func printCertificates(w IO, s *deploy.Certificates) error {
 
 // warnOfCertificates names the certificates of a cluster that end soon.
 func warnOfCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
-	out := w.Out
-	if w.JSON {
-		out = w.Err
-	}
+	out := w.text()
 	now := time.Now()
 	s, err := c.Certificates(ctx, now, deploy.Lifetimes{})
 	if err != nil {

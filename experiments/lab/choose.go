@@ -91,6 +91,9 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 		return err
 	}
 	if o.DryRun {
+		if w.JSON {
+			return w.json(map[string]string{"suite": string(text)})
+		}
 		_, err := w.Out.Write(text)
 		return err
 	}

@@ -194,8 +194,8 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	if n, away := members+len(join)-len(leave), len(absent); away > 0 && len(c.Replicas) > known && n-away < protocols.Quorum(n, c.Most(n)) {
-		fmt.Fprintf(w.Out, "%d of the next %d members are not deployed yet. Deploy them, then rerun this command: edgebft cluster deploy %s\n", away, n, o.Dir)
-		return nil
+		fmt.Fprintf(w.text(), "%d of the next %d members are not deployed yet. Deploy them, then rerun this command: edgebft cluster deploy %s\n", away, n, o.Dir)
+		return w.summary(map[string]any{"cluster": o.Dir, "joining": join, "undeployed": away})
 	}
 	if err := guard.checkAbsent(len(join), absent, leave); err != nil {
 		return err
@@ -371,15 +371,18 @@ func MemberAdmin(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	if c.Genesis() != nil {
-		fmt.Fprintf(w.Out, "validator changes now need the approval of %d of the %d marketplace administrators\n", c.Approvals, len(c.Administrators))
+		fmt.Fprintf(w.text(), "validator changes now need the approval of %d of the %d marketplace administrators\n", c.Approvals, len(c.Administrators))
 	} else {
-		fmt.Fprintf(w.Out, "the key in %s now authorises reconfigurations; keep it secret\n", c.Path(deploy.AdministratorFile))
+		fmt.Fprintf(w.text(), "the key in %s now authorises reconfigurations; keep it secret\n", c.Path(deploy.AdministratorFile))
 	}
 	if err := restartLocal(ctx, w, c, daemon, o.Wait); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(c.Present(), c.Elsewhere) && !usesSSH(&o.SSH) {
-		fmt.Fprintf(w.Out, "next: edgebft cluster deploy %s, for the replicas on other machines\n", o.Dir)
+		fmt.Fprintf(w.text(), "next: edgebft cluster deploy %s, for the replicas on other machines\n", o.Dir)
 	}
-	return w.deployStep(ctx, o.Dir, o.SSH)
+	if err := w.deployStep(ctx, o.Dir, o.SSH); err != nil {
+		return err
+	}
+	return w.summary(map[string]any{"cluster": o.Dir, "administrators": len(c.Administrators), "approvals": c.Approvals})
 }

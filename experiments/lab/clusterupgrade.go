@@ -63,15 +63,15 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	r, raises := c.Record(), o.Rules != 0 && o.Rules > c.Rules()
 	certificates := c.MissingCertificates()
 	if r.Version >= epoch.MaxVersion() && !raises && certificates == nil {
-		fmt.Fprintf(w.Out, "%s is at version %d, the newest that this release supports\n", o.Dir, r.Version)
+		fmt.Fprintf(w.text(), "%s is at version %d, the newest that this release supports\n", o.Dir, r.Version)
 		if o.Rules != 0 {
-			fmt.Fprintf(w.Out, "the ledger already uses version %d of the rules\n", c.Rules())
+			fmt.Fprintf(w.text(), "the ledger already uses version %d of the rules\n", c.Rules())
 		}
-		return nil
+		return w.upgraded(c, false)
 	}
 	if why := c.MayChange(); why != nil {
-		fmt.Fprintf(w.Out, "%s stays at version %d: %v\n", o.Dir, r.Version, why)
-		return nil
+		fmt.Fprintf(w.text(), "%s stays at version %d: %v\n", o.Dir, r.Version, why)
+		return w.upgraded(c, false)
 	}
 	plan, _, err := c.Step(nil, nil, int(r.F))
 	if err != nil {
@@ -86,17 +86,26 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
 		return err
 	}
-	fmt.Fprintf(w.Out, "%s is at version %d\n", o.Dir, c.Record().Version)
+	fmt.Fprintf(w.text(), "%s is at version %d\n", o.Dir, c.Record().Version)
 	if certificates != nil {
-		fmt.Fprintln(w.Out, "the validators now certify blocks, so portals can provide proofs")
+		fmt.Fprintln(w.text(), "the validators now certify blocks, so portals can provide proofs")
 	}
 	if raises {
-		fmt.Fprintf(w.Out, "the ledger uses version %d of the rules\n", c.Rules())
+		fmt.Fprintf(w.text(), "the ledger uses version %d of the rules\n", c.Rules())
 		if uint64(before) < market.Tier.Since() && uint64(c.Rules()) >= market.Tier.Since() {
-			fmt.Fprintln(w.Out, "to open the tier 2 markets, the administrators must set an activation height: edgebft portal param tier 2 --help")
+			fmt.Fprintln(w.text(), "to open the tier 2 markets, the administrators must set an activation height: edgebft portal param tier 2 --help")
 		}
 	}
-	return nil
+	return w.upgraded(c, true)
+}
+
+// upgraded prints the JSON result of Upgrade.
+func (w IO) upgraded(c *deploy.Cluster, changed bool) error {
+	out := map[string]any{"version": c.Record().Version, "changed": changed}
+	if c.Genesis() != nil {
+		out["rules"] = c.Rules()
+	}
+	return w.summary(out)
 }
 
 // restartLocal performs a rolling restart of the replicas on this machine.

@@ -128,7 +128,7 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	if o.Around == "violation" && out.stalled {
 		o.Around = "GST, or the last answer after it,"
 	}
-	text.print(w.Out, o.Around)
+	text.print(w.text(), o.Around)
 	for _, f := range files {
 		if e := f.Close(); err == nil {
 			err = e

@@ -20,6 +20,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/httpserver"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -67,7 +68,8 @@ func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, 
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /network", x.serve)
-	x.server = &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, MaxHeaderBytes: 4 << 10}
+	x.server = httpserver.New(mux)
+	x.server.ReadHeaderTimeout, x.server.MaxHeaderBytes = 5*time.Second, 4<<10
 	go func() {
 		if err := x.server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
 			logger.Error("the control socket failed", "path", x.path, "error", err)

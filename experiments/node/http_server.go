@@ -11,6 +11,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/httpserver"
 )
 
 // closers are the open files, listeners and hosts of one life of a node, in the order in which they were
@@ -34,10 +36,11 @@ func (n *Node) open(key, address string, mux *http.ServeMux, logger *slog.Logger
 	if err != nil {
 		return nil, n.doc.Errorf(key, "%w", err)
 	}
-	srv := &http.Server{ReadHeaderTimeout: 5 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := httpserver.New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(FingerprintHeader, n.fingerprint)
 		mux.ServeHTTP(w, r)
-	})}
+	}))
+	srv.ReadHeaderTimeout = 5 * time.Second
 	go func() {
 		if err := srv.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
 			logger.Error("the HTTP server failed", "key", key, "error", err)

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/edgebft/edgebft/internal/safecsv"
 )
 
 // LoadRow is one second of one class of operations as the clients saw it. Class
@@ -132,7 +134,7 @@ func encodeTable(header []string, n int, row func(i int) []string) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	w := csv.NewWriter(z)
+	w := safecsv.NewWriter(z)
 	if err := w.Write(header); err != nil {
 		return nil, err
 	}
@@ -181,6 +183,9 @@ func decodeTable(name string, data []byte, header []string, least int, row func(
 				return fmt.Errorf("%s table: columns are %s, not %s", name, strings.Join(rec, ","), strings.Join(header, ","))
 			}
 			continue
+		}
+		for i := range rec {
+			rec[i] = safecsv.Unescape(rec[i])
 		}
 		c := &cells{rec: rec}
 		row(c)

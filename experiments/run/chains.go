@@ -12,6 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/safecsv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -40,7 +41,7 @@ func ChainsOf(sim *netsim.Sim) Chains {
 
 func (c Chains) attach(out *result.Outcome) error {
 	var b bytes.Buffer
-	w := csv.NewWriter(&b)
+	w := safecsv.NewWriter(&b)
 	_ = w.Write([]string{"node", "steps", "chain", "at_ns"}) // a bytes.Buffer does not fail
 	for _, id := range c.Nodes {
 		for _, p := range c.Of[id] {

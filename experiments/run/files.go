@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/safecsv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/export"
 	"github.com/edgebft/edgebft/netsim/observe"
@@ -89,7 +90,7 @@ func (f *requestFile) add(x *protocols.Sample) {
 	}
 	class := strconv.Itoa(int(x.Class))
 	if int(x.Class) < len(f.classes) {
-		class = f.classes[x.Class]
+		class = safecsv.Cell(f.classes[x.Class])
 	}
 	f.row = fmt.Appendf(f.row[:0], "%s,%d,%d,%d,%s,%d\n", class, x.Intended, x.Sent, x.Finished, outcomes[x.Outcome], x.Retransmissions)
 	if f.cut > 0 || int64(len(f.row)) > f.left {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/safecsv"
 	"github.com/edgebft/edgebft/netsim"
 )
 
@@ -30,7 +31,7 @@ func (f *typeRows) tick(second int, now []netsim.TypeStats) {
 			t.Sent, t.Bytes, t.Delivered = t.Sent-old.Sent, t.Bytes-old.Bytes, t.Delivered-old.Delivered
 		}
 		if t.Sent > 0 || t.Delivered > 0 {
-			fmt.Fprintf(&f.buf, "%d,%s,%d,%d,%d\n", second, t.Name, t.Sent, t.Bytes, t.Delivered)
+			fmt.Fprintf(&f.buf, "%d,%s,%d,%d,%d\n", second, safecsv.Cell(t.Name), t.Sent, t.Bytes, t.Delivered)
 		}
 	}
 	f.before = now

@@ -5,7 +5,6 @@ package store
 import (
 	"bytes"
 	"cmp"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"math"
@@ -16,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/safecsv"
 )
 
 type indexColumn struct {
@@ -218,7 +218,7 @@ func IndexCSV(records []*Record) ([]byte, error) {
 	sorted := append([]*Record(nil), records...)
 	Order(sorted)
 	var buf bytes.Buffer
-	w := csv.NewWriter(&buf)
+	w := safecsv.NewWriter(&buf)
 	columns := slices.Clone(indexColumns)
 	for _, a := range axisColumns(sorted) {
 		columns = append(columns, indexColumn{a.path, a.value})

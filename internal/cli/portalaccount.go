@@ -34,7 +34,7 @@ the key already has an account, the command prints its number.`,
 		}
 		number, err := o.Open(ctx)
 		if err == nil {
-			fmt.Fprintln(c.out, number)
+			err = c.result(fields{"account": fmt.Sprint(number)}, "%d\n", number)
 		}
 		return err
 	}))

@@ -86,7 +86,8 @@ it.`,
 		}
 		code, err := r.Invitation(cmd.Context(), *lasts, *tokens)
 		if err == nil {
-			fmt.Fprintln(c.out, invitationLink(r.Portal, code))
+			link := invitationLink(r.Portal, code)
+			err = c.result(fields{"link": link, "invitation": code, "tokens": fmt.Sprint(*tokens)}, "%s\n", link)
 		}
 		return err
 	}
@@ -121,7 +122,10 @@ after a restart.`,
 			}
 		}
 		r.Logger = slog.New(slog.NewTextHandler(c.err, nil))
-		r.Ready = func() { r.Logger.Info("accepting invitations", "portal", r.Portal) }
+		r.Ready = func() {
+			r.Logger.Info("accepting invitations", "portal", r.Portal)
+			_ = c.result(fields{"portal": r.Portal, "guests": r.Guests}, "")
+		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		return served(r.Run(ctx))

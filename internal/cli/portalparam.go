@@ -60,18 +60,26 @@ same command with that file and their own key. The first signer must not send ot
 			return err
 		}
 		_, err = portal.Post(ctx, op)
+		out := fields{
+			"param": change.Key.String(), "value": fmt.Sprint(change.Value), "height": fmt.Sprint(change.EffectiveAt),
+			"account": fmt.Sprint(admin.Number), "accepted": err == nil,
+		}
 		if p := new(client.Problem); errors.As(err, &p) && market.Code(p.Code) == market.ErrCoSignature {
-			fmt.Fprintf(c.out, "account %d has signed; more signatures are needed: send %s to another administrator, who runs the same command\n", admin.Number, *file)
-			return os.WriteFile(*file, op, 0o644)
+			if err := os.WriteFile(*file, op, 0o644); err != nil {
+				return err
+			}
+			out["file"] = *file
+			return c.result(out, "account %d has signed; more signatures are needed: "+
+				"send %s to another administrator, who runs the same command\n", admin.Number, *file)
 		}
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(c.out, "%s is %d from operation %d on\n", change.Key, change.Value, change.EffectiveAt)
+		err = c.result(out, "%s is %d from operation %d on\n", change.Key, change.Value, change.EffectiveAt)
 		if signed != nil {
-			return os.Remove(*file)
+			return errors.Join(err, os.Remove(*file))
 		}
-		return nil
+		return err
 	}
 	return cmd
 }

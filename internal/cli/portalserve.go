@@ -85,7 +85,7 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 			if o.Certificate != "" {
 				scheme = "https"
 			}
-			fmt.Fprintf(c.out, "%s://%s\n", scheme, address)
+			_ = c.result(fields{"url": scheme + "://" + address}, "%s://%s\n", scheme, address)
 			notifySystemd()
 		}
 		node.LimitMemory()
@@ -156,6 +156,7 @@ DIR is a portal directory that no running portal uses. To create extra directori
 		if portalIn(args[0]) != args[0] {
 			return usageError{fmt.Errorf("%s is a cluster directory; pass one of its portal directories that is not served, such as %s", args[0], filepath.Join(args[0], deploy.PortalName(1)))}
 		}
+		o.Works = func(active bool) { _ = c.result(fields{"active": active}, "") }
 		o.Dir, o.Catalog, o.Logger = args[0], node.CatalogOf(c.own), slog.New(slog.NewTextHandler(c.err, nil))
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()

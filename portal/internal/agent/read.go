@@ -4,7 +4,6 @@ package agent
 
 import (
 	"context"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +12,7 @@ import (
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
+	"github.com/edgebft/edgebft/internal/safecsv"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -69,7 +69,7 @@ func (s *shopper) read(ctx context.Context, object market.ID, b Bought) error {
 type table struct {
 	mu   sync.Mutex
 	file *os.File
-	csv  *csv.Writer
+	csv  *safecsv.Writer
 }
 
 func openTable(path string) (*table, error) {
@@ -77,7 +77,7 @@ func openTable(path string) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{file: f, csv: csv.NewWriter(f)}
+	t := &table{file: f, csv: safecsv.NewWriter(f)}
 	if info, err := f.Stat(); err == nil && info.Size() == 0 {
 		return t, errors.Join(t.csv.Write([]string{"time", "device", "value"}), t.flush())
 	}

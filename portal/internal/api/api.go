@@ -53,6 +53,9 @@ type Options struct {
 	Broker *Broker
 	// Live are its readings, for those who speak no MQTT; nil if it is another program.
 	Live *Live
+	// LastHeard returns when the broker last received a message from a device, or the zero time if there was none
+	// after since. It is nil without a broker.
+	LastHeard func(device market.ID) (at, since time.Time)
 	// Origin is the moment that the ledger's time counts from.
 	Origin func() time.Time
 	// Vocabulary names classes, capabilities and attributes of devices.
@@ -174,6 +177,8 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	x.addProblems()
 	x.addAccounts()
 	x.addDevices()
+	x.addGrants()
+	x.addActivity()
 	x.addAuctions()
 	x.addServices()
 	x.addCharging()
@@ -188,6 +193,7 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	x.addEvents()
 	x.addThings()
 	x.addLive()
+	completeDocument(x.api.OpenAPI())
 	document, err := json.Marshal(x.api.OpenAPI())
 	if err != nil {
 		return nil, err

@@ -178,11 +178,24 @@ func TestRecordBytes(t *testing.T) {
 	require.NotZero(t, newer)
 }
 
+// encodedFields counts the fields of a struct, without those of rules version 5 if they are all zero.
+func encodedFields(v reflect.Value) int {
+	old := v.NumField() - map[string]int{
+		"Device": 2, "Auction": 1, "Topic": 2, "Service": 3, "Session": 1, "Slot": 2, "Order": 1, "Shipment": 3, "Cover": 2,
+	}[v.Type().Name()]
+	for i := old; i < v.NumField(); i++ {
+		if !v.Field(i).IsZero() {
+			return v.NumField()
+		}
+	}
+	return old
+}
+
 // inOrder is the encoding that the page describes.
 func inOrder(b []byte, v reflect.Value) []byte {
 	switch v.Kind() {
 	case reflect.Struct:
-		for i := range v.NumField() {
+		for i := range encodedFields(v) {
 			if slices.Contains([]string{"Last", "Keys", "Sealed", "Repriced", "NextPrice", "PayerKey"}, v.Type().Field(i).Name) {
 				continue // newer rules have added it
 			}

@@ -30,6 +30,7 @@ var eventTypes = slices.Concat([]string{
 	ledger.BidForfeited, ledger.TopicOffered, ledger.AccessBought, ledger.AccessGranted, ledger.AccessEnded,
 	ledger.ServicePosted, ledger.ServiceEnded, ledger.ProviderSelected, ledger.OfferMade, ledger.OfferWithdrawn,
 	ledger.VerdictGiven, ledger.ChannelOpened, ledger.ChannelSettling, ledger.ChannelClosed,
+	ledger.GatewaySet, ledger.TopicSuspended,
 }, ledger.ChargingEvents, ledger.EnergyEvents, ledger.ParcelEvents, ledger.CoverEvents, ledger.FirmwareEvents)
 
 // happening is an event as people get it. What does not belong to its type is left out.
@@ -39,7 +40,7 @@ type happening struct {
 	Time         uint64         `doc:"In ms of the ledger's time."`
 	Account      uint64         `json:"account,omitempty" doc:"Primary account of the event: sender, owner, bidder, buyer or provider."`
 	Counterparty uint64         `json:"counterparty,omitempty"`
-	Third        uint64         `json:"third,omitempty" doc:"The buyer who waits for a parcel, or the consignee of a shipment."`
+	Third        uint64         `json:"third,omitempty" doc:"The buyer who waits for a parcel, the consignee of a shipment, or the previous gateway."`
 	Device       market.ID      `json:"device,omitempty"`
 	Object       market.ID      `json:"object,omitempty" doc:"The auction, topic, service, channel, session, slot, parcel, insurance policy or model."`
 	Amount       uint64         `json:"amount,omitempty"`
@@ -139,7 +140,7 @@ func (s *server) addEvents() {
 		return &huma.StreamResponse{Body: func(c huma.Context) {
 			defer s.streams.close(who)
 			r, w := humago.Unwrap(c)
-			if write := s.begin(w, r.Method == http.MethodHead); write != nil {
+			if write := s.begin(w, r.Method == http.MethodHead, idOf(place)); write != nil {
 				s.stream(r.Context(), write, in, place)
 			}
 		}}, nil
@@ -157,8 +158,9 @@ func (s *server) openStream(who string) error {
 	}
 }
 
-// begin writes the head of a stream. write is false once the client has left or does not read, and nil if it wants the head alone.
-func (s *server) begin(w http.ResponseWriter, head bool) (write func([]byte) bool) {
+// begin writes the headers of a stream and the ID from which a client resumes if it receives no event. write returns
+// false once the client has left or does not read, and is nil for a HEAD request.
+func (s *server) begin(w http.ResponseWriter, head bool, id string) (write func([]byte) bool) {
 	h := w.Header()
 	h.Set("Content-Type", "text/event-stream")
 	h.Set("Cache-Control", "no-store")
@@ -173,7 +175,7 @@ func (s *server) begin(w http.ResponseWriter, head bool) (write func([]byte) boo
 		_, err := w.Write(b)
 		return err == nil && control.Flush() == nil
 	}
-	if !write([]byte(": connected\n\n")) {
+	if !write([]byte("id: " + id + "\n: connected\n\n")) {
 		return nil
 	}
 	return write

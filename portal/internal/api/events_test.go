@@ -43,7 +43,7 @@ func (b *bench) listen(url, query string, headers ...string) (*listener, func())
 	require.Equal(b, 200, res.StatusCode)
 	require.Equal(b, "text/event-stream", res.Header.Get("Content-Type"))
 	l := &listener{b.T, bufio.NewReader(res.Body)}
-	require.Equal(b, ": connected", l.next())
+	require.Regexp(b, `^id: \d+\.\d+\n: connected$`, l.next())
 	return l, func() {
 		leave()
 		_ = res.Body.Close()

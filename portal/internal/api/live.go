@@ -37,6 +37,7 @@ type liveQuestion struct {
 	Topic  object `path:"topic"`
 	Token  string `query:"token" doc:"Session token, for clients that cannot set a header."`
 	Bearer string `header:"Authorization" doc:"Bearer and the token. Public topics need none."`
+	Last   string `header:"Last-Event-ID" doc:"Readings are not stored, so a resumed stream begins with a resync event."`
 
 	host   string
 	secure bool
@@ -85,7 +86,10 @@ func (s *server) addLive() {
 		return &huma.StreamResponse{Body: func(c huma.Context) {
 			defer s.streams.close(who)
 			r, w := humago.Unwrap(c)
-			if write := s.begin(w, r.Method == http.MethodHead); write != nil {
+			if write := s.begin(w, r.Method == http.MethodHead, "live"); write != nil {
+				if in.Last != "" && !write([]byte("event: "+resync+"\ndata: readings may have been missed\n\n")) {
+					return
+				}
 				s.live(r.Context(), write, account, topic)
 			}
 		}}, nil

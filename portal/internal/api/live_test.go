@@ -103,6 +103,12 @@ func TestLive(t *testing.T) {
 		require.Equal(t, x.status, w.Code, "%s at %s: %s", x.origin, x.at, w.Body)
 	}
 
+	resumed, w := httptest.NewRequestWithContext(left, "GET", path+"?token="+sign(buyer, "https://portal.test", 1000).Token(), nil), httptest.NewRecorder()
+	resumed.Host, b.Handler.(*server).o.Live.Name = "portal.test", "portal.test"
+	resumed.Header.Set("Last-Event-ID", "live")
+	b.ServeHTTP(w, resumed)
+	require.Contains(t, w.Body.String(), "event: resync\n")
+
 	site := httptest.NewServer(b)
 	defer site.Close()
 	a, err := http.Get(site.URL + path + "?token=" + sign(buyer, site.URL, 1000).Token())
@@ -110,7 +116,7 @@ func TestLive(t *testing.T) {
 	defer a.Body.Close()
 	require.Equal(t, http.StatusOK, a.StatusCode)
 	l := &listener{t, bufio.NewReader(a.Body)}
-	require.Equal(t, ": connected", l.next())
+	require.Equal(t, "id: live\n: connected", l.next())
 	readings <- "21.5"
 	require.Equal(t, "data: 21.5", l.next())
 	readings <- "two\nevent: lines"

@@ -130,7 +130,7 @@ func status(c market.Code) int {
 		return http.StatusNotFound
 	case market.ErrNonceReplay, market.ErrNonceGap, market.ErrStaleLink, market.ErrBusy, market.ErrAuctionLive, market.ErrPhase,
 		market.ErrAlreadyAwarded, market.ErrChannelState, market.ErrEVSEBusy, market.ErrTariffChanged, market.ErrSessionState, market.ErrSlotExists,
-		market.ErrGate, market.ErrCleared, market.ErrDuplicateEvent, market.ErrCoverState:
+		market.ErrGate, market.ErrCleared, market.ErrDuplicateEvent, market.ErrCoverState, market.ErrTermsChanged:
 		return http.StatusConflict
 	case market.ErrExpired:
 		return http.StatusGone

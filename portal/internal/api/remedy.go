@@ -21,6 +21,7 @@ var remedies = map[market.Code]string{
 	market.ErrCoSignature:      "A signature is missing, or there is one too many: GET /v1/drafts shows who must sign, once the transaction is stored there.",
 	market.ErrOverflow:         "The expiry time of the access would overflow: buy fewer units.",
 	market.ErrLimit:            "A number is out of its bounds, or the account has too many open auctions, bids, channels, services, offers, sessions, orders, slots, escrows and insurance policies: check the values against GET /v1/params, or wait until some of them have ended.",
+	market.ErrTermsChanged:     "The price, duration or payee is not what the transaction signed: read the record again, and sign its current terms if you accept them.",
 	market.ErrKeyInUse:         "The key has an account already: find it with GET /v1/accounts?key=, or make another key.",
 	market.ErrUnknownRecipient: "An account that the transaction names does not exist: check its number.",
 	market.ErrNoRekey:          "The account has no pending change to this key: GET /v1/accounts shows the pending key under keys.",

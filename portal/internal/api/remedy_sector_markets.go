@@ -20,8 +20,21 @@ const (
 	tooManyOpen   = "The account has too many open sessions, orders, slots, escrows, insurance policies and the like (open_objects in GET /v1/params): wait until some have ended."
 )
 
-// particular are remedies for the codes that tier 2 shares with other transactions, and that mean something else there.
+// particular are remedies for codes whose meaning depends on the type of the transaction.
 var particular = map[refusal]string{
+	{market.TypeAuctionOpen, market.ErrEscrow}: "The bond is too small for the reserve price: raise" +
+		" bond, or use mode full.",
+	{market.TypeBidCommit, market.ErrEscrow}: "The lock does not fit the auction: lock at least " +
+		"its reserve, or in bond mode exactly its bond.",
+	{market.TypeBidReveal, market.ErrEscrow}: "The bid exceeds the amount that was locked with " +
+		"it, so it cannot be revealed.",
+	{market.TypeBidReveal, market.ErrReserve}: "The bid is below the auction's reserve price, so " +
+		"it cannot be revealed.",
+	{market.TypeAwardPay, market.ErrEscrow}: "The amount is not the price due: pay exactly your " +
+		"bid.",
+	{market.TypeAccessBuy, market.ErrUnits}: "The purchase is too small: buy at least one unit, " +
+		"and at least the topic's minUnits.",
+
 	{market.TypeFirmwareAnnounce, market.ErrRole}:     "Only an account with the role oem announces firmware, and only for its own models.",
 	{market.TypeFirmwareAck, market.ErrRole}:          "Only the account that has the key of the device can report its firmware: send from that account.",
 	{market.TypeFeatureUnlock, market.ErrNotOwner}:    "A feature is set by the owner or the maker of the device, and with a price by both: one sends it, and the other signs as counterparty.",
@@ -61,6 +74,13 @@ func explain(v *ledger.View, t market.Type, c market.Code) (int, string) {
 			how = "edgebft cluster upgrade --rules 4, and then " + how
 		}
 		return http.StatusConflict, "The transaction is well formed, but this marketplace has not enabled tier 2 (charging, energy, parcels, insurance, firmware). Its administrators can enable it with " + how + "."
+	}
+	fair := v.Param(market.RulesVersion) >= fairRules
+	if c == market.ErrEncoding && !fair {
+		return status(c), remedies[c] + " " + needsFairRules
+	}
+	if text, ok := fairRemedies[refusal{t, c}]; ok && fair {
+		return status(c), text
 	}
 	if text, ok := particular[refusal{t, c}]; ok {
 		return status(c), text

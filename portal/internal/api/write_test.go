@@ -122,6 +122,7 @@ func TestAfterAnAbsence(t *testing.T) {
 	device := market.DeviceID(market.Key{9})
 	path := fmt.Sprintf("/v1/devices/%x/readings", device)
 	b.ok(404, "GET", path, "")
+	b.send(b.tx(owner, &market.GatewaySet{Device: device, Gateway: buyer}))
 	b.send(b.tx(buyer, &market.ReadingAppend{Device: device, Seq: 1, Value: -5}))
 	m := b.get(path + "?proof=1")
 	checkProof(t, c, m["proof"].(map[string]any))
@@ -217,7 +218,7 @@ func TestRemedies(t *testing.T) {
 	}
 	for want, codes := range map[int][]market.Code{
 		400: {101, 102, 103, 109, 113, 114}, 403: {104, 105, 111, 112, 203, 204, 223}, 404: {121, 201, 202},
-		409: {106, 107, 206, 208, 302, 303, 309, 503, 601, 602, 603, 701, 702, 704}, 410: {108}, 422: {110, 120, 304, 801},
+		409: {106, 107, 115, 206, 208, 302, 303, 309, 503, 601, 602, 603, 701, 702, 704}, 410: {108}, 422: {110, 120, 304, 801},
 	} {
 		for _, c := range codes {
 			require.Equal(t, want, status(c), c)

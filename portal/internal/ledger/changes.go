@@ -28,13 +28,17 @@ func (h *history) device(id market.ID, before, now *market.Device) {
 	if now.TDHash != before.TDHash || now.Lat != before.Lat || now.Lon != before.Lon || now.Caps != before.Caps || !slices.Equal(now.Attrs, before.Attrs) {
 		tell(DeviceDescribed)
 	}
+	if now.Gateway != before.Gateway {
+		h.add(Event{Type: GatewaySet, Account: now.Owner, Counterparty: now.Gateway, Third: before.Gateway, Device: id})
+	}
 	if now.Revoked && !before.Revoked {
 		tell(DeviceRevoked)
 	}
 	if now.ReadSeq != before.ReadSeq {
 		tell(ReadingAppended)
 	}
-	terms := now.MinPrice != before.MinPrice || now.HourPrice != before.HourPrice || now.Term != before.Term || now.Flags != before.Flags
+	terms := now.MinPrice != before.MinPrice || now.HourPrice != before.HourPrice || now.Term != before.Term ||
+		now.Flags != before.Flags || now.WindowMS != before.WindowMS
 	switch {
 	case now.CheckedIn && (!before.CheckedIn || terms):
 		e.Amount = now.MinPrice

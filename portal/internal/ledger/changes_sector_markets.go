@@ -3,6 +3,7 @@
 package ledger
 
 import (
+	"cmp"
 	"iter"
 	"math"
 
@@ -17,17 +18,20 @@ const (
 	SessionStopped  = "sessionStopped"
 	SessionClosed   = "sessionClosed"
 	SessionExpired  = "sessionExpired"
+	NoShowCharged   = "noShowCharged"
 
-	SlotOpened       = "slotOpened"
-	SlotCleared      = "slotCleared"
-	OrderPlaced      = "orderPlaced"
-	OrderFilled      = "orderFilled" // wholly or in part
-	OrderUnfilled    = "orderUnfilled"
-	MeterReported    = "meterReported"
-	ShortfallCharged = "shortfallCharged"
-	SurplusCredited  = "surplusCredited"
+	SlotOpened          = "slotOpened"
+	SlotCleared         = "slotCleared"
+	OrderPlaced         = "orderPlaced"
+	OrderFilled         = "orderFilled" // wholly or in part
+	OrderUnfilled       = "orderUnfilled"
+	MeterReported       = "meterReported"
+	ShortfallCharged    = "shortfallCharged"
+	SurplusCredited     = "surplusCredited"
+	CollateralForfeited = "collateralForfeited"
 
 	ParcelCommissioned = "parcelCommissioned"
+	ParcelPacked       = "parcelPacked"
 	ParcelShipped      = "parcelShipped"
 	ParcelMeasured     = "parcelMeasured"
 	ParcelReceived     = "parcelReceived"
@@ -50,9 +54,9 @@ const (
 
 // The same by family.
 var (
-	ChargingEvents = []string{TariffSet, SessionReserved, SessionStarted, SessionStopped, SessionClosed, SessionExpired}
-	EnergyEvents   = []string{SlotOpened, SlotCleared, OrderPlaced, OrderFilled, OrderUnfilled, MeterReported, ShortfallCharged, SurplusCredited}
-	ParcelEvents   = []string{ParcelCommissioned, ParcelShipped, ParcelMeasured, ParcelReceived, ShipmentLocked, ShipmentOverheated, ShipmentDelivered, ShipmentRefunded}
+	ChargingEvents = []string{TariffSet, SessionReserved, SessionStarted, SessionStopped, SessionClosed, SessionExpired, NoShowCharged}
+	EnergyEvents   = []string{SlotOpened, SlotCleared, OrderPlaced, OrderFilled, OrderUnfilled, MeterReported, ShortfallCharged, SurplusCredited, CollateralForfeited}
+	ParcelEvents   = []string{ParcelCommissioned, ParcelPacked, ParcelShipped, ParcelMeasured, ParcelReceived, ShipmentLocked, ShipmentOverheated, ShipmentDelivered, ShipmentRefunded}
 	CoverEvents    = []string{CoverOpened, CoverExtended, CoverLapsed, CoverCancelled, CoverPaidOut, CoverClosed}
 	FirmwareEvents = []string{FirmwareAnnounced, FirmwareInstalled, FeatureSet}
 )
@@ -77,7 +81,11 @@ func (h *history) session(id market.ID, before, now *market.Session) {
 	case market.SessionActive:
 		e.Type = SessionStarted
 	case market.SessionExpired:
-		e.Type, e.Until = SessionExpired, 0
+		if e.Until = 0; now.NoShowFee != 0 {
+			e.Type, e.Amount = NoShowCharged, now.NoShowFee
+			h.add(e)
+		}
+		e.Type, e.Amount = SessionExpired, now.MaxCost-now.NoShowFee
 	default:
 		e.Type, e.Amount, e.Wh = SessionStopped, now.Cost, int64(min(now.StopWh-now.StartWh, math.MaxInt64))
 	}
@@ -119,6 +127,9 @@ func Sides(o *market.Order) iter.Seq2[market.Side, market.Limit] {
 // order leaves out what clearing does to it: the slot tells that.
 func (h *history) order(slot market.ID, account uint64, before, now *market.Order) {
 	if now == nil {
+		if before != nil && before.Collateral != 0 {
+			h.add(Event{Type: CollateralForfeited, Account: account, Object: slot, Amount: before.Collateral})
+		}
 		return
 	}
 	var was market.Order
@@ -153,6 +164,8 @@ func (h *history) parcel(v *View, id market.ID, before, now *market.Parcel) {
 	switch {
 	case before == nil:
 		e.Type = ParcelCommissioned
+	case last.BizStep == market.Commissioning:
+		e.Type, e.Counterparty = ParcelPacked, now.Sensor
 	case last.BizStep == market.Shipping:
 		e.Type = ParcelShipped
 	case last.BizStep == market.SensorReporting:
@@ -167,9 +180,12 @@ func (h *history) shipment(id market.ID, before, now *market.Shipment) {
 	if now == nil {
 		return
 	}
-	e := Event{Account: now.Buyer, Counterparty: now.Shipper, Third: now.Consignee, Object: id, Amount: now.Amount}
+	e := Event{
+		Account: now.Buyer, Counterparty: cmp.Or(now.Shipper, now.Payee), Third: now.Consignee,
+		Object: id, Amount: now.Amount,
+	}
 	switch {
-	case before == nil:
+	case before == nil || before.Opened != now.Opened: // a new escrow can replace one that has ended
 		e.Type, e.Until = ShipmentLocked, now.Deadline
 	case before.Excursions != now.Excursions:
 		e.Type, e.Amount, e.Number = ShipmentOverheated, 0, uint64(now.Excursions)

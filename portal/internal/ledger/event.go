@@ -16,6 +16,7 @@ const (
 	DeviceCheckedOut = "deviceCheckedOut"
 	DeviceSold       = "deviceSold"
 	DeviceRevoked    = "deviceRevoked"
+	GatewaySet       = "gatewaySet" // Counterparty is the gateway, or 0 if the appointment ended
 	ReadingAppended  = "readingAppended"
 	AuctionOpened    = "auctionOpened"
 	AuctionRevealing = "auctionRevealing"
@@ -32,6 +33,7 @@ const (
 	BidLost          = "bidLost"
 	BidForfeited     = "bidForfeited"
 	TopicOffered     = "topicOffered"
+	TopicSuspended   = "topicSuspended" // by the sale of its device
 	AccessBought     = "accessBought"
 	AccessGranted    = "accessGranted"
 	AccessEnded      = "accessEnded"

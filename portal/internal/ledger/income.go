@@ -26,7 +26,7 @@ type Income struct {
 	Auctions uint64 // access sold at auction, once the key was delivered
 	Services uint64 // epochs that were judged good
 	Channels uint64
-	Charging uint64 // sessions that were closed
+	Charging uint64 // sessions that were closed, and no-show fees
 	Energy   uint64 // sold in slots, and credited for a surplus
 	Parcels  uint64 // shipments that were delivered
 	Cover    uint64 // minutes sold
@@ -83,7 +83,7 @@ func (x *incomes) note(e *Event) {
 		earn(e.Account, func(i *Income) *uint64 { return &i.Services })
 	case e.Type == ChannelClosed:
 		earn(e.Counterparty, func(i *Income) *uint64 { return &i.Channels })
-	case e.Type == SessionClosed:
+	case e.Type == SessionClosed, e.Type == NoShowCharged:
 		earn(e.Counterparty, func(i *Income) *uint64 { return &i.Charging })
 	case e.Type == OrderFilled && e.Side == market.Sell, e.Type == SurplusCredited:
 		earn(e.Account, func(i *Income) *uint64 { return &i.Energy })

@@ -172,6 +172,9 @@ func (v *View) watcher(h *history) *market.Watcher {
 				return
 			}
 			x.alarms.push(alarm{at: now.End, object: id, consumer: consumer})
+			if before != nil && now.End < before.End { // the device was sold; the alarm reports the end at once
+				return
+			}
 			e := Event{Type: AccessGranted, Account: consumer, Device: id, Object: now.Ref, Until: now.End}
 			if now.Purchase {
 				e.Type = AccessBought
@@ -198,7 +201,12 @@ func (v *View) watcher(h *history) *market.Watcher {
 				x.Free = remove(x.Free, id, compareID)
 				x.Freed++
 			}
-			if now != nil {
+			switch {
+			case now == nil:
+			case now.Suspended != 0:
+				d, _ := v.Device(now.Device)
+				h.add(Event{Type: TopicSuspended, Account: d.Owner, Device: now.Device, Object: id})
+			default:
 				h.add(Event{Type: TopicOffered, Device: now.Device, Object: id, Amount: now.UnitPrice})
 			}
 		},

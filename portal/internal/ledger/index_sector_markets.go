@@ -135,7 +135,9 @@ func (v *View) watchTier2(w *market.Watcher, h *history) *market.Watcher {
 	}
 	w.Shipment = func(id market.ID, before, now *market.Shipment) {
 		x.Shipments = listed(x.Shipments, before, now, id)
-		followAll(x.ShipmentsOf, before, now, id, func(s *market.Shipment) [3]uint64 { return [3]uint64{s.Buyer, s.Consignee, s.Shipper} })
+		followAll(x.ShipmentsOf, before, now, id, func(s *market.Shipment) [3]uint64 {
+			return [3]uint64{s.Buyer, s.Consignee, cmp.Or(s.Shipper, s.Payee)}
+		})
 		h.shipment(id, before, now)
 	}
 	w.Cover = func(id market.ID, before, now *market.Cover) {

@@ -106,7 +106,7 @@ func fieldsOf(t reflect.Type, at []int) []field {
 		if given != "" {
 			x.name = given
 		}
-		x.omitEmpty = option == "omitempty" || f.Type.Kind() == reflect.Pointer
+		x.omitEmpty = option == "omitempty" || f.Type.Kind() == reflect.Pointer || slices.Contains(added[t], f.Name)
 		e, special := exceptions[place{t, f.Name}]
 		switch {
 		case special && e == nil:

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+)
+
+// fields is a JSON object for common.result.
+type fields map[string]any
+
+// result prints v as one line of JSON with --json, and otherwise the formatted text, which may be empty.
+func (c *common) result(v any, format string, args ...any) error {
+	if c.json {
+		return json.NewEncoder(c.out).Encode(v)
+	}
+	_, err := fmt.Fprintf(c.out, format, args...)
+	return err
+}

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package httpserver creates HTTP servers that close the connections of slow and idle clients.
+package httpserver
+
+import (
+	"net/http"
+	"time"
+)
+
+// New returns a server that limits the time to read a request, including a body that the handler ignores. It does not
+// limit the duration of a response, so event streams and profiles continue.
+func New(h http.Handler) *http.Server {
+	return &http.Server{
+		Handler: h, MaxHeaderBytes: 16 << 10,
+		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 15 * time.Second, IdleTimeout: 2 * time.Minute,
+	}
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"net/http"
+
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// activity is an observation of this portal's broker. It is not in the ledger and has no proof.
+type activity struct {
+	Heard    bool   `doc:"Whether the device has published since this portal's broker started."`
+	SilentMS uint64 `doc:"Time since the device's last message, or since the broker started."`
+}
+
+// publishesElsewhere reports whether a device's description names another broker, or is stored at another portal.
+func (s *server) publishesElsewhere(d *market.Device) bool {
+	if s.things == nil || s.o.Broker == nil || d.TDHash == (market.Hash{}) {
+		return false
+	}
+	var description struct {
+		SecurityDefinitions map[string]struct {
+			Key string `json:"edge:brokerKey"`
+		}
+	}
+	b, err := s.things.Get(d.TDHash)
+	if err != nil || json.Unmarshal(b, &description) != nil {
+		return true
+	}
+	elsewhere := false
+	for _, scheme := range description.SecurityDefinitions {
+		if scheme.Key == base64.RawURLEncoding.EncodeToString(s.o.Broker.Key[:]) {
+			return false
+		}
+		elsewhere = elsewhere || scheme.Key != ""
+	}
+	return elsewhere
+}
+
+func (s *server) addActivity() {
+	type One struct {
+		Device object `path:"device"`
+	}
+	const summary = "Get the time since a device last published"
+	get(s, "activityOfDevice", "/v1/devices/{device}/activity", summary, func(in *One) (activity, error) {
+		id, known := market.ID(in.Device), false
+		var d market.Device
+		s.ledger.View(func(v *ledger.View) { d, known = v.Device(id) })
+		switch {
+		case !known:
+			return activity{}, absent("device", found{Applied: s.ledger.Applied()})
+		case s.o.LastHeard == nil:
+			return activity{}, &problem{Status: http.StatusNotFound, Detail: "this portal has no broker: ask the device's portal"}
+		}
+		at, since := s.o.LastHeard(id)
+		heard := !at.IsZero()
+		if !heard {
+			if s.publishesElsewhere(&d) {
+				return activity{}, &problem{Status: http.StatusNotFound, Detail: "the device uses another broker: ask its portal"}
+			}
+			at = since
+		}
+		return activity{heard, uint64(max(0, s.o.Now().Sub(at).Milliseconds()))}, nil
+	})
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import "github.com/edgebft/edgebft/workloads/market"
+
+// fairRules is the version of the rules that docs/reference/fairness.md describes.
+const fairRules = 5
+
+const (
+	needsFairRules = "This ledger also rejects gatewaySet and the " +
+		"optional fields of rules version 5: omit them, or have its administrators run edgebft cluster upgrade " +
+		"--rules 5."
+	notTheAuditor = "Only the auditor in the service's record may " +
+		"report, and it must not belong to the organisation of the client or the provider."
+)
+
+// fairRemedies take precedence over all other remedies from fairRules on.
+var fairRemedies = map[refusal]string{
+	{market.TypeOwnershipTransfer, market.ErrTermsChanged}: "A third party's access ends later than the buyer " +
+		"accepted: check GET /v1/devices/{device}/grants, and sign again with grantsUntil set to the latest end.",
+	{market.TypeDeviceRevoke, market.ErrRole}: "Only the maker or the owner of a device can revoke" +
+		" it.",
+	{market.TypeGatewaySet, market.ErrRole}: "The account does not exist or lacks the role " +
+		"gateway: name a gateway's account, or 0 for none.",
+	{market.TypeReadingAppend, market.ErrRole}: "Only the device's own account or its appointed " +
+		"gateway may append readings: the owner appoints one with gatewaySet.",
+	{market.TypeAnchorReadings, market.ErrRole}: "A service's site is anchored by its active " +
+		"provider, and any other site by a gateway of that organisation: send from that account.",
+	{market.TypeAuctionOpen, market.ErrWindowShort}: "A window is too short: allow w_min_ms (GET " +
+		"/v1/params) for revealing. Unless you own the device, also allow its windowMs (default w_min_ms) for " +
+		"bidding, and in bond mode w_min_ms for payMs.",
+	{market.TypeAuctionOpen, market.ErrReserve}: "The reserve is below the owner's minimum price, " +
+		"which for a non-owner's auction covers the owner's full term: see minPrice, hourPrice and term of the " +
+		"device, and raise reserve.",
+	{market.TypeAuctionOpen, market.ErrEscrow}: "The bond is too small for the reserve price, or a " +
+		"non-owner set it above the reserve: change bond, or use mode full.",
+	{market.TypeAuctionOpen, market.ErrFunds}: "A non-owner deposits hold_price (GET /v1/params) " +
+		"per started hour of the auction: shorten it, or fund the account.",
+	{market.TypeTopicPut, market.ErrUnits}: "A live topic needs a unit of time: set unitMs " +
+		"above 0.",
+	{market.TypeTopicPut, market.ErrLimit}: "The device has the maximum number of topics: reuse" +
+		" one of them.",
+	{market.TypeAccessBuy, market.ErrTermsChanged}: "The topic's unit became shorter, or its device was" +
+		" sold: read both again, and sign their unitMs and payee. A suspended topic sells nothing until the new " +
+		"owner sets a price.",
+	{market.TypeServicePost, market.ErrRole}: "The service needs an auditor outside your " +
+		"organisation: name such an account in auditor. Voting takes no auditor.",
+	{market.TypeProviderOffer, market.ErrRole}: "The sender needs the role provider, and must not " +
+		"belong to the organisation of the service's auditor.",
+	{market.TypeSampleReport, market.ErrRole}:    notTheAuditor,
+	{market.TypeUptimeReport, market.ErrRole}:    notTheAuditor,
+	{market.TypeAttestedVerdict, market.ErrRole}: notTheAuditor,
+	{market.TypeSessionReserve, market.ErrEscrow}: "The cost limit must cover the tariff's minimum and" +
+		" the no-show fee (hourPrice for the length of the reservation, at least hold_price per started hour): " +
+		"raise maxCost, or reserve for less time.",
+	{market.TypeSlotOpen, market.ErrRole}: "The sender needs the role marketOp, and the market" +
+		" must not have another operator's slots: ask a registrar for the role, or choose another market number.",
+	{market.TypeEnergyOrder, market.ErrFunds}: "A buyer locks the order's value, and a seller its " +
+		"value at the slot's cap as collateral: order less, or fund the account.",
+	{market.TypeEpcisAnchor, market.ErrFunds}: "A new parcel ID costs hold_price (GET /v1/params):" +
+		" fund the account first.",
+	{market.TypeEpcisAnchor, market.ErrCustody}: "The sender may not report this event, or the event" +
+		" repacks the parcel: its record shows the custodian, the recipient and the sensor. If an escrow names a " +
+		"payee, only that account can commission the parcel.",
+	{market.TypeEpcisAnchor, market.ErrTermsChanged}: "The receipt would pay a shipper that you have not " +
+		"named: check shipper in the parcel's escrow, and if that is your seller, set readPoint to it.",
+	{market.TypeShipmentEscrow, market.ErrPurchaseOrder}: "The parcel has a locked escrow, the penalty is " +
+		"above 10000, or the deadline is not within escrow_ms (GET /v1/params) from now.",
+	{market.TypeShipmentEscrow, market.ErrUnknownRecipient}: "The consignee or the payee has no account: check " +
+		"their numbers.",
+	{market.TypeShipmentEscrow, market.ErrTermsChanged}: "The payee does not hold this parcel: check its " +
+		"custodian, or agree on a new parcel ID with the seller.",
+	{market.TypeShipmentEscrow, market.ErrFunds}: "The buyer locks the price and a deposit of " +
+		"hold_price (GET /v1/params) per started hour: choose an earlier deadline, or fund the account.",
+	{market.TypeCoverOpen, market.ErrTermsChanged}: "The gateway is not the appointed one: name the " +
+		"gateway in the device's record, or 0 to trust only the device.",
+	{market.TypeCoverPay, market.ErrTermsChanged}: "The policy's gateway is no longer appointed: ask " +
+		"the device's owner to reappoint it, or the insurer for a new policy.",
+	{market.TypeCoverPay, market.ErrFunds}: "The balance does not cover the premium and, on a " +
+		"device with many paid policies, hold_price per hour: pay for fewer minutes, or fund the account.",
+}
