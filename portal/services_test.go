@@ -88,7 +88,7 @@ func (w *world) raw(g *gate, p *plug) *raw {
 	require.NoError(w.t, err)
 	end := uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds()) + feed.PassMS/2
 	user, address := fmt.Sprintf("%x", p.id), broker["address"].(string)
-	password := feed.NewPass(auth.RealApp(), p.Key, uint32(w.file.Chain), p.id, [32]byte(key), end).Password()
+	password := feed.NewPass(auth.RealApp(), w.seeds["alice"], uint32(w.file.Chain), p.id, [32]byte(key), end).Password()
 	r := &raw{world: w, topic: feed.Topic(p.id, "sensor/raw")}
 	r.from = fmt.Sprintf("mqtt://%s:%s@%s/%s", user, password, address[len("mqtt://"):], r.topic)
 	r.Client = paho.NewClient(paho.NewClientOptions().AddBroker(address).SetProtocolVersion(4).SetUsername(user).SetPassword(password))

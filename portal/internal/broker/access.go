@@ -211,7 +211,7 @@ func (a *Access) MayRead(s Session, topic string) bool {
 	case s.party():
 		part := a.partOf(s)
 		return s.Device == device && name == feed.Live && (part == auditor || part == provider)
-	case s.Device == device && s.Device != (market.ID{}):
+	case s.Device == device && a.owns(s):
 		return true
 	}
 	var list []held
@@ -230,6 +230,17 @@ func (a *Access) MayRead(s Session, topic string) bool {
 		}
 	})
 	return public || a.opens(s, list)
+}
+
+// owns reports whether a device session was signed by the device's current owner. The device's own key gives no access
+// to paid readings, because the maker and former owners may have a copy.
+func (a *Access) owns(s Session) (owns bool) {
+	a.Ledger.View(func(v *ledger.View) {
+		d, ok := v.Device(s.Device)
+		owner, _ := v.Account(d.Owner)
+		owns = ok && s.Key == owner.Key
+	})
+	return owns
 }
 
 // MayFollow says whether somebody may subscribe to a filter. Every message is checked again, so this is for telling people early. One

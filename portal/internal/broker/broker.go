@@ -17,6 +17,9 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
+	"time"
+
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // Broker is an MQTT broker that follows an Access.
@@ -27,6 +30,9 @@ type Broker interface {
 	Address() string
 	// Clients is how many are connected.
 	Clients() int
+	// LastHeard returns the time of a device's last live reading at this broker. If at is zero, none has arrived after
+	// since: the broker's start, or later if records were evicted. The device may be publishing to another broker.
+	LastHeard(device market.ID) (at, since time.Time)
 	// Close sends them away.
 	Close() error
 }

@@ -12,6 +12,8 @@ import (
 	"slices"
 
 	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // line is a connection of a client, read packet by packet.
@@ -20,6 +22,8 @@ type line struct {
 	body []byte
 	// version of MQTT that the client speaks, known from its first packet.
 	version byte
+	// onReading, if set, is called before pass forwards a live reading.
+	onReading func(device market.ID)
 }
 
 // next reads a packet, which is good until the next one. It was decoded, so that nobody has to fear it.

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"time"
 
 	mqtt "github.com/mochi-mqtt/server/v2"
 	"github.com/mochi-mqtt/server/v2/listeners"
@@ -31,6 +32,7 @@ const (
 // embedded is a broker in this process.
 type embedded struct {
 	followers
+	*activity
 	server *mqtt.Server
 	door   *listener
 }
@@ -46,14 +48,22 @@ func newEmbedded(c Config, door *listener, ln net.Listener) (Broker, error) {
 	limits.SharedSubAvailable = 0
 	b := &embedded{
 		// What the library logs has passwords in it.
-		server: mqtt.New(&mqtt.Options{Capabilities: limits, Logger: slog.New(slog.DiscardHandler), SysTopicResendInterval: rarely}),
-		door:   door,
+		server:   mqtt.New(&mqtt.Options{Capabilities: limits, Logger: slog.New(slog.DiscardHandler), SysTopicResendInterval: rarely}),
+		door:     door,
+		activity: newActivity(time.Now()),
 	}
 	c.Access.Ledger.View(func(v *ledger.View) { b.chain = v.Chain() })
-	if err := b.server.AddHook(&hook{access: c.Access, server: b.server, published: b.tell, log: c.Logger}, nil); err != nil {
+	if err := b.server.AddHook(&hook{access: c.Access, server: b.server, published: b.published, log: c.Logger}, nil); err != nil {
 		return nil, err
 	}
 	return b, b.server.AddListener(listeners.NewNet("mqtt", sound{ln}))
+}
+
+func (b *embedded) published(topic string, message []byte) {
+	if device, name, ok := feed.Split(topic); ok && name == feed.Live {
+		b.record(device, time.Now())
+	}
+	b.tell(topic, message)
 }
 
 // Start implements Broker.

@@ -12,6 +12,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // greeting reads the CONNECT that every client begins with.
@@ -79,7 +80,11 @@ var errFilters = fmt.Errorf("more than %d subscriptions", filters)
 // pass hands on what a client sends after its greeting, within bounds that Mosquitto does not have. It calls subscribe before each subscription.
 func (l *line) pass(to io.Writer, subscribe func() error) error {
 	has := 0
-	minutes := make(map[uint16]bool) // aliases of topics, and whether they are of means
+	type target struct {
+		device     market.ID
+		live, mean bool
+	}
+	aliases := make(map[uint16]target)
 	for {
 		first, body, p, err := l.next()
 		if err != nil {
@@ -98,10 +103,14 @@ func (l *line) pass(to io.Writer, subscribe func() error) error {
 		case packets.Publish:
 			alias := p.Properties.TopicAlias
 			if p.TopicName != "" {
-				_, name, _ := feed.Split(p.TopicName)
-				minutes[alias] = name == feed.Minute
+				device, name, _ := feed.Split(p.TopicName)
+				aliases[alias] = target{device, name == feed.Live, name == feed.Minute}
 			}
-			first = kept(first, minutes[alias])
+			t := aliases[alias]
+			if t.live && l.onReading != nil {
+				l.onReading(t.device)
+			}
+			first = kept(first, t.mean)
 		}
 		if _, err := to.Write(framed(first, body)); err != nil {
 			return err

@@ -22,6 +22,7 @@ import (
 // left from before lets anybody in, and without the portal nobody reads on when access has ended.
 type mosquitto struct {
 	Config
+	*activity
 	door   *listener
 	ln     net.Listener
 	prefix string // of all our names in the Mosquitto
@@ -59,7 +60,7 @@ var errAway = errors.New("mosquitto does not answer")
 func newMosquitto(c Config, door *listener, ln net.Listener) *mosquitto {
 	m := &mosquitto{
 		Config: c, door: door, ln: ln, prefix: fmt.Sprintf("portal-%x ", c.Access.Key.PublicKey().Bytes()[:8]),
-		called: make(chan struct{}, 1), up: make(chan struct{}),
+		called: make(chan struct{}, 1), up: make(chan struct{}), activity: newActivity(time.Now()),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/mochi-mqtt/server/v2/packets"
@@ -52,6 +53,7 @@ func (m *mosquitto) serve(c net.Conn) error {
 		_, _ = c.Write(l.refusal())
 		return err
 	}
+	out := &outlet{mosquitto: m, to: c, session: s, changed: m.Access.Ledger.Changed(), rights: m.Access.Rights(s)}
 	g, inside, welcome, err := m.lead(s, raw, p)
 	if err != nil {
 		return err
@@ -64,10 +66,16 @@ func (m *mosquitto) serve(c net.Conn) error {
 	if err := c.SetDeadline(time.Time{}); err != nil { // from now on the Mosquitto watches over silent clients
 		return err
 	}
+	out.guest = g
 	m.tasks.Go(func() {
-		_, _ = io.Copy(&outlet{m, g, c}, inside)
+		_, _ = io.Copy(out, inside)
 		_ = c.Close()
 	})
+	l.onReading = func(device market.ID) {
+		if m.Access.MayPublish(s, feed.Topic(device, feed.Live)) {
+			m.record(device, time.Now())
+		}
+	}
 	return l.pass(inside, func() error { return m.refresh(s, g) })
 }
 
@@ -76,16 +84,40 @@ type outlet struct {
 	*mosquitto
 	guest *guest
 	to    io.Writer
+
+	session Session
+	rights  Rights // of the session, valid until changed is closed
+	changed <-chan struct{}
 }
 
 // Write implements io.Writer.
 func (o *outlet) Write(b []byte) (int, error) {
+	if o.revoked() {
+		return 0, errAccess
+	}
 	if o.ended() { // unless it was extended, which is not noted at once
 		if _, err := o.review(); err != nil || o.ended() {
 			return 0, errAccess
 		}
 	}
 	return o.to.Write(b)
+}
+
+// revoked reports whether a transaction, such as the sale of a device, has ended a right to read before its expiry.
+// Mosquitto is updated only at the next review, and may have queued readings until then.
+func (o *outlet) revoked() bool {
+	select {
+	case <-o.changed:
+	default:
+		return false
+	}
+	before := o.rights
+	o.changed = o.Access.Ledger.Changed()
+	o.rights = o.Access.Rights(o.session)
+	if o.rights.equal(&before) || before.End != 0 && before.End <= o.Access.Now() {
+		return false
+	}
+	return slices.ContainsFunc(before.Read, func(filter string) bool { return !slices.Contains(o.rights.Read, filter) })
 }
 
 func (o *outlet) ended() bool {
@@ -197,7 +229,7 @@ func (m *mosquitto) leave(g *guest, c net.Conn) {
 
 // stranger says whether somebody has no business here. A provider who waits for its turn has, and must not need long to begin.
 func (m *mosquitto) stranger(s Session, r *Rights) bool {
-	return len(r.Read) == 0 && !m.Access.Holds(s)
+	return len(r.Read) == 0 && len(r.Publish) == 0 && !m.Access.Holds(s)
 }
 
 // nameOf says in the Mosquitto's log who somebody is. Everybody has a name of their own, also when a device and an account have the same key.

@@ -36,7 +36,9 @@ func (a *Access) Rights(s Session) (r Rights) {
 	}
 	if s.Device != (market.ID{}) {
 		all := feed.Topic(s.Device, "#")
-		r.Read = []string{all}
+		if a.owns(s) {
+			r.Read = []string{all}
+		}
 		if a.MayPublish(s, feed.Topic(s.Device, feed.Live)) {
 			r.Publish = []string{all}
 		}

@@ -62,7 +62,8 @@ func (a *Access) partOf(s Session) (p part) {
 			if _, offers := v.Offer(id, s.Account); offers {
 				p = max(p, candidate)
 			}
-			if x.Has(market.Auditor) && !partial(v, x.Org, service.Client, service.Active) {
+			named := service.Auditor == s.Account || service.Auditor == 0 // 0: the service names no auditor
+			if named && x.Has(market.Auditor) && !partial(v, x.Org, service.Client, service.Active) {
 				p = max(p, auditor)
 			}
 		}

@@ -99,11 +99,11 @@ func open(t *testing.T, edit []func(*Config)) *shop {
 }
 
 // send has a transaction executed, which must succeed.
-func (s *shop) send(account uint64, p market.Payload) {
+func (s *shop) send(account uint64, p market.Payload, cosigners ...market.Signer) {
 	s.Helper()
 	w := &market.Wallet{Scheme: scheme, Chain: chain, Account: account, Seed: seedOf(account)}
 	w.Nonce, _ = s.Ledger.Nonce(account)
-	op, err := w.Tx(p)
+	op, err := w.Tx(p, cosigners...)
 	require.NoError(s, err)
 	results, err := s.Order(op)
 	require.NoError(s, err)
@@ -224,7 +224,7 @@ func (s *shop) tick(now uint64) {
 func (s *shop) won() (auction market.ID) {
 	s.Helper()
 	s.tick(1000)
-	s.send(owner, &market.DeviceCheckIn{Device: s.plug, MinPrice: 100})
+	s.send(owner, &market.DeviceCheckIn{Device: s.plug, MinPrice: 100, Term: 5000, WindowMS: 1000})
 	s.send(buyer, &market.AuctionOpen{Device: s.plug, Kind: market.English, Mode: market.Full, Reserve: 100, Term: 5000, CommitUntil: 2000, RevealUntil: 100_000})
 	s.Ledger.View(func(v *ledger.View) { auction = v.AllAuctions[0] })
 	s.send(buyer, &market.BidOpen{Auction: auction, Amount: 100})
