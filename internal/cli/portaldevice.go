@@ -42,6 +42,9 @@ func (mostFee) Set(s string) error {
 	return nil
 }
 
+const sourceUsage = "source MQTT topic: mqtt://HOST:1883/TOPIC; append #FIELD.FIELD or #FIELD.INDEX for JSON " +
+	"messages (default: simulated readings)"
+
 func portalDeviceCommand(c *common) *cobra.Command {
 	var d portal.Device
 	cmd := &cobra.Command{
@@ -50,8 +53,9 @@ func portalDeviceCommand(c *common) *cobra.Command {
 public. Runs until interrupted and resumes after a restart.
 
 KEY is the device's private key file. With --maker and --owner, a new device is registered. With --owner, the
-readings are offered at the given prices and auction winners receive their access keys.`,
-		Example: `  edgebft portal device plug.key --maker shop/keys/maker.key --owner shop/keys/alice.key --hour-price 500 --min-price 500
+readings are offered at the given prices and auction winners receive their access keys. Prices, terms, gateway,
+title, quantity and unit keep their values unless their flags are given.`,
+		Example: `  edgebft portal device plug.key --maker shop/keys/maker.key --owner shop/keys/alice.key --hour-price 500 --min-price 500 --term 1h
   edgebft portal device plug.key --owner alice.key --from 'mqtt://192.168.1.5:1883/tele/kitchen/SENSOR#ENERGY.Power'`,
 	}
 	f := cmd.Flags()
@@ -60,15 +64,26 @@ readings are offered at the given prices and auction winners receive their acces
 	f.Uint64Var(&d.Hour, "hour-price", 0, "price per hour of access; 0 keeps the current price")
 	f.Uint64Var(&d.Least, "min-price", 0, "reserve price in auctions; 0 keeps the current price")
 	alias(f, "min-price", "least-price")
-	f.StringVar(&d.From, "from", "", "source MQTT topic: mqtt://HOST:1883/TOPIC; append #FIELD.FIELD for JSON messages")
+	f.StringVar(&d.From, "from", "", sourceUsage)
+	f.DurationVar(&d.Term, "term", 0, "duration of access that an auction sells; 0 keeps the current term")
+	f.DurationVar(&d.Window, "min-bidding", 0, "minimum bidding time in auctions; 0 keeps the current time")
+	gateway := f.Uint64("gateway", 0, "account that may append the device's readings to the ledger; 0 dismisses it")
+	f.StringVar(&d.Quantity, "quantity", "", "measured quantity, such as Temperature (initially Power); needs --unit")
+	f.StringVar(&d.Unit, "unit", "", "unit of the readings, such as Cel (initially W)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if d.Quantity != "" && d.Unit == "" {
+			return usageError{fmt.Errorf("--unit is missing: the unit of %s", d.Quantity)}
+		}
+		if f.Changed("gateway") {
+			d.Gateway = gateway
+		}
 		h, err := hardware(args[0])
 		if err != nil {
 			return err
 		}
 		d.Key, d.Maker, d.Owner, d.Model, d.Title, d.Lat, d.Lon = h.Key, h.Maker, h.Owner, h.Model, h.Title, h.Lat, h.Lon
 		d.Logger = slog.New(slog.NewTextHandler(c.err, nil))
-		d.Ready = func(id market.ID) { fmt.Fprintf(c.out, "%x\n", id) }
+		d.Ready = func(id market.ID) { _ = c.result(fields{"device": fmt.Sprintf("%x", id)}, "%x\n", id) }
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		return served(d.Run(ctx))

@@ -56,6 +56,8 @@ the ledger slashes part of the provider's stake and assigns the next epoch to an
 	f.Float64Var(&uptime, "uptime", uptime, "required availability of readings, in percent")
 	f.DurationVar(&s.Epoch, "epoch", time.Hour, "duration of an epoch, the period of auditing and payment")
 	f.Uint32Var(&s.Epochs, "epochs", 24, "number of epochs")
+	f.Uint64Var(&s.Auditor, "auditor", 0, "account of the auditor (default: the oldest outside your organisation)")
+	f.DurationVar(&s.Interval, "interval", 5*time.Minute, "time between two readings of the device")
 	cmd.AddCommand(onReadings(c, post, &s.Portal, &s.Key, &s.Device, func(cmd *cobra.Command) error {
 		if !(uptime >= 0 && uptime <= 100) {
 			return usageError{fmt.Errorf("--uptime: %v %% is not a valid uptime", uptime)}
@@ -64,11 +66,24 @@ the ledger slashes part of the provider's stake and assigns the next epoch to an
 			return usageError{errors.New("--price is missing: the maximum price per epoch")}
 		}
 		s.Uptime = uint16(math.Round(100 * uptime))
-		id, err := s.Post(cmd.Context())
-		if err == nil {
-			fmt.Fprintf(c.out, "%x\n", id)
+		s.IntervalOptional = !f.Changed("interval")
+		x, err := s.Open(cmd.Context())
+		if err != nil {
+			return err
 		}
-		return err
+		auditor := "any independent auditor"
+		if x.Auditor != 0 {
+			auditor = fmt.Sprintf("account %d", x.Auditor)
+		}
+		interval := x.Interval.String()
+		if x.Interval == 0 {
+			interval = `500ms, unless the auditor sets "portal audit --interval"`
+		}
+		fmt.Fprintf(c.err, "locked %d tokens; audited by %s; a reading is due every %s\n", x.Budget, auditor, interval)
+		return c.result(fields{
+			"service": fmt.Sprintf("%x", x.ID), "auditor": fmt.Sprint(x.Auditor), "budget": fmt.Sprint(x.Budget),
+			"intervalMs": fmt.Sprint(x.Interval.Milliseconds()),
+		}, "%x\n", x.ID)
 	}))
 	return cmd
 }
@@ -80,20 +95,28 @@ func portalProvideCommand(c *common) *cobra.Command {
 		Long: `Answers a device owner's "portal service post" request with a price and a stake. While this account is
 the selected provider, the command publishes the readings and anchors them in the ledger. It prints each epoch's
 earnings or losses with the reason. Runs until interrupted and resumes after a restart. The account needs the
-provider role.`,
+provider role. An offer accepts the service's auditor and interval, which are logged. A real device needs --from.`,
 		Example: "  edgebft portal provide 00112233445566778899aabbccddeeff --key provider.key --price 1000 --stake 1000 --from mqtt://192.168.1.5:1883/tele/plug",
 	}
 	f := cmd.Flags()
 	f.Uint64Var(&p.Price, "price", 0, "price per epoch")
 	f.Uint64Var(&p.Stake, "stake", 0, "stake per service; 0 means the stake that the client requires, up to ten times the price")
-	f.StringVar(&p.From, "from", "", "source MQTT topic: mqtt://HOST:1883/TOPIC; append #FIELD.FIELD for JSON messages (default: simulated readings)")
+	f.StringVar(&p.From, "from", "", sourceUsage)
+	f.Uint64Var(&p.Auditor, "auditor", 0, "offer only for services that name this auditor account")
 	f.StringVar(&p.Save, "save", "", "CSV file to append the published readings to; the ledger stores only their hashes")
 	return onReadings(c, cmd, &p.Portal, &p.Key, &p.Device, func(cmd *cobra.Command) error {
 		if p.Price == 0 {
 			return usageError{errors.New("--price is missing: your price per epoch")}
 		}
 		p.Logger = slog.New(slog.NewTextHandler(c.err, nil))
-		p.Judged = func(e portal.Epoch) { fmt.Fprintln(c.out, e) }
+		p.Judged = func(e portal.Epoch) {
+			_ = c.result(fields{
+				"service": fmt.Sprintf("%x", e.Service), "epoch": e.Epoch, "verdict": e.Verdict.String(),
+				"auditor": fmt.Sprint(e.Auditor), "uptimeBps": e.Uptime, "requiredBps": e.Wanted,
+				"earned": fmt.Sprint(e.Earned), "slashed": fmt.Sprint(e.Lost), "balance": fmt.Sprint(e.Balance),
+				"reputation": e.Reputation,
+			}, "%v\n", e)
+		}
 		return p.Run(cmd.Context())
 	})
 }
@@ -102,13 +125,21 @@ func portalAuditCommand(c *common) *cobra.Command {
 	var a portal.Auditor
 	cmd := &cobra.Command{
 		Use: "audit DEVICE", Short: "audit the availability of a device's readings",
-		Long: `Subscribes to the readings, counts the half-second intervals that contain a reading, and reports the
-count after each epoch. The ledger pays or penalises the provider accordingly. Runs until interrupted and resumes
+		Long: `Subscribes to the readings, checks them against the service's interval, and reports the
+uptime after each epoch. The ledger pays or penalises the provider accordingly. Runs until interrupted and resumes
 after a restart. The account needs the auditor role and must not belong to the owner's or the provider's
-organisation.`,
+organisation. Services that name another auditor are ignored.`,
 		Example: "  edgebft portal audit 00112233445566778899aabbccddeeff --key auditor.key",
 	}
 	cmd.Flags().StringVar(&a.Counts, "counts", "edgebft-audit.json", "file that stores the counts of unfinished epochs")
+	cmd.Flags().DurationVar(&a.Slot, "interval", 500*time.Millisecond,
+		"time between two readings, for services that name no interval")
+	a.OnReport = func(r market.UptimeReport, provider uint64) {
+		_ = c.result(fields{
+			"service": fmt.Sprintf("%x", r.Service), "epoch": r.Epoch, "provider": fmt.Sprint(provider),
+			"upMs": fmt.Sprint(r.UpMS), "totalMs": fmt.Sprint(r.TotalMS),
+		}, "")
+	}
 	return onReadings(c, cmd, &a.Portal, &a.Key, &a.Device, func(cmd *cobra.Command) error {
 		a.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		return a.Run(cmd.Context())

@@ -25,7 +25,7 @@ type Auditor struct {
 	Portal string
 	Key    [32]byte
 	Device market.ID
-	// Slot is the time in which one reading has to come (500 ms).
+	// Slot is the time in which one reading has to come (500 ms), for services that name no interval.
 	Slot time.Duration
 	// Counts is the file that keeps what was counted in epochs that are not over; without one a restart forgets it.
 	Counts string
@@ -34,6 +34,8 @@ type Auditor struct {
 	Logger *slog.Logger
 	// Ready, if not nil, is told whenever the auditor begins to hear the readings.
 	Ready func()
+	// OnReport, if set, is called for each report that the ledger accepts.
+	OnReport func(report market.UptimeReport, provider uint64)
 }
 
 // auditor is an Auditor at work.
@@ -55,7 +57,10 @@ const saveCounts = 10 * time.Second
 // Run listens and reports until ctx ends.
 func (a *Auditor) Run(ctx context.Context) (err error) {
 	if a.Slot == 0 {
-		a.Slot = 500 * time.Millisecond
+		a.Slot = defaultSlotMS * time.Millisecond
+	}
+	if a.Slot < time.Millisecond {
+		return fmt.Errorf("invalid interval %v: must be at least 1ms", a.Slot)
 	}
 	if a.Logger == nil {
 		a.Logger = slog.New(slog.DiscardHandler)
@@ -68,7 +73,7 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 	if w.Clock == nil {
 		w.Clock = w.clock
 	}
-	list, applied, err := w.services(ctx)
+	list, applied, err := w.assigned(ctx)
 	if err != nil {
 		return err
 	}
@@ -85,6 +90,7 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 	if w.tally, err = openTally(a.Counts, a.Device, uint64(a.Slot.Milliseconds())); err != nil {
 		return err
 	}
+	w.tally.track(list, w.Clock())
 	listening := make(chan error, 1)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -92,6 +98,13 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 	err = w.follow(ctx, list, applied, listening)
 	w.hears(false)
 	return errors.Join(err, w.save())
+}
+
+// assigned returns the services that accept reports from this auditor.
+func (w *auditor) assigned(ctx context.Context) ([]service, uint64, error) {
+	list, applied, err := w.services(ctx)
+	foreign := func(s service) bool { return s.Auditor != 0 && s.Auditor != w.account.Number }
+	return slices.DeleteFunc(list, foreign), applied, err
 }
 
 // fits refuses a party of the auditor's own organisation, as the ledger does.
@@ -115,7 +128,8 @@ func (w *auditor) listen(ctx context.Context) error {
 				w.log.Debug("reading", "value", string(m.Payload()))
 			})
 			go func() { // which ends with the connection
-				if t.Wait(); t.Error() != nil {
+				if err := subscribed(t); err != nil {
+					w.log.Warn("cannot subscribe to the readings", "error", err)
 					return
 				}
 				w.hears(true)
@@ -181,7 +195,8 @@ func (w *auditor) count() {
 // follow reports on each epoch when it is due, in their order.
 func (w *auditor) follow(ctx context.Context, list []service, applied uint64, listening <-chan error) (err error) {
 	if len(list) == 0 {
-		w.log.Info("the owner has no active service for these readings; waiting for one", "device", fmt.Sprintf("%x", w.device), "owner", w.owner)
+		w.log.Info("the owner has no active service for these readings with this auditor; waiting for one",
+			"device", fmt.Sprintf("%x", w.device), "owner", w.owner)
 	}
 	keep := time.NewTicker(saveCounts)
 	defer keep.Stop()
@@ -218,7 +233,7 @@ func (w *auditor) follow(ctx context.Context, list []service, applied uint64, li
 		if _, err := w.look(ctx); err != nil { // the ledger's time
 			w.log.Debug("cannot read ledger time", "error", err)
 		}
-		if list, _, err = w.services(ctx); err != nil {
+		if list, _, err = w.assigned(ctx); err != nil {
 			return quiet(ctx, err)
 		}
 		w.forget(list)
@@ -243,7 +258,7 @@ func (w *auditor) due(list []service) (next *service, at uint64) {
 // begins is when an epoch does.
 func (s *service) begins(epoch uint32) uint64 { return s.Start + uint64(epoch)*uint64(s.EpochMS) }
 
-// forget drops what no epoch needs any more.
+// forget prunes the counts that no epoch needs, and tracks the current services.
 func (w *auditor) forget(list []service) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -254,6 +269,7 @@ func (w *auditor) forget(list []service) {
 		}
 	}
 	w.tally.forget(before)
+	w.tally.track(list, w.Clock())
 }
 
 // judge reports on the next epoch of a service.
@@ -275,21 +291,29 @@ func (w *auditor) judge(ctx context.Context, s *service) error {
 	if err := w.save(); err != nil { // what is reported can be looked up
 		return err
 	}
+	d, err := deviceOf(ctx, w.client, w.device)
+	if err != nil {
+		return err
+	}
 	w.mu.Lock()
-	up, watched := w.tally.uptime(s.begins(epoch), s.begins(epoch+1))
+	up, measured := w.tally.measure(s, j.Provider)
 	w.mu.Unlock()
 	switch {
 	case s.DelayMS != 0:
 		log.Warn("report skipped: the client also bounds the delay of readings, which this auditor does not measure")
-	case 2*watched < total:
-		log.Warn("report skipped: this auditor observed less than half of the epoch", "heard_ms", watched)
+	case d.Owner != w.owner || d.Revoked:
+		log.Warn("report skipped: the provider cannot publish, because the device was sold or revoked")
+	case !measured:
+		log.Warn("report skipped: this auditor observed less than half of the epoch, or no reading was due yet")
 	default:
-		// Of the time in which the auditor did not look it assumes the same as of the rest.
-		p := &market.UptimeReport{Service: id, Epoch: epoch, UpMS: up * total / watched, TotalMS: total}
+		p := &market.UptimeReport{Service: id, Epoch: epoch, UpMS: up, TotalMS: total}
 		_, err := w.account.Send(ctx, p)
 		switch {
 		case err == nil:
 			log.Info("reported", "up_ms", p.UpMS, "of_ms", total, "provider", j.Provider)
+			if w.OnReport != nil {
+				w.OnReport(*p, j.Provider)
+			}
 			return nil
 		case refused(err, market.ErrReportGap):
 			return nil

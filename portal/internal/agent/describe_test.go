@@ -14,12 +14,12 @@ import (
 func TestDescriptions(t *testing.T) {
 	at := place{"mqtts://plug.example:8883", [32]byte{1, 2, 3}}
 	device := market.ID{0xAB}
-	b, err := describe(7, device, "Kitchen <plug>", at)
+	b, err := describe(7, device, label{title: "Kitchen <plug>", source: sourceRelayed}, at)
 	require.NoError(t, err)
 	back, err := placeIn(b, device)
 	require.NoError(t, err)
 	require.Equal(t, at, back)
-	again, err := describe(7, device, "Kitchen <plug>", at)
+	again, err := describe(7, device, label{title: "Kitchen <plug>", source: sourceRelayed}, at)
 	require.NoError(t, err)
 	require.Equal(t, b, again, "the ledger has its hash")
 

@@ -3,7 +3,10 @@
 package agent
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/portal/client"
-	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -34,6 +36,13 @@ type Device struct {
 	Lat, Lon int32
 	// Hour is the price of an hour of live readings, Least that of an auction. What is 0 stays as it is in the ledger.
 	Hour, Least uint64
+	// Term is the duration of access that an auction sells, and Window (since rules version 5) the minimum bidding
+	// time of an auction that another account opens. 0 keeps the current value.
+	Term, Window time.Duration
+	// Gateway (since rules version 5), if set, appoints the account that may append readings; 0 dismisses it.
+	Gateway *uint64
+	// Quantity and Unit describe the readings. Empty values keep the current ones, initially "Power" and "W".
+	Quantity, Unit string
 
 	// From is an MQTT topic to take the readings from: see source. Without one they are simulated, one every Pause (500 ms).
 	From  string
@@ -85,6 +94,11 @@ func (d *Device) Run(ctx context.Context) error {
 
 // settle makes the ledger say of the device what its owner wants.
 func (p *plug) settle(ctx context.Context) error {
+	if p.From != "" {
+		if _, _, _, err := origin(p.From); err != nil {
+			return err
+		}
+	}
 	s, err := p.status(ctx)
 	if err != nil {
 		return err
@@ -93,40 +107,59 @@ func (p *plug) settle(ctx context.Context) error {
 		return errors.New("this portal has no broker, which devices need: edgebft portal serve --mqtt")
 	}
 	p.where = place{s.Broker.Address, s.Broker.Key}
-	if p.Title == "" {
-		p.Title = "Smart plug"
+	if err := p.checkTerms(ctx); err != nil {
+		return err
 	}
+	initial := func() ([]byte, error) { return describe(p.chain, p.device, p.relabel(label{}), p.where) }
 	h := Hardware{Key: p.Key, Maker: p.Maker, Owner: p.Owner, Model: p.Model, Lat: p.Lat, Lon: p.Lon}
 	var now device
-	if now, p.owner, err = h.enter(ctx, p.client, p.Logger, p.describe); err != nil {
+	if now, p.owner, err = h.enter(ctx, p.client, p.Logger, initial); err != nil {
 		return err
 	}
 	if p.owner == nil {
-		if p.Hour != 0 || p.Least != 0 {
-			return errors.New("setting prices requires the key of the owner's account")
-		}
 		return nil
 	}
-	if err := p.moved(ctx, &now); err != nil {
+	if err := p.updateDescription(ctx, &now); err != nil {
 		return err
 	}
-	return p.offer(ctx, &now)
+	return p.offer(ctx)
 }
 
-func (p *plug) describe() ([]byte, error) { return describe(p.chain, p.device, p.Title, p.where) }
+// relabel applies the settings to a label.
+func (d *Device) relabel(old label) label {
+	l := label{cmp.Or(d.Title, old.title), cmp.Or(d.Quantity, old.quantity), cmp.Or(d.Unit, old.unit), sourceRelayed}
+	if d.From == "" {
+		l.source = sourceSimulated
+	}
+	return l
+}
 
-// moved renews the description if buyers would look for the readings in the wrong place. Otherwise it stays as the owner made it.
-func (p *plug) moved(ctx context.Context, now *device) error {
-	td, err := p.client.Thing(ctx, market.Hash(now.TDHash))
-	if err == nil {
-		if at, err := placeIn(td, p.device); err == nil && at == p.where {
-			return nil
-		}
-	} else if !absent(err) {
+// updateDescription keeps a generated description current. It replaces a hand-written one only if the broker changed.
+func (p *plug) updateDescription(ctx context.Context, now *device) error {
+	stored, err := p.client.Thing(ctx, market.Hash(now.TDHash))
+	missing := absent(err)
+	if err != nil && !missing {
 		return err
 	}
-	if td, err = p.describe(); err != nil {
+	old := labelIn(stored)
+	l := p.relabel(old)
+	td, err := describe(p.chain, p.device, l, p.where)
+	if err != nil || bytes.Equal(td, stored) {
 		return err
+	}
+	if at, err := placeIn(stored, p.device); err == nil && at == p.where {
+		if generated, _ := describe(p.chain, p.device, old, at); !bytes.Equal(generated, stored) {
+			if old.source = l.source; l != old {
+				p.Logger.Warn("ignoring --title, --quantity and --unit: the device has a hand-written description")
+			}
+			return nil
+		}
+	}
+	if missing && sha256.Sum256(td) != now.TDHash {
+		p.Logger.Warn("replacing a description that this portal lacks; set --title, --quantity and --unit again")
+	}
+	if old.source == sourceRelayed && l.source == sourceSimulated {
+		p.Logger.Warn("this device had a real source, but publishes simulated readings because --from is missing")
 	}
 	h, err := p.client.PutThing(ctx, td, p.Model)
 	if err != nil || h == market.Hash(now.TDHash) { // the portal had forgotten it
@@ -134,28 +167,9 @@ func (p *plug) moved(ctx context.Context, now *device) error {
 	}
 	_, err = p.owner.Send(ctx, &market.DeviceDescribe{Device: p.device, TDHash: h, Lat: now.Lat, Lon: now.Lon, Caps: now.Caps, Attrs: now.Attrs})
 	if refused(err, market.ErrBusy) {
-		p.Logger.Warn("the readings have moved to another broker; the ledger cannot be updated until the auction ends", "broker", p.where.address)
+		p.Logger.Warn("the description cannot change during an auction; restart afterwards", "broker", p.where.address)
 		return nil
 	}
-	return err
-}
-
-// offer puts the prices into the ledger.
-func (p *plug) offer(ctx context.Context, now *device) error {
-	if p.Least != 0 && (!now.CheckedIn || now.MinPrice != p.Least) {
-		if _, err := p.owner.Send(ctx, &market.DeviceCheckIn{Device: p.device, MinPrice: p.Least}); err != nil {
-			return err
-		}
-	}
-	if p.Hour == 0 {
-		return nil
-	}
-	var t topic
-	err := ask(ctx, p.client, fmt.Sprintf("/v1/topics/%x", feed.ID(p.chain, p.device, feed.Live)), &t)
-	if err != nil && !absent(err) || err == nil && t.UnitPrice == p.Hour && t.UnitMS == hour {
-		return err
-	}
-	_, err = p.owner.Send(ctx, &market.TopicPut{Device: p.device, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: p.Hour, UnitMS: hour})
 	return err
 }
 

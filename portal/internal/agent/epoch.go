@@ -21,6 +21,8 @@ type Epoch struct {
 	// Balance and Reputation (0 to 10,000) are those after it.
 	Balance    uint64
 	Reputation uint16
+	// Auditor is the account that the service names, or 0.
+	Auditor uint64
 }
 
 // String says it in a sentence.

@@ -29,6 +29,8 @@ type Provider struct {
 	// Price of an epoch, and Stake for each service; 0 is what the client asks for, up to ten times the price: a client with an auditor for a
 	// friend could take more. What is missing of the stake is taken from the balance.
 	Price, Stake uint64
+	// Auditor, if not 0, restricts new offers to services that name this auditor.
+	Auditor uint64
 	// From is an MQTT topic to take the readings from: see source. Without one they are simulated, one every Pause (500 ms).
 	From  string
 	Pause time.Duration
@@ -58,6 +60,7 @@ type provider struct {
 type turn struct {
 	service
 	readings
+	cadence
 }
 
 // Run offers, provides and anchors until ctx ends. It needs no memory: the ledger has the offers.
@@ -70,6 +73,9 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 	}
 	w := &provider{Provider: p, engaged: make(chan struct{}), told: make(map[market.ID]bool), turns: make(map[market.ID]*turn)}
 	if w.party, err = newParty(ctx, p.Portal, p.Key, p.Device, "provider", p.Logger); err != nil {
+		return err
+	}
+	if err := w.checkSettings(ctx); err != nil {
 		return err
 	}
 	if p.Save != "" {
@@ -120,6 +126,7 @@ func (w *provider) take(v float64) bool {
 	defer w.mu.Unlock()
 	for _, t := range w.turns {
 		t.add(v)
+		t.checkGap(w.log, &t.service, time.Now())
 	}
 	if len(w.turns) > 0 && w.table != nil {
 		if err := w.table.add(w.device, number(v)); err != nil {
@@ -211,7 +218,8 @@ func (w *provider) survey(ctx context.Context) (applied uint64, err error) {
 		id := market.ID(s.Service)
 		if mine[id] = w.turns[id]; mine[id] == nil {
 			mine[id] = &turn{service: s}
-			w.log.Info("this account is now the active provider", "service", fmt.Sprintf("%x", id), "epoch", s.Epoch)
+			w.log.With(s.auditAttrs()...).Info("this account is now the active provider",
+				"service", fmt.Sprintf("%x", id), "epoch", s.Epoch)
 		}
 	}
 	for id := range w.turns {
@@ -249,6 +257,11 @@ func (w *provider) offer(ctx context.Context, s *service) error {
 		return nil
 	}
 	w.told[id] = true
+	log = log.With(s.auditAttrs()...)
+	if w.Auditor != 0 && s.Auditor != w.Auditor && o.State == "" {
+		log.Warn("no offer: the service does not name the required auditor", "required", w.Auditor)
+		return nil
+	}
 	stake := max(w.Stake, s.MinStake, o.Stake)
 	if most := w.most(); s.MinStake > most {
 		log.Warn("no offer: the client requires a higher stake", "stake", most, "wanted", s.MinStake)
@@ -368,9 +381,11 @@ func (w *provider) tell(ctx context.Context, e *client.Event) {
 		return
 	}
 	x.Verdict = market.Verdict(max(0, slices.Index([]string{"none", "pass", "fail"}, j.Verdict)))
+	x.Auditor = s.Auditor
 	x.Uptime, x.Wanted, x.Lost = j.QBucket, s.UptimeBps, j.Slashed
 	if x.Verdict == market.Pass {
-		x.Earned, x.Bonus = j.Price, totals.Pots["kitty"] != "0" // of which only a part goes to one provider
+		x.Earned, x.Bonus = j.Price, totals.Pots["kitty"] != "0"  // of which only a part goes to one provider
+		x.Bonus = x.Bonus && (s.Auditor == 0 || s.BonusPool != 0) // since rules version 5, only from this service
 	}
 	w.Judged(x)
 }

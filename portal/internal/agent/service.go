@@ -26,6 +26,62 @@ type Service struct {
 	Uptime uint16
 	Epoch  time.Duration
 	Epochs uint32
+	// Auditor (since rules version 5) is the only account that may report; 0 selects the oldest eligible auditor.
+	Auditor uint64
+	// Interval (since rules version 5) is the agreed time between two readings; 0 leaves it to Auditor.Slot.
+	Interval time.Duration
+	// IntervalOptional omits Interval on a ledger with earlier rules, instead of failing.
+	IntervalOptional bool
+}
+
+// PostedService holds the terms that the ledger recorded. Auditor and Interval are 0 before rules version 5.
+type PostedService struct {
+	ID              market.ID
+	Auditor, Budget uint64
+	Interval        time.Duration
+}
+
+// Open is like Post, and also returns the recorded terms.
+func (s *Service) Open(ctx context.Context) (PostedService, error) {
+	id, err := s.Post(ctx)
+	if err != nil {
+		return PostedService{}, err
+	}
+	var x service
+	if err := ask(ctx, client.New(s.Portal), fmt.Sprintf("/v1/services/%x", id), &x); err != nil {
+		return PostedService{ID: id}, fmt.Errorf("service %x was posted, but reading its terms failed: %w", id, err)
+	}
+	budget := (x.PriceMax + x.PanelFee) * uint64(x.Epochs)
+	return PostedService{id, x.Auditor, budget, time.Duration(x.IntervalMS) * time.Millisecond}, nil
+}
+
+// auditTerms checks Auditor and Interval, and returns the interval to record.
+func (s *Service) auditTerms(ctx context.Context, c *client.Client, owner uint64) (intervalMS uint64, err error) {
+	switch rules, err := param(ctx, c, market.RulesVersion); {
+	case err != nil:
+		return 0, err
+	case s.Interval != 0 && s.Interval < time.Millisecond:
+		return 0, fmt.Errorf("invalid interval %v: must be at least 1ms", s.Interval)
+	case rules >= ownerTermsRules:
+	case s.Auditor != 0 || s.Interval != 0 && !s.IntervalOptional:
+		return 0, errOwnerTerms("--auditor and --interval", rules)
+	default:
+		return 0, nil
+	}
+	if s.Auditor != 0 {
+		x, err := appointee(ctx, c, s.Auditor, "auditor")
+		if err != nil {
+			return 0, err
+		}
+		var self account
+		if err := ask(ctx, c, fmt.Sprintf("/v1/accounts/%d", owner), &self); err != nil {
+			return 0, err
+		}
+		if x.Org == self.Org {
+			return 0, fmt.Errorf("auditor %d belongs to your organisation: name an independent auditor", s.Auditor)
+		}
+	}
+	return uint64(s.Interval.Milliseconds()), nil
 }
 
 // Post asks for the service, locks the money for all epochs, and returns the service's id.
@@ -49,6 +105,10 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if err != nil {
 		return id, err
 	}
+	interval, err := s.auditTerms(ctx, c, a.Number)
+	if err != nil {
+		return id, err
+	}
 	per := s.Price + s.Fee
 	if per < s.Price || s.Epochs != 0 && per > (1<<64-1)/uint64(s.Epochs) {
 		return id, errors.New("the service budget is too large")
@@ -56,7 +116,11 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	r, err := a.Send(ctx, &market.ServicePost{
 		SpecHash: feed.Want(s.Device), UptimeBps: s.Uptime, PriceMax: s.Price, EpochMS: uint32(s.Epoch.Milliseconds()), Epochs: s.Epochs,
 		Mechanism: market.Uptime, MinStake: s.Stake, HystBps: uint16(hysteresis), PanelFee: s.Fee, Budget: per * uint64(s.Epochs),
+		Auditor: s.Auditor, IntervalMS: interval,
 	})
+	if refused(err, market.ErrRole) {
+		return id, fmt.Errorf("there is no auditor outside your organisation; ask a registrar to admit one: %w", err)
+	}
 	if err != nil {
 		return id, err
 	}

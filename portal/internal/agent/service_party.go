@@ -33,23 +33,27 @@ type (
 		Reputation uint16 `json:"rep"`
 	}
 	service struct {
-		Service   id
-		SpecHash  hash
-		QMin      uint16
-		DelayMS   uint16
-		UptimeBps uint16
-		PriceMax  uint64 `json:",string"`
-		EpochMS   uint32
-		Epochs    uint32
-		Mechanism string
-		MinStake  uint64 `json:",string"`
-		PanelFee  uint64 `json:",string"`
-		State     string
-		Active    uint64 `json:",string"`
-		Start     uint64 `json:",string"`
-		Epoch     uint32
-		NextEdge  uint64 `json:",string"`
-		Judged    uint32
+		Service    id
+		SpecHash   hash
+		QMin       uint16
+		DelayMS    uint16
+		UptimeBps  uint16
+		PriceMax   uint64 `json:",string"`
+		EpochMS    uint32
+		Epochs     uint32
+		Mechanism  string
+		MinStake   uint64 `json:",string"`
+		PanelFee   uint64 `json:",string"`
+		State      string
+		Active     uint64 `json:",string"`
+		Start      uint64 `json:",string"`
+		Epoch      uint32
+		NextEdge   uint64 `json:",string"`
+		Judged     uint32
+		LastSwitch uint32
+		BonusPool  uint64 `json:",string"`
+		Auditor    uint64 `json:",string"`
+		IntervalMS uint64 `json:",string"`
 	}
 	offer struct {
 		Price     uint64 `json:",string"`

@@ -5,10 +5,12 @@ package agent
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
 	"math/rand/v2"
+	"net"
 	"net/url"
 	"strconv"
 	"strings"
@@ -45,8 +47,18 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 		password, _ := u.Password()
 		o.SetUsername(u.Username()).SetPassword(password)
 	}
+	log := s.log.With("source", broker.Host)
+	o.SetConnectionNotificationHandler(logConnectFailures(log,
+		"no connection to the source; retrying (check the address and login in --from)"))
+	o.SetConnectionLostHandler(func(_ paho.Client, err error) {
+		log.Warn("lost the connection to the source; retrying", "error", err)
+	})
 	o.SetOnConnectHandler(func(c paho.Client) {
-		c.Subscribe(topic, 0, func(_ paho.Client, m paho.Message) {
+		t := c.Subscribe(topic, 0, func(_ paho.Client, m paho.Message) {
+			if m.Retained() { // brokers set the flag only on messages from before the subscription
+				log.Info("ignoring a retained message of unknown age", "topic", m.Topic())
+				return
+			}
 			v, err := readingIn(m.Payload(), field)
 			if err != nil {
 				s.log.Warn("ignoring a message without a reading", "topic", m.Topic(), "error", err)
@@ -57,6 +69,12 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 			case <-ctx.Done():
 			}
 		})
+		if err := subscribed(t); err != nil {
+			log.Error("cannot subscribe to the source; check the topic and the login's permissions, then restart",
+				"topic", topic, "error", err)
+			return
+		}
+		log.Info("subscribed to the source; waiting for readings", "topic", topic)
 	})
 	c := paho.NewClient(o)
 	c.Connect()
@@ -68,11 +86,16 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 func origin(text string) (broker *url.URL, topic string, field []string, err error) {
 	u, err := url.Parse(text)
 	if err != nil {
-		return nil, "", nil, err
+		// The parser's error would quote the password.
+		return nil, "", nil, errors.New("the source is not a valid URL; use mqtt://USER:PASSWORD@HOST:1883/TOPIC, " +
+			"and percent-encode special characters")
 	}
 	topic = strings.TrimPrefix(u.Path, "/")
-	if u.Scheme != "mqtt" && u.Scheme != "mqtts" || u.Host == "" || topic == "" {
-		return nil, "", nil, fmt.Errorf("%q is not a valid MQTT topic; use mqtt://HOST:1883/TOPIC, and append #FIELD.FIELD for JSON messages", text)
+	if u.Scheme != "mqtt" && u.Scheme != "mqtts" || u.Hostname() == "" || topic == "" {
+		return nil, "", nil, fmt.Errorf("%q is not a valid MQTT topic; use mqtt://HOST:1883/TOPIC, and append #FIELD.FIELD for JSON messages", u.Redacted())
+	}
+	if u.Port() == "" {
+		u.Host = net.JoinHostPort(u.Hostname(), map[string]string{"mqtt": "1883", "mqtts": "8883"}[u.Scheme])
 	}
 	if u.Fragment != "" {
 		field = strings.Split(u.Fragment, ".")
@@ -80,18 +103,29 @@ func origin(text string) (broker *url.URL, topic string, field []string, err err
 	return &url.URL{Scheme: u.Scheme, Host: u.Host, User: u.User}, topic, field, nil
 }
 
-// readingIn finds the number in a message: it is all of it, or a field of an object in JSON.
+// readingIn finds the number in a message: the whole message, or the value at a path of JSON keys and list indexes.
 func readingIn(message []byte, field []string) (float64, error) {
 	var v any
 	if err := json.Unmarshal(message, &v); err != nil {
 		return 0, fmt.Errorf("%.40q is not a number: %w", message, err)
 	}
 	for _, name := range field {
+		if list, ok := v.([]any); ok {
+			i, err := strconv.Atoi(name)
+			if err != nil || i < 0 || i >= len(list) {
+				return 0, fmt.Errorf("%q is not a valid index into a list of %d values; the first is 0", name, len(list))
+			}
+			v = list[i]
+			continue
+		}
 		m, _ := v.(map[string]any)
 		var ok bool
 		if v, ok = m[name]; !ok {
 			return 0, fmt.Errorf("there is no field %s in %.80q", name, message)
 		}
+	}
+	if _, ok := v.([]any); ok {
+		return 0, fmt.Errorf("the path selects a list in %.80q; append an index, such as .0", message)
 	}
 	x, ok := v.(float64)
 	if !ok {

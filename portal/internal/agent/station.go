@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -88,18 +87,13 @@ func (s *station) connect(ctx context.Context, edit ...func(*paho.ClientOptions)
 	if err != nil {
 		return nil, err
 	}
-	var told string // attempts come one after the other
+	log := s.log.With("broker", s.where.address)
 	o := mqttOptions(broker).SetConnectRetry(true).SetConnectRetryInterval(time.Second).
 		SetCredentialsProvider(func() (user, password string) {
 			end := s.now(ctx) + passFor
 			return s.user, feed.NewPass(auth.RealApp(), s.key, s.chain, s.device, s.where.key, end).Password()
 		}).
-		SetConnectionNotificationHandler(func(_ paho.Client, n paho.ConnectionNotification) {
-			if f, ok := n.(paho.ConnectionNotificationBrokerFailed); ok && f.Reason.Error() != told {
-				told = f.Reason.Error()
-				s.log.Warn("no connection to the broker; retrying", "broker", s.where.address, "error", told)
-			}
-		}).
+		SetConnectionNotificationHandler(logConnectFailures(log, "no connection to the broker; retrying")).
 		SetOnConnectHandler(func(paho.Client) {
 			s.log.Info("connected to the broker", "device", fmt.Sprintf("%x", s.device), "broker", s.where.address)
 		})
@@ -120,14 +114,15 @@ func (s *station) connect(ctx context.Context, edit ...func(*paho.ClientOptions)
 	return c, nil
 }
 
-// minute is how many readings a mean is made from at most: those of a minute, twice a second.
+// minute is the number of simulated readings per mean.
 const minute = 120
 
 // publish sends readings as they come, and the mean of each minute, until ctx ends. Those that are not paced come when they like. If turn is
 // not nil, it decides about each reading.
 func (s *station) publish(ctx context.Context, c paho.Client, readings <-chan float64, paced bool, turn func(float64) bool) {
 	live, free := feed.Topic(s.device, feed.Live), feed.Topic(s.device, feed.Minute)
-	var last []float64
+	var last []float64 // paced readings are equally spaced, so they need no weights
+	var weighted timeAverage
 	var tick <-chan time.Time
 	if !paced {
 		t := time.NewTicker(time.Minute)
@@ -135,27 +130,25 @@ func (s *station) publish(ctx context.Context, c paho.Client, readings <-chan fl
 		tick = t.C
 	}
 	for {
-		full := false
 		select {
 		case v := <-readings:
 			if turn != nil && !turn(v) {
-				last = last[:0]
+				last, weighted = last[:0], timeAverage{}
 				continue
 			}
 			c.Publish(live, 0, false, number(v))
-			if len(last) == minute {
-				last = slices.Delete(last, 0, 1)
+			if !paced {
+				weighted.add(v, time.Now())
+			} else if last = append(last, v); len(last) == minute {
+				c.Publish(free, 0, true, number(mean(last)))
+				last = last[:0]
 			}
-			last = append(last, v)
-			full = tick == nil && len(last) == minute
 		case <-tick:
-			full = len(last) > 0
+			if v, ok := weighted.flush(time.Now()); ok {
+				c.Publish(free, 0, true, number(v))
+			}
 		case <-ctx.Done():
 			return
-		}
-		if full {
-			c.Publish(free, 0, true, number(mean(last)))
-			last = last[:0]
 		}
 	}
 }

@@ -25,6 +25,8 @@ type tally struct {
 	// Up are the times for which there were readings, Watched those in which the auditor looked, both ascending and without overlaps.
 	Up      []span `json:"up"`
 	Watched []span `json:"watched"`
+	// Services holds the state of each audited service, by its ID in hex.
+	Services map[string]*serviceTally `json:"services,omitempty"`
 
 	slot uint64 // the time for which a reading is good, in ms
 }
@@ -53,6 +55,9 @@ func openTally(path string, device market.ID, slot uint64) (*tally, error) {
 // heard notes a reading. Readings are never exactly a slot apart, so slots are counted from reading to reading: one that is less than half a
 // slot late leaves no gap, and a longer gap is as many whole slots as fit best.
 func (t *tally) heard(at uint64) {
+	for _, s := range t.Services {
+		s.heard(at)
+	}
 	n := len(t.Up)
 	if n == 0 {
 		t.Up = append(t.Up, span{at, at + t.slot})

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// ownerTermsRules is the rules version that introduced bidding windows, appointed gateways and named auditors.
+const ownerTermsRules = 5
+
+// ownerTerms are the fields of a device's record that its owner sets.
+type ownerTerms struct {
+	CheckedIn                                    bool
+	Flags                                        uint8
+	MinPrice, HourPrice, Term, WindowMS, Gateway uint64 `json:",string"`
+}
+
+// liveTerms are the terms of the sale by time.
+type liveTerms struct {
+	Kind                         string
+	MinUnits                     uint16
+	UnitPrice, UnitMS, Suspended uint64 `json:",string"`
+}
+
+// checkTerms rejects invalid settings before the first transaction.
+func (p *plug) checkTerms(ctx context.Context) error {
+	timed := p.Term != 0 || p.Window != 0
+	switch {
+	case p.Owner == nil && (p.Hour != 0 || p.Least != 0):
+		return errors.New("setting prices requires the key of the owner's account")
+	case p.Owner == nil && (timed || p.Gateway != nil || p.Quantity != "" || p.Unit != ""):
+		return errors.New("setting auction terms, gateway, quantity or unit requires the owner's key: add --owner")
+	case p.Term != 0 && p.Term < time.Millisecond, p.Window != 0 && p.Window < time.Millisecond:
+		return errors.New("--term and --min-bidding must be at least 1ms")
+	}
+	if timed && p.Least == 0 {
+		d, err := deviceOf(ctx, p.client, p.device)
+		if err != nil && !absent(err) {
+			return err
+		}
+		if !d.CheckedIn {
+			return errors.New("the device is not offered at auction yet, so --term and --min-bidding need --min-price")
+		}
+	}
+	if p.Window == 0 && p.Gateway == nil {
+		return nil
+	}
+	rules, errRules := param(ctx, p.client, market.RulesVersion)
+	longest, errLongest := param(ctx, p.client, market.AuctionMS)
+	reveal, errReveal := param(ctx, p.client, market.WMin)
+	limit := longest - min(longest, reveal)
+	switch err := cmp.Or(errRules, errLongest, errReveal); {
+	case err != nil:
+		return err
+	case rules < ownerTermsRules:
+		return errOwnerTerms("--min-bidding and --gateway", rules)
+	case p.Window != 0 && uint64(p.Window.Milliseconds()) >= limit:
+		return fmt.Errorf("--min-bidding %v would prevent all auctions: use less than %s", p.Window, periodText(limit))
+	case p.Gateway == nil || *p.Gateway == 0:
+		return nil
+	}
+	_, err := appointee(ctx, p.client, *p.Gateway, "gateway")
+	return err
+}
+
+func errOwnerTerms(flags string, rules uint64) error {
+	return fmt.Errorf("%s need rules version %d, but the ledger has version %d: omit them, "+
+		"or ask the administrators to raise rules_version", flags, ownerTermsRules, rules)
+}
+
+// appointee returns an account that must have a role.
+func appointee(ctx context.Context, c *client.Client, number uint64, role string) (x account, err error) {
+	err = ask(ctx, c, fmt.Sprintf("/v1/accounts/%d", number), &x)
+	if absent(err) || err == nil && !slices.Contains(x.Roles, role) {
+		err = fmt.Errorf("account %d does not exist or lacks the role %s: check --%[2]s", number, role)
+	}
+	return x, err
+}
+
+// offer records the changed terms in the ledger, keeps the others, and logs the result.
+func (p *plug) offer(ctx context.Context) error {
+	var d ownerTerms
+	if err := ask(ctx, p.client, fmt.Sprintf("/v1/devices/%x", p.device), &d); err != nil {
+		return err
+	}
+	var t liveTerms
+	err := ask(ctx, p.client, fmt.Sprintf("/v1/topics/%x", feed.ID(p.chain, p.device, feed.Live)), &t)
+	if err != nil && !absent(err) {
+		return err
+	}
+	var changes []market.Payload
+	before := d
+	d.CheckedIn, d.MinPrice = d.CheckedIn || p.Least != 0, cmp.Or(p.Least, d.MinPrice)
+	d.Term = cmp.Or(uint64(p.Term.Milliseconds()), d.Term)
+	d.WindowMS = cmp.Or(uint64(p.Window.Milliseconds()), d.WindowMS)
+	if d != before {
+		changes = append(changes, &market.DeviceCheckIn{
+			Device: p.device, Flags: d.Flags, MinPrice: d.MinPrice, HourPrice: d.HourPrice, Term: d.Term,
+			WindowMS: d.WindowMS,
+		})
+	}
+	if p.Gateway != nil && *p.Gateway != d.Gateway {
+		changes = append(changes, &market.GatewaySet{Device: p.device, Gateway: *p.Gateway})
+	}
+	minHours := uint16(min(prorate(uint64(t.MinUnits), t.UnitMS, hour), math.MaxUint16))
+	hourly := liveTerms{Kind: "live", MinUnits: minHours, UnitPrice: p.Hour, UnitMS: hour}
+	if p.Hour != 0 && t != hourly {
+		t = hourly
+		changes = append(changes, &market.TopicPut{
+			Device: p.device, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: p.Hour, UnitMS: hour,
+			MinUnits: minHours,
+		})
+	}
+	for _, change := range changes {
+		if _, err := p.owner.Send(ctx, change); err != nil {
+			return err
+		}
+	}
+	return p.logTerms(ctx, d, t)
+}
+
+func (p *plug) logTerms(ctx context.Context, d ownerTerms, t liveTerms) (err error) {
+	if t.Suspended != 0 {
+		p.Logger.Warn("access by the hour is suspended because the device was sold; set --hour-price to resume")
+	}
+	if !d.CheckedIn {
+		return nil
+	}
+	if d.Term == 0 {
+		if d.Term, err = param(ctx, p.client, market.GrantTerm); err != nil {
+			return err
+		}
+	}
+	reserve := max(d.MinPrice, prorate(d.HourPrice, d.Term, hour))
+	p.Logger.Info(fmt.Sprintf("offered at auction from %d tokens for %s", reserve, periodText(d.Term)))
+	if t.Kind != "live" || t.UnitMS == 0 {
+		return nil
+	}
+	if cost := prorate(t.UnitPrice, d.Term, t.UnitMS); reserve < cost/10 {
+		p.Logger.Warn(fmt.Sprintf("a bid of %d tokens can win %s of access, worth %d tokens at the hourly price: "+
+			"raise --min-price or shorten --term", reserve, periodText(d.Term), cost))
+	}
+	return nil
+}
+
+// prorate returns amount*ms/unitMS, rounded up and saturated.
+func prorate(amount, ms, unitMS uint64) uint64 {
+	high, low := bits.Mul64(amount, ms)
+	low, carry := bits.Add64(low, unitMS-1, 0)
+	if high+carry >= unitMS {
+		return math.MaxUint64
+	}
+	q, _ := bits.Div64(high+carry, low, unitMS)
+	return q
+}
+
+// periodText formats a duration in ms.
+func periodText(ms uint64) string {
+	const day = 24 * hour
+	if ms > day && ms%day == 0 || ms > 1000*day {
+		return fmt.Sprintf("%d days", ms/day)
+	}
+	return (time.Duration(ms) * time.Millisecond).String()
+}

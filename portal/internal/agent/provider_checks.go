@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// checkSettings runs before the first offer. It rejects an invalid auditor, and the simulation of a real device.
+func (w *provider) checkSettings(ctx context.Context) error {
+	if w.Auditor != 0 {
+		if _, err := appointee(ctx, w.client, w.Auditor, "auditor"); err != nil {
+			return err
+		}
+	}
+	if w.From != "" {
+		return nil
+	}
+	d, err := deviceOf(ctx, w.client, w.device)
+	if err != nil {
+		return err
+	}
+	td, err := w.client.Thing(ctx, market.Hash(d.TDHash))
+	if err != nil {
+		return err
+	}
+	if labelIn(td).source == sourceRelayed {
+		return errors.New("cannot sell simulated readings of a real device: name its MQTT topic with --from")
+	}
+	w.log.Warn("publishing simulated readings; for a real device, name its MQTT topic with --from")
+	return nil
+}
+
+// auditAttrs returns the terms of the audit as log attributes.
+func (s *service) auditAttrs() []any {
+	var auditor any = s.Auditor
+	if s.Auditor == 0 {
+		auditor = "any"
+	}
+	return []any{"auditor", auditor, "interval", periodText(cmp.Or(s.IntervalMS, defaultSlotMS))}
+}
+
+// cadence detects a source that is too slow for a service.
+type cadence struct {
+	previous time.Time
+	warned   bool
+}
+
+func (c *cadence) checkGap(log *slog.Logger, s *service, now time.Time) {
+	gap := now.Sub(c.previous)
+	if !c.warned && !c.previous.IsZero() && uint64(gap.Milliseconds()) > maxGap(cmp.Or(s.IntervalMS, defaultSlotMS)) {
+		c.warned = true
+		log.With(s.auditAttrs()...).Warn("the source is slower than the service's interval, which counts as downtime",
+			"gap", gap.Round(time.Millisecond))
+	}
+	c.previous = now
+}

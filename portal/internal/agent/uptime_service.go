@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// defaultSlotMS is the expected time between readings if a service names no interval.
+const defaultSlotMS = 500
+
+// maxGap is the longest time between two readings that counts as no downtime.
+func maxGap(intervalMS uint64) uint64 { return prorate(intervalMS, 3, 2) }
+
+// serviceTally is the part of a tally that depends on a service's interval and providers.
+type serviceTally struct {
+	IntervalMS uint64 `json:"intervalMs"`
+	// Runs are the times of the first and last reading of each sequence without a gap above maxGap.
+	Runs      []span     `json:"runs"`
+	Handovers []handover `json:"handovers"`
+}
+
+// handover is the start of a provider's turn.
+type handover struct {
+	Provider uint64 `json:"provider"`
+	Epoch    uint32 `json:"epoch"`
+	At       uint64 `json:"at"`
+}
+
+// track records new services and providers, and prunes the state that no open epoch needs.
+func (t *tally) track(list []service, now uint64) {
+	tracked := make(map[string]*serviceTally)
+	for i := range list {
+		s := &list[i]
+		key := fmt.Sprintf("%x", s.Service)
+		x := cmp.Or(t.Services[key], &serviceTally{IntervalMS: s.IntervalMS})
+		tracked[key] = x
+		known := func(h handover) bool { return h.Provider == s.Active && h.Epoch == s.LastSwitch }
+		if s.Active != 0 && !slices.ContainsFunc(x.Handovers, known) {
+			at := s.Start
+			if s.LastSwitch != 0 { // the record has only the epoch, so take the latest possible time
+				at = min(now, s.begins(s.LastSwitch+1))
+			}
+			x.Handovers = append(x.Handovers, handover{s.Active, s.LastSwitch, at})
+		}
+		for len(x.Handovers) > 1 && x.Handovers[1].Epoch <= s.Judged {
+			x.Handovers = x.Handovers[1:]
+		}
+		for len(x.Runs) > 1 && x.Runs[1][0] <= s.begins(s.Judged) {
+			x.Runs = x.Runs[1:]
+		}
+	}
+	t.Services = tracked
+}
+
+func (x *serviceTally) heard(at uint64) {
+	switch n := len(x.Runs); {
+	case x.IntervalMS == 0:
+	case n > 0 && at-min(at, x.Runs[n-1][1]) <= maxGap(x.IntervalMS):
+		x.Runs[n-1][1] = max(at, x.Runs[n-1][1])
+	default:
+		x.Runs = trim(append(x.Runs, span{at, at}))
+	}
+}
+
+// measure returns a provider's uptime in the next epoch of a tracked service, extrapolated from the observed part of
+// the provider's turn. ok is false if that is less than half of its turn in the epoch.
+func (t *tally) measure(s *service, provider uint64) (upMS uint64, ok bool) {
+	x := t.Services[fmt.Sprintf("%x", s.Service)]
+	if len(x.Handovers) == 0 || x.Handovers[0].Provider != provider {
+		return 0, false
+	}
+	start, to := x.Handovers[0].At, s.begins(s.Judged+1)
+	from := min(max(start, s.begins(s.Judged)), to)
+	var up, watched uint64
+	if x.IntervalMS == 0 {
+		up, watched = t.uptime(from, to)
+	} else {
+		for _, w := range t.Watched {
+			down, observed := x.downtime(span{max(w[0], start), min(w[1], to)}, from)
+			up, watched = up+observed-down, watched+observed
+		}
+	}
+	if watched == 0 || 2*watched < to-from {
+		return 0, false
+	}
+	return up * uint64(s.EpochMS) / watched, true
+}
+
+// downtime evaluates an uninterrupted observation w, counting only the time after from. The first reading is due an
+// interval after the start of w. If none has arrived and none is overdue, w is inconclusive and observed is 0.
+func (x *serviceTally) downtime(w span, from uint64) (down, observed uint64) {
+	length := func(a, b uint64) uint64 { return b - min(b, max(a, from)) }
+	overdue := func(last, now uint64) bool { return now > last && now-last > maxGap(x.IntervalMS) }
+	last, found := w[0], false
+	for _, run := range x.Runs {
+		if run[1] < w[0] || run[0] >= w[1] {
+			continue
+		}
+		if overdue(last, run[0]) {
+			down += length(last+x.IntervalMS, run[0])
+		}
+		last, found = run[1], true
+	}
+	observed = length(w[0], w[1])
+	switch late := overdue(last, w[1]); {
+	case late && found:
+		down += length(last+x.IntervalMS, w[1])
+	case late:
+		down = observed
+	case !found:
+		observed = 0
+	}
+	return down, observed
+}
