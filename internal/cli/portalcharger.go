@@ -83,7 +83,8 @@ any price flag replaces the whole tariff.`,
 			}
 			x.Charges = strings.TrimSuffix(key, founders.KeySuffix) + "-charges.json"
 		}
-		x.Logger, x.Stopped = slog.New(slog.NewTextHandler(c.err, nil)), c.line
+		x.Logger = slog.New(slog.NewTextHandler(c.err, nil))
+		x.Stopped = func(record string) { _, _ = c.out.Write([]byte(record + "\n")) } // JSON whose exact bytes are hashed
 		x.Ready = func(url string) {
 			if station := fmt.Sprintf("%x", x.ID()); c.json {
 				_ = json.NewEncoder(c.out).Encode(map[string]string{"station": station, "url": url})
@@ -123,22 +124,22 @@ the hourly price for the length of the reservation, and at least the ledger's ho
 	connector := reserve.Flags().Uint8("connector", 1, "connector number, starting at 1 (the EVSE in OCPP)")
 	lasts := reserve.Flags().Duration("for", 15*time.Minute, "duration of the reservation")
 	needs(reserve, "max")
-	cmd.AddCommand(asUser(reserve, &d.User, onID(c, func(ctx context.Context, station market.ID) (string, error) {
+	cmd.AddCommand(asUser(reserve, &d.User, onID(func(ctx context.Context, station market.ID) error {
 		if *connector == 0 {
-			return "", usageError{errors.New("--connector must be at least 1")}
+			return usageError{errors.New("--connector must be at least 1")}
 		}
 		x, err := d.Reserve(ctx, station, *connector, *most, *lasts)
-		if err == nil && c.json {
-			return chargeJSON(x)
+		if err != nil {
+			return err
 		}
-		return fmt.Sprintf("%x\n%v", x.Session, x), err
+		return c.result(chargeFields(x), "%x\n%v\n", x.Session, x)
 	})), chargeStartCommand(c), asUser(&cobra.Command{
 		Use: "show SESSION", Short: "show the status of your session, with its token or bill", Args: cobra.ExactArgs(1),
-	}, &d.User, onID(c, chargeResult(c, d.Show))), asUser(&cobra.Command{
+	}, &d.User, onID(chargeResult(c, d.Show))), asUser(&cobra.Command{
 		Use: "pay SESSION", Short: "wait for a session to end and accept the bill", Args: cobra.ExactArgs(1),
 		Long: `Pays the station and refunds the rest of the deposit immediately. Without this command, the session
 settles a day later.`,
-	}, &d.User, onID(c, chargeResult(c, d.Pay))))
+	}, &d.User, onID(chargeResult(c, d.Pay))))
 	return cmd
 }
 
@@ -152,32 +153,32 @@ pay for whichever car is at the reserved connector.`,
 	}
 	charger := cmd.Flags().String("charger", "", "URL of the station's charger, as published by its operator")
 	needs(cmd, "charger")
-	return asUser(cmd, &d.User, onID(c, func(ctx context.Context, session market.ID) (string, error) {
+	return asUser(cmd, &d.User, onID(func(ctx context.Context, session market.ID) error {
 		x, err := d.Start(ctx, session, *charger)
-		if err == nil && c.json {
-			return chargeJSON(x)
+		if err != nil {
+			return err
 		}
-		return "the station has accepted the start", err
+		return c.result(chargeFields(x), "the station has accepted the start\n")
 	}))
 }
 
-// chargeResult formats the session that run returns as text or JSON.
+// chargeResult prints the session that run returns as text or JSON.
 func chargeResult(
 	c *common, run func(context.Context, market.ID) (portal.Charging, error),
-) func(context.Context, market.ID) (string, error) {
-	return func(ctx context.Context, session market.ID) (string, error) {
+) func(context.Context, market.ID) error {
+	return func(ctx context.Context, session market.ID) error {
 		x, err := run(ctx, session)
-		if err == nil && c.json {
-			return chargeJSON(x)
+		if err != nil {
+			return err
 		}
-		return x.String(), err
+		return c.result(chargeFields(x), "%v\n", x)
 	}
 }
 
-// chargeJSON encodes a session. As in the HTTP API, 64-bit numbers are strings.
-func chargeJSON(x portal.Charging) (string, error) {
+// chargeFields describes a session. As in the HTTP API, 64-bit numbers are strings.
+func chargeFields(x portal.Charging) fields {
 	t, decimal := x.Tariff, fmt.Sprint
-	text, err := json.Marshal(map[string]any{
+	return fields{
 		"session": fmt.Sprintf("%x", x.Session), "state": x.State, "token": x.Token,
 		"maxCost": decimal(x.Locked), "noShowFee": decimal(x.NoShowFee), "cost": decimal(x.Cost),
 		"wh": decimal(x.Wh), "durationMs": decimal(x.Took.Milliseconds()),
@@ -185,6 +186,5 @@ func chargeJSON(x portal.Charging) (string, error) {
 			"revision": t.Revision, "stepWh": t.StepWh, "kwhPrice": decimal(t.KwhPrice),
 			"hourPrice": decimal(t.HourPrice), "flat": decimal(t.Flat), "minPrice": decimal(t.MinPrice),
 		},
-	})
-	return string(text), err
+	}
 }

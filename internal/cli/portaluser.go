@@ -40,18 +40,14 @@ func asUser(cmd *cobra.Command, u *portal.User, run action) *cobra.Command {
 	})
 }
 
-// onID is the action of a command whose argument is an id. It prints what comes of it.
-func onID[T any](c *common, run func(context.Context, market.ID) (T, error)) action {
+// onID is the action of a command whose argument is an id.
+func onID(run func(context.Context, market.ID) error) action {
 	return func(ctx context.Context, args []string) error {
 		id, err := portal.ParseID(args[0])
 		if err != nil {
 			return usageError{err}
 		}
-		result, err := run(ctx, id)
-		if err == nil {
-			fmt.Fprintln(c.out, result)
-		}
-		return err
+		return run(ctx, id)
 	}
 }
 

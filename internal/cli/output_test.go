@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
+	"path/filepath"
+	"reflect"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
+)
+
+// jsonPaths follows the code that a command can run with --json, through packages cli and lab. It resolves functions by
+// name. Most commands need a cluster, so running them all would take minutes.
+type jsonPaths struct {
+	files *token.FileSet
+	funcs map[string][]*ast.FuncDecl // by package and name; methods have a further dot
+	seen  map[*ast.FuncDecl]bool
+	json  bool     // whether some path prints JSON
+	text  []string // positions that print text to stdout
+}
+
+// withJSON returns the value of a condition with --json, if that determines it.
+func withJSON(e ast.Expr) (value, known bool) {
+	switch e := e.(type) {
+	case *ast.SelectorExpr:
+		return true, strings.EqualFold(e.Sel.Name, "json")
+	case *ast.UnaryExpr:
+		value, known = withJSON(e.X)
+		return !value, known
+	case *ast.BinaryExpr:
+		for _, side := range []ast.Expr{e.X, e.Y} {
+			if value, known = withJSON(side); known && value == (e.Op == token.LOR) {
+				return value, true
+			}
+		}
+	}
+	return false, false
+}
+
+// walk visits the reachable part of a node, and reports whether the node always returns.
+func (p *jsonPaths) walk(pkg string, node ast.Node) bool {
+	block := func(list []ast.Stmt) bool {
+		return slices.ContainsFunc(list, func(s ast.Stmt) bool { return p.walk(pkg, s) })
+	}
+	switch n := node.(type) {
+	case nil:
+		return false
+	case *ast.BlockStmt:
+		return block(n.List)
+	case *ast.IfStmt:
+		p.walk(pkg, n.Init)
+		if value, known := withJSON(n.Cond); known && value {
+			return block(n.Body.List)
+		} else if known {
+			return p.walk(pkg, n.Else)
+		}
+	case *ast.CaseClause:
+		if len(n.List) == 1 {
+			if value, known := withJSON(n.List[0]); known {
+				if value {
+					block(n.Body)
+				}
+				return value // the later cases are then unreachable
+			}
+		}
+		block(n.Body)
+		return false
+	case *ast.CallExpr:
+		if name := types.ExprString(n.Fun); name == "json.NewEncoder" || strings.HasSuffix(strings.ToLower(name), ".out.write") {
+			p.json = true // Write is the convention for encoded JSON
+			return false
+		}
+	case *ast.SelectorExpr:
+		switch name := types.ExprString(n); {
+		case name == "c.io":
+		case name == "w.Out", strings.HasSuffix(name, "c.out"), strings.HasSuffix(name, "c.line"):
+			p.text = append(p.text, p.files.Position(n.Pos()).String())
+		case strings.HasPrefix(name, "lab."):
+			p.call("lab", n.Sel.Name, n)
+		default:
+			p.call(pkg, "."+n.Sel.Name, n)
+		}
+		return p.walk(pkg, n.X)
+	case *ast.Ident:
+		p.call(pkg, n.Name, n)
+	}
+	ast.Inspect(node, func(child ast.Node) bool {
+		if child != node {
+			p.walk(pkg, child)
+		}
+		return child == node
+	})
+	_, returns := node.(*ast.ReturnStmt)
+	return returns
+}
+
+// call follows a reference to a function. Of several methods with one name, it takes those in the caller's file.
+func (p *jsonPaths) call(pkg, name string, from ast.Node) {
+	list := p.funcs[pkg+"."+name]
+	for _, f := range list {
+		if !p.seen[f] && (len(list) == 1 || p.files.File(f.Pos()) == p.files.File(from.Pos())) {
+			p.seen[f] = true
+			p.walk(pkg, f.Body)
+		}
+	}
+}
+
+// source returns the RunE of a command or, if that is a shared wrapper, the function that defines the command.
+func (p *jsonPaths) source(cmd *cobra.Command) (found ast.Node) {
+	run := runtime.FuncForPC(reflect.ValueOf(cmd.RunE).Pointer())
+	file, line := run.FileLine(run.Entry())
+	var definition ast.Node
+	for name, list := range p.funcs {
+		if !strings.HasPrefix(name, "cli.") {
+			continue
+		}
+		wrapper := strings.Contains(types.ExprString(list[0].Type), "cmd *cobra.Command")
+		ast.Inspect(list[0], func(n ast.Node) bool {
+			switch n := n.(type) {
+			case *ast.FuncLit:
+				if at := p.files.Position(n.Pos()); !wrapper && at.Line == line && at.Filename == filepath.Base(file) {
+					found = n
+				}
+			case *ast.BasicLit:
+				if n.Value == strconv.Quote(cmd.Short) {
+					definition = list[0].Body
+				}
+			}
+			return true
+		})
+	}
+	return cmp.Or(found, definition)
+}
+
+func TestEveryCommandHandlesJSON(t *testing.T) {
+	p := jsonPaths{files: token.NewFileSet(), funcs: map[string][]*ast.FuncDecl{}}
+	for _, pattern := range []string{"*.go", "../../experiments/lab/*.go"} {
+		names, err := filepath.Glob(pattern)
+		require.NoError(t, err)
+		for _, name := range slices.DeleteFunc(names, func(s string) bool { return strings.HasSuffix(s, "_test.go") }) {
+			file, err := parser.ParseFile(p.files, name, nil, parser.SkipObjectResolution)
+			require.NoError(t, err)
+			for _, d := range file.Decls {
+				if f, ok := d.(*ast.FuncDecl); ok {
+					key := file.Name.Name + "." + strings.Repeat(".", f.Recv.NumFields()) + f.Name.Name
+					p.funcs[key] = append(p.funcs[key], f)
+				}
+			}
+		}
+	}
+	var check func(*cobra.Command)
+	check = func(parent *cobra.Command) {
+		for _, cmd := range parent.Commands() {
+			if check(cmd); cmd.HasSubCommands() && cmd.DisableFlagsInUseLine { // a group only prints its help
+				continue
+			}
+			p.seen, p.json, p.text = map[*ast.FuncDecl]bool{}, false, nil
+			if p.walk("cli", p.source(cmd)); !p.json || len(p.text) > 0 {
+				t.Errorf("%s --json: prints JSON: %t; prints text at %v; use common.result", cmd.CommandPath(), p.json, p.text)
+			}
+		}
+	}
+	check(command(newCommon(nil)))
+}
+
+func TestLocalCommandsPrintJSON(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, line := range []string{
+		"version", "list protocols", "schema suite", "choose --dry-run", "sweep expand quickstart", "portal key new",
+		"portal genesis new shop", "cluster init --protocol pbft",
+		"cluster member list", "cluster admin list", "cluster identity list",
+	} {
+		var out bytes.Buffer
+		require.Zero(t, execute(&common{out: &out, err: io.Discard}, strings.Fields(line+" --json")), line)
+		require.True(t, json.Valid(out.Bytes()), "%s: %s", line, &out)
+	}
+}
