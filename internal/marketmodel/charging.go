@@ -193,6 +193,9 @@ func (l *Ledger) expireSession(s *session) {
 
 // endSession pays the operator of a session that is closed, and the rest to the driver.
 func (l *Ledger) endSession(s *session, state market.SessionState) {
+	if !s.station.open || s.station.owner != s.operator {
+		s.noShowFee = 0
+	}
 	cost := s.noShowFee
 	if state == market.SessionClosed {
 		cost, _ = s.bill()

@@ -131,6 +131,9 @@ func (s *State) endSession(id ID) {
 	} else {
 		next.State = SessionExpired
 	}
+	if d := s.devices.get(next.Station); !d.CheckedIn || d.Owner != next.Operator { // the driver may have been turned away
+		next.NoShowFee = 0
+	}
 	v := s.sessions.replace(id, next)
 	s.unlock(v.Driver, PotSessions, v.MaxCost, v.Operator, v.Cost+v.NoShowFee)
 	s.postpone(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireSession, id)
