@@ -140,7 +140,7 @@ func (s *server) addEvents() {
 		return &huma.StreamResponse{Body: func(c huma.Context) {
 			defer s.streams.close(who)
 			r, w := humago.Unwrap(c)
-			if write := s.begin(w, r.Method == http.MethodHead, idOf(place)); write != nil {
+			if write := s.begin(w, r, idOf(place)); write != nil {
 				s.stream(r.Context(), write, in, place)
 			}
 		}}, nil
@@ -160,13 +160,13 @@ func (s *server) openStream(who string) error {
 
 // begin writes the headers of a stream and the ID from which a client resumes if it receives no event. write returns
 // false once the client has left or does not read, and is nil for a HEAD request.
-func (s *server) begin(w http.ResponseWriter, head bool, id string) (write func([]byte) bool) {
+func (s *server) begin(w http.ResponseWriter, r *http.Request, id string) (write func([]byte) bool) {
 	h := w.Header()
 	h.Set("Content-Type", "text/event-stream")
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Accel-Buffering", "no") // a proxy that gathers answers would hold events back
 	w.WriteHeader(http.StatusOK)
-	if head {
+	if r.Method == http.MethodHead {
 		return nil
 	}
 	control := http.NewResponseController(w)
@@ -175,7 +175,11 @@ func (s *server) begin(w http.ResponseWriter, head bool, id string) (write func(
 		_, err := w.Write(b)
 		return err == nil && control.Flush() == nil
 	}
-	if !write([]byte("id: " + id + "\n: connected\n\n")) {
+	greeting := ": connected"
+	if r.Header.Get("Accept") == "text/event-stream" && r.Header.Get("Last-Event-ID") == "" && !r.URL.Query().Has("after") {
+		greeting = "event: connected\ndata:" // some EventSource libraries ignore the ID of a block without data
+	}
+	if !write([]byte("id: " + id + "\n" + greeting + "\n\n")) {
 		return nil
 	}
 	return write

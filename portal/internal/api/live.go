@@ -86,7 +86,7 @@ func (s *server) addLive() {
 		return &huma.StreamResponse{Body: func(c huma.Context) {
 			defer s.streams.close(who)
 			r, w := humago.Unwrap(c)
-			if write := s.begin(w, r.Method == http.MethodHead, "live"); write != nil {
+			if write := s.begin(w, r, "live"); write != nil {
 				if in.Last != "" && !write([]byte("event: "+resync+"\ndata: readings may have been missed\n\n")) {
 					return
 				}
