@@ -56,7 +56,7 @@ def encode(kinds, values):
     return out
 
 
-def encode_payload(kind, fields):
+def encode_payload(kind: str, fields: tuple[object, ...]) -> tuple[int, bytes]:
     """Returns the code and payload of a transaction. Optional fields default to 0, and are omitted if all are 0."""
     code, *kinds = TYPES[kind].split()
     extra, count = list(fields[len(kinds):]), OPTIONAL.get(kind, 0)
