@@ -360,7 +360,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	}
 	cluster := mix.Cluster{
 		Chain: env.Chain, Successors: env.Successors, N: env.N, F: env.F, Minimum: env.Minimum, Seed: seed,
-		Cofactored: env.Cofactored, CopyGenesis: env.CopyGenesis,
+		Cofactored: env.Cofactored, Rules: env.Rules, CopyGenesis: env.CopyGenesis,
 	}
 	// The worlds of all processes have one genesis; they differ in the shard that
 	// is played.

@@ -84,6 +84,8 @@ type Env struct {
 	Minimum bool
 	// Cofactored is market.Genesis.Cofactored for a generated ledger.
 	Cofactored bool
+	// Rules is mix.Cluster.Rules for a generated ledger.
+	Rules uint8
 	// Clients is the number of clients in each client process.
 	Clients []int
 	// Outstanding is the protocol's limit of outstanding operations per client; 0 means 1.

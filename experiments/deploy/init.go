@@ -25,6 +25,7 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
@@ -121,7 +122,10 @@ func Init(dir string, o InitOptions) error {
 		c.Signatures = string(auth.Batch)
 	}
 	if app, err := o.Scenario.Application(); err == nil && app.Ledger && o.Genesis == nil {
-		c.WorkloadSignatures = string(auth.Batch)
+		c.WorkloadSignatures, c.WorkloadRules = string(auth.Batch), int(market.MaxRules())
+		if o.Restored != nil { // the backup fits only its own genesis
+			c.WorkloadRules = o.Restored.workloadRules
+		}
 	}
 	c.ID, c.Origin = int64(binary.BigEndian.Uint64(id[:])>>2|1), o.Now.UnixNano()
 	for i, at := range places[:o.Scenario.N] {

@@ -34,6 +34,8 @@ type Restored struct {
 	approvals      int
 	// renewed are the validators of the genesis who had left, or had other keys: their secrets are gone.
 	renewed []int
+	// workloadRules is node.Cluster.WorkloadRules of the old cluster.
+	workloadRules int
 }
 
 // Verify checks a backup by the certificate in it. anchor says which cluster it must be of; "" believes the keys in the file.

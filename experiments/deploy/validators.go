@@ -93,6 +93,7 @@ func (c *Cluster) Fingerprint() [sha256.Size]byte {
 // inherit notes what a restored cluster has to know of the last epoch of the old one: who administered it, and the validators of a ledger if
 // they have changed. Founders who were still there keep their places; those who joined later give their accounts to the other places.
 func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
+	r.workloadRules = old.WorkloadRules
 	if last.Epoch > 0 { // members have signed that record; the first one is what the files of the backup say
 		for _, key := range last.Administrators {
 			r.administrators = append(r.administrators, node.Key(key))

@@ -49,7 +49,7 @@ func (x *simulation) newMarket() (*market, error) {
 	scheme := netsim.AppSchemeOf(&x.Kernel)
 	w, err := workloads.New(spec, workloads.Env{
 		Scheme: scheme, Chain: marketChain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
-		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Cofactored: true,
+		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Rules: market.MaxRules(),
 	})
 	return &market{Workload: w, scheme: scheme}, err
 }

@@ -107,7 +107,7 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 		Scheme: auth.RealApp(), Chain: chain, Successors: c.Restored.successors(), N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin),
 		Collector: protocols.Group{protocols.FirstClient + protocols.NodeID(s.Clients)}, Seed: uint64(s.Seed), Committee: x.present,
-		Cofactored: c.WorkloadSignatures == string(auth.Batch),
+		Cofactored: c.WorkloadSignatures == string(auth.Batch), Rules: uint8(c.WorkloadRules),
 	})
 	return x, err
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/gateway"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // Options do not belong to the scenario, because they do not change the result.
@@ -121,7 +122,7 @@ func (x *run) build(c *scenario.Catalog) error {
 	if x.load, err = workloads.New(s.Spec(), workloads.Env{
 		Scheme: netsim.AppSchemeOf(&x.Kernel), Chain: chain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Seed: uint64(s.Seed),
-		CopyGenesis: true, Cofactored: true,
+		CopyGenesis: true, Rules: market.MaxRules(),
 	}); err != nil {
 		return err
 	}

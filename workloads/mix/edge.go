@@ -52,6 +52,14 @@ type reading struct {
 func (g *Generator) startReading() bool {
 	gateway := g.free(g.c.gateways, g.uniform(g.c.gateways.n))
 	d := g.idleSeries()
+	if g.w.fair() && gateway >= 0 && d >= 0 { // the nearest device of that gateway
+		if d += gateway - d%g.c.gateways.n; d >= len(g.series) {
+			d = gateway % len(g.series)
+		}
+		if gateway = d % g.c.gateways.n; g.series[d].busy {
+			return false
+		}
+	}
 	if gateway < 0 || d < 0 {
 		return false
 	}

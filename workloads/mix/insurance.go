@@ -37,7 +37,10 @@ func (s *cover) payload(g *Generator, step uint8, _ int) (market.Payload, []mark
 	d := &g.c.devices[s.device]
 	switch step {
 	case stepCoverOpen:
-		return &market.CoverOpen{Insured: g.c.account(g.c.users, d.owner), Device: d.id, Unit: damageUnit, Threshold: 1, Sum: 1_000, MinutePrice: 10}, nil
+		return &market.CoverOpen{
+			Insured: g.c.account(g.c.users, d.owner), Device: d.id, Unit: damageUnit, Threshold: 1, Sum: 1_000, MinutePrice: 10,
+			Gateway: g.w.ifFair(g.c.gatewayOf(s.device)),
+		}, nil
 	case stepCoverPay:
 		return &market.CoverPay{Cover: s.id, Minutes: uint32(1 + 4*g.window()/60_000)}, nil
 	case stepCoverClose:

@@ -64,10 +64,14 @@ func (s *stage) Invoke(client int, id uint64, op []byte) {
 	s.queue = append(s.queue, pending{apply: s.now.Add(d / 2), done: s.now.Add(d), serial: s.serial, client: client, id: id, op: op})
 }
 
-func cluster() Cluster { return Cluster{Chain: 7, N: 4, F: 1} }
+func cluster() Cluster { return Cluster{Chain: 7, N: 4, F: 1, Rules: market.MaxRules()} }
 
 func newStage(t require.TestingT, cfg Config, scheme protocols.AppScheme) *stage {
-	w, err := NewWorld(cfg, cluster(), scheme)
+	return newStageOn(t, cfg, cluster(), scheme)
+}
+
+func newStageOn(t require.TestingT, cfg Config, c Cluster, scheme protocols.AppScheme) *stage {
+	w, err := NewWorld(cfg, c, scheme)
 	require.NoError(t, err)
 	r := rand.New(rand.NewPCG(5, 6))
 	return &stage{

@@ -206,6 +206,7 @@ func (s *sampled) payload(g *Generator, step uint8, arg int) (market.Payload, []
 			SpecHash: sha256.Sum256([]byte("2K, 200 ms")), QMin: 5000, DelayMS: 200, UptimeBps: 9900, PriceMax: servicePrice,
 			EpochMS: uint32(min(s.epochMS, 1<<31)), Epochs: sampledEpochs, Mechanism: market.Sampling, SampleK: sampleK, MinStake: minStake,
 			HystBps: uint16(g.cfg.param(market.DefaultHystBps)), PanelFee: panelFee, Budget: sampledEpochs * (servicePrice + panelFee),
+			Auditor: g.w.ifFair(s.auditor.w.Account),
 		}, nil
 	case stepOffer:
 		// The first provider is so much cheaper that it is chosen whatever the
@@ -218,7 +219,7 @@ func (s *sampled) payload(g *Generator, step uint8, arg int) (market.Payload, []
 		}, nil
 	default:
 		p := &market.SampleReport{Service: s.id, Epoch: uint32(arg), K: sampleK, EvidenceRoot: salt(s.auditor.w.Seed, s.id, uint64(arg))}
-		if g.cfg.tier2() { // later rules want to hear of the delay
+		if g.w.genesis.Rules >= 2 { // reports must state the delay
 			p.DelayMS = 150
 		}
 		if s.failed {

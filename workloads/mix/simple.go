@@ -85,7 +85,7 @@ func (g *Generator) startRegistration() bool {
 func (s *registration) payload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
 	if step == stepCheckIn {
 		g.checkIns.pending--
-		return &market.DeviceCheckIn{Device: market.DeviceID(s.key), MinPrice: floorPrice, HourPrice: 100, Term: 3_600_000}, nil
+		return &market.DeviceCheckIn{Device: market.DeviceID(s.key), MinPrice: floorPrice, Term: g.cfg.term()}, nil
 	}
 	p := &market.DeviceRegister{
 		DeviceKey: s.key, Model: s.model, TDHash: sha256.Sum256(s.key[:]),

@@ -73,7 +73,10 @@ func (s *shipment) payload(g *Generator, step uint8, _ int) (market.Payload, []m
 	if step == stepEscrow {
 		deadline := now + 100*g.window()
 		x.forgotten = deadline + g.cfg.retention() + g.lag()
-		return &market.ShipmentEscrow{Parcel: id, Consignee: s.to, Amount: 5_000, Deadline: uint64(deadline), MaxTemp: maxTemp, PenaltyBps: 2_000}, nil
+		return &market.ShipmentEscrow{
+			Parcel: id, Consignee: s.to, Amount: 5_000, Deadline: uint64(deadline), MaxTemp: maxTemp, PenaltyBps: 2_000,
+			Payee: g.w.ifFair(x.custodian),
+		}, nil
 	}
 	p := &market.EpcisAnchor{
 		EventType: market.ObjectEvent, Action: market.ActionObserve, BizStep: market.BizStep(step), Parent: id,

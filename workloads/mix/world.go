@@ -23,6 +23,8 @@ type Cluster struct {
 	Minimum bool
 	// Cofactored is market.Genesis.Cofactored.
 	Cofactored bool
+	// Rules is the minimum version of the ledger's rules. Workloads need version 1, or 4 for tier 2.
+	Rules uint8
 	// CopyGenesis makes World.Application return copies of a market.Template, for use by one goroutine.
 	CopyGenesis bool
 	// Seed returns the seed of a replica's application key.
@@ -241,11 +243,33 @@ func (w *World) build() {
 			market.GenesisParam{Key: market.SessionMS, Value: longestCharge + 16*tick},
 			market.GenesisParam{Key: market.EVDispute, Value: 0})
 	}
+	if g.Rules = max(g.Rules, w.cluster.Rules); w.fair() { // deadlines follow the measured latency, however long
+		g.Params = append(g.Params, market.GenesisParam{Key: market.AuctionMS, Value: 1 << 40}, market.GenesisParam{Key: market.EscrowMS, Value: 1 << 40})
+	}
 	g.Params = append(g.Params, c.Params...)
 	next := uint64(w.cluster.N + 1)
 	for s := range c.Shards {
 		next = w.buildShard(s, next)
 	}
+}
+
+// fair reports whether transactions name their auditors, gateways and payees, as version 5 of the rules requires.
+func (w *World) fair() bool { return w.cluster.Rules >= 5 }
+
+// ifFair returns the value of a field that version 5 of the rules has added, or 0 under earlier rules.
+func (w *World) ifFair(v uint64) uint64 {
+	if !w.fair() {
+		return 0
+	}
+	return v
+}
+
+// gatewayOf returns the account of a device's gateway, or 0 if the workload has no gateways.
+func (k *cast) gatewayOf(device int) uint64 {
+	if k.gateways.n == 0 {
+		return 0
+	}
+	return k.account(k.gateways, device%k.gateways.n)
 }
 
 // Organisations: the roles that check on each other belong to different ones.
@@ -314,6 +338,7 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 		k.devices = append(k.devices, device{id: market.DeviceID(key), owner: owner})
 		g.Devices = append(g.Devices, market.GenesisDevice{
 			Key: key, Model: modelID(shard, i%k.oems.n), Owner: k.account(k.users, owner), CheckedIn: true, MinPrice: floorPrice,
+			Gateway: w.ifFair(k.gatewayOf(i)),
 		})
 	}
 	if c.Weights[Service] > 0 {
@@ -385,6 +410,7 @@ func (w *World) buildWatched(k *cast, shard, i int) {
 		ID: k.watched[i], Client: k.account(k.users, i%k.users.n), Provider: k.account(k.providers, i), Price: servicePrice, Stake: 100 * minStake, Q: 9000,
 		Post: market.ServicePost{
 			PriceMax: servicePrice, EpochMS: w.epochMS(), Epochs: uint32(c.Epochs), Mechanism: market.Uptime, UptimeBps: 9900, PanelFee: panelFee,
+			Auditor: w.ifFair(k.account(k.auditors, i%k.auditors.n)),
 		},
 		Start: uint64(w.began(shard, i)),
 	})
