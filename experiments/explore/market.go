@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
+	ledger "github.com/edgebft/edgebft/workloads/market"
 )
 
 // The smallest market that has everything.
@@ -49,7 +50,7 @@ func (x *simulation) newMarket() (*market, error) {
 	scheme := netsim.AppSchemeOf(&x.Kernel)
 	w, err := workloads.New(spec, workloads.Env{
 		Scheme: scheme, Chain: marketChain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
-		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Rules: market.MaxRules(),
+		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Rules: ledger.MaxRules(),
 	})
 	return &market{Workload: w, scheme: scheme}, err
 }
