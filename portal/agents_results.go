@@ -12,3 +12,6 @@ type (
 	// EnergyTrade is an order or a report of a Meter.
 	EnergyTrade = agent.EnergyTrade
 )
+
+// BidUpdate is a change in the state of a bid.
+type BidUpdate = agent.BidUpdate

@@ -27,13 +27,17 @@ func asBuyer(c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra
 	portalURL(f, &b.Portal)
 	key := f.String("key", keyFile, "private key file of your account")
 	f.StringVar(&b.Save, "save", "", "CSV file to append readings to until access expires (time, device, value)")
+	f.BoolVar(&b.AllowSilent, "allow-silent", false, "pay even if the device has published nothing for 20 minutes")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if b.Key, err = seedIn(*key); err != nil {
 			return err
 		}
 		b.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		b.Ready = func(x portal.Bought) {
-			fmt.Fprintf(c.out, "%x: %s\n  topic %s, user %s, password %s\n", x.Device, x.Broker, x.Topic, x.User, x.Password)
+			_ = c.result(fields{
+				"event": "access", "device": fmt.Sprintf("%x", x.Device), "broker": x.Broker, "topic": x.Topic,
+				"user": x.User, "password": x.Password, "until": fmt.Sprint(x.Until),
+			}, "%x: %s\n  topic %s, user %s, password %s\n", x.Device, x.Broker, x.Topic, x.User, x.Password)
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
@@ -71,7 +75,10 @@ func portalBuyAuction(c *common) *cobra.Command {
 		Long: `Places the same sealed bid for each device, opening auctions where necessary. The command then reveals
 the bids, collects the access keys it won, and prints the MQTT connection details.
 
-Keep it running: an unrevealed bid forfeits a tenth of its deposit. After an interruption, rerun it without devices
+A device is skipped if the bid is below the reserve or the term is too short. Under rules version 5, opening an auction
+takes a deposit of hold_price (1 token by default) per started hour, refunded up to the bid if the bid is revealed.
+
+Keep it running: an unrevealed bid forfeits a tenth of its lock. After an interruption, rerun it without devices
 to resume the pending bids.`,
 		Example: "  edgebft portal buy auction --where 'class=1&bbox=47.3,8.4,47.5,8.7' --key alice.key --bid 800 --lock 1000 --save power.csv",
 	}
@@ -79,8 +86,8 @@ to resume the pending bids.`,
 	f.StringVar(&a.Where, "where", "", "bid for all devices that match this /v1/devices filter: class, bbox, caps, attr.NAME")
 	f.Uint64Var(&a.Bid, "bid", 0, "bid per device")
 	f.Uint64Var(&a.Most, "lock", 0, "deposit per device; the deposit is public, so lock more than the bid to conceal the bid")
-	f.DurationVar(&a.Term, "for", 0, "duration of access; 0 means the maximum that the owner allows")
-	f.DurationVar(&a.Commit, "commit", time.Minute, "duration of the bidding phase")
+	f.DurationVar(&a.Term, "for", 0, "minimum duration of access; 0 means the owner's full term")
+	f.DurationVar(&a.Commit, "commit", 70*time.Second, "duration of the bidding phase; raised to cover the owner's minimum")
 	f.DurationVar(&a.Reveal, "reveal", time.Minute+time.Second, "duration of the reveal phase")
 	f.StringVar(&a.Bids, "bids", "edgebft-bids.json", "file that stores your bids until they are revealed")
 	return asBuyer(c, cmd, &a.Buyer, func(cmd *cobra.Command, args []string) error {
@@ -91,6 +98,10 @@ to resume the pending bids.`,
 			}
 			a.Devices = append(a.Devices, id)
 		}
+		if min(a.Term, a.Commit, a.Reveal) < 0 {
+			return usageError{fmt.Errorf("--for, --commit and --reveal must not be negative")}
+		}
+		a.OnBid = func(u portal.BidUpdate) { _ = c.result(u, "") }
 		if a.Bid == 0 && (len(args) > 0 || a.Where != "") {
 			return usageError{fmt.Errorf("--bid is missing: the price for each device")}
 		}

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -30,11 +31,28 @@ type Auction struct {
 	// Bid is the price offered for each device. Most is what is locked for each until the auction is over, and hides the bid; at
 	// least the bid.
 	Bid, Most uint64
-	// Term is for how long; 0 is the longest that the owner allows. Commit and Reveal are how long others may bid and reveal, in
-	// auctions that do not run yet.
+	// Term is the minimum duration of access; 0 is the owner's full term. Commit and Reveal are the phases of a new
+	// auction. They are raised to the minimum that the owner and the ledger require.
 	Term, Commit, Reveal time.Duration
 	// Bids is the file that keeps the bids until they are revealed.
 	Bids string
+	// OnBid, if set, is called when a bid is placed, skipped or revealed, and with its outcome.
+	OnBid func(BidUpdate)
+}
+
+// BidUpdate is a change in the state of a bid.
+type BidUpdate struct {
+	// Event is "placed", "skipped", "revealed", "won", "lost", "unrevealed" or "unsold".
+	Event  string `json:"event"`
+	Device string `json:"device"`
+	// A placed bid has the auction's terms, and the deposit if this account opened the auction.
+	TermMS  uint64 `json:"termMs,string,omitempty"`
+	Reserve uint64 `json:"reserve,string,omitempty"`
+	Deposit uint64 `json:"deposit,string,omitempty"`
+	// Price is the winning price, Fine the penalty for an unrevealed bid, and Reason the cause of a skip.
+	Price  uint64 `json:"price,string,omitempty"`
+	Fine   uint64 `json:"fine,string,omitempty"`
+	Reason string `json:"reason,omitempty"`
 }
 
 // bidder is an Auction at work.
@@ -43,6 +61,28 @@ type bidder struct {
 	want    *Auction
 	bids    *bids
 	reading errgroup.Group
+	rules   auctionRules
+	// skipped and failed hold the errors of single bids, before and after sending. They never stop the other bids.
+	skipped, failed []error
+	// uncollected has the won auctions whose key could not be fetched. Their bids stay in the file for the next run.
+	uncollected map[id]bool
+}
+
+func (b *bidder) report(device id, u BidUpdate) {
+	if u.Device = fmt.Sprintf("%x", device); b.want.OnBid != nil {
+		b.want.OnBid(u)
+	}
+}
+
+func (b *bidder) skip(device market.ID, err error) {
+	b.Logger.Warn("no bid", "device", fmt.Sprintf("%x", device), "reason", err)
+	b.report(id(device), BidUpdate{Event: "skipped", Reason: err.Error()})
+	b.skipped = append(b.skipped, fmt.Errorf("no bid on %x: %w", device, err))
+}
+
+func (b *bidder) fail(device id, err error) {
+	b.Logger.Error("a bid failed", "device", fmt.Sprintf("%x", device), "error", err)
+	b.failed = append(b.failed, fmt.Errorf("bid on %x: %w", device, err))
 }
 
 // Run bids, reveals, takes the keys that were won, and reads until the access ends.
@@ -51,7 +91,7 @@ func (a *Auction) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b := &bidder{want: a, shopper: s}
+	b := &bidder{want: a, shopper: s, uncollected: make(map[id]bool)}
 	if b.bids, err = openBids(a.Bids); err == nil {
 		err = errors.Join(b.run(ctx), b.bids.close())
 	}
@@ -59,21 +99,22 @@ func (a *Auction) Run(ctx context.Context) error {
 }
 
 func (b *bidder) run(ctx context.Context) error {
-	devices, err := b.chosen(ctx)
-	if err != nil {
+	if err := b.loadRules(ctx); err != nil {
 		return err
 	}
+	devices, err := b.chosen(ctx)
 	for part := range slices.Chunk(devices, batch) {
-		if err := b.enter(ctx, part); err != nil {
-			return err
-		}
+		err = errors.Join(err, b.enter(ctx, part))
 	}
-	for len(b.bids.list) > 0 {
+	if len(devices) > 0 && len(b.skipped) == len(devices) {
+		err = errors.Join(err, b.skipped[0])
+	}
+	for b.pending() {
 		if err := b.follow(ctx); err != nil {
 			return err
 		}
 	}
-	return nil
+	return errors.Join(err, errors.Join(b.failed...))
 }
 
 // batch is how many auctions are opened at once; the ledger allows that many unless its administrators want fewer.
@@ -95,60 +136,110 @@ func (b *bidder) chosen(ctx context.Context) ([]market.ID, error) {
 	return slices.Compact(list), nil
 }
 
-// enter opens auctions on devices, and bids in all that take bids.
+// enter checks each bid, opens the missing auctions, and bids.
 func (b *bidder) enter(ctx context.Context, devices []market.ID) error {
-	var now status
-	if err := ask(ctx, b.client, "/v1/status", &now); err != nil {
+	var funds struct {
+		Balance uint64 `json:",string"`
+	}
+	if err := ask(ctx, b.client, fmt.Sprintf("/v1/accounts/%d", b.account.Number), &funds); err != nil {
 		return err
 	}
-	commit := now.Time + now.Behind + uint64(b.want.Commit.Milliseconds())
-	r, err := b.account.Send(ctx, &market.AuctionBatchOpen{
-		Kind: market.FirstPrice, Mode: market.Full, MaxPrice: b.want.Bid, Term: uint64(b.want.Term.Milliseconds()),
-		CommitUntil: commit, RevealUntil: commit + uint64(b.want.Reveal.Milliseconds()), Devices: devices,
-	})
-	if err != nil {
-		return err
+	byWindow := make(map[uint64][]bidPlan) // one owner's long window must not delay the other auctions
+	for _, d := range devices {
+		switch p, err := b.plan(ctx, d, &funds.Balance); {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err != nil:
+			b.skip(d, err)
+		case !p.resumed:
+			byWindow[p.window] = append(byWindow[p.window], p)
+		}
 	}
-	codes, _ := r.Result["devices"].([]any)
-	for i, d := range devices {
-		var code market.Code
-		title := ""
-		if i < len(codes) {
-			c, _ := codes[i].(map[string]any)
-			n, _ := c["code"].(float64)
-			code = market.Code(n)
-			title, _ = c["title"].(string)
+	for _, window := range slices.Sorted(maps.Keys(byWindow)) {
+		plans := byWindow[window]
+		if window != 0 {
+			plans = b.open(ctx, window, plans)
 		}
-		if code != market.OK && code != market.ErrAuctionLive {
-			b.Logger.Warn("no bid", "device", fmt.Sprintf("%x", d), "reason", title)
-			continue
-		}
-		if err := b.bid(ctx, d); err != nil {
-			return err
+		for _, p := range plans {
+			if err := b.bid(ctx, p); err != nil {
+				b.fail(id(p.device), err)
+			}
 		}
 	}
 	return nil
 }
 
-// bid commits to a bid in the auction that runs on a device.
-func (b *bidder) bid(ctx context.Context, d market.ID) error {
-	var found *auction
-	_, err := all(ctx, b.client, fmt.Sprintf("/v1/auctions?phase=commit&device=%x", d), func(a auction) { found = &a })
+// open starts auctions with one bidding window, and returns the plans whose devices have an auction now.
+func (b *bidder) open(ctx context.Context, window uint64, plans []bidPlan) (live []bidPlan) {
+	if window > uint64(b.want.Commit.Milliseconds()) {
+		b.Logger.Warn("--commit is raised to "+periodText(window)+" to cover the owner's minimum", "devices", len(plans))
+	}
+	if b.revealMS() > uint64(b.want.Reveal.Milliseconds()) {
+		b.Logger.Warn("--reveal is raised to the ledger's minimum of " + periodText(b.revealMS()))
+	}
+	request := &market.AuctionBatchOpen{
+		Kind: market.FirstPrice, Mode: market.Full, Term: uint64(b.want.Term.Milliseconds()),
+	}
+	for _, p := range plans {
+		request.MaxPrice = max(request.MaxPrice, p.reserve) // the request is public, so it omits the bid
+		request.Devices = append(request.Devices, p.device)
+		if b.rules.version < 2 { // where 0 means no access at all
+			request.Term = max(request.Term, p.term)
+		}
+	}
+	var now status
+	var r *client.Receipt
+	err := ask(ctx, b.client, "/v1/status", &now)
+	if err == nil {
+		request.CommitUntil = now.Time + now.Behind + window
+		request.RevealUntil = request.CommitUntil + b.revealMS()
+		r, err = b.account.Send(ctx, request)
+	}
+	for i, p := range plans {
+		if err != nil {
+			b.skip(p.device, err)
+			continue
+		}
+		var result map[string]any
+		if codes, _ := r.Result["devices"].([]any); i < len(codes) {
+			result, _ = codes[i].(map[string]any)
+		}
+		if n, _ := result["code"].(float64); market.Code(n) != market.OK && market.Code(n) != market.ErrAuctionLive {
+			b.skip(p.device, fmt.Errorf("%v", result["title"]))
+			continue
+		}
+		live = append(live, p)
+	}
+	return live
+}
+
+// bid commits to a bid in the auction that runs on a device. Its terms may differ from the planned ones.
+func (b *bidder) bid(ctx context.Context, p bidPlan) error {
+	var a auction
+	_, err := all(ctx, b.client, fmt.Sprintf("/v1/auctions?phase=commit&device=%x", p.device), func(x auction) { a = x })
 	if err != nil {
 		return err
 	}
-	if found == nil || found.Kind == "english" || found.Mode != "full" {
-		b.Logger.Warn("bid skipped: another account's auction is running and does not accept sealed bids now", "device", fmt.Sprintf("%x", d))
+	if err := b.checkAuction(&a, p.term); err != nil {
+		b.skip(p.device, err)
 		return nil
 	}
-	if _, ok := b.bids.of(market.ID(found.Auction)); ok {
-		return nil
+	if err := b.bids.add(market.ID(a.Auction), p.device, b.want.Bid); err != nil {
+		return errors.Join(err, b.bids.drop(market.ID(a.Auction)))
 	}
-	if err := b.bids.add(market.ID(found.Auction), d, b.want.Bid); err != nil {
+	x, _ := b.bids.of(market.ID(a.Auction))
+	if err := b.commit(ctx, x); err != nil {
 		return err
 	}
-	x, _ := b.bids.of(market.ID(found.Auction))
-	return b.commit(ctx, x)
+	u := BidUpdate{Event: "placed", TermMS: a.Term, Reserve: a.Reserve}
+	text := fmt.Sprintf("bid %d tokens for %s of access", x.Amount, periodText(a.Term))
+	if a.Requester == b.account.Number && a.Deposit != 0 {
+		u.Deposit = a.Deposit
+		text += fmt.Sprintf("; the opening deposit of %d is refunded, up to the bid, if the bid is revealed", a.Deposit)
+	}
+	b.Logger.Info(text, "device", fmt.Sprintf("%x", p.device), "reserve", a.Reserve)
+	b.report(x.Device, u)
+	return nil
 }
 
 // commit sends a bid that the ledger does not have. One that is refused is forgotten.
@@ -160,8 +251,22 @@ func (b *bidder) commit(ctx context.Context, x bid) error {
 	if problem := (*client.Problem)(nil); errors.As(err, &problem) {
 		return errors.Join(err, b.bids.drop(market.ID(x.Auction)))
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return b.bids.setFine(x.Auction, b.rules.fine(max(b.want.Most, x.Amount)))
 }
+
+// advance runs a step and records its failure. The bid stays in the file until its auction has closed.
+func (b *bidder) advance(ctx context.Context, x bid) {
+	delete(b.uncollected, x.Auction)
+	if err := b.step(ctx, x); err != nil && ctx.Err() == nil {
+		b.fail(x.Device, err)
+	}
+}
+
+// pending reports whether any bid awaits an event.
+func (b *bidder) pending() bool { return len(b.bids.list) > len(b.uncollected) }
 
 // follow does what each auction asks for now, and then whenever one moves on. It returns when all are over, or some news may have been missed.
 func (b *bidder) follow(ctx context.Context) error {
@@ -170,11 +275,9 @@ func (b *bidder) follow(ctx context.Context) error {
 		return err
 	}
 	for _, x := range slices.Clone(b.bids.list) {
-		if err := b.step(ctx, x); err != nil {
-			return err
-		}
+		b.advance(ctx, x)
 	}
-	if len(b.bids.list) == 0 {
+	if !b.pending() {
 		return nil
 	}
 	const news = "type=auctionRevealing,auctionAwarded,keyDelivered,keyWithheld,auctionCancelled,auctionFailed"
@@ -187,10 +290,8 @@ func (b *bidder) follow(ctx context.Context) error {
 			return err
 		}
 		if x, ours := b.bids.of(object); ours {
-			if err := b.step(ctx, x); err != nil {
-				return err
-			}
-			if len(b.bids.list) == 0 {
+			b.advance(ctx, x)
+			if !b.pending() {
 				return nil
 			}
 		}
@@ -205,6 +306,21 @@ func (b *bidder) step(ctx context.Context, x bid) error {
 	if err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x", x.Auction), &a); err != nil && !absent(err) {
 		return err
 	}
+	if a.Phase != "commit" && a.Phase != "reveal" {
+		missed, err := b.missedReveal(ctx, x, &a)
+		if err != nil {
+			return err
+		}
+		if missed {
+			if x.Fine != 0 { // older files lack it
+				log = log.With("fine", x.Fine)
+			}
+			log.Warn(fmt.Sprintf("the bid was not revealed in time: the fine is %g %% of the lock, and the rest is refunded; "+
+				"keep this command running and the portal reachable until the reveal", float64(b.rules.fineBps)/100))
+			b.report(x.Device, BidUpdate{Event: "unrevealed", Fine: x.Fine})
+			return b.bids.drop(market.ID(x.Auction))
+		}
+	}
 	switch a.Phase {
 	case "commit":
 		err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), new(struct{}))
@@ -214,29 +330,37 @@ func (b *bidder) step(ctx context.Context, x bid) error {
 		return err
 	case "reveal":
 		_, err := b.account.Send(ctx, &market.BidReveal{Auction: market.ID(x.Auction), Amount: x.Amount, Salt: market.Hash(x.Salt)})
-		if refused(err, market.ErrCommitment, market.ErrPhase) { // revealed before, or the auction is over by now
-			return nil
-		}
-		if err == nil {
+		switch {
+		case err == nil:
 			log.Info("revealed")
+			b.report(x.Device, BidUpdate{Event: "revealed"})
+		case refused(err, market.ErrPhase): // the auction is over by now
+			return nil
+		case !refused(err, market.ErrCommitment): // which means that it was revealed before
+			return err
 		}
-		return err
+		return b.bids.setFine(x.Auction, 0)
 	case "awarded":
 		if a.Winner == b.account.Number {
 			log.Info("auction won; waiting for the owner's key", "price", a.Price)
+			b.report(x.Device, BidUpdate{Event: "won", Price: a.Price})
 			return nil
 		}
 		log.Info("lost", "price", a.Price)
+		b.report(x.Device, BidUpdate{Event: "lost", Price: a.Price})
 	case "delivered":
 		if a.Winner != b.account.Number {
 			log.Info("lost", "price", a.Price)
+			b.report(x.Device, BidUpdate{Event: "lost", Price: a.Price})
 			break
 		}
 		if err := b.take(ctx, market.ID(x.Device)); err != nil {
+			b.uncollected[x.Auction] = true
 			return err
 		}
 	default:
 		log.Info("the auction ended without a sale", "phase", a.Phase)
+		b.report(x.Device, BidUpdate{Event: "unsold"})
 	}
 	return b.bids.drop(market.ID(x.Auction))
 }

@@ -16,6 +16,8 @@ type bid struct {
 	Device  id     `json:"device"`
 	Amount  uint64 `json:"amount,string"`
 	Salt    hash   `json:"salt"`
+	// Fine is the penalty at stake between the commitment and the reveal, and otherwise 0.
+	Fine uint64 `json:"fine,string,omitempty"`
 }
 
 // MarshalText implements encoding.TextMarshaler.
@@ -54,5 +56,15 @@ func (b *bids) of(auction market.ID) (x bid, ok bool) {
 // drop forgets the bid in an auction that is over.
 func (b *bids) drop(auction market.ID) error {
 	b.list = slices.DeleteFunc(b.list, func(x bid) bool { return market.ID(x.Auction) == auction })
+	return b.write()
+}
+
+// setFine records that a bid was committed, or with 0 that it was revealed.
+func (b *bids) setFine(auction id, fine uint64) error {
+	for i := range b.list {
+		if b.list[i].Auction == auction {
+			b.list[i].Fine = fine
+		}
+	}
 	return b.write()
 }

@@ -29,6 +29,8 @@ type Buyer struct {
 	Logger *slog.Logger
 	// Ready, if not nil, is told when a device is bought and readings can come.
 	Ready func(Bought)
+	// AllowSilent permits paying for a device that has published nothing for 20 minutes.
+	AllowSilent bool
 }
 
 // Bought is access to the live readings of a device.
@@ -92,7 +94,7 @@ func (a *Access) Run(ctx context.Context) error {
 }
 
 func (a *Access) run(ctx context.Context, s *shopper) error {
-	_, at, err := find(ctx, s.client, a.Device)
+	d, at, err := find(ctx, s.client, a.Device)
 	if err != nil {
 		return err
 	}
@@ -102,7 +104,7 @@ func (a *Access) run(ctx context.Context, s *shopper) error {
 	}
 	topic := feed.ID(s.chain, a.Device, feed.Live)
 	if a.For > 0 {
-		if err := a.pay(ctx, s, topic, at, secret); err != nil {
+		if err := a.pay(ctx, s, topic, d.Owner, at, secret); err != nil {
 			return err
 		}
 	}
@@ -116,7 +118,7 @@ func (a *Access) run(ctx context.Context, s *shopper) error {
 	return s.read(ctx, topic, s.bought(a.Device, at, secret, until))
 }
 
-func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, at place, secret seal.Secret) error {
+func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64, at place, secret seal.Secret) error {
 	var t topic
 	if err := ask(ctx, s.client, fmt.Sprintf("/v1/topics/%x", id), &t); err != nil {
 		if absent(err) {
@@ -124,10 +126,16 @@ func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, at place, se
 		}
 		return err
 	}
-	units := uint64(t.MinUnits)
-	if t.UnitMS > 0 {
-		units = max(units, (uint64(a.For.Milliseconds())+t.UnitMS-1)/t.UnitMS)
+	if t.Suspended != 0 {
+		return fmt.Errorf("device %x was sold, and its new owner has not set a price yet", a.Device)
 	}
+	if t.UnitMS == 0 {
+		return fmt.Errorf("device %x sells units of 0 ms: ask its owner to correct the offer", a.Device)
+	}
+	if err := s.checkActivity(ctx, a.Device); err != nil {
+		return err
+	}
+	units := max(uint64(t.MinUnits), prorate(1, uint64(a.For.Milliseconds()), t.UnitMS))
 	if units > 1<<32-1 {
 		return fmt.Errorf("%v exceeds the maximum duration of one purchase", a.For)
 	}
@@ -143,7 +151,15 @@ func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, at place, se
 	if err != nil {
 		return fmt.Errorf("cannot encrypt to the broker's key: %w", err)
 	}
-	_, err = s.account.Send(ctx, &market.AccessBuy{Topic: id, Units: uint32(units), MaxTotal: most, Cred: sealed})
+	rules, err := param(ctx, s.client, market.RulesVersion)
+	if err != nil {
+		return err
+	}
+	buy := &market.AccessBuy{Topic: id, Units: uint32(units), MaxTotal: most, Cred: sealed}
+	if rules >= ownerTermsRules {
+		buy.UnitMS, buy.Payee = t.UnitMS, owner
+	}
+	_, err = s.account.Send(ctx, buy)
 	return err
 }
 

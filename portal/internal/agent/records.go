@@ -77,6 +77,7 @@ type (
 		UnitPrice uint64 `json:",string"`
 		UnitMS    uint64 `json:",string"`
 		MinUnits  uint16
+		Suspended uint64 `json:",string"`
 	}
 	auction struct {
 		Auction     id
@@ -85,6 +86,10 @@ type (
 		Phase       string
 		Winner      uint64 `json:",string"`
 		Price       uint64 `json:",string"`
+		Reserve     uint64 `json:",string"`
+		Term        uint64 `json:",string"`
+		Deposit     uint64 `json:",string"`
+		Requester   uint64 `json:",string"`
 		CommitUntil uint64 `json:",string"`
 		RevealUntil uint64 `json:",string"`
 	}

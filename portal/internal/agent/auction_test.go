@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// bidUntil runs an Auction for account 2 until it reports an event or ends.
+func (s *plugShop) bidUntil(event string, a Auction) (last BidUpdate, err error) {
+	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
+	defer cancel()
+	a.Buyer = Buyer{Portal: s.url, Key: seedOf(2)}
+	a.OnBid = func(u BidUpdate) {
+		if last = u; u.Event == event {
+			cancel()
+		}
+	}
+	err = a.Run(ctx)
+	return last, err
+}
+
+// openAuctionShop returns a shop whose ledger time equals the portal's clock.
+func openAuctionShop(t *testing.T, rules uint8) *plugShop {
+	s := openPlugShop(t, rules)
+	s.setClock(1, 0)
+	require.NoError(t, s.settle(1, Device{Least: 500, Hour: 500, Term: time.Hour}))
+	return s
+}
+
+func shopTime(ahead time.Duration) uint64 { return uint64(time.Now().Add(ahead).UnixMilli()) - hour }
+
+func (s *plugShop) setClock(tick uint64, ahead time.Duration) {
+	var reports []market.ClockReport
+	for r := range uint16(3) {
+		reports = append(reports, market.SignClock(auth.RealApp(), seedOf(11+uint64(r)), 7, r, tick, shopTime(ahead)))
+	}
+	op, err := market.NewClockTick(7, tick, reports)
+	require.NoError(s, err)
+	_, err = s.Order(op)
+	require.NoError(s, err)
+}
+
+func TestAuctionChecksBeforeSending(t *testing.T) {
+	for want, c := range map[string]struct {
+		bid, runningTerm uint64
+		term             time.Duration
+	}{
+		"300 is below the reserve":  {bid: 300},
+		"600 is below the reserve":  {bid: 600, runningTerm: hour},
+		"sells 1ms of access":       {bid: 800, runningTerm: 1},
+		"not 24h":                   {bid: 800, term: 24 * time.Hour},
+		"remaining balance is 3000": {bid: 3000},
+	} {
+		s := openAuctionShop(t, 5)
+		if c.runningTerm != 0 {
+			s.send(&market.AuctionOpen{
+				Device: s.device, Kind: market.FirstPrice, Mode: market.Full, Reserve: 700, Term: c.runningTerm,
+				CommitUntil: shopTime(time.Hour), RevealUntil: shopTime(2 * time.Hour),
+			})
+		}
+		before := s.Ledger.Applied()
+		_, err := s.bidUntil("placed", Auction{
+			Devices: []market.ID{s.device}, Bid: c.bid, Most: 1000, Term: c.term, Bids: filepath.Join(t.TempDir(), "bids"),
+		})
+		require.ErrorContains(t, err, want)
+		require.Equal(t, before, s.Ledger.Applied())
+	}
+}
+
+func TestAuctionRaisesWindowsAndReportsAMissedReveal(t *testing.T) {
+	for rules, deposit := range map[uint8]uint64{1: 0, 4: 0, 5: 1} {
+		s, file := openAuctionShop(t, rules), filepath.Join(t.TempDir(), "bids")
+		device := fmt.Sprintf("%x", s.device)
+		u, _ := s.bidUntil("placed", Auction{
+			Devices: []market.ID{{1}, s.device}, Bid: 800, Most: 1000, Commit: time.Second, Bids: file,
+		})
+		require.Equal(t, BidUpdate{Event: "placed", Device: device, TermMS: hour, Reserve: 500, Deposit: deposit}, u)
+		s.setClock(2, 10*time.Minute)
+		u, err := s.bidUntil("", Auction{Bids: file})
+		require.NoError(t, err)
+		require.Equal(t, BidUpdate{Event: "unrevealed", Device: device, Fine: 100}, u)
+	}
+}
+
+func TestAccessSignsTerms(t *testing.T) {
+	for _, rules := range []uint8{4, 5} {
+		s := openAuctionShop(t, rules)
+		s.send(&market.TopicPut{Device: s.device, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: 1, UnitMS: 1000})
+		a := Access{Buyer: Buyer{Portal: s.url, Key: seedOf(2)}, Device: s.device, For: time.Second}
+		buyer, err := a.begin(t.Context())
+		require.NoError(t, err)
+		pay := func(owner uint64) error {
+			return a.pay(t.Context(), buyer, feed.ID(7, s.device, feed.Live), owner, place{key: [32]byte{9}}, [32]byte{})
+		}
+		require.NoError(t, pay(1), "a shortened unit must be signed")
+		if rules == 5 {
+			require.True(t, refused(pay(3), market.ErrTermsChanged))
+			s.sell()
+			require.ErrorContains(t, pay(5), "has not set a price")
+		}
+	}
+}
+
+func TestBuyerRefusesASilentDevice(t *testing.T) {
+	for _, c := range []struct {
+		ms        uint64
+		allow, ok bool
+	}{{maxSilenceMS - 1, false, true}, {maxSilenceMS, false, false}, {maxSilenceMS, true, true}} {
+		portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"heard":true,"silentMs":"%d"}`, c.ms)
+		}))
+		s := shopper{Buyer: &Buyer{Logger: orSilent(nil), AllowSilent: c.allow}, client: client.New(portal.URL)}
+		require.Equal(t, c.ok, s.checkActivity(t.Context(), market.ID{}) == nil, c)
+		portal.Close()
+	}
+}
