@@ -86,23 +86,39 @@ func demo(ctx context.Context, c *common, dir, listen string) (err error) {
 	logger := slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	all.Go(func() error {
 		return portal.Serve(ctx, portal.Options{
-			Dir: filepath.Join(cluster, deploy.PortalName(0)), Catalog: node.CatalogOf(c.own), Listen: listen, MQTT: "127.0.0.1:0", Logger: logger,
+			Dir: filepath.Join(cluster, deploy.PortalName(0)), Catalog: node.CatalogOf(c.own), Listen: listen,
+			MQTT: demoBrokerAddress(dir), Logger: logger,
 			Reads: 1000, Streams: 100, // everybody has the same address here
 			Ready: func(address string) {
 				url := "http://" + address
-				fmt.Fprintf(c.out, "%s\n", url)
+				_ = c.result(fields{"url": url, "keys": keys}, "%s\n", url)
 				if !c.quiet {
 					fmt.Fprintf(c.err, "The marketplace is open; its users' keys are in %s. Press Ctrl-C to stop.\n", keys)
 				}
 				all.Go(func() error { return demoRegistrar(ctx, c, dir, keys, url, logger) })
 				all.Go(func() error { return demoMarkets(ctx, c, dir, keys, url, logger) })
+				all.Go(demoPart(ctx, logger, "saving the broker's port", func(ctx context.Context) error {
+					return demoSaveBrokerPort(ctx, dir, url)
+				}))
 				for i := range demoDevices {
-					all.Go(func() error { return demoDevice(ctx, i, keys, url, logger) })
+					all.Go(demoPart(ctx, logger, demoDevices[i].title, func(ctx context.Context) error {
+						return demoDevice(ctx, i, keys, url, logger)
+					}))
 				}
 			},
 		})
 	})
 	return all.Wait()
+}
+
+// demoPart logs the failure of one part and lets the rest continue, since users may have sold or revoked anything.
+func demoPart(ctx context.Context, log *slog.Logger, name string, run func(context.Context) error) func() error {
+	return func() error {
+		if err := run(ctx); err != nil && ctx.Err() == nil {
+			log.Warn("the demo continues without "+name, "reason", err)
+		}
+		return nil
+	}
 }
 
 // demoRegistrar lets newcomers in, and prints a first invitation.
@@ -132,6 +148,15 @@ func demoDevice(ctx context.Context, i int, keys, url string, logger *slog.Logge
 	h, err := demoHardware(keys, fmt.Sprintf("device-%d", i), x.owner)
 	if err != nil {
 		return err
+	}
+	now, err := demoFollowSale(ctx, url, keys, &h)
+	switch {
+	case err != nil:
+		return err
+	case now.sold: // the new owner sets the terms
+		d.Least, d.Hour = 0, 0
+	case now.Term == 0: // the minimum bid buys about as much as it would by the hour
+		d.Term = time.Duration((x.least+x.hour-1)/x.hour) * time.Hour
 	}
 	d.Key, d.Maker, d.Owner = h.Key, h.Maker, h.Owner
 	return d.Run(ctx)

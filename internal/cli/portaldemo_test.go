@@ -4,10 +4,13 @@ package cli
 
 import (
 	"bufio"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,13 +18,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // One command opens a marketplace with devices, ends when it is interrupted, and goes on where it was.
 func TestDemo(t *testing.T) {
 	edgebft, dir := binary(t), t.TempDir()
 	applied := ""
-	for range 2 {
+	for run := range 2 {
 		cmd := exec.Command(edgebft, "portal", "demo", "shop", "--listen", "127.0.0.1:0")
 		cmd.Dir = dir
 		log := new(strings.Builder)
@@ -56,11 +62,16 @@ func TestDemo(t *testing.T) {
 			}
 		}
 		require.NoError(t, events.Body.Close())
-		var devices struct{ Items []struct{ CheckedIn bool } }
+		var devices struct {
+			Items []struct {
+				CheckedIn bool
+				Hops      int
+			}
+		}
 		get("/v1/devices", &devices)
 		require.Len(t, devices.Items, len(demoDevices)+1, "with the charging station")
 		for _, d := range devices.Items {
-			require.True(t, d.CheckedIn)
+			require.True(t, d.CheckedIn || d.Hops > 1, "only a sale checks a device out")
 		}
 		said, err := exec.Command(edgebft, "portal", "compare", url, url).CombinedOutput()
 		require.NoError(t, err, "%s", said)
@@ -81,7 +92,47 @@ func TestDemo(t *testing.T) {
 			require.Equal(t, http.StatusOK, events.StatusCode)
 			defer events.Body.Close()
 		}
+		if run == 0 {
+			sellDemoDevices(t, url, filepath.Join(dir, "shop", "keys"))
+		} else {
+			for _, name := range []string{"device-0", "device-1"} {
+				h, err := demoHardware(filepath.Join(dir, "shop", "keys"), name, "bob")
+				require.NoError(t, err)
+				testenv.Eventually(t, "a sold device publishes", func() bool {
+					var activity struct{ Heard bool }
+					get(fmt.Sprintf("/v1/devices/%x/activity", h.ID()), &activity)
+					return activity.Heard
+				})
+			}
+		}
 		require.NoError(t, cmd.Process.Signal(syscall.SIGINT))
 		require.NoError(t, cmd.Wait(), log)
 	}
+}
+
+// sellDemoDevices sells two plugs, one to an account whose key the demo lacks, and sells and revokes a third.
+func sellDemoDevices(t *testing.T, url, keys string) {
+	c := client.New(url)
+	for i, name := range []string{"bob", "provider", "alice"} {
+		h, err := demoHardware(keys, fmt.Sprint("device-", i), demoDevices[i].owner)
+		require.NoError(t, err)
+		seller, err := c.Account(t.Context(), *h.Owner)
+		require.NoError(t, err)
+		key, err := demoKey(keys, name)
+		require.NoError(t, err)
+		buyer, err := c.Account(t.Context(), key)
+		require.NoError(t, err)
+		var d struct{ Head string }
+		require.NoError(t, c.Get(t.Context(), fmt.Sprintf("/v1/devices/%x", h.ID()), &d))
+		head, err := hex.DecodeString(d.Head)
+		require.NoError(t, err)
+		sale := &market.OwnershipTransfer{Device: h.ID(), PrevLink: market.Hash(head), To: buyer.Number}
+		_, err = seller.Send(t.Context(), sale, market.Signer{Role: market.RoleCounterparty, Account: buyer.Number, Seed: key})
+		require.NoError(t, err)
+		if name == "alice" {
+			_, err = buyer.Send(t.Context(), &market.DeviceRevoke{Device: h.ID()})
+			require.NoError(t, err)
+		}
+	}
+	require.NoError(t, os.Remove(filepath.Join(keys, "provider.key")))
 }

@@ -27,8 +27,10 @@ var demoHouses = []struct {
 }{{-1200, -1200, 30}, {-800, -800, 24}, {900, 900, 10}, {1500, 1000, 20}}
 
 const (
-	// demoTokens is what those of a demo begin with who pay: enough for some hours. The others have none.
+	// demoTokens is what those of a demo begin with who pay: enough for some hours.
 	demoTokens = 25_000
+	// demoSellerTokens covers a seller's fees and collateral.
+	demoSellerTokens = 1000
 	// demoRound is the time from one charge, parcel or cover to the next.
 	demoRound = 10 * time.Minute
 )
@@ -70,21 +72,29 @@ func (t *demoTown) run(ctx context.Context) error {
 		return err
 	}
 	station.Title, station.Lat, station.Lon = "Charging station", 52522, 13407
+	now, err := demoFollowSale(ctx, t.url, t.keys, &station)
+	if err != nil {
+		return err
+	}
+	tariff := &market.Tariff{KwhPrice: 25, StepWh: 1, HourPrice: 60}
+	if now.sold {
+		tariff = nil
+	}
 	all, ctx := errgroup.WithContext(ctx)
-	start := func(run func(context.Context) error) { all.Go(func() error { return run(ctx) }) }
+	start := func(name string, run func(context.Context) error) { all.Go(demoPart(ctx, t.log, name, run)) }
 	street := portal.Schedule{Market: 1, Length: time.Minute}
-	start((&portal.Slots{User: t.people["operator"], Schedule: street, Gate: 20 * time.Second, Floor: 5, Cap: 40, Logger: t.log}).Run)
+	start("the energy market", (&portal.Slots{User: t.people["operator"], Schedule: street, Gate: 20 * time.Second, Floor: 5, Cap: 40, Logger: t.log}).Run)
 	for i, h := range demoHouses {
 		meter := portal.Hardware{Key: t.people[fmt.Sprint("house-", i)].Key}
-		start((&portal.Meter{Portal: t.url, Hardware: meter, Schedule: street, Profile: portal.Fixed(h.expected, h.flowed), Price: &h.price, Logger: t.log}).Run)
+		start("a meter", (&portal.Meter{Portal: t.url, Hardware: meter, Schedule: street, Profile: portal.Fixed(h.expected, h.flowed), Price: &h.price, Logger: t.log}).Run)
 	}
-	start(t.rounds("a parcel", t.parcel))
-	start((&portal.Charger{
-		Portal: t.url, Hardware: station, Tariff: &market.Tariff{KwhPrice: 25, StepWh: 1, HourPrice: 60}, Car: &usualCar,
+	start("parcels", t.rounds("a parcel", t.parcel))
+	start("the charging station", (&portal.Charger{
+		Portal: t.url, Hardware: station, Tariff: tariff, Car: &usualCar,
 		Charges: filepath.Join(t.keys, "station-charges.json"), Logger: t.log,
 		Ready: func(string) {
-			start(t.rounds("a charging session", func(ctx context.Context) error { return t.charge(ctx, station.ID()) }))
-			start(t.rounds("an insurance policy", func(ctx context.Context) error { return t.cover(ctx, station.ID()) }))
+			start("charging", t.rounds("a charging session", func(ctx context.Context) error { return t.charge(ctx, station.ID()) }))
+			start("insurance", t.rounds("an insurance policy", func(ctx context.Context) error { return t.cover(ctx, station.ID()) }))
 		},
 	}).Run)
 	return all.Wait()
@@ -115,6 +125,11 @@ func (t *demoTown) settle(ctx context.Context) error {
 		}
 		if t.accounts[name], err = o.Open(ctx); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
+		}
+		if o.Tokens == 0 && name != "operator" {
+			if err := t.topUp(ctx, registrar, t.accounts[name]); err != nil && ctx.Err() == nil {
+				t.log.Warn("cannot fund "+name, "error", err)
+			}
 		}
 		t.people[name] = portal.User{Portal: t.url, Key: o.Key}
 	}
@@ -150,7 +165,11 @@ func (t *demoTown) charge(ctx context.Context, station market.ID) error {
 // parcel is on its way for two minutes, and may get too warm.
 func (t *demoTown) parcel(ctx context.Context) error {
 	name := fmt.Sprintf("urn:epc:id:sscc:0614141.%010d", rand.Int64N(1e10))
-	if _, err := (&portal.Escrow{User: t.people["grocer"], Parcel: name, Amount: 1000, Within: demoRound, Celsius: 8, Penalty: 15}).Lock(ctx); err != nil {
+	escrow := portal.Escrow{
+		User: t.people["grocer"], Parcel: name, Payee: t.accounts["dairy"], Amount: 1000, Within: demoRound,
+		Celsius: 8, Penalty: 15,
+	}
+	if _, err := escrow.Lock(ctx); err != nil {
 		return err
 	}
 	trip := portal.Trip{Carrier: portal.Carrier{User: t.people["dairy"]}, Parcel: name, Save: filepath.Join(t.dir, "events"), Pause: 20 * time.Second}
