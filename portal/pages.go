@@ -13,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/portal/internal/page"
 	"github.com/edgebft/edgebft/portal/internal/thing"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // pages returns what people see.
@@ -27,11 +28,12 @@ func (p *process) pages() (http.Handler, error) {
 		return nil, err
 	}
 	var clients func() int
+	var lastHeard func(market.ID) (at, since time.Time)
 	if p.broker != nil {
-		clients = p.broker.Clients
+		clients, lastHeard = p.broker.Clients, p.broker.LastHeard
 	}
 	return page.New(p.ledger, page.Options{
-		Unproven: p.unproven(), Clients: clients, Certificates: p.certificates,
+		Unproven: p.unproven(), Clients: clients, LastHeard: lastHeard, Certificates: p.certificates,
 		Vocabulary: f.Vocabulary, Accounts: names, Description: things.Get, Log: p.Logger,
 		Validators: func() (up, need, all int) { return p.link.Up(), p.link.Quorum(), p.link.N() },
 		Origin:     func() time.Time { return time.Unix(0, p.cluster.Origin) },

@@ -73,6 +73,7 @@ func TestViewsInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	f := open(t)
 	f.crowd()
+	f.device(strings.Repeat("W", titleMost), 0, 0, 1, 1)
 	site := browser.Open(t, f.portal())
 	for _, path := range []string{"/", "/devices/" + hex.EncodeToString(f.devices[0][:]), "/owner?account=3", "/operator", "/wallet"} {
 		widths := site.Look(path, 390, `
@@ -368,6 +369,9 @@ func TestOwnerInBrowser(t *testing.T) {
 	f.crowd()
 	plug := f.devices[0]
 	portal := f.portal()
+	var live market.ID
+	f.Ledger.View(func(v *ledger.View) { live = v.Held[buyer][0] })
+	f.do(rival, &market.AccessBuy{Topic: live, Units: 3, MaxTotal: 1500})
 	sellers, buyers := browser.Open(t, portal), browser.Open(t, portal)
 	f.restore(owner, sellers)
 	f.restore(buyer, buyers)
@@ -390,6 +394,8 @@ func TestOwnerInBrowser(t *testing.T) {
 		least.value = 700;
 		rate.value = 350;
 		said += await press(form) + await press(form);
+		for (const [name, value] of Object.entries({ term: 2, window: 3, gateway: '' })) form.elements[name].value = value;
+		said += await press(form);
 		const sell = of('sell');
 		sell.closest('details').open = true;
 		sell.elements.to.value = 4;
@@ -397,8 +403,10 @@ func TestOwnerInBrowser(t *testing.T) {
 		await press(sell);
 		return said + '|' + sell.querySelector('output').textContent`, plug)), "|")
 	require.Contains(t, said, "Kitchen plug: its data are not for sale at auction any more.")
-	require.Contains(t, said, "Kitchen plug: its data are for sale at auction, from 700 tokens; an hour of live data costs 350 tokens.")
+	require.Contains(t, said, "Kitchen plug: its data are for sale at auction, from 700 tokens for 30 days; an hour of live data costs 350 tokens.")
 	require.Contains(t, said, "Kitchen plug: nothing was changed.")
+	set, _ := f.record(plug)
+	require.Equal(t, []uint64{48 * hour, 180 * second, 0}, []uint64{set.Term, set.WindowMS, set.Gateway})
 	home := f.get(http.StatusOK, "/?maxPrice=700&sale=yes")
 	require.Contains(t, home, "350 tokens an hour")
 	require.Contains(t, home, "700 tokens")
@@ -412,6 +420,9 @@ func TestOwnerInBrowser(t *testing.T) {
 		await until(() => offer.hidden);
 		return text + document.getElementById('told').textContent`)
 	require.Contains(t, said, "Account 3 sells you the device Kitchen plug for 1,500 tokens.")
+	require.Contains(t, said, "account 5 until 14 Mar 2026, 12:01 UTC")
+	require.Contains(t, said, "rejected if a third party has access after 14 Mar 2026, 12:01 UTC")
+	require.NotContains(t, f.read(fmt.Sprintf("/devices/%x", plug)), "350 tokens an hour", "the topic is suspended")
 	require.Contains(t, said, "Kitchen plug is yours now.")
 	d, _ := f.record(plug)
 	require.EqualValues(t, buyer, d.Owner)

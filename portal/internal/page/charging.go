@@ -24,6 +24,7 @@ type station struct {
 	Occupied []uint16
 	Free     uint16 // the first connector that is, from 1
 	Least    uint64 // that a driver has to lock
+	NoShow   uint64 // the fee for an unused reservation
 }
 
 type session struct {
@@ -57,7 +58,11 @@ func (s *server) charging(v *ledger.View, in *scope) (any, string) {
 	x.Stations = leaf(in, "stations", stations, nil, func(id market.ID) station {
 		d, _ := v.Device(id)
 		t, _ := v.Tariff(id)
-		row := station{s.named(v, id), t, degrees(d.Lat, d.Lon), d.Owner, forSale(&d), slices.Clone(v.Occupied[id]), 1, t.Price(0, 0)}
+		row := station{s.named(v, id), t, degrees(d.Lat, d.Lon), d.Owner, forSale(&d), slices.Clone(v.Occupied[id]), 1, 0, 0}
+		if in.Fair {
+			row.NoShow = max(hourly(t.HourPrice, x.HeldMS), hourly(1, x.HeldMS)*in.HoldPrice)
+		}
+		row.Least = max(t.Price(0, 0), row.NoShow)
 		for row.Free < math.MaxUint8 && slices.Contains(row.Occupied, row.Free) {
 			row.Free++
 		}
@@ -68,7 +73,7 @@ func (s *server) charging(v *ledger.View, in *scope) (any, string) {
 		return urgency(c.State < market.SessionClosed, c.Due)
 	}, func(id market.ID) session {
 		c, _ := v.Session(id)
-		row := session{Session: c, ID: id, At: s.named(v, c.Station), Is: plain.Name(c.State), Back: c.MaxCost - c.Cost}
+		row := session{Session: c, ID: id, At: s.named(v, c.Station), Is: plain.Name(c.State), Back: c.MaxCost - c.Cost - c.NoShowFee}
 		if c.State == market.SessionStopped || c.State == market.SessionClosed {
 			row.Wh, row.Took = c.StopWh-c.StartWh, hoursAndMinutes(c.StopTime-c.StartTime)
 		}

@@ -5,6 +5,7 @@ package page
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -40,6 +41,7 @@ const (
 
 // mapOf draws devices where they are. Without any, there is no map.
 func mapOf(devices []device) *chart {
+	devices = slices.DeleteFunc(slices.Clone(devices), func(d device) bool { return !located(d.lat, d.lon) })
 	if len(devices) == 0 {
 		return nil
 	}

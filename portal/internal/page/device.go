@@ -20,10 +20,10 @@ const (
 
 // topic is data that a device offers.
 type topic struct {
-	ID, Price, Unit string
-	Free            bool
-	UnitPrice       uint64
-	MinUnits        uint16 // 1 or more
+	ID, Price, Unit   string
+	Free              bool
+	UnitPrice, UnitMS uint64
+	MinUnits          uint16 // 1 or more
 }
 
 type reading struct {
@@ -84,10 +84,10 @@ func (s *server) single(v *ledger.View, in *scope, id market.ID, x *single) bool
 	}
 	x.Reputation = reputation(&owner)
 	for _, of := range v.Topics[id] {
-		if t, ok := v.Topic(of); ok {
+		if t, ok := v.Topic(of); ok && (t.Kind == market.Public || onOffer(&t)) {
 			x.Topics = append(x.Topics, topic{
 				hex.EncodeToString(of[:]), tokens(t.UnitPrice) + " " + per(t.UnitMS), units(t.UnitMS),
-				t.Kind == market.Public, t.UnitPrice, max(t.MinUnits, 1),
+				t.Kind == market.Public, t.UnitPrice, t.UnitMS, max(t.MinUnits, 1),
 			})
 		}
 	}

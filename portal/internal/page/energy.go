@@ -28,9 +28,10 @@ type order struct {
 // grid is the page of energy: the slots, or one of them with its orders, and the orders of an account.
 type grid struct {
 	*scope
-	Slots  sheet[slot]
-	Orders sheet[order]
-	MostWh uint64 // of an order
+	Slots   sheet[slot]
+	Orders  sheet[order]
+	MostWh  uint64 // of an order
+	NoMeter bool   // for the chosen account
 }
 
 func slotOf(v *ledger.View, id market.ID) slot {
@@ -48,6 +49,7 @@ func orderOf(v *ledger.View, id market.ID, account uint64) order {
 
 func (s *server) energy(v *ledger.View, in *scope) (any, string) {
 	x, slots := &grid{scope: in, MostWh: v.Param(market.SlotWh)}, v.AllSlots
+	x.NoMeter = in.Account != 0 && !hasMeter(v, in.Account)
 	rank := func(id market.ID) uint64 {
 		t, _ := v.Slot(id)
 		return urgency(t.State == market.SlotOpened, t.Gate)

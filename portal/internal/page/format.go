@@ -74,7 +74,7 @@ func per(ms uint64) string {
 	case 86_400_000:
 		return "a day"
 	}
-	return "for " + span(milliseconds(ms))
+	return "for " + periodOf(ms).String()
 }
 
 // units is what people count when they buy time.
@@ -82,7 +82,7 @@ func units(ms uint64) string {
 	if one, ok := strings.CutPrefix(per(ms), "a"); ok { // a minute, an hour
 		return strings.TrimPrefix(strings.TrimPrefix(one, "n"), " ") + "s"
 	}
-	return "times " + span(milliseconds(ms))
+	return "times " + periodOf(ms).String()
 }
 
 // milliseconds is a time of the ledger as a duration, the longest one if it is beyond 292 years.
@@ -127,8 +127,14 @@ func ago(d time.Duration) string {
 	return span(d) + " ago"
 }
 
+// located reports whether a device has a position. The ledger stores a missing one as 0, 0.
+func located(lat, lon int32) bool { return lat != 0 || lon != 0 }
+
 // degrees writes a place, whose coordinates are in 1/1000 degree.
 func degrees(lat, lon int32) string {
+	if !located(lat, lon) {
+		return "not given"
+	}
 	return degree(lat, "N", "S") + ", " + degree(lon, "E", "W")
 }
 

@@ -39,6 +39,8 @@ type Options struct {
 	Unproven string
 	// Clients is how many the broker has; nil if there is none here.
 	Clients func() int
+	// LastHeard returns the time of a device's last message, or zero and the start of observation; nil without a broker.
+	LastHeard func(market.ID) (at, since time.Time)
 	// Certificates are those that this portal needs, with their ends.
 	Certificates func() []Certificate
 	// Origin is the moment that the ledger's time counts from; 1970 without one.

@@ -62,15 +62,19 @@ var origin = time.Date(2026, 3, 14, 9, 0, 0, 0, time.UTC)
 
 func seedOf(account uint64) [32]byte { return [32]byte{byte(account), 0xA1} }
 
-func open(t *testing.T) *fair {
+func open(t *testing.T) *fair { return openWithRules(t, market.MaxRules()) }
+
+func openWithRules(t *testing.T, rules uint8) *fair {
 	t.Helper()
 	scheme := auth.RealApp()
-	g := &market.Genesis{Chain: 7, F: 1, Replicas: []uint64{11, 12, 13, 14}, AdminQuorum: 1, FirstAccount: 100, Rules: market.MaxRules()}
+	g := &market.Genesis{Chain: 7, F: 1, Replicas: []uint64{11, 12, 13, 14}, AdminQuorum: 1, FirstAccount: 100, Rules: rules}
 	for _, id := range []uint64{1, maker, owner, buyer, rival, 11, 12, 13, 14} {
 		a := market.GenesisAccount{ID: id, Key: scheme.Public(seedOf(id)), Balance: 12_000}
 		switch id {
 		case 1:
 			a.Roles = market.Admin | market.Registrar | market.MarketOp
+		case buyer:
+			a.Roles = market.Meter
 		case maker:
 			a.Roles = market.OEM | market.Gateway
 		}
@@ -192,6 +196,7 @@ func (f *fair) crowd() {
 	live := market.ID(f.do(owner, &market.TopicPut{Device: kitchen, Topic: sha256.Sum256([]byte("sensor/live")), Kind: market.Live, UnitPrice: 500, UnitMS: hour}))
 	f.do(owner, &market.TopicPut{Device: kitchen, Topic: sha256.Sum256([]byte("sensor/1m")), Kind: market.Public})
 	f.do(buyer, &market.AccessBuy{Topic: live, Units: 2, MaxTotal: 1000})
+	f.do(owner, &market.GatewaySet{Device: kitchen, Gateway: maker})
 	for i, value := range []int64{1180, 1204, 2260, 2251, 940, 12, 14, 1190} {
 		f.do(maker, &market.ReadingAppend{Device: kitchen, Seq: uint64(i + 1), Time: uint64(i+1) * 5 * second, Value: value, Unit: 1})
 	}

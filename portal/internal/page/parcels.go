@@ -16,6 +16,8 @@ type parcel struct {
 	market.Parcel
 	ID   market.ID
 	Last uint64 // the time of its last event, 0 if that is forgotten
+	// Escrow is the payment that the next receipt releases, if any.
+	Escrow *market.Shipment
 }
 
 type shipment struct {
@@ -43,7 +45,12 @@ type freight struct {
 func parcelOf(v *ledger.View, id market.ID) parcel {
 	p, _ := v.Parcel(id)
 	last, _ := v.ParcelEvent(id, p.Events-1)
-	return parcel{p, id, last.Time}
+	x := parcel{Parcel: p, ID: id, Last: last.Time}
+	e, _ := v.Shipment(id)
+	if e.State == market.ShipmentLocked && e.Consignee == p.Receiver && v.Now() < e.Deadline {
+		x.Escrow = &e
+	}
+	return x
 }
 
 func (s *server) parcels(v *ledger.View, in *scope) (any, string) {

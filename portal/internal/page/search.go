@@ -134,13 +134,15 @@ func (f *wish) away(d *market.Device) float64 {
 
 func (f *wish) fits(d *market.Device) bool {
 	return (f.class < 0 || int64(d.Class) == f.class) && d.Caps&f.caps == f.caps && d.MinPrice <= f.maxPrice &&
-		(!f.Sale || forSale(d)) && !slices.ContainsFunc(f.Attributes, func(l limits) bool { return !l.fits(d) }) && (f.Near == "" || f.away(d) <= f.km)
+		(!f.Sale || forSale(d)) && !slices.ContainsFunc(f.Attributes, func(l limits) bool { return !l.fits(d) }) &&
+		(f.Near == "" || located(d.Lat, d.Lon) && f.away(d) <= f.km)
 }
 
 func forSale(d *market.Device) bool { return d.CheckedIn && !d.Revoked }
 
 // device is a device in a table.
 type device struct {
+	terms
 	ID, Short, Title, Place, Class string
 	Abilities                      []string
 	Sale, Revoked                  bool
@@ -156,8 +158,8 @@ func (s *server) deviceOf(v *ledger.View, id market.ID, d *market.Device) device
 		ID: hex.EncodeToString(id[:]), Short: short(id), Title: s.title(d), Place: degrees(d.Lat, d.Lon), Class: s.class(d.Class),
 		Abilities: s.abilities(d.Caps), Sale: forSale(d), Revoked: d.Revoked, Least: max(d.MinPrice, 1), Owner: s.person(d.Owner), lat: d.Lat, lon: d.Lon,
 	}
-	if x.Sale {
-		x.Floor = tokens(d.MinPrice)
+	if x.terms = s.termsOf(v, id, d); x.Sale {
+		x.Floor = tokens(x.Reserve) + " for " + x.Term.String()
 	}
 	if a, ok := v.Auction(d.LiveAuction); ok && v.PhaseOf(d.LiveAuction) == market.PhaseCommit {
 		end := s.at(a.CommitUntil)
@@ -172,11 +174,13 @@ func (s *server) deviceOf(v *ledger.View, id market.ID, d *market.Device) device
 	return x
 }
 
+func onOffer(t *market.Topic) bool { return t.Kind == market.Live && t.UnitMS > 0 && t.Suspended == 0 }
+
 // cheapest returns the live topic of a device that costs least in an hour.
 func cheapest(v *ledger.View, id market.ID) (best market.Topic, ok bool) {
 	rate := func(t *market.Topic) float64 { return float64(t.UnitPrice) / float64(t.UnitMS) }
 	for _, topic := range v.Topics[id] {
-		if t, is := v.Topic(topic); is && t.Kind == market.Live && t.UnitMS > 0 && (!ok || rate(&t) < rate(&best)) {
+		if t, is := v.Topic(topic); is && onOffer(&t) && (!ok || rate(&t) < rate(&best)) {
 			best, ok = t, true
 		}
 	}
@@ -187,6 +191,7 @@ func cheapest(v *ledger.View, id market.ID) (best market.Topic, ok bool) {
 type finds struct {
 	wish
 	Problem      string
+	HoldPrice    uint64
 	Classes      []option
 	Capabilities []option
 	Devices      []device
@@ -204,7 +209,12 @@ func (s *server) search(w http.ResponseWriter, r *http.Request) {
 		status, x.Problem = http.StatusUnprocessableEntity, err.Error()
 	} else {
 		var next string
-		s.ledger.View(func(v *ledger.View) { x.Devices, next = s.find(v, &f, q.Get("after")) })
+		s.ledger.View(func(v *ledger.View) {
+			x.Devices, next = s.find(v, &f, q.Get("after"))
+			if fairRules(v) {
+				x.HoldPrice = v.Param(market.HoldPrice)
+			}
+		})
 		if next != "" {
 			q.Set("after", next)
 			x.Next = "/?" + q.Encode()

@@ -20,6 +20,9 @@ type scope struct {
 	// Off says that tier 2 is not switched on, and Old that the rules have to be raised before.
 	Off, Old bool
 	Now      uint64
+	// Fair is set from rules version 5, and HoldPrice is 0 before.
+	Fair      bool
+	HoldPrice uint64
 	// Account, Device and Object narrow the view down, if the address names them. The last one is a slot or a parcel.
 	Account, Balance uint64
 	Device           *named
@@ -78,6 +81,9 @@ func (s *server) trade(f family) http.HandlerFunc {
 // narrow reads account and device from the address, and says which of them is not there.
 func (s *server) narrow(v *ledger.View, x *scope) (missing string) {
 	x.Off, x.Old, x.Now = !v.Tier2On(), !v.Tier2Known(), v.Now()
+	if x.Fair = fairRules(v); x.Fair {
+		x.HoldPrice = v.Param(market.HoldPrice)
+	}
 	if given := x.query.Get("account"); given != "" {
 		x.Account, _ = strconv.ParseUint(given, 10, 64)
 		a, ok := v.Account(x.Account)

@@ -131,7 +131,7 @@ func TestAddressesOfTrade(t *testing.T) {
 		require.NotContains(t, f.get(http.StatusNotFound, path), "<img", path)
 	}
 	f.do(owner, &market.TariffPut{Station: id})
-	f.do(buyer, &market.SessionReserve{Station: id, Connector: 1, Revision: 1, Expires: hour})
+	f.do(buyer, &market.SessionReserve{Station: id, Connector: 1, Revision: 1, MaxCost: 1, Expires: hour})
 	f.do(rival, &market.CoverOpen{Insured: owner, Device: id})
 	for _, path := range []string{"/charging?sessions=-1&stations=9", fmt.Sprintf("/cover?device=%x", id)} {
 		page := f.get(http.StatusOK, path)
@@ -214,7 +214,7 @@ func TestTradeInBrowser(t *testing.T) {
 		const [charging, energy, parcels, cover] = await Promise.all(['/charging', '/energy', '/parcels', '/cover'].map(view));
 		if (cover.forms('coverClose').length) throw new Error('the insured may close');
 		await charging.act('sessionReserve', { connector: 2, maxCost: 99000 });
-		await parcels.act('shipmentEscrow', { parcel: '%x', amount: 4000, degrees: -18, percent: 15 });
+		await parcels.act('shipmentEscrow', { parcel: '%x', payee: 3, amount: 4000, degrees: -18, percent: 15 });
 		await cover.act('coverOpen', { insured: 3, device: '%x', threshold: -5, sum: 700, minutePrice: 1 });
 		// What was typed and chosen outlives an update.
 		await energy.act('energyOrder', { side: 2, wh: 900, price: 10 }, () => charging.act('sessionReserve', { connector: 2, maxCost: 2000 }, async () => {
@@ -224,6 +224,7 @@ func TestTradeInBrowser(t *testing.T) {
 		}));
 		await fetch('/test/gate');
 		await fetch('/test/charge');
+		await parcels.shows('Your receipt pays up to 4,000 tokens to olga');
 		await parcels.act('epcisAnchor');
 		await cover.act('coverPay', { minutes: 30 });
 		await cover.act('coverClose');
@@ -233,12 +234,13 @@ func TestTradeInBrowser(t *testing.T) {
 		return said.join('\n')`, seedOf(buyer), parcel, device))
 	for _, want := range []string{
 		"insufficient funds", "Connector 2 is reserved for you, with 2,000 tokens locked.", "You have paid 1,178 tokens, and got 822 tokens back.",
+		"less a fee of 15 tokens", "36 tokens as collateral", "for account 3, and a deposit of 48 tokens",
 		"Your order to sell 900 Wh at 10 tokens", "You hold parcel ab000000 now.", "You have paid 60 tokens for 30 more minutes.", "you have 700 tokens back.",
 	} {
 		require.Contains(t, said, want)
 	}
 	a, _ := f.account(buyer)
-	require.EqualValues(t, 12_000-1178+18-3400-60, a.Balance)
+	require.EqualValues(t, 12_000-1178+18-36-3400-60, a.Balance, "36 are collateral")
 	require.Contains(t, f.read("/cover"), "from −5 watts")
 	require.Contains(t, f.read(fmt.Sprintf("/parcels?parcel=%x", parcel)), "olga | measured −17.9 °C |")
 }

@@ -65,7 +65,7 @@ func WinTwo(t *testing.T, site Site, plug, saw, freezer market.ID) []string {
 		await fetch('/test/keys');
 		await all('.*the key is here');`)
 	require.Contains(t, told, "2 bids placed.")
-	require.Contains(t, told, "Freezer: refused, below reserve or above cap.")
+	require.Contains(t, told, "Freezer: refused, the minimum bid is 2,000 tokens.")
 	require.Contains(t, states, "Kitchen plug: won at 800 tokens; the key is here")
 	bids, passwords, _ := strings.Cut(site.Look("/wallet", 390, fmt.Sprintf(`
 		const password = device => document.querySelector('#passwords li:has(a[href="/devices/' + device + '"]) .password')?.textContent;

@@ -6,7 +6,8 @@
 import { accountOf, brokerOf, tokens } from './find.js';
 import { base64url, edit, load, unhex, unbase64url } from './keys.js';
 import { join, unseal } from './seal.js';
-import { get, number, Problem, send } from './send.js';
+import { fairRules, get, number, Problem, send } from './send.js';
+import { confirmWarnings, holdCost, max } from './terms.js';
 
 const ascii = text => new TextEncoder().encode(text);
 
@@ -18,59 +19,97 @@ async function commitment(chain, auction, bidder, amount, salt) {
 const minute = 60_000n; // ms; browsers wake pages in the background once a minute
 const none = '0'.repeat(32);
 
-// placeBids opens auctions on all devices with an amount behind them, or finds those that are live, and bids.
+const margin = 10_000n; // ms added to the owner's bidding time, which the ledger measures on execution
+
+function checkReserve(amount, reserve) {
+  if (amount < BigInt(reserve)) throw new Problem(`the minimum bid is ${tokens(reserve)}`);
+}
+
+// checkAuction rejects a bid that cannot win the auction, or would win less than the page showed.
+async function checkAuction(auction, bid) {
+  const a = auction !== none && await get('/v1/auctions/' + auction);
+  if (a.phase !== 'commit' || a.kind === 'english' || a.mode !== 'full') {
+    throw new Problem('its auction does not accept sealed bids now');
+  }
+  if (BigInt(a.term) < bid.term) throw new Problem('the term has become shorter: check it and bid again');
+  checkReserve(bid.amount, a.reserve);
+}
+
+// plan checks a bid. It returns the bidding time of the auction to open, or 0 if one is running.
+async function plan(bid, account, params, wanted) {
+  const { validity, min } = bid.input;
+  if (validity.badInput || validity.stepMismatch) throw new Problem('a bid is a whole number of tokens');
+  checkReserve(bid.amount, min);
+  const d = await get('/v1/devices/' + bid.device);
+  if (d.owner === account) throw new Problem('you own this device');
+  if (d.liveAuction !== none) await checkAuction(d.liveAuction, bid);
+  confirmWarnings(bid.title, bid.input.closest('tr'));
+  if (d.liveAuction !== none) return 0n;
+  return fairRules(params) ? max(wanted, BigInt(d.windowMs ?? params.w_min_ms) + margin) : wanted;
+}
+
+// openAuction requests an auction on the terms that the page shows. The request is public, so it omits the bid.
+async function openAuction(bid, reveal, wallet, tell) {
+  const status = await get('/v1/status');
+  const commitUntil = BigInt(status.time) + BigInt(status.behind ?? 0) + bid.window;
+  const opened = await send(wallet, 'auctionBatchOpen', {
+    maxPrice: bid.input.min, term: bid.term, commitUntil, revealUntil: commitUntil + reveal, devices: [bid.device],
+  }, tell);
+  return opened.result.devices[0];
+}
+
+// placeBids checks all bids in the table, opens the missing auctions, and bids. A refusal affects only its own bid.
 export async function placeBids(form, tell) {
-  const inputs = [...document.querySelectorAll('.bid input')];
-  if (inputs.some(i => !i.validity.valid)) throw new Problem('A bid is a whole number of tokens.');
-  const wanted = inputs.filter(i => i.value).map(i => ({
-    device: i.dataset.device, title: i.dataset.title, amount: BigInt(i.value), input: i,
-  })).sort((a, b) => a.device < b.device ? -1 : 1);
+  const wanted = [...document.querySelectorAll('.bid input')].filter(i => i.value || i.validity.badInput).map(i => ({
+    device: i.dataset.device, title: i.dataset.title, term: BigInt(i.dataset.term), input: i,
+    amount: BigInt(/^\d+$/.test(i.value) ? i.value : Math.trunc(i.value)),
+  })).sort((a, b) => Number(a.amount - b.amount));
   if (!wanted.length) throw new Problem('Enter a bid for one or more devices first.');
   const wallet = await load('key');
   const account = await accountOf(wallet.publicKey);
   if (!account) throw new Problem('There is no account for your key yet: see “My account”.');
-  const most = wanted.reduce((m, w) => w.amount > m ? w.amount : m, 0n);
-  const [status, rules] = await Promise.all([get('/v1/status'), get('/v1/params')]);
-  const free = [];
-  for (const w of wanted) if ((await get('/v1/devices/' + w.device)).liveAuction === none) free.push(w);
-  const refused = [];
-  if (free.length) {
-    tell(`Opening ${free.length === 1 ? 'an auction' : free.length + ' auctions'} …`);
-    const commitUntil = BigInt(status.time) + BigInt(form.elements.minutes.value) * minute;
-    const window = BigInt(rules.params.w_min_ms);
-    const opened = await send(wallet, 'auctionBatchOpen', {
-      maxPrice: most, commitUntil, revealUntil: commitUntil + (window > minute ? window : minute), devices: free.map(w => w.device),
-    }, tell);
-    opened.result.devices.forEach((d, i) => {
-      if (d.code !== 0) refused.push({ ...free[i], why: d.title });
-    });
-  }
-  let placed = 0;
-  for (const w of wanted.filter(w => !refused.some(r => r.device === w.device))) {
-    tell(`Bidding on ${w.title} …`);
-    try {
-      const { liveAuction: auction } = await get('/v1/devices/' + w.device);
-      const salt = crypto.getRandomValues(new Uint8Array(32));
-      const saved = { device: w.device, title: w.title, amount: w.amount, salt };
-      await edit('bids', bids => {
-        if (bids[auction]) throw new Problem('you have bid already');
-        bids[auction] = saved;
-      });
-      // The same sum is locked for each device, so that it does not give the bid away.
-      const closed = await commitment(status.chain, auction, account.account, w.amount, salt);
-      await send(wallet, 'bidCommit', { auction, commitment: closed, lock: most }, tell).catch(async e => {
-        if (e instanceof Problem) await edit('bids', bids => { delete bids[auction]; });
-        throw e;
-      });
-      w.input.value = '';
-      placed++;
-    } catch (e) {
-      if (!(e instanceof Problem)) throw e;
-      refused.push({ ...w, why: e.message });
+  const [status, { params }] = await Promise.all([get('/v1/status'), get('/v1/params')]);
+  const bidding = BigInt(form.elements.minutes.value) * minute, reveal = max(params.w_min_ms, minute);
+  const accepted = [], refused = [], notes = [];
+  const each = async (bids, act) => {
+    for (const w of bids) await act(w).catch(e => refused.push({ ...w, why: e.message.replace(/\.$/, '') }));
+  };
+  // The highest accepted bid is locked for each device, so that the lock does not give the others away.
+  let lock, costs = 0n, placed = 0;
+  await each(wanted, async w => {
+    w.window = await plan(w, account.account, params, bidding);
+    const cost = 3n * BigInt(params.minimum_fee) + (w.window && holdCost(params, w.window + reveal + margin));
+    const needed = w.amount * BigInt(accepted.length + 1) + costs + cost;
+    if (needed > BigInt(account.balance)) {
+      throw new Problem(`with this bid you need ${tokens(needed)}, but you have ${tokens(account.balance)}`);
     }
-  }
+    accepted.push(w);
+    [lock, costs] = [w.amount, costs + cost];
+  });
+  await each(accepted, async w => {
+    tell(`Bidding on ${w.title} …`);
+    const opened = w.window && await openAuction(w, reveal, wallet, tell);
+    const { liveAuction: auction } = await get('/v1/devices/' + w.device);
+    if (auction === none && opened.code) throw new Problem(opened.title);
+    await checkAuction(auction, w);
+    const salt = crypto.getRandomValues(new Uint8Array(32));
+    await edit('bids', bids => {
+      if (bids[auction]) throw new Problem('you have bid already');
+      const fine = lock * BigInt(params.noreveal_bps) / 10_000n;
+      bids[auction] = { device: w.device, title: w.title, amount: w.amount, salt, fine };
+    });
+    const closed = await commitment(status.chain, auction, account.account, w.amount, salt);
+    await send(wallet, 'bidCommit', { auction, commitment: closed, lock }, tell).catch(async e => {
+      if (e instanceof Problem) await edit('bids', bids => { delete bids[auction]; });
+      throw e;
+    });
+    if (w.window > bidding) notes.push(`${w.title}: bidding lasts longer, as its owner requires.`);
+    w.input.value = '';
+    placed++;
+  });
   tell([
     placed && `${placed} ${placed === 1 ? 'bid' : 'bids'} placed. Keep a page of the marketplace open until the bids are revealed: “My account” shows them.`,
+    ...notes,
     ...refused.map(r => `${r.title}: refused, ${r.why}.`),
   ].filter(Boolean).join(' '));
 }
@@ -91,7 +130,11 @@ async function step(auction, bid, wallet, account, tell) {
     if (mine.state === 'committed') await send(wallet, 'bidReveal', { auction, amount: bid.amount, salt: bid.salt }, tell);
     return ['revealed', false];
   }
-  if (mine?.state === 'unrevealed') return ['not revealed in time; part of the money is lost', true];
+  if (a.phase === 'cancelled' && a.winner === '0') return ['the auction was cancelled; you were refunded', true];
+  if (mine ? mine.state === 'unrevealed' : bid.state === 'bidding is open' && a.winner !== account.account) {
+    const fine = bid.fine === undefined ? 'part of the lock' : tokens(bid.fine);
+    return [`not revealed in time, which needs an open page and a reachable portal; the fine is ${fine}`, true];
+  }
   if (a.phase === 'failed') return ['the auction failed', true];
   if (a.winner !== account.account) return ['lost; you were refunded', true];
   if (a.phase === 'cancelled') return ['the owner did not send the key; you were refunded', true];
@@ -122,7 +165,10 @@ export function startBids(tell, changed) {
     if (!open.length) return;
     const account = await accountOf(wallet.publicKey);
     for (const [auction, bid] of open) {
-      const [state, over] = await step(auction, bid, wallet, account, tell);
+      const [state, over] = await step(auction, bid, wallet, account, tell).catch(e => {
+        tell(`${bid.title}: the bid could not be updated: ${e.message}`);
+        return [bid.state];
+      });
       if (state === bid.state) continue;
       await edit('bids', bids => {
         if (bids[auction]) Object.assign(bids[auction], { state, over });

@@ -5,9 +5,8 @@
 import { own, titleOf, tokens } from './find.js';
 import { hex, unhex } from './keys.js';
 import { join } from './seal.js';
-import { draft, get, number, Problem, send, signDraft } from './send.js';
-
-const hour = 3_600_000;
+import { draft, fairRules, get, number, Problem, send, signDraft } from './send.js';
+import { hour, lastingGrants, max, moment } from './terms.js';
 
 // liveTopic returns the hash that names live data, and what the ledger has about those of a device.
 async function liveTopic(device) {
@@ -20,16 +19,40 @@ async function liveTopic(device) {
   return { topic, now: items.find(t => t.topic === id) };
 }
 
+// periodIn reads a duration from a form. A current value of 0, which follows the ledger's default, stays if unchanged.
+function periodIn(form, name, current, fallback) {
+  const count = form.elements[name], unit = form.elements[name + 'Unit'];
+  if (!count) return { ms: current };
+  const ms = BigInt(count.value) * BigInt(unit.value);
+  if (ms >> 64n) throw new Problem(`The ${name} is too long.`);
+  const changed = ms !== (BigInt(current) || BigInt(fallback));
+  const units = unit.selectedOptions[0].text;
+  return { ms: changed ? ms : current, changed, text: `${count.value} ${count.value === '1' ? units.slice(0, -1) : units}` };
+}
+
 // offer sends what has changed in a form.
 async function offer(form, tell) {
   const { wallet } = await own();
   const { device, title } = form.dataset;
-  const { sale, least, rate } = form.elements;
+  const { sale, least, rate, gateway } = form.elements;
   const now = await get('/v1/devices/' + device);
   const done = [];
-  if (sale.checked && (!now.checkedIn || now.minPrice !== least.value)) {
-    await send(wallet, 'deviceCheckIn', { device, flags: now.flags, minPrice: least.value, hourPrice: now.hourPrice, term: now.term }, tell);
-    done.push(`its data are for sale at auction, from ${tokens(least.value)}`);
+  const { params } = await get('/v1/params');
+  const term = periodIn(form, 'term', now.term, params.grant_term_ms);
+  const bidding = periodIn(form, 'window', now.windowMs ?? 0, params.w_min_ms);
+  if (bidding.changed && bidding.ms + BigInt(params.w_min_ms) >= BigInt(params.auction_ms)) {
+    throw new Problem(`Bidding for ${bidding.text} exceeds the maximum length of an auction. Choose a shorter time.`);
+  }
+  if (gateway && gateway.value !== (now.gateway ?? '')) {
+    await send(wallet, 'gatewaySet', { device, gateway: gateway.value }, tell);
+    done.push(gateway.value ? `account ${gateway.value} may report its readings` : 'it has no gateway any more');
+  }
+  if (sale.checked && (!now.checkedIn || now.minPrice !== least.value || term.changed || bidding.changed)) {
+    await send(wallet, 'deviceCheckIn', {
+      device, flags: now.flags, minPrice: least.value, hourPrice: now.hourPrice, term: term.ms, windowMs: bidding.ms,
+    }, tell);
+    done.push(`its data are for sale at auction, from ${tokens(least.value)} for ${term.text}`);
+    if (bidding.changed) done.push(`bidding lasts at least ${bidding.text}`);
   }
   if (!sale.checked && now.checkedIn) {
     await send(wallet, 'deviceCheckOut', { device }, tell);
@@ -37,7 +60,7 @@ async function offer(form, tell) {
   }
   if (rate.value) {
     const live = await liveTopic(device);
-    if (live.now?.unitPrice !== rate.value || live.now?.unitMs !== String(hour)) {
+    if (live.now?.unitPrice !== rate.value || live.now?.unitMs !== String(hour) || live.now.suspended) {
       await send(wallet, 'topicPut', { device, topic: live.topic, unitPrice: rate.value, unitMs: hour, minUnits: 1 }, tell);
       done.push(`an hour of live data costs ${tokens(rate.value)}`);
     }
@@ -53,7 +76,9 @@ async function sell(form, tell) {
   if (to === account) throw new Problem('This device is yours already.');
   await get('/v1/accounts/' + to).catch(e => { throw e.status === 404 ? new Problem(`There is no account ${to}.`) : e; });
   const { head } = await get('/v1/devices/' + device);
-  const id = await draft(wallet, 'ownershipTransfer', { device, prevLink: head, to, price: form.elements.price.value });
+  const grants = await lastingGrants(device, account, (await get('/v1/params')).params);
+  const grantsUntil = max(1, ...grants.map(g => g.end)); // 0 would accept the default term
+  const id = await draft(wallet, 'ownershipTransfer', { device, prevLink: head, to, price: form.elements.price.value, grantsUntil });
   const link = form.querySelector('output');
   link.textContent = `${location.origin}/wallet#draft=${id}`;
   tell(`Send the link to the buyer of ${title}, who has 10 minutes to sign. If you do anything else with your account meanwhile, the offer is void.`);
@@ -79,6 +104,23 @@ export async function startOwner(section, attempt, tell) {
   }
 }
 
+// showGrants lists the access that a sale does not end, and the limit that the buyer signs.
+async function showGrants(section, { sender, payload }) {
+  const [status, { params }] = await Promise.all([get('/v1/status'), get('/v1/params')]);
+  const grants = await lastingGrants(payload.device, sender, params);
+  let limit = 'Under the rules of this ledger, the seller can add grants until you sign.';
+  if (fairRules(params)) {
+    const until = BigInt(payload.grantsUntil ?? 0) || BigInt(status.time) + BigInt(params.grant_term_ms);
+    const after = until > BigInt(status.time) ? ` after ${moment(status, until)}` : '';
+    limit = `The seller's access ends. The sale is rejected if a third party has access${after}.`;
+  }
+  section.querySelector('.grants').textContent =
+    `${limit} ${grants.length ? 'These accounts keep their access:' : 'No other account has access now.'}`;
+  section.querySelector('ul').replaceChildren(...grants.map(g => Object.assign(document.createElement('li'), {
+    textContent: `account ${g.account} until ${moment(status, g.end)}`,
+  })));
+}
+
 // showDraft says what a draft is about that somebody sent, and lets the browser's key sign it.
 export async function showDraft(section, id, attempt, tell) {
   const me = await own();
@@ -90,6 +132,7 @@ export async function showDraft(section, id, attempt, tell) {
   link.textContent = await titleOf(device);
   section.querySelector('.who').textContent = d.sender;
   section.querySelector('.price').textContent = tokens(price);
+  await showGrants(section, d);
   section.hidden = false;
   section.querySelector('button').addEventListener('click', e => attempt(e.target, async () => {
     const sent = await signDraft(me.wallet, id, 'counterparty-' + me.account, d, tell);

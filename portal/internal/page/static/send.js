@@ -15,9 +15,20 @@ export function number(value, bytes) {
 
 const sized = bytes => join(number(bytes.length, 2), bytes);
 
+// fairRules reports whether the ledger has the signed terms and deposits of rules version 5.
+export const fairRules = params => Number(params.rules_version) >= 5;
+
+// trailing names the fields that rules version 5 appends to a payload. They are omitted if all are 0.
+const trailing = {
+  deviceCheckIn: ['windowMs'], ownershipTransfer: ['grantsUntil'], accessBuy: ['unitMs', 'payee'],
+  shipmentEscrow: ['payee'], coverOpen: ['gateway'],
+};
+
 // envelope is a transaction without its signatures.
-function envelope(x, type, fields) {
+function envelope(x, type, fields, fair = true) {
   const [code, ...parts] = payloads[type](fields);
+  const added = (trailing[type] ?? []).map(name => BigInt(fields[name] ?? 0));
+  if (fair && added.some(Boolean)) parts.push(...added.map(value => number(value, 8)));
   return join(number(1, 1), number(x.chain, 4), number(code, 1), number(x.sender, 8), number(x.nonce, 8), number(x.validUntil, 8), number(x.fee, 4), sized(join(...parts)));
 }
 
@@ -30,8 +41,9 @@ const payloads = {
   deviceCheckIn: x => [0x12, unhex(x.device), number(x.flags, 1), number(x.minPrice, 8), number(x.hourPrice, 8), number(x.term, 8)],
   deviceCheckOut: x => [0x13, unhex(x.device)],
   ownershipTransfer: x => [0x14, unhex(x.device), unhex(x.prevLink), number(x.to, 8), number(x.price, 8)],
+  gatewaySet: x => [0x1a, unhex(x.device), number(x.gateway, 8)],
   auctionBatchOpen: x => [
-    0x31, number(1, 1), number(1, 1), number(x.maxPrice, 8), number(0, 8), number(0, 8), // first price, whole amount locked, longest term
+    0x31, number(1, 1), number(1, 1), number(x.maxPrice, 8), number(0, 8), number(x.term, 8), // first price, whole amount locked
     number(x.commitUntil, 8), number(x.revealUntil, 8), number(0, 4), number(x.devices.length, 2), ...x.devices.map(unhex)],
   bidCommit: x => [0x32, unhex(x.auction), x.commitment, number(x.lock, 8)],
   bidReveal: x => [0x33, unhex(x.auction), number(x.amount, 8), x.salt],
@@ -69,7 +81,7 @@ async function sign(wallet, type, fields, minutes = 1) {
   const body = envelope({
     chain: status.chain, sender: account.account, nonce: BigInt(account.nonce) + 1n, validUntil: BigInt(status.time) + BigInt(minutes * minute),
     fee: rules.params.minimum_fee,
-  }, type, fields);
+  }, type, fields, fairRules(rules.params));
   return { body, account: account.account, signature: await signature(wallet, body) };
 }
 

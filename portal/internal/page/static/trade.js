@@ -4,9 +4,9 @@
 
 import { own, tokens } from './find.js';
 import { hex } from './keys.js';
-import { get, send } from './send.js';
+import { get, Problem, send } from './send.js';
+import { hour } from './terms.js';
 
-const hour = 3_600_000n;
 const noLimit = 32767; // tenths of °C
 
 // receipt is the document of an event in EPCIS 2.0 that says that an account has received a parcel.
@@ -16,20 +16,32 @@ const receipt = (chain, parcel, account) => JSON.stringify({
   epcList: [`urn:edgebft:${chain}:parcel:${parcel}`], readPoint: { id: `urn:edgebft:${chain}:account:${account}` },
 });
 
+// requireMeter rejects a seller whose delivery no meter can report.
+async function requireMeter(account) {
+  const r = await fetch('/energy?account=' + account);
+  if (!r.ok) throw new Problem('The portal could not check your meter. Retry later.');
+  const missing = new DOMParser().parseFromString(await r.text(), 'text/html').getElementById('no-meter');
+  if (missing) throw new Problem(missing.textContent);
+}
+
 // acts complete the fields of a form, send them, and return what there is to say.
 const acts = {
   async sessionReserve(x, go, status) {
     await go({ expires: BigInt(status.time) + BigInt(x.held) });
-    return `Connector ${x.connector} is reserved for you, with ${tokens(x.maxCost)} locked. If charging does not begin in time, you get them back.`;
+    const fee = x.noShow === '0' ? '' : `, less a fee of ${tokens(x.noShow)}`;
+    return `Connector ${x.connector} is reserved for you, with ${tokens(x.maxCost)} locked. If charging does not begin in time, you get them back${fee}.`;
   },
   async sessionStop(x, go) {
     await go();
     const s = await get('/v1/sessions/' + x.session);
     return `You have paid ${tokens(s.cost)}, and got ${tokens(BigInt(s.maxCost) - BigInt(s.cost))} back.`;
   },
-  async energyOrder(x, go) {
+  async energyOrder(x, go, status, account) {
+    if (x.side === '2') await requireMeter(account);
     await go();
-    return `Your order to ${x.side === '1' ? 'buy' : 'sell'} ${BigInt(x.wh).toLocaleString('en')} Wh at ${tokens(x.price)} a kWh or better is waiting for gate closure.`;
+    const collateral = x.side === '2' && x.cap ? (BigInt(x.wh) * BigInt(x.cap) + 999n) / 1000n : 0n;
+    return `Your order to ${x.side === '1' ? 'buy' : 'sell'} ${BigInt(x.wh).toLocaleString('en')} Wh at ${tokens(x.price)} a kWh or better is waiting for gate closure.` +
+      (collateral ? ` You have locked ${tokens(collateral)} as collateral until your meter reports.` : '');
   },
   async shipmentEscrow(x, go, status, account) {
     const parcel = x.parcel.toLowerCase() || hex(crypto.getRandomValues(new Uint8Array(16)));
@@ -37,11 +49,13 @@ const acts = {
       parcel, consignee: x.consignee || account, deadline: BigInt(status.time) + BigInt(x.hours) * hour,
       maxTemp: x.degrees === '' ? noLimit : Math.round(10 * x.degrees), penaltyBps: Math.round(100 * x.percent),
     });
-    return `You have locked ${tokens(x.amount)}. Tell the shipper the parcel ID: ${parcel}`;
+    const { payee, deposit } = await get(`/v1/parcels/${parcel}/shipment`);
+    const terms = (payee ? ` for account ${payee}` : '') + (deposit ? `, and a deposit of ${tokens(deposit)}` : '');
+    return `You have locked ${tokens(x.amount)}${terms}. Tell the shipper the parcel ID: ${parcel}`;
   },
   async epcisAnchor(x, go, status, account) {
     const text = new TextEncoder().encode(receipt(status.chain, x.parcel, account));
-    await go({ eventHash: hex(await crypto.subtle.digest('SHA-256', text)), readPoint: account, eventTime: status.time });
+    await go({ eventHash: hex(await crypto.subtle.digest('SHA-256', text)), readPoint: x.shipper ?? account, eventTime: status.time });
     const link = document.getElementById('document');
     Object.assign(link, { href: URL.createObjectURL(new Blob([text], { type: 'application/ld+json' })), download: `receipt-${x.parcel}.json`, hidden: false });
     return `You hold parcel ${x.parcel.slice(0, 8)} now.`;

@@ -9,6 +9,7 @@ import { base64url, edit, forget, keep, load, newSeed, save, unbase64url, unhex 
 import { showDraft, startOwner } from './owner.js';
 import { seal, join } from './seal.js';
 import { get, number, Problem, resume, send } from './send.js';
+import { confirmWarnings, moment } from './terms.js';
 import { startTrade } from './trade.js';
 import { day, fingerprint, startBadge, startChecks } from './verify.js';
 import { unwatch, watch } from './watch.js';
@@ -146,11 +147,12 @@ function startWallet() {
 }
 
 async function buy(form) {
-  const { topic, device, title, price } = form.dataset;
+  const { topic, device, title, price, unitMs, payee } = form.dataset;
   const units = form.elements.units.value;
   const wallet = await load('key');
   const account = wallet && await accountOf(wallet.publicKey);
   if (!account) throw new Problem('You need an account to buy: open “My account” above.');
+  confirmWarnings(title, find('live'));
   const [status, broker] = await Promise.all([get('/v1/status'), brokerOf(device)]);
   let cred = new Uint8Array();
   if (broker) {
@@ -164,10 +166,9 @@ async function buy(form) {
     cred = await seal(broker.key, info, unbase64url(password));
   }
   tell('Buying …');
-  await send(wallet, 'accessBuy', { topic, units, maxTotal: BigInt(price) * BigInt(units), cred }, tell);
+  await send(wallet, 'accessBuy', { topic, units, maxTotal: BigInt(price) * BigInt(units), cred, unitMs, payee }, tell);
   const grant = await get(`/v1/grants/${topic}/${account.account}`);
-  const end = new Date(Date.parse(status.origin ?? 0) + Number(grant.end));
-  tell(`You have access until ${end.toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'short', timeZone: 'UTC' })} UTC. ` +
+  tell(`You have access until ${moment(status, grant.end)}. ` +
     (broker ? 'The password is in “My account”.' : 'The device names no broker: ask its owner how to get the data.'));
 }
 

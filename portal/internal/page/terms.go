@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"cmp"
+	"math"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	hourMS = 3_600_000
+	// maxSilence is the time without a message after which buyers are warned.
+	maxSilence = time.Minute
+)
+
+// fairRules reports whether the ledger has the signed terms and deposits of rules version 5.
+func fairRules(v *ledger.View) bool { return v.Param(market.RulesVersion) >= 5 }
+
+// hourly returns the cost of ms at a price per hour, rounded up and saturated.
+func hourly(price, ms uint64) uint64 {
+	high, low := bits.Mul64(price, ms)
+	low, carry := bits.Add64(low, hourMS-1, 0)
+	if high+carry >= hourMS {
+		return math.MaxUint64
+	}
+	cost, _ := bits.Div64(high+carry, low, hourMS)
+	return cost
+}
+
+// period is an exact duration: a term that is paid for must not be rounded.
+type period struct {
+	MS, Count uint64
+	Unit      periodUnit
+}
+
+type periodUnit struct {
+	MS   uint64
+	Name string
+}
+
+var periodUnits = []periodUnit{
+	{24 * hourMS, "day"}, {hourMS, "hour"}, {60_000, "minute"}, {1000, "second"}, {1, "millisecond"},
+}
+
+func periodOf(ms uint64) period {
+	u := periodUnits[slices.IndexFunc(periodUnits, func(u periodUnit) bool { return ms%u.MS == 0 })]
+	return period{ms, ms / u.MS, u}
+}
+
+// Units returns the choices of a form.
+func (period) Units() []periodUnit { return periodUnits }
+
+func (p period) String() string {
+	if p.Count == 1 {
+		return "1 " + p.Unit.Name
+	}
+	return grouped(p.Count) + " " + p.Unit.Name + "s"
+}
+
+// terms is what a buyer must see before paying for a device's data.
+type terms struct {
+	// Reserve and Term are those of the running auction, or else the owner's.
+	Reserve                 uint64
+	Term, OwnerTerm, Window period
+	Gateway                 uint64
+	Fair                    bool
+	// Heard describes the last message; it is empty without a broker. Silent asks for a confirmation before paying.
+	Heard  string
+	Silent bool
+}
+
+func (s *server) termsOf(v *ledger.View, id market.ID, d *market.Device) terms {
+	term := periodOf(cmp.Or(d.Term, v.Param(market.GrantTerm)))
+	t := terms{
+		Reserve: d.MinPrice, Term: term, OwnerTerm: term, Window: periodOf(cmp.Or(d.WindowMS, v.Param(market.WMin))),
+		Gateway: d.Gateway, Fair: fairRules(v),
+	}
+	if a, ok := v.Auction(d.LiveAuction); ok {
+		t.Reserve, t.Term = a.Reserve, periodOf(a.Term)
+	} else if v.Param(market.RulesVersion) >= 2 {
+		t.Reserve = max(d.MinPrice, hourly(d.HourPrice, term.MS))
+	}
+	if s.o.LastHeard != nil {
+		at, since := s.o.LastHeard(id)
+		silence := s.o.Now().Sub(at)
+		t.Heard, t.Silent = "last heard "+ago(silence), silence >= maxSilence
+		if at.IsZero() {
+			t.Heard = "not heard at this portal in " + span(s.o.Now().Sub(since))
+		}
+	}
+	return t
+}
+
+// hasMeter reports whether a meter can report for an account.
+func hasMeter(v *ledger.View, account uint64) bool {
+	return v.MeteredBy(account) == account || slices.ContainsFunc(v.Owned[account], func(id market.ID) bool {
+		d, _ := v.Device(id)
+		return v.MeteredBy(v.State.AccountOf(d.Key)) == account
+	})
+}
