@@ -87,7 +87,7 @@ to resume the pending bids.`,
 	f.Uint64Var(&a.Bid, "bid", 0, "bid per device")
 	f.Uint64Var(&a.Most, "lock", 0, "deposit per device; the deposit is public, so lock more than the bid to conceal the bid")
 	f.DurationVar(&a.Term, "for", 0, "minimum duration of access; 0 means the owner's full term")
-	f.DurationVar(&a.Commit, "commit", 70*time.Second, "duration of the bidding phase; raised to cover the owner's minimum")
+	f.DurationVar(&a.Commit, "commit", time.Minute, "duration of the bidding phase; raised to the owner's minimum plus 10s")
 	f.DurationVar(&a.Reveal, "reveal", time.Minute+time.Second, "duration of the reveal phase")
 	f.StringVar(&a.Bids, "bids", "edgebft-bids.json", "file that stores your bids until they are revealed")
 	return asBuyer(c, cmd, &a.Buyer, func(cmd *cobra.Command, args []string) error {
