@@ -155,8 +155,6 @@ func demoDevice(ctx context.Context, i int, keys, url string, logger *slog.Logge
 		return err
 	case now.sold: // the new owner sets the terms
 		d.Least, d.Hour = 0, 0
-	case now.Term == 0: // the minimum bid buys about as much as it would by the hour
-		d.Term = time.Duration((x.least+x.hour-1)/x.hour) * time.Hour
 	}
 	d.Key, d.Maker, d.Owner = h.Key, h.Maker, h.Owner
 	return d.Run(ctx)
