@@ -155,6 +155,8 @@ func demoDevice(ctx context.Context, i int, keys, url string, logger *slog.Logge
 		return err
 	case now.sold: // the new owner sets the terms
 		d.Least, d.Hour = 0, 0
+	case now.Term == 0:
+		d.Term = 30 * 24 * time.Hour
 	}
 	d.Key, d.Maker, d.Owner = h.Key, h.Maker, h.Owner
 	return d.Run(ctx)

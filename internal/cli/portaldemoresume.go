@@ -21,8 +21,8 @@ import (
 
 // demoRecord is the state in which earlier runs left a device.
 type demoRecord struct {
-	Owner uint64 `json:",string"`
-	sold  bool
+	Owner, Term uint64 `json:",string"`
+	sold        bool
 }
 
 // demoFollowSale sets h.Owner to the key of the device's current owner, or to nil if the demo lacks that key.

@@ -148,7 +148,7 @@ func (p *plug) logTerms(ctx context.Context, d ownerTerms, t liveTerms) (err err
 	if t.Kind != "live" || t.UnitMS == 0 {
 		return nil
 	}
-	if cost := prorate(t.UnitPrice, d.Term, t.UnitMS); reserve < cost/10 {
+	if cost := prorate(t.UnitPrice, d.Term, t.UnitMS); reserve < cost/10 && p.Term == 0 { // the owner may not know the term
 		p.Logger.Warn(fmt.Sprintf("a bid of %d tokens can win %s of access, worth %d tokens at the hourly price: "+
 			"raise --min-price or shorten --term", reserve, periodText(d.Term), cost))
 	}
