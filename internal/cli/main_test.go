@@ -67,6 +67,7 @@ func TestExitCodesAndMessages(t *testing.T) {
 		{[]string{"sim", "--protocol", "pbft-hasty"}, exit.Usage, "unknown protocol"},
 		{[]string{"nines", "--benign", "4", "--correct", "5", "--sync", "3"}, exit.Usage, "lower correct to 4"},
 		{[]string{"nonsense"}, exit.Usage, "unknown command"},
+		{[]string{"portal", "buy", "acess", "--key", "k"}, exit.Usage, `did you mean "access"?`},
 		{[]string{"cluster", "donw"}, exit.Usage, `unknown command "donw" for "edgebft cluster"; did you mean "down"?`},
 	} {
 		cmd := exec.Command(edgebft, c.args...)

@@ -55,7 +55,7 @@ func portalBuyAccess(c *common) *cobra.Command {
 access. --save writes the readings to a file. With --for 0s, the command buys nothing and uses your existing access.`,
 		Example: "  edgebft portal buy access 00112233445566778899aabbccddeeff --key alice.key --for 1h --save power.csv",
 	}
-	cmd.Flags().DurationVar(&a.For, "for", time.Hour, "duration of access")
+	cmd.Flags().DurationVar(&a.For, "for", time.Hour, "duration of access, rounded up to the unit that the device sells")
 	cmd.Flags().Uint64Var(&a.Most, "max", 0, "maximum total price; 0 accepts the current price")
 	return asBuyer(c, cmd, &a.Buyer, func(cmd *cobra.Command, args []string) (err error) {
 		if a.For < 0 {
@@ -85,7 +85,7 @@ to resume the pending bids.`,
 	f := cmd.Flags()
 	f.StringVar(&a.Where, "where", "", "bid for all devices that match this /v1/devices filter: class, bbox, caps, attr.NAME")
 	f.Uint64Var(&a.Bid, "bid", 0, "bid per device")
-	f.Uint64Var(&a.Most, "lock", 0, "deposit per device; the deposit is public, so lock more than the bid to conceal the bid")
+	f.Uint64Var(&a.Most, "lock", 0, "deposit per device, raised to the bid; the deposit is public, so lock more than the bid to conceal the bid")
 	f.DurationVar(&a.Term, "for", 0, "minimum duration of access; 0 means the owner's full term")
 	f.DurationVar(&a.Commit, "commit", time.Minute, "duration of the bidding phase; raised to the owner's minimum plus 10s")
 	f.DurationVar(&a.Reveal, "reveal", time.Minute+time.Second, "duration of the reveal phase")

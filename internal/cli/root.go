@@ -21,6 +21,9 @@ func command(c *common) *cobra.Command {
 	}
 	root.SetVersionTemplate("edgebft {{.Version}}\n")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if args := cmd.Flags().Args(); cmd.HasSubCommands() && cmd.ValidateArgs(args) != nil { // a mistyped subcommand
+			return usageError{cmd.ValidateArgs(args)}
+		}
 		if name, ok := strings.CutPrefix(err.Error(), "unknown flag: --"); ok {
 			var known []string
 			cmd.Flags().VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })

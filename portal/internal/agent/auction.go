@@ -109,6 +109,9 @@ func (b *bidder) run(ctx context.Context) error {
 	if len(devices) > 0 && len(b.skipped) == len(devices) {
 		err = errors.Join(err, b.skipped[0])
 	}
+	if err != nil && b.pending() {
+		b.Logger.Error("continuing with the pending bids only", "error", err)
+	}
 	for b.pending() {
 		if err := b.follow(ctx); err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -90,6 +91,9 @@ func (b *bidder) plan(ctx context.Context, device market.ID, funds *uint64) (p b
 		return p, err
 	}
 	if err := b.checkActivity(ctx, device); err != nil {
+		return p, err
+	}
+	if err := b.checkOverlap(ctx, device, feed.ID(b.chain, device, feed.Live), a.Term); err != nil {
 		return p, err
 	}
 	lock := max(b.want.Most, b.want.Bid)

@@ -3,6 +3,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdh"
 	"crypto/hkdf"
@@ -139,9 +140,9 @@ func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64
 	if units > 1<<32-1 {
 		return fmt.Errorf("%v exceeds the maximum duration of one purchase", a.For)
 	}
-	most := a.Most
-	if most == 0 {
-		most = units * t.UnitPrice
+	price, ms := prorate(t.UnitPrice, units, 1), prorate(t.UnitMS, units, 1)
+	if err := s.checkOverlap(ctx, id, a.Device, ms); err != nil {
+		return err
 	}
 	broker, err := ecdh.X25519().NewPublicKey(at.key[:])
 	if err != nil {
@@ -155,12 +156,15 @@ func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64
 	if err != nil {
 		return err
 	}
-	buy := &market.AccessBuy{Topic: id, Units: uint32(units), MaxTotal: most, Cred: sealed}
+	buy := &market.AccessBuy{Topic: id, Units: uint32(units), MaxTotal: cmp.Or(a.Most, price), Cred: sealed}
 	if rules >= ownerTermsRules {
 		buy.UnitMS, buy.Payee = t.UnitMS, owner
 	}
-	_, err = s.account.Send(ctx, buy)
-	return err
+	if _, err = s.account.Send(ctx, buy); err != nil {
+		return fmt.Errorf("cannot buy %s for %d tokens with a maximum (--max) of %d: %w", periodText(ms), price, buy.MaxTotal, err)
+	}
+	s.Logger.Info(fmt.Sprintf("bought %s for %d tokens", periodText(ms), price))
+	return nil
 }
 
 // find returns a device, and where its readings are. The description must be the one that the ledger names.

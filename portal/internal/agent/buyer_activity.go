@@ -37,3 +37,30 @@ func (s *shopper) checkActivity(ctx context.Context, device market.ID) error {
 	}
 	return nil
 }
+
+// checkOverlap compares a purchase of ms on an object with the account's grant on the other object of the same device.
+// Time bought on a topic and time won in an auction run concurrently. It refuses a purchase that adds no time.
+func (s *shopper) checkOverlap(ctx context.Context, object, other market.ID, ms uint64) error {
+	covered, err := s.end(ctx, other)
+	if absent(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	start, err := s.end(ctx, object)
+	if err != nil && !absent(err) {
+		return err
+	}
+	var now status
+	if err := ask(ctx, s.client, "/v1/status", &now); err != nil {
+		return err
+	}
+	switch overlap := covered - min(covered, max(start, now.Time)); {
+	case overlap == 0:
+	case overlap >= ms:
+		return fmt.Errorf("your existing access already covers these %s: buy again when it ends", periodText(ms))
+	default:
+		s.Logger.Warn("part of this purchase overlaps with your existing access", "overlap", periodText(overlap))
+	}
+	return nil
+}

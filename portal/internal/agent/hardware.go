@@ -47,6 +47,8 @@ func (h *Hardware) enter(ctx context.Context, c *client.Client, log *slog.Logger
 		err = fmt.Errorf("device %x was revoked and can no longer sell data", h.ID())
 	case owner != nil && now.Owner != owner.Number:
 		err = fmt.Errorf("device %x belongs to account %d, not to %d", h.ID(), now.Owner, owner.Number)
+	case (h.Lat != 0 || h.Lon != 0) && (h.Lat != now.Lat || h.Lon != now.Lon):
+		log.Warn("--lat and --lon apply only at registration; the device keeps its position")
 	}
 	return now, owner, err
 }

@@ -3,6 +3,8 @@
 package agent
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -73,6 +75,9 @@ type table struct {
 }
 
 func openTable(path string) (*table, error) {
+	if err := checkTable(path); err != nil {
+		return nil, err
+	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, err
@@ -82,6 +87,23 @@ func openTable(path string) (*table, error) {
 		return t, errors.Join(t.csv.Write([]string{"time", "device", "value"}), t.flush())
 	}
 	return t, nil
+}
+
+// checkTable refuses an existing file that is not a table, such as a key file.
+func checkTable(path string) error {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
+		return nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	line, _ := bufio.NewReader(f).ReadSlice('\n')
+	if bytes.Count(line, []byte(",")) < 2 || bytes.ContainsAny(line, "{[\x00") {
+		return fmt.Errorf("%s is not a CSV file with the columns time,device,value: choose another file for --save", path)
+	}
+	return nil
 }
 
 // add writes a reading with the time at which it came.

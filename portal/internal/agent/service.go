@@ -89,6 +89,9 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if ms := s.Epoch.Milliseconds(); ms < 1 || ms > 1<<32-1 {
 		return id, fmt.Errorf("invalid epoch length %v: must be 1 ms to 49 days", s.Epoch)
 	}
+	if s.Epochs == 0 {
+		return id, errors.New("a service needs at least 1 epoch")
+	}
 	c := client.New(s.Portal)
 	a, err := c.Account(ctx, s.Key)
 	if err != nil {

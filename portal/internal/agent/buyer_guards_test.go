@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func TestReadingsAreAppendedOnlyToTables(t *testing.T) {
+	for content, accepted := range map[string]bool{
+		"": true, "\ufefftime,device,value\r\n": true, strings.Repeat("ab", 32) + "\n": false, `{"a":1,"b":2,"c":3}`: false,
+	} {
+		path := filepath.Join(t.TempDir(), "file")
+		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+		table, err := openTable(path)
+		if require.Equal(t, accepted, err == nil, content); accepted {
+			require.NoError(t, table.close())
+		}
+	}
+}
+
+func TestPurchaseThatAddsNoTimeIsRefused(t *testing.T) {
+	won := market.ID{1}
+	portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		end := 0
+		if strings.Contains(r.URL.Path, fmt.Sprintf("%x", won)) {
+			end = 3 * hour
+		}
+		fmt.Fprintf(w, `{"time":"%d","end":"%d"}`, hour, end)
+	}))
+	defer portal.Close()
+	s := shopper{Buyer: &Buyer{Logger: orSilent(nil)}, client: client.New(portal.URL), account: new(client.Account)}
+	require.ErrorContains(t, s.checkOverlap(t.Context(), market.ID{}, won, 2*hour), "already covers")
+	require.NoError(t, s.checkOverlap(t.Context(), market.ID{}, won, 3*hour))
+	require.NoError(t, s.checkOverlap(t.Context(), won, market.ID{}, hour))
+}
