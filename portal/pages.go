@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/page"
 	"github.com/edgebft/edgebft/portal/internal/thing"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -29,11 +30,13 @@ func (p *process) pages() (http.Handler, error) {
 	}
 	var clients func() int
 	var lastHeard func(market.ID) (at, since time.Time)
+	var means func(market.ID) []feed.Mean
 	if p.broker != nil {
+		means = p.broker.Means
 		clients, lastHeard = p.broker.Clients, p.broker.LastHeard
 	}
 	return page.New(p.ledger, page.Options{
-		Unproven: p.unproven(), Clients: clients, LastHeard: lastHeard, Certificates: p.certificates,
+		Unproven: p.unproven(), Clients: clients, LastHeard: lastHeard, Means: means, Certificates: p.certificates,
 		Vocabulary: f.Vocabulary, Accounts: names, Description: things.Get, Log: p.Logger,
 		Validators: func() (up, need, all int) { return p.link.Up(), p.link.Quorum(), p.link.N() },
 		Origin:     func() time.Time { return time.Unix(0, p.cluster.Origin) },

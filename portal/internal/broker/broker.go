@@ -19,6 +19,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -33,6 +34,8 @@ type Broker interface {
 	// LastHeard returns the time of a device's last live reading at this broker. If at is zero, none has arrived after
 	// since: the broker's start, or later if records were evicted. The device may be publishing to another broker.
 	LastHeard(device market.ID) (at, since time.Time)
+	// Means returns a device's latest free one-minute means, oldest first. They are stored in memory only.
+	Means(device market.ID) []feed.Mean
 	// Close sends them away.
 	Close() error
 }

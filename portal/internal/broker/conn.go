@@ -24,6 +24,8 @@ type line struct {
 	version byte
 	// onReading, if set, is called before pass forwards a live reading.
 	onReading func(device market.ID)
+	// onMean, if set, is called for each one-minute mean.
+	onMean func(device market.ID, message []byte)
 }
 
 // next reads a packet, which is good until the next one. It was decoded, so that nobody has to fear it.

@@ -32,6 +32,7 @@ const (
 // embedded is a broker in this process.
 type embedded struct {
 	followers
+	history
 	*activity
 	server *mqtt.Server
 	door   *listener
@@ -62,6 +63,8 @@ func newEmbedded(c Config, door *listener, ln net.Listener) (Broker, error) {
 func (b *embedded) published(topic string, message []byte) {
 	if device, name, ok := feed.Split(topic); ok && name == feed.Live {
 		b.record(device, time.Now())
+	} else if ok && name == feed.Minute {
+		b.addMean(device, message, time.Now())
 	}
 	b.tell(topic, message)
 }

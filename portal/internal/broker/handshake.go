@@ -110,6 +110,9 @@ func (l *line) pass(to io.Writer, subscribe func() error) error {
 			if t.live && l.onReading != nil {
 				l.onReading(t.device)
 			}
+			if t.mean && l.onMean != nil {
+				l.onMean(t.device, p.Payload)
+			}
 			first = kept(first, t.mean)
 		}
 		if _, err := to.Write(framed(first, body)); err != nil {

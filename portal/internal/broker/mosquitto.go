@@ -22,6 +22,7 @@ import (
 // left from before lets anybody in, and without the portal nobody reads on when access has ended.
 type mosquitto struct {
 	Config
+	history
 	*activity
 	door   *listener
 	ln     net.Listener

@@ -76,6 +76,11 @@ func (m *mosquitto) serve(c net.Conn) error {
 			m.record(device, time.Now())
 		}
 	}
+	l.onMean = func(device market.ID, message []byte) {
+		if m.Access.MayPublish(s, feed.Topic(device, feed.Minute)) {
+			m.addMean(device, message, time.Now())
+		}
+	}
 	return l.pass(inside, func() error { return m.refresh(s, g) })
 }
 

@@ -46,6 +46,7 @@ type single struct {
 	Attributes []string
 	Topics     []topic
 	Readings   []reading // the newest first
+	Free       preview
 	Curve      *chart
 	Maker      person
 	Owners     []hop // the present one first
@@ -77,6 +78,7 @@ func (s *server) single(v *ledger.View, in *scope, id market.ID, x *single) bool
 	}
 	x.device, x.Maker = s.deviceOf(v, id, &d), s.person(d.OEM)
 	x.Software, x.Insurable = softwareOf(v, in, id, &d), v.Tier2On()
+	x.Free = s.previewOf(id, &d)
 	_, x.Station = v.Tariff(id)
 	owner, _ := v.Account(d.Owner)
 	for _, a := range d.Attrs {

@@ -22,6 +22,7 @@ import (
 	"path"
 	"time"
 
+	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
@@ -41,6 +42,8 @@ type Options struct {
 	Clients func() int
 	// LastHeard returns the time of a device's last message, or zero and the start of observation; nil without a broker.
 	LastHeard func(market.ID) (at, since time.Time)
+	// Means returns a device's latest free one-minute means; nil without a broker.
+	Means func(market.ID) []feed.Mean
 	// Certificates are those that this portal needs, with their ends.
 	Certificates func() []Certificate
 	// Origin is the moment that the ledger's time counts from; 1970 without one.
@@ -62,7 +65,7 @@ type Certificate struct {
 //go:embed html
 var sources embed.FS
 
-//go:embed static htmx
+//go:embed static htmx uplot
 var files embed.FS
 
 // policy lets a page use what comes from this portal only, and nothing that stands in the page itself.
@@ -70,11 +73,12 @@ const policy = "default-src 'self'; object-src 'none'; base-uri 'none'; form-act
 
 // server answers requests.
 type server struct {
-	o      Options
-	ledger *ledger.Ledger
-	mux    *http.ServeMux
-	pages  map[string]*template.Template
-	titles titles
+	o       Options
+	ledger  *ledger.Ledger
+	mux     *http.ServeMux
+	pages   map[string]*template.Template
+	titles  titles
+	sensors sensors
 }
 
 // New returns the pages: / and what they link to.

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// A history stores two generations of historyDevices, with maxMeans each: at most about 35 MB.
+const (
+	maxMeans       = 60
+	historyDevices = 1 << 14
+)
+
+// history stores each device's latest messages on feed.Minute. It is public, so it must receive no other topic.
+type history struct {
+	mu                sync.Mutex
+	current, previous map[market.ID][]feed.Mean
+}
+
+// addMean ignores a message that is not a finite number.
+func (h *history) addMean(device market.ID, message []byte, now time.Time) {
+	value, err := strconv.ParseFloat(string(bytes.TrimSpace(message)), 64)
+	if err != nil || math.IsNaN(value) || math.IsInf(value, 0) {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	means, ok := h.current[device]
+	if !ok {
+		means = h.previous[device]
+		if h.current == nil || len(h.current) == historyDevices {
+			h.previous, h.current = h.current, make(map[market.ID][]feed.Mean)
+		}
+	}
+	// Times stay strictly ascending, even if the clock is set back.
+	means = slices.DeleteFunc(means, func(m feed.Mean) bool { return m.Time >= now.Unix() })
+	if len(means) == maxMeans {
+		means = slices.Delete(means, 0, 1)
+	}
+	h.current[device] = append(means, feed.Mean{Time: now.Unix(), Value: value})
+}
+
+// Means implements Broker.
+func (h *history) Means(device market.ID) []feed.Mean {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	means, ok := h.current[device]
+	if !ok {
+		means = h.previous[device]
+	}
+	return slices.Clone(means)
+}
