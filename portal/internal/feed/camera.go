@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package feed
+
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Resolutions are the image heights that a camera service can require. The list is fixed, so that the requirement can
+// be recovered from its hash.
+var Resolutions = [...]uint16{240, 360, 480, 720, 1080, 2160}
+
+// WantFrames is the ServicePost.SpecHash of a camera service that requires 16:9 frames of at least this height.
+func WantFrames(device market.ID, lines uint16) market.Hash {
+	return Hash(Topic(device, fmt.Sprintf("camera/%dp", lines)))
+}
+
+// Resolution is the inverse of WantFrames. It returns 0 for any other hash.
+func Resolution(device market.ID, spec market.Hash) uint16 {
+	for _, lines := range Resolutions {
+		if WantFrames(device, lines) == spec {
+			return lines
+		}
+	}
+	return 0
+}
+
+// Frames is the name of a camera service's topic. Each service has its own, because their providers may differ.
+func Frames(service market.ID) string { return fmt.Sprintf("camera/%x", service) }
