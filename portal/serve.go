@@ -23,6 +23,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/link"
 	"github.com/edgebft/edgebft/portal/internal/order"
 	"github.com/edgebft/edgebft/portal/internal/page"
+	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -117,6 +118,7 @@ type process struct {
 	ledger  *ledger.Ledger
 	link    *link.Link
 	queue   *order.Queue
+	relay   relay.Relay
 	server  *http.Server
 	control *node.Control
 	broker  broker.Broker
@@ -160,7 +162,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	handler, err := api.New(p.ledger, p.queue, api.Options{
 		Genesis: f.Hash(), Founded: f.Data(), Cluster: uint64(p.cluster.ID), Unproven: p.unproven(), Validators: func() (up, all int) { return p.link.Up(), p.link.N() },
 		Epochs: p.link.Epochs, Certified: p.ledger.Certified, Origin: func() time.Time { return time.Unix(0, p.cluster.Origin) },
-		Reads: p.Reads, Writes: p.Writes, Streams: p.Streams, LastHeard: lastHeard,
+		Reads: p.Reads, Writes: p.Writes, Streams: p.Streams, Relay: &p.relay, LastHeard: lastHeard,
 		Vocabulary: f.Vocabulary, Things: filepath.Join(p.Dir, "things"), Broker: mqtt, Live: live, Log: p.Logger,
 	})
 	if err != nil {

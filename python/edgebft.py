@@ -15,7 +15,8 @@ UNUSABLE = ["failed", "invalid"]
 
 ESCAPED = re.compile(r"(^|[;\t\r\n])'(?=['\"\x00-\x08\v\f\x0e-\x20]*[=+@-])")  # keeps spreadsheets from evaluating text
 
-TEXT = ["cell", "config_hash", "state", "reason", "run", "axes", "mode", "protocol", "workload", "load", "topology", "costs", "variant", "trace_hash"]
+TEXT = ["cell", "config_hash", "state", "reason", "run", "axes", "mode", "protocol", "workload",
+        "load", "topology", "costs", "variant", "trace_hash"]
 
 
 def results(directory, usable=True):
@@ -28,7 +29,8 @@ def results(directory, usable=True):
     files = [directory / "index.csv"] if (directory / "index.csv").is_file() else sorted(directory.glob("*/index.csv"))
     files = [f for f in files if not f.parent.is_symlink()]  # latest is one of the others
     if not files:
-        raise FileNotFoundError(f"{directory} has no index.csv, nor has a directory in it; edgebft sweep writes one, and edgebft sweep index DIR does again")
+        raise FileNotFoundError(f"{directory} has no index.csv, nor has a directory in it; "
+                                "edgebft sweep writes one, and edgebft sweep index DIR does again")
     frames = []
     for file in files:
         # Only an empty cell is missing: a variant may be called none.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A client of a marketplace that edgebft serves. Lay this file beside your program; it needs cryptography (38 or newer).
+"""A client of an edgebft marketplace. Copy this file next to your program; it needs cryptography (38 or newer).
 
     from pathlib import Path
     from marketplace import Portal
@@ -7,10 +7,22 @@
     alice = Portal("http://127.0.0.1:8080").account(bytes.fromhex(Path("alice.key").read_text()))
     alice.send("Transfer", 13, 250, b"rent")
 
-Keys stay here. Amounts are in base units, times in ms of the ledger's time, and ids, keys and hashes are bytes. docs/reference/http-api.md
-describes what a portal is asked, docs/reference/transactions.md what the ledger understands.
+Private keys stay local. Amounts are in base units, times in ms of ledger time, and ids, keys and hashes are bytes.
+See docs/reference/http-api.md, docs/reference/transactions.md and docs/marketplace/channels.md.
 """
-import hashlib, hmac, http.client, io, json, re, secrets, struct, time, urllib.error, urllib.parse, urllib.request
+import hashlib
+import hmac
+import http.client
+import io
+import json
+import re
+import secrets
+import struct
+import time
+import urllib.error
+import urllib.parse
+import urllib.request
+from dataclasses import dataclass
 from pathlib import Path
 
 from cryptography.exceptions import InvalidSignature
@@ -19,26 +31,72 @@ from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-SIZES = {"u8": "B", "u16": "H", "u32": "I", "u64": "Q", "i16": "h", "i32": "i", "i64": "q", "id": "16s", "h32": "32s", "pk": "32s", "sig": "64s"}
+SIZES = {
+    "u8": "B",
+    "u16": "H",
+    "u32": "I",
+    "u64": "Q",
+    "i16": "h",
+    "i32": "i",
+    "i64": "q",
+    "id": "16s",
+    "h32": "32s",
+    "pk": "32s",
+    "sig": "64s",
+}
 TYPES = {  # code and fields; copy what else you need from docs/reference/transactions.md
-    "AccountOpen": "01 pk u8 u16 u32", "Transfer": "02 u64 u64 bytes", "DeviceRegister": "11 pk id h32 i32 i32 u32 u16,u32",
-    "DeviceCheckIn": "12 id u8 u64 u64 u64", "DeviceCheckOut": "13 id", "DeviceDescribe": "19 id h32 i32 i32 u32 u16,u32",
-    "ReadingAppend": "21 id u64 u64 i64 u16", "AuctionOpen": "30 id u8 u8 u64 u64 u64 u64 u64 u32", "BidCommit": "32 id h32 u64",
-    "BidReveal": "33 id u64 h32", "KeyDeliver": "37 id bytes h32", "TopicPut": "3a id h32 u8 u64 u64 u16", "AccessBuy": "3b id u32 u64 bytes",
-    "SessionReserve": "61 id u8 u32 u64 u64", "SessionStop": "63 id u64 u64 h32", "EnergyOrder": "71 u32 u64 u8 u32 u32",
-    "EpcisAnchor": "22 u8 u8 u16 u16 h32 h32 u16 id u64 u64 i16", "ShipmentEscrow": "23 id u64 u64 u64 i16 u16", "CoverPay": "81 id u32",
-    "OwnershipTransfer": "14 id h32 u64 u64", "GatewaySet": "1a id u64",
+    "AccountOpen": "01 pk u8 u16 u32",
+    "Transfer": "02 u64 u64 bytes",
+    "DeviceRegister": "11 pk id h32 i32 i32 u32 u16,u32",
+    "DeviceCheckIn": "12 id u8 u64 u64 u64",
+    "DeviceCheckOut": "13 id",
+    "DeviceDescribe": "19 id h32 i32 i32 u32 u16,u32",
+    "ReadingAppend": "21 id u64 u64 i64 u16",
+    "AuctionOpen": "30 id u8 u8 u64 u64 u64 u64 u64 u32",
+    "BidCommit": "32 id h32 u64",
+    "BidReveal": "33 id u64 h32",
+    "KeyDeliver": "37 id bytes h32",
+    "TopicPut": "3a id h32 u8 u64 u64 u16",
+    "AccessBuy": "3b id u32 u64 bytes",
+    "SessionReserve": "61 id u8 u32 u64 u64",
+    "SessionStop": "63 id u64 u64 h32",
+    "EnergyOrder": "71 u32 u64 u8 u32 u32",
+    "EpcisAnchor": "22 u8 u8 u16 u16 h32 h32 u16 id u64 u64 i16",
+    "ShipmentEscrow": "23 id u64 u64 u64 i16 u16",
+    "CoverPay": "81 id u32",
+    "OwnershipTransfer": "14 id h32 u64 u64",
+    "GatewaySet": "1a id u64",
+    "ChannelOpen": "50 u64 u64 u64",
+    "ChannelDeposit": "51 id u64",
+    "ChannelClaim": "52 id u64 sig",
+    "ChannelStartSettle": "53 id",
+    "ChannelSettle": "54 id",
 }
 OPTIONAL = {  # how many further u64 fields a type takes from version 5 of the rules on
-    "DeviceCheckIn": 1, "OwnershipTransfer": 1, "AccessBuy": 2, "ServicePost": 2, "ShipmentEscrow": 1, "CoverOpen": 1,
+    "DeviceCheckIn": 1,
+    "OwnershipTransfer": 1,
+    "AccessBuy": 2,
+    "ServicePost": 2,
+    "ShipmentEscrow": 1,
+    "CoverOpen": 1,
 }
 SENDER, NEW_KEY, OWNER, DEVICE, COUNTERPARTY, ADMINISTRATOR = range(6)  # as what somebody signs
 
 
-def sha(*parts): return hashlib.sha256(b"".join(parts)).digest()
-def u64(n): return int(n).to_bytes(8, "big")
-def public(secret): return secret.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw)
-def account_key(seed): return public(Ed25519PrivateKey.from_private_bytes(seed))
+def sha(*parts):
+    return hashlib.sha256(b"".join(parts)).digest()
+
+
+def u64(n):
+    return int(n).to_bytes(8, "big")
+
+
+def public(secret):
+    return secret.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw)
+
+
+def account_key(seed):
+    return public(Ed25519PrivateKey.from_private_bytes(seed))
 
 
 def encode(kinds, values):
@@ -63,11 +121,12 @@ def encode_payload(kind: str, fields: tuple[object, ...]) -> tuple[int, bytes]:
     if not len(kinds) <= len(fields) <= len(kinds) + count:
         raise ValueError(f"{kind} takes {len(kinds)} fields and {count} optional ones, not {len(fields)}")
     tail = encode(["u64"] * count, extra + [0] * (count - len(extra))) if any(extra) else b""
-    return int(code, 16), encode(kinds, fields[:len(kinds)]) + tail
+    return int(code, 16), encode(kinds, fields[: len(kinds)]) + tail
 
 
 class Refused(Exception):
-    """What a portal answers when something is wrong. problem has its status, and the ledger's code if it was the ledger that refused."""
+    """An error response. problem has the HTTP status, and the ledger's code if the ledger rejected a transaction."""
+
     def __init__(self, problem):
         super().__init__(problem.get("detail") or problem["title"])
         self.problem = problem
@@ -80,12 +139,16 @@ class Portal:
         self.epochs = {}  # by the validators that somebody trusts: the last epoch that they lead to
 
     def open(self, path, body=None, method=None, content="application/octet-stream"):
-        request = urllib.request.Request(self.url + path, body, {"Content-Type": content} if body is not None else {}, method=method)
+        request = urllib.request.Request(
+            self.url + path, body, {"Content-Type": content} if body is not None else {}, method=method
+        )
         try:
             return urllib.request.urlopen(request, timeout=60)
         except urllib.error.HTTPError as e:
             text = e.read()
-            raise Refused({"status": e.code, "title": e.reason, **(json.loads(text) if text[:1] == b"{" else {})}) from None
+            raise Refused(
+                {"status": e.code, "title": e.reason, **(json.loads(text) if text[:1] == b"{" else {})}
+            ) from None
 
     def ask(self, *request, **more):
         """Sends a request, and returns the fields of the answer."""
@@ -93,7 +156,7 @@ class Portal:
             return json.load(answer)
 
     def post(self, signed):
-        """Sends a signed transaction until a certified block holds it. The same bytes take effect once, however often they are sent."""
+        """Resends a signed transaction until a certified block holds it. It takes effect only once."""
         while True:
             try:
                 answer = self.ask("/v1/transactions", signed)
@@ -129,10 +192,11 @@ class Portal:
                 pass
             time.sleep(0.5)
 
-    def account(self, seed): return Account(self, seed)
+    def account(self, seed):
+        return Account(self, seed)
 
     def proven(self, path, table, key, validators):
-        """Returns the bytes of a record, or None if there is none, as the validators vouch for it, whatever the portal says."""
+        """Returns a record's bytes, or None if it is absent, verified against the validators' signatures."""
         try:
             answer = self.ask(path + "?proof=1")
         except Refused as e:
@@ -145,19 +209,22 @@ class Portal:
         while epoch < want:
             links = self.ask(f"/v1/epochs?from={epoch}")["links"]
             must(links)
-            for link in links[:want - epoch]:
+            for link in links[: want - epoch]:
                 epoch, members, f = self.epochs[(cluster, *keys)] = follow(link, epoch, members, f, cluster)
-        return check(answer["proof"], table, key, [k for _, k in members], f, cluster, epoch, [number for number, _ in members])
+        return check(
+            answer["proof"], table, key, [k for _, k in members], f, cluster, epoch, [number for number, _ in members]
+        )
 
 
 class Account:
     """Who has a key. One program at a time sends for an account."""
+
     def __init__(self, portal, seed):
         self.portal, self.seed = portal, seed
         self.number = int(portal.ask("/v1/accounts?key=" + account_key(seed).hex())["account"])
 
     def send(self, kind, *fields, others=(), fee=None):
-        """Signs a transaction and returns what became of it. others sign it, too: their role, their account or 0, and their seed."""
+        """Signs and sends a transaction, and returns its receipt. others are co-signers: (role, account or 0, seed)."""
         if fee is None:
             fee = int(self.portal.ask("/v1/params")["params"]["minimum_fee"])
             if fee > 100:  # a portal can name any
@@ -165,10 +232,135 @@ class Account:
         now, me = self.portal.ask("/v1/status"), self.portal.ask(f"/v1/accounts/{self.number}")
         code, payload = encode_payload(kind, fields)
         until = int(now["time"]) + 60_000 - secrets.randbelow(30_000)  # so what is held back dies, and no two are equal
-        tx = struct.pack(">BIBQQQIH", 1, now["chain"], code, self.number, int(me["nonce"]) + 1, until, fee, len(payload)) + payload
+        tx = (
+            struct.pack(">BIBQQQIH", 1, now["chain"], code, self.number, int(me["nonce"]) + 1, until, fee, len(payload))
+            + payload
+        )
         signers = sorted([(SENDER, self.number, self.seed), *others])
-        return self.portal.post(tx + bytes([len(signers)]) + b"".join(
-            struct.pack(">BQ", role, who) + Ed25519PrivateKey.from_private_bytes(seed).sign(b"BFTMKT/tx/v1" + tx) for role, who, seed in signers))
+        return self.portal.post(
+            tx
+            + bytes([len(signers)])
+            + b"".join(
+                struct.pack(">BQ", role, who) + Ed25519PrivateKey.from_private_bytes(seed).sign(b"BFTMKT/tx/v1" + tx)
+                for role, who, seed in signers
+            )
+        )
+
+    def open_channel(self, device: bytes, deposit: int) -> "Channel":
+        """Locks a deposit in a new payment channel to a device that sells single readings."""
+        offer = self.portal.ask(f"/v1/devices/{device.hex()}/offer")
+        price = int(offer["price"])
+        if deposit < price:
+            raise ValueError(f"a deposit of {deposit} buys no reading; deposit at least the price, {price}")
+        opened = self.send("ChannelOpen", int(offer["payee"]), deposit, int(offer["settleMs"]))
+        return Channel(self, bytes.fromhex(opened["result"]["channel"]), price)
+
+    def channels(self) -> list["Channel"]:
+        """Returns the channels in which the account has a deposit."""
+        found, after = [], ""
+        while True:
+            page = self.portal.ask(f"/v1/accounts/{self.number}/channels?limit=500{after}")
+            for c in page["items"]:
+                if int(c["payer"]) == self.number and c["state"] != "closed":
+                    found.append(Channel(self, bytes.fromhex(c["channel"])))
+            if not page.get("next"):
+                return found
+            after = "&after=" + page["next"]
+
+
+@dataclass(frozen=True)
+class Sale:
+    """A reading and its Unix time in ms. count readings have cost cum in total; the next costs price."""
+
+    value: float
+    time: int
+    count: int
+    cum: int
+    price: int
+
+
+class Channel:
+    """The payer's end of a payment channel. It needs no storage: the device returns the payer's largest promise.
+
+    max_price limits the price of a reading, and defaults to the first price that the device quotes.
+    """
+
+    def __init__(self, account: Account, channel: bytes, max_price: int = 0) -> None:
+        self.account, self.id, self.max_price = account, channel, max_price
+        self._path = "/v1/channels/" + channel.hex()
+        self._key = Ed25519PrivateKey.from_private_bytes(account.seed)
+        self._prefix = b"BFTMKT/promise/v1" + struct.pack(">I", account.portal.ask("/v1/status")["chain"]) + channel
+        self._last: Sale | None = None
+        self._deposit = 0
+
+    def record(self) -> dict[str, str]:
+        """Fetches the channel's ledger record."""
+        return self.account.portal.ask(self._path)
+
+    def last(self) -> Sale:
+        """Fetches the latest sale at no cost. Its count is 0 if there was none."""
+        return self._promise(0)
+
+    def pay(self, timeout: float = 60) -> Sale:
+        """Buys one new reading, retrying for timeout seconds. Neither a retry nor a call after an error pays twice."""
+        deadline = time.monotonic() + timeout
+        while True:
+            try:
+                cum = self._next()
+                sale = self._promise(cum)
+                if sale.cum == cum:  # otherwise another process is ahead
+                    return sale
+                continue
+            except Refused as e:
+                repriced = e.problem["status"] == 402
+                if repriced:
+                    self._last = None
+                if not (e.passing or repriced) or time.monotonic() >= deadline:
+                    raise
+            except (OSError, http.client.HTTPException):
+                if time.monotonic() >= deadline:
+                    raise
+            time.sleep(0.25)
+
+    def close(self) -> dict[str, str]:
+        """Asks the device to claim, and otherwise starts the settlement period. Returns the ledger record."""
+        try:
+            self._promise(0, "/close")
+        except (Refused, OSError, ValueError, http.client.HTTPException):
+            pass  # the ledger has the outcome
+        try:
+            if self.record()["state"] == "open":
+                self.account.send("ChannelStartSettle", self.id)
+        except Refused:
+            if self.record()["state"] == "open":
+                raise
+        return self.record()
+
+    def _next(self) -> int:
+        last = self._last or self.last()
+        if last.price > self.max_price:
+            self._last = None
+            raise ValueError(f"a reading costs {last.price}; raise max_price ({self.max_price}) or close the channel")
+        cum = last.cum + last.price
+        if cum > self._deposit:
+            self._deposit = int(self.record()["deposit"])
+        if cum > self._deposit:
+            raise ValueError(f"the deposit of {self._deposit} is spent; send ChannelDeposit or close the channel")
+        return cum
+
+    def _promise(self, cum: int, route: str = "/promises") -> Sale:
+        body = json.dumps({"cum": str(cum), "signature": self._key.sign(self._prefix + u64(cum)).hex()})
+        reply = self.account.portal.ask(self._path + route, body.encode(), content="application/json")
+        sale = Sale(float(reply["value"]), *(int(reply[name]) for name in ("time", "count", "cum", "price")))
+        try:
+            self._key.public_key().verify(bytes.fromhex(reply["signature"]), self._prefix + u64(sale.cum))
+            valid = sale.cum >= cum and sale.price > 0
+        except InvalidSignature:
+            valid = False
+        if not valid:
+            raise ValueError("the device's reply does not match your promises; close the channel")
+        self._last, self.max_price = sale, self.max_price or sale.price
+        return sale
 
 
 def validators(file):
@@ -188,7 +380,15 @@ def must(good):
 
 def signed(key, number, signature, cluster, kind, digest, path):
     """Says whether a validator has signed a digest."""
-    message = b"edgebft/1s\2" + u64(cluster) + kind + struct.pack(">Ii", number, -1) + digest + struct.pack(">I", len(path)) + path
+    message = (
+        b"edgebft/1s\2"
+        + u64(cluster)
+        + kind
+        + struct.pack(">Ii", number, -1)
+        + digest
+        + struct.pack(">I", len(path))
+        + path
+    )
     try:
         Ed25519PublicKey.from_public_bytes(key).verify(bytes.fromhex(signature), message)
         return True
@@ -199,27 +399,46 @@ def signed(key, number, signature, cluster, kind, digest, path):
 def unpack(data):
     """Reads one value of MessagePack from a stream, as far as records need it. Numbers with a sign are read without."""
     first = data.read(1)[0]
-    def number(size): return int.from_bytes(data.read(size), "big")
-    if first < 0x80 or first >= 0xe0:
+
+    def number(size):
+        return int.from_bytes(data.read(size), "big")
+
+    if first < 0x80 or first >= 0xE0:
         return first
-    if 0xcc <= first <= 0xd3:
+    if 0xCC <= first <= 0xD3:
         return number(1 << first % 4)
-    if first < 0xa0 or first in (0xdc, 0xdd):
-        return [unpack(data) for _ in range(first % 16 if first < 0xa0 else number(2 << first % 2))]
-    return data.read(first % 32 if first < 0xc0 else number(1 << first - (0xc4 if first < 0xd9 else 0xd9)))
+    if first < 0xA0 or first in (0xDC, 0xDD):
+        return [unpack(data) for _ in range(first % 16 if first < 0xA0 else number(2 << first % 2))]
+    return data.read(first % 32 if first < 0xC0 else number(1 << first - (0xC4 if first < 0xD9 else 0xD9)))
 
 
 def follow(link, epoch, members, f, cluster):
-    """Checks the end of an epoch, whose validators are members: number and key of each. Returns epoch, members and f of the next one."""
+    """Verifies the handover by members, a list of (number, key). Returns the next epoch, its members and its f."""
     record, keys = bytes.fromhex(link["record"]), dict(members)
-    digest = sha(b"edgebft/epoch/handover/v1", u64(epoch), u64(link["applied"]), bytes.fromhex(link["state"]), sha(b"edgebft/epoch/record/v1", record))
-    must(len({n for s in link["signatures"] if (n := s["validator"]) in keys and signed(keys[n], n, s["signature"], cluster, b"\x09\4", digest, b"members")}) > f)
+    digest = sha(
+        b"edgebft/epoch/handover/v1",
+        u64(epoch),
+        u64(link["applied"]),
+        bytes.fromhex(link["state"]),
+        sha(b"edgebft/epoch/record/v1", record),
+    )
+    must(
+        len(
+            {
+                n
+                for s in link["signatures"]
+                if (n := s["validator"]) in keys
+                and signed(keys[n], n, s["signature"], cluster, b"\x09\4", digest, b"members")
+            }
+        )
+        > f
+    )
     fields = unpack(io.BytesIO(record))
     return epoch + 1, [(m[0], m[3]) for m in fields[6]], fields[2]
 
 
 def check(proof, table, key, keys, f, cluster, epoch=0, numbers=None):
-    """Returns a record's bytes, or None if it is proven that there is none. Raises an exception for a bad proof, or one of another epoch."""
+    """Returns a record's bytes, or None if it is proven absent. Raises if the proof is invalid for this epoch."""
     h = bytes.fromhex
     path, node, value = sha(bytes([table]), key), bytes(32), None
     if "value" in proof:
@@ -237,16 +456,35 @@ def check(proof, table, key, keys, f, cluster, epoch=0, numbers=None):
     if c["epoch"] == "0" and not any(h(c["state"])):
         digest = sha(b"edgebft/certificate/v1", u64(c["applied"]), h(c["block"]), h(c["root"]))
     else:
-        digest = sha(b"edgebft/certificate/v2", u64(c["epoch"]), u64(c["applied"]), h(c["block"]), h(c["root"]), h(c["state"]))
+        digest = sha(
+            b"edgebft/certificate/v2", u64(c["epoch"]), u64(c["applied"]), h(c["block"]), h(c["root"]), h(c["state"])
+        )
     numbers, label = numbers or range(len(keys)), b"e%d" % epoch if epoch else b""
-    must(len({n for s in c["signatures"] if (n := s["validator"]) in range(len(keys)) and signed(keys[n], numbers[n], s["signature"], cluster, b"\1\4", digest, label)}) > f)
+    must(
+        len(
+            {
+                n
+                for s in c["signatures"]
+                if (n := s["validator"]) in range(len(keys))
+                and signed(keys[n], numbers[n], s["signature"], cluster, b"\1\4", digest, label)
+            }
+        )
+        > f
+    )
     return value
 
 
 # Secrets are sealed with HPKE (RFC 9180) in base mode: X25519, HKDF-SHA256, AES-256-GCM.
-def mac(key, *parts): return hmac.digest(key, b"".join(parts), "sha256")
-def extract(suite, salt, label, secret): return mac(salt, b"HPKE-v1", suite, label, secret)
-def expand(suite, key, label, info, size): return mac(key, size.to_bytes(2, "big"), b"HPKE-v1", suite, label, info, b"\1")[:size]
+def mac(key, *parts):
+    return hmac.digest(key, b"".join(parts), "sha256")
+
+
+def extract(suite, salt, label, secret):
+    return mac(salt, b"HPKE-v1", suite, label, secret)
+
+
+def expand(suite, key, label, info, size):
+    return mac(key, size.to_bytes(2, "big"), b"HPKE-v1", suite, label, info, b"\1")[:size]
 
 
 def cipher(shared, sender, receiver, info):
@@ -266,7 +504,7 @@ def seal(receiver, info, secret):
 
 
 def seal_to_account(account, info, secret):
-    """Closes a secret for whoever has the Ed25519 key of an account: the same point of the curve, as X25519 writes it."""
+    """Seals a secret to an account's Ed25519 key, converted to X25519."""
     p, y = 2**255 - 19, int.from_bytes(account, "little") & 2**255 - 1
     return seal(((1 + y) * pow(1 - y, -1, p) % p).to_bytes(32, "little"), info, secret)
 

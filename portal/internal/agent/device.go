@@ -43,10 +43,16 @@ type Device struct {
 	Gateway *uint64
 	// Quantity and Unit describe the readings. Empty values keep the current ones, initially "Power" and "W".
 	Quantity, Unit string
+	// ReadingPrice, if set, sells single readings through payment channels to the account with the device's key.
+	// Promises is the file that stores the payments until the device claims them.
+	ReadingPrice uint64
+	Promises     string
 
 	// From is an MQTT topic to take the readings from: see source. Without one they are simulated, one every Pause (500 ms).
 	From  string
 	Pause time.Duration
+	// Signal, if set, returns the simulated reading at a time. The default simulates a kettle.
+	Signal func(time.Time) float64
 
 	Logger *slog.Logger
 	// Ready, if not nil, is told the device's id when readings come.
@@ -63,7 +69,8 @@ const hour = 3_600_000
 type plug struct {
 	*Device
 	station
-	owner *client.Account // nil without the secret
+	owner     *client.Account // nil without the secret
+	onReading func(float64)
 }
 
 // Run registers the device if need be, and publishes its readings until ctx ends.
@@ -83,9 +90,12 @@ func (d *Device) Run(ctx context.Context) error {
 		return err
 	}
 	both, ctx := errgroup.WithContext(ctx)
-	readings, err := (&source{from: d.From, pause: d.Pause, seed: d.Key, log: d.Logger}).open(ctx)
+	readings, err := (&source{from: d.From, pause: d.Pause, seed: d.Key, signal: d.Signal, log: d.Logger}).open(ctx)
 	if err != nil {
 		return err
+	}
+	if p.onReading, err = d.startSeller(ctx, both); err != nil {
+		return errors.Join(err, both.Wait()) // Wait stops the source
 	}
 	both.Go(func() error { return p.deliverKeys(ctx) })
 	both.Go(func() error { return p.publish(ctx, readings) })
@@ -183,6 +193,9 @@ func (p *plug) publish(ctx context.Context, readings <-chan float64) error {
 	if p.Ready != nil {
 		p.Ready(p.device)
 	}
-	p.station.publish(ctx, c, readings, p.From == "", nil)
+	p.station.publish(ctx, c, readings, p.From == "", func(v float64) bool {
+		p.onReading(v)
+		return true
+	})
 	return nil
 }

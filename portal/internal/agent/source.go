@@ -24,10 +24,11 @@ func number(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
 // source is where the readings come from: an MQTT topic, or else a simulation with a seed, one every pause.
 type source struct {
-	from  string
-	pause time.Duration
-	seed  [32]byte
-	log   *slog.Logger
+	from   string
+	pause  time.Duration
+	seed   [32]byte
+	signal func(time.Time) float64 // replaces the simulated kettle
+	log    *slog.Logger
 }
 
 // open returns the readings until ctx ends.
@@ -154,7 +155,10 @@ func (s *source) simulate(ctx context.Context, out chan<- float64) {
 			v = 1980 + 40*r.Float64()
 		}
 		select {
-		case <-t.C:
+		case now := <-t.C:
+			if s.signal != nil {
+				v = s.signal(now)
+			}
 		case <-ctx.Done():
 			return
 		}

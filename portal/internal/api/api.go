@@ -28,6 +28,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/order"
 	"github.com/edgebft/edgebft/portal/internal/plain"
+	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/portal/internal/thing"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -53,6 +54,8 @@ type Options struct {
 	Broker *Broker
 	// Live are its readings, for those who speak no MQTT; nil if it is another program.
 	Live *Live
+	// Relay connects payers to devices that sell single readings.
+	Relay *relay.Relay
 	// LastHeard returns when the broker last received a message from a device, or the zero time if there was none
 	// after since. It is nil without a broker.
 	LastHeard func(device market.ID) (at, since time.Time)
@@ -193,6 +196,7 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	x.addEvents()
 	x.addThings()
 	x.addLive()
+	x.addPromises()
 	completeDocument(x.api.OpenAPI())
 	document, err := json.Marshal(x.api.OpenAPI())
 	if err != nil {

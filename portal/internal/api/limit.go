@@ -48,6 +48,15 @@ func (l *limits[K]) take(who K, now time.Time) (wait time.Duration) {
 	return wait
 }
 
+// refund reverses a successful take.
+func (l *limits[K]) refund(who K, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if x := l.young[who]; x != nil {
+		x.AllowN(now, -1)
+	}
+}
+
 // counts is how many of something each client has open.
 type counts struct {
 	mu sync.Mutex

@@ -24,6 +24,7 @@ import (
 
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
@@ -44,6 +45,8 @@ type Options struct {
 	LastHeard func(market.ID) (at, since time.Time)
 	// Means returns a device's latest free one-minute means; nil without a broker.
 	Means func(market.ID) []feed.Mean
+	// Relay has the offers and promises of payment channels.
+	Relay *relay.Relay
 	// Certificates are those that this portal needs, with their ends.
 	Certificates func() []Certificate
 	// Origin is the moment that the ledger's time counts from; 1970 without one.
@@ -65,7 +68,7 @@ type Certificate struct {
 //go:embed html
 var sources embed.FS
 
-//go:embed static htmx uplot
+//go:embed static htmx uplot/uPlot*
 var files embed.FS
 
 // policy lets a page use what comes from this portal only, and nothing that stands in the page itself.
@@ -93,7 +96,7 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 		o.Origin = func() time.Time { return time.Unix(0, 0) }
 	}
 	s := &server{o: o, ledger: l, mux: http.NewServeMux(), pages: make(map[string]*template.Template)}
-	names := []string{"search", "device", "owner", "operator", "wallet", "missing"}
+	names := []string{"search", "device", "owner", "operator", "channels", "wallet", "missing"}
 	for _, f := range families {
 		names = append(names, f.name)
 		s.mux.HandleFunc("GET /"+f.name, s.trade(f))
@@ -107,6 +110,7 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 	}
 	s.mux.HandleFunc("GET /{$}", s.search)
 	s.mux.HandleFunc("GET /devices/{device}", s.device)
+	s.mux.HandleFunc("GET /channels", s.channels)
 	s.mux.HandleFunc("GET /owner", s.owner)
 	s.mux.HandleFunc("GET /operator", s.operator)
 	s.mux.HandleFunc("GET /wallet", func(w http.ResponseWriter, r *http.Request) {

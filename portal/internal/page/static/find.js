@@ -25,7 +25,7 @@ export async function own() {
 export const tokens = n => `${BigInt(n).toLocaleString('en')} ${BigInt(n) === 1n ? 'token' : 'tokens'}`;
 
 // thingOf returns the description of a device once its hash is right, or null if the portal has none.
-async function thingOf(device) {
+export async function thingOf(device) {
   const record = await get('/v1/devices/' + device);
   const r = await fetch('/v1/things/' + record.tdHash);
   if (!r.ok) return null;

@@ -54,6 +54,8 @@ const payloads = {
     0x22, number(1, 1), number(2, 1), number(4, 2), number(0, 2), unhex(x.eventHash), new Uint8Array(34), // an object is observed at receiving; contents not listed
     unhex(x.parcel), number(x.readPoint, 8), number(x.eventTime, 8), number(0, 2)],
   shipmentEscrow: x => [0x23, unhex(x.parcel), number(x.consignee, 8), number(x.amount, 8), number(x.deadline, 8), number(x.maxTemp, 2), number(x.penaltyBps, 2)],
+  channelOpen: x => [0x50, number(x.payee, 8), number(x.deposit, 8), number(x.settleMs, 8)],
+  channelStartSettle: x => [0x53, unhex(x.channel)],
   sessionReserve: x => [0x61, unhex(x.station), number(x.connector, 1), number(x.revision, 4), number(x.maxCost, 8), number(x.expires, 8)],
   sessionStop: x => [0x63, unhex(x.session), number(x.meterWh, 8), number(x.time, 8), unhex(x.recordHash)],
   energyOrder: x => [0x71, number(x.market, 4), number(x.slot, 8), number(x.side, 1), number(x.wh, 4), number(x.price, 4)],

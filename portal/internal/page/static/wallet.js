@@ -202,6 +202,7 @@ async function start() {
     if (offer) await showDraft(find('offer'), offer, attempt, tell);
   }
   startForms();
+  if (find('my-channels')) await (await import('./channels.js')).startChannels(attempt, tell);
   if (find('keyless')) await startTrade(attempt, tell);
   if (find('own') || find('yours')) await startOwner(find('own'), attempt, tell);
   if (!('unproven' in document.body.dataset)) { // otherwise there is nothing to check by

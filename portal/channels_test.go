@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portal
+
+import (
+	"fmt"
+	"net/http/httputil"
+	"net/url"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/browser"
+	"github.com/edgebft/edgebft/internal/python"
+	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/workloads/market/founding"
+)
+
+// readingSeller starts validators with a fee of 1, a portal, and a device that has 1 token and charges 2 per reading.
+func readingSeller(t *testing.T) (w *world, g *gate, device market.ID, balance func() any) {
+	long(t)
+	w = newWorld(t, func(f *founding.File) { f.Params = founding.Params{"minimum_fee": 1} })
+	g = w.portal(0)
+	d := Device{
+		Portal: g.url, Key: [32]byte{1}, Maker: new([32]byte(w.seeds["maker"])), Owner: new([32]byte(w.seeds["alice"])),
+		Title: "<b>Meter</b>", Pause: 20 * time.Millisecond, ReadingPrice: 2, Promises: filepath.Join(t.TempDir(), "p"),
+	}
+	account, err := (&Opening{Portal: g.url, Registrar: w.seeds["registrar"], Key: d.Key, Tokens: 1}).Open(t.Context())
+	require.NoError(t, err)
+	device = (&Hardware{Key: d.Key}).ID()
+	done := make(chan error)
+	go func() { done <- d.Run(t.Context()) }()
+	t.Cleanup(func() { t.Log("device:", <-done) })
+	testenv.Eventually(t, "the device makes its offer", func() bool {
+		_, err := client.New(g.url).ReadingOffer(t.Context(), device)
+		return err == nil
+	})
+	return w, g, device, func() any { return g.get(fmt.Sprint("/v1/accounts/", account))["balance"] }
+}
+
+func TestChannelInPython(t *testing.T) {
+	testenv.Needs(t, "Python with cryptography")
+	w, g, device, balance := readingSeller(t)
+	out := python.Run(t, []string{"cryptography"}, `
+import sys
+sys.path.insert(0, "../python")
+from marketplace import Portal
+
+def refusal(act):
+    try:
+        act()
+    except ValueError as e:
+        return str(e)
+
+bob, device = Portal(sys.argv[1]).account(bytes.fromhex(sys.argv[2])), bytes.fromhex(sys.argv[3])
+assert "buys no reading" in refusal(lambda: bob.open_channel(device, 1))
+first = bob.open_channel(device, 9)
+sale = first.pay()
+[resumed] = bob.channels()
+assert resumed.last() == sale and sale.value > 0
+print(sale.cum, resumed.pay().cum, resumed.pay().cum, first.pay().cum)
+assert "is spent" in refusal(first.pay)
+bob.send("ChannelDeposit", first.id, 20)
+resumed.max_price = 1
+assert "raise max_price" in refusal(resumed.pay)
+ask = bob.portal.ask
+bob.portal.ask = lambda *a, **k: {**ask(*a, **k), "cum": "20"}
+assert "does not match" in refusal(first.last)
+bob.portal.ask = ask
+print(first.pay().count, first.close()["paid"], bob.channels())
+print(bob.open_channel(device, 7).close()["state"])  # not worth the device's fee
+`, g.url, fmt.Sprintf("%x", [32]byte(w.seeds["bob"])), fmt.Sprintf("%x", device))
+	require.Equal(t, "2 4 6 8\n5 10 []\nsettling\n", out)
+	require.Equal(t, "10", balance())
+	w.balances(g, map[string]string{"bob": "49979"}) // 10 paid, 7 locked, 4 fees
+}
+
+// A buyer opens a channel and pays in one browser, then continues and closes it in an empty one.
+func TestChannelInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
+	w, g, _, balance := readingSeller(t)
+	target, err := url.Parse(g.url)
+	require.NoError(t, err)
+	visit := func(width int, script string) string {
+		return browser.Open(t, httputil.NewSingleHostReverseProxy(target)).Look("/wallet", width, fmt.Sprintf(`
+const $ = selector => document.querySelector(selector);
+if (location.pathname === '/wallet') {
+  await until(() => !$('#without').hidden);
+  $('#from-text').value = '%x';
+  $('#restore').requestSubmit();
+  await until(() => !$('#with').hidden);
+  $('nav a[href="/channels"]').click();
+  await new Promise(() => {});
+}
+const field = name => $('[data-field=' + name + ']')?.textContent;
+const click = async name => (await until(() => $('button[name=' + name + ']:enabled:not([hidden])'))).click();
+const told = text => until(() => $('#told').textContent.includes(text));
+await until(() => $('#channel-keyless').hidden);
+$('[name=deposit]').value = 11;
+$('form[data-seller]').requestSubmit();`, [32]byte(w.seeds["bob"]))+script)
+	}
+	require.Equal(t, "<b>Meter</b>,9 tokens", visit(1280, `
+await told('You have locked 11 tokens for a fee of 1 token');
+await click('one');
+await until(() => field('count') === '1');
+return [$('#my-channels h3').textContent, field('left')];`))
+	card := visit(390, `
+await told('Nothing more was locked');
+await until(() => field('count') === '1' && field('value').endsWith(' W'));
+await click('stream');
+await told('The deposit is spent');
+await click('close');
+await until(() => field('note') === 'Closed: you paid 10 tokens.' && $('.channel-list').innerText.includes('Claimed'));
+if (document.documentElement.scrollWidth > innerWidth) throw new Error('the page is too wide');
+return $('.channel-list').textContent;`)
+	for _, want := range []string{"5 off-ledger promises", "2 ledger transactions", "10 paid, 1 refunded"} {
+		require.Contains(t, card, want)
+	}
+	require.Equal(t, "10", balance())
+	w.balances(g, map[string]string{"bob": "49989"})
+}

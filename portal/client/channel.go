@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// ReadingOffer is a device's offer to sell single readings through payment channels.
+type ReadingOffer struct {
+	// Payee is the device's own account, Price is per reading, and SettleMS is the settlement period.
+	Payee, Price, SettleMS uint64 `json:",string"`
+}
+
+// ReadingOffer returns the offer of a device that is connected to this portal.
+func (c *Client) ReadingOffer(ctx context.Context, device market.ID) (o ReadingOffer, err error) {
+	err = c.Get(ctx, fmt.Sprintf("/v1/devices/%x/offer", device), &o)
+	return o, err
+}
+
+// ChannelRecord is the ledger's record of a payment channel.
+type ChannelRecord struct {
+	// State is open, settling or closed.
+	State                           string
+	Payer, Payee, Deposit, SettleMS uint64 `json:",string"`
+	// Until is the ledger time at which a settling channel closes. Paid is the payee's share of a closed channel.
+	Until, Paid uint64 `json:",string"`
+}
+
+// Channel is the payer's end of a payment channel. It needs no storage: promises are cumulative, and the device returns
+// the largest one with the payer's own signature. Several Channel values, in any processes, may pay through the same
+// channel; a single value is not safe for concurrent use.
+type Channel struct {
+	ID market.ID
+	ChannelRecord
+	// MaxPrice limits the price of a reading. If it is 0, it is set to the first price that the device quotes.
+	MaxPrice uint64
+	// OnRetry, if set, is called with the cause before Pay retries.
+	OnRetry func(error)
+
+	account *Account
+	chain   uint32
+	last    Sale
+}
+
+// Sale is a purchased reading and the channel's totals after it.
+type Sale struct {
+	Device string
+	Value  float64 `json:",string"`
+	// Time is the Unix time of the reading in ms.
+	Time int64 `json:",string"`
+	// Count readings have cost Cum in total. The next reading costs Price.
+	Count, Cum, Price uint64 `json:",string"`
+}
+
+// ErrDepositSpent reports that the rest of a channel's deposit does not cover another reading.
+var ErrDepositSpent = errors.New("the channel's deposit is spent")
+
+// OpenChannel locks a deposit in a new channel to the device that made the offer.
+func (a *Account) OpenChannel(ctx context.Context, o ReadingOffer, deposit uint64) (*Channel, error) {
+	if deposit < o.Price {
+		return nil, fmt.Errorf("a deposit of %d buys no reading; deposit at least the price, %d", deposit, o.Price)
+	}
+	r, err := a.Send(ctx, &market.ChannelOpen{Payee: o.Payee, Deposit: deposit, SettleMS: o.SettleMS})
+	if err != nil {
+		return nil, err
+	}
+	id, err := channelID(fmt.Sprint(r.Result["channel"]))
+	if err != nil {
+		return nil, err
+	}
+	c := a.channel(id, ChannelRecord{
+		State: "open", Payer: a.Number, Payee: o.Payee, Deposit: deposit, SettleMS: o.SettleMS,
+	})
+	c.MaxPrice = o.Price
+	return c, nil
+}
+
+// Channel returns a channel that the account opened earlier.
+func (a *Account) Channel(ctx context.Context, id market.ID) (*Channel, error) {
+	c := a.channel(id, ChannelRecord{})
+	if err := c.refresh(ctx); err != nil {
+		return nil, err
+	}
+	if c.Payer != a.Number {
+		return nil, fmt.Errorf("the payer of channel %x is account %d, not %d; use the payer's key", id, c.Payer, a.Number)
+	}
+	return c, nil
+}
+
+// Channels returns the channels in which the account has a deposit.
+func (a *Account) Channels(ctx context.Context) (list []*Channel, err error) {
+	for after := ""; ; {
+		var page struct {
+			Items []struct {
+				Channel string
+				ChannelRecord
+			}
+			Next string
+		}
+		if err := a.client.Get(ctx, fmt.Sprintf("/v1/accounts/%d/channels?limit=500%s", a.Number, after), &page); err != nil {
+			return nil, err
+		}
+		for _, x := range page.Items {
+			id, err := channelID(x.Channel)
+			if err != nil {
+				return nil, err
+			}
+			if x.Payer == a.Number && x.State != "closed" {
+				list = append(list, a.channel(id, x.ChannelRecord))
+			}
+		}
+		if page.Next == "" {
+			return list, nil
+		}
+		after = "&after=" + page.Next
+	}
+}
+
+func (a *Account) channel(id market.ID, r ChannelRecord) *Channel {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return &Channel{ID: id, ChannelRecord: r, account: a, chain: a.wallet.Chain}
+}
+
+func channelID(text string) (id market.ID, err error) {
+	b, err := hex.DecodeString(text)
+	if err != nil || len(b) != len(id) {
+		return id, fmt.Errorf("the portal returned %q, which is not a valid channel ID", text)
+	}
+	return market.ID(b), nil
+}
+
+func (c *Channel) refresh(ctx context.Context) error {
+	return c.account.client.Get(ctx, fmt.Sprintf("/v1/channels/%x", c.ID), &c.ChannelRecord)
+}
+
+// Last fetches the latest sale at no cost. Its Count is 0 if there was none.
+func (c *Channel) Last(ctx context.Context) (Sale, error) { return c.promise(ctx, "promises", 0) }
+
+// Pay buys one new reading. It retries until ctx ends while the portal, the device or a new reading is unavailable.
+// Neither a retry nor a call after an error pays twice.
+func (c *Channel) Pay(ctx context.Context) (Sale, error) {
+	for {
+		cum, err := c.next(ctx)
+		if err != nil {
+			return Sale{}, err
+		}
+		s, err := c.promise(ctx, "promises", cum)
+		switch p := problem(err); {
+		case err == nil && cum > 0 && s.Cum == cum:
+			return s, nil
+		case err == nil: // resumed, or overtaken by another process
+			continue
+		case ctx.Err() != nil:
+			return Sale{}, context.Cause(ctx)
+		case p != nil && p.Status == http.StatusPaymentRequired && cum > 0:
+			c.last.Price = 0 // fetch the new price
+		case errors.Is(err, errSale),
+			p != nil && p.Status != http.StatusTooManyRequests && p.Status != http.StatusServiceUnavailable:
+			return Sale{}, err
+		}
+		if c.OnRetry != nil {
+			c.OnRetry(err)
+		}
+		if err := pause(ctx, again); err != nil {
+			return Sale{}, err
+		}
+	}
+}
+
+// next returns the amount of the next promise, or 0 if total and price must be fetched first.
+func (c *Channel) next(ctx context.Context) (uint64, error) {
+	cum, price := c.last.Cum, c.last.Price
+	if price == 0 {
+		return 0, nil
+	}
+	if price > c.MaxPrice {
+		c.last.Price = 0
+		return 0, fmt.Errorf("a reading costs %d, above the limit of %d; raise it or close the channel", price, c.MaxPrice)
+	}
+	covered := func() bool { return cum <= c.Deposit && price <= c.Deposit-cum }
+	if !covered() { // the deposit may have been raised
+		if err := c.refresh(ctx); err != nil {
+			return 0, err
+		}
+	}
+	if !covered() {
+		return 0, fmt.Errorf("%w (%d of %d); close the channel and open a new one", ErrDepositSpent, cum, c.Deposit)
+	}
+	return cum + price, nil
+}
+
+var errSale = errors.New("the device's reply does not match your promises; close the channel")
+
+// promise sends a promise, and accepts the returned total only with the payer's own signature.
+func (c *Channel) promise(ctx context.Context, route string, cum uint64) (Sale, error) {
+	w := &c.account.wallet
+	p := market.SignPromise(w.Scheme, w.Seed, c.chain, c.ID, cum)
+	var reply struct {
+		Sale
+		Signature string
+	}
+	path := fmt.Sprintf("/v1/channels/%x/%s", c.ID, route)
+	body := fmt.Appendf(nil, `{"cum":"%d","signature":"%x"}`, cum, p.Sig)
+	if _, err := c.account.client.send(ctx, http.MethodPost, path, "application/json", body, &reply); err != nil {
+		return Sale{}, err
+	}
+	sig, err := hex.DecodeString(reply.Signature)
+	if err != nil || reply.Price == 0 || reply.Cum < cum ||
+		reply.Cum > cum && !w.Scheme.Verify(w.Scheme.Public(w.Seed), market.PromiseMessage(c.chain, c.ID, reply.Cum), sig) {
+		return Sale{}, errSale
+	}
+	if c.last = reply.Sale; c.MaxPrice == 0 {
+		c.MaxPrice = reply.Price
+	}
+	return reply.Sale, nil
+}
+
+// Close asks the device to claim, which refunds the rest of the deposit at once. If the device does not, Close starts
+// the settlement period, after which the ledger refunds whatever is unclaimed. State then shows which happened.
+func (c *Channel) Close(ctx context.Context) error {
+	request, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	_, _ = c.promise(request, "close", 0) // the ledger has the outcome
+	if err := c.refresh(ctx); err != nil || c.State != "open" {
+		return err
+	}
+	_, err := c.account.Send(ctx, &market.ChannelStartSettle{Channel: c.ID})
+	if p := problem(err); err != nil && (p == nil || market.Code(p.Code) != market.ErrChannelState) {
+		return err
+	}
+	return c.refresh(ctx)
+}

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/relay"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	claimInterval  = relay.MinSettle / 60
+	maxChannelIdle = 24 * time.Hour
+)
+
+func channelOf(ctx context.Context, c *client.Client, id market.ID) (r client.ChannelRecord, err error) {
+	err = ask(ctx, c, fmt.Sprintf("/v1/channels/%x", id), &r)
+	return r, err
+}
+
+// claimDue claims the channels that are settling, spent or abandoned, and prunes closed channels.
+func (s *seller) claimDue(ctx context.Context, now time.Time) (failures error) {
+	s.mu.Lock()
+	channels := maps.Clone(s.channels)
+	s.mu.Unlock()
+	for id, c := range channels {
+		if err := s.claimIfDue(ctx, id, c, now); err != nil {
+			failures = errors.Join(failures, fmt.Errorf("channel %x: %w", id, err))
+		}
+	}
+	return failures
+}
+
+func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel, now time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, claimInterval)
+	defer cancel()
+	r, err := channelOf(ctx, s.client, id)
+	if err != nil { // an unknown channel keeps its promise: the portal may be stale, or serve another ledger
+		return err
+	}
+	fee := s.account.Fee()
+	s.mu.Lock()
+	if r.State == "closed" {
+		defer s.mu.Unlock()
+		if r.Paid < c.Cum {
+			s.log.Warn("a channel closed before its last promise was claimed",
+				"channel", fmt.Sprintf("%x", id), "promised", c.Cum, "paid", r.Paid)
+		}
+		c.closing = true
+		delete(s.channels, id)
+		return s.file.remove(id)
+	}
+	idle := now.Sub(time.UnixMilli(int64(c.Time)))
+	// The delay lets the payer fetch a lost last reading or raise the deposit.
+	spent := r.Deposit-c.Cum < s.ReadingPrice && idle > claimInterval+maxReadingAge
+	due := c.claimable(fee) && (c.closing || r.State == "settling" || c.Count > 0 && (spent || idle > maxChannelIdle))
+	c.closing = c.closing || due
+	p := c.Promise
+	s.mu.Unlock()
+	if !due {
+		return nil
+	}
+	return s.claim(ctx, p)
+}
+
+// claimable reports whether the channel has a promise that covers the fee, so that payers cannot drain the account.
+func (c *sellerChannel) claimable(fee uint32) bool {
+	return c.Sig != market.Sig{} && c.Cum >= uint64(fee)
+}
+
+func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) relay.Reply {
+	fee := s.account.Fee()
+	s.mu.Lock()
+	c := s.channel(p)
+	before := *c
+	c.closing = true
+	s.mu.Unlock()
+	if before.closing || !before.claimable(fee) {
+		return refusePromise(http.StatusConflict, "the claim is pending or not worth its fee; send ChannelStartSettle")
+	}
+	ctx, cancel := context.WithTimeout(ctx, claimInterval)
+	defer cancel()
+	if err := s.claim(ctx, before.Promise); err != nil {
+		return refusePromise(http.StatusServiceUnavailable, "the device cannot claim now: %.500s", err.Error())
+	}
+	return before.reply(false)
+}
+
+func (s *seller) claim(ctx context.Context, p market.Promise) error {
+	_, err := s.account.Send(ctx, p.Claim())
+	if err == nil {
+		s.log.Info("claimed", "channel", fmt.Sprintf("%x", p.Channel), "tokens", p.Cum)
+	} else if refused(err, market.ErrChannelState) { // already closed
+		return nil
+	}
+	return err
+}
+
+// ChannelClaims redeems a device's stored promises, whether or not the device is running. Key is the device's key.
+type ChannelClaims struct {
+	User
+	// Promises is the device's promise file.
+	Promises string
+	// Channel selects one channel. Zero selects all.
+	Channel market.ID
+	// OnClosed, if set, is called with each channel that Run closes.
+	OnClosed func(market.ID, client.ChannelRecord)
+	Logger   *slog.Logger
+}
+
+// Run claims the selected channels. It continues after a failed claim, and returns all failures.
+func (x *ChannelClaims) Run(ctx context.Context) (failures error) {
+	c := client.New(x.Portal)
+	payee, err := c.Account(ctx, x.Key)
+	if err != nil {
+		return err
+	}
+	_, stored, err := readPromises(x.Promises, orSilent(x.Logger))
+	if err != nil {
+		return fmt.Errorf("cannot read the device's promises (check --key and --promises): %w", err)
+	}
+	every, found := x.Channel == market.ID{}, false
+	for _, s := range stored {
+		if every || s.Channel == x.Channel {
+			found = true
+			if err := x.claim(ctx, c, payee, s.Promise); err != nil {
+				failures = errors.Join(failures, fmt.Errorf("channel %x: %w", s.Channel, err))
+			}
+		}
+	}
+	if !every && !found {
+		return fmt.Errorf("%s has no promise for channel %x; omit the ID to claim all channels", x.Promises, x.Channel)
+	}
+	return failures
+}
+
+func (x *ChannelClaims) claim(ctx context.Context, c *client.Client, payee *client.Account, p market.Promise) error {
+	r, err := channelOf(ctx, c, p.Channel)
+	if err != nil || r.State == "closed" {
+		return err
+	}
+	if r.Payee != payee.Number {
+		return fmt.Errorf("the payee is account %d, not %d; use the device's key", r.Payee, payee.Number)
+	}
+	if _, err := payee.Send(ctx, p.Claim()); err != nil {
+		return err
+	}
+	if r.State, r.Paid = "closed", p.Cum; x.OnClosed != nil {
+		x.OnClosed(p.Channel, r)
+	}
+	return nil
+}

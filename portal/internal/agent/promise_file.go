@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"log/slog"
+	"os"
+
+	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// A promise file is a header and one slot per channel: a soldReading and its CRC-32, or zeros. A slot is overwritten
+// in place and never spans disk sectors.
+const (
+	promiseSlotSize = 128
+	promiseHeader   = "edgebft promises 1\n"
+)
+
+// soldReading is the largest promise of a channel and the reading that it bought.
+type soldReading struct {
+	market.Promise
+	Count, Time uint64
+	Value       float64
+}
+
+type promiseFile struct {
+	file, lock *os.File
+	slots      map[market.ID]int64 // offsets
+	free       []int64
+	size       int64
+}
+
+// readPromises needs no lock. The result is not open for writing.
+func readPromises(path string, log *slog.Logger) (f *promiseFile, list []soldReading, err error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !bytes.HasPrefix(data, []byte(promiseHeader)) {
+		return nil, nil, fmt.Errorf("%s is not a promise file; choose another file with --promises", path)
+	}
+	f = &promiseFile{slots: make(map[market.ID]int64), size: promiseSlotSize}
+	for ; f.size+promiseSlotSize <= int64(len(data)); f.size += promiseSlotSize {
+		slot := data[f.size:][:promiseSlotSize]
+		var s soldReading
+		switch n, _ := binary.Decode(slot, binary.BigEndian, &s); {
+		case s == soldReading{}:
+			f.free = append(f.free, f.size)
+		case crc32.ChecksumIEEE(slot[:n]) != binary.BigEndian.Uint32(slot[n:]):
+			log.Error("skipping a corrupt promise", "file", path, "offset", f.size)
+		default:
+			f.slots[s.Channel], list = f.size, append(list, s)
+		}
+	}
+	return f, list, nil
+}
+
+// openPromises locks the file, and creates it if necessary.
+func openPromises(path string, log *slog.Logger) (f *promiseFile, list []soldReading, err error) {
+	lock, err := disk.Lock(path + ".lock")
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot store promises in %s: %w", path, err)
+	}
+	if _, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		err = disk.Replace(path, []byte(promiseHeader))
+	}
+	if err == nil {
+		f, list, err = readPromises(path, log)
+	}
+	if err == nil {
+		f.lock = lock
+		f.file, err = os.OpenFile(path, os.O_RDWR, 0)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, lock.Close())
+	}
+	return f, list, nil
+}
+
+// put survives a crash of the process at once, and a power cut after the next sync.
+func (f *promiseFile) put(s *soldReading) error {
+	at, ok := f.slots[s.Channel]
+	if !ok {
+		if len(f.free) > 0 {
+			at, f.free = f.free[0], f.free[1:]
+		} else {
+			at, f.size = f.size, f.size+promiseSlotSize
+		}
+		f.slots[s.Channel] = at
+	}
+	slot := make([]byte, promiseSlotSize)
+	n, _ := binary.Encode(slot, binary.BigEndian, s) // it fits
+	binary.BigEndian.PutUint32(slot[n:], crc32.ChecksumIEEE(slot[:n]))
+	_, err := f.file.WriteAt(slot, at)
+	return err
+}
+
+func (f *promiseFile) remove(channel market.ID) error {
+	at, ok := f.slots[channel]
+	if !ok {
+		return nil
+	}
+	delete(f.slots, channel)
+	f.free = append(f.free, at)
+	_, err := f.file.WriteAt(make([]byte, promiseSlotSize), at)
+	return err
+}
+
+func (f *promiseFile) close() error {
+	return errors.Join(f.file.Sync(), f.file.Close(), f.lock.Close())
+}

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/internal/plain"
+	"github.com/edgebft/edgebft/portal/internal/relay"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// recentChannels limits the channels shown without an account filter.
+const recentChannels = 6
+
+type channelsView struct {
+	*scope
+	Offers   sheet[readingOffer]
+	Channels sheet[*channelCard]
+}
+
+type readingOffer struct {
+	relay.Offer
+	Title string
+}
+
+type channelCard struct {
+	market.Channel
+	ID     market.ID
+	Status string
+	Seller *named // nil unless the payee is a device
+	// Promises are the latest that passed through this portal, newest first.
+	Promises []relay.Payment
+	// Steps are the channel's changes in the ledger.
+	Steps []channelStep
+}
+
+type channelStep struct {
+	Name, Effect string
+	Applied      uint64 // 0 once the event is pruned
+}
+
+func (s *server) channels(w http.ResponseWriter, r *http.Request) {
+	x := channelsView{scope: &scope{Path: r.URL.Path, query: r.URL.Query()}}
+	devices := cmp.Or(s.o.Relay, new(relay.Relay))
+	offers, traffic := devices.Offers(), devices.Traffic()
+	events := s.ledger.Recent(1000, func(e *ledger.Event) bool {
+		return e.Type == ledger.ChannelOpened || e.Type == ledger.ChannelSettling || e.Type == ledger.ChannelClosed
+	})
+	active := make(map[market.ID]int64) // Unix ms
+	for id, t := range traffic {
+		active[id] = t[0].Time.UnixMilli()
+	}
+	for _, e := range events {
+		active[e.Object] = max(active[e.Object], s.at(e.Time).at.UnixMilli())
+	}
+	var missing string
+	s.ledger.View(func(v *ledger.View) {
+		if missing = s.narrow(v, x.scope); missing != "" {
+			return
+		}
+		offers = slices.DeleteFunc(offers, func(o relay.Offer) bool {
+			d, _ := v.Device(o.Device)
+			return d.Revoked
+		})
+		x.Offers = leaf(x.scope, "offers", offers, nil, func(o relay.Offer) readingOffer {
+			return readingOffer{o, s.named(v, o.Device).Title}
+		})
+		ids := v.Channels[x.Account]
+		if x.Account == 0 {
+			ids = latestChannels(v, active)
+		}
+		x.Channels = leaf(x.scope, "channels", ids, func(id market.ID) uint64 {
+			if c, _ := v.Channel(id); c.State != market.ChannelClosed {
+				return urgency(true, c.Payer) // a stable order while promises arrive
+			}
+			return urgency(false, uint64(max(0, active[id])))
+		}, func(id market.ID) *channelCard { return s.channelCard(v, id, traffic[id], events) })
+	})
+	if missing != "" {
+		s.missing(w, r, missing)
+		return
+	}
+	s.show(w, r, http.StatusOK, "channels", "Payment channels", "1s", x)
+}
+
+// latestChannels returns the most recently active channels, sorted by ID.
+func latestChannels(v *ledger.View, active map[market.ID]int64) []market.ID {
+	ids := slices.DeleteFunc(slices.Collect(maps.Keys(active)), func(id market.ID) bool {
+		_, ok := v.Channel(id)
+		return !ok
+	})
+	byID := func(a, b market.ID) int { return bytes.Compare(a[:], b[:]) }
+	slices.SortFunc(ids, func(a, b market.ID) int { return cmp.Or(cmp.Compare(active[b], active[a]), byID(a, b)) })
+	return slices.SortedFunc(slices.Values(ids[:min(len(ids), recentChannels)]), byID)
+}
+
+func (s *server) channelCard(v *ledger.View, id market.ID, t relay.Traffic, events []ledger.Event) *channelCard {
+	c := &channelCard{ID: id, Promises: slices.DeleteFunc(t[:], func(p relay.Payment) bool { return p.Cum == 0 })}
+	c.Channel, _ = v.Channel(id)
+	c.Status = plain.Name(c.State)
+	payee, _ := v.Account(c.Payee)
+	if _, ok := v.Device(market.DeviceID(payee.Key)); ok {
+		c.Seller = new(s.named(v, market.DeviceID(payee.Key)))
+	}
+	applied := make(map[string]uint64)
+	for _, e := range slices.Backward(events) {
+		if e.Object != id {
+			continue
+		}
+		applied[e.Type] = e.Applied
+		if e.Type == ledger.ChannelOpened {
+			c.Steps = append(c.Steps, channelStep{"Deposit raised", tokens(e.Amount) + " locked", e.Applied})
+		}
+	}
+	if len(c.Steps) == 0 {
+		c.Steps = []channelStep{{Effect: tokens(c.Deposit) + " locked"}}
+	}
+	c.Steps[0].Name = "Opened"
+	if c.Until != 0 {
+		c.Steps = append(c.Steps, channelStep{"Settlement started", "by the payer", applied[ledger.ChannelSettling]})
+	}
+	if c.State == market.ChannelClosed {
+		name := "Claimed"
+		if c.Paid == 0 {
+			name = "Closed"
+		}
+		effect := grouped(c.Paid) + " paid, " + grouped(c.Deposit-c.Paid) + " refunded"
+		c.Steps = append(c.Steps, channelStep{name, effect, applied[ledger.ChannelClosed]})
+	}
+	return c
+}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// The payer's end of a payment channel. It stores nothing: the device returns the largest promise, and the payer's own
+// signature proves the total. Any browser with the key can therefore continue.
+
+import { tokens } from './find.js';
+import { hex, unhex } from './keys.js';
+import { join } from './seal.js';
+import { ask, get, number, Problem, send } from './send.js';
+
+const errChannelState = 503;
+
+export class Payer {
+  constructor(wallet, chain, record) {
+    Object.assign(this, { wallet, chain, record, path: '/v1/channels/' + record.channel, last: null });
+  }
+
+  #message(cum) {
+    const domain = new TextEncoder().encode('BFTMKT/promise/v1');
+    return join(domain, number(this.chain, 4), unhex(this.record.channel), number(cum, 8));
+  }
+
+  async #promise(cum, route = 'promises') {
+    const signature = hex(await crypto.subtle.sign('Ed25519', this.wallet.sign, this.#message(cum)));
+    const sale = await ask(`${this.path}/${route}`, { cum: String(cum), signature });
+    const key = await crypto.subtle.importKey('raw', unhex(this.wallet.publicKey), 'Ed25519', false, ['verify']);
+    const own = await crypto.subtle.verify('Ed25519', key, unhex(sale.signature), this.#message(sale.cum));
+    if (!own || BigInt(sale.cum) < cum || BigInt(sale.price) <= 0n) {
+      throw new Problem('The reply of the device does not match your promises. Close the channel.');
+    }
+    return this.last = sale;
+  }
+
+  // resume fetches the last sale and the current price, at no cost.
+  resume() {
+    return this.#promise(0n);
+  }
+
+  async refresh() {
+    this.record = await get(this.path);
+  }
+
+  // pay buys one reading. After an error, the next call repeats the same promise.
+  async pay(maxPrice) {
+    for (;;) {
+      const price = BigInt(this.last.price);
+      const cum = BigInt(this.last.cum) + price;
+      if (price > BigInt(maxPrice)) throw new Problem(`The price rose to ${tokens(price)}. Buy again to accept it.`);
+      if (cum > BigInt(this.record.deposit)) {
+        throw new Problem('The deposit is spent. Close this channel and open a new one.');
+      }
+      try {
+        if (BigInt((await this.#promise(cum)).cum) === cum) return this.last;
+      } catch (e) {
+        if (e.status !== 402 || BigInt((await this.resume()).price) === price) throw e;
+      }
+    }
+  }
+
+  // close asks the device to claim, and otherwise starts the settlement period.
+  async close(tell) {
+    await this.#promise(0n, 'close').catch(() => {}); // the ledger has the outcome
+    await this.refresh();
+    if (this.record.state !== 'open') return;
+    await send(this.wallet, 'channelStartSettle', this.record, tell).catch(e => {
+      if (e.code !== errChannelState) throw e;
+    });
+    await this.refresh();
+  }
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/gorilla/websocket"
+	"golang.org/x/sync/errgroup"
+)
+
+// Sell makes an offer at a portal and handles requests concurrently, until the connection breaks or ctx ends.
+func Sell(ctx context.Context, portal string, seed [32]byte, o Offer, handle func(context.Context, *Request) Reply,
+) error {
+	var handlers errgroup.Group
+	handlers.SetLimit(maxPending)
+	ctx, cancel := context.WithCancel(ctx)
+	defer func() {
+		cancel()
+		_ = handlers.Wait()
+	}()
+	c, err := dial(ctx, fmt.Sprintf("%s/v1/devices/%x/seller", strings.TrimSuffix(portal, "/"), o.Device))
+	if err != nil {
+		return err
+	}
+	var challenge string
+	if err := c.ReadJSON(&challenge); err != nil {
+		return err
+	}
+	c.send(login{o.Price, ed25519.Sign(ed25519.NewKeyFromSeed(seed[:]), loginMessage(challenge, o.Price))})
+	var result Reply
+	if err := c.ReadJSON(&result); err != nil {
+		return err
+	}
+	if result.Refusal != nil {
+		return result.Refusal
+	}
+	c.keepAlive(ctx)
+	for {
+		var q Request
+		if err := c.ReadJSON(&q); err != nil {
+			return err
+		}
+		handlers.Go(func() error {
+			reply := handle(ctx, &q)
+			reply.ID = q.ID
+			c.send(&reply)
+			return nil
+		})
+	}
+}
+
+func dial(ctx context.Context, url string) (*conn, error) {
+	d := websocket.Dialer{Proxy: http.ProxyFromEnvironment, HandshakeTimeout: timeout}
+	ws, response, err := d.DialContext(ctx, "ws"+strings.TrimPrefix(url, "http"), nil)
+	if err == nil {
+		return newConn(ctx, ws), nil
+	}
+	if r := new(Refusal); response != nil && json.NewDecoder(response.Body).Decode(r) == nil {
+		return nil, r
+	}
+	return nil, err
+}

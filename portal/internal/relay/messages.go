@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package relay carries the promises of payment channels from payers to devices, and readings back.
+//
+// A device keeps one outgoing WebSocket connection to its portal, so it needs no open port and browsers can reach it.
+// The portal (Relay) adds the channel's ledger record to each promise. The device (Sell) verifies and stores it. The
+// portal stores nothing that either party needs after a restart.
+package relay
+
+import (
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// MinSettle is the shortest settlement period that a device accepts.
+const MinSettle = time.Hour
+
+// Offer is a connected device's price per reading. Payee is the account with the device's key. The owner's account
+// would not do: a promise names no device, so it could be spent once at each of the owner's devices.
+type Offer struct {
+	Device       market.ID
+	Payee, Price uint64
+}
+
+// Request is a promise for an open channel, with the channel's terms from the ledger.
+type Request struct {
+	ID                uint64
+	Promise, PayerKey []byte
+	Deposit, SettleMS uint64
+	// Close asks the device to claim now. The promise only authenticates the payer.
+	Close bool `json:",omitempty"`
+}
+
+// Reply holds the channel's largest promise and the reading that it bought, or a refusal.
+type Reply struct {
+	ID      uint64
+	Refusal *Refusal `json:",omitempty"`
+	// Sold reports that this request bought the reading.
+	Sold        bool
+	Promise     []byte
+	Count, Time uint64 // readings sold; Unix time of the last in ms
+	Value       float64
+}
+
+// Refusal is an error with an HTTP status.
+type Refusal struct {
+	Status int
+	Detail string
+}
+
+func (r *Refusal) Error() string { return r.Detail }
+
+// Refuse formats a Refusal.
+func Refuse(status int, format string, args ...any) *Refusal {
+	return &Refusal{status, fmt.Sprintf(format, args...)}
+}
+
+// login answers the portal's challenge. The portal confirms it with an empty Reply.
+type login struct {
+	Price     uint64
+	Signature []byte
+}
+
+func loginMessage(challenge string, price uint64) []byte {
+	return append(binary.BigEndian.AppendUint64([]byte("edgebft/seller/v1"), price), challenge...)
+}

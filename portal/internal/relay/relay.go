@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Relay is the portal's end of all device connections. The zero value is ready to use.
+type Relay struct {
+	mu      sync.Mutex
+	sellers map[uint64]*Seller // by payee
+	traffic map[market.ID]*Traffic
+}
+
+// Seller is a connected device.
+type Seller struct {
+	Offer
+	conn *conn
+	done <-chan struct{}
+
+	mu      sync.Mutex
+	lastID  uint64
+	pending map[uint64]chan *Reply
+}
+
+// Serve upgrades a request and relays to it until it disconnects, if it proves that it has the device's key. It
+// replaces the device's earlier connection, which may linger after a power cut.
+func (r *Relay) Serve(w http.ResponseWriter, request *http.Request, key market.Key, payee uint64) {
+	ws, err := new(websocket.Upgrader).Upgrade(w, request, nil)
+	if err != nil {
+		return // Upgrade has responded
+	}
+	ctx, cancel := context.WithCancel(request.Context())
+	defer cancel()
+	c, challenge := newConn(ctx, ws), rand.Text()
+	c.send(challenge)
+	var l login
+	if c.ReadJSON(&l) != nil || l.Price == 0 || !ed25519.Verify(key[:], loginMessage(challenge, l.Price), l.Signature) {
+		c.send(Reply{Refusal: Refuse(http.StatusForbidden, "an offer needs a price and the device's signature")})
+		return
+	}
+	c.send(Reply{})
+	c.keepAlive(ctx)
+	s := &Seller{
+		Offer: Offer{market.DeviceID(key), payee, l.Price}, conn: c, done: ctx.Done(),
+		pending: make(map[uint64]chan *Reply),
+	}
+	if old := r.add(s); old != nil {
+		_ = old.conn.Close()
+	}
+	defer r.remove(s)
+	for {
+		var reply Reply
+		if c.ReadJSON(&reply) != nil {
+			return
+		}
+		if waiter := s.take(reply.ID); waiter != nil {
+			waiter <- &reply
+		}
+	}
+}
+
+func (r *Relay) add(s *Seller) (old *Seller) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.sellers == nil {
+		r.sellers = make(map[uint64]*Seller)
+	}
+	old, r.sellers[s.Payee] = r.sellers[s.Payee], s
+	return old
+}
+
+func (r *Relay) remove(s *Seller) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.sellers[s.Payee] == s {
+		delete(r.sellers, s.Payee)
+	}
+}
+
+// Seller returns the connected device with an account, or nil.
+func (r *Relay) Seller(payee uint64) *Seller {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.sellers[payee]
+}
+
+// Offers lists the connected devices by account.
+func (r *Relay) Offers() (list []Offer) {
+	r.mu.Lock()
+	for _, s := range r.sellers {
+		list = append(list, s.Offer)
+	}
+	r.mu.Unlock()
+	slices.SortFunc(list, func(a, b Offer) int { return cmp.Compare(a.Payee, b.Payee) })
+	return list
+}
+
+// Call sends a request to the device and waits for the reply.
+func (s *Seller) Call(ctx context.Context, q *Request) *Reply {
+	waiter := make(chan *Reply, 1)
+	s.mu.Lock()
+	s.lastID++
+	q.ID, s.pending[s.lastID] = s.lastID, waiter
+	full := len(s.pending) > maxPending
+	s.mu.Unlock()
+	defer s.take(q.ID)
+	if full {
+		return &Reply{Refusal: Refuse(http.StatusTooManyRequests, "the device is busy; resend the same promise")}
+	}
+	s.conn.send(q)
+	select {
+	case reply := <-waiter:
+		return reply
+	case <-s.done:
+	case <-ctx.Done():
+	case <-time.After(timeout):
+	}
+	return &Reply{Refusal: Refuse(http.StatusServiceUnavailable, "the device did not reply; resend the same promise")}
+}
+
+func (s *Seller) take(id uint64) chan *Reply {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	waiter := s.pending[id]
+	delete(s.pending, id)
+	return waiter
+}
