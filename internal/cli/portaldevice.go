@@ -64,6 +64,9 @@ title, quantity and unit keep their values unless their flags are given.`,
 	f.Uint64Var(&d.Hour, "hour-price", 0, "price per hour of access; 0 keeps the current price")
 	f.Uint64Var(&d.Least, "min-price", 0, "reserve price in auctions; 0 keeps the current price")
 	alias(f, "min-price", "least-price")
+	f.Uint64Var(&d.ReadingPrice, "reading-price", 0,
+		"price of a single reading through a payment channel, for this run; the device needs its own account")
+	f.StringVar(&d.Promises, "promises", "", promisesUsage)
 	f.StringVar(&d.From, "from", "", sourceUsage)
 	f.DurationVar(&d.Term, "term", 0, "duration of access that an auction sells; 0 keeps the current term")
 	f.DurationVar(&d.Window, "min-bidding", 0, "minimum bidding time in auctions; 0 keeps the current time")
@@ -82,6 +85,7 @@ title, quantity and unit keep their values unless their flags are given.`,
 			return err
 		}
 		d.Key, d.Maker, d.Owner, d.Model, d.Title, d.Lat, d.Lon = h.Key, h.Maker, h.Owner, h.Model, h.Title, h.Lat, h.Lon
+		d.Promises = promisesFile(d.Promises, args[0])
 		d.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		d.Ready = func(id market.ID) { _ = c.result(fields{"device": fmt.Sprintf("%x", id)}, "%x\n", id) }
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)

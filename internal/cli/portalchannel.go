@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/edgebft/edgebft/internal/founders"
+	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const promisesUsage = "file of the device's unclaimed promises (default: NAME.promises next to NAME.key)"
+
+func promisesFile(given, key string) string {
+	return cmp.Or(given, strings.TrimSuffix(key, founders.KeySuffix)+".promises")
+}
+
+func portalChannelCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "channel", Short: "buy single readings through a payment channel",
+		Long: `Pays a device per reading with signed off-ledger promises. The ledger orders only the opening and the
+claim. The device runs "portal device --reading-price". See docs/marketplace/channels.md.`,
+	}
+	cmd.AddCommand(channelOpenCommand(c), channelPayCommand(c), channelClaimCommand(c), channelCloseCommand(c))
+	return cmd
+}
+
+func channelOpenCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "open DEVICE", Short: "lock a deposit in a channel to a device", Args: cobra.ExactArgs(1),
+		Long: `Opens a channel and prints its ID. If you already have an open channel to the device, prints that ID
+and locks nothing.`,
+		Example: "  edgebft portal channel open 00112233445566778899aabbccddeeff --key shop/keys/bob.key --deposit 600",
+	}
+	deposit := cmd.Flags().Uint64("deposit", 0, "tokens to lock; closing the channel refunds the unspent part")
+	needs(cmd, "deposit")
+	var u portal.User
+	return asUser(cmd, &u, onID(func(ctx context.Context, device market.ID) error {
+		api := client.New(u.Portal)
+		payer, err := api.Account(ctx, u.Key)
+		if err != nil {
+			return err
+		}
+		offer, err := api.ReadingOffer(ctx, device)
+		if err != nil {
+			return err
+		}
+		ch, opened, err := ensureChannel(ctx, payer, offer, *deposit)
+		if err != nil {
+			return err
+		}
+		if opened {
+			channelNote(c, "Locked %d tokens (fee %d). A reading costs %d. If the device is offline, a refund takes %v.",
+				ch.Deposit, payer.Fee(), offer.Price, time.Duration(ch.SettleMS)*time.Millisecond)
+		} else {
+			channelNote(c, "This channel is already open, with a deposit of %d. Nothing more was locked.", ch.Deposit)
+		}
+		x := channelFields(ch.ID, ch.ChannelRecord)
+		x["opened"], x["price"] = opened, fmt.Sprint(offer.Price)
+		return c.result(x, "%x\n", ch.ID)
+	}))
+}
+
+// ensureChannel opens a channel unless the payer has an open one to the same device.
+func ensureChannel(ctx context.Context, payer *client.Account, o client.ReadingOffer, deposit uint64,
+) (ch *client.Channel, opened bool, err error) {
+	if ch, err = channelTo(ctx, payer, o.Payee); err != nil || ch != nil && ch.State == "open" {
+		return ch, false, err
+	}
+	ch, err = payer.OpenChannel(ctx, o, deposit)
+	return ch, true, err
+}
+
+// channelTo returns an open channel to the payee, otherwise a settling one, otherwise nil.
+func channelTo(ctx context.Context, payer *client.Account, payee uint64) (found *client.Channel, err error) {
+	list, err := payer.Channels(ctx)
+	for _, ch := range list {
+		if ch.Payee == payee && (found == nil || found.State != "open") {
+			found = ch
+		}
+	}
+	return found, err
+}
+
+// findChannel accepts the ID of a channel or of the device that it pays.
+func findChannel(ctx context.Context, u portal.User, id market.ID) (*client.Channel, error) {
+	api := client.New(u.Portal)
+	payer, err := api.Account(ctx, u.Key)
+	if err != nil {
+		return nil, err
+	}
+	var device struct {
+		Key     string
+		Account uint64 `json:",string"`
+	}
+	if api.Get(ctx, fmt.Sprintf("/v1/devices/%x", id), &device) != nil {
+		return payer.Channel(ctx, id)
+	}
+	if err := api.Get(ctx, "/v1/accounts?key="+device.Key, &device); err != nil {
+		return nil, fmt.Errorf("cannot find the account of device %x, which channels pay: %w", id, err)
+	}
+	ch, err := channelTo(ctx, payer, device.Account)
+	if err == nil && ch == nil {
+		err = fmt.Errorf(`account %d has no open channel to device %x; see "portal channel open"`, payer.Number, id)
+	}
+	return ch, err
+}
+
+func channelPayCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "pay CHANNEL|DEVICE", Short: "buy readings for one promise each", Args: cobra.ExactArgs(1),
+		Long: `Buys new readings as the device measures them, and prints them as CSV. Waits while the device is
+offline. After an interruption, rerun the command on any machine with your key; nothing is paid twice.`,
+		Example: "  edgebft portal channel pay 00112233445566778899aabbccddeeff --key shop/keys/bob.key --count 10",
+	}
+	count := cmd.Flags().Uint64("count", 1, "readings to buy; 0 continues until the deposit is spent")
+	maxPrice := cmd.Flags().Uint64("max-price", 0, "maximum price per reading (default: the price at the start)")
+	var u portal.User
+	return asUser(cmd, &u, onID(func(ctx context.Context, id market.ID) error {
+		ch, err := findChannel(ctx, u, id)
+		if err != nil {
+			return err
+		}
+		ch.MaxPrice = *maxPrice
+		if s, err := ch.Last(ctx); err == nil && s.Count > 0 {
+			channelNote(c, "Resuming with %d of %d tokens spent. Reading %d was %v. The next costs %d.",
+				s.Cum, ch.Deposit, s.Count, s.Value, s.Price)
+		}
+		return payReadings(ctx, c, ch, *count)
+	}))
+}
+
+func payReadings(ctx context.Context, c *common, ch *client.Channel, count uint64) error {
+	cause, header := "", "time,device,value\n"
+	ch.OnRetry = func(err error) {
+		if err.Error() != cause {
+			cause = err.Error()
+			channelNote(c, "Waiting: %s", cause)
+		}
+	}
+	for n := uint64(0); count == 0 || n < count; n++ {
+		s, err := ch.Pay(ctx)
+		if err != nil {
+			if count == 0 && (ctx.Err() != nil || errors.Is(err, client.ErrDepositSpent)) {
+				channelNote(c, "Stopped: %v", err)
+				return nil
+			}
+			return err
+		}
+		at := time.UnixMilli(s.Time).UTC().Format("2006-01-02T15:04:05.000Z")
+		if err := c.result(fields{
+			"time": at, "device": s.Device, "value": s.Value, "count": fmt.Sprint(s.Count), "cum": fmt.Sprint(s.Cum),
+		}, "%s%s,%s,%s\n", header, at, s.Device, strconv.FormatFloat(s.Value, 'f', -1, 64)); err != nil {
+			return err
+		}
+		header = ""
+	}
+	return nil
+}
+
+func channelCloseCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "close CHANNEL|DEVICE", Short: "close a channel and recover the unspent deposit", Args: cobra.ExactArgs(1),
+		Long: `Asks the device to claim, which refunds the rest at once. If the device does not, starts the settlement
+period for one transaction fee. The ledger then refunds the unclaimed deposit by itself.`,
+	}
+	var u portal.User
+	return asUser(cmd, &u, onID(func(ctx context.Context, id market.ID) error {
+		ch, err := findChannel(ctx, u, id)
+		if err != nil {
+			return err
+		}
+		if err := ch.Close(ctx); err != nil {
+			return err
+		}
+		return printChannel(c, ch.ID, ch.ChannelRecord)
+	}))
+}
+
+func channelClaimCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "claim [CHANNEL]", Short: "redeem a device's promises and close their channels", Args: cobra.MaximumNArgs(1),
+		Long: `Claims one channel or all, for one transaction fee each. --key is the device's key. A running device
+claims by itself; use this command after you stop the device for a long time.`,
+		Example: "  edgebft portal channel claim --key plug.key",
+	}
+	var x portal.ChannelClaims
+	file := cmd.Flags().String("promises", "", promisesUsage)
+	return asUser(cmd, &x.User, func(ctx context.Context, args []string) (err error) {
+		if len(args) > 0 {
+			if x.Channel, err = portal.ParseID(args[0]); err != nil {
+				return usageError{err}
+			}
+		}
+		x.Promises, x.Logger = promisesFile(*file, cmd.Flag("key").Value.String()), slog.New(slog.NewTextHandler(c.err, nil))
+		claimed := false
+		x.OnClosed = func(id market.ID, r client.ChannelRecord) { claimed, _ = true, printChannel(c, id, r) }
+		if err = x.Run(ctx); err == nil && !claimed {
+			channelNote(c, "There is nothing to claim.")
+		}
+		return err
+	})
+}
+
+func printChannel(c *common, id market.ID, r client.ChannelRecord) error {
+	if r.State == "closed" {
+		return c.result(channelFields(id, r), "channel %x is closed: %d paid, %d refunded\n", id, r.Paid, r.Deposit-r.Paid)
+	}
+	return c.result(channelFields(id, r), "channel %x is settling: the unclaimed deposit is refunded within %v\n",
+		id, time.Duration(r.SettleMS)*time.Millisecond)
+}
+
+func channelFields(id market.ID, r client.ChannelRecord) fields {
+	return fields{
+		"channel": fmt.Sprintf("%x", id), "state": r.State, "payer": fmt.Sprint(r.Payer), "payee": fmt.Sprint(r.Payee),
+		"deposit": fmt.Sprint(r.Deposit), "paid": fmt.Sprint(r.Paid), "settleMs": fmt.Sprint(r.SettleMS),
+		"until": fmt.Sprint(r.Until),
+	}
+}
+
+func channelNote(c *common, format string, args ...any) {
+	if !c.quiet {
+		fmt.Fprintf(c.err, format+"\n", args...)
+	}
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// At one token per reading, the first channel closes after a minute, so that the page soon shows a claim. Later
+// channels last ten minutes, which keeps the ledger small.
+const (
+	demoFirstDeposit = 120
+	demoDeposit      = 1200
+	demoFeeReserve   = 100
+)
+
+// channels runs a grid meter, and a home battery that pays for each of the meter's readings.
+func (t *demoTown) channels(ctx context.Context) error {
+	meter, err := t.machineAccount(ctx, "grid-meter", demoFeeReserve)
+	if err != nil {
+		return err
+	}
+	battery, err := t.machineAccount(ctx, "battery", demoDeposit+demoFeeReserve)
+	if err != nil {
+		return err
+	}
+	h, err := demoHardware(t.keys, "grid-meter", "garage")
+	if err != nil {
+		return err
+	}
+	now, err := demoFollowSale(ctx, t.url, t.keys, &h)
+	if err != nil {
+		return err
+	}
+	d := portal.Device{
+		Portal: t.url, Key: h.Key, Maker: h.Maker, Owner: h.Owner, Model: market.ID{1}, Title: "Grid meter",
+		Lat: 52520, Lon: 13409, ReadingPrice: 1, Promises: filepath.Join(t.keys, "grid-meter.promises"), Logger: t.log,
+	}
+	if !now.sold {
+		d.Hour, d.Least, d.Term = 3600, 3000, time.Hour
+	}
+	both, ctx := errgroup.WithContext(ctx)
+	both.Go(func() error { return d.Run(ctx) })
+	both.Go(func() error {
+		for deposit := uint64(demoFirstDeposit); ; {
+			pause := 500 * time.Millisecond
+			if offer, err := client.New(t.url).ReadingOffer(ctx, h.ID()); err == nil {
+				if err := t.channelRound(ctx, battery, meter, offer, deposit); err != nil && ctx.Err() == nil {
+					t.log.Warn("the battery's payment channel was interrupted", "reason", err)
+					pause = 30 * time.Second
+				}
+				deposit = demoDeposit
+			}
+			select {
+			case <-time.After(pause):
+			case <-ctx.Done():
+				return nil
+			}
+		}
+	})
+	return both.Wait()
+}
+
+func (t *demoTown) machineAccount(ctx context.Context, name string, tokens uint64) (_ *client.Account, err error) {
+	o := portal.Opening{Portal: t.url, Tokens: tokens}
+	if o.Registrar, err = demoKey(t.keys, "registrar"); err != nil {
+		return nil, err
+	}
+	if o.Key, err = demoKey(t.keys, name); err != nil {
+		return nil, err
+	}
+	if _, err := o.Open(ctx); err != nil {
+		return nil, err
+	}
+	return client.New(t.url).Account(ctx, o.Key)
+}
+
+// channelRound spends one deposit. The meter first returns its earnings, so the same tokens circulate indefinitely.
+func (t *demoTown) channelRound(ctx context.Context, battery, meter *client.Account, o client.ReadingOffer,
+	deposit uint64,
+) error {
+	var funds struct {
+		Balance uint64 `json:",string"`
+	}
+	if err := client.New(t.url).Get(ctx, fmt.Sprintf("/v1/accounts/%d", meter.Number), &funds); err != nil {
+		return err
+	}
+	if funds.Balance > demoFeeReserve {
+		refund := &market.Transfer{To: battery.Number, Amount: funds.Balance - demoFeeReserve}
+		if _, err := meter.Send(ctx, refund); err != nil {
+			return err
+		}
+	}
+	ch, _, err := ensureChannel(ctx, battery, o, deposit)
+	for err == nil {
+		_, err = ch.Pay(ctx)
+	}
+	if errors.Is(err, client.ErrDepositSpent) {
+		return ch.Close(ctx)
+	}
+	return err
+}
