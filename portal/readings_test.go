@@ -51,19 +51,7 @@ func (w *world) balances(g *gate, want map[string]string) {
 	for name, balance := range want {
 		require.Equal(w.t, balance, g.get(fmt.Sprintf("/v1/accounts/%d", w.wallet(name).Account))["balance"], name)
 	}
-	var t struct {
-		Supply, Balances, Stakes uint64 `json:",string"`
-		Pots                     map[string]string
-	}
-	require.NoError(w.t, client.New(g.url).Get(context.Background(), "/v1/totals", &t))
-	sum := t.Balances + t.Stakes
-	for _, text := range t.Pots {
-		v, err := strconv.ParseUint(text, 10, 64)
-		require.NoError(w.t, err)
-		sum += v
-	}
-	require.EqualValues(w.t, 1_000_000, sum)
-	require.Equal(w.t, sum, t.Supply)
+	w.requireSupply(g)
 }
 
 // plug is a device of alice, with a program that can be started and stopped.

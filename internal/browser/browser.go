@@ -2,7 +2,7 @@
 
 // Package browser opens pages that the project writes in a headless Chromium, for tests. It is not a general driver: a
 // test adds a script of its own to the page and reads what it returns. Look is for a self-contained page, Site for one
-// that loads resources from its server.
+// that loads resources from its server, and Tab for a story with several steps or users.
 package browser
 
 import (

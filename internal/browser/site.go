@@ -11,14 +11,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -41,6 +38,12 @@ type Site struct {
 type report struct {
 	Result string
 	Faults []string
+}
+
+// reporting turns the body of an async function into an expression that resolves to a report.
+func reporting(script string) string {
+	return `(async () => {` + script + `})().catch(e => { faults.push(String(e)); })
+		.then(x => ({result: String(x ?? ''), faults}))`
 }
 
 // own begins the addresses of what tests add to a site. It comes from the site itself, so that the policy of a page lets it in.
@@ -135,20 +138,17 @@ const narrow = 500
 func (s *Site) Look(path string, width int, script string) string {
 	s.t.Helper()
 	s.mu.Lock()
-	s.script = `(async () => {` + script + `})().catch(e => { faults.push(String(e)); }).then(x =>
-fetch('` + own + `report', {method: 'POST', body: JSON.stringify({result: String(x ?? ''), faults})}))`
+	s.script = reporting(script) + `.then(x => fetch('` + own + `report', {method: 'POST', body: JSON.stringify(x)}))`
 	s.mu.Unlock()
 	if width < narrow {
 		path = own + "frame?" + url.Values{"width": {strconv.Itoa(width)}, "page": {path}}.Encode()
 	}
-	ctx, cancel := context.WithTimeout(s.t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
 	defer cancel()
 	var problems bytes.Buffer
-	cmd := exec.CommandContext(ctx, s.program, "--headless", "--no-sandbox", "--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
-		"--user-data-dir="+s.profile, fmt.Sprintf("--window-size=%d,850", max(width, narrow)), "--hide-scrollbars", "--remote-debugging-port=0", s.server.URL+path)
+	cmd := command(ctx, s.program, s.profile,
+		fmt.Sprintf("--window-size=%d,850", max(width, narrow)), "--remote-debugging-port=0", s.server.URL+path)
 	cmd.Stderr = &problems
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that it writes its profile
-	cmd.WaitDelay = 10 * time.Second
 	require.NoError(s.t, cmd.Start())
 	var x report
 	select {
