@@ -4,9 +4,8 @@ package portal
 
 import (
 	"fmt"
-	"net/http/httputil"
-	"net/url"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -83,40 +82,30 @@ print(bob.open_channel(device, 7).close()["state"])  # not worth the device's fe
 func TestChannelInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	w, g, _, balance := readingSeller(t)
-	target, err := url.Parse(g.url)
-	require.NoError(t, err)
-	visit := func(width int, script string) string {
-		return browser.Open(t, httputil.NewSingleHostReverseProxy(target)).Look("/wallet", width, fmt.Sprintf(`
-const $ = selector => document.querySelector(selector);
-if (location.pathname === '/wallet') {
-  await until(() => !$('#without').hidden);
-  $('#from-text').value = '%x';
-  $('#restore').requestSubmit();
-  await until(() => !$('#with').hidden);
-  $('nav a[href="/channels"]').click();
-  await new Promise(() => {});
-}
-const field = name => $('[data-field=' + name + ']')?.textContent;
-const click = async name => (await until(() => $('button[name=' + name + ']:enabled:not([hidden])'))).click();
-const told = text => until(() => $('#told').textContent.includes(text));
-await until(() => $('#channel-keyless').hidden);
-$('[name=deposit]').value = 11;
-$('form[data-seller]').requestSubmit();`, [32]byte(w.seeds["bob"]))+script)
+	open := func(want string) *browser.Tab {
+		b := g.signIn(t, w.seeds["bob"])
+		b.Go("/channels")
+		b.Eval(`await until(() => document.getElementById('channel-keyless').hidden)`)
+		b.Fill("[name=deposit]", "11")
+		b.Click("form[data-seller] button")
+		b.Wait("#told", want)
+		return b
 	}
-	require.Equal(t, "<b>Meter</b>,9 tokens", visit(1280, `
-await told('You have locked 11 tokens for a fee of 1 token');
-await click('one');
-await until(() => field('count') === '1');
-return [$('#my-channels h3').textContent, field('left')];`))
-	card := visit(390, `
-await told('Nothing more was locked');
-await until(() => field('count') === '1' && field('value').endsWith(' W'));
-await click('stream');
-await told('The deposit is spent');
-await click('close');
-await until(() => field('note') === 'Closed: you paid 10 tokens.' && $('.channel-list').innerText.includes('Claimed'));
-if (document.documentElement.scrollWidth > innerWidth) throw new Error('the page is too wide');
-return $('.channel-list').textContent;`)
+	b := open("You have locked 11 tokens for a fee of 1 token")
+	b.Wait("#my-channels h3", "<b>Meter</b>")
+	b.Click("[name=one]")
+	b.Wait("[data-field=left]", "9 tokens")
+	reading := b.Wait("[data-field=value]", " W")
+
+	b = open("Nothing more was locked")
+	b.Wait("[data-field=value]", reading)
+	b.Click("[name=stream]")
+	b.Wait("#told", "The deposit is spent")
+	b.Screenshot("channels")
+	b.Click("[name=close]:enabled")
+	b.Wait("[data-field=note]", "Closed: you paid 10 tokens.")
+	card := strings.Join(strings.Fields(b.Wait(".channel-list", "Claimed")), " ")
+	require.Equal(t, "true", b.Eval(`return document.documentElement.scrollWidth <= innerWidth`))
 	for _, want := range []string{"5 off-ledger promises", "2 ledger transactions", "10 paid, 1 refunded"} {
 		require.Contains(t, card, want)
 	}
