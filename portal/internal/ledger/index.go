@@ -36,6 +36,8 @@ type Index struct {
 	Held      map[uint64][]market.ID
 	Bidders   map[market.ID][]uint64
 	Providers map[market.ID][]uint64
+	// Verifiers are the auditors, voters and TEE brokers.
+	Verifiers []uint64
 	Tier2
 	byKey  map[market.Key]uint64
 	alarms alarms
@@ -121,6 +123,9 @@ func (v *View) watcher(h *history) *market.Watcher {
 			}
 			if now != nil {
 				x.byKey[now.Key] = id
+				if now.Roles&(market.Auditor|market.Voter|market.TEEBroker) != 0 {
+					x.Verifiers = insert(x.Verifiers, id, cmp.Compare[uint64])
+				}
 			}
 			if before == nil {
 				h.add(Event{Type: AccountOpened, Account: id})
@@ -215,6 +220,7 @@ func (v *View) watcher(h *history) *market.Watcher {
 			follow(x.Posted, is(before, client), is(now, client), id, compareID)
 			follow(x.Wanted, wanted(before), wanted(now), id, compareID)
 			x.Services = listed(x.Services, before, now, id)
+			v.recordStandings(id, now)
 			if now != nil {
 				h.service(id, before, now)
 			}
@@ -222,17 +228,22 @@ func (v *View) watcher(h *history) *market.Watcher {
 		Offer: func(id market.ID, provider uint64, before, now *market.Offer) {
 			there := func(*market.Offer) market.ID { return id }
 			follow(x.Providers, is(before, there), is(now, there), provider, cmp.Compare[uint64])
+			v.recordStanding(id, provider)
 			switch {
 			case now == nil:
 			case before == nil || before.Price != now.Price:
 				h.add(Event{Type: OfferMade, Account: provider, Object: id, Amount: now.Price})
 			case before.State != market.OfferLeaving && now.State == market.OfferLeaving:
-				h.add(Event{Type: OfferWithdrawn, Account: provider, Object: id, Until: now.UnlockAt})
+				h.add(Event{Type: OfferWithdrawn, Account: provider, Object: id, Until: now.UnlockAt, OfferEnd: v.offerEnd(id, now)})
 			}
 		},
 		Judgement: func(id market.ID, epoch uint32, before, now *market.Judgement) {
 			if now != nil && now.State == market.JudgementSettled && (before == nil || before.State != market.JudgementSettled) {
-				h.add(Event{Type: VerdictGiven, Account: now.Provider, Object: id, Amount: now.Price, Epoch: epoch, Verdict: now.Verdict})
+				s, _ := v.Service(id)
+				h.add(Event{
+					Type: VerdictGiven, Account: now.Provider, Counterparty: s.Client, Object: id,
+					Amount: now.Price, Slashed: now.Slashed, Epoch: epoch, Verdict: now.Verdict,
+				})
 			}
 		},
 		Channel: func(id market.ID, before, now *market.Channel) {

@@ -46,6 +46,8 @@ type View struct {
 	*Index
 	// Certificate of the block, zero at genesis.
 	Certificate smr.Certificate
+
+	standings map[market.ID]map[uint64][]Standing
 }
 
 // New returns the marketplace at genesis. scheme checks signatures of accounts.
@@ -62,7 +64,7 @@ func New(g *market.Genesis, scheme protocols.AppScheme) (*Ledger, error) {
 
 // begin goes on from a state.
 func (l *Ledger) begin(s *market.State) {
-	l.view.State, l.view.Index = s, newIndex()
+	l.view.State, l.view.Index, l.view.standings = s, newIndex(), nil
 	s.Rows(l.view.watcher(nil))
 	l.view.alarms.until(s.Now(), func(alarm) {}) // what is over was told by somebody else
 }

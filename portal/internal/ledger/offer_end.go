@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ledger
+
+import "github.com/edgebft/edgebft/workloads/market"
+
+// OfferEnd is the cause of an OfferWithdrawn event. Only the ledger withdraws offers; a provider cannot.
+type OfferEnd uint8
+
+// Causes of OfferWithdrawn.
+const (
+	EndedWithService OfferEnd = iota + 1
+	OfferExpired
+	ReplacedAfterFailure
+	ReplacedByBetter
+)
+
+// FailedLast reports whether the latest verdict on an offer is Fail.
+func FailedLast(o *market.Offer) bool { return market.Verdict(o.Verdicts&3) == market.Fail }
+
+// offerEnd returns the cause for an offer that has just begun to leave.
+func (v *View) offerEnd(service market.ID, o *market.Offer) OfferEnd {
+	switch s, _ := v.Service(service); {
+	case s.State == market.ServiceEnded:
+		return EndedWithService
+	case o.LastTill <= s.Epoch:
+		return OfferExpired
+	case FailedLast(o):
+		return ReplacedAfterFailure
+	}
+	return ReplacedByBetter
+}
