@@ -22,7 +22,8 @@ accounts:
   - {name: cem, roles: [administrator]}
   - {name: desk, roles: [registrar], balance: 900000}  # opens and funds new accounts
   - {name: plugworks, roles: [maker], balance: 100000} # registers devices
-  - {name: watch, roles: [auditor]}                    # reports the uptime of services
+  - {name: watch, roles: [auditor, tee_broker]}        # verifies services; TEE brokers cannot be added later
+params: {panel_size: 9}                 # seats three new voters on the panel of a service
 vocabulary:
   classes: {plug: 1}
   capabilities: {measures_power: 0}

@@ -24,7 +24,7 @@ var cast = []Account{
 	{Name: "registrar", Roles: []founding.Role{founding.Registrar}, Balance: 800_000},
 	{Name: "maker", Roles: []founding.Role{founding.Maker}, Balance: 50_000},
 	{Name: "provider", Roles: []founding.Role{founding.Provider}, Balance: 40_000, Stake: 10_000},
-	{Name: "auditor", Roles: []founding.Role{founding.Auditor}},
+	{Name: "auditor", Roles: []founding.Role{founding.Auditor, "tee_broker"}},
 	{Name: "alice", Balance: 50_000},
 	{Name: "bob", Balance: 50_000},
 }
@@ -41,6 +41,7 @@ func Trial(validators int) (*founding.File, []Party, error) {
 	}
 	d := &Description{
 		Chain: int64(chain), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: cast,
+		Params: founding.Params{"panel_size": 9}, // new voters get a third of the seats, and a majority needs three
 		Models: []Model{{ID: founding.ID{1}, Maker: "maker", Class: "plug", Capabilities: []string{"measures_power", "switches"}}},
 		Vocabulary: founding.Vocabulary{
 			Classes:      map[string]int64{"plug": 1, "thermometer": 2, "camera": 3},

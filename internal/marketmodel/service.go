@@ -649,8 +649,9 @@ func (l *Ledger) attestedVerdict(p *market.AttestedVerdict) market.Code {
 		return market.ErrAttestation
 	}
 	last, seen := l.enclaves[p.Enclave]
+	specified := v != nil && v.fair && v.terms.SpecHash == p.Measurement
 	switch {
-	case !l.measured[market.GenesisMeasurement{Service: p.Service, Measurement: p.Measurement}]:
+	case !specified && !l.measured[market.GenesisMeasurement{Service: p.Service, Measurement: p.Measurement}]:
 		return market.ErrMeasurement
 	case seen && p.Counter <= last:
 		return market.ErrCounterReplay

@@ -75,6 +75,7 @@ func (c *chance) adaptToVersion5(sender uint64, p Payload) uint64 {
 		return c.mostly(sender, c.one("gateway", "oem2"))
 	case *ServicePost:
 		p.Auditor, p.IntervalMS = c.mostly(0, c.one("auditor", "dave"), c.trader()), c.mostly(0, 100)
+		p.SpecHash = fill32(1) // the usual measurement of an AttestedVerdict
 	case *SampleReport:
 		return auditor(p.Service)
 	case *UptimeReport:

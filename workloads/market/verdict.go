@@ -376,7 +376,8 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 	if !vouched || !s.check(p.Enclave, p.message(), p.EnclaveSig) {
 		return ErrAttestation
 	}
-	if s.measures.get(measureKey{p.Service, p.Measurement}) == nil {
+	chosen := v != nil && s.fairAt(v.Opened) && p.Measurement == v.SpecHash // the client signed it
+	if !chosen && s.measures.get(measureKey{p.Service, p.Measurement}) == nil {
 		return ErrMeasurement
 	}
 	if last := s.enclaves.get(p.Enclave); last != nil && p.Counter <= *last {

@@ -31,7 +31,7 @@ func TestVersion4IsUnchanged(t *testing.T) {
 }
 
 func TestVersion5IsUnchanged(t *testing.T) {
-	unchanged(t, 5, "0c02b092612595c611175a6ed6df56c2", "fe018bed2c1123f7101875c9f6aecfd2")
+	unchanged(t, 5, "43ac22c2e88a369ceb85adc2aae770fd", "dd00594a7362da4657cbcc5458fa64f2")
 }
 
 func unchanged(t *testing.T, version uint8, histories ...string) {

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 
@@ -214,6 +215,9 @@ func (f *File) Genesis() *market.Genesis {
 		var roles uint16
 		for _, r := range a.Roles {
 			roles |= r.bit()
+		}
+		if roles&market.TEEBroker != 0 && f.Rules >= 5 { // files with earlier rules keep their state root
+			g.Brokers = append(g.Brokers, market.GenesisBroker{Account: uint64(a.Account), Until: math.MaxUint64})
 		}
 		g.Accounts = append(g.Accounts, market.GenesisAccount{
 			ID: uint64(a.Account), Key: market.Key(a.Key), Balance: uint64(a.Balance), FreeStake: uint64(a.Stake), Roles: roles, Org: uint32(a.Organisation),
