@@ -6,3 +6,23 @@ import "github.com/edgebft/edgebft/portal/internal/agent"
 
 // PostedService holds the terms that the ledger recorded for a Service.
 type PostedService = agent.PostedService
+
+type (
+	// Camera supplies the frames of a Provider.
+	Camera = agent.Camera
+	// Verifier checks camera services by uptime, sampling, voting or simulated attestation.
+	Verifier = agent.Verifier
+	// Verification is a Verifier's result for an epoch.
+	Verification = agent.Verification
+	// Staker manages the stake of a provider or voter.
+	Staker = agent.Staker
+	// StakeStatus lists an account's stake.
+	StakeStatus = agent.StakeStatus
+)
+
+var (
+	// SimulatedCamera draws frames of a height.
+	SimulatedCamera = agent.SimulatedCamera
+	// FileCamera reads a file that another program replaces with each frame.
+	FileCamera = agent.FileCamera
+)

@@ -23,21 +23,42 @@ type Epoch struct {
 	Reputation uint16
 	// Auditor is the account that the service names, or 0.
 	Auditor uint64
+	// Mechanism is set for a camera service, whose Uptime counts only frames that met the requirements.
+	Mechanism market.Mechanism
+}
+
+// reason explains a verdict of Pass or Fail.
+func (e Epoch) reason() string {
+	percent := func(v uint16) string { return fmt.Sprintf("%d.%02d %%", v/100, v%100) }
+	subject, measured, vote := "uptime", percent(e.Uptime), "accepted"
+	if e.Verdict == market.Fail {
+		measured, vote = "only "+measured, "rejected"
+	}
+	switch e.Mechanism {
+	case market.Voting:
+		return "the voters " + vote + " the frames"
+	case market.Sampling:
+		return measured + " of the samples met the requirements"
+	case market.TEE:
+		subject = "uptime at the required resolution and delay (simulated attestation)"
+	case market.Uptime:
+		subject = "uptime at the required resolution and delay"
+	}
+	return fmt.Sprintf("%s was %s, and %s was required", subject, measured, percent(e.Wanted))
 }
 
 // String says it in a sentence.
 func (e Epoch) String() string {
 	s := fmt.Sprintf("epoch %d of service %x: ", e.Epoch, e.Service)
-	percent := func(v uint16) string { return fmt.Sprintf("%d.%02d %%", v/100, v%100) }
 	switch e.Verdict {
 	case market.Pass:
 		more := ""
 		if e.Bonus {
 			more = " and a bonus from the fines of others"
 		}
-		s += fmt.Sprintf("earned %d%s, because uptime was %s, and %s was required", e.Earned, more, percent(e.Uptime), percent(e.Wanted))
+		s += fmt.Sprintf("earned %d%s, because %s", e.Earned, more, e.reason())
 	case market.Fail:
-		s += fmt.Sprintf("earned nothing and lost %d of the stake, because uptime was only %s, and %s was required", e.Lost, percent(e.Uptime), percent(e.Wanted))
+		s += fmt.Sprintf("earned nothing and lost %d of the stake, because %s", e.Lost, e.reason())
 	default:
 		s += "earned and lost nothing, because no auditor reported in time"
 	}

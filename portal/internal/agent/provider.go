@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -34,6 +35,10 @@ type Provider struct {
 	// From is an MQTT topic to take the readings from: see source. Without one they are simulated, one every Pause (500 ms).
 	From  string
 	Pause time.Duration
+	// Resolution, if set, selects the camera services that require at most this height, instead of services for
+	// readings. Camera supplies their frames; nil simulates them.
+	Resolution uint16
+	Camera     Camera
 	// Save is a file that the readings which were published are added to, as CSV: what the anchors in the ledger stand for.
 	Save   string
 	Logger *slog.Logger
@@ -77,6 +82,12 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 	}
 	if err := w.checkSettings(ctx); err != nil {
 		return err
+	}
+	if w.cameras = p.Resolution != 0; w.cameras {
+		both, ctx := errgroup.WithContext(ctx)
+		both.Go(func() error { return w.follow(ctx) })
+		both.Go(func() error { return w.provideFrames(ctx) })
+		return both.Wait()
 	}
 	if p.Save != "" {
 		if w.table, err = openTable(p.Save); err != nil {
@@ -157,6 +168,9 @@ func (w *provider) follow(ctx context.Context) error {
 			if e.Type == "verdictGiven" && e.Account == w.account.Number {
 				w.tell(ctx, &e)
 			}
+			if e.Type == "offerWithdrawn" && e.Account == w.account.Number {
+				w.announceUnlock(ctx, e.Object)
+			}
 			if e.Type == client.Resync || w.concerns(&e) {
 				if _, err := w.survey(ctx); err != nil {
 					return quiet(ctx, err)
@@ -204,6 +218,9 @@ func (w *provider) survey(ctx context.Context) (applied uint64, err error) {
 		w.log.Debug("cannot read ledger time", "error", err)
 	}
 	for i := range list {
+		if w.cameras {
+			list[i].IntervalMS = list[i].frameInterval()
+		}
 		if err := w.offer(ctx, &list[i]); err != nil {
 			return 0, err
 		}
@@ -261,6 +278,16 @@ func (w *provider) offer(ctx context.Context, s *service) error {
 	if w.Auditor != 0 && s.Auditor != w.Auditor && o.State == "" {
 		log.Warn("no offer: the service does not name the required auditor", "required", w.Auditor)
 		return nil
+	}
+	if lines := feed.Resolution(w.device, market.Hash(s.SpecHash)); lines != 0 {
+		log = log.With("resolution", lines, "delay_ms", s.DelayMS, "uptime_bps", s.UptimeBps, "method", s.Mechanism)
+		if lines > w.Resolution {
+			log.Warn("no offer: the client requires a higher resolution", "available", w.Resolution)
+			return nil
+		}
+	}
+	if s.IntervalMS > uint64(s.EpochMS) {
+		log.Warn("the interval exceeds the epoch, so epochs without a reading may be unverified and unpaid")
 	}
 	stake := max(w.Stake, s.MinStake, o.Stake)
 	if most := w.most(); s.MinStake > most {
@@ -382,10 +409,13 @@ func (w *provider) tell(ctx context.Context, e *client.Event) {
 	}
 	x.Verdict = market.Verdict(max(0, slices.Index([]string{"none", "pass", "fail"}, j.Verdict)))
 	x.Auditor = s.Auditor
+	if w.cameras {
+		x.Mechanism = s.mechanism()
+	}
 	x.Uptime, x.Wanted, x.Lost = j.QBucket, s.UptimeBps, j.Slashed
 	if x.Verdict == market.Pass {
-		x.Earned, x.Bonus = j.Price, totals.Pots["kitty"] != "0"  // of which only a part goes to one provider
-		x.Bonus = x.Bonus && (s.Auditor == 0 || s.BonusPool != 0) // since rules version 5, only from this service
+		x.Earned, x.Bonus = j.Price, totals.Pots["kitty"] != "0"                // of which only a part goes to one provider
+		x.Bonus = x.Bonus && (s.Auditor == 0 && !w.cameras || s.BonusPool != 0) // since rules version 5, only from this service
 	}
 	w.Judged(x)
 }

@@ -19,6 +19,16 @@ func (w *provider) checkSettings(ctx context.Context) error {
 			return err
 		}
 	}
+	what, remedy := "readings", "name its MQTT topic with --from"
+	if w.Resolution != 0 {
+		what, remedy = "frames", "name its image file with --frames"
+		if w.From != "" || w.Save != "" {
+			return errors.New("--from and --save apply to readings, not to frames: omit them or --resolution")
+		}
+		if err := checkResolution(w.Resolution); err != nil || w.Camera != nil {
+			return err
+		}
+	}
 	if w.From != "" {
 		return nil
 	}
@@ -31,9 +41,9 @@ func (w *provider) checkSettings(ctx context.Context) error {
 		return err
 	}
 	if labelIn(td).source == sourceRelayed {
-		return errors.New("cannot sell simulated readings of a real device: name its MQTT topic with --from")
+		return errors.New("cannot sell simulated " + what + " of a real device: " + remedy)
 	}
-	w.log.Warn("publishing simulated readings; for a real device, name its MQTT topic with --from")
+	w.log.Warn("publishing simulated " + what + "; for a real device, " + remedy)
 	return nil
 }
 

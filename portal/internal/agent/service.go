@@ -32,6 +32,11 @@ type Service struct {
 	Interval time.Duration
 	// IntervalOptional omits Interval on a ledger with earlier rules, instead of failing.
 	IntervalOptional bool
+	// Resolution, if set, requests camera frames of at least this height instead of readings. Only such a service can
+	// limit the Delay of a frame, or have a Mechanism other than the default, Uptime.
+	Resolution uint16
+	Delay      time.Duration
+	Mechanism  market.Mechanism
 }
 
 // PostedService holds the terms that the ledger recorded. Auditor and Interval are 0 before rules version 5.
@@ -92,6 +97,9 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if s.Epochs == 0 {
 		return id, errors.New("a service needs at least 1 epoch")
 	}
+	if err := s.Check(); err != nil {
+		return id, err
+	}
 	c := client.New(s.Portal)
 	a, err := c.Account(ctx, s.Key)
 	if err != nil {
@@ -116,11 +124,17 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if per < s.Price || s.Epochs != 0 && per > (1<<64-1)/uint64(s.Epochs) {
 		return id, errors.New("the service budget is too large")
 	}
-	r, err := a.Send(ctx, &market.ServicePost{
+	p := &market.ServicePost{
 		SpecHash: feed.Want(s.Device), UptimeBps: s.Uptime, PriceMax: s.Price, EpochMS: uint32(s.Epoch.Milliseconds()), Epochs: s.Epochs,
 		Mechanism: market.Uptime, MinStake: s.Stake, HystBps: uint16(hysteresis), PanelFee: s.Fee, Budget: per * uint64(s.Epochs),
 		Auditor: s.Auditor, IntervalMS: interval,
-	})
+	}
+	if s.Resolution != 0 {
+		if err := s.addCameraTerms(ctx, c, p); err != nil {
+			return id, err
+		}
+	}
+	r, err := a.Send(ctx, p)
 	if refused(err, market.ErrRole) {
 		return id, fmt.Errorf("there is no auditor outside your organisation; ask a registrar to admit one: %w", err)
 	}

@@ -20,6 +20,7 @@ type party struct {
 	account *client.Account
 	self    account
 	owner   uint64
+	cameras bool // the party serves camera services instead of those for readings
 }
 
 // What a party needs of the portal's answers.
@@ -42,6 +43,7 @@ type (
 		EpochMS    uint32
 		Epochs     uint32
 		Mechanism  string
+		SampleK    uint16
 		MinStake   uint64 `json:",string"`
 		PanelFee   uint64 `json:",string"`
 		State      string
@@ -73,7 +75,7 @@ type (
 	}
 )
 
-// newParty finds the account, which must have a role, and where the readings of the device are.
+// newParty finds the account, which must have the role if one is given, and where the readings of the device are.
 func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, role string, log *slog.Logger) (*party, error) {
 	p := &party{station: station{client: client.New(portal), log: log, device: id, key: key}}
 	if _, err := p.status(ctx); err != nil {
@@ -86,7 +88,7 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 	if p.self, err = p.read(ctx, p.account.Number); err != nil {
 		return nil, err
 	}
-	if !slices.Contains(p.self.Roles, role) {
+	if role != "" && !slices.Contains(p.self.Roles, role) {
 		return nil, fmt.Errorf("account %d lacks the role %s, which a registrar gives when it opens an account", p.account.Number, role)
 	}
 	p.user = feed.Party(p.account.Number, id)
@@ -113,7 +115,11 @@ func (p *party) services(ctx context.Context) (list []service, applied uint64, e
 	want := hash(feed.Want(p.device))
 	for _, state := range []string{"open", "active"} {
 		at, err := all(ctx, p.client, fmt.Sprintf("/v1/services?limit=500&client=%d&state=%s", p.owner, state), func(s service) {
-			if s.SpecHash == want && !slices.ContainsFunc(list, func(x service) bool { return x.Service == s.Service }) {
+			wanted := s.SpecHash == want
+			if p.cameras {
+				wanted = feed.Resolution(p.device, market.Hash(s.SpecHash)) != 0
+			}
+			if wanted && !slices.ContainsFunc(list, func(x service) bool { return x.Service == s.Service }) {
 				list = append(list, s)
 			}
 		})

@@ -35,11 +35,12 @@ type Access struct {
 	public public
 }
 
-// credential is a sealed secret in its place.
+// credential identifies a secret: the one sealed in a purchase, or the password of an account's key.
 type credential struct {
 	topic  market.ID
 	buyer  uint64
 	sealed string
+	key    market.Key
 }
 
 // openedMost bounds the credentials whose secrets are remembered, as hashes; opening one takes 0.1 ms.
@@ -148,7 +149,7 @@ type held struct {
 // Holds says whether a reader has access to anything now with its password.
 func (a *Access) Holds(s Session) bool {
 	if s.party() {
-		return a.partOf(s) != stranger
+		return a.partOf(s) != stranger || len(a.cameraParts(s)) > 0
 	}
 	var list []held
 	a.Ledger.View(func(v *ledger.View) {
@@ -162,13 +163,16 @@ func (a *Access) Holds(s Session) bool {
 	return a.opens(s, list)
 }
 
-// opens says whether the password of a reader belongs to one of its grants.
+// opens says whether the password of a reader is valid for one of its grants.
 func (a *Access) opens(s Session, list []held) bool {
+	if len(list) > 0 && a.hasAccountPassword(s) {
+		return true
+	}
 	for i := range list {
 		g := &list[i]
 		secret := g.KeyHash
 		if g.Purchase {
-			secret = a.open(credential{g.object, s.Account, g.Sealed})
+			secret = a.open(credential{topic: g.object, buyer: s.Account, sealed: g.Sealed})
 		}
 		if secret == s.Secret && secret != (market.Hash{}) {
 			return true
@@ -178,25 +182,12 @@ func (a *Access) opens(s Session, list []held) bool {
 }
 
 // open returns the SHA-256 of the secret in a credential, or zero if it was not for this broker.
-func (a *Access) open(c credential) (h market.Hash) {
-	a.mu.Lock()
-	h, ok := a.opened[c]
-	a.mu.Unlock()
-	if ok || c.sealed == "" {
-		return h
-	}
-	var chain uint32
-	a.Ledger.View(func(v *ledger.View) { chain = v.Chain() })
-	if s, err := seal.Open(a.Key, seal.Credential(chain, c.topic, c.buyer), []byte(c.sealed)); err == nil {
-		h = sha256.Sum256(s[:])
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.opened == nil || len(a.opened) >= openedMost {
-		a.opened = make(map[credential]market.Hash)
-	}
-	a.opened[c] = h
-	return h
+func (a *Access) open(c credential) market.Hash {
+	return a.hashOf(c, func() (seal.Secret, error) {
+		var chain uint32
+		a.Ledger.View(func(v *ledger.View) { chain = v.Chain() })
+		return seal.Open(a.Key, seal.Credential(chain, c.topic, c.buyer), []byte(c.sealed))
+	})
 }
 
 // MayRead says whether somebody may have what comes on a topic now.
@@ -208,9 +199,11 @@ func (a *Access) MayRead(s Session, topic string) bool {
 	switch {
 	case name == feed.Minute:
 		return true
+	case s.party() && name != feed.Live:
+		return a.cameraParts(s)[topic] == auditor
 	case s.party():
 		part := a.partOf(s)
-		return s.Device == device && name == feed.Live && (part == auditor || part == provider)
+		return s.Device == device && (part == auditor || part == provider)
 	case s.Device == device && a.owns(s):
 		return true
 	}
@@ -260,7 +253,10 @@ func (a *Access) MayPublish(s Session, topic string) (may bool) {
 		return false
 	}
 	if s.party() {
-		return (name == feed.Live || name == feed.Minute) && a.partOf(s) == provider
+		if name == feed.Live || name == feed.Minute {
+			return a.partOf(s) == provider
+		}
+		return a.cameraParts(s)[topic] == provider
 	}
 	a.Ledger.View(func(v *ledger.View) {
 		d, ok := v.Device(device)

@@ -3,6 +3,7 @@
 package broker
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/edgebft/edgebft/portal/internal/feed"
@@ -31,6 +32,15 @@ func (a *Access) Rights(s Session) (r Rights) {
 		}
 		if a.MayPublish(s, live) {
 			r.Publish = []string{live, feed.Topic(s.Device, feed.Minute)}
+		}
+		parts := a.cameraParts(s)
+		for _, topic := range slices.Sorted(maps.Keys(parts)) {
+			switch parts[topic] {
+			case auditor:
+				r.Read = append(r.Read, topic)
+			case provider:
+				r.Publish = append(r.Publish, topic)
+			}
 		}
 		return r
 	}

@@ -36,7 +36,7 @@ func (a *Access) loginParty(account uint64, device market.ID, password string) (
 		return Session{}, err
 	}
 	s := Session{Account: account, Device: device, Key: key}
-	if a.partOf(s) == stranger {
+	if !a.Holds(s) {
 		return Session{}, errParty
 	}
 	return s, nil

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	// minCameraEpoch leaves time for enough probes, and for voters to reveal.
+	minCameraEpoch = 20 * time.Second
+	sampleSize     = 10
+	// majorityTrust accepts the result that has more than half of the credibility.
+	majorityTrust = 2
+)
+
+func checkResolution(lines uint16) error {
+	if !slices.Contains(feed.Resolutions[:], lines) {
+		return fmt.Errorf("%d is not a valid resolution; choose one of %v", lines, feed.Resolutions)
+	}
+	return nil
+}
+
+// Check returns an error if no program could verify the requirements.
+func (s *Service) Check() error {
+	if s.Resolution == 0 {
+		if s.Delay != 0 || cmp.Or(s.Mechanism, market.Uptime) != market.Uptime {
+			return errors.New("--delay and --method apply to camera services: add --resolution")
+		}
+		return nil
+	}
+	switch interval := cmp.Or(s.Interval, defaultFrameMS*time.Millisecond); {
+	case s.Delay != 0 && (s.Delay < time.Millisecond || s.Delay.Milliseconds() > math.MaxUint16):
+		return fmt.Errorf("invalid delay %v: must be 1ms to 65s", s.Delay)
+	case interval < 500*time.Millisecond:
+		return fmt.Errorf("invalid interval %v between frames: must be at least 500ms", interval)
+	case s.Epoch < minCameraEpoch || s.Epoch/4 < interval:
+		return fmt.Errorf("an epoch of %v is too short to verify: --epoch must be at least %v and 4 intervals of %v",
+			s.Epoch, minCameraEpoch, interval)
+	case s.Mechanism == market.Voting && s.Auditor != 0:
+		return errors.New("the ledger draws the voters of a service: omit --auditor")
+	}
+	return checkResolution(s.Resolution)
+}
+
+// addCameraTerms turns a request for readings into a request for frames.
+func (s *Service) addCameraTerms(ctx context.Context, c *client.Client, p *market.ServicePost) error {
+	p.SpecHash, p.DelayMS = feed.WantFrames(s.Device, s.Resolution), uint16(s.Delay.Milliseconds())
+	rules, err := param(ctx, c, market.RulesVersion)
+	if err != nil {
+		return err
+	}
+	if s.Delay != 0 && rules < 2 {
+		return errors.New("reports have no delay under rules version 1: omit --delay")
+	}
+	switch p.Mechanism = cmp.Or(s.Mechanism, market.Uptime); p.Mechanism {
+	case market.Sampling:
+		p.SampleK = sampleSize
+	case market.Voting:
+		p.Trust = majorityTrust
+	case market.TEE:
+		if rules < ownerTermsRules {
+			return fmt.Errorf("attested results need rules version %d, but the ledger has version %d: "+
+				"choose another --method", ownerTermsRules, rules)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"crypto/sha256"
+
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/seal"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// hasAccountPassword reports whether a session logged in with the feed.AccountPassword of its account's current key.
+func (a *Access) hasAccountPassword(s Session) bool {
+	c, chain := credential{buyer: s.Account}, uint32(0)
+	a.Ledger.View(func(v *ledger.View) {
+		account, _ := v.Account(s.Account)
+		c.key, chain = account.Key, v.Chain()
+	})
+	hash := a.hashOf(c, func() (seal.Secret, error) {
+		peer, err := seal.AccountKey(c.key)
+		if err != nil {
+			return seal.Secret{}, err
+		}
+		return feed.AccountPassword(a.Key, peer, chain, s.Account)
+	})
+	return hash == s.Secret && hash != market.Hash{}
+}
+
+// hashOf returns the cached SHA-256 of a credential's secret, or zero if the secret cannot be computed.
+func (a *Access) hashOf(c credential, secret func() (seal.Secret, error)) market.Hash {
+	a.mu.Lock()
+	h, ok := a.opened[c]
+	a.mu.Unlock()
+	if ok {
+		return h
+	}
+	if s, err := secret(); err == nil {
+		h = sha256.Sum256(s[:])
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.opened == nil || len(a.opened) >= openedMost {
+		a.opened = make(map[credential]market.Hash)
+	}
+	a.opened[c] = h
+	return h
+}
