@@ -54,7 +54,7 @@ func TestDemo(t *testing.T) {
 		require.NoError(t, err)
 		if applied == "" {
 			stream := bufio.NewScanner(events.Body)
-			for offered := 0; offered < len(demoDevices)+1; {
+			for offered := 0; offered < len(demoDevices)+len(demoSensors)+2; {
 				require.True(t, stream.Scan())
 				if strings.HasPrefix(stream.Text(), "event: deviceCheckedIn") {
 					offered++
@@ -69,7 +69,7 @@ func TestDemo(t *testing.T) {
 			}
 		}
 		get("/v1/devices", &devices)
-		require.Len(t, devices.Items, len(demoDevices)+1, "with the charging station")
+		require.Len(t, devices.Items, len(demoDevices)+len(demoSensors)+2, "with the charging station and the grid meter")
 		for _, d := range devices.Items {
 			require.True(t, d.CheckedIn || d.Hops > 1, "only a sale checks a device out")
 		}

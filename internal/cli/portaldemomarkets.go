@@ -88,6 +88,8 @@ func (t *demoTown) run(ctx context.Context) error {
 		meter := portal.Hardware{Key: t.people[fmt.Sprint("house-", i)].Key}
 		start("a meter", (&portal.Meter{Portal: t.url, Hardware: meter, Schedule: street, Profile: portal.Fixed(h.expected, h.flowed), Price: &h.price, Logger: t.log}).Run)
 	}
+	start("payment channels", t.channels)
+	start("cameras and thermometers", t.services)
 	start("parcels", t.rounds("a parcel", t.parcel))
 	start("the charging station", (&portal.Charger{
 		Portal: t.url, Hardware: station, Tariff: tariff, Car: &usualCar,

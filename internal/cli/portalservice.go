@@ -46,7 +46,9 @@ func portalServiceCommand(c *common) *cobra.Command {
 		Use: "post DEVICE", Short: "request offers to publish your device's readings",
 		Long: `Requests offers from providers, locks the payment for all epochs, and prints the service id. The ledger
 selects the best offer and pays for each epoch in which an auditor counted enough readings. If readings fall short,
-the ledger slashes part of the provider's stake and assigns the next epoch to another provider.`,
+the ledger slashes part of the provider's stake and assigns the next epoch to another provider.
+
+With --resolution, providers publish camera frames, and "portal verify" checks their resolution, delay and uptime.`,
 		Example: "  edgebft portal service post 00112233445566778899aabbccddeeff --key alice.key --price 1000 --fee 50 --epoch 1h --epochs 24",
 	}
 	f := post.Flags()
@@ -57,7 +59,11 @@ the ledger slashes part of the provider's stake and assigns the next epoch to an
 	f.DurationVar(&s.Epoch, "epoch", time.Hour, "duration of an epoch, the period of auditing and payment")
 	f.Uint32Var(&s.Epochs, "epochs", 24, "number of epochs")
 	f.Uint64Var(&s.Auditor, "auditor", 0, "account of the auditor (default: the oldest outside your organisation)")
-	f.DurationVar(&s.Interval, "interval", 5*time.Minute, "time between two readings of the device")
+	f.DurationVar(&s.Interval, "interval", 5*time.Minute, "time between two readings; for frames the default is 2s")
+	f.Uint16Var(&s.Resolution, "resolution", 0, "request camera frames of at least this height, such as 720")
+	f.DurationVar(&s.Delay, "delay", 0, "maximum time from the capture of a frame to its arrival (default: any)")
+	s.Mechanism = market.Uptime
+	f.Var((*methodFlag)(&s.Mechanism), "method", "verify frames by "+methodChoices)
 	cmd.AddCommand(onReadings(c, post, &s.Portal, &s.Key, &s.Device, func(cmd *cobra.Command) error {
 		if !(uptime >= 0 && uptime <= 100) {
 			return usageError{fmt.Errorf("--uptime: %v %% is not a valid uptime", uptime)}
@@ -67,6 +73,15 @@ the ledger slashes part of the provider's stake and assigns the next epoch to an
 		}
 		s.Uptime = uint16(math.Round(100 * uptime))
 		s.IntervalOptional = !f.Changed("interval")
+		if s.Resolution != 0 && s.IntervalOptional {
+			s.Interval = 2 * time.Second
+		}
+		if err := s.Check(); err != nil {
+			return usageError{err}
+		}
+		if s.Mechanism == market.Sampling && f.Changed("uptime") {
+			return usageError{errors.New("sampling fails an epoch by its bad samples: omit --uptime or change --method")}
+		}
 		x, err := s.Open(cmd.Context())
 		if err != nil {
 			return err
@@ -75,11 +90,23 @@ the ledger slashes part of the provider's stake and assigns the next epoch to an
 		if x.Auditor != 0 {
 			auditor = fmt.Sprintf("account %d", x.Auditor)
 		}
-		interval := x.Interval.String()
-		if x.Interval == 0 {
+		switch s.Mechanism {
+		case market.Voting:
+			auditor = "a panel of voters"
+		case market.TEE:
+			auditor += " with simulated attestation"
+		}
+		if x.Interval > s.Epoch {
+			fmt.Fprintf(c.err, "warning: the interval of %v exceeds the epoch of %v, so an outage can go unnoticed and "+
+				"epochs may be unpaid; set --interval to the device's reporting period, or raise --epoch\n", x.Interval, s.Epoch)
+		}
+		unit, interval := "reading", x.Interval.String()
+		if s.Resolution != 0 {
+			unit, interval = "frame", s.Interval.String()
+		} else if x.Interval == 0 {
 			interval = `500ms, unless the auditor sets "portal audit --interval"`
 		}
-		fmt.Fprintf(c.err, "locked %d tokens; audited by %s; a reading is due every %s\n", x.Budget, auditor, interval)
+		fmt.Fprintf(c.err, "locked %d tokens; audited by %s; a %s is due every %s\n", x.Budget, auditor, unit, interval)
 		return c.result(fields{
 			"service": fmt.Sprintf("%x", x.ID), "auditor": fmt.Sprint(x.Auditor), "budget": fmt.Sprint(x.Budget),
 			"intervalMs": fmt.Sprint(x.Interval.Milliseconds()),
@@ -95,7 +122,10 @@ func portalProvideCommand(c *common) *cobra.Command {
 		Long: `Answers a device owner's "portal service post" request with a price and a stake. While this account is
 the selected provider, the command publishes the readings and anchors them in the ledger. It prints each epoch's
 earnings or losses with the reason. Runs until interrupted and resumes after a restart. The account needs the
-provider role. An offer accepts the service's auditor and interval, which are logged. A real device needs --from.`,
+provider role. An offer accepts the service's auditor and interval, which are logged. A real device needs --from.
+
+With --resolution, it answers requests for camera frames instead; a real camera needs --frames. The stake stays locked
+for a while after the offer ends: see "portal stake show".`,
 		Example: "  edgebft portal provide 00112233445566778899aabbccddeeff --key provider.key --price 1000 --stake 1000 --from mqtt://192.168.1.5:1883/tele/plug",
 	}
 	f := cmd.Flags()
@@ -104,9 +134,20 @@ provider role. An offer accepts the service's auditor and interval, which are lo
 	f.StringVar(&p.From, "from", "", sourceUsage)
 	f.Uint64Var(&p.Auditor, "auditor", 0, "offer only for services that name this auditor account")
 	f.StringVar(&p.Save, "save", "", "CSV file to append the published readings to; the ledger stores only their hashes")
+	f.Uint16Var(&p.Resolution, "resolution", 0, "provide camera frames of this height, such as 720")
+	frames := f.String("frames", "", "JPEG or PNG file that the camera replaces with each frame (default: simulated)")
 	return onReadings(c, cmd, &p.Portal, &p.Key, &p.Device, func(cmd *cobra.Command) error {
 		if p.Price == 0 {
 			return usageError{errors.New("--price is missing: your price per epoch")}
+		}
+		if *frames != "" {
+			if p.Resolution == 0 {
+				return usageError{errors.New("--resolution is missing: the height of the frames")}
+			}
+			p.Camera = portal.FileCamera(*frames)
+			if err := p.CheckCamera(cmd.Context()); err != nil {
+				return fmt.Errorf("--frames: %w", err)
+			}
 		}
 		p.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		p.Judged = func(e portal.Epoch) {
@@ -128,7 +169,7 @@ func portalAuditCommand(c *common) *cobra.Command {
 		Long: `Subscribes to the readings, checks them against the service's interval, and reports the
 uptime after each epoch. The ledger pays or penalises the provider accordingly. Runs until interrupted and resumes
 after a restart. The account needs the auditor role and must not belong to the owner's or the provider's
-organisation. Services that name another auditor are ignored.`,
+organisation. Services that name another auditor are ignored. For camera services, use "portal verify".`,
 		Example: "  edgebft portal audit 00112233445566778899aabbccddeeff --key auditor.key",
 	}
 	cmd.Flags().StringVar(&a.Counts, "counts", "edgebft-audit.json", "file that stores the counts of unfinished epochs")

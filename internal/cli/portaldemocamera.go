@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/founders"
+	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	demoLines = 1080
+	demoDelay = time.Second
+)
+
+// demoCameraStory keeps one service running for a camera. Each lasts 20 minutes and uses the next mechanism. Its first
+// provider degrades after one good epoch, and is slashed and replaced. The ledger holds all of the story's state.
+type demoCameraStory struct {
+	client  *demoParty
+	auditor [32]byte
+	device  market.ID
+	log     *slog.Logger
+	latest  atomic.Pointer[demoService]
+}
+
+type demoService struct {
+	State, Mechanism  string
+	Active, Opened    uint64 `json:",string"`
+	Epoch, LastSwitch uint32
+}
+
+// camera returns a provider's camera. It degrades by being late under voting, and otherwise by losing resolution.
+func (s *demoCameraStory) camera(provider uint64) portal.Camera {
+	return func(ctx context.Context) ([]byte, time.Time, error) {
+		x := s.latest.Load()
+		degraded := x != nil && x.Active == provider && x.LastSwitch == 0 && x.Epoch > 0
+		if degraded && x.Mechanism != "voting" {
+			return portal.SimulatedCamera(360)(ctx)
+		}
+		frame, captured, err := portal.SimulatedCamera(demoLines)(ctx)
+		if degraded {
+			select {
+			case <-time.After(demoDelay * 3 / 2):
+			case <-ctx.Done():
+			}
+		}
+		return frame, captured, err
+	}
+}
+
+func (s *demoCameraStory) run(ctx context.Context) error {
+	c := client.New(s.client.Portal)
+	for {
+		pause := 3 * time.Second
+		if err := s.step(ctx, c); err != nil && ctx.Err() == nil {
+			s.log.Warn("a camera service was skipped", "reason", err)
+			pause = demoRound
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// step reads the latest service, and posts the next one if that has ended.
+func (s *demoCameraStory) step(ctx context.Context, c *client.Client) error {
+	var posted struct{ Items []demoService }
+	if err := c.Get(ctx, fmt.Sprintf("/v1/services?limit=500&client=%d", s.client.account.Number), &posted); err != nil {
+		return err
+	}
+	latest := demoService{State: "ended"}
+	for _, x := range posted.Items {
+		if x.Opened > latest.Opened {
+			latest = x
+		}
+	}
+	if s.latest.Store(&latest); latest.State != "ended" {
+		return nil
+	}
+	next := portal.Service{
+		Portal: s.client.Portal, Key: s.client.Key, Device: s.device, Price: 12, Fee: 3, Stake: 100,
+		Resolution: 720, Delay: demoDelay, Uptime: 9000, Mechanism: market.Sampling,
+		Epoch: 20 * time.Second, Epochs: 60, Interval: 2 * time.Second, IntervalOptional: true,
+	}
+	switch latest.Mechanism {
+	case "sampling":
+		next.Mechanism = market.Voting
+	case "voting":
+		var auditor struct{ Roles []string }
+		key := [32]byte(founders.Seed(s.auditor).Public())
+		if err := c.Get(ctx, fmt.Sprintf("/v1/accounts?key=%x", key), &auditor); err != nil {
+			return err
+		}
+		if slices.Contains(auditor.Roles, "teeBroker") { // demos of earlier releases have no broker
+			next.Mechanism = market.TEE
+		}
+	}
+	_, err := next.Post(ctx)
+	return err
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// The classes and the capability are those of the trial's vocabulary. These models have their own maker, so that
+// "portal device" needs no --model with the maker of the plugs.
+var (
+	demoThermometer = &market.ModelPut{Model: market.ID{0xde, 2}, Class: 2, Caps: 1 << 2}
+	demoCamera      = &market.ModelPut{Model: market.ID{0xde, 3}, Class: 3}
+)
+
+// demoSensor is a thermometer, or a camera that counts people. Its readings oscillate around a mean.
+type demoSensor struct {
+	key, title, owner string
+	model             *market.ModelPut
+	lat, lon          int32
+	least, hour       uint64
+	mean, amplitude   float64
+}
+
+var demoSensors = []demoSensor{
+	{"camera-0", "Crossroads camera", "city", demoCamera, 52522, 13403, 3000, 1500, 14, 8},
+	{"camera-1", "Garden camera", "alice", demoCamera, 52519, 13407, 1200, 700, 2, 2},
+	{"thermometer-0", "Park thermometer", "city", demoThermometer, 52524, 13404, 600, 150, 12, 1.5},
+	{"thermometer-1", "Greenhouse thermometer", "city", demoThermometer, 52521, 13411, 700, 200, 24, 3},
+}
+
+func (x *demoSensor) reading(now time.Time) float64 {
+	v := x.mean + x.amplitude*(math.Sin(float64(now.Unix())/120+x.mean)+rand.Float64()/5)
+	if x.model == demoCamera {
+		return math.Round(v)
+	}
+	return math.Round(10*v) / 10
+}
+
+// sensor runs a device, and calls ready once it publishes.
+func (t *demoTown) sensor(ctx context.Context, x *demoSensor, maker [32]byte, ready func(market.ID)) error {
+	h, err := demoHardware(t.keys, x.key, x.owner)
+	if err != nil {
+		return err
+	}
+	now, err := demoFollowSale(ctx, t.url, t.keys, &h)
+	if err != nil {
+		return err
+	}
+	d := portal.Device{
+		Portal: t.url, Key: h.Key, Maker: &maker, Owner: h.Owner, Model: x.model.Model, Title: x.title,
+		Lat: x.lat, Lon: x.lon, Quantity: "Temperature", Unit: "°C", Signal: x.reading, Logger: t.log, Ready: ready,
+	}
+	if x.model == demoCamera {
+		d.Quantity, d.Unit = "People in view", "people"
+	}
+	if !now.sold {
+		d.Least, d.Hour = x.least, x.hour
+		d.Term = cmp.Or(time.Duration(now.Term)*time.Millisecond, 30*24*time.Hour)
+	}
+	return d.Run(ctx)
+}

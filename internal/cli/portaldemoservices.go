@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/internal/founders"
+	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// demoParty takes part in the camera services. Its tokens last for about a day.
+type demoParty struct {
+	name          string
+	role          uint16
+	tokens, price uint64
+
+	portal.User
+	account *client.Account
+}
+
+// demoFirstOrg is the first of the parties' organisations. Each has its own, because voters must be independent.
+const demoFirstOrg = 1001
+
+// services runs the cameras and thermometers, and for each camera the providers and verifiers.
+func (t *demoTown) services(ctx context.Context) error {
+	maker, city := &demoParty{name: "optics", role: market.OEM, tokens: 100}, &demoParty{name: "city", tokens: 50_000}
+	providers := []*demoParty{
+		{name: "streetcam", role: market.Provider, tokens: 6000, price: 10},
+		{name: "clearview", role: market.Provider, tokens: 6000, price: 11},
+		{name: "watchtower", role: market.Provider, tokens: 6000, price: 12},
+	}
+	var voters []*demoParty
+	for i := range 3 {
+		voters = append(voters, &demoParty{name: fmt.Sprint("voter-", i), role: market.Voter, tokens: 1000})
+	}
+	for i, p := range slices.Concat([]*demoParty{maker, city}, providers, voters) {
+		if err := t.admitParty(ctx, p, demoFirstOrg+uint32(i)); err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
+		}
+	}
+	for _, model := range []*market.ModelPut{demoThermometer, demoCamera} {
+		if _, err := maker.account.Send(ctx, model); err != nil {
+			return err
+		}
+	}
+	key, err := demoKey(t.keys, "auditor")
+	if err != nil {
+		return err
+	}
+	auditor := &demoParty{name: "auditor", User: portal.User{Portal: t.url, Key: key}}
+	var all errgroup.Group
+	start := func(name string, run func(context.Context) error) { all.Go(demoPart(ctx, t.log, name, run)) }
+	serve := func(x *demoSensor, device market.ID) {
+		story := &demoCameraStory{client: city, auditor: auditor.Key, device: device, log: t.log}
+		if x.owner == city.name {
+			start("the city's camera service", story.run)
+		}
+		for _, p := range providers {
+			start(p.name, (&portal.Provider{
+				Portal: t.url, Key: p.Key, Device: device, Price: p.price, Resolution: demoLines,
+				Camera: story.camera(p.account.Number), Logger: t.log,
+			}).Run)
+		}
+		for _, p := range append([]*demoParty{auditor}, voters...) {
+			state := filepath.Join(t.keys, p.name+"-"+x.key+".json")
+			start(p.name, (&portal.Verifier{User: p.User, Device: device, State: state, Logger: t.log}).Run)
+		}
+	}
+	for _, x := range demoSensors {
+		start(x.title, func(ctx context.Context) error {
+			return t.sensor(ctx, &x, maker.Key, func(device market.ID) {
+				if x.model == demoCamera {
+					serve(&x, device)
+				}
+			})
+		})
+	}
+	return all.Wait()
+}
+
+// admitParty gives a party its key, account and tokens, and a voter its stake, unless an earlier run did.
+func (t *demoTown) admitParty(ctx context.Context, p *demoParty, org uint32) (err error) {
+	o := portal.Opening{Portal: t.url, Tokens: p.tokens}
+	if o.Registrar, err = demoKey(t.keys, "registrar"); err != nil {
+		return err
+	}
+	if o.Key, err = demoKey(t.keys, p.name); err != nil {
+		return err
+	}
+	p.User = portal.User{Portal: t.url, Key: o.Key}
+	c := client.New(t.url)
+	if p.account, err = c.Account(ctx, p.Key); err != nil {
+		registrar, err := c.Account(ctx, o.Registrar)
+		if err != nil {
+			return err
+		}
+		open := &market.AccountOpen{
+			Key: market.Key(founders.Seed(p.Key).Public()), Scheme: market.SchemeEd25519, Roles: p.role, Org: org,
+		}
+		if _, err := registrar.Send(ctx, open, market.Signer{Role: market.RoleNewKey, Seed: p.Key}); err != nil {
+			return err
+		}
+		if p.account, err = c.Account(ctx, p.Key); err != nil {
+			return err
+		}
+	}
+	if _, err := o.Open(ctx); err != nil || p.role != market.Voter {
+		return err
+	}
+	var x struct {
+		Balance, FreeStake uint64 `json:",string"`
+	}
+	if err = c.Get(ctx, fmt.Sprintf("/v1/accounts/%d", p.account.Number), &x); err == nil && x.FreeStake == 0 {
+		_, err = p.account.Send(ctx, &market.StakeDeposit{Amount: x.Balance / 2})
+	}
+	return err
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+
+	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const methodChoices = "uptime, sampling, voting or attested (simulated)"
+
+var methodNames = map[market.Mechanism]string{
+	market.Uptime: "uptime", market.Sampling: "sampling", market.Voting: "voting", market.TEE: "attested",
+}
+
+// methodFlag is a verification mechanism as a flag's value.
+type methodFlag market.Mechanism
+
+func (m *methodFlag) String() string { return methodNames[market.Mechanism(*m)] }
+
+func (*methodFlag) Type() string { return "string" }
+
+func (m *methodFlag) Set(text string) error {
+	for mechanism, name := range methodNames {
+		if name == text {
+			*m = methodFlag(mechanism)
+			return nil
+		}
+	}
+	return fmt.Errorf("choose %s", methodChoices)
+}
+
+func portalVerifyCommand(c *common) *cobra.Command {
+	var v portal.Verifier
+	cmd := &cobra.Command{
+		Use: "verify DEVICE", Short: "verify the resolution, delay and uptime of camera services",
+		Long: `Inspects the frames of the owner's camera services and reports after each epoch, earning the service's fee.
+An auditor reports uptime, samples and attested results. A voter votes; each vote locks voter_stake tokens of free
+stake, which are lost if the vote is outvoted or not revealed. Runs until interrupted and resumes after a restart.
+
+Attestation is simulated: ordinary keys stand in for the enclave and its broker.`,
+		Example: "  edgebft portal verify 00112233445566778899aabbccddeeff --key auditor.key --method sampling",
+	}
+	f := cmd.Flags()
+	f.Var((*methodFlag)(&v.Mechanism), "method", "verify only by "+methodChoices)
+	f.StringVar(&v.State, "state", "edgebft-verify.json", "file that stores the measurements of unsettled epochs")
+	broker := f.String("tee-broker", "", "private key file that certifies the simulated enclave (default: --key)")
+	v.OnReport = func(r portal.Verification) {
+		method := methodNames[r.Mechanism]
+		out := fields{
+			"service": fmt.Sprintf("%x", r.Service), "epoch": r.Epoch, "provider": fmt.Sprint(r.Provider),
+			"method": method, "good": r.Good, "missing": r.Missing, "lowResolution": r.LowResolution, "late": r.Late,
+			"delayMs": r.DelayMS,
+		}
+		if r.Mechanism == market.TEE {
+			out["attestation"], method = "simulated", method+" (simulated)"
+		}
+		_ = c.result(out, "epoch %d of service %x, provider %d, %s: %d good, %d missing, %d low resolution, %d late\n",
+			r.Epoch, r.Service, r.Provider, method, r.Good, r.Missing, r.LowResolution, r.Late)
+	}
+	return onReadings(c, cmd, &v.Portal, &v.Key, &v.Device, func(cmd *cobra.Command) error {
+		if *broker != "" {
+			key, err := seedIn(*broker)
+			if err != nil {
+				return err
+			}
+			v.TEEBroker = &key
+		}
+		v.Logger = slog.New(slog.NewTextHandler(c.err, nil))
+		return v.Run(cmd.Context())
+	})
+}

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"bytes"
+	"image/png"
+	"io"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestServiceCommandsRejectBadInputBeforeConnecting(t *testing.T) {
+	dir := t.TempDir()
+	_, err := demoKey(dir, "user")
+	require.NoError(t, err)
+	for line, want := range map[string]string{
+		"service post ID --price 1 --resolution 700":                               "valid resolution",
+		"service post ID --price 1 --method voting":                                "add --resolution",
+		"service post ID --price 1 --resolution 720 --method sampling --uptime 90": "omit --uptime",
+		"provide ID --price 1 --frames frame.jpg":                                  "--resolution is missing",
+		"verify ID --method vote":                                                  methodChoices,
+		"stake withdraw 0":                                                         "not a valid amount",
+	} {
+		cmd := portalCommand(&common{out: io.Discard, err: io.Discard})
+		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		args := strings.Fields(strings.Replace(line, "ID", strings.Repeat("0", 32), 1))
+		cmd.SetArgs(append(args, "--portal", "", "--key", filepath.Join(dir, "user.key")))
+		require.ErrorContains(t, cmd.ExecuteContext(t.Context()), want, line)
+	}
+}
+
+func TestDemoDegradesOnlyTheFirstProviderAfterItsFirstEpoch(t *testing.T) {
+	for service, want := range map[demoService]int{
+		{Active: 7}:                          demoLines,
+		{Active: 7, Epoch: 1}:                360,
+		{Active: 8, Epoch: 1}:                demoLines,
+		{Active: 7, Epoch: 3, LastSwitch: 2}: demoLines,
+	} {
+		var story demoCameraStory
+		story.latest.Store(&service)
+		frame, _, err := story.camera(7)(t.Context())
+		require.NoError(t, err)
+		size, err := png.DecodeConfig(bytes.NewReader(frame))
+		require.NoError(t, err)
+		require.Equal(t, want, size.Height, service)
+	}
+}
