@@ -31,21 +31,26 @@ type Config struct {
 	Logger *slog.Logger
 	// Failed is told when the copy cannot follow any more; the portal ends then.
 	Failed func(error)
+	// MinTickPeriod, if set, returns the current lower bound on the time between clock ticks.
+	MinTickPeriod func() time.Duration
+	// OnLatency, if set, receives the latency of each submitted operation and clock tick.
+	OnLatency func(time.Duration)
 }
 
 // Link is a portal's connection to its cluster. It implements order.Cluster.
 type Link struct {
-	cluster *node.Cluster
-	system  *node.System
-	node    *node.Node
-	logger  *slog.Logger
-	host    *nettcp.Host
-	reader  protocols.NodeID
-	senders *clients
-	tail    *tail // nil if blocks are certified
-	failed  func(error)
-	stop    context.Context
-	end     context.CancelFunc
+	cluster   *node.Cluster
+	system    *node.System
+	node      *node.Node
+	logger    *slog.Logger
+	host      *nettcp.Host
+	reader    protocols.NodeID
+	senders   *clients
+	tail      *tail // nil if blocks are certified
+	failed    func(error)
+	onLatency func(time.Duration)
+	stop      context.Context
+	end       context.CancelFunc
 }
 
 // ErrCertified is passed to Config.Failed when the validators replace their journal by certificates. A new Link follows these.
@@ -68,6 +73,9 @@ func New(c Config) (*Link, error) {
 	}
 	grant := &c.Cluster.Portals[c.Portal]
 	l := &Link{cluster: c.Cluster, system: x, node: c.Node, logger: c.Logger, reader: grant.Reader(), failed: c.Failed}
+	if l.onLatency = c.OnLatency; l.onLatency == nil {
+		l.onLatency = func(time.Duration) {}
+	}
 	l.stop, l.end = context.WithCancel(context.Background())
 	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: c.Logger, Epochs: x.EpochExchange()}
 	c.Cluster.Judge(&cfg, c.Node)
@@ -88,7 +96,7 @@ func New(c Config) (*Link, error) {
 	}
 	if c.Clock {
 		if err := l.host.AddClients(nettcp.ClientsSpec{First: grant.Collector(), Count: 1, Outstanding: x.Entry.Outstanding, New: func(id protocols.NodeID) protocols.Client {
-			return x.Load.Collector(newClient(id))
+			return x.Load.Collector(&tickClient{Client: newClient(id), onLatency: l.onLatency, minPeriod: c.MinTickPeriod})
 		}}); err != nil {
 			return nil, err
 		}
@@ -167,7 +175,11 @@ func (l *Link) N() int {
 
 // Submit implements order.Cluster.
 func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
+	began := time.Now()
 	result, err := l.senders.submit(ctx, op)
+	if err == nil {
+		l.onLatency(time.Since(began))
+	}
 	if l.tail != nil {
 		l.tail.tell()
 	}

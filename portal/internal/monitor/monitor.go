@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package monitor keeps the recent history of consensus as a portal observes it: throughput, latency, view changes and
+// switches. The data is for display only; the validators' status reports are not authenticated.
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	maxSamples = 180
+	maxEvents  = 64
+)
+
+// Position is a view, or an instance of a composition, with its leader.
+type Position struct {
+	Epoch, View uint64
+	Leader      int
+}
+
+// Validator is the status report of one validator.
+type Validator struct {
+	Position
+	ID        int
+	Up, Ready bool
+	Height    uint64
+}
+
+// Sample covers the interval that ends at Time, in Unix seconds.
+type Sample struct {
+	Time       float64 `json:"time"`
+	Throughput float64 `json:"throughput"`
+	// Latency is the mean in ms, or nil if no request completed.
+	Latency *float64 `json:"latency"`
+}
+
+// Event is a view change, a switch, or the failure or return of a validator.
+type Event struct {
+	Time  float64 `json:"time"`
+	Label string  `json:"label"`
+}
+
+// Snapshot is the current state and its history, oldest first.
+type Snapshot struct {
+	Protocol string
+	F        int
+	// Agreed is the latest position that f+1 validators report, or nil. Its Leader is -1 if there is none.
+	Agreed *Position
+	// Instance is the kind of a composition's agreed instance.
+	Instance   string
+	Validators []Validator
+	Samples    []Sample
+	Events     []Event
+}
+
+// Monitor is safe for concurrent use.
+type Monitor struct {
+	instances []string
+
+	mu        sync.Mutex
+	state     Snapshot
+	announced *Position // the last agreed position, retained while the validators disagree
+	sampled   time.Time
+	applied   uint64
+	completed int
+	waited    time.Duration
+}
+
+// New returns a monitor. instances lists the kinds through which a composition cycles.
+func New(protocol string, instances []string) *Monitor {
+	return &Monitor{instances: instances, state: Snapshot{Protocol: protocol}}
+}
+
+// Complete records the latency of one request.
+func (m *Monitor) Complete(latency time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.completed++
+	m.waited += latency
+}
+
+// Sample ends an interval. applied is the ledger's total number of transactions.
+func (m *Monitor) Sample(now time.Time, applied uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.sampled.IsZero() && now.After(m.sampled) && applied >= m.applied {
+		s := Sample{Time: seconds(now), Throughput: float64(applied-m.applied) / now.Sub(m.sampled).Seconds()}
+		if m.completed > 0 {
+			s.Latency = new(float64(m.waited) / float64(time.Millisecond) / float64(m.completed))
+		}
+		m.state.Samples = appendBounded(m.state.Samples, s, maxSamples)
+	}
+	m.sampled, m.applied, m.completed, m.waited = now, applied, 0, 0
+}
+
+// Observe records the validators' reports, which must not be modified afterwards.
+func (m *Monitor) Observe(now time.Time, f int, validators []Validator) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := &m.state
+	event := func(format string, args ...any) {
+		s.Events = appendBounded(s.Events, Event{seconds(now), fmt.Sprintf(format, args...)}, maxEvents)
+	}
+	for _, v := range validators {
+		switch {
+		case !slices.ContainsFunc(s.Validators, func(old Validator) bool { return old.ID == v.ID && old.Up != v.Up }):
+		case v.Up:
+			event("Validator %d up", v.ID)
+		default:
+			event("Validator %d down", v.ID)
+		}
+	}
+	p := m.agreed(f, validators)
+	s.F, s.Validators, s.Agreed, s.Instance = f, validators, p, ""
+	if p == nil {
+		return
+	}
+	s.Instance = m.kind(p.View)
+	switch old := m.announced; {
+	case old == nil || *old == *p:
+	case old.Epoch != p.Epoch:
+		event("Reconfiguration %d", p.Epoch)
+	case s.Instance != "" && old.View != p.View:
+		event("Switch to %s (%d)", s.Instance, p.View)
+	case p.Leader >= 0:
+		event("View change: leader %d", p.Leader)
+	}
+	m.announced = p
+}
+
+// kind returns the name of a composition's instance; they are numbered from 1.
+func (m *Monitor) kind(instance uint64) string {
+	if len(m.instances) == 0 {
+		return ""
+	}
+	return m.instances[(instance-1)%uint64(len(m.instances))]
+}
+
+func (m *Monitor) agreed(f int, validators []Validator) (latest *Position) {
+	votes := make(map[Position]int)
+	for _, v := range validators {
+		if !v.Up {
+			continue
+		}
+		p := v.Position
+		if len(m.instances) > 0 {
+			p.View = max(p.View, 1) // 0 until the first switch
+			if m.kind(p.View) != "backup" {
+				p.Leader = -1 // the report names the leader of an earlier backup
+			}
+		}
+		if !slices.ContainsFunc(validators, func(x Validator) bool { return x.ID == p.Leader }) {
+			p.Leader = -1
+		}
+		if votes[p]++; votes[p] <= f {
+			continue
+		}
+		if latest == nil || cmp.Or(cmp.Compare(p.Epoch, latest.Epoch), cmp.Compare(p.View, latest.View)) > 0 {
+			latest = &p
+		}
+	}
+	return latest
+}
+
+// Snapshot returns the current state, which the caller must not modify.
+func (m *Monitor) Snapshot() Snapshot {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state
+}
+
+// appendBounded never overwrites an element, so snapshots may share the list.
+func appendBounded[T any](list []T, x T, limit int) []T {
+	return append(list[max(0, len(list)+1-limit):], x)
+}
+
+func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
