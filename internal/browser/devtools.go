@@ -27,6 +27,7 @@ func command(ctx context.Context, program, profile string, args ...string) *exec
 		"--user-data-dir=" + profile, "--hide-scrollbars",
 	}, args...)...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that it writes its profile
+	cmd.Env = append(os.Environ(), "TZ=UTC")                                 // pages show local times
 	cmd.WaitDelay = 10 * time.Second
 	return cmd
 }

@@ -53,9 +53,7 @@ var sentences = map[string]string{
 	ledger.ServicePosted:    "WHO is looking for a provider",
 	ledger.ServiceEnded:     "a service for WHO ended",
 	ledger.ProviderSelected: "WHO provides a service for OTHER now",
-	ledger.OfferMade:        "WHO offers a service for SUM",
-	ledger.OfferWithdrawn:   "WHO withdrew an offer",
-	ledger.VerdictGiven:     "an epoch of WHO's service received a verdict: VERDICT",
+	ledger.OfferMade:        "WHO offers a service for SUM per epoch",
 	ledger.ChannelOpened:    "WHO opened a payment channel to OTHER with SUM",
 	ledger.ChannelSettling:  "the payment channel of WHO to OTHER ends at END",
 	ledger.ChannelClosed:    "WHO paid OTHER SUM by a channel",
@@ -107,10 +105,10 @@ func (s *server) sentence(e *ledger.Event) string {
 	}
 	return strings.NewReplacer(
 		"WHO", s.person(e.Account).Name, "OTHER", s.person(e.Counterparty).Name, "SUM", tokens(e.Amount),
-		"END", s.at(e.Until).String(), "VERDICT", plain.Name(e.Verdict), "NUMBER", grouped(e.Number), "SWITCHED", switched,
-		"ENERGY", signed(e.Wh)+"\u00a0Wh", "FLOW", flow(e.Wh), "SIDE", plain.Name(e.Side), "TRADED", traded(e.Side), "SLOT", slotName(e.Object),
+		"END", s.at(e.Until).String(), "NUMBER", grouped(e.Number), "SWITCHED", switched,
+		"ENERGY", signed(e.Wh)+"\u00a0Wh", "FLOW", flow(e.Wh), "SIDE", plain.Name(e.Side), "TRADED", traded(e.Side), "SLOT", s.slotName(e.Object, e.Time),
 		"PARCEL", "parcel "+short(e.Object), "DEGREES", celsius(int(e.Temp)),
-	).Replace(sentences[e.Type])
+	).Replace(sentenceFor(e))
 }
 
 // news returns the last events that somebody wants to see, the newest first. Readings are no news: there would be nothing else.
@@ -122,6 +120,9 @@ func (s *server) news(want func(*ledger.Event) bool) (list []news) {
 		for i := range events {
 			e := &events[i]
 			n := news{Time: s.at(e.Time), Text: s.sentence(e)}
+			if x, ok := v.Service(e.Object); ok && aboutService(e) {
+				e.Device = s.subjects.find(v, &x).Device
+			}
 			if d, ok := v.Device(e.Device); ok && e.Device != (market.ID{}) {
 				n.Device, n.Title = hex.EncodeToString(e.Device[:]), s.title(&d)
 			}

@@ -104,6 +104,10 @@ func (s *server) at(ms uint64) moment {
 // ISO is for machines.
 func (m moment) ISO() string { return m.at.Format(time.RFC3339) }
 
+// NowISO is the time of rendering, whose date String omits.
+func (m moment) NowISO() string { return m.now.UTC().Format(time.RFC3339) }
+
+// String returns the time in UTC, in the layouts that static/times.js converts to local time.
 func (m moment) String() string {
 	layout := "2 Jan 2006, 15:04 MST"
 	if m.at.Format(time.DateOnly) == m.now.UTC().Format(time.DateOnly) {
@@ -163,8 +167,22 @@ func traded(side market.Side) string {
 	return "sold"
 }
 
-func slotName(id market.ID) string {
+// slotStart returns the start of an energy slot. By convention its number is that time in Unix seconds, but the ledger
+// accepts any number: the result is nil unless the start is within a week of the ledger time near.
+func (s *server) slotStart(number, near uint64) *moment {
+	m := s.at(near)
+	start := time.Unix(int64(min(number, 1<<40)), 0).UTC()
+	if start.Sub(m.at).Abs() > 7*24*time.Hour {
+		return nil
+	}
+	return &moment{start, m.now}
+}
+
+func (s *server) slotName(id market.ID, near uint64) string {
 	place, slot := market.SlotOf(id)
+	if start := s.slotStart(slot, near); start != nil {
+		return fmt.Sprintf("the %s slot of market %d", start, place)
+	}
 	return fmt.Sprintf("slot %d of market %d", slot, place)
 }
 
@@ -201,19 +219,6 @@ func (s *server) abilities(caps uint32) (list []string) {
 	}
 	slices.Sort(list)
 	return list
-}
-
-// person is an account as people know it.
-type person struct {
-	Account uint64
-	Name    string
-}
-
-func (s *server) person(account uint64) person {
-	if name := s.o.Accounts[account]; name != "" {
-		return person{account, name}
-	}
-	return person{account, fmt.Sprintf("account %d", account)}
 }
 
 // short is the beginning of an id, which tells devices apart that have the same title.

@@ -35,15 +35,16 @@ type finding struct {
 
 // health is the page of who runs the marketplace.
 type health struct {
-	Verdict  string
-	Good     bool
-	Findings []finding
-	Refusals []refusal // the most frequent first
-	News     []news
+	Consensus *consensus
+	Verdict   string
+	Good      bool
+	Findings  []finding
+	Refusals  []refusal // the most frequent first
+	News      []news
 }
 
 func (s *server) operator(w http.ResponseWriter, r *http.Request) {
-	var x health
+	x := health{Consensus: s.consensus()}
 	if s.o.Validators != nil {
 		up, need, all := s.o.Validators()
 		f := finding{"Validators", fmt.Sprintf("%d of %d", up, all), "All can be reached.", true}

@@ -12,6 +12,7 @@ package page
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"embed"
 	"fmt"
@@ -20,10 +21,12 @@ import (
 	"log/slog"
 	"net/http"
 	"path"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/internal/monitor"
 	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
@@ -37,6 +40,12 @@ type Options struct {
 	Accounts map[uint64]string
 	// Validators is how many can be reached, how many it takes to order transactions, and how many there are.
 	Validators func() (up, need, all int)
+	// AccountName, if set, returns the name of an account that Accounts lacks, or "".
+	AccountName func(uint64) string
+	// Consensus, if set, returns the protocol's state and recent history.
+	Consensus func() monitor.Snapshot
+	// SetValidator stops or restarts a validator; nil outside the demo.
+	SetValidator func(ctx context.Context, id int, running bool) error
 	// Unproven names the protocol if it makes no certificates; empty if it does.
 	Unproven string
 	// Clients is how many the broker has; nil if there is none here.
@@ -76,12 +85,14 @@ const policy = "default-src 'self'; object-src 'none'; base-uri 'none'; form-act
 
 // server answers requests.
 type server struct {
-	o       Options
-	ledger  *ledger.Ledger
-	mux     *http.ServeMux
-	pages   map[string]*template.Template
-	titles  titles
-	sensors sensors
+	o        Options
+	ledger   *ledger.Ledger
+	mux      *http.ServeMux
+	pages    map[string]*template.Template
+	titles   titles
+	sensors  sensors
+	subjects serviceSubjects
+	names    atomic.Pointer[deviceAccounts]
 }
 
 // New returns the pages: / and what they link to.
@@ -96,7 +107,7 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 		o.Origin = func() time.Time { return time.Unix(0, 0) }
 	}
 	s := &server{o: o, ledger: l, mux: http.NewServeMux(), pages: make(map[string]*template.Template)}
-	names := []string{"search", "device", "owner", "operator", "channels", "wallet", "missing"}
+	names := []string{"search", "device", "owner", "operator", "channels", "services", "service", "wallet", "missing"}
 	for _, f := range families {
 		names = append(names, f.name)
 		s.mux.HandleFunc("GET /"+f.name, s.trade(f))
@@ -111,8 +122,13 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 	s.mux.HandleFunc("GET /{$}", s.search)
 	s.mux.HandleFunc("GET /devices/{device}", s.device)
 	s.mux.HandleFunc("GET /channels", s.channels)
+	s.mux.HandleFunc("GET /account.json", s.accountSummary)
+	s.mux.HandleFunc("GET /services", s.services)
+	s.mux.HandleFunc("GET /services/choices", s.serviceChoices)
+	s.mux.HandleFunc("GET /services/{service}", s.service)
 	s.mux.HandleFunc("GET /owner", s.owner)
 	s.mux.HandleFunc("GET /operator", s.operator)
+	s.addConsensus()
 	s.mux.HandleFunc("GET /wallet", func(w http.ResponseWriter, r *http.Request) {
 		s.show(w, r, http.StatusOK, "wallet", "My account", "", nil)
 	})
@@ -145,6 +161,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", policy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "same-origin")
+	s.refreshNames()
 	s.mux.ServeHTTP(w, r)
 }
 

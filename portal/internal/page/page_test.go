@@ -235,24 +235,24 @@ func TestSearch(t *testing.T) {
 // Who has more devices than fit on a page finds all of them, each once.
 func TestNextPage(t *testing.T) {
 	f := open(t)
-	for i := range rowsMost + 3 {
+	for i := range maxCards + 3 {
 		f.device(fmt.Sprintf("Sensor %d", i), 47000, 8000, 0, 100)
 	}
 	seen := make(map[string]int)
 	next, pages := "/", 0
 	for next != "" {
 		home := f.get(http.StatusOK, next)
-		for _, m := range regexp.MustCompile(`<tr id="d([0-9a-f]{32})"`).FindAllStringSubmatch(home, -1) {
+		for _, m := range regexp.MustCompile(`<article id="d([0-9a-f]{32})"`).FindAllStringSubmatch(home, -1) {
 			seen[m[1]]++
 		}
 		next = ""
-		if m := regexp.MustCompile(`<a href="([^"]+)">More devices`).FindStringSubmatch(home); m != nil {
+		if m := regexp.MustCompile(`href="([^"]+)">More devices`).FindStringSubmatch(home); m != nil {
 			next = html.UnescapeString(m[1])
 		}
 		pages++
 	}
 	require.Equal(t, 2, pages)
-	require.Len(t, seen, rowsMost+3)
+	require.Len(t, seen, maxCards+3)
 	for id, times := range seen {
 		require.Equal(t, 1, times, id)
 	}

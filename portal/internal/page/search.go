@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// rowsMost is how many devices are on a page, devicesRead how many are looked at for it.
+	// A page has at most maxCards cards or rowsMost rows per table, chosen among devicesRead records.
+	maxCards    = 24
 	rowsMost    = 100
 	devicesRead = 1 << 14
 )
@@ -132,8 +133,9 @@ func (f *wish) away(d *market.Device) float64 {
 	return kmPerDegree * math.Hypot(north, east)
 }
 
-func (f *wish) fits(d *market.Device) bool {
-	return (f.class < 0 || int64(d.Class) == f.class) && d.Caps&f.caps == f.caps && d.MinPrice <= f.maxPrice &&
+func (f *wish) fits(v *ledger.View, d *market.Device) bool {
+	return (f.class < 0 || int64(d.Class) == f.class) && d.Caps&f.caps == f.caps &&
+		(f.MaxPrice == "" || forSale(d) && reserveOf(v, d) <= f.maxPrice) &&
 		(!f.Sale || forSale(d)) && !slices.ContainsFunc(f.Attributes, func(l limits) bool { return !l.fits(d) }) &&
 		(f.Near == "" || located(d.Lat, d.Lon) && f.away(d) <= f.km)
 }
@@ -145,7 +147,7 @@ type device struct {
 	terms
 	ID, Short, Title, Place, Class string
 	Abilities                      []string
-	Sale, Revoked                  bool
+	Sale, Revoked, ChargingOnly    bool
 	Floor, Hour                    string  // what it costs at auction at least, and an hour of live data
 	Live                           *moment // when bidding ends, in an auction that is live
 	Owner                          person
@@ -157,6 +159,9 @@ func (s *server) deviceOf(v *ledger.View, id market.ID, d *market.Device) device
 	x := device{
 		ID: hex.EncodeToString(id[:]), Short: short(id), Title: s.title(d), Place: degrees(d.Lat, d.Lon), Class: s.class(d.Class),
 		Abilities: s.abilities(d.Caps), Sale: forSale(d), Revoked: d.Revoked, Least: max(d.MinPrice, 1), Owner: s.person(d.Owner), lat: d.Lat, lon: d.Lon,
+	}
+	if _, ok := v.Tariff(id); ok {
+		x.Class, x.ChargingOnly = "charging station", chargingOnly(v, id)
 	}
 	if x.terms = s.termsOf(v, id, d); x.Sale {
 		x.Floor = tokens(x.Reserve) + " for " + x.Term.String()
@@ -187,72 +192,106 @@ func cheapest(v *ledger.View, id market.ID) (best market.Topic, ok bool) {
 	return best, ok
 }
 
-// finds is the page of who looks for data.
+// chargingOnly reports whether a device is a charging station that sells no live data. A station checks in to accept
+// reservations, not to offer an auction.
+func chargingOnly(v *ledger.View, id market.ID) bool {
+	if _, ok := v.Tariff(id); !ok {
+		return false
+	}
+	_, sells := cheapest(v, id)
+	return !sells
+}
+
+// good is a device's card on the front page.
+type good struct {
+	device
+	Preview      preview
+	ReadingPrice uint64 // through a payment channel; 0 if not offered
+}
+
+// finds is the front page.
 type finds struct {
 	wish
-	Problem      string
-	HoldPrice    uint64
-	Classes      []option
-	Capabilities []option
-	Devices      []device
-	Found        string
-	Next         string // address of the following rows
-	Map          *chart
+	Problem         string
+	Filtered        bool // the filter form was submitted
+	HoldPrice       uint64
+	Classes         []option
+	Capabilities    []option
+	Goods           []good
+	Found, Stations string
+	Next            string // address of the following cards
+	Map             *deviceMap
 }
 
 func (s *server) search(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	f, err := s.readWish(q)
-	x := finds{wish: f, Classes: options(s.o.Vocabulary.Classes, []string{f.Class}), Capabilities: options(s.o.Vocabulary.Capabilities, q["caps"])}
-	status := http.StatusOK
+	x := finds{
+		wish: f, Filtered: q.Has("maxPrice"), Classes: options(s.o.Vocabulary.Classes, []string{f.Class}),
+		Capabilities: options(s.o.Vocabulary.Capabilities, q["caps"]),
+	}
 	if err != nil {
-		status, x.Problem = http.StatusUnprocessableEntity, err.Error()
-	} else {
-		var next string
-		s.ledger.View(func(v *ledger.View) {
-			x.Devices, next = s.find(v, &f, q.Get("after"))
-			if fairRules(v) {
-				x.HoldPrice = v.Param(market.HoldPrice)
-			}
-		})
-		if next != "" {
+		x.Problem = err.Error()
+		s.show(w, r, http.StatusUnprocessableEntity, "search", "Find data", "", &x)
+		return
+	}
+	s.ledger.View(func(v *ledger.View) {
+		if next := s.find(v, &x, q.Get("after")); next != "" {
 			q.Set("after", next)
 			x.Next = "/?" + q.Encode()
 		}
-	}
-	sale := 0
-	for i := range x.Devices {
-		if x.Devices[i].Sale {
-			sale++
+		if fairRules(v) {
+			x.HoldPrice = v.Param(market.HoldPrice)
 		}
-	}
-	x.Found = fmt.Sprintf("%s, %d of them for sale", count(len(x.Devices), "device", "devices"), sale)
-	if len(x.Devices) == 0 {
-		x.Found = "No device matches. Remove a filter, or widen the search area."
-	}
-	x.Map = mapOf(x.Devices)
-	s.show(w, r, status, "search", "Find data", "5s", &x)
+		if n := len(v.Stations); n > 0 {
+			x.Stations = count(n, "charging station", "charging stations")
+		}
+	})
+	x.Map = mapOf(x.Goods)
+	s.show(w, r, http.StatusOK, "search", "Find data", "5s", &x)
 }
 
-// find returns the devices that fit behind the one whose id is after, and after what to go on if there may be more.
-func (s *server) find(v *ledger.View, f *wish, after string) (list []device, next string) {
-	all := v.Devices
+// find fills in the matching devices whose IDs follow after, and returns where the next page continues, if any.
+func (s *server) find(v *ledger.View, x *finds, after string) (next string) {
+	all, more := v.Devices, ""
 	if from, ok := idOf(after); ok {
-		i, found := slices.BinarySearchFunc(all, from, func(a, b market.ID) int { return strings.Compare(string(a[:]), string(b[:])) })
+		i, found := slices.BinarySearchFunc(all, from, func(a, b market.ID) int { return slices.Compare(a[:], b[:]) })
 		if found {
 			i++
 		}
-		all = all[i:]
+		all, more = all[i:], "more "
 	}
-	for i, id := range all {
-		if len(list) == rowsMost || i == devicesRead {
-			return list, hex.EncodeToString(all[i-1][:])
+	if len(all) > devicesRead {
+		all = all[:devicesRead]
+		next, x.Found = hex.EncodeToString(all[devicesRead-1][:]), "At least "
+	}
+	matches, sale := 0, uint64(0)
+	for _, id := range all {
+		d, ok := v.Device(id)
+		if !ok || !x.fits(v, &d) || chargingOnly(v, id) {
+			continue
 		}
-		if d, ok := v.Device(id); ok && f.fits(&d) {
-			list = append(list, s.deviceOf(v, id, &d))
+		if forSale(&d) {
+			sale++
+		}
+		if matches++; matches <= maxCards {
+			x.Goods = append(x.Goods, s.goodOf(v, id, d))
+		} else {
+			next = x.Goods[maxCards-1].ID
 		}
 	}
-	return list, ""
+	x.Found += fmt.Sprintf("%s, %s of them for sale", count(matches, more+"device", more+"devices"), grouped(sale))
+	return next
+}
+
+func (s *server) goodOf(v *ledger.View, id market.ID, d market.Device) good {
+	g := good{device: s.deviceOf(v, id, &d), Preview: s.previewOf(id, &d)}
+	if s.o.Relay != nil && !d.Revoked {
+		if seller := s.o.Relay.Seller(v.State.AccountOf(d.Key)); seller != nil {
+			g.ReadingPrice = seller.Price
+		}
+	}
+	return g
 }
 
 // options lists names of the vocabulary.

@@ -75,16 +75,25 @@ type terms struct {
 	Silent bool
 }
 
+// reserveOf returns the minimum bid of the running auction, or else of the next one.
+func reserveOf(v *ledger.View, d *market.Device) uint64 {
+	if a, ok := v.Auction(d.LiveAuction); ok {
+		return a.Reserve
+	}
+	if v.Param(market.RulesVersion) < 2 {
+		return d.MinPrice
+	}
+	return max(d.MinPrice, hourly(d.HourPrice, cmp.Or(d.Term, v.Param(market.GrantTerm))))
+}
+
 func (s *server) termsOf(v *ledger.View, id market.ID, d *market.Device) terms {
 	term := periodOf(cmp.Or(d.Term, v.Param(market.GrantTerm)))
 	t := terms{
-		Reserve: d.MinPrice, Term: term, OwnerTerm: term, Window: periodOf(cmp.Or(d.WindowMS, v.Param(market.WMin))),
+		Reserve: reserveOf(v, d), Term: term, OwnerTerm: term, Window: periodOf(cmp.Or(d.WindowMS, v.Param(market.WMin))),
 		Gateway: d.Gateway, Fair: fairRules(v),
 	}
 	if a, ok := v.Auction(d.LiveAuction); ok {
-		t.Reserve, t.Term = a.Reserve, periodOf(a.Term)
-	} else if v.Param(market.RulesVersion) >= 2 {
-		t.Reserve = max(d.MinPrice, hourly(d.HourPrice, term.MS))
+		t.Term = periodOf(a.Term)
 	}
 	if s.o.LastHeard != nil {
 		at, since := s.o.LastHeard(id)

@@ -134,6 +134,7 @@ func (s *server) inWords() template.FuncMap {
 	return template.FuncMap{
 		"grouped": unsigned(grouped), "tokens": unsigned(tokens), "wh": unsigned(wattHours), "signed": signed, "words": words,
 		"hex": func(id market.ID) string { return hex.EncodeToString(id[:]) }, "short": short, "at": s.at, "person": s.person,
-		"hash": func(h market.Hash) string { return hex.EncodeToString(h[:]) },
+		"slotStart": s.slotStart,
+		"hash":      func(h market.Hash) string { return hex.EncodeToString(h[:]) },
 	}
 }

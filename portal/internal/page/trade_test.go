@@ -207,6 +207,7 @@ func TestTradeInBrowser(t *testing.T) {
 				form.querySelector('button').click();
 				await until(() => told.textContent && !told.textContent.startsWith('Sending'));
 				said.push(told.textContent);
+				if (told.matches('.error') !== told.textContent.includes('insufficient')) throw new Error(told.outerHTML);
 				if (page.documentElement.scrollWidth > frame.contentWindow.innerWidth) throw new Error(path + ' is too wide');
 			};
 			return { act, forms, page, shows: text => until(() => page.getElementById('live').textContent.includes(text)) };
@@ -234,7 +235,7 @@ func TestTradeInBrowser(t *testing.T) {
 		return said.join('\n')`, seedOf(buyer), parcel, device))
 	for _, want := range []string{
 		"insufficient funds", "Connector 2 is reserved for you, with 2,000 tokens locked.", "You have paid 1,178 tokens, and got 822 tokens back.",
-		"less a fee of 15 tokens", "36 tokens as collateral", "for account 3, and a deposit of 48 tokens",
+		"less a fee of 15 tokens", "36 tokens as collateral", "for olga, and a deposit of 48 tokens",
 		"Your order to sell 900 Wh at 10 tokens", "You hold parcel ab000000 now.", "You have paid 60 tokens for 30 more minutes.", "you have 700 tokens back.",
 	} {
 		require.Contains(t, said, want)

@@ -43,7 +43,7 @@ async function plan(bid, account, params, wanted) {
   const d = await get('/v1/devices/' + bid.device);
   if (d.owner === account) throw new Problem('you own this device');
   if (d.liveAuction !== none) await checkAuction(d.liveAuction, bid);
-  confirmWarnings(bid.title, bid.input.closest('tr'));
+  confirmWarnings(bid.title, bid.input.closest('.good'));
   if (d.liveAuction !== none) return 0n;
   return fairRules(params) ? max(wanted, BigInt(d.windowMs ?? params.w_min_ms) + margin) : wanted;
 }
@@ -111,7 +111,7 @@ export async function placeBids(form, tell) {
     placed && `${placed} ${placed === 1 ? 'bid' : 'bids'} placed. Keep a page of the marketplace open until the bids are revealed: “My account” shows them.`,
     ...notes,
     ...refused.map(r => `${r.title}: refused, ${r.why}.`),
-  ].filter(Boolean).join(' '));
+  ].filter(Boolean).join(' '), refused.length ? 'error' : 'ok');
 }
 
 const unlessAbsent = e => {
@@ -166,7 +166,7 @@ export function startBids(tell, changed) {
     const account = await accountOf(wallet.publicKey);
     for (const [auction, bid] of open) {
       const [state, over] = await step(auction, bid, wallet, account, tell).catch(e => {
-        tell(`${bid.title}: the bid could not be updated: ${e.message}`);
+        tell(`${bid.title}: the bid could not be updated: ${e.message}`, 'error');
         return [bid.state];
       });
       if (state === bid.state) continue;
@@ -177,7 +177,7 @@ export function startBids(tell, changed) {
       await changed();
     }
   });
-  const again = () => look().catch(e => tell(`Your bids could not be updated: ${e.message}`)).finally(() => setTimeout(again, 2000));
+  const again = () => look().catch(e => tell(`Your bids could not be updated: ${e.message}`, 'error')).finally(() => setTimeout(again, 2000));
   again();
 }
 

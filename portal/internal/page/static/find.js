@@ -45,3 +45,9 @@ export async function brokerOf(device) {
   const form = Object.values(thing.properties ?? {}).flatMap(p => p.forms ?? []).find(f => f['mqv:filter']?.endsWith('/sensor/live'));
   return key && form ? { key: unbase64url(key), server: form.href, topic: form['mqv:filter'] } : null;
 }
+
+// summaryOf returns the name and balance for {key} or {account}, or null if there is no such account.
+export const summaryOf = query => get('/account.json?' + new URLSearchParams(query));
+
+// nameOf returns the display name of an account.
+export const nameOf = async account => (await summaryOf({ account }).catch(() => null))?.name ?? `account ${account}`;

@@ -21,7 +21,7 @@ export const fairRules = params => Number(params.rules_version) >= 5;
 // trailing names the fields that rules version 5 appends to a payload. They are omitted if all are 0.
 const trailing = {
   deviceCheckIn: ['windowMs'], ownershipTransfer: ['grantsUntil'], accessBuy: ['unitMs', 'payee'],
-  shipmentEscrow: ['payee'], coverOpen: ['gateway'],
+  shipmentEscrow: ['payee'], coverOpen: ['gateway'], servicePost: ['auditor', 'intervalMs'],
 };
 
 // envelope is a transaction without its signatures.
@@ -54,6 +54,13 @@ const payloads = {
     0x22, number(1, 1), number(2, 1), number(4, 2), number(0, 2), unhex(x.eventHash), new Uint8Array(34), // an object is observed at receiving; contents not listed
     unhex(x.parcel), number(x.readPoint, 8), number(x.eventTime, 8), number(0, 2)],
   shipmentEscrow: x => [0x23, unhex(x.parcel), number(x.consignee, 8), number(x.amount, 8), number(x.deadline, 8), number(x.maxTemp, 2), number(x.penaltyBps, 2)],
+  servicePost: x => [
+    0x40, x.specHash, number(0, 2), number(x.delayMs, 2), number(x.uptimeBps, 2), number(x.priceMax, 8), // any quality
+    number(x.epochMs, 4), number(x.epochs, 4), number(x.mechanism, 1), number(x.trust, 4), number(x.sampleK, 2),
+    number(x.minStake, 8), number(x.hystBps, 2), number(x.panelFee, 8), number(x.budget, 8)],
+  providerOffer: x => [
+    0x41, unhex(x.service), number(x.price, 8), number(x.stake, 8), number(x.q, 2), number(x.ttlEpochs, 4)],
+  stakeDeposit: x => [0x48, number(x.amount, 8)],
   channelOpen: x => [0x50, number(x.payee, 8), number(x.deposit, 8), number(x.settleMs, 8)],
   channelStartSettle: x => [0x53, unhex(x.channel)],
   sessionReserve: x => [0x61, unhex(x.station), number(x.connector, 1), number(x.revision, 4), number(x.maxCost, 8), number(x.expires, 8)],
@@ -96,7 +103,7 @@ async function deliver(bytes, tell) {
     try {
       r = await fetch('/v1/transactions', { method: 'POST', body: bytes, headers: { 'Content-Type': 'application/octet-stream' } });
     } catch {
-      tell('The portal cannot be reached. Your transaction is kept here and sent again.');
+      tell('The portal cannot be reached. Your transaction is kept here and sent again.', 'warn');
       await pause(2);
       continue;
     }
@@ -129,7 +136,7 @@ async function finish(bytes, tell) {
 // send signs a transaction, and keeps it until it has an answer, even if the page is closed.
 export const send = (wallet, type, fields, tell) => once(async () => {
   const earlier = await load('pending');
-  if (earlier) await finish(earlier, tell).catch(() => tell('An earlier transaction was rejected.'));
+  if (earlier) await finish(earlier, tell).catch(() => tell('An earlier transaction was rejected.', 'error'));
   const made = await sign(wallet, type, fields);
   const bytes = join(made.body, number(1, 1), number(0, 1), number(made.account, 8), made.signature);
   await save('pending', bytes);

@@ -10,11 +10,13 @@ export const max = (...values) => values.map(BigInt).reduce((a, b) => a > b ? a 
 // holdCost is the deposit for occupying something for a time in ms.
 export const holdCost = (params, ms) => fairRules(params) ? (ms + hour - 1n) / hour * BigInt(params.hold_price) : 0n;
 
-// moment formats a time of the ledger.
+// moment formats a time of the ledger in the browser's time zone.
 export function moment(status, ms) {
   const date = new Date(Date.parse(status.origin ?? 0) + Number(ms));
   if (Number.isNaN(date.getTime())) return 'the end of the ledger';
-  return date.toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'short', timeZone: 'UTC' }) + ' UTC';
+  return date.toLocaleString('en-GB', {
+    day: 'numeric', month: 'short', year: 'numeric', hour: '2-digit', minute: '2-digit', timeZoneName: 'short',
+  });
 }
 
 // confirmWarnings asks the user to accept the warnings that a part of the page shows about a device.

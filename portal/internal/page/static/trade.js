@@ -2,7 +2,7 @@
 
 // What people do on the pages of charging, energy, parcels and cover. A form names the type of its transaction, and has the fields in its data and inputs.
 
-import { own, tokens } from './find.js';
+import { nameOf, own, tokens } from './find.js';
 import { hex } from './keys.js';
 import { get, Problem, send } from './send.js';
 import { hour } from './terms.js';
@@ -40,7 +40,7 @@ const acts = {
     if (x.side === '2') await requireMeter(account);
     await go();
     const collateral = x.side === '2' && x.cap ? (BigInt(x.wh) * BigInt(x.cap) + 999n) / 1000n : 0n;
-    return `Your order to ${x.side === '1' ? 'buy' : 'sell'} ${BigInt(x.wh).toLocaleString('en')} Wh at ${tokens(x.price)} a kWh or better is waiting for gate closure.` +
+    return `Your order to ${x.side === '1' ? 'buy' : 'sell'} ${BigInt(x.wh).toLocaleString('en')} Wh at ${tokens(x.price)} a kWh or better will be matched when orders close.` +
       (collateral ? ` You have locked ${tokens(collateral)} as collateral until your meter reports.` : '');
   },
   async shipmentEscrow(x, go, status, account) {
@@ -50,7 +50,7 @@ const acts = {
       maxTemp: x.degrees === '' ? noLimit : Math.round(10 * x.degrees), penaltyBps: Math.round(100 * x.percent),
     });
     const { payee, deposit } = await get(`/v1/parcels/${parcel}/shipment`);
-    const terms = (payee ? ` for account ${payee}` : '') + (deposit ? `, and a deposit of ${tokens(deposit)}` : '');
+    const terms = (payee ? ` for ${await nameOf(payee)}` : '') + (deposit ? `, and a deposit of ${tokens(deposit)}` : '');
     return `You have locked ${tokens(x.amount)}${terms}. Tell the shipper the parcel ID: ${parcel}`;
   },
   async epcisAnchor(x, go, status, account) {
@@ -62,7 +62,7 @@ const acts = {
   },
   async coverOpen(x, go) {
     await go();
-    return `You have locked ${tokens(x.sum)}. The policy becomes active once account ${x.insured} pays a premium.`;
+    return `You have locked ${tokens(x.sum)}. The policy becomes active once ${await nameOf(x.insured)} pays a premium.`;
   },
   async coverPay(x, go) {
     await go();
@@ -96,7 +96,7 @@ export async function startTrade(attempt, tell) {
     const go = more => send(me.wallet, type, { ...x, ...more }, tell);
     await attempt(form.querySelector('button'), async () => {
       tell('Sending …');
-      tell(await acts[type](x, go, await get('/v1/status'), me.account));
+      tell(await acts[type](x, go, await get('/v1/status'), me.account), 'ok');
       form.reset();
     });
     busy = false;

@@ -16,7 +16,9 @@ import { unwatch, watch } from './watch.js';
 
 const find = id => document.getElementById(id);
 const show = (id, on = true) => { find(id).hidden = !on; };
-const tell = text => { find('told').textContent = text; };
+
+// tell shows a message; kind is 'ok', 'warn', 'error' or absent.
+const tell = (text, kind = '') => { Object.assign(find('told'), { textContent: text, className: `notice ${kind}` }); };
 
 // attempt runs what a click asks for, with the button off meanwhile, and says what went wrong.
 async function attempt(button, act) {
@@ -24,7 +26,7 @@ async function attempt(button, act) {
   try {
     await act();
   } catch (e) {
-    tell(e instanceof Problem ? e.message : `That did not work: ${e.message}`);
+    tell(e instanceof Problem ? e.message : `That did not work: ${e.message}`, 'error');
     if (!(e instanceof Problem)) console.error(e);
   } finally {
     button.disabled = false;
@@ -191,7 +193,7 @@ function startForms() {
 async function start() {
   if (!find('told') && !find('yours')) return;
   if (!window.isSecureContext) {
-    tell('Browsers only store keys for secure pages. Open this page over HTTPS or on localhost.');
+    tell('Browsers only store keys for secure pages. Open this page over HTTPS or on localhost.', 'warn');
     return;
   }
   if (find('make')) {
@@ -203,6 +205,7 @@ async function start() {
   }
   startForms();
   if (find('my-channels')) await (await import('./channels.js')).startChannels(attempt, tell);
+  if (find('service-form')) await (await import('./services.js')).startServices(attempt, tell);
   if (find('keyless')) await startTrade(attempt, tell);
   if (find('own') || find('yours')) await startOwner(find('own'), attempt, tell);
   if (!('unproven' in document.body.dataset)) { // otherwise there is nothing to check by
@@ -222,4 +225,4 @@ async function start() {
   if (await resume(tell)) tell('Your pending transaction has completed.');
 }
 
-start().catch(e => tell(e.message));
+start().catch(e => tell(e.message, 'error'));

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/internal/monitor"
+)
+
+// consensus is the upper part of the operator's page.
+type consensus struct {
+	monitor.Snapshot
+	Throughput, Latency string
+	Changes             []consensusChange // the latest first
+	// Buttons enables stopping and restarting; MayStop is false while f validators are down.
+	Buttons, MayStop bool
+}
+
+type consensusChange struct{ Label, Age string }
+
+func (s *server) consensus() *consensus {
+	if s.o.Consensus == nil {
+		return nil
+	}
+	x := &consensus{Snapshot: s.o.Consensus(), Throughput: "–", Latency: "–", Buttons: s.o.SetValidator != nil}
+	sum := 0.0
+	for i, sample := range x.Samples[max(0, len(x.Samples)-10):] {
+		sum += sample.Throughput
+		x.Throughput = fmt.Sprintf("%.1f tx/s", sum/float64(i+1))
+		if sample.Latency != nil {
+			x.Latency = fmt.Sprintf("%.1f ms", *sample.Latency)
+		}
+	}
+	for _, e := range slices.Backward(x.Events[max(0, len(x.Events)-6):]) {
+		x.Changes = append(x.Changes, consensusChange{e.Label, ago(s.o.Now().Sub(time.UnixMilli(int64(1000 * e.Time))))})
+	}
+	down := 0
+	for _, v := range x.Validators {
+		if !v.Up {
+			down++
+		}
+	}
+	x.MayStop = down < x.F
+	return x
+}
+
+func (s *server) addConsensus() {
+	if s.o.Consensus != nil {
+		s.mux.HandleFunc("GET /operator/history", s.consensusHistory)
+	}
+	if s.o.SetValidator != nil {
+		guard := http.NewCrossOriginProtection()
+		s.mux.Handle("POST /operator/validators/{id}/stop", guard.Handler(s.setValidator(false)))
+		s.mux.Handle("POST /operator/validators/{id}/restart", guard.Handler(s.setValidator(true)))
+	}
+}
+
+func (s *server) consensusHistory(w http.ResponseWriter, _ *http.Request) {
+	x := s.o.Consensus()
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	_ = json.NewEncoder(w).Encode(map[string]any{"samples": x.Samples, "events": x.Events}) // the client may have left
+}
+
+func (s *server) setValidator(running bool) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		// With DNS rebinding, another site would pass the origin check under its own name.
+		if host := (&url.URL{Host: r.Host}).Hostname(); host != "localhost" && net.ParseIP(host) == nil {
+			http.Error(w, "to control validators, open this page by IP address or as localhost", http.StatusForbidden)
+			return
+		}
+		id, err := strconv.Atoi(r.PathValue("id"))
+		if err != nil {
+			http.Error(w, fmt.Sprintf("%q is not a valid validator number", r.PathValue("id")), http.StatusBadRequest)
+			return
+		}
+		if err := s.o.SetValidator(r.Context(), id, running); err != nil {
+			http.Error(w, err.Error(), http.StatusConflict)
+			return
+		}
+		http.Redirect(w, r, "/operator", http.StatusSeeOther)
+	}
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"fmt"
+	"image"
+	"math"
+	"slices"
+)
+
+// Sizes on the map, in SVG units.
+const (
+	mapSize     = 280
+	mapMargin   = 36
+	dotRadius   = 5
+	letterWidth = 6 // on average
+	labelHeight = 12
+)
+
+const (
+	maxLabelLetters = 20
+	minMapDegrees   = 0.004 // so that a single device has surroundings
+)
+
+// deviceMap is a square drawing of where devices are.
+type deviceMap struct {
+	Size  int
+	Lines []gridLine
+	Dots  []dot
+}
+
+type gridLine struct {
+	X1, Y1, X2, Y2, TextX, TextY int
+	Text                         string
+}
+
+// dot is a device on the map. Label is empty if there is no room for it.
+type dot struct {
+	image.Point
+	Title, Label string
+	Box          image.Rectangle // of the label
+	Sale         bool
+}
+
+// mapOf returns nil if no device has a position.
+func mapOf(goods []good) *deviceMap {
+	goods = slices.DeleteFunc(slices.Clone(goods), func(g good) bool { return !located(g.lat, g.lon) })
+	if len(goods) == 0 {
+		return nil
+	}
+	south, north, west, east := math.Inf(1), math.Inf(-1), math.Inf(1), math.Inf(-1)
+	for i := range goods {
+		lat, lon := float64(goods[i].lat)/1000, float64(goods[i].lon)/1000
+		south, north, west, east = min(south, lat), max(north, lat), min(west, lon), max(east, lon)
+	}
+	midLat, midLon := (south+north)/2, (west+east)/2
+	// A degree of longitude is shorter than one of latitude, but the map stays readable at the poles.
+	narrow := max(math.Cos(midLat*math.Pi/180), 0.1)
+	height := max(north-south, (east-west)*narrow, minMapDegrees)
+	width := height / narrow
+	x := func(lon float64) int { return mapSize/2 + int((lon-midLon)/width*(mapSize-2*mapMargin)) }
+	y := func(lat float64) int { return mapSize/2 - int((lat-midLat)/height*(mapSize-2*mapMargin)) }
+	m := &deviceMap{Size: mapSize}
+	var taken []image.Rectangle
+	step := nice(width / 3.5)
+	for lon := math.Ceil((midLon-width/2)/step) * step; lon <= midLon+width/2; lon += step {
+		text := label(math.Remainder(lon, 360), step, "E", "W")
+		m.Lines = append(m.Lines, gridLine{x(lon), 0, x(lon), mapSize, x(lon) - 20, mapSize - 5, text})
+	}
+	step = nice(height / 3.5)
+	for lat := math.Ceil(max(midLat-height/2, -90)/step) * step; lat <= min(midLat+height/2, 90); lat += step {
+		text := label(lat, step, "N", "S")
+		m.Lines = append(m.Lines, gridLine{0, y(lat), mapSize, y(lat), 3, y(lat) - 6, text})
+		taken = append(taken, image.Rect(0, y(lat)-14, 50, y(lat)-6))
+	}
+	for i := range goods {
+		g := &goods[i]
+		p := image.Pt(x(float64(g.lon)/1000), y(float64(g.lat)/1000))
+		m.Dots = append(m.Dots, dot{Point: p, Title: g.Title, Sale: g.Sale})
+		taken = append(taken, image.Rectangle{Min: p, Max: p}.Inset(-dotRadius))
+	}
+	for i := range m.Dots {
+		m.Dots[i].placeLabel(taken)
+		taken = append(taken, m.Dots[i].Box)
+	}
+	return m
+}
+
+// placeLabel puts the title at the first position around the dot where it overlaps nothing.
+func (d *dot) placeLabel(taken []image.Rectangle) {
+	text := []rune(d.Title)
+	if len(text) > maxLabelLetters {
+		text = append(text[:maxLabelLetters-1], '…')
+	}
+	const gap = dotRadius + 2
+	w, h := len(text)*letterWidth, labelHeight
+	for _, offset := range [][2]int{
+		{-w / 2, -gap - h},
+		{-w / 2, gap},
+		{gap, -h / 2},
+		{-gap - w, -h / 2},
+		{-gap, -gap - h},
+		{-gap, gap},
+		{gap - w, -gap - h},
+		{gap - w, gap},
+	} {
+		box := image.Rect(0, 0, w, h).Add(d.Point).Add(image.Pt(offset[0], offset[1]))
+		if box.In(image.Rect(0, 0, mapSize, mapSize)) && !slices.ContainsFunc(taken, box.Overlaps) {
+			d.Label, d.Box = string(text), box
+			return
+		}
+	}
+}
+
+// Centre returns the middle of the label.
+func (d dot) Centre() image.Point { return d.Box.Min.Add(d.Box.Max).Div(2) }
+
+// nice returns 1, 2 or 5 times a power of ten, at least v.
+func nice(v float64) float64 {
+	power := math.Pow(10, math.Floor(math.Log10(v)))
+	for _, m := range []float64{1, 2, 5} {
+		if m*power >= v {
+			return m * power
+		}
+	}
+	return 10 * power
+}
+
+// label writes a coordinate with as many digits as its step needs.
+func label(v, step float64, positive, negative string) string {
+	digits := max(0, int(math.Ceil(-math.Log10(step)-1e-9)))
+	side := positive
+	if v < 0 {
+		side = negative
+	}
+	return fmt.Sprintf("%.*f° %s", digits, math.Abs(v), side)
+}

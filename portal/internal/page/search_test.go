@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"fmt"
+	"image"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func TestPriceFilterComparesDisplayedReserve(t *testing.T) {
+	f := open(t)
+	f.device("Not for sale", 0, 0, 1, 0)
+	f.do(owner, &market.DeviceCheckIn{Device: f.device("Hourly", 0, 0, 1, 0), MinPrice: 5, HourPrice: 10})
+	f.do(owner, &market.AuctionOpen{
+		Device: f.device("Running", 0, 0, 1, 5), Kind: market.FirstPrice, Mode: market.Full, Reserve: 700, Term: hour,
+		CommitUntil: hour, RevealUntil: 2 * hour,
+	})
+	for price, want := range map[int]string{
+		699: "No device matches", 700: "from 700 tokens for 1 hour", 7199: "1 device,", 7200: "from 7,200 tokens",
+	} {
+		require.Contains(t, f.read(fmt.Sprint("/?maxPrice=", price)), want)
+	}
+}
+
+func TestStationHasCardOnlyIfItSellsData(t *testing.T) {
+	f := open(t)
+	f.device("Freezer", 0, 0, 1, 5)
+	id := f.device("Town hall", 0, 0, 1, 1_000_000)
+	f.do(owner, &market.TariffPut{Station: id})
+	require.NotContains(t, f.read("/"), "Town hall")
+	require.Contains(t, f.read("/"), "1 charging station")
+	f.do(owner, &market.TopicPut{Device: id, Kind: market.Live, UnitPrice: 1, UnitMS: hour})
+	require.Contains(t, f.read("/"), "Town hall charging station")
+}
+
+func TestCardShowsPreviewBeforeMap(t *testing.T) {
+	f := open(t)
+	f.device("Freezer", 47000, 8000, 1, 5)
+	require.Contains(t, f.read("/"), "No free preview yet")
+	f.Handler.(*server).o.Means = func(market.ID) []feed.Mean { return []feed.Mean{{Value: 1998}} }
+	require.Regexp(t, `(?s)<b>1,998</b>.*<polyline points="0,16 120,16".*>Freezer</text>`, f.get(http.StatusOK, "/"))
+}
+
+func TestMapLabelsDoNotOverlap(t *testing.T) {
+	for name, step := range map[string]int32{"one place": 0, "a street": 1, "pole to pole": 7800} {
+		var goods []good
+		for i := range int32(maxCards) {
+			d := device{Title: strings.Repeat("x", 3*int(i)+1), lat: 90_000 - i*step, lon: 180_000 - 2*i*step}
+			goods = append(goods, good{device: d})
+		}
+		dots, area := mapOf(goods).Dots, image.Rect(0, 0, mapSize, mapSize)
+		require.Equal(t, "x", dots[0].Label, name)
+		for i, d := range dots {
+			require.True(t, d.In(area) && d.Box.In(area), name)
+			for _, other := range dots[:i] {
+				require.False(t, d.Box.Overlaps(other.Box), name)
+			}
+		}
+	}
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func aboutService(e *ledger.Event) bool {
+	switch e.Type {
+	case ledger.ServicePosted, ledger.ServiceEnded, ledger.ProviderSelected, ledger.OfferMade, ledger.OfferWithdrawn,
+		ledger.VerdictGiven:
+		return true
+	}
+	return false
+}
+
+var offerEndings = map[ledger.OfferEnd]string{
+	ledger.EndedWithService:     "the offer of WHO ended with the service",
+	ledger.OfferExpired:         "the offer of WHO expired",
+	ledger.ReplacedAfterFailure: "WHO was replaced after a failed epoch",
+	ledger.ReplacedByBetter:     "WHO was replaced by a better offer",
+}
+
+// sentenceFor returns an event's sentence with its placeholders. Those of services depend on the outcome.
+func sentenceFor(e *ledger.Event) string {
+	switch {
+	case e.Type == ledger.OfferWithdrawn:
+		return offerEndings[e.OfferEnd] + "; its stake unlocks at END"
+	case e.Type != ledger.VerdictGiven:
+		return sentences[e.Type]
+	case e.Verdict == market.Pass:
+		return fmt.Sprintf("WHO passed epoch %d; OTHER paid SUM", e.Epoch)
+	case e.Verdict == market.Fail:
+		return fmt.Sprintf("WHO failed epoch %d and was slashed by %s; OTHER paid only the verification fee",
+			e.Epoch, tokens(e.Slashed))
+	case e.Account == 0:
+		return fmt.Sprintf("epoch %d had no provider; OTHER was refunded", e.Epoch)
+	}
+	return fmt.Sprintf("epoch %d got no verdict in time; WHO was not paid, and OTHER was refunded", e.Epoch)
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// providersCharted bounds the lines in a service's charts.
+const providersCharted = 12
+
+// standingCharts is the input of standings.js. Times are Unix milliseconds.
+type standingCharts struct {
+	Providers []standingSeries `json:"providers,omitempty"`
+	End       int64            `json:"end"`
+	Rebuilt   bool             `json:"-"`
+	Omitted   int              `json:"-"`
+}
+
+type standingSeries struct {
+	Name   string          `json:"name"`
+	Points []standingPoint `json:"points"`
+}
+
+type standingPoint struct {
+	Time       int64    `json:"time"`
+	Stake      uint64   `json:"stake"`
+	Reputation *float64 `json:"reputation"`
+	Active     bool     `json:"active,omitempty"`
+}
+
+// JSON encodes the charts for a data attribute.
+func (c standingCharts) JSON() (string, error) {
+	b, err := json.Marshal(c)
+	return string(b), err
+}
+
+// standingCharts prefers the providers that served most recently.
+func (s *server) standingCharts(v *ledger.View, service *serviceCard, providers []uint64) (c standingCharts) {
+	served := map[uint64]uint64{service.Active: uint64(service.Epoch) + 1}
+	for _, e := range service.History {
+		served[e.Provider] = max(served[e.Provider], uint64(e.Number)+1)
+	}
+	c.Omitted = max(0, len(providers)-providersCharted)
+	providers = ranked(providers, func(n uint64) uint64 { return served[n] })[:len(providers)-c.Omitted]
+	slices.Sort(providers) // so that a switch does not change the colours
+	origin := s.o.Origin()
+	unix := func(ms uint64) int64 { return origin.Add(milliseconds(ms)).UnixMilli() }
+	end := v.Now()
+	if service.State == market.ServiceEnded {
+		end = min(end, service.NextEdge+2*uint64(service.EpochMS)) // includes the last verdict, but not the unbonding
+	}
+	c.End = unix(end)
+	for _, n := range providers {
+		series := standingSeries{Name: s.person(n).Name}
+		for _, x := range v.Standings(service.ID)[n] {
+			p := standingPoint{Time: unix(x.Time), Stake: x.Stake, Active: x.Active}
+			if reputation := float64(x.Rep) / 100; !x.Rebuilt {
+				p.Reputation = &reputation
+			}
+			c.Rebuilt = c.Rebuilt || x.Rebuilt
+			series.Points = append(series.Points, p)
+		}
+		c.Providers = append(c.Providers, series)
+	}
+	return c
+}

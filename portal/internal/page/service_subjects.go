@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"sync"
+
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// serviceSubject is the meaning of a Service.SpecHash. Lines is 0 for numeric readings.
+type serviceSubject struct {
+	Device market.ID
+	Lines  uint16
+	Known  bool
+}
+
+// serviceSubjects caches the requirement hashes of the clients' devices.
+type serviceSubjects struct {
+	mu     sync.Mutex
+	hashed map[market.ID]bool
+	bySpec map[market.Hash]serviceSubject
+}
+
+// find returns the zero value unless the service is for a device that its client owns.
+func (c *serviceSubjects) find(v *ledger.View, s *market.Service) serviceSubject {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.hashed == nil {
+		c.hashed, c.bySpec = make(map[market.ID]bool), make(map[market.Hash]serviceSubject)
+	}
+	for _, id := range v.Owned[s.Client] {
+		if c.bySpec[s.SpecHash].Known {
+			break
+		}
+		if !c.hashed[id] {
+			c.hashed[id] = true
+			c.bySpec[feed.Want(id)] = serviceSubject{id, 0, true}
+			for _, lines := range feed.Resolutions {
+				c.bySpec[feed.WantFrames(id, lines)] = serviceSubject{id, lines, true}
+			}
+		}
+	}
+	found := c.bySpec[s.SpecHash]
+	if d, _ := v.Device(found.Device); d.Owner != s.Client {
+		return serviceSubject{}
+	}
+	return found
+}

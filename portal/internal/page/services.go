@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// epochsOnCard is the number of verdicts on a service's card.
+const epochsOnCard = 16
+
+var methods = map[market.Mechanism]string{
+	market.Uptime: "continuous audit", market.Sampling: "sampling", market.Voting: "voting",
+	market.TEE: "attestation (simulated)",
+}
+
+// statusBadge is a badge's text and CSS class.
+type statusBadge struct{ Text, Tone string }
+
+// serviceCard summarises a service.
+type serviceCard struct {
+	market.Service
+	serviceSubject
+	ID            market.ID
+	Title, Method string
+	Status        statusBadge
+	Requirements  []string
+	Length        period
+	// Running is set while the service has epochs to come.
+	Running bool
+	History []epochRow
+}
+
+// basisPoints formats a share of 10,000 as a percentage.
+func basisPoints(bps uint64) string {
+	return strconv.FormatFloat(float64(bps)/100, 'f', -1, 64) + "\u00a0%"
+}
+
+func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCard {
+	x, _ := v.Service(id)
+	c := serviceCard{
+		Service: x, serviceSubject: s.subjects.find(v, &x), ID: id, Title: "Service " + short(id),
+		Method: methods[x.Mechanism], Length: periodOf(uint64(x.EpochMS)), History: epochRows(v, id, &x, epochs),
+		Running: x.State != market.ServiceEnded && x.Epoch < x.Epochs,
+	}
+	if c.Known {
+		c.Title = s.named(v, c.Device).Title
+	}
+	switch {
+	case x.State == market.ServiceEnded:
+		c.Status = statusBadge{"Ended", ""}
+	case !c.Running:
+		c.Status = statusBadge{"Awaiting the last verdict", "warn"}
+	case x.Active == 0:
+		c.Status = statusBadge{"Open for offers", "warn"}
+	default:
+		c.Status = statusBadge{"Running", "ok"}
+	}
+	if c.Lines != 0 {
+		c.Requirements = append(c.Requirements, fmt.Sprintf("%dp or better", c.Lines))
+	}
+	if x.DelayMS != 0 {
+		c.Requirements = append(c.Requirements, "delay up to "+grouped(uint64(x.DelayMS))+"\u00a0ms")
+	}
+	if x.Mechanism == market.Sampling { // which ignores UptimeBps
+		c.Requirements = append(c.Requirements, count(int(x.SampleK), "sample", "samples")+" per epoch")
+	} else {
+		c.Requirements = append(c.Requirements, "uptime "+basisPoints(uint64(x.UptimeBps)))
+	}
+	if x.IntervalMS != 0 {
+		c.Requirements = append(c.Requirements, "interval "+periodOf(x.IntervalMS).String())
+	}
+	return c
+}
+
+// services lists all services, or those of one client.
+func (s *server) services(w http.ResponseWriter, r *http.Request) {
+	body := struct {
+		scope
+		Services    sheet[serviceCard]
+		Resolutions []uint16
+		BadSamples  uint64
+	}{scope: scope{Path: r.URL.Path, query: r.URL.Query()}, Resolutions: feed.Resolutions[:]}
+	var missing string
+	s.ledger.View(func(v *ledger.View) {
+		if missing = s.narrow(v, &body.scope); missing != "" {
+			return
+		}
+		body.BadSamples = v.Param(market.SampleC)
+		body.Services = leaf(&body.scope, "page", body.choose(v.Services, v.Posted, nil), func(id market.ID) uint64 {
+			x, _ := v.Service(id)
+			return urgency(x.State != market.ServiceEnded, x.Opened)
+		}, func(id market.ID) serviceCard { return s.serviceCard(v, id, epochsOnCard) })
+	})
+	if missing != "" {
+		s.missing(w, r, missing)
+		return
+	}
+	body.News = s.news(func(e *ledger.Event) bool { return aboutService(e) && body.takesIn(e) })
+	s.show(w, r, http.StatusOK, "services", "Verified services", "2s", &body)
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// The forms of verified services: a client posts requirements, and a provider stakes and offers.
+
+import { own, tokens } from './find.js';
+import { fairRules, get, Problem, send } from './send.js';
+import { max } from './terms.js';
+
+const sampling = '1', voting = '2', attested = '3', audit = '4';
+// The same terms as "portal service post".
+const sampleSize = 10, majorityTrust = 2, minIntervals = 4;
+
+const whole = input => BigInt(/^\d+$/.test(input.value) ? input.value : input.valueAsNumber);
+const budgetOf = f => (whole(f.price) + whole(f.fee)) * whole(f.epochs);
+
+function requireBalance(account, amount, remedy) {
+  if (amount > BigInt(account.balance)) {
+    throw new Problem(`This needs ${tokens(amount)}, but you have ${tokens(account.balance)}. ${remedy}`);
+  }
+}
+
+// adapt disables the fields that do not apply, and shows the budget.
+function adapt(form, params) {
+  const f = form.elements, readings = f.resolution.value === '0';
+  if (readings) f.mechanism.value = audit;
+  f.mechanism.disabled = readings;
+  f.delay.disabled = readings || !(Number(params.rules_version) >= 2);
+  f.interval.disabled = !fairRules(params);
+  f.uptime.disabled = f.mechanism.value === sampling;
+  f.auditor.disabled = f.mechanism.value === voting || !fairRules(params);
+  document.getElementById('method-help').textContent = f.mechanism.selectedOptions[0].dataset.help;
+  form.querySelector('output').textContent = [f.price, f.fee, f.epochs].every(input => input.validity.valid) ?
+    `This locks ${tokens(budgetOf(f))} and cannot be cancelled. Whatever is not spent is refunded.` : '';
+}
+
+// preparePost fills the form's lists. It returns the reason if the account cannot post.
+async function preparePost(form, me) {
+  const [{ devices = [], auditors = [], ...available }, { params }] =
+    await Promise.all([get('/services/choices?account=' + me.account), get('/v1/params')]);
+  if (!devices.length) return 'Only the owner of a device can post requirements for it. Register a device first.';
+  const f = form.elements;
+  devices.sort((a, b) => !a.camera - !b.camera || a.label.localeCompare(b.label));
+  f.device.append(...devices.map(d => new Option(d.label, d.value)));
+  f.auditor.append(...auditors.map(a => new Option(a.label, a.value)));
+  for (const option of f.mechanism.options) {
+    option.disabled = option.value === voting && !available.voting || option.value === attested && !available.attested;
+    if (option.disabled) option.text += ': not available here';
+  }
+  const suggest = () => { f.resolution.value = devices[f.device.selectedIndex].camera ? '720' : '0'; };
+  f.device.addEventListener('input', suggest);
+  form.addEventListener('input', () => adapt(form, params));
+  suggest();
+  adapt(form, params);
+  return '';
+}
+
+async function post(form, me, tell) {
+  const f = form.elements, mechanism = f.mechanism.value, budget = budgetOf(f);
+  if (mechanism !== voting && !f.auditor.value) {
+    throw new Problem('There is no auditor outside your organisation. Ask a registrar to admit one.');
+  }
+  const optional = input => input.disabled || !input.value ? 0 : input.value;
+  const topic = f.device.value + (f.resolution.value === '0' ? '/sensor/live' : `/camera/${f.resolution.value}p`);
+  const terms = {
+    mechanism, budget, auditor: optional(f.auditor), priceMax: whole(f.price), panelFee: whole(f.fee),
+    delayMs: Number(optional(f.delay)), uptimeBps: Math.round(100 * optional(f.uptime)), minStake: whole(f.stake),
+    epochMs: 1000n * whole(f.seconds), epochs: whole(f.epochs), intervalMs: Math.round(1000 * optional(f.interval)),
+    trust: mechanism === voting ? majorityTrust : 0, sampleK: mechanism === sampling ? sampleSize : 0,
+    specHash: new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(topic))),
+  };
+  if (terms.epochMs < minIntervals * terms.intervalMs) {
+    throw new Problem(`An epoch needs at least ${minIntervals} data intervals to be verified. Lengthen the epoch.`);
+  }
+  const [account, { params }] = await Promise.all([get('/v1/accounts/' + me.account), get('/v1/params')]);
+  requireBalance(account, budget + BigInt(params.minimum_fee), 'Lower the price or the number of epochs.');
+  await send(me.wallet, 'servicePost', { ...terms, hystBps: params.hyst_bps }, tell);
+  form.closest('details').open = false;
+  form.closest('details').querySelector('summary').focus();
+  tell(`Your requirements are posted, with ${tokens(budget)} locked. ` +
+    `The best offer is selected in ${terms.epochMs / 1000n} seconds.`, 'ok');
+}
+
+// prepareOffer returns the reason if the account cannot offer.
+async function prepareOffer(form, me) {
+  const [account, { auditor }] =
+    await Promise.all([get('/v1/accounts/' + me.account), get('/v1/services/' + form.dataset.service)]);
+  if (!account.roles?.includes('provider')) return 'Only providers can offer. Ask a registrar for such an account.';
+  const related = Number(auditor) && (await get('/v1/accounts/' + auditor)).org === account.org;
+  return related ? 'You cannot offer, because the auditor of this service belongs to your organisation.' : '';
+}
+
+// offer deposits the missing stake, but only after checking that the ledger will accept the offer.
+async function offer(form, me, tell) {
+  const { service } = form.dataset, price = whole(form.elements.price), stake = whole(form.elements.stake);
+  const [account, terms, { params }, earlier] = await Promise.all([
+    get('/v1/accounts/' + me.account), get('/v1/services/' + service), get('/v1/params'),
+    get(`/v1/services/${service}/offers/${me.account}`).catch(e => e.status === 404 ? null : Promise.reject(e)),
+  ]);
+  const locked = BigInt(earlier?.stake ?? 0);
+  if (terms.state === 'ended' || terms.epoch === terms.epochs) throw new Problem('This service has no epochs left.');
+  if (earlier && (earlier.state === 'leaving' || !(Number(params.rules_version) >= 2))) {
+    throw new Problem('You can offer again when the stake of your earlier offer has unlocked.');
+  }
+  if (stake < locked) throw new Problem(`A stake cannot be lowered. Enter at least ${tokens(locked)}.`);
+  const amount = max(0, stake - locked - BigInt(account.freeStake));
+  requireBalance(account, amount + BigInt(params.minimum_fee) * (amount ? 2n : 1n), 'Lower the stake or add funds.');
+  if (amount) await send(me.wallet, 'stakeDeposit', { amount }, tell);
+  const q = Math.max(terms.qMin, terms.uptimeBps);
+  await send(me.wallet, 'providerOffer', { service, price, stake, q, ttlEpochs: terms.epochs }, tell);
+  tell(`You offer ${tokens(price)} per epoch with a stake of ${tokens(stake)}.` +
+    (amount ? ` ${tokens(amount)} moved from your balance to your stake.` : ''), 'ok');
+}
+
+export async function startServices(attempt, tell) {
+  const me = await own();
+  if (!me) return;
+  const form = document.querySelector('#service-form form');
+  const [prepare, submit] = form.dataset.service ? [prepareOffer, offer] : [preparePost, post];
+  const obstacle = await prepare(form, me);
+  Object.assign(document.getElementById('service-hint'), { textContent: obstacle, hidden: !obstacle });
+  form.hidden = !!obstacle;
+  form.addEventListener('submit', e => {
+    e.preventDefault();
+    attempt(form.querySelector('button'), () => submit(form, me, tell));
+  });
+}
