@@ -12,17 +12,23 @@ import (
 )
 
 func portalAccountCommand(c *common) *cobra.Command {
-	cmd := &cobra.Command{Use: "account", Short: "manage accounts for meters, devices and operators"}
+	cmd := &cobra.Command{Use: "account", Short: "open and show accounts, transfer tokens and replace keys"}
+	cmd.AddCommand(portalAccountShow(c), portalAccountTransfer(c), portalAccountRekey(c))
 	var o portal.Opening
 	var registrar portal.User
 	open := &cobra.Command{
 		Use: "open KEY", Short: "open an account for a local key, as a registrar", Args: cobra.ExactArgs(1),
 		Long: `Opens an account for the private key in the file KEY and prints the account number. Both KEY and the
 registrar's key must sign, so use this for your own devices and programs; use "portal invite" for other users. If
-the key already has an account, the command prints its number.`,
+the key already has an account, the command prints its number.
+
+The roles are registrar, maker, gateway, provider, auditor, voter, tee_broker, device, charge_point_operator,
+market_operator and meter. Roles and organisation cannot change later.`,
 		Example: "  edgebft portal account open meter.key --key shop/keys/registrar.key --role meter --tokens 1000",
 	}
-	open.Flags().StringVar(&o.Role, "role", "", "role of the account: meter or market_operator (default: none)")
+	open.Flags().StringVar(&o.Role, "role", "", "comma-separated roles of the account (default: none)")
+	open.Flags().Uint32Var(&o.Organisation, "organisation", 0,
+		"number of the account's organisation; accounts that share one cannot verify each other's services")
 	open.Flags().Uint64Var(&o.Tokens, "tokens", 0, "initial balance, paid from your account")
 	cmd.AddCommand(asUser(open, &registrar, func(ctx context.Context, args []string) (err error) {
 		o.Portal, o.Registrar = registrar.Portal, registrar.Key

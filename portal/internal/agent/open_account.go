@@ -5,7 +5,6 @@ package agent
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -20,13 +19,38 @@ const (
 	roleOperator = "market_operator"
 )
 
-// openable has their bits, and their names in the answers of a portal.
-var openable = map[string]struct {
-	bit  uint16
-	name string
-}{
-	roleMeter:    {market.Meter, "meter"},
-	roleOperator: {market.MarketOp, "marketOp"},
+// role is an account role with its names in a genesis file and in the HTTP API.
+type role struct {
+	name, apiName string
+	bit           uint16
+}
+
+// grantable lists the roles that a registrar may grant.
+var grantable = []role{
+	{"registrar", "registrar", market.Registrar},
+	{"maker", "oem", market.OEM},
+	{"gateway", "gateway", market.Gateway},
+	{"provider", "provider", market.Provider},
+	{"auditor", "auditor", market.Auditor},
+	{"voter", "voter", market.Voter},
+	{"tee_broker", "teeBroker", market.TEEBroker},
+	{"device", "device", market.DeviceRole},
+	{"charge_point_operator", "cpo", market.CPO},
+	{roleOperator, "marketOp", market.MarketOp},
+	{roleMeter, "meter", market.Meter},
+}
+
+// independentRoles are those whose organisations the ledger compares to exclude conflicts of interest.
+const independentRoles = market.Provider | market.Auditor | market.Voter | market.TEEBroker
+
+// roleNamed returns the zero role for a name that is not grantable.
+func roleNamed(name string) role {
+	for _, r := range grantable {
+		if r.name == name {
+			return r
+		}
+	}
+	return role{}
 }
 
 // Opening is an account that a registrar opens for a key that it has at hand, such as that of a meter. People come with an invitation.
@@ -34,18 +58,49 @@ type Opening struct {
 	// Portal is its URL. Registrar and Key are secrets.
 	Portal         string
 	Registrar, Key [32]byte
-	// Role is meter, market_operator or none.
+	// Role is a comma-separated list of roles, named as in a genesis file. It may be empty.
 	Role string
+	// Organisation is required for providers, auditors, voters and TEE brokers.
+	Organisation uint32
 	// Tokens are the registrar's.
 	Tokens uint64
 }
 
 // Check returns what is wrong with it.
 func (o *Opening) Check() error {
-	if _, known := openable[o.Role]; !known && o.Role != "" {
-		return fmt.Errorf("the role must be %s, not %q", strings.Join(slices.Sorted(maps.Keys(openable)), " or "), o.Role)
+	for _, name := range o.roles() {
+		switch r := roleNamed(name); {
+		case name == "administrator" || name == "validator":
+			return fmt.Errorf("a registrar cannot grant the role %s: it comes from the genesis", name)
+		case r.bit == 0:
+			var names []string
+			for _, r := range grantable {
+				names = append(names, r.name)
+			}
+			last := len(names) - 1
+			return fmt.Errorf("the role must be %s or %s, not %q", strings.Join(names[:last], ", "), names[last], name)
+		case r.bit&independentRoles != 0 && o.Organisation == 0:
+			return fmt.Errorf("the role %s needs --organisation, a number above 0 that only related accounts share", name)
+		}
 	}
 	return nil
+}
+
+func (o *Opening) roles() []string { return strings.Fields(strings.ReplaceAll(o.Role, ",", " ")) }
+
+// create opens the account, unless the registrar cannot fund it.
+func (o *Opening) create(ctx context.Context, c *client.Client, registrar *client.Account) error {
+	if o.Tokens > 0 {
+		if err := requireBalance(ctx, c, registrar, o.Tokens, 2); err != nil {
+			return err
+		}
+	}
+	p := &market.AccountOpen{Key: auth.RealApp().Public(o.Key), Scheme: market.SchemeEd25519, Org: o.Organisation}
+	for _, name := range o.roles() {
+		p.Roles |= roleNamed(name).bit
+	}
+	_, err := registrar.Send(ctx, p, market.Signer{Role: market.RoleNewKey, Seed: o.Key})
+	return err
 }
 
 // Open returns the number of the account. It may be called again: an account is opened once, and gets tokens only if it has none and has sent nothing.
@@ -53,7 +108,6 @@ func (o *Opening) Open(ctx context.Context) (uint64, error) {
 	if err := o.Check(); err != nil {
 		return 0, err
 	}
-	role, known := openable[o.Role]
 	c := client.New(o.Portal)
 	registrar, err := c.Account(ctx, o.Registrar)
 	if err != nil {
@@ -63,18 +117,22 @@ func (o *Opening) Open(ctx context.Context) (uint64, error) {
 	var x struct {
 		Account, Nonce, Balance uint64 `json:",string"`
 		Roles                   []string
+		Org                     uint32
 	}
 	path := fmt.Sprintf("/v1/accounts?key=%x", key)
 	if err = ask(ctx, c, path, &x); absent(err) {
-		_, err = registrar.Send(ctx, &market.AccountOpen{Key: key, Scheme: market.SchemeEd25519, Roles: role.bit}, market.Signer{Role: market.RoleNewKey, Seed: o.Key})
-		if err == nil {
+		if err = o.create(ctx, c, registrar); err == nil {
 			err = ask(ctx, c, path, &x)
 		}
 	}
+	lacks := func(name string) bool { return !slices.Contains(x.Roles, roleNamed(name).apiName) }
 	switch {
 	case err != nil:
-	case known && !slices.Contains(x.Roles, role.name):
+	case slices.ContainsFunc(o.roles(), lacks):
 		err = fmt.Errorf("the key already has account %d, without the role %s: roles cannot change, so create a new key", x.Account, o.Role)
+	case o.Organisation != 0 && o.Organisation != x.Org:
+		err = fmt.Errorf("the key already has account %d in organisation %d, which cannot change: create a new key",
+			x.Account, x.Org)
 	case o.Tokens > 0 && x.Nonce == 0 && x.Balance == 0:
 		_, err = registrar.Send(ctx, &market.Transfer{To: x.Account, Amount: o.Tokens})
 	}

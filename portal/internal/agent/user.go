@@ -78,7 +78,7 @@ func (v *visit) as(ctx context.Context, key [32]byte, role string) (*client.Acco
 		return nil, err
 	}
 	x, err := v.account(ctx, a.Number)
-	if err == nil && !slices.Contains(x.Roles, openable[role].name) {
+	if err == nil && !slices.Contains(x.Roles, roleNamed(role).apiName) {
 		err = fmt.Errorf("account %d lacks the role %s, which a registrar gives when it opens an account", a.Number, role)
 	}
 	return a, err

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/founders"
+	"github.com/edgebft/edgebft/portal"
+)
+
+func portalAccountShow(c *common) *cobra.Command {
+	var h portal.AccountHolder
+	cmd := &cobra.Command{
+		Use: "show [ACCOUNT]", Short: "print an account's balance, roles and public key", Args: cobra.MaximumNArgs(1),
+		Example: "  edgebft portal account show --key alice.key\n  edgebft portal account show 13",
+	}
+	portalURL(cmd.Flags(), &h.Portal)
+	key := cmd.Flags().String("key", keyFile, "private key file of your account; not needed with ACCOUNT")
+	return untilInterrupted(cmd, func(ctx context.Context, args []string) (err error) {
+		var number uint64
+		if len(args) == 0 {
+			h.Key, err = seedIn(*key)
+		} else {
+			number, err = positiveArgument(args[0], "account number")
+		}
+		if err != nil {
+			return err
+		}
+		s, err := h.Show(ctx, number)
+		if err != nil {
+			return err
+		}
+		if !s.RekeyAt.IsZero() {
+			fmt.Fprintf(c.err, "warning: a registrar replaces this account's key on %s; "+
+				"to prevent that, run edgebft portal account rekey\n", s.RekeyAt.Format(time.RFC1123))
+		}
+		return c.result(s, "account       %d\nbalance       %d\nfree stake    %d\nroles         %s\n"+
+			"organisation  %d\npublic key    %s\n",
+			s.Account, s.Balance, s.FreeStake, cmp.Or(strings.Join(s.Roles, ", "), "none"), s.Organisation, s.Key)
+	})
+}
+
+func positiveArgument(text, noun string) (uint64, error) {
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err != nil || n == 0 {
+		return 0, usageError{fmt.Errorf("%q is not a valid %s: use a whole number above 0", text, noun)}
+	}
+	return n, nil
+}
+
+func portalAccountTransfer(c *common) *cobra.Command {
+	var h portal.AccountHolder
+	cmd := &cobra.Command{
+		Use: "transfer TOKENS", Short: "transfer tokens to another account", Args: cobra.ExactArgs(1),
+		Long:    `Pays TOKENS to the account --to. A transfer is final: check the recipient with "account show" first.`,
+		Example: "  edgebft portal account transfer 250 --to 13 --key alice.key",
+	}
+	recipient := cmd.Flags().String("to", "", "account number of the recipient")
+	needs(cmd, "to")
+	return asUser(cmd, &h.User, func(ctx context.Context, args []string) error {
+		amount, errAmount := positiveArgument(args[0], "amount")
+		to, errTo := positiveArgument(*recipient, "account number")
+		if err := cmp.Or(errAmount, errTo); err != nil {
+			return err
+		}
+		fee, err := h.Transfer(ctx, to, amount)
+		if err != nil {
+			return err
+		}
+		return c.result(fields{"to": fmt.Sprint(to), "amount": fmt.Sprint(amount), "fee": fmt.Sprint(fee)},
+			"transferred %d tokens to account %d; the fee was %d\n", amount, to, fee)
+	})
+}
+
+const rekeyEffects = `The account keeps its tokens, roles, devices, bids and purchases. Restart your programs and load
+the new key in your browsers. Passwords of earlier purchases stay valid until they expire; with an external broker,
+only the old key recovers them. Open payment channels still accept the old key's promises: end them with
+"portal channel close". Unused device certificates and invitations must be issued again.`
+
+func portalAccountRekey(c *common) *cobra.Command {
+	var h portal.AccountHolder
+	cmd := &cobra.Command{
+		Use: "rekey NEWKEY", Short: "replace the key of your account", Args: cobra.ExactArgs(1),
+		Long: `Gives your account the private key in the file NEWKEY, which is generated if it does not exist. The command
+never changes or deletes a key file. Rerun it after an interruption.
+
+` + rekeyEffects,
+		Example: "  edgebft portal account rekey alice-2.key --key alice.key",
+	}
+	return asUser(cmd, &h.User, func(ctx context.Context, args []string) error {
+		next, err := durableSeed(args[0])
+		if err != nil {
+			return err
+		}
+		number, err := h.Rekey(ctx, next)
+		if err != nil {
+			return err
+		}
+		return c.result(fields{"account": fmt.Sprint(number), "file": args[0]},
+			"Account %d has the key in %s. Back up that file.\n%s\n", number, args[0], rekeyEffects)
+	})
+}
+
+// durableSeed reads or creates a key file, and returns once the file would survive a power failure.
+func durableSeed(path string) (founders.Seed, error) {
+	seed, err := founders.ReadSeed(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		if seed, err = founders.NewSeed(); err == nil {
+			err = seed.Write(path)
+		}
+	}
+	if err != nil {
+		return seed, err
+	}
+	return seed, disk.Real{}.SyncDir(filepath.Dir(path))
+}

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portal
+
+import "github.com/edgebft/edgebft/portal/internal/agent"
+
+type (
+	// AccountHolder inspects an account, transfers its tokens and replaces its key.
+	AccountHolder = agent.AccountHolder
+	// AccountSummary is the public state of an account.
+	AccountSummary = agent.AccountSummary
+)
