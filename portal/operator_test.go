@@ -56,6 +56,13 @@ func TestValidatorsGoDown(t *testing.T) {
 		return status
 	}
 	g.eventually("/readyz", http.StatusOK, "ok")
+	g.eventually("/operator", http.StatusOK, "Leader in view")
+	_, text := g.text("/operator")
+	require.NotContains(t, text, "/operator/validators/", "only the demo has buttons")
+	stop, err := g.http.Post(g.url+"/operator/validators/3/stop", "", nil)
+	require.NoError(t, err)
+	require.NoError(t, stop.Body.Close())
+	require.Equal(t, http.StatusMethodNotAllowed, stop.StatusCode)
 	require.NoError(t, w.Fault(deploy.Kill, 3, ""))
 	g.eventually("/operator", http.StatusOK, "3 of 4")
 	g.eventually("/readyz", http.StatusOK, "ok")

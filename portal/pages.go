@@ -38,6 +38,7 @@ func (p *process) pages() (http.Handler, error) {
 	return page.New(p.ledger, page.Options{
 		Unproven: p.unproven(), Clients: clients, LastHeard: lastHeard, Means: means, Certificates: p.certificates,
 		Vocabulary: f.Vocabulary, Accounts: names, Description: things.Get, Log: p.Logger, Relay: &p.relay,
+		Consensus: p.monitor.Snapshot, SetValidator: p.SetValidator, AccountName: p.AccountName,
 		Validators: func() (up, need, all int) { return p.link.Up(), p.link.Quorum(), p.link.N() },
 		Origin:     func() time.Time { return time.Unix(0, p.cluster.Origin) },
 	})

@@ -21,6 +21,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/broker"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/link"
+	"github.com/edgebft/edgebft/portal/internal/monitor"
 	"github.com/edgebft/edgebft/portal/internal/order"
 	"github.com/edgebft/edgebft/portal/internal/page"
 	"github.com/edgebft/edgebft/portal/internal/relay"
@@ -57,6 +58,13 @@ type Options struct {
 	Logger    *slog.Logger
 	// Ready, if not nil, is told the address when the portal answers.
 	Ready func(address string)
+	// IdleTick, if set, is the time between clock ticks after a minute without HTTP requests. It saves disk writes but
+	// delays the ledger's timers, so use it only on a cluster's sole portal.
+	IdleTick time.Duration
+	// AccountName, if set, returns the display name of an account that the genesis does not name, or "".
+	AccountName func(account uint64) string
+	// SetValidator, if set, lets every visitor of the operator's page stop and restart validators. Use it only in demos.
+	SetValidator func(ctx context.Context, validator int, running bool) error
 }
 
 // stopping is how long requests may take to end, and then the connections to the validators.
@@ -115,15 +123,17 @@ func (p *process) serve(ctx context.Context) (err error) {
 type process struct {
 	Options
 	directory
-	ledger  *ledger.Ledger
-	link    *link.Link
-	queue   *order.Queue
-	relay   relay.Relay
-	server  *http.Server
-	control *node.Control
-	broker  broker.Broker
-	started bool
-	fail    context.CancelCauseFunc
+	ledger   *ledger.Ledger
+	link     *link.Link
+	visitors visitors
+	monitor  *monitor.Monitor
+	queue    *order.Queue
+	relay    relay.Relay
+	server   *http.Server
+	control  *node.Control
+	broker   broker.Broker
+	started  bool
+	fail     context.CancelCauseFunc
 }
 
 // open reads the files.
@@ -136,8 +146,11 @@ func (p *process) open() (err error) {
 
 // start connects to the cluster and serves.
 func (p *process) start(ctx context.Context) (err error) {
+	p.visitors.add(0) // startup counts as a visit
+	p.monitor = monitor.New(p.cluster.Resolved().Protocol, p.cluster.Resolved().Entry().Instances)
 	if p.link, err = link.New(link.Config{
 		Cluster: p.cluster, Node: p.node, Portal: p.number, Ledger: p.ledger, Clock: !p.Reserve, Logger: p.Logger, Failed: p.fail,
+		OnLatency: p.monitor.Complete, MinTickPeriod: p.minTickPeriod,
 	}); err != nil {
 		return err
 	}
@@ -149,6 +162,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	}
 	p.started = true
 	p.catchUp(ctx)
+	p.watchConsensus(ctx)
 	p.queue = order.NewQueue(p.ledger, p.link, order.Options{Quorum: p.link.Quorum})
 	f := p.cluster.Genesis()
 	mqtt, live, err := p.startBroker(ctx)
@@ -185,6 +199,9 @@ func (p *process) start(ctx context.Context) (err error) {
 		return err
 	}
 	p.server = httpserver.New(mux)
+	if p.IdleTick > 0 {
+		p.server.Handler = p.visitors.count(p.server.Handler, p.awaitTick)
+	}
 	p.server.BaseContext = func(net.Listener) context.Context { return ctx }
 	p.server.ErrorLog = slog.NewLogLogger(p.Logger.Handler(), slog.LevelDebug)
 	go func() {

@@ -3,12 +3,15 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
+	"net"
+	"net/http"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -23,7 +26,6 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/founders"
 	"github.com/edgebft/edgebft/portal"
-	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
 // demoDir is the directory of a demo if none is given.
@@ -42,39 +44,75 @@ var demoDevices = []struct {
 	{"Solar inverter", "bob", 52524, 13408, 1500, 900},
 }
 
+type demoFlags struct {
+	listen, protocol string
+	lan              bool
+}
+
 func portalDemoCommand(c *common) *cobra.Command {
-	listen := "127.0.0.1:8080"
+	var flags demoFlags
 	cmd := &cobra.Command{
 		Use: "demo [DIR]", Short: "run a local marketplace with simulated devices and users", Args: cobra.MaximumNArgs(1),
-		Long: `Creates a demo marketplace, starts four validators, a portal with its MQTT broker and several simulated
+		Long: `Creates a demo marketplace, starts its validators, a portal with its MQTT broker and several simulated
 devices, and prints the URL of the web page. Simulated users charge cars, trade energy, ship parcels and buy
 insurance.
 
 Press Ctrl-C to stop; rerun the command to resume. DIR defaults to ` + demoDir + `. All private keys are in DIR/keys.`,
-		Example: "  edgebft portal demo --listen 127.0.0.1:8080",
+		Example: "  edgebft portal demo --listen 127.0.0.1:8080\n  edgebft portal demo chain-demo --protocol chain",
 	}
-	cmd.Flags().StringVar(&listen, "listen", listen, "listen address of the web page and HTTP API")
+	f := cmd.Flags()
+	f.StringVar(&flags.listen, "listen", "127.0.0.1:8080", "listen address of the web page and HTTP API; :8080 with --lan")
+	f.StringVar(&flags.protocol, "protocol", "", "protocol of a new demo, such as quorum, chain, rbft or xpaxos (default pbft)")
+	f.BoolVar(&flags.lan, "lan", false, "serve page and broker to the local network over TLS, with a self-signed certificate")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if flags.lan && !f.Changed("listen") {
+			flags.listen = ":8080"
+		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		return served(demo(ctx, c, append(args, demoDir)[0], listen))
+		return served(demo(ctx, c, append(args, demoDir)[0], flags))
 	}
 	return cmd
 }
 
-func demo(ctx context.Context, c *common, dir, listen string) (err error) {
+func demo(ctx context.Context, c *common, dir string, flags demoFlags) (err error) {
 	quiet := c.io()
 	quiet.Out, quiet.JSON = io.Discard, false
-	genesis, keys, cluster := filepath.Join(dir, founding.Name), filepath.Join(dir, "keys"), filepath.Join(dir, "cluster")
-	if _, err := os.Stat(genesis); errors.Is(err, fs.ErrNotExist) {
-		if err := lab.GenesisNew(quiet, dir, 4); err != nil {
+	keys, catalog := filepath.Join(dir, "keys"), node.CatalogOf(c.own)
+	host, _, err := net.SplitHostPort(flags.listen)
+	if err != nil && flags.listen != "" {
+		return usageError{fmt.Errorf("--listen: %q is not a valid address, such as 127.0.0.1:8080", flags.listen)}
+	}
+	lan, brokerHost := demoLAN{}, "127.0.0.1"
+	if flags.lan {
+		if lan.hosts, err = lanHosts(host); err != nil {
+			return usageError{fmt.Errorf("--lan: %w", err)}
+		}
+		brokerHost = lan.hosts[0].String()
+	}
+	o, size, err := demoPlan(catalog, dir, flags.protocol)
+	if err == nil && size > 0 {
+		err = lab.GenesisNew(quiet, dir, size)
+	}
+	if err != nil {
+		return err
+	}
+	// A second demo would replace the first one's certificate, and stop its validators when it exits.
+	lock, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if errors.Is(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+		return fmt.Errorf("the demo in %s is already running; stop it, or use another directory and --listen address", dir)
+	}
+	if flags.lan {
+		if err := errors.Join(lan.certify(dir, time.Now()), lan.trust()); err != nil {
 			return err
 		}
 	}
-	o := lab.ClusterOptions{Dir: cluster, Fsync: "always", Log: "info", Wait: 30 * time.Second, Portals: 1}
-	if _, err := os.Stat(filepath.Join(cluster, node.ClusterFile)); errors.Is(err, fs.ErrNotExist) {
-		o.Genesis, o.Keys = genesis, keys
-	}
+	http.DefaultTransport = demoTransport{http.DefaultTransport}
+	validators, names := &demoValidators{dir: o.Dir, catalog: catalog}, new(demoNames)
 	if err := lab.ClusterUp(ctx, quiet, o); err != nil {
 		return err
 	}
@@ -86,15 +124,16 @@ func demo(ctx context.Context, c *common, dir, listen string) (err error) {
 	logger := slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	all.Go(func() error {
 		return portal.Serve(ctx, portal.Options{
-			Dir: filepath.Join(cluster, deploy.PortalName(0)), Catalog: node.CatalogOf(c.own), Listen: listen,
-			MQTT: demoBrokerAddress(dir), Logger: logger,
-			Reads: 1000, Streams: 100, // everybody has the same address here
+			Dir: filepath.Join(o.Dir, deploy.PortalName(0)), Catalog: catalog, Listen: flags.listen, Logger: logger,
+			MQTT: demoBrokerAddress(dir, brokerHost), Certificate: lan.certificate, Key: lan.key,
+			SetValidator: validators.set, AccountName: names.of, IdleTick: demoIdleTick,
+			SaveEvery: 5 * time.Minute,    // after a crash, the validators supply the blocks since then
+			Reads:     1000, Streams: 100, // everybody has the same address here
 			Ready: func(address string) {
-				url := "http://" + address
-				_ = c.result(fields{"url": url, "keys": keys}, "%s\n", url)
-				if !c.quiet {
-					fmt.Fprintf(c.err, "The marketplace is open; its users' keys are in %s. Press Ctrl-C to stop.\n", keys)
-				}
+				url := demoAnnounce(c, &lan, address, keys)
+				all.Go(demoPart(ctx, logger, "account names", func(ctx context.Context) error {
+					return names.follow(ctx, keys, url)
+				}))
 				all.Go(func() error { return demoRegistrar(ctx, c, dir, keys, url, logger) })
 				all.Go(func() error { return demoMarkets(ctx, c, dir, keys, url, logger) })
 				all.Go(demoPart(ctx, logger, "saving the broker's port", func(ctx context.Context) error {
@@ -109,6 +148,26 @@ func demo(ctx context.Context, c *common, dir, listen string) (err error) {
 		})
 	})
 	return all.Wait()
+}
+
+// demoAnnounce prints how to reach the portal that listens at an address, and returns its URL.
+func demoAnnounce(c *common, lan *demoLAN, address, keys string) string {
+	urls, result := []string{"http://" + address}, fields{"keys": keys}
+	if lan.leaf != nil {
+		urls = lan.urls(address)
+		result["urls"], result["certificate"], result["fingerprint"] = urls, lan.certificate, lan.fingerprint()
+	} else if host, port, _ := net.SplitHostPort(address); net.ParseIP(host).IsUnspecified() {
+		urls[0] = "http://127.0.0.1:" + port
+	}
+	result["url"] = urls[0]
+	_ = c.result(result, "%s\n", urls[0])
+	if !c.quiet {
+		fmt.Fprintf(c.err, "The marketplace is open; its users' keys are in %s. Press Ctrl-C to stop.\n", keys)
+		if lan.leaf != nil {
+			lan.explain(c.err, urls)
+		}
+	}
+	return urls[0]
 }
 
 // demoPart logs the failure of one part and lets the rest continue, since users may have sold or revoked anything.
@@ -155,8 +214,8 @@ func demoDevice(ctx context.Context, i int, keys, url string, logger *slog.Logge
 		return err
 	case now.sold: // the new owner sets the terms
 		d.Least, d.Hour = 0, 0
-	case now.Term == 0:
-		d.Term = 30 * 24 * time.Hour
+	default:
+		d.Term = cmp.Or(time.Duration(now.Term)*time.Millisecond, 30*24*time.Hour)
 	}
 	d.Key, d.Maker, d.Owner = h.Key, h.Maker, h.Owner
 	return d.Run(ctx)

@@ -59,13 +59,13 @@ func demoFollowSale(ctx context.Context, portalURL, keys string, h *portal.Hardw
 const demoPortFile = "mqtt-port"
 
 // demoBrokerAddress returns the listen address of the last run if it is free, and otherwise any port.
-func demoBrokerAddress(dir string) string {
+func demoBrokerAddress(dir, host string) string {
 	if port, err := os.ReadFile(filepath.Join(dir, demoPortFile)); err == nil {
-		if l, err := net.Listen("tcp", "127.0.0.1:"+string(port)); err == nil && l.Close() == nil {
+		if l, err := net.Listen("tcp", net.JoinHostPort(host, string(port))); err == nil && l.Close() == nil {
 			return l.Addr().String()
 		}
 	}
-	return "127.0.0.1:0"
+	return net.JoinHostPort(host, "0")
 }
 
 func demoSaveBrokerPort(ctx context.Context, dir, portalURL string) error {

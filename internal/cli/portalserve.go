@@ -4,6 +4,7 @@ package cli
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -131,6 +132,8 @@ func served(err error) error {
 	switch {
 	case err == nil, errors.Is(err, context.Canceled):
 		return nil
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("%w; set SSL_CERT_FILE to the certificate of the portal or its CA (in a demo: DIR/lan.crt)", err)
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, portal.ErrInClear), errors.Is(err, portal.ErrStation):
 		return exit.Wrap(exit.Usage, err)
 	}

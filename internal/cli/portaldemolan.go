@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// demoLAN is the TLS identity of a demo that other machines can reach.
+type demoLAN struct {
+	hosts            []net.IP // the first is advertised
+	certificate, key string   // files
+	leaf             *x509.Certificate
+}
+
+// demoSubject marks the certificates that the demo may replace.
+const demoSubject = "edgebft demo"
+
+// lanHosts returns the addresses at which a listener on host is reachable. That of the default route comes first.
+func lanHosts(host string) (hosts []net.IP, err error) {
+	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
+		return []net.IP{ip}, nil
+	} else if ip == nil && host != "" {
+		return nil, fmt.Errorf("%q is not an IP address; use --listen :PORT or --listen IP:PORT", host)
+	}
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return nil, err
+	}
+	routes, _ := os.ReadFile("/proc/net/route") // only for the order
+	var others []net.IP
+	for _, in := range interfaces {
+		addresses, err := in.Addrs()
+		if err != nil || in.Flags&net.FlagRunning == 0 {
+			continue
+		}
+		for _, a := range addresses {
+			switch n, ok := a.(*net.IPNet); {
+			case !ok || n.IP.To4() == nil || !n.IP.IsGlobalUnicast():
+			case strings.Contains(string(routes), "\n"+in.Name+"\t00000000\t"):
+				hosts = append(hosts, n.IP)
+			default:
+				others = append(others, n.IP)
+			}
+		}
+	}
+	if hosts = append(hosts, others...); len(hosts) == 0 {
+		return nil, errors.New("this machine has no IPv4 network address; connect it to a network, or use --listen IP:PORT")
+	}
+	return hosts, nil
+}
+
+// certify loads the demo's certificate. It issues a new one if that is missing, expires soon or lacks an address.
+func (l *demoLAN) certify(dir string, now time.Time) error {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	l.certificate, l.key = filepath.Join(dir, "lan.crt"), filepath.Join(dir, "lan.key")
+	pair, err := tls.LoadX509KeyPair(l.certificate, l.key)
+	if err != nil {
+		return l.issue(now)
+	}
+	l.leaf = pair.Leaf
+	lacks := func(ip net.IP) bool { return l.leaf.VerifyHostname(ip.String()) != nil }
+	switch {
+	case l.leaf.Subject.CommonName != demoSubject:
+		return usageError{fmt.Errorf("%s was not issued by the demo; move it and its key elsewhere, "+
+			"and use them with edgebft portal serve --tls-certificate", l.certificate)}
+	case now.Before(l.leaf.NotBefore), now.AddDate(0, 1, 0).After(l.leaf.NotAfter), slices.ContainsFunc(l.hosts, lacks):
+		return l.issue(now)
+	}
+	return nil
+}
+
+// issue writes a self-signed certificate. It is not a CA, so trusting it exposes no other site. Browsers reject Ed25519.
+func (l *demoLAN) issue(now time.Time) error {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return err
+	}
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: demoSubject}, NotBefore: now.AddDate(0, 0, -1), NotAfter: now.AddDate(1, 0, 0),
+		DNSNames: []string{"localhost"}, IPAddresses: append([]net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}, l.hosts...),
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		BasicConstraintsValid: true,
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		return err
+	}
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return err
+	}
+	if l.leaf, err = x509.ParseCertificate(der); err != nil {
+		return err
+	}
+	return errors.Join(
+		os.WriteFile(l.key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600),
+		os.WriteFile(l.certificate, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o644))
+}
+
+// trust lets the simulated participants verify the portal and reach it without a proxy. It must run before the
+// process's first HTTP request, because the standard library reads these variables once.
+func (l *demoLAN) trust() error {
+	return errors.Join(os.Setenv("SSL_CERT_FILE", l.certificate), os.Setenv("NO_PROXY", "*"))
+}
+
+// urls returns the page's URLs for a listener's address.
+func (l *demoLAN) urls(address string) (urls []string) {
+	_, port, _ := net.SplitHostPort(address)
+	for _, ip := range l.hosts {
+		urls = append(urls, "https://"+net.JoinHostPort(ip.String(), port))
+	}
+	return urls
+}
+
+func (l *demoLAN) fingerprint() string { return fmt.Sprintf("% X", sha256.Sum256(l.leaf.Raw)) }
+
+func (l *demoLAN) explain(w io.Writer, urls []string) {
+	if l.hosts[0].IsLoopback() {
+		fmt.Fprintln(w, "Only this machine can reach a loopback address; for phones, use --listen :PORT.")
+	} else {
+		fmt.Fprintf(w, "On a phone, open %s. Anyone on the network can stop a validator there.\n", strings.Join(urls, " or "))
+	}
+	fmt.Fprintf(w, "Browsers warn of the self-signed certificate. Accept it if its SHA-256 fingerprint is\n  %s\n", l.fingerprint())
+	fmt.Fprintf(w, "For commands, export SSL_CERT_FILE=%q and add --portal %s\n", l.certificate, urls[0])
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portal
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+)
+
+// BackgroundHeader, with any value, marks a request that does not count as a visit for Options.IdleTick.
+const BackgroundHeader = "Edgebft-Background"
+
+// idleAfter is the time without visitors after which a portal is idle.
+const idleAfter = time.Minute
+
+// visitors tracks the requests that keep ledger time at its normal rate.
+type visitors struct {
+	mu   sync.Mutex
+	open int
+	last time.Time
+}
+
+func (v *visitors) add(n int) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.open, v.last = v.open+n, time.Now()
+}
+
+func (v *visitors) idle(now time.Time) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.open == 0 && now.Sub(v.last) > idleAfter
+}
+
+// count tracks the requests to next, except WebSockets. It calls onWake before serving one that ends an idle period.
+func (v *visitors) count(next http.Handler, onWake func(context.Context)) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get(BackgroundHeader) == "" && r.Header.Get("Upgrade") != "websocket" {
+			idle := v.idle(time.Now())
+			v.add(1)
+			defer v.add(-1)
+			if idle {
+				onWake(r.Context())
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+func (p *process) minTickPeriod() time.Duration {
+	if p.visitors.idle(time.Now()) {
+		return p.IdleTick
+	}
+	return 0
+}
+
+// awaitTick waits briefly until ledger time is current, because visitors derive deadlines from it.
+func (p *process) awaitTick(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	recent := time.Since(time.Unix(0, p.cluster.Origin)) - time.Second
+	for ctx.Err() == nil {
+		changed, current := p.ledger.Changed(), false
+		p.ledger.View(func(v *ledger.View) { current = int64(v.Now()) >= recent.Milliseconds() })
+		if current {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
