@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // BackgroundHeader, with any value, marks a request that does not count as a visit for Options.IdleTick.
@@ -52,10 +53,26 @@ func (v *visitors) count(next http.Handler, onWake func(context.Context)) http.H
 }
 
 func (p *process) minTickPeriod() time.Duration {
-	if p.visitors.idle(time.Now()) {
-		return p.IdleTick
+	if p.IdleTick == 0 || !p.visitors.idle(time.Now()) {
+		return 0
 	}
-	return 0
+	period, now := p.IdleTick, uint64(time.Since(time.Unix(0, p.cluster.Origin)).Milliseconds())
+	p.ledger.View(func(v *ledger.View) {
+		for _, id := range v.Services {
+			if s, _ := v.Service(id); phaseBegins(&s, v.Param(market.CommitTenths), v.Now(), now) {
+				period = 0
+			}
+		}
+	})
+	return period
+}
+
+// phaseBegins reports whether an epoch or a reveal window begins in (from, to]. Verifiers need a tick at once then.
+func phaseBegins(s *market.Service, commitTenths, from, to uint64) bool {
+	epoch := uint64(s.EpochMS)
+	reveal := s.Start + uint64(s.Epoch)*epoch + epoch*commitTenths/10
+	return from < s.NextEdge && s.NextEdge <= to ||
+		s.Mechanism == market.Voting && s.Pending > 0 && from < reveal && reveal <= to
 }
 
 // awaitTick waits briefly until ledger time is current, because visitors derive deadlines from it.

@@ -10,8 +10,8 @@ import (
 )
 
 // demoIdleTick is the time between clock ticks while the demo has no visitors. Each tick costs every validator several
-// syncs. The period must stay below the shortest window in which a simulated participant has to act: 20 s.
-const demoIdleTick = 15 * time.Second
+// syncs. The period equals the epoch of the camera services, which needs a tick anyway.
+const demoIdleTick = 20 * time.Second
 
 // demoTransport marks the requests of the simulated participants, which are not visitors.
 type demoTransport struct{ http.RoundTripper }
