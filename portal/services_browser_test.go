@@ -3,19 +3,108 @@
 package portal
 
 import (
+	"fmt"
 	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-func TestSignInInBrowser(t *testing.T) {
+// Alice posts requirements and two providers offer. The cheaper one passes an epoch, is too slow in the next, and is
+// slashed and replaced. The test sets the ledger's time and signs the auditor's reports; package agent tests how they
+// are measured.
+func TestVerifiedServiceInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	long(t)
-	w := newWorld(t, nil)
-	g := w.portal(0)
+	w := newWorld(t, func(f *founding.File) { alsoProvides(f, "bob") })
+	g := w.portal(0, portalReserve+"=1")
+	camera := w.plug(g, 1)
+	camera.Title = "Garden camera"
+	camera.start()
+	camera.stop()
+	const epochMS = 30_000
+	begin := uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds()) + 1000
+	w.tick(g, begin)
+
 	alice := g.signIn(t, w.seeds["alice"])
-	alice.Go("/wallet#reload")
-	alice.Wait("#number", decimal(w.wallet("alice").Account))
-	alice.Screenshot("wallet")
-	w.requireSupply(g)
+	alice.Go("/services")
+	alice.Click("#service-form summary")
+	alice.Fill("[name=resolution]", 1080)
+	alice.Fill("[name=delay]", 500)
+	alice.Fill("[name=uptime]", 99.5)
+	alice.Fill("[name=epochs]", 4)
+	for _, step := range []struct {
+		price, interval int
+		want            string
+	}{
+		{50, 10, "at least 4 data intervals"},
+		{20_000, 2, "This needs 80,012 tokens, but you have 50,000 tokens."},
+		{50, 2, "posted, with 212 tokens locked"},
+	} {
+		alice.Fill("[name=price]", step.price)
+		alice.Fill("[name=interval]", step.interval)
+		alice.Click("#post-service button")
+		alice.Wait("#told", step.want)
+	}
+	owner := w.wallet("alice")
+	id := market.ServiceID(owner.Chain, owner.Account, g.number("/v1/accounts/"+decimal(owner.Account), "nonce"))
+	path := fmt.Sprintf("/services/%x", id)
+	require.Subset(t, g.get("/v1"+path), map[string]any{
+		"specHash": fmt.Sprintf("%x", feed.WantFrames(camera.id, 1080)), "delayMs": 500.0, "uptimeBps": 9950.0,
+		"mechanism": "uptime", "auditor": decimal(w.wallet("auditor").Account), "intervalMs": "2000", "hystBps": 1000.0,
+	})
+
+	for _, offer := range []struct {
+		name         string
+		price, stake int
+		want         string
+	}{
+		{"provider", 30, 1000, "You offer 30 tokens per epoch with a stake of 1,000 tokens."},
+		{"bob", 45, 900, "900 tokens moved from your balance"},
+	} {
+		tab := g.signIn(t, w.seeds[offer.name])
+		tab.Go(path)
+		tab.Fill("[name=price]", offer.price)
+		tab.Fill("[name=stake]", offer.stake)
+		tab.Click("#offer-service button")
+		tab.Wait("#told", offer.want)
+		tab.Fill("[name=stake]", 100)
+		tab.Click("#offer-service button")
+		tab.Wait("#told", "A stake cannot be lowered.")
+	}
+
+	alice.Go(path)
+	alice.Wait("#service-hint", "Only providers can offer.")
+	auditor, err := client.New(g.url).Account(t.Context(), w.seeds["auditor"])
+	require.NoError(t, err)
+	judge := func(epoch uint32, delay uint16) {
+		w.tick(g, begin+uint64(epoch+2)*epochMS)
+		_, err := auditor.Send(t.Context(),
+			&market.UptimeReport{Service: id, Epoch: epoch, UpMS: epochMS, TotalMS: epochMS, DelayMS: delay})
+		require.NoError(t, err)
+	}
+	w.tick(g, begin+epochMS)
+	judge(0, 500)
+	judge(1, 501)
+	judge(2, 80)
+	alice.Wait("#epoch-2", "bob Passed 100 % good 45 tokens paid")
+	alice.Wait("#epoch-1", "provider Failed too slow 200 tokens slashed switch to bob")
+	alice.Wait("#switch", "bob replaced provider, who failed epoch 1")
+	alice.Wait(`#standings .stake[aria-label*="provider 800"][aria-label*="bob 900"]`, "")
+	alice.Wait(`#standings .reputation[aria-label*="provider 34.37"][aria-label*="bob 51.56"]`, "")
+	require.Equal(t, "390", alice.Eval("return document.documentElement.scrollWidth"))
+	alice.Screenshot("service")
+
+	judge(3, 80)
+	alice.Go("/services")
+	alice.Wait(".services", "Garden camera Ended")
+	alice.Click("#service-form summary")
+	alice.Screenshot("services")
+	w.balances(g, map[string]string{"alice": "49868", "provider": "40030", "auditor": "12"})
 }

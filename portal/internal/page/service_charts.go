@@ -57,7 +57,11 @@ func (s *server) standingCharts(v *ledger.View, service *serviceCard, providers 
 	c.End = unix(end)
 	for _, n := range providers {
 		series := standingSeries{Name: s.person(n).Name}
-		for _, x := range v.Standings(service.ID)[n] {
+		history := v.Standings(service.ID)[n]
+		current := history[len(history)-1]
+		a, _ := v.Account(n)
+		current.Time, current.Rep = v.Now(), a.Rep // another service may have changed it during this epoch
+		for _, x := range append(slices.Clip(history), current) {
 			p := standingPoint{Time: unix(x.Time), Stake: x.Stake, Active: x.Active}
 			if reputation := float64(x.Rep) / 100; !x.Rebuilt {
 				p.Reputation = &reputation
