@@ -28,7 +28,7 @@ func (l *Ledger) holdCostAt(ms, position uint64) uint64 {
 // needsVersion5 reports whether a payload has a type or field that earlier rules cannot decode.
 func needsVersion5(p market.Payload) bool {
 	switch p := p.(type) {
-	case *market.GatewaySet:
+	case *market.GatewaySet, *market.DeviceClaim:
 		return true
 	case *market.DeviceCheckIn:
 		return p.WindowMS != 0

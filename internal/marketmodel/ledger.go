@@ -234,6 +234,10 @@ func (l *Ledger) envelope(p market.Payload) market.Code {
 			if fresh {
 				keys[i] = x.Key
 			}
+		case *market.DeviceClaim:
+			if fresh {
+				keys[i] = x.DeviceKey
+			}
 		case *market.DeviceRegister:
 			if fresh {
 				keys[i] = x.DeviceKey
@@ -292,6 +296,8 @@ func (l *Ledger) signed(p market.Payload) bool {
 		return len(have) >= l.quorum && len(have) <= l.admins && slices.Contains(have, signer{market.RoleAdmin, l.tx.Sender})
 	case *market.AccountOpen, *market.AccountRekey:
 		return slices.Equal(have, []signer{sender, {market.RoleNewKey, 0}})
+	case *market.DeviceClaim:
+		return slices.Equal(have, []signer{sender, {market.RoleDevice, 0}})
 	case *market.DeviceRegister: // any account can be the owner
 		return len(have) == 3 && slices.Equal(have, []signer{sender, {market.RoleOwner, have[1].who}, {market.RoleDevice, 0}})
 	case *market.OwnershipTransfer:
@@ -355,6 +361,8 @@ func (l *Ledger) execute(p market.Payload) market.Code {
 		return l.deviceDescribe(p)
 	case *market.GatewaySet:
 		return l.gatewaySet(p)
+	case *market.DeviceClaim:
+		return l.deviceClaim(p)
 	case *market.AnchorReadings:
 		return l.anchorReadings(p)
 	case *market.ReadingAppend:

@@ -99,6 +99,8 @@ func init() {
 	add(TypeDeviceRevoke, newRule("DeviceRevoke", (*State).deviceRevoke, self).or(ErrDeviceUnknown, ErrRole, ErrBusy))
 	add(TypeDeviceDescribe, newRule("DeviceDescribe", (*State).deviceDescribe, self).or(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrBusy).of(2))
 	add(TypeGatewaySet, newRule("GatewaySet", (*State).gatewaySet, self).or(ErrDeviceUnknown, ErrNotOwner, ErrRole).of(fairRules))
+	add(TypeDeviceClaim, newRule("DeviceClaim", (*State).deviceClaim, self, RoleDevice).
+		or(ErrModel, ErrOEMMismatch, ErrDeviceExists).of(fairRules))
 	add(TypeAnchorReadings, newRule("AnchorReadings", (*State).anchorReadings, self).or(ErrRole, ErrSlotReplay))
 	add(TypeReadingAppend, newRule("ReadingAppend", (*State).readingAppend, self).or(ErrDeviceUnknown, ErrRole, ErrRevoked, ErrSequence, ErrTimestamp))
 	add(TypeAuctionOpen, newRule("AuctionOpen", (*State).auctionOpen, self).

@@ -25,6 +25,7 @@ const (
 	domainClock   = "BFTMKT/clock/v1"
 	domainBeacon  = "BFTMKT/beacon/v1"
 	domainLink    = "BFTMKT/link/v1"
+	domainDevice  = "BFTMKT/device/v1"
 	domainTEE     = "BFTMKT/tee/v1"
 	domainBroker  = "BFTMKT/broker/v1"
 	domainSession = "BFTMKT/session/v1"

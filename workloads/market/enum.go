@@ -208,6 +208,7 @@ const (
 	TypeDeviceRevoke       Type = 0x15
 	TypeDeviceDescribe     Type = 0x19
 	TypeGatewaySet         Type = 0x1A
+	TypeDeviceClaim        Type = 0x1B
 	TypeAnchorReadings     Type = 0x20
 	TypeReadingAppend      Type = 0x21
 	TypeAuctionOpen        Type = 0x30

@@ -28,11 +28,15 @@ func (c *chance) mostly(usual uint64, others ...uint64) uint64 {
 	return others[c.n(len(others))]
 }
 
-// version5 drafts a GatewaySet, or a step towards the sale of a device with running grants.
+// version5 drafts a GatewaySet, a DeviceClaim, or a step towards the sale of a device with running grants.
 func (c *chance) version5() (uint64, Payload, []Signer) {
 	d := pick(c, c.s.devices)
 	owner := c.ownerOf(d)
-	switch c.n(10) {
+	switch c.n(11) {
+	case 10:
+		name := "d" + string(rune('0'+c.n(10)))
+		p := c.certified([]string{"oem", "oem", "oem2"}[c.n(3)], name, fill16(byte(c.mostly(0x4D, 0x4E))))
+		return c.trader(), p, []Signer{{RoleDevice, 0, seedOf(name)}}
 	case 0, 1:
 		return owner, &GatewaySet{d, c.mostly(c.one("gateway", "gateway", "oem2"), 0, owner, 999)}, nil
 	case 2:

@@ -6,6 +6,11 @@ import "testing"
 
 // version5Refusals has the transaction type and the rejections that version 5 of the rules added.
 var version5Refusals = []refusal{
+	{OK, claimsDevice("oem", "fresh", 0x4D)},
+	{ErrModel, claimsDevice("oem", "fresh", 0x77)},
+	{ErrOEMMismatch, claimsDevice("oem2", "fresh", 0x4D)},
+	{ErrDeviceExists, claimsDevice("oem", "d1", 0x4D)},
+
 	{OK, appoints("alice", "d1", 112)},
 	{ErrDeviceUnknown, appoints("alice", "fresh", 112)},
 	{ErrNotOwner, appoints("gateway", "d1", 112)},

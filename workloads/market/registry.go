@@ -27,7 +27,12 @@ func (s *State) deviceRegister(p *DeviceRegister) Code {
 	if m.OEM != oem {
 		return ErrOEMMismatch
 	}
-	id := DeviceID(p.DeviceKey)
+	return s.enterDevice(p, m, s.signerIn(RoleOwner))
+}
+
+// enterDevice stores a device that the maker of its model has approved.
+func (s *State) enterDevice(p *DeviceRegister, m *Model, owner uint64) Code {
+	id, oem := DeviceID(p.DeviceKey), m.OEM
 	if s.devices.get(id) != nil {
 		return ErrDeviceExists
 	}
@@ -37,7 +42,7 @@ func (s *State) deviceRegister(p *DeviceRegister) Code {
 		Head: LinkGenesis(s.config.chain, id, oem),
 	}
 	stored := s.devices.put(id, d)
-	if owner := s.signerIn(RoleOwner); owner != oem {
+	if owner != oem {
 		s.addLink(id, stored, owner, 0)
 	}
 	s.answerID(id)

@@ -12,6 +12,7 @@ import (
 var upgradeCases = []ruleCase{
 	{"new fields and parameters need version 5", nil, func(k *ruleKit) {
 		payloads := []Payload{
+			&DeviceClaim{},
 			&GatewaySet{}, &DeviceCheckIn{WindowMS: 1}, &OwnershipTransfer{GrantsUntil: 1}, &AccessBuy{UnitMS: 1},
 			&AccessBuy{Payee: 1}, &ServicePost{Mechanism: TEE, Auditor: 1}, &ServicePost{Mechanism: TEE, IntervalMS: 1},
 			&ShipmentEscrow{Payee: 1}, &CoverOpen{Gateway: 1},

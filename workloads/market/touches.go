@@ -48,6 +48,7 @@ type access struct {
 // in its live auction, a reading and the covers that it pays, the end of a session and the next reservation of its connector,
 // the announcement of firmware and the word of a device that it runs it, revoking a device and what it does in a session or as a meter.
 // The same goes for the sale of a device and purchases of its topics, and for the first slots of two operators in a market.
+// A claim of a device and a change of its maker's key also count as commuting.
 // The kitty counts as a balance.
 var touched = func() (t [256][]access) {
 	now := access{space: spaceNow, mode: commute.Read}
@@ -60,14 +61,14 @@ var touched = func() (t [256][]access) {
 			t[x] = append(t[x], a)
 		}
 	}
-	add(object(spaceNewKey, 32, commute.Exclusive), TypeAccountOpen, TypeDeviceRegister)
+	add(object(spaceNewKey, 32, commute.Exclusive), TypeAccountOpen, TypeDeviceRegister, TypeDeviceClaim)
 	add(at(8, object(spaceNewKey, 32, commute.Exclusive)), TypeAccountRekey)
 	add(access{space: spaceHandle}, TypeAccountOpen)
 	add(access{space: spaceNow}, TypeClockTick)
 	add(access{space: spaceBeacon}, TypeBeaconReveal)
 	add(object(spaceParam, 2, commute.Exclusive), TypeParamSet)
 	add(object(spaceModel, 16, commute.Exclusive), TypeModelPut, TypeFirmwareAnnounce)
-	add(at(32, object(spaceModel, 16, commute.Read)), TypeDeviceRegister)
+	add(at(32, object(spaceModel, 16, commute.Read)), TypeDeviceRegister, TypeDeviceClaim)
 	add(object(spaceDevice, 16, commute.Exclusive), TypeDeviceCheckIn, TypeDeviceCheckOut, TypeOwnershipTransfer, TypeDeviceRevoke, TypeDeviceDescribe, TypeAuctionOpen, TypeFeatureUnlock, TypeTariffPut, TypeGatewaySet)
 	add(object(spaceFirmware, 16, commute.Exclusive), TypeFirmwareAck)
 	add(object(spaceSeries, 16, commute.Exclusive), TypeReadingAppend, TypeGatewaySet, TypeOwnershipTransfer)
@@ -86,7 +87,7 @@ var touched = func() (t [256][]access) {
 	add(object(spaceSlot, 12, commute.Exclusive), TypeSlotOpen, TypeSlotClear)
 	add(object(spaceDevice, 16, commute.Read), TypeSessionReserve)
 	add(object(spaceCover, 16, commute.Exclusive), TypeCoverPay, TypeCoverClose)
-	add(now, TypeFirmwareAnnounce, TypeFirmwareAck, TypeEpcisAnchor, TypeMeterDeliver, TypeCoverPay, TypeCoverClose)
+	add(now, TypeDeviceClaim, TypeFirmwareAnnounce, TypeFirmwareAck, TypeEpcisAnchor, TypeMeterDeliver, TypeCoverPay, TypeCoverClose)
 	add(now, TypeAccountRekey, TypeRekeyObject, TypeDeviceRegister, TypeOwnershipTransfer, TypeReadingAppend, TypeAuctionOpen, TypeAuctionBatchOpen, TypeBidCommit, TypeBidReveal, TypeBidOpen,
 		TypeAuctionClose, TypeAwardPay, TypeKeyDeliver, TypeAwardCancel, TypeAccessBuy, TypeProviderOffer, TypeVerdictCommit, TypeVerdictReveal,
 		TypeSampleReport, TypeAttestedVerdict, TypeVerdictFinalize, TypeUptimeReport, TypeStakeWithdraw, TypeChannelStartSettle, TypeChannelSettle,

@@ -206,6 +206,11 @@ func (g *strangers) complete(sender uint64, p Payload) []Signer {
 	case *DeviceRegister:
 		p.DeviceKey = modelled.Public(fresh)
 		return []Signer{strangerSigner(RoleOwner, g.member()), {RoleDevice, 0, fresh}}
+	case *DeviceClaim:
+		p.DeviceKey = modelled.Public(fresh)
+		message := DeviceCertificateMessage(kitChain, p.Model, p.DeviceKey)
+		p.Certificate = Sig(modelled.Sign(strangerSigner(RoleSender, g.member()).Seed, message))
+		return []Signer{{RoleDevice, 0, fresh}}
 	case *OwnershipTransfer:
 		p.To, p.PrevLink = g.member(), s.devices.get(p.Device).Head
 		return []Signer{strangerSigner(RoleCounterparty, p.To)}

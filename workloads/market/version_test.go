@@ -31,7 +31,7 @@ func TestVersion4IsUnchanged(t *testing.T) {
 }
 
 func TestVersion5IsUnchanged(t *testing.T) {
-	unchanged(t, 5, "43ac22c2e88a369ceb85adc2aae770fd", "dd00594a7362da4657cbcc5458fa64f2")
+	unchanged(t, 5, "49fbfced9b13406c2a596e21dd3977c2", "f078007cac9181b00cb70ceb87291121")
 }
 
 func unchanged(t *testing.T, version uint8, histories ...string) {

@@ -21,6 +21,8 @@ var fairRemedies = map[refusal]string{
 		"accepted: check GET /v1/devices/{device}/grants, and sign again with grantsUntil set to the latest end.",
 	{market.TypeDeviceRevoke, market.ErrRole}: "Only the maker or the owner of a device can revoke" +
 		" it.",
+	{market.TypeDeviceClaim, market.ErrOEMMismatch}: "The certificate is not signed for this marketplace by the " +
+		"current key of the model's maker: ask the maker for a new certificate.",
 	{market.TypeGatewaySet, market.ErrRole}: "The account does not exist or lacks the role " +
 		"gateway: name a gateway's account, or 0 for none.",
 	{market.TypeReadingAppend, market.ErrRole}: "Only the device's own account or its appointed " +

@@ -66,7 +66,7 @@ func resultOf(t market.Type, b []byte) *result {
 	}
 	id := market.ID(b)
 	switch t {
-	case market.TypeDeviceRegister:
+	case market.TypeDeviceRegister, market.TypeDeviceClaim:
 		r.Device = &id
 	case market.TypeAuctionOpen:
 		r.Auction = &id

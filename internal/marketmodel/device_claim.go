@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marketmodel
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func (l *Ledger) deviceClaim(p *market.DeviceClaim) market.Code {
+	oem, known := l.models[p.Model]
+	id, maker := name("", p.DeviceKey), l.accounts[oem]
+	switch {
+	case !known:
+		return market.ErrModel
+	case maker == nil, !maker.has(market.OEM), !l.verify(protocols.SigCheck{
+		Key: maker.key, Message: under("BFTMKT/device/v1", l.chain, p.Model, p.DeviceKey),
+		Signature: slices.Clone(p.Certificate[:]),
+	}):
+		return market.ErrOEMMismatch
+	case l.devices[id] != nil:
+		return market.ErrDeviceExists
+	}
+	l.register(p.DeviceKey, p.Model, l.tx.Sender).about = about{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
+	l.body = id[:]
+	return market.OK
+}
