@@ -38,7 +38,7 @@ func TestStationHasCardOnlyIfItSellsData(t *testing.T) {
 	require.NotContains(t, f.read("/"), "Town hall")
 	require.Contains(t, f.read("/"), "1 charging station")
 	f.do(owner, &market.TopicPut{Device: id, Kind: market.Live, UnitPrice: 1, UnitMS: hour})
-	require.Contains(t, f.read("/"), "Town hall charging station")
+	require.Regexp(t, `(?s)Town hall.*"badge">charging station<`, f.get(http.StatusOK, "/"))
 }
 
 func TestCardShowsPreviewBeforeMap(t *testing.T) {
