@@ -84,7 +84,7 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 	}); err != nil {
 		return nil, nil, errors.Join(err, ln.Close())
 	}
-	x := &api.Broker{Address: p.MQTTName, Key: [32]byte(key.PublicKey().Bytes())}
+	x := &api.Broker{Address: p.MQTTName, Key: [32]byte(key.PublicKey().Bytes()), AccountPasswords: true}
 	if x.Address == "" {
 		x.Address = protocol + "://" + p.broker.Address()
 	}

@@ -55,6 +55,7 @@ func (s *server) addLive() {
 	if s.o.Live == nil {
 		return
 	}
+	s.addLivePurchases()
 	huma.Register(s.api, huma.Operation{
 		OperationID: "live", Method: http.MethodGet, Path: "/v1/topics/{topic}/live", Summary: "Stream the live readings of a device",
 		Description: "Server-sent events, each with a reading as data, for an account that has access. The event ended " +

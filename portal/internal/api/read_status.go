@@ -39,6 +39,8 @@ type overview struct {
 type Broker struct {
 	Address string     `doc:"Of MQTT."`
 	Key     market.Key `doc:"X25519 key that buyers seal their credentials to. Take it from the description of the device, whose hash the ledger has."`
+
+	AccountPasswords bool `doc:"Whether the broker accepts the password derived from its key and an account's key."`
 }
 
 type validators struct{ Up, All int }

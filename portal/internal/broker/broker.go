@@ -7,7 +7,8 @@
 //	ID/sensor/live    accounts that bought access, or won the device's key in an auction
 //
 // A subscriber's user name is its account number. The password is the secret that it encrypted to this broker
-// (AccessBuy) or received from the owner (KeyDeliver). Package feed describes device credentials.
+// (AccessBuy) or received from the owner (KeyDeliver), or its feed.AccountPassword. Package feed also describes device
+// credentials.
 //
 // Messages are distributed in process (embedded.go) or through a transparent proxy to Mosquitto (mosquitto.go).
 package broker

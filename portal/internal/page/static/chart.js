@@ -9,7 +9,9 @@ document.head.append(Object.assign(document.createElement('link'), { rel: 'style
 
 const maxPoints = 1200, maxMarks = 64;
 const font = scale => `${12 * scale}px system-ui, sans-serif`;
-const numbers = new Intl.NumberFormat('en', { maximumSignificantDigits: 7 });
+const numbers = new Intl.NumberFormat('en', {
+  maximumSignificantDigits: 3, maximumFractionDigits: 2, roundingPriority: 'morePrecision',
+});
 
 // quantity formats a value with its unit.
 export const quantity = (value, unit = '') => `${numbers.format(value)} ${unit}`.trim();
@@ -66,7 +68,7 @@ export function chart(element, { series, unit = '', height = 200 }) {
       points: { size: 5, space: 30, fill: colour(paint(i)) },
     }))],
     axes: [{
-      ...axis, size: 28, space: 80, grid: { show: false },
+      ...axis, size: 32, gap: 9, space: 80, grid: { show: false },
       values: (...[, ticks, , , step]) => ticks.map(t => Number.isInteger(t) ? clock(t, step) : ''),
     }, {
       ...axis, grid: { stroke: colour('line'), width: 1 },
@@ -76,7 +78,11 @@ export function chart(element, { series, unit = '', height = 200 }) {
     hooks: { draw: [p => drawMarks(p, marks, colourOf(element, 'warn'))] },
   }, data, element);
 
-  function update() {
+  // update draws at most ten times a second, however fast the points arrive.
+  let timer;
+  const update = () => { timer ??= setTimeout(draw, 100); };
+  function draw() {
+    timer = null;
     plot.setData(data);
     plot.setLegend({ idx: plot.cursor.idx ?? null });
     element.dataset.points = data[0].length;
@@ -88,11 +94,11 @@ export function chart(element, { series, unit = '', height = 200 }) {
     if (width && width !== plot.width) plot.setSize({ width, height });
   })).observe(element);
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', update);
-  update();
+  draw();
   return {
     set(...columns) {
       data = columns.map(column => [...column]);
-      update();
+      draw();
     },
     push(...point) {
       data = data.map((column, i) => [...column.slice(1 - maxPoints), point[i] ?? null]);

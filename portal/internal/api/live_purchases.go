@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// maxLiveObjects bounds the topics and devices of one stream.
+const maxLiveObjects = 32
+
+type purchasesQuestion struct {
+	Objects string `query:"objects" required:"true" doc:"Up to 32 IDs of topics or devices, separated by commas."`
+	Bearer  string `header:"Authorization" doc:"Bearer and the session token."`
+
+	session liveQuestion
+}
+
+// Resolve implements huma.Resolver.
+func (in *purchasesQuestion) Resolve(c huma.Context) []error {
+	in.session.Bearer = in.Bearer
+	return in.session.Resolve(c)
+}
+
+// addLivePurchases serves many purchases in one stream, because browsers and the portal allow few streams.
+func (s *server) addLivePurchases() {
+	huma.Register(s.api, huma.Operation{
+		OperationID: "livePurchases", Method: http.MethodGet, Path: "/v1/live",
+		Summary: "Stream the live readings of several purchases",
+		Description: "Server-sent events with JSON data: object and value for a reading, or object and ended once the " +
+			"account has no access to the object. A device stands for its topic sensor/live. " +
+			"The token is that of /v1/topics/{topic}/live.",
+		RejectUnknownQueryParameters: true,
+		Responses: map[string]*huma.Response{"200": {
+			Description: "An event stream that ends with the last access.",
+			Content:     map[string]*huma.MediaType{"text/event-stream": {}},
+		}},
+	}, func(ctx context.Context, in *purchasesQuestion) (*huma.StreamResponse, error) {
+		objects, err := liveObjects(in.Objects)
+		if err != nil {
+			return nil, err
+		}
+		account, err := s.visitor(&in.session)
+		if err != nil {
+			return nil, err
+		}
+		if account == 0 {
+			return nil, &problem{Status: http.StatusUnauthorized, Detail: "send a token, as described in /openapi.json"}
+		}
+		who := address(ctx)
+		if err := s.openStream(who); err != nil {
+			return nil, err
+		}
+		return &huma.StreamResponse{Body: func(c huma.Context) {
+			defer s.streams.close(who)
+			r, w := humago.Unwrap(c)
+			if write := s.begin(w, r, "live"); write != nil {
+				s.livePurchases(r.Context(), write, account, objects)
+			}
+		}}, nil
+	})
+}
+
+func liveObjects(list string) (ids []market.ID, err error) {
+	if n := strings.Count(list, ",") + 1; n > maxLiveObjects {
+		return nil, invalid("objects: %d IDs exceed the maximum of %d; open another stream", n, maxLiveObjects)
+	}
+	for text := range strings.SplitSeq(list, ",") {
+		var id object
+		if id.UnmarshalText([]byte(text)) != nil {
+			return nil, invalid("objects: %.40q is not a valid ID of 32 hexadecimal digits", text)
+		}
+		ids = append(ids, market.ID(id))
+	}
+	slices.SortFunc(ids, compareID)
+	return slices.Compact(ids), nil
+}
+
+// topicOf resolves the object of a grant, and reports whether an account may read it now. A device that is sold only
+// at auction has no topic in the ledger.
+func (s *server) topicOf(id market.ID, account uint64) (topic market.ID, may bool) {
+	topic, now := id, s.o.Live.Now()
+	s.ledger.View(func(v *ledger.View) {
+		if _, ok := v.Device(id); ok {
+			g, _ := v.Grant(id, account)
+			topic, may = feed.ID(v.Chain(), id, feed.Live), g.Start <= now && now < g.End
+		}
+		may = may || v.AccessCheck(topic, account, now)
+	})
+	return topic, may
+}
+
+func (s *server) livePurchases(ctx context.Context, write func([]byte) bool, account uint64, objects []market.ID) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	events := make(chan purchaseEvent)
+	for _, id := range objects {
+		go s.followPurchase(ctx, id, account, events)
+	}
+	beat := s.o.After(s.o.Beat)
+	for open := len(objects); open > 0; {
+		text := []byte(": here\n\n")
+		select {
+		case e := <-events:
+			if e.Ended {
+				open--
+			}
+			data, _ := json.Marshal(e) // strings and booleans cannot fail
+			text = fmt.Appendf(nil, "data: %s\n\n", data)
+		case <-beat:
+			beat = s.o.After(s.o.Beat)
+		case <-ctx.Done():
+			return
+		}
+		if !write(text) {
+			return
+		}
+	}
+}
+
+type purchaseEvent struct {
+	Object string  `json:"object"`
+	Value  *string `json:"value,omitempty"`
+	Ended  bool    `json:"ended,omitempty"`
+}
+
+// followPurchase sends an object's readings, and checks the account's access for each of them.
+func (s *server) followPurchase(ctx context.Context, id market.ID, account uint64, events chan<- purchaseEvent) {
+	send := func(e purchaseEvent) {
+		e.Object = fmt.Sprintf("%x", id)
+		select {
+		case events <- e:
+		case <-ctx.Done():
+		}
+	}
+	topic, may := s.topicOf(id, account)
+	readings, stop := s.o.Live.Follow(topic)
+	defer stop()
+	for may {
+		var value *string
+		select {
+		case reading := <-readings:
+			value = &reading
+		case <-s.o.After(s.o.Beat):
+		case <-ctx.Done():
+			return
+		}
+		if _, may = s.topicOf(id, account); may && value != nil {
+			send(purchaseEvent{Value: value})
+		}
+	}
+	send(purchaseEvent{Ended: true})
+}
