@@ -9,4 +9,8 @@ type (
 	AccountHolder = agent.AccountHolder
 	// AccountSummary is the public state of an account.
 	AccountSummary = agent.AccountSummary
+	// Maker adds device models and certifies devices.
+	Maker = agent.Maker
+	// DeviceCertificate lets the holder of a device's key register the device.
+	DeviceCertificate = agent.DeviceCertificate
 )

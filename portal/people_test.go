@@ -175,6 +175,8 @@ func TestAuctionsInBrowser(t *testing.T) {
 	plugs[0].stop()
 	portaltest.LoseKey(t, site, plugs[0].id)
 	w.balances(g, after)
+
+	w.openPurchasesElsewhere(t, g, plugs[:2])
 }
 
 // rival has the provider bid on a device, and returns when the bid is revealed.

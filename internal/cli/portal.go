@@ -15,7 +15,7 @@ docs/marketplace/setup.md.`,
 	}
 	cmd.AddCommand(portalKeyCommand(c), portalGenesisCommand(c), portalServeCommand(c), portalDeviceCommand(c), portalBuyCommand(c),
 		portalInviteCommand(c), portalEnrolCommand(c), portalServiceCommand(c), portalProvideCommand(c), portalAuditCommand(c),
-		portalVerifyCommand(c), portalStakeCommand(c),
+		portalVerifyCommand(c), portalStakeCommand(c), portalMakerCommand(c),
 		portalAccountCommand(c), portalChargerCommand(c), portalChargeCommand(c), portalSlotsCommand(c), portalMeterCommand(c), portalParcelCommand(c), portalCoverCommand(c),
 		portalChannelCommand(c), portalParamCommand(c), portalClockCommand(c), portalCompareCommand(c), portalDemoCommand(c))
 	return cmd

@@ -5,17 +5,13 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/edgebft/edgebft/internal/disk"
 	"github.com/edgebft/edgebft/internal/founders"
 	"github.com/edgebft/edgebft/portal"
 )
@@ -100,7 +96,7 @@ never changes or deletes a key file. Rerun it after an interruption.
 		Example: "  edgebft portal account rekey alice-2.key --key alice.key",
 	}
 	return asUser(cmd, &h.User, func(ctx context.Context, args []string) error {
-		next, err := durableSeed(args[0])
+		next, err := founders.DurableSeed(args[0])
 		if err != nil {
 			return err
 		}
@@ -111,18 +107,4 @@ never changes or deletes a key file. Rerun it after an interruption.
 		return c.result(fields{"account": fmt.Sprint(number), "file": args[0]},
 			"Account %d has the key in %s. Back up that file.\n%s\n", number, args[0], rekeyEffects)
 	})
-}
-
-// durableSeed reads or creates a key file, and returns once the file would survive a power failure.
-func durableSeed(path string) (founders.Seed, error) {
-	seed, err := founders.ReadSeed(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		if seed, err = founders.NewSeed(); err == nil {
-			err = seed.Write(path)
-		}
-	}
-	if err != nil {
-		return seed, err
-	}
-	return seed, disk.Real{}.SyncDir(filepath.Dir(path))
 }

@@ -17,7 +17,7 @@ import (
 
 func portalBuyCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{Use: "buy", Short: "buy and save device readings"}
-	cmd.AddCommand(portalBuyAccess(c), portalBuyAuction(c))
+	cmd.AddCommand(portalBuyAccess(c), portalBuyAuction(c), portalBuyList(c))
 	return cmd
 }
 
@@ -27,7 +27,9 @@ func asBuyer(c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra
 	portalURL(f, &b.Portal)
 	key := f.String("key", keyFile, "private key file of your account")
 	f.StringVar(&b.Save, "save", "", "CSV file to append readings to until access expires (time, device, value)")
-	f.BoolVar(&b.AllowSilent, "allow-silent", false, "pay even if the device has published nothing for 20 minutes")
+	if cmd.Name() != "list" {
+		f.BoolVar(&b.AllowSilent, "allow-silent", false, "pay even if the device has published nothing for 20 minutes")
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if b.Key, err = seedIn(*key); err != nil {
 			return err
@@ -36,8 +38,11 @@ func asBuyer(c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra
 		b.Ready = func(x portal.Bought) {
 			_ = c.result(fields{
 				"event": "access", "device": fmt.Sprintf("%x", x.Device), "broker": x.Broker, "topic": x.Topic,
-				"user": x.User, "password": x.Password, "until": fmt.Sprint(x.Until),
+				"user": x.User, "password": x.Password, "until": fmt.Sprint(x.Until), "unit": x.Unit,
 			}, "%x: %s\n  topic %s, user %s, password %s\n", x.Device, x.Broker, x.Topic, x.User, x.Password)
+			if x.Unit != "" && b.Save != "" {
+				b.Logger.Info("saving readings", "device", fmt.Sprintf("%x", x.Device), "unit", x.Unit, "file", b.Save)
+			}
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
@@ -45,6 +50,17 @@ func asBuyer(c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra
 		return served(run(cmd, args))
 	}
 	return cmd
+}
+
+func portalBuyList(c *common) *cobra.Command {
+	var p portal.Purchases
+	cmd := &cobra.Command{
+		Use: "list", Short: "list and save everything that you have bought or won", Args: cobra.NoArgs,
+		Long: `Prints the MQTT connection details of every device that your account can read now, including purchases made
+on the web page. --save writes their readings to one file. The command pays nothing.`,
+		Example: "  edgebft portal buy list --key alice.key --save readings.csv",
+	}
+	return asBuyer(c, cmd, &p.Buyer, func(cmd *cobra.Command, _ []string) error { return p.Run(cmd.Context()) })
 }
 
 func portalBuyAccess(c *common) *cobra.Command {
@@ -78,6 +94,9 @@ the bids, collects the access keys it won, and prints the MQTT connection detail
 A device is skipped if the bid is below the reserve or the term is too short. Under rules version 5, opening an auction
 takes a deposit of hold_price (1 token by default) per started hour, refunded up to the bid if the bid is revealed.
 
+In a bond-mode auction, only a bond is locked (with --bond, the reserve price), and the command pays when it wins.
+A winner who does not pay in time forfeits the bond.
+
 Keep it running: an unrevealed bid forfeits a tenth of its lock. After an interruption, rerun it without devices
 to resume the pending bids.`,
 		Example: "  edgebft portal buy auction --where 'class=1&bbox=47.3,8.4,47.5,8.7' --key alice.key --bid 800 --lock 1000 --save power.csv",
@@ -86,6 +105,7 @@ to resume the pending bids.`,
 	f.StringVar(&a.Where, "where", "", "bid for all devices that match this /v1/devices filter: class, bbox, caps, attr.NAME")
 	f.Uint64Var(&a.Bid, "bid", 0, "bid per device")
 	f.Uint64Var(&a.Most, "lock", 0, "deposit per device, raised to the bid; the deposit is public, so lock more than the bid to conceal the bid")
+	f.BoolVar(&a.Bond, "bond", false, "open auctions in bond mode, where an unpaid win passes to the next bidder")
 	f.DurationVar(&a.Term, "for", 0, "minimum duration of access; 0 means the owner's full term")
 	f.DurationVar(&a.Commit, "commit", time.Minute, "duration of the bidding phase; raised to the owner's minimum plus 10s")
 	f.DurationVar(&a.Reveal, "reveal", time.Minute+time.Second, "duration of the reveal phase")

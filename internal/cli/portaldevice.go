@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -52,16 +53,17 @@ func portalDeviceCommand(c *common) *cobra.Command {
 		Long: `Publishes a device's readings: every reading to buyers with access, and one-minute averages to the
 public. Runs until interrupted and resumes after a restart.
 
-KEY is the device's private key file. With --maker and --owner, a new device is registered. With --owner, the
+KEY is the device's private key file. With --certificate and --owner, a new device is registered. With --owner, the
 readings are offered at the given prices and auction winners receive their access keys. Prices, terms, gateway,
-title, quantity and unit keep their values unless their flags are given.`,
-		Example: `  edgebft portal device plug.key --maker shop/keys/maker.key --owner shop/keys/alice.key --hour-price 500 --min-price 500 --term 1h
+position, attributes, title, quantity and unit keep their values unless their flags are given.`,
+		Example: `  edgebft portal device plug.key --certificate plug.cert --owner shop/keys/alice.key --hour-price 500 --min-price 500 --term 1h
   edgebft portal device plug.key --owner alice.key --from 'mqtt://192.168.1.5:1883/tele/kitchen/SENSOR#ENERGY.Power'`,
 	}
 	f := cmd.Flags()
 	portalURL(f, &d.Portal)
 	hardware := hardwareFlags(f)
 	f.Uint64Var(&d.Hour, "hour-price", 0, "price per hour of access; 0 keeps the current price")
+	f.BoolVar(&d.StopHourly, "stop-hourly", false, "stop selling by the hour; access that was bought continues")
 	f.Uint64Var(&d.Least, "min-price", 0, "reserve price in auctions; 0 keeps the current price")
 	alias(f, "min-price", "least-price")
 	f.Uint64Var(&d.ReadingPrice, "reading-price", 0,
@@ -85,6 +87,7 @@ title, quantity and unit keep their values unless their flags are given.`,
 			return err
 		}
 		d.Key, d.Maker, d.Owner, d.Model, d.Title, d.Lat, d.Lon = h.Key, h.Maker, h.Owner, h.Model, h.Title, h.Lat, h.Lon
+		d.Certificate, d.Attributes = h.Certificate, h.Attributes
 		d.Promises = promisesFile(d.Promises, args[0])
 		d.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		d.Ready = func(id market.ID) { _ = c.result(fields{"device": fmt.Sprintf("%x", id)}, "%x\n", id) }
@@ -99,7 +102,9 @@ title, quantity and unit keep their values unless their flags are given.`,
 func hardwareFlags(f *pflag.FlagSet) func(key string) (portal.Hardware, error) {
 	var maker, owner, model, title string
 	var lat, lon float64
-	f.StringVar(&maker, "maker", "", "private key file of the manufacturer's account, needed to register the device")
+	f.StringVar(&maker, "maker", "", "private key file of the manufacturer's account, as an alternative to --certificate")
+	certificate := f.String("certificate", "", "the manufacturer's certificate file, needed to register the device")
+	attributes := f.StringSlice("attribute", nil, "searchable attribute as NAME=VALUE; NAME= removes it")
 	f.StringVar(&owner, "owner", "", "private key file of the owner's account")
 	f.StringVar(&model, "model", "", "device model id; optional if the manufacturer has only one model")
 	f.StringVar(&title, "title", "", "display name of the device")
@@ -122,6 +127,14 @@ func hardwareFlags(f *pflag.FlagSet) func(key string) (portal.Hardware, error) {
 			}
 			*x.into = &seed
 		}
+		if *certificate != "" {
+			if maker != "" || model != "" {
+				return h, usageError{errors.New("--certificate already names maker and model: omit --maker and --model")}
+			}
+			if h.Certificate, err = certificateIn(*certificate); err != nil {
+				return h, usageError{err}
+			}
+		}
 		if model != "" {
 			if h.Model, err = portal.ParseID(model); err != nil {
 				return h, usageError{fmt.Errorf("--model: %w", err)}
@@ -131,7 +144,7 @@ func hardwareFlags(f *pflag.FlagSet) func(key string) (portal.Hardware, error) {
 			return h, usageError{fmt.Errorf("%v, %v is not a valid latitude and longitude", lat, lon)}
 		}
 		h.Lat, h.Lon = int32(math.Round(1000*lat)), int32(math.Round(1000*lon))
-		h.Title = title
+		h.Title, h.Attributes = title, strings.Join(*attributes, ",")
 		return h, nil
 	}
 }

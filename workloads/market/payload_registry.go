@@ -212,6 +212,10 @@ func (p *ReadingAppend) fields(c *codec) {
 	c.u16(&p.Unit)
 }
 
+// NotForSale is the UnitPrice that stops the sale of a topic. It exceeds any supply, so it works under all rules
+// versions, and running grants continue.
+const NotForSale uint64 = 1<<64 - 1
+
 // TopicPut stores a data topic of a device.
 type TopicPut struct {
 	Device    ID

@@ -5,18 +5,15 @@ package agent
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/portal/client"
-	"github.com/edgebft/edgebft/portal/seal"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -34,6 +31,9 @@ type Auction struct {
 	// Term is the minimum duration of access; 0 is the owner's full term. Commit and Reveal are the phases of a new
 	// auction. They are raised to the minimum that the owner and the ledger require.
 	Term, Commit, Reveal time.Duration
+	// Bond opens new auctions in bond mode: bidders lock the reserve price as a bond and the winner pays afterwards.
+	// A winner who does not pay in time forfeits the bond, and the win passes to the next bidder.
+	Bond bool
 	// Bids is the file that keeps the bids until they are revealed.
 	Bids string
 	// OnBid, if set, is called when a bid is placed, skipped or revealed, and with its outcome.
@@ -42,14 +42,16 @@ type Auction struct {
 
 // BidUpdate is a change in the state of a bid.
 type BidUpdate struct {
-	// Event is "placed", "skipped", "revealed", "won", "lost", "unrevealed" or "unsold".
+	// Event is "placed", "skipped", "revealed", "won", "lost", "unrevealed", "defaulted" or "unsold".
 	Event  string `json:"event"`
 	Device string `json:"device"`
 	// A placed bid has the auction's terms, and the deposit if this account opened the auction.
 	TermMS  uint64 `json:"termMs,string,omitempty"`
 	Reserve uint64 `json:"reserve,string,omitempty"`
 	Deposit uint64 `json:"deposit,string,omitempty"`
-	// Price is the winning price, Fine the penalty for an unrevealed bid, and Reason the cause of a skip.
+	// Bond is the amount locked in a bond-mode auction.
+	Bond uint64 `json:"bond,string,omitempty"`
+	// Price is the winning price, Fine the penalty for an unrevealed or unpaid bid, and Reason the cause of a skip.
 	Price  uint64 `json:"price,string,omitempty"`
 	Fine   uint64 `json:"fine,string,omitempty"`
 	Reason string `json:"reason,omitempty"`
@@ -161,7 +163,7 @@ func (b *bidder) enter(ctx context.Context, devices []market.ID) error {
 	for _, window := range slices.Sorted(maps.Keys(byWindow)) {
 		plans := byWindow[window]
 		if window != 0 {
-			plans = b.open(ctx, window, plans)
+			plans = b.openAll(ctx, window, plans)
 		}
 		for _, p := range plans {
 			if err := b.bid(ctx, p); err != nil {
@@ -182,6 +184,9 @@ func (b *bidder) open(ctx context.Context, window uint64, plans []bidPlan) (live
 	}
 	request := &market.AuctionBatchOpen{
 		Kind: market.FirstPrice, Mode: market.Full, Term: uint64(b.want.Term.Milliseconds()),
+	}
+	if b.want.Bond {
+		request.Mode, request.Bond, request.PayMS = market.Bond, plans[0].reserve, b.payMS()
 	}
 	for _, p := range plans {
 		request.MaxPrice = max(request.MaxPrice, p.reserve) // the request is public, so it omits the bid
@@ -231,11 +236,15 @@ func (b *bidder) bid(ctx context.Context, p bidPlan) error {
 		return errors.Join(err, b.bids.drop(market.ID(a.Auction)))
 	}
 	x, _ := b.bids.of(market.ID(a.Auction))
-	if err := b.commit(ctx, x); err != nil {
+	if err := b.commit(ctx, x, &a); err != nil {
 		return err
 	}
 	u := BidUpdate{Event: "placed", TermMS: a.Term, Reserve: a.Reserve}
 	text := fmt.Sprintf("bid %d tokens for %s of access", x.Amount, periodText(a.Term))
+	if a.Mode == bondMode {
+		u.Bond = a.Bond
+		text += fmt.Sprintf("; the bond of %d is forfeited unless this command is running to pay for a win", a.Bond)
+	}
 	if a.Requester == b.account.Number && a.Deposit != 0 {
 		u.Deposit = a.Deposit
 		text += fmt.Sprintf("; the opening deposit of %d is refunded, up to the bid, if the bid is revealed", a.Deposit)
@@ -246,9 +255,13 @@ func (b *bidder) bid(ctx context.Context, p bidPlan) error {
 }
 
 // commit sends a bid that the ledger does not have. One that is refused is forgotten.
-func (b *bidder) commit(ctx context.Context, x bid) error {
+func (b *bidder) commit(ctx context.Context, x bid, a *auction) error {
+	lock := max(b.want.Most, x.Amount)
+	if a.Mode == bondMode {
+		lock = a.Bond
+	}
 	_, err := b.account.Send(ctx, &market.BidCommit{
-		Auction: market.ID(x.Auction), Lock: max(b.want.Most, x.Amount),
+		Auction: market.ID(x.Auction), Lock: lock,
 		Commitment: market.BidCommitment(b.chain, market.ID(x.Auction), b.account.Number, x.Amount, market.Hash(x.Salt)),
 	})
 	if problem := (*client.Problem)(nil); errors.As(err, &problem) {
@@ -257,7 +270,7 @@ func (b *bidder) commit(ctx context.Context, x bid) error {
 	if err != nil {
 		return err
 	}
-	return b.bids.setFine(x.Auction, b.rules.fine(max(b.want.Most, x.Amount)))
+	return b.bids.setFine(x.Auction, b.rules.fine(lock))
 }
 
 // advance runs a step and records its failure. The bid stays in the file until its auction has closed.
@@ -283,7 +296,7 @@ func (b *bidder) follow(ctx context.Context) error {
 	if !b.pending() {
 		return nil
 	}
-	const news = "type=auctionRevealing,auctionAwarded,keyDelivered,keyWithheld,auctionCancelled,auctionFailed"
+	const news = "type=auctionRevealing,paymentDue,auctionAwarded,keyDelivered,keyWithheld,auctionCancelled,auctionFailed"
 	for e, err := range b.client.Events(ctx, news, fmt.Sprint(now.Applied)) {
 		if err != nil || e.Type == client.Resync {
 			return err
@@ -324,11 +337,16 @@ func (b *bidder) step(ctx context.Context, x bid) error {
 			return b.bids.drop(market.ID(x.Auction))
 		}
 	}
+	if over, err := b.settleBond(ctx, x, &a); over || err != nil {
+		return err
+	}
 	switch a.Phase {
+	case "pay":
+		return b.payAward(ctx, x, &a)
 	case "commit":
 		err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), new(struct{}))
 		if absent(err) { // this program was stopped before it could send the bid
-			return b.commit(ctx, x)
+			return b.commit(ctx, x, &a)
 		}
 		return err
 	case "reveal":
@@ -374,23 +392,14 @@ func (b *bidder) take(ctx context.Context, d market.ID) error {
 	if err := ask(ctx, b.client, fmt.Sprintf("/v1/grants/%x/%d", d, b.account.Number), &g); err != nil {
 		return err
 	}
-	_, at, err := find(ctx, b.client, d)
-	if err != nil {
-		return err
-	}
-	sealed, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(g.Sealed, "="))
-	if err != nil {
-		return err
-	}
-	key, err := seal.AccountSecret(b.Key)
-	if err != nil {
-		return err
-	}
-	secret, err := seal.Open(key, seal.Key(market.ID(g.Ref)), sealed)
-	if err != nil {
+	access, err := b.openGrant(ctx, d, g)
+	if errors.Is(err, errWonKey) {
 		b.Logger.Error("the owner sent an invalid key", "device", fmt.Sprintf("%x", d), "error", err)
 		return nil
 	}
-	b.reading.Go(func() error { return b.read(ctx, d, b.bought(d, at, secret, g.End)) })
+	if err != nil {
+		return err
+	}
+	b.reading.Go(func() error { return b.read(ctx, d, access) })
 	return nil
 }

@@ -16,13 +16,13 @@ import (
 const windowMarginMS = 10_000
 
 // auctionRules are the ledger's parameters that concern a bidder.
-type auctionRules struct{ version, minWindow, defaultTerm, holdPrice, fineBps uint64 }
+type auctionRules struct{ version, minWindow, defaultTerm, holdPrice, fineBps, cascade uint64 }
 
 func (b *bidder) loadRules(ctx context.Context) (err error) {
 	r := &b.rules
 	for p, into := range map[market.Param]*uint64{
 		market.RulesVersion: &r.version, market.WMin: &r.minWindow, market.GrantTerm: &r.defaultTerm,
-		market.HoldPrice: &r.holdPrice, market.NoRevealBps: &r.fineBps,
+		market.HoldPrice: &r.holdPrice, market.NoRevealBps: &r.fineBps, market.Cascade: &r.cascade,
 	} {
 		if *into, err = param(ctx, b.client, p); err != nil {
 			return err
@@ -83,9 +83,12 @@ func (b *bidder) plan(ctx context.Context, device market.ID, funds *uint64) (p b
 			a.Term = min(a.Term, p.term)
 		} else {
 			p.window = max(p.window, min(cmp.Or(d.WindowMS, b.rules.minWindow), 1<<60)+windowMarginMS)
-			costs += prorate(1, p.window+b.revealMS()+windowMarginMS, hour) * b.rules.holdPrice
+			costs += prorate(1, p.window+b.revealMS()+b.rules.cascade*uint64(b.payMS())+windowMarginMS, hour) * b.rules.holdPrice
 		}
 		a.Reserve = max(d.MinPrice, prorate(d.HourPrice, a.Term, hour))
+		if b.want.Bond {
+			a.Mode, a.Bond, a.PayMS = bondMode, a.Reserve, b.payMS()
+		}
 	}
 	if err := b.checkAuction(&a, p.term); err != nil {
 		return p, err
@@ -97,6 +100,9 @@ func (b *bidder) plan(ctx context.Context, device market.ID, funds *uint64) (p b
 		return p, err
 	}
 	lock := max(b.want.Most, b.want.Bid)
+	if a.Mode == bondMode { // the bond is still locked when the winner pays
+		lock, costs = b.want.Bid, costs+min(a.Bond, 1<<63)+uint64(b.account.Fee())
+	}
 	if *funds < lock || *funds-lock < costs {
 		return p, fmt.Errorf("the bid locks %d tokens and needs %d for deposit and fees, but the remaining balance is %d",
 			lock, costs, *funds)
@@ -113,7 +119,7 @@ func (b *bidder) revealMS() uint64 {
 // checkAuction returns an error if the bid cannot win the auction, or would win less than term.
 func (b *bidder) checkAuction(a *auction, term uint64) error {
 	switch {
-	case a.Phase != "commit" || a.Kind == "english" || a.Mode != "full":
+	case a.Phase != "commit" || a.Kind == "english":
 		return errors.New("another account's auction is running and does not accept sealed bids now: retry later")
 	case a.Term < term:
 		return fmt.Errorf("the auction sells %s of access, not %s: lower --for to accept that",
@@ -121,6 +127,11 @@ func (b *bidder) checkAuction(a *auction, term uint64) error {
 	case b.want.Bid < a.Reserve:
 		return fmt.Errorf("the bid of %d is below the reserve of %d tokens for %s: raise --bid",
 			b.want.Bid, a.Reserve, periodText(a.Term))
+	case a.Mode == bondMode && uint64(a.PayMS) < b.rules.minWindow:
+		return fmt.Errorf("the auction allows only %s to pay, which risks the bond: wait for the next auction",
+			periodText(uint64(a.PayMS)))
+	case a.Mode == bondMode && a.Bond > max(b.want.Bid, b.want.Most):
+		return fmt.Errorf("the auction's bond of %d tokens exceeds the bid: raise --lock to accept it", a.Bond)
 	}
 	return nil
 }

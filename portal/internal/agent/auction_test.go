@@ -3,6 +3,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -19,11 +20,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// bidUntil runs an Auction for account 2 until it reports an event or ends.
+// bidUntil runs an Auction, by default for account 2, until it reports an event or ends.
 func (s *plugShop) bidUntil(event string, a Auction) (last BidUpdate, err error) {
 	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
 	defer cancel()
-	a.Buyer = Buyer{Portal: s.url, Key: seedOf(2)}
+	a.Buyer = Buyer{Portal: s.url, Key: cmp.Or(a.Key, seedOf(2))}
 	a.OnBid = func(u BidUpdate) {
 		if last = u; u.Event == event {
 			cancel()

@@ -41,6 +41,8 @@ type Bought struct {
 	Broker, User, Password, Topic string
 	// Until is in ms of the ledger's time.
 	Until uint64
+	// Unit of the readings, as the seller describes it; it may be empty.
+	Unit string
 }
 
 // shopper is a Buyer at work.
@@ -49,6 +51,7 @@ type shopper struct {
 	client  *client.Client
 	account *client.Account
 	chain   uint32
+	portal  status // at the start
 	table   *table // nil if nothing is to be read
 }
 
@@ -57,11 +60,11 @@ func (b *Buyer) begin(ctx context.Context) (*shopper, error) {
 		b.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &shopper{Buyer: b, client: client.New(b.Portal)}
-	now, err := s.client.Status(ctx)
+	err := s.client.Get(ctx, "/v1/status", &s.portal)
 	if err != nil {
 		return nil, err
 	}
-	s.chain = now.Chain
+	s.chain = s.portal.Chain
 	if s.account, err = s.client.Account(ctx, b.Key); err == nil && b.Save != "" {
 		s.table, err = openTable(b.Save) // before anything is paid
 	}
@@ -109,14 +112,11 @@ func (a *Access) run(ctx context.Context, s *shopper) error {
 			return err
 		}
 	}
-	until, err := s.end(ctx, topic)
-	if absent(err) {
-		return fmt.Errorf("account %d has no access to the readings of %x yet", s.account.Number, a.Device)
-	}
+	object, b, err := s.longestAccess(ctx, a.Device)
 	if err != nil {
 		return err
 	}
-	return s.read(ctx, topic, s.bought(a.Device, at, secret, until))
+	return s.read(ctx, object, b)
 }
 
 func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64, at place, secret seal.Secret) error {
@@ -126,6 +126,9 @@ func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64
 			return fmt.Errorf("device %x does not sell its readings by time; it may in an auction", a.Device)
 		}
 		return err
+	}
+	if t.UnitPrice == market.NotForSale {
+		return fmt.Errorf("the owner of device %x has stopped selling by time; it may sell in an auction", a.Device)
 	}
 	if t.Suspended != 0 {
 		return fmt.Errorf("device %x was sold, and its new owner has not set a price yet", a.Device)
@@ -156,6 +159,10 @@ func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64
 	if err != nil {
 		return err
 	}
+	fee, err := param(ctx, s.client, market.MinimumFee)
+	if err != nil {
+		return err
+	}
 	buy := &market.AccessBuy{Topic: id, Units: uint32(units), MaxTotal: cmp.Or(a.Most, price), Cred: sealed}
 	if rules >= ownerTermsRules {
 		buy.UnitMS, buy.Payee = t.UnitMS, owner
@@ -163,7 +170,7 @@ func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64
 	if _, err = s.account.Send(ctx, buy); err != nil {
 		return fmt.Errorf("cannot buy %s for %d tokens with a maximum (--max) of %d: %w", periodText(ms), price, buy.MaxTotal, err)
 	}
-	s.Logger.Info(fmt.Sprintf("bought %s for %d tokens", periodText(ms), price))
+	s.Logger.Info(fmt.Sprintf("bought %s for %d tokens", periodText(ms), price), "fee", fee)
 	return nil
 }
 
@@ -180,7 +187,7 @@ func find(ctx context.Context, c *client.Client, id market.ID) (d device, at pla
 	return d, at, err
 }
 
-// password is that of the account at a broker. It follows from the account's key, so that nothing needs to be kept, and is another one at each
+// password is the secret that a purchase seals to a broker. It follows from the account's key, so that nothing needs to be kept, and is another one at each
 // broker, since a broker knows it.
 func (s *shopper) password(at place) (seal.Secret, error) {
 	info := binary.BigEndian.AppendUint32([]byte("edgebft/password/v1"), s.chain)
@@ -196,8 +203,4 @@ func (s *shopper) end(ctx context.Context, object market.ID) (uint64, error) {
 	var g grant
 	err := ask(ctx, s.client, fmt.Sprintf("/v1/grants/%x/%d", object, s.account.Number), &g)
 	return g.End, err
-}
-
-func (s *shopper) bought(device market.ID, at place, secret seal.Secret, until uint64) Bought {
-	return Bought{device, at.address, fmt.Sprint(s.account.Number), secret.Password(), feed.Topic(device, feed.Live), until}
 }

@@ -3,13 +3,10 @@
 package agent
 
 import (
-	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"strings"
 
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/thing"
@@ -51,47 +48,9 @@ func labelIn(description []byte) label {
 // describe returns a sensor's Thing Description. The property names are the same for every quantity. A label without
 // a source reproduces the format of earlier releases, so that it can be distinguished from a hand-written description.
 func describe(chain uint32, device market.ID, l label, at place) ([]byte, error) {
-	quantity := cmp.Or(l.quantity, "Power")
-	ops := []string{"observeproperty", "unobserveproperty"}
-	free := object{"op": ops, "security": "free", "mqv:retain": true}
-	if l.source != "" {
-		free["op"], free["security"] = append([]string{"readproperty"}, ops...), []string{"free"}
-	}
-	reading := func(name, topic string, form object) object {
-		var forms []any
-		if l.source != "" { // node-wot uses the first form, and takes the topic only from href
-			first := maps.Clone(form)
-			first["href"] = strings.TrimSuffix(at.address, "/") + "/" + feed.Topic(device, topic)
-			forms = append(forms, first)
-		}
-		form["href"], form["mqv:filter"] = at.address, feed.Topic(device, topic)
-		return object{
-			"title": name, "type": "number", "unit": cmp.Or(l.unit, "W"), "readOnly": true, "observable": true,
-			"forms": append(forms, form),
-		}
-	}
-	d := object{
-		"@context": []any{"https://www.w3.org/2022/wot/td/v1.1", object{"mqv": "https://www.w3.org/2019/wot/mqtt#", "edge": "urn:edgebft:vocabulary#"}},
-		"id":       thing.URN(chain, device), "title": cmp.Or(l.title, "Smart plug"),
-		"securityDefinitions": object{
-			"free": object{"scheme": "nosec"},
-			"paid": object{"scheme": "basic", "in": "auto", "edge:brokerKey": base64.RawURLEncoding.EncodeToString(at.key[:])},
-		},
-		"security": "paid",
-		"properties": object{
-			"power":   reading(quantity, feed.Live, object{"op": ops}),
-			"power1m": reading(quantity+", mean of a minute", feed.Minute, free),
-		},
-	}
-	if l.source != "" {
-		d["edge:source"] = l.source
-	}
-	b, err := json.Marshal(d)
-	if err != nil {
-		return nil, err
-	}
-	_, err = thing.Check(b, chain)
-	return b, err
+	return thing.Sensor{
+		Title: l.title, Quantity: l.quantity, Unit: l.unit, Source: l.source, Broker: at.address, BrokerKey: at.key,
+	}.Describe(chain, device)
 }
 
 // describeSilent makes the description of a device that has no readings to sell.

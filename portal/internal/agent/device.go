@@ -34,6 +34,11 @@ type Device struct {
 	Model    market.ID
 	Title    string
 	Lat, Lon int32
+	// Certificate and Attributes are as in Hardware.
+	Certificate *DeviceCertificate
+	Attributes  string
+	// StopHourly ends the sale by the hour. Access that was already bought continues.
+	StopHourly bool
 	// Hour is the price of an hour of live readings, Least that of an auction. What is 0 stays as it is in the ledger.
 	Hour, Least uint64
 	// Term is the duration of access that an auction sells, and Window (since rules version 5) the minimum bidding
@@ -121,7 +126,10 @@ func (p *plug) settle(ctx context.Context) error {
 		return err
 	}
 	initial := func() ([]byte, error) { return describe(p.chain, p.device, p.relabel(label{}), p.where) }
-	h := Hardware{Key: p.Key, Maker: p.Maker, Owner: p.Owner, Model: p.Model, Lat: p.Lat, Lon: p.Lon}
+	h := Hardware{
+		Key: p.Key, Maker: p.Maker, Owner: p.Owner, Model: p.Model, Lat: p.Lat, Lon: p.Lon,
+		Certificate: p.Certificate, Attributes: p.Attributes,
+	}
 	var now device
 	if now, p.owner, err = h.enter(ctx, p.client, p.Logger, initial); err != nil {
 		return err

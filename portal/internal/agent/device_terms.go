@@ -38,7 +38,9 @@ type liveTerms struct {
 func (p *plug) checkTerms(ctx context.Context) error {
 	timed := p.Term != 0 || p.Window != 0
 	switch {
-	case p.Owner == nil && (p.Hour != 0 || p.Least != 0):
+	case p.StopHourly && p.Hour != 0:
+		return errors.New("--stop-hourly contradicts --hour-price: omit one of them")
+	case p.Owner == nil && (p.Hour != 0 || p.Least != 0 || p.StopHourly):
 		return errors.New("setting prices requires the key of the owner's account")
 	case p.Owner == nil && (timed || p.Gateway != nil || p.Quantity != "" || p.Unit != ""):
 		return errors.New("setting auction terms, gateway, quantity or unit requires the owner's key: add --owner")
@@ -116,10 +118,13 @@ func (p *plug) offer(ctx context.Context) error {
 	}
 	minHours := uint16(min(prorate(uint64(t.MinUnits), t.UnitMS, hour), math.MaxUint16))
 	hourly := liveTerms{Kind: "live", MinUnits: minHours, UnitPrice: p.Hour, UnitMS: hour}
-	if p.Hour != 0 && t != hourly {
+	if p.StopHourly && t.Kind == "live" {
+		hourly.UnitPrice = market.NotForSale
+	}
+	if hourly.UnitPrice != 0 && t != hourly {
 		t = hourly
 		changes = append(changes, &market.TopicPut{
-			Device: p.device, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: p.Hour, UnitMS: hour,
+			Device: p.device, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: t.UnitPrice, UnitMS: hour,
 			MinUnits: minHours,
 		})
 	}
@@ -145,7 +150,7 @@ func (p *plug) logTerms(ctx context.Context, d ownerTerms, t liveTerms) (err err
 	}
 	reserve := max(d.MinPrice, prorate(d.HourPrice, d.Term, hour))
 	p.Logger.Info(fmt.Sprintf("offered at auction from %d tokens for %s", reserve, periodText(d.Term)))
-	if t.Kind != "live" || t.UnitMS == 0 {
+	if t.Kind != "live" || t.UnitMS == 0 || t.UnitPrice == market.NotForSale {
 		return nil
 	}
 	if cost := prorate(t.UnitPrice, d.Term, t.UnitMS); reserve < cost/10 && p.Term == 0 { // the owner may not know the term

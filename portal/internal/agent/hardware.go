@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -23,6 +24,10 @@ type Hardware struct {
 	Model    market.ID
 	Title    string
 	Lat, Lon int32
+	// Certificate (since rules version 5) lets the owner register the device without Maker and Model.
+	Certificate *DeviceCertificate
+	// Attributes has the form "name=value,name=value". An empty value removes the attribute; unnamed ones are kept.
+	Attributes string
 }
 
 // ID is that of the device.
@@ -47,10 +52,34 @@ func (h *Hardware) enter(ctx context.Context, c *client.Client, log *slog.Logger
 		err = fmt.Errorf("device %x was revoked and can no longer sell data", h.ID())
 	case owner != nil && now.Owner != owner.Number:
 		err = fmt.Errorf("device %x belongs to account %d, not to %d", h.ID(), now.Owner, owner.Number)
-	case (h.Lat != 0 || h.Lon != 0) && (h.Lat != now.Lat || h.Lon != now.Lon):
-		log.Warn("--lat and --lon apply only at registration; the device keeps its position")
+	default:
+		err = h.updateDetails(ctx, c, log, owner, &now)
 	}
 	return now, owner, err
+}
+
+// updateDetails records a changed position and attributes in the ledger and in now.
+func (h *Hardware) updateDetails(
+	ctx context.Context, c *client.Client, log *slog.Logger, owner *client.Account, now *device,
+) (err error) {
+	p := &market.DeviceDescribe{Device: h.ID(), TDHash: market.Hash(now.TDHash), Lat: h.Lat, Lon: h.Lon, Caps: now.Caps}
+	if h.Lat == 0 && h.Lon == 0 {
+		p.Lat, p.Lon = now.Lat, now.Lon
+	}
+	p.Attrs, err = withAttributes(ctx, c, now.Attrs, h.Attributes)
+	if err != nil || p.Lat == now.Lat && p.Lon == now.Lon && slices.Equal(p.Attrs, now.Attrs) {
+		return err
+	}
+	if owner == nil {
+		log.Warn("ignoring --lat, --lon and --attribute, which need --owner")
+		return nil
+	}
+	if _, err = owner.Send(ctx, p); refused(err, market.ErrBusy, market.ErrEncoding) {
+		log.Warn("position and attributes cannot change during an auction or under rules version 1; restart afterwards")
+		return nil
+	}
+	now.Lat, now.Lon, now.Attrs = p.Lat, p.Lon, p.Attrs
+	return err
 }
 
 func deviceOf(ctx context.Context, c *client.Client, id market.ID) (d device, err error) {
@@ -58,20 +87,29 @@ func deviceOf(ctx context.Context, c *client.Client, id market.ID) (d device, er
 	return d, err
 }
 
-// register brings the device into the ledger. Maker, owner and device sign.
+// register brings the device into the ledger. Owner and device sign, and the maker unless there is a certificate.
 func (h *Hardware) register(ctx context.Context, c *client.Client, owner *client.Account, describe func() ([]byte, error)) error {
-	if h.Maker == nil || owner == nil {
-		return fmt.Errorf("the ledger has no device %x: to register it, the keys of its maker and of its owner are needed", h.ID())
+	if h.Maker == nil && h.Certificate == nil || owner == nil {
+		return fmt.Errorf("the ledger has no device %x: to register it, add --owner and its maker's --certificate "+
+			"(or --maker, if you have the keys of its maker and of its owner)", h.ID())
 	}
-	maker, err := c.Account(ctx, *h.Maker)
+	attrs, err := withAttributes(ctx, c, nil, h.Attributes)
 	if err != nil {
-		return fmt.Errorf("maker: %w", err)
+		return err
 	}
-	p := &market.DeviceRegister{DeviceKey: auth.RealApp().Public(h.Key), Model: h.Model, Lat: h.Lat, Lon: h.Lon}
-	if p.Model == (market.ID{}) {
-		if p.Model, err = onlyModel(ctx, c, maker.Number); err != nil {
-			return err
-		}
+	p := &market.DeviceRegister{
+		DeviceKey: auth.RealApp().Public(h.Key), Model: h.Model, Lat: h.Lat, Lon: h.Lon, Attrs: attrs,
+	}
+	var maker *client.Account
+	if h.Certificate != nil {
+		p.Model, err = h.Certificate.model, h.Certificate.check(ctx, c, p.DeviceKey)
+	} else if maker, err = c.Account(ctx, *h.Maker); err != nil {
+		err = fmt.Errorf("maker: %w", err)
+	} else if p.Model == (market.ID{}) {
+		p.Model, err = onlyModel(ctx, c, maker.Number)
+	}
+	if err != nil {
+		return err
 	}
 	var model struct{ Caps uint32 }
 	if err := ask(ctx, c, fmt.Sprintf("/v1/models/%x", p.Model), &model); err != nil {
@@ -83,6 +121,13 @@ func (h *Hardware) register(ctx context.Context, c *client.Client, owner *client
 		return err
 	}
 	if p.TDHash, err = c.PutThing(ctx, td, p.Model); err != nil {
+		return err
+	}
+	if h.Certificate != nil {
+		_, err = owner.Send(ctx, &market.DeviceClaim{
+			DeviceKey: p.DeviceKey, Model: p.Model, Certificate: h.Certificate.signature, TDHash: p.TDHash,
+			Lat: p.Lat, Lon: p.Lon, Caps: p.Caps, Attrs: p.Attrs,
+		}, market.Signer{Role: market.RoleDevice, Seed: h.Key})
 		return err
 	}
 	_, err = maker.Send(ctx, p, market.Signer{Role: market.RoleOwner, Account: owner.Number, Seed: *h.Owner}, market.Signer{Role: market.RoleDevice, Seed: h.Key})

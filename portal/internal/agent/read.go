@@ -18,12 +18,21 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// read adds the readings of a device to the file until the access to an object, the topic or the whole device, ends. It may be
-// extended meanwhile.
+// read announces access and saves its readings.
 func (s *shopper) read(ctx context.Context, object market.ID, b Bought) error {
+	s.announce(b)
+	return s.save(ctx, object, b)
+}
+
+func (s *shopper) announce(b Bought) {
 	if s.Ready != nil {
 		s.Ready(b)
 	}
+}
+
+// save appends a device's readings to the file until the access to an object, the topic or the whole device, ends. The
+// access may be extended meanwhile.
+func (s *shopper) save(ctx context.Context, object market.ID, b Bought) error {
 	if s.table == nil {
 		return nil
 	}
@@ -34,12 +43,18 @@ func (s *shopper) read(ctx context.Context, object market.ID, b Bought) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	o := mqttOptions(broker).SetUsername(b.User).SetPassword(b.Password).SetConnectRetry(true).SetConnectRetryInterval(time.Second)
+	log := s.Logger.With("device", fmt.Sprintf("%x", b.Device), "broker", b.Broker)
+	const remedy = "; if the access was bought with another password, use the device's own portal (--portal)"
+	o.SetConnectionNotificationHandler(logConnectFailures(log, "no connection to the broker, retrying"+remedy))
 	o.SetOnConnectHandler(func(c paho.Client) {
-		c.Subscribe(b.Topic, 0, func(_ paho.Client, m paho.Message) {
+		t := c.Subscribe(b.Topic, 0, func(_ paho.Client, m paho.Message) {
 			if err := s.table.add(b.Device, string(m.Payload())); err != nil {
 				cancel(err)
 			}
 		})
+		if err := subscribed(t); err != nil && ctx.Err() == nil {
+			log.Warn("cannot subscribe to the readings"+remedy, "error", err)
+		}
 	})
 	o.SetConnectionLostHandler(func(_ paho.Client, err error) {
 		s.Logger.Info("lost the connection to the broker; retrying", "error", err)

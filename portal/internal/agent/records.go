@@ -56,8 +56,9 @@ type (
 		// Origin is the moment at which the ledger's time was 0.
 		Origin time.Time
 		Broker struct {
-			Address string
-			Key     hash
+			Address          string
+			Key              hash
+			AccountPasswords bool
 		}
 	}
 	device struct {
@@ -89,14 +90,21 @@ type (
 		Reserve     uint64 `json:",string"`
 		Term        uint64 `json:",string"`
 		Deposit     uint64 `json:",string"`
+		Bond        uint64 `json:",string"`
+		Candidate   uint64 `json:",string"`
+		PayMS       uint32
+		Position    uint8
 		Requester   uint64 `json:",string"`
 		CommitUntil uint64 `json:",string"`
 		RevealUntil uint64 `json:",string"`
 	}
 	grant struct {
-		End    uint64 `json:",string"`
-		Ref    id
-		Sealed string
+		Object   id
+		Purchase bool
+		KeyHash  hash
+		End      uint64 `json:",string"`
+		Ref      id
+		Sealed   string
 	}
 	page[T any] struct {
 		Items   []T

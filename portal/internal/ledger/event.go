@@ -33,7 +33,7 @@ const (
 	BidLost          = "bidLost"
 	BidForfeited     = "bidForfeited"
 	TopicOffered     = "topicOffered"
-	TopicSuspended   = "topicSuspended" // by the sale of its device
+	TopicSuspended   = "topicSuspended" // by its owner, or by the sale of its device
 	AccessBought     = "accessBought"
 	AccessGranted    = "accessGranted"
 	AccessEnded      = "accessEnded"

@@ -208,7 +208,7 @@ func (v *View) watcher(h *history) *market.Watcher {
 			}
 			switch {
 			case now == nil:
-			case now.Suspended != 0:
+			case now.Suspended != 0, now.Kind == market.Live && now.UnitPrice == market.NotForSale:
 				d, _ := v.Device(now.Device)
 				h.add(Event{Type: TopicSuspended, Account: d.Owner, Device: now.Device, Object: id})
 			default:

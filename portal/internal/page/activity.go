@@ -31,7 +31,7 @@ var sentences = map[string]string{
 	ledger.DeviceSold:       "OTHER sold it to WHO",
 	ledger.DeviceRevoked:    "revoked: nobody can trade with it any more",
 	ledger.GatewaySet:       "its owner changed its gateway",
-	ledger.TopicSuspended:   "live data are not sold until the new owner sets a price",
+	ledger.TopicSuspended:   "live data are not sold until the owner sets a price",
 	ledger.AuctionOpened:    "WHO opened an auction; bids until END",
 	ledger.AuctionRevealing: "bidders reveal their bids until END",
 	ledger.PaymentDue:       "WHO has to pay SUM by END",

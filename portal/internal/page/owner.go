@@ -54,6 +54,9 @@ type property struct {
 	Since                moment   // from when on the income is known
 	Owners               []holding
 	News                 []news
+	// Details has the form values by device ID, and those of a new device under "".
+	Details            map[string]detailFields
+	DeviceCount, Rules uint64
 }
 
 func (s *server) owner(w http.ResponseWriter, r *http.Request) {
@@ -116,13 +119,15 @@ func (s *server) property(v *ledger.View, account uint64, x *property) bool {
 	}
 	x.Balance, x.Reputation = tokens(a.Balance), reputation(&a)
 	owned := v.Owned[account]
+	x.DeviceCount, x.Rules = uint64(len(owned)), v.Param(market.RulesVersion)
+	x.Details = map[string]detailFields{"": s.detailFieldsOf(new(market.Device))}
 	for _, id := range owned[:min(len(owned), rowsMost)] {
 		d, ok := v.Device(id)
 		if !ok {
 			continue
 		}
 		row := s.deviceOf(v, id, &d)
-		x.Devices = append(x.Devices, row)
+		x.Devices, x.Details[row.ID] = append(x.Devices, row), s.detailFieldsOf(&d)
 		for _, object := range append([]market.ID{id}, v.Topics[id]...) {
 			for _, who := range v.Granted[object] {
 				g, ok := v.Grant(object, who)

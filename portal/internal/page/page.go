@@ -77,7 +77,7 @@ type Certificate struct {
 //go:embed html
 var sources embed.FS
 
-//go:embed static htmx uplot/uPlot*
+//go:embed static htmx uplot
 var files embed.FS
 
 // policy lets a page use what comes from this portal only, and nothing that stands in the page itself.
@@ -113,7 +113,8 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 		s.mux.HandleFunc("GET /"+f.name, s.trade(f))
 	}
 	for _, name := range names {
-		t, err := template.New(name).Funcs(s.inWords()).ParseFS(sources, "html/frame.html", "html/trade.html", "html/"+name+".html")
+		t, err := template.New(name).Funcs(s.inWords()).ParseFS(sources, "html/frame.html", "html/trade.html",
+			"html/purchases.html", "html/"+name+".html")
 		if err != nil {
 			return nil, err
 		}
@@ -127,6 +128,7 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 	s.mux.HandleFunc("GET /services/choices", s.serviceChoices)
 	s.mux.HandleFunc("GET /services/{service}", s.service)
 	s.mux.HandleFunc("GET /owner", s.owner)
+	s.mux.HandleFunc("GET /owner/description", s.sensorDescription)
 	s.mux.HandleFunc("GET /operator", s.operator)
 	s.addConsensus()
 	s.mux.HandleFunc("GET /wallet", func(w http.ResponseWriter, r *http.Request) {

@@ -179,7 +179,9 @@ func (s *server) deviceOf(v *ledger.View, id market.ID, d *market.Device) device
 	return x
 }
 
-func onOffer(t *market.Topic) bool { return t.Kind == market.Live && t.UnitMS > 0 && t.Suspended == 0 }
+func onOffer(t *market.Topic) bool {
+	return t.Kind == market.Live && t.UnitMS > 0 && t.Suspended == 0 && t.UnitPrice != market.NotForSale
+}
 
 // cheapest returns the live topic of a device that costs least in an hour.
 func cheapest(v *ledger.View, id market.ID) (best market.Topic, ok bool) {

@@ -4,6 +4,7 @@
 // without them it cannot be revealed, and part of what is locked would be lost. Any open page of the marketplace reveals.
 
 import { accountOf, brokerOf, tokens } from './find.js';
+import { checkOverlap } from './grants.js';
 import { base64url, edit, load, unhex, unbase64url } from './keys.js';
 import { join, unseal } from './seal.js';
 import { fairRules, get, number, Problem, send } from './send.js';
@@ -25,14 +26,20 @@ function checkReserve(amount, reserve) {
   if (amount < BigInt(reserve)) throw new Problem(`the minimum bid is ${tokens(reserve)}`);
 }
 
-// checkAuction rejects a bid that cannot win the auction, or would win less than the page showed.
-async function checkAuction(auction, bid) {
+// checkAuction rejects a bid that cannot win the auction, or would win less than the page showed. It sets
+// bid.bond, which is undefined unless the auction is in bond mode.
+async function checkAuction(auction, bid, params) {
   const a = auction !== none && await get('/v1/auctions/' + auction);
-  if (a.phase !== 'commit' || a.kind === 'english' || a.mode !== 'full') {
+  if (a.phase !== 'commit' || a.kind === 'english') {
     throw new Problem('its auction does not accept sealed bids now');
   }
   if (BigInt(a.term) < bid.term) throw new Problem('the term has become shorter: check it and bid again');
   checkReserve(bid.amount, a.reserve);
+  bid.bond = a.mode === 'bond' ? BigInt(a.bond) : undefined;
+  if (bid.bond > bid.amount) throw new Problem(`its auction takes a bond of ${tokens(a.bond)}, more than your bid`);
+  if (a.mode === 'bond' && a.payMs < Number(params.w_min_ms)) {
+    throw new Problem('its auction allows too little time to pay, which risks your bond');
+  }
 }
 
 // plan checks a bid. It returns the bidding time of the auction to open, or 0 if one is running.
@@ -42,9 +49,11 @@ async function plan(bid, account, params, wanted) {
   checkReserve(bid.amount, min);
   const d = await get('/v1/devices/' + bid.device);
   if (d.owner === account) throw new Problem('you own this device');
-  if (d.liveAuction !== none) await checkAuction(d.liveAuction, bid);
+  if (d.liveAuction !== none) await checkAuction(d.liveAuction, bid, params);
+  bid.overlap = await checkOverlap(account, bid.device, bid.term);
   confirmWarnings(bid.title, bid.input.closest('.good'));
   if (d.liveAuction !== none) return 0n;
+  if (bid.payMs) bid.bond = max(d.minPrice, d.hourPrice) && BigInt(min); // min is 1 for a reserve of 0
   return fairRules(params) ? max(wanted, BigInt(d.windowMs ?? params.w_min_ms) + margin) : wanted;
 }
 
@@ -54,6 +63,7 @@ async function openAuction(bid, reveal, wallet, tell) {
   const commitUntil = BigInt(status.time) + BigInt(status.behind ?? 0) + bid.window;
   const opened = await send(wallet, 'auctionBatchOpen', {
     maxPrice: bid.input.min, term: bid.term, commitUntil, revealUntil: commitUntil + reveal, devices: [bid.device],
+    bond: bid.bond, payMs: bid.payMs,
   }, tell);
   return opened.result.devices[0];
 }
@@ -75,35 +85,45 @@ export async function placeBids(form, tell) {
     for (const w of bids) await act(w).catch(e => refused.push({ ...w, why: e.message.replace(/\.$/, '') }));
   };
   // The highest accepted bid is locked for each device, so that the lock does not give the others away.
-  let lock, costs = 0n, placed = 0;
+  let lock = 0n, locks = 0n, costs = 0n, placed = 0;
   await each(wanted, async w => {
+    w.payMs = form.elements.bond.checked ? 2n * reveal : 0n;
     w.window = await plan(w, account.account, params, bidding);
-    const cost = 3n * BigInt(params.minimum_fee) + (w.window && holdCost(params, w.window + reveal + margin));
-    const needed = w.amount * BigInt(accepted.length + 1) + costs + cost;
+    const held = w.window + reveal + margin + w.payMs * BigInt(params.cascade);
+    const fee = BigInt(params.minimum_fee), bonded = w.bond !== undefined;
+    // The bond is still locked when the winner pays.
+    const cost = 3n * fee + (w.window && holdCost(params, held)) + (bonded ? w.bond + w.amount + fee : 0n);
+    const needed = (bonded ? lock * locks : w.amount * (locks + 1n)) + costs + cost;
     if (needed > BigInt(account.balance)) {
       throw new Problem(`with this bid you need ${tokens(needed)}, but you have ${tokens(account.balance)}`);
     }
     accepted.push(w);
-    [lock, costs] = [w.amount, costs + cost];
+    costs += cost;
+    if (!bonded) [lock, locks] = [w.amount, locks + 1n];
   });
   await each(accepted, async w => {
     tell(`Bidding on ${w.title} …`);
     const opened = w.window && await openAuction(w, reveal, wallet, tell);
     const { liveAuction: auction } = await get('/v1/devices/' + w.device);
     if (auction === none && opened.code) throw new Problem(opened.title);
-    await checkAuction(auction, w);
+    await checkAuction(auction, w, params);
+    const locked = w.bond ?? max(lock, w.amount);
     const salt = crypto.getRandomValues(new Uint8Array(32));
     await edit('bids', bids => {
       if (bids[auction]) throw new Problem('you have bid already');
-      const fine = lock * BigInt(params.noreveal_bps) / 10_000n;
+      const fine = locked * BigInt(params.noreveal_bps) / 10_000n;
       bids[auction] = { device: w.device, title: w.title, amount: w.amount, salt, fine };
     });
     const closed = await commitment(status.chain, auction, account.account, w.amount, salt);
-    await send(wallet, 'bidCommit', { auction, commitment: closed, lock }, tell).catch(async e => {
+    await send(wallet, 'bidCommit', { auction, commitment: closed, lock: locked }, tell).catch(async e => {
       if (e instanceof Problem) await edit('bids', bids => { delete bids[auction]; });
       throw e;
     });
     if (w.window > bidding) notes.push(`${w.title}: bidding lasts longer, as its owner requires.`);
+    if (w.bond !== undefined) {
+      notes.push(`${w.title}: the open page pays if you win; an unpaid win forfeits your bond of ${tokens(w.bond)}.`);
+    }
+    if (w.overlap) notes.push(`${w.title}: ${w.overlap}`);
     w.input.value = '';
     placed++;
   });
@@ -117,6 +137,14 @@ export async function placeBids(form, tell) {
 const unlessAbsent = e => {
   if (e.status !== 404) throw e;
 };
+
+// defaulted reports whether a revealed bid has forfeited its bond. Once the ledger has pruned the bids, that is known
+// if a lower bid won or every bid had its turn.
+async function defaulted(a, mine, bid) {
+  if (mine || a.mode !== 'bond' || !a.position) return mine?.state === 'defaulted';
+  if (a.phase === 'failed') return a.position < Number((await get('/v1/params')).params.cascade);
+  return BigInt(a.price) < bid.amount;
+}
 
 // step takes a bid one step further. It returns what to say about it, and whether that is the end.
 async function step(auction, bid, wallet, account, tell) {
@@ -134,6 +162,15 @@ async function step(auction, bid, wallet, account, tell) {
   if (mine ? mine.state === 'unrevealed' : bid.state === 'bidding is open' && a.winner !== account.account) {
     const fine = bid.fine === undefined ? 'part of the lock' : tokens(bid.fine);
     return [`not revealed in time, which needs an open page and a reachable portal; the fine is ${fine}`, true];
+  }
+  if (await defaulted(a, mine, bid)) return [`not paid in time; your bond of ${tokens(a.bond)} is forfeited`, true];
+  if (a.phase === 'pay') {
+    if (a.candidate !== account.account) return ['waiting: the win passes on if a higher bidder does not pay', false];
+    if (BigInt(account.balance) < bid.amount + BigInt((await get('/v1/params')).params.minimum_fee)) {
+      return [`you need ${tokens(bid.amount)} now to pay for your win, or your bond is forfeited`, false];
+    }
+    await send(wallet, 'awardPay', { auction, amount: bid.amount }, tell);
+    return [`won at ${tokens(bid.amount)}; waiting for the key`, false];
   }
   if (a.phase === 'failed') return ['the auction failed', true];
   if (a.winner !== account.account) return ['lost; you were refunded', true];

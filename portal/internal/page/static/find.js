@@ -28,6 +28,7 @@ export const tokens = n => `${BigInt(n).toLocaleString('en')} ${BigInt(n) === 1n
 export async function thingOf(device) {
   const record = await get('/v1/devices/' + device);
   const r = await fetch('/v1/things/' + record.tdHash);
+  if (r.status === 429) throw Object.assign(new Problem((await r.json()).detail), { status: r.status });
   if (!r.ok) return null;
   const bytes = await r.arrayBuffer();
   if (hex(await crypto.subtle.digest('SHA-256', bytes)) !== record.tdHash) throw new Problem('The description of this device does not match its hash in the ledger. Nothing was bought.');
@@ -38,8 +39,9 @@ export async function thingOf(device) {
 export const titleOf = async device => (await thingOf(device))?.title ?? 'Device ' + device.slice(0, 8);
 
 // brokerOf says where the live data of a device are, and to whom passwords are sealed.
-export async function brokerOf(device) {
-  const thing = await thingOf(device);
+export const brokerOf = async device => brokerIn(await thingOf(device));
+
+export function brokerIn(thing) {
   if (!thing) return null;
   const key = Object.values(thing.securityDefinitions ?? {}).map(d => d['edge:brokerKey']).find(k => k);
   const form = Object.values(thing.properties ?? {}).flatMap(p => p.forms ?? []).find(f => f['mqv:filter']?.endsWith('/sensor/live'));

@@ -12,7 +12,7 @@ export const unbase64url = text => Uint8Array.from(atob(text.replaceAll('-', '+'
 const pkcs8 = { Ed25519: '302e020100300506032b657004220420', X25519: '302e020100300506032b656e04220420' };
 
 // pair makes keys that no script can read out, and the public one in bytes.
-async function pair(kind, secret, use) {
+export async function pair(kind, secret, use) {
   const data = unhex(pkcs8[kind] + secret);
   const open = await crypto.subtle.importKey('pkcs8', data, kind, true, use);
   const publicKey = unbase64url((await crypto.subtle.exportKey('jwk', open)).x);
@@ -62,5 +62,6 @@ export async function keep(seed) {
   const signing = await pair('Ed25519', seed, ['sign']);
   const hash = new Uint8Array(await crypto.subtle.digest('SHA-512', unhex(seed)));
   const opening = await pair('X25519', hex(hash.slice(0, 32)), ['deriveBits']); // for keys that are sealed to the account
-  await save('key', { publicKey: hex(signing.publicKey), sign: signing.privateKey, opening });
+  const derive = await crypto.subtle.importKey('raw', unhex(seed), 'HKDF', false, ['deriveBits']); // for passwords
+  await save('key', { publicKey: hex(signing.publicKey), sign: signing.privateKey, opening, derive });
 }

@@ -8,6 +8,8 @@ import { join } from './seal.js';
 import { draft, fairRules, get, number, Problem, send, signDraft } from './send.js';
 import { hour, lastingGrants, max, moment } from './terms.js';
 
+const notForSale = String(2n ** 64n - 1n); // the unit price that stops a sale
+
 // liveTopic returns the hash that names live data, and what the ledger has about those of a device.
 async function liveTopic(device) {
   const ascii = text => new TextEncoder().encode(text);
@@ -34,8 +36,9 @@ function periodIn(form, name, current, fallback) {
 async function offer(form, tell) {
   const { wallet } = await own();
   const { device, title } = form.dataset;
-  const { sale, least, rate, gateway } = form.elements;
+  const { sale, least, hourly, rate, gateway } = form.elements;
   const now = await get('/v1/devices/' + device);
+  if (hourly.checked && !hourly.defaultChecked && !rate.value) throw new Problem('Enter the price of an hour.');
   const done = [];
   const { params } = await get('/v1/params');
   const term = periodIn(form, 'term', now.term, params.grant_term_ms);
@@ -58,14 +61,20 @@ async function offer(form, tell) {
     await send(wallet, 'deviceCheckOut', { device }, tell);
     done.push('its data are not for sale at auction any more');
   }
-  if (rate.value) {
-    const live = await liveTopic(device);
-    if (live.now?.unitPrice !== rate.value || live.now?.unitMs !== String(hour) || live.now.suspended) {
-      await send(wallet, 'topicPut', { device, topic: live.topic, unitPrice: rate.value, unitMs: hour, minUnits: 1 }, tell);
-      done.push(`an hour of live data costs ${tokens(rate.value)}`);
-    }
+  const live = await liveTopic(device);
+  const selling = live.now?.kind === 'live' && !live.now.suspended && live.now.unitPrice !== notForSale;
+  const price = unitPrice =>
+    send(wallet, 'topicPut', { device, topic: live.topic, unitPrice, unitMs: hour, minUnits: 1 }, tell);
+  if (!hourly.checked && selling) {
+    await price(notForSale);
+    done.push('the hourly sale has stopped, and access that was bought continues');
   }
-  tell(`${title}: ${done.join('; ') || 'nothing was changed'}.`);
+  const unchanged = selling && live.now.unitPrice === rate.value && live.now.unitMs === String(hour);
+  if (hourly.checked && rate.value && !unchanged) {
+    await price(rate.value);
+    done.push(`an hour of live data costs ${tokens(rate.value)}`);
+  }
+  tell(`${title}: ${done.join('; ') || 'nothing was changed'}.`, 'ok');
 }
 
 // sell makes the draft, and shows the link for the buyer.
@@ -84,6 +93,22 @@ async function sell(form, tell) {
   tell(`Send the link to the buyer of ${title}, who has 10 minutes to sign. If you do anything else with your account meanwhile, the offer is void.`);
 }
 
+// addDevice registers a device and shows its card.
+async function addDevice(form, tell) {
+  const device = await (await import('./register.js')).register(form, tell);
+  tell(`${form.elements.title.value} is registered. Set its prices, and start the device.`, 'ok');
+  form.reset();
+  form.closest('details').open = false;
+  const page = new DOMParser().parseFromString(await (await fetch(location.href)).text(), 'text/html');
+  const card = page.getElementById('o' + device)?.closest('article');
+  if (!card) return; // the page lists a limited number of devices
+  document.getElementById('owned').prepend(card);
+  card.querySelector('.run').open = true;
+  card.querySelector('input').focus();
+}
+
+const describe = async (form, tell) => (await import('./register.js')).describe(form, tell);
+
 // startOwner shows the forms to whom the devices belong.
 export async function startOwner(section, attempt, tell) {
   const me = await own();
@@ -95,13 +120,15 @@ export async function startOwner(section, attempt, tell) {
   }
   if (section?.dataset.account !== me.account) return;
   section.hidden = false;
-  for (const form of section.querySelectorAll('form')) {
-    const act = form.classList.contains('offer') ? offer : sell;
-    form.addEventListener('submit', e => {
-      e.preventDefault();
-      attempt(form.querySelector('button'), () => act(form, tell));
-    });
-  }
+  section.addEventListener('submit', e => {
+    e.preventDefault();
+    const act = { offer, sell, describe, register: addDevice }[e.target.className];
+    attempt(e.target.querySelector('button'), () => act(e.target, tell));
+  });
+  section.addEventListener('input', ({ target }) => { // entering a price switches its sale on
+    if (target.name === 'rate') target.form.elements.hourly.checked = target.value !== '';
+    if (target.name === 'least') target.form.elements.sale.checked = true;
+  });
 }
 
 // showGrants lists the access that a sale does not end, and the limit that the buyer signs.

@@ -35,18 +35,27 @@ function envelope(x, type, fields, fair = true) {
 const signature = async (wallet, body) =>
   new Uint8Array(await crypto.subtle.sign('Ed25519', wallet.sign, join(ascii('BFTMKT/tx/v1'), body)));
 
+const deviceDetails = x => [
+  unhex(x.tdHash), number(x.lat, 4), number(x.lon, 4), number(x.caps, 4), number(x.attrs.length, 2),
+  ...x.attrs.flatMap(a => [number(a.key, 2), number(a.value, 4)])];
+
 // payloads are the types that the pages need: their code, and their fields in order.
 const payloads = {
   accountOpen: x => [0x01, unhex(x.key), number(1, 1), number(0, 2), number(x.org, 4)], // Ed25519, no roles
   deviceCheckIn: x => [0x12, unhex(x.device), number(x.flags, 1), number(x.minPrice, 8), number(x.hourPrice, 8), number(x.term, 8)],
   deviceCheckOut: x => [0x13, unhex(x.device)],
   ownershipTransfer: x => [0x14, unhex(x.device), unhex(x.prevLink), number(x.to, 8), number(x.price, 8)],
+  deviceDescribe: x => [0x19, unhex(x.device), ...deviceDetails(x)],
+  deviceClaim: x => [0x1b, unhex(x.deviceKey), unhex(x.model), unhex(x.signature), ...deviceDetails(x)],
   gatewaySet: x => [0x1a, unhex(x.device), number(x.gateway, 8)],
   auctionBatchOpen: x => [
-    0x31, number(1, 1), number(1, 1), number(x.maxPrice, 8), number(0, 8), number(x.term, 8), // first price, whole amount locked
-    number(x.commitUntil, 8), number(x.revealUntil, 8), number(0, 4), number(x.devices.length, 2), ...x.devices.map(unhex)],
+    0x31, number(1, 1), number(x.payMs ? 2 : 1, 1), // first price, in bond mode or with the whole amount locked
+    number(x.maxPrice, 8), number(x.bond ?? 0, 8), number(x.term, 8),
+    number(x.commitUntil, 8), number(x.revealUntil, 8), number(x.payMs ?? 0, 4),
+    number(x.devices.length, 2), ...x.devices.map(unhex)],
   bidCommit: x => [0x32, unhex(x.auction), x.commitment, number(x.lock, 8)],
   bidReveal: x => [0x33, unhex(x.auction), number(x.amount, 8), x.salt],
+  awardPay: x => [0x36, unhex(x.auction), number(x.amount, 8)],
   topicPut: x => [
     0x3a, unhex(x.device), x.topic, number(2, 1), number(x.unitPrice, 8), number(x.unitMs, 8), number(x.minUnits, 2)], // live data
   accessBuy: x => [0x3b, unhex(x.topic), number(x.units, 4), number(x.maxTotal, 8), sized(x.cred)],
@@ -133,12 +142,15 @@ async function finish(bytes, tell) {
   }
 }
 
-// send signs a transaction, and keeps it until it has an answer, even if the page is closed.
-export const send = (wallet, type, fields, tell) => once(async () => {
+// send signs a transaction, and keeps it until it has an answer, even if the page is closed. device, if given, is a
+// device's key that signs too.
+export const send = (wallet, type, fields, tell, device) => once(async () => {
   const earlier = await load('pending');
   if (earlier) await finish(earlier, tell).catch(() => tell('An earlier transaction was rejected.', 'error'));
   const made = await sign(wallet, type, fields);
-  const bytes = join(made.body, number(1, 1), number(0, 1), number(made.account, 8), made.signature);
+  const signatures = [join(number(0, 1), number(made.account, 8), made.signature)];
+  if (device) signatures.push(join(number(3, 1), number(0, 8), await signature(device, made.body)));
+  const bytes = join(made.body, number(signatures.length, 1), ...signatures);
   await save('pending', bytes);
   return finish(bytes, tell);
 });
@@ -151,7 +163,7 @@ export const resume = tell => once(async () => {
 
 const idOf = async body => hex(await crypto.subtle.digest('SHA-256', join(ascii('BFTMKT/txid/v1'), body)));
 
-async function call(method, path, body, type = 'application/octet-stream') {
+export async function call(method, path, body, type = 'application/octet-stream') {
   const r = await fetch(path, { method, body, headers: { 'Content-Type': type } });
   const answer = await r.json();
   if (!r.ok) throw Object.assign(new Problem(answer.detail), { status: r.status });

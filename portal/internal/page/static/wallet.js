@@ -3,16 +3,17 @@
 // What people do with their keys on the pages: /wallet has the key, the page of a device sells access.
 
 import { placeBids, showBids, startBids } from './bids.js';
+import { sealedPassword } from './credentials.js';
 import { accountOf, brokerOf } from './find.js';
+import { checkOverlap } from './grants.js';
 import { accept, enter, invitationIn } from './join.js';
-import { base64url, edit, forget, keep, load, newSeed, save, unbase64url, unhex } from './keys.js';
+import { forget, keep, load, newSeed, save, unbase64url, unhex } from './keys.js';
 import { showDraft, startOwner } from './owner.js';
 import { seal, join } from './seal.js';
 import { get, number, Problem, resume, send } from './send.js';
 import { confirmWarnings, moment } from './terms.js';
 import { startTrade } from './trade.js';
 import { day, fingerprint, startBadge, startChecks } from './verify.js';
-import { unwatch, watch } from './watch.js';
 
 const find = id => document.getElementById(id);
 const show = (id, on = true) => { find(id).hidden = !on; };
@@ -35,6 +36,9 @@ async function attempt(button, act) {
 
 const grouped = n => BigInt(n).toLocaleString('en');
 
+// The charts are loaded only on pages that show purchases.
+const showPurchases = async () => (await import('./purchases.js')).showPurchases();
+
 async function showTrusted() {
   const known = await load('trusted');
   show('known', !!known);
@@ -48,7 +52,7 @@ async function showWallet() {
   const wallet = await load('key');
   show('without', !wallet);
   show('with', !!wallet);
-  if (!wallet) return;
+  if (!wallet) return showPurchases(); // ends the streams
   find('public').textContent = wallet.publicKey;
   const account = await accountOf(wallet.publicKey);
   show('open', !!account);
@@ -58,21 +62,7 @@ async function showWallet() {
   find('number').href = '/owner?account=' + account.account;
   find('balance').textContent = grouped(account.balance);
   await showBids();
-  const bought = await load('bought') ?? {};
-  show('bought', Object.keys(bought).length > 0);
-  unwatch();
-  find('passwords').replaceChildren(...Object.entries(bought).map(([id, b]) => {
-    const row = find('password').content.cloneNode(true);
-    const link = row.querySelector('a');
-    link.href = '/devices/' + b.device;
-    link.textContent = b.title;
-    for (const name of ['server', 'topic', 'password']) row.querySelector('.' + name).textContent = b[name];
-    row.querySelector('.user').textContent = account.account;
-    const [button, live] = [row.querySelector('.watch'), row.querySelector('.live')];
-    button.hidden = id === b.device; // a key that was won is for the broker alone
-    button.addEventListener('click', () => attempt(button, () => watch(wallet, id, live)));
-    return row;
-  }));
+  await showPurchases();
 }
 
 // enterWith opens an account with an invitation, or the number of a draft.
@@ -154,24 +144,21 @@ async function buy(form) {
   const wallet = await load('key');
   const account = wallet && await accountOf(wallet.publicKey);
   if (!account) throw new Problem('You need an account to buy: open “My account” above.');
+  const overlap = await checkOverlap(account.account, device, BigInt(unitMs) * BigInt(units), topic);
   confirmWarnings(title, find('live'));
   const [status, broker] = await Promise.all([get('/v1/status'), brokerOf(device)]);
   let cred = new Uint8Array();
   if (broker) {
-    // The password is saved before it is paid for, and stays the same when somebody buys again.
-    let password;
-    await edit('bought', all => {
-      password = all[topic]?.password ?? base64url(crypto.getRandomValues(new Uint8Array(32)));
-      all[topic] = { device, title, server: broker.server, topic: broker.topic, password };
-    });
+    const password = await sealedPassword({ wallet, account: account.account, status }, broker, topic);
     const info = join(new TextEncoder().encode('BFTMKT/cred/v1'), number(status.chain, 4), unhex(topic), number(account.account, 8));
     cred = await seal(broker.key, info, unbase64url(password));
   }
   tell('Buying …');
   await send(wallet, 'accessBuy', { topic, units, maxTotal: BigInt(price) * BigInt(units), cred, unitMs, payee }, tell);
   const grant = await get(`/v1/grants/${topic}/${account.account}`);
-  tell(`You have access until ${moment(status, grant.end)}. ` +
-    (broker ? 'The password is in “My account”.' : 'The device names no broker: ask its owner how to get the data.'));
+  tell(`You have access until ${moment(status, grant.end)}. ${overlap} ` +
+    (broker ? 'The readings appear here and in “My account”.' : 'The device names no broker: ask its owner how to get the data.'), 'ok');
+  await showPurchases();
 }
 
 function startForms() {
@@ -223,6 +210,7 @@ async function start() {
   }
   startBids(tell, () => find('make') && showWallet());
   if (await resume(tell)) tell('Your pending transaction has completed.');
+  if (find('bought')) await showPurchases();
 }
 
 start().catch(e => tell(e.message, 'error'));

@@ -19,22 +19,43 @@ async function token(wallet) {
   return base64url(join(body, new Uint8Array(await crypto.subtle.sign('Ed25519', wallet.sign, message))));
 }
 
-let stream;
+export const maxWatched = 32; // the portal's limit for one stream
 
-// unwatch ends what watch began. One stream at a time is enough, and browsers have few.
-export const unwatch = () => stream?.close();
+let current;
 
-// watch shows each reading of a topic in an element.
-export async function watch(wallet, topic, element) {
-  unwatch();
-  const here = stream = new EventSource(`/v1/topics/${topic}/live?token=${await token(wallet)}`);
-  element.textContent = 'waiting for a reading …';
-  here.onmessage = e => { element.textContent = e.data; };
-  here.addEventListener('ended', () => {
-    here.close();
-    element.textContent = 'Your access has expired.';
-  });
-  here.onerror = () => {
-    if (here.readyState === EventSource.CLOSED) element.textContent = 'This portal cannot stream the readings: use the password in an MQTT client.';
-  };
+// read handles one connection. It throws if reconnecting may help.
+async function read(wallet, objects, signal, { onOpen, onEvent, onError }) {
+  const headers = { Accept: 'text/event-stream', Authorization: 'Bearer ' + await token(wallet) };
+  const r = await fetch('/v1/live?objects=' + objects.join(), { headers, signal });
+  if (r.status === 404) {
+    onError('This portal cannot stream readings. Use the MQTT login, or “edgebft portal buy list --save FILE”.');
+    return;
+  }
+  if (!r.ok) throw new Error((await r.json()).detail);
+  onOpen();
+  const reader = r.body.pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = '', open = objects.length; open > 0;) {
+    const { value, done } = await reader.read();
+    if (done || signal.aborted) throw new Error('the connection was closed');
+    const lines = (rest + value).split('\n');
+    rest = lines.pop();
+    for (const event of lines.filter(l => l.startsWith('data: {')).map(l => JSON.parse(l.slice(6)))) {
+      if (event.ended) open--;
+      onEvent(event);
+    }
+  }
+}
+
+// watch streams the readings of topics and devices, in place of those of the previous call.
+export async function watch(wallet, objects, handlers) {
+  current?.abort();
+  const { signal } = current = new AbortController();
+  while (objects.length && !signal.aborted) {
+    try {
+      return await read(wallet, objects, signal, handlers);
+    } catch (e) {
+      if (!signal.aborted) handlers.onError(`Cannot receive readings: ${e.message}. Retrying.`);
+      await new Promise(done => setTimeout(done, 3000));
+    }
+  }
 }

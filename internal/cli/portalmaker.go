@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/edgebft/edgebft/internal/founders"
+	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func portalMakerCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{Use: "maker", Short: "add device models and certify devices, as a manufacturer"}
+	cmd.AddCommand(portalMakerModel(c), portalMakerCertify(c))
+	return cmd
+}
+
+func portalMakerModel(c *common) *cobra.Command {
+	var m portal.Maker
+	cmd := &cobra.Command{
+		Use: "model NAME", Short: "add or change a device model and print its ID", Args: cobra.ExactArgs(1),
+		Example: "  edgebft portal maker model P100 --key maker.key --class plug --capability measures_power",
+	}
+	class := cmd.Flags().String("class", "", "class of its devices: a name in /v1/vocabulary, or a number")
+	capabilities := cmd.Flags().StringSlice("capability", nil, "capabilities of its devices: names or bit numbers")
+	needs(cmd, "class")
+	return asUser(cmd, &m.User, func(ctx context.Context, args []string) error {
+		id, err := m.PutModel(ctx, args[0], *class, *capabilities)
+		if err != nil {
+			return err
+		}
+		return c.result(fields{"model": fmt.Sprintf("%x", id)}, "%x\n", id)
+	})
+}
+
+func portalMakerCertify(c *common) *cobra.Command {
+	var m portal.Maker
+	cmd := &cobra.Command{
+		Use: "certify KEY FILE", Short: "write a device's certificate and print its ID", Args: cobra.ExactArgs(2),
+		Long: `Writes a certificate for KEY, the device's public key or key file, to FILE. It contains no secret and costs
+no fee. Whoever has both the certificate and the device's private key can register the device, once.`,
+		Example: "  edgebft portal maker certify plug.key plug.cert --key maker.key --model P100",
+	}
+	model := cmd.Flags().String("model", "", "name or ID of the model; optional if you have only one")
+	return asUser(cmd, &m.User, func(ctx context.Context, args []string) error {
+		key, err := publicKeyIn(args[0])
+		if err != nil {
+			return err
+		}
+		if _, err := certificateIn(args[1]); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return usageError{fmt.Errorf("%s exists and is not a certificate: choose another name", args[1])}
+		}
+		certificate, err := m.Certify(ctx, *model, key)
+		if err != nil {
+			return err
+		}
+		text, err := json.Marshal(certificate)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(args[1], append(text, '\n'), 0o644); err != nil {
+			return err
+		}
+		id := market.DeviceID(key)
+		return c.result(fields{"device": fmt.Sprintf("%x", id), "file": args[1]}, "%x\n", id)
+	})
+}
+
+// publicKeyIn accepts a public key in hex or the name of a private key file.
+func publicKeyIn(text string) (market.Key, error) {
+	if b, err := hex.DecodeString(text); err == nil && len(b) == len(market.Key{}) {
+		return market.Key(b), nil
+	}
+	seed, err := founders.ReadSeed(text)
+	return market.Key(seed.Public()), err
+}
+
+func certificateIn(file string) (*portal.DeviceCertificate, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	d := new(portal.DeviceCertificate)
+	if json.Unmarshal(text, d) != nil {
+		return nil, fmt.Errorf("%s is not a valid device certificate: use the file from portal maker certify", file)
+	}
+	return d, nil
+}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const bondMode = "bond"
+
+// payMS is each candidate's time to pay in a new auction, or 0 without bond mode.
+func (b *bidder) payMS() uint32 {
+	if !b.want.Bond {
+		return 0
+	}
+	return uint32(min(2*b.revealMS(), math.MaxUint32))
+}
+
+// openAll is like open, but in bond mode sends a request per reserve price, because a request has a single bond.
+func (b *bidder) openAll(ctx context.Context, window uint64, plans []bidPlan) (live []bidPlan) {
+	if !b.want.Bond {
+		return b.open(ctx, window, plans)
+	}
+	byReserve := make(map[uint64][]bidPlan)
+	for _, p := range plans {
+		byReserve[p.reserve] = append(byReserve[p.reserve], p)
+	}
+	for _, reserve := range slices.Sorted(maps.Keys(byReserve)) {
+		live = append(live, b.open(ctx, window, byReserve[reserve])...)
+	}
+	return live
+}
+
+// payAward pays the bid if it is this account's turn.
+func (b *bidder) payAward(ctx context.Context, x bid, a *auction) error {
+	if a.Candidate != b.account.Number {
+		b.Logger.Info("waiting: the win passes on if a higher bidder does not pay", "device", fmt.Sprintf("%x", x.Device))
+		return nil
+	}
+	_, err := b.account.Send(ctx, &market.AwardPay{Auction: market.ID(x.Auction), Amount: x.Amount})
+	switch {
+	case refused(err, market.ErrAlreadyAwarded, market.ErrPhase, market.ErrNotWinner, market.ErrPayLate):
+		return nil // the next event reports the outcome
+	case refused(err, market.ErrFunds):
+		return fmt.Errorf("cannot pay the winning bid of %d: fund the account and rerun the command within %s, "+
+			"or the bond is forfeited", x.Amount, periodText(uint64(a.PayMS)))
+	}
+	return err
+}
+
+// settleBond reports and drops a revealed bid that has forfeited its bond.
+func (b *bidder) settleBond(ctx context.Context, x bid, a *auction) (forfeited bool, err error) {
+	if a.Mode != bondMode || a.Position == 0 {
+		return false, nil
+	}
+	var mine struct{ State string }
+	err = ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), &mine)
+	if forfeited = mine.State == "defaulted"; absent(err) { // pruned: a lower bid won, or every bid had its turn
+		forfeited = a.Winner != 0 && a.Price < x.Amount || a.Phase == "failed" && uint64(a.Position) < b.rules.cascade
+	} else if err != nil {
+		return false, err
+	}
+	if !forfeited {
+		return false, nil
+	}
+	b.Logger.Warn("the win was not paid in time, so the bond is forfeited",
+		"device", fmt.Sprintf("%x", x.Device), "bond", a.Bond)
+	b.report(x.Device, BidUpdate{Event: "defaulted", Fine: a.Bond})
+	return true, b.bids.drop(market.ID(x.Auction))
+}

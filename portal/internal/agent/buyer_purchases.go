@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"crypto/ecdh"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/seal"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Purchases opens all running access of an account, wherever it was bought or won. It pays nothing.
+type Purchases struct{ Buyer }
+
+// Run calls Ready for each device and, with Save, reads until the last access ends.
+func (p *Purchases) Run(ctx context.Context) (err error) {
+	s, err := p.begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.close()) }()
+	devices, err := s.heldDevices(ctx)
+	if err != nil {
+		return err
+	}
+	if len(devices) == 0 {
+		p.Logger.Info(fmt.Sprintf("account %d has no running access", s.account.Number))
+	}
+	readers, ctx := errgroup.WithContext(ctx)
+	var failures []error
+	for _, device := range devices {
+		object, b, err := s.longestAccess(ctx, device)
+		if err != nil {
+			p.Logger.Warn("skipping a purchase", "device", fmt.Sprintf("%x", device), "error", err)
+			failures = append(failures, fmt.Errorf("device %x: %w", device, err))
+			continue
+		}
+		s.announce(b)
+		readers.Go(func() error { return s.save(ctx, object, b) })
+	}
+	return errors.Join(append(failures, readers.Wait())...)
+}
+
+// heldDevices returns the devices whose live readings the account may read now.
+func (s *shopper) heldDevices(ctx context.Context) (devices []market.ID, err error) {
+	var running []grant
+	_, err = all(ctx, s.client, fmt.Sprintf("/v1/accounts/%d/grants?limit=500", s.account.Number), func(g grant) {
+		if g.End > s.portal.Time+s.portal.Behind {
+			running = append(running, g)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range running {
+		device := market.ID(g.Object)
+		if g.Purchase {
+			var t struct{ Device id }
+			if err := ask(ctx, s.client, fmt.Sprintf("/v1/topics/%x", market.ID(g.Object)), &t); err != nil {
+				return nil, err
+			}
+			if device = market.ID(t.Device); market.ID(g.Object) != feed.ID(s.chain, device, feed.Live) {
+				s.Logger.Warn("skipping a topic other than "+feed.Live, "device", fmt.Sprintf("%x", device))
+				continue
+			}
+		}
+		if !slices.Contains(devices, device) {
+			devices = append(devices, device)
+		}
+	}
+	return devices, nil
+}
+
+// longestAccess opens the grant that ends last: the purchase of the device's live topic, or the device won at auction.
+func (s *shopper) longestAccess(ctx context.Context, device market.ID) (object market.ID, b Bought, err error) {
+	var last grant
+	for _, o := range []market.ID{feed.ID(s.chain, device, feed.Live), device} {
+		var g grant
+		if err := ask(ctx, s.client, fmt.Sprintf("/v1/grants/%x/%d", o, s.account.Number), &g); err != nil && !absent(err) {
+			return object, b, err
+		}
+		if g.End > last.End {
+			object, last = o, g
+		}
+	}
+	if last.End == 0 {
+		return object, b, fmt.Errorf("account %d has no access to the readings of %x yet", s.account.Number, device)
+	}
+	if last.End <= s.portal.Time+s.portal.Behind {
+		s.Logger.Warn("your access has expired: buy more with --for", "device", fmt.Sprintf("%x", device))
+	}
+	b, err = s.openGrant(ctx, device, last)
+	return object, b, err
+}
+
+var errWonKey = errors.New("the access key from the auction is invalid, or was sent to an earlier key of this account")
+
+// openGrant returns the connection details of a grant. The web page makes the same choices in credentials.js.
+func (s *shopper) openGrant(ctx context.Context, device market.ID, g grant) (Bought, error) {
+	d, at, err := find(ctx, s.client, device)
+	if err != nil {
+		return Bought{}, err
+	}
+	description, err := s.client.Thing(ctx, market.Hash(d.TDHash))
+	if err != nil {
+		return Bought{}, err
+	}
+	here := s.portal.Broker.AccountPasswords && s.portal.Broker.Key == at.key
+	if here { // a seller could otherwise collect passwords by naming this broker's key with another address
+		at.address = s.portal.Broker.Address
+	}
+	secret, err := s.secretOf(g, at, here)
+	return Bought{
+		Device: device, Broker: at.address, User: fmt.Sprint(s.account.Number), Password: secret.Password(),
+		Topic: feed.Topic(device, feed.Live), Until: g.End, Unit: labelIn(description).unit,
+	}, err
+}
+
+// secretOf prefers a key that was won, then the account password if the broker accepts it, then the sealed password.
+func (s *shopper) secretOf(g grant, at place, accountPasswords bool) (seal.Secret, error) {
+	own, err := seal.AccountSecret(s.Key)
+	if err != nil {
+		return seal.Secret{}, err
+	}
+	if !g.Purchase {
+		sealed, _ := base64.RawURLEncoding.DecodeString(strings.TrimRight(g.Sealed, "=")) // Open rejects a part
+		won, err := seal.Open(own, seal.Key(market.ID(g.Ref)), sealed)
+		if err == nil && (!accountPasswords || sha256.Sum256(won[:]) == g.KeyHash) {
+			return won, nil
+		}
+		if !accountPasswords {
+			return seal.Secret{}, errWonKey
+		}
+	}
+	if !accountPasswords {
+		return s.password(at)
+	}
+	broker, err := ecdh.X25519().NewPublicKey(at.key[:])
+	if err != nil {
+		return seal.Secret{}, err
+	}
+	return feed.AccountPassword(own, broker, s.chain, s.account.Number)
+}

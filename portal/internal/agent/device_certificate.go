@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// DeviceCertificate is a maker's signed statement that a key belongs to a device of its model. It holds no secret.
+type DeviceCertificate struct {
+	chain     uint32
+	model     market.ID
+	key       market.Key
+	signature market.Sig
+}
+
+// MarshalJSON implements json.Marshaler.
+func (d *DeviceCertificate) MarshalJSON() ([]byte, error) {
+	return fmt.Appendf(nil, `{"chain":%d,"model":"%x","deviceKey":"%x","signature":"%x"}`,
+		d.chain, d.model, d.key, d.signature), nil
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (d *DeviceCertificate) UnmarshalJSON(b []byte) error {
+	var x struct {
+		Chain                       uint32
+		Model, DeviceKey, Signature string
+	}
+	err := json.Unmarshal(b, &x)
+	d.chain = x.Chain
+	return cmp.Or(err, fromHex(d.model[:], []byte(x.Model)), fromHex(d.key[:], []byte(x.DeviceKey)),
+		fromHex(d.signature[:], []byte(x.Signature)))
+}
+
+func (d *DeviceCertificate) message() []byte {
+	return market.DeviceCertificateMessage(d.chain, d.model, d.key)
+}
+
+// check finds an unusable certificate before a fee is paid. The ledger checks the chain ID, which may be a former one.
+func (d *DeviceCertificate) check(ctx context.Context, c *client.Client, device market.Key) error {
+	if d.key != device {
+		return fmt.Errorf("the certificate is for device %x, not %x: use the key that came with it",
+			market.DeviceID(d.key), market.DeviceID(device))
+	}
+	if rules, err := param(ctx, c, market.RulesVersion); err != nil || rules < ownerTermsRules {
+		return cmp.Or(err, errOwnerTerms("device certificates", rules))
+	}
+	var model struct {
+		OEM uint64 `json:",string"`
+	}
+	if err := ask(ctx, c, fmt.Sprintf("/v1/models/%x", d.model), &model); absent(err) {
+		return fmt.Errorf("this marketplace has no model %x: its maker adds it with portal maker model", d.model)
+	} else if err != nil {
+		return err
+	}
+	maker, err := (&visit{client: c}).account(ctx, model.OEM)
+	if err == nil && !ed25519.Verify(maker.Key[:], d.message(), d.signature[:]) {
+		return errors.New("the certificate is not signed by the current key of the model's maker, who must issue it")
+	}
+	return err
+}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/internal/thing"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// detailFields are the form values of a device's position and attributes. Unset values are empty.
+type detailFields struct {
+	Lat, Lon   string
+	Attributes []attributeField
+}
+
+type attributeField struct {
+	Key          int64
+	Label, Value string
+}
+
+func (s *server) detailFieldsOf(d *market.Device) (f detailFields) {
+	if located(d.Lat, d.Lon) {
+		f.Lat, f.Lon = fmt.Sprint(float64(d.Lat)/1000), fmt.Sprint(float64(d.Lon)/1000)
+	}
+	names := s.o.Vocabulary.Attributes
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		field := attributeField{Key: names[name], Label: words(name)}
+		for _, a := range d.Attrs {
+			if int64(a.Key) == field.Key {
+				field.Value = fmt.Sprint(a.Value)
+			}
+		}
+		f.Attributes = append(f.Attributes, field)
+	}
+	return f
+}
+
+// sensorDescription generates the description for the registration form, in the format that the device program
+// maintains. It stores nothing.
+func (s *server) sensorDescription(w http.ResponseWriter, r *http.Request) {
+	q := r.URL.Query()
+	device, ok := idOf(q.Get("device"))
+	key, err := hex.DecodeString(q.Get("brokerKey"))
+	if !ok || err != nil || len(key) != 32 {
+		http.Error(w, "The device ID or the broker key is not valid.", http.StatusBadRequest)
+		return
+	}
+	var chain uint32
+	s.ledger.View(func(v *ledger.View) { chain = v.Chain() })
+	description, err := thing.Sensor{
+		Title: oneLine(q.Get("title")), Quantity: oneLine(q.Get("quantity")), Unit: oneLine(q.Get("unit")),
+		Broker: q.Get("broker"), BrokerKey: [32]byte(key),
+	}.Describe(chain, device)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	w.Header().Set("Content-Type", "application/td+json")
+	_, _ = w.Write(description)
+}
