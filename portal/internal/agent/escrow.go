@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/portal/internal/epcis"
@@ -37,7 +38,7 @@ type ParcelOrder struct {
 	// Deposit is locked in addition to the price. Delivery refunds it, up to the amount paid.
 	Deposit  uint64
 	Deadline time.Time
-	// Warning explains who can be paid if Payee is 0.
+	// Warning explains who can be paid if Payee is 0, and reports a name that looks mistyped.
 	Warning string
 }
 
@@ -117,6 +118,9 @@ func (e *Escrow) terms(ctx context.Context, v *visit, buyer uint64) (o ParcelOrd
 	case o.Payee == 0:
 		o.Warning = "the order names no payee, so any account can ship the parcel: " +
 			"the receipt must name the seller with --payee"
+	}
+	if epcis.MalformedSSCC(e.Parcel) {
+		o.Warning = strings.TrimSuffix("an SSCC has 17 digits; the seller must use this exact name; "+o.Warning, "; ")
 	}
 	return o, cmp.Or(v.checkNamedAccount(ctx, "--payee", e.Payee), v.checkNamedAccount(ctx, "--to", e.Consignee))
 }

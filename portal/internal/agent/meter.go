@@ -43,7 +43,7 @@ type EnergyTrade struct {
 	// Wh is the energy ordered, or in a report the energy traded.
 	Wh uint32 `json:"wh"`
 	// An order has a limit price per kWh, and a seller's order locks collateral.
-	Price      uint32 `json:"price"`
+	Price      uint32 `json:"price,omitempty"`
 	Collateral uint64 `json:"collateral,string"`
 	// A report has the metered energy, the value of the trade, and the charge or credit for the imbalance.
 	MeteredWh uint32 `json:"meteredWh"`

@@ -48,6 +48,11 @@ func ParcelID(name string) (market.ID, error) {
 	return LiteralID(link), nil
 }
 
+// MalformedSSCC reports whether a name is an SSCC URN without exactly 17 digits. Such a name is valid only as spelled.
+func MalformedSSCC(name string) bool {
+	return strings.HasPrefix(name, "urn:epc:id:sscc:") && canonical(name) == name
+}
+
 // LiteralID returns the ID of a name exactly as it is spelled, under which earlier releases stored parcels and escrows.
 func LiteralID(name string) market.ID {
 	h := sha256.Sum256([]byte("BFTMKT/parcel/v1" + name))
