@@ -132,11 +132,13 @@ func TestChargerBillsAcrossRestartAndSale(t *testing.T) {
 	defer end()
 	for session, want := range map[market.ID]string{
 		x.Session: "closed: 6000 Wh", reserve(3).Session: "closed: 2000 Wh",
-		unused.Session: "expired: no-show fee 8 paid, 42 refunded",
+		unused.Session: "expired: all 50 refunded", // the sale of the station waives the no-show fee
 	} {
 		bill, err := d.Pay(ctx, session)
 		require.NoError(t, err)
 		require.Contains(t, bill.String(), want)
 	}
-	w.have(t, map[person]uint64{seller: 58, buyer: 20, driver: 422})
+	w.have(t, map[person]uint64{seller: 50, buyer: 20, driver: 430})
+	require.Equal(t, "expired: no-show fee 8 paid, 42 refunded",
+		Charging{State: "expired", Locked: 50, NoShowFee: 8}.String())
 }
