@@ -177,7 +177,8 @@ func printParcelOrder(c *common, e *portal.Escrow, o *portal.ParcelOrder) error 
 	}, "%x\n", o.Parcel)
 	if o.Warning != "" {
 		fmt.Fprintln(c.err, "warning:", o.Warning)
-	} else if e.Payee == 0 {
+	}
+	if e.Payee == 0 && o.Payee != 0 {
 		fmt.Fprintf(c.err, "The payee is account %d, which has the parcel.\n", o.Payee)
 	}
 	if o.Deposit != 0 && !c.quiet {
