@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"bufio"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/portal/client"
+)
+
+// The manual's commands run against the demo. The device is killed, and claims by itself after its restart.
+func TestChannelManual(t *testing.T) {
+	testenv.Campaign(t)
+	if testing.Short() {
+		t.Skip("its goroutines are in other processes")
+	}
+	text, err := os.ReadFile("../../docs/marketplace/channels.md")
+	require.NoError(t, err)
+	calls := inBlocks.FindAllString(string(text), -1)
+	require.Len(t, calls, 8)
+	demo, key, account, sell := calls[0], calls[1], calls[2], calls[3]
+	open, pay, end, claim := calls[4], calls[5], calls[6], calls[7]
+	x := &terminals{t, t.TempDir()}
+	url, id := x.until(x.start(words(demo + " --listen 127.0.0.1:0")[1:]), "http"), ""
+	api := client.New(url)
+	command := func(call string) *exec.Cmd {
+		if call != key {
+			call += " --portal " + url
+		}
+		cmd := exec.CommandContext(t.Context(), binary(t), words(strings.ReplaceAll(call, "DEVICE", id))[1:]...)
+		cmd.Dir = x.dir
+		return cmd
+	}
+	run := func(call string) string {
+		out, err := command(call).CombinedOutput()
+		require.NoError(t, err, "%s\n%s", call, out)
+		return string(out)
+	}
+	refused := func(call, want string) {
+		out, err := command(call).CombinedOutput()
+		require.Error(t, err, call)
+		require.Contains(t, string(out), want)
+	}
+	startDevice := func(call string) (kill func()) {
+		cmd := command(call)
+		out, err := cmd.StdoutPipe()
+		require.NoError(t, err)
+		require.NoError(t, cmd.Start())
+		kill = func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
+		t.Cleanup(kill)
+		id = x.until(bufio.NewScanner(out), "")
+		return kill
+	}
+	run(key)
+	refused(sell, "portal account open")
+	run(account)
+	kill := startDevice(sell)
+	testenv.Eventually(t, "the device makes its offer", func() bool {
+		return api.Get(t.Context(), "/v1/devices/"+id+"/offer", new(any)) == nil
+	})
+	refused(pay, "has no open channel")
+	refused(open+" --deposit 1", "buys no reading")
+	channel := strings.TrimSpace(run(open + " --quiet"))
+	require.Contains(t, run(open), "Nothing more was locked.\n"+channel)
+	refused(pay+" --max-price 1", "above the limit")
+	require.Regexp(t, `^time,device,value\n(\S+Z,`+id+`,[\d.]+\n){2}$`, run(pay))
+	require.Contains(t, run(strings.Replace(pay, "DEVICE", channel, 1)+" --count 1 --json"), `{"count":"3","cum":"6",`)
+	kill()
+	require.Contains(t, run(end), "is settling")
+	startDevice(sell + " --reading-price 0")
+	testenv.Eventually(t, "the device claims every promise", func() bool {
+		var r client.ChannelRecord
+		return api.Get(t.Context(), "/v1/channels/"+channel, &r) == nil && r.Paid == 6
+	})
+	require.Contains(t, run(strings.Replace(end, "DEVICE", channel, 1)), "6 paid, 94 refunded")
+	require.Contains(t, run(claim), "nothing to claim")
+
+	testenv.Eventually(t, "the demo's battery pays its meter", func() bool {
+		seed, err := seedIn(filepath.Join(x.dir, "shop", "keys", "battery.key"))
+		if err != nil {
+			return false
+		}
+		battery, err := api.Account(t.Context(), seed)
+		if err != nil {
+			return false
+		}
+		list, _ := battery.Channels(t.Context())
+		if len(list) != 1 {
+			return false
+		}
+		last, _ := list[0].Last(t.Context())
+		return last.Count >= 2
+	})
+}
