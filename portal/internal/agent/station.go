@@ -54,14 +54,25 @@ func (s *station) status(ctx context.Context) (status, error) {
 func (s *station) look(ctx context.Context) (x status, err error) {
 	at := time.Now()
 	if err = s.client.Get(ctx, "/v1/status", &x); err == nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.time, s.at = x.Time+x.Behind, at
+		s.adjustClock(x.Time+x.Behind, at, time.Now())
 	}
 	return x, err
 }
 
-// clock is the ledger's time in ms, counted from the last answer of the portal.
+// adjustClock takes a time that the portal read between sent and received. The clock moves only as far as that proves
+// it wrong: a slow response would otherwise shift it by the whole delay, and make punctual frames look late.
+func (s *station) adjustClock(reported uint64, sent, received time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch at := s.at.Add(time.Duration(reported-s.time) * time.Millisecond); {
+	case s.at.IsZero() || at.Before(sent):
+		s.time, s.at = reported, sent
+	case at.After(received):
+		s.time, s.at = reported, received
+	}
+}
+
+// clock estimates ledger time in ms.
 func (s *station) clock() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
