@@ -92,9 +92,11 @@ func (s *demoCameraStory) step(ctx context.Context, c *client.Client) error {
 		Resolution: 720, Delay: demoDelay, Uptime: 9000, Mechanism: market.Sampling,
 		Epoch: 20 * time.Second, Epochs: 60, Interval: 2 * time.Second, IntervalOptional: true,
 	}
+	// The later services have longer epochs, which keeps the disk writes of an idle demo low: a vote alone takes seven
+	// transactions.
 	switch latest.Mechanism {
 	case "sampling":
-		next.Mechanism = market.Voting
+		next.Mechanism, next.Epoch, next.Epochs = market.Voting, 2*time.Minute, 10
 	case "voting":
 		var auditor struct{ Roles []string }
 		key := [32]byte(founders.Seed(s.auditor).Public())
@@ -102,7 +104,7 @@ func (s *demoCameraStory) step(ctx context.Context, c *client.Client) error {
 			return err
 		}
 		if slices.Contains(auditor.Roles, "teeBroker") { // demos of earlier releases have no broker
-			next.Mechanism = market.TEE
+			next.Mechanism, next.Epoch, next.Epochs = market.TEE, time.Minute, 20
 		}
 	}
 	_, err := next.Post(ctx)

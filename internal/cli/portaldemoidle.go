@@ -10,7 +10,7 @@ import (
 )
 
 // demoIdleTick is the time between clock ticks while the demo has no visitors. Each tick costs every validator several
-// syncs. The period equals the epoch of the camera services, which needs a tick anyway.
+// syncs. The period divides the epochs of the camera services, which need a tick anyway.
 const demoIdleTick = 20 * time.Second
 
 // demoTransport marks the requests of the simulated participants, which are not visitors.
