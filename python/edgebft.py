@@ -8,7 +8,7 @@
 import re
 from pathlib import Path
 
-import pandas as pd
+import pandas as pd  # type: ignore  # pandas ships no type information
 
 # States whose numbers say nothing: a check failed, or the load generator or the host spoilt the measurement.
 UNUSABLE = ["failed", "invalid"]

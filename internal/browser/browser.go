@@ -58,7 +58,9 @@ func Look(t *testing.T, page []byte, script string) string {
 func chromium(t *testing.T) string {
 	t.Helper()
 	testenv.Needs(t, "Chromium")
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
+	// Debian's headless shell starts with a fifth of the CPU time. Its wrapper in PATH does not forward signals.
+	const headlessShell = "/usr/lib/chromium/chromium-headless-shell"
+	for _, name := range []string{headlessShell, "chromium", "chromium-browser", "google-chrome"} {
 		if path, err := exec.LookPath(name); err == nil {
 			return path
 		}
