@@ -105,6 +105,9 @@ func (b *bidder) run(ctx context.Context) error {
 		return err
 	}
 	devices, err := b.chosen(ctx)
+	if err == nil && len(devices) == 0 && !b.pending() {
+		b.Logger.Warn("no pending bids to resume; check --key and --bids, or name a device to bid for", "file", b.want.Bids)
+	}
 	for part := range slices.Chunk(devices, batch) {
 		err = errors.Join(err, b.enter(ctx, part))
 	}

@@ -45,3 +45,11 @@ func TestPurchaseThatAddsNoTimeIsRefused(t *testing.T) {
 	require.NoError(t, s.checkOverlap(t.Context(), market.ID{}, won, 3*hour))
 	require.NoError(t, s.checkOverlap(t.Context(), won, market.ID{}, hour))
 }
+
+func TestAuctionWarnsWhenNoBidsArePending(t *testing.T) {
+	s := openPlugShop(t, 5)
+	a := Auction{Bids: filepath.Join(t.TempDir(), "bids.json")}
+	a.Portal, a.Key, a.Logger = s.url, seedOf(5), s.log.logger()
+	require.NoError(t, a.Run(t.Context()))
+	require.True(t, s.log.has("no pending bids"))
+}
