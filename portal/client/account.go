@@ -42,7 +42,8 @@ func (c *Client) Account(ctx context.Context, seed [32]byte) (*Account, error) {
 	}
 	if err := c.Get(ctx, "/v1/accounts?key="+hex.EncodeToString(key[:]), &found); err != nil {
 		if p := problem(err); p != nil && p.Status == http.StatusNotFound {
-			return nil, fmt.Errorf("no account has the key %x: ask a registrar to open one", key)
+			return nil, fmt.Errorf("no account has the key %x: ask a registrar to open one, "+
+				"or use the new key if this key was replaced", key)
 		}
 		return nil, err
 	}

@@ -87,6 +87,9 @@ func (c *Client) send(ctx context.Context, method, path, contentType string, bod
 	p := &Problem{Status: a.StatusCode}
 	var beside struct{ Proof *proof }
 	if err := errors.Join(json.Unmarshal(data, p), json.Unmarshal(data, &beside)); err != nil {
+		if strings.Contains(string(data), "HTTP request to an HTTPS server") { // net/http's reply to plaintext
+			return a.StatusCode, fmt.Errorf("%s requires TLS: begin the address with https://", c.url)
+		}
 		return a.StatusCode, fmt.Errorf("%s answered %s, which is not a portal response: check the address", c.url, a.Status)
 	}
 	p.proof = beside.Proof

@@ -129,6 +129,7 @@ func TestRefusals(t *testing.T) {
 	ctx := context.Background()
 	_, err := c.Account(ctx, [32]byte{99})
 	require.ErrorContains(t, err, "no account has the key")
+	require.ErrorContains(t, err, "if this key was replaced")
 	a, err := c.Account(ctx, seedOf(1))
 	require.NoError(t, err)
 	_, err = a.Send(ctx, &market.Transfer{To: 2, Amount: 5000})
@@ -348,4 +349,11 @@ func TestComparingEnds(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPlaintextRequestToTLSPortalSuggestsHTTPS(t *testing.T) {
+	s := httptest.NewTLSServer(http.NotFoundHandler())
+	defer s.Close()
+	err := New("http://"+s.Listener.Addr().String()).Get(t.Context(), "/v1/status", new(any))
+	require.ErrorContains(t, err, "begin the address with https://")
 }
