@@ -145,7 +145,10 @@ func onlyModel(ctx context.Context, c *client.Client, maker uint64) (market.ID, 
 			models = append(models, market.ID(m.Model))
 		}
 	})
-	if err == nil && len(models) != 1 {
+	if err == nil && len(models) == 0 {
+		return market.ID{}, fmt.Errorf("account %d has no models: add one with portal maker model", maker)
+	}
+	if err == nil && len(models) > 1 {
 		return market.ID{}, fmt.Errorf("account %d has %d models: specify the model of this device", maker, len(models))
 	}
 	return append(models, market.ID{})[0], err

@@ -68,6 +68,9 @@ func (m *Maker) Certify(ctx context.Context, name string, device market.Key) (*D
 	if err != nil {
 		return nil, err
 	}
+	if absent(ask(ctx, v.client, fmt.Sprintf("/v1/models/%x", model), new(struct{}))) {
+		return nil, fmt.Errorf("this maker has no model %q: check the name, or add it with portal maker model", name)
+	}
 	d := &DeviceCertificate{chain: v.Chain, model: model, key: device}
 	d.signature = market.Sig(auth.RealApp().Sign(m.Key, d.message()))
 	return d, d.check(ctx, v.client, device)

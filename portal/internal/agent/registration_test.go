@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -48,4 +49,13 @@ func TestRegistrationWithCertificate(t *testing.T) {
 	require.NoError(t, s.settle(5, Device{Hour: 7}))
 	_, live = s.records()
 	require.EqualValues(t, 7, live.UnitPrice)
+}
+
+func TestCertifyExplainsMissingModel(t *testing.T) {
+	s := openPlugShop(t, 5)
+	m := Maker{User{s.url, seedOf(4)}}
+	_, err := m.Certify(s.Context(), "P10", auth.RealApp().Public(seedOf(99)))
+	require.ErrorContains(t, err, `no model "P10"`)
+	_, err = onlyModel(s.Context(), client.New(s.url), 5)
+	require.ErrorContains(t, err, "add one with portal maker model")
 }
