@@ -154,7 +154,12 @@ func (w *provider) follow(ctx context.Context) error {
 		return quiet(ctx, err)
 	}
 	if len(w.told) == 0 && !w.offering() {
-		w.log.Info("the owner has no active service for these readings; waiting for one", "device", fmt.Sprintf("%x", w.device), "owner", w.owner)
+		kind := "these readings (camera frames need --resolution)"
+		if w.cameras {
+			kind = "these camera frames"
+		}
+		w.log.Info("the owner has no active service for "+kind+"; waiting for one",
+			"device", fmt.Sprintf("%x", w.device), "owner", w.owner)
 	}
 	news := w.news(ctx, applied)
 	for {

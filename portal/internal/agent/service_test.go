@@ -3,11 +3,13 @@
 package agent
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -89,4 +91,18 @@ func TestServicePartiesCheckAuditorSourceAndOwner(t *testing.T) {
 	require.NoError(t, a.judge(ctx, &list[0]))
 	require.True(t, s.log.has("the device was sold"))
 	require.Equal(t, sent, s.Sent(), "the provider is not fined for the sale")
+}
+
+func TestIdleProviderOfReadingsSuggestsResolution(t *testing.T) {
+	s := openPlugShop(t, 5)
+	require.NoError(t, s.settle(1, Device{}))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	p := Provider{Portal: s.url, Key: seedOf(4), Device: s.device, Price: 10, Logger: s.log.logger()}
+	done := make(chan error, 1)
+	go func() { done <- p.Run(ctx) }()
+	testenv.Eventually(t, "the provider waits for a service", func() bool { return s.log.has("waiting for one") })
+	cancel()
+	require.NoError(t, <-done)
+	require.True(t, s.log.has("camera frames need --resolution"))
 }
