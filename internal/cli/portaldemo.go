@@ -54,8 +54,9 @@ func portalDemoCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "demo [DIR]", Short: "run a local marketplace with simulated devices and users", Args: cobra.MaximumNArgs(1),
 		Long: `Creates a demo marketplace, starts its validators, a portal with its MQTT broker and several simulated
-devices, and prints the URL of the web page. Simulated users charge cars, trade energy, ship parcels and buy
-insurance.
+devices, and prints the URL of the web page. Devices sell readings by the hour and at auction, camera providers
+compete for a verified service, and a battery pays a meter through a payment channel. Simulated users also charge
+cars, trade energy, ship parcels and buy insurance. See docs/marketplace/demo.md.
 
 Press Ctrl-C to stop; rerun the command to resume. DIR defaults to ` + demoDir + `. All private keys are in DIR/keys.`,
 		Example: "  edgebft portal demo --listen 127.0.0.1:8080\n  edgebft portal demo chain-demo --protocol chain",

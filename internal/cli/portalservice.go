@@ -39,11 +39,11 @@ func onReadings(c *common, cmd *cobra.Command, url *string, key *[32]byte, devic
 }
 
 func portalServiceCommand(c *common) *cobra.Command {
-	cmd := &cobra.Command{Use: "service", Short: "hire providers to publish your devices' readings"}
+	cmd := &cobra.Command{Use: "service", Short: "hire providers to publish your devices' readings or camera frames"}
 	var s portal.Service
 	uptime := 99.0
 	post := &cobra.Command{
-		Use: "post DEVICE", Short: "request offers to publish your device's readings",
+		Use: "post DEVICE", Short: "request offers to publish your device's readings or camera frames",
 		Long: `Requests offers from providers, locks the payment for all epochs, and prints the service id. The ledger
 selects the best offer and pays for each epoch in which an auditor counted enough readings. If readings fall short,
 the ledger slashes part of the provider's stake and assigns the next epoch to another provider.
@@ -118,7 +118,7 @@ With --resolution, providers publish camera frames, and "portal verify" checks t
 func portalProvideCommand(c *common) *cobra.Command {
 	var p portal.Provider
 	cmd := &cobra.Command{
-		Use: "provide DEVICE", Short: "publish a device's readings as a paid provider",
+		Use: "provide DEVICE", Short: "publish a device's readings or camera frames as a paid provider",
 		Long: `Answers a device owner's "portal service post" request with a price and a stake. While this account is
 the selected provider, the command publishes the readings and anchors them in the ledger. It prints each epoch's
 earnings or losses with the reason. Runs until interrupted and resumes after a restart. The account needs the
