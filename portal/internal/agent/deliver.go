@@ -23,7 +23,8 @@ func (p *plug) deliverKeys(ctx context.Context) error {
 	if sender == nil {
 		err := ask(ctx, p.client, fmt.Sprintf("/v1/accounts?key=%x", auth.RealApp().Public(p.Key)), new(struct{}))
 		if absent(err) {
-			p.Logger.Warn("cannot deliver keys to auction winners without the owner's key or a device account")
+			p.Logger.Warn("cannot deliver keys to auction winners without the owner's key or a device account",
+				"device", p.Title)
 			return nil
 		}
 		if err == nil {
