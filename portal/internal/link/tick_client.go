@@ -71,3 +71,6 @@ func (e *tickEnv) Admit(peers []protocols.Peer) { protocols.Admit(e.Env, peers) 
 func (e *tickEnv) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(e.Env, to)
 }
+
+// NewState implements protocols.StateEnv.
+func (e *tickEnv) NewState() protocols.State { return protocols.NewState(e.Env) }
