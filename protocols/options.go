@@ -44,6 +44,10 @@ type Option struct {
 	// Legacy is set for a choice whose Default differs from what a released revision did without the option, and names
 	// that revision's behaviour. Scenarios write the default out; a stored one that lacks the option means Legacy.
 	Legacy string
+	// Tune lists the values that edgebft tune may try, in ascending order; Default is always tried too. A protocol has
+	// at most five options with such a list, each with at most eight values. Declare it only for options that affect
+	// nothing but performance, such as batch sizes: never for a timeout or for an option that changes a guarantee.
+	Tune []int64
 }
 
 // Options holds the resolved values of all declared options.
