@@ -153,6 +153,21 @@ type Entry struct {
 	ClientAttacks []Attack
 	// Throughput is optional.
 	Throughput ThroughputShare
+	// Quorum returns how many of n replicas must take part in a commit, for example n-f. nil selects the usual size for
+	// the fault model. Callers use QuorumSize.
+	Quorum func(n, f int) int
+}
+
+// QuorumSize returns how many of n replicas the protocol needs to make progress. Unless the entry sets its own Quorum,
+// that is [Quorum] under Byzantine faults and a majority otherwise.
+func (e *Entry) QuorumSize(n, f int) int {
+	switch {
+	case e.Quorum != nil:
+		return e.Quorum(n, f)
+	case e.FaultModel == Byzantine:
+		return Quorum(n, f)
+	}
+	return n/2 + 1
 }
 
 // Check returns an error if the protocol cannot run with n replicas and f faults.
@@ -165,6 +180,9 @@ func (e *Entry) Check(n, f int) error {
 	}
 	if n > MaxReplicas {
 		return fmt.Errorf("n is %d; at most %d replicas are supported", n, MaxReplicas)
+	}
+	if q := e.QuorumSize(n, f); e.Quorum != nil && (q < 1 || q > n) {
+		return fmt.Errorf("%s declares a quorum of %d for n=%d and f=%d; its Quorum must return 1 to n", e.Name, q, n, f)
 	}
 	return nil
 }
