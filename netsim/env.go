@@ -139,7 +139,11 @@ func (e *env) Emit(ev protocols.Event) {
 		ev.Path = e.path
 		e.s.emit(e, &ev)
 		if ev.Kind == protocols.EventUnfit { // here one program wrote everything
-			e.s.fail(fmt.Errorf("netsim: node %d cannot recover from its own log: %s", e.self, ev.Note))
+			failure := "cannot start"
+			if e.l.proc.bootKind() == protocols.Recovered {
+				failure = "cannot recover from its own log"
+			}
+			e.s.fail(fmt.Errorf("netsim: node %d %s: %s", e.self, failure, ev.Note))
 		}
 	}
 }

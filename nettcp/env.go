@@ -177,7 +177,12 @@ func (e *env) Emit(ev protocols.Event) {
 		for _, l := range e.l.h.lanes {
 			l.end()
 		}
-		e.l.h.onFailed(&Unfit{fmt.Sprintf("the log is intact, but this replica cannot recover from it: %s. Nothing was changed: start the program that wrote it, with the scenario that the cluster had then", ev.Note)})
+		reason := "this replica cannot start: " + ev.Note
+		if o := e.l.h.opened; o != nil && o.boot.Kind == protocols.Recovered {
+			reason = fmt.Sprintf("the log is intact, but this replica cannot recover from it: %s. Nothing was changed: "+
+				"start the program that wrote it, with the scenario that the cluster had then", ev.Note)
+		}
+		e.l.h.onFailed(&Unfit{reason})
 	}
 	if r := e.l.h.requests; r != nil && ev.Kind == protocols.EventExecuted && e.self.IsReplica() {
 		if came, ok := r.take(protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}); ok {

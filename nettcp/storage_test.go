@@ -105,7 +105,7 @@ func TestUnfitLog(t *testing.T) {
 	require.NoError(t, h.Start())
 	err = <-failed
 	require.ErrorAs(t, err, new(*Unfit))
-	require.ErrorContains(t, err, "the state at slot 4 cannot be restored")
+	require.ErrorContains(t, err, "this replica cannot start: the state at slot 4 cannot be restored", "it has no log yet")
 	c.stop(h)
 	require.Zero(t, calls.Load())
 	require.False(t, h.confirmed.IsSet(), "it never spoke")

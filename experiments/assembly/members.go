@@ -43,7 +43,7 @@ func (a *Assembly) changeMembers() error {
 			t.links = links
 		}
 	}
-	entry, err := epoch.Of(a.Entry, founding, epoch.Options{MaxFaults: faults, Prepare: a.seat, Entered: entered, Beside: func(client protocols.NodeID) protocols.NodeID {
+	entry, err := epoch.Of(a.Entry, founding, epoch.Options{MaxFaults: faults, Joins: s.Machines() > s.N, Prepare: a.seat, Entered: entered, Beside: func(client protocols.NodeID) protocols.NodeID {
 		for _, p := range processes {
 			if first := protocols.FirstClient + protocols.NodeID(p.First); client >= first && client < first+protocols.NodeID(p.Count) {
 				return first

@@ -210,7 +210,7 @@ func (sp *Space) unusable(s Strategy) string {
 		return "it declares no share of its fault-free throughput (Entry.Throughput)"
 	}
 	if s.members {
-		if _, err := epoch.Of(sp.entry, epoch.Founding(sp.entry.FaultModel, make([]epoch.Member, sp.entry.Replicas(1)), 1, 1, nil), epoch.Options{}); err != nil {
+		if _, err := epoch.Of(sp.entry, epoch.Founding(sp.entry.FaultModel, make([]epoch.Member, sp.entry.Replicas(1)), 1, 1, nil), epoch.Options{Joins: true}); err != nil {
 			return err.Error()
 		}
 	}

@@ -137,6 +137,11 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
+	if len(seats) > 0 {
+		if _, err := epoch.Of(c.Resolved().Entry(), c.Founding(), epoch.Options{Joins: true}); err != nil {
+			return exit.Wrap(exit.Usage, err)
+		}
+	}
 	slices.Sort(o.Remove)
 	leave := slices.DeleteFunc(slices.Compact(slices.Clone(o.Remove)), c.Gone)
 	var asked, hosts []string

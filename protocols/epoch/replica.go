@@ -185,7 +185,12 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
 		x.open(nil, boot)
 		return
 	}
-	inner := nodes[0].(instance)
+	inner, err := firstLane(nodes) // Of has checked the default options only
+	if err != nil {
+		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: err.Error()})
+		x.open(nil, boot)
+		return
+	}
 	x.inner, x.at = inner, at
 	changes := &smr.Changes{
 		Epoch: x.record.Epoch, Own: x.record.encode(), Applied: (&Trail{links: x.links}).Begun(),

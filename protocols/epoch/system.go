@@ -4,6 +4,7 @@ package epoch
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -34,6 +35,8 @@ type Options struct {
 	// MaxFaults is the largest f of any epoch, 0 if that is not known. Where replicas have more lanes for more faults, it spares lanes that
 	// would never have work.
 	MaxFaults int
+	// Joins is true if members are going to join. Of then rejects a protocol whose replicas cannot start without a state.
+	Joins bool
 	// Entered is told of every epoch that a node of this process knows of, by the node's lane.
 	Entered func(r *Record, links []Link)
 	// Prepare is shown every application that a node makes, with the record of the epoch in which it will execute.
@@ -74,8 +77,8 @@ func Of(e *protocols.Entry, founding *Record, opt Options) (*protocols.Entry, er
 	x.rosters.enter(founding)
 	probe := protocols.Config{N: len(founding.Members), F: int(founding.F), Replicas: protocols.Replicas(len(founding.Members)), NewApplication: func() protocols.Application { return nil }}
 	probe.Options, _ = protocols.ResolveOptions(e.Options, nil) // defaults are valid
-	if nodes := e.NewReplica(&probe); len(nodes) == 0 || !is[instance](nodes[0]) || e.Outstanding > 1 && !is[resumer](e.NewClient(&probe)) {
-		return nil, fmt.Errorf("%s: reconfiguration is not implemented for this protocol", e.Name)
+	if err := x.checkMethods(&probe); err != nil {
+		return nil, fmt.Errorf("%s: reconfiguration is not implemented for this protocol: %w", e.Name, err)
 	}
 	out := *e
 	out.Messages = func() *protocols.MessageTable { return x.rosters.table(e.Messages()) }
@@ -95,9 +98,35 @@ func Of(e *protocols.Entry, founding *Record, opt Options) (*protocols.Entry, er
 	return &out, nil
 }
 
-func is[T any](n protocols.Node) bool {
-	_, ok := n.(T)
-	return ok
+// checkMethods returns an error that names the methods that the protocol's nodes lack for reconfiguration.
+func (x *system) checkMethods(c *protocols.Config) error {
+	first, err := firstLane(x.entry.NewReplica(c))
+	if err != nil {
+		return err
+	}
+	if x.entry.Outstanding > 1 {
+		client := x.entry.NewClient(c)
+		if _, ok := client.(resumer); !ok {
+			return fmt.Errorf("the client %T has no method Resume(id, timestamp uint64, op []byte); "+
+				"add it, or set Entry.Outstanding to 1", client)
+		}
+	}
+	if r, ok := first.(interface{ CheckJoin() error }); ok && x.opt.Joins {
+		return r.CheckJoin()
+	}
+	return nil
+}
+
+// firstLane returns the lane of a replica that executes requests.
+func firstLane(lanes []protocols.Node) (instance, error) {
+	if len(lanes) == 0 {
+		return nil, errors.New("Entry.NewReplica returned no lanes")
+	}
+	first, ok := lanes[0].(instance)
+	if !ok {
+		return nil, fmt.Errorf("the replica %T needs the methods Follow and Close of smr.Replica", lanes[0])
+	}
+	return first, nil
 }
 
 // instance is the replica of one epoch, or the first of its lanes, which executes.

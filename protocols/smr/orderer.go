@@ -7,6 +7,10 @@ import "github.com/edgebft/edgebft/protocols"
 // Orderer is a total-order protocol without its application: it puts requests,
 // which it does not interpret, into slots 1, 2, 3, ... It runs on its shell's lane:
 // the two call each other.
+//
+// Members can join a running cluster only if the orderer also has the method AwaitState(). The shell calls it between
+// Begin and Start when it has no state yet. The orderer must then deliver nothing until Jump, whose slot may be 0.
+// Package kit implements all of this for BFT protocols.
 type Orderer interface {
 	protocols.Node
 	// Begin is called before Start with the shell and the slot of the shell's recovered durable state (0 at genesis).

@@ -2,7 +2,11 @@
 
 package smr
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // Changes holds the hooks for reconfiguration (package epoch). An ordered request can end a replica's epoch; the next
 // epoch's replicas, on this and other nodes, resume from the resulting state. Requests ordered after it are neither
@@ -91,6 +95,15 @@ func (x *Replica) Close() {
 
 // awaiter is an Orderer that can begin without a state of its shell: it delivers nothing before Jump brings one, perhaps that of slot 0.
 type awaiter interface{ AwaitState() }
+
+// CheckJoin returns an error if the replica cannot join a running cluster, because its Orderer has no method AwaitState.
+func (x *Replica) CheckJoin() error {
+	if _, ok := x.orderer.(awaiter); !ok {
+		return fmt.Errorf("the orderer %T has no method AwaitState(), which a new member needs; "+
+			"add it as smr.Orderer describes, or build the protocol on package kit", x.orderer)
+	}
+	return nil
+}
 
 // settler is an Orderer that logs what it has decided only when it is asked to: others remind it otherwise, but not of the last request.
 type settler interface{ Settle() }

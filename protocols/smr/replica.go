@@ -179,6 +179,10 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	}
 	x.orderer.Begin(x, x.stable.slot, x.stable.digest)
 	if x.lacksState() {
+		if err := x.CheckJoin(); err != nil {
+			env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: err.Error()})
+			return
+		}
 		x.orderer.(awaiter).AwaitState()
 		x.transfer.Fetch(0, x.changes.Missing.State, x.changes.Missing.Holders)
 	}

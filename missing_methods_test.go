@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package edgebft_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/pbft"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// These types have only the methods that the compiler demands.
+type (
+	bareOrderer struct{ smr.Orderer }
+	bareNode    struct{ protocols.Node }
+	bareClient  struct{ protocols.Client }
+)
+
+func withBareOrderer(c *protocols.Config) protocols.Node {
+	oc := pbft.Configure(c)
+	return smr.NewReplica(c, bareOrderer{pbft.NewOrderer(oc)}, smr.ReplicaOptions{Window: 1, TransferTimeout: oc.Resend})
+}
+
+func withBareNode(c *protocols.Config) protocols.Node { return bareNode{pbft.NewReplica(c)} }
+
+// A protocol without optional methods runs wherever it does not need them, and is refused by name elsewhere.
+func TestMissingMethods(t *testing.T) {
+	const (
+		join  = "membership={changes: [{at: 10ms, join: [4], leave: [0]}]}"
+		leave = "membership={changes: [{at: 10ms, leave: [4]}]}"
+		// The check before a run builds a replica with default options.
+		unusual = "options.batch_max=7"
+	)
+	replica := func(build func(*protocols.Config) protocols.Node, always bool) func(*protocols.Entry) {
+		return func(e *protocols.Entry) {
+			e.NewReplica = func(c *protocols.Config) []protocols.Node {
+				if always || c.Options.Int("batch_max") == 7 {
+					return []protocols.Node{build(c)}
+				}
+				return []protocols.Node{pbft.NewReplica(c)}
+			}
+		}
+	}
+	client := func(e *protocols.Entry) {
+		e.Outstanding = 2
+		e.NewClient = func(c *protocols.Config) protocols.Client { return bareClient{pbft.NewClient(c)} }
+	}
+	for _, c := range []struct {
+		name string
+		edit func(*protocols.Entry)
+		set  []string
+		want string
+	}{
+		{"orderer, fixed members", replica(withBareOrderer, true), nil, ""},
+		{"orderer, leave", replica(withBareOrderer, true), []string{"n=5", leave}, ""},
+		{"orderer, join", replica(withBareOrderer, true), []string{join}, `membership: mine: .*bareOrderer has no method AwaitState`},
+		{"orderer by option", replica(withBareOrderer, false), []string{join, unusual}, `node 4 cannot start: .*no method AwaitState`},
+		{"node, fixed members", replica(withBareNode, true), nil, ""},
+		{"node, join", replica(withBareNode, true), []string{join}, `membership: mine: .*bareNode needs the methods Follow and Close`},
+		{"node by option", replica(withBareNode, false), []string{join, unusual}, `cannot start: .*methods Follow and Close`},
+		{"client, join", client, []string{join}, `membership: mine: .*bareClient has no method Resume`},
+		{"entry", func(e *protocols.Entry) { e.NewClient = nil }, nil, `"mine" needs .*NewClient`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			e := pbft.Protocol()
+			e.Name = "mine"
+			c.edit(&e)
+			p := edgebft.Program{Protocols: []protocols.Entry{e}}
+			out, err := p.Run(t.Context(), "{protocol: mine, clients: 1, topology: lan-1ms, duration: 500ms}", c.set...)
+			if c.want != "" {
+				require.Error(t, err)
+				require.Regexp(t, c.want, err.Error())
+				return
+			}
+			require.NoError(t, err)
+			require.Positive(t, out.Result.Committed)
+		})
+	}
+}
