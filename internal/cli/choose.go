@@ -40,8 +40,9 @@ Built-in examples: ` + strings.Join(choose.Examples(), ", ") + ". For the file f
 		{"budget", "maximum cost in US dollars per million transactions"},
 	} {
 		f.Func(k.key, k.doc, func(v string) error { set = append(set, k.key+"="+v); return nil })
+		markShorthand(f, k.key, k.key)
 	}
-	f.StringArrayVar(&o.Set, "set", nil, "override a key of the requirements file: path=value (repeatable)")
+	more := f.StringArray("set", nil, "override a key of the requirements file: path=value (repeatable)")
 	f.StringVarP(&o.Out, "out", "o", "", "scenario file to write for edgebft cluster up (default: DIR/NAME/cluster.yaml)")
 	f.StringVar(&o.Sweep.Results, "results", "results", "results directory")
 	f.IntVar(&o.Sweep.Jobs, "jobs", 0, "number of parallel simulations; 0 means one per core")
@@ -50,7 +51,7 @@ Built-in examples: ` + strings.Join(choose.Examples(), ", ") + ". For the file f
 		if len(args) == 1 {
 			o.File = args[0]
 		}
-		o.Set = append(set, o.Set...)
+		o.Set = append(set, *more...)
 		o.Sweep.Stop = new(chansync.SetOnce)
 		release := sweep.NotifyInterrupt(o.Sweep.Stop)
 		defer release()

@@ -50,11 +50,11 @@ func (e usageError) Error() string { return e.err.Error() }
 func execute(c *common, args []string) int {
 	root := command(c)
 	root.SetArgs(args)
-	err := root.ExecuteContext(context.Background())
+	cmd, err := root.ExecuteContextC(context.Background())
 	if err == nil {
 		return exit.OK
 	}
-	fmt.Fprintln(c.err, "edgebft:", err)
+	fmt.Fprintln(c.err, "edgebft:", asTyped(cmd.Flags(), err.Error()))
 	var usage usageError
 	if errors.As(err, &usage) || strings.HasPrefix(err.Error(), "unknown command") {
 		return exit.Usage

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -20,8 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-// templates are the files of a new module, in which example stands for its name. The protocol is that of the Example of
-// package netsim.
+// templates has a directory for each kind of protocol. The crash-tolerant one is the Example of package netsim.
 //
 //go:embed module
 var templates embed.FS
@@ -36,6 +34,18 @@ type moduleOptions struct {
 	name, dir string
 	// edgebft is a version, or the directory of a clone; "" stands for the version of this program.
 	edgebft string
+}
+
+// moduleTemplate describes one kind of generated module.
+type moduleTemplate struct {
+	// kind is the subcommand of "new".
+	kind string
+	// files are copied without the suffix .txt, and with the module's name in place of the word "example".
+	files fs.FS
+	// summary completes the sentence "DIR: a module with".
+	summary string
+	// next lists the commands to run after the build.
+	next []string
 }
 
 // newModule writes a module with a protocol of that name, and prints the next steps.
@@ -54,7 +64,19 @@ func newModule(c *common, o moduleOptions) error {
 	if err := named.Check(); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	files, tidy, err := moduleFiles(o)
+	files, err := fs.Sub(templates, "module/crash")
+	if err != nil {
+		return err
+	}
+	return writeModule(c, o, moduleTemplate{
+		kind: "protocol", files: files, summary: "the protocol " + o.name + " in protocol.go",
+		next: []string{"./" + o.name + " sim --protocol " + o.name, "./" + o.name + " check --protocol " + o.name + " --seeds 10000"},
+	})
+}
+
+// writeModule writes a module from a template, and prints the next steps. The caller has checked the name.
+func writeModule(c *common, o moduleOptions, t moduleTemplate) error {
+	files, tidy, err := moduleFiles(o, t)
 	if err != nil {
 		return err
 	}
@@ -62,10 +84,14 @@ func newModule(c *common, o moduleOptions) error {
 		return exit.Wrap(exit.Usage, err)
 	}
 	if entries, err := os.ReadDir(o.dir); err != nil || len(entries) > 0 {
-		return exit.Errorf(exit.Usage, "%s is not an empty directory; choose another: edgebft new protocol %s DIR", o.dir, o.name)
+		return exit.Errorf(exit.Usage, "%s is not an empty directory; choose another: edgebft new %s %s DIR", o.dir, t.kind, o.name)
 	}
 	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(o.dir, name), text, 0o644); err != nil {
+		file := filepath.Join(o.dir, name)
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(file, text, 0o644); err != nil {
 			return err
 		}
 	}
@@ -73,7 +99,7 @@ func newModule(c *common, o moduleOptions) error {
 	if tidy {
 		next = append(next, "go mod tidy")
 	}
-	next = append(next, "go build .", "./"+o.name+" sim --protocol "+o.name, "./"+o.name+" check --protocol "+o.name+" --seeds 10000")
+	next = append(append(next, "go build ."), t.next...)
 	if c.json {
 		b, err := json.MarshalIndent(struct {
 			Dir  string   `json:"dir"`
@@ -85,12 +111,12 @@ func newModule(c *common, o moduleOptions) error {
 		_, err = c.out.Write(append(b, '\n'))
 		return err
 	}
-	_, err = fmt.Fprintf(c.out, "%s: a module with the protocol %s in protocol.go\nnext:\n  %s\n", o.dir, o.name, strings.Join(next, "\n  "))
+	_, err = fmt.Fprintf(c.out, "%s: a module with %s\nnext:\n  %s\n", o.dir, t.summary, strings.Join(next, "\n  "))
 	return err
 }
 
 // moduleFiles returns the files by name, and whether the go command still has to look up the required modules.
-func moduleFiles(o moduleOptions) (files map[string][]byte, tidy bool, err error) {
+func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, tidy bool, err error) {
 	use := o.edgebft
 	if use == "" {
 		use = builtFrom()
@@ -99,7 +125,7 @@ func moduleFiles(o moduleOptions) (files map[string][]byte, tidy bool, err error
 	files = map[string][]byte{}
 	switch {
 	case use == "":
-		return nil, false, exit.Errorf(exit.Usage, "cannot determine this binary's source version; pass an edgebft version or the directory of a clone: edgebft new protocol %s --edgebft DIR", o.name)
+		return nil, false, exit.Errorf(exit.Usage, "cannot determine this binary's source version; pass an edgebft version or the directory of a clone: edgebft new %s %s --edgebft DIR", t.kind, o.name)
 	case isVersion.MatchString(use):
 		files["go.mod"], tidy = fmt.Appendf(nil, "%srequire %s %s\n", head, modulePath, use), true
 	default:
@@ -108,7 +134,7 @@ func moduleFiles(o moduleOptions) (files map[string][]byte, tidy bool, err error
 		}
 		mod, sum, err := clone(use)
 		if err != nil {
-			return nil, false, exit.Errorf(exit.Usage, "%v; pass an edgebft version or the directory of a clone: edgebft new protocol %s --edgebft DIR", err, o.name)
+			return nil, false, exit.Errorf(exit.Usage, "%v; pass an edgebft version or the directory of a clone: edgebft new %s %s --edgebft DIR", err, t.kind, o.name)
 		}
 		text := fmt.Sprintf("%sreplace %s => %s\n\nrequire (\n\t%s v0.0.0\n", head, modulePath, use, modulePath)
 		for _, m := range required.FindAllStringSubmatch(string(mod), -1) {
@@ -116,18 +142,15 @@ func moduleFiles(o moduleOptions) (files map[string][]byte, tidy bool, err error
 		}
 		files["go.mod"], files["go.sum"] = []byte(text+")\n"), sum
 	}
-	entries, err := templates.ReadDir("module")
-	if err != nil {
-		return nil, false, err
-	}
-	for _, e := range entries {
-		text, err := templates.ReadFile(path.Join("module", e.Name()))
-		if err != nil {
-			return nil, false, err
+	err = fs.WalkDir(t.files, ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
 		}
-		files[strings.TrimSuffix(e.Name(), ".txt")] = placeholder.ReplaceAll(text, []byte(o.name))
-	}
-	return files, tidy, nil
+		text, err := fs.ReadFile(t.files, name)
+		files[strings.TrimSuffix(name, ".txt")] = placeholder.ReplaceAll(text, []byte(o.name))
+		return err
+	})
+	return files, tidy, err
 }
 
 var (

@@ -130,7 +130,7 @@ func TestTheModuleComesFromGit(t *testing.T) {
 	require.True(t, isVersion.MatchString(got.Version))
 	goCommand(t, begin(t, "mine", got.Dir), []string{"GOPROXY=off"}, "list", "-deps", ".")
 
-	files, tidy, err := moduleFiles(moduleOptions{name: "mine", edgebft: got.Version})
+	files, tidy, err := moduleFiles(moduleOptions{name: "mine", edgebft: got.Version}, moduleTemplate{files: templates})
 	require.NoError(t, err)
 	require.True(t, tidy)
 	require.Contains(t, string(files["go.mod"]), "require "+modulePath+" "+got.Version+"\n")
@@ -139,7 +139,7 @@ func TestTheModuleComesFromGit(t *testing.T) {
 // Authors begin with the protocol that the documentation shows, and that a test explores.
 func TestANewModuleHasTheProtocolOfTheExample(t *testing.T) {
 	for file, shown := range map[string]string{"protocol.go.txt": "example_test.go", "codec.go.txt": "example_codec_test.go"} {
-		written, err := templates.ReadFile("module/" + file)
+		written, err := templates.ReadFile("module/crash/" + file)
 		require.NoError(t, err)
 		_, body, found := strings.Cut(string(written), "\n)\n")
 		require.True(t, found)

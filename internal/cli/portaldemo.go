@@ -64,6 +64,7 @@ Press Ctrl-C to stop; rerun the command to resume. DIR defaults to ` + demoDir +
 	f := cmd.Flags()
 	f.StringVar(&flags.listen, "listen", "127.0.0.1:8080", "listen address of the web page and HTTP API; :8080 with --lan")
 	f.StringVar(&flags.protocol, "protocol", "", "protocol of a new demo, such as quorum, chain, rbft or xpaxos (default pbft)")
+	markShorthand(f, "protocol", "protocol")
 	f.BoolVar(&flags.lan, "lan", false, "serve page and broker to the local network over TLS, with a self-signed certificate")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if flags.lan && !f.Changed("listen") {

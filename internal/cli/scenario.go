@@ -3,7 +3,11 @@
 package cli
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // scenarioFlags adds the shorthands for keys of a scenario, and --set. The function
@@ -26,6 +30,7 @@ func scenarioFlags(cmd *cobra.Command) func() []string {
 	values := make([]*string, len(keys))
 	for i, k := range keys {
 		values[i] = f.String(k.flag, "", k.usage)
+		markShorthand(f, k.flag, k.key)
 	}
 	more := f.StringArray("set", nil, "override a scenario key: path=value (repeatable)")
 	return func() []string {
@@ -40,4 +45,25 @@ func scenarioFlags(cmd *cobra.Command) func() []string {
 		}
 		return append(out, *more...)
 	}
+}
+
+// keyAnnotation marks a flag with the scenario key that it sets.
+const keyAnnotation = "scenario-key"
+
+// markShorthand records that a flag stands for --set key=VALUE.
+func markShorthand(f *pflag.FlagSet, name, key string) {
+	f.Lookup(name).Annotations = map[string][]string{keyAnnotation: {key}}
+}
+
+// asTyped rewrites an error message about an override to name the shorthand flag that the user typed.
+func asTyped(f *pflag.FlagSet, message string) string {
+	overrides, _ := f.GetStringArray("set") // not every command has it
+	f.Visit(func(flag *pflag.Flag) {
+		for _, key := range flag.Annotations[keyAnnotation] {
+			if !slices.ContainsFunc(overrides, func(o string) bool { return strings.HasPrefix(o, key+"=") }) {
+				message = strings.ReplaceAll(message, "--set "+key+"=", "--"+flag.Name+" ")
+			}
+		}
+	})
+	return message
 }

@@ -19,6 +19,7 @@ func simCommand(c *common) *cobra.Command {
 	}
 	set := scenarioFlags(cmd)
 	mode := cmd.Flags().String("mode", "", "sim (simulator), local (processes on this machine) or cluster (remote hosts)")
+	markShorthand(cmd.Flags(), "mode", "mode")
 	machineFlags(cmd.Flags(), &o.Machines)
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print the resolved scenario and do not run it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
