@@ -66,8 +66,9 @@ var layers = []layer{
 	{"portal", []string{"internal/httpserver", "internal/safecsv", "protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "nettcp/...", "workloads/...", "experiments/node", "experiments/deploy", "experiments/scenario", "internal/founders", "internal/disk", "internal/strict", "internal/testenv"}, nil},
 	{"cmd", []string{"experiments/..."}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync", "golang.org/x/term"}},
 	{"cmd/edgebft", []string{""}, none}, // the root
+	{"cmd/codecgen", none, []string{msgp}},
 	{"cmd/edgebftd", []string{"experiments/node"}, none},
-	{"internal/cli", []string{"experiments/...", "portal", "portal/client", "internal/founders", "workloads/market", "workloads/market/founding"}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync"}},
+	{"internal/cli", []string{"internal/statemachine", "experiments/...", "portal", "portal/client", "internal/founders", "workloads/market", "workloads/market/founding"}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync"}},
 	{"test", []string{"..."}, nil},
 	{"internal/strict", []string{"protocols"}, []string{"go.yaml.in/yaml/v3"}},
 	{"internal/founders", []string{"protocols", "protocols/auth", "nettcp", "workloads/...", "internal/strict"}, []string{"go.yaml.in/yaml/v3"}},
@@ -82,6 +83,7 @@ var layers = []layer{
 	{"internal/ports", none, none},
 	{"internal/testenv", none, none},
 	{"internal/cgroup", none, none},
+	{"internal/statemachine", []string{"protocols", "workloads", "workloads/load"}, none},
 	{"internal/undo", none, none},
 	{"internal/backoff", []string{"protocols"}, none},
 	{"internal/probe", []string{"protocols", "internal/backoff", "internal/canonical"}, []string{msgp}},

@@ -48,7 +48,9 @@ type Base struct {
 	checkpoints
 	status
 	roundTrips
-	promises int // records since the last compaction
+	promises int      // records since the last compaction
+	onExpiry []func() // by kind of timer, from FirstTimer
+	refused  bool
 }
 
 // Kinds of timer. Those of a protocol begin at FirstTimer.
@@ -144,7 +146,7 @@ func (b *Base) Handle(e *protocols.Envelope, m protocols.Message) bool {
 	return true
 }
 
-// Expire takes the timers of this package, and reports whether t was one.
+// Expire handles the timers of this package and those of AddTimer, and reports whether t was one.
 func (b *Base) Expire(t protocols.Timer) bool {
 	switch t.Kind {
 	case timerTick:
@@ -152,7 +154,10 @@ func (b *Base) Expire(t protocols.Timer) bool {
 	case timerSoon:
 		b.deliver()
 	default:
-		return false
+		if t.Kind-FirstTimer >= uint32(len(b.onExpiry)) {
+			return false
+		}
+		b.onExpiry[t.Kind-FirstTimer]()
 	}
 	b.Step()
 	return true

@@ -3,6 +3,7 @@
 package slots
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -63,7 +64,9 @@ func (b *Base) Decide(view uint64, digest protocols.Digest, batch []protocols.Re
 	b.decided++
 	e := entry{view: view, digest: digest, batch: batch, record: record}
 	if b.decided%b.Interval == 0 {
-		e.note = b.p.Note()
+		if e.note = b.p.Note(); len(e.note) > b.NoteMax { // the peers would drop the checkpoint
+			Refuse(b, fmt.Sprintf("Protocol.Checkpoint returned %d bytes; the limit is %d", len(e.note), b.NoteMax))
+		}
 	}
 	b.entries, b.urged = append(b.entries, e), false
 	if b.pending.Len() > 0 {

@@ -99,22 +99,25 @@ func (s *Signatures) AppendParts(dst []protocols.Part, path string, t protocols.
 }
 
 // Enough reports whether the signers are a quorum.
-func (b *Base) Enough(s *Signatures) bool {
-	return Set(s.Signers).Within(b.N) && Set(s.Signers).Len() >= b.Quorum
+func (b *Base) Enough(s *Signatures) bool { return s.reaches(b.Quorum, b.N) }
+
+func (s *Signatures) reaches(quorum, n int) bool {
+	return Set(s.Signers).Within(n) && Set(s.Signers).Len() >= quorum
 }
 
 // Certifies reports whether a quorum has signed a subject.
 func (b *Base) Certifies(t protocols.Tag, subject protocols.Digest, s *Signatures) bool {
-	return b.allSigned(t, s, func(int) protocols.Digest { return subject })
+	return AllSigned(b, t, s, b.Quorum, func(int) protocols.Digest { return subject })
 }
 
 // Reported reports whether a quorum has signed, each replica the subject of its number.
 func (b *Base) Reported(t protocols.Tag, subject func(number uint64) protocols.Digest, r *Reports) bool {
-	return len(r.Numbers) == Set(r.Signers).Len() && b.allSigned(t, &r.Signatures, func(place int) protocols.Digest { return subject(r.Numbers[place]) })
+	return len(r.Numbers) == Set(r.Signers).Len() && AllSigned(b, t, &r.Signatures, b.Quorum, func(place int) protocols.Digest { return subject(r.Numbers[place]) })
 }
 
-func (b *Base) allSigned(t protocols.Tag, s *Signatures, subject func(place int) protocols.Digest) bool {
-	if !b.Enough(s) || !s.Listed() {
+// AllSigned reports whether s has at least threshold signers, each of which signed the subject for its place.
+func AllSigned(b *Base, t protocols.Tag, s *Signatures, threshold int, subject func(place int) protocols.Digest) bool {
+	if !s.reaches(threshold, b.N) || !s.Listed() {
 		return false
 	}
 	for i, id := range Set(s.Signers).All() {

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package slots
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// The helpers in this file are functions because a method of Base would be exported by every Orderer that embeds it.
+
+// Core is the state behind a kit.Replica.
+type Core struct {
+	Base *Base
+	// Orderer, if set, is the orderer that embeds Base. The shell then calls it in place of the kit's own.
+	Orderer smr.Orderer
+}
+
+// Handle is embedded in kit.Replica. It gives the packages of this module access to the Core, and exports nothing.
+type Handle struct{ c Core }
+
+func (h *Handle) core() *Core { return &h.c }
+
+// replica is a *kit.Replica.
+type replica interface{ core() *Core }
+
+// CoreOf returns the Core of a kit.Replica.
+func CoreOf(r replica) *Core { return r.core() }
+
+// Embed makes b, a field of o, the Base of a kit.Replica. It must be the first call in kit.Spec.New, which may then
+// adjust b.Config.
+func Embed(r replica, b *Base, o smr.Orderer) {
+	b.Config = r.core().Base.Config
+	*r.core() = Core{b, o}
+}
+
+// AddTimer registers the handler of a timer and returns its kind. Kinds count up from FirstTimer.
+func AddTimer(b *Base, onExpiry func()) uint32 {
+	b.onExpiry = append(b.onExpiry, onExpiry)
+	return FirstTimer + uint32(len(b.onExpiry)-1)
+}
+
+// Refuse asks the host to stop the replica, which cannot run as it is configured.
+func Refuse(b *Base, reason string) {
+	b.refused = true
+	b.Env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: reason})
+}
+
+type handler interface {
+	Start(votes []protocols.Record)
+	Receive(from protocols.NodeID, m protocols.Message)
+	View() (view uint64, leader protocols.NodeID)
+}
+
+// Start implements protocols.Node.
+func (b *Base) Start(env protocols.Env, boot protocols.Boot) {
+	if b.p.(handler).Start(b.Open(env, boot)); !b.refused {
+		view, leader := b.p.(handler).View()
+		b.Started(boot, view, leader)
+	}
+}
+
+// Receive implements protocols.Node.
+func (b *Base) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if !b.Handle(e, m) && v.All() {
+		b.p.(handler).Receive(e.From, m)
+		b.Step()
+	}
+}
+
+// Timeout implements protocols.Node.
+func (b *Base) Timeout(t protocols.Timer) { b.Expire(t) }

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kit
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// Protocol holds the consensus rules of one replica. The kit calls its methods from a single goroutine. They must be
+// deterministic: no goroutines, no time or randomness except from [Replica.Env], and no dependence on map order.
+//
+// A Protocol that also implements [protocols.Bounded] has the sizes of its tables checked in simulations.
+type Protocol interface {
+	// Start is called once, before the first Receive or Step. After a restart it follows the calls to Restore and
+	// Replay, and votes holds the records of [Replica.Persist], oldest first. Decisions are logged lazily, so a vote
+	// may be for a later slot than the next undecided one. The replica must still never contradict it.
+	Start(votes []protocols.Record)
+	// Receive handles a message from another replica. The sender is authenticated, but may be Byzantine. Messages are
+	// shared and must not be modified. A message with a part that failed admission (MessageType.Parts) is dropped.
+	Receive(from protocols.NodeID, m protocols.Message)
+	// Step applies every rule that is enabled: propose, vote, decide, start or stop timers. It is called after Start
+	// and after each message, request and timer.
+	Step()
+
+	// View returns the current view and its leader, for clients, status reports and observers.
+	View() (view uint64, leader protocols.NodeID)
+	// Busy reports whether the replica waits for other replicas even if no request is queued, for example because it
+	// voted for a block that is not decided yet. A busy replica that makes no progress broadcasts its [Status].
+	Busy() bool
+	// Position returns the values for Status.Position and Status.Detail. The position is usually the current view or
+	// slot. It must bound the replica's votes, also after a restart, since [Replica.RecoveryHorizon] relies on it.
+	Position() (position uint64, detail [2]uint64)
+	// Retransmit sends a peer the messages that its status shows to be missing: decisions ([Replica.SendDecisions]),
+	// certificates, the proposal and this replica's own votes ([Replica.Resend]). The peer may also be ahead.
+	Retransmit(to protocols.NodeID, s Status)
+
+	// Checkpoint returns the data that Restore needs to resume after the slot that is being decided, such as the id
+	// and view of its block. It is called from [Replica.Decide]. The data must be identical at all correct replicas,
+	// may be empty, and is limited to 64 KiB.
+	Checkpoint() []byte
+	// Restore resumes after a checkpoint, on restart or state transfer. [Replica.Decided] already returns its slot.
+	Restore(data []byte)
+	// NewDecision returns an empty message of the type that the protocol passes to [Replica.Decide].
+	NewDecision() protocols.WireMessage
+	// Replay passes a logged decision to [Replica.Decide] again, on restart. It must ignore a decision that is not for
+	// the next slot, and must not vote.
+	Replay(decision protocols.WireMessage)
+}
+
+// Status is the progress that a peer reports. A Byzantine peer can report any values.
+type Status struct {
+	// Decided is the peer's last decided slot.
+	Decided uint64
+	// Position and Detail are the results of the peer's Protocol.Position. The kit does not interpret Detail.
+	Position uint64
+	Detail   [2]uint64
+	// Recovering is set if the peer lost its disk and does not vote yet.
+	Recovering bool
+}
+
+// callbacks adapts a Protocol to slots.Protocol.
+type callbacks struct {
+	Protocol
+	r *Replica
+}
+
+func (c *callbacks) Note() []byte                     { return c.Checkpoint() }
+func (c *callbacks) Skip(note []byte)                 { c.Restore(note) }
+func (c *callbacks) NewRecord() protocols.WireMessage { return c.NewDecision() }
+func (c *callbacks) Recall(m protocols.WireMessage)   { c.Replay(m) }
+
+func (c *callbacks) Help(to protocols.NodeID, s *slots.Status) {
+	c.Retransmit(to, Status{Decided: s.Decided, Position: s.Position, Detail: s.Detail, Recovering: s.Learns})
+}
+
+func (c *callbacks) Tick() {
+	if c.r.OnTick != nil {
+		c.r.OnTick()
+	}
+}
+
+// orderer adapts a Protocol to smr.Orderer.
+type orderer struct {
+	*slots.Base
+	p Protocol
+}
+
+func (o *orderer) View() uint64 {
+	view, _ := o.p.View()
+	return view
+}
+
+func (o *orderer) Primary() protocols.NodeID {
+	_, leader := o.p.View()
+	return leader
+}
+
+func (o *orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
+	dst = o.Base.Bounds(dst)
+	if b, ok := o.p.(protocols.Bounded); ok {
+		return b.Bounds(dst)
+	}
+	return dst
+}

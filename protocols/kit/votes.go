@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kit
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
+)
+
+// Subject hashes an id and some numbers, such as view and slot, into the digest that a vote signs.
+func Subject(h protocols.Hasher, id protocols.Digest, numbers ...uint64) protocols.Digest {
+	b := append(make([]byte, 0, protocols.DigestSize+8*len(numbers)), id[:]...)
+	for _, n := range numbers {
+		b = binary.BigEndian.AppendUint64(b, n)
+	}
+	return h.Digest(b)
+}
+
+// Sign signs a subject. The signature is valid only with this message tag, in this cluster and membership.
+func (r *Replica) Sign(tag protocols.Tag, subject protocols.Digest) []byte {
+	return r.base().Sign(tag, subject)
+}
+
+// Verify reports whether signer is a replica and has signed the subject with this tag.
+func (r *Replica) Verify(tag protocols.Tag, signer protocols.NodeID, subject protocols.Digest, signature []byte) bool {
+	return r.base().Signed(tag, signer, subject, signature)
+}
+
+// Certificate holds the signatures of several replicas on one subject. [Votes.Certificate] builds it and
+// [Replica.VerifyCertificate] checks it. It has a codec, so it can be a field of a message. Its fields are:
+//
+//	Signers []byte // bitmap: replica i is bit i%8 of byte i/8
+//	Proof   []byte // the signatures, in ascending order of signer
+type Certificate = slots.Signatures
+
+// VerifyCertificate reports whether c has at least threshold signers, all of which signed the subject with this tag.
+func (r *Replica) VerifyCertificate(tag protocols.Tag, subject protocols.Digest, c *Certificate, threshold int) bool {
+	return slots.AllSigned(r.base(), tag, c, threshold, func(int) protocols.Digest { return subject })
+}
+
+// Votes tallies one phase of one view. It keeps only the first vote of each replica, which bounds its size. The zero
+// value is empty.
+type Votes struct {
+	voters  slots.Set
+	count   int
+	choices []choice
+}
+
+type choice struct {
+	id protocols.Digest
+	slots.Ballot
+}
+
+// Add counts a vote for id, unless the voter has voted. Check the vote with [Replica.Verify] first.
+func (v *Votes) Add(voter protocols.NodeID, id protocols.Digest, signature []byte) {
+	if v.Has(voter) {
+		return
+	}
+	v.voters.Add(voter)
+	v.count++
+	at := v.index(id)
+	if at < 0 {
+		at, v.choices = len(v.choices), append(v.choices, choice{id: id})
+	}
+	v.choices[at].Add(voter, signature)
+}
+
+func (v *Votes) index(id protocols.Digest) int {
+	return slices.IndexFunc(v.choices, func(c choice) bool { return c.id == id })
+}
+
+// Has reports whether a replica has voted.
+func (v *Votes) Has(voter protocols.NodeID) bool { return v.voters.Has(voter) }
+
+// Len returns the number of voters.
+func (v *Votes) Len() int { return v.count }
+
+// Count returns the number of votes for id.
+func (v *Votes) Count(id protocols.Digest) int {
+	if at := v.index(id); at >= 0 {
+		return v.choices[at].Len()
+	}
+	return 0
+}
+
+// Winner returns an id with at least threshold votes. Of several, it returns the id that was voted for first.
+func (v *Votes) Winner(threshold int) (id protocols.Digest, ok bool) {
+	for i := range v.choices {
+		if c := &v.choices[i]; c.Len() >= threshold {
+			return c.id, true
+		}
+	}
+	return id, false
+}
+
+// Certificate returns the first threshold votes for id, or all of them if there are fewer.
+func (v *Votes) Certificate(id protocols.Digest, threshold int) Certificate {
+	if at := v.index(id); at >= 0 {
+		return v.choices[at].Signatures(threshold)
+	}
+	return Certificate{}
+}
+
+// KthHighest returns the kth highest number, for k from 1 to len(numbers). Given the latest view of each replica and
+// k = f+1, the result is a view that a correct replica has reached.
+func KthHighest(numbers []uint64, k int) uint64 { return slots.Reached(numbers, k) }
