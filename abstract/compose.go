@@ -18,7 +18,7 @@ func Options() []protocols.Option {
 	return append([]protocols.Option{
 		{Name: "delta", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(10 * time.Microsecond), Max: int64(time.Hour), ClientHops: 1, Doc: "maximum expected one-way delay; a client panics after this time multiplied by the message delays of the common case"},
 		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "upper bound of the client timeout, which doubles while nothing commits; measured latency may raise the timeout to eight times this value"},
-		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 16384, Doc: "requests between two checkpoints"},
+		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 16384, Tune: []int64{32, 128, 512, 1024}, Doc: "requests between two checkpoints"},
 		{Name: "history_max", Kind: protocols.OptionInt, Default: 4096, Min: 2, Max: 32768, Doc: "maximum requests beyond the last checkpoint that all replicas agree on; further requests wait"},
 		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "interval at which a replica requests missing data"},
 		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 1 << 20, Doc: "requests between two durable snapshots"},
@@ -53,11 +53,26 @@ func Compose(name, doc, paper string, kinds ...Kind) protocols.Entry {
 		if slices.IndexFunc(kinds[:i], func(k Kind) bool { return k.Name == kinds[i].Name }) >= 0 {
 			continue
 		}
-		e.Options = append(e.Options, kinds[i].Options...)
+		e.Options = append(e.Options, optionsOf(&kinds[i], kinds)...)
 		e.Points = append(e.Points, kinds[i].Points...)
 		e.Attacks = append(e.Attacks, kinds[i].Attacks...)
 	}
 	return e
+}
+
+// optionsOf returns the options that one of the kinds adds to their composition. If a fast instance is tunable, it serves
+// the heavy load and the Backup runs only under faults. Tuning could not measure the Backup then, so it keeps its defaults.
+func optionsOf(k *Kind, kinds []Kind) []protocols.Option {
+	fastIsTunable := slices.ContainsFunc(kinds, func(k Kind) bool {
+		return k.Inner == nil && slices.ContainsFunc(k.Options, func(o protocols.Option) bool { return len(o.Tune) > 0 })
+	})
+	list := slices.Clone(k.Options)
+	if k.Inner != nil && fastIsTunable {
+		for i := range list {
+			list[i].Tune = nil
+		}
+	}
+	return list
 }
 
 // Check returns an error if the kinds cannot be composed.

@@ -44,7 +44,7 @@ func Options() []protocols.Option {
 		{Name: "new_view_timeout", Kind: protocols.OptionDuration, Default: 2000 * ms, Min: ms, Max: hour, Hops: 16, Doc: "timeout for replacing a new master that orders nothing, or any master that f+1 nodes keep voting against; doubles"},
 		{Name: "vote_expiry", Kind: protocols.OptionDuration, Default: 10 * 60000 * ms, Min: 10 * ms, Max: 24 * hour, Memory: true, Doc: "lifetime of an INSTANCE_CHANGE vote that is not repeated"},
 		{Name: "blacklist", Kind: protocols.OptionDuration, Default: 60000 * ms, Min: 0, Max: 24 * hour, Doc: "how long a client is ignored after sending an invalid signature"},
-		{Name: "propagate_delay", Kind: protocols.OptionDuration, Default: ms / 20, Min: 1, Max: 1000 * ms, Doc: "how long requests are collected for one PROPAGATE; under load, up to a 32nd of the request latency"},
+		{Name: "propagate_delay", Kind: protocols.OptionDuration, Default: ms / 20, Min: 1, Max: 1000 * ms, Tune: []int64{ms / 20, ms, 5 * ms}, Doc: "how long requests are collected for one PROPAGATE; under load, up to a 32nd of the request latency"},
 	}...)
 }
 

@@ -35,10 +35,10 @@ func Options() []protocols.Option {
 	const ms = int64(time.Millisecond)
 	return append([]protocols.Option{
 		{Name: "delta", Kind: protocols.OptionDuration, Default: 250 * ms, Min: ms / 10, Max: int64(time.Hour), Hops: 2, Doc: "the bound Δ within which correct, synchronous replicas deliver and handle a message; a view change waits for 2Δ. With a Byzantine replica, safety depends on this bound"},
-		{Name: "batch_max", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: MaxBatch, Doc: "requests per batch"},
+		{Name: "batch_max", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: MaxBatch, Tune: []int64{16, 64, 400, 1024}, Doc: "requests per batch"},
 		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: 16 << 20, Doc: "maximum bytes of operations and signatures per batch; a larger request gets its own batch"},
-		{Name: "batch_delay", Kind: protocols.OptionDuration, Default: 0, Min: 0, Max: int64(time.Minute), Doc: "how long a batch waits to fill while another is in flight"},
-		{Name: "pipeline", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: MaxWindow, Doc: "slots in flight"},
+		{Name: "batch_delay", Kind: protocols.OptionDuration, Default: 0, Min: 0, Max: int64(time.Minute), Tune: []int64{0, 2 * ms, 10 * ms}, Doc: "how long a batch waits to fill while another is in flight"},
+		{Name: "pipeline", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: MaxWindow, Tune: []int64{1, 2, 8, 32}, Doc: "slots in flight"},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: MaxWindow / 2, Doc: "checkpoint interval CHK in slots; the log window is a multiple of it"},
 		{Name: "windows", Kind: protocols.OptionInt, Default: 2, Min: 2, Max: 8, Doc: "log window in checkpoint intervals"},
 		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "maximum number of pending requests at the primary; 16 more are admitted if retransmitted"},

@@ -12,11 +12,11 @@ import (
 // Options are the options of every protocol that holds a PBFT orderer.
 func Options() []protocols.Option {
 	return []protocols.Option{
-		{Name: "batch_max", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: MaxBatch, Doc: "requests per batch"},
+		{Name: "batch_max", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: MaxBatch, Tune: []int64{16, 64, 400, 1024}, Doc: "requests per batch"},
 		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: 16 << 20, Doc: "maximum bytes of operations and authenticators per batch (a larger request gets its own batch)"},
-		{Name: "batch_delay", Kind: protocols.OptionDuration, Default: 0, Min: 0, Max: int64(time.Minute), Doc: "how long a batch waits to fill while another is in flight"},
+		{Name: "batch_delay", Kind: protocols.OptionDuration, Default: 0, Min: 0, Max: int64(time.Minute), Tune: []int64{0, 2e6, 10e6}, Doc: "how long a batch waits to fill while another is in flight"},
 		{Name: "idle_delay", Kind: protocols.OptionDuration, Default: 0, Min: 0, Max: int64(time.Minute), Doc: "how long a batch waits to fill while no other is in flight, at most half of view_change_timeout; adds this much latency to reduce disk writes under light load; keep it below client_timeout"},
-		{Name: "pipeline", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: MaxWindow, Doc: "slots in flight"},
+		{Name: "pipeline", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: MaxWindow, Tune: []int64{1, 2, 8, 32}, Doc: "slots in flight"},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: MaxWindow / 2, Doc: "checkpoint interval K in slots; the log window L is a multiple of it"},
 		{Name: "windows", Kind: protocols.OptionInt, Default: 2, Min: 2, Max: 8, Doc: "log window L in checkpoint intervals"},
 		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "maximum pending requests per replica; 16 more are admitted on retransmission"},

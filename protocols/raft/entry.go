@@ -26,9 +26,9 @@ func points() []protocols.Point {
 // EtcdOptions are the options of etcd-raft.
 func EtcdOptions() []protocols.Option {
 	return []protocols.Option{
-		{Name: "batch_max", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: MaxBatch, Doc: "requests per entry"},
+		{Name: "batch_max", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: MaxBatch, Tune: []int64{16, 64, 400, 1024}, Doc: "requests per entry"},
 		{Name: "batch_bytes", Kind: protocols.OptionBytes, Default: 1 << 20, Min: 1, Max: MaxBatchBytes, Doc: "maximum bytes of operations per entry (a larger request gets its own entry)"},
-		{Name: "pipeline", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: 1024, Doc: "maximum uncommitted entries at the leader"},
+		{Name: "pipeline", Kind: protocols.OptionInt, Default: 8, Min: 1, Max: 1024, Tune: []int64{1, 2, 8, 32}, Doc: "maximum uncommitted entries at the leader"},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 1 << 16, Doc: "entries between checkpoints; the leader runs at most two intervals ahead of its execution"},
 		{Name: "trailing", Kind: protocols.OptionInt, Default: 256, Min: 0, Max: 1 << 16, Doc: "entries kept in memory below the latest durable snapshot; a leader keeps more for responsive followers that lag"},
 		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "maximum pending requests at the leader; 16 more are admitted on retransmission"},
