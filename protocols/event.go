@@ -72,6 +72,10 @@ const (
 	NoteEarlier = "asked in an earlier epoch"
 )
 
+// NoteRotated is a note of EventProtocol: the node entered View, whose leader is Peer, in the regular rotation of
+// leaders. Unlike EventNewView, it does not count as a view change.
+const NoteRotated = "leader rotated"
+
 // Notes of EventProtocol for reconfiguration: the replica is a member of epoch Seq, or is no longer a member.
 const (
 	NoteMember   = "takes part in the epoch"

@@ -73,6 +73,8 @@ func (s *stand) observe(ev *protocols.Event) {
 	switch {
 	case s.composed:
 		s.compose(ev)
+	case ev.Note == protocols.NoteRotated:
+		s.view, s.primary = ev.View, ev.Peer
 	case ev.Kind == protocols.EventNewView:
 		delete(s.between, ev.Path)
 		if ev.Index == 0 {
