@@ -13,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
@@ -42,7 +43,7 @@ func draw(t *testing.T, rounds ...[4][]protocols.NodeID) (order [][2]int) {
 				if parents == nil {
 					continue
 				}
-				c := &Cert{Header: Header{Round: uint64(i + 1), Author: protocols.NodeID(author)}, Acks: slots.Signatures{Signers: []byte{7}}}
+				c := &Cert{Header: Header{Round: uint64(i + 1), Author: protocols.NodeID(author)}, Acks: kit.Certificate{Signers: []byte{7}}}
 				for _, p := range parents {
 					(*slots.Set)(&c.Header.Parents).Add(p)
 				}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // fetching is the search for certified headers that are not here.
@@ -15,9 +16,9 @@ type fetching struct {
 	parentless bool // a header that waits for an ACK does
 	late       bool // another replica seems to be ahead
 	hint       protocols.NodeID
-	asked      bool        // since the last tick
-	patience   slots.Timer // they may be on their way
-	collected  uint64      // the checkpoint by which garbage was collected last
+	asked      bool       // since the last tick
+	patience   *kit.Timer // they may be on their way
+	collected  uint64     // the checkpoint by which garbage was collected last
 }
 
 // Bounds of one FETCH in rounds, and of its answer in bytes and in headers for each replica.
@@ -33,14 +34,14 @@ func (o *Orderer) behind(of protocols.NodeID) { o.late, o.hint = true, of }
 // watchLacking asks after a moment, and once in a period.
 func (o *Orderer) watchLacking() {
 	if (o.lacks || o.parentless || o.late) && !o.asked {
-		o.patience.Set(o.Env, o.fetchDelay(), timerFetch)
+		o.patience.StartAdaptive(o.fetchDelay)
 	} else {
-		o.patience.Stop(o.Env)
+		o.patience.Stop()
 	}
 }
 
 // fetchDelay is how long a missing header may still be on its way.
-func (o *Orderer) fetchDelay() time.Duration { return max(o.Resend/4, o.RoundTrip()) }
+func (o *Orderer) fetchDelay() time.Duration { return max(o.Resend/4, o.kit.RoundTrip()) }
 
 func (o *Orderer) tick() {
 	if o.asked {
@@ -77,7 +78,7 @@ func (o *Orderer) fetchFrom(peer protocols.NodeID) {
 
 // onFetch handles FETCH, with the oldest headers first.
 func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
-	if !o.Allow(from) {
+	if !o.kit.AllowQuery(from) {
 		return
 	}
 	first, _ := o.find(m.First)
@@ -94,13 +95,13 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 			}
 			if !v.stored() { // those who have the batches may lack just this
 				cert := v.Cert
-				o.Budget.Send(from, &cert, r.number, uint64(id))
+				o.kit.Resend(from, &cert, r.number, uint64(id))
 				continue
 			}
 			answer := v.whole()
 			sent, size = sent+1, size+answer.Msgsize()
 			answer.Last = sent == maxAnswer*o.N || size >= maxAnswerBytes
-			if !o.Budget.Send(from, &answer, r.number, uint64(id)) || answer.Last {
+			if !o.kit.Resend(from, &answer, r.number, uint64(id)) || answer.Last {
 				return
 			}
 		}
@@ -119,12 +120,12 @@ func (o *Orderer) onVertex(from protocols.NodeID, m *Vertex) {
 		v = r.vertices[h.Author]
 	}
 	news := v == nil || !v.certified()
-	if news && !o.Certifies(TagAck, id, &m.Cert.Acks) {
+	if news && !o.kit.VerifyCertificate(TagAck, id, &m.Cert.Acks, o.Quorum) {
 		return
 	}
 	if v = o.take(&m.Cert, id); v.id == id && !v.stored() {
 		for i, b := range m.Batches {
-			if !o.Fits(b.Requests) || slots.BatchDigest(auth, b.Requests) != h.Batches[i] {
+			if !o.kit.WellFormed(b.Requests) || kit.BatchDigest(auth, b.Requests) != h.Batches[i] {
 				return
 			}
 		}
@@ -137,8 +138,8 @@ func (o *Orderer) onVertex(from protocols.NodeID, m *Vertex) {
 }
 
 // help asks a replica that is ahead for its headers, and sends it the last own one if that lacks its ACK.
-func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
-	if s.Position > o.complete || s.Detail[0] > o.anchor || s.Decided > o.Decided() || o.lacks || o.parentless {
+func (o *Orderer) help(to protocols.NodeID, s kit.Status) {
+	if s.Position > o.complete || s.Detail[0] > o.anchor || s.Decided > o.kit.Decided() || o.lacks || o.parentless {
 		o.fetchFrom(to)
 	}
 	if o.burdened() && o.heavy.Round < o.made {
@@ -149,19 +150,19 @@ func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
 	}
 }
 
-func (o *Orderer) repeat(to protocols.NodeID, s *slots.Status, v *vertex) {
+func (o *Orderer) repeat(to protocols.NodeID, s kit.Status, v *vertex) {
 	switch {
 	case v == nil:
 	case v.certified():
 		if s.Position < o.made {
 			cert := v.Cert
-			o.Budget.Send(to, &cert, v.Header.Round, uint64(o.Self))
+			o.kit.Resend(to, &cert, v.Header.Round, uint64(o.Self))
 		}
 	case v.acked && !v.acks.Has(to):
 		for i := range v.batches {
-			o.Budget.Send(to, &v.batches[i], v.Header.Round, uint64(i))
+			o.kit.Resend(to, &v.batches[i], v.Header.Round, uint64(i))
 		}
 		header := *v.Header
-		o.Budget.Send(to, &header, header.Round, 0)
+		o.kit.Resend(to, &header, header.Round, 0)
 	}
 }

@@ -4,7 +4,7 @@
 // Kokoris-Kogias, "Bullshark: DAG BFT Protocols Made Practical", CCS 2022; Danezis et al., "Narwhal and Tusk", EuroSys
 // 2022. All replicas build a DAG of certified headers in rounds; the order is derived from the DAG without further
 // messages. [Protocol] returns the registry entry. Requests, checkpoints, state transfer and retransmission are those
-// of package slots.
+// of package kit.
 //
 // # The papers' steps
 //
@@ -16,7 +16,7 @@
 //	earlier anchors, histories     Orderer.order, deliver
 //	garbage                        Orderer.cut, collect
 //	catching up                    Orderer.fetch, onFetch, onVertex (FETCH, VERTEX), help
-//	restart, lost disk             Orderer.Start, graduate
+//	restart, lost disk             protocol.Start, Orderer.graduate
 //
 // # Decisions
 //
@@ -42,7 +42,7 @@
 //  9. Certificates are logged before the ACK that depends on them. Otherwise a power failure could leave a certified
 //     header whose parent no replica can prove.
 //  10. A replica that lost its disk makes and acknowledges headers only in rounds that are more than two above its
-//     recovery horizon (see package slots), and only after it has delivered an anchor above the horizon.
+//     recovery horizon (see package kit), and only after it has delivered an anchor above the horizon.
 //  11. Fast skip (option leaders): a replica does not wait for the anchor of an author that has sent no header since it
 //     last missed its turn. That only ends a timer early; the schedule of anchors, on which safety rests, is unchanged.
 //     With round-robin a dead author costs a timeout every 2n rounds.

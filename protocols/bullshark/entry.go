@@ -8,6 +8,7 @@ import (
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // maxBatches bounds the batches of a header.
@@ -15,20 +16,22 @@ const maxBatches = 8
 
 // Protocol registers Bullshark.
 func Protocol() protocols.Entry {
-	e := slots.Entry("bullshark", "all replicas disseminate requests in parallel and certify them in a DAG, from which the order is derived without further messages",
-		"Spiegelman, Giridharan, Sonnino, Kokoris-Kogias: Bullshark: DAG BFT Protocols Made Practical, CCS 2022")
-	e.Options = slots.Options("timeout for an anchor and for the links to it; doubles while no anchor commits",
-		protocols.Option{Name: "batches", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: maxBatches, Doc: "batches per header"},
-		protocols.Option{Name: "linger", Kind: protocols.OptionDuration, Default: int64(50 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Doc: "how long a replica that could advance to the next round waits for headers with requests to be certified"},
-		protocols.Option{Name: "depth", Kind: protocols.OptionInt, Default: 50, Min: 2, Max: 1000, Doc: "rounds below an anchor whose headers are delivered with it"},
-		slots.LeadersOption("leader selection: reputation does not wait for the anchor of an author that has been silent since it missed a turn"))
-	e.Messages, e.Attacks, e.Observers = messages, attacks(), observers
-	e.NewReplica = func(c *protocols.Config) []protocols.Node {
-		o := newOrderer(c)
-		return []protocols.Node{o.Replica(o)}
-	}
+	e := kit.Spec{
+		Name:       "bullshark",
+		Doc:        "all replicas disseminate requests in parallel and certify them in a DAG, from which the order is derived without further messages",
+		Paper:      "Spiegelman, Giridharan, Sonnino, Kokoris-Kogias: Bullshark: DAG BFT Protocols Made Practical, CCS 2022",
+		TimeoutDoc: "timeout for an anchor and for the links to it; doubles while no anchor commits",
+		Options: []protocols.Option{
+			{Name: "batches", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: maxBatches, Doc: "batches per header"},
+			{Name: "linger", Kind: protocols.OptionDuration, Default: int64(50 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Doc: "how long a replica that could advance to the next round waits for headers with requests to be certified"},
+			{Name: "depth", Kind: protocols.OptionInt, Default: 50, Min: 2, Max: 1000, Doc: "rounds below an anchor whose headers are delivered with it"},
+			kit.LeadersOption("leader selection: reputation does not wait for the anchor of an author that has been silent since it missed a turn"),
+		},
+		Messages: messageTypes(),
+		New:      newProtocol,
+	}.Entry()
+	e.Attacks, e.Observers = attacks(), observers
 	e.NewClient = slots.NewHomedClient
-	e.Throughput = slots.RotatingThroughput()
 	return e
 }
 
@@ -44,17 +47,19 @@ func (m *Header) about(phase uint8) (protocols.Round, protocols.Digest) {
 	return protocols.Round{View: m.Round, Seq: uint64(uint32(m.Author)), Phase: phase}, parents
 }
 
-func messages() *protocols.MessageTable {
+func messages() *protocols.MessageTable { return kit.Spec{Messages: messageTypes()}.Entry().Messages() }
+
+func messageTypes() []protocols.MessageType {
 	type round = protocols.Round
 	type digest = protocols.Digest
-	header := slots.Promise(slots.Type("HEADER", func(m *Header) (round, digest) { return m.about(1) },
-		slots.Lie("round+1", func(m *Header) { m.Round++ }),
-		slots.Lie("author+1", func(m *Header) { m.Author++ }),
-		slots.Lie("no batches", func(m *Header) { m.Batches = nil }),
-		slots.Lie("weak link", func(m *Header) { m.Late = []Link{{m.Round - 2, m.Author}} }),
-		slots.Lie("first parents", func(m *Header) { m.Parents = []byte{0x07} }),
-		slots.Lie("last parents", func(m *Header) { m.Parents = []byte{0x0e} }),
-		slots.Lie("few parents", func(m *Header) { m.Parents = []byte{0x01} })))
+	header := kit.Once(kit.Message("HEADER", func(m *Header) (round, digest) { return m.about(1) },
+		kit.Mutation("round+1", func(m *Header) { m.Round++ }),
+		kit.Mutation("author+1", func(m *Header) { m.Author++ }),
+		kit.Mutation("no batches", func(m *Header) { m.Batches = nil }),
+		kit.Mutation("weak link", func(m *Header) { m.Late = []Link{{m.Round - 2, m.Author}} }),
+		kit.Mutation("first parents", func(m *Header) { m.Parents = []byte{0x07} }),
+		kit.Mutation("last parents", func(m *Header) { m.Parents = []byte{0x0e} }),
+		kit.Mutation("few parents", func(m *Header) { m.Parents = []byte{0x01} })))
 	trace := header.Trace
 	header.Seal, header.Trace = protocols.SealSignature, func(m protocols.WireMessage, t protocols.TraceHash) {
 		trace(m, t)
@@ -62,31 +67,31 @@ func messages() *protocols.MessageTable {
 			t.Digest(d)
 		}
 	}
-	cert := slots.Type("CERT", func(m *Cert) (round, digest) { return m.Header.about(3) },
-		slots.Lie("round+1", func(m *Cert) { m.Header.Round++ }), slots.Lie("no ACKs", func(m *Cert) { m.Acks = slots.Signatures{} }))
+	cert := kit.Message("CERT", func(m *Cert) (round, digest) { return m.Header.about(3) },
+		kit.Mutation("round+1", func(m *Cert) { m.Header.Round++ }), kit.Mutation("no ACKs", func(m *Cert) { m.Acks = kit.Certificate{} }))
 	cert.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		c := m.(*Cert)
 		return c.Acks.AppendParts(dst, e.Path, TagAck, c.Header.id(h))
 	}
-	batch := slots.Bulk(slots.Carrying(slots.Type("BATCH", func(*Batch) (round, digest) { return round{}, digest{} },
-		slots.Lie("drop request", func(m *Batch) { m.Requests = slots.Shorter(m.Requests) }),
+	batch := kit.Bulk(kit.WithBatch(kit.Message("BATCH", func(*Batch) (round, digest) { return round{}, digest{} },
+		kit.Mutation("drop request", func(m *Batch) { m.Requests = slots.Shorter(m.Requests) }),
 	), func(m *Batch) []protocols.Request { return m.Requests }))
 	batch.Sealed = func(dst []byte, m protocols.WireMessage) []byte { // a header binds the rest
 		return binary.BigEndian.AppendUint32(dst, uint32(len(m.(*Batch).Requests)))
 	}
-	table := slots.Table(
+	types := []protocols.MessageType{
 		slots.Admitting(batch), header, cert,
-		slots.Promise(slots.Type("ACK", func(m *Ack) (round, digest) {
+		kit.Once(kit.Message("ACK", func(m *Ack) (round, digest) {
 			return round{View: m.Round, Seq: uint64(uint32(m.Author)), Phase: 2}, m.ID
 		},
-			slots.Lie("id", func(m *Ack) { m.ID[0] ^= 1 }))),
-		slots.Bulk(slots.Type("FETCH", func(m *Fetch) (round, digest) { return round{View: m.First, Phase: 4}, digest{} },
-			slots.Lie("nothing", func(m *Fetch) { *m = Fetch{} }))),
-		slots.Bulk(slots.Type("VERTEX", func(m *Vertex) (round, digest) { return m.Cert.Header.about(4) },
-			slots.Lie("no batches", func(m *Vertex) { m.Batches = nil }), slots.Lie("round+1", func(m *Vertex) { m.Cert.Header.Round++ }))),
-		slots.Record[Delivered]("delivered header"), slots.Record[Promise]("promise record"),
-	)
-	return slots.Asking(table, func(m *Header, _ int) []protocols.Question {
+			kit.Mutation("id", func(m *Ack) { m.ID[0] ^= 1 }))),
+		kit.Bulk(kit.Message("FETCH", func(m *Fetch) (round, digest) { return round{View: m.First, Phase: 4}, digest{} },
+			kit.Mutation("nothing", func(m *Fetch) { *m = Fetch{} }))),
+		kit.Bulk(kit.Message("VERTEX", func(m *Vertex) (round, digest) { return m.Cert.Header.about(4) },
+			kit.Mutation("no batches", func(m *Vertex) { m.Batches = nil }), kit.Mutation("round+1", func(m *Vertex) { m.Cert.Header.Round++ }))),
+		kit.Record[Delivered]("delivered header"), kit.Record[Promise]("promise record"),
+	}
+	return slots.Asking(types, func(m *Header, _ int) []protocols.Question {
 		return []protocols.Question{{Message: &Fetch{First: max(m.Round, maxAnswer) - maxAnswer}}, {Message: &slots.Status{}}}
 	})
 }

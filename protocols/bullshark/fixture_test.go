@@ -11,6 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
@@ -55,7 +56,7 @@ func header(round uint64, author protocols.NodeID, batches ...Batch) *Header {
 		h.Parents = setOf(0, 1, 2)
 	}
 	for _, b := range batches {
-		h.Batches = append(h.Batches, slots.BatchDigest(ring.Keys(0), b.Requests))
+		h.Batches = append(h.Batches, kit.BatchDigest(ring.Keys(0), b.Requests))
 	}
 	return h
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // graph has the headers from the garbage line on.
@@ -169,7 +170,7 @@ func (o *Orderer) restore(m *Vertex) (v *vertex) {
 	if !v.stored() && len(m.Batches) == len(v.Batches) {
 		v.batches = m.Batches
 		for _, b := range v.batches {
-			slots.BatchDigest(o.Env.Auth(), b.Requests)
+			kit.BatchDigest(o.Env.Auth(), b.Requests)
 		}
 	}
 	return v
@@ -180,10 +181,10 @@ const looseHeaders = 3
 
 // onBatch handles BATCH. At the bound the oldest one of its author goes.
 func (o *Orderer) onBatch(from protocols.NodeID, m *Batch) {
-	if len(m.Requests) == 0 || !o.Fits(m.Requests) {
+	if len(m.Requests) == 0 || !o.kit.WellFormed(m.Requests) {
 		return
 	}
-	list, digest := o.loose[from], slots.BatchDigest(o.Env.Auth(), m.Requests)
+	list, digest := o.loose[from], kit.BatchDigest(o.Env.Auth(), m.Requests)
 	list = slices.DeleteFunc(list, func(s sealed) bool { return s.digest == digest })
 	if len(list) == looseHeaders*o.batches {
 		list = slices.Delete(list, 0, 1)
@@ -217,7 +218,7 @@ func (o *Orderer) fill(v *vertex) {
 // for a state, it keeps what comes after the last that is vouched for.
 func (o *Orderer) collect() {
 	mark := o.Stable()
-	if o.Lost() {
+	if o.kit.NeedsState() {
 		mark = o.Ahead()
 	}
 	if mark.Slot <= o.collected {

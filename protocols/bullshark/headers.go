@@ -9,6 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // author is what a replica needs for headers of its own.
@@ -21,12 +22,12 @@ type author struct {
 	swept   uint64 // the anchor then
 	looked  int    // the length of the queue when no full batch was in it
 
-	timer               slots.Timer
+	timer               *kit.Timer
 	waitsIn, waited     uint64 // the round for which it runs, and the last one for which it ran out
-	linger              slots.Timer
+	linger              *kit.Timer
 	lingersIn, lingered uint64
 	overdue             []uint64 // for each author, the round of its last header that outlasted the linger timer
-	skipper             slots.Skipper
+	skipper             kit.FastSkip
 }
 
 // Rounds: how far headers may be ahead of the last complete one, and for how long the header of another author is a reason to go on, and to leave out its requests.
@@ -72,15 +73,15 @@ func (o *Orderer) carry(batch []protocols.Request, until uint64, own bool) {
 
 // seal sends batches for the next header: the full ones, or all that there are.
 func (o *Orderer) seal(all bool) {
-	for len(o.ready) < o.batches && (all || o.Backlog() >= o.looked+o.BatchMax) {
-		batch := o.Take(o.underWay)
+	for len(o.ready) < o.batches && (all || o.kit.Backlog() >= o.looked+o.BatchMax) {
+		batch := o.kit.NextBatch(o.underWay)
 		if len(batch) == 0 || !all && len(batch) < o.BatchMax {
-			o.looked = o.Backlog() - len(batch)
+			o.looked = o.kit.Backlog() - len(batch)
 			return
 		}
 		o.carry(batch, math.MaxUint64, true)
 		o.ready = append(o.ready, sealed{Batch{batch}, slots.KnownDigest(o.Env.Auth(), batch)})
-		o.Env.Multicast(o.Replicas, &Batch{batch})
+		o.kit.Broadcast(&Batch{batch})
 	}
 }
 
@@ -96,14 +97,14 @@ func (o *Orderer) mayLeave(r *round) bool {
 // lingers reports whether a round waits for a header with requests. Empty ones are certified sooner, and rounds of these would leave it behind.
 func (o *Orderer) lingers(r *round) bool {
 	if o.lingersIn != o.complete {
-		o.linger.Stop(o.Env)
+		o.linger.Stop()
 	}
 	if r == nil || r.full == 0 || o.lingered == r.number || !slices.ContainsFunc(r.vertices, o.awaited) {
-		o.linger.Stop(o.Env)
+		o.linger.Stop()
 		return false
 	}
 	o.lingersIn = r.number
-	o.linger.Set(o.Env, o.Options.Duration("linger"), timerLinger)
+	o.linger.Start(o.Options.Duration("linger"))
 	return true
 }
 
@@ -151,33 +152,33 @@ func (o *Orderer) unreached(before *round) (late []Link) {
 // timeout returns the wait for an anchor. It doubles once more than f+1 anchors in a row were not delivered.
 func (o *Orderer) timeout() time.Duration {
 	anchors := (o.complete - min(o.complete, o.anchor)) / 2
-	return o.RoundTimeout(anchors - min(anchors, uint64(o.F)+1))
+	return o.kit.RoundTimeout(anchors - min(anchors, uint64(o.F)+1))
 }
 
 // advance makes the next header, if it is wanted and due, and reports whether it did.
 func (o *Orderer) advance() bool {
-	if o.Learns() {
+	if o.kit.Recovering() {
 		return false
 	}
-	o.looked = min(o.looked, o.Backlog())
+	o.looked = min(o.looked, o.kit.Backlog())
 	o.seal(false)
 	number, before := o.complete+1, o.peek(o.complete)
-	if number <= max(o.made, o.mute) || number < o.cut() || before == nil && number > 1 || !o.Room(false) || !o.Wanted() && o.seen < number && !o.open() {
-		o.timer.Stop(o.Env)
+	if number <= max(o.made, o.mute) || number < o.cut() || before == nil && number > 1 || !o.kit.InWindow(false) || !o.kit.HasWork() && o.seen < number && !o.open() {
+		o.timer.Stop()
 		return false
 	}
 	if o.waitsIn != o.complete {
-		o.timer.Stop(o.Env)
+		o.timer.Stop()
 	}
 	stays := before != nil && o.waited != o.complete && !o.mayLeave(before)
 	if earlier := o.peek(o.complete - 1); stays && max(o.made, o.mute) < o.complete && (o.complete == 1 || earlier != nil && earlier.count >= o.Quorum) {
 		number, before = o.complete, earlier // the round was complete before this replica came, and may be waiting for it
 	} else if stays {
 		o.waitsIn = o.complete
-		o.timer.Set(o.Env, o.timeout(), timerRound)
+		o.timer.StartAdaptive(o.timeout)
 		return false
 	}
-	if o.timer.Stop(o.Env); number > o.complete && o.lingers(before) {
+	if o.timer.Stop(); number > o.complete && o.lingers(before) {
 		return false
 	}
 	h := &Header{Round: number, Author: o.Self}
@@ -185,7 +186,7 @@ func (o *Orderer) advance() bool {
 		h.Parents, h.Late = slices.Clone(before.known), o.unreached(before)
 	}
 	var batches []Batch
-	if o.Room(true) && !o.burdened() {
+	if o.kit.InWindow(true) && !o.burdened() {
 		o.seal(true)
 		for _, s := range o.ready {
 			h.Batches, batches = append(h.Batches, s.digest), append(batches, s.Batch)
@@ -199,9 +200,9 @@ func (o *Orderer) advance() bool {
 		o.heavy = v
 	}
 	o.promise(v.whole())
-	o.Env.Multicast(o.Replicas, h)
-	o.Expect(v.id, v.requests())
-	v.acks.Add(o.Self, o.Sign(TagAck, v.id))
+	o.kit.Broadcast(h)
+	o.kit.Preverify(v.id, v.requests())
+	v.acks.Add(o.Self, o.kit.Sign(TagAck, v.id))
 	o.certify(v)
 	return true
 }
@@ -219,7 +220,7 @@ func (o *Orderer) onHeader(from protocols.NodeID, h *Header) {
 	r, id := o.round(h.Round), h.id(o.Env.Auth())
 	switch v := r.vertices[from]; {
 	case v != nil && v.id != id:
-		o.Suspect(from, h.Round, "two headers in one round")
+		o.kit.Suspect(from, h.Round, "two headers in one round")
 	case v != nil && v.acked:
 		o.sendAck(v)
 	case !r.known.Has(from) && !r.promised.Has(from) && !slices.Contains(o.waiting, v):
@@ -241,7 +242,7 @@ func (o *Orderer) acknowledge() {
 			o.parentless, o.hint = true, v.Author
 			return false
 		}
-		if o.seen = max(o.seen, v.Round); !v.stored() || o.Learns() || !o.Room(len(v.Batches) > 0) {
+		if o.seen = max(o.seen, v.Round); !v.stored() || o.kit.Recovering() || !o.kit.InWindow(len(v.Batches) > 0) {
 			return false
 		}
 		requests := v.requests()
@@ -252,7 +253,7 @@ func (o *Orderer) acknowledge() {
 		r.promised.Add(v.Author)
 		o.carry(requests, v.Round+recent, false)
 		o.promise(v.whole())
-		o.Expect(v.id, requests)
+		o.kit.Preverify(v.id, requests)
 		o.sendAck(v)
 		return true
 	})
@@ -272,7 +273,7 @@ func (o *Orderer) hasParents(v *vertex) bool {
 }
 
 func (o *Orderer) sendAck(v *vertex) {
-	o.Env.Send(v.Author, &Ack{Round: v.Round, Author: v.Author, ID: v.id, Signature: o.Sign(TagAck, v.id)})
+	o.Env.Send(v.Author, &Ack{Round: v.Round, Author: v.Author, ID: v.id, Signature: o.kit.Sign(TagAck, v.id)})
 }
 
 // onAck handles ACK.
@@ -281,7 +282,7 @@ func (o *Orderer) onAck(from protocols.NodeID, m *Ack) {
 	if r == nil {
 		return
 	}
-	if v := r.vertices[o.Self]; v != nil && v.acked && !v.certified() && v.id == m.ID && !v.acks.Has(from) && o.Signed(TagAck, from, v.id, m.Signature) {
+	if v := r.vertices[o.Self]; v != nil && v.acked && !v.certified() && v.id == m.ID && !v.acks.Has(from) && o.kit.Verify(TagAck, from, v.id, m.Signature) {
 		v.acks.Add(from, m.Signature)
 		o.certify(v)
 	}
@@ -295,7 +296,7 @@ func (o *Orderer) certify(v *vertex) {
 	c := &Cert{Header: *v.Header, Acks: v.acks.Signatures(o.Quorum)}
 	v.acks = slots.Ballot{}
 	o.take(c, v.id)
-	o.Env.Multicast(o.Replicas, c)
+	o.kit.Broadcast(c)
 }
 
 // onCert handles CERT, whose signatures admission has checked.
@@ -312,7 +313,7 @@ func (o *Orderer) onCert(from protocols.NodeID, c *Cert) {
 // take enters a certificate that is good, and logs it if it is news.
 func (o *Orderer) take(c *Cert, id protocols.Digest) *vertex {
 	if v := o.round(c.Header.Round).vertices[c.Header.Author]; v == nil || !v.certified() {
-		o.Keep(&Promise{Certified: []Vertex{{Cert: *c}}})
+		o.kit.PersistLazily(&Promise{Certified: []Vertex{{Cert: *c}}})
 	}
 	return o.admit(c, id)
 }

@@ -22,7 +22,7 @@ package bullshark
 
 import (
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // Tags of this package.
@@ -70,7 +70,7 @@ type Ack struct {
 // Cert (CERT) is a header with the ACKs of a quorum.
 type Cert struct {
 	Header Header
-	Acks   slots.Signatures
+	Acks   kit.Certificate
 }
 
 // Fetch (FETCH) asks for the certified headers from a round on, but those that the sender has.

@@ -130,7 +130,7 @@ func (o *Orderer) decide(v *vertex, anchor uint64) {
 	r.delivered.Add(v.Author)
 	r.full -= min(len(v.Batches), 1)
 	o.anchor, o.delivering = anchor, v.Author
-	o.Decide(v.Round, v.id, v.requests(), &Delivered{v.whole(), anchor})
+	o.kit.Decide(v.Round, v.id, v.requests(), &Delivered{v.whole(), anchor})
 }
 
 // note says what is delivered. In the middle of a history that is enough: the next anchor leads to the same walk.

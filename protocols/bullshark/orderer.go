@@ -5,12 +5,14 @@ package bullshark
 import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // Orderer is Bullshark without an application: see the package comment.
 type Orderer struct {
 	slots.Base
+	kit *kit.Replica
 	graph
 	author
 	fetching
@@ -24,31 +26,33 @@ type Orderer struct {
 	mute       uint64           // see Promise
 }
 
-// Kinds of timer.
-const (
-	timerRound = slots.FirstTimer + iota
-	timerFetch
-	timerLinger
-)
-
 var (
 	_ smr.Orderer       = (*Orderer)(nil)
 	_ protocols.Bounded = (*Orderer)(nil)
 )
 
-func newOrderer(c *protocols.Config) *Orderer {
-	o := &Orderer{depth: uint64(c.Options.Int("depth")), batches: c.Options.Int("batches"), loose: make([][]sealed, c.N)}
-	o.carried, o.skipper, o.overdue = make(map[protocols.RequestKey]uint64), slots.NewSkipper(c), make([]uint64, c.N)
-	cfg := slots.Configure(c, c.N)
-	cfg.SlotMax, cfg.NoteMax, cfg.TurnSlots = cfg.BatchMax*o.batches, 1<<18, 2*c.N
-	o.links = c.N - cfg.Quorum + 1
-	o.Init(cfg, (*protocol)(o))
-	return o
+func newProtocol(r *kit.Replica) kit.Protocol {
+	o := &Orderer{kit: r, depth: uint64(r.Options.Int("depth")), batches: r.Options.Int("batches")}
+	slots.Embed(r, &o.Base, o)
+	o.Config = slots.Configure(r.Config, r.N) // a round has one slot for each author
+	o.SlotMax, o.NoteMax, o.TurnSlots = o.BatchMax*o.batches, 1<<18, 2*r.N
+	o.carried, o.loose, o.overdue = make(map[protocols.RequestKey]uint64), make([][]sealed, r.N), make([]uint64, r.N)
+	o.links, o.skipper = r.N-r.Quorum()+1, kit.NewFastSkip(r.Config)
+	o.timer, o.patience, o.linger = r.NewTimer(o.timeOut), r.NewTimer(o.fetch), r.NewTimer(o.stopLingering)
+	r.OnTick = o.tick
+	return (*protocol)(o)
 }
 
-// Start implements protocols.Node.
-func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
-	for _, r := range o.Open(env, boot) {
+// newOrderer returns the orderer of a new replica, for the zoo and for tests.
+func newOrderer(c *protocols.Config) *Orderer {
+	_, p := kit.Spec{New: newProtocol}.NewNode(c)
+	return (*Orderer)(p.(*protocol))
+}
+
+// Start implements kit.Protocol.
+func (p *protocol) Start(votes []protocols.Record) {
+	o := (*Orderer)(p)
+	for _, r := range votes {
 		m, ok := r.Message.(*Promise)
 		if !ok {
 			continue
@@ -59,7 +63,7 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 				v.acked = true
 				o.round(v.Round).promised.Add(v.Author)
 				if v.Author == o.Self {
-					v.acks.Add(o.Self, o.Sign(TagAck, v.id))
+					v.acks.Add(o.Self, o.kit.Sign(TagAck, v.id))
 				}
 			}
 		}
@@ -67,7 +71,6 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 			o.restore(&m.Certified[i])
 		}
 	}
-	o.Started(boot, o.View(), o.Primary())
 }
 
 // View implements smr.Orderer. It counts the anchors.
@@ -81,55 +84,35 @@ func (o *Orderer) Primary() protocols.NodeID {
 	return o.anchorOf(o.complete | 1)
 }
 
-// Receive implements protocols.Node.
-func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if o.Handle(e, m) || !v.All() {
-		return
-	}
+// Receive implements kit.Protocol.
+func (p *protocol) Receive(from protocols.NodeID, m protocols.Message) {
+	o := (*Orderer)(p)
 	switch m := m.(type) {
 	case *Batch:
-		o.onBatch(e.From, m)
+		o.onBatch(from, m)
 	case *Header:
-		o.onHeader(e.From, m)
+		o.onHeader(from, m)
 	case *Ack:
-		o.onAck(e.From, m)
+		o.onAck(from, m)
 	case *Cert:
-		o.onCert(e.From, m)
+		o.onCert(from, m)
 	case *Fetch:
-		o.onFetch(e.From, m)
+		o.onFetch(from, m)
 	case *Vertex:
-		o.onVertex(e.From, m)
+		o.onVertex(from, m)
 	}
-	o.Step()
 }
 
-// Timeout implements protocols.Node.
-func (o *Orderer) Timeout(t protocols.Timer) {
-	if o.Expire(t) {
-		return
+// timeOut ends the wait for an anchor or for the links to it.
+func (o *Orderer) timeOut() {
+	o.waited = o.waitsIn
+	if o.waited%2 == 1 {
+		o.kit.Suspect(o.anchorOf(o.waited), o.View(), "no anchor in time")
+		if author := o.anchorOf(o.waited); author != o.Self {
+			o.skipper.Missed(author)
+		}
+		o.Entered(o.View()+1, o.anchorOf(o.waited+2))
 	}
-	switch t.Kind {
-	case timerRound:
-		if o.Extend(&o.timer, timerRound, o.timeout) {
-			break
-		}
-		o.waited = o.waitsIn
-		if o.waited%2 == 1 {
-			o.Suspect(o.anchorOf(o.waited), o.View(), "no anchor in time")
-			if author := o.anchorOf(o.waited); author != o.Self {
-				o.skipper.Missed(author)
-			}
-			o.Entered(o.View()+1, o.anchorOf(o.waited+2))
-		}
-	case timerLinger:
-		o.linger.Stop(o.Env)
-		o.stopLingering()
-	case timerFetch:
-		if !o.Extend(&o.patience, timerFetch, o.fetchDelay) {
-			o.fetch()
-		}
-	}
-	o.Step()
 }
 
 func (o *Orderer) step() {
@@ -146,7 +129,7 @@ func (o *Orderer) step() {
 
 // promise logs what this replica is about to sign.
 func (o *Orderer) promise(acked ...Vertex) {
-	o.Promise(&Promise{Made: o.made, Mute: o.mute, Acked: acked}, func() protocols.WireMessage {
+	o.kit.Persist(&Promise{Made: o.made, Mute: o.mute, Acked: acked}, func() protocols.WireMessage {
 		m := &Promise{Made: o.made, Mute: o.mute}
 		for _, r := range o.rounds {
 			for i, v := range r.vertices {
@@ -166,13 +149,10 @@ func (o *Orderer) promise(acked ...Vertex) {
 // graduate ends the silence of a replica that lost its disk. Its earlier life had the certificates of a round at most one above the horizon, and
 // acknowledged headers one round further. Certificates alone do not show that it has the state; a delivered anchor does.
 func (o *Orderer) graduate() {
-	if !o.Learns() {
-		return
-	}
-	if horizon, ok := o.Horizon(); ok && o.complete >= 2 && o.complete-2 >= horizon && o.anchor > horizon {
+	if horizon, ok := o.kit.RecoveryHorizon(); ok && o.complete >= 2 && o.complete-2 >= horizon && o.anchor > horizon {
 		o.mute = horizon + 2
 		o.promise()
-		o.Graduate(o.View(), o.Primary())
+		o.kit.FinishRecovery()
 	}
 }
 
@@ -194,20 +174,23 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	)
 }
 
-// protocol is the Orderer as its Base sees it.
+// protocol is the Orderer as a kit.Protocol.
 type protocol Orderer
 
-func (p *protocol) Step()                         { (*Orderer)(p).step() }
-func (p *protocol) Busy() bool                    { return (*Orderer)(p).open() || p.lacks }
-func (p *protocol) Tick()                         { (*Orderer)(p).tick() }
+func (p *protocol) Step()      { (*Orderer)(p).step() }
+func (p *protocol) Busy() bool { return (*Orderer)(p).open() || p.lacks }
+
+func (p *protocol) View() (uint64, protocols.NodeID) {
+	return (*Orderer)(p).View(), (*Orderer)(p).Primary()
+}
 func (p *protocol) Position() (uint64, [2]uint64) { return p.complete, [2]uint64{p.anchor} }
 
-func (p *protocol) Help(to protocols.NodeID, s *slots.Status) { (*Orderer)(p).help(to, s) }
-func (p *protocol) Note() []byte                              { return (*Orderer)(p).note() }
-func (p *protocol) Skip(note []byte)                          { (*Orderer)(p).skip(note) }
-func (*protocol) NewRecord() protocols.WireMessage            { return new(Delivered) }
+func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) { (*Orderer)(p).help(to, s) }
+func (p *protocol) Checkpoint() []byte                           { return (*Orderer)(p).note() }
+func (p *protocol) Restore(note []byte)                          { (*Orderer)(p).skip(note) }
+func (*protocol) NewDecision() protocols.WireMessage             { return new(Delivered) }
 
-func (p *protocol) Recall(record protocols.WireMessage) {
+func (p *protocol) Replay(record protocols.WireMessage) {
 	if m, ok := record.(*Delivered); ok {
 		if v := (*Orderer)(p).restore(&m.Vertex); v != nil {
 			(*Orderer)(p).decide(v, m.Anchor)

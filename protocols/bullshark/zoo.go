@@ -39,7 +39,7 @@ func fewLinks(o *Orderer) zoo.Rule {
 
 func twoAcks(o *Orderer) zoo.Rule {
 	return zoo.Rule{Receive: func(e *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
-		if h, ok := m.(*Header); ok && o.Env != nil && h.Author == e.From && o.wellFormed(h) && !o.Learns() {
+		if h, ok := m.(*Header); ok && o.Env != nil && h.Author == e.From && o.wellFormed(h) && !o.kit.Recovering() {
 			if r := o.peek(h.Round); r != nil && r.promised.Has(h.Author) {
 				o.sendAck(&vertex{Header: h, id: h.id(o.Env.Auth())})
 			}

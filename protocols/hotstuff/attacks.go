@@ -8,6 +8,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // lies are the kinds of occasion that a traitor takes.
@@ -79,7 +80,7 @@ func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols
 // see remembers a proposal, and may vote for it whatever the rules say.
 func (t *traitor) see(a *adversary.Actor, env protocols.Env, m *Propose) {
 	b, auth := &m.Block, env.Auth()
-	id := t.proposed(auth, m, b.id(auth, slots.BatchDigest(auth, b.Requests))).id
+	id := t.proposed(auth, m, b.id(auth, kit.BatchDigest(auth, b.Requests))).id
 	if at := slices.IndexFunc(t.heights, func(h Block) bool { return h.Parent == b.Justify.ID }); at >= 0 {
 		t.seen = append(t.seen[max(len(t.seen)-remembered, 0):], certified{QC{b.Justify, m.Votes}, t.heights[at].Height})
 	}
@@ -196,7 +197,7 @@ func (t *traitor) extendOld(a *adversary.Actor, e protocols.Env, m *Propose) {
 
 func (t *traitor) sign(a *adversary.Actor, e protocols.Env, to protocols.Group, m *Propose) {
 	auth := e.Auth()
-	m.Signature = auth.Sign(TagPropose, m.Block.id(auth, slots.BatchDigest(auth, m.Block.Requests)))
+	m.Signature = auth.Sign(TagPropose, m.Block.id(auth, kit.BatchDigest(auth, m.Block.Requests)))
 	a.Pass(e, to, m)
 	t.see(a, e, m)
 }

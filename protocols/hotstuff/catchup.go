@@ -6,7 +6,7 @@ import (
 	"github.com/edgebft/edgebft/internal/backoff"
 	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // fetching is the search for a missing block.
@@ -15,7 +15,7 @@ type fetching struct {
 	asked    protocols.Digest
 	hint     protocols.NodeID // who probably has it
 	retried  protocols.NodeID // who was asked last when none had answered
-	patience slots.Timer      // it may be on its way
+	patience *kit.Timer       // it may be on its way
 
 	retries          backoff.Interval
 	askedAt, retryAt protocols.Time // of the first FETCH for that block, and of the next one at the earliest
@@ -31,20 +31,20 @@ const (
 )
 
 // help sends a replica the certificates that it lacks, and then what this one has said in the present view.
-func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
+func (o *Orderer) help(to protocols.NodeID, s kit.Status) {
 	if s.Position < o.view || s.Detail[0] < o.qc.Block.View {
 		m := &Sync{QC: o.qc}
 		if o.tc.View > o.qc.Block.View {
 			m.TC = o.tc
 		}
-		o.Budget.Send(to, m, m.QC.Block.View, m.TC.View)
+		o.kit.Resend(to, m, m.QC.Block.View, m.TC.View)
 	}
 	if s.Position > o.last(o.view) {
 		return
 	}
 	if o.timedOut >= o.view {
 		own := o.timeouts[o.Self].Timeout
-		o.Budget.Send(to, &own, o.timedOut, 0)
+		o.kit.Resend(to, &own, o.timedOut, 0)
 	}
 	if n := len(o.offers); n > 0 && o.at.children.Index(to) >= 0 {
 		if x := o.offers[n-1]; x.View >= o.view && x.View > s.Detail[1] && o.Env.Now().Sub(x.at) >= o.Resend/2 &&
@@ -70,7 +70,7 @@ func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
 
 // onSync handles SYNC.
 func (o *Orderer) onSync(from protocols.NodeID, m *Sync) {
-	if m.QC.Block.View > o.qc.Block.View && o.Allow(from) && o.genuine(&m.QC, false) {
+	if m.QC.Block.View > o.qc.Block.View && o.kit.AllowQuery(from) && o.genuine(&m.QC, false) {
 		o.hint = from
 		o.onQC(m.QC)
 		o.hunger()
@@ -90,9 +90,9 @@ func (o *Orderer) watchLacking() {
 	switch id := o.missing(); {
 	case id.IsZero():
 		o.asked = id
-		o.patience.Stop(o.Env)
+		o.patience.Stop()
 	case id != o.asked:
-		o.patience.Set(o.Env, max(o.Resend/8, o.RoundTrip()), timerFetch)
+		o.patience.Start(max(o.Resend/8, o.kit.RoundTrip()))
 	}
 }
 
@@ -118,17 +118,17 @@ func (o *Orderer) fetch() {
 	if repeated && now > o.askedAt && protocols.QueueDelay(o.Env, o.hint) >= now.Sub(o.askedAt) {
 		return
 	}
-	first := max(o.Resend/2, 2*o.RoundTrip())
+	first := max(o.Resend/2, 2*o.kit.RoundTrip())
 	o.retryAt = now.Add(o.retries.Next(o.Env.Rand(), first, maxFetchBackoff*first))
 	o.Env.Send(o.hint, &Fetch{ID: id, Above: o.root.Height})
 }
 
 // onFetch handles FETCH.
 func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
-	if !o.Allow(from) {
+	if !o.kit.AllowQuery(from) {
 		return
 	}
-	answer, size, height := new(Blocks), 0, o.Decided()
+	answer, size, height := new(Blocks), 0, o.kit.Decided()
 	var credits []Credit
 	for id := m.ID; len(answer.Blocks) < maxBlocks && size < maxBlocksBytes; {
 		var b *Block
@@ -137,7 +137,7 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 			b, credit = n.Block, n.credit
 		}
 		for ; b == nil && height > m.Above; height-- {
-			record, digest := o.Kept(height)
+			record, digest := o.kit.Decision(height)
 			if record == nil {
 				break
 			}
@@ -165,7 +165,7 @@ func (o *Orderer) onBlocks(from protocols.NodeID, m *Blocks, credits []Credit) {
 	id, certified, taken := o.missing(), !o.lacks.IsZero(), 0
 	for i := range m.Blocks {
 		b := &m.Blocks[i]
-		if id.IsZero() || !certified && taken > 0 || !o.Fits(b.Requests) {
+		if id.IsZero() || !certified && taken > 0 || !o.kit.WellFormed(b.Requests) {
 			break
 		}
 		if n := o.nodeOf(b, creditAt(credits, i)); n.id != id || o.add(n) == nil {
@@ -177,7 +177,7 @@ func (o *Orderer) onBlocks(from protocols.NodeID, m *Blocks, credits []Credit) {
 	if taken > 0 {
 		o.hint = from
 		o.step()
-		o.patience.Stop(o.Env)
+		o.patience.Stop()
 		o.fetch()
 	}
 }

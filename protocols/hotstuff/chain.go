@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // chain has the blocks above the last committed one.
@@ -43,7 +43,7 @@ func (n *node) note() []byte {
 // nodeOf hashes a block that was fetched or read from the log.
 func (o *Orderer) nodeOf(b *Block, c Credit) *node {
 	h := o.Env.Auth()
-	return &node{Block: b, credit: c, id: o.credited(h, b.id(h, slots.BatchDigest(h, b.Requests)), c)}
+	return &node{Block: b, credit: c, id: o.credited(h, b.id(h, kit.BatchDigest(h, b.Requests)), c)}
 }
 
 // record returns the log record of a committed block.
@@ -138,7 +138,7 @@ func (o *Orderer) decide(n *node) {
 		n.standing = o.elect(o.root, n)
 	}
 	o.root = n
-	o.Decide(n.View, n.id, n.Requests, o.record(n))
+	o.kit.Decide(n.View, n.id, n.Requests, o.record(n))
 }
 
 // prune drops the blocks up to a height or a view.
@@ -158,7 +158,7 @@ func (o *Orderer) skip(note []byte) {
 	if len(note) < noteSize || o.reputation != (s != nil) {
 		return
 	}
-	o.root = &node{Block: &Block{View: binary.BigEndian.Uint64(note), Height: o.Decided()}, id: protocols.Digest(note[8:]), standing: s}
+	o.root = &node{Block: &Block{View: binary.BigEndian.Uint64(note), Height: o.kit.Decided()}, id: protocols.Digest(note[8:]), standing: s}
 	o.prune(o.root.Height, o.root.View)
 	o.changed = true
 }

@@ -9,7 +9,7 @@
 //	kauri      is HotStuff over a tree, with a stable root and several blocks in flight. Neiheiser, Matos, Rodrigues: "Kauri", SOSP 2021
 //
 // [HotStuff], [Jolteon] and [Kauri] return the registry entries. Requests, checkpoints, state transfer and
-// retransmission are those of package slots: a committed block is one slot.
+// retransmission are those of package kit: a committed block is one slot.
 //
 // # The papers' steps
 //
@@ -21,7 +21,7 @@
 //	leader reputation         rules.elect, Orderer.leaderAfter, follow, collectors
 //	catching up               Orderer.help, onSync (SYNC), fetch, onFetch, onBlocks
 //	Kauri's tree, AGGREGATE   layoutOf, Orderer.forward, gather, onAggregate, onAdopt
-//	restart, lost disk        Orderer.Start, graduate
+//	restart, lost disk        protocol.Start, Orderer.graduate
 //
 // # Leader reputation
 //
@@ -47,7 +47,7 @@
 // # Decisions
 //
 //  1. All three have Jolteon's pacemaker, so that a comparison does not measure pacemakers. The timeout is option
-//     round_timeout, or a multiple of the round trip that package slots measures if that is longer. It doubles with
+//     round_timeout, or a multiple of the round trip that package kit measures if that is longer. It doubles with
 //     each turn without a commit, after a grace period of six views. A missing block is fetched when it has had a round
 //     trip to arrive, and again with exponential backoff. These waits affect only liveness.
 //  2. A leader's turn lasts several views (option turn). TIMEOUT abandons the rest of the turn, so under round-robin a

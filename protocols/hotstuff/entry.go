@@ -7,6 +7,7 @@ import (
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // kind is one of the three protocols.
@@ -27,46 +28,40 @@ const (
 	summed = "bls"
 )
 
-func options(more ...protocols.Option) []protocols.Option {
-	return slots.Options("timeout for the next QC, after which the leader is replaced; doubles while nothing commits", append(more, protocols.Option{
+func votesOption() protocols.Option {
+	return protocols.Option{
 		Name: "votes", Kind: protocols.OptionChoice, Choices: []string{listed, summed},
 		Doc: "signatures in a QC: 64 bytes per voter, or one 48-byte BLS12-381 aggregate signature, for which signing and verifying take twelve times as long as for one plain signature",
-	})...)
+	}
 }
 
 func leadersOption() protocols.Option {
-	return slots.LeadersOption("how leaders are chosen: reputation (Carousel) skips replicas that did not sign the last QC")
+	return kit.LeadersOption("how leaders are chosen: reputation (Carousel) skips replicas that did not sign the last QC")
 }
 
 // HotStuff registers chained HotStuff.
 func HotStuff() protocols.Entry {
-	e := threeChain.entry("hotstuff", "chained consensus with rotating leaders and linear communication; commits after three consecutive certified blocks",
-		"Yin, Malkhi, Reiter, Gueta, Abraham: HotStuff: BFT Consensus with Linearity and Responsiveness, PODC 2019")
-	e.Options = options(protocols.Option{
-		Name: "turn", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: stays, Weakens: true,
-		Doc: "consecutive views per leader; with 1, as in the paper, one crashed replica of four stops all commits under round-robin",
-	}, leadersOption())
-	e.Throughput = slots.RotatingThroughput()
-	return e
+	return threeChain.entry("hotstuff", "chained consensus with rotating leaders and linear communication; commits after three consecutive certified blocks",
+		"Yin, Malkhi, Reiter, Gueta, Abraham: HotStuff: BFT Consensus with Linearity and Responsiveness, PODC 2019",
+		protocols.Option{
+			Name: "turn", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: stays, Weakens: true,
+			Doc: "consecutive views per leader; with 1, as in the paper, one crashed replica of four stops all commits under round-robin",
+		}, leadersOption())
 }
 
 // Jolteon registers Jolteon, which is DiemBFT v4.
 func Jolteon() protocols.Entry {
-	e := twoChain.entry("jolteon", "chained consensus that commits after two consecutive certified blocks, at the cost of a quadratic view change",
-		"Gelashvili, Kokoris-Kogias, Sonnino, Spiegelman, Xiang: Jolteon and Ditto, FC 2022")
-	e.Options = options(
+	return twoChain.entry("jolteon", "chained consensus that commits after two consecutive certified blocks, at the cost of a quadratic view change",
+		"Gelashvili, Kokoris-Kogias, Sonnino, Spiegelman, Xiang: Jolteon and Ditto, FC 2022",
 		protocols.Option{Name: "turn", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: 1024, Doc: "consecutive views per leader"},
 		leadersOption(),
 	)
-	e.Throughput = slots.RotatingThroughput()
-	return e
 }
 
 // Kauri registers Kauri.
 func Kauri() protocols.Entry {
 	e := overTree.entry("kauri", "HotStuff over a tree of height 2 with several blocks in flight, for hundreds of replicas on low-bandwidth links",
-		"Neiheiser, Matos, Rodrigues: Kauri: Scalable BFT Consensus with Pipelined Tree-Based Dissemination and Aggregation, SOSP 2021")
-	e.Options = options(
+		"Neiheiser, Matos, Rodrigues: Kauri: Scalable BFT Consensus with Pipelined Tree-Based Dissemination and Aggregation, SOSP 2021",
 		protocols.Option{Name: "fanout", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas, Doc: "number of inner nodes in the tree; 0 means the square root of n, and n-1 gives a star"},
 		protocols.Option{Name: "pipeline", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: 16, Doc: "blocks in flight"},
 		protocols.Option{Name: "gather", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Hops: 1, Doc: "how long an inner node waits for the votes of its children"},
@@ -83,13 +78,14 @@ func Kauri() protocols.Entry {
 	return e
 }
 
-func (k kind) entry(name, doc, paper string) protocols.Entry {
-	e := slots.Entry(name, doc, paper)
-	e.Messages = k.messages
-	e.NewReplica = func(c *protocols.Config) []protocols.Node {
-		o := newOrderer(c, k.rules(c))
-		return []protocols.Node{o.Replica(o)}
-	}
+func (k kind) entry(name, doc, paper string, options ...protocols.Option) protocols.Entry {
+	e := kit.Spec{
+		Name: name, Doc: doc, Paper: paper,
+		TimeoutDoc: "timeout for the next QC, after which the leader is replaced; doubles while nothing commits",
+		Options:    append(options, votesOption()),
+		Messages:   k.messageTypes(),
+		New:        func(replica *kit.Replica) kit.Protocol { return newProtocol(replica, k.rules(replica.Config)) },
+	}.Entry()
 	e.Attacks, e.Observers = k.attacks(e.Messages), k.observers
 	return e
 }

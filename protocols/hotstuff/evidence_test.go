@@ -26,7 +26,7 @@ func newTranscript(t *testing.T, k kind, s settings) transcript {
 
 func (x transcript) send(m protocols.WireMessage, senders ...protocols.NodeID) {
 	for _, id := range senders {
-		if mt := x.kind.messages().Lookup(m.Tag()); mt.Once != nil { // as in the simulator
+		if mt := x.kind.entry("", "", "").Messages().Lookup(m.Tag()); mt.Once != nil { // as in the simulator
 			x.observer.Sent(0, id, "", mt, m)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
@@ -58,7 +59,7 @@ func (f *fixture) start(boot protocols.Boot) {
 }
 
 func (f *fixture) signedDigest(p *Propose) protocols.Digest {
-	return p.Block.id(f.keys(0), slots.BatchDigest(f.keys(0), p.Block.Requests))
+	return p.Block.id(f.keys(0), kit.BatchDigest(f.keys(0), p.Block.Requests))
 }
 
 // ref names the block of a proposal; nil is the genesis.
@@ -77,7 +78,7 @@ func (f *fixture) vote(from protocols.NodeID, block Ref) *Vote {
 	return &Vote{block, keys.Sign(TagVote, block.subject(keys))}
 }
 
-func (f *fixture) votes(block Ref, signers ...protocols.NodeID) (s slots.Signatures) {
+func (f *fixture) votes(block Ref, signers ...protocols.NodeID) (s kit.Certificate) {
 	var all [][]byte
 	for _, id := range signers {
 		(*slots.Set)(&s.Signers).Add(id)

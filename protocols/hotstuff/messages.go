@@ -30,6 +30,7 @@ package hotstuff
 import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // Tags of this package.
@@ -68,7 +69,7 @@ type Block struct {
 // QC is a quorum of votes for a block. That of the genesis has none.
 type QC struct {
 	Block Ref
-	Votes slots.Signatures
+	Votes kit.Certificate
 }
 
 // TC is a quorum of TIMEOUTs for the last view of a turn, each with the view of its sender's highest QC. View 0 is none.
@@ -80,7 +81,7 @@ type TC struct {
 // Propose (PROPOSE) is a leader's block with the votes for Block.Justify, and the TC by which its turn began if no QC is newer.
 type Propose struct {
 	Block     Block
-	Votes     slots.Signatures
+	Votes     kit.Certificate
 	TC        TC
 	Leader    protocols.NodeID
 	Signature []byte `msg:",zerocopy,limit=64"`
@@ -98,7 +99,7 @@ type Vote struct {
 // Aggregate (AGGREGATE) is the votes of an inner node and of its children.
 type Aggregate struct {
 	Block Ref
-	Votes slots.Signatures
+	Votes kit.Certificate
 }
 
 // Adopt (ADOPT) asks an inner node for the proposals of a turn.

@@ -7,12 +7,14 @@ import (
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // Orderer is one of the three protocols without an application: see the package comment.
 type Orderer struct {
 	slots.Base
+	kit *kit.Replica
 	*rules
 	sums protocols.Aggregator // nil where votes are listed
 
@@ -32,7 +34,7 @@ type Orderer struct {
 	polls    []*poll   // votes of the views that it collects, ascending
 	timeouts []timeout // the last one of each replica
 	recount  bool      // they, or the highest QC, have changed
-	timer    slots.Timer
+	timer    *kit.Timer
 	entered  protocols.Time // the turn
 
 	// When it last left a tree, and its timeout then.
@@ -43,12 +45,8 @@ type Orderer struct {
 	starved, adoptions int // QCs that came without a proposal since the last one, and inner nodes that were asked in this turn
 }
 
-// Kinds of timer.
-const (
-	timerView = slots.FirstTimer + iota
-	timerFetch
-	timerGather
-)
+// timerGather is the kind of timer that follows the two timers of newProtocol.
+const timerGather = slots.FirstTimer + 2
 
 // reach is how many views, beside those in flight, proposals may be late and votes early.
 const reach = 8
@@ -58,24 +56,32 @@ var (
 	_ protocols.Bounded = (*Orderer)(nil)
 )
 
-func newOrderer(c *protocols.Config, r *rules) *Orderer {
-	o := &Orderer{rules: r, view: 1, at: r.layoutOf(0, c.Self, c.Replicas), timeouts: make([]timeout, c.N)}
+func newProtocol(replica *kit.Replica, r *rules) kit.Protocol {
+	c := replica.Config
+	o := &Orderer{kit: replica, rules: r, view: 1, at: r.layoutOf(0, c.Self, c.Replicas), timeouts: make([]timeout, c.N)}
 	o.blocks, o.root = make(map[protocols.Digest]*node), &node{Block: new(Block)}
-	cfg := slots.Configure(c, 1)
-	cfg.NoteMax, cfg.Relay = noteSize, r.kind == overTree
+	slots.Embed(replica, &o.Base, o)
+	o.NoteMax, o.Relay = noteSize, r.kind == overTree
 	if r.reputation {
 		o.root.standing = &standing{next: r.leader(1)}
-		cfg.NoteMax += standingSize(c.F)
+		o.NoteMax += standingSize(c.F)
 	}
-	cfg.TurnSlots = int(min(r.turn, measuredViews))
-	cfg.Slack += 4 * r.pipeline
-	o.Init(cfg, (*protocol)(o))
-	return o
+	o.TurnSlots = int(min(r.turn, measuredViews))
+	o.Slack += 4 * r.pipeline
+	o.timer, o.patience, replica.OnTick = replica.NewTimer(o.timeOut), replica.NewTimer(o.fetch), o.tick
+	return (*protocol)(o)
 }
 
-// Start implements protocols.Node.
-func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
-	for _, r := range o.Open(env, boot) {
+// newOrderer returns the orderer of a new replica, for the zoo and for tests.
+func newOrderer(c *protocols.Config, r *rules) *Orderer {
+	_, p := kit.Spec{New: func(replica *kit.Replica) kit.Protocol { return newProtocol(replica, r) }}.NewNode(c)
+	return (*Orderer)(p.(*protocol))
+}
+
+// Start implements kit.Protocol.
+func (p *protocol) Start(votes []protocols.Record) {
+	o := (*Orderer)(p)
+	for _, r := range votes {
 		switch m := r.Message.(type) {
 		case *Promise:
 			o.restore(m, nil)
@@ -85,22 +91,21 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 			continue
 		}
 		if o.reputation != (r.Message.Tag() == TagCreditedPromise) {
-			env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: "the log was written with another value of option leaders; restore that value"})
+			slots.Refuse(&o.Base, "the log was written with another value of option leaders; restore that value")
 			return
 		}
 	}
 	if o.Options.Choice("votes") == summed {
-		if o.sums, _ = env.Auth().(protocols.Aggregator); o.sums == nil || !o.sums.Aggregates() {
-			env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: "this host has no keys for BLS signatures; choose votes: " + listed})
+		if o.sums, _ = o.Env.Auth().(protocols.Aggregator); o.sums == nil || !o.sums.Aggregates() {
+			slots.Refuse(&o.Base, "this host has no keys for BLS signatures; choose votes: "+listed)
 			return
 		}
 	}
 	o.advance()
 	o.follow()
 	if o.changed = true; o.timedOut >= o.view {
-		o.timeouts[o.Self] = timeout{*o.ownTimeout(), env.Now()}
+		o.timeouts[o.Self] = timeout{*o.ownTimeout(), o.Env.Now()}
 	}
-	o.Started(boot, o.View(), o.Primary())
 }
 
 // restore reads a promise of an earlier incarnation.
@@ -119,53 +124,39 @@ func (o *Orderer) View() uint64 { return o.at.turn }
 // Primary implements smr.Orderer.
 func (o *Orderer) Primary() protocols.NodeID { return o.at.root }
 
-// Receive implements protocols.Node.
-func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if o.Handle(e, m) || !v.All() {
-		return
-	}
+// Receive implements kit.Protocol.
+func (p *protocol) Receive(from protocols.NodeID, m protocols.Message) {
+	o := (*Orderer)(p)
 	switch m := m.(type) {
 	case *Propose:
-		o.onPropose(e.From, m)
+		o.onPropose(from, m)
 	case *Forward:
-		o.onPropose(e.From, &m.Propose)
+		o.onPropose(from, &m.Propose)
 	case *Vote:
-		o.onVote(e.From, m)
+		o.onVote(from, m)
 	case *Aggregate:
-		o.onAggregate(e.From, m)
+		o.onAggregate(from, m)
 	case *Adopt:
-		o.onAdopt(e.From, m)
+		o.onAdopt(from, m)
 	case *Timeout:
-		o.onTimeout(e.From, m)
+		o.onTimeout(from, m)
 	case *Sync:
-		o.onSync(e.From, m)
+		o.onSync(from, m)
 	case *Fetch:
-		o.onFetch(e.From, m)
+		o.onFetch(from, m)
 	case *Blocks:
-		o.onBlocks(e.From, m, nil)
+		o.onBlocks(from, m, nil)
 	case *CreditedBlocks:
-		o.onBlocks(e.From, &m.Blocks, m.Credits)
+		o.onBlocks(from, &m.Blocks, m.Credits)
 	}
-	o.Step()
 }
 
-// Timeout implements protocols.Node.
+// Timeout implements protocols.Node. Kauri runs one timer for each view in flight, next to the kit's timers.
 func (o *Orderer) Timeout(t protocols.Timer) {
-	if o.Expire(t) {
-		return
-	}
-	switch t.Kind {
-	case timerView:
-		if !o.Extend(&o.timer, timerView, o.timeout) {
-			o.timeOut()
-		}
-	case timerFetch:
-		o.patience.Stop(o.Env)
-		o.fetch()
-	case timerGather:
+	if !o.Expire(t) && t.Kind == timerGather {
 		o.onDeadline(t.Arg)
+		o.Step()
 	}
-	o.Step()
 }
 
 // step takes the steps in the order of the paper: the view, the commit, the vote; then a leader proposes.
@@ -180,10 +171,10 @@ func (o *Orderer) step() {
 		more = o.voteAll() || o.propose()
 	}
 	o.watchLacking()
-	if o.timedOut < o.view && (o.Wanted() || o.busy()) {
-		o.timer.Set(o.Env, o.timeout(), timerView)
-	} else {
-		o.timer.Stop(o.Env)
+	if o.timedOut >= o.view || !o.kit.HasWork() && !o.busy() {
+		o.timer.Stop()
+	} else if !o.timer.Running() {
+		o.timer.StartAdaptive(o.timeout)
 	}
 }
 
@@ -192,7 +183,7 @@ func (o *Orderer) busy() bool { return o.open || o.lacks != (protocols.Digest{})
 
 // promise logs what this replica is about to sign, with blocks that it has not logged yet.
 func (o *Orderer) promise(path []*node) {
-	o.Promise(o.promiseRecord(path, false), func() protocols.WireMessage { return o.promiseRecord(o.order, true) })
+	o.kit.Persist(o.promiseRecord(path, false), func() protocols.WireMessage { return o.promiseRecord(o.order, true) })
 }
 
 // promiseRecord returns a promise with those of the blocks that are logged already, or with the others.
@@ -213,10 +204,7 @@ func (o *Orderer) promiseRecord(blocks []*node, logged bool) protocols.WireMessa
 // is among any quorum: so the earlier life was at most a pipeline, or one turn, ahead of the horizon, and voted a pipeline further. A QC that far on
 // in the same turn shows that the turn had not ended then. Under Jolteon it must not vote in a turn that it may have given up.
 func (o *Orderer) graduate() {
-	if !o.Learns() {
-		return
-	}
-	above, ok := o.Horizon()
+	above, ok := o.kit.RecoveryHorizon()
 	if !ok || above >= o.root.View { // a liar may have named any number
 		return
 	}
@@ -229,7 +217,7 @@ func (o *Orderer) graduate() {
 	if o.root.View > above+2*o.pipeline && o.qc.Block.View >= o.root.View {
 		o.voted, o.lock = o.qc.Block, o.root.View
 		o.promise(nil)
-		o.Graduate(o.View(), o.Primary())
+		o.kit.FinishRecovery()
 	}
 }
 
@@ -243,12 +231,15 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(o.Base.Bounds(dst), slots.Bound("proposals", len(o.offers), proposals), slots.Bound("views with votes", len(o.polls), views))
 }
 
-// protocol is the Orderer as its Base sees it.
+// protocol is the Orderer as a kit.Protocol.
 type protocol Orderer
 
 func (p *protocol) Step()      { (*Orderer)(p).step() }
 func (p *protocol) Busy() bool { return (*Orderer)(p).busy() }
-func (p *protocol) Tick()      { (*Orderer)(p).tick() }
+
+func (p *protocol) View() (uint64, protocols.NodeID) {
+	return (*Orderer)(p).View(), (*Orderer)(p).Primary()
+}
 
 func (p *protocol) Position() (uint64, [2]uint64) {
 	seen := p.voted.View
@@ -258,15 +249,15 @@ func (p *protocol) Position() (uint64, [2]uint64) {
 	return p.view, [2]uint64{p.qc.Block.View, seen}
 }
 
-func (p *protocol) Help(to protocols.NodeID, s *slots.Status) { (*Orderer)(p).help(to, s) }
-func (p *protocol) Note() []byte                              { return p.root.note() }
-func (p *protocol) Skip(note []byte)                          { (*Orderer)(p).skip(note) }
-func (p *protocol) NewRecord() protocols.WireMessage {
+func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) { (*Orderer)(p).help(to, s) }
+func (p *protocol) Checkpoint() []byte                           { return p.root.note() }
+func (p *protocol) Restore(note []byte)                          { (*Orderer)(p).skip(note) }
+func (p *protocol) NewDecision() protocols.WireMessage {
 	return (*Orderer)(p).record(&node{Block: new(Block)})
 }
 
-func (p *protocol) Recall(record protocols.WireMessage) {
-	if b, credit := recorded(record); b != nil && b.Height == p.Decided()+1 {
+func (p *protocol) Replay(record protocols.WireMessage) {
+	if b, credit := recorded(record); b != nil && b.Height == p.kit.Decided()+1 {
 		o := (*Orderer)(p)
 		o.decide(o.nodeOf(b, credit))
 	}

@@ -28,7 +28,7 @@ type timeout struct {
 // timeout returns the wait for the next QC. It follows the measured round trip; see package slots.
 func (o *Orderer) timeout() time.Duration {
 	turns := o.at.turn - min(o.at.turn, o.turnOf(o.root.View))
-	return o.RoundTimeout(turns - min(turns, grace/o.turn))
+	return o.kit.RoundTimeout(turns - min(turns, grace/o.turn))
 }
 
 // advance enters the view after the highest certificate.
@@ -38,12 +38,12 @@ func (o *Orderer) advance() {
 		return
 	}
 	o.view, o.recount = view, true
-	o.timer.Stop(o.Env)
+	o.timer.Stop()
 	o.offers = slices.DeleteFunc(o.offers, func(x *offer) bool { return x.View+o.pipeline+reach < view })
 	o.polls = slices.DeleteFunc(o.polls, func(p *poll) bool { return p.view <= o.qc.Block.View || p.view+1 < view })
 	if turn := o.turnOf(view); turn != o.at.turn {
 		if len(o.at.inner) > 0 {
-			o.leftTree, o.treeTimeout = o.Env.Now(), o.RoundTimeout(0)
+			o.leftTree, o.treeTimeout = o.Env.Now(), o.kit.RoundTimeout(0)
 		}
 		o.at, o.entered, o.owed = o.layoutOf(turn, o.Self, o.Replicas), o.Env.Now(), false
 		o.starved, o.adoptions = 0, 0
@@ -77,22 +77,22 @@ func (o *Orderer) censored() bool {
 
 // timeOut gives up the present turn.
 func (o *Orderer) timeOut() {
-	if o.timedOut >= o.view || o.Learns() {
+	if o.timedOut >= o.view || o.kit.Recovering() {
 		return
 	}
-	o.Suspect(o.at.root, o.View(), "its turn has timed out")
+	o.kit.Suspect(o.at.root, o.View(), "its turn has timed out")
 	o.timedOut, o.high = o.last(o.view), o.qc.Block.View
 	o.promise(nil)
 	m := o.ownTimeout()
 	if next := o.leader(m.View + 1); next != o.Self && o.high > 0 {
 		o.Env.Send(next, &Sync{QC: o.qc})
 	}
-	o.Env.Multicast(o.Replicas, m)
+	o.kit.Broadcast(m)
 	o.timeouts[o.Self], o.recount = timeout{*m, o.Env.Now()}, true
 }
 
 func (o *Orderer) ownTimeout() *Timeout {
-	return &Timeout{View: o.timedOut, High: o.high, Signature: o.Sign(TagTimeout, timeoutSubject(o.Env.Auth(), o.timedOut, o.high))}
+	return &Timeout{View: o.timedOut, High: o.high, Signature: o.kit.Sign(TagTimeout, timeoutSubject(o.Env.Auth(), o.timedOut, o.high))}
 }
 
 // onTimeout handles TIMEOUT.
@@ -100,7 +100,7 @@ func (o *Orderer) onTimeout(from protocols.NodeID, m *Timeout) {
 	old := &o.timeouts[from]
 	repeated := m.View == old.View && (o.kind == twoChain || m.High <= old.High) // a replica that resumed may time out again
 	if m.View < o.view || m.View < old.View || repeated || m.View != o.last(m.View) ||
-		!o.Signed(TagTimeout, from, timeoutSubject(o.Env.Auth(), m.View, m.High), m.Signature) {
+		!o.kit.Verify(TagTimeout, from, timeoutSubject(o.Env.Auth(), m.View, m.High), m.Signature) {
 		return
 	}
 	*old, o.recount = timeout{*m, o.Env.Now()}, true
@@ -153,7 +153,7 @@ func (o *Orderer) proves(tc *TC) bool {
 func (o *Orderer) enter(tc TC) {
 	o.tc = tc
 	o.advance()
-	o.Entered(o.View(), o.Primary())
+	o.kit.ReportViewChange()
 }
 
 // tick retries a stuck fetch, and gives up a turn that makes progress but censors a request or should be a tree.
@@ -161,7 +161,7 @@ func (o *Orderer) tick() {
 	if o.censored() || o.retriesTree() {
 		o.timeOut()
 	}
-	if o.Lost() { // blocks that a correct replica has committed come as a state
+	if o.kit.NeedsState() { // blocks that a correct replica has committed come as a state
 		o.prune(o.Ahead().Slot-o.Window, 0)
 		o.changed = true
 	}

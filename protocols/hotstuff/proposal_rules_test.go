@@ -9,7 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/scripted"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 func TestReplicaVotesOnlyForValidProposals(t *testing.T) {
@@ -21,7 +21,7 @@ func TestReplicaVotesOnlyForValidProposals(t *testing.T) {
 		{"valid", true, true, func(*fixture, *Propose) {}},
 		{"known QC without its votes", true, true, func(f *fixture, p *Propose) {
 			f.deliver(0, &Sync{QC: QC{p.Block.Justify, p.Votes}})
-			p.Votes = slots.Signatures{}
+			p.Votes = kit.Certificate{}
 		}},
 		{"non-leader", false, false, func(_ *fixture, p *Propose) { p.Leader = 2 }},
 		{"view of its own QC", false, false, func(f *fixture, p *Propose) {

@@ -24,7 +24,7 @@ type offer struct {
 // propose lets a leader make its next block, and reports whether it did. An empty one is made to commit others, and while none is in flight.
 func (o *Orderer) propose() bool {
 	view := max(o.view, o.voted.View+1)
-	if o.at.root != o.Self || o.Learns() || view >= o.view+o.pipeline || view > o.last(o.view) || view <= o.timedOut || !o.Wanted() && !o.open && !o.owed {
+	if o.at.root != o.Self || o.kit.Recovering() || view >= o.view+o.pipeline || view > o.last(o.view) || view <= o.timedOut || !o.kit.HasWork() && !o.open && !o.owed {
 		return false
 	}
 	parent := o.qc.Block
@@ -36,8 +36,8 @@ func (o *Orderer) propose() bool {
 		return false
 	}
 	var underWay map[protocols.RequestKey]bool
-	if o.Backlog() > 0 {
-		underWay = make(map[protocols.RequestKey]bool, min(o.Backlog(), len(path)*o.BatchMax))
+	if o.kit.Backlog() > 0 {
+		underWay = make(map[protocols.RequestKey]bool, min(o.kit.Backlog(), len(path)*o.BatchMax))
 		for _, n := range path {
 			for i := range n.Requests {
 				underWay[n.Requests[i].Key()] = true
@@ -45,8 +45,8 @@ func (o *Orderer) propose() bool {
 		}
 	}
 	b := &Block{View: view, Height: o.root.Height + uint64(len(path)) + 1, Parent: parent.ID, Justify: o.qc.Block}
-	b.Requests = o.Take(func(k protocols.RequestKey) bool { return underWay[k] })
-	if len(b.Requests) == 0 && (view > o.view || !o.open && !o.owed && !o.Urged()) {
+	b.Requests = o.kit.NextBatch(func(k protocols.RequestKey) bool { return underWay[k] })
+	if len(b.Requests) == 0 && (view > o.view || !o.open && !o.owed && !o.kit.PeerWaiting()) {
 		return false
 	}
 	auth := o.Env.Auth()
@@ -56,7 +56,7 @@ func (o *Orderer) propose() bool {
 	if path = append([]*node{x.node}, path...); !o.safe(x, path) {
 		return false
 	}
-	m.Signature = o.Sign(TagPropose, signed)
+	m.Signature = o.kit.Sign(TagPropose, signed)
 	if o.tc.View > o.qc.Block.View {
 		x.m.TC = o.tc
 	}
@@ -72,7 +72,7 @@ func (o *Orderer) propose() bool {
 // onPropose handles PROPOSE, whose signatures admission has checked.
 func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 	b := &m.Block
-	if b.View <= b.Justify.View || !o.mayLead(m) || !o.mayHand(from, m) || !o.Fits(b.Requests) || !o.genuine(&QC{b.Justify, m.Votes}, true) {
+	if b.View <= b.Justify.View || !o.mayLead(m) || !o.mayHand(from, m) || !o.kit.WellFormed(b.Requests) || !o.genuine(&QC{b.Justify, m.Votes}, true) {
 		return
 	}
 	o.hint = from
@@ -123,14 +123,14 @@ func (o *Orderer) keep(x *offer) {
 
 // mayVote reports whether the view of a block is one to vote in: the present one or one in flight, above all earlier votes and time-outs.
 func (o *Orderer) mayVote(view uint64) bool {
-	return view >= o.view && view <= o.last(o.view) && view > o.voted.View && view > o.timedOut && !o.Learns()
+	return view >= o.view && view <= o.last(o.view) && view > o.voted.View && view > o.timedOut && !o.kit.Recovering()
 }
 
 // voteAll votes for the first proposal that it can, and reports whether there was one.
 func (o *Orderer) voteAll() bool {
 	o.wants = protocols.Digest{}
 	for _, x := range o.offers {
-		if x.refused || !o.mayVote(x.View) || !o.Room(len(x.Requests) > 0) {
+		if x.refused || !o.mayVote(x.View) || !o.kit.InWindow(len(x.Requests) > 0) {
 			continue
 		}
 		path, whole, lacks := o.path(x.id)
@@ -169,7 +169,7 @@ func (o *Orderer) extends(x *offer, path []*node) bool {
 
 // safe is the rule for votes, for a proposal whose path reaches the root.
 func (o *Orderer) safe(x *offer, path []*node) bool {
-	if len(path) == 0 || x.Height != o.root.Height+uint64(len(path)) || x.Justify.View < o.root.View || !o.Room(len(x.Requests) > 0) {
+	if len(path) == 0 || x.Height != o.root.Height+uint64(len(path)) || x.Justify.View < o.root.View || !o.kit.InWindow(len(x.Requests) > 0) {
 		return false
 	}
 	if o.kind == twoChain && !x.shown || o.kind != twoChain && x.Justify.View < o.lock {
@@ -182,7 +182,7 @@ func (o *Orderer) safe(x *offer, path []*node) bool {
 		if n.View <= x.Justify.View {
 			return n.id == x.Justify.ID
 		}
-		if n.checked = n.checked || o.Fits(n.Requests) && o.Authentic(n.Requests); !n.checked || n.Height != x.Height-uint64(i) {
+		if n.checked = n.checked || o.kit.WellFormed(n.Requests) && o.kit.Authentic(n.Requests); !n.checked || n.Height != x.Height-uint64(i) {
 			return false
 		}
 	}
@@ -196,5 +196,5 @@ func (o *Orderer) promiseVote(x *offer, path []*node) {
 	}
 	o.voted = x.ref()
 	o.promise(path)
-	o.Expect(x.id, x.Requests)
+	o.kit.Preverify(x.id, x.Requests)
 }

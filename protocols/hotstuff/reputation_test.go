@@ -15,6 +15,7 @@ import (
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
@@ -119,7 +120,7 @@ func TestForgedProposalIsRejected(t *testing.T) {
 				return nil
 			}
 			forged := *p
-			forged.Votes = slots.Signatures{Signers: []byte{0x0f}}
+			forged.Votes = kit.Certificate{Signers: []byte{0x0f}}
 			return &forged
 		},
 		"out of turn": func(env protocols.Env, m protocols.WireMessage, s *seen) *Propose {

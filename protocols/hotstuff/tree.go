@@ -94,7 +94,7 @@ func (o *Orderer) sendUp(view uint64, again bool) {
 // since then, and has stayed up. On such links a star is much slower than a tree. Each further retry needs another
 // doubling, so a tree that is really broken is retried a few times only.
 func (o *Orderer) retriesTree() bool {
-	timeout := o.RoundTimeout(0)
+	timeout := o.kit.RoundTimeout(0)
 	return len(o.at.inner) == 0 && o.treeTimeout > 0 && timeout >= 2*o.treeTimeout && o.Env.Now().Sub(o.leftTree) > 2*timeout
 }
 

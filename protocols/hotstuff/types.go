@@ -8,6 +8,7 @@ import (
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // id returns the digest that the leader signs for a block whose batch has this digest. Under round-robin it is the id
@@ -21,16 +22,16 @@ func (b *Block) id(h protocols.Hasher, batch protocols.Digest) protocols.Digest 
 }
 
 // subject is what a vote for the block signs.
-func (r Ref) subject(h protocols.Hasher) protocols.Digest { return slots.Subject(h, r.ID, r.View) }
+func (r Ref) subject(h protocols.Hasher) protocols.Digest { return kit.Subject(h, r.ID, r.View) }
 
 // timeoutSubject covers the view of the QC, too, or a leader could understate it.
 func timeoutSubject(h protocols.Hasher, view, high uint64) protocols.Digest {
-	return slots.Subject(h, protocols.Digest{}, view, high)
+	return kit.Subject(h, protocols.Digest{}, view, high)
 }
 
 // parts has admission check the leader's signature and the votes. Added-up ones are left to the handler.
 func (m *Propose) parts(dst []protocols.Part, h protocols.Hasher, path string) []protocols.Part {
-	dst = append(dst, slots.Part(path, TagPropose, m.Leader, m.Block.id(h, slots.BatchDigest(h, m.Block.Requests)), m.Signature))
+	dst = append(dst, slots.Part(path, TagPropose, m.Leader, m.Block.id(h, kit.BatchDigest(h, m.Block.Requests)), m.Signature))
 	return m.Votes.AppendParts(dst, path, TagVote, m.Block.Justify.subject(h))
 }
 
@@ -42,27 +43,27 @@ const (
 	phaseRepair
 )
 
-// messages returns the table. Only Jolteon's safety rests on what a TIMEOUT says.
-func (k kind) messages() *protocols.MessageTable {
+// messageTypes declares the messages. Only Jolteon's safety rests on what a TIMEOUT says.
+func (k kind) messageTypes() []protocols.MessageType {
 	type round = protocols.Round
 	type digest = protocols.Digest
 	about := func(m *Propose) (round, digest) {
 		return round{View: m.Block.View, Phase: phasePropose}, m.Block.Parent
 	}
-	propose := slots.Carrying(slots.Promise(slots.Type("PROPOSE", about,
-		slots.Lie("view+1", func(m *Propose) { m.Block.View++ }),
-		slots.Lie("height+1", func(m *Propose) { m.Block.Height++ }),
-		slots.Lie("drop request", func(m *Propose) { m.Block.Requests = slots.Shorter(m.Block.Requests) }),
-		slots.Lie("no votes", func(m *Propose) { m.Votes = slots.Signatures{} }),
-		slots.Lie("no TC", func(m *Propose) { m.TC = TC{} }),
-		slots.Lie("TC+1", func(m *Propose) { m.TC.View++ }),
+	propose := kit.WithBatch(kit.Once(kit.Message("PROPOSE", about,
+		kit.Mutation("view+1", func(m *Propose) { m.Block.View++ }),
+		kit.Mutation("height+1", func(m *Propose) { m.Block.Height++ }),
+		kit.Mutation("drop request", func(m *Propose) { m.Block.Requests = slots.Shorter(m.Block.Requests) }),
+		kit.Mutation("no votes", func(m *Propose) { m.Votes = kit.Certificate{} }),
+		kit.Mutation("no TC", func(m *Propose) { m.TC = TC{} }),
+		kit.Mutation("TC+1", func(m *Propose) { m.TC.View++ }),
 	)), func(m *Propose) []protocols.Request { return m.Block.Requests })
 	propose.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		return m.(*Propose).parts(dst, h, e.Path)
 	}
-	forward := slots.Carrying(slots.Type("FORWARD", func(m *Forward) (round, digest) { return about(&m.Propose) },
-		slots.Lie("drop request", func(m *Forward) { m.Propose.Block.Requests = slots.Shorter(m.Propose.Block.Requests) }),
-		slots.Lie("no votes", func(m *Forward) { m.Propose.Votes = slots.Signatures{} }),
+	forward := kit.WithBatch(kit.Message("FORWARD", func(m *Forward) (round, digest) { return about(&m.Propose) },
+		kit.Mutation("drop request", func(m *Forward) { m.Propose.Block.Requests = slots.Shorter(m.Propose.Block.Requests) }),
+		kit.Mutation("no votes", func(m *Forward) { m.Propose.Votes = kit.Certificate{} }),
 	), func(m *Forward) []protocols.Request { return m.Propose.Block.Requests })
 	forward.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		return m.(*Forward).Propose.parts(dst, h, e.Path)
@@ -73,51 +74,51 @@ func (k kind) messages() *protocols.MessageTable {
 	}
 	forward.Sealed = func(dst []byte, m protocols.WireMessage) []byte { return propose.Sealed(dst, &m.(*Forward).Propose) }
 
-	timeout := slots.Type("TIMEOUT", func(m *Timeout) (round, digest) {
+	timeout := kit.Message("TIMEOUT", func(m *Timeout) (round, digest) {
 		var high digest
 		binary.BigEndian.PutUint64(high[:], m.High)
 		return round{View: m.View, Phase: phaseTimeout}, high
-	}, slots.Lie("view+1", func(m *Timeout) { m.View++ }), slots.Lie("high 0", func(m *Timeout) { m.High = 0 }))
+	}, kit.Mutation("view+1", func(m *Timeout) { m.View++ }), kit.Mutation("high 0", func(m *Timeout) { m.High = 0 }))
 	if k == overTree { // only its root hears from clients
 		propose, forward = slots.Admitting(propose), slots.Admitting(forward)
 	}
 	if k == twoChain {
-		timeout = slots.Promise(timeout)
+		timeout = kit.Once(timeout)
 	}
-	credited := slots.Bulk(slots.Type("CREDITED-BLOCKS", func(m *CreditedBlocks) (round, digest) {
+	credited := kit.Bulk(kit.Message("CREDITED-BLOCKS", func(m *CreditedBlocks) (round, digest) {
 		return round{Seq: uint64(len(m.Blocks.Blocks)), Phase: phaseRepair}, digest{}
 	},
-		slots.Lie("no credits", func(m *CreditedBlocks) { m.Credits = nil }),
-		slots.Lie("author+1", func(m *CreditedBlocks) {
+		kit.Mutation("no credits", func(m *CreditedBlocks) { m.Credits = nil }),
+		kit.Mutation("author+1", func(m *CreditedBlocks) {
 			if m.Credits = slices.Clone(m.Credits); len(m.Credits) > 0 {
 				m.Credits[0].Author++
 			}
 		})))
 	credited.Since = 2
-	table := slots.Table(
+	types := []protocols.MessageType{
 		propose, observed(forward), observed(timeout),
-		slots.Promise(slots.Type("VOTE", func(m *Vote) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
-			slots.Lie("view+1", func(m *Vote) { m.Block.View++ }), slots.Lie("id", func(m *Vote) { m.Block.ID[0] ^= 1 }))),
-		observed(slots.Type("AGGREGATE", func(m *Aggregate) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
-			slots.Lie("id", func(m *Aggregate) { m.Block.ID[0] ^= 1 }), slots.Lie("signers", func(m *Aggregate) { m.Votes.Signers = []byte{0x0f} }))),
-		slots.Type("ADOPT", func(m *Adopt) (round, digest) { return round{Seq: m.Turn, Phase: phaseRepair}, digest{} }),
-		observed(slots.Type("SYNC", func(m *Sync) (round, digest) {
+		kit.Once(kit.Message("VOTE", func(m *Vote) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
+			kit.Mutation("view+1", func(m *Vote) { m.Block.View++ }), kit.Mutation("id", func(m *Vote) { m.Block.ID[0] ^= 1 }))),
+		observed(kit.Message("AGGREGATE", func(m *Aggregate) (round, digest) { return round{View: m.Block.View, Phase: phaseVote}, m.Block.ID },
+			kit.Mutation("id", func(m *Aggregate) { m.Block.ID[0] ^= 1 }), kit.Mutation("signers", func(m *Aggregate) { m.Votes.Signers = []byte{0x0f} }))),
+		kit.Message("ADOPT", func(m *Adopt) (round, digest) { return round{Seq: m.Turn, Phase: phaseRepair}, digest{} }),
+		observed(kit.Message("SYNC", func(m *Sync) (round, digest) {
 			return round{View: m.QC.Block.View, Seq: m.TC.View, Phase: phaseRepair}, m.QC.Block.ID
-		}, slots.Lie("QC+1", func(m *Sync) { m.QC.Block.View++ }), slots.Lie("TC+1", func(m *Sync) { m.TC.View++ }), slots.Lie("no QC", func(m *Sync) { m.QC = QC{} }))),
-		slots.Bulk(slots.Type("FETCH", func(m *Fetch) (round, digest) { return round{Seq: m.Above, Phase: phaseRepair}, m.ID })),
-		slots.Bulk(slots.Type("BLOCKS", func(m *Blocks) (round, digest) {
+		}, kit.Mutation("QC+1", func(m *Sync) { m.QC.Block.View++ }), kit.Mutation("TC+1", func(m *Sync) { m.TC.View++ }), kit.Mutation("no QC", func(m *Sync) { m.QC = QC{} }))),
+		kit.Bulk(kit.Message("FETCH", func(m *Fetch) (round, digest) { return round{Seq: m.Above, Phase: phaseRepair}, m.ID })),
+		kit.Bulk(kit.Message("BLOCKS", func(m *Blocks) (round, digest) {
 			return round{Seq: uint64(len(m.Blocks)), Phase: phaseRepair}, digest{}
 		},
-			slots.Lie("drop request", func(m *Blocks) {
+			kit.Mutation("drop request", func(m *Blocks) {
 				if m.Blocks = slices.Clone(m.Blocks); len(m.Blocks) > 0 {
 					m.Blocks[0].Requests = slots.Shorter(m.Blocks[0].Requests)
 				}
 			}))),
 		credited,
-		slots.Record[Block]("committed block"), slots.Record[Promise]("promise record"),
-		slots.Record[CreditedBlock]("credited block"), slots.Record[CreditedPromise]("credited promise record"),
-	)
-	return slots.Asking(table, func(m *Propose, _ int) []protocols.Question {
+		kit.Record[Block]("committed block"), kit.Record[Promise]("promise record"),
+		kit.Record[CreditedBlock]("credited block"), kit.Record[CreditedPromise]("credited promise record"),
+	}
+	return slots.Asking(types, func(m *Propose, _ int) []protocols.Question {
 		return []protocols.Question{{Message: &Fetch{ID: m.Block.Parent}}, {Message: &slots.Status{}}}
 	})
 }

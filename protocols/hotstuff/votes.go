@@ -9,6 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // poll has the votes of one view, at its collector or at an inner node.
@@ -31,7 +32,7 @@ type tally struct {
 
 // part is a share or a sum. One that a replica sent for itself is not checked until the whole sum is found wrong.
 type part struct {
-	slots.Signatures
+	kit.Certificate
 	checked bool
 }
 
@@ -40,7 +41,7 @@ func (o *Orderer) vote(block Ref) *Vote {
 	if o.sums != nil {
 		return &Vote{block, o.sums.Share(TagVote, subject)}
 	}
-	return &Vote{block, o.Sign(TagVote, subject)}
+	return &Vote{block, o.kit.Sign(TagVote, subject)}
 }
 
 // sendVote signs a block, and sends the vote to its collectors. via is the replica that the proposal came from.
@@ -71,10 +72,10 @@ func (o *Orderer) onVote(from protocols.NodeID, m *Vote) {
 	case o.sums != nil:
 		var one slots.Set
 		one.Add(from)
-		if len(m.Signature) != protocols.AggregateSize || !t.put(part{slots.Signatures{Signers: one, Proof: m.Signature}, from == o.Self}) {
+		if len(m.Signature) != protocols.AggregateSize || !t.put(part{kit.Certificate{Signers: one, Proof: m.Signature}, from == o.Self}) {
 			return
 		}
-	case t.ballot.Has(from) || from != o.Self && !o.Signed(TagVote, from, m.Block.subject(o.Env.Auth()), m.Signature):
+	case t.ballot.Has(from) || from != o.Self && !o.kit.Verify(TagVote, from, m.Block.subject(o.Env.Auth()), m.Signature):
 		return
 	default:
 		t.ballot.Add(from, m.Signature)
@@ -104,7 +105,7 @@ func (o *Orderer) onAggregate(from protocols.NodeID, m *Aggregate) {
 			if t.ballot.Has(id) {
 				continue
 			}
-			if !o.Signed(TagVote, id, subject, m.Votes.At(i)) {
+			if !o.kit.Verify(TagVote, id, subject, m.Votes.At(i)) {
 				break
 			}
 			t.ballot.Add(id, m.Votes.At(i))
@@ -158,13 +159,13 @@ func (o *Orderer) count(p *poll, t *tally) {
 }
 
 // total returns good votes of a tally: at most so many listed ones, or the sum of all. If that is wrong, the shares are checked one by one.
-func (o *Orderer) total(t *tally, most int) slots.Signatures {
+func (o *Orderer) total(t *tally, most int) kit.Certificate {
 	if o.sums == nil {
 		return t.ballot.Signatures(most)
 	}
 	subject, sum := t.block.subject(o.Env.Auth()), o.sum(t.parts)
 	if slices.ContainsFunc(t.parts, func(p part) bool { return !p.checked }) && !o.goodSum(subject, &sum) {
-		t.parts = slices.DeleteFunc(t.parts, func(p part) bool { return !p.checked && !o.goodSum(subject, &p.Signatures) })
+		t.parts = slices.DeleteFunc(t.parts, func(p part) bool { return !p.checked && !o.goodSum(subject, &p.Certificate) })
 		sum = o.sum(t.parts)
 	}
 	for i := range t.parts {
@@ -174,7 +175,7 @@ func (o *Orderer) total(t *tally, most int) slots.Signatures {
 	return sum
 }
 
-func (o *Orderer) sum(parts []part) (s slots.Signatures) {
+func (o *Orderer) sum(parts []part) (s kit.Certificate) {
 	shares := make([][]byte, len(parts))
 	for i, p := range parts {
 		shares[i] = p.Proof
@@ -186,7 +187,7 @@ func (o *Orderer) sum(parts []part) (s slots.Signatures) {
 	return s
 }
 
-func (o *Orderer) goodSum(subject protocols.Digest, s *slots.Signatures) bool {
+func (o *Orderer) goodSum(subject protocols.Digest, s *kit.Certificate) bool {
 	signers := make(protocols.Group, 0, slots.Set(s.Signers).Len())
 	for _, id := range slots.Set(s.Signers).All() {
 		signers = append(signers, id)
@@ -245,7 +246,7 @@ func (o *Orderer) genuine(qc *QC, admitted bool) bool {
 	case admitted:
 		return qc.Votes.Listed()
 	}
-	return o.Certifies(TagVote, qc.Block.subject(o.Env.Auth()), &qc.Votes)
+	return o.kit.VerifyCertificate(TagVote, qc.Block.subject(o.Env.Auth()), &qc.Votes, o.Quorum)
 }
 
 // onQC takes a genuine QC.

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
 	"github.com/edgebft/edgebft/protocols/internal/phases"
-	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // attacks are what a Byzantine replica can do in Prime's own terms, with good signatures.
@@ -21,7 +21,7 @@ func attacks() []protocols.Attack {
 				s := &slow{allowed: make([]uint64, c.N)}
 				s.allowed[c.Self%protocols.NodeID(c.N)] = unknown
 				s.Delay = func() time.Duration {
-					allowed := time.Duration(slots.Reached(s.allowed, c.F+1))
+					allowed := time.Duration(kit.KthHighest(s.allowed, c.F+1))
 					return min(allowed/100*time.Duration(o.Int("share")), c.Options.Duration("round_timeout")/10*9)
 				}
 				return s
@@ -89,7 +89,7 @@ func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, 
 	case *PORequest:
 		if a.Chance(t.Rate) {
 			second := &PORequest{Name: m.Name, Requests: slices.Concat(m.Requests[1:], m.Requests[:1], m.Requests[:1])}
-			second.Signature = auth.Sign(TagPOAck, m.Name.subject(auth, slots.BatchDigest(auth, second.Requests)))
+			second.Signature = auth.Sign(TagPOAck, m.Name.subject(auth, kit.BatchDigest(auth, second.Requests)))
 			one, other := a.Split(to, func(protocols.NodeID) bool { return a.Chance(700) })
 			a.Pass(e, one, m)
 			a.Pass(e, other, second)

@@ -11,6 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/micro"
 )
@@ -20,7 +21,7 @@ var ring = auth.NewModelled(1, 1)
 func authOf(id protocols.NodeID) protocols.Auth { return auth.New(ring.Keys(id), smr.OrdererPath, nil) }
 
 // signatures returns the signatures of some replicas over a subject.
-func signatures(t protocols.Tag, subject protocols.Digest, signers ...protocols.NodeID) slots.Signatures {
+func signatures(t protocols.Tag, subject protocols.Digest, signers ...protocols.NodeID) kit.Certificate {
 	var b slots.Ballot
 	for _, id := range signers {
 		b.Add(id, authOf(id).Sign(t, subject))
@@ -95,7 +96,7 @@ func (r *replica) requireIgnored(t *testing.T, from protocols.NodeID, m protocol
 
 func ackBy(signer protocols.NodeID, n Name, list []protocols.Request) *POAck {
 	a := authOf(signer)
-	digest := slots.BatchDigest(a, list)
+	digest := kit.BatchDigest(a, list)
 	return &POAck{n, digest, a.Sign(TagPOAck, n.subject(a, digest))}
 }
 
@@ -106,7 +107,7 @@ func requestBy(signer protocols.NodeID, n Name, list []protocols.Request) *POReq
 // preordered returns a batch with the PO-ACKs of replicas 0 to 2.
 func preordered(n Name, list []protocols.Request) *Preordered {
 	a := authOf(0)
-	return &Preordered{n, list, signatures(TagPOAck, n.subject(a, slots.BatchDigest(a, list)), 0, 1, 2)}
+	return &Preordered{n, list, signatures(TagPOAck, n.subject(a, kit.BatchDigest(a, list)), 0, 1, 2)}
 }
 
 func signSummary(m Summary) *Summary {

@@ -23,7 +23,7 @@ package prime
 
 import (
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // Tags of this package.
@@ -90,7 +90,7 @@ type Fetch struct {
 type Preordered struct {
 	Name     Name
 	Requests []protocols.Request `msg:",limit=8192"`
-	Acks     slots.Signatures
+	Acks     kit.Certificate
 }
 
 // Ping (PING) measures a round trip. It tells the longest turnaround that its sender has recently seen in a view, and the one that it would allow, in ns.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // unknown is a time in ns that nobody has measured.
@@ -28,7 +28,7 @@ type monitor struct {
 	target     []uint64
 	challenged bool
 	since      protocols.Time
-	grace      slots.Timer
+	grace      *kit.Timer
 	offered    []uint64 // what the last proposal covers
 }
 
@@ -44,15 +44,15 @@ func (o *Orderer) forgetLeader() {
 
 // watchLeader begins to wait when the summaries have news, and leaves a leader that is too slow.
 func (o *Orderer) watchLeader() {
-	if o.Learns() || o.Round() > 0 || o.Primary() == o.Self || covers(o.state.Executed, o.reach) {
+	if o.kit.Recovering() || o.Round() > 0 || o.Primary() == o.Self || covers(o.state.Executed, o.reach) {
 		return
 	}
 	if o.suspects {
 		o.Leave("its turnaround is longer than the round trips allow")
 	} else if o.target == nil {
 		o.target, o.challenged = o.reach, false
-		o.grace.Stop(o.Env)
-		o.grace.Set(o.Env, o.period, timerChallenge)
+		o.grace.Stop()
+		o.grace.Start(o.period)
 	}
 }
 
@@ -99,7 +99,7 @@ func age(window []uint64) uint64 {
 
 // Period implements phases.Rules: the replica tells what it has seen and would allow, and measures its round trips anew.
 func (o *Orderer) Period() {
-	if !o.patience.Runs() {
+	if !o.patience.Running() {
 		o.fetch()
 	}
 	o.measure()
@@ -107,18 +107,18 @@ func (o *Orderer) Period() {
 		o.timeBatch(b)
 	}
 	o.trips[o.Self] = 0
-	trip := max(slots.Reached(o.trips, o.F+1), age(o.preorders[:]))
+	trip := max(kit.KthHighest(o.trips, o.F+1), age(o.preorders[:]))
 	o.worst[o.Self] = age(o.turnarounds[:])
 	o.allowed[o.Self] = min(unknown, uint64(4*o.Options.Int("tolerance"))*trip+uint64(o.period))
-	if o.Due() || o.Active() || o.Backlog() > 0 {
-		o.Env.Multicast(o.Replicas, &Ping{At: int64(o.Env.Now()), View: o.state.View, Worst: o.worst[o.Self], Allowed: o.allowed[o.Self]})
+	if o.Due() || o.Active() || o.kit.Backlog() > 0 {
+		o.kit.Broadcast(&Ping{At: int64(o.Env.Now()), View: o.state.View, Worst: o.worst[o.Self], Allowed: o.allowed[o.Self]})
 	}
 	o.judgeLeader()
 }
 
 // judgeLeader compares the (f+1)th lowest turnaround with the (f+1)th highest that is allowed. f liars can move neither beyond what a correct replica said.
 func (o *Orderer) judgeLeader() {
-	o.suspects = slots.Reached(o.worst, o.N-o.F) > slots.Reached(o.allowed, o.F+1)
+	o.suspects = kit.KthHighest(o.worst, o.N-o.F) > kit.KthHighest(o.allowed, o.F+1)
 }
 
 // onPing handles PING.

@@ -9,12 +9,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/phases"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // Orderer is Prime without an application: see the package comment.
 type Orderer struct {
 	phases.Engine
+	kit    *kit.Replica
 	state  State
 	period time.Duration
 	window uint64
@@ -26,16 +28,8 @@ type Orderer struct {
 	renewals []protocols.Time // from when each replica can ask for another era
 	renews   bool
 	// Timers that keep summaries and proposals a period apart.
-	summarised, proposed slots.Timer
+	summarised, proposed *kit.Timer
 }
-
-// Kinds of timer.
-const (
-	timerSummary = phases.FirstTimer + iota
-	timerProposal
-	timerChallenge
-	timerFetch
-)
 
 // Bounds of a slot, before its last batch.
 const (
@@ -52,21 +46,24 @@ var (
 	_ phases.Gradual = (*Orderer)(nil)
 )
 
-func newOrderer(c *protocols.Config) *Orderer {
-	o := &Orderer{period: c.Options.Duration("period"), window: uint64(c.Options.Int("window")), monitor: newMonitor(c.N)}
-	o.renewals, o.withholds = slices.Repeat([]protocols.Time{-1 << 62}, c.N), make([]bool, c.N)
-	cfg := slots.Configure(c, 1)
-	cfg.SlotMax, cfg.NoteMax = slotRequests+cfg.BatchMax, 32+9*c.N
-	o.Prepare(cfg, o)
+func newProtocol(r *kit.Replica) kit.Protocol {
+	o := &Orderer{kit: r, period: r.Options.Duration("period"), window: uint64(r.Options.Int("window"))}
+	p := phases.New(r, &o.Engine, o)
+	o.SlotMax, o.NoteMax = slotRequests+o.BatchMax, 32+9*r.N
+	o.monitor, o.renewals, o.withholds = newMonitor(r.N), slices.Repeat([]protocols.Time{-1 << 62}, r.N), make([]bool, r.N)
+	o.summarised, o.proposed = r.NewTimer(nil), r.NewTimer(nil)
+	o.grace, o.patience = r.NewTimer(o.challenge), r.NewTimer(o.fetch)
 	o.beginEra(0)
-	return o
+	return p
 }
+
+func newOrderer(c *protocols.Config) *Orderer { return phases.NewOrderer[*Orderer](c, newProtocol) }
 
 // Start implements protocols.Node.
 func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	o.Begun(env, boot)
 	o.log = env.Sub(logPath)
-	if !o.Learns() {
+	if !o.kit.Recovering() {
 		o.recall(boot.For(o.log.Path()).Records)
 	}
 	o.Started(boot, o.View(), o.Primary())
@@ -96,27 +93,6 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		o.onPing(e.From, m)
 	case *Pong:
 		o.onPong(e.From, m)
-	}
-	o.Step()
-}
-
-// Timeout implements protocols.Node.
-func (o *Orderer) Timeout(t protocols.Timer) {
-	if o.Fired(t) {
-		return
-	}
-	switch t.Kind {
-	case timerSummary:
-		o.summarised.Stop(o.Env)
-	case timerProposal:
-		o.proposed.Stop(o.Env)
-	case timerChallenge:
-		o.grace.Stop(o.Env)
-		o.challenge()
-	case timerFetch:
-		if !o.Extend(&o.patience, timerFetch, o.fetchDelay) {
-			o.fetch()
-		}
 	}
 	o.Step()
 }
@@ -178,7 +154,7 @@ func (o *Orderer) Assist(to protocols.NodeID, s *slots.Status) {
 		wait := renewEvery * o.Patience
 		o.renews, *next = true, max(*next, o.Env.Now().Add(-wait)).Add(wait)
 	}
-	if max(s.Decided, o.Decided())-min(s.Decided, o.Decided()) < slots.Burst { // otherwise decisions carry the batches
+	if max(s.Decided, o.kit.Decided())-min(s.Decided, o.kit.Decided()) < slots.Burst { // otherwise decisions carry the batches
 		o.Budget.SendCharged(to, &Fetch{o.state.Era, slices.Clone(o.ordered)})
 	}
 }
@@ -186,14 +162,14 @@ func (o *Orderer) Assist(to protocols.NodeID, s *slots.Status) {
 // summarise sends PO-SUMMARY if there is news, once in a period.
 func (o *Orderer) summarise() {
 	own := o.rows[o.Self]
-	if o.summarised.Runs() || o.Learns() || own != nil && own.Renew == o.renews && slices.Equal(own.Seqs, o.ordered) || own == nil && !o.renews && covers(o.state.Executed, o.ordered) {
+	if o.summarised.Running() || o.kit.Recovering() || own != nil && own.Renew == o.renews && slices.Equal(own.Seqs, o.ordered) || own == nil && !o.renews && covers(o.state.Executed, o.ordered) {
 		return
 	}
 	m := &Summary{Era: o.state.Era, By: o.Self, Seqs: slices.Clone(o.ordered), Renew: o.renews}
-	m.Signature = o.Sign(TagSummary, m.subject(o.Env.Auth()))
+	m.Signature = o.kit.Sign(TagSummary, m.subject(o.Env.Auth()))
 	o.keep(nil, true) // others count on what it names
-	o.Env.Multicast(o.Replicas, m)
-	o.summarised.Set(o.Env, o.period, timerSummary)
+	o.kit.Broadcast(m)
+	o.summarised.Start(o.period)
 	o.rows[o.Self] = m
 	o.reach = o.eligible(o.rows)
 }
@@ -212,7 +188,7 @@ func (o *Orderer) genuine(m *Summary) bool {
 		return false
 	}
 	known := o.rows[m.By]
-	return known != nil && known.Renew == m.Renew && slices.Equal(known.Seqs, m.Seqs) || o.Signed(TagSummary, m.By, m.subject(o.Env.Auth()), m.Signature)
+	return known != nil && known.Renew == m.Renew && slices.Equal(known.Seqs, m.Seqs) || o.kit.Verify(TagSummary, m.By, m.subject(o.Env.Auth()), m.Signature)
 }
 
 // eligible returns for each originator what a quorum of summaries covers.
@@ -224,7 +200,7 @@ func (o *Orderer) eligible(rows []*Summary) []uint64 {
 				column[j] = r.Seqs[i]
 			}
 		}
-		reach[i] = slots.Reached(column, o.Quorum)
+		reach[i] = kit.KthHighest(column, o.Quorum)
 	}
 	return reach
 }
@@ -268,16 +244,16 @@ func (o *Orderer) expand(reach []uint64) (upTo []uint64, requests []protocols.Re
 
 // Make implements phases.Rules. PRE-PREPARE has the matrix, and no requests.
 func (o *Orderer) Make(needed bool) (whole, sent phases.Value, ok bool) {
-	if o.proposed.Runs() || !needed && !o.Due() {
+	if o.proposed.Running() || !needed && !o.Due() {
 		return whole, sent, false
 	}
 	order := Order{Matrix: o.matrix()}
-	if order.UpTo, whole.Requests, ok = o.expand(o.reach); !ok || !o.Room(len(whole.Requests) > 0) {
+	if order.UpTo, whole.Requests, ok = o.expand(o.reach); !ok || !o.kit.InWindow(len(whole.Requests) > 0) {
 		return whole, sent, false
 	}
 	whole.Extra, _ = order.MarshalMsg(nil) // generated codecs do not fail
 	sent.Extra = whole.Extra
-	o.proposed.Set(o.Env, o.period, timerProposal)
+	o.proposed.Start(o.period)
 	return whole, sent, true
 }
 
@@ -329,7 +305,7 @@ func (o *Orderer) Apply(v *phases.Value) {
 	next := State{View: o.state.View + v.Round, Era: o.state.Era, Executed: order.UpTo}
 	rows := o.rowsOf(&order.Matrix)
 	if o.covered(o.eligible(rows)); o.ends(rows) {
-		next.Era, next.Executed = o.Decided()+1, make([]uint64, o.N)
+		next.Era, next.Executed = o.kit.Decided()+1, make([]uint64, o.N)
 	}
 	o.moveTo(next)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // preordering has the batches that are not executed.
@@ -23,7 +24,7 @@ type preordering struct {
 	lacks    bool // a matrix needs a batch that is not here
 	missing  Name // of that batch
 	hint     int  // the replica that is asked first
-	patience slots.Timer
+	patience *kit.Timer
 	// withholds marks the originators from which no PO-REQUEST has come since one of their batches was fetched.
 	withholds []bool
 }
@@ -32,7 +33,7 @@ type preordering struct {
 type batch struct {
 	Preordered
 	digest protocols.Digest // zero without requests
-	poll   slots.Poll
+	poll   kit.Votes
 	own    *POAck
 	sentAt protocols.Time // of a batch that this incarnation introduced; otherwise 0
 }
@@ -91,7 +92,7 @@ func (o *Orderer) recall(log []protocols.Record) {
 		m, _ := r.Message.(*Kept)
 		for i := 0; m != nil && i < len(m.Batches); i++ {
 			if b := o.place(m.Batches[i].Name); b != nil {
-				if b.Preordered, b.digest = m.Batches[i], slots.BatchDigest(o.Env.Auth(), m.Batches[i].Requests); !b.done() {
+				if b.Preordered, b.digest = m.Batches[i], kit.BatchDigest(o.Env.Auth(), m.Batches[i].Requests); !b.done() {
 					o.sign(b)
 				}
 				o.preorder(b.Name.Origin)
@@ -102,21 +103,21 @@ func (o *Orderer) recall(log []protocols.Record) {
 
 // sign makes and counts the own PO-ACK.
 func (o *Orderer) sign(b *batch) {
-	b.own = &POAck{Name: b.Name, Digest: b.digest, Signature: o.Sign(TagPOAck, b.Name.subject(o.Env.Auth(), b.digest))}
+	b.own = &POAck{Name: b.Name, Digest: b.digest, Signature: o.kit.Sign(TagPOAck, b.Name.subject(o.Env.Auth(), b.digest))}
 	b.poll.Add(o.Self, b.digest, b.own.Signature)
 }
 
 // introduce sends PO-REQUESTs for the requests that came to this replica.
 func (o *Orderer) introduce() {
-	for !o.Learns() && uint64(len(o.streams[o.Self])) < o.window && o.Backlog() > 0 {
+	for !o.kit.Recovering() && uint64(len(o.streams[o.Self])) < o.window && o.kit.Backlog() > 0 {
 		seq := o.state.Executed[o.Self] + uint64(len(o.streams[o.Self])) + 1
 		idle := o.ordered[o.Self]+1 == seq
-		if o.looked = min(o.looked, o.Backlog()); !idle && o.Backlog() < o.looked+o.BatchMax {
+		if o.looked = min(o.looked, o.kit.Backlog()); !idle && o.kit.Backlog() < o.looked+o.BatchMax {
 			return
 		}
-		requests := o.Take(func(k protocols.RequestKey) bool { return o.carried[k] })
+		requests := o.kit.NextBatch(func(k protocols.RequestKey) bool { return o.carried[k] })
 		if len(requests) == 0 || !idle && len(requests) < o.BatchMax {
-			o.looked = o.Backlog() - len(requests)
+			o.looked = o.kit.Backlog() - len(requests)
 			return
 		}
 		for i := range requests {
@@ -126,14 +127,14 @@ func (o *Orderer) introduce() {
 		b.Requests, b.digest, b.sentAt = requests, slots.KnownDigest(o.Env.Auth(), requests), o.Env.Now()
 		o.sign(b)
 		o.keep(b, true)
-		o.Env.Multicast(o.Replicas, &PORequest{b.Name, requests, b.own.Signature})
+		o.kit.Broadcast(&PORequest{b.Name, requests, b.own.Signature})
 		o.count(b)
 	}
 }
 
 // onPORequest handles PO-REQUEST.
 func (o *Orderer) onPORequest(from protocols.NodeID, m *PORequest) {
-	if m.Name.Origin != from || len(m.Requests) == 0 || !o.Fits(m.Requests) {
+	if m.Name.Origin != from || len(m.Requests) == 0 || !o.kit.WellFormed(m.Requests) {
 		return
 	}
 	o.withholds[from] = false
@@ -141,16 +142,16 @@ func (o *Orderer) onPORequest(from protocols.NodeID, m *PORequest) {
 	if b == nil || b.own != nil || b.done() {
 		return
 	}
-	digest := slots.BatchDigest(o.Env.Auth(), m.Requests)
-	if !o.Signed(TagPOAck, from, m.Name.subject(o.Env.Auth(), digest), m.Signature) || !o.Admitted(m.Requests) {
+	digest := kit.BatchDigest(o.Env.Auth(), m.Requests)
+	if !o.kit.Verify(TagPOAck, from, m.Name.subject(o.Env.Auth(), digest), m.Signature) || !o.Admitted(m.Requests) {
 		return
 	}
 	b.Requests, b.digest = m.Requests, digest
 	b.poll.Add(from, digest, m.Signature)
-	if !o.Learns() {
+	if !o.kit.Recovering() {
 		o.sign(b)
 		o.keep(b, true)
-		o.Env.Multicast(o.Replicas, b.own)
+		o.kit.Broadcast(b.own)
 	}
 	o.count(b)
 }
@@ -160,7 +161,7 @@ func (o *Orderer) onPOAck(from protocols.NodeID, m *POAck) {
 	if m.Name.Origin == o.Self && m.Name.Seq > o.state.Executed[o.Self]+uint64(len(o.streams[o.Self])) {
 		return
 	}
-	if b := o.place(m.Name); b != nil && !b.done() && !b.poll.Has(from) && o.Signed(TagPOAck, from, m.Name.subject(o.Env.Auth(), m.Digest), m.Signature) {
+	if b := o.place(m.Name); b != nil && !b.done() && !b.poll.Has(from) && o.kit.Verify(TagPOAck, from, m.Name.subject(o.Env.Auth(), m.Digest), m.Signature) {
 		b.poll.Add(from, m.Digest, m.Signature)
 		o.count(b)
 	}
@@ -168,9 +169,9 @@ func (o *Orderer) onPOAck(from protocols.NodeID, m *POAck) {
 
 // count finds out whether a quorum has acknowledged a batch that is here.
 func (o *Orderer) count(b *batch) {
-	if digest, acks := b.poll.Winner(o.Quorum); acks != nil && digest == b.digest && !digest.IsZero() {
+	if digest, won := b.poll.Winner(o.Quorum); won && digest == b.digest && !digest.IsZero() {
 		o.timeBatch(b)
-		b.Acks, b.poll = acks.Signatures(o.Quorum), slots.Poll{}
+		b.Acks, b.poll = b.poll.Certificate(digest, o.Quorum), kit.Votes{}
 		o.keep(b, false)
 		o.preorder(b.Name.Origin)
 	}
@@ -206,15 +207,15 @@ func (o *Orderer) execute(upTo []uint64) {
 func (o *Orderer) miss(n Name) {
 	if !o.lacks || o.missing != n {
 		o.lacks, o.missing = true, n
-		o.patience.Stop(o.Env)
-		o.patience.Set(o.Env, o.fetchDelay(), timerFetch)
+		o.patience.Stop()
+		o.patience.StartAdaptive(o.fetchDelay)
 	}
 }
 
 // fetchDelay is how long the missing batch may still be on its way. On a slow network needless copies cost more than
 // waiting. On a fast one there is no wait for an originator whose last batch had to be fetched, too.
 func (o *Orderer) fetchDelay() time.Duration {
-	trip := max(o.RoundTrip(), time.Duration(slices.Max(o.preorders[:])))
+	trip := max(o.kit.RoundTrip(), time.Duration(slices.Max(o.preorders[:])))
 	switch {
 	case o.Slow():
 		return 2 * trip
@@ -246,14 +247,14 @@ func (o *Orderer) fetch() {
 
 // onFetch handles FETCH: it sends what is pre-ordered here, what this replica has said of other batches, and its summary.
 func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
-	if m.Era != o.state.Era || len(m.Seqs) != o.N || !o.Allow(from) {
+	if m.Era != o.state.Era || len(m.Seqs) != o.N || !o.kit.AllowQuery(from) {
 		return
 	}
 	for i, s := range o.streams {
 		size := 0 // of each by itself: one with a gap that nobody can fill must not take all
 		for _, b := range s {
 			send := func(answer protocols.WireMessage) {
-				o.Budget.Send(from, answer, m.Era*uint64(o.N)+uint64(i), b.Name.Seq)
+				o.kit.Resend(from, answer, m.Era*uint64(o.N)+uint64(i), b.Name.Seq)
 			}
 			switch {
 			case b.Name.Seq <= m.Seqs[i] || size > slotBytes/o.N:
@@ -278,16 +279,16 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 
 // onPreordered handles PREORDERED.
 func (o *Orderer) onPreordered(m *Preordered) {
-	if !o.Fits(m.Requests) || m.Name.Origin == o.Self && !o.Learns() && m.Name.Seq > o.state.Executed[o.Self]+uint64(len(o.streams[o.Self])) {
+	if !o.kit.WellFormed(m.Requests) || m.Name.Origin == o.Self && !o.kit.Recovering() && m.Name.Seq > o.state.Executed[o.Self]+uint64(len(o.streams[o.Self])) {
 		return
 	}
 	b := o.place(m.Name)
 	if b == nil || b.done() {
 		return
 	}
-	if digest := slots.BatchDigest(o.Env.Auth(), m.Requests); o.Certifies(TagPOAck, m.Name.subject(o.Env.Auth(), digest), &m.Acks) {
+	if digest := kit.BatchDigest(o.Env.Auth(), m.Requests); o.kit.VerifyCertificate(TagPOAck, m.Name.subject(o.Env.Auth(), digest), &m.Acks, o.Quorum) {
 		o.withholds[m.Name.Origin] = b.digest != digest
-		b.Preordered, b.digest, b.poll = *m, digest, slots.Poll{}
+		b.Preordered, b.digest, b.poll = *m, digest, kit.Votes{}
 		o.keep(b, false)
 		o.preorder(m.Name.Origin)
 	}

@@ -30,19 +30,20 @@ import (
 	"github.com/edgebft/edgebft/protocols/adversary"
 	"github.com/edgebft/edgebft/protocols/internal/phases"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // Protocol registers Spinning.
 func Protocol() protocols.Entry {
-	e := slots.Entry("spinning", "three-phase consensus with a new primary for every batch and a blacklist of slow primaries",
-		"Veronese, Correia, Bessani, Lung: Spin One's Wheels? Byzantine Fault Tolerance with a Spinning Primary, SRDS 2009")
-	e.Options = slots.Options("S_timeout: timeout for a batch, after which its primary is skipped; doubles until a batch is decided")
-	e.Messages = func() *protocols.MessageTable { return slots.Table(phases.MessageTypes("MERGE")...) }
-	e.NewReplica = func(c *protocols.Config) []protocols.Node {
-		o := newOrderer(c)
-		return []protocols.Node{o.Replica(o)}
-	}
+	e := kit.Spec{
+		Name:       "spinning",
+		Doc:        "three-phase consensus with a new primary for every batch and a blacklist of slow primaries",
+		Paper:      "Veronese, Correia, Bessani, Lung: Spin One's Wheels? Byzantine Fault Tolerance with a Spinning Primary, SRDS 2009",
+		TimeoutDoc: "S_timeout: timeout for a batch, after which its primary is skipped; doubles until a batch is decided",
+		Messages:   phases.MessageTypes("MERGE"),
+		New:        newProtocol,
+	}.Entry()
 	e.Attacks = []protocols.Attack{
 		adversary.Own("slow-primary", "delays each of its proposals by a little less than S_timeout, and so is never blacklisted",
 			[]protocols.Option{{Name: "share", Kind: protocols.OptionInt, Default: 90, Min: 1, Max: 100, Doc: "delay in percent of round_timeout"}}, e.Messages,
@@ -56,13 +57,13 @@ func Protocol() protocols.Entry {
 			}),
 	}
 	e.Observers = phases.Observers
-	e.Throughput = slots.RotatingThroughput()
 	return e
 }
 
 // Orderer is Spinning without an application: see the package comment.
 type Orderer struct {
 	phases.Engine
+	kit       *kit.Replica
 	view      uint64          // of round 0 of the present slot
 	next      int             // the first replica that may lead then
 	blacklist protocols.Group // the oldest first
@@ -74,27 +75,15 @@ var (
 	_ phases.Rules = (*Orderer)(nil)
 )
 
-func newOrderer(c *protocols.Config) *Orderer {
-	o, cfg := new(Orderer), slots.Configure(c, 1)
-	cfg.NoteMax = 8 + 2*(c.F+1)
-	o.Prepare(cfg, o)
+func newProtocol(r *kit.Replica) kit.Protocol {
+	o := &Orderer{kit: r}
+	p := phases.New(r, &o.Engine, o)
+	o.NoteMax = 8 + 2*(r.F+1)
 	o.line()
-	return o
+	return p
 }
 
-// Start implements protocols.Node.
-func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
-	o.Begun(env, boot)
-	o.Started(boot, o.View(), o.Primary())
-}
-
-// Receive implements protocols.Node.
-func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
-	o.Hear(e, m)
-}
-
-// Timeout implements protocols.Node.
-func (o *Orderer) Timeout(t protocols.Timer) { o.Fired(t) }
+func newOrderer(c *protocols.Config) *Orderer { return phases.NewOrderer[*Orderer](c, newProtocol) }
 
 // line puts the replicas that may lead in their order.
 func (o *Orderer) line() {
@@ -108,17 +97,17 @@ func (o *Orderer) Leader(round uint64) protocols.NodeID { return o.order[round%u
 func (o *Orderer) ViewOf(round uint64) uint64 { return o.view + round }
 
 // Due implements phases.Rules.
-func (o *Orderer) Due() bool { return o.Backlog() > 0 }
+func (o *Orderer) Due() bool { return o.kit.Backlog() > 0 }
 
 // Make implements phases.Rules.
 func (o *Orderer) Make(needed bool) (whole, sent phases.Value, ok bool) {
-	v := phases.Value{Requests: o.Take(nil)}
+	v := phases.Value{Requests: o.kit.NextBatch(nil)}
 	return v, v, needed || len(v.Requests) > 0
 }
 
 // Judge implements phases.Rules.
 func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
-	if len(v.Extra) > 0 || !o.Fits(v.Requests) || !o.Authentic(v.Requests) {
+	if len(v.Extra) > 0 || !o.kit.WellFormed(v.Requests) || !o.kit.Authentic(v.Requests) {
 		return phases.Bad
 	}
 	return phases.Good

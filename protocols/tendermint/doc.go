@@ -2,14 +2,14 @@
 
 // Package tendermint implements Tendermint without gossip: Buchman, Kwon, Milosevic, "The latest gossip on BFT
 // consensus", 2018. [Protocol] returns the registry entry. Requests, checkpoints, state transfer and retransmission are
-// those of package slots: a height is one slot.
+// those of package kit: a height is one slot.
 //
 // # The paper's steps
 //
 //	StartRound, PROPOSAL              Orderer.enter, propose, onProposal
 //	PREVOTE, the rules for locks      Orderer.prevote
 //	polka, valid value, PRECOMMIT     Orderer.precommit
-//	the three timeouts                Orderer.wait, Timeout
+//	the three timeouts                Orderer.wait, expire
 //	fast skip (not in the paper)      Orderer.skip
 //	decision in any round             Orderer.tryDecide, onDecision
 //	f+1 in a later round              Orderer.hear
@@ -27,12 +27,12 @@
 //  4. A height begins when a request is pending, or when f+1 others have begun it. Option pause is CometBFT's wait
 //     after a decision; its default is 0, not 1 s.
 //  5. The proposal timeout grows by a sixth of round_timeout with each round, and the vote timeouts are a third of it
-//     and grow as much. On a slow network the adaptive timeout of package slots takes the place of round_timeout.
+//     and grow as much. On a slow network the adaptive timeout of package kit takes the place of round_timeout.
 //  6. Votes are kept for the last four rounds, the next one, and the first two rounds of the next height. A replica
 //     that needs other votes receives DECISION, or decides in a later round.
 //  7. Requests are verified only in new values. A value with a polka has been verified by a correct replica.
 //  8. A proposer that restarts does not propose again in that round.
-//  9. A replica that lost its disk votes again two heights above its recovery horizon (see package slots), because its
+//  9. A replica that lost its disk votes again two heights above its recovery horizon (see package kit), because its
 //     previous incarnation was at most one height beyond it.
 //  10. Fast skip (option leaders): a replica sends PREVOTE for nil at once if the proposer has sent no vote since it last
 //     missed a turn, and leaves that round on a quorum of nil PRECOMMITs. Both only end a timer early, so safety is not

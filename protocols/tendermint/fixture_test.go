@@ -11,6 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/micro"
 )
@@ -20,7 +21,7 @@ var ring = auth.NewModelled(1, 1)
 func authOf(id protocols.NodeID) protocols.Auth { return auth.New(ring.Keys(id), smr.OrdererPath, nil) }
 
 // signatures returns the signatures of some replicas over a subject.
-func signatures(t protocols.Tag, subject protocols.Digest, signers ...protocols.NodeID) slots.Signatures {
+func signatures(t protocols.Tag, subject protocols.Digest, signers ...protocols.NodeID) kit.Certificate {
 	var b slots.Ballot
 	for _, id := range signers {
 		b.Add(id, authOf(id).Sign(t, subject))

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // height has what a replica has heard of one height.
@@ -21,7 +21,7 @@ type round struct {
 	number               uint64
 	proposal             *Proposal
 	id                   protocols.Digest // of its value
-	prevotes, precommits slots.Poll
+	prevotes, precommits kit.Votes
 	own                  [2]*Vote
 }
 
@@ -39,7 +39,7 @@ func (h *height) round(number uint64) *round {
 	return nil
 }
 
-func (r *round) poll(t protocols.Tag) *slots.Poll {
+func (r *round) poll(t protocols.Tag) *kit.Votes {
 	if t == TagPrevote {
 		return &r.prevotes
 	}
@@ -70,7 +70,7 @@ func (o *Orderer) hear(from protocols.NodeID, number, in uint64) {
 	h := o.at
 	switch {
 	case number > o.now.Height+1:
-		o.CatchUp(from)
+		o.kit.CatchUp(from)
 		return
 	case number > o.now.Height:
 		h = o.next
@@ -89,7 +89,7 @@ func (o *Orderer) hear(from protocols.NodeID, number, in uint64) {
 }
 
 func (o *Orderer) follow() {
-	if in := slots.Reached(o.at.reached, o.F+1); in > o.now.Round {
+	if in := kit.KthHighest(o.at.reached, o.F+1); in > o.now.Round {
 		o.enter(in)
 	}
 }
@@ -99,7 +99,7 @@ func (o *Orderer) onProposal(from protocols.NodeID, m *Proposal) {
 	o.skipper.Heard(from)
 	o.hear(from, m.Height, m.Round)
 	r := o.place(m.Height, m.Round)
-	if r == nil || r.proposal != nil || from != proposer(m.Height, m.Round, o.N) || m.Valid >= m.Round || !o.Fits(m.Requests) {
+	if r == nil || r.proposal != nil || from != proposer(m.Height, m.Round, o.N) || m.Valid >= m.Round || !o.kit.WellFormed(m.Requests) {
 		return
 	}
 	id := idOf(o.Env.Auth(), m.Height, m.Requests)
@@ -116,19 +116,19 @@ func (o *Orderer) onVote(from protocols.NodeID, t protocols.Tag, v *Vote) {
 	if r == nil || r.poll(t).Has(from) {
 		return
 	}
-	if _, won := r.poll(t).Winner(o.Quorum); won == nil && o.Signed(t, from, v.subject(o.Env.Auth()), v.Signature) {
+	if _, won := r.poll(t).Winner(o.Quorum); !won && o.kit.Verify(t, from, v.subject(o.Env.Auth()), v.Signature) {
 		r.poll(t).Add(from, v.ID, v.Signature)
 	}
 }
 
 func (o *Orderer) certifies(t protocols.Tag, c *Certified, id protocols.Digest) bool {
 	v := Vote{Height: c.Height, Round: c.Round, ID: id}
-	return o.Certifies(t, v.subject(o.Env.Auth()), &c.Votes)
+	return o.kit.VerifyCertificate(t, v.subject(o.Env.Auth()), &c.Votes, o.Quorum)
 }
 
 // onPolka handles POLKA. A valid value only says what to propose, so any later one will do.
 func (o *Orderer) onPolka(from protocols.NodeID, c *Certified) {
-	if c.Height != o.now.Height || o.valid != nil && c.Round <= o.valid.Round || !o.Fits(c.Requests) || !o.Allow(from) {
+	if c.Height != o.now.Height || o.valid != nil && c.Round <= o.valid.Round || !o.kit.WellFormed(c.Requests) || !o.kit.AllowQuery(from) {
 		return
 	}
 	if id := idOf(o.Env.Auth(), c.Height, c.Requests); o.certifies(TagPrevote, c, id) {
@@ -138,10 +138,10 @@ func (o *Orderer) onPolka(from protocols.NodeID, c *Certified) {
 
 // onDecision handles DECISION.
 func (o *Orderer) onDecision(from protocols.NodeID, m *Decision) {
-	if c := &m.Value; c.Height == o.now.Height && o.Fits(c.Requests) {
+	if c := &m.Value; c.Height == o.now.Height && o.kit.WellFormed(c.Requests) {
 		if id := idOf(o.Env.Auth(), c.Height, c.Requests); o.certifies(TagPrecommit, c, id) {
 			o.decide(m, id)
-			o.GotDecided(from)
+			o.kit.ContinueCatchUp(from)
 		}
 	}
 }
@@ -158,9 +158,9 @@ func (o *Orderer) requestsOf(id protocols.Digest) ([]protocols.Request, bool) {
 }
 
 // help sends a replica the decisions that it lacks, or what this one has said in its round.
-func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
+func (o *Orderer) help(to protocols.NodeID, s kit.Status) {
 	if s.Position < o.now.Height {
-		o.SendDecided(to, s.Decided)
+		o.kit.SendDecisions(to, s.Decided)
 	}
 	if s.Position != o.now.Height {
 		return
@@ -173,12 +173,12 @@ func (o *Orderer) help(to protocols.NodeID, s *slots.Status) {
 		return
 	}
 	if r.proposal != nil && o.Primary() == o.Self && (s.Detail[0] < r.number || s.Detail[1] == 0) {
-		o.Budget.Send(to, r.proposal, s.Position, r.number)
+		o.kit.Resend(to, r.proposal, s.Position, r.number)
 	}
 	if v := r.own[0]; v != nil {
-		o.Budget.Send(to, &Prevote{*v}, s.Position, r.number)
+		o.kit.Resend(to, &Prevote{*v}, s.Position, r.number)
 	}
 	if v := r.own[1]; v != nil {
-		o.Budget.Send(to, &Precommit{*v}, s.Position, r.number)
+		o.kit.Resend(to, &Precommit{*v}, s.Position, r.number)
 	}
 }

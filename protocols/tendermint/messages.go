@@ -18,7 +18,7 @@ package tendermint
 
 import (
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // Tags of this package.
@@ -36,7 +36,7 @@ type Proposal struct {
 	Height, Round uint64
 	Requests      []protocols.Request `msg:",limit=8192"`
 	Valid         uint64
-	Polka         slots.Signatures
+	Polka         kit.Certificate
 }
 
 // Vote is for the id of a value; the zero id is nil.
@@ -56,7 +56,7 @@ type Precommit struct{ Vote Vote }
 type Certified struct {
 	Height, Round uint64
 	Requests      []protocols.Request `msg:",limit=8192"`
-	Votes         slots.Signatures
+	Votes         kit.Certificate
 }
 
 // Polka (POLKA) is a value with its PREVOTEs.

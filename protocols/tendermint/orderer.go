@@ -3,16 +3,16 @@
 package tendermint
 
 import (
-	"time"
-
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // Orderer is Tendermint without an application: see the package comment.
 type Orderer struct {
 	slots.Base
+	kit *kit.Replica
 	// now is the height, the round and what this replica has signed there; its Valid is empty.
 	now     Promise
 	valid   *value
@@ -21,9 +21,9 @@ type Orderer struct {
 	at      *height
 	next    *height
 	earlier Promise // of an earlier life, for a height that this one has not reached
-	timers  [steps]slots.Timer
-	pause   slots.Timer
-	skipper slots.Skipper
+	timers  [steps]*kit.Timer
+	pause   *kit.Timer
+	skipper kit.FastSkip
 }
 
 // Steps of a round.
@@ -33,9 +33,6 @@ const (
 	stepPrecommit
 	steps
 )
-
-// timerPause is behind the kinds of the timers of the steps.
-const timerPause = slots.FirstTimer + uint32(steps)
 
 // value is one with its id; its votes are a polka, or none.
 type value struct {
@@ -48,15 +45,26 @@ var (
 	_ protocols.Bounded = (*Orderer)(nil)
 )
 
-func newOrderer(c *protocols.Config) *Orderer {
-	o := &Orderer{now: Promise{Height: 1, Round: 1}, at: newHeight(c.N), next: newHeight(c.N), skipper: slots.NewSkipper(c)}
-	o.Init(slots.Configure(c, 1), (*protocol)(o))
-	return o
+func newProtocol(r *kit.Replica) kit.Protocol {
+	o := &Orderer{kit: r, now: Promise{Height: 1, Round: 1}, at: newHeight(r.N), next: newHeight(r.N)}
+	slots.Embed(r, &o.Base, o)
+	for step := range steps {
+		o.timers[step] = r.NewTimer(func() { o.expire(step) })
+	}
+	o.pause, o.skipper = r.NewTimer(nil), kit.NewFastSkip(r.Config)
+	return (*protocol)(o)
 }
 
-// Start implements protocols.Node.
-func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
-	for _, r := range o.Open(env, boot) {
+// newOrderer returns the orderer of a new replica, for the zoo and for tests.
+func newOrderer(c *protocols.Config) *Orderer {
+	_, p := kit.Spec{New: newProtocol}.NewNode(c)
+	return (*Orderer)(p.(*protocol))
+}
+
+// Start implements kit.Protocol.
+func (p *protocol) Start(votes []protocols.Record) {
+	o := (*Orderer)(p)
+	for _, r := range votes {
 		if m, ok := r.Message.(*Promise); ok {
 			before := o.earlier
 			if o.earlier = *m; len(m.Valid) == 0 && before.Height == m.Height {
@@ -65,7 +73,6 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 		}
 	}
 	o.resume()
-	o.Started(boot, o.View(), o.Primary())
 }
 
 // resume takes up the promises of an earlier life when their height has come.
@@ -96,43 +103,25 @@ func proposer(height, round uint64, n int) protocols.NodeID {
 	return protocols.NodeID((height + round - 2) % uint64(n))
 }
 
-// Receive implements protocols.Node.
-func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
-	if o.Handle(e, m) {
-		return
-	}
+// Receive implements kit.Protocol.
+func (p *protocol) Receive(from protocols.NodeID, m protocols.Message) {
+	o := (*Orderer)(p)
 	switch m := m.(type) {
 	case *Proposal:
-		o.onProposal(e.From, m)
+		o.onProposal(from, m)
 	case *Prevote:
-		o.onVote(e.From, TagPrevote, &m.Vote)
+		o.onVote(from, TagPrevote, &m.Vote)
 	case *Precommit:
-		o.onVote(e.From, TagPrecommit, &m.Vote)
+		o.onVote(from, TagPrecommit, &m.Vote)
 	case *Polka:
-		o.onPolka(e.From, &m.Value)
+		o.onPolka(from, &m.Value)
 	case *Decision:
-		o.onDecision(e.From, m)
+		o.onDecision(from, m)
 	}
-	o.Step()
-}
-
-// Timeout implements protocols.Node.
-func (o *Orderer) Timeout(t protocols.Timer) {
-	if o.Expire(t) {
-		return
-	}
-	if t.Kind == timerPause {
-		o.pause.Stop(o.Env)
-	} else if step := t.Kind - slots.FirstTimer; step < uint32(steps) {
-		if !o.Extend(&o.timers[step], t.Kind, func() time.Duration { return o.timeout(uint8(step)) }) {
-			o.expire(uint8(step))
-		}
-	}
-	o.Step()
 }
 
 // mute reports whether this replica may sign nothing at its height.
-func (o *Orderer) mute() bool { return o.Learns() || o.earlier.Height > o.now.Height }
+func (o *Orderer) mute() bool { return o.kit.Recovering() || o.earlier.Height > o.now.Height }
 
 // begun reports whether the height is under way, here or at a correct replica.
 func (o *Orderer) begun() bool {
@@ -152,16 +141,13 @@ func (o *Orderer) promise() {
 		whole()
 	}
 	o.logged = o.valid
-	o.Promise(&m, whole)
+	o.kit.Persist(&m, whole)
 }
 
 // graduate ends the silence of a replica that lost its disk.
 func (o *Orderer) graduate() {
-	if !o.Learns() {
-		return
-	}
-	if horizon, ok := o.Horizon(); ok && o.now.Height-1 > horizon {
-		o.Graduate(o.View(), o.Primary())
+	if horizon, ok := o.kit.RecoveryHorizon(); ok && o.now.Height-1 > horizon {
+		o.kit.FinishRecovery()
 	}
 }
 
@@ -170,12 +156,15 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(o.Base.Bounds(dst), slots.Bound("rounds with votes", len(o.at.rounds)+len(o.next.rounds), roundsKept+3))
 }
 
-// protocol is the Orderer as its Base sees it.
+// protocol is the Orderer as a kit.Protocol.
 type protocol Orderer
 
 func (p *protocol) Step()      { (*Orderer)(p).step() }
 func (p *protocol) Busy() bool { return (*Orderer)(p).begun() }
-func (*protocol) Tick()        {}
+
+func (p *protocol) View() (uint64, protocols.NodeID) {
+	return (*Orderer)(p).View(), (*Orderer)(p).Primary()
+}
 
 func (p *protocol) Position() (uint64, [2]uint64) {
 	proposed := uint64(0)
@@ -185,16 +174,16 @@ func (p *protocol) Position() (uint64, [2]uint64) {
 	return p.now.Height, [2]uint64{p.now.Round, proposed}
 }
 
-func (p *protocol) Help(to protocols.NodeID, s *slots.Status) { (*Orderer)(p).help(to, s) }
-func (*protocol) Note() []byte                                { return nil }
-func (*protocol) NewRecord() protocols.WireMessage            { return new(Decision) }
+func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) { (*Orderer)(p).help(to, s) }
+func (*protocol) Checkpoint() []byte                             { return nil }
+func (*protocol) NewDecision() protocols.WireMessage             { return new(Decision) }
 
-func (p *protocol) Skip([]byte) {
+func (p *protocol) Restore([]byte) {
 	p.next = newHeight(p.N)
-	(*Orderer)(p).begin(p.Decided() + 1)
+	(*Orderer)(p).begin(p.kit.Decided() + 1)
 }
 
-func (p *protocol) Recall(record protocols.WireMessage) {
+func (p *protocol) Replay(record protocols.WireMessage) {
 	if m, ok := record.(*Decision); ok && m.Value.Height == p.now.Height {
 		(*Orderer)(p).decide(m, idOf(p.Env.Auth(), m.Value.Height, m.Value.Requests))
 	}

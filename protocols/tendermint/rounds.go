@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // step applies the rules until none applies.
 func (o *Orderer) step() {
 	for o.tryDecide() {
 	}
-	for !o.pause.Runs() {
+	for !o.pause.Running() {
 		o.graduate()
 		r := o.place(o.now.Height, o.now.Round)
 		if o.mute() || !o.propose(r) && !o.prevote(r) && !o.precommit(r) && !o.tryDecide() && !o.skip(r) {
@@ -37,7 +37,7 @@ func (o *Orderer) begin(number uint64) {
 
 func (o *Orderer) stopTimers() {
 	for i := range o.timers {
-		o.timers[i].Stop(o.Env)
+		o.timers[i].Stop()
 	}
 }
 
@@ -47,7 +47,7 @@ func (o *Orderer) enter(in uint64) {
 	o.at.rounds = slices.DeleteFunc(o.at.rounds, func(r *round) bool { return r.number+roundsKept <= in })
 	o.stopTimers()
 	o.tellProposer(in)
-	o.Entered(o.View(), o.Primary())
+	o.kit.ReportViewChange()
 }
 
 // tellProposer sends the valid value to the proposer of a round.
@@ -60,31 +60,31 @@ func (o *Orderer) tellProposer(in uint64) {
 
 // propose lets the proposer offer its valid value, or a new one.
 func (o *Orderer) propose(r *round) bool {
-	if o.Primary() != o.Self || o.now.Proposed || o.now.Step > stepPropose || !o.Wanted() && !o.begun() || !o.Room(false) {
+	if o.Primary() != o.Self || o.now.Proposed || o.now.Step > stepPropose || !o.kit.HasWork() && !o.begun() || !o.kit.InWindow(false) {
 		return false
 	}
 	m := &Proposal{Height: o.now.Height, Round: r.number}
 	if v := o.valid; v != nil && v.Round < r.number {
 		m.Requests, m.Valid, m.Polka = v.Requests, v.Round, v.Votes
-	} else if m.Requests = o.Take(nil); len(m.Requests) == 0 && !o.Urged() && !o.begun() {
+	} else if m.Requests = o.kit.NextBatch(nil); len(m.Requests) == 0 && !o.kit.PeerWaiting() && !o.begun() {
 		return false
 	}
 	o.now.Proposed, r.proposal, r.id = true, m, idOf(o.Env.Auth(), m.Height, m.Requests)
 	o.promise()
-	o.Env.Multicast(o.Replicas, m)
+	o.kit.Broadcast(m)
 	return true
 }
 
 // prevote answers the proposal: for it, if this replica is not locked on another value since before its polka.
 func (o *Orderer) prevote(r *round) bool {
 	m := r.proposal
-	if o.now.Step != stepPropose || m == nil || !o.Room(len(m.Requests) > 0 && m.Valid == 0) {
+	if o.now.Step != stepPropose || m == nil || !o.kit.InWindow(len(m.Requests) > 0 && m.Valid == 0) {
 		return false
 	}
 	var id protocols.Digest
-	if (o.now.LockRound <= m.Valid || o.now.Lock == r.id) && (m.Valid > 0 || o.Authentic(m.Requests)) {
+	if (o.now.LockRound <= m.Valid || o.now.Lock == r.id) && (m.Valid > 0 || o.kit.Authentic(m.Requests)) {
 		id = r.id
-		o.Expect(id, m.Requests)
+		o.kit.Preverify(id, m.Requests)
 	}
 	o.vote(stepPrevote, id)
 	return true
@@ -93,7 +93,7 @@ func (o *Orderer) prevote(r *round) bool {
 // precommit answers a polka. One for a value makes that the valid one in any case, and locks it unless this replica has sent its PRECOMMIT.
 func (o *Orderer) precommit(r *round) bool {
 	id, polka := r.prevotes.Winner(o.Quorum)
-	if polka == nil || o.now.Step == stepPropose {
+	if !polka || o.now.Step == stepPropose {
 		return false
 	}
 	if !id.IsZero() && (o.valid == nil || o.valid.Round < r.number) {
@@ -101,7 +101,7 @@ func (o *Orderer) precommit(r *round) bool {
 		if !ok {
 			return false
 		}
-		o.valid, o.told = &value{Certified{o.now.Height, r.number, requests, polka.Signatures(o.Quorum)}, id}, 0
+		o.valid, o.told = &value{Certified{o.now.Height, r.number, requests, r.prevotes.Certificate(id, o.Quorum)}, id}, 0
 	}
 	if o.now.Step != stepPrevote || !id.IsZero() && o.valid.id != id {
 		return false
@@ -115,22 +115,22 @@ func (o *Orderer) precommit(r *round) bool {
 
 // vote enters a step with its vote.
 func (o *Orderer) vote(step uint8, id protocols.Digest) {
-	o.timers[step-1].Stop(o.Env)
+	o.timers[step-1].Stop()
 	if o.now.Step = step; step == stepPrevote {
 		o.now.Prevoted = id
 		o.promise()
-		o.Env.Multicast(o.Replicas, &Prevote{*o.cast(TagPrevote, id)})
+		o.kit.Broadcast(&Prevote{*o.cast(TagPrevote, id)})
 		return
 	}
 	o.now.Committed = id
 	o.promise()
-	o.Env.Multicast(o.Replicas, &Precommit{*o.cast(TagPrecommit, id)})
+	o.kit.Broadcast(&Precommit{*o.cast(TagPrecommit, id)})
 }
 
 // cast signs and counts an own vote.
 func (o *Orderer) cast(t protocols.Tag, id protocols.Digest) *Vote {
 	v := &Vote{Height: o.now.Height, Round: o.now.Round, ID: id}
-	v.Signature = o.Sign(t, v.subject(o.Env.Auth()))
+	v.Signature = o.kit.Sign(t, v.subject(o.Env.Auth()))
 	r := o.place(v.Height, v.Round)
 	r.poll(t).Add(o.Self, id, v.Signature)
 	r.own[t-TagPrevote] = v
@@ -140,15 +140,15 @@ func (o *Orderer) cast(t protocols.Tag, id protocols.Digest) *Vote {
 // tryDecide decides a value that a quorum has precommitted in any round.
 func (o *Orderer) tryDecide() bool {
 	for _, r := range o.at.rounds {
-		id, votes := r.precommits.Winner(o.Quorum)
-		if votes == nil || id.IsZero() {
+		id, won := r.precommits.Winner(o.Quorum)
+		if !won || id.IsZero() {
 			continue
 		}
 		if requests, ok := o.requestsOf(id); ok {
 			if pause := o.Options.Duration("pause"); pause > 0 {
-				o.pause.Set(o.Env, pause, timerPause)
+				o.pause.Start(pause)
 			}
-			o.decide(&Decision{Certified{o.now.Height, r.number, requests, votes.Signatures(o.Quorum)}}, id)
+			o.decide(&Decision{Certified{o.now.Height, r.number, requests, r.precommits.Certificate(id, o.Quorum)}}, id)
 			return true
 		}
 	}
@@ -156,7 +156,7 @@ func (o *Orderer) tryDecide() bool {
 }
 
 func (o *Orderer) decide(m *Decision, id protocols.Digest) {
-	o.Decide(m.Value.Round, id, m.Value.Requests, m)
+	o.kit.Decide(m.Value.Round, id, m.Value.Requests, m)
 	o.begin(m.Value.Height + 1)
 }
 
@@ -166,11 +166,11 @@ func (o *Orderer) skip(r *round) bool {
 	if r.proposal != nil || !o.skipper.Skips(o.Primary()) {
 		return false
 	}
-	if o.now.Step == stepPropose && (o.Wanted() || o.begun()) {
+	if o.now.Step == stepPropose && (o.kit.HasWork() || o.begun()) {
 		o.vote(stepPrevote, protocols.Digest{})
 		return true
 	}
-	if id, votes := r.precommits.Winner(o.Quorum); votes != nil && id.IsZero() {
+	if id, won := r.precommits.Winner(o.Quorum); won && id.IsZero() {
 		o.enter(r.number + 1)
 		return true
 	}
@@ -182,10 +182,10 @@ func (o *Orderer) wait(r *round) {
 	if o.mute() {
 		return
 	}
-	if o.now.Step == stepPropose && (o.Wanted() || o.begun()) {
+	if o.now.Step == stepPropose && (o.kit.HasWork() || o.begun()) {
 		o.start(stepPropose)
 	} else {
-		o.timers[stepPropose].Stop(o.Env)
+		o.timers[stepPropose].Stop()
 	}
 	if o.now.Step == stepPrevote && o.passed(&r.prevotes) {
 		o.start(stepPrevote)
@@ -197,12 +197,14 @@ func (o *Orderer) wait(r *round) {
 }
 
 func (o *Orderer) start(step uint8) {
-	o.timers[step].Set(o.Env, o.timeout(step), slots.FirstTimer+uint32(step))
+	if t := o.timers[step]; !t.Running() {
+		t.StartAdaptive(func() time.Duration { return o.timeout(step) })
+	}
 }
 
 // timeout returns the wait of a step in the current round.
 func (o *Orderer) timeout(step uint8) time.Duration {
-	first, limit := o.RoundTimeout(0), o.MaxRoundTimeout()
+	first, limit := o.kit.RoundTimeout(0), o.MaxRoundTimeout()
 	each := first / 6
 	if step != stepPropose {
 		first /= 3
@@ -211,7 +213,7 @@ func (o *Orderer) timeout(step uint8) time.Duration {
 }
 
 // passed reports whether a quorum has voted, for whatever, or is in a later round.
-func (o *Orderer) passed(p *slots.Poll) bool {
+func (o *Orderer) passed(p *kit.Votes) bool {
 	count := p.Len()
 	if count+o.F < o.Quorum { // more than f in a later round would have been followed
 		return false
@@ -228,7 +230,7 @@ func (o *Orderer) passed(p *slots.Poll) bool {
 func (o *Orderer) expire(step uint8) {
 	switch step {
 	case stepPropose:
-		o.Suspect(o.Primary(), o.View(), "no proposal in time")
+		o.kit.Suspect(o.Primary(), o.View(), "no proposal in time")
 		if o.Primary() != o.Self {
 			o.skipper.Missed(o.Primary())
 		}

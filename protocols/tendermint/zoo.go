@@ -58,7 +58,7 @@ func noValidValue(o *Orderer) zoo.Rule {
 func nilUnlocks(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
 		for _, r := range o.at.rounds {
-			if id, polka := r.prevotes.Winner(o.Quorum); polka != nil && id.IsZero() && r.number > o.now.LockRound {
+			if id, polka := r.prevotes.Winner(o.Quorum); polka && id.IsZero() && r.number > o.now.LockRound {
 				o.now.Lock, o.now.LockRound, o.valid = protocols.Digest{}, 0, nil
 			}
 		}

@@ -7,7 +7,7 @@
 //	PREPARE, COMMIT          Engine.prepare, commit, onVote, tryDecide
 //	MERGE                    Engine.Leave, onMerge, justification
 //	catching up              Engine.help, onDecision (DECISION)
-//	restart, lost disk       Engine.Begun, resume, graduate
+//	restart, lost disk       Engine.start, resume, graduate
 //	checks in simulations    Observers, Audit
 //
 // # Decisions

@@ -5,6 +5,8 @@ package phases
 import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // Rules is what an Engine asks of its protocol. Everything is about the present slot, and depends on the decided values alone unless it says otherwise.
@@ -21,12 +23,12 @@ type Rules interface {
 	// Apply goes on after a decided value.
 	Apply(v *Value)
 
-	// Act is a step of the protocol's own part; Active, Assist and Period are its slots.Protocol.Busy, Help and Tick.
+	// Act is a step of the protocol's own part; Active, Assist and Period are its Busy, Retransmit and OnTick.
 	Act()
 	Active() bool
 	Assist(to protocols.NodeID, s *slots.Status)
 	Period()
-	// Save and Load are its Note and Skip.
+	// Save and Load are its Checkpoint and Restore.
 	Save() []byte
 	Load(note []byte)
 }
@@ -41,9 +43,11 @@ const (
 	Later
 )
 
-// Engine is an smr.Orderer but for Start, Receive and Timeout, in which its protocol calls Begun, Hear and Fired.
+// Engine is an smr.Orderer. A protocol with records or messages of its own overrides Start and Receive, and calls Begun
+// and Hear from them.
 type Engine struct {
 	slots.Base
+	kit   *kit.Replica
 	rules Rules
 	// now is the slot, the round and what this replica has signed there; its Prepared is empty.
 	now      Promise
@@ -52,14 +56,8 @@ type Engine struct {
 	logged   *certified
 	shown    *certified // the last that a MERGE has proven
 	at, next *slot
-	timer    slots.Timer
+	timer    *kit.Timer
 }
-
-// Kinds of timer. Those of a protocol begin at FirstTimer.
-const (
-	timerRound = slots.FirstTimer + iota
-	FirstTimer
-)
 
 type certified struct {
 	Certified
@@ -74,15 +72,36 @@ func (c *certified) number() uint64 {
 	return c.Round + 1
 }
 
-// Prepare prepares the Engine of a protocol.
+// Orderer is a protocol that embeds an Engine.
+type Orderer interface {
+	smr.Orderer
+	Rules
+}
+
+// New initialises x, the Engine that o embeds, and returns it as the result for kit.Spec.New.
+func New(r *kit.Replica, x *Engine, o Orderer) kit.Protocol {
+	slots.Embed(r, &x.Base, o)
+	x.Prepare(x.Config, o)
+	x.kit, x.timer, r.OnTick = r, r.NewTimer(func() { x.Leave("no decision in time") }), o.Period
+	return (*protocol)(x)
+}
+
+// NewOrderer returns the orderer of a new replica, for the zoo and for tests. build must return the result of New.
+func NewOrderer[O Orderer](c *protocols.Config, build func(*kit.Replica) kit.Protocol) O {
+	_, p := kit.Spec{New: build}.NewNode(c)
+	return p.(*protocol).rules.(O)
+}
+
+// Prepare sets the rules and the first slot.
 func (x *Engine) Prepare(c slots.Config, r Rules) {
 	x.rules, x.now, x.at, x.next = r, Promise{Slot: 1}, newSlot(c.N), newSlot(c.N)
-	x.Init(c, (*protocol)(x))
 }
 
 // Begun reads the log. The protocol then reads its own, and calls Started.
-func (x *Engine) Begun(env protocols.Env, boot protocols.Boot) {
-	for _, r := range x.Open(env, boot) {
+func (x *Engine) Begun(env protocols.Env, boot protocols.Boot) { x.start(x.Open(env, boot)) }
+
+func (x *Engine) start(votes []protocols.Record) {
+	for _, r := range votes {
 		if m, ok := r.Message.(*Promise); ok {
 			before := x.earlier
 			if x.earlier = *m; len(m.Prepared) == 0 && before.Slot == m.Slot {
@@ -128,38 +147,36 @@ func (x *Engine) Hear(e *protocols.Envelope, m protocols.Message) bool {
 	if x.Handle(e, m) {
 		return true
 	}
+	known := x.receive(e.From, m)
+	if known {
+		x.Step()
+	}
+	return known
+}
+
+func (x *Engine) receive(from protocols.NodeID, m protocols.Message) bool {
 	switch m := m.(type) {
 	case *PrePrepare:
-		x.onPrePrepare(e.From, m)
+		x.onPrePrepare(from, m)
 	case *Prepare:
-		x.onVote(e.From, TagPrepare, &m.Vote)
+		x.onVote(from, TagPrepare, &m.Vote)
 	case *Commit:
-		x.onVote(e.From, TagCommit, &m.Vote)
+		x.onVote(from, TagCommit, &m.Vote)
 	case *Merge:
-		x.onMerge(e.From, m)
+		x.onMerge(from, m)
 	case *Decision:
-		x.onDecision(e.From, m)
+		x.onDecision(from, m)
 	default:
 		return false
 	}
-	x.Step()
 	return true
 }
 
-// Fired takes the timers of this package and of package slots, and reports whether t was one.
-func (x *Engine) Fired(t protocols.Timer) bool {
-	if t.Kind != timerRound {
-		return x.Expire(t)
-	}
-	if !x.Extend(&x.timer, timerRound, x.timeout) {
-		x.Leave("no decision in time")
-	}
-	x.Step()
-	return true
-}
+// Fired handles a timer, and reports whether it was known. Timeout does the same; Fired is a released name.
+func (x *Engine) Fired(t protocols.Timer) bool { return x.Expire(t) }
 
 // mute reports whether this replica may sign nothing in its slot.
-func (x *Engine) mute() bool { return x.Learns() || x.earlier.Slot > x.now.Slot }
+func (x *Engine) mute() bool { return x.kit.Recovering() || x.earlier.Slot > x.now.Slot }
 
 // begun reports whether the slot is under way, here or at a correct replica.
 func (x *Engine) begun() bool {
@@ -179,7 +196,7 @@ func (x *Engine) promise() {
 		whole()
 	}
 	x.logged = x.prepared
-	x.Promise(&m, whole)
+	x.kit.Persist(&m, whole)
 }
 
 // Gradual is implemented by Rules that need more than slots to go by before a replica that lost its disk takes part again.
@@ -190,12 +207,9 @@ type Gradual interface {
 
 // graduate ends the silence of a replica that lost its disk.
 func (x *Engine) graduate() {
-	if !x.Learns() {
-		return
-	}
-	horizon, ok := x.Horizon()
+	horizon, ok := x.kit.RecoveryHorizon()
 	if g, gradual := x.rules.(Gradual); ok && x.now.Slot-1 > horizon && (!gradual || g.Forgotten(horizon+1)) {
-		x.Graduate(x.View(), x.Primary())
+		x.kit.FinishRecovery()
 	}
 }
 
@@ -204,12 +218,18 @@ func (x *Engine) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(x.Base.Bounds(dst), slots.Bound("rounds with votes", len(x.at.rounds)+len(x.next.rounds), roundsKept+3))
 }
 
-// protocol is the Engine as its Base sees it.
+// protocol is the Engine as a kit.Protocol.
 type protocol Engine
 
 func (p *protocol) Step()      { (*Engine)(p).step() }
 func (p *protocol) Busy() bool { return (*Engine)(p).begun() || p.rules.Due() || p.rules.Active() }
-func (p *protocol) Tick()      { p.rules.Period() }
+
+func (p *protocol) Start(votes []protocols.Record) { (*Engine)(p).start(votes) }
+func (p *protocol) Receive(from protocols.NodeID, m protocols.Message) { (*Engine)(p).receive(from, m) }
+
+func (p *protocol) View() (uint64, protocols.NodeID) {
+	return (*Engine)(p).View(), (*Engine)(p).Primary()
+}
 
 func (p *protocol) Position() (uint64, [2]uint64) {
 	proposed := uint64(0)
@@ -219,21 +239,21 @@ func (p *protocol) Position() (uint64, [2]uint64) {
 	return p.now.Slot, [2]uint64{p.now.Round, proposed}
 }
 
-func (p *protocol) Help(to protocols.NodeID, s *slots.Status) {
+func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) {
 	(*Engine)(p).help(to, s)
-	p.rules.Assist(to, s)
+	p.rules.Assist(to, &slots.Status{Decided: s.Decided, Position: s.Position, Detail: s.Detail, Learns: s.Recovering})
 }
 
-func (p *protocol) Note() []byte                   { return p.rules.Save() }
-func (*protocol) NewRecord() protocols.WireMessage { return new(Decision) }
+func (p *protocol) Checkpoint() []byte               { return p.rules.Save() }
+func (*protocol) NewDecision() protocols.WireMessage { return new(Decision) }
 
-func (p *protocol) Skip(note []byte) {
+func (p *protocol) Restore(note []byte) {
 	p.rules.Load(note)
 	p.next = newSlot(p.N)
-	(*Engine)(p).begin(p.Decided() + 1)
+	(*Engine)(p).begin(p.kit.Decided() + 1)
 }
 
-func (p *protocol) Recall(record protocols.WireMessage) {
+func (p *protocol) Replay(record protocols.WireMessage) {
 	if m, ok := record.(*Decision); ok && m.Certified.Slot == p.now.Slot {
 		(*Engine)(p).decide(m, m.Certified.Value.id(p.Env.Auth(), p.now.Slot))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/micro"
 )
@@ -19,14 +20,10 @@ import (
 type orderer struct{ Engine }
 
 func newOrderer(c *protocols.Config) *orderer {
-	o := new(orderer)
-	o.Prepare(slots.Configure(c, 1), o)
-	return o
-}
-
-func (o *orderer) Start(env protocols.Env, boot protocols.Boot) {
-	o.Begun(env, boot)
-	o.Started(boot, o.View(), o.Primary())
+	return NewOrderer[*orderer](c, func(r *kit.Replica) kit.Protocol {
+		o := new(orderer)
+		return New(r, &o.Engine, o)
+	})
 }
 
 func (o *orderer) Make(needed bool) (whole, sent Value, ok bool) {
@@ -34,11 +31,6 @@ func (o *orderer) Make(needed bool) (whole, sent Value, ok bool) {
 	return v, v, needed || o.Due()
 }
 
-func (o *orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
-	o.Hear(e, m)
-}
-
-func (o *orderer) Timeout(t protocols.Timer)            { o.Fired(t) }
 func (o *orderer) Due() bool                            { return o.Backlog() > 0 }
 func (*orderer) Leader(round uint64) protocols.NodeID   { return protocols.NodeID(round % 4) }
 func (*orderer) ViewOf(round uint64) uint64             { return round }
@@ -56,7 +48,7 @@ var ring = auth.NewModelled(1, 1)
 func authOf(id protocols.NodeID) protocols.Auth { return auth.New(ring.Keys(id), smr.OrdererPath, nil) }
 
 // signatures returns the signatures of some replicas over a subject.
-func signatures(t protocols.Tag, subject protocols.Digest, signers ...protocols.NodeID) slots.Signatures {
+func signatures(t protocols.Tag, subject protocols.Digest, signers ...protocols.NodeID) kit.Certificate {
 	var b slots.Ballot
 	for _, id := range signers {
 		b.Add(id, authOf(id).Sign(t, subject))
@@ -99,7 +91,7 @@ func newReplica(t *testing.T, self protocols.NodeID) *replica {
 	options, err := protocols.ResolveOptions(slots.Options(""), map[string]int64{"batch_max": 2})
 	require.NoError(t, err)
 	r := &replica{keys: &countingKeys{Keys: ring.Keys(self)}}
-	r.host = scripted.NewHost(r.keys, slots.Table(MessageTypes("MERGE")...), 4)
+	r.host = scripted.NewHost(r.keys, kit.Spec{Messages: MessageTypes("MERGE")}.Entry().Messages(), 4)
 	r.boot(&protocols.Config{
 		Self: self, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options,
 		NewApplication: func() protocols.Application { return micro.New(micro.Config{}) },

@@ -20,6 +20,7 @@ package phases
 import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // Tags of this package.
@@ -47,7 +48,7 @@ type PrePrepare struct {
 	Value       Value
 	Merges      slots.Reports
 	Prepared    uint64
-	Prepares    slots.Signatures
+	Prepares    kit.Certificate
 }
 
 // Vote is for the id of a value.
@@ -67,7 +68,7 @@ type Commit struct{ Vote Vote }
 type Certified struct {
 	Slot, Round uint64
 	Value       Value
-	Votes       slots.Signatures
+	Votes       kit.Certificate
 }
 
 // Merge (MERGE) says that its sender has left all rounds below one. Prepared is as in PrePrepare; the primary gets the Proof of it.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // step applies the rules until none applies.
@@ -30,21 +31,21 @@ func (x *Engine) step() {
 func (x *Engine) wait(r *round) {
 	x.at.reached[x.Self] = x.now.Round + 1
 	switch {
-	case x.mute() || r.number == 0 && !x.rules.Due() && !x.Urged() && !x.begun():
-		x.timer.Stop(x.Env)
-	case x.timer.Runs():
-	case r.number == 0 || r.proposal != nil || slots.Reached(x.at.reached, x.Quorum) > r.number:
-		x.timer.Set(x.Env, x.timeout(), timerRound)
+	case x.mute() || r.number == 0 && !x.rules.Due() && !x.kit.PeerWaiting() && !x.begun():
+		x.timer.Stop()
+	case x.timer.Running():
+	case r.number == 0 || r.proposal != nil || kit.KthHighest(x.at.reached, x.Quorum) > r.number:
+		x.timer.StartAdaptive(x.timeout)
 	}
 }
 
-func (x *Engine) timeout() time.Duration { return x.RoundTimeout(x.now.Round) }
+func (x *Engine) timeout() time.Duration { return x.kit.RoundTimeout(x.now.Round) }
 
 // begin begins a slot.
 func (x *Engine) begin(number uint64) {
 	x.now, x.prepared, x.logged, x.shown = Promise{Slot: number}, nil, nil, nil
 	x.at, x.next = x.next, newSlot(x.N)
-	x.timer.Stop(x.Env)
+	x.timer.Stop()
 	x.resume()
 	for _, e := range x.at.early {
 		x.onPrePrepare(e.from, e.m)
@@ -58,12 +59,12 @@ func (x *Engine) begin(number uint64) {
 func (x *Engine) enter(in uint64) {
 	x.now = Promise{Slot: x.now.Slot, Round: in}
 	x.at.rounds = slices.DeleteFunc(x.at.rounds, func(r *round) bool { return r.number+roundsKept <= in })
-	x.timer.Stop(x.Env)
+	x.timer.Stop()
 }
 
 // Leave gives up the primary of the present round.
 func (x *Engine) Leave(why string) {
-	x.Suspect(x.Primary(), x.View(), why)
+	x.kit.Suspect(x.Primary(), x.View(), why)
 	x.merge(x.now.Round + 1)
 }
 
@@ -79,7 +80,7 @@ func (x *Engine) merge(in uint64) {
 
 func (x *Engine) signMerge() {
 	m := &Merge{Slot: x.now.Slot, Round: x.now.Round, Prepared: x.now.Reported}
-	m.Signature = x.Sign(TagMerge, mergeSubject(x.Env.Auth(), m.Slot, m.Round, m.Prepared))
+	m.Signature = x.kit.Sign(TagMerge, mergeSubject(x.Env.Auth(), m.Slot, m.Round, m.Prepared))
 	x.at.merges[x.Self] = m
 }
 
@@ -109,7 +110,7 @@ func (x *Engine) justification() (merges slots.Reports, carried *certified, ok b
 
 // propose lets the primary offer what may have been decided, or else a new value.
 func (x *Engine) propose(r *round) bool {
-	if x.Primary() != x.Self || x.now.Proposed || !x.Room(false) {
+	if x.Primary() != x.Self || x.now.Proposed || !x.kit.InWindow(false) {
 		return false
 	}
 	m := PrePrepare{Slot: x.now.Slot, Round: r.number}
@@ -122,7 +123,7 @@ func (x *Engine) propose(r *round) bool {
 	}
 	if carried != nil {
 		m.Value, m.Prepared, m.Prepares, r.value = carried.Value, carried.number(), carried.Votes, carried.Value
-	} else if whole, sent, ok := x.rules.Make(x.Urged() || x.begun()); ok {
+	} else if whole, sent, ok := x.rules.Make(x.kit.PeerWaiting() || x.begun()); ok {
 		whole.Round, sent.Round = r.number, r.number
 		m.Value, r.value = sent, whole
 	} else {
@@ -131,40 +132,40 @@ func (x *Engine) propose(r *round) bool {
 	x.now.Proposed, r.proposal, r.id = true, new(PrePrepare), r.value.id(x.Env.Auth(), m.Slot)
 	*r.proposal = m
 	x.promise()
-	x.Env.Multicast(x.Replicas, r.proposal)
+	x.kit.Broadcast(r.proposal)
 	return true
 }
 
 // prepare votes for the proposal of the present round.
 func (x *Engine) prepare(r *round) bool {
-	if r.id.IsZero() || !x.now.Voted.IsZero() || !x.Room(len(r.value.Requests) > 0 && r.proposal.Prepared == 0) {
+	if r.id.IsZero() || !x.now.Voted.IsZero() || !x.kit.InWindow(len(r.value.Requests) > 0 && r.proposal.Prepared == 0) {
 		return false
 	}
 	if x.now.Voted = r.id; r.number > 0 {
-		x.Entered(x.View(), x.Primary())
+		x.kit.ReportViewChange()
 	}
 	x.promise()
-	x.Expect(r.id, r.value.Requests)
-	x.Env.Multicast(x.Replicas, &Prepare{*x.cast(TagPrepare, r.id)})
+	x.kit.Preverify(r.id, r.value.Requests)
+	x.kit.Broadcast(&Prepare{*x.cast(TagPrepare, r.id)})
 	return true
 }
 
 // commit answers a quorum of PREPAREs.
 func (x *Engine) commit(r *round) bool {
-	id, votes := r.prepares.Winner(x.Quorum)
-	if votes == nil || id != r.id || id.IsZero() || x.now.Committed {
+	id, won := r.prepares.Winner(x.Quorum)
+	if !won || id != r.id || id.IsZero() || x.now.Committed {
 		return false
 	}
-	x.now.Committed, x.prepared = true, &certified{Certified{x.now.Slot, r.number, r.value, votes.Signatures(x.Quorum)}, id}
+	x.now.Committed, x.prepared = true, &certified{Certified{x.now.Slot, r.number, r.value, r.prepares.Certificate(id, x.Quorum)}, id}
 	x.promise()
-	x.Env.Multicast(x.Replicas, &Commit{*x.cast(TagCommit, id)})
+	x.kit.Broadcast(&Commit{*x.cast(TagCommit, id)})
 	return true
 }
 
 // cast signs and counts an own vote.
 func (x *Engine) cast(t protocols.Tag, id protocols.Digest) *Vote {
 	v := &Vote{Slot: x.now.Slot, Round: x.now.Round, ID: id}
-	v.Signature = x.Sign(t, v.subject(x.Env.Auth()))
+	v.Signature = x.kit.Sign(t, v.subject(x.Env.Auth()))
 	r := x.place(v.Slot, v.Round)
 	r.poll(t).Add(x.Self, id, v.Signature)
 	r.own[t-TagPrepare] = v
@@ -174,10 +175,10 @@ func (x *Engine) cast(t protocols.Tag, id protocols.Digest) *Vote {
 // tryDecide decides a value that a quorum has committed in any round.
 func (x *Engine) tryDecide() bool {
 	for _, r := range x.at.rounds {
-		id, votes := r.commits.Winner(x.Quorum)
+		id, won := r.commits.Winner(x.Quorum)
 		var v Value
 		switch {
-		case votes == nil:
+		case !won:
 			continue
 		case id == r.id:
 			v = r.value
@@ -186,7 +187,7 @@ func (x *Engine) tryDecide() bool {
 		default:
 			continue
 		}
-		x.decide(&Decision{Certified{x.now.Slot, r.number, v, votes.Signatures(x.Quorum)}}, id)
+		x.decide(&Decision{Certified{x.now.Slot, r.number, v, r.commits.Certificate(id, x.Quorum)}}, id)
 		return true
 	}
 	return false
@@ -195,6 +196,6 @@ func (x *Engine) tryDecide() bool {
 func (x *Engine) decide(m *Decision, id protocols.Digest) {
 	c := &m.Certified
 	x.rules.Apply(&c.Value)
-	x.Decide(c.Round, id, c.Value.Requests, m)
+	x.kit.Decide(c.Round, id, c.Value.Requests, m)
 	x.begin(c.Slot + 1)
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/budget"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // slot has what a replica has heard of one slot.
@@ -32,7 +32,7 @@ type round struct {
 	value             Value
 	id                protocols.Digest
 	refused           bool
-	prepares, commits slots.Poll
+	prepares, commits kit.Votes
 	own               [2]*Vote
 }
 
@@ -50,7 +50,7 @@ func (s *slot) round(number uint64) *round {
 	return nil
 }
 
-func (r *round) poll(t protocols.Tag) *slots.Poll {
+func (r *round) poll(t protocols.Tag) *kit.Votes {
 	if t == TagPrepare {
 		return &r.prepares
 	}
@@ -81,7 +81,7 @@ func (x *Engine) hear(from protocols.NodeID, number, in uint64) *slot {
 	s := x.at
 	switch {
 	case number > x.now.Slot+1:
-		x.CatchUp(from)
+		x.kit.CatchUp(from)
 		return nil
 	case number > x.now.Slot:
 		s = x.next
@@ -101,7 +101,7 @@ func (x *Engine) hear(from protocols.NodeID, number, in uint64) *slot {
 
 // follow joins f+1 replicas that are in a later round.
 func (x *Engine) follow() {
-	if in := slots.Reached(x.at.reached, x.F+1); in > x.now.Round+1 {
+	if in := kit.KthHighest(x.at.reached, x.F+1); in > x.now.Round+1 {
 		x.merge(in - 1)
 	}
 }
@@ -163,7 +163,7 @@ func (x *Engine) proven(t protocols.Tag, c *Certified) *certified {
 		return nil
 	}
 	v := Vote{Slot: c.Slot, Round: c.Round, ID: c.Value.id(x.Env.Auth(), c.Slot)}
-	if !x.Certifies(t, v.subject(x.Env.Auth()), &c.Votes) {
+	if !x.kit.VerifyCertificate(t, v.subject(x.Env.Auth()), &c.Votes, x.Quorum) {
 		return nil
 	}
 	return &certified{*c, v.ID}
@@ -176,7 +176,7 @@ func (x *Engine) onVote(from protocols.NodeID, t protocols.Tag, v *Vote) {
 	if r == nil || r.poll(t).Has(from) {
 		return
 	}
-	if _, won := r.poll(t).Winner(x.Quorum); won == nil && x.Signed(t, from, v.subject(x.Env.Auth()), v.Signature) {
+	if _, won := r.poll(t).Winner(x.Quorum); !won && x.kit.Verify(t, from, v.subject(x.Env.Auth()), v.Signature) {
 		r.poll(t).Add(from, v.ID, v.Signature)
 	}
 }
@@ -186,10 +186,10 @@ func (x *Engine) onMerge(from protocols.NodeID, m *Merge) {
 	if x.hear(from, m.Slot, m.Round) != x.at || m.Round < x.now.Round || m.Prepared > m.Round || x.rules.Leader(m.Round) != x.Self {
 		return
 	}
-	if old := x.at.merges[from]; (old == nil || old.Round < m.Round) && x.Signed(TagMerge, from, mergeSubject(x.Env.Auth(), m.Slot, m.Round, m.Prepared), m.Signature) {
+	if old := x.at.merges[from]; (old == nil || old.Round < m.Round) && x.kit.Verify(TagMerge, from, mergeSubject(x.Env.Auth(), m.Slot, m.Round, m.Prepared), m.Signature) {
 		x.at.merges[from] = m
 	}
-	if len(m.Proof) == 1 && m.Proof[0].Round >= x.shown.number() && x.Allow(from) {
+	if len(m.Proof) == 1 && m.Proof[0].Round >= x.shown.number() && x.kit.AllowQuery(from) {
 		if c := x.proven(TagPrepare, &m.Proof[0]); c != nil {
 			x.shown = c
 		}
@@ -200,14 +200,14 @@ func (x *Engine) onMerge(from protocols.NodeID, m *Merge) {
 func (x *Engine) onDecision(from protocols.NodeID, m *Decision) {
 	if c := x.proven(TagCommit, &m.Certified); c != nil {
 		x.decide(m, c.id)
-		x.GotDecided(from)
+		x.kit.ContinueCatchUp(from)
 	}
 }
 
 // help sends a replica the decisions that it lacks, or what this one has said in its round.
-func (x *Engine) help(to protocols.NodeID, s *slots.Status) {
+func (x *Engine) help(to protocols.NodeID, s kit.Status) {
 	if s.Position < x.now.Slot {
-		x.SendDecided(to, s.Decided)
+		x.kit.SendDecisions(to, s.Decided)
 	}
 	if s.Position != x.now.Slot {
 		return
@@ -223,13 +223,13 @@ func (x *Engine) help(to protocols.NodeID, s *slots.Status) {
 		x.sendMerge(protocols.Group{to})
 	}
 	if r.proposal != nil && x.Primary() == x.Self && (s.Detail[0] < r.number || s.Detail[1] == 0) {
-		x.Budget.Send(to, r.proposal, s.Position, r.number)
+		x.kit.Resend(to, r.proposal, s.Position, r.number)
 	}
 	if v := r.own[0]; v != nil {
-		x.Budget.Send(to, &Prepare{*v}, s.Position, r.number)
+		x.kit.Resend(to, &Prepare{*v}, s.Position, r.number)
 	}
 	if v := r.own[1]; v != nil {
-		x.Budget.Send(to, &Commit{*v}, s.Position, r.number)
+		x.kit.Resend(to, &Commit{*v}, s.Position, r.number)
 	}
 }
 

@@ -8,20 +8,21 @@ import (
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
+	"github.com/edgebft/edgebft/protocols/kit"
 )
 
 // id returns that of a value whose requests are slots.Plain. It is never zero.
 func (v *Value) id(h protocols.Hasher, slot uint64) protocols.Digest {
-	batch := slots.BatchDigest(h, v.Requests)
+	batch := kit.BatchDigest(h, v.Requests)
 	return h.Digest(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(slices.Concat(batch[:], v.Extra), slot), v.Round))
 }
 
 func (v *Vote) subject(h protocols.Hasher) protocols.Digest {
-	return slots.Subject(h, v.ID, v.Slot, v.Round)
+	return kit.Subject(h, v.ID, v.Slot, v.Round)
 }
 
 func mergeSubject(h protocols.Hasher, slot, round, prepared uint64) protocols.Digest {
-	return slots.Subject(h, protocols.Digest{}, slot, round, prepared)
+	return kit.Subject(h, protocols.Digest{}, slot, round, prepared)
 }
 
 // MessageTypes returns the types of this package. merge is what the protocol calls MERGE.
@@ -31,32 +32,32 @@ func MessageTypes(merge string) []protocols.MessageType {
 	vote := func(v *Vote, phase uint8) (round, digest) {
 		return round{View: v.Round, Seq: v.Slot, Phase: phase}, v.ID
 	}
-	commit := slots.Promise(slots.Type("COMMIT", func(m *Commit) (round, digest) { return vote(&m.Vote, 3) },
-		slots.Lie("id", func(m *Commit) { m.Vote.ID[0] ^= 1 }), slots.Lie("slot+2", func(m *Commit) { m.Vote.Slot += 2 })))
+	commit := kit.Once(kit.Message("COMMIT", func(m *Commit) (round, digest) { return vote(&m.Vote, 3) },
+		kit.Mutation("id", func(m *Commit) { m.Vote.ID[0] ^= 1 }), kit.Mutation("slot+2", func(m *Commit) { m.Vote.Slot += 2 })))
 	commit.Questions = func(m protocols.WireMessage, _ int) []protocols.Question {
 		return slots.SlotQuestions(m.(*Commit).Vote.Slot)
 	}
 	return []protocols.MessageType{
-		slots.Carrying(slots.Promise(slots.Type("PRE-PREPARE", func(m *PrePrepare) (round, digest) { return round{View: m.Round, Seq: m.Slot, Phase: 1}, digest{} },
-			slots.Lie("round+1", func(m *PrePrepare) { m.Round++ }),
-			slots.Lie("slot+1", func(m *PrePrepare) { m.Slot++ }),
-			slots.Lie("later value", func(m *PrePrepare) { m.Value.Round++ }),
-			slots.Lie("drop request", func(m *PrePrepare) { m.Value.Requests = slots.Shorter(m.Value.Requests) }),
-			slots.Lie("new", func(m *PrePrepare) { m.Prepared, m.Value.Round, m.Value.Requests = 0, m.Round, nil }),
-			slots.Lie("no MERGEs", func(m *PrePrepare) { m.Merges = slots.Reports{} }),
+		kit.WithBatch(kit.Once(kit.Message("PRE-PREPARE", func(m *PrePrepare) (round, digest) { return round{View: m.Round, Seq: m.Slot, Phase: 1}, digest{} },
+			kit.Mutation("round+1", func(m *PrePrepare) { m.Round++ }),
+			kit.Mutation("slot+1", func(m *PrePrepare) { m.Slot++ }),
+			kit.Mutation("later value", func(m *PrePrepare) { m.Value.Round++ }),
+			kit.Mutation("drop request", func(m *PrePrepare) { m.Value.Requests = slots.Shorter(m.Value.Requests) }),
+			kit.Mutation("new", func(m *PrePrepare) { m.Prepared, m.Value.Round, m.Value.Requests = 0, m.Round, nil }),
+			kit.Mutation("no MERGEs", func(m *PrePrepare) { m.Merges = slots.Reports{} }),
 		)), func(m *PrePrepare) []protocols.Request { return m.Value.Requests }),
-		slots.Promise(slots.Type("PREPARE", func(m *Prepare) (round, digest) { return vote(&m.Vote, 2) },
-			slots.Lie("id", func(m *Prepare) { m.Vote.ID[0] ^= 1 }), slots.Lie("round+1", func(m *Prepare) { m.Vote.Round++ }))),
+		kit.Once(kit.Message("PREPARE", func(m *Prepare) (round, digest) { return vote(&m.Vote, 2) },
+			kit.Mutation("id", func(m *Prepare) { m.Vote.ID[0] ^= 1 }), kit.Mutation("round+1", func(m *Prepare) { m.Vote.Round++ }))),
 		commit,
-		slots.Promise(slots.Type(merge, func(m *Merge) (round, digest) {
+		kit.Once(kit.Message(merge, func(m *Merge) (round, digest) {
 			var prepared digest
 			binary.BigEndian.PutUint64(prepared[:], m.Prepared)
 			return round{View: m.Round, Seq: m.Slot, Phase: 4}, prepared
-		}, slots.Lie("round+1", func(m *Merge) { m.Round++ }), slots.Lie("no proof", func(m *Merge) { m.Proof = nil }))),
-		slots.Type("DECISION", func(m *Decision) (round, digest) {
+		}, kit.Mutation("round+1", func(m *Merge) { m.Round++ }), kit.Mutation("no proof", func(m *Merge) { m.Proof = nil }))),
+		kit.Message("DECISION", func(m *Decision) (round, digest) {
 			return round{View: m.Certified.Round, Seq: m.Certified.Slot, Phase: 5}, digest{}
 		},
-			slots.Lie("slot+1", func(m *Decision) { m.Certified.Slot++ }), slots.Lie("later value", func(m *Decision) { m.Certified.Value.Round++ })),
-		slots.Record[Promise]("promise record"),
+			kit.Mutation("slot+1", func(m *Decision) { m.Certified.Slot++ }), kit.Mutation("later value", func(m *Decision) { m.Certified.Value.Round++ })),
+		kit.Record[Promise]("promise record"),
 	}
 }

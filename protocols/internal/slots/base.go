@@ -10,8 +10,13 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Protocol is what a Base asks of the orderer that embeds it.
+// Protocol is what a Base asks of the consensus rules. Package kit adapts a kit.Protocol to it.
 type Protocol interface {
+	// Start, Receive and View are the methods of kit.Protocol.
+	Start(votes []protocols.Record)
+	Receive(from protocols.NodeID, m protocols.Message)
+	View() (view uint64, leader protocols.NodeID)
+
 	// Step does whatever is possible now. The Base calls it when requests, room or a reason to work have come.
 	Step()
 	// Busy reports whether something is under way that needs the others, apart from requests in the queue.

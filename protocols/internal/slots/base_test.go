@@ -17,15 +17,18 @@ import (
 // idleProtocol decides slots only when the test does. Its record of a decision is a Reminder.
 type idleProtocol struct{ base *Base }
 
-func (idleProtocol) Step()                            {}
-func (idleProtocol) Busy() bool                       { return false }
-func (p idleProtocol) Position() (uint64, [2]uint64)  { return p.base.Decided(), [2]uint64{} }
-func (idleProtocol) Help(protocols.NodeID, *Status)   {}
-func (idleProtocol) Tick()                            {}
-func (idleProtocol) Note() []byte                     { return nil }
-func (idleProtocol) Skip([]byte)                      {}
-func (idleProtocol) NewRecord() protocols.WireMessage { return new(Reminder) }
-func (p idleProtocol) Recall(m protocols.WireMessage) { p.base.Decide(0, protocols.Digest{}, nil, m) }
+func (idleProtocol) Start([]protocols.Record)                    {}
+func (idleProtocol) Receive(protocols.NodeID, protocols.Message) {}
+func (idleProtocol) View() (uint64, protocols.NodeID)            { return 0, 0 }
+func (idleProtocol) Step()                                       {}
+func (idleProtocol) Busy() bool                                  { return false }
+func (p idleProtocol) Position() (uint64, [2]uint64)             { return p.base.Decided(), [2]uint64{} }
+func (idleProtocol) Help(protocols.NodeID, *Status)              {}
+func (idleProtocol) Tick()                                       {}
+func (idleProtocol) Note() []byte                                { return nil }
+func (idleProtocol) Skip([]byte)                                 {}
+func (idleProtocol) NewRecord() protocols.WireMessage            { return new(Reminder) }
+func (p idleProtocol) Recall(m protocols.WireMessage)            { p.base.Decide(0, protocols.Digest{}, nil, m) }
 
 // idleShell executes nothing, and reports every stable state as durable.
 type idleShell struct{ smr.Shell }
@@ -43,6 +46,9 @@ type replica struct {
 	t    *testing.T
 	host *scripted.Host
 }
+
+// Table returns the message table. The external test package sets it, because package kit imports this package.
+var Table func() *protocols.MessageTable
 
 func keysOf(id protocols.NodeID) auth.Keys { return auth.NewModelled(1, 1).Keys(id) }
 

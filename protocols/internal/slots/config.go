@@ -58,14 +58,6 @@ const (
 	RoundRobin = "round-robin"
 )
 
-// LeadersOption returns option leaders, for protocols whose leaders rotate. doc describes what reputation does.
-func LeadersOption(doc string) protocols.Option {
-	return protocols.Option{
-		Name: "leaders", Kind: protocols.OptionChoice, Choices: []string{Reputation, RoundRobin}, Legacy: RoundRobin,
-		Doc: doc + "; round-robin is the published rotation, and the default with timing: fixed",
-	}
-}
-
 // Config is what a Base is built from.
 type Config struct {
 	*protocols.Config
@@ -140,22 +132,4 @@ func clientOptions(c *protocols.Config, first func(uint64) protocols.NodeID) smr
 		opt.Quorum, opt.Trusting = 1, true
 	}
 	return opt
-}
-
-// Entry returns what the entries of these protocols have in common.
-func Entry(name, doc, paper string) protocols.Entry {
-	return protocols.Entry{
-		Name: name, Doc: doc, Paper: paper, Replicas: func(f int) int { return 3*f + 1 },
-		FaultModel: protocols.Byzantine, Finality: protocols.Immediate, Complete: true,
-		Hosts: protocols.OnSimulator | protocols.OnTCP, Outstanding: 1, Points: smr.Points(),
-		NewClient: func(c *protocols.Config) protocols.Client { return NewClient(c, nil) },
-	}
-}
-
-// RotatingThroughput is the share of their fault-free rate that protocols with rotating leaders declare.
-func RotatingThroughput() protocols.ThroughputShare {
-	return protocols.ThroughputShare{
-		AfterGST: 60, Byzantine: 2,
-		Reason: "leaders rotate, so a Byzantine replica that is not silent leads in its turn and can waste a round timeout each time",
-	}
 }

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package slots holds the code shared by orderers with signed votes. An orderer embeds a [Base], implements [Protocol],
-// takes requests from the queue, and calls Base.Decide for each slot in sequence. The Base implements the rest of an
-// smr.Orderer:
+// Package slots implements package kit, whose documentation comes first. A [Base] is the state behind a kit.Replica.
+//
+// The shipped protocols implement kit.Protocol, and also embed their Base ([Embed]) for two reasons. Its methods are
+// released as methods of their Orderer types, so they cannot be renamed or removed. And it has services too specialised
+// for the public API, such as several slots per round or certificates with one number per signer.
 //
 //	delivery, log of decisions     Base.Decide, deliver, replay
 //	CHECKPOINT, state transfer     Base.Checkpoint, onMark, Jump
@@ -10,7 +12,6 @@
 //	REMINDER                       Base.remind, onReminder
 //	lost disk                      Base.Horizon, Graduate
 //	adaptive timers                Base.RoundTrip, RoundTimeout, Extend, inFlight
-//	fast skip                      Skipper
 //	signatures, certificates       Base.Sign, Ballot, Base.Certifies
 //
 // # Decisions

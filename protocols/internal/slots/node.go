@@ -21,15 +21,15 @@ type Handle struct{ c Core }
 
 func (h *Handle) core() *Core { return &h.c }
 
-// replica is a *kit.Replica.
-type replica interface{ core() *Core }
+// kitReplica is a *kit.Replica.
+type kitReplica interface{ core() *Core }
 
 // CoreOf returns the Core of a kit.Replica.
-func CoreOf(r replica) *Core { return r.core() }
+func CoreOf(r kitReplica) *Core { return r.core() }
 
 // Embed makes b, a field of o, the Base of a kit.Replica. It must be the first call in kit.Spec.New, which may then
 // adjust b.Config.
-func Embed(r replica, b *Base, o smr.Orderer) {
+func Embed(r kitReplica, b *Base, o smr.Orderer) {
 	b.Config = r.core().Base.Config
 	*r.core() = Core{b, o}
 }
@@ -46,16 +46,10 @@ func Refuse(b *Base, reason string) {
 	b.Env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: reason})
 }
 
-type handler interface {
-	Start(votes []protocols.Record)
-	Receive(from protocols.NodeID, m protocols.Message)
-	View() (view uint64, leader protocols.NodeID)
-}
-
 // Start implements protocols.Node.
 func (b *Base) Start(env protocols.Env, boot protocols.Boot) {
-	if b.p.(handler).Start(b.Open(env, boot)); !b.refused {
-		view, leader := b.p.(handler).View()
+	if b.p.Start(b.Open(env, boot)); !b.refused {
+		view, leader := b.p.View()
 		b.Started(boot, view, leader)
 	}
 }
@@ -63,7 +57,7 @@ func (b *Base) Start(env protocols.Env, boot protocols.Boot) {
 // Receive implements protocols.Node.
 func (b *Base) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if !b.Handle(e, m) && v.All() {
-		b.p.(handler).Receive(e.From, m)
+		b.p.Receive(e.From, m)
 		b.Step()
 	}
 }

@@ -3,7 +3,6 @@
 package slots
 
 import (
-	"encoding/binary"
 	"iter"
 	"math/bits"
 	"slices"
@@ -51,15 +50,6 @@ func (s Set) All() iter.Seq2[int, protocols.NodeID] {
 			}
 		}
 	}
-}
-
-// Subject returns the digest that is signed for a statement about an id and some numbers.
-func Subject(h protocols.Hasher, id protocols.Digest, numbers ...uint64) protocols.Digest {
-	b := append(make([]byte, 0, protocols.DigestSize+8*len(numbers)), id[:]...)
-	for _, n := range numbers {
-		b = binary.BigEndian.AppendUint64(b, n)
-	}
-	return h.Digest(b)
 }
 
 // Sign signs a subject.
@@ -177,48 +167,6 @@ func (x *Ballot) Signatures(most int) (s Signatures) {
 		s.Proof = append(s.Proof, one.bytes...)
 	}
 	return s
-}
-
-// Poll gathers signed votes for ids, one for each replica. The zero value is empty.
-type Poll struct {
-	voters  Set
-	count   int
-	choices []choice
-}
-
-type choice struct {
-	id protocols.Digest
-	Ballot
-}
-
-// Has reports whether a replica has voted.
-func (p *Poll) Has(voter protocols.NodeID) bool { return p.voters.Has(voter) }
-
-// Len is the number of voters.
-func (p *Poll) Len() int { return p.count }
-
-// Add counts a vote whose signature is good, unless its voter has one.
-func (p *Poll) Add(voter protocols.NodeID, id protocols.Digest, signature []byte) {
-	if p.Has(voter) {
-		return
-	}
-	p.voters.Add(voter)
-	p.count++
-	at := slices.IndexFunc(p.choices, func(c choice) bool { return c.id == id })
-	if at < 0 {
-		at, p.choices = len(p.choices), append(p.choices, choice{id: id})
-	}
-	p.choices[at].Add(voter, signature)
-}
-
-// Winner returns the id that has so many votes, with these; nil if there is none.
-func (p *Poll) Winner(votes int) (protocols.Digest, *Ballot) {
-	for i := 0; p.count >= votes && i < len(p.choices); i++ {
-		if c := &p.choices[i]; c.Len() >= votes {
-			return c.id, &c.Ballot
-		}
-	}
-	return protocols.Digest{}, nil
 }
 
 // Reached returns the highest of some numbers, one for each replica, that so many of them have reached.

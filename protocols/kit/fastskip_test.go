@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package slots
+package kit
 
 import (
 	"testing"
@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-func TestSkipperListsTheLastFSilentLeaders(t *testing.T) {
-	s := Skipper{max: 2}
+func TestFastSkipListsTheLastFSilentLeaders(t *testing.T) {
+	s := FastSkip{max: 2}
 	for _, leader := range []protocols.NodeID{1, 2, 1, 3} {
 		s.Missed(leader)
 	}
