@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/bullshark"
 	"github.com/edgebft/edgebft/protocols/hotstuff"
 	"github.com/edgebft/edgebft/protocols/prime"
+	"github.com/edgebft/edgebft/protocols/simplex"
 	"github.com/edgebft/edgebft/protocols/spinning"
 	"github.com/edgebft/edgebft/protocols/tendermint"
 )
@@ -26,13 +27,16 @@ func rivals() []protocols.Entry {
 		hotstuff.HotStuff(),
 		hotstuff.Jolteon(),
 		hotstuff.Kauri(),
+		simplex.Minimmit(),
 		prime.Protocol(),
 		raliph.Protocol(),
+		simplex.Simplex(),
 		spinning.Protocol(),
 		tendermint.Protocol(),
 	}
 }
 
 func rivalMistakes() []zoo.Mistake {
-	return slices.Concat(hotstuff.Mistakes(), tendermint.Mistakes(), bullshark.Mistakes(), spinning.Mistakes(), prime.Mistakes())
+	return slices.Concat(hotstuff.Mistakes(), tendermint.Mistakes(), bullshark.Mistakes(), spinning.Mistakes(), prime.Mistakes(),
+		simplex.Mistakes())
 }

@@ -11,16 +11,16 @@ base:
   window: {warmup: 100ms, measure: 150ms, cooldown: 10ms}
   checks: {linearizability: false}
 matrix:
-  protocol: [pbft, rbft, aliph, hotstuff, jolteon, kauri, tendermint, bullshark, aardvark, spinning, prime, r-aliph]
+  protocol: [pbft, rbft, aliph, hotstuff, jolteon, kauri, tendermint, simplex, minimmit, bullshark, aardvark, spinning, prime, r-aliph]
   clients: [4, 32, 256, 1024]
 runs:
   - name: wide
     set: {topology: ec2, clients: 16, window: {warmup: 5s, measure: 10s, cooldown: 2s}}
-    matrix: {protocol: [pbft, rbft, aliph, hotstuff, jolteon, kauri, tendermint, bullshark, aardvark, spinning, prime, r-aliph]}
+    matrix: {protocol: [pbft, rbft, aliph, hotstuff, jolteon, kauri, tendermint, simplex, minimmit, bullshark, aardvark, spinning, prime, r-aliph]}
   # Leaders that take turns meet the dead one again and again. All time-outs are the default of 1 s.
   - name: dead
     set: {clients: 16, workload.think: 50ms, faults: [{kind: crash, at: 0s, nodes: [1]}], window: {warmup: 8s, measure: 12s, cooldown: 5s}}
-    matrix: {protocol: [pbft, rbft, aliph, hotstuff, jolteon, kauri, tendermint, bullshark, aardvark, spinning, prime, r-aliph]}
+    matrix: {protocol: [pbft, rbft, aliph, hotstuff, jolteon, kauri, tendermint, simplex, minimmit, bullshark, aardvark, spinning, prime, r-aliph]}
   # RBFT's Table I: each protocol under its own worst attack. That of RBFT is in the suite rbft.
   - name: spinning
     set: {protocol: spinning, clients: 20, options: {round_timeout: 40ms}, window: {warmup: 200ms, measure: 2s, cooldown: 100ms}}

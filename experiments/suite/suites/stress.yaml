@@ -14,7 +14,7 @@ base:
 # Closed loops. Most protocols reach their knee between 512 and 2,048 clients. A window covers at least one round of
 # requests of the slowest protocol, and begins when the first timeouts have had the time to expire.
 matrix:
-  protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
+  protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]
   variant:
     n4-512: {clients: 512, window.measure: 1s}
     n4-2048: {clients: 2048}
@@ -27,7 +27,7 @@ runs:
   - name: open
     set: {clients: 8192, workload.kind: open, window.warmup: 2s, window.measure: 6s, checks.liveness: false, checks.liveness_bound: 1ms}
     matrix:
-      protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
+      protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]
       variant:
         n4-200k: {workload.arrivals: "piecewise:0s=100/s,300ms=200k/s"}
   # A window covers about ten rounds of requests, or more. With fixed timing the nodes start from the timeouts of a LAN,
@@ -35,7 +35,7 @@ runs:
   - name: thin
     set: {clients: 16, checks.liveness_bound: 1h}
     matrix:
-      protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
+      protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]
       timing: [derived, fixed, long]
       variant:
         4g-128B: {topology: 4g, workload.request_bytes: 128B, window.warmup: 5s, window.measure: 20s}
@@ -48,7 +48,7 @@ runs:
   - name: spike-peak
     set: {topology: lan-25mbit, workload.request_bytes: 4kB, timing: long, window.warmup: 3s, window.measure: 10s}
     matrix:
-      protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
+      protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]
       clients: [32, 128]
   # A tenth of the peak, and in between 11 times the peak. The claim spike-size fails if a peak outgrows its rate.
   # Aliph and R-Aliph begin with a short burst, which takes them to Chain: with several clients they never return to Quorum.
@@ -71,6 +71,8 @@ runs:
         jolteon: {protocol: jolteon, workload.arrivals: "piecewise:0s=19/s,10s=2090/s,20s=19/s"}
         kauri: {protocol: kauri, workload.arrivals: "piecewise:0s=18/s,10s=1980/s,20s=18/s"}
         tendermint: {protocol: tendermint, workload.arrivals: "piecewise:0s=16/s,10s=1760/s,20s=16/s"}
+        simplex: {protocol: simplex, workload.arrivals: "piecewise:0s=19/s,10s=2090/s,20s=19/s"}
+        minimmit: {protocol: minimmit, workload.arrivals: "piecewise:0s=19/s,10s=2090/s,20s=19/s"}
         bullshark: {protocol: bullshark, workload.arrivals: "piecewise:0s=42/s,10s=4620/s,20s=42/s"}
         spinning: {protocol: spinning, workload.arrivals: "piecewise:0s=16/s,10s=1760/s,20s=16/s"}
         prime: {protocol: prime, workload.arrivals: "piecewise:0s=35/s,10s=3850/s,20s=35/s"}
@@ -78,7 +80,7 @@ runs:
   - name: dead
     set: {costs: server, clients: 16, client_hosts: 4, workload.request_bytes: 8B, workload.reply_bytes: 8B, workload.think: 50ms, window.warmup: 8s, window.measure: 12s}
     matrix:
-      protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, bullshark, spinning, prime]
+      protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]
       variant:
         none: {}
         replica 0: {faults: [{kind: crash, at: 0s, nodes: [0]}]}
@@ -108,7 +110,7 @@ profiles:
   quick: # six protocols at the smaller size, and two more with a dead replica
     exclude:
       - {protocol: [aardvark, chain], costs: pi4}
-      - {protocol: [rbft, aliph, azyzzyva, zlight, jolteon, kauri, tendermint, bullshark, spinning, prime]}
+      - {protocol: [rbft, aliph, azyzzyva, zlight, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]}
       - {protocol: [xpaxos, etcd-raft], variant: replica 3}
       - {f: 5}
   full:

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package blockchain
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/adversary"
+)
+
+// tactics are the ways in which an attacker deviates from the rules.
+type tactics struct{ equivocate, scatter, fork, withhold, voteAll bool }
+
+// attacks returns the attacks that apply to any rules. All their signatures are valid.
+func (s *Spec) attacks(table func() *protocols.MessageTable) (all []protocols.Attack) {
+	for _, a := range []struct {
+		name, doc string
+		tactics
+	}{
+		{"two-faced", "proposes two blocks in one view and casts every kind of vote", tactics{equivocate: true, voteAll: true}},
+		{"split-vote", "proposes a different block to each replica", tactics{scatter: true}},
+		{"tail-fork", "extends an older certified block and casts every kind of vote", tactics{fork: true, voteAll: true}},
+		{"favourites", "sends its proposals to just enough replicas for a certificate", tactics{withhold: true}},
+		{"traitor", "combines two-faced, split-vote, tail-fork and favourites", tactics{true, true, true, true, true}},
+	} {
+		rate := []protocols.Option{adversary.Rate(500, "attacks per 1,000 opportunities")}
+		all = append(all, adversary.Own(a.name, a.doc, rate, table,
+			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
+				return &attacker{tactics: a.tactics, spec: s, rate: o.Int("rate")}
+			}))
+	}
+	return all
+}
+
+// attacker replaces the proposals of a correct replica, and adds votes.
+type attacker struct {
+	adversary.Honest
+	tactics
+	spec *Spec
+	rate int
+
+	parents  []Ref  // of the last maxForkDepth proposals of other replicas
+	attacked uint64 // the last view whose proposal was replaced
+}
+
+const maxForkDepth = 3
+
+func (t *attacker) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
+	if p, ok := m.(*Proposal); ok && a.Env(e.Path) != nil {
+		t.parents = append(t.parents[max(len(t.parents)+1-maxForkDepth, 0):], p.Block.Parent)
+		b, env := p.Block, a.Env(e.Path)
+		b.Requests = slices.Clone(b.Requests) // hashing writes to them
+		others, _ := a.Split(a.Config().Replicas, func(protocols.NodeID) bool { return true })
+		t.vote(a, env, others, b.Ref(env.Auth()))
+	}
+}
+
+func (t *attacker) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	p, ok := m.(*Proposal)
+	if !ok {
+		a.Pass(e, to, m)
+		return
+	}
+	switch b := p.Block; {
+	case b.View == t.attacked: // a retransmission would undo the attack
+	case t.fork && len(t.parents) > 0 && a.Chance(t.rate):
+		b.Parent = t.parents[a.Rand().IntN(len(t.parents))]
+		t.propose(a, e, to, b)
+	case t.equivocate && len(b.Requests) > 0 && a.Chance(t.rate):
+		some, rest := a.Split(to, func(protocols.NodeID) bool { return a.Chance(500) })
+		t.propose(a, e, some, b)
+		b.dropRequest()
+		t.propose(a, e, rest, b)
+	case t.scatter && len(b.Requests) > 0 && a.Chance(t.rate):
+		for i, id := range to {
+			b.Requests = slices.Repeat(p.Block.Requests[:1], i)
+			t.propose(a, e, protocols.Group{id}, b)
+		}
+	case t.withhold && a.Chance(t.rate):
+		threshold, _ := t.spec.Votes[0].thresholds(a.Config().N, a.Config().F)
+		to = slices.Clone(to)
+		a.Rand().Shuffle(len(to), func(i, j int) { to[i], to[j] = to[j], to[i] })
+		t.propose(a, e, to[:min(threshold-1, len(to))], b)
+	default:
+		a.Pass(e, to, m)
+	}
+}
+
+func (t *attacker) propose(a *adversary.Actor, e protocols.Env, to protocols.Group, b Block) {
+	t.attacked, b.Requests = b.View, slices.Clone(b.Requests)
+	ref := b.Ref(e.Auth())
+	a.Pass(e, to, &Proposal{Block: b, Signature: NewVote(e.Auth(), 0, ref).Signature})
+	t.vote(a, e, to, ref)
+}
+
+// vote casts every kind of vote for a block, and sometimes also votes to abandon its view.
+func (t *attacker) vote(a *adversary.Actor, e protocols.Env, to protocols.Group, block Ref) {
+	for kind, v := range t.spec.Votes {
+		switch {
+		case !t.voteAll:
+		case !v.Timeout:
+			a.Pass(e, to, NewVote(e.Auth(), Kind(kind), block))
+		case a.Chance(t.rate):
+			a.Pass(e, to, NewVote(e.Auth(), Kind(kind), Ref{View: block.View}))
+		}
+	}
+}

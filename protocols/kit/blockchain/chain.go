@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package blockchain
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/kit"
+)
+
+// Chain is the state of one replica, which rules query and act on. An action that violates its documented precondition
+// stops the replica with a message that names the call.
+type Chain struct {
+	spec       *Spec
+	replica    *kit.Replica
+	successors protocols.Group // the other replicas, in the order in which they lead after this one
+	err        error           // the first misuse
+
+	view      uint64
+	reported  uint64   // the last view that observers were told of
+	rounds    []*round // ascending
+	peerViews []uint64 // by replica, the highest view that it has reported
+
+	// committed is the highest block that is known to be committed. root is the last decided block, which is lower
+	// while blocks are missing.
+	committed Ref
+	root      *node
+	blocks    map[Ref]*node
+	nodes     []*node // the values of blocks, ascending by view
+
+	pacemaker
+	blockFetch, certificateFetch fetcher
+	expected                     Ref // the parent of the last fetched block, which the same answer probably includes
+
+	lazyRecords int // since the last vote
+	stepping    bool
+	changed     bool // by the rule that is running
+}
+
+func newChain(s *Spec, r *kit.Replica, err error) *Chain {
+	c := &Chain{
+		spec: s, replica: r, err: err, view: 1, peerViews: make([]uint64, r.N),
+		successors: slices.Concat(r.Replicas[r.Self+1:], r.Replicas[:r.Self]),
+		root:       &node{Block: new(Block), linked: true}, blocks: make(map[Ref]*node),
+	}
+	for _, v := range s.Votes {
+		if threshold, limit := v.thresholds(r.N, r.F); threshold < 1 || limit < threshold || limit > r.N {
+			c.err = fmt.Errorf("%s has Threshold %d and Max %d; they must satisfy 1 <= Threshold <= Max <= n, which is %d",
+				v.Name, threshold, limit, r.N)
+		}
+	}
+	c.initPacemaker()
+	c.initFetchers()
+	return c
+}
+
+// Config returns the configuration of the replica: N, F, Self, Replicas and Options.
+func (c *Chain) Config() *protocols.Config { return c.replica.Config }
+
+func (c *Chain) auth() protocols.Auth { return c.replica.Env().Auth() }
+
+// misuse stops the replica because of an error in the Spec or its rules.
+func (c *Chain) misuse(format string, args ...any) {
+	if c.err == nil {
+		c.err = fmt.Errorf(format, args...)
+		c.reportError()
+	}
+}
+
+func (c *Chain) reportError() {
+	note := fmt.Sprintf("protocol %s misuses package blockchain: %v", c.spec.Name, c.err)
+	c.replica.Env().Emit(protocols.Event{Kind: protocols.EventUnfit, Note: note})
+}
+
+// engine implements kit.Protocol, whose methods are not part of the API for rules.
+type engine struct{ *Chain }
+
+func (e engine) View() (uint64, protocols.NodeID) { return e.view, e.leader(e.view) }
+
+func (e engine) Receive(from protocols.NodeID, m protocols.Message) {
+	switch m := m.(type) {
+	case *Proposal:
+		e.onProposal(from, m)
+	case *Vote:
+		e.onVote(from, m)
+	case *certificate:
+		e.onCertificate(from, m)
+	case *fetchCertificates:
+		e.onFetchCertificates(from, m)
+	case *fetchBlock:
+		e.onFetchBlock(from, m)
+	case *Block:
+		e.onBlock(from, m)
+	}
+}
+
+// Step runs the rules until none has an effect, and then starts the timers and fetches that they wait for.
+func (e engine) Step() {
+	c := e.Chain
+	if c.stepping { // executing a block can submit a request
+		c.changed = true
+		return
+	}
+	c.stepping = true
+	for c.changed = true; c.changed && c.err == nil; {
+		c.changed, c.awaited, c.certificateFetch.wanted = false, 0, want{}
+		c.decide()
+		c.finishRecovery()
+		for i := 0; i < len(c.spec.Rules) && !c.changed; i++ {
+			c.spec.Rules[i](c)
+		}
+	}
+	c.stepping = false
+	if c.reported != c.view {
+		c.reportRotation()
+		c.evictBlocks()
+	}
+	c.updateTimers()
+	c.updateFetchers()
+}
+
+func (e engine) Busy() bool { return e.busy() }
+
+// busy reports whether the replica needs the others for more than its queued requests.
+func (c *Chain) busy() bool {
+	if c.root.ref != c.committed || c.contested() {
+		return true
+	}
+	if r := c.round(c.view); r != nil && (r.proposal != nil || r.voted()) {
+		return true
+	}
+	for ref := range c.Certificates(0) {
+		n := c.node(ref)
+		return n == nil || !n.linked || n.lastBatch > c.root.View
+	}
+	return false
+}
+
+// contested reports whether a correct replica has voted in the current view or left it.
+func (c *Chain) contested() bool {
+	count := 0
+	r := c.round(c.view)
+	for _, id := range c.replica.Replicas {
+		if c.peerViews[id] > c.view || r != nil && r.hasVoteOf(id) {
+			count++
+		}
+	}
+	return count > c.replica.F
+}
+
+// Bounds implements protocols.Bounded. A view has one proposal, and at most one certified block for each replica.
+func (e engine) Bounds(dst []protocols.Bound) []protocols.Bound {
+	return append(dst,
+		protocols.Bound{Quantity: "views with votes", Value: uint64(len(e.rounds)), Max: maxRounds},
+		protocols.Bound{Quantity: "undecided blocks", Value: uint64(len(e.nodes)), Max: maxRounds * uint64(e.replica.N+1)})
+}

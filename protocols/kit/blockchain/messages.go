@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package blockchain
+
+//go:generate go run github.com/edgebft/edgebft/cmd/codecgen
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/kit"
+)
+
+const (
+	tagProposal protocols.Tag = iota + 0x0A41
+	tagCertificate
+	tagFetchCertificates
+	tagFetchBlock
+	tagBlock
+	tagRecord
+
+	tagFirstVote protocols.Tag = 0x0A50
+)
+
+// Ref is the subject of a vote: the block with an ID in a view or, if the ID is zero, the view itself. The zero Ref is
+// the genesis block.
+type Ref struct {
+	View uint64
+	ID   protocols.Digest
+}
+
+// Block (BLOCK) is a batch of requests that extends its parent. Rules refer to it by its Ref.
+type Block struct {
+	View     uint64
+	Parent   Ref
+	Requests []protocols.Request `msg:",limit=8192"`
+}
+
+// Proposal (PROPOSE) is a leader's block. Its signature is the leader's vote of kind 0 for the block.
+type Proposal struct {
+	Block     Block
+	Signature []byte `msg:",zerocopy,limit=64"`
+}
+
+// Vote is a signed vote. Its tag identifies its kind.
+type Vote struct {
+	Ref       Ref
+	Signature []byte `msg:",zerocopy,limit=64"`
+	kind      Kind   `msg:"-"`
+}
+
+// certificate (CERTIFICATE) holds at least the threshold of votes of one kind for one subject.
+type certificate struct {
+	Kind  uint8
+	Ref   Ref
+	Votes kit.Certificate
+}
+
+// fetchCertificates (FETCH-CERTIFICATES) requests the certificates of a view and of the views before it.
+type fetchCertificates struct{ View, Above uint64 }
+
+// fetchBlock (FETCH-BLOCK) requests a block, and those of its ancestors whose view is higher than Above.
+type fetchBlock struct {
+	Ref   Ref
+	Above uint64
+}
+
+// record is the log record. The records since the last compaction add up to the durable state.
+type record struct {
+	View         uint64
+	Committed    Ref
+	Blocks       []Block       `msg:",limit=1048576"`
+	Certificates []certificate `msg:",limit=1048576"`
+	Votes        []loggedVote  `msg:",limit=1048576"`
+}
+
+type loggedVote struct {
+	Kind uint8
+	Ref  Ref
+}
+
+// Tag implements protocols.Message.
+func (*Block) Tag() protocols.Tag { return tagBlock }
+
+// Tag implements protocols.Message.
+func (*Proposal) Tag() protocols.Tag { return tagProposal }
+
+// Tag implements protocols.Message.
+func (v *Vote) Tag() protocols.Tag { return v.kind.Tag() }
+
+func (*certificate) Tag() protocols.Tag       { return tagCertificate }
+func (*fetchCertificates) Tag() protocols.Tag { return tagFetchCertificates }
+func (*fetchBlock) Tag() protocols.Tag        { return tagFetchBlock }
+func (*record) Tag() protocols.Tag            { return tagRecord }

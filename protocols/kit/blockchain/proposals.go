@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package blockchain
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Propose proposes a block of pending requests that extends parent, which must be of an earlier view. The proposal
+// counts as the leader's vote of kind 0. Propose has no effect unless this replica leads the current view, has cast no
+// vote in it, holds parent with all its ancestors, and has a reason to propose, so rules may call it unconditionally.
+func (c *Chain) Propose(parent Ref) {
+	if parent.View >= c.view {
+		c.misuse("Propose in view %d got a parent of view %d; list the rule that calls Enter first", c.view, parent.View)
+		return
+	}
+	tip, r := c.usable(parent), c.replica
+	if !c.leads() || tip == nil || !c.maySign(0, c.view) || c.round(c.view).voted() || !r.InWindow(false) || !c.active() {
+		return
+	}
+	b := &Block{View: c.view, Parent: parent}
+	if c.stalls(c.view) == 0 && r.Backlog() > 0 {
+		b.Requests = r.NextBatch(c.inFlight(parent))
+	}
+	if len(b.Requests) == 0 && !c.emptyBlockDue(tip) {
+		return
+	}
+	n, round := c.addBlock(b.Ref(c.auth()), b), c.round(c.view)
+	round.proposal, round.verified = n, true
+	m := &Proposal{Block: *b, Signature: c.cast(0, n.ref).Signature}
+	r.Env().Multicast(c.successors, m) // on a thin uplink, the next leader gets its copy first
+	r.Preverify(n.ref.ID, n.Requests)
+}
+
+// inFlight returns a test for the requests in a block and its undecided ancestors.
+func (c *Chain) inFlight(tip Ref) func(protocols.RequestKey) bool {
+	keys := make(map[protocols.RequestKey]bool)
+	for _, n := range c.path(tip) {
+		for i := range n.Requests {
+			keys[n.Requests[i].Key()] = true
+		}
+	}
+	return func(k protocols.RequestKey) bool { return keys[k] }
+}
+
+// Proposal returns the leader's first block in the current view, once it is ready for a vote: its requests are
+// authentic, its parent has a certificate of kind 0, and it extends [Chain.Committed] through blocks that are present.
+// The rules decide whether that parent is the right one.
+func (c *Chain) Proposal() (block Ref, ok bool) {
+	r := c.round(c.view)
+	if r == nil || r.proposal == nil || r.invalid {
+		return Ref{}, false
+	}
+	n := r.proposal
+	if !c.Require(0, n.Parent) || c.usable(n.ref) == nil || !c.replica.InWindow(len(n.Requests) > 0) {
+		return Ref{}, false
+	}
+	if !r.verified {
+		if !c.replica.Authentic(n.Requests) {
+			r.invalid, c.changed = true, true
+			return Ref{}, false
+		}
+		r.verified = true
+		c.replica.Preverify(n.ref.ID, n.Requests)
+	}
+	return n.ref, true
+}
+
+func (c *Chain) onProposal(from protocols.NodeID, m *Proposal) {
+	b := &m.Block
+	r := c.admit(from, b.View)
+	if r == nil || from != c.leader(b.View) || b.View <= c.root.View || r.proposal != nil || r.invalid {
+		return
+	}
+	if len(b.Requests) > 0 && c.stalls(b.View) > 1 { // a correct leader has seen a later commit
+		c.replica.CatchUp(from)
+		return
+	}
+	if r.invalid = b.Parent.View >= b.View || !c.replica.WellFormed(b.Requests); r.invalid {
+		return
+	}
+	vote := &Vote{Ref: b.Ref(c.auth()), Signature: m.Signature}
+	if r.invalid = !c.signedBy(from, vote); r.invalid {
+		return
+	}
+	r.proposal, c.certificateFetch.source = c.addBlock(vote.Ref, b), from
+	c.count(from, vote)
+}

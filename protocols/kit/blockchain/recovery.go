@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package blockchain
+
+import (
+	"encoding/binary"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// logVote makes a vote durable, together with its block and the ancestors that are not logged yet. Otherwise a power
+// failure could lose every copy of a certified block.
+func (c *Chain) logVote(v *Vote) {
+	m := &record{View: c.view, Committed: c.committed, Votes: []loggedVote{{uint8(v.kind), v.Ref}}}
+	for _, n := range c.path(v.Ref) {
+		if !n.logged && n.linked {
+			n.logged, m.Blocks = true, append(m.Blocks, *n.Block)
+		}
+	}
+	c.lazyRecords = 0
+	c.replica.Persist(m, c.summary)
+}
+
+// logCertificate logs lazily. A replica that casts no votes falls back to Persist, which compacts the log.
+func (c *Chain) logCertificate(m *certificate) {
+	r := &record{Certificates: []certificate{*m}}
+	if c.lazyRecords++; c.lazyRecords%reach == 0 {
+		c.replica.Persist(r, c.summary)
+	} else {
+		c.replica.PersistLazily(r)
+	}
+}
+
+// summary returns a record that replaces all earlier ones.
+func (c *Chain) summary() protocols.WireMessage {
+	m := &record{View: c.view, Committed: c.committed}
+	for _, n := range c.nodes {
+		if n.logged {
+			m.Blocks = append(m.Blocks, *n.Block)
+		}
+	}
+	for _, r := range c.rounds {
+		for _, proof := range r.certificates() {
+			m.Certificates = append(m.Certificates, *proof)
+		}
+		for kind := range r.tallies {
+			if own := r.tallies[kind].own; own != nil {
+				m.Votes = append(m.Votes, loggedVote{uint8(kind), own.Ref})
+			}
+		}
+	}
+	return m
+}
+
+// Start restores the state of the previous incarnation.
+func (e engine) Start(log []protocols.Record) {
+	if e.err != nil {
+		e.reportError()
+		return
+	}
+	for _, r := range log {
+		if m, ok := r.Message.(*record); ok {
+			e.restore(m)
+		}
+	}
+	// Counting can log a certificate and compact the log, so it waits until everything is restored.
+	for _, r := range e.rounds {
+		for kind := range r.tallies {
+			if own := r.tallies[kind].own; own != nil {
+				e.count(e.replica.Self, own)
+			}
+		}
+	}
+}
+
+func (c *Chain) restore(m *record) {
+	c.view = max(c.view, m.View)
+	c.setCommitted(m.Committed)
+	for i := range m.Blocks {
+		if b := &m.Blocks[i]; b.View > c.root.View {
+			c.addBlock(b.Ref(c.auth()), b).logged = true
+		}
+	}
+	for i := range m.Certificates {
+		if proof := &m.Certificates[i]; c.relevant(Kind(proof.Kind), proof.Ref) {
+			c.storeCertificate(proof)
+		}
+	}
+	for _, v := range m.Votes {
+		if r := c.openRound(v.Ref.View); r != nil && c.relevant(Kind(v.Kind), v.Ref) {
+			r.tallies[v.Kind].own = NewVote(c.auth(), Kind(v.Kind), v.Ref)
+		}
+	}
+}
+
+// finishRecovery lets a replica that lost its disk vote again. Its previous incarnation entered each view on a
+// certificate for the view before, and a correct signer of that certificate has contributed to the horizon. It
+// therefore voted in no view above horizon+1, and this incarnation votes in none below the committed view.
+func (c *Chain) finishRecovery() {
+	if !c.replica.Recovering() {
+		return
+	}
+	if horizon, ok := c.replica.RecoveryHorizon(); ok && max(c.root.View, 1)-1 > horizon {
+		c.replica.FinishRecovery()
+	}
+}
+
+// Checkpoint returns the Ref of the last decided block.
+func (e engine) Checkpoint() []byte {
+	return append(binary.BigEndian.AppendUint64(nil, e.root.View), e.root.ref.ID[:]...)
+}
+
+// Restore continues after the block of a checkpoint.
+func (e engine) Restore(data []byte) {
+	if len(data) == 8+protocols.DigestSize {
+		ref := Ref{binary.BigEndian.Uint64(data), protocols.Digest(data[8:])}
+		e.setRoot(ref, &Block{View: ref.View}, e.replica.Decided())
+	}
+}
+
+func (engine) NewDecision() protocols.WireMessage { return new(Block) }
+
+func (e engine) Replay(decision protocols.WireMessage) {
+	if b, ok := decision.(*Block); ok && b.Parent == e.root.ref {
+		e.setRoot(b.Ref(e.auth()), b, e.root.height+1)
+		e.replica.Decide(b.View, e.root.ref.ID, b.Requests, b)
+	}
+}
+
+func (c *Chain) setRoot(ref Ref, b *Block, height uint64) {
+	c.root = &node{Block: b, ref: ref, linked: true, height: height}
+	c.setCommitted(ref)
+	c.prune()
+}

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package blockchain
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/kit"
+)
+
+// Position returns the current view, the committed view, and one bit for each view from the current one on whose
+// proposal has arrived.
+func (e engine) Position() (uint64, [2]uint64) {
+	var proposals uint64
+	for _, r := range e.lastRounds(e.view, e.view+reach-1) {
+		if r.proposal != nil {
+			proposals |= 1 << (r.view - e.view)
+		}
+	}
+	return e.view, [2]uint64{e.committed.View, proposals}
+}
+
+// Retransmit sends a replica the certificates that lead to the current view, the proof of the last commit, and this
+// replica's recent votes and proposal.
+func (e engine) Retransmit(to protocols.NodeID, s kit.Status) {
+	view, committed, proposals := s.Position, s.Detail[0], s.Detail[1]
+	e.peerViews[to] = max(e.peerViews[to], view)
+	e.resendCertificates(to, max(view, e.committed.View+1), e.view)
+	e.resendCommit(to, committed)
+	for _, r := range e.lastRounds(max(committed, e.committed.View)+1, e.view) {
+		for kind := range r.tallies {
+			own := r.tallies[kind].own
+			switch {
+			case own == nil || r.view < view && e.spec.Votes[kind].Timeout:
+			case kind == 0 && r.view == e.view && e.leads() && view <= r.view && proposals>>(r.view-view)&1 == 0 &&
+				e.blocks[own.Ref] != nil:
+				e.replica.Resend(to, &Proposal{Block: *e.blocks[own.Ref].Block, Signature: own.Signature}, r.view, 0)
+			default:
+				e.replica.Resend(to, own, r.view, 0)
+			}
+		}
+	}
+}
+
+// lastRounds returns the rounds of a range of views, or the last reach of them.
+func (c *Chain) lastRounds(first, last uint64) []*round {
+	from, _ := c.findRound(first)
+	end, found := c.findRound(last)
+	if found {
+		end++
+	}
+	return c.rounds[min(max(from, end-reach), end):end]
+}
+
+// resendCertificates sends the highest view first, so that the receiver does not enter views that are over.
+func (c *Chain) resendCertificates(to protocols.NodeID, first, last uint64) {
+	for _, r := range slices.Backward(c.lastRounds(first, last)) {
+		for _, m := range r.certificates() {
+			c.replica.Resend(to, m, r.view, binary.BigEndian.Uint64(m.Ref.ID[:])^uint64(m.size()*maxKinds+int(m.Kind)))
+		}
+	}
+}
+
+// resendCommit sends the certificates that committed the last block, if the receiver's committed view is lower.
+func (c *Chain) resendCommit(to protocols.NodeID, committed uint64) {
+	first, last := c.committed.View, c.committed.View
+	if c.spec.Chained {
+		last += reach - 1
+	}
+	if committed < first {
+		c.resendCertificates(to, first, last)
+	}
+}
