@@ -12,6 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/clusterclient"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
@@ -52,20 +53,16 @@ func (d *drive) openHosts(ctx context.Context) error {
 		if h.node, err = node.LoadNode(filepath.Join(dir, node.NodeFile)); err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
-		identity, err := h.node.Identity()
-		if err != nil {
-			return exit.Wrap(exit.Usage, err)
-		}
-		cfg := nettcp.Config{Directory: d.x.Directory, Identity: identity, Table: d.x.Table, Logger: d.options.Logger}
+		cfg := nettcp.Config{Logger: d.options.Logger}
 		if !d.liars.Lies(h.first) {
 			cfg.Observer = d.requests.observe
 		}
-		d.c.Judge(&cfg, h.node)
-		if h.Host, err = nettcp.New(cfg); err != nil {
-			return err
+		if h.Host, err = clusterclient.NewHost(d.c.Cluster, d.x, h.node, cfg); err != nil {
+			return exit.Wrap(exit.Usage, err)
 		}
 		if h.control, err = node.OpenControl(d.c.Cluster, h.Host, h.first, dir, logger); errors.Is(err, node.ErrRunning) {
-			return fmt.Errorf("another load is already running against this cluster: %w", err)
+			return fmt.Errorf("another load is already running against this cluster, or a client or gateway uses its "+
+				"identity (edgebft cluster identity add creates more): %w", err)
 		} else if err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}

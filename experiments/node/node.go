@@ -77,8 +77,11 @@ func (x *System) Epoch() (*epoch.Record, []epoch.Link) {
 func (x *System) Follow(entered func(r *epoch.Record, links []epoch.Link)) { x.hook.entered = entered }
 
 // NewSystem builds the application and its clients for a scenario that agrees with the
-// cluster on everything but the load.
-func NewSystem(c *Cluster, s *scenario.Scenario) (*System, error) { return newSystem(c, s, s.Entry()) }
+// cluster on everything but the load. With a nil scenario the system runs only protocol clients: its Load is empty, and
+// the program need not contain the application.
+func NewSystem(c *Cluster, s *scenario.Scenario) (*System, error) {
+	return newSystem(c, s, cmp.Or(s, c.scenario).Entry())
+}
 
 func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, error) {
 	x := &System{cluster: c, hook: &hook{record: new(epoch.Record)}}
@@ -93,7 +96,14 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 		return nil, err
 	}
 	if x.Entry.Hosts&protocols.OnTCP == 0 {
-		return nil, fmt.Errorf("%s does not run over TCP; edgebft list protocols shows which protocols do", s.Protocol)
+		return nil, fmt.Errorf("%s does not run over TCP; edgebft list protocols shows which protocols do", e.Name)
+	}
+	if s == nil {
+		x.Load, x.Table = new(workloads.Workload), x.Entry.Messages()
+		if app, err := c.scenario.Application(); err == nil { // only built-in applications add message types
+			x.Table = app.Table(x.Entry, c.scenario.Gateways != nil)
+		}
+		return x, nil
 	}
 	app, err := s.Application()
 	if err != nil {

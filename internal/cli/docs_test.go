@@ -244,7 +244,7 @@ figures: [{kind: tput-latency}]
 			}
 		case "bench":
 			args = append(args, "--list") // of what would run; package bench has a test that measures
-		case "choose":
+		case "choose", "tune":
 			args = append(args, "--dry-run")
 		case "new":
 			args = append(args, filepath.Join(t.TempDir(), "mine"), "--edgebft", root)
@@ -258,7 +258,7 @@ figures: [{kind: tput-latency}]
 			if len(args) > 1 && args[1] != "key" && args[1] != "genesis" {
 				args = append(args, "--help") // they run until they are ended, or need portals; package portal, TestDemo and TestThePageOfMarkets try them
 			}
-		case "calibrate", "cluster", "load", "validate":
+		case "calibrate", "cluster", "gateway", "load", "validate":
 			if len(args) > 1 && args[1] == "cert" {
 				break // it works without processes
 			}

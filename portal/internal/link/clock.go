@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/clusterclient"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -29,17 +30,11 @@ type ClockConfig struct {
 // Clock makes ledger time advance while nobody else does, until ctx ends. It has the client ids of a portal, of which it needs one.
 func Clock(ctx context.Context, c ClockConfig) error {
 	s := c.Cluster.Resolved()
-	x, err := newSystem(c.Cluster, c.Node, c.Logger, func(*epoch.Record) {})
+	x, err := clusterclient.NewSystem(c.Cluster, s, c.Node, c.Logger, nil)
 	if err != nil {
 		return err
 	}
-	identity, err := c.Node.Identity()
-	if err != nil {
-		return err
-	}
-	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: c.Logger, Epochs: x.EpochExchange()}
-	c.Cluster.Judge(&cfg, c.Node)
-	host, err := nettcp.New(cfg)
+	host, err := clusterclient.NewHost(c.Cluster, x, c.Node, nettcp.Config{Logger: c.Logger, Epochs: x.EpochExchange()})
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/clusterclient"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"
@@ -45,7 +46,7 @@ type Link struct {
 	logger    *slog.Logger
 	host      *nettcp.Host
 	reader    protocols.NodeID
-	senders   *clients
+	senders   *clusterclient.Pool
 	tail      *tail // nil if blocks are certified
 	failed    func(error)
 	onLatency func(time.Duration)
@@ -59,15 +60,11 @@ var ErrCertified = errors.New("the validators have enabled certified blocks")
 // New makes the connection; Start opens it.
 func New(c Config) (*Link, error) {
 	s := c.Cluster.Resolved()
-	x, err := newSystem(c.Cluster, c.Node, c.Logger, func(r *epoch.Record) {
+	x, err := clusterclient.NewSystem(c.Cluster, s, c.Node, c.Logger, func(r *epoch.Record) {
 		if c.Cluster.CertifiesBlocks(r) && !c.Cluster.CertifiesBlocks(c.Cluster.Record()) {
 			c.Failed(ErrCertified)
 		}
 	})
-	if err != nil {
-		return nil, err
-	}
-	identity, err := c.Node.Identity()
 	if err != nil {
 		return nil, err
 	}
@@ -77,9 +74,8 @@ func New(c Config) (*Link, error) {
 		l.onLatency = func(time.Duration) {}
 	}
 	l.stop, l.end = context.WithCancel(context.Background())
-	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: c.Logger, Epochs: x.EpochExchange()}
-	c.Cluster.Judge(&cfg, c.Node)
-	if l.host, err = nettcp.New(cfg); err != nil {
+	cfg := nettcp.Config{Logger: c.Logger, Epochs: x.EpochExchange()}
+	if l.host, err = clusterclient.NewHost(c.Cluster, x, c.Node, cfg); err != nil {
 		return nil, err
 	}
 	newClient := func(id protocols.NodeID) protocols.Client { return x.Entry.NewClient(x.Config(id, s)) }
@@ -87,9 +83,9 @@ func New(c Config) (*Link, error) {
 		follow := epoch.Read(newClient(l.reader), x.Config(l.reader, s), followers(&c, x))
 		err = l.host.AddClients(nettcp.ClientsSpec{First: l.reader, Count: 1, New: func(protocols.NodeID) protocols.Client { return follow }})
 	} else {
-		var one *clients
-		one, err = newClients(l.stop, l.host, l.reader, 1, newClient)
-		l.tail = &tail{submit: one.submit, ledger: c.Ledger, genesis: x.Load.Genesis, logger: c.Logger, after: time.After, news: make(chan struct{}, 1)}
+		var one *clusterclient.Pool
+		one, err = clusterclient.AddPool(l.stop, l.host, clusterclient.PoolConfig{First: l.reader, Count: 1, New: newClient})
+		l.tail = &tail{submit: one.Invoke, ledger: c.Ledger, genesis: x.Load.Genesis, logger: c.Logger, after: time.After, news: make(chan struct{}, 1)}
 	}
 	if err != nil {
 		return nil, err
@@ -102,28 +98,8 @@ func New(c Config) (*Link, error) {
 		}
 	}
 	first, count := grant.Senders()
-	l.senders, err = newClients(l.stop, l.host, first, count, newClient)
+	l.senders, err = clusterclient.AddPool(l.stop, l.host, clusterclient.PoolConfig{First: first, Count: count, New: newClient})
 	return l, err
-}
-
-// newSystem builds the system for a process that remembers how the validators have changed.
-func newSystem(c *node.Cluster, n *node.Node, logger *slog.Logger, onEpoch func(*epoch.Record)) (*node.System, error) {
-	remember, err := c.Remember(n, logger)
-	if err != nil {
-		return nil, err
-	}
-	if err := c.CheckIdentity(n.Node); err != nil {
-		return nil, err
-	}
-	x, err := node.NewSystem(c, c.Resolved())
-	if err != nil {
-		return nil, err
-	}
-	x.Follow(func(r *epoch.Record, links []epoch.Link) {
-		remember(r, links)
-		onEpoch(r)
-	})
-	return x, nil
 }
 
 // Start opens the connections.
@@ -176,7 +152,7 @@ func (l *Link) N() int {
 // Submit implements order.Cluster.
 func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
 	began := time.Now()
-	result, err := l.senders.submit(ctx, op)
+	result, err := l.senders.Invoke(ctx, op)
 	if err == nil {
 		l.onLatency(time.Since(began))
 	}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client_test
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/client"
+	"github.com/edgebft/edgebft/internal/testenv"
+)
+
+type gateway struct {
+	url  string
+	kill func()
+}
+
+func (c cluster) startGateway(flags string) gateway {
+	cmd := c.command("gateway --listen 127.0.0.1:0 --timeout 2m " + flags)
+	out, err := cmd.StdoutPipe()
+	require.NoError(c.t, err)
+	require.NoError(c.t, cmd.Start())
+	g := gateway{kill: sync.OnceFunc(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })}
+	c.t.Cleanup(g.kill)
+	if _, err := fmt.Fscanf(bufio.NewReader(out), "listening on %s", &g.url); err != nil {
+		g.kill()
+		c.t.Fatalf("%v: %s", err, cmd.Stderr)
+	}
+	return g
+}
+
+// post returns the status, the body and the header Idempotent-Replayed, or the text of an error.
+func (g gateway) post(key, op string) string {
+	req, _ := http.NewRequest(http.MethodPost, g.url+"/v1/invoke", strings.NewReader(op))
+	if req.Close = true; key != "" {
+		req.Header.Set("Idempotency-Key", key)
+	}
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err.Error()
+	}
+	defer res.Body.Close()
+	body, _ := io.ReadAll(res.Body)
+	return strings.TrimSpace(fmt.Sprintf("%d %s %s", res.StatusCode, body, res.Header.Get("Idempotent-Replayed")))
+}
+
+func TestGatewayKeysSurviveKill(t *testing.T) {
+	for _, protocol := range testenv.Sample(mainProtocols, 1) {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			cl := startCluster(t, "--workload counter --protocol "+protocol)
+			g := cl.startGateway("")
+			require.Equal(t, "200 1", g.post("", "x"))
+			_, err := client.Dial(t.Context(), cl.path("clients-0"))
+			require.ErrorIs(t, err, client.ErrIdentityInUse)
+			second := cl.command("gateway --listen 127.0.0.1:0")
+			require.Error(t, second.Run())
+			require.Contains(t, fmt.Sprint(second.Stderr), client.ErrIdentityInUse.Error())
+
+			responses := make(chan string, 3)
+			for range 3 {
+				go func() { responses <- g.post("a", "x") }()
+			}
+			require.ElementsMatch(t, []string{"200 2", "200 2 true", "200 2 true"},
+				[]string{<-responses, <-responses, <-responses})
+
+			held := newGate(t)
+			go g.post("b", held.op())
+			held.await(t)
+			require.Contains(t, g.post("b", "other"), "key_reused")
+			g.kill()
+			held.open(t)
+
+			g = cl.startGateway("")
+			require.Equal(t, "200 3 true", g.post("b", held.op()))
+			require.Equal(t, "200 2 true", g.post(`"a"`, "x"))
+			require.Contains(t, g.post("a", "other"), "key_reused")
+			require.Equal(t, "200 4", g.post("c", "x"))
+		})
+	}
+}
+
+func TestGatewayReportsResultThatAnotherClientDisplaced(t *testing.T) {
+	testenv.Campaign(t)
+	t.Parallel()
+	cl := startCluster(t, "--workload counter --protocol pbft")
+	g, held := cl.startGateway("--timeout 4s"), newGate(t)
+	require.Contains(t, g.post("a", held.op()), "outcome_unknown")
+	held.await(t)
+	g.kill()
+	held.open(t)
+	c := dial(t, cl.path("clients-0"))
+	require.Equal(t, 2, count(t, c, nil))
+	require.NoError(t, c.Close())
+
+	g = cl.startGateway("--timeout 4s")
+	require.Contains(t, g.post("a", held.op()), "result_lost")
+	g.kill()
+	require.Equal(t, 3, count(t, dial(t, cl.path("clients-0")), nil))
+}

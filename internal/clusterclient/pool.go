@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package clusterclient
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// PoolConfig describes the client ids of a Pool.
+type PoolConfig struct {
+	First protocols.NodeID
+	Count int
+	// Loops is the number of event loops, which sign and authenticate in parallel; 0 means 1.
+	Loops int
+	New   func(protocols.NodeID) protocols.Client
+}
+
+// Pool shares client ids among goroutines. Each id has at most one operation in flight.
+type Pool struct {
+	stop     context.Context
+	sessions []Session     // by client id
+	inUse    chan struct{} // a semaphore
+
+	// free is a stack. Every protocol client must find a new leader by itself, often through a timeout, so a light load
+	// should use few of them.
+	mu   sync.Mutex
+	free []*Session
+}
+
+// AddPool adds clients to a host that has not started. Calls return ErrClosed once stop is done.
+func AddPool(stop context.Context, host *nettcp.Host, cfg PoolConfig) (*Pool, error) {
+	p := &Pool{stop: stop, sessions: make([]Session, cfg.Count), inUse: make(chan struct{}, cfg.Count)}
+	loops := max(cfg.Loops, 1)
+	perLoop := (cfg.Count + loops - 1) / loops
+	for from := 0; from < cfg.Count; from += perLoop {
+		l := &eventLoop{host: host, first: cfg.First + protocols.NodeID(from)}
+		if err := host.AddClients(nettcp.ClientsSpec{
+			First: l.first, Count: min(perLoop, cfg.Count-from),
+			New: func(id protocols.NodeID) protocols.Client {
+				s := &p.sessions[id-cfg.First]
+				*s = Session{pool: p, loop: l, id: id, result: make(chan []byte, 1)}
+				s.client.Client = cfg.New(id)
+				return &s.client
+			},
+			OnComplete: func(_ protocols.Time, id protocols.NodeID, c protocols.Completion) {
+				p.sessions[id-cfg.First].result <- c.Result
+			},
+		}); err != nil {
+			return nil, err
+		}
+	}
+	for rank := perLoop - 1; rank >= 0; rank-- { // neighbours in the stack belong to different loops
+		for i := rank; i < cfg.Count; i += perLoop {
+			p.free = append(p.free, &p.sessions[i])
+		}
+	}
+	return p, nil
+}
+
+// Acquire waits for a free client id.
+func (p *Pool) Acquire(ctx context.Context) (*Session, error) {
+	if p.stop.Err() != nil {
+		return nil, ErrClosed
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	select {
+	case p.inUse <- struct{}{}:
+	case <-p.stop.Done():
+		return nil, ErrClosed
+	case <-ctx.Done():
+		return nil, fmt.Errorf("all %d client ids are waiting for results: %w", len(p.sessions), context.Cause(ctx))
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := p.free[len(p.free)-1]
+	p.free = p.free[:len(p.free)-1]
+	return s, nil
+}
+
+func (p *Pool) put(s *Session) {
+	p.mu.Lock()
+	p.free = append(p.free, s)
+	p.mu.Unlock()
+	<-p.inUse
+}
+
+// Invoke runs one operation on a free client id.
+func (p *Pool) Invoke(ctx context.Context, op []byte) ([]byte, error) {
+	s, err := p.Acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Release()
+	return s.Invoke(ctx, op)
+}
