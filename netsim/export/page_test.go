@@ -56,6 +56,12 @@ func TestTwoRunsInBrowser(t *testing.T) {
 	require.NoError(t, right.Close())
 	require.Equal(t, "The runs are the same until 0.005 ms, after 9 records; then:\nleft: the run is over\nright: 0.005 ms fault: crash",
 		browser.Look(t, b.Bytes(), `return document.querySelector(".differs").innerText;`))
+	require.Equal(t, "true", browser.Look(t, b.Bytes(), `
+		let svg = "";
+		window.Blob = class extends Blob { constructor(parts) { super(parts); svg = parts[0]; } };
+		HTMLAnchorElement.prototype.click = () => {};
+		[...document.querySelectorAll("button")].find(b => b.textContent === "save SVG").click();
+		return String(svg.includes("path d=") && !svg.includes("NaN"));`), "the diagram has lines at valid coordinates")
 }
 
 // Records that read alike are told apart by their fields; who has nothing to show has no column.

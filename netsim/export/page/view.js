@@ -6,12 +6,14 @@
   function group(id) { return id >= 1 << 30 ? 2 : id >= 1 << 20 ? 0 : 1; } // clients, replicas, agents
 
   function read(block) {
-    var run = { title: "", nodes: [], arrows: [], marks: [], faults: [], lines: [], omitted: 0, idle: 0, from: Infinity, to: 0 };
-    var sends = {}, byID = {}, step = null;
+    const run = { title: "", nodes: [], arrows: [], marks: [], faults: [], lines: [], omitted: 0, idle: 0, from: Infinity, to: 0 };
+    const sends = {};
+    const byID = {};
+    let step = null;
     function column(id) {
       if (byID[id] !== undefined) return byID[id];
-      for (var i = 0; i < run.nodes.length; i++) {
-        var n = run.nodes[i];
+      for (let i = 0; i < run.nodes.length; i++) {
+        const n = run.nodes[i];
         if (id >= n.id && id < n.id + (n.clients || 1)) return byID[id] = i;
       }
       run.nodes.push({ id: id, name: "node-" + id });
@@ -19,7 +21,7 @@
     }
     block.textContent.split("\n").forEach(function (line) {
       if (!line) return;
-      var r = JSON.parse(line);
+      const r = JSON.parse(line);
       if (r.format) { run.title = r.title; return; }
       if (r.nodes) { run.nodes = r.nodes.sort(function (a, b) { return group(a.id) - group(b.id) || a.id - b.id; }); return; }
       if (r.end === true) { run.omitted = r.omitted; return; }
@@ -28,11 +30,11 @@
       run.to = Math.max(run.to, r.end || r.t);
       switch (r.kind) {
       case "send":
-        var mine = step && step.t === r.t && step.node === r.node;
+        const mine = step && step.t === r.t && step.node === r.node;
         sends[r.msg] = { from: column(r.node), t: mine ? step.end || r.t : r.t, r: r, cause: mine ? step.arrow : null };
         break;
       case "message": case "reject": case "drop":
-        var s = r.msg && sends[r.msg], a = { to: column(r.node), t1: r.t, r: r, s: s ? s.r : null, type: r.type, cause: s ? s.cause : null };
+        const s = r.msg && sends[r.msg], a = { to: column(r.node), t1: r.t, r: r, s: s ? s.r : null, type: r.type, cause: s ? s.cause : null };
         if (r.peer !== undefined) {
           a.from = s ? s.from : column(r.peer);
           a.t0 = s ? Math.min(s.t, r.t) : r.t;
@@ -62,7 +64,7 @@
   // leaveOutIdle takes away the columns of clients and agents that have nothing to show; a
   // replica that is silent stays.
   function leaveOutIdle(run) {
-    var busy = {}, places = [], kept = [];
+    const busy = {}, places = [], kept = [];
     run.arrows.forEach(function (a) { busy[a.from] = busy[a.to] = true; });
     run.marks.forEach(function (m) { if (m.r.kind === "event") busy[m.at] = true; });
     run.nodes.forEach(function (n, i) {
@@ -76,63 +78,65 @@
     run.marks = run.marks.filter(function (m) { return (m.at = places[m.at]) !== undefined; });
   }
 
-  var runs = Array.prototype.map.call(document.querySelectorAll("script.trace"), read);
+  const runs = Array.prototype.map.call(document.querySelectorAll("script.trace"), read);
 
   // ---- What there is to see, and how it looks.
 
-  var colours = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#7a5230", "#5c5c5c", "#8f1d5c", "#2f5d00", "#4b4bd0", "#9a8a00"];
-  var markColour = { committed: "#00694b", executed: "#9bc7b5", "new-view": "#b34a00", "view-change": "#b34a00", suspect: "#b00020", "rolled-back": "#b00020" };
-  var quiet = { executed: true, timer: true, start: true, final: true, invoked: true, duplicate: true };
-  var types = {}, kinds = {};
+  const colours = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#7a5230", "#5c5c5c", "#8f1d5c", "#2f5d00", "#4b4bd0", "#9a8a00"];
+  const markColour = { committed: "#00694b", executed: "#9bc7b5", "new-view": "#b34a00", "view-change": "#b34a00", suspect: "#b00020", "rolled-back": "#b00020" };
+  const quiet = { executed: true, timer: true, start: true, final: true, invoked: true, duplicate: true };
+  const types = {}, kinds = {};
   runs.forEach(function (run) {
     run.arrows.forEach(function (a) { types[a.type] = types[a.type] || { name: a.type, count: 0, on: true }; types[a.type].count++; });
     run.marks.forEach(function (m) { kinds[m.type] = kinds[m.type] || { name: m.type, count: 0, on: !quiet[m.type] }; kinds[m.type].count++; });
   });
-  var typeList = Object.keys(types).sort();
+  const typeList = Object.keys(types).sort();
   typeList.forEach(function (name, i) { types[name].colour = colours[i % colours.length]; });
 
-  var begin = Math.min.apply(null, runs.map(function (r) { return r.from; }));
-  var end = Math.max.apply(null, runs.map(function (r) { return r.to; })) || 1;
-  var state = { u0: 0, u1: 1, t0: begin, t1: end, fold: true, bundle: "auto", find: "", selected: null };
+  const begin = Math.min.apply(null, runs.map(function (r) { return r.from; }));
+  const end = Math.max.apply(null, runs.map(function (r) { return r.to; })) || 1;
+  const state = { u0: 0, u1: 1, t0: begin, t1: end, fold: true, bundle: "auto", find: "", selected: null };
 
   // ---- The axis. Where nothing happens for long, time is folded: a stretch of it takes little
   // room. U goes from time to place on the axis, T back.
 
-  var busy = []; // stretches in which something happens: {t0, t1, u0}
-  var total = 1;
+  let busy = []; // stretches in which something happens: {t0, t1, u0}
+  let total = 1;
   function axis() {
-    var times = [begin, end];
+    const times = [begin, end];
     runs.forEach(function (run) {
       run.arrows.forEach(function (a) { times.push(a.t0, a.t1); });
       run.marks.forEach(function (m) { if (!quiet[m.type]) times.push(m.t); });
       run.faults.forEach(function (f) { times.push(f.t); });
     });
     times.sort(function (a, b) { return a - b; });
-    var gaps = [], i;
+    const gaps = [];
+    let i;
     for (i = 1; i < times.length; i++) if (times[i] > times[i - 1]) gaps.push(times[i] - times[i - 1]);
     gaps.sort(function (a, b) { return a - b; });
-    var room = state.fold && gaps.length ? 12 * gaps[Math.floor(0.95 * (gaps.length - 1))] : Infinity;
+    const room = state.fold && gaps.length ? 12 * gaps[Math.floor(0.95 * (gaps.length - 1))] : Infinity;
     busy = [{ t0: begin, t1: begin, u0: 0 }];
     for (i = 1; i < times.length; i++) {
-      var last = busy[busy.length - 1];
+      const last = busy[busy.length - 1];
       if (times[i] - last.t1 > 1.5 * room) busy.push({ t0: times[i], t1: times[i], u0: last.u0 + last.t1 - last.t0 + room / 4 });
       else last.t1 = times[i];
     }
     total = busy[busy.length - 1].u0 + busy[busy.length - 1].t1 - busy[busy.length - 1].t0 || 1;
   }
   function stretch(v, key) { // the last one that begins at or before v
-    var lo = 0, hi = busy.length - 1;
-    while (lo < hi) { var mid = (lo + hi + 1) >> 1; if (busy[mid][key] <= v) lo = mid; else hi = mid - 1; }
+    let lo = 0;
+    let hi = busy.length - 1;
+    while (lo < hi) { const mid = (lo + hi + 1) >> 1; if (busy[mid][key] <= v) lo = mid; else hi = mid - 1; }
     return lo;
   }
   function U(t) {
-    var i = stretch(t, "t0"), b = busy[i], next = busy[i + 1];
+    const i = stretch(t, "t0"), b = busy[i], next = busy[i + 1];
     if (t <= b.t1 || !next) return b.u0 + t - b.t0;
-    var from = b.u0 + b.t1 - b.t0;
+    const from = b.u0 + b.t1 - b.t0;
     return from + (t - b.t1) / (next.t0 - b.t1) * (next.u0 - from);
   }
   function T(u) {
-    var i = stretch(u, "u0"), b = busy[i], next = busy[i + 1], from = b.u0 + b.t1 - b.t0;
+    const i = stretch(u, "u0"), b = busy[i], next = busy[i + 1], from = b.u0 + b.t1 - b.t0;
     if (u <= from || !next) return b.t0 + u - b.u0;
     return b.t1 + (u - from) / (next.u0 - from) * (next.t0 - b.t1);
   }
@@ -144,7 +148,8 @@
     return (t / 1e6).toFixed(step >= 1e6 ? 0 : step >= 1e5 ? 1 : step >= 1e4 ? 2 : 3) + " ms";
   }
   function nameOf(run, id) {
-    var i, n;
+    let i;
+    let n;
     for (i = 0; i < run.nodes.length; i++) {
       n = run.nodes[i];
       if (n.clients > 1 && id >= n.id && id < n.id + n.clients) return "client-" + (id - 1048576);
@@ -156,7 +161,8 @@
     return (r.view ? " view " + r.view : "") + (r.seq ? " slot " + r.seq : "") + (r.phase ? " phase " + r.phase : "");
   }
   function describe(run, x) {
-    var r = x.r, out;
+    const r = x.r;
+    let out;
     if (r.kind === "event") {
       return clock(x.t) + "  " + nameOf(run, r.node) + "  " + r.event + round(r) + (r.index ? " index " + r.index : "") +
         (r.timestamp ? " request " + r.timestamp + " of " + nameOf(run, r.client) : "") + (r.about !== undefined ? " about " + nameOf(run, r.about) : "") + (r.note ? ": " + r.note : "");
@@ -174,7 +180,7 @@
   // record tells of a line of a trace.
   function record(run, line) {
     if (!line) return "the run is over";
-    var r = JSON.parse(line), peer = r.peer === undefined ? "" : (r.kind === "send" ? " to " : " from ") + nameOf(run, r.peer);
+    const r = JSON.parse(line), peer = r.peer === undefined ? "" : (r.kind === "send" ? " to " : " from ") + nameOf(run, r.peer);
     return clock(r.t) + (r.node < 0 ? "" : "  " + nameOf(run, r.node)) + "  " + (r.event || r.kind) + (r.type ? " " + r.type : "") + round(r) + (r.copies > 1 ? " to " + r.copies + " nodes" : peer) +
       (r.note ? ": " + r.note : "") + (r.content ? " (content " + r.content.slice(0, 8) + ")" : "");
   }
@@ -188,9 +194,9 @@
   // found says whether something matches what is typed: seq:5 view:1 node:3 path:x, or any text.
   function found(run, x) {
     if (!state.find) return true;
-    var s = x.s || x.r, r = x.r;
+    const s = x.s || x.r, r = x.r;
     return state.find.split(/\s+/).every(function (word) {
-      var m = /^(seq|slot|view|node|path|type):(.*)$/.exec(word);
+      const m = /^(seq|slot|view|node|path|type):(.*)$/.exec(word);
       if (!m) return describe(run, x).toLowerCase().indexOf(word.toLowerCase()) >= 0;
       if (m[1] === "node") return String(r.node) === m[2] || String(r.peer) === m[2] || nameOf(run, r.node) === m[2] || (r.peer !== undefined && nameOf(run, r.peer) === m[2]);
       if (m[1] === "path") return (r.path || "") === m[2];
@@ -232,12 +238,12 @@
     };
   }
 
-  var top = 34, left = 118, strip = 34, gap = 34;
+  const top = 34, left = 118, strip = 34, gap = 34;
 
   function panels(width) {
-    var w = (width - left - gap * (runs.length - 1)) / runs.length;
+    const w = (width - left - gap * (runs.length - 1)) / runs.length;
     return runs.map(function (run, i) {
-      var x0 = left + i * (w + gap), n = run.nodes.length;
+      const x0 = left + i * (w + gap), n = run.nodes.length;
       return { run: run, x0: x0, x1: x0 + w, at: function (col) { return x0 + w * (col + 0.5) / n; }, each: w / n };
     });
   }
@@ -249,10 +255,10 @@
 
   // rounds gathers arrows of one type and round.
   function rounds(arrows) {
-    var by = {}, list = [];
+    const by = {}, list = [];
     arrows.forEach(function (a) {
-      var s = a.s || a.r, key = [a.type, a.r.path, s.view, s.seq, s.phase, s.seq ? "" : a.from].join("|");
-      var g = by[key];
+      const s = a.s || a.r, key = [a.type, a.r.path, s.view, s.seq, s.phase, s.seq ? "" : a.from].join("|");
+      let g = by[key];
       if (!g) {
         g = by[key] = { type: a.type, s: s, arrows: [], t0: a.t0, t1: a.t1, lo: a.to, hi: a.to };
         list.push(g);
@@ -266,24 +272,27 @@
 
   // title names a column, in full or so that it fits.
   function title(n, long) {
-    var name = n.name.replace("-to-", long ? " to " : "-");
+    const name = n.name.replace("-to-", long ? " to " : "-");
     return long ? name.replace("-", " ") : name.replace("replica-", "r").replace("client-", "c").replace("agent-", "a");
   }
 
   function paint(pen, width, height, whole) {
-    var scale = (height - top - 8) / (state.u1 - state.u0 || 1);
+    const scale = (height - top - 8) / (state.u1 - state.u0 || 1);
     function y(t) { return top + (U(t) - state.u0) * scale; }
-    var shown = 0, titles = [];
+    let shown = 0;
+    const titles = [];
     pen.box(0, 0, width, height, "#ffffff");
 
     // Time, and where the window is in the whole run.
-    var steps = (height - top) / 46, raw = (state.u1 - state.u0) / steps, base = Math.pow(10, Math.floor(Math.log10(raw || 1)));
-    var step = [1, 2, 5, 10].map(function (k) { return k * base; }).find(function (v) { return v >= raw; }) || raw || 1;
-    var pans = panels(width), above = -100;
+    const steps = (height - top) / 46, raw = (state.u1 - state.u0) / steps, base = Math.pow(10, Math.floor(Math.log10(raw || 1)));
+    const step = [1, 2, 5, 10].map(function (k) { return k * base; }).find(function (v) { return v >= raw; }) || raw || 1;
+    const pans = panels(width);
+    let above = -100;
     busy.forEach(function (b, i) {
-      var t = Math.ceil(Math.max(b.t0, state.t0) / step) * step, to = Math.min(b.t1, state.t1);
+      let t = Math.ceil(Math.max(b.t0, state.t0) / step) * step;
+      const to = Math.min(b.t1, state.t1);
       if (i > 0 && b.t0 >= state.t0 && busy[i - 1].t1 <= state.t1) { // a fold
-        var y0 = Math.max(top, y(busy[i - 1].t1)), y1 = Math.min(height, y(b.t0));
+        const y0 = Math.max(top, y(busy[i - 1].t1)), y1 = Math.min(height, y(b.t0));
         pen.box(left - 6, y0 + 3, width - left + 6, Math.max(1, y1 - y0 - 6), "#f2f0ea");
         if ((y0 + y1) / 2 - above >= 15) {
           pen.text(left - 9, (y0 + y1) / 2 + 4, clock(b.t0 - busy[i - 1].t1, step), "#7a6420", "right");
@@ -301,12 +310,12 @@
     if (whole) overview(pen, height);
 
     pans.forEach(function (p, index) {
-      var run = p.run, long = Math.max.apply(null, run.nodes.map(function (n) { return pen.width(title(n, true)) * 1.1 + 8; })) <= p.each, every = long ? 1 : Math.max(1, Math.ceil(58 / p.each)), sel = state.selected && state.selected.run === index ? state.selected.x : null;
+      const run = p.run, long = Math.max.apply(null, run.nodes.map(function (n) { return pen.width(title(n, true)) * 1.1 + 8; })) <= p.each, every = long ? 1 : Math.max(1, Math.ceil(58 / p.each)), sel = state.selected && state.selected.run === index ? state.selected.x : null;
       run.nodes.forEach(function (n, i) {
-        var x = p.at(i);
+        const x = p.at(i);
         pen.line(x, top - 4, x, height - 4, n.byzantine ? "#b00020" : "#9a9a9a", n.byzantine ? 1.5 : 1, n.byzantine ? [5, 3] : []);
       });
-      var labelled = {};
+      const labelled = {};
       titles.push(function () {
         run.nodes.forEach(function (n, i) {
           if (i % every !== 0) return;
@@ -318,12 +327,12 @@
         pen.line(p.x0, y(f.t), p.x1, y(f.t), "#b00020", 1, [2, 3]);
         pen.text(p.x1 - 2, y(f.t) + (y(f.t) < top + 14 ? 13 : -3), f.text, "#b00020", "right");
       });
-      var list = visible(run), chain = [];
-      for (var a = sel && sel.to !== undefined ? sel : null; a && chain.length < 200; a = a.cause) chain.push(a);
+      const list = visible(run), chain = [];
+      for (let a = sel && sel.to !== undefined ? sel : null; a && chain.length < 200; a = a.cause) chain.push(a);
       shown += list.length;
       if (state.bundle === "on" || (state.bundle === "auto" && list.length > 900)) {
         rounds(list).forEach(function (g) {
-          var x0 = p.at(g.lo) - 4, x1 = p.at(g.hi) + 4, h = Math.max(2, y(g.t1) - y(g.t0));
+          const x0 = p.at(g.lo) - 4, x1 = p.at(g.hi) + 4, h = Math.max(2, y(g.t1) - y(g.t0));
           pen.box(x0, y(g.t0), x1 - x0, h, types[g.type].colour + "40");
           pen.line(x0, y(g.t0), x0, y(g.t0) + h, types[g.type].colour, 2);
           if (h > 11) pen.text(x0 + 5, y(g.t0) + 11, g.arrows.length + "\u00d7 " + g.type + round(g.s), types[g.type].colour);
@@ -332,7 +341,7 @@
         list.forEach(function (a) { arrow(pen, p, a, y, chain.indexOf(a) >= 0 ? 2.6 : list.length > 400 ? 0.8 : 1.2, chain.length > 0 && chain.indexOf(a) < 0); });
         chain.forEach(function (a) { // with its name, for who cannot tell the colours
           if (list.indexOf(a) < 0 || a.from === a.to) return;
-          var x = (p.at(a.from) + p.at(a.to)) / 2, w = pen.width(a.type), at = (y(a.t0) + y(a.t1)) / 2;
+          const x = (p.at(a.from) + p.at(a.to)) / 2, w = pen.width(a.type), at = (y(a.t0) + y(a.t1)) / 2;
           pen.box(x - w / 2 - 3, at - 9, w + 6, 15, "#ffffffd8");
           pen.text(x, at + 3, a.type, "#1c1c1c", "center");
         });
@@ -352,8 +361,11 @@
   }
 
   function arrow(pen, p, a, y, width, dim) {
-    var x0 = p.at(a.from), x1 = p.at(a.to), y0 = y(a.t0), y1 = y(a.t1);
-    var colour = types[a.type].colour + (dim ? "38" : ""), changed = a.s && a.s.altered;
+    let x0 = p.at(a.from);
+    let x1 = p.at(a.to);
+    const y0 = y(a.t0);
+    let y1 = y(a.t1);
+    const colour = types[a.type].colour + (dim ? "38" : ""), changed = a.s && a.s.altered;
     if (a.from === a.to) x0 -= 10; // between clients of one process, or without a known sender
     if (a.r.kind === "drop") { x1 = x0 + (x1 - x0) * 0.8; y1 = y0 + (y1 - y0) * 0.8; }
     pen.line(x0, y0, x1, y1, colour, width, changed ? [6, 3] : []);
@@ -362,24 +374,25 @@
       pen.line(x1 - 4, y1 + 4, x1 + 4, y1 - 4, "#b00020", 1.6);
       return;
     }
-    var d = Math.atan2(y1 - y0, x1 - x0), h = 6;
+    const d = Math.atan2(y1 - y0, x1 - x0), h = 6;
     pen.line(x1, y1, x1 - h * Math.cos(d - 0.4), y1 - h * Math.sin(d - 0.4), colour, width);
     pen.line(x1, y1, x1 - h * Math.cos(d + 0.4), y1 - h * Math.sin(d + 0.4), colour, width);
   }
 
   // The strip on the left shows how much is under way over the whole run.
-  var bins = null;
+  let bins = null;
   function overview(pen, height) {
-    var h = height - top - 8, k;
+    const h = height - top - 8;
+    let k;
     if (!bins) {
       bins = new Array(120).fill(0);
       runs.forEach(function (run) { run.arrows.forEach(function (a) { bins[Math.min(119, Math.floor(U(a.t1) / total * 120))]++; }); });
     }
-    var most = Math.max.apply(null, bins) || 1;
+    const most = Math.max.apply(null, bins) || 1;
     pen.box(0, top, strip, h, "#f5f5f2");
     for (k = 0; k < bins.length; k++) if (bins[k]) pen.box(0, top + k * h / 120, 3 + (strip - 3) * bins[k] / most, Math.max(1, h / 120 - 0.5), "#a9bccb");
     runs.forEach(function (run) { run.faults.forEach(function (f) { pen.line(0, top + U(f.t) / total * h, strip, top + U(f.t) / total * h, "#b00020"); }); });
-    var a = top + state.u0 / total * h, b = top + state.u1 / total * h;
+    const a = top + state.u0 / total * h, b = top + state.u1 / total * h;
     pen.box(0, a, strip, Math.max(2, b - a), "#0072b230");
     pen.line(strip, a, strip, Math.max(a + 2, b), "#0072b2", 2);
   }
@@ -387,48 +400,50 @@
   // ---- The page.
 
   function make(tag, parent, text) {
-    var e = document.createElement(tag);
+    const e = document.createElement(tag);
     if (text) e.textContent = text;
     parent.appendChild(e);
     return e;
   }
-  var header = document.querySelector("header"), main = document.querySelector("main");
-  var count = make("span", header);
+  const header = document.querySelector("header"), main = document.querySelector("main");
+  const count = make("span", header);
   count.className = "note";
   if (runs.length === 2) header.querySelector("h1").textContent = "Left: " + runs[0].title + ". Right: " + runs[1].title;
   make("p", header, "A line per node, time downwards, an arrow per message, a dot per event. A click on a message shows what led to it, Escape all alike. " +
     "The wheel moves, with Ctrl it zooms. The buttons hide and show.").className = "help";
 
   // The first line in which two runs differ.
-  var differs = null;
+  let differs = null;
   if (runs.length === 2) {
-    var a = runs[0].lines, b = runs[1].lines, i = 0;
+    const a = runs[0].lines;
+    const b = runs[1].lines;
+    let i = 0;
     while (i < a.length && i < b.length && a[i] === b[i]) i++;
-    var box = make("p", header);
+    const box = make("p", header);
     box.className = "differs";
     if (i === a.length && i === b.length) {
       box.textContent = "The two runs are the same.";
     } else {
       differs = { t: JSON.parse(a[i] || b[i]).t };
       box.textContent = "The runs are the same until " + clock(differs.t) + ", after " + i + " records; then:";
-      var left = record(runs[0], a[i]), right = record(runs[1], b[i]);
-      make("code", box, "left:  " + left);
-      make("code", box, "right: " + right);
-      if (left === right) make("code", box, "differs: " + fields(JSON.parse(a[i]), JSON.parse(b[i])));
+      const first = record(runs[0], a[i]), second = record(runs[1], b[i]);
+      make("code", box, "left:  " + first);
+      make("code", box, "right: " + second);
+      if (first === second) make("code", box, "differs: " + fields(JSON.parse(a[i]), JSON.parse(b[i])));
     }
   }
 
-  var controls = make("div", header);
+  const controls = make("div", header);
   controls.className = "controls";
   function toggle(entry, colour) {
-    var button = make("button", controls);
-    var dot = make("i", button);
+    const button = make("button", controls);
+    const dot = make("i", button);
     dot.style.background = colour;
     button.appendChild(document.createTextNode(entry.name + " " + entry.count));
     button.setAttribute("aria-pressed", entry.on);
     button.addEventListener("click", function (ev) {
       if (ev.shiftKey) { // this one alone, or all again
-        var alone = typeList.every(function (n) { return types[n].on === (types[n] === entry); });
+        const alone = typeList.every(function (n) { return types[n].on === (types[n] === entry); });
         typeList.forEach(function (n) { types[n].on = alone || types[n] === entry; });
         controls.querySelectorAll("button.type").forEach(function (b, i) { b.setAttribute("aria-pressed", types[typeList[i]].on); });
       } else {
@@ -441,17 +456,17 @@
   }
   typeList.forEach(function (name) { toggle(types[name], types[name].colour).className = "type"; });
   Object.keys(kinds).sort().forEach(function (name) { toggle(kinds[name], markColour[name] || "#333333"); });
-  var find = make("input", controls);
+  const find = make("input", controls);
   find.placeholder = "find: seq:5 view:1 node:3 text";
   find.setAttribute("aria-label", "show only what matches, for example seq:5 view:1 node:3, or any text");
   find.addEventListener("input", function () { state.find = find.value.trim(); draw(); });
-  var bundle = make("button", controls);
+  const bundle = make("button", controls);
   function bundleText() { bundle.textContent = "rounds: " + { auto: "bundled if many", on: "bundled", off: "every message" }[state.bundle]; }
   bundle.addEventListener("click", function () { state.bundle = { auto: "on", on: "off", off: "auto" }[state.bundle]; bundleText(); draw(); });
   bundleText();
   [["previous", -1], ["next", 1]].forEach(function (x) { make("button", controls, x[0]).addEventListener("click", function () { stepTo(x[1]); }); });
   make("button", controls, "all").addEventListener("click", function () { look(0, total); });
-  var fold = make("button", controls, "fold quiet times");
+  const fold = make("button", controls, "fold quiet times");
   fold.setAttribute("aria-pressed", true);
   fold.addEventListener("click", function () {
     state.fold = !state.fold;
@@ -461,32 +476,32 @@
     look(U(state.t0), U(state.t1));
   });
   make("button", controls, "save SVG").addEventListener("click", function () {
-    var w = 900, h = 700, out = ['<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ' + w + " " + h + '" font-family="Liberation Sans, Arial, sans-serif" font-size="12">'];
+    const w = 900, h = 700, out = ['<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ' + w + " " + h + '" font-family="Liberation Sans, Arial, sans-serif" font-size="12">'];
     paint(svgPen(out), w, h, false);
     out.push("</svg>");
-    var link = document.createElement("a");
+    const link = document.createElement("a");
     link.href = URL.createObjectURL(new Blob([out.join("\n")], { type: "image/svg+xml" }));
     link.download = "trace.svg";
     link.click();
     URL.revokeObjectURL(link.href);
   });
 
-  var canvas = make("canvas", main), tip = make("div", main);
+  const canvas = make("canvas", main), tip = make("div", main);
   canvas.tabIndex = 0;
   canvas.setAttribute("aria-label", "space-time diagram: a line per node, time downwards, an arrow per message; the same as text is below");
   tip.className = "tip";
   tip.hidden = true;
-  var details = make("details", document.body), pre;
+  const details = make("details", document.body);
   make("summary", details, "What is in the window, as text");
-  pre = make("pre", details);
+  const pre = make("pre", details);
   details.addEventListener("toggle", list);
 
   function list() {
     if (!details.open) return;
-    var out = [];
+    const out = [];
     runs.forEach(function (run, i) {
       if (runs.length > 1) out.push("--- " + (i ? "right" : "left") + ": " + run.title);
-      var all = visible(run).concat(run.marks.filter(function (m) { return m.t >= state.t0 && m.t <= state.t1 && kinds[m.type].on && found(run, m); }));
+      const all = visible(run).concat(run.marks.filter(function (m) { return m.t >= state.t0 && m.t <= state.t1 && kinds[m.type].on && found(run, m); }));
       all.sort(function (a, b) { return (a.t1 || a.t) - (b.t1 || b.t); });
       all.slice(0, 500).forEach(function (x) { out.push(describe(run, x)); });
       if (all.length > 500) out.push("... and " + (all.length - 500) + " more; make the window smaller");
@@ -494,20 +509,20 @@
     pre.textContent = out.join("\n");
   }
 
-  var pending = false;
+  let pending = false;
   function draw() {
     if (pending) return;
     pending = true;
     requestAnimationFrame(function () {
       pending = false;
-      var r = main.getBoundingClientRect(), ratio = window.devicePixelRatio || 1;
+      const r = main.getBoundingClientRect(), ratio = window.devicePixelRatio || 1;
       canvas.width = r.width * ratio;
       canvas.height = r.height * ratio;
-      var c = canvas.getContext("2d");
+      const c = canvas.getContext("2d");
       c.scale(ratio, ratio);
-      var shown = paint(canvasPen(c), r.width, r.height, true);
-      var omitted = runs.reduce(function (n, run) { return n + run.omitted; }, 0);
-      var digit = Math.pow(10, Math.floor(Math.log10((state.t1 - state.t0) / 100 || 1))), idle = runs.reduce(function (n, run) { return n + run.idle; }, 0);
+      const shown = paint(canvasPen(c), r.width, r.height, true);
+      const omitted = runs.reduce(function (n, run) { return n + run.omitted; }, 0);
+      const digit = Math.pow(10, Math.floor(Math.log10((state.t1 - state.t0) / 100 || 1))), idle = runs.reduce(function (n, run) { return n + run.idle; }, 0);
       count.textContent = shown + " messages from " + clock(state.t0, digit) + " to " + clock(state.t1, digit) + (idle ? "; " + idle + " clients or agents without any are left out" : "") + (omitted ? "; " + omitted + " records beyond the cap of the file are not here" : "");
       list();
       history.replaceState(null, "", "#" + Math.round(state.t0) + "-" + Math.round(state.t1) + (state.find ? "/" + encodeURIComponent(state.find) : ""));
@@ -515,7 +530,7 @@
   }
   // look moves the window, in places on the axis.
   function look(u0, u1) {
-    var span = Math.min(Math.max(u1 - u0, 1000), Math.max(total, 1000));
+    const span = Math.min(Math.max(u1 - u0, 1000), Math.max(total, 1000));
     state.u0 = Math.max(0, Math.min(u0, total - span));
     state.u1 = state.u0 + span;
     state.t0 = T(state.u0);
@@ -525,19 +540,22 @@
 
   // nearest returns what is under the pointer.
   function nearest(mx, my) {
-    var r = main.getBoundingClientRect(), scale = (r.height - top - 8) / (state.u1 - state.u0 || 1), best = null, dist = 8;
+    const r = main.getBoundingClientRect();
+    const scale = (r.height - top - 8) / (state.u1 - state.u0 || 1);
+    let best = null;
+    let dist = 8;
     function y(t) { return top + (U(t) - state.u0) * scale; }
     panels(r.width).forEach(function (p, index) {
       if (mx < p.x0 || mx > p.x1) return;
       p.run.marks.forEach(function (m) {
         if (!kinds[m.type].on || m.t < state.t0 || m.t > state.t1 || !found(p.run, m)) return;
-        var d = Math.hypot(p.at(m.at) - mx, y(m.t) - my) - 2;
+        const d = Math.hypot(p.at(m.at) - mx, y(m.t) - my) - 2;
         if (d < dist) { dist = d; best = { run: index, x: m }; }
       });
       visible(p.run).forEach(function (a) {
-        var x0 = p.at(a.from), x1 = p.at(a.to), y0 = y(a.t0), y1 = y(a.t1);
-        var l = (x1 - x0) * (x1 - x0) + (y1 - y0) * (y1 - y0) || 1, k = Math.max(0, Math.min(1, ((mx - x0) * (x1 - x0) + (my - y0) * (y1 - y0)) / l));
-        var d = Math.hypot(x0 + k * (x1 - x0) - mx, y0 + k * (y1 - y0) - my);
+        const x0 = p.at(a.from), x1 = p.at(a.to), y0 = y(a.t0), y1 = y(a.t1);
+        const l = (x1 - x0) * (x1 - x0) + (y1 - y0) * (y1 - y0) || 1, k = Math.max(0, Math.min(1, ((mx - x0) * (x1 - x0) + (my - y0) * (y1 - y0)) / l));
+        const d = Math.hypot(x0 + k * (x1 - x0) - mx, y0 + k * (y1 - y0) - my);
         if (d < dist) { dist = d; best = { run: index, x: a }; }
       });
     });
@@ -547,60 +565,60 @@
     tip.hidden = !hit;
     if (!hit) return;
     tip.textContent = describe(runs[hit.run], hit.x);
-    var r = main.getBoundingClientRect();
+    const r = main.getBoundingClientRect();
     tip.style.left = Math.max(0, Math.min(x + 14, r.width - tip.offsetWidth - 4)) + "px";
     tip.style.top = Math.max(0, Math.min(y + 14, r.height - tip.offsetHeight - 4)) + "px";
   }
 
   // stepTo selects the next message that was handled, and what led to it.
   function stepTo(by) {
-    var index = state.selected ? state.selected.run : 0, run = runs[index], all = run.arrows.filter(function (a) { return types[a.type].on && found(run, a); });
+    const index = state.selected ? state.selected.run : 0, run = runs[index], all = run.arrows.filter(function (a) { return types[a.type].on && found(run, a); });
     if (!all.length) return;
-    var now = state.selected && state.selected.x.t1 !== undefined ? all.indexOf(state.selected.x) : -1;
+    let now = state.selected && state.selected.x.t1 !== undefined ? all.indexOf(state.selected.x) : -1;
     if (now < 0) now = all.findIndex(function (a) { return a.t1 >= state.t0; }) - (by > 0 ? 1 : 0);
-    var a = all[Math.max(0, Math.min(all.length - 1, now + by))];
+    const a = all[Math.max(0, Math.min(all.length - 1, now + by))];
     state.selected = { run: index, x: a };
-    var span = state.u1 - state.u0, u = U(a.t1);
+    const span = state.u1 - state.u0, u = U(a.t1);
     if (u > state.u1 || u < state.u0) look(u - span / 2, u + span / 2); else draw();
-    var p = panels(main.getBoundingClientRect().width)[index];
+    const p = panels(main.getBoundingClientRect().width)[index];
     tell(state.selected, p.at(a.to), top + (u - state.u0) / (state.u1 - state.u0) * (main.getBoundingClientRect().height - top - 8));
   }
 
-  var drag = null;
-  function at(ev) { var r = main.getBoundingClientRect(); return { x: ev.clientX - r.left, y: ev.clientY - r.top, h: r.height - top - 8 }; }
-  function jump(m) { var span = state.u1 - state.u0, u = (m.y - top) / m.h * total; look(u - span / 2, u + span / 2); }
+  let drag = null;
+  function at(ev) { const r = main.getBoundingClientRect(); return { x: ev.clientX - r.left, y: ev.clientY - r.top, h: r.height - top - 8 }; }
+  function jump(m) { const span = state.u1 - state.u0, u = (m.y - top) / m.h * total; look(u - span / 2, u + span / 2); }
   canvas.addEventListener("pointerdown", function (ev) {
-    var m = at(ev);
+    const m = at(ev);
     drag = { y: m.y, u0: state.u0, strip: m.x < strip, moved: false };
     canvas.setPointerCapture(ev.pointerId);
     if (drag.strip) jump(m);
   });
   canvas.addEventListener("pointermove", function (ev) {
-    var m = at(ev);
+    const m = at(ev);
     if (!drag) { tell(nearest(m.x, m.y), m.x, m.y); return; }
     if (drag.strip) { jump(m); return; }
     if (Math.abs(m.y - drag.y) > 3) drag.moved = true;
-    if (drag.moved) { var span = state.u1 - state.u0, u = drag.u0 - (m.y - drag.y) / m.h * span; look(u, u + span); }
+    if (drag.moved) { const span = state.u1 - state.u0, u = drag.u0 - (m.y - drag.y) / m.h * span; look(u, u + span); }
   });
   canvas.addEventListener("pointerup", function (ev) {
-    var m = at(ev);
+    const m = at(ev);
     if (drag && !drag.moved && !drag.strip) { state.selected = nearest(m.x, m.y); draw(); }
     drag = null;
   });
   canvas.addEventListener("pointerleave", function () { tip.hidden = true; });
   canvas.addEventListener("wheel", function (ev) {
     ev.preventDefault();
-    var m = at(ev), span = state.u1 - state.u0;
+    const m = at(ev), span = state.u1 - state.u0;
     if (ev.ctrlKey || ev.metaKey) {
-      var u = state.u0 + (m.y - top) / m.h * span, k = ev.deltaY > 0 ? 1.25 : 0.8;
+      const u = state.u0 + (m.y - top) / m.h * span, k = ev.deltaY > 0 ? 1.25 : 0.8;
       look(u - (u - state.u0) * k, u + (state.u1 - u) * k);
     } else {
       look(state.u0 + ev.deltaY / m.h * span, state.u1 + ev.deltaY / m.h * span);
     }
   }, { passive: false });
   canvas.addEventListener("keydown", function (ev) {
-    var span = state.u1 - state.u0, mid = state.u0 + span / 2;
-    var keys = {
+    const span = state.u1 - state.u0, mid = state.u0 + span / 2;
+    const keys = {
       ArrowDown: function () { look(state.u0 + span / 8, state.u1 + span / 8); }, ArrowUp: function () { look(state.u0 - span / 8, state.u1 - span / 8); },
       "+": function () { look(mid - span * 0.4, mid + span * 0.4); }, "-": function () { look(mid - span * 0.625, mid + span * 0.625); },
       n: function () { stepTo(1); }, p: function () { stepTo(-1); }, Escape: function () { state.selected = null; tip.hidden = true; draw(); }
@@ -613,21 +631,23 @@
 
   // The window begins where the address says, where the runs part, or with what can be told
   // apart: 150 messages.
-  var link = /^#(\d+)-(\d+)(?:\/(.*))?$/.exec(location.hash);
+  const link = /^#(\d+)-(\d+)(?:\/(.*))?$/.exec(location.hash);
   axis();
   if (link) {
     state.find = find.value = decodeURIComponent(link[3] || "");
     look(U(+link[1]), U(+link[2]));
   } else {
     // With something to look at: what led to the first answer that a client accepted.
-    var answer = runs[0].marks.find(function (m) { return m.type === "accepted"; });
+    const answer = runs[0].marks.find(function (m) { return m.type === "accepted"; });
     if (answer && !differs && !+main.dataset.look) {
-      var before = runs[0].arrows.filter(function (a) { return a.to === answer.at && a.t1 <= answer.t; });
+      const before = runs[0].arrows.filter(function (a) { return a.to === answer.at && a.t1 <= answer.t; });
       if (before.length) state.selected = { run: 0, x: before[before.length - 1] };
     }
-    var first = runs[0].arrows, span = first.length > 150 ? U(first[150].t1) : total, mark = differs ? differs.t : +main.dataset.look;
+    const first = runs[0].arrows;
+    let span = first.length > 150 ? U(first[150].t1) : total;
+    const mark = differs ? differs.t : +main.dataset.look;
     if (mark && U(mark) < total) span = Math.min(span, 1.5 * (total - U(mark))); // so that it stands a third from the top
-    var from = mark ? U(mark) - span / 3 : 0;
+    const from = mark ? U(mark) - span / 3 : 0;
     look(from, from + span);
   }
 })();
