@@ -16,7 +16,7 @@ import (
 	"gonum.org/v1/plot/vg"
 )
 
-// helpers are the functions that a script draws with.
+// helpers are the functions that a script draws with. Stub replaces the text between the two "# settings" lines.
 //
 //go:embed script.py
 var helpers string
@@ -28,7 +28,8 @@ func (r *Rendered) Stub() []byte {
 	s := script{r: r}
 	s.line("# Draws %s.csv again, as the figure looks; change what you like. With a name of a file, it draws that:", f.Name)
 	s.line("#   python3 %s.py figure.pdf", f.Name)
-	s.line("import csv\nimport re\nimport sys\nfrom pathlib import Path\n\nimport matplotlib.pyplot as plt\nfrom matplotlib.markers import MarkerStyle\nfrom matplotlib.transforms import Bbox\n")
+	parts := strings.Split(helpers, "# settings")
+	s.b.WriteString(parts[0])
 	s.line("NAME = %s", quote(f.Name))
 	s.line("WIDTH, HEIGHT = %.3f, %.3f  # inches", r.Width.Points()/72, r.Height.Points()/72)
 	s.line("FONT, LINE, MARKER = %g, %g, %g  # points", l.style.Font.Points(), l.style.Line.Points(), 2*l.style.Marker.Points())
@@ -41,7 +42,7 @@ func (r *Rendered) Stub() []byte {
 		s.line("    %s: {\"color\": %s, \"marker\": %s, \"dashes\": %s, \"hatch\": %s},", quote(name), hex(k.colour), pyMarker(k.marker), pyDashes(k.dash), quote(pyHatches[k.marker%len(pyHatches)]))
 	}
 	s.line("}")
-	s.b.WriteString("\n" + helpers + "\n")
+	s.b.WriteString("\n" + strings.TrimSpace(parts[2]) + "\n\n")
 	width, height := float64(r.Width), float64(r.Height)
 	places := make([]string, len(r.Areas))
 	for i, a := range r.Areas {

@@ -1,17 +1,49 @@
+import csv
+import re
+import sys
+from pathlib import Path
+
+import matplotlib.pyplot as plt
+from matplotlib.markers import MarkerStyle
+from matplotlib.transforms import Bbox
+
+# settings
+NAME: str = ""
+WIDTH = HEIGHT = FONT = LINE = MARKER = 1.0
+LOOKS: dict = {}
+# settings
+
 HERE = Path(__file__).resolve().parent
 ESCAPED = re.compile(r"(^|[;\t\r\n])'(?=['\"\x00-\x08\v\f\x0e-\x20]*[=+@-])")  # keeps spreadsheets from evaluating text
 with open(HERE / (NAME + ".csv"), newline="", encoding="utf-8") as f:
     ROWS = [{name: ESCAPED.sub(r"\1", cell) for name, cell in row.items()} for row in csv.DictReader(f)]
 
-plt.rcParams.update({
-    "font.family": "sans-serif",
-    "font.sans-serif": ["Liberation Sans", "Arial", "Helvetica", "DejaVu Sans"],
-    "font.size": FONT, "axes.labelsize": FONT, "legend.fontsize": FONT, "xtick.labelsize": 0.92 * FONT, "ytick.labelsize": 0.92 * FONT,
-    "axes.linewidth": 0.6 * LINE, "axes.spines.top": False, "axes.spines.right": False, "hatch.linewidth": 0.6 * LINE,
-    "pdf.fonttype": 42,
-})
+plt.rcParams.update(
+    {
+        "font.family": "sans-serif",
+        "font.sans-serif": ["Liberation Sans", "Arial", "Helvetica", "DejaVu Sans"],
+        "font.size": FONT,
+        "axes.labelsize": FONT,
+        "legend.fontsize": FONT,
+        "xtick.labelsize": 0.92 * FONT,
+        "ytick.labelsize": 0.92 * FONT,
+        "axes.linewidth": 0.6 * LINE,
+        "axes.spines.top": False,
+        "axes.spines.right": False,
+        "hatch.linewidth": 0.6 * LINE,
+        "pdf.fonttype": 42,
+    }
+)
 for which in ("xtick", "ytick"):
-    plt.rcParams.update({which + ".major.width": 0.5 * LINE, which + ".minor.width": 0.5 * LINE, which + ".major.size": 0.35 * FONT, which + ".minor.size": 0.17 * FONT, which + ".major.pad": 0.2 * FONT})
+    plt.rcParams.update(
+        {
+            which + ".major.width": 0.5 * LINE,
+            which + ".minor.width": 0.5 * LINE,
+            which + ".major.size": 0.35 * FONT,
+            which + ".minor.size": 0.17 * FONT,
+            which + ".major.pad": 0.2 * FONT,
+        }
+    )
 
 
 def panels(*places):
@@ -57,7 +89,17 @@ def layers(look, caveats):
             half = plt.matplotlib.path.Path.unit_regular_polygon(16).vertices / 2
         half = plt.matplotlib.path.Path(half, closed=True).clip_to_bbox(Bbox([[0, -2], [2, 2]]))
         out.append((half, 2.3 * size * abs(half.vertices).max(), fill))
-    return [{"marker": m, "markersize": s, "markerfacecolor": f, "markeredgewidth": 0.6 * LINE, "color": color, "linestyle": "none"} for m, s, f in out]
+    return [
+        {
+            "marker": m,
+            "markersize": s,
+            "markerfacecolor": f,
+            "markeredgewidth": 0.6 * LINE,
+            "color": color,
+            "linestyle": "none",
+        }
+        for m, s, f in out
+    ]
 
 
 def mark(ax, x, y, look, row):
@@ -73,7 +115,17 @@ def whiskers(ax, x, y, lo, hi, color, vertical=True):
         at = y if vertical else x
         if lo < at or hi > at:
             error = [[at - lo], [hi - at]]
-            ax.errorbar(x, y, fmt="none", ecolor=color, elinewidth=0.7 * LINE, capthick=0.7 * LINE, capsize=0.4 * MARKER, zorder=3, **{"yerr" if vertical else "xerr": error})
+            ax.errorbar(
+                x,
+                y,
+                fmt="none",
+                ecolor=color,
+                elinewidth=0.7 * LINE,
+                capthick=0.7 * LINE,
+                capsize=0.4 * MARKER,
+                zorder=3,
+                **{"yerr" if vertical else "xerr": error}
+            )
 
 
 def curve(ax, panel, series, line="main", markers=True, joined=True, steps=False, band=False, gap=None, silent=False):
@@ -100,9 +152,19 @@ def curve(ax, panel, series, line="main", markers=True, joined=True, steps=False
                 x.insert(i, float("nan"))
                 y.insert(i, float("nan"))
     dashes = (0, look["dashes"]) if look["dashes"] and not silent else "-"
-    ax.plot(x, y, color=look["color"], alpha=0.65 if thin else 1, linewidth=0.5 * LINE if thin else LINE, linestyle=dashes if joined else "none",
-            drawstyle="steps-post" if steps else "default", marker=look["marker"] if markers and not thin or len(rows) == 1 else "", markersize=size_of(look),
-            label="_" if thin or silent else series, zorder=4)
+    ax.plot(
+        x,
+        y,
+        color=look["color"],
+        alpha=0.65 if thin else 1,
+        linewidth=0.5 * LINE if thin else LINE,
+        linestyle=dashes if joined else "none",
+        drawstyle="steps-post" if steps else "default",
+        marker=look["marker"] if markers and not thin or len(rows) == 1 else "",
+        markersize=size_of(look),
+        label="_" if thin or silent else series,
+        zorder=4,
+    )
     for r in rows if markers else []:
         mark(ax, float(r["x"]), float(r["y"]), look, r)
 
@@ -116,8 +178,21 @@ def bars(ax, panel, series, categories, stacked=False):
         low = p["y_lo"] if stacked else [0] * len(rows)
         height = [y - y0 for y, y0 in zip(p["y"], low)]
         fill = tuple(1 - 0.75 * (1 - v) for v in plt.matplotlib.colors.to_rgb(look["color"]))
-        ax.bar(at, height, 0.94 * width, bottom=low, color=fill, edgecolor="white", hatch=look["hatch"] if len(series) > 1 else "", linewidth=0, label=name, zorder=2)
-        ax.bar(at, height, 0.94 * width, bottom=low, color="none", edgecolor=look["color"], linewidth=0.7 * LINE, zorder=2)
+        ax.bar(
+            at,
+            height,
+            0.94 * width,
+            bottom=low,
+            color=fill,
+            edgecolor="white",
+            hatch=look["hatch"] if len(series) > 1 else "",
+            linewidth=0,
+            label=name,
+            zorder=2,
+        )
+        ax.bar(
+            at, height, 0.94 * width, bottom=low, color="none", edgecolor=look["color"], linewidth=0.7 * LINE, zorder=2
+        )
         if not stacked:
             whiskers(ax, at, p["y"], p["y_lo"], p["y_hi"], "black")
             for x, r in zip(at, rows):
@@ -127,12 +202,26 @@ def bars(ax, panel, series, categories, stacked=False):
 def spans(ax, panel, series, color):
     rows, p = points(panel, series)
     fill = tuple(1 - 0.75 * (1 - v) for v in plt.matplotlib.colors.to_rgb(color))
-    ax.barh(p["y"], [b - a for a, b in zip(p["x_lo"], p["x_hi"])], 0.64, left=p["x_lo"], color=fill, edgecolor=color, linewidth=0.7 * LINE)
+    ax.barh(
+        p["y"],
+        [b - a for a, b in zip(p["x_lo"], p["x_hi"])],
+        0.64,
+        left=p["x_lo"],
+        color=fill,
+        edgecolor=color,
+        linewidth=0.7 * LINE,
+    )
 
 
 def shade(ax, start, end, name=None, hatched=False):
-    look = {"facecolor": "none", "edgecolor": "#707070", "hatch": "////"} if hatched else {"facecolor": "#EEEAE2", "edgecolor": "none"}
-    ax.axvspan(start, end, linewidth=0.4 * LINE if hatched else 0, zorder=0.5 if hatched else 0, label=name or "_", **look)
+    look = (
+        {"facecolor": "none", "edgecolor": "#707070", "hatch": "////"}
+        if hatched
+        else {"facecolor": "#EEEAE2", "edgecolor": "none"}
+    )
+    ax.axvspan(
+        start, end, linewidth=0.4 * LINE if hatched else 0, zorder=0.5 if hatched else 0, label=name or "_", **look
+    )
 
 
 def axis(ax, which, label, limits, ticks, minor=False, rotation=0, size=0.92):
@@ -154,17 +243,37 @@ def legend(fig, axes, names, caveats, top, size):
     for ax in axes:
         for handle, name in zip(*ax.get_legend_handles_labels()):
             known.setdefault(name, handle)
-    handles = [known[name] for name in names] + [tuple(plt.Line2D([], [], **layer) for layer in layers(GREY, [c])) for c in caveats.values()]
-    fig.legend(handles, names + list(caveats), loc="upper center", bbox_to_anchor=(0.5, top), ncol=len(handles), frameon=False, fontsize=size * FONT,
-               handlelength=2 if names else 1.1, handletextpad=0.4, columnspacing=1, borderaxespad=0, borderpad=0.2)
+    handles = [known[name] for name in names] + [
+        tuple(plt.Line2D([], [], **layer) for layer in layers(GREY, [c])) for c in caveats.values()
+    ]
+    fig.legend(
+        handles,
+        names + list(caveats),
+        loc="upper center",
+        bbox_to_anchor=(0.5, top),
+        ncol=len(handles),
+        frameon=False,
+        fontsize=size * FONT,
+        handlelength=2 if names else 1.1,
+        handletextpad=0.4,
+        columnspacing=1,
+        borderaxespad=0,
+        borderpad=0.2,
+    )
 
 
 def save(fig):
     fig.canvas.draw()
     # Where the fonts above are missing, others may need more room than there is.
-    texts = [t for ax in fig.axes for t in (ax.xaxis.label, ax.yaxis.label)] + [t for l in fig.legends for t in l.get_texts()]
-    boxes = [ax.yaxis.label.get_window_extent() for ax in fig.axes] + [l.get_window_extent() for l in fig.legends]
-    over = max([1] + [b.width / fig.bbox.width for b in boxes] + [(abs(b.y0 + b.y1 - fig.bbox.height) + b.height) / fig.bbox.height for b in boxes if b.height > b.width])
+    texts = [t for ax in fig.axes for t in (ax.xaxis.label, ax.yaxis.label)] + [
+        t for row in fig.legends for t in row.get_texts()
+    ]
+    boxes = [ax.yaxis.label.get_window_extent() for ax in fig.axes] + [row.get_window_extent() for row in fig.legends]
+    over = max(
+        [1]
+        + [b.width / fig.bbox.width for b in boxes]
+        + [(abs(b.y0 + b.y1 - fig.bbox.height) + b.height) / fig.bbox.height for b in boxes if b.height > b.width]
+    )
     for t in texts if over > 1 else []:
         t.set_size(t.get_size() / over)
     over, below = 1, [t for ax in fig.axes for t in ax.get_xticklabels()]

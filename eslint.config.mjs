@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Run "npx eslint" in this directory. The configuration imports nothing, so the repository needs no package.json.
+// Run ".ci/run javascript". The configuration imports nothing, so the repository needs no package.json.
 
 const browserGlobals = `
   AbortController AbortSignal Blob CSSStyleSheet DOMParser Event EventSource FormData MutationObserver Option Path2D
@@ -18,9 +18,9 @@ const rules = `
 const each = (names, value) => Object.fromEntries(names.trim().split(/\s+/).map(name => [name, value]));
 
 export default [
-  { ignores: ['htmx/', 'uplot/'] },
+  { ignores: ['**/htmx/', '**/uplot/'] },
   {
-    files: ['static/*.js'],
+    files: ['**/*.js'],
     languageOptions: { globals: each(browserGlobals, 'readonly') },
     rules: {
       ...each(rules, 'error'),
