@@ -57,7 +57,7 @@ def refusal(act):
 
 bob, device = Portal(sys.argv[1]).account(bytes.fromhex(sys.argv[2])), bytes.fromhex(sys.argv[3])
 assert "buys no reading" in refusal(lambda: bob.open_channel(device, 1))
-first = bob.open_channel(device, 9)
+first = bob.open_channel(device.hex(), 9)
 sale = first.pay()
 [resumed] = bob.channels()
 assert resumed.last() == sale and sale.value > 0

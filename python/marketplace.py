@@ -246,8 +246,9 @@ class Account:
             )
         )
 
-    def open_channel(self, device: bytes, deposit: int) -> "Channel":
+    def open_channel(self, device: "bytes | str", deposit: int) -> "Channel":
         """Locks a deposit in a new payment channel to a device that sells single readings."""
+        device = bytes.fromhex(device) if isinstance(device, str) else device
         offer = self.portal.ask(f"/v1/devices/{device.hex()}/offer")
         price = int(offer["price"])
         if deposit < price:

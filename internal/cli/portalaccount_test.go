@@ -45,12 +45,18 @@ func TestAccountAndMakerManual(t *testing.T) {
 	require.Equal(t, device, x.until(x.start(arguments(calls[8])), ""))
 	run(calls[3], true) // rekey can be repeated
 
+	const plug = "device named.key --maker acme-2.key --owner shop/keys/bob.key --model "
+	run("key new named.key", true)
+	require.Regexp(t, "^[0-9a-f]{32}$", x.until(x.start(arguments(plug+"P100")), ""))
+
 	run("key new all.key", true)
 	const open, acme = "account open all.key --key shop/keys/registrar.key ", " --key acme-2.key"
 	for call, want := range map[string]string{
 		open + "--role administrator":              "cannot grant",
 		open + "--role auditor":                    "needs --organisation",
 		open + "--tokens 9999999":                  "cannot pay",
+		"account open all.key" + acme:              "lacks the role registrar",
+		plug + "P10":                               `has no model "P10"`,
 		"account show --key acme.key":              "no account has the key",
 		"account transfer 301 --to 13" + acme:      "has 300",
 		"account transfer 1 --to 9999" + acme:      "does not exist",

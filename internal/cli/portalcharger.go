@@ -59,7 +59,7 @@ any price flag replaces the whole tariff.`,
 	f.DurationVar(&car.Real, "car-wait", car.Real, "duration of a simulated session in real time")
 	cmd.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
 	return untilInterrupted(cmd, func(ctx context.Context, args []string) (err error) {
-		if x.Hardware, err = hardware(args[0]); err != nil {
+		if x.Hardware, err = hardware(cmd.Context(), args[0]); err != nil {
 			return err
 		}
 		if slices.ContainsFunc([]string{"kwh-price", "step", "hour-price", "flat-price", "min-price"}, f.Changed) {

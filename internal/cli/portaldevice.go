@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -82,7 +83,7 @@ position, attributes, title, quantity and unit keep their values unless their fl
 		if f.Changed("gateway") {
 			d.Gateway = gateway
 		}
-		h, err := hardware(args[0])
+		h, err := hardware(cmd.Context(), args[0])
 		if err != nil {
 			return err
 		}
@@ -99,18 +100,18 @@ position, attributes, title, quantity and unit keep their values unless their fl
 }
 
 // hardwareFlags are those of all programs that speak for a device. What it returns reads them, and the file with the device's key.
-func hardwareFlags(f *pflag.FlagSet) func(key string) (portal.Hardware, error) {
+func hardwareFlags(f *pflag.FlagSet) func(ctx context.Context, key string) (portal.Hardware, error) {
 	var maker, owner, model, title string
 	var lat, lon float64
 	f.StringVar(&maker, "maker", "", "private key file of the manufacturer's account, as an alternative to --certificate")
 	certificate := f.String("certificate", "", "the manufacturer's certificate file, needed to register the device")
 	attributes := f.StringSlice("attribute", nil, "searchable attribute as NAME=VALUE; NAME= removes it")
 	f.StringVar(&owner, "owner", "", "private key file of the owner's account")
-	f.StringVar(&model, "model", "", "device model id; optional if the manufacturer has only one model")
+	f.StringVar(&model, "model", "", "name or ID of the device model; optional if the manufacturer has only one model")
 	f.StringVar(&title, "title", "", "display name of the device")
 	f.Float64Var(&lat, "lat", 0, "latitude in degrees; the ledger stores three decimal places")
 	f.Float64Var(&lon, "lon", 0, "longitude in degrees")
-	return func(key string) (h portal.Hardware, err error) {
+	return func(ctx context.Context, key string) (h portal.Hardware, err error) {
 		if h.Key, err = seedIn(key); err != nil {
 			return h, err
 		}
@@ -136,7 +137,11 @@ func hardwareFlags(f *pflag.FlagSet) func(key string) (portal.Hardware, error) {
 			}
 		}
 		if model != "" {
-			if h.Model, err = portal.ParseID(model); err != nil {
+			if h.Model, err = portal.ParseID(model); err != nil && h.Maker != nil {
+				m := portal.Maker{User: portal.User{Portal: f.Lookup("portal").Value.String(), Key: *h.Maker}}
+				h.Model, err = m.Model(ctx, model)
+			}
+			if err != nil {
 				return h, usageError{fmt.Errorf("--model: %w", err)}
 			}
 		}

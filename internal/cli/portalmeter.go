@@ -104,7 +104,7 @@ belongs to a device that trades on behalf of its owner's account; add --maker to
 		if err := m.Check(); err != nil {
 			return usageError{err}
 		}
-		if m.Hardware, err = hardware(args[0]); err != nil {
+		if m.Hardware, err = hardware(cmd.Context(), args[0]); err != nil {
 			return err
 		}
 		m.Logger = slog.New(slog.NewTextHandler(c.err, nil))

@@ -149,7 +149,8 @@ func (s *seller) handle(ctx context.Context, q *relay.Request) relay.Reply {
 	switch {
 	case err != nil || len(q.PayerKey) != len(market.Key{}),
 		!s.scheme.Verify(market.Key(q.PayerKey), market.PromiseMessage(s.chain, p.Channel, p.Cum), p.Sig[:]):
-		return refusePromise(http.StatusForbidden, "the promise is not signed with the key that opened the channel")
+		return refusePromise(http.StatusForbidden,
+			"the promise is not signed with the key that opened the channel; close the channel and open a new one")
 	case p.Cum > q.Deposit:
 		return refusePromise(http.StatusUnprocessableEntity, "the promise of %d exceeds the deposit, %d", p.Cum, q.Deposit)
 	case q.Close:

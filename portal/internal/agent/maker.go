@@ -62,14 +62,25 @@ func (m *Maker) PutModel(ctx context.Context, name, class string, capabilities [
 	return model, err
 }
 
+// Model returns the ID of an existing model.
+func (m *Maker) Model(ctx context.Context, name string) (market.ID, error) {
+	_, model, err := m.existing(ctx, name)
+	return model, err
+}
+
+func (m *Maker) existing(ctx context.Context, name string) (*visit, market.ID, error) {
+	v, _, model, err := m.connect(ctx, name)
+	if err == nil && absent(ask(ctx, v.client, fmt.Sprintf("/v1/models/%x", model), new(struct{}))) {
+		err = fmt.Errorf("this maker has no model %q: check the name, or add it with portal maker model", name)
+	}
+	return v, model, err
+}
+
 // Certify issues the certificate for a device's public key. It sends no transaction.
 func (m *Maker) Certify(ctx context.Context, name string, device market.Key) (*DeviceCertificate, error) {
-	v, _, model, err := m.connect(ctx, name)
+	v, model, err := m.existing(ctx, name)
 	if err != nil {
 		return nil, err
-	}
-	if absent(ask(ctx, v.client, fmt.Sprintf("/v1/models/%x", model), new(struct{}))) {
-		return nil, fmt.Errorf("this maker has no model %q: check the name, or add it with portal maker model", name)
 	}
 	d := &DeviceCertificate{chain: v.Chain, model: model, key: device}
 	d.signature = market.Sig(auth.RealApp().Sign(m.Key, d.message()))

@@ -109,7 +109,7 @@ func (o *Opening) Open(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 	c := client.New(o.Portal)
-	registrar, err := c.Account(ctx, o.Registrar)
+	registrar, err := (&visit{client: c}).as(ctx, o.Registrar, "registrar")
 	if err != nil {
 		return 0, fmt.Errorf("registrar: %w", err)
 	}
