@@ -15,7 +15,10 @@
 //	./mine check --protocol mine --seeds 10000
 //	./mine cluster up --protocol mine && ./mine load --duration 10s && ./mine cluster down --purge
 //
-// A [Program] can also add applications, topologies and protocol instances for the Abstract framework.
+// A [Program] can also add applications, topologies and protocol instances for the Abstract framework. To replicate
+// an application, implement the three methods of [StateMachine], or begin with a generated key-value store:
+//
+//	edgebft new application store
 //
 // [Run] simulates a scenario and returns its result, which is the same on every machine:
 //

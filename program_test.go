@@ -112,16 +112,16 @@ func TestOwnProtocolReplacesSingleInstance(t *testing.T) {
 // What cannot be added is refused at once, whatever the command.
 func TestNamesThatCannotBeAdded(t *testing.T) {
 	for want, change := range map[string]func(*edgebft.Program){
-		`protocol "pbft": the name is already registered`:                           func(p *edgebft.Program) { p.Protocols[0].Name = "pbft" },
-		`protocol "pbft-hasty": the name is already registered`:                     func(p *edgebft.Program) { p.Protocols[0].Name = "pbft-hasty" },
-		`protocol "mine": the name is already registered`:                           func(p *edgebft.Program) { p.Protocols = append(p.Protocols, p.Protocols[0]) },
-		`protocol "My own": a name has`:                                             func(p *edgebft.Program) { p.Protocols[0].Name = "My own" },
-		`entry "mine" needs Name, Replicas`:                                         func(p *edgebft.Program) { p.Protocols[0].NewClient = nil },
-		`instance "quorum": the name is already registered`:                         func(p *edgebft.Program) { p.Instances[0].Name = "quorum" },
-		`instance "swift" needs Delays`:                                             func(p *edgebft.Program) { p.Instances[0].NewCaller = nil },
-		`application "kv": the name is already registered`:                          func(p *edgebft.Program) { p.Applications[0].Name = "kv" },
-		`application "bell" needs NewApplication, NewGenerator and at least one of`: func(p *edgebft.Program) { p.Applications[0].NewGenerator = nil },
-		`topology 1 of the program:1`:                                               func(p *edgebft.Program) { p.Topologies[0] = []byte("schema: 2\n") },
+		`protocol "pbft": the name is already registered`:             func(p *edgebft.Program) { p.Protocols[0].Name = "pbft" },
+		`protocol "pbft-hasty": the name is already registered`:       func(p *edgebft.Program) { p.Protocols[0].Name = "pbft-hasty" },
+		`protocol "mine": the name is already registered`:             func(p *edgebft.Program) { p.Protocols = append(p.Protocols, p.Protocols[0]) },
+		`protocol "My own": a name has`:                               func(p *edgebft.Program) { p.Protocols[0].Name = "My own" },
+		`entry "mine" needs Name, Replicas`:                           func(p *edgebft.Program) { p.Protocols[0].NewClient = nil },
+		`instance "quorum": the name is already registered`:           func(p *edgebft.Program) { p.Instances[0].Name = "quorum" },
+		`instance "swift" needs Delays`:                               func(p *edgebft.Program) { p.Instances[0].NewCaller = nil },
+		`application "kv": the name is already registered`:            func(p *edgebft.Program) { p.Applications[0].Name = "kv" },
+		`application "bell" needs NewApplication and at least one of`: func(p *edgebft.Program) { p.Applications[0].NewApplication = nil },
+		`topology 1 of the program:1`:                                 func(p *edgebft.Program) { p.Topologies[0] = []byte("schema: 2\n") },
 	} {
 		p := mine()
 		change(&p)

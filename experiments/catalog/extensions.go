@@ -23,7 +23,7 @@ type Own struct {
 	Protocols []protocols.Entry
 	// Instances can stand in compositions.
 	Instances []abstract.Kind
-	// Applications have NewApplication and NewGenerator.
+	// Applications need NewApplication and Classes. Without NewGenerator they serve only real clients.
 	Applications []workloads.App
 	// Topologies are files in the format of package netsim/topology, known by the names in them.
 	Topologies [][]byte
@@ -119,8 +119,8 @@ func (o *Own) Check() error {
 		if err := free("application", a.Name, &taken); err != nil {
 			return err
 		}
-		if a.NewApplication == nil || a.NewGenerator == nil || len(a.Classes) == 0 {
-			return fmt.Errorf("application %q needs NewApplication, NewGenerator and at least one of Classes", a.Name)
+		if a.NewApplication == nil || len(a.Classes) == 0 {
+			return fmt.Errorf("application %q needs NewApplication and at least one of Classes", a.Name)
 		}
 	}
 	taken = topology.Names()

@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/contention"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/internal/shares"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
@@ -68,6 +69,9 @@ const connectTimeout = 10 * time.Second
 func (c *Cluster) Load(ctx context.Context, catalog *scenario.Catalog, o LoadOptions) (*scenario.Scenario, *result.Outcome, error) {
 	if c.Genesis() != nil {
 		return nil, nil, exit.Errorf(exit.Usage, "cannot generate load: the accounts of this marketplace belong to users, who hold their private keys; for measurements, create a cluster without --genesis")
+	}
+	if err := loadcheck.RequireGenerator(c.Resolved().Spec().Own); err != nil {
+		return nil, nil, err
 	}
 	shaped, set, err := c.shaped(catalog)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -59,6 +60,9 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 		return nil, exit.Errorf(exit.Usage, "mode %s needs machines, but none were given", s.Mode)
 	case away && o.Profile:
 		return nil, exit.Errorf(exit.Usage, "CPU profiles can be taken on this machine only; set mode: local")
+	}
+	if err := loadcheck.RequireGenerator(s.Spec().Own); err != nil {
+		return nil, err
 	}
 	if o.Daemon == "" && !away {
 		if o.Daemon, err = DaemonOf(catalog); err != nil {

@@ -120,6 +120,9 @@ func (f *Finding) ReplayLine() string {
 	} else if f.Schedule.restricted != "" { // the schedule of a seed depends on the strategies
 		line += " --strategy " + f.Schedule.restricted
 	}
+	if f.Schedule.ownApp != "" {
+		line += " --workload " + f.Schedule.ownApp
+	}
 	if f.Schedule.pointless {
 		line += " --no-failpoints"
 	}
@@ -380,11 +383,7 @@ func (sp *Space) excuse(s *scenario.Scenario) string {
 	if len(faulty) > s.F {
 		return ExcuseBeyondF
 	}
-	liars := 0 // replicas that a quorum has to do without
-	if sp.entry.FaultModel == protocols.Byzantine {
-		liars = s.F
-	}
-	if cut := cuts(s); cut != nil && !quorumLeft(cut, protocols.Quorum(s.N, liars)) {
+	if cut := cuts(s); cut != nil && !quorumLeft(cut, sp.entry.QuorumSize(s.N, s.F)) {
 		return ExcuseCut
 	}
 	return ""

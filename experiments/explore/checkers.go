@@ -27,8 +27,11 @@ func newJudges(x *simulation) *judges {
 		j.blind = j.blind || x.Lies(protocols.FirstClient+c)
 	}
 	h := observe.HistoryConfig{First: protocols.FirstClient, NewApplication: x.Config.NewApplication}
+	if x.scheme != nil {
+		h.Verify = func(c protocols.SigCheck) bool { return c.Valid(x.scheme) }
+	}
 	if x.market != nil {
-		h.Verify, h.NewApplication = x.market.verify, x.market.witness
+		h.NewApplication = x.market.witness
 	}
 	if x.s.Checks.Linearizability && x.s.Workload.App == "kv" {
 		h.Windows = observe.NewWindows(run.KVModel(), x.s.Checks.Timeout.Std(), x.s.Checks.Timeout.Std())

@@ -251,7 +251,7 @@ func (f *faultDraw) crash(fault *scenario.Fault) bool {
 	who, wipe, torn := f.IntN(7), f.oneIn(2), f.oneIn(2)
 	if who == 6 {
 		fault.Nodes = f.clients()
-		return !isMarket(f.s.Workload.App) // whose clients do not survive it
+		return f.s.Workload.App == "kv" || f.s.Workload.App == "micro" // other generators may not survive it
 	}
 	if torn {
 		fault.Disk = "torn"

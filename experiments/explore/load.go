@@ -14,6 +14,9 @@ import (
 // equip gives the replicas their application, and a marketplace its clocks.
 func (x *simulation) equip() (err error) {
 	w := &x.s.Workload
+	if x.s.Spec().Own != nil {
+		return x.equipOwn()
+	}
 	switch w.App {
 	case "market", "city":
 		if x.market, err = x.newMarket(); err != nil {
@@ -42,6 +45,9 @@ func (x *simulation) process(i int, p scenario.Process) (assembly.Load, error) {
 
 // newLoad makes a closed loop for a process whose first client has this number among all.
 func (x *simulation) newLoad(process, first int) (*load.Closed, error) {
+	if x.own != nil {
+		return x.own.Loads[process].(*load.Closed), nil
+	}
 	if x.market != nil {
 		return x.market.Loads[process].(*load.Closed), nil
 	}

@@ -39,20 +39,24 @@ func drawMarket(s *scenario.Scenario, horizon time.Duration, tier2 bool) {
 // market is the marketplace of a run, and the judge of it.
 type market struct {
 	*workloads.Workload
-	scheme protocols.AppScheme
-	judge  *marketmodel.Judge // copy on which the agreed order is replayed
+	judge *marketmodel.Judge // copy on which the agreed order is replayed
 }
 
 func (x *simulation) newMarket() (*market, error) {
+	w, err := x.newWorkload()
+	return &market{Workload: w}, err
+}
+
+// newWorkload builds the scenario's application with its own load generator.
+func (x *simulation) newWorkload() (*workloads.Workload, error) {
 	s := x.s
 	spec := s.Spec()
 	spec.Timeout = 0 // a late answer is an answer
-	scheme := netsim.AppSchemeOf(&x.Kernel)
-	w, err := workloads.New(spec, workloads.Env{
-		Scheme: scheme, Chain: marketChain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
+	x.scheme = netsim.AppSchemeOf(&x.Kernel)
+	return workloads.New(spec, workloads.Env{
+		Scheme: x.scheme, Chain: marketChain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Rules: ledger.MaxRules(),
 	})
-	return &market{Workload: w, scheme: scheme}, err
 }
 
 // witness returns a marketplace that is compared with its model while the agreed order is replayed.
@@ -74,9 +78,4 @@ func (m *market) Finish(at protocols.Time) []protocols.Violation {
 		return []protocols.Violation{{Invariant: "market", At: at, Node: protocols.Nobody, Detail: err.Error()}}
 	}
 	return nil
-}
-
-// verify checks an application signature.
-func (m *market) verify(c protocols.SigCheck) bool {
-	return c.Valid(m.scheme)
 }

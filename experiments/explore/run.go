@@ -16,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/load"
 )
 
@@ -40,7 +41,9 @@ type simulation struct {
 	harm       bool
 	restarts   *restarts // nil without checks.restarts
 	recoveries *recoveries
-	market     *market // nil for other applications
+	market     *market             // nil for other applications
+	own        *workloads.Workload // nil for built-in applications
+	scheme     protocols.AppScheme // signs for market and own
 	progress   *progress
 	judges     *judges
 	anarchy    *observe.Anarchy // nil for protocols that anarchy does not excuse
@@ -111,6 +114,9 @@ func (x *simulation) build(r *Simulator) error {
 	if s.Schedule.Kind == scenario.Rounds {
 		x.Kernel.Filter, x.Kernel.Interactive = newPartitioner(s.Schedule, x.Lies).passes, true
 	}
+	if s.Schedule.Kind == scenario.Forks {
+		x.Kernel.Filter, x.Kernel.Interactive = newForkFilter(s.Schedule).passes, true
+	}
 	if x.market != nil {
 		observers = append(observers, x.market)
 	}
@@ -155,7 +161,7 @@ func (x *simulation) run() (Outcome, error) {
 	total := x.s.Window.Total()
 	calm := CalmAt(x.s)
 	first := max(total, calm)
-	if x.s.Schedule.Kind == scenario.Rounds { // most rounds end long before their tick
+	if x.s.Schedule.Partitions != "" { // most rounds end long before their tick
 		first = max(total, CalmAt(&scenario.Scenario{Faults: x.s.Faults, Window: x.s.Window}))
 	}
 	err := x.advance(protocols.Time(first))

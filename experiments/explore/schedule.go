@@ -24,6 +24,7 @@ type Schedule struct {
 	pointless, benign, harm bool
 	fixed                   []string
 	twinRounds              int
+	ownApp                  string
 }
 
 // Draw returns the schedule of a seed.
@@ -112,7 +113,10 @@ func (sp *Space) newScenario(seed int64, st Strategy) *scenario.Scenario {
 
 // schedule returns a drawn scenario with the settings that a finding needs to name it again.
 func (sp *Space) schedule(seed int64, st Strategy, s *scenario.Scenario) Schedule {
-	return Schedule{Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, pointless: sp.pointless, benign: sp.benign, harm: sp.harm, fixed: sp.fixed, twinRounds: sp.twinRounds}
+	return Schedule{
+		Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, pointless: sp.pointless,
+		benign: sp.benign, harm: sp.harm, fixed: sp.fixed, twinRounds: sp.twinRounds, ownApp: sp.ownApp,
+	}
 }
 
 // large makes the replies of some schedules so long that a state, which holds the last

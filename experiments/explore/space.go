@@ -21,6 +21,7 @@ type Space struct {
 	compose    []scenario.Instance // if it is a composition
 	catalog    *scenario.Catalog
 	apps       []string
+	ownApp     string // see UseApplication
 	topologies []string
 	profiles   []string
 	market     bool               // among the applications
@@ -206,6 +207,9 @@ func (sp *Space) unusable(s Strategy) string {
 	if s.priorities || sp.gossip { // worth something without Byzantine replicas, too
 		return ""
 	}
+	if s.throughput && sp.ownApp != "" {
+		return "it runs only the application micro"
+	}
 	if s.throughput && sp.entry.Throughput.AfterGST == 0 {
 		return "it declares no share of its fault-free throughput (Entry.Throughput)"
 	}
@@ -213,6 +217,9 @@ func (sp *Space) unusable(s Strategy) string {
 		if _, err := epoch.Of(sp.entry, epoch.Founding(sp.entry.FaultModel, make([]epoch.Member, sp.entry.Replicas(1)), 1, 1, nil), epoch.Options{Joins: true}); err != nil {
 			return err.Error()
 		}
+	}
+	if s.Name == scenario.Forks && !sp.onBlockchain() {
+		return "it is not built on package kit/blockchain"
 	}
 	if s.cut && sp.entry.FaultModel != protocols.Crash {
 		return "its Byzantine faults already cover link failures"

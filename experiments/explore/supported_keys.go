@@ -5,9 +5,10 @@ package explore
 import "github.com/edgebft/edgebft/experiments/scenario"
 
 // honours refuses a resolved scenario with keys that exploring would ignore: it runs a closed load of kv,
-// micro or market, and judges liveness in its own way.
+// micro, market or a program's own application, and judges liveness in its own way.
 func honours(s *scenario.Scenario) error {
 	w := &s.Workload
+	fixedLoad := !isMarket(w.App) && s.Spec().Own == nil
 	for _, x := range []struct {
 		path, what string
 		bad        bool
@@ -16,14 +17,14 @@ func honours(s *scenario.Scenario) error {
 		{"placement", "exploration uses one host per replica: leave placement out", s.Placement != "spread"},
 		{"hosts", "exploration uses one host per replica: leave hosts out", len(s.Hosts) > 0},
 		{"nic", "exploration uses the default network cards: leave nic out", s.NIC.Sched == "fair" || s.NIC.Forward == "store"},
-		{"workload.app", "exploration supports only the applications kv, micro, market and city", w.App != "kv" && w.App != "micro" && !isMarket(w.App)},
+		{"workload.app", "exploration supports only the applications kv, micro, market and city, and those that a program adds", fixedLoad && w.App != "kv" && w.App != "micro"},
 		{"workload.kind", "exploration uses a closed-loop load: write kind: closed, and no rate or arrivals", w.Kind != "closed"},
-		{"workload.mix", "exploration uses its own mix for kv: leave mix out", !isMarket(w.App) && len(w.Mix) > 0},
-		{"workload.zipf", "exploration draws keys uniformly: leave zipf out", w.Zipf != 0 && !isMarket(w.App)},
-		{"workload.phases", "exploration keeps all clients of kv and micro active: leave phases out", !isMarket(w.App) && len(w.Phases) > 0},
-		{"workload.options", "exploration passes no options to kv and micro: leave them out", !isMarket(w.App) && len(w.Options.Values) > 0},
+		{"workload.mix", "exploration uses its own mix for kv: leave mix out", fixedLoad && len(w.Mix) > 0},
+		{"workload.zipf", "exploration draws keys uniformly: leave zipf out", w.Zipf != 0 && fixedLoad},
+		{"workload.phases", "exploration keeps all clients of kv and micro active: leave phases out", fixedLoad && len(w.Phases) > 0},
+		{"workload.options", "exploration passes no options to kv and micro: leave them out", fixedLoad && len(w.Options.Values) > 0},
 		{"checks.liveness", "exploration always checks liveness: leave checks.liveness out", !s.Checks.Liveness},
-		{"checks.throughput", "throughput is checked only with kv and micro, without gossip or reconfiguration", s.Checks.Throughput && (isMarket(w.App) || s.Gossip != nil || s.Membership != nil)},
+		{"checks.throughput", "throughput is checked only with kv and micro, without gossip or reconfiguration", s.Checks.Throughput && (!fixedLoad || s.Gossip != nil || s.Membership != nil)},
 		{"checks.restarts", "replicas are rebuilt only with kv and micro, without gossip or reconfiguration", s.Checks.Restarts && (isMarket(w.App) || s.Gossip != nil || s.Membership != nil)},
 		{"trace", "exploration records no trace: leave trace out and use edgebft trace --check", s.Trace.Record != "none" || s.Trace.Requests},
 	} {

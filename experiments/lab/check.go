@@ -46,6 +46,8 @@ type CheckOptions struct {
 	// Zoo searches for known mistakes instead, those that are named or all.
 	Zoo      bool
 	Mistakes []string
+	// Workload names an application of the program, which all schedules then run.
+	Workload string
 }
 
 // Check explores random schedules of a protocol.
@@ -65,6 +67,13 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 	sp, err := explore.NewSpace(c, o.Protocol, o.Strategies...)
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
+	}
+	if o.Workload != "" {
+		if err := sp.UseApplication(o.Workload); err != nil {
+			return exit.Errorf(exit.Usage, "--workload: %v", err)
+		}
+	} else if one == nil {
+		w.noteOwnApplication()
 	}
 	if o.NoPoints {
 		sp.WithoutPoints()

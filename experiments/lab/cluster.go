@@ -80,6 +80,9 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	if err != nil {
 		return err
 	}
+	if s.Spec().Own == nil {
+		w.noteOwnApplication()
+	}
 	// Services under vote have their panels in the first state, for all epochs that they will ever have: their
 	// number cannot follow from the length of one load.
 	if app, e := s.Application(); e == nil && slices.ContainsFunc(app.Options, func(d protocols.Option) bool { return d.Name == "epochs" }) && s.Workload.Options.Values["epochs"] == 0 {

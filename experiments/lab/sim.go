@@ -43,6 +43,14 @@ type IO struct {
 // catalog returns the catalog that scenarios are resolved against.
 func (w IO) catalog() *scenario.Catalog { return run.CatalogOf(w.Own) }
 
+// noteOwnApplication reminds the user that the program's application is not the default.
+func (w IO) noteOwnApplication() {
+	if w.Own != nil && len(w.Own.Applications) > 0 {
+		fmt.Fprintf(w.Err, "note: using a built-in workload; select this program's application with --workload %s\n",
+			w.Own.Applications[0].Name)
+	}
+}
+
 func (w IO) json(v any) error {
 	b, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
@@ -96,6 +104,9 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 	}
 	if o.DryRun {
 		return w.json(s)
+	}
+	if !s.Document().HasKey("workload.app") {
+		w.noteOwnApplication()
 	}
 	var out *result.Outcome
 	if s.Mode != scenario.Sim || o.Machines.named() {

@@ -3,6 +3,8 @@
 package node
 
 import (
+	"slices"
+
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/strict"
@@ -60,4 +62,14 @@ func Add(c *scenario.Catalog, own *catalog.Own) {
 		c.Topologies = append(c.Topologies, t.Name)
 		c.TopologyFiles[t.Name] = scenario.NewFile(t.Name, "", t.Source)
 	}
+}
+
+// knownApplication returns an error if a cluster's scenario names an application that the catalog lacks.
+func knownApplication(s *scenario.Scenario, c *scenario.Catalog) error {
+	name := s.Workload.App
+	if c.Apps == nil || slices.ContainsFunc(c.Apps, func(a scenario.App) bool { return a.Name == name }) {
+		return nil
+	}
+	return s.Document().Errorf("workload.app", "the cluster runs the application %q, which this binary does not "+
+		"contain; use the program that created the cluster, both for commands and as the replicas' %s", name, DaemonName)
 }

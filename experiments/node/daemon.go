@@ -104,6 +104,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 		handler = slog.NewTextHandler(os.Stderr, opt)
 	}
 	logger := slog.New(handler)
+	slog.SetDefault(logger)         // for the program's own applications
 	look := make(chan os.Signal, 1) // renewed certificates are there
 	signal.Notify(look, syscall.SIGHUP)
 	defer signal.Stop(look)

@@ -179,6 +179,9 @@ func LoadCluster(path string, catalog *scenario.Catalog) (*Cluster, error) {
 	if c.scenario, err = scenario.Load(file, scenario.AsRecorded); err != nil {
 		return nil, err
 	}
+	if err := knownApplication(c.scenario, catalog); err != nil {
+		return nil, err
+	}
 	if err := c.scenario.Resolve(catalog); err != nil {
 		return nil, err
 	}

@@ -92,6 +92,11 @@ type machine struct {
 
 // Deploy brings the replicas of a cluster to their machines and returns what was found there, in the order of the replicas.
 func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, err error) {
+	if app := c.Resolved().Spec().Own; app != nil {
+		if err := rejectStock(o.Programs, app.Name); err != nil {
+			return nil, err
+		}
+	}
 	all, err := machines(c, &o)
 	if err != nil {
 		return nil, err

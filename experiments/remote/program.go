@@ -3,6 +3,7 @@
 package remote
 
 import (
+	"debug/buildinfo"
 	"debug/elf"
 	"fmt"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
@@ -35,6 +37,21 @@ func Programs(given []string, own bool) []string {
 	return append(append(list, beside...), self)
 }
 
+// stockCommands begins the import paths of edgebft and edgebftd.
+const stockCommands = "github.com/edgebft/edgebft/cmd/"
+
+// rejectStock returns an error if one of the programs is a stock binary, which cannot run an application that another
+// program added. Installing it would stop a replica.
+func rejectStock(programs []string, application string) error {
+	for _, path := range programs {
+		if info, err := buildinfo.ReadFile(path); err == nil && strings.HasPrefix(info.Path, stockCommands) {
+			return exit.Errorf(exit.Usage, "--program: %s is a stock binary and does not contain the application %q; "+
+				"pass a build of your own program", path, application)
+		}
+	}
+	return nil
+}
+
 // programFor returns the first of the programs that runs on a processor.
 func programFor(processor string, programs []string) (string, error) {
 	want, known := processors[processor]
@@ -51,7 +68,8 @@ func programFor(processor string, programs []string) (string, error) {
 			return path, nil
 		}
 	}
-	how := "build one (make edge builds for 64-bit ARM boards) and pass it with --program"
+	how := "build one and pass it with --program; for 64-bit ARM boards, run make edge, or in your own module " +
+		"CGO_ENABLED=0 GOOS=linux GOARCH=arm64 go build -o FILE ."
 	return "", fmt.Errorf("there is no edgebftd for the machine's architecture (%s) among %s: %s", processor, strings.Join(programs, ", "), how)
 }
 

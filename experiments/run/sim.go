@@ -11,6 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/contention"
 	"github.com/edgebft/edgebft/experiments/internal/gossip"
+	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/clienttap"
@@ -78,6 +79,9 @@ type run struct {
 // Sim runs a resolved scenario in the simulator. An error means that the run itself failed; broken invariants
 // are part of the outcome.
 func Sim(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options) (*result.Outcome, error) {
+	if err := loadcheck.RequireGenerator(s.Spec().Own); err != nil {
+		return nil, err
+	}
 	x := newRun(s, opt)
 	if err := x.build(c); err != nil {
 		return nil, fmt.Errorf("run: %w", err)

@@ -42,7 +42,7 @@ protocols. This measures how effective the search is. To list the bugs, run "edg
 		if o.Twins != 0 && !cmd.Flags().Changed("seeds") {
 			o.Seeds = 0
 		}
-		for _, name := range []string{"protocol", "first-seed", "seeds", "strategy", "option", "benign", "no-failpoints", "show"} {
+		for _, name := range []string{"protocol", "workload", "first-seed", "seeds", "strategy", "option", "benign", "no-failpoints", "show"} {
 			if o.Scenario != "" && cmd.Flags().Changed(name) {
 				fmt.Fprintf(c.io().Err, "warning: --%s has no effect with --scenario; change the scenario instead\n", name)
 			}
@@ -56,6 +56,7 @@ protocols. This measures how effective the search is. To list the bugs, run "edg
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.Protocol, "protocol", "pbft", "protocol name, a composition such as '[zlight, {backup: {over: pbft}}]', or pag (gossip and membership)")
+	f.StringVar(&o.Workload, "workload", "", "run this application of your own program instead of the built-in ones")
 	f.Int64Var(&o.First, "first-seed", 1, "first seed")
 	f.IntVar(&o.Seeds, "seeds", 1000, "number of seeds")
 	f.IntVar(&o.Jobs, "jobs", 0, "number of parallel schedules; 0 means one per core")
@@ -72,7 +73,7 @@ protocols. This measures how effective the search is. To list the bugs, run "edg
 	f.BoolVar(&o.Show, "show", false, "print the schedules as scenarios without running them")
 	f.IntVar(&o.Twins, "twins", 0, "enumerate all Twins schedules with this many rounds; seeds then number the schedules")
 	f.BoolVar(&o.Zoo, "zoo", false, fmt.Sprintf("search for the named injected bugs, or all; changes the defaults to --seeds %d --shrink %d", lab.ZooSeeds, lab.ZooShrink))
-	for _, other := range []string{"protocol", "keep-going", "no-failpoints", "benign", "option", "scenario", "show"} {
+	for _, other := range []string{"protocol", "workload", "keep-going", "no-failpoints", "benign", "option", "scenario", "show"} {
 		cmd.MarkFlagsMutuallyExclusive("zoo", other)
 	}
 	return cmd

@@ -12,14 +12,18 @@ func newCommand(c *common) *cobra.Command {
 	protocol := &cobra.Command{
 		Use: "protocol NAME [DIR]", Short: "generate a Go module with a working protocol to start from", Args: cobra.RangeArgs(1, 2),
 		Long: `Generates a module with a small crash-tolerant protocol, its tests, and a main package that adds the
-protocol to edgebft. The module is ready to build, simulate and check. DIR defaults to NAME.`,
-		Example: "  edgebft new protocol mine",
+protocol to edgebft. The module is ready to build, simulate and check. DIR defaults to NAME.
+
+With --byzantine, the protocol is a BFT protocol on package kit/blockchain, with a suite that compares it with
+PBFT and Simplex. See docs/research/bft-tutorial.md.`,
+		Example: "  edgebft new protocol mine\n  edgebft new protocol mine --byzantine",
 		RunE: func(_ *cobra.Command, args []string) error {
 			o.name, o.dir = args[0], args[len(args)-1]
 			return newModule(c, o)
 		},
 	}
 	protocol.Flags().StringVar(&o.edgebft, "edgebft", "", "edgebft version to depend on, or the directory of a clone (default: this binary's source)")
-	cmd.AddCommand(protocol)
+	protocol.Flags().BoolVar(&o.byzantine, "byzantine", false, "generate a Byzantine fault tolerant protocol")
+	cmd.AddCommand(newApplicationCommand(c), protocol)
 	return cmd
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/load"
@@ -63,4 +64,14 @@ func Apply(r *result.Result, l *result.Load, w *workloads.Workload, from, to Cou
 		invalid("the workload had nothing to send in the measured window: its channels or epochs of services are used up, " +
 			"or nothing was due; make a new cluster, or one with more keys or epochs")
 	}
+}
+
+// RequireGenerator returns a usage error if a program's own application cannot generate load. own is nil for the
+// built-in applications.
+func RequireGenerator(own *workloads.App) error {
+	if own == nil || own.NewGenerator != nil {
+		return nil
+	}
+	return exit.Errorf(exit.Usage, "the application %s has no load generator, which this command needs; "+
+		"pass a function that returns a random operation to edgebft.NewApplication", own.Name)
 }

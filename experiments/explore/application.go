@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// UseApplication makes all schedules run an application that the program added, instead of the built-in ones.
+func (sp *Space) UseApplication(name string) error {
+	if sp.gossip || slices.ContainsFunc(sp.chosen, func(s Strategy) bool { return s.throughput }) {
+		return errors.New("pag and the strategy throughput run only built-in applications")
+	}
+	var names []string
+	for _, app := range sp.catalog.Apps {
+		if app.Own == nil {
+			continue
+		}
+		if app.Name == name {
+			sp.ownApp, sp.apps, sp.market = name, []string{name}, false
+			return loadcheck.RequireGenerator(app.Own)
+		}
+		names = append(names, app.Name)
+	}
+	hint := "; schedules draw from the built-in applications by default, and edgebft new application creates your own"
+	if len(names) > 0 {
+		hint = protocols.Suggest(name, names)
+	}
+	return fmt.Errorf("%q is not an application that this program adds%s", name, hint)
+}
+
+// equipOwn gives the replicas an application that the program added.
+func (x *simulation) equipOwn() (err error) {
+	if err := loadcheck.RequireGenerator(x.s.Spec().Own); err != nil {
+		return err
+	}
+	if x.own, err = x.newWorkload(); err != nil {
+		return err
+	}
+	return x.Equip(x.own.NewApplication, nil)
+}

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"bufio"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/testenv"
+)
+
+// The counts leave out the package clause, imports, comments and blank lines.
+func TestApplicationTemplateSize(t *testing.T) {
+	codeLine := regexp.MustCompile(`(?m)^\t*[^\s/]`)
+	for file, limit := range map[string]int{"store.go": 30, "cmd/client/client.go": 10} {
+		text, err := templates.ReadFile("module/application/" + file + ".txt")
+		require.NoError(t, err)
+		_, body, found := strings.Cut(string(text), "\n)\n")
+		require.True(t, found)
+		lines := len(codeLine.FindAllString(body, -1))
+		t.Logf("%s: %d lines", file, lines)
+		require.LessOrEqual(t, lines, limit, file)
+	}
+}
+
+func TestApplicationTemplateRejectsNames(t *testing.T) {
+	for name, want := range map[string]string{"kv": "already registered", "My App": "lower-case", "cmd": "reserved"} {
+		dir := filepath.Join(t.TempDir(), "module")
+		err := newApplication(newCommon(nil), moduleOptions{name: name, dir: dir})
+		require.ErrorContains(t, err, want)
+		require.Equal(t, exit.Usage, exit.Code(err))
+		require.NoDirExists(t, dir)
+	}
+}
+
+// invoker runs a binary in a directory.
+type invoker struct {
+	t           *testing.T
+	dir, binary string
+}
+
+func (i invoker) command(line string) *exec.Cmd {
+	cmd := exec.Command(i.binary, strings.Fields(line)...)
+	cmd.Dir = i.dir
+	return cmd
+}
+
+func (i invoker) exits(code int, line string) string {
+	i.t.Helper()
+	cmd := i.command(line)
+	out, err := cmd.CombinedOutput()
+	require.Equal(i.t, code, cmd.ProcessState.ExitCode(), "%s: %v: %s", line, err, out)
+	return string(out)
+}
+
+func (i invoker) ok(line string) string {
+	i.t.Helper()
+	return i.exits(exit.OK, line)
+}
+
+// gateway runs a gateway until the test ends, and returns a function that posts an operation with an idempotency key.
+func (i invoker) gateway(identity string) func(key, op string) string {
+	t, cmd := i.t, i.command("gateway "+identity+" --listen 127.0.0.1:0")
+	cmd.Stderr = t.Output()
+	stdout, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() {
+		require.NoError(t, cmd.Process.Signal(os.Interrupt))
+		require.NoError(t, cmd.Wait())
+	})
+	line, err := bufio.NewReader(stdout).ReadString('\n')
+	require.NoError(t, err)
+	url := strings.TrimPrefix(strings.TrimSpace(line), "listening on ") + "/v1/invoke"
+	return func(key, op string) string {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(op))
+		require.NoError(t, err)
+		request.Header.Set("Idempotency-Key", key)
+		response, err := http.DefaultClient.Do(request)
+		require.NoError(t, err)
+		defer response.Body.Close()
+		body, err := io.ReadAll(response.Body)
+		require.NoError(t, err)
+		require.Equal(t, http.StatusOK, response.StatusCode, "%s", body)
+		return string(body)
+	}
+}
+
+// The generated module is built outside the repository and runs on real processes.
+func TestNewApplication(t *testing.T) {
+	testenv.Campaign(t)
+	if testing.Short() {
+		t.Skip("slow: builds a program and starts replicas as real processes; run without -short")
+	}
+	t.Parallel()
+	module, offline := t.TempDir(), []string{"GOPROXY=off"}
+	invoker{t, ".", binary(t)}.ok("new application store " + module + " --edgebft ../..")
+	goCommand(t, module, offline, "build", "-ldflags=-w", "-o", ".", "./...")
+	goCommand(t, module, offline, "test", "-vet=off", ".")
+	programs := func(t *testing.T) (store, client, stock invoker) {
+		dir := t.TempDir()
+		return invoker{t, dir, module + "/store"}, invoker{t, dir, module + "/client"}, invoker{t, dir, binary(t)}
+	}
+	up := func(store invoker, cluster, flags string) {
+		store.t.Cleanup(func() { store.ok("cluster down --purge " + cluster) })
+		store.ok("cluster up --wait 2m " + cluster + flags)
+	}
+
+	for _, protocol := range []string{"chain", "rbft", "xpaxos"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			store, client, stock := programs(t)
+			flags := " --workload store --protocol " + protocol
+			store.ok("check --seeds 10" + flags)
+			up(store, "edge", flags)
+			store.ok("cluster identity add edge clients-1")
+			post := stock.gateway("edge/clients-1")
+			require.Equal(t, "ok a\n", client.ok("edge/clients-0 append k a"))
+			require.Equal(t, "ok ab", post("1", "append k b"))
+
+			store.ok("cluster member replace edge 0")
+			require.Equal(t, "ok ab", post("1", "append k b"), "a retry is not executed")
+			require.Equal(t, "ok abc", post("2", "append k c"))
+			store.ok("cluster fault kill 1 edge") // every quorum now includes the new member
+			require.Equal(t, "ok abcd\n", client.ok("edge/clients-0 append k d"))
+
+			store.ok("cluster down edge")
+			store.ok("cluster up edge --wait 2m")
+			require.Equal(t, "ok abcde\n", client.ok("edge/clients-0 append k e"))
+
+			store.ok("cluster backup edge file")
+			store.ok("cluster restore file next --cluster edge")
+			up(store, "next", "")
+			require.Equal(t, "ok abcde\n", client.ok("next/clients-0 get k"))
+		})
+	}
+
+	t.Run("raft", func(t *testing.T) { // the only protocol that the simulator does not cover
+		t.Parallel()
+		store, client, _ := programs(t)
+		up(store, "edge", " --workload store --protocol raft")
+		require.Equal(t, "ok a\n", client.ok("edge/clients-0 append k a"))
+		store.ok("cluster down edge")
+		store.ok("cluster up edge --wait 2m")
+		require.Equal(t, "ok ab\n", client.ok("edge/clients-0 append k b"))
+	})
+
+	t.Run("mistakes", func(t *testing.T) {
+		store, _, stock := programs(t)
+		require.Contains(t, store.ok("cluster init other --protocol rbft"), "with --workload store")
+		store.ok("cluster init edge --protocol rbft --workload store")
+		require.Contains(t, stock.exits(exit.Usage, "cluster up edge"), `"store", which this binary does not contain`)
+		require.Contains(t, store.exits(exit.Usage, "cluster deploy edge --program "+stock.binary), "is a stock binary")
+	})
+}

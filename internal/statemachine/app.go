@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statemachine
+
+import (
+	"bytes"
+	"log/slog"
+	"math/bits"
+	"math/rand/v2"
+	"sync/atomic"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/load"
+)
+
+// App describes a state machine as a workload. generate may be nil.
+func App(name string, newMachine func() Machine, generate func(*rand.Rand) []byte) workloads.App {
+	app := workloads.App{Name: name, Doc: "an application of this program", Classes: []string{"op"}}
+	var count atomic.Uint64
+	logError := func(err error) {
+		if n := count.Add(1); bits.OnesCount64(n) == 1 { // clients must not be able to flood the log
+			slog.Error("application bug", "application", name, "count", n, "error", err)
+		}
+	}
+	app.NewApplication = func(*workloads.Spec, *workloads.Env, protocols.Options) protocols.Application {
+		return newAdapter(name, newMachine, logError)
+	}
+	if generate == nil {
+		return app
+	}
+	app.NewGenerator = func(
+		_ *workloads.Spec, _ *workloads.Env, _ protocols.Options, env protocols.LoadEnv, first, _ int,
+	) load.Generator {
+		seed1, seed2 := env.Stream("operations")
+		return generator{generate, rand.New(rand.NewPCG(seed1, seed2+uint64(first)))}
+	}
+	return app
+}
+
+// generator draws the operations of one client process.
+type generator struct {
+	generate func(*rand.Rand) []byte
+	random   *rand.Rand
+}
+
+// Next implements load.Generator.
+func (g generator) Next(int, protocols.Time) (class uint8, op []byte, ok bool) {
+	return 0, bytes.Clone(g.generate(g.random)), true
+}
+
+// Result implements load.Generator.
+func (generator) Result(_ int, _ protocols.Time, _, result []byte) protocols.Outcome {
+	if string(result) == panicResult || string(result) == oversizedResult {
+		return protocols.Rejected
+	}
+	return protocols.Done
+}
+
+// Forget implements load.Forgetter.
+func (generator) Forget(int) {}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statemachine
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+)
+
+const replayRemedy = "Apply must not depend on clocks, randomness or map order, " +
+	"and Snapshot and Restore must cover the whole state"
+
+// diagnosisSnapshots is how often a machine that failed a test is encoded again to see whether Snapshot is the cause.
+// A map with two keys is iterated in the same order seven times out of eight.
+const diagnosisSnapshots = 128
+
+// diagnosisBytes bounds the total size of these snapshots.
+const diagnosisBytes = 1 << 20
+
+// Audit implements protocols.Auditor. It returns an error if the machine has panicked or breaks its contract.
+func (a *adapter) Audit() error {
+	if a.firstError != nil {
+		return a.firstError
+	}
+	data, err := encode(a.current())
+	if err != nil {
+		return err
+	}
+	return a.selfTest(data)
+}
+
+// selfTest checks that data, the current machine's snapshot, can be reproduced, and names the cause if it cannot.
+func (a *adapter) selfTest(data []byte) error {
+	failure := a.reproduce(data)
+	if failure == nil {
+		return nil
+	}
+	for i := 0; i < diagnosisSnapshots && i*len(data) < diagnosisBytes; i++ {
+		err := expect(a.current(), data, "two snapshots of the same state differ",
+			"Snapshot must be deterministic: sort map keys, which encoding/gob does not do")
+		if err != nil {
+			return err
+		}
+	}
+	return failure
+}
+
+// reproduce builds the current state on new machines, once from its snapshot and once from the log.
+func (a *adapter) reproduce(data []byte) error {
+	m := a.newMachine()
+	initial, err := encode(m)
+	if err != nil {
+		return err
+	}
+	if newSnapshot(0, initial).root != a.genesis {
+		return errors.New("two new state machines differ; " +
+			"each must begin in the same state and share no variables with the others")
+	}
+	if err := rebuild(m, data, nil); err != nil {
+		return err
+	}
+	err = expect(m, data, "a restored state differs from its snapshot",
+		"Restore must replace the whole state, including the initial contents")
+	if err != nil {
+		return err
+	}
+	if m, err = a.replay(a.snapshots[0]); err != nil {
+		return err
+	}
+	return expect(m, data, "replaying the same operations gave another state", replayRemedy)
+}
+
+// expect returns an error unless the machine's snapshot equals want.
+func expect(m Machine, want []byte, problem, remedy string) error {
+	got, err := encode(m)
+	if err != nil || bytes.Equal(got, want) {
+		return err
+	}
+	return fmt.Errorf("%s (%s); %s", problem, difference(want, got), remedy)
+}
+
+// difference quotes two byte strings around their first difference.
+func difference(before, after []byte) string {
+	i := 0
+	for i < min(len(before), len(after)) && before[i] == after[i] {
+		i++
+	}
+	from := max(0, i-16)
+	return fmt.Sprintf("from byte %d: %.40q became %.40q", from, before[from:], after[from:])
+}

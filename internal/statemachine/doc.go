@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package statemachine turns a state machine with three methods into a protocols.Application. Call [App] to describe
+// it as a workload; programs do that through edgebft.NewApplication.
+//
+// The adapter keeps a few snapshots and a log of the operations since the oldest snapshot:
+//
+//	Apply      runs the operation and logs it with its result
+//	Root       takes a snapshot and hashes it
+//	Rollback   lowers the version and leaves the machine alone
+//	Release    drops the snapshots and operations that no rollback can need
+//	Restore    stores the snapshot without decoding it
+//
+// The machine is rebuilt, by restoring a snapshot and replaying the log, only when it is needed at another version than
+// its own. This has two effects. A replica that rolls back to save a checkpoint and then repeats the same operations is
+// served from the log. And a replica rejects a forged snapshot by its root before the machine's decoder reads it.
+package statemachine

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statemachine
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"runtime/debug"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Machine is the user's code. edgebft.StateMachine documents the methods.
+type Machine interface {
+	Apply(op []byte) []byte
+	Snapshot(w io.Writer) error
+	Restore(r io.Reader) error
+}
+
+// Results that replace the machine's result. They are part of the replicated state and must never change. The value of
+// a panic is left out because it may differ between replicas.
+const (
+	panicResult     = "edgebft: the application panicked; the operation had no effect"
+	oversizedResult = "edgebft: the result has more than 1048576 bytes"
+)
+
+// apply runs an operation on a copy of op and returns a copy of the result, so the machine may retain and change both.
+// After an error the machine may hold partial changes.
+func apply(m Machine, op []byte) (result []byte, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			result = []byte(panicResult)
+			err = fmt.Errorf("method Apply panicked on the operation %.64q: %v\n%s", op, p, debug.Stack())
+		}
+	}()
+	if result = m.Apply(bytes.Clone(op)); len(result) > protocols.MaxOperation {
+		return []byte(oversizedResult), nil
+	}
+	return append([]byte{}, result...), nil
+}
+
+// encode returns the machine's snapshot.
+func encode(m Machine) ([]byte, error) {
+	var b bytes.Buffer
+	if err := m.Snapshot(&b); err != nil {
+		return nil, fmt.Errorf("method Snapshot failed: %w", err)
+	}
+	return b.Bytes(), nil
+}
+
+// rebuild restores a snapshot into a new machine and replays the operations that followed it.
+func rebuild(m Machine, data []byte, log []entry) error {
+	if err := m.Restore(bytes.NewReader(data)); err != nil {
+		return fmt.Errorf("method Restore failed on a snapshot of %d bytes: %w", len(data), err)
+	}
+	for _, e := range log {
+		if e.skipped {
+			continue
+		}
+		result, err := apply(m, e.op)
+		if err != nil {
+			return fmt.Errorf("after Restore, %w", err)
+		}
+		if !bytes.Equal(result, e.result) {
+			return fmt.Errorf("replaying the operation %.64q gave another result (%s); %s",
+				e.op, difference(e.result, result), replayRemedy)
+		}
+	}
+	return nil
+}
