@@ -35,11 +35,12 @@ type Need struct {
 	Budget strict.Milli    `key:"budget" max:"1000000000000" doc:"maximum cost in US dollars per million transactions; unlimited by default"`
 
 	Rivals bool `key:"rivals" doc:"also evaluate the baseline protocols, which the edge daemon does not include"`
+	Tune   bool `key:"tune" doc:"tune each protocol for the lowest 99th percentile latency at the expected load; true by default"`
 }
 
 // SetDefaults implements strict.Defaulter.
 func (n *Need) SetDefaults() {
-	*n = Need{Schema: 1, Name: "cluster", Nodes: 4, Topology: "lan", Workload: "market", Rate: 100_000_000, Faults: "byzantine", Survive: 1, Latency: strict.Duration(time.Second)}
+	*n = Need{Schema: 1, Name: "cluster", Nodes: 4, Topology: "lan", Workload: "market", Rate: 100_000_000, Faults: "byzantine", Survive: 1, Latency: strict.Duration(time.Second), Tune: true}
 }
 
 //go:embed examples/*.yaml

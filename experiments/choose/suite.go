@@ -154,7 +154,7 @@ func Suite(n *Need, candidates []Candidate) ([]byte, error) {
 	for i := range crashed {
 		crashed[i] = i
 	}
-	return yaml.Marshal(m{
+	file := m{
 		"suite": n.Name,
 		"doc":   fmt.Sprintf("which protocol fits %d nodes on %s that must survive %d (%s) and answer %s within %s", n.Nodes, n.Topology, n.Survive, n.Faults, n.Rate, n.Latency),
 		"base":  base, "matrix": m{"variant": variants(n.Rate, patience*latency), "seed": m{"count": 3}},
@@ -168,7 +168,11 @@ func Suite(n *Need, candidates []Candidate) ([]byte, error) {
 			{"kind": "latency-cdf", "by": "variant", "where": m{"run": ""}, "title": "Latency under the expected load"},
 			{"kind": "fault-timeline", "by": "variant", "where": m{"run": "crash"}, "title": "The leader crashes"},
 		},
-	})
+	}
+	if n.Tune {
+		file["tune"] = m{"objective": "latency_p99", "by": []string{"variant"}, "where": m{"run": ""}}
+	}
+	return yaml.Marshal(file)
 }
 
 // Cluster writes a scenario for edgebft cluster up.

@@ -5,6 +5,7 @@ package figure
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"path/filepath"
 	"regexp"
@@ -12,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/tune"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -21,7 +24,7 @@ func (b *builder) caption(out *Figure) {
 	out.Title = strings.TrimSuffix(orElse(b.f.Title, defaultTitle(out)), ".") + "."
 	var parts []string
 	if len(b.groups) > 0 {
-		parts = append(parts, b.setting(), b.runs())
+		parts = append(parts, b.setting(), b.tuning(), b.runs())
 		parts = append(parts, b.labels()...)
 	}
 	parts = append(parts, b.facetNotes()...)
@@ -97,6 +100,26 @@ func (b *builder) setting() string {
 		parts = append(parts, clients.list[0])
 	}
 	return strings.Join(parts, "; ") + "."
+}
+
+// tuning lists the settings of the protocols in the figure, if the suite asks for tuning.
+func (b *builder) tuning() string {
+	if b.d.Suite == nil || b.d.Suite.Tune == nil {
+		return ""
+	}
+	t, settings := b.d.Suite.Tune, newSet()
+	for _, g := range b.groups {
+		at, options := scenario.Position{Run: g.Run, Axes: g.Axes}, "not tuned"
+		if s := tune.SettingOf(t, at, g.Scenario); s != nil {
+			applied := maps.Clone(s.Options)
+			for name := range applied { // the cell may set the option itself
+				applied[name] = g.Scenario.Options.Set[name]
+			}
+			options = tune.Options(applied)
+		}
+		settings.add(tune.Name(tune.Subject(t, at, g.Scenario)) + " (" + options + ")")
+	}
+	return "Tuned options: " + strings.Join(settings.list, ", ") + "."
 }
 
 // runs states the number of runs and the meaning of the error bars.

@@ -5,12 +5,14 @@ package lab
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"path/filepath"
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/choose"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
@@ -41,6 +43,7 @@ type chosen struct {
 	Need     *choose.Need `json:"-"`
 	Results  string       `json:"results"`
 	Cluster  string       `json:"cluster,omitempty"`
+	Tuning   *tune.Report `json:"tuning,omitempty"`
 
 	faults string // see sweep.Report.FaultNote
 }
@@ -106,6 +109,9 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	}
 	c.Results = filepath.Join(o.Sweep.Results, need.Name)
 	x.store = store.At(c.Results)
+	if c.Tuning, err = x.tune(ctx, w, o.Sweep, nil); err != nil {
+		return err
+	}
 	rep, err := runSuite(ctx, w, x, o.Sweep, suite.Shard{N: 1}, nil)
 	if err != nil {
 		return err
@@ -125,7 +131,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 		return c.print(w, advice, exit.Errorf(exit.Liveness, "no protocol meets all requirements; %s", advice.Change))
 	}
 	c.Protocol, c.Why = advice.Best.Name, advice.Why
-	if text, err = choose.Cluster(need, &advice.Best.Candidate); err != nil {
+	if text, err = choose.Cluster(need, c.tuned(advice.Best.Candidate)); err != nil {
 		return err
 	}
 	if c.Cluster = o.Out; c.Cluster != "" { // never overwritten, unlike the file beside the results, which is made from them
@@ -138,6 +144,22 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 		return err
 	}
 	return c.print(w, advice, nil)
+}
+
+// tuned returns a candidate with the options that it was measured with.
+func (c *chosen) tuned(best choose.Candidate) *choose.Candidate {
+	if c.Tuning == nil {
+		return &best
+	}
+	options := map[string]string{}
+	for _, r := range c.Tuning.Results {
+		if r.Where[suite.Variant] == best.Name {
+			maps.Copy(options, r.Options)
+		}
+	}
+	maps.Copy(options, best.Options)
+	best.Options = options
+	return &best
 }
 
 // print writes the advice and returns verdict.
@@ -165,6 +187,9 @@ func (c *chosen) print(w IO, a *choose.Advice, verdict error) error {
 			return err
 		}
 		return verdict
+	}
+	if err := writeTuning(w.Out, c.Tuning); err != nil {
+		return err
 	}
 	if len(rows) > 0 {
 		if err := sweep.WriteTable(w.Out, []string{"protocol", "replicas", "p50 ms", "p99 ms", "peak ops/s", "leader crash", "USD/million", "J/op", "CPU ms/op", "verdict"}, rows); err != nil {

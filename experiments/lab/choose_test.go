@@ -25,7 +25,7 @@ func TestChoose(t *testing.T) {
 	choose := func(set ...string) (c chosen, err error) {
 		w, out := capture()
 		w.JSON = true
-		set = append([]string{"name=three", "nodes=3", "faults=cross-fault", "topology=lan", "workload=micro", "rate=20/s"}, set...)
+		set = append([]string{"name=three", "nodes=3", "faults=cross-fault", "topology=lan", "workload=micro", "rate=20/s", "tune=false"}, set...)
 		err = Choose(context.Background(), w, ChooseOptions{Set: set, Sweep: SweepOptions{Results: dir, Jobs: 1}})
 		require.NoError(t, json.Unmarshal(out.Bytes(), &c), "%v", err)
 		return c, err
@@ -45,7 +45,7 @@ func TestChoose(t *testing.T) {
 	mine := filepath.Join(dir, "mine.yaml")
 	require.NoError(t, os.WriteFile(mine, []byte("mine"), 0o644))
 	w, _ := capture()
-	set := []string{"name=three", "nodes=3", "faults=cross-fault", "topology=lan", "workload=micro", "rate=20/s", "latency=100ms"}
+	set := []string{"name=three", "nodes=3", "faults=cross-fault", "topology=lan", "workload=micro", "rate=20/s", "latency=100ms", "tune=false"}
 	err = Choose(context.Background(), w, ChooseOptions{Set: set, Sweep: SweepOptions{Results: dir, Jobs: 1}, Out: mine})
 	require.Equal(t, exit.Usage, exit.Code(err))
 	text, err := os.ReadFile(mine)

@@ -62,6 +62,8 @@ type option struct {
 	Doc     string `json:"doc"`
 	// AtLeast is the rule of a timeout that follows the topology, in the delays R and C of docs/concepts/timeouts.md.
 	AtLeast string `json:"at_least,omitempty"`
+	// Tune lists the values that edgebft tune tries.
+	Tune []string `json:"tune,omitempty"`
 }
 
 // Listable are the possible arguments of List.
@@ -246,6 +248,9 @@ func options(decl []protocols.Option) []option {
 			terms = append(terms, fmt.Sprintf("%dC", d.ClientHops))
 		}
 		o.AtLeast = strings.Join(terms, "+")
+		for _, v := range d.Tune {
+			o.Tune = append(o.Tune, d.Format(v))
+		}
 		out = append(out, o)
 	}
 	return out
@@ -279,6 +284,9 @@ func detail(w IO, l listed) error {
 		if o.AtLeast != "" {
 			o.Default = fmt.Sprintf("max(%s, %s)", o.Default, o.AtLeast)
 			legend = "R and C are the topology's worst-case message delays between replicas, and between a client and a replica.\n"
+		}
+		if len(o.Tune) > 0 {
+			o.Doc += "; tunable: " + strings.Join(o.Tune, ", ")
 		}
 		rows[i] = []string{o.Name, o.Default, o.Allowed, o.Doc}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/figure"
+	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
@@ -53,6 +54,8 @@ type paper struct {
 	cells   []*suite.Cell
 	targets []suite.Target
 	exact   []exactTarget
+	// tuning forecasts the runs that tune the suite.
+	tuning []*suite.Cell
 	// speed is how much of the work of run.Estimate one core does in a second of this suite.
 	speed float64
 }
@@ -94,6 +97,13 @@ func readPaper(name, profile string) (*paper, error) {
 			p.speed = sum / s.QuickCPU.Std().Seconds()
 		}
 	}
+	if p.suite.Tune != nil {
+		plan, err := tune.NewPlan(p.suite, p.cells, run.Catalog())
+		if err != nil {
+			return nil, err
+		}
+		p.tuning = plan.Forecast()
+	}
 	p.targets = p.suite.Targets() // a profile may leave numbers out, with their cells
 	return p, nil
 }
@@ -129,9 +139,9 @@ func (p *paper) duration(targets ...suite.Target) time.Duration {
 	return p.takes(p.needed(targets))
 }
 
-// takes estimates how long some cells take.
+// takes estimates how long some cells take, including the tuning of the suite.
 func (p *paper) takes(cells []*suite.Cell) time.Duration {
-	sum, most := work(cells)
+	sum, most := work(slices.Concat(cells, p.tuning))
 	return time.Duration(math.Max(sum/estimateCores, most) / p.speed * float64(time.Second))
 }
 
@@ -361,12 +371,15 @@ func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile st
 func (p *paper) sweep(ctx context.Context, w IO, o PapersOptions, rerun map[store.Status]bool) (*sweep.Report, *opened, error) {
 	x := &opened{catalog: w.catalog(), suite: p.suite, cells: p.cells, env: environment(w.catalog())}
 	x.store = store.At(filepath.Join(o.Results, p.name))
-	needed := map[string]bool{}
-	for _, c := range p.needed(p.targets) {
-		needed[c.ID] = true
+	x.only = func(c *suite.Cell) bool {
+		return slices.ContainsFunc(p.targets, func(t suite.Target) bool { return t.Needs(c) })
 	}
-	x.only = func(c *suite.Cell) bool { return needed[c.ID] }
-	rep, err := runSuite(ctx, w, x, SweepOptions{Jobs: o.Jobs, Stop: o.Stop}, suite.Shard{}, rerun)
+	options := SweepOptions{Jobs: o.Jobs, Stop: o.Stop}
+	if _, err := x.tune(ctx, w, options, rerun); err != nil {
+		return nil, nil, err
+	}
+	p.suite, p.cells = x.suite, x.cells
+	rep, err := runSuite(ctx, w, x, options, suite.Shard{}, rerun)
 	if err == nil && rep.Interrupted {
 		err = exit.Errorf(exit.Interrupted, "interrupted; run the same command again to resume")
 	}

@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -39,11 +40,15 @@ func (x *opened) due(shard suite.Shard, rerun map[store.Status]bool) (due []*sui
 	}
 	list, err := sweep.Statuses(cells, x.store, x.env)
 	for i, st := range list {
-		if st.Status == store.Missing || rerun[st.Status] || st.Stale && rerun[store.Stale] {
+		if isDue(st, rerun) {
 			due, why = append(due, cells[i]), append(why, st)
 		}
 	}
 	return due, why, len(list), err
+}
+
+func isDue(st store.CellStatus, rerun map[store.Status]bool) bool {
+	return st.Status == store.Missing || rerun[st.Status] || st.Stale && rerun[store.Stale]
 }
 
 // writers reports other processes that write into the store, and unfinished cells whose processes run, or
@@ -95,6 +100,9 @@ func SweepStatus(w IO, o SweepOptions) error {
 		}
 		x = named
 	}
+	if _, err := x.tune(context.Background(), w, SweepOptions{DryRun: true}, nil); err != nil {
+		return err
+	}
 	list, err := sweep.Statuses(x.cells, x.store, x.env)
 	if err != nil {
 		return err
@@ -110,16 +118,14 @@ func SweepStatus(w IO, o SweepOptions) error {
 
 // SweepExpand prints the cells of a suite as data.
 func SweepExpand(w IO, o SweepOptions) error {
-	c := w.catalog()
-	s, err := loadSuite(w, o)
+	x, err := openSuite(w, o)
 	if err != nil {
 		return err
 	}
-	cells, err := s.Expand(c)
-	if err != nil {
-		return exit.Wrap(exit.Usage, err)
+	if _, err := x.tune(context.Background(), w, SweepOptions{DryRun: true}, nil); err != nil {
+		return err
 	}
-	b, err := s.ExpandJSON(cells)
+	b, err := x.suite.ExpandJSON(x.cells)
 	if err != nil {
 		return err
 	}

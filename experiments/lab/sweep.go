@@ -57,6 +57,17 @@ type SweepOptions struct {
 	Stop    *chansync.SetOnce
 }
 
+// check validates Jobs and returns the statuses of Rerun.
+func (o *SweepOptions) check() (rerun map[store.Status]bool, err error) {
+	if o.Jobs < 0 {
+		return nil, exit.Errorf(exit.Usage, "--jobs is %d; it must be 0 (one per core) or more", o.Jobs)
+	}
+	if o.Rerun != "" {
+		rerun, err = sweep.ParseRerun(o.Rerun)
+	}
+	return rerun, exit.Wrap(exit.Usage, err)
+}
+
 // asked leaves out the verdicts on claims and published numbers that were not asked for.
 func asked(rep *sweep.Report, names []string) {
 	if len(names) == 0 {
@@ -92,23 +103,21 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	if o.Suite == AllSuites || o.Suite == PaperSuites {
 		return sweepAll(ctx, w, o)
 	}
-	if o.Jobs < 0 {
-		return exit.Errorf(exit.Usage, "--jobs is %d; it must be 0 (one per core) or more", o.Jobs)
+	rerun, err := o.check()
+	if err != nil {
+		return err
 	}
 	var shard suite.Shard
-	var rerun map[store.Status]bool
-	var err error
 	if o.Shard != "" {
 		if shard, err = suite.FindShard(o.Shard, os.Getenv); err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
 	}
-	if o.Rerun != "" {
-		if rerun, err = sweep.ParseRerun(o.Rerun); err != nil {
-			return exit.Wrap(exit.Usage, err)
-		}
-	}
 	x, err := openSuite(w, o)
+	if err != nil {
+		return err
+	}
+	tuning, err := x.tune(ctx, w, o, rerun)
 	if err != nil {
 		return err
 	}
@@ -140,6 +149,9 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		})
 	}
 	if !w.JSON {
+		if err := writeTuning(w.Out, tuning); err != nil {
+			return err
+		}
 		if err := sweep.WriteResults(w.Out, rep); err != nil {
 			return err
 		}
@@ -149,6 +161,7 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	}
 	code := rep.ExitCode()
 	out := swept{Store: x.store.Dir, ExitCode: code, Interrupted: rep.Interrupted, Cells: rep.Cells, Claims: claims(rep.Claims), Compared: comparedTo(rep.Compared), Breaches: breaches(rep.Breaches)}
+	out.Tuning = tuning
 	if !o.NoFigures && !rep.Interrupted && len(rep.Records) > 0 {
 		// An error while drawing must not hide those of the cells: if a cell failed, its code counts.
 		if err := illustrate(x, rep.Records, &out); err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
@@ -21,6 +22,7 @@ type swept struct {
 	Claims      []claim            `json:"claims"`
 	Compared    []compared         `json:"published,omitempty"`
 	Breaches    []breach           `json:"thresholds_broken"`
+	Tuning      *tune.Report       `json:"tuning,omitempty"`
 	Figures     []string           `json:"figures"`
 	Report      string             `json:"report,omitempty"`
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/figure"
+	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -99,6 +100,7 @@ type view struct {
 	Facts      []fact
 	Commands   []string
 	NoJS       bool
+	Tuned      bool
 }
 
 // mostPoints bounds the CSV of a figure in the page, in bytes. A larger one is of no use there, and would make
@@ -162,7 +164,7 @@ func HTML(in Input) ([]byte, error) {
 	}
 	v.SideBySide, v.SideBySideNote = stats.SideBySide(in.Groups, in.Simulated)
 	v.TableNotes = append([]string{strings.TrimSpace(resultsNote + " " + in.FaultNote)}, stats.Footnotes(in.Groups)...)
-	v.Tables = tables(in, cards)
+	v.Tables, v.Tuned = tables(in, cards), in.Suite.Tune != nil
 	v.Facts = facts(in.Records)
 	var buf bytes.Buffer
 	if err := t.Execute(&buf, v); err != nil {
@@ -177,6 +179,9 @@ const resultsNote = "Medians over the runs of a configuration, with their range 
 // tables returns the tables at the end of the page, among them the scorecards that are not at its top.
 func tables(in Input, cards []stats.Card) []table {
 	var out []table
+	if in.Suite.Tune != nil {
+		out = append(out, tuningTable(in.Suite.Tune))
+	}
 	if len(in.Compared) > 0 {
 		header, rows := stats.ComparedTable(in.Compared)
 		out = append(out, table{Title: "Published numbers", Note: "Published numbers compared with those of this suite.", Header: header, Rows: rows})
@@ -192,6 +197,18 @@ func tables(in Input, cards []stats.Card) []table {
 	checks := safetyTable(distinct)
 	checks.Closed = len(sections) > 1
 	return append(out, costTable(distinct), checks, cellTable(in.Records))
+}
+
+func tuningTable(tuning *suite.Tuning) table {
+	t := table{
+		Title: "Tuned options", Header: []string{"protocol", "setting", "search"},
+		Note: "Default and tuned values are simulated means over seeds that the search did not use, with the 95 % " +
+			"confidence interval of their difference. Defaults are in brackets.",
+	}
+	for _, s := range tuning.Settings {
+		t.Rows = append(t.Rows, []string{tune.Name(s.Where), tune.Options(s.Options), s.Note})
+	}
+	return t
 }
 
 func costTable(groups []*stats.Group) table {

@@ -19,6 +19,7 @@
 //	profiles: {laptop: {matrix.seed: {count: 3}, base.window.measure: 1s}}
 //	modes: {local: {matrix.f: [1], runs: []}}    what --mode changes
 //	auto: {cap: 500ms, metric: latency_p99, from: 100/s, precision: 5%}
+//	tune: {objective: goodput, where: {n: 4}}    tune every protocol first, see Tuning
 //	thresholds: [{metric: latency_p99, max: 500ms}] in a unit of the metric, or plain in its own
 //	claims, published, figures                   see their types
 //

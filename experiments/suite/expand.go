@@ -233,7 +233,10 @@ func (e *expander) add(cell *Cell, doc *strict.Document) error {
 	if e.excluded(cell) {
 		return nil
 	}
-	cell.ID = sc.ID()
+	if sc, err = e.tuned(cell); err != nil {
+		return err
+	}
+	cell.Scenario, cell.ID = sc, sc.ID()
 	if cell.Auto != nil {
 		cell.ID = searchID(sc, cell.Auto)
 	}
@@ -467,7 +470,7 @@ func (s *Suite) checkMatches() error {
 			return err
 		}
 	}
-	return nil
+	return s.checkTuning(series, check)
 }
 
 func runMatrices(runs []Run) []Matrix {

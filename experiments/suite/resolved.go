@@ -44,7 +44,7 @@ func (s *Suite) Resolved() ([]byte, error) {
 	return buf.Bytes(), enc.Close()
 }
 
-func put(doc *strict.Document, key string, v strict.Ordered) error {
+func put(doc *strict.Document, key string, v any) error {
 	var n yaml.Node
 	if err := n.Encode(v); err != nil {
 		return err

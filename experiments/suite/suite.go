@@ -32,6 +32,7 @@ type Suite struct {
 	Profiles  Profiles    `key:"profiles" doc:"named overrides of this file, for example laptop and paper"`
 	Modes     Profiles    `key:"modes" doc:"overrides of this file that --mode applies after the profile, by mode; real processes are then compared with the simulator"`
 	Auto      Auto        `key:"auto" doc:"search for the saturation point, used with rate: auto"`
+	Tune      *Tuning     `key:"tune" doc:"tune the options of every protocol with the same budget before the cells run"`
 	Figures   []Figure    `key:"figures" doc:"figures to draw"`
 	Columns   []string    `key:"columns" doc:"additional metrics for the table of results, for example energy_j_per_req"`
 	Claims    []Claim     `key:"claims" doc:"claims that the results shall support"`

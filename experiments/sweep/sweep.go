@@ -30,6 +30,8 @@ type Run func(ctx context.Context, c *suite.Cell) (*result.Outcome, error)
 
 // Config is one sweep.
 type Config struct {
+	// Suite may have only a Name and no document. The cells are then recorded and indexed, but neither evaluated nor
+	// marked as the latest results.
 	Suite *suite.Suite
 	// Cells to run, as Suite.Expand returned them.
 	Cells []*suite.Cell
@@ -99,13 +101,17 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 	if err := stats.CheckMetrics(cfg.Suite); err != nil {
 		return nil, err
 	}
-	resolved, err := cfg.Suite.Resolved()
-	if err != nil {
-		return nil, err
+	cellsOnly := cfg.Suite.Document() == nil
+	if !cellsOnly {
+		resolved, err := cfg.Suite.Resolved()
+		if err != nil {
+			return nil, err
+		}
+		if err := cfg.Store.WriteSuite(recorded(resolved, cfg.Suite.Profile(), cfg.Cells)); err != nil {
+			return nil, err
+		}
 	}
-	if err := cfg.Store.WriteSuite(recorded(resolved, cfg.Suite.Profile(), cfg.Cells)); err != nil {
-		return nil, err
-	}
+	var err error
 	rep := &Report{Columns: cfg.Suite.Columns}
 	if rep.Removed, err = cfg.Store.RemoveDead(); err != nil {
 		return nil, err
@@ -158,6 +164,9 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 	rep.Interrupted = len(rep.Cells) < rep.Total && !s.halted
 	if rep.Records, err = s.Store.WriteIndex(); err != nil {
 		return nil, err
+	}
+	if cellsOnly {
+		return rep, nil
 	}
 	if err := s.Store.MarkLatest(); err != nil {
 		return nil, err

@@ -21,6 +21,7 @@ func chooseCommand(c *common) *cobra.Command {
 expected load, up to the highest load within the latency limit, and with a leader crash. Recommends the cheapest
 protocol that beats every requirement by a factor of two or, failing that, the protocol with the largest margin.
 Writes a scenario for "edgebft cluster up". If no protocol qualifies, the output shows which requirements to relax.
+Each protocol is first tuned for the expected load, and the scenario carries the tuned options.
 
 Built-in examples: ` + strings.Join(choose.Examples(), ", ") + ". For the file format, run \"edgebft schema choose\".",
 		Example: "  edgebft choose farm\n  edgebft choose --nodes 4 --topology 5g --rate 50/s --latency 500ms --faults byzantine",
@@ -46,12 +47,16 @@ Built-in examples: ` + strings.Join(choose.Examples(), ", ") + ". For the file f
 	f.StringVarP(&o.Out, "out", "o", "", "scenario file to write for edgebft cluster up (default: DIR/NAME/cluster.yaml)")
 	f.StringVar(&o.Sweep.Results, "results", "results", "results directory")
 	f.IntVar(&o.Sweep.Jobs, "jobs", 0, "number of parallel simulations; 0 means one per core")
+	noTune := f.Bool("no-tune", false, "measure the protocols with their default options, which is several times faster")
 	f.BoolVar(&o.DryRun, "dry-run", false, "print the suite without running it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 {
 			o.File = args[0]
 		}
 		o.Set = append(set, *more...)
+		if *noTune {
+			o.Set = append(o.Set, "tune=false")
+		}
 		o.Sweep.Stop = new(chansync.SetOnce)
 		release := sweep.NotifyInterrupt(o.Sweep.Stop)
 		defer release()

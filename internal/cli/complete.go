@@ -41,7 +41,7 @@ func (c *common) complete(cmd *cobra.Command) {
 		cmd.ValidArgs = lab.Listable
 	case "bench":
 		cmd.ValidArgsFunction = c.offer(func(*scenario.Catalog) []string { return lab.Contests() })
-	case "sweep":
+	case "sweep", "tune":
 		cmd.ValidArgsFunction = c.offer(func(*scenario.Catalog) []string { return suite.Names() })
 	}
 	for _, sub := range cmd.Commands() {

@@ -83,6 +83,12 @@ profiles:
     matrix.n: [4, 7, 16]
     matrix.clients: [64, 256, 1024, 4096]
     matrix.seed: {count: 5}
+    # One setting for each variant and topology, applied to all workloads, loads and sizes.
+    tune:
+      objective: goodput
+      by: [variant, topology]
+      where: {run: "", workload.app: registrations, n: 4}
+      set: {clients: 1024, client_hosts: 64, window: {warmup: 5s, measure: 10s, cooldown: 0s}, checks.linearizability: false}
     thresholds:
       - {metric: backup_share, max: 0.05, where: {variant: quorum-gateway}}
       - {metric: rejected_share, max: 0.05, where: {run: open}}

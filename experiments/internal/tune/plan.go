@@ -1,0 +1,311 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package tune
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// Plan holds the searches of a suite: one for each protocol and each value of tune.by that has no setting yet.
+type Plan struct {
+	suite     *suite.Suite
+	catalog   *scenario.Catalog
+	objective *objective
+	subjects  []*subject
+	seeds     []int64
+	// budget is the maximum number of runs of each search.
+	budget int
+}
+
+// subject is a protocol, or a variant of it, that gets one setting.
+type subject struct {
+	where suite.Match
+	// cells are the cells of the suite that get the setting, and selected those of them that match tune.where.
+	cells, selected []*suite.Cell
+	// loads are the scenarios that are simulated. They differ only in their load. An empty space has none.
+	loads []*scenario.Scenario
+	space space
+	// trials caches the cells of the search, because every Step repeats the search from its start.
+	trials map[trial]*suite.Cell
+}
+
+type trial struct {
+	setting    setting
+	seed, load int
+}
+
+// NewPlan validates the key tune of a suite, which must not be nil, against the suite's cells.
+func NewPlan(s *suite.Suite, cells []*suite.Cell, catalog *scenario.Catalog) (*Plan, error) {
+	p := &Plan{suite: s, catalog: catalog, subjects: subjects(s.Tune, cells), seeds: unusedSeeds(s.Tune.Seed, cells)}
+	var first *subject
+	fallback := "goodput"
+	for _, sub := range p.subjects {
+		if err := p.prepare(sub); err != nil {
+			return nil, err
+		}
+		switch {
+		case len(sub.loads) == 0:
+		case first == nil:
+			first, p.budget = sub, len(sub.loads)*maxRuns(math.MaxInt, maxOptions)
+			if len(sub.loads) == 1 && sub.loads[0].Workload.Kind != workloads.Closed {
+				fallback = "latency_p99" // every setting that keeps up has the same goodput
+			}
+		case len(sub.loads) != len(first.loads):
+			return nil, p.errorf("the budgets would differ, because the number of loads is %d for %s and %d for %s; "+
+				"select the same loads with tune.where", len(first.loads), Name(first.where), len(sub.loads), Name(sub.where))
+		}
+	}
+	if runs := p.budget * len(p.subjects); runs > suite.MaxCells {
+		return nil, p.errorf("tuning needs up to %d runs; the limit is %d, so shorten tune.by", runs, suite.MaxCells)
+	}
+	var err error
+	p.objective, err = newObjective(s, fallback)
+	return p, err
+}
+
+func (p *Plan) errorf(format string, args ...any) error {
+	return p.suite.Document().Errorf("tune", format, args...)
+}
+
+// subjects groups the cells that have no setting.
+func subjects(t *suite.Tuning, cells []*suite.Cell) []*subject {
+	var all []*subject
+	byKey := map[string]*subject{}
+	for _, c := range cells {
+		for _, at := range c.Positions() {
+			if SettingOf(t, at, c.Scenario) != nil {
+				continue
+			}
+			where := Subject(t, at, c.Scenario)
+			sub := byKey[fmt.Sprint(where)]
+			if sub == nil {
+				sub = &subject{where: where, trials: map[trial]*suite.Cell{}}
+				byKey[fmt.Sprint(where)], all = sub, append(all, sub)
+			}
+			sub.cells = append(sub.cells, c)
+			if c.Auto == nil && t.Where.Matches(at.Run, at.Axes, c.Scenario) {
+				sub.selected = append(sub.selected, c)
+			}
+		}
+	}
+	return all
+}
+
+// Subject returns the Match of the cells that share their setting with a given cell.
+func Subject(t *suite.Tuning, at scenario.Position, s *scenario.Scenario) suite.Match {
+	where := suite.Match{}
+	for _, key := range append([]string{"protocol"}, t.By...) {
+		where[key] = suite.Field(key, s)
+		for _, a := range append([]scenario.Axis{{Path: "run", Value: at.Run}}, at.Axes...) {
+			if a.Path == key {
+				where[key] = a.Value
+			}
+		}
+	}
+	return where
+}
+
+// SettingOf returns the setting of a cell, or nil if it has none.
+func SettingOf(t *suite.Tuning, at scenario.Position, s *scenario.Scenario) *suite.Setting {
+	for i, x := range t.Settings {
+		if x.Where.Matches(at.Run, at.Axes, s) {
+			return &t.Settings[i]
+		}
+	}
+	return nil
+}
+
+// unusedSeeds returns the seeds of the tuning runs. None is a seed of the suite, whose results are thus fresh too.
+func unusedSeeds(seed int64, cells []*suite.Cell) (seeds []int64) {
+	used := map[int64]bool{}
+	for _, c := range cells {
+		used[c.Scenario.Seed] = true
+	}
+	for next := 1_000_001 + 100*seed; len(seeds) < searchSeeds+freshSeeds; next++ {
+		if !used[next] {
+			seeds = append(seeds, next)
+		}
+	}
+	return seeds
+}
+
+// prepare sets the space and the loads of a subject.
+func (p *Plan) prepare(sub *subject) error {
+	if sub.cells[0].Scenario.Entry().Hosts&protocols.OnSimulator == 0 {
+		return nil
+	}
+	if len(sub.selected) == 0 {
+		return p.errorf("tune.where selects no cell with a fixed load for %s; every protocol needs one", Name(sub.where))
+	}
+	var conditions string
+	seen := map[string]bool{}
+	for i, c := range sub.selected {
+		s, err := p.simulated(c.Scenario)
+		if err != nil {
+			return err
+		}
+		unloaded := *s
+		unloaded.Clients, unloaded.ClientHosts, unloaded.Workload.Rate = 0, 0, 0
+		text, err := unloaded.MarshalJSON()
+		if err != nil {
+			return err
+		}
+		if i > 0 && string(text) != conditions {
+			return p.errorf("the cells %q and %q differ in more than seed and load; select one with tune.where, or "+
+				"tune each with tune.by", sub.selected[0].Label(), c.Label())
+		}
+		conditions = string(text)
+		if err := s.Resolve(p.catalog); err != nil {
+			return err
+		}
+		if !seen[s.ID()] {
+			seen[s.ID()], sub.loads = true, append(sub.loads, s)
+		}
+	}
+	var err error
+	if sub.space, err = newSpace(sub.loads[0].Entry(), sub.loads[0].Options.Set); len(sub.space) == 0 {
+		sub.loads = nil
+	}
+	return err
+}
+
+// simulated returns the unresolved scenario that a cell is tuned on.
+func (p *Plan) simulated(s *scenario.Scenario) (*scenario.Scenario, error) {
+	doc := s.Document().Clone()
+	if file := p.suite.Document(); file.Has("tune.set") {
+		pairs, err := file.At("tune.set").Pairs()
+		if err != nil {
+			return nil, err
+		}
+		for _, kv := range pairs {
+			if err := doc.SetNode(kv.Key, kv.Value.Node, ""); err != nil {
+				return nil, kv.Value.Errorf("%v", err)
+			}
+		}
+	}
+	for _, key := range []string{"mode", "fsync", "seed"} {
+		doc.Delete(key)
+	}
+	return scenario.FromDocument(doc)
+}
+
+// cell returns the cell of a trial.
+func (p *Plan) cell(sub *subject, t trial) (*suite.Cell, error) {
+	if c := sub.trials[t]; c != nil {
+		return c, nil
+	}
+	options, seed := sub.space.options(t.setting), fmt.Sprint(p.seeds[t.seed])
+	set := []string{"seed=" + seed}
+	for _, name := range slices.Sorted(maps.Keys(options)) {
+		set = append(set, "options."+name+"="+options[name])
+	}
+	s, err := sub.loads[t.load].Clone(set...)
+	if err == nil {
+		err = s.Resolve(p.catalog)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("tuning %s: %w", Name(sub.where), err)
+	}
+	axes := []scenario.Axis{{Path: suite.Variant, Value: Options(options)}, {Path: "seed", Value: seed}}
+	sub.trials[t] = &suite.Cell{ID: s.ID(), Scenario: s, Run: Name(sub.where), Axes: axes, Repetition: t.seed + 1}
+	return sub.trials[t], nil
+}
+
+// ErrPending is the error of a Lookup for a cell that has yet to run.
+var ErrPending = errors.New("the cell has not run yet")
+
+// Lookup returns the recorded result of a cell, which is nil if the run failed.
+type Lookup func(*suite.Cell) (*result.Result, error)
+
+// Step advances every search as far as the recorded results allow. It returns the report on the finished searches, and
+// the cells that the others need next. If only is not nil, the unfinished searches whose setting applies to none of the
+// suite's cells that it accepts are left out.
+func (p *Plan) Step(lookup Lookup, only func(*suite.Cell) bool) (*Report, []*suite.Cell, error) {
+	rep := p.newReport()
+	next := map[string]*suite.Cell{}
+	for _, sub := range p.subjects {
+		if len(sub.space) == 0 {
+			rep.Results = append(rep.Results, untunable(sub))
+			continue
+		}
+		r := replay{p, sub, lookup, map[string]bool{}, map[string]*suite.Cell{}}
+		out, err := search(sub.space, p.suite.Tune.Seed, r.measure)
+		switch {
+		case err == nil:
+			rep.Results = append(rep.Results, p.result(sub, out, len(r.recorded)))
+		case !errors.Is(err, ErrPending):
+			return nil, nil, err
+		case only == nil || slices.ContainsFunc(sub.cells, only):
+			maps.Copy(next, r.pending)
+			rep.PendingRuns += len(sub.loads)*sub.maxRuns() - len(r.recorded)
+			rep.Pending = append(rep.Pending, sub.describe())
+		}
+	}
+	var cells []*suite.Cell
+	for _, id := range slices.Sorted(maps.Keys(next)) {
+		cells = append(cells, next[id])
+	}
+	return rep, cells, nil
+}
+
+func (sub *subject) maxRuns() int { return maxRuns(len(sub.space.all()), len(sub.space)) }
+
+// Forecast returns a cell for each run that the searches may need, with default options, for estimates of their cost.
+func (p *Plan) Forecast() (cells []*suite.Cell) {
+	for _, sub := range p.subjects {
+		for _, s := range sub.loads {
+			cells = append(cells, slices.Repeat([]*suite.Cell{{Scenario: s}}, sub.maxRuns())...)
+		}
+	}
+	return cells
+}
+
+// replay feeds recorded results to the search of one subject, and collects the cells that it asks for, by id.
+type replay struct {
+	plan     *Plan
+	subject  *subject
+	lookup   Lookup
+	recorded map[string]bool
+	pending  map[string]*suite.Cell
+}
+
+// measure scores each setting and seed by its best load.
+func (r *replay) measure(settings []setting, first, end int) ([][]score, error) {
+	scores := make([][]score, len(settings))
+	for i, s := range settings {
+		for seed := first; seed < end; seed++ {
+			var loads []score
+			for load := range r.subject.loads {
+				c, err := r.plan.cell(r.subject, trial{s, seed, load})
+				if err != nil {
+					return nil, err
+				}
+				res, err := r.lookup(c)
+				switch {
+				case err == nil:
+					r.recorded[c.ID] = true
+				case errors.Is(err, ErrPending):
+					r.pending[c.ID] = c
+				default:
+					return nil, err
+				}
+				loads = append(loads, r.plan.objective.score(res))
+			}
+			scores[i] = append(scores[i], slices.MinFunc(loads, score.compare))
+		}
+	}
+	if len(r.pending) > 0 {
+		return nil, ErrPending
+	}
+	return scores, nil
+}

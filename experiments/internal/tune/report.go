@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package tune
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// Report is the output of edgebft tune --json. It depends only on the suite and on the results of the simulations.
+type Report struct {
+	Schema    int    `json:"schema"`
+	Objective string `json:"objective"`
+	Unit      string `json:"unit"`
+	// Budget is the maximum number of runs of each search.
+	Budget      int      `json:"budget_runs"`
+	SearchSeeds []int64  `json:"search_seeds"`
+	FreshSeeds  []int64  `json:"fresh_seeds"`
+	Results     []Result `json:"results"`
+	// Pending are the unfinished searches, which need up to PendingRuns more runs.
+	Pending     []Search `json:"pending"`
+	PendingRuns int      `json:"pending_runs"`
+}
+
+// Search describes the search for one setting.
+type Search struct {
+	Name     string      `json:"name"`
+	Where    suite.Match `json:"where"`
+	Scenario string      `json:"scenario"`
+	Space    []Option    `json:"space"`
+}
+
+// Option is one dimension of a search space.
+type Option struct {
+	Name    string   `json:"name"`
+	Default string   `json:"default"`
+	Values  []string `json:"values"`
+}
+
+// Result is a finished search. Its numbers are means over the fresh seeds, or nil without a valid measurement.
+type Result struct {
+	Search
+	Runs int `json:"runs"`
+	// Options differ from the defaults. If there are none, Tuned equals Default.
+	Options map[string]string `json:"options"`
+	Default *float64          `json:"default"`
+	Tuned   *float64          `json:"tuned"`
+	// Margin is the half-width of the 95 % confidence interval of Tuned minus Default.
+	Margin   *float64 `json:"margin"`
+	Warnings []string `json:"warnings"`
+}
+
+func (p *Plan) newReport() *Report {
+	return &Report{
+		Schema: 1, Objective: p.objective.String(), Unit: p.objective.metric.Unit, Budget: p.budget,
+		SearchSeeds: p.seeds[:searchSeeds], FreshSeeds: p.seeds[searchSeeds:], Results: []Result{}, Pending: []Search{},
+	}
+}
+
+func (sub *subject) describe() Search {
+	d := Search{Name: Name(sub.where), Where: sub.where, Space: []Option{}}
+	for _, o := range sub.space {
+		option := Option{Name: o.Name, Default: format(o, o.Default)}
+		for _, v := range o.Tune {
+			option.Values = append(option.Values, format(o, v))
+		}
+		d.Space = append(d.Space, option)
+	}
+	for i, s := range sub.loads {
+		if i == 0 {
+			d.Scenario = fmt.Sprintf("%s on %s, n=%d", s.Workload.App, filepath.Base(s.Topology), s.N)
+		}
+		if s.Workload.Kind == workloads.Closed {
+			d.Scenario += fmt.Sprintf(", clients=%d", s.Clients)
+		} else {
+			d.Scenario += ", " + s.Workload.Rate.String()
+		}
+	}
+	return d
+}
+
+func untunable(sub *subject) Result {
+	warning := "not tuned: it has no tunable option that the scenario leaves open, or does not run in the simulator"
+	return Result{Search: sub.describe(), Options: map[string]string{}, Warnings: []string{warning}}
+}
+
+// minWindowLatencies is the shortest window without a warning, in median latencies. In a shorter window, a setting can
+// win because one more batch happens to end inside it.
+const minWindowLatencies = 5
+
+// maxNoise is the widest confidence interval without a warning, as a share of the default's value on each side.
+const maxNoise = 0.1
+
+func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
+	r := Result{Search: sub.describe(), Runs: runs, Warnings: []string{}}
+	warn := func(format string, args ...any) { r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...)) }
+	if _, margin := out.gain(); margin > maxNoise*math.Abs(mean(out.defaults).utility) {
+		warn("differences below %s cannot be told from noise; raise window.measure",
+			strings.TrimSpace(stats.Number(margin)+" "+p.objective.metric.Unit))
+	}
+	if !out.wins() {
+		out = &outcome{defaults: out.defaults, tuned: out.defaults}
+	}
+	defaults, tuned := mean(out.defaults), mean(out.tuned)
+	_, margin := out.gain()
+	r.Options, r.Margin = sub.space.options(out.best), known(margin)
+	r.Default, r.Tuned = known(p.objective.signed(defaults.utility)), known(p.objective.signed(tuned.utility))
+	for i, o := range sub.space {
+		if sub.space.atEnd(out.best, i) {
+			warn("%s=%s is at the end of its list, so a value beyond it may be better", o.Name, r.Options[o.Name])
+		}
+	}
+	switch {
+	case r.Tuned == nil:
+		warn("no valid measurement: runs failed, answered no request in the window, or lack a metric of the objective")
+		return r
+	case tuned.excess > 0:
+		warn("the setting violates a constraint or cannot keep up with the load")
+	case defaults.excess > 0:
+		warn("the defaults violate a constraint or cannot keep up with the load")
+	}
+	run := out.tuned[0].run
+	if p50 := run.LatencyMS.P50.Float(); run.DurationS.Float()*1000 < minWindowLatencies*p50 {
+		warn("the window is shorter than %d median latencies of %s ms; raise window.measure", minWindowLatencies,
+			stats.Number(p50))
+	}
+	if share := run.Share(result.BackupKind).Float(); share > 0.5 {
+		warn("its Backup served %.0f %% of the requests", 100*share)
+	}
+	return r
+}
+
+// known returns nil for NaN, which JSON cannot hold.
+func known(v float64) *float64 {
+	if math.IsNaN(v) {
+		return nil
+	}
+	return &v
+}
+
+func number(v *float64) string {
+	if v == nil {
+		return "-"
+	}
+	return stats.Number(*v)
+}
+
+// change prints the relative difference between the tuned and the default value, with its interval.
+func (r *Result) change() string {
+	if len(r.Options) == 0 || r.Margin == nil || *r.Default == 0 {
+		return "-"
+	}
+	percent := math.Abs(*r.Default) / 100
+	return fmt.Sprintf("%+.1f ± %.1f %%", (*r.Tuned-*r.Default)/percent, *r.Margin/percent)
+}
+
+// space prints each option of the search space, with its default in brackets.
+func (s *Search) space() []string {
+	var parts []string
+	for _, o := range s.Space {
+		values := slices.Clone(o.Values)
+		values[slices.Index(values, o.Default)] = "[" + o.Default + "]"
+		parts = append(parts, o.Name+" "+strings.Join(values, " "))
+	}
+	return parts
+}
+
+// SpaceTable lists the scenario and the space of every search.
+func (r *Report) SpaceTable() (header []string, rows [][]string) {
+	var all []Search
+	for _, x := range r.Results {
+		all = append(all, x.Search)
+	}
+	for _, s := range append(all, r.Pending...) {
+		for _, option := range s.space() {
+			rows = append(rows, []string{s.Name, s.Scenario, option})
+			s.Name, s.Scenario = "", ""
+		}
+	}
+	return []string{"protocol", "scenario", "search space [default]"}, rows
+}
+
+// ResultTable lists the default and the tuned values side by side.
+func (r *Report) ResultTable() (header []string, rows [][]string) {
+	for _, x := range r.Results {
+		row := []string{x.Name, number(x.Default), number(x.Tuned), x.change(), fmt.Sprint(x.Runs), Options(x.Options)}
+		rows = append(rows, row)
+	}
+	return []string{"protocol", "default " + r.Unit, "tuned " + r.Unit, "change", "runs", "setting"}, rows
+}
+
+// Settings returns the results in the form that a suite applies and records.
+func (r *Report) Settings() (settings []suite.Setting) {
+	for _, x := range r.Results {
+		notes := x.Warnings
+		if x.Runs > 0 {
+			values := strings.TrimSpace(fmt.Sprintf("default %s, tuned %s %s", number(x.Default), number(x.Tuned), r.Unit))
+			notes = append([]string{
+				fmt.Sprintf("%s for %s: %s", r.Objective, x.Scenario, strings.TrimSuffix(values+", "+x.change(), ", -")),
+				fmt.Sprintf("%d of %d runs", x.Runs, r.Budget), "searched " + strings.Join(x.space(), ", "),
+			}, notes...)
+		}
+		settings = append(settings, suite.Setting{Where: x.Where, Options: x.Options, Note: strings.Join(notes, "; ")})
+	}
+	return settings
+}
+
+// Name names the cells that share a setting, for example "chain topology=t2-metro".
+func Name(where suite.Match) string {
+	parts := []string{where["protocol"], where[suite.Variant]}
+	if strings.HasPrefix(parts[1], parts[0]) {
+		parts[0] = ""
+	}
+	for _, key := range slices.Sorted(maps.Keys(where)) {
+		if key != "protocol" && key != suite.Variant {
+			parts = append(parts, key+"="+where[key])
+		}
+	}
+	return cmp.Or(strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), " "), "all cells")
+}
+
+// Options prints the options of a setting.
+func Options(options map[string]string) string {
+	return cmp.Or(scenario.Options{Set: options}.String(), "defaults")
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package tune
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// A search numbers its seeds from 0. The stages share the first searchSeeds, and the freshSeeds after them are used
+// only to compare the winner with the default.
+const (
+	searchSeeds = 9
+	freshSeeds  = 5
+	// studentT is the two-sided 95 % quantile of Student's t with freshSeeds-1 degrees of freedom.
+	studentT = 2.776
+)
+
+// stages gives the number of settings, including the default, and the number of seeds of each stage.
+var stages = []struct{ settings, seeds int }{{27, 1}, {9, 3}, {3, searchSeeds}}
+
+// maxRuns bounds the runs of a search per load.
+func maxRuns(settings, options int) int {
+	runs, seeds := 2*freshSeeds, 0
+	for _, st := range stages {
+		runs += min(st.settings, settings) * (st.seeds - seeds)
+		seeds = st.seeds
+	}
+	if settings > stages[0].settings { // otherwise the first stage has the runs of dropInert
+		runs += options
+	}
+	return runs
+}
+
+// measure returns the scores of each setting with the seeds from first up to but excluding end. An error ends the
+// search.
+type measure func(settings []setting, first, end int) ([][]score, error)
+
+// outcome is the winner of a search, with its scores and the default's on the fresh seeds.
+type outcome struct {
+	best            setting
+	defaults, tuned []score
+}
+
+func search(sp space, seed int64, run measure) (*outcome, error) {
+	ranked := sp.draw(stages[0].settings, seed)
+	for _, st := range stages {
+		if ranked = ranked[:min(st.settings, len(ranked))]; !slices.Contains(ranked, setting{}) {
+			ranked[len(ranked)-1] = setting{}
+		}
+		scores, err := run(ranked, 0, st.seeds)
+		if err != nil {
+			return nil, err
+		}
+		means := map[setting]score{}
+		for i, s := range ranked {
+			means[s] = mean(scores[i])
+		}
+		slices.SortFunc(ranked, func(a, b setting) int {
+			return cmp.Or(means[a].compare(means[b]), cmp.Compare(a.distance(), b.distance()), slices.Compare(a[:], b[:]))
+		})
+	}
+	best, err := dropInert(ranked[0], run)
+	if err != nil {
+		return nil, err
+	}
+	fresh, err := run([]setting{{}, best}, searchSeeds, searchSeeds+freshSeeds)
+	if err != nil {
+		return nil, err
+	}
+	return &outcome{best, fresh[0], fresh[1]}, nil
+}
+
+// dropInert resets each option whose default gives the same trace. In a space that is only sampled, the winner would
+// otherwise keep arbitrary values for the options that have no effect on this scenario.
+func dropInert(best setting, run measure) (setting, error) {
+	for i := range best {
+		reset := best
+		reset[i] = 0
+		scores, err := run([]setting{best, reset}, 0, 1)
+		if err != nil {
+			return best, err
+		}
+		if a, b := scores[0][0].run, scores[1][0].run; a != nil && b != nil && a.Sim.TraceHash == b.Sim.TraceHash {
+			best = reset
+		}
+	}
+	return best, nil
+}
+
+// wins reports whether the winner beats the default beyond the confidence interval: either in meeting the constraints,
+// or in the objective without being worse in the constraints.
+func (o *outcome) wins() bool {
+	if tuned := mean(o.tuned); math.IsNaN(tuned.utility) || tuned.excess > mean(o.defaults).excess {
+		return false
+	}
+	relief, reliefMargin := o.difference(func(s score) float64 { return -s.excess })
+	gain, gainMargin := o.gain()
+	return relief > reliefMargin || gain > gainMargin
+}
+
+func (o *outcome) gain() (mean, margin float64) {
+	return o.difference(func(s score) float64 { return s.utility })
+}
+
+// difference returns the mean of tuned minus default, paired by seed, and the half-width of its 95 % interval.
+func (o *outcome) difference(of func(score) float64) (mean, margin float64) {
+	var diffs [freshSeeds]float64
+	for i := range diffs {
+		diffs[i] = of(o.tuned[i]) - of(o.defaults[i])
+		mean += diffs[i] / freshSeeds
+	}
+	var squares float64
+	for _, d := range diffs {
+		squares += float64((d - mean) * (d - mean)) // the conversion prevents a fused multiply-add
+	}
+	return mean, studentT * math.Sqrt(squares/(freshSeeds-1)/freshSeeds)
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/tune"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/experiments/sweep"
+)
+
+// tuningName is the name of the directory with the tuning runs of a suite, beside its results.
+func (x *opened) tuningName() string { return x.suite.Name + "-tuning" }
+
+// tune applies tuned settings to the suite and its cells. It returns nil if the suite does not ask for tuning. With
+// o.DryRun it runs nothing, and applies only the searches that are finished.
+func (x *opened) tune(ctx context.Context, w IO, o SweepOptions, rerun map[store.Status]bool) (*tune.Report, error) {
+	if x.suite.Tune == nil {
+		return nil, nil
+	}
+	// Errors that would stop the sweep must not wait for the end of the tuning.
+	if err := stats.CheckMetrics(x.suite); err != nil {
+		return nil, err
+	}
+	if _, err := alone(x.cells, o.Jobs); err != nil {
+		return nil, err
+	}
+	rep, err := x.searchSettings(ctx, w, o, rerun)
+	if err != nil {
+		return nil, err
+	}
+	if rep.PendingRuns > 0 {
+		fmt.Fprintf(w.Err, "tuning comes first and needs up to %d simulated runs; until then, cells are listed with "+
+			"default options\n", rep.PendingRuns)
+	}
+	if len(rep.Results) == 0 {
+		return rep, nil
+	}
+	if x.suite, err = x.suite.WithSettings(rep.Settings()); err == nil {
+		x.cells, err = x.suite.Expand(x.catalog)
+	}
+	return rep, err
+}
+
+// searchSettings simulates the tuning runs that are not recorded, stage by stage.
+func (x *opened) searchSettings(ctx context.Context, w IO, o SweepOptions, rerun map[store.Status]bool) (*tune.Report, error) {
+	plan, err := tune.NewPlan(x.suite, x.cells, x.catalog)
+	if err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
+	}
+	name := x.tuningName()
+	runs := tuningRuns{
+		opened: opened{catalog: x.catalog, env: x.env, suite: &suite.Suite{Name: name}, store: store.At(x.sibling(name))},
+		rerun:  rerun, ran: map[string]bool{}, stale: map[string]bool{},
+	}
+	o.NoFigures, o.FailFast, o.Machines = true, false, MachineOptions{}
+	for {
+		rep, next, err := plan.Step(runs.lookup, x.only)
+		if err != nil {
+			return nil, err
+		}
+		if len(next) == 0 || o.DryRun {
+			if n := len(runs.stale); n > 0 {
+				fmt.Fprintf(w.Err, "%d tuning runs depend on code that has changed since; --rerun stale renews them\n", n)
+			}
+			return rep, nil
+		}
+		if !w.Quiet {
+			fmt.Fprintf(w.Err, "tuning: up to %d simulated runs to go, %d in this stage\n", rep.PendingRuns, len(next))
+		}
+		if o.Shard != "" && len(runs.ran) == 0 {
+			fmt.Fprintln(w.Err, "every shard needs all tuning runs; run edgebft tune on the suite first to share them")
+		}
+		runs.cells = next
+		swept, err := runSuite(ctx, w, &runs.opened, o, suite.Shard{}, rerun)
+		if err != nil {
+			return nil, err
+		}
+		if swept.Interrupted {
+			return nil, exit.Errorf(exit.Interrupted, "interrupted; run the same command again to resume")
+		}
+		for _, c := range next {
+			runs.ran[c.ID] = true
+		}
+	}
+}
+
+// tuningRuns is the store of the tuning runs.
+type tuningRuns struct {
+	opened
+	rerun map[store.Status]bool
+	// ran and stale hold the ids of the cells that this command ran, and of the stale cells that it used.
+	ran, stale map[string]bool
+}
+
+// lookup implements tune.Lookup. A safety violation ends the tuning, whichever setting caused it.
+func (t *tuningRuns) lookup(c *suite.Cell) (*result.Result, error) {
+	st, err := t.store.StatusIn(c.ID, c.Scenario.Hash(), t.env)
+	switch {
+	case err != nil:
+		return nil, err
+	case !t.ran[c.ID] && isDue(st, t.rerun):
+		return nil, tune.ErrPending
+	case st.Record == nil:
+		return nil, exit.Errorf(exit.Incomplete, "tuning run %s is %s: %s", c.ID, st.Status, st.Reason)
+	case st.Record.State() == result.Violated:
+		return nil, exit.Errorf(exit.Safety, "tuning run %s (%s): %s\nreproduce: %s", c.ID, c.Label(), st.Reason,
+			Reproduce(c.Scenario, st.Record.Manifest))
+	case st.Stale:
+		t.stale[c.ID] = true
+	}
+	return st.Record.Result, nil
+}
+
+// writeTuning prints the finished searches of a report, which may be nil.
+func writeTuning(w io.Writer, rep *tune.Report) error {
+	if rep == nil || len(rep.Results) == 0 {
+		return nil
+	}
+	fmt.Fprintf(w, "Tuned for the %s, with a budget of %d runs each.\n", rep.Objective, rep.Budget)
+	header, rows := rep.ResultTable()
+	if err := sweep.WriteTable(w, header, rows); err != nil {
+		return err
+	}
+	fmt.Fprintf(w, "Means of %d fresh seeds. The defaults stay unless a setting wins beyond the 95 %% confidence interval.\n",
+		len(rep.FreshSeeds))
+	for _, r := range rep.Results {
+		for _, warning := range r.Warnings {
+			fmt.Fprintf(w, "warning: %s: %s\n", r.Name, warning)
+		}
+	}
+	_, err := fmt.Fprintln(w)
+	return err
+}
