@@ -12,7 +12,7 @@ help: ## list the targets
 	@sed -n 's/^\([a-z]*\):.*## \(.*\)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 12
 
 build: ## build the lab tool into bin/
-	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/...
+	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/edgebft ./cmd/edgebftd
 
 edge: ## build the daemon for edge nodes into bin/: arm64, static, without the baseline protocols
 	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) build -tags nobaselines -trimpath -ldflags '-s -w' -o bin/edgebftd-arm64 ./cmd/edgebftd

@@ -12,7 +12,7 @@
 // Every type in the file gets the methods MarshalMsg, UnmarshalMsg and Msgsize. Structs are MessagePack arrays, so
 // adding or reordering fields changes the format. A field may be a number, bool, string, protocols.Digest,
 // protocols.NodeID, protocols.Tag, a type with a codec (protocols.Request, kit.Certificate, the types of the file), or
-// an array or slice of these. Maps and interfaces have no canonical encoding and are rejected.
+// an array or slice of these. Maps, interfaces and recursive types are rejected. A peer can send nil for a pointer.
 //
 // Decoders reject slices of more than 65,536 elements before they allocate. The field tag `msg:",limit=64"` sets
 // another limit, and `msg:"-"` omits a field. The generator is github.com/tinylib/msgp, whose directives also apply.
@@ -26,6 +26,7 @@ import (
 	"go/token"
 	"go/types"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/tinylib/msgp/gen"
@@ -81,13 +82,18 @@ func directivesFor(path string) ([]string, error) {
 		"replace protocols.NodeID with:int32",
 		"replace protocols.Tag with:uint16",
 	}
+	specs := make(map[string]ast.Expr) // the types so far; a cycle is found at its last type
 	ast.Inspect(file, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.FuncDecl, *ast.ValueSpec:
 			return false
 		case *ast.Field:
-			return n.Tag == nil || !strings.Contains(n.Tag.Value, `msg:"-"`)
+			return !omitted(n)
 		case *ast.TypeSpec:
+			if specs[n.Name.Name] = n.Type; refersTo(n.Type, n.Name.Name, specs, map[string]bool{}) {
+				err = errors.Join(err, fmt.Errorf("%s: type %s contains itself, so a peer could overflow the decoder's "+
+					"stack; refer to it by digest", positions.Position(n.Pos()), n.Name))
+			}
 			if _, ok := n.Type.(*ast.StructType); ok {
 				directives = append(directives, "tuple "+n.Name.Name)
 			}
@@ -111,4 +117,25 @@ func encodable(t ast.Expr) bool {
 		return t.Name != "any"
 	}
 	return true
+}
+
+func omitted(f *ast.Field) bool { return f.Tag != nil && strings.Contains(f.Tag.Value, `msg:"-"`) }
+
+// refersTo reports whether the encoding of t can contain the named type.
+func refersTo(t ast.Expr, name string, specs map[string]ast.Expr, seen map[string]bool) bool {
+	switch t := t.(type) {
+	case *ast.Ident:
+		first := !seen[t.Name]
+		seen[t.Name] = true
+		return t.Name == name || first && refersTo(specs[t.Name], name, specs, seen)
+	case *ast.StarExpr:
+		return refersTo(t.X, name, specs, seen)
+	case *ast.ArrayType:
+		return refersTo(t.Elt, name, specs, seen)
+	case *ast.StructType:
+		return slices.ContainsFunc(t.Fields.List, func(f *ast.Field) bool {
+			return !omitted(f) && refersTo(f.Type, name, specs, seen)
+		})
+	}
+	return false
 }

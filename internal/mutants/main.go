@@ -29,7 +29,7 @@ import (
 var defaultPackages = []string{
 	"./abstract/...", "./rbft", "./xpaxos", "./protocols/internal/...", "./protocols/aardvark", "./protocols/bullshark",
 	"./protocols/epoch", "./protocols/hotstuff", "./protocols/pbft", "./protocols/prime", "./protocols/raft",
-	"./protocols/smr", "./protocols/spinning", "./protocols/tendermint",
+	"./protocols/smr", "./protocols/spinning", "./protocols/tendermint", "./protocols/kit/...", "./protocols/simplex",
 }
 
 type options struct {

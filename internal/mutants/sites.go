@@ -35,9 +35,9 @@ const (
 var (
 	// apparatus matches the files with attacks, injected bugs and observers, which are not part of a running replica.
 	apparatus = regexp.MustCompile(`^(zoo|attack|evidence|observe|invariants|queries|questions|forge)`)
-	threshold = regexp.MustCompile(`^(?i:f|quorum|weak|weakquorum|need|majority)$`)
-	verifier  = regexp.MustCompile(`^(Verify\w*|Signed|Certifies|Reported|OK|All)$`)
-	logger    = regexp.MustCompile(`^(?i:log|compact|promise)$`)
+	threshold = regexp.MustCompile(`^(?i:f|quorum|weak|weakquorum|need|majority|threshold)$`)
+	verifier  = regexp.MustCompile(`^(Verify\w*|Signed|AllSigned|Certifies|Reported|OK|All)$`)
+	logger    = regexp.MustCompile(`^(?i:log|compact|promise|persist)$`)
 )
 
 // mutant is one disabled rule.
@@ -145,7 +145,7 @@ func isMessage(t types.Type) bool {
 		return isMessage(t.Elem())
 	case *types.Named:
 		codec, _, _ := types.LookupFieldOrMethod(t, true, nil, "UnmarshalMsg")
-		return codec != nil || slices.Contains([]string{"Envelope", "Verdicts", "Message"}, t.Obj().Name())
+		return codec != nil || slices.Contains([]string{"Envelope", "Verdicts", "Message", "Status"}, t.Obj().Name())
 	}
 	return false
 }

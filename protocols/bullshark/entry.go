@@ -47,7 +47,7 @@ func (m *Header) about(phase uint8) (protocols.Round, protocols.Digest) {
 	return protocols.Round{View: m.Round, Seq: uint64(uint32(m.Author)), Phase: phase}, parents
 }
 
-func messages() *protocols.MessageTable { return kit.Spec{Messages: messageTypes()}.Entry().Messages() }
+func messages() *protocols.MessageTable { return Protocol().Messages() }
 
 func messageTypes() []protocols.MessageType {
 	type round = protocols.Round

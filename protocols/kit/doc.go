@@ -3,7 +3,8 @@
 // Package kit turns the rules of a BFT protocol with signed votes into a complete replica. Implement [Protocol],
 // describe it in a [Spec], and pass Spec.Entry to edgebft.Main. The protocol then runs in the simulator and over TCP,
 // with every application, attack and suite. "edgebft new protocol NAME --byzantine" writes a working module. For a
-// protocol that builds a chain of blocks, start with package kit/blockchain, which is built on this package.
+// protocol that builds a chain of blocks, start with [github.com/edgebft/edgebft/protocols/kit/blockchain], which
+// implements Protocol and needs only the voting and commit rules.
 //
 // The protocol agrees on a batch of requests for slots 1, 2, 3, ... and calls [Replica.Decide] for each, in order.
 // Clients, execution, replies, checkpoints, state transfer and membership changes are the kit's job.

@@ -3,6 +3,9 @@
 package kit
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
@@ -83,7 +86,19 @@ func (c *callbacks) Tick() {
 // orderer adapts a Protocol to smr.Orderer.
 type orderer struct {
 	*slots.Base
-	p Protocol
+	p     Protocol
+	types []protocols.MessageType
+}
+
+// Start rejects a wrong NewDecision, which would otherwise fail only on a restart after a snapshot.
+func (o *orderer) Start(env protocols.Env, boot protocols.Boot) {
+	m := o.p.NewDecision()
+	if m == nil || !slices.ContainsFunc(o.types, func(t protocols.MessageType) bool { return t.Tag == m.Tag() }) {
+		o.Env = env
+		slots.Refuse(o.Base, fmt.Sprintf("Protocol.NewDecision returned %T, which kit.Spec.Messages does not declare", m))
+		return
+	}
+	o.Base.Start(env, boot)
 }
 
 func (o *orderer) View() uint64 {

@@ -4,6 +4,9 @@ package kit
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/internal/slots"
@@ -35,7 +38,8 @@ type Spec struct {
 }
 
 // Entry returns a registry entry with replica, client, options and message table, for edgebft.Main. The caller may add
-// Attacks and Observers, and replace Throughput, whose default suits rotating leaders.
+// Attacks and Observers, and replace Throughput, whose default suits rotating leaders. edgebft.Main and
+// edgebft.Program reject the entry of an invalid Spec with an error that names the field.
 func (s Spec) Entry() protocols.Entry {
 	e := protocols.Entry{
 		Name: s.Name, Doc: s.Doc, Paper: s.Paper, Replicas: s.Replicas, Quorum: s.Quorum,
@@ -52,19 +56,33 @@ func (s Spec) Entry() protocols.Entry {
 	if e.Replicas == nil {
 		e.Replicas = func(f int) int { return 3*f + 1 }
 	}
-	// A missing field stays nil in the entry, so that registration rejects it.
-	if len(s.Messages) > 0 {
-		e.Messages = func() *protocols.MessageTable {
-			return protocols.NewMessageTable(smr.MessageTypes(), sharedTypes(), s.Messages)
+	options := e.Options
+	e.Messages = func() *protocols.MessageTable {
+		if err := s.validate(options); err != nil {
+			panic(err) // as NewMessageTable does for a repeated tag; registration turns both into errors
 		}
+		return protocols.NewMessageTable(smr.MessageTypes(), sharedTypes(), s.Messages)
 	}
-	if s.New != nil {
-		e.NewReplica = func(c *protocols.Config) []protocols.Node {
-			node, _ := s.NewNode(c)
-			return []protocols.Node{node}
-		}
+	e.NewReplica = func(c *protocols.Config) []protocols.Node {
+		node, _ := s.NewNode(c)
+		return []protocols.Node{node}
 	}
 	return e
+}
+
+func (s Spec) validate(options []protocols.Option) error {
+	if s.New == nil {
+		return errors.New("kit.Spec.New is nil; set it to the constructor of the Protocol")
+	}
+	if len(s.Messages) == 0 {
+		return errors.New("kit.Spec.Messages is empty; declare each type with kit.Message or kit.Record")
+	}
+	for i, o := range options {
+		if slices.ContainsFunc(options[:i], func(earlier protocols.Option) bool { return earlier.Name == o.Name }) {
+			return fmt.Errorf("option %s already exists; rename it in kit.Spec.Options", o.Name)
+		}
+	}
+	return nil
 }
 
 // NewNode builds one replica as the entry does, and also returns its Protocol, for tests that inspect or modify it.
@@ -80,7 +98,7 @@ func (s Spec) NewNode(c *protocols.Config) (protocols.Node, Protocol) {
 	r.protocol = s.New(r)
 	core.Base.Init(core.Base.Config, &callbacks{r.protocol, r})
 	if core.Orderer == nil {
-		core.Orderer = &orderer{core.Base, r.protocol}
+		core.Orderer = &orderer{core.Base, r.protocol, s.Messages}
 	}
 	return core.Base.Replica(core.Orderer), r.protocol
 }

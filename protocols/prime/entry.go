@@ -57,7 +57,7 @@ func (m *Summary) weight() (sum uint64) {
 	return sum
 }
 
-func messages() *protocols.MessageTable { return kit.Spec{Messages: messageTypes()}.Entry().Messages() }
+func messages() *protocols.MessageTable { return Protocol().Messages() }
 
 func messageTypes() []protocols.MessageType {
 	type round = protocols.Round

@@ -37,7 +37,7 @@ func (v *Vote) subject(h protocols.Hasher) protocols.Digest {
 	return kit.Subject(h, v.ID, v.Height, v.Round)
 }
 
-func messages() *protocols.MessageTable { return kit.Spec{Messages: messageTypes()}.Entry().Messages() }
+func messages() *protocols.MessageTable { return Protocol().Messages() }
 
 func messageTypes() []protocols.MessageType {
 	type round = protocols.Round

@@ -224,7 +224,7 @@ type protocol Engine
 func (p *protocol) Step()      { (*Engine)(p).step() }
 func (p *protocol) Busy() bool { return (*Engine)(p).begun() || p.rules.Due() || p.rules.Active() }
 
-func (p *protocol) Start(votes []protocols.Record) { (*Engine)(p).start(votes) }
+func (p *protocol) Start(votes []protocols.Record)                     { (*Engine)(p).start(votes) }
 func (p *protocol) Receive(from protocols.NodeID, m protocols.Message) { (*Engine)(p).receive(from, m) }
 
 func (p *protocol) View() (uint64, protocols.NodeID) {

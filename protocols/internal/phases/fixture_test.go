@@ -19,11 +19,9 @@ import (
 // orderer is the smallest protocol on an Engine: replica i leads round i, and every value is valid.
 type orderer struct{ Engine }
 
-func newOrderer(c *protocols.Config) *orderer {
-	return NewOrderer[*orderer](c, func(r *kit.Replica) kit.Protocol {
-		o := new(orderer)
-		return New(r, &o.Engine, o)
-	})
+func newProtocol(r *kit.Replica) kit.Protocol {
+	o := new(orderer)
+	return New(r, &o.Engine, o)
 }
 
 func (o *orderer) Make(needed bool) (whole, sent Value, ok bool) {
@@ -91,7 +89,7 @@ func newReplica(t *testing.T, self protocols.NodeID) *replica {
 	options, err := protocols.ResolveOptions(slots.Options(""), map[string]int64{"batch_max": 2})
 	require.NoError(t, err)
 	r := &replica{keys: &countingKeys{Keys: ring.Keys(self)}}
-	r.host = scripted.NewHost(r.keys, kit.Spec{Messages: MessageTypes("MERGE")}.Entry().Messages(), 4)
+	r.host = scripted.NewHost(r.keys, kit.Spec{Messages: MessageTypes("MERGE"), New: newProtocol}.Entry().Messages(), 4)
 	r.boot(&protocols.Config{
 		Self: self, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options,
 		NewApplication: func() protocols.Application { return micro.New(micro.Config{}) },
@@ -100,7 +98,7 @@ func newReplica(t *testing.T, self protocols.NodeID) *replica {
 }
 
 func (r *replica) boot(c *protocols.Config, boot protocols.Boot) {
-	r.orderer = newOrderer(c)
+	r.orderer = NewOrderer[*orderer](c, newProtocol)
 	r.node = r.Replica(r.orderer)
 	r.node.Start(r.host.Env(""), boot)
 }
