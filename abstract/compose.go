@@ -49,6 +49,10 @@ func Compose(name, doc, paper string, kinds ...Kind) protocols.Entry {
 	}
 	e.Attacks = attacks(e.Messages)
 	for i := range kinds {
+		if inner := kinds[i].Inner; inner != nil { // a composition needs at least as many replicas as its Backup
+			e.Replicas = func(f int) int { return max(3*f+1, inner.Replicas(f)) }
+			e.Quorum = func(n, f int) int { return max(protocols.Quorum(n, f), inner.QuorumSize(n, f)) }
+		}
 		e.Instances = append(e.Instances, kinds[i].Name)
 		if slices.IndexFunc(kinds[:i], func(k Kind) bool { return k.Name == kinds[i].Name }) >= 0 {
 			continue

@@ -69,3 +69,16 @@ func TestBackupOverSeveralLanes(t *testing.T) {
 	}})
 	w.Finish(t, time.Minute)
 }
+
+func TestSizesFollowTheProtocolInTheBackup(t *testing.T) {
+	over := pbft.Protocol()
+	over.Replicas, over.Quorum = func(f int) int { return 5*f + 1 }, func(n, f int) int { return n - f }
+	e := Aliph(over)
+	require.ErrorContains(t, e.Check(4, 1), "at least 6 replicas")
+	require.Equal(t, 5, e.QuorumSize(6, 1))
+
+	over.Replicas, over.Quorum, over.FaultModel = func(f int) int { return 2*f + 1 }, nil, protocols.Crash
+	e = Aliph(over)
+	require.Equal(t, 7, e.Replicas(2))
+	require.Equal(t, 5, e.QuorumSize(7, 2))
+}

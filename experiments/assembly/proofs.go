@@ -20,7 +20,7 @@ func (a *Assembly) observeProofs() {
 		if own != nil {
 			all = own(c, correct)
 		}
-		return append(all, observe.NewProofs(c, table, netsim.KeysOf(&a.Kernel, 0), correct))
+		return append(all, observe.NewProofs(c, entry.QuorumSize(c.N, c.F), table, netsim.KeysOf(&a.Kernel, 0), correct))
 	}
 	a.Entry = &entry
 }

@@ -38,7 +38,18 @@ type founded struct {
 
 func newFounded(t testing.TB, set ...string) *founded {
 	t.Helper()
-	f, parties, err := founders.Trial(4)
+	return newFoundedOf(t, 4, set...)
+}
+
+func TestFoundedClusterNeedsTheReplicasOfItsProtocol(t *testing.T) {
+	x := newFoundedOf(t, 6, "protocol=minimmit")
+	require.Equal(t, []int{0, 1, 1, 2}, []int{x.Most(5), x.Most(6), x.Most(10), x.Most(11)})
+	require.ErrorContains(t, x.Room(5), "6 are needed")
+}
+
+func newFoundedOf(t testing.TB, validators int, set ...string) *founded {
+	t.Helper()
+	f, parties, err := founders.Trial(validators)
 	require.NoError(t, err)
 	x := &founded{seeds: make(map[string]founders.Seed)}
 	var seeds [][32]byte

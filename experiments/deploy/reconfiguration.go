@@ -101,10 +101,11 @@ func (c *Cluster) Most(members int) int {
 // least returns how many members tolerate f faults. A marketplace that was founded with 3f+1 validators needs 2f+1 clock
 // reports, whatever its protocol.
 func (c *Cluster) least(f int) int {
+	n := c.Resolved().Entry().Replicas(f)
 	if g := c.Ledger(); g != nil && !g.Minimum {
-		return 3*f + 1
+		return max(n, 3*f+1)
 	}
-	return c.Resolved().Entry().Replicas(f)
+	return n
 }
 
 // Room says why a cluster cannot have a number of members.

@@ -36,8 +36,11 @@ func testCatalog() *scenario.Catalog {
 			Attacks: []protocols.Attack{{Name: "equivocate", Options: []protocols.Option{{Name: "rounds", Kind: protocols.OptionInt, Default: 3, Min: 1, Max: 9}}}},
 		}
 	}
+	fast := entry("fast-bft", protocols.Byzantine, func(f int) int { return 5*f + 1 })
+	fast.Quorum = func(n, f int) int { return n - f }
 	return &scenario.Catalog{
 		Registry: protocols.NewRegistry(
+			fast,
 			entry("bft", protocols.Byzantine, func(f int) int { return 3*f + 1 }),
 			entry("cft", protocols.Crash, func(f int) int { return 2*f + 1 }),
 			entry("xft", protocols.CrossFault, func(f int) int { return 2*f + 1 }, protocols.Option{
@@ -71,7 +74,7 @@ type fake func(s *scenario.Scenario) (Outcome, error)
 func (f fake) Run(s *scenario.Scenario) (Outcome, error) { return f(s) }
 
 func TestDrawStaysWithinWhatTheProtocolPromises(t *testing.T) {
-	for _, protocol := range []string{"bft", "cft", "xft"} {
+	for _, protocol := range []string{"bft", "fast-bft", "cft", "xft"} {
 		t.Run(protocol, func(t *testing.T) {
 			sp := newSpace(t, protocol)
 			kinds, strategies, sizes, disks := map[string]int{}, map[string]int{}, map[int]int{}, map[string]int{}

@@ -23,6 +23,9 @@ func TestExcuseForLinksThatFail(t *testing.T) {
 		{"cft", 4, 1, 2, ExcuseCut},
 		{"bft", 7, 2, 2, ""},
 		{"bft", 7, 2, 3, ExcuseCut},
+		{"bft", 6, 1, 2, ""},
+		{"fast-bft", 6, 1, 1, ""},
+		{"fast-bft", 6, 1, 2, ExcuseCut},
 		{"xft", 3, 1, 1, ""},
 	} {
 		s := &scenario.Scenario{N: c.n, F: c.f}

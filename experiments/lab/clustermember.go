@@ -198,7 +198,9 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
-	if n, away := members+len(join)-len(leave), len(absent); away > 0 && len(c.Replicas) > known && n-away < protocols.Quorum(n, c.Most(n)) {
+	n, away := members+len(join)-len(leave), len(absent)
+	quorum := max(protocols.Quorum(n, c.Most(n)), c.Resolved().Entry().QuorumSize(n, c.Most(n)))
+	if away > 0 && len(c.Replicas) > known && n-away < quorum {
 		fmt.Fprintf(w.text(), "%d of the next %d members are not deployed yet. Deploy them, then rerun this command: edgebft cluster deploy %s\n", away, n, o.Dir)
 		return w.summary(map[string]any{"cluster": o.Dir, "joining": join, "undeployed": away})
 	}

@@ -74,12 +74,7 @@ type health struct {
 
 // Quorum returns how many replicas a protocol needs to make progress: a majority for protocols that withstand
 // crashes only, or lies only while the network works.
-func Quorum(e *protocols.Entry, n, f int) int {
-	if e.FaultModel == protocols.Byzantine {
-		return protocols.Quorum(n, f)
-	}
-	return n/2 + 1
-}
+func Quorum(e *protocols.Entry, n, f int) int { return e.QuorumSize(n, f) }
 
 // newHealth returns the health of a replica that is not up yet.
 func newHealth(e *protocols.Entry, c *protocols.Config, h hostView, s *stand, height *atomic.Uint64, at *atomic.Pointer[size]) *health {

@@ -216,3 +216,11 @@ func TestCaughtUp(t *testing.T) {
 		require.ErrorContains(t, x.caughtUp(), "does not track the heights of its peers")
 	})
 }
+
+func TestQuorumFollowsTheRegistryEntry(t *testing.T) {
+	require.Equal(t, 6, Quorum(&protocols.Entry{FaultModel: protocols.Crash}, 11, 2))
+	e := &protocols.Entry{FaultModel: protocols.Byzantine}
+	require.Equal(t, 7, Quorum(e, 11, 2))
+	e.Quorum = func(n, f int) int { return n - f }
+	require.Equal(t, 9, Quorum(e, 11, 2))
+}

@@ -35,7 +35,7 @@ func TestEveryProtocolRunsOnEveryEdgeTopology(t *testing.T) {
 				case "t6-scale":
 					more = "duration: 100ms" // a LAN of servers does as much in that time
 				case "t7-heterogeneous":
-					more += ", n: 5, f: 1" // all of its places
+					more += fmt.Sprintf(", n: %d, f: 1", max(5, e.Replicas(1))) // all of its places
 				}
 				r := simulate(t, fmt.Sprintf("{protocol: %s, topology: %s, clients: 4, %s}", name, topology, more), Options{}).Result
 				state, why := r.Judge()

@@ -15,6 +15,7 @@ const maxStatements = 1 << 16
 // proofs checks the protocols.Evidence of a message table.
 type proofs struct {
 	cfg      *protocols.Config
+	quorum   int
 	table    *protocols.MessageTable
 	hasher   protocols.Hasher
 	correct  func(protocols.NodeID) bool
@@ -36,9 +37,12 @@ type statement struct {
 
 // NewProofs returns an observer that reports the first action of a correct replica for which the messages that
 // MessageType.Evidence requires were not sent. The hasher must compute the same digests as the replicas.
-func NewProofs(c *protocols.Config, table *protocols.MessageTable, h protocols.Hasher, correct func(protocols.NodeID) bool) protocols.SendObserver {
+// A decision needs quorum votes.
+func NewProofs(
+	c *protocols.Config, quorum int, table *protocols.MessageTable, h protocols.Hasher, correct func(protocols.NodeID) bool,
+) protocols.SendObserver {
 	p := &proofs{
-		cfg: c, table: table, hasher: h, correct: correct,
+		cfg: c, quorum: quorum, table: table, hasher: h, correct: correct,
 		senders: make(map[statement]map[protocols.NodeID][][]protocols.Proof), paths: make(map[string]bool),
 		restarts: make(map[protocols.NodeID]protocols.Round),
 	}
@@ -82,7 +86,7 @@ func (p *proofs) Observe(at protocols.Time, node protocols.NodeID, ev *protocols
 		return
 	}
 	for _, tag := range p.deciders {
-		need := protocols.Proof{Type: tag, Statement: protocols.Statement{View: ev.View, Seq: ev.Seq, Value: ev.Digest}, Count: protocols.Quorum(p.cfg.N, p.cfg.F)}
+		need := protocols.Proof{Type: tag, Statement: protocols.Statement{View: ev.View, Seq: ev.Seq, Value: ev.Digest}, Count: p.quorum}
 		p.report(at, node, p.missing(node, ev.Path, []protocols.Proof{need}, false), func() string { return fmt.Sprintf("decides slot %d", ev.Seq) })
 	}
 }

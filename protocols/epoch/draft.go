@@ -70,7 +70,7 @@ func (x *Replica) sayReady() {
 			hears++
 		}
 	}
-	if d.said || hears < d.record.quorum() || x.lost || x.record.rank(x.env.Self()) >= 0 && x.inner == nil {
+	if d.said || hears < x.liveQuorum(d.record) || x.lost || x.record.rank(x.env.Self()) >= 0 && x.inner == nil {
 		return
 	}
 	if d.ready == nil {

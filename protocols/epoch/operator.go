@@ -184,7 +184,7 @@ func (o *Operator) propose() {
 	auth := o.own.Auth()
 	r, err := plan.Draft(o.record, auth, o.entry.Replicas)
 	if o.untested = nil; err == nil && !plan.Force {
-		o.untested, err = r.untested(o.record)
+		o.untested, err = r.untested(o.record, o.liveQuorum(r))
 	}
 	if err != nil {
 		o.finish(refusal(err))
@@ -231,7 +231,7 @@ func (o *Operator) order() {
 			tested++
 		}
 	}
-	if tested < r.quorum() || len(o.ready) < len(r.Members) && o.env.Now().Sub(o.asked) < o.Patience {
+	if tested < o.liveQuorum(r) || len(o.ready) < len(r.Members) && o.env.Now().Sub(o.asked) < o.Patience {
 		return
 	}
 	if o.ChooseLeader && o.lead == protocols.Nobody {

@@ -13,7 +13,10 @@ import (
 
 // startOperator returns an operator that has proposed a plan.
 func startOperator(t *testing.T, c *court, plan Plan) (*Operator, *scripted.Host) {
-	inner := puppets()
+	return startOperatorOf(t, puppets(), c, plan)
+}
+
+func startOperatorOf(t *testing.T, inner protocols.Entry, c *court, plan Plan) (*Operator, *scripted.Host) {
 	e, err := Of(&inner, c.founding, Options{})
 	require.NoError(t, err)
 	o, h := Operate(e.NewClient(new(protocols.Config))), scripted.NewHost(c.ring.Keys(operatorID), e.Messages(), 4)
@@ -97,6 +100,30 @@ func TestQuorumDoesNotDependOnUntestedKeysOrAddresses(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Four of six members can sign a link, but a protocol with a quorum of n-f would stall with them.
+func TestChangeWaitsForTheQuorumOfTheProtocol(t *testing.T) {
+	c, inner := newCourt(6, 1), puppets()
+	inner.Quorum = func(n, f int) int { return n - f }
+	for running := 4; running <= 5; running++ {
+		change := c.change(t, c.founding, update(), protocols.Replicas(running)...)
+		o, h := startOperatorOf(t, inner, c, update())
+		x := hostReplica(t, c, inner, 0, protocols.Fresh)
+		x.deliver(operatorID, &Draft{Record: change.Record, Approvals: change.Approvals})
+		for _, v := range change.Ready {
+			if h.Deliver(o, v.Member, Path, &v); v.Member != 0 {
+				x.deliver(v.Member, &Hail{Record: v.Record})
+			}
+		}
+		h.Advance(o, o.Patience)
+		require.Equal(t, running == 5, o.sent, "ordered")
+		require.Equal(t, running == 5, len(scripted.Sent[*Ready](x.host)) > 0, "READY")
+	}
+	rotation := update(Member{ID: 0, Verify: protocols.Digest{1}}, Member{ID: 1, Verify: protocols.Digest{2}})
+	_, h := startOperatorOf(t, inner, c, rotation)
+	require.Len(t, h.Completions, 1)
+	require.ErrorContains(t, Verdict(h.Completions[0].Result), "2 members; at most 1")
 }
 
 func TestClientDropsUncheckedRepliesAndOtherEpochs(t *testing.T) {

@@ -43,14 +43,14 @@ func (r *Record) alteredBy(m *Member) bool {
 
 // untested returns the members whose READY an operator does not count towards the quorum: they sign it with their old
 // key at their old address, so the new ones may be wrong. If the quorum needs all members, one of them has to count.
-func (r *Record) untested(old *Record) (protocols.Group, error) {
+func (r *Record) untested(old *Record, quorum int) (protocols.Group, error) {
 	var altered protocols.Group
 	for _, m := range r.Members {
 		if old.alteredBy(&m) {
 			altered = append(altered, m.ID)
 		}
 	}
-	spare := len(r.Members) - r.quorum()
+	spare := len(r.Members) - quorum
 	if limit := max(spare, 1); len(altered) > limit {
 		return nil, fmt.Errorf("the change alters the keys or addresses of %d members; at most %d may change at once, or a mistake would cost the quorum; split the change", len(altered), limit)
 	}

@@ -88,7 +88,8 @@ func (r *Record) rank(id protocols.NodeID) int {
 	return slices.IndexFunc(r.Members, func(m Member) bool { return m.ID == id })
 }
 
-// quorum is how many members make progress.
+// quorum returns how many members sign a link. It depends only on the record, so links can be verified without knowing
+// the protocol.
 func (r *Record) quorum() int { return quorum(protocols.FaultModel(r.Model), len(r.Members), int(r.F)) }
 
 func quorum(model protocols.FaultModel, n, f int) int {

@@ -57,6 +57,11 @@ func (x *system) known() []Link {
 	return x.opt.Known()
 }
 
+// liveQuorum returns how many members of a record must run for both the protocol and reconfiguration to make progress.
+func (x *system) liveQuorum(r *Record) int {
+	return max(r.quorum(), x.entry.QuorumSize(len(r.Members), int(r.F)))
+}
+
 // newest is the newest version that the nodes of this process speak.
 func (x *system) newest() uint32 { return cmp.Or(x.opt.Newest, maxVersion) }
 
