@@ -23,7 +23,7 @@ const (
 func BenchmarkAgainstLoad(b *testing.B) {
 	for _, protocol := range mainProtocols {
 		b.Run(protocol, func(b *testing.B) {
-			cl := startCluster(b, fmt.Sprintf("--protocol %s --workload micro --clients %d --set workload.request_bytes=%d",
+			cl := startCluster(b, fmt.Sprintf("--protocol %s --workload micro --clients %d --set workload.request_bytes=%dB",
 				protocol, benchCallers, benchBytes))
 			var load, library float64
 			for b.Loop() {

@@ -178,12 +178,18 @@ func TestIdleClientOutlivesAllMembers(t *testing.T) {
 func TestClientReachesLedgers(t *testing.T) {
 	testenv.Campaign(t)
 	t.Parallel()
-	founded := cluster{t, t.TempDir()}
+	ctx, founded := hangLimit(t), cluster{t, t.TempDir()}
 	founded.run("portal genesis new trial")
 	founded.up("--protocol rbft --genesis trial/genesis.yaml --keys trial/keys")
-	founded.run("cluster identity add clients-0")
+	for founded.command("cluster identity add clients-0").Run() != nil { // it stops at each proposal
+		require.NoError(t, ctx.Err())
+		for i := range 2 {
+			founded.run(fmt.Sprintf("cluster admin approve %s --key trial/keys/administrator-%d.key",
+				founded.path("proposal.yaml"), i))
+		}
+	}
 	for _, cl := range []cluster{founded, startCluster(t, "--protocol chain --workload market --clients 1")} {
-		rejection, err := dial(t, cl.path("clients-0")).Invoke(hangLimit(t), []byte("not a transaction"))
+		rejection, err := dial(t, cl.path("clients-0")).Invoke(ctx, []byte("not a transaction"))
 		require.NoError(t, err)
 		require.NotEmpty(t, rejection)
 	}

@@ -94,7 +94,8 @@ func (a *access) check(r *http.Request) error {
 	}
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	digest := sha256.Sum256([]byte(token))
-	if r.URL.Path == readyPath || strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(digest[:], a.token) == 1 {
+	valid := strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(digest[:], a.token) == 1
+	if valid || r.URL.Path == readyPath {
 		return nil
 	}
 	return unauthorized.with("the token is missing or wrong; send the header Authorization: Bearer TOKEN")
