@@ -62,8 +62,8 @@ func Jolteon() protocols.Entry {
 func Kauri() protocols.Entry {
 	e := overTree.entry("kauri", "HotStuff over a tree of height 2 with several blocks in flight, for hundreds of replicas on low-bandwidth links",
 		"Neiheiser, Matos, Rodrigues: Kauri: Scalable BFT Consensus with Pipelined Tree-Based Dissemination and Aggregation, SOSP 2021",
-		protocols.Option{Name: "fanout", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas, Doc: "number of inner nodes in the tree; 0 means the square root of n, and n-1 gives a star"},
-		protocols.Option{Name: "pipeline", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: 16, Doc: "blocks in flight"},
+		protocols.Option{Name: "fanout", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas, Tune: []int64{0, 2, 4, 8}, Doc: "number of inner nodes in the tree; 0 means the square root of n, and n-1 gives a star"},
+		protocols.Option{Name: "pipeline", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: 16, Tune: []int64{1, 2, 4, 8, 16}, Doc: "blocks in flight"},
 		protocols.Option{Name: "gather", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Hops: 1, Doc: "how long an inner node waits for the votes of its children"},
 	)
 	e.NewClient = func(c *protocols.Config) protocols.Client {

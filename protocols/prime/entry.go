@@ -22,7 +22,7 @@ func Protocol() protocols.Entry {
 		Options: []protocols.Option{
 			{Name: "period", Kind: protocols.OptionDuration, Default: int64(5 * time.Millisecond), Min: 1000, Max: int64(time.Minute), Doc: "minimum time between two summaries of a replica, and between two proposals"},
 			{Name: "tolerance", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: 1000, Doc: "K_lat: factor by which the leader may be slower than the measured round-trip times"},
-			{Name: "window", Kind: protocols.OptionInt, Default: 16, Min: 1, Max: 256, Doc: "maximum unexecuted batches per originator"},
+			{Name: "window", Kind: protocols.OptionInt, Default: 16, Min: 1, Max: 256, Tune: []int64{1, 4, 16, 64}, Doc: "maximum unexecuted batches per originator"},
 		},
 		Messages: messageTypes(),
 		New:      newProtocol,

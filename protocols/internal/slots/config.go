@@ -38,7 +38,7 @@ func Options(timeout string, more ...protocols.Option) []protocols.Option {
 			Name: "replier", Kind: protocols.OptionChoice, Choices: []string{leaderReplies, spreadReplies}, Weakens: true,
 			Doc: "which replica replies to unchecked requests: the leader, or each replica to its share of the clients, which relieves the leader's uplink but makes the clients of a crashed replica wait for client_timeout",
 		},
-		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 4096, Tune: []int64{32, 128, 512}, Doc: "checkpoint interval in blocks, heights or rounds"},
+		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 4096, Doc: "checkpoint interval in blocks, heights or rounds"},
 		{Name: "pending_max", Kind: protocols.OptionInt, Default: 65536, Min: 1, Max: 1 << 24, Doc: "maximum pending requests per replica; 16 more are admitted on retransmission"},
 		{Name: "round_timeout", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, Doc: timeout},
 		{Name: "round_timeout_max", Kind: protocols.OptionDuration, Default: int64(64 * time.Second), Min: int64(time.Millisecond), Max: int64(24 * time.Hour), Hops: 32, Doc: "upper bound of the round timeout, unless three measured round trips are longer; set it to round_timeout for a fixed timeout"},
