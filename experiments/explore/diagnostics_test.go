@@ -27,7 +27,11 @@ func TestTracingChangesNoSchedule(t *testing.T) {
 		if st.cut {
 			continue
 		}
-		sp, err := NewSpace(c, "chain", st.Name)
+		protocol := "chain"
+		if st.Name == scenario.Forks {
+			protocol = "simplex"
+		}
+		sp, err := NewSpace(c, protocol, st.Name)
 		require.NoError(t, err)
 		for seed := range testenv.Size[int64](1, 3) {
 			runner, records := NewSimulator(c), 0

@@ -68,6 +68,7 @@ var strategies = []Strategy{
 	{Name: "disks", Doc: "all replicas lose their disks in turn, each after the previous one has recovered", weight: 2, long: true, slow: true, shape: (*Space).loseDisks},
 	{Name: "restarts", Doc: "after every handler, the replica is rebuilt from its log and must not contradict its earlier messages", weight: 1, faults: []string{"isolate"}, leaders: true, shape: (*Space).checkRestarts},
 	{Name: scenario.Rounds, Doc: "one identity is shared by two replicas, and each phase of the first rounds has its own partition", weight: 12, byzantine: 2, attack: "twins", shape: (*Space).sampleRounds},
+	{Name: scenario.Forks, Doc: "certificates are hidden from all but one replica, so that competing branches grow; for protocols on kit/blockchain only", weight: 40, shape: (*Space).growForks},
 	{Name: "delays", Doc: "no faults: random delays and contention, and timers of any length", weight: 4, faults: []string{"slow-link"}},
 	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, throughput: true},
 }

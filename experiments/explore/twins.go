@@ -104,14 +104,20 @@ func (sp *Space) sampleRounds(f *faultDraw) {
 	}
 }
 
-// playRounds sets up the smallest cluster with a twin, a client for each side, and a network without other faults.
+// playRounds is playPartitions with a twin.
 func (sp *Space) playRounds(s *scenario.Scenario, twin int, partitions []string, tick time.Duration) {
+	sp.playPartitions(s, scenario.Rounds, partitions, tick)
+	// The attack only provides the second endpoint; it ends before its own partitions can apply.
+	s.Adversaries = []scenario.Adversary{{Attack: "twins", Nodes: nodes([]int{twin}), Options: scenario.Options{Set: map[string]string{"until": "1ns"}}}}
+}
+
+// playPartitions sets up the smallest cluster, two clients, and a network without other faults.
+func (sp *Space) playPartitions(s *scenario.Scenario, kind string, partitions []string, tick time.Duration) {
 	s.F, s.N, s.Clients, s.ClientHosts = 1, sp.entry.Replicas(1), 2, 2
 	s.Transport, s.Topology, s.Costs = "datagram", "lan", scenario.CostsNone
 	s.Loss, s.Duplicate, s.Reorder = 0, 0, 0
-	s.Schedule = scenario.Schedule{Kind: scenario.Rounds, Partitions: strings.Join(partitions, " "), Tick: strict.Duration(tick)}
-	// The attack only provides the second endpoint; it ends before its own partitions can apply.
-	s.Adversaries = []scenario.Adversary{{Attack: "twins", Nodes: nodes([]int{twin}), Options: scenario.Options{Set: map[string]string{"until": "1ns"}}}}
+	s.Schedule = scenario.Schedule{Kind: kind, Partitions: strings.Join(partitions, " "), Tick: strict.Duration(tick)}
+	s.Adversaries = nil
 	w := &s.Workload
 	w.App, w.Kind, w.Outstanding, w.Keys, w.ReplyBytes = sp.apps[0], "closed", 1, 1, 0
 	w.Think, w.Timeout = strict.Duration(tick/2), strict.Duration(time.Hour)

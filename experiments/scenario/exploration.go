@@ -16,9 +16,14 @@ import (
 // Rounds is the kind of schedule that has one partition for each round of the protocol.
 const Rounds = "rounds"
 
+// Forks is the kind of schedule that hides the proposal or the votes of each view from some replicas. It affects only
+// protocols on package kit/blockchain.
+const Forks = "forks"
+
 // CheckOnly reports whether the scenario has keys that only edgebft check supports.
 func (s *Scenario) CheckOnly() bool {
-	return len(s.Points) > 0 || s.Schedule.Kind == PCTCP || s.Schedule.Kind == Rounds || s.Checks.Throughput || s.Checks.Restarts
+	return len(s.Points) > 0 || s.Schedule.Kind == PCTCP || s.Schedule.Kind == Rounds || s.Schedule.Kind == Forks ||
+		s.Checks.Throughput || s.Checks.Restarts
 }
 
 // checkExploration validates the checks and faults that serve the search for bugs.
@@ -64,17 +69,23 @@ func (s *Scenario) checkRounds(c *Catalog) error {
 	x := &s.Schedule
 	switch {
 	case !c.Explores:
-		return s.doc.Errorf("schedule.kind", "rounds looks for bugs: leave schedule out, or run the scenario with edgebft check --scenario")
+		return s.doc.Errorf("schedule.kind", "%s looks for bugs: leave schedule out, or run the scenario with edgebft check --scenario", x.Kind)
 	case x.Depth != 0 || x.Messages != 0 || x.For != 0:
 		return s.doc.Errorf("schedule", "depth, messages and for belong to kind: pctcp; leave them out")
 	case x.Tick < strict.Duration(time.Microsecond):
 		return s.doc.Errorf("schedule.tick", "a tick of %s; it must be at least 1us", x.Tick)
 	case s.Transport != "datagram" || s.Membership != nil:
-		return s.doc.Errorf("schedule.kind", "rounds needs transport: datagram and no membership")
+		return s.doc.Errorf("schedule.kind", "%s needs transport: datagram and no membership", x.Kind)
+	case x.Kind == Forks && (x.Phases || x.Silent):
+		return s.doc.Errorf("schedule", "phases and silent belong to kind: rounds; leave them out")
+	}
+	letters, twin := s.N+1, " and for the twin"
+	if x.Kind == Forks {
+		letters, twin = s.N, ""
 	}
 	for word := range strings.FieldsSeq(x.Partitions) {
-		if len(word) != s.N+1 || strings.Trim(word, "abxo") != "" {
-			return s.doc.Errorf("schedule.partitions", "%q is not a valid partition; write a, b, x or o for each of the %d replicas and for the twin", word, s.N)
+		if len(word) != letters || strings.Trim(word, "abxo") != "" {
+			return s.doc.Errorf("schedule.partitions", "%q is not a valid partition; write a, b, x or o for each of the %d replicas%s", word, s.N, twin)
 		}
 	}
 	return nil
@@ -84,7 +95,7 @@ func (s *Scenario) checkRounds(c *Catalog) error {
 func (s *Scenario) checkSchedule(c *Catalog) error {
 	x := &s.Schedule
 	fail := func(key, format string, args ...any) error { return s.doc.Errorf("schedule."+key, format, args...) }
-	if x.Kind == Rounds {
+	if x.Kind == Rounds || x.Kind == Forks {
 		return s.checkRounds(c)
 	}
 	if x.Partitions != "" || x.Phases || x.Silent {

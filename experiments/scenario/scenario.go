@@ -103,14 +103,14 @@ type Scenario struct {
 // Schedule decides when messages arrive, at the beginning of a run that is explored. Keys that do not belong to its Kind
 // are zero.
 type Schedule struct {
-	Kind string `key:"kind" enum:"delays,pctcp,rounds" doc:"delays of the network (delays, if left out), random priorities that find every bug of that depth with a known probability (pctcp), or one partition per round (rounds); only edgebft check uses it"`
+	Kind string `key:"kind" enum:"delays,pctcp,rounds,forks" doc:"delays of the network (delays, if left out), random priorities that find every bug of that depth with a known probability (pctcp), one partition per round (rounds), or proposals and votes that are hidden per view (forks); only edgebft check uses it"`
 	// Depth and Messages are the d and k of that probability.
 	Depth    int             `key:"depth" min:"0" max:"8" doc:"bug depth: number of messages that must arrive in a specific order (pctcp)"`
 	Messages int             `key:"messages" min:"0" max:"1000000" doc:"estimated number of messages sent while priorities apply (pctcp)"`
-	Tick     strict.Duration `key:"tick" max:"3600000000000" doc:"time between two deliveries (pctcp); maximum duration of a round (rounds)"`
+	Tick     strict.Duration `key:"tick" max:"3600000000000" doc:"time between two deliveries (pctcp); maximum duration of a round (rounds); maximum average duration of a view (forks)"`
 	For      strict.Duration `key:"for" max:"3600000000000000" doc:"how long priorities apply; network delays apply afterwards (pctcp)"`
 
-	Partitions string `key:"partitions" later:"1" doc:"one word per round, with one letter for each replica and then for the twin: on side a, on side b, on both (x) or on neither (o); clients alternate between a and b (rounds)"`
+	Partitions string `key:"partitions" later:"1" doc:"one word per round, with one letter for each replica and then for the twin: on side a, on side b, on both (x) or on neither (o); clients alternate between a and b (rounds). One word per view, with one letter for each replica: it receives the proposal (a), the votes for it (b), both (x) or neither (o) (forks)"`
 	Phases     bool   `key:"phases" later:"1" doc:"each phase of the protocol counts as a round (rounds)"`
 	Silent     bool   `key:"silent" later:"1" doc:"Byzantine replicas send nothing after the last round (rounds)"`
 }

@@ -20,8 +20,8 @@ func (s *Spec) attacks(table func() *protocols.MessageTable) (all []protocols.At
 	}{
 		{"two-faced", "proposes two blocks in one view and casts every kind of vote", tactics{equivocate: true, voteAll: true}},
 		{"split-vote", "proposes a different block to each replica", tactics{scatter: true}},
-		{"tail-fork", "extends an older certified block and casts every kind of vote", tactics{fork: true, voteAll: true}},
-		{"favourites", "sends its proposals to just enough replicas for a certificate", tactics{withhold: true}},
+		{"tail-fork", "extends an older or abandoned block and casts every kind of vote", tactics{fork: true, voteAll: true}},
+		{"favourites", "proposes to just enough replicas for a certificate, and serves no blocks", tactics{withhold: true}},
 		{"traitor", "combines two-faced, split-vote, tail-fork and favourites", tactics{true, true, true, true, true}},
 	} {
 		rate := []protocols.Option{adversary.Rate(500, "attacks per 1,000 opportunities")}
@@ -40,32 +40,39 @@ type attacker struct {
 	spec *Spec
 	rate int
 
-	parents  []Ref  // of the last maxForkDepth proposals of other replicas
+	recent   []Ref  // the last maxForkDepth proposed blocks of other replicas
 	attacked uint64 // the last view whose proposal was replaced
 }
 
-const maxForkDepth = 3
+const maxForkDepth = 4
 
 func (t *attacker) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
 	if p, ok := m.(*Proposal); ok && a.Env(e.Path) != nil {
-		t.parents = append(t.parents[max(len(t.parents)+1-maxForkDepth, 0):], p.Block.Parent)
 		b, env := p.Block, a.Env(e.Path)
 		b.Requests = slices.Clone(b.Requests) // hashing writes to them
 		others, _ := a.Split(a.Config().Replicas, func(protocols.NodeID) bool { return true })
-		t.vote(a, env, others, b.Ref(env.Auth()))
+		if ref := b.Ref(env.Auth()); !slices.Contains(t.recent, ref) {
+			t.recent = append(t.recent[max(len(t.recent)+1-maxForkDepth, 0):], ref)
+			t.vote(a, env, others, ref)
+		}
 	}
 }
 
 func (t *attacker) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	if _, fetched := m.(*Block); fetched && t.withhold {
+		return
+	}
 	p, ok := m.(*Proposal)
 	if !ok {
 		a.Pass(e, to, m)
 		return
 	}
-	switch b := p.Block; {
+	b := p.Block
+	older := slices.DeleteFunc(slices.Clone(t.recent), func(r Ref) bool { return r == b.Parent || r.View+1 >= b.View })
+	switch {
 	case b.View == t.attacked: // a retransmission would undo the attack
-	case t.fork && len(t.parents) > 0 && a.Chance(t.rate):
-		b.Parent = t.parents[a.Rand().IntN(len(t.parents))]
+	case t.fork && len(older) > 0 && a.Chance(t.rate):
+		b.Parent = older[a.Rand().IntN(len(older))]
 		t.propose(a, e, to, b)
 	case t.equivocate && len(b.Requests) > 0 && a.Chance(t.rate):
 		some, rest := a.Split(to, func(protocols.NodeID) bool { return a.Chance(500) })

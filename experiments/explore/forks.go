@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/kit/blockchain"
+)
+
+// The letters of a schedule of the kind scenario.Forks give what a replica receives of one view.
+const (
+	getsNothing  = 'o'
+	getsProposal = 'a'
+	getsVotes    = 'b'
+	getsBoth     = 'x'
+)
+
+// onBlockchain reports whether the protocol is built on package blockchain.
+func (sp *Space) onBlockchain() bool {
+	return sp.compose == nil && slices.ContainsFunc(sp.entry.Messages().Types(), func(mt *protocols.MessageType) bool {
+		_, ok := mt.New().(*blockchain.Proposal)
+		return ok
+	})
+}
+
+// growForks draws views in which only one replica, the witness, learns that the block is certified. The other replicas
+// time out and build a competing branch, and the witness extends the hidden block when it leads.
+func (sp *Space) growForks(f *faultDraw) {
+	s, n := f.s, sp.entry.Replicas(1)
+	attack, attacker := sp.attack([]string{"", "tail-fork", "tail-fork", "traitor"}[f.IntN(4)]), f.IntN(n)
+	// An ambush lets one replica commit alone just before the attacker leads. Most other views are open, so that the
+	// attacker's branch can reach a commit too.
+	ambush, open := attack != nil && !f.oneIn(3), f.IntN(4) // of five views
+	if ambush {
+		open = 4
+	}
+	words := make([]string, f.between(8, 24))
+	for i := range words { // replica i mod n leads
+		word := bytes.Repeat([]byte{getsProposal}, n)
+		switch {
+		case ambush && (i+1)%n == attacker && f.oneIn(2):
+			word[i%n] = getsBoth
+		case f.IntN(5) < open:
+			word = bytes.Repeat([]byte{getsBoth}, n)
+		case f.oneIn(3): // the leader after the next, so that two branches grow in turn
+			word[(i+2)%n] = getsBoth
+		default:
+			word[f.IntN(n)] = getsBoth
+		}
+		for !ambush && f.oneIn(5) {
+			word[f.IntN(n)] = []byte{getsNothing, getsProposal, getsVotes}[f.IntN(3)]
+		}
+		words[i] = string(word)
+	}
+	s.Options, s.Faults = scenario.Options{}, nil
+	sp.fix(&s.Options)
+	const tick = 4 * time.Second
+	sp.playPartitions(s, scenario.Forks, words, tick)
+	s.Window.Measure = strict.Duration(time.Duration(len(words)) * tick / 2)
+	if attack != nil && !sp.benign {
+		often := scenario.Options{Set: map[string]string{"rate": "800"}}
+		s.Adversaries = []scenario.Adversary{{Attack: attack.Name, Options: often, Nodes: nodes([]int{attacker})}}
+	}
+}
+
+// forkFilter applies a schedule of the kind scenario.Forks. It hides the votes and certificates for a block, including
+// retransmissions, from a replica until that replica is sent a proposal that extends the block. Timeout votes always
+// pass. The schedule ends with the first vote after its last view, or after one tick per view.
+type forkFilter struct {
+	words [][]byte
+	end   protocols.Time
+	// blockVotes holds the rounds of the votes for blocks. A certificate has the round of its votes.
+	blockVotes map[protocols.Round]bool
+}
+
+func newForkFilter(s scenario.Schedule) *forkFilter {
+	words := bytes.Fields([]byte(s.Partitions))
+	return &forkFilter{words, protocols.Time(len(words)) * protocols.Time(s.Tick), make(map[protocols.Round]bool)}
+}
+
+func (f *forkFilter) covers(view uint64) bool { return view >= 1 && view <= uint64(len(f.words)) }
+
+func (f *forkFilter) gets(to protocols.NodeID, view uint64, part byte) bool {
+	return !f.covers(view) || f.words[view-1][to] == part || f.words[view-1][to] == getsBoth
+}
+
+// passes is the netsim.Config.Filter.
+func (f *forkFilter) passes(t netsim.Transit) bool {
+	if t.At >= f.end || !t.From.IsReplica() || !t.To.IsReplica() || t.Type.Round == nil {
+		return true
+	}
+	round := t.Type.Round(t.Message)
+	switch m := t.Message.(type) {
+	case *blockchain.Proposal:
+		passes := f.gets(t.To, round.View, getsProposal)
+		if parent := m.Block.Parent.View; passes && f.covers(parent) {
+			f.words[parent-1][t.To] = getsBoth
+		}
+		return passes
+	case *blockchain.Vote:
+		if round.View > uint64(len(f.words)) {
+			f.end = t.At
+		} else if !m.Ref.ID.IsZero() {
+			f.blockVotes[round] = true
+		}
+	}
+	return !f.blockVotes[round] || f.gets(t.To, round.View, getsVotes)
+}

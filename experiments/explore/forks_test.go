@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/experiments/explore"
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/kit/blockchain"
+)
+
+// commitRule returns the block that a certified block commits, or the zero Ref.
+type commitRule func(c *blockchain.Chain, block blockchain.Ref) blockchain.Ref
+
+// consecutive commits the parent of a block that ends a chain of so many consecutive views.
+func consecutive(views int) commitRule {
+	return func(c *blockchain.Chain, block blockchain.Ref) blockchain.Ref {
+		for i, b := 1, block; i < views; i, b = i+1, c.Parent(b) {
+			if c.Parent(b).View+1 != b.View {
+				return blockchain.Ref{}
+			}
+		}
+		return c.Parent(block)
+	}
+}
+
+// longestChain is Streamlet if commits is consecutive(3) and anyParent is false.
+func longestChain(commits commitRule, anyParent bool) protocols.Entry {
+	const vote, timeout = 0, 1
+	advance := func(c *blockchain.Chain) {
+		for view := range c.Certificates(timeout) {
+			c.Enter(view.View + 1)
+		}
+		for block := range c.Certificates(vote) {
+			c.Enter(block.View + 1)
+			c.Commit(commits(c, block))
+		}
+	}
+	extend := func(c *blockchain.Chain) {
+		tip := c.Committed()
+		for block := range c.Certificates(vote) {
+			if c.Height(block) > c.Height(tip) {
+				tip = block
+			}
+		}
+		c.Propose(tip)
+		if block, ok := c.Proposal(); ok && (anyParent || c.Height(block) > c.Height(tip)) {
+			c.Vote(vote, block)
+		}
+		if c.Expired(3) {
+			c.Vote(timeout, blockchain.Ref{View: c.View()})
+		}
+	}
+	return blockchain.Spec{
+		Name: "longest-chain", Chained: true, Rules: []blockchain.Rule{advance, extend},
+		Votes: []blockchain.VoteSpec{vote: {Name: "VOTE"}, timeout: {Name: "TIMEOUT", Timeout: true}},
+	}.Entry()
+}
+
+// Without an observer of the protocol's own, each broken rule leads to conflicting commits in a schedule that the correct
+// protocol passes.
+func TestForksFindBrokenCommitRules(t *testing.T) {
+	testenv.Campaign(t)
+	for name, broken := range map[string]protocols.Entry{
+		"one-block":  longestChain(func(_ *blockchain.Chain, b blockchain.Ref) blockchain.Ref { return b }, false),
+		"two-views":  longestChain(consecutive(2), false),
+		"any-views":  longestChain((*blockchain.Chain).Parent, false),
+		"any-parent": longestChain(consecutive(3), true),
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := hunt(t, &zoo.Mistake{Name: name, Of: longestChain(consecutive(3), false), NewReplica: broken.NewReplica})
+			h.Seeds, h.Shrink = 2000, 0
+			got, err := h.Run(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, "agreement", got.Shows, got.Detail)
+			t.Logf("found after %d schedules, by strategy %s", got.Schedules, got.Strategy)
+		})
+	}
+}
+
+func TestForksNeedTheBlockchainLayer(t *testing.T) {
+	_, err := explore.NewSpace(run.Catalog(), "pbft", "forks")
+	require.ErrorContains(t, err, "not built on package kit/blockchain")
+}
+
+func TestInjectedBugsOfSimplexAndMinimmit(t *testing.T) {
+	testenv.Campaign(t)
+	for _, m := range catalog.Mistakes() {
+		if m.Of.Name == "simplex" || m.Of.Name == "minimmit" {
+			h := hunt(t, &m)
+			h.Seeds, h.Shrink = 1000, 0
+			got, err := h.Run(t.Context())
+			require.NoError(t, err)
+			require.True(t, got.Found, m.Name)
+			t.Logf("%s: found by %s after %d schedules", m.Name, got.Shows, got.Schedules)
+		}
+	}
+}
