@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-// templates has a directory for each kind of protocol. The crash-tolerant one is the Example of package netsim.
+// templates has a directory for each kind of module. The crash-tolerant protocol is the Example of package netsim.
 //
 //go:embed module
 var templates embed.FS
@@ -32,6 +32,7 @@ const oldestGo = "1.26.0"
 
 type moduleOptions struct {
 	name, dir string
+	byzantine bool
 	// edgebft is a version, or the directory of a clone; "" stands for the version of this program.
 	edgebft string
 }
@@ -64,14 +65,18 @@ func newModule(c *common, o moduleOptions) error {
 	if err := named.Check(); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	files, err := fs.Sub(templates, "module/crash")
-	if err != nil {
+	run, dir := "./"+o.name, "module/crash"
+	t := moduleTemplate{
+		kind: "protocol", summary: "the protocol " + o.name + " in protocol.go",
+		next: []string{run + " sim --protocol " + o.name, run + " check --protocol " + o.name + " --seeds 10000"},
+	}
+	if o.byzantine {
+		dir, t.next = "module/byzantine", append(t.next, run+" sweep suite.yaml")
+	}
+	if t.files, err = fs.Sub(templates, dir); err != nil {
 		return err
 	}
-	return writeModule(c, o, moduleTemplate{
-		kind: "protocol", files: files, summary: "the protocol " + o.name + " in protocol.go",
-		next: []string{"./" + o.name + " sim --protocol " + o.name, "./" + o.name + " check --protocol " + o.name + " --seeds 10000"},
-	})
+	return writeModule(c, o, t)
 }
 
 // writeModule writes a module from a template, and prints the next steps. The caller has checked the name.
@@ -122,6 +127,9 @@ func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, ti
 		use = builtFrom()
 	}
 	head := fmt.Sprintf("module example.org/%s\n\ngo %s\n\n", o.name, oldestGo)
+	if o.byzantine { // so that "go mod tidy" keeps the generator's dependencies
+		head += "tool " + modulePath + "/cmd/codecgen\n\n"
+	}
 	files = map[string][]byte{}
 	switch {
 	case use == "":
