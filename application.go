@@ -34,8 +34,8 @@ type StateMachine interface {
 // newState returns a new state machine in the initial state. It is called many times, also concurrently, and its
 // results must not share variables.
 //
-// generate returns a random operation, using only r. The commands that create load, such as sim, check and load, need
-// it. It may be nil for an application that only serves real clients.
+// generate returns a random operation of at most 1 MiB, using only r. The commands that create load, such as sim, check
+// and load, need it. It may be nil for an application that only serves real clients.
 //
 // Replicas take and hash a snapshot at every checkpoint, and roll back by restoring a snapshot and replaying
 // operations, so the cost grows with the size of the state: see docs/operations/applications.md. For a large state,

@@ -4,6 +4,7 @@ package statemachine
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"math/bits"
 	"math/rand/v2"
@@ -46,7 +47,11 @@ type generator struct {
 
 // Next implements load.Generator.
 func (g generator) Next(int, protocols.Time) (class uint8, op []byte, ok bool) {
-	return 0, bytes.Clone(g.generate(g.random)), true
+	if op = g.generate(g.random); len(op) > protocols.MaxOperation {
+		panic(fmt.Errorf("the load generator returned an operation of %d bytes; the limit is %d",
+			len(op), protocols.MaxOperation))
+	}
+	return 0, bytes.Clone(op), true
 }
 
 // Result implements load.Generator.

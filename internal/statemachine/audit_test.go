@@ -40,7 +40,7 @@ func TestAuditNamesBug(t *testing.T) {
 		"shared state":    {func() Machine { return shared }, "share no variables"},
 		"clock in result": {applying(func(table) []byte { return clock() }), "gave another result"},
 		"clock in state":  {applying(func(m table) []byte { m.Apply(clock()); return nil }), "gave another state"},
-		"panic":           {applying(func(table) []byte { panic("bang") }), `on the operation "initial=": bang`},
+		"panic":           {applying(func(table) []byte { panic("bang") }), `"initial=": bang (at audit_test.go:`},
 		"field missing from the snapshot": {func() Machine {
 			count := 0
 			return customTable{table{}, func(table) []byte { count++; return fmt.Append(nil, count) }}

@@ -6,7 +6,9 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"runtime/debug"
+	"path"
+	"runtime"
+	"strings"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -31,13 +33,29 @@ func apply(m Machine, op []byte) (result []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			result = []byte(panicResult)
-			err = fmt.Errorf("method Apply panicked on the operation %.64q: %v\n%s", op, p, debug.Stack())
+			err = fmt.Errorf("method Apply panicked on the operation %.64q: %v (at %s)", op, p, panicSite())
 		}
 	}()
 	if result = m.Apply(bytes.Clone(op)); len(result) > protocols.MaxOperation {
 		return []byte(oversizedResult), nil
 	}
 	return append([]byte{}, result...), nil
+}
+
+// panicSite lists the source lines from a panic up to the machine's Apply. Only apply's deferred function may call it.
+func panicSite() string {
+	var callers [16]uintptr
+	var lines []string
+	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
+	for {
+		f, more := frames.Next()
+		if !more || strings.HasSuffix(f.Function, "/internal/statemachine.apply") {
+			return strings.Join(lines, ", called from ")
+		}
+		if !strings.HasPrefix(f.Function, "runtime.") {
+			lines = append(lines, fmt.Sprintf("%s:%d", path.Base(f.File), f.Line))
+		}
+	}
 }
 
 // encode returns the machine's snapshot.
