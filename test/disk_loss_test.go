@@ -18,7 +18,9 @@ import (
 )
 
 func slotProtocols(t *testing.T, run func(t *testing.T, e *protocols.Entry)) {
-	for _, name := range []string{"hotstuff", "jolteon", "kauri", "tendermint", "bullshark", "spinning", "prime"} {
+	for _, name := range []string{
+		"hotstuff", "jolteon", "kauri", "tendermint", "bullshark", "spinning", "prime", "simplex", "minimmit",
+	} {
 		e, err := catalog.Protocols().Lookup(name)
 		require.NoError(t, err)
 		t.Run(name, func(t *testing.T) { run(t, e) })
@@ -40,7 +42,10 @@ func loseDisk(t *testing.T, s cluster.Setup, needed ...protocols.Tag) (*cluster.
 		return m
 	})
 	var events cluster.Events
-	s.Taps = map[protocols.NodeID]protocols.Adversary{0: drop, 1: drop, 2: drop, 3: drop}
+	s.Taps = map[protocols.NodeID]protocols.Adversary{}
+	for _, id := range protocols.Replicas(s.Entry.Replicas(1)) {
+		s.Taps[id] = drop
+	}
 	s.Config = events.With(netsim.Fault{Kind: netsim.FaultCrash, At: diskLoss, For: time.Millisecond, Nodes: protocols.Group{0}, Wipe: true})
 	w := cluster.New(t, s)
 	return w, func() {
@@ -72,13 +77,14 @@ func (*singleChange) Completed(int, protocols.Completion) {}
 // Only replica 0 has entered epoch 1. If it recovered in epoch 0, it could sign a second time in epoch 1.
 func TestNoRecoveryInAnEndedEpoch(t *testing.T) {
 	slotProtocols(t, func(t *testing.T, inner *protocols.Entry) {
+		n := inner.Replicas(1)
 		key, scheme := [32]byte{7}, netsim.AppSchemeOf(&netsim.Config{Seed: 1, Cluster: cluster.ID})
-		e, err := epoch.Of(inner, epoch.Founding(protocols.Byzantine, make([]epoch.Member, 4), 1, 1, []protocols.Digest{scheme.Public(key)}), epoch.Options{})
+		e, err := epoch.Of(inner, epoch.Founding(protocols.Byzantine, make([]epoch.Member, n), 1, 1, []protocols.Digest{scheme.Public(key)}), epoch.Options{})
 		require.NoError(t, err)
 		options, err := protocols.ResolveOptions(e.Options, nil)
 		require.NoError(t, err)
 		newOperator := func(id protocols.NodeID) protocols.Client {
-			o := epoch.Operate(e.NewClient(&protocols.Config{Cluster: cluster.ID, Self: id, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}))
+			o := epoch.Operate(e.NewClient(&protocols.Config{Cluster: cluster.ID, Self: id, N: n, F: 1, Replicas: protocols.Replicas(n), Options: options}))
 			o.Plan = func(uint64) *epoch.Plan { return &epoch.Plan{F: 1, Lead: protocols.Nobody} }
 			o.Approve = func(record []byte) []epoch.Approval {
 				signature := scheme.Sign(key, record)

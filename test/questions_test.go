@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/hotstuff"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/protocols/prime"
+	"github.com/edgebft/edgebft/protocols/simplex"
 	"github.com/edgebft/edgebft/protocols/tendermint"
 	"github.com/edgebft/edgebft/rbft"
 	"github.com/edgebft/edgebft/test/cluster"
@@ -42,6 +43,7 @@ func TestFloodOfQuestionsLeavesThroughput(t *testing.T) {
 	const warmup, window = 2 * time.Second, 2 * time.Second
 	for _, e := range []protocols.Entry{
 		pbft.Protocol(), tendermint.Protocol(), prime.Protocol(), hotstuff.HotStuff(), bullshark.Protocol(), rbft.Protocol(),
+		simplex.Simplex(),
 		xpaxos.Protocol(), composition.AZyzzyva(pbft.Protocol()),
 	} {
 		t.Run(e.Name, func(t *testing.T) {

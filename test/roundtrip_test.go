@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/bullshark"
 	"github.com/edgebft/edgebft/protocols/prime"
+	"github.com/edgebft/edgebft/protocols/simplex"
 	"github.com/edgebft/edgebft/protocols/spinning"
 	"github.com/edgebft/edgebft/protocols/tendermint"
 	"github.com/edgebft/edgebft/test/cluster"
@@ -19,7 +20,10 @@ import (
 
 // On links of 100 kbit/s a round takes several times the default timeout. The replicas find that out by themselves.
 func TestRoundTimeoutsAdaptToThinLinks(t *testing.T) {
-	for _, e := range []protocols.Entry{tendermint.Protocol(), spinning.Protocol(), bullshark.Protocol(), prime.Protocol()} {
+	for _, e := range []protocols.Entry{
+		tendermint.Protocol(), spinning.Protocol(), bullshark.Protocol(), prime.Protocol(),
+		simplex.Simplex(), simplex.Minimmit(),
+	} {
 		t.Run(e.Name, func(t *testing.T) {
 			duration := func(options map[string]int64) time.Duration {
 				net := cluster.OneHop()

@@ -12,13 +12,14 @@ import (
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/bullshark"
+	"github.com/edgebft/edgebft/protocols/simplex"
 	"github.com/edgebft/edgebft/protocols/tendermint"
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
 // With fast skip a dead leader costs one timeout. With the published rotation it costs one in each of its turns.
 func TestFastSkipWaitsOnceForADeadLeader(t *testing.T) {
-	for _, e := range []protocols.Entry{tendermint.Protocol(), bullshark.Protocol()} {
+	for _, e := range []protocols.Entry{tendermint.Protocol(), bullshark.Protocol(), simplex.Simplex()} {
 		for dead := range protocols.NodeID(4) {
 			t.Run(fmt.Sprintf("%s/dead=%d", e.Name, dead), func(t *testing.T) {
 				timeouts := func(leaders int64) int {
@@ -39,7 +40,7 @@ func TestFastSkipWaitsOnceForADeadLeader(t *testing.T) {
 
 // A replica that was skipped is waited for again once it is back: when it crashes again, it costs another timeout.
 func TestFastSkipEndsWhenALeaderReturns(t *testing.T) {
-	for _, e := range []protocols.Entry{tendermint.Protocol(), bullshark.Protocol()} {
+	for _, e := range []protocols.Entry{tendermint.Protocol(), bullshark.Protocol(), simplex.Simplex()} {
 		t.Run(e.Name, func(t *testing.T) {
 			var log cluster.Events
 			w := cluster.New(t, cluster.Setup{

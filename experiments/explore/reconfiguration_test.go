@@ -19,7 +19,7 @@ func TestMembersChangeInRandomSchedules(t *testing.T) {
 	for protocol, schedules := range map[string]int{
 		"pbft": 400, "rbft": 100, "etcd-raft": 400, "xpaxos": 400, "aliph": 400, "azyzzyva": 400, "quorum": 40, "chain": 40,
 		"zlight": 20, "r-aliph": 20, "aardvark": 20, "hotstuff": 20, "jolteon": 20, "kauri": 20, "tendermint": 20,
-		"bullshark": 20, "spinning": 20, "prime": 20,
+		"bullshark": 20, "spinning": 20, "prime": 20, "simplex": 20, "minimmit": 20,
 	} {
 		schedules = testenv.Size(4, schedules)
 		sum := campaign(t, simCatalog(), protocol, schedules, "members")

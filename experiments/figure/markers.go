@@ -64,6 +64,8 @@ const (
 	threeStar
 	invertedThreeStar
 	parallelogram
+	rightTriangle
+	chevron
 )
 
 var markers = [...]marker{
@@ -91,6 +93,8 @@ var markers = [...]marker{
 	threeStar:         {regular(3, 90, 1.5, 0.35), ""},
 	invertedThreeStar: {regular(3, -90, 1.5, 0.35), ""},
 	parallelogram:     {corners(-.4, .75, 1.3, .75, .4, -.75, -1.3, -.75), ""},
+	rightTriangle:     {corners(-.8, 1.3, 1.3, -.8, -.8, -.8), ""},
+	chevron:           {corners(0, 1.2, 1.2, -1.1, 0, -.2, -1.2, -1.1), ""},
 }
 
 // drawMarker draws marker number kind, filled or hollow.

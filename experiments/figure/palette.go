@@ -38,6 +38,8 @@ const (
 	red
 	royalBlue
 	slate
+	teal
+	darkGold
 )
 
 // colours begins with the eight of Okabe and Ito, which people with colour vision deficiency can tell apart.
@@ -48,6 +50,7 @@ var colours = []color.RGBA{
 	midGrey: rgb(0x888888), violet: rgb(0x9440D8), lime: rgb(0x7FBF1F), darkGreen: rgb(0x11632B),
 	magenta: rgb(0xE6199B), cyan: rgb(0x00C2C7), salmon: rgb(0xFF9888), lavender: rgb(0xA79BF0),
 	tan: rgb(0xC2A878), red: rgb(0xCC1122), royalBlue: rgb(0x3355FF), slate: rgb(0x5F7F99),
+	teal: rgb(0x00585E), darkGold: rgb(0xB07800),
 }
 
 func rgb(v uint32) color.RGBA { return color.RGBA{uint8(v >> 16), uint8(v >> 8), uint8(v), 0xFF} }
@@ -102,6 +105,8 @@ var home = map[string]shape{
 	"aardvark":   {salmon, wideBar},
 	"spinning":   {lavender, tallBar},
 	"prime":      {tan, wideDiamond},
+	"simplex":    {teal, rightTriangle},
+	"minimmit":   {darkGold, chevron},
 	"backup":     {midGrey, trapezoid},
 }
 

@@ -39,9 +39,9 @@ type Chain struct {
 	changed     bool // by the rule that is running
 }
 
-func newChain(s *Spec, r *kit.Replica, err error) *Chain {
+func newChain(s *Spec, r *kit.Replica) *Chain {
 	c := &Chain{
-		spec: s, replica: r, err: err, view: 1, peerViews: make([]uint64, r.N),
+		spec: s, replica: r, view: 1, peerViews: make([]uint64, r.N),
 		successors: slices.Concat(r.Replicas[r.Self+1:], r.Replicas[:r.Self]),
 		root:       &node{Block: new(Block), linked: true}, blocks: make(map[Ref]*node),
 	}
@@ -89,10 +89,10 @@ func (e engine) Receive(from protocols.NodeID, m protocols.Message) {
 		e.onCertificate(from, m)
 	case *fetchCertificates:
 		e.onFetchCertificates(from, m)
-	case *fetchBlock:
-		e.onFetchBlock(from, m)
+	case *fetchAncestors:
+		e.onFetchAncestors(from, m)
 	case *Block:
-		e.onBlock(from, m)
+		e.onAncestor(from, m)
 	}
 }
 
@@ -112,7 +112,9 @@ func (e engine) Step() {
 			c.spec.Rules[i](c)
 		}
 	}
-	c.stepping = false
+	if c.stepping = false; c.err != nil {
+		return
+	}
 	if c.reported != c.view {
 		c.reportRotation()
 		c.evictBlocks()

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// One FETCH-BLOCK is answered with at most this many blocks and, beyond the first block, bytes.
+	// One FETCH-ANCESTORS is answered with at most this many blocks and, beyond the first block, bytes.
 	maxFetchBlocks = 32
 	maxFetchBytes  = 1 << 20
 	// maxFetchDoublings bounds the backoff between two requests.
@@ -79,9 +79,9 @@ func (c *Chain) initFetchers() {
 		missing: func(w want) bool { return w.ref.View > c.root.View && c.blocks[w.ref] == nil },
 		request: func(w want) protocols.WireMessage {
 			if at := c.above(w.ref.View - 1); at > 0 {
-				return &fetchBlock{w.ref, c.nodes[at-1].View}
+				return &fetchAncestors{w.ref, c.nodes[at-1].View}
 			}
-			return &fetchBlock{w.ref, c.root.View}
+			return &fetchAncestors{w.ref, c.root.View}
 		},
 	}
 	c.certificateFetch = fetcher{
@@ -139,7 +139,7 @@ func (c *Chain) firstMissing(ref Ref) Ref {
 	return Ref{}
 }
 
-func (c *Chain) onFetchBlock(from protocols.NodeID, m *fetchBlock) {
+func (c *Chain) onFetchAncestors(from protocols.NodeID, m *fetchAncestors) {
 	if !c.replica.AllowQuery(from) {
 		return
 	}
@@ -174,9 +174,9 @@ func (c *Chain) findDecided(ref Ref, slot uint64) (*Block, uint64) {
 	}
 }
 
-// onBlock accepts the block that was requested, or the parent of the block that was accepted last. Both are ancestors
+// onAncestor accepts the block that was requested, or the parent of the block that was accepted last. Both are ancestors
 // of a certified block, so their hashes authenticate them.
-func (c *Chain) onBlock(from protocols.NodeID, b *Block) {
+func (c *Chain) onAncestor(from protocols.NodeID, b *Block) {
 	f := &c.blockFetch
 	for _, ref := range [...]Ref{f.target.ref, f.wanted.ref, c.expected} {
 		if ref.View == b.View && f.missing(want{ref: ref}) && c.replica.WellFormed(b.Requests) && b.Ref(c.auth()) == ref {

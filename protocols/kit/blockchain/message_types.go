@@ -50,8 +50,8 @@ func (s *Spec) messageTypes() []protocols.MessageType {
 			kit.Mutation("id", func(m *certificate) { m.Ref.ID[0] ^= 1 })),
 		kit.Message("FETCH-CERTIFICATES",
 			func(m *fetchCertificates) (round, digest) { return Ref{View: m.View}.round(phaseFetch) }),
-		kit.Bulk(kit.Message("FETCH-BLOCK", func(m *fetchBlock) (round, digest) { return m.Ref.round(phaseFetch) })),
-		kit.Bulk(kit.Message("BLOCK", func(m *Block) (round, digest) { return Ref{m.View, m.Parent.ID}.round(phaseFetch) },
+		kit.Bulk(kit.Message("FETCH-ANCESTORS", func(m *fetchAncestors) (round, digest) { return m.Ref.round(phaseFetch) })),
+		kit.Bulk(kit.Message("ANCESTOR", func(m *Block) (round, digest) { return Ref{m.View, m.Parent.ID}.round(phaseFetch) },
 			kit.Mutation("drop request", (*Block).dropRequest))),
 		kit.Record[record]("vote record"),
 	}
@@ -73,7 +73,7 @@ func proposalType() protocols.MessageType {
 	mt.Questions = func(m protocols.WireMessage, _ int) []protocols.Question {
 		b := &m.(*Proposal).Block
 		return []protocols.Question{
-			{Message: &fetchBlock{Ref: b.Parent}},
+			{Message: &fetchAncestors{Ref: b.Parent}},
 			{Message: &fetchCertificates{View: b.View}},
 			kit.StatusQuestion(kit.Status{Position: b.View}),
 		}

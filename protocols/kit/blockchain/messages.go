@@ -13,7 +13,7 @@ const (
 	tagProposal protocols.Tag = iota + 0x0A41
 	tagCertificate
 	tagFetchCertificates
-	tagFetchBlock
+	tagFetchAncestors
 	tagBlock
 	tagRecord
 
@@ -27,7 +27,7 @@ type Ref struct {
 	ID   protocols.Digest
 }
 
-// Block (BLOCK) is a batch of requests that extends its parent. Rules refer to it by its Ref.
+// Block (ANCESTOR) is a batch of requests that extends its parent. Rules refer to it by its Ref.
 type Block struct {
 	View     uint64
 	Parent   Ref
@@ -57,8 +57,8 @@ type certificate struct {
 // fetchCertificates (FETCH-CERTIFICATES) requests the certificates of a view and of the views before it.
 type fetchCertificates struct{ View, Above uint64 }
 
-// fetchBlock (FETCH-BLOCK) requests a block, and those of its ancestors whose view is higher than Above.
-type fetchBlock struct {
+// fetchAncestors (FETCH-ANCESTORS) requests a block, and those of its ancestors whose view is higher than Above.
+type fetchAncestors struct {
 	Ref   Ref
 	Above uint64
 }
@@ -88,5 +88,5 @@ func (v *Vote) Tag() protocols.Tag { return v.kind.Tag() }
 
 func (*certificate) Tag() protocols.Tag       { return tagCertificate }
 func (*fetchCertificates) Tag() protocols.Tag { return tagFetchCertificates }
-func (*fetchBlock) Tag() protocols.Tag        { return tagFetchBlock }
+func (*fetchAncestors) Tag() protocols.Tag    { return tagFetchAncestors }
 func (*record) Tag() protocols.Tag            { return tagRecord }

@@ -347,7 +347,7 @@ func (z *certificate) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z *fetchBlock) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *fetchAncestors) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// array header, size 2
 	o = append(o, 0x92)
@@ -360,7 +360,7 @@ func (z *fetchBlock) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *fetchBlock) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *fetchAncestors) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
 	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
@@ -401,7 +401,7 @@ func (z *fetchBlock) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *fetchBlock) Msgsize() (s int) {
+func (z *fetchAncestors) Msgsize() (s int) {
 	s = 1 + 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Uint64Size
 	return
 }

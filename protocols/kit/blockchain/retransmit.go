@@ -73,3 +73,11 @@ func (c *Chain) resendCommit(to protocols.NodeID, committed uint64) {
 		c.resendCertificates(to, first, last)
 	}
 }
+
+// informNextLeader sends the recent certificates to the next leader when a view of a chained protocol times out. This
+// replica may have withheld its vote because of a longer chain or a lock that no other replica has seen.
+func (c *Chain) informNextLeader() {
+	if next := c.leader(c.view + 1); c.spec.Chained && c.round(c.view).proposal != nil && next != c.replica.Self {
+		c.resendCertificates(next, c.committed.View, c.view)
+	}
+}

@@ -72,20 +72,19 @@ func (v *VoteSpec) thresholds(n, f int) (threshold, limit int) {
 }
 
 // Entry returns the registry entry of the protocol. The caller may then append to its Attacks and set its other fields,
-// such as Observers and Throughput. If the Spec is invalid, replicas refuse to start and report the reason.
+// such as Observers and Throughput. If the Spec is invalid, registration fails with the reason.
 func (s Spec) Entry() protocols.Entry {
-	err := s.validate()
-	if err != nil {
-		s.Votes = []VoteSpec{{Name: "VOTE"}} // the message table must be valid for a replica to report the error
-	}
 	leaders := kit.LeadersOption("reputation does not wait for a leader that has been silent since it missed a view")
 	entry := kit.Spec{
 		Name: s.Name, Doc: s.Doc, Paper: s.Paper, Replicas: s.Replicas, Quorum: s.quorum,
 		TimeoutDoc: "twice the assumed bound on the message delay; doubles while views time out without a commit",
 		Options:    append([]protocols.Option{leaders}, s.Options...),
 		Messages:   s.messageTypes(),
-		New:        func(r *kit.Replica) kit.Protocol { return engine{newChain(&s, r, err)} },
+		New:        func(r *kit.Replica) kit.Protocol { return engine{newChain(&s, r)} },
 	}.Entry()
+	if err := s.validate(); err != nil {
+		entry.Messages = func() *protocols.MessageTable { panic(err) } // registration recovers it
+	}
 	entry.Attacks = s.attacks(entry.Messages)
 	return entry
 }

@@ -80,6 +80,7 @@ func (c *Chain) Vote(kind Kind, ref Ref) {
 	case c.maySign(kind, ref.View):
 		if v.Timeout && ref.View == c.view {
 			c.suspectLeader()
+			c.informNextLeader()
 		}
 		c.replica.Broadcast(c.cast(kind, ref))
 	}
