@@ -100,7 +100,8 @@ func directivesFor(path string) ([]string, error) {
 		case ast.Expr:
 			if !encodable(n) {
 				err = errors.Join(err, fmt.Errorf("%s: %s has no canonical encoding; use a struct or a sorted slice, "+
-					"or move a type that is not a message to another file", positions.Position(n.Pos()), types.ExprString(n)))
+					"or move a type that is not a message to another file",
+					positions.Position(n.Pos()), types.ExprString(n)))
 				return false
 			}
 		}

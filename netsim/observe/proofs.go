@@ -39,7 +39,8 @@ type statement struct {
 // MessageType.Evidence requires were not sent. The hasher must compute the same digests as the replicas.
 // A decision needs quorum votes.
 func NewProofs(
-	c *protocols.Config, quorum int, table *protocols.MessageTable, h protocols.Hasher, correct func(protocols.NodeID) bool,
+	c *protocols.Config, quorum int, table *protocols.MessageTable, h protocols.Hasher,
+	correct func(protocols.NodeID) bool,
 ) protocols.SendObserver {
 	p := &proofs{
 		cfg: c, quorum: quorum, table: table, hasher: h, correct: correct,

@@ -75,7 +75,7 @@ func (z *commit) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Proposal.Batch) >= int(zb0003) {
-		z.Proposal.Batch = z.Proposal.Batch[:zb0003]
+		z.Proposal.Batch = (z.Proposal.Batch)[:zb0003]
 	} else {
 		z.Proposal.Batch = make([]protocols.Request, zb0003)
 	}
@@ -150,7 +150,7 @@ func (z *proposal) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Batch) >= int(zb0002) {
-		z.Batch = z.Batch[:zb0002]
+		z.Batch = (z.Batch)[:zb0002]
 	} else {
 		z.Batch = make([]protocols.Request, zb0002)
 	}
@@ -180,7 +180,7 @@ func (z *vote) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 3
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.Slot)
-	o = msgp.AppendBytes(o, z.ID[:])
+	o = msgp.AppendBytes(o, (z.ID)[:])
 	o = msgp.AppendBytes(o, z.Signature)
 	return
 }
@@ -202,7 +202,7 @@ func (z *vote) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Slot")
 		return
 	}
-	bts, err = msgp.ReadExactBytes(bts, z.ID[:])
+	bts, err = msgp.ReadExactBytes(bts, (z.ID)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
@@ -234,6 +234,6 @@ func (z *vote) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *vote) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.BytesPrefixSize + len(z.Signature)
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.BytesPrefixSize + len(z.Signature)
 	return
 }

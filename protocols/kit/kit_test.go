@@ -126,7 +126,8 @@ func TestCertificateThresholds(t *testing.T) {
 	}
 	add(b, 0)
 	add(a, 5, 0, 3, 3, 2, 4)
-	require.Equal(t, []int{5, 4, 1, 0}, []int{votes.Len(), votes.Count(a), votes.Count(b), votes.Count(protocols.Digest{})})
+	require.Equal(t, []int{5, 4, 1, 0},
+		[]int{votes.Len(), votes.Count(a), votes.Count(b), votes.Count(protocols.Digest{})})
 	_, ok := votes.Winner(f.Quorum())
 	require.False(t, ok)
 	id, _ := votes.Winner(4)
@@ -144,19 +145,11 @@ func TestCertificateThresholds(t *testing.T) {
 }
 
 func TestAuthenticRejectsForgedRequests(t *testing.T) {
-	batch := []protocols.Request{{Client: protocols.FirstClient, Signed: true, Auth: make([]byte, protocols.SignatureSize)}}
+	forged := make([]byte, protocols.SignatureSize)
+	batch := []protocols.Request{{Client: protocols.FirstClient, Signed: true, Auth: forged}}
 	f := start(t, protocols.Boot{})
 	require.True(t, f.WellFormed(batch))
 	require.False(t, f.Authentic(batch))
-}
-
-func TestMessageWithAFailedPartIsDropped(t *testing.T) {
-	f, m := start(t, protocols.Boot{}), &proposal{Slot: 1}
-	e, verdicts := f.host.Admit(leader, smr.OrdererPath, m)
-	f.node.Receive(e, m, verdicts.Fail(0))
-	require.Empty(t, scripted.Sent[*vote](f.host))
-	f.node.Receive(e, m, verdicts)
-	require.Len(t, scripted.Sent[*vote](f.host), 1)
 }
 
 func TestRecoveryHorizonNeedsTheQuorumOfTheSpec(t *testing.T) {
@@ -224,7 +217,9 @@ func TestGeneratedCodecIsCanonicalAndBounded(t *testing.T) {
 	require.Equal(t, sent, got)
 	_, err = decode(&vote{Signature: make([]byte, 65537)})
 	require.ErrorContains(t, err, "limit")
-	for body, want := range map[string]string{"\x92\xcc\x01\x90": "not canonical", "\x92\x01\xdd\xff\xff\xff\xff": "limit"} {
+	for body, want := range map[string]string{
+		"\x92\xcc\x01\x90": "not canonical", "\x92\x01\xdd\xff\xff\xff\xff": "limit",
+	} {
 		_, err = protocols.DecodeMessage(table.Lookup(tagProposal), []byte(body))
 		require.ErrorContains(t, err, want)
 	}

@@ -50,7 +50,9 @@ func Bulk(mt protocols.MessageType) protocols.MessageType {
 
 // WithBatch declares that a type carries requests. They become part of the trace, and the host may verify their
 // signatures in parallel before [Replica.Authentic] is called.
-func WithBatch[P protocols.WireMessage](mt protocols.MessageType, batch func(P) []protocols.Request) protocols.MessageType {
+func WithBatch[P protocols.WireMessage](
+	mt protocols.MessageType, batch func(P) []protocols.Request,
+) protocols.MessageType {
 	trace := mt.Trace
 	mt.Trace = func(m protocols.WireMessage, t protocols.TraceHash) {
 		trace(m, t)
@@ -59,7 +61,9 @@ func WithBatch[P protocols.WireMessage](mt protocols.MessageType, batch func(P) 
 			protocols.TraceRequest(&list[i], t)
 		}
 	}
-	mt.Likely = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
+	mt.Likely = func(
+		dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage,
+	) []protocols.Part {
 		list := batch(m.(P))
 		for i := range list {
 			if list[i].Signed {

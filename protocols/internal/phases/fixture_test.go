@@ -29,6 +29,10 @@ func (o *orderer) Make(needed bool) (whole, sent Value, ok bool) {
 	return v, v, needed || o.Due()
 }
 
+func (o *orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+	o.Hear(e, m)
+}
+
 func (o *orderer) Due() bool                            { return o.Backlog() > 0 }
 func (*orderer) Leader(round uint64) protocols.NodeID   { return protocols.NodeID(round % 4) }
 func (*orderer) ViewOf(round uint64) uint64             { return round }

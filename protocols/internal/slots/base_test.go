@@ -174,3 +174,21 @@ func TestRoundTripHalvesAfterAllButFTurns(t *testing.T) {
 		require.Equal(t, want, b.RoundTrip())
 	}
 }
+
+// countingProtocol counts the messages that reach it.
+type countingProtocol struct {
+	idleProtocol
+	received int
+}
+
+func (p *countingProtocol) Receive(protocols.NodeID, protocols.Message) { p.received++ }
+
+func TestMessageWithAFailedPartIsDropped(t *testing.T) {
+	r := newReplica(t, protocols.Fresh)
+	p := &countingProtocol{idleProtocol: idleProtocol{r.Base}}
+	r.p = p
+	r.Receive(&protocols.Envelope{From: 1}, new(protocols.Reply), protocols.Verdicts{}.Fail(0))
+	require.Zero(t, p.received)
+	r.Receive(&protocols.Envelope{From: 1}, new(protocols.Reply), protocols.Verdicts{})
+	require.Equal(t, 1, p.received)
+}

@@ -34,6 +34,8 @@ func TestCertificateRequiresAQuorumOfValidSignatures(t *testing.T) {
 		{"forged signature", Signatures{quorum.Signers, signed(1, 2, 4).Proof}},
 	} {
 		require.False(t, r.Certifies(TagStatus, subject, &c.signatures), c.name)
+		reports := &Reports{c.signatures, make([]uint64, Set(c.signatures.Signers).Len())}
+		require.False(t, r.Reported(TagStatus, func(uint64) protocols.Digest { return subject }, reports), c.name)
 	}
 }
 
