@@ -10,6 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/explore"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/internal/zoo"
 	"github.com/edgebft/edgebft/protocols"
@@ -88,6 +89,21 @@ func TestForksFindBrokenCommitRules(t *testing.T) {
 func TestForksNeedTheBlockchainLayer(t *testing.T) {
 	_, err := explore.NewSpace(run.Catalog(), "pbft", "forks")
 	require.ErrorContains(t, err, "not built on package kit/blockchain")
+}
+
+func TestInvalidForkSchedules(t *testing.T) {
+	c := run.Catalog()
+	c.Explores = true
+	for override, want := range map[string]string{
+		"schedule.partitions=xaa": "for each of the 4 replicas",
+		"schedule.phases=true":    "belong to kind: rounds",
+		"transport=stream":        "forks needs transport: datagram",
+	} {
+		const text = "{protocol: simplex, transport: datagram, schedule: {kind: forks, tick: 1s, partitions: xaaa}}"
+		s, err := scenario.Parse("scenario", []byte(text), override)
+		require.NoError(t, err)
+		require.ErrorContains(t, s.Resolve(c), want)
+	}
 }
 
 func TestInjectedBugsOfSimplexAndMinimmit(t *testing.T) {
