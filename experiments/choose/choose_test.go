@@ -42,7 +42,7 @@ func TestCandidates(t *testing.T) {
 		{[]string{"faults=cross-fault", "nodes=3"}, []string{"xpaxos"}},
 		{[]string{"nodes=3"}, nil},
 		{[]string{"nodes=3", "rivals=true"}, nil},
-		{[]string{"rivals=true"}, []string{"aardvark", "aliph", "azyzzyva", "bullshark", "hotstuff", "jolteon", "kauri", "pbft", "prime", "r-aliph", "rbft", "spinning", "tendermint"}},
+		{[]string{"rivals=true"}, []string{"aardvark", "aliph", "azyzzyva", "bullshark", "hotstuff", "jolteon", "kauri", "pbft", "prime", "r-aliph", "rbft", "simplex", "spinning", "tendermint"}},
 		{[]string{"survive=2"}, nil},
 		{[]string{"survive=2", "nodes=7"}, []string{"aliph", "azyzzyva", "pbft", "rbft"}},
 		// Where links lose packets, clients that ask all replicas are a candidate of their own.

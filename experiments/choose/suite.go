@@ -170,7 +170,10 @@ func Suite(n *Need, candidates []Candidate) ([]byte, error) {
 		},
 	}
 	if n.Tune {
-		file["tune"] = m{"objective": "latency_p99", "by": []string{"variant"}, "where": m{"run": ""}}
+		file["tune"] = m{
+			"objective": "latency_p99", "by": []string{"variant"}, "where": m{"run": ""},
+			"set": m{"window.warmup": "2s", "window.cooldown": "0s"},
+		}
 	}
 	return yaml.Marshal(file)
 }

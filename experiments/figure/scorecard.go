@@ -16,7 +16,11 @@ const maxScorecardRows = 4
 // scorecard draws the five factors of each protocol, each relative to the best: 1 is the best, and a factor
 // that was not measured has no bar. Each set of conditions has its own panel.
 func (b *builder) scorecard() ([]Panel, error) {
-	cards := stats.Scorecards(b.d.Catalog, b.f.By, b.groups)
+	only := suite.Suite{Figures: []suite.Figure{b.f}}
+	if b.d.Suite != nil {
+		only.Tune = b.d.Suite.Tune
+	}
+	cards := stats.SuiteScorecards(b.d.Catalog, &only, b.groups)
 	b.notes = append(b.notes, "Higher is better. The peak, the lowest median latency, and cost and energy at the peak are "+
 		"relative to the best, at the smallest size. Scalability and security are the shares of the peak that the largest size and the worst attack leave.")
 	if len(cards) == 0 {

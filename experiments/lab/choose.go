@@ -109,6 +109,9 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	}
 	c.Results = filepath.Join(o.Sweep.Results, need.Name)
 	x.store = store.At(c.Results)
+	if need.Tune && !w.Quiet {
+		fmt.Fprintln(w.Err, "tuning every candidate first; --no-tune gives a quicker answer with default options")
+	}
 	if c.Tuning, err = x.tune(ctx, w, o.Sweep, nil); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/tune"
@@ -16,8 +17,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// tuningName is the name of the directory with the tuning runs of a suite, beside its results.
-func (x *opened) tuningName() string { return x.suite.Name + "-tuning" }
+// tuningName is the name of the directory with the tuning runs of a suite, beside its results. All modes share it.
+func (x *opened) tuningName() string {
+	return strings.TrimSuffix(x.suite.Name, "-"+x.suite.Mode) + "-tuning"
+}
 
 // tune applies tuned settings to the suite and its cells. It returns nil if the suite does not ask for tuning. With
 // o.DryRun it runs nothing, and applies only the searches that are finished.

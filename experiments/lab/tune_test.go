@@ -79,10 +79,27 @@ func TestRealProcessesAndTheirTwinShareTunedSettings(t *testing.T) {
 	require.NoError(t, err)
 	_, err = x.tune(t.Context(), w, o, nil)
 	require.NoError(t, err)
+	require.DirExists(t, filepath.Join(o.Results, "small-tuning"))
 	require.Equal(t, "local", x.cells[0].Scenario.Mode)
 	for _, c := range slices.Concat(x.cells, x.twin(w).cells) {
 		require.Equal(t, 1, c.Scenario.Options.Resolved.Int("pipeline"))
 	}
+}
+
+func TestScorecardHasOneRowForAllSettingsOfAProtocol(t *testing.T) {
+	o := tunedSuite(t)
+	require.NoError(t, os.WriteFile(o.Suite, []byte(`suite: sizes
+base: {protocol: pbft, clients: 2, window: {warmup: 2ms, measure: 10ms, cooldown: 0s}}
+matrix: {n: [4, 7]}
+tune: {by: [n], settings: [{where: {n: 4}}, {where: {n: 7}, options: {pipeline: 2}}]}
+`), 0o644))
+	w, _ := capture()
+	x, err := openSuite(w, o)
+	require.NoError(t, err)
+	rep, err := runSuite(t.Context(), w, x, o, suite.Shard{}, nil)
+	require.NoError(t, err)
+	require.Len(t, rep.Groups, 2)
+	require.Len(t, rep.Scores, 1)
 }
 
 // stopAfter interrupts a verbose sweep after a number of cells.
@@ -173,7 +190,7 @@ func TestChooseCarriesTunedOptionsIntoCluster(t *testing.T) {
 	w, out := capture()
 	w.JSON = true
 	// XPaxos is the only candidate. Its default pipeline is too short for this rate and distance.
-	set := []string{"nodes=3", "faults=cross-fault", "topology=TOPO", "workload=micro", "rate=RATE", "latency=3s"}
+	set := []string{"nodes=3", "faults=cross-fault", "topology=jitter-200us", "workload=micro", "rate=60/s", "latency=3s"}
 	require.NoError(t, Choose(t.Context(), w, ChooseOptions{Set: set, Sweep: SweepOptions{Results: dir}}))
 	var c chosen
 	require.NoError(t, json.Unmarshal(out.Bytes(), &c))

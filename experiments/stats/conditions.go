@@ -43,9 +43,9 @@ type setup struct {
 	conditions map[string]string
 }
 
-// setups divides the scenarios of groups. Values that were derived from the topology follow from other keys, and
-// are dropped. If by is not empty, its values take the place of the systems, which become conditions.
-func setups(by string, groups []*Group) []setup {
+// setups divides the scenarios of groups. Values that were tuned or derived from the topology follow from other keys,
+// and are dropped. If by is not empty, its values take the place of the systems, which become conditions.
+func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 	derived := map[string]bool{}
 	for _, g := range groups {
 		for key := range g.Records[0].Result.Derived {
@@ -61,6 +61,7 @@ func setups(by string, groups []*Group) []setup {
 			axis := slices.ContainsFunc(g.Axes, func(a scenario.Axis) bool { return a.Path == key })
 			switch {
 			case under(key, variedKeys...), !axis && (own || derived[key] || under(key, measurementKeys...)):
+			case !axis && g.isTuned(t, key, value):
 			case by == "" && under(key, systemKeys...):
 				system[key] = value
 			case by != "" && under(key, by), by == "topology" && !axis && under(key, "costs", "transport"):
@@ -77,6 +78,14 @@ func setups(by string, groups []*Group) []setup {
 		out = append(out, s)
 	}
 	return out
+}
+
+// isTuned reports whether a key of the group's scenario has its value from a tuned setting. t may be nil.
+func (g *Group) isTuned(t *suite.Tuning, key, value string) bool {
+	name, isOption := strings.CutPrefix(key, "options.")
+	return t != nil && isOption && slices.ContainsFunc(t.Settings, func(s suite.Setting) bool {
+		return s.Options[name] == value && s.Where.Matches(g.Run, g.Axes, g.Scenario)
+	})
 }
 
 // partition divides a list by a key, and keeps the order in which the keys first occur.

@@ -53,7 +53,7 @@ type Score struct {
 // SuiteScorecards returns the Scorecards that a suite asks for; see ScoreFigure.
 func SuiteScorecards(c *scenario.Catalog, s *suite.Suite, groups []*Group) []Card {
 	f := ScoreFigure(s)
-	return Scorecards(c, f.By, Select(groups, f.Where))
+	return scorecards(c, s.Tune, f.By, Select(groups, f.Where))
 }
 
 // Scorecards returns one card for each set of conditions: mode, topology, CPU profile, workload with its loop and
@@ -61,10 +61,15 @@ func SuiteScorecards(c *scenario.Catalog, s *suite.Suite, groups []*Group) []Car
 // its options and gateways. If by names an axis other than protocol and variant, rows are the values of that axis.
 // Cards with one row are returned only if no card has more. The catalog gives the fault models and may be nil.
 func Scorecards(c *scenario.Catalog, by string, groups []*Group) []Card {
+	return scorecards(c, nil, by, groups)
+}
+
+// scorecards is Scorecards for a suite that may be tuned: a protocol is one row whatever settings its cells got.
+func scorecards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group) []Card {
 	if by == "protocol" || by == suite.Variant {
 		by = ""
 	}
-	all := setups(by, groups)
+	all := setups(t, by, groups)
 	var cards []Card
 	var conditions []map[string]string
 	for _, same := range partition(all, func(s setup) string { return fmt.Sprint(s.conditions) }) {

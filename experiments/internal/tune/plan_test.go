@@ -92,7 +92,7 @@ func TestSearchSelectsSetting(t *testing.T) {
 			return measured(2000+b*(1-2*(seed/searchSeeds)), 1)
 		}, "defaults", ""},
 		{"gain within the interval", "", func(b, seed int) *result.Result {
-			return measured(2000+b*(1-2*(seed/13)), 1)
+			return measured(2000+b*(1-2*(seed/12)), 1)
 		}, "defaults", "raise window.measure"},
 		{"violation on a fresh seed", capped, func(b, seed int) *result.Result {
 			return measured(b, 1+b*(seed/13))

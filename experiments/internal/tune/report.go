@@ -99,21 +99,22 @@ func untunable(sub *subject) Result {
 // win because one more batch happens to end inside it.
 const minWindowLatencies = 5
 
-// maxNoise is the widest confidence interval without a warning, as a share of the default's value on each side.
-const maxNoise = 0.1
+// maxHiddenGain is the largest relative gain that the interval of a rejected setting may include without a warning.
+const maxHiddenGain = 0.05
 
 func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
 	r := Result{Search: sub.describe(), Runs: runs, Warnings: []string{}}
 	warn := func(format string, args ...any) { r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...)) }
-	if _, margin := out.gain(); margin > maxNoise*math.Abs(mean(out.defaults).utility) {
-		warn("differences below %s cannot be told from noise; raise window.measure",
-			strings.TrimSpace(stats.Number(margin)+" "+p.objective.metric.Unit))
-	}
+	defaults := mean(out.fresh.defaults)
+	gain, margin := out.gain()
 	if !out.wins() {
-		out = &outcome{defaults: out.defaults, tuned: out.defaults}
+		if gain <= margin && gain+margin > maxHiddenGain*math.Abs(defaults.utility) {
+			warn("%s changed %s by %+.4g ± %.4g, which is within the noise; raise window.measure to resolve it",
+				Options(sub.space.options(out.best)), p.objective.metric.Name, p.objective.signed(gain), margin)
+		}
+		out.best, out.fresh.tuned, margin = setting{}, out.fresh.defaults, 0
 	}
-	defaults, tuned := mean(out.defaults), mean(out.tuned)
-	_, margin := out.gain()
+	tuned := mean(out.fresh.tuned)
 	r.Options, r.Margin = sub.space.options(out.best), known(margin)
 	r.Default, r.Tuned = known(p.objective.signed(defaults.utility)), known(p.objective.signed(tuned.utility))
 	for i, o := range sub.space {
@@ -130,7 +131,7 @@ func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
 	case defaults.excess > 0:
 		warn("the defaults violate a constraint or cannot keep up with the load")
 	}
-	run := out.tuned[0].run
+	run := out.fresh.tuned[0].run
 	if p50 := run.LatencyMS.P50.Float(); run.DurationS.Float()*1000 < minWindowLatencies*p50 {
 		warn("the window is shorter than %d median latencies of %s ms; raise window.measure", minWindowLatencies,
 			stats.Number(p50))

@@ -13,8 +13,12 @@ import (
 const (
 	searchSeeds = 9
 	freshSeeds  = 5
-	// studentT is the two-sided 95 % quantile of Student's t with freshSeeds-1 degrees of freedom.
-	studentT = 2.776
+)
+
+// Two-sided 95 % quantiles of Student's t, with the degrees of freedom of the fresh seeds and of both sets of seeds.
+const (
+	freshT, freshDegrees   = 2.776, freshSeeds - 1
+	pooledT, pooledDegrees = 2.179, freshDegrees + searchSeeds - 1
 )
 
 // stages gives the number of settings, including the default, and the number of seeds of each stage.
@@ -37,10 +41,13 @@ func maxRuns(settings, options int) int {
 // search.
 type measure func(settings []setting, first, end int) ([][]score, error)
 
-// outcome is the winner of a search, with its scores and the default's on the fresh seeds.
+// pair holds the scores of the default and of another setting on the same seeds.
+type pair struct{ defaults, tuned []score }
+
+// outcome is the winner of a search, with its scores on the fresh seeds and on the search seeds.
 type outcome struct {
 	best            setting
-	defaults, tuned []score
+	fresh, searched pair
 }
 
 func search(sp space, seed int64, run measure) (*outcome, error) {
@@ -61,6 +68,10 @@ func search(sp space, seed int64, run measure) (*outcome, error) {
 			return cmp.Or(means[a].compare(means[b]), cmp.Compare(a.distance(), b.distance()), slices.Compare(a[:], b[:]))
 		})
 	}
+	searched, err := run([]setting{{}, ranked[0]}, 0, searchSeeds)
+	if err != nil {
+		return nil, err
+	}
 	best, err := dropInert(ranked[0], run)
 	if err != nil {
 		return nil, err
@@ -69,7 +80,7 @@ func search(sp space, seed int64, run measure) (*outcome, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &outcome{best, fresh[0], fresh[1]}, nil
+	return &outcome{best, pair{fresh[0], fresh[1]}, pair{searched[0], searched[1]}}, nil
 }
 
 // dropInert resets each option whose default gives the same trace. In a space that is only sampled, the winner would
@@ -92,7 +103,7 @@ func dropInert(best setting, run measure) (setting, error) {
 // wins reports whether the winner beats the default beyond the confidence interval: either in meeting the constraints,
 // or in the objective without being worse in the constraints.
 func (o *outcome) wins() bool {
-	if tuned := mean(o.tuned); math.IsNaN(tuned.utility) || tuned.excess > mean(o.defaults).excess {
+	if tuned := mean(o.fresh.tuned); math.IsNaN(tuned.utility) || tuned.excess > mean(o.fresh.defaults).excess {
 		return false
 	}
 	relief, reliefMargin := o.difference(func(s score) float64 { return -s.excess })
@@ -104,16 +115,25 @@ func (o *outcome) gain() (mean, margin float64) {
 	return o.difference(func(s score) float64 { return s.utility })
 }
 
-// difference returns the mean of tuned minus default, paired by seed, and the half-width of its 95 % interval.
+// difference returns the mean of tuned minus default on the fresh seeds, and the half-width of its 95 % interval.
+// Selecting the winner biases its mean on the search seeds, so they contribute only to the estimate of the variance.
+// An estimate from five seeds alone would hide real gains on lossy links.
 func (o *outcome) difference(of func(score) float64) (mean, margin float64) {
-	var diffs [freshSeeds]float64
-	for i := range diffs {
-		diffs[i] = of(o.tuned[i]) - of(o.defaults[i])
-		mean += diffs[i] / freshSeeds
+	mean, squares := o.fresh.moments(of)
+	if _, more := o.searched.moments(of); !math.IsNaN(more) {
+		return mean, pooledT * math.Sqrt((squares+more)/pooledDegrees/freshSeeds)
 	}
-	var squares float64
-	for _, d := range diffs {
-		squares += float64((d - mean) * (d - mean)) // the conversion prevents a fused multiply-add
+	return mean, freshT * math.Sqrt(squares/freshDegrees/freshSeeds)
+}
+
+// moments returns the mean of the differences by seed, and the sum of their squared deviations.
+func (p pair) moments(of func(score) float64) (mean, squares float64) {
+	for i := range p.tuned {
+		mean += (of(p.tuned[i]) - of(p.defaults[i])) / float64(len(p.tuned))
 	}
-	return mean, studentT * math.Sqrt(squares/(freshSeeds-1)/freshSeeds)
+	for i := range p.tuned {
+		d := of(p.tuned[i]) - of(p.defaults[i]) - mean
+		squares += float64(d * d) // the conversion prevents a fused multiply-add
+	}
+	return mean, squares
 }

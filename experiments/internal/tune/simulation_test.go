@@ -22,7 +22,7 @@ import (
 
 var (
 	exhaustive = flag.String("exhaustive", "xpaxos", "protocols to compare with exhaustive search: pbft,quorum,rbft,xpaxos")
-	lossy      = flag.Bool("lossy", false, "compare on Wi-Fi, where the window must be much longer to resolve 5 %")
+	wifi       = flag.Duration("wifi", 0, "compare on lossy Wi-Fi, with a window of this length")
 )
 
 // redeclared returns a copy of a protocol with another name and other Tune lists.
@@ -52,8 +52,8 @@ func TestSearchIsCloseToExhaustiveSearch(t *testing.T) {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	conditions := "topology: lan, costs: pi4, window: {warmup: 100ms, measure: 300ms, cooldown: 0s}"
-	if *lossy {
-		conditions = "topology: t1-site, window: {warmup: 1s, measure: 10s, cooldown: 0s}"
+	if *wifi > 0 {
+		conditions = fmt.Sprintf("topology: t1-site, window: {warmup: 1s, measure: %dms, cooldown: 0s}", wifi.Milliseconds())
 	}
 	text := "tune: {}\nbase: {protocol: mine, clients: 64, checks: {linearizability: false}, " + conditions + "}"
 	for name := range strings.SplitSeq(*exhaustive, ",") {
@@ -84,7 +84,7 @@ func TestSearchIsCloseToExhaustiveSearch(t *testing.T) {
 		gap := 100 * (1 - goodput[tuned]/goodput[best])
 		t.Logf("%s: default %.0f ops/s, tuned %.0f (%s), exhaustive %.0f (%s): gap %.1f %%", name, goodput["defaults"],
 			goodput[tuned], tuned, goodput[best], best, gap)
-		require.LessOrEqual(t, gap, 5.0)
+		require.LessOrEqual(t, gap, 5.0, rep.Settings()[0].Note)
 	}
 }
 
