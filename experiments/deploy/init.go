@@ -307,7 +307,8 @@ func placesOf(o InitOptions) ([]place, error) {
 		return nil, fmt.Errorf("gossip members can run on this machine only; omit either the hosts or the gossip")
 	}
 	if len(o.Hosts) != len(out) {
-		return nil, fmt.Errorf("%d hosts for %d replicas; give one host per replica, in order", len(o.Hosts), len(out))
+		return nil, fmt.Errorf("%d hosts for %d replicas (%s with f = %d); give one host per replica, in order",
+			len(o.Hosts), len(out), o.Scenario.Protocol, o.Scenario.F)
 	}
 	taken := map[string]bool{}
 	for i, h := range o.Hosts {

@@ -19,7 +19,7 @@ func TestPlacesOnOtherMachines(t *testing.T) {
 	}{
 		{hosts: []string{"10.0.0.1", "pi2", "[fe80::1]"}, want: []place{{"10.0.0.1:7000", "10.0.0.1:7001"}, {"pi2:7000", "pi2:7001"}, {"[fe80::1]:7000", "[fe80::1]:7001"}}},
 		{hosts: []string{"a", "a:8002", "b"}, port: 8000, want: []place{{"a:8000", "a:8001"}, {"a:8002", "a:8003"}, {"b:8000", "b:8001"}}},
-		{hosts: []string{"a", "b"}, wrong: "2 hosts for 3 replicas"},
+		{hosts: []string{"a", "b"}, wrong: "2 hosts for 3 replicas (xpaxos with f = 1)"},
 		{hosts: []string{"a", "b", "a"}, wrong: "two replicas would listen at a:7000"},
 		{hosts: []string{"a", "a:7001", "b"}, wrong: "two replicas would listen at a:7001"},
 		{hosts: []string{"a", "b:x", "c"}, wrong: `host "b:x"`},
@@ -27,7 +27,8 @@ func TestPlacesOnOtherMachines(t *testing.T) {
 		{hosts: []string{"a", "", "c"}, wrong: `host ""`},
 		{hosts: []string{"a", "http://b", "c"}, wrong: `host "http://b"`},
 	} {
-		got, err := placesOf(InitOptions{Scenario: &scenario.Scenario{N: 3}, Hosts: x.hosts, Port: x.port})
+		s := &scenario.Scenario{Protocol: "xpaxos", N: 3, F: 1}
+		got, err := placesOf(InitOptions{Scenario: s, Hosts: x.hosts, Port: x.port})
 		if x.wrong != "" {
 			require.ErrorContains(t, err, x.wrong, "%q", x.hosts)
 			continue

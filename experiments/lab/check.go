@@ -66,6 +66,9 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 	}
 	sp, err := explore.NewSpace(c, o.Protocol, o.Strategies...)
 	if err != nil {
+		if strings.Contains(o.Protocol, ",") && !strings.ContainsAny(o.Protocol, "[{") {
+			err = fmt.Errorf("--protocol %s: check takes one protocol; run it once for each", o.Protocol)
+		}
 		return exit.Wrap(exit.Usage, err)
 	}
 	if o.Workload != "" {

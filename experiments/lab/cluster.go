@@ -112,6 +112,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 		return exit.Wrap(exit.Usage, err)
 	}
 	w.updateTargets(o.Dir)
+	w.warnNoFaultTolerance(s)
 	if w.JSON {
 		return w.json(struct {
 			Cluster string `json:"cluster"`
@@ -120,6 +121,14 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	}
 	fmt.Fprintf(w.Out, "%s: %d replicas of %s with f = %d, application %s, %d clients, fsync %s\n", o.Dir, s.N, s.Protocol, s.F, s.Workload.App, s.Clients, o.Fsync)
 	return nil
+}
+
+// warnNoFaultTolerance warns about a new cluster with f = 0, which follows silently from too small an n.
+func (w IO) warnNoFaultTolerance(s *scenario.Scenario) {
+	if s.F == 0 {
+		fmt.Fprintf(w.Err, "warning: this cluster tolerates no faults (f = 0); %s needs %d replicas for f = 1\n",
+			s.Protocol, s.Entry().Replicas(1))
+	}
 }
 
 // ClusterUp starts the replicas of a cluster, which it makes if there is none.

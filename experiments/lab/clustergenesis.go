@@ -48,6 +48,7 @@ func foundedInit(w IO, o ClusterOptions) error {
 		return exit.Wrap(exit.Usage, err)
 	}
 	w.updateTargets(o.Dir)
+	w.warnNoFaultTolerance(s)
 	missing := missingSeeds(o.Dir, s.N)
 	hash := fmt.Sprintf("%x", f.Hash())
 	if w.JSON {

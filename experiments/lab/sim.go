@@ -156,6 +156,9 @@ func verdict(s *scenario.Scenario, r *result.Result) error {
 	if state == result.Violated {
 		reason += "\nreproduce: " + Reproduce(s, nil)
 	}
+	if s.Mode == scenario.Sim && state == result.NoProgress && r.Safety.Liveness != result.Fail {
+		reason += "; try a longer --duration" // the window ended before the first reply
+	}
 	return exit.Errorf(state.Code(), "%s", reason)
 }
 
