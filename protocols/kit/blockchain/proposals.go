@@ -9,13 +9,18 @@ import (
 // Propose proposes a block of pending requests that extends parent, which must be of an earlier view. The proposal
 // counts as the leader's vote of kind 0. Propose has no effect unless this replica leads the current view, has cast no
 // vote in it, holds parent with all its ancestors, and has a reason to propose, so rules may call it unconditionally.
+// It also waits for certified blocks of later views than parent to arrive, since the rules may then prefer one of them.
 func (c *Chain) Propose(parent Ref) {
 	if parent.View >= c.view {
-		c.misuse("Propose in view %d got a parent of view %d; list the rule that calls Enter first", c.view, parent.View)
+		c.misuse("Propose in view %d got a parent of view %d; an earlier rule must call Enter(block.View + 1) "+
+			"for each certified block", c.view, parent.View)
 		return
 	}
 	tip, r := c.usable(parent), c.replica
 	if !c.leads() || tip == nil || !c.maySign(0, c.view) || c.round(c.view).voted() || !r.InWindow(false) || !c.active() {
+		return
+	}
+	if c.awaitsBlockAbove(parent.View) {
 		return
 	}
 	b := &Block{View: c.view, Parent: parent}
@@ -30,6 +35,17 @@ func (c *Chain) Propose(parent Ref) {
 	m := &Proposal{Block: *b, Signature: c.cast(0, n.ref).Signature}
 	r.Env().Multicast(c.successors, m) // on a thin uplink, the next leader gets its copy first
 	r.Preverify(n.ref.ID, n.Requests)
+}
+
+// awaitsBlockAbove reports whether a certified block above a view, or one of its ancestors, has yet to arrive. Votes
+// often overtake their block, whose Height is 0 until then.
+func (c *Chain) awaitsBlockAbove(view uint64) bool {
+	for ref := range c.Certificates(0) {
+		if ref.View > view && c.firstMissing(ref) != (Ref{}) {
+			return true
+		}
+	}
+	return false
 }
 
 // inFlight returns a test for the requests in a block and its undecided ancestors.

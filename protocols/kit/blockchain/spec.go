@@ -22,7 +22,8 @@ type Spec struct {
 	// Rules run in this order after every event, and again from the first whenever one has had an effect.
 	Rules []Rule
 	// Chained must be set if a block is committed only through its descendants, as in Streamlet. Leaders then propose
-	// empty blocks without delay until all requests are committed.
+	// empty blocks without delay until all requests are committed. Otherwise each empty block waits for a quarter of
+	// round_timeout, which shows as high latency at light load.
 	Chained bool
 	// Options are added to those of package kit. Rules read them through [Chain.Config].
 	Options []protocols.Option
