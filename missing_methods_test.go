@@ -9,6 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/kit/blockchain"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -58,7 +59,7 @@ func TestMissingMethods(t *testing.T) {
 		{"orderer, fixed members", replica(withBareOrderer, true), nil, ""},
 		{"orderer, leave", replica(withBareOrderer, true), []string{"n=5", leave}, ""},
 		{"orderer, join", replica(withBareOrderer, true), []string{join}, `membership: mine: .*bareOrderer has no method AwaitState`},
-		{"orderer by option", replica(withBareOrderer, false), []string{join, unusual}, `node 4 cannot start: .*no method AwaitState`},
+		{"orderer by option", replica(withBareOrderer, false), []string{join, unusual}, `node 4 cannot continue: .*no method AwaitState`},
 		{"node, fixed members", replica(withBareNode, true), nil, ""},
 		{"node, join", replica(withBareNode, true), []string{join}, `membership: mine: .*bareNode needs the methods Follow and Close`},
 		{"node by option", replica(withBareNode, false), []string{join, unusual}, `cannot start: .*methods Follow and Close`},
@@ -80,4 +81,17 @@ func TestMissingMethods(t *testing.T) {
 			require.Positive(t, out.Result.Committed)
 		})
 	}
+}
+
+func TestMisuseDuringARunIsNotAStartupFailure(t *testing.T) {
+	spec := blockchain.Spec{Name: "mine", Votes: []blockchain.VoteSpec{{Name: "VOTE"}}, Rules: []blockchain.Rule{
+		func(c *blockchain.Chain) {
+			if c.Expired(1) {
+				c.Enter(c.View() + 1)
+			}
+		},
+	}}
+	p := edgebft.Program{Protocols: []protocols.Entry{spec.Entry()}}
+	_, err := p.Run(t.Context(), "{protocol: mine, clients: 1, topology: lan-1ms, duration: 2s}")
+	require.ErrorContains(t, err, "cannot continue: protocol mine misuses package blockchain: Enter(2)")
 }

@@ -140,7 +140,9 @@ func (e *env) Emit(ev protocols.Event) {
 		e.s.emit(e, &ev)
 		if ev.Kind == protocols.EventUnfit { // here one program wrote everything
 			failure := "cannot start"
-			if e.l.proc.bootKind() == protocols.Recovered {
+			if !e.s.booting {
+				failure = "cannot continue"
+			} else if e.l.proc.bootKind() == protocols.Recovered {
 				failure = "cannot recover from its own log"
 			}
 			e.s.fail(fmt.Errorf("netsim: node %d %s: %s", e.self, failure, ev.Note))

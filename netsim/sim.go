@@ -111,6 +111,7 @@ type Sim struct {
 
 	started bool
 	running bool
+	booting bool // a node's Start method is running
 	stopped bool
 	stopAt  int64 // the instant that the run ends with, once stopped
 	heard   int64 // time of the event that observers hear of

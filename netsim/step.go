@@ -293,6 +293,8 @@ func (p *proc) bootKind() protocols.BootKind {
 }
 
 func (s *Sim) startNode(l *lane, it *item) {
+	s.booting = true
+	defer func() { s.booting = false }()
 	p := l.proc
 	boot := protocols.Boot{Kind: p.bootKind(), Incarnation: p.inc}
 	if boot.Kind == protocols.Fresh { // or is to believe it

@@ -178,7 +178,9 @@ func (e *env) Emit(ev protocols.Event) {
 			l.end()
 		}
 		reason := "this replica cannot start: " + ev.Note
-		if o := e.l.h.opened; o != nil && o.boot.Kind == protocols.Recovered {
+		if e.l.h.starting.Load() == 0 {
+			reason = "this replica cannot continue: " + ev.Note
+		} else if o := e.l.h.opened; o != nil && o.boot.Kind == protocols.Recovered {
 			reason = fmt.Sprintf("the log is intact, but this replica cannot recover from it: %s. Nothing was changed: "+
 				"start the program that wrote it, with the scenario that the cluster had then", ev.Note)
 		}

@@ -233,3 +233,31 @@ func TestLaterLogIsUnfit(t *testing.T) {
 	require.ErrorContains(t, err, "format 3")
 	require.ErrorAs(t, err, new(*Unfit))
 }
+
+// unfitLater is a replica that fails after a successful start.
+type unfitLater struct {
+	protocols.Node
+	env protocols.Env
+}
+
+func (u *unfitLater) Start(env protocols.Env, _ protocols.Boot) {
+	u.env = env
+	env.SetTimer(1, 0, 0)
+}
+
+func (u *unfitLater) Timeout(protocols.Timer) {
+	u.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: "a rule is invalid"})
+}
+
+func TestUnfitAfterStart(t *testing.T) {
+	c := newCluster(t, 4, nil)
+	cfg := c.hostConfig(0)
+	failed := make(chan error, 1)
+	cfg.Failed = func(err error) { failed <- err }
+	h, err := New(cfg)
+	require.NoError(t, err)
+	require.NoError(t, h.AddReplica(ReplicaSpec{New: func() []protocols.Node { return []protocols.Node{new(unfitLater)} }}))
+	require.NoError(t, h.Start())
+	defer c.stop(h)
+	require.ErrorContains(t, <-failed, "this replica cannot continue: a rule is invalid")
+}
