@@ -90,10 +90,19 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 		files = append(files, result.Attachment{Name: ProfileFile, Data: p.profile})
 	}
 	r.SetSpike(s, l)
-	r.Warn(s, l)
+	if !d.sawOutage(p) {
+		r.Warn(s, l)
+	}
 	out := &result.Outcome{Result: r, Load: l, Timeline: p.timeline, Attachments: files}
 	stats.Judge(out, stats.DefaultGates)
 	return out, nil
+}
+
+// sawOutage reports whether a replica was down, restarted or unresponsive. Such a fault explains expired timeouts even
+// if the scenario does not list it.
+func (d *drive) sawOutage(p *played) bool {
+	return len(p.from.silent)+len(p.to.silent) > 0 ||
+		slices.ContainsFunc(d.watch.replicas, func(f *follower) bool { return !f.up || f.lives > 0 })
 }
 
 // sum adds up counters.

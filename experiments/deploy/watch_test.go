@@ -229,3 +229,20 @@ func TestTailsCountWhereMostHaveThem(t *testing.T) {
 		})
 	}
 }
+
+func TestOutagesOutsideTheScenarioAreDetected(t *testing.T) {
+	for name, c := range map[string]struct {
+		replica *follower
+		silent  []int
+		want    bool
+	}{
+		"healthy":   {&follower{up: true}, nil, false},
+		"down":      {&follower{}, nil, true},
+		"restarted": {&follower{up: true, lives: 1}, nil, true},
+		"paused":    {&follower{up: true}, []int{0}, true},
+	} {
+		d, p := &drive{watch: &watch{replicas: []*follower{c.replica}}}, new(played)
+		p.to.silent = c.silent
+		require.Equal(t, c.want, d.sawOutage(p), name)
+	}
+}
