@@ -132,8 +132,8 @@ func writeTuning(w io.Writer, rep *tune.Report) error {
 	if err := sweep.WriteTable(w, header, rows); err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "Means of %d fresh seeds. The defaults stay unless a setting wins beyond the 95 %% confidence interval.\n",
-		len(rep.FreshSeeds))
+	fmt.Fprintf(w, "Means of %d fresh seeds. The defaults stay unless a setting wins beyond the 95 %% confidence "+
+		"interval.\n", len(rep.FreshSeeds))
 	for _, r := range rep.Results {
 		for _, warning := range r.Warnings {
 			fmt.Fprintf(w, "warning: %s: %s\n", r.Name, warning)

@@ -32,9 +32,9 @@ Raspberry Pis. The flags change that scenario, or a scenario file. A suite defin
 	f.StringArrayVar(&o.Max, "max", nil, "upper bound of a metric, for example latency_p99=1s (repeatable)")
 	f.StringArrayVar(&o.Min, "min", nil, "lower bound of a metric, for example goodput=500/s (repeatable)")
 	f.StringVar(&o.Sweep.Profile, "profile", "", "profile of the suite, for example full")
-	f.StringArrayVar(&o.Sweep.Where, "where", nil, "tune only for the suite's cells that match key=value[,value] (repeatable)")
+	f.StringArrayVar(&o.Sweep.Where, "where", nil, "tune only for cells that match key=value[,value] (repeatable)")
 	f.StringVar(&o.Sweep.Results, "results", "results", "results directory")
-	f.StringVar(&o.Sweep.Rerun, "rerun", "", "rerun recorded cells with these statuses, for example stale (comma-separated)")
+	f.StringVar(&o.Sweep.Rerun, "rerun", "", "rerun recorded cells with these statuses, for example failed,stale")
 	f.IntVar(&o.Sweep.Jobs, "jobs", 0, "number of parallel simulations; 0 means one per core")
 	f.BoolVar(&o.Sweep.DryRun, "dry-run", false, "print the search spaces and the number of runs without simulating")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

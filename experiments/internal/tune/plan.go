@@ -62,7 +62,8 @@ func NewPlan(s *suite.Suite, cells []*suite.Cell, catalog *scenario.Catalog) (*P
 			}
 		case len(sub.loads) != len(first.loads):
 			return nil, p.errorf("the budgets would differ, because the number of loads is %d for %s and %d for %s; "+
-				"select the same loads with tune.where", len(first.loads), Name(first.where), len(sub.loads), Name(sub.where))
+				"select the same loads with tune.where",
+				len(first.loads), Name(first.where), len(sub.loads), Name(sub.where))
 		}
 	}
 	if runs := p.budget * len(p.subjects); runs > suite.MaxCells {

@@ -93,7 +93,7 @@ func TestSearchSelectsSetting(t *testing.T) {
 		}, "defaults", ""},
 		{"gain within the interval", "", func(b, seed int) *result.Result {
 			return measured(2000+b*(1-2*(seed/12)), 1)
-		}, "defaults", "raise window.measure"},
+		}, "defaults", "within the noise"},
 		{"violation on a fresh seed", capped, func(b, seed int) *result.Result {
 			return measured(b, 1+b*(seed/13))
 		}, "defaults", ""},

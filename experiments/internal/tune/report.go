@@ -109,7 +109,7 @@ func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
 	gain, margin := out.gain()
 	if !out.wins() {
 		if gain <= margin && gain+margin > maxHiddenGain*math.Abs(defaults.utility) {
-			warn("%s changed %s by %+.4g ± %.4g, which is within the noise; raise window.measure to resolve it",
+			warn("%s changed %s by %+.4g ± %.4g, within the noise of a window of this length",
 				Options(sub.space.options(out.best)), p.objective.metric.Name, p.objective.signed(gain), margin)
 		}
 		out.best, out.fresh.tuned, margin = setting{}, out.fresh.defaults, 0

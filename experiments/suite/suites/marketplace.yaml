@@ -88,7 +88,7 @@ profiles:
       objective: goodput
       by: [variant, topology]
       where: {run: "", workload.app: registrations, n: 4}
-      set: {clients: 1024, client_hosts: 64, window: {warmup: 5s, measure: 10s, cooldown: 0s}, checks.linearizability: false}
+      set: {clients: 1024, client_hosts: 64, window: {warmup: 3s, measure: 5s, cooldown: 0s}, checks.linearizability: false}
     thresholds:
       - {metric: backup_share, max: 0.05, where: {variant: quorum-gateway}}
       - {metric: rejected_share, max: 0.05, where: {run: open}}
