@@ -56,7 +56,7 @@ func onRecovery(r protocols.NodeID) *netsim.Trigger {
 }
 
 func TestIdleClusterReplacesAllDisks(t *testing.T) {
-	for _, name := range []string{"quorum", "chain", "aliph", "r-aliph", "rbft", "xpaxos", "pbft", "etcd-raft"} {
+	for _, name := range []string{"quorum", "chain", "aliph", "r-aliph", "rbft", "xpaxos", "pbft", "etcd-raft", "simplex", "minimmit"} {
 		for _, load := range [][]cluster.Shift{nil, {{Ops: 20}, {Ops: 21}}} {
 			t.Run(fmt.Sprintf("%s after %d clients", name, len(load)), func(t *testing.T) { replaceDisks(t, name, load) })
 		}
@@ -73,7 +73,7 @@ func TestIdleBackupReplacesAllDisks(t *testing.T) {
 
 func TestRecoverySurvivesRestarts(t *testing.T) {
 	slowDisk := netsim.Fault{Kind: netsim.FaultSlowDisk, Delay: 5 * time.Millisecond, Nodes: protocols.Group{0}}
-	for _, name := range []string{"aliph", "rbft", "xpaxos", "pbft", "etcd-raft"} {
+	for _, name := range []string{"aliph", "rbft", "xpaxos", "pbft", "etcd-raft", "tendermint", "simplex", "minimmit"} {
 		for when, on := range map[string]*netsim.Trigger{
 			"at the state transfer": {Event: protocols.EventTransfer, Nth: 1},
 			"at the report":         onRecovery(0),

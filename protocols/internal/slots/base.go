@@ -134,6 +134,9 @@ func (b *Base) Handle(e *protocols.Envelope, m protocols.Message) bool {
 		b.doubt()
 		b.watch()
 	}
+	if _, ok := m.(*recovered); ok {
+		b.Env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: b.decided, Note: protocols.NoteRecovered})
+	}
 	if e.Local || !b.Member(e.From) || e.From == b.Self {
 		return true
 	}

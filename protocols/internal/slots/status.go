@@ -256,6 +256,12 @@ func (b *Base) Horizon() (position uint64, ok bool) {
 func (b *Base) Graduate(view uint64, leader protocols.NodeID) {
 	b.learns = false
 	b.Settle()
-	b.Env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: b.decided, Note: protocols.NoteRecovered})
+	b.Env.Post(b.Env.Lane(), &recovered{})
 	b.Entered(view, leader)
 }
+
+// recovered is posted by a replica to itself, and arrives once its recovery is durable. Only then may an operator
+// replace the next disk.
+type recovered struct{}
+
+func (*recovered) Tag() protocols.Tag { return 0 }
