@@ -36,6 +36,9 @@ func TestStand(t *testing.T) {
 		learns   bool
 	}{
 		{name: "first life", model: protocols.Byzantine, boot: protocols.Fresh, part: true},
+		{name: "leaders rotate", model: protocols.Byzantine, boot: protocols.Fresh, events: []event{
+			enters(2, "o", 0), {Kind: protocols.EventProtocol, Note: protocols.NoteRotated, View: 8, Peer: 3},
+		}, view: 8, primary: 3, part: true},
 		{name: "nobody is elected yet", model: protocols.Crash, boot: protocols.Fresh},
 		{name: "elected", model: protocols.Crash, boot: protocols.Fresh, events: []event{leaves(3, "", ""), enters(4, "", 0)}, view: 4, primary: 1, part: true},
 		{name: "silent since its restart", boot: protocols.Recovered},

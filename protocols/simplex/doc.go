@@ -32,8 +32,8 @@
 //     follow the measured round trip, and double after every f+1 timeouts without a commit.
 //  4. A proposal is answered, and stops the proposal timer, only when all its ancestors are present. A replica sends no
 //     NOTARIZE after NULLIFY.
-//  5. A notarization of an earlier view still triggers FINALIZE in Simplex, and NOTARIZE in Minimmit, unless the replica
-//     has sent NULLIFY for that view. Neither vote waits for the block, which f+1 correct replicas have logged.
+//  5. A notarization of an earlier view still triggers FINALIZE in Simplex, and NOTARIZE in Minimmit, unless the
+//     replica has sent NULLIFY for it. Neither vote waits for the block, which f+1 correct replicas have logged.
 //  6. Certificates are forwarded only to the next leader. A replica from which Byzantine voters withhold their votes
 //     can therefore need up to twice option resend and a round trip, not one message delay, to follow the others.
 //  7. Fast skip (option leaders): a replica sends NULLIFY at once if the leader has sent no vote since it last missed a

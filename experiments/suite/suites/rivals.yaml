@@ -52,9 +52,9 @@ runs:
 profiles:
   quick: {matrix.clients: [4, 256]}
 figures:
-  - {kind: tput-latency, by: protocol, where: {run: ""}, x_scale: log, title: "Throughput and latency of four replicas on a LAN"}
+  - {kind: tput-latency, by: protocol, where: {run: ""}, x_scale: log, title: "Throughput and latency of four replicas (Minimmit: six) on a LAN"}
   - {kind: bars, name: wide, by: protocol, where: {run: wide}, y: latency_p50, title: "Median latency between continents"}
-  - {kind: bars, name: dead, by: protocol, where: {run: dead}, y: throughput, title: "Throughput of 16 clients while one replica of four is down"}
+  - {kind: bars, name: dead, by: protocol, where: {run: dead}, y: throughput, title: "Throughput of 16 clients while one replica of four (Minimmit: six) is down"}
   - {kind: bars, name: spinning, by: variant, where: {run: spinning}, y: throughput, title: "Spinning without and with a slow primary"}
   - {kind: bars, name: prime, by: variant, where: {run: prime}, y: throughput, title: "Prime without and with a slow leader, and with colluding clients"}
   - {kind: bars, name: aardvark, by: variant, where: {run: aardvark}, y: throughput, title: "Aardvark without and with a slow primary, under a steady load"}

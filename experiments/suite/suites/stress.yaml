@@ -13,6 +13,7 @@ base:
   checks: {linearizability: false}
 # Closed loops. Most protocols reach their knee between 512 and 2,048 clients. A window covers at least one round of
 # requests of the slowest protocol, and begins when the first timeouts have had the time to expire.
+# Variants are named for 3f+1 replicas. Minimmit needs 5f+1, and so has 6 and 26.
 matrix:
   protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]
   variant:

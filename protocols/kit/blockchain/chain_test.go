@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/internal/scripted"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/internal/slots"
 	"github.com/edgebft/edgebft/protocols/kit"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/micro"
@@ -116,6 +117,10 @@ func TestInvalidProposalsAreNotOffered(t *testing.T) {
 			f.Vote(abandon, Ref{View: 1}) // the replica is no longer idle
 			f.deliver(c.from, c.m)
 			_, offered := f.Proposal()
+			if name == "wrong signature" {
+				f.deliver(0, proposalBy(0, good))
+				require.Zero(t, f.Count(accept, refOf(good)), "neither this proposal nor a second one counts")
+			}
 			require.Equal(t, c.offered, offered)
 			require.Equal(t, c.expired, f.Expired(2))
 		})
@@ -164,7 +169,7 @@ func TestInvalidVotesAndCertificatesAreNotCounted(t *testing.T) {
 	f.deliver(0, NewVote(authOf(0), accept, block))
 	f.deliver(0, NewVote(authOf(0), accept, block))
 	f.deliver(0, proposalBy(0, &Block{View: 1}))
-	require.Equal(t, 1, f.Count(accept, block))
+	require.Equal(t, []ballot{{0, block.ID}}, f.tally(accept, 1).ballots)
 }
 
 func TestFloodsDoNotGrowTheTables(t *testing.T) {
@@ -212,6 +217,31 @@ func TestNoVoteAfterDiskLossOrBelowTheCommittedView(t *testing.T) {
 	require.Empty(t, scripted.Sent[*Vote](f.host))
 }
 
+func TestRecoveryEndsAboveTheViewsOfLostVotes(t *testing.T) {
+	const horizon = 2
+	f := newFixture(t)
+	f.host.Crash()
+	f.boot(protocols.Boot{Kind: protocols.Wiped})
+	for _, id := range protocols.Replicas(3) {
+		f.deliver(id, &slots.Status{Position: horizon, Answer: true})
+	}
+	for view := uint64(1); view <= horizon+2; view++ {
+		require.True(t, f.replica.Recovering())
+		b := &Block{View: view, Parent: f.Committed()}
+		f.certify(accept, refOf(b))
+		f.Commit(refOf(b))
+		f.deliver(0, b)
+	}
+	require.False(t, f.replica.Recovering())
+}
+
+func TestQuorumIntersectsEveryCertificate(t *testing.T) {
+	s := testSpec(nil)
+	require.Equal(t, 7, s.quorum(11, 2))
+	s.Votes[abandon].Threshold = func(_, f int) int { return 2*f + 1 }
+	require.Equal(t, 9, s.quorum(11, 2))
+}
+
 func TestCommitBeforeItsBlocks(t *testing.T) {
 	f, first := newFixture(t), &Block{View: 1, Requests: signedRequests(1)}
 	second := &Block{View: 2, Parent: refOf(first)}
@@ -238,6 +268,80 @@ func TestCommitBeforeItsBlocks(t *testing.T) {
 		f.deliver(2, &fetchAncestors{Ref: refOf(second)})
 	}
 	require.LessOrEqual(t, len(scripted.Sent[*Block](f.host)), 6, "the budget allows three copies")
+}
+
+func TestCommitAcceptsAncestorsAndIgnoresGenesis(t *testing.T) {
+	f, parent := newFixture(t), refOf(&Block{View: 1})
+	child := &Block{View: 2, Parent: parent}
+	f.Vote(accept, Ref{})
+	f.Commit(Ref{})
+	f.certify(accept, refOf(child))
+	f.deliver(0, child)
+	f.Commit(parent)
+	require.NoError(t, f.err)
+	require.Equal(t, parent, f.Committed())
+}
+
+func TestFetchAnswersAreLimited(t *testing.T) {
+	for name, c := range map[string]struct{ opBytes, unknown, repeated, want int }{
+		"within the limits": {want: 2},
+		"bytes":             {opBytes: maxFetchBytes, want: 1},
+		"queries":           {unknown: 64},
+		"copies":            {repeated: 3, want: 3},
+	} {
+		f, first := newFixture(t), &Block{View: 1}
+		second := &Block{View: 2, Parent: refOf(first), Requests: []protocols.Request{{Op: make([]byte, c.opBytes)}}}
+		f.addBlock(refOf(first), first)
+		f.addBlock(refOf(second), second)
+		for range c.unknown {
+			f.deliver(2, &fetchAncestors{})
+		}
+		for range c.repeated {
+			f.deliver(2, &fetchAncestors{Ref: refOf(second), Above: 1})
+		}
+		f.deliver(2, &fetchAncestors{Ref: refOf(second)})
+		require.Len(t, scripted.Sent[*Block](f.host), c.want, name)
+	}
+}
+
+func TestOneVoterDoesNotWakeAnIdleReplica(t *testing.T) {
+	f := newFixture(t)
+	for _, id := range protocols.Replicas(2) {
+		require.False(t, f.busy())
+		f.deliver(id, NewVote(authOf(id), abandon, Ref{View: 1}))
+	}
+	require.True(t, f.busy())
+}
+
+func TestStatusTriggersEmptyBlocksAndRetransmissions(t *testing.T) {
+	f := newFixture(t)
+	f.Vote(abandon, Ref{View: 1})
+	f.jumpTo(4)
+	f.host.Sends, f.rule = nil, func(c *Chain) { c.Propose(Ref{}) }
+	f.deliver(0, &slots.Status{Position: 4})
+	require.Empty(t, scripted.Sent[*Vote](f.host), "the peer has left view 1")
+	require.Empty(t, scripted.Sent[*Proposal](f.host), "the cluster is idle")
+	f.deliver(1, &slots.Status{Position: 1, Urges: true})
+	require.Len(t, scripted.Sent[*Vote](f.host), 1)
+	require.Len(t, scripted.Sent[*certificate](f.host), 1)
+	require.Len(t, scripted.Sent[*Proposal](f.host), 1)
+}
+
+func TestLogIsCompactedWithoutVotes(t *testing.T) {
+	f := newFixture(t)
+	for view := range uint64(300) {
+		f.jumpTo(view + 2)
+	}
+	require.Less(t, len(f.host.Records), 100)
+}
+
+func TestFullTableRejectsFurtherViews(t *testing.T) {
+	f := newFixture(t)
+	for view := range uint64(maxRounds) {
+		f.openRound(view + 1)
+	}
+	f.certify(abandon, Ref{View: maxRounds + 1})
+	require.Len(t, f.rounds, maxRounds)
 }
 
 func TestRequiredCertificatesAreFetched(t *testing.T) {
@@ -268,7 +372,9 @@ func TestEveryViewIsReported(t *testing.T) {
 	f := newFixture(t)
 	f.rule = func(c *Chain) { c.Enter(7) }
 	f.certify(accept, refOf(&Block{View: 6}))
-	want := protocols.Event{Kind: protocols.EventProtocol, Path: smr.OrdererPath, Note: protocols.NoteRotated, View: 7, Peer: 2}
+	want := protocols.Event{
+		Kind: protocols.EventProtocol, Path: smr.OrdererPath, Note: protocols.NoteRotated, View: 7, Peer: 2,
+	}
 	require.Equal(t, want, f.lastEvent())
 }
 
@@ -291,6 +397,12 @@ func TestMisuseStopsTheReplica(t *testing.T) {
 	}
 	f := newFixture(t, func(s *Spec) { s.Votes[0].Threshold = func(n, _ int) int { return n + 1 } })
 	require.Contains(t, f.lastEvent().Note, "ACCEPT has Threshold 5")
+	f = newFixture(t, func(s *Spec) { s.Votes[0].Max = func(int, int) int { return 2 } })
+	require.Contains(t, f.lastEvent().Note, "Threshold 3 and Max 2")
+	f = newFixture(t)
+	f.certify(abandon, Ref{View: 1})
+	f.Commit(Ref{View: 1})
+	require.Contains(t, f.lastEvent().Note, "Commit needs a certified block")
 }
 
 func TestInvalidSpecIsRejected(t *testing.T) {

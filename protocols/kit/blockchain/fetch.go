@@ -174,8 +174,8 @@ func (c *Chain) findDecided(ref Ref, slot uint64) (*Block, uint64) {
 	}
 }
 
-// onAncestor accepts the block that was requested, or the parent of the block that was accepted last. Both are ancestors
-// of a certified block, so their hashes authenticate them.
+// onAncestor accepts the block that was requested, or the parent of the block that was accepted last. A certificate
+// covers the hash of either, directly or through a descendant.
 func (c *Chain) onAncestor(from protocols.NodeID, b *Block) {
 	f := &c.blockFetch
 	for _, ref := range [...]Ref{f.target.ref, f.wanted.ref, c.expected} {

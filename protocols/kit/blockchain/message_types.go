@@ -50,8 +50,10 @@ func (s *Spec) messageTypes() []protocols.MessageType {
 			kit.Mutation("id", func(m *certificate) { m.Ref.ID[0] ^= 1 })),
 		kit.Message("FETCH-CERTIFICATES",
 			func(m *fetchCertificates) (round, digest) { return Ref{View: m.View}.round(phaseFetch) }),
-		kit.Bulk(kit.Message("FETCH-ANCESTORS", func(m *fetchAncestors) (round, digest) { return m.Ref.round(phaseFetch) })),
-		kit.Bulk(kit.Message("ANCESTOR", func(m *Block) (round, digest) { return Ref{m.View, m.Parent.ID}.round(phaseFetch) },
+		kit.Bulk(kit.Message("FETCH-ANCESTORS",
+			func(m *fetchAncestors) (round, digest) { return m.Ref.round(phaseFetch) })),
+		kit.Bulk(kit.Message("ANCESTOR",
+			func(m *Block) (round, digest) { return Ref{m.View, m.Parent.ID}.round(phaseFetch) },
 			kit.Mutation("drop request", (*Block).dropRequest))),
 		kit.Record[record]("vote record"),
 	}

@@ -31,8 +31,8 @@ func (c *Chain) initPacemaker() {
 
 // Expired reports whether the current view has lasted a multiple of D, the assumed bound on the message delay. D is
 // half of option round_timeout; it grows on slow networks and while views time out. The timer starts only when the
-// cluster has work. Every wait ends at once if the proposal is invalid, or if the leader has been silent since it missed
-// a view (fast skip).
+// cluster has work. Every wait ends at once if the proposal is invalid, or if the leader has been silent since it
+// missed a view (fast skip).
 func (c *Chain) Expired(multiple int) bool {
 	r := c.round(c.view)
 	switch {

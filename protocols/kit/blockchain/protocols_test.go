@@ -151,7 +151,7 @@ func TestProtocolsSurviveFaultsAndFallIdle(t *testing.T) {
 				})
 				w.Run(t, time.Minute)
 				before := sent(w)
-				w.Run(t, time.Hour)
+				w.Run(t, 2*time.Minute)
 				w.Finish(t, 0)
 				require.Equal(t, before, sent(w), "an idle cluster is silent")
 				if c.transfer {

@@ -76,7 +76,8 @@ func (c *Chain) Vote(kind Kind, ref Ref) {
 	case ref.View > c.view:
 		c.misuse("Vote(%s) is for view %d, but the current view is %d; call Enter first", v.Name, ref.View, c.view)
 	case v.Timeout != ref.ID.IsZero():
-		c.misuse("Vote(%s) has the wrong subject; pass Ref{View: v} if VoteSpec.Timeout is set, and a block otherwise", v.Name)
+		c.misuse("Vote(%s) has the wrong subject; pass Ref{View: v} if VoteSpec.Timeout is set, and a block otherwise",
+			v.Name)
 	case c.maySign(kind, ref.View):
 		if v.Timeout && ref.View == c.view {
 			c.suspectLeader()
