@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//lint:allow determinism function addresses are only compared for equality, to find a rule
+
 package simplex
 
 import (

@@ -384,6 +384,7 @@ func TestMisuseStopsTheReplica(t *testing.T) {
 		"Enter(2) in view 1 needs a certificate for view 1": func(c *Chain) { c.Enter(2) },
 		"Vote(ABANDON) is for view 2":                       func(c *Chain) { c.Vote(abandon, Ref{View: 2}) },
 		"Vote(ABANDON) has the wrong subject":               func(c *Chain) { c.Vote(abandon, block) },
+		"pass Ref{View: v}":                                 func(c *Chain) { c.Vote(abandon, Ref{}) },
 		"uses vote kind 2":                                  func(c *Chain) { c.Voted(2, 1) },
 		"Propose in view 1 got a parent of view 1":          func(c *Chain) { c.Propose(block) },
 		"Commit needs a certified block":                    func(c *Chain) { c.Commit(block) },

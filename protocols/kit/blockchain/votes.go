@@ -69,13 +69,14 @@ func (c *Chain) relevant(kind Kind, ref Ref) bool {
 // if the replica has cast a vote of this kind in that view, even before a restart, if a block of a later view is
 // committed, or while the replica recovers from a lost disk.
 func (c *Chain) Vote(kind Kind, ref Ref) {
-	if !c.declared(kind) || ref.View == 0 {
+	if !c.declared(kind) {
 		return
 	}
 	switch v := &c.spec.Votes[kind]; {
+	case ref == Ref{} && !v.Timeout: // genesis needs no votes
 	case ref.View > c.view:
 		c.misuse("Vote(%s) is for view %d, but the current view is %d; call Enter first", v.Name, ref.View, c.view)
-	case v.Timeout != ref.ID.IsZero():
+	case v.Timeout != ref.ID.IsZero() || ref.View == 0:
 		c.misuse("Vote(%s) has the wrong subject; pass Ref{View: v} if VoteSpec.Timeout is set, and a block otherwise",
 			v.Name)
 	case c.maySign(kind, ref.View):
