@@ -28,20 +28,22 @@ const (
 // Gossip spreads content to members, which are nodes beside the committee and its clients.
 type Gossip struct {
 	Way     string `key:"way" enum:"pag,push,ledger,unicast" doc:"pag: private and accountable gossip; push: the same gossip without privacy and verdicts; ledger: push and pull as permissioned ledgers do; unicast: the source serves every member directly"`
-	Nodes   int    `key:"nodes" min:"3" max:"16384" doc:"number of members: m0, m1, ..."`
-	Content string `key:"content" enum:"stream,blocks" doc:"stream: a dedicated source produces updates continuously; blocks: members follow the blocks of the committee (pag)"`
+	Nodes   int    `key:"nodes" min:"1" max:"16384" doc:"number of members: m0, m1, ...; with roster: signed these are the relays, at most 128"`
+	Content string `key:"content" enum:"stream,blocks" doc:"stream: a dedicated source produces updates continuously; blocks: members follow the blocks of the committee"`
+	Leaves  int    `key:"leaves" later:"1" min:"0" max:"16384" doc:"followers that pull blocks from a relay and do not gossip; numbered after the relays (blocks)"`
+	Roster  string `key:"roster" later:"1" enum:"ledger,signed" doc:"signed: members are the relays of a real cluster, whose validators sign the member list; ledger: the list is replicated state, which is the default for way: pag without leaves in mode: sim (blocks)"`
 
 	Updates     int             `key:"updates" min:"1" max:"4096" doc:"updates that the source makes in each round (stream)"`
 	UpdateBytes strict.Bytes    `key:"update_bytes" min:"8" max:"1000000" doc:"size of an update (stream)"`
-	Round       strict.Duration `key:"round" min:"1000000" max:"3600000000000" doc:"length of a round, 1 s for a stream and 250 ms for blocks if left out; the first begins one round after the start of the run"`
+	Round       strict.Duration `key:"round" min:"1000000" max:"3600000000000" doc:"length of a round, by default 1 s for a stream, 250 ms with roster: ledger, and for relays 500 ms on topology lan and 2 s elsewhere; the first begins one round after the start of the run"`
 
-	PieceBytes strict.Bytes `key:"piece_bytes" min:"1024" max:"1048576" doc:"size of the pieces in which a block travels (blocks)"`
+	PieceBytes strict.Bytes `key:"piece_bytes" min:"1024" max:"1048576" doc:"size of the pieces in which a block travels (roster: ledger)"`
 	Deadline   int          `key:"deadline" min:"1" max:"1000" doc:"rounds after its certificate in which a member should have a block (blocks)"`
 
 	Successors int  `key:"successors" min:"1" max:"16" doc:"members that each member serves in a round"`
 	Monitors   int  `key:"monitors" min:"1" max:"16" doc:"monitors per member; as many as successors if left out (pag)"`
 	Targets    int  `key:"targets" min:"1" max:"16" doc:"members that the source serves in a round; as many as successors if left out"`
-	Regular    bool `key:"regular" doc:"every member has as many predecessors as successors; otherwise successors are drawn independently"`
+	Regular    bool `key:"regular" doc:"every member has as many predecessors as successors; otherwise successors are drawn independently; always true for relays"`
 	Window     int  `key:"window" min:"1" max:"8" doc:"rounds in which a member forwards an update"`
 	Expiry     int  `key:"expiry" min:"2" max:"64" doc:"lifetime of an update in rounds; greater than window"`
 	Memory     int  `key:"memory" min:"1" max:"64" doc:"rounds for which a member advertises an update; at most expiry (pag)"`
@@ -119,6 +121,9 @@ func (g *Gossip) Config(seed int64) (*pag.Config, error) {
 		return nil, err
 	}
 	members := make([]protocols.NodeID, g.Nodes)
+	if g.Tiered() { // signed rosters replace this list, and too few relays pull instead of gossiping
+		members = make([]protocols.NodeID, maxRelays)
+	}
 	for i := range members {
 		members[i] = FirstMember + protocols.NodeID(i)
 	}
@@ -181,9 +186,9 @@ func (g *Gossip) Make(round uint64) [][]byte {
 }
 
 // Processes returns the number of processes where members are real: each member, the source, and the registrar
-// if there are verdicts.
+// if there are verdicts. It is 0 for relays and leaves, which belong to the cluster itself.
 func (g *Gossip) Processes() int {
-	if g == nil {
+	if g == nil || g.Tiered() {
 		return 0
 	}
 	if g.Way == WayPAG {
@@ -192,9 +197,15 @@ func (g *Gossip) Processes() int {
 	return g.Nodes + 1
 }
 
-// warmup is the time until the first updates have expired; cooldown is the time until the last ones have, and
-// their verdicts are settled.
-func (g *Gossip) warmup() strict.Duration   { return g.Round * strict.Duration(g.Useful()+g.Window+1) }
+// warmup is the time until the first updates have expired, or until relays have joined PAG.
+func (g *Gossip) warmup() strict.Duration {
+	if g.Tiered() {
+		return g.Round * (rosterWarmup + 1)
+	}
+	return g.Round * strict.Duration(g.Useful()+g.Window+1)
+}
+
+// cooldown is the time until the last updates have expired and their verdicts are settled.
 func (g *Gossip) cooldown() strict.Duration { return g.Round * strict.Duration(g.Useful()+3) }
 
 // checkGossip refuses settings that are not modelled, or contradict each other.
@@ -203,8 +214,8 @@ func (s *Scenario) checkGossip(c *Catalog) error {
 	if g == nil {
 		return nil
 	}
-	if c.Explores && (g.Way != WayPAG || g.Blocks()) {
-		return s.doc.Errorf("gossip", "schedules are explored with way: pag and content: stream; leave the others out")
+	if c.Explores && g.Way != WayPAG {
+		return s.doc.Errorf("gossip.way", "schedules are explored with way: pag, not %s; leave way out", g.Way)
 	}
 	if g.FreeRiders > 0 && g.Way == WayUnicast {
 		return s.doc.Errorf("gossip.free_riders", "with way: unicast no member forwards anything; leave free_riders out")
@@ -213,9 +224,6 @@ func (s *Scenario) checkGossip(c *Catalog) error {
 		return s.doc.Errorf("gossip", "%v", err)
 	}
 	if g.Blocks() {
-		if g.Way != WayPAG || s.Mode != Sim {
-			return s.doc.Errorf("gossip.content", "blocks spread with way: pag in mode: sim only")
-		}
 		e := s.Entry()
 		if !s.Certifies() {
 			return s.doc.Errorf("gossip.content", "%s certifies no blocks; use a Byzantine fault tolerant protocol", e.Name)
@@ -254,7 +262,10 @@ func (s *Scenario) checkMember(n Node, first, end int, allowed bool) error {
 		return fmt.Errorf("member %s is not allowed here; name a replica", n)
 	case first >= end:
 		return fmt.Errorf("%s names no member; write the lower number first", n)
-	case end > s.Gossip.Nodes:
+	case s.Gossip.Leaves > 0 && end > s.Gossip.Nodes+s.Gossip.Leaves:
+		return fmt.Errorf("there is no member %s; the relays are %s and the leaves %s",
+			n, Members(0, s.Gossip.Nodes), Members(s.Gossip.Nodes, s.Gossip.Nodes+s.Gossip.Leaves))
+	case end > s.Gossip.Nodes+s.Gossip.Leaves:
 		return fmt.Errorf("there is no member %s; with gossip.nodes=%d they are m0 to m%d", n, s.Gossip.Nodes, s.Gossip.Nodes-1)
 	}
 	return nil

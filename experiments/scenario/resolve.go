@@ -30,6 +30,9 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.resolveTrace(c); err != nil {
 		return err
 	}
+	if err := s.resolveFollowers(c); err != nil {
+		return err
+	}
 	s.Gossip.resolve()
 	defaultClients := s.Clients == 0
 	if defaultClients {

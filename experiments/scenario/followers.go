@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scenario
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	rosterLedger = "ledger"
+	rosterSigned = "signed"
+
+	maxRelays = 128
+	// maxLeavesPerRelay is half of the peers that a relay serves, because each leaf also polls a second relay.
+	maxLeavesPerRelay = 256
+	// rosterWarmup is three terms of a signed roster, in rounds. Relays join PAG within that time.
+	rosterWarmup = 3 * 8
+)
+
+// Tiered reports whether the members are the followers of a real cluster: Nodes relays, then Leaves leaves. The
+// scenario must be resolved.
+func (g *Gossip) Tiered() bool { return g != nil && g.Roster == rosterSigned }
+
+// resolveFollowers chooses the roster, and gives relays the defaults of a real cluster.
+func (s *Scenario) resolveFollowers(c *Catalog) error {
+	g := s.Gossip
+	switch {
+	case g == nil:
+		return nil
+	case !g.Blocks() && g.Leaves > 0:
+		return s.doc.Errorf("gossip.leaves", "leaves follow blocks, not a stream; set gossip.content to blocks")
+	case !g.Blocks() && g.Roster != "":
+		return s.doc.Errorf("gossip.roster", "a stream has no roster; set gossip.content to blocks, or leave roster out")
+	case !g.Blocks():
+		return nil
+	}
+	if s.Mode == Sim && g.Way == WayPAG && g.Leaves == 0 && !c.Explores && !g.Tiered() {
+		g.Roster = "" // the cell id does not depend on whether this default is written out
+		return nil
+	}
+	if g.Roster == rosterLedger {
+		return s.doc.Errorf("gossip.roster", "roster: ledger needs mode: sim, way: pag and no leaves, and "+
+			"edgebft check does not support it; write signed, or leave roster out")
+	}
+	if !g.Regular && s.doc.HasKey("gossip.regular") {
+		return s.doc.Errorf("gossip.regular", "relays always use a regular graph; leave regular out")
+	}
+	g.Roster, g.Regular = rosterSigned, true
+	if g.Round == 0 {
+		g.Round = strict.Duration(2 * time.Second)
+		if s.Topology == "lan" || s.Topology == "real" {
+			g.Round = strict.Duration(500 * time.Millisecond)
+		}
+	}
+	return s.checkFollowers()
+}
+
+// checkFollowers rejects relays and leaves that a cluster cannot have.
+func (s *Scenario) checkFollowers() error {
+	switch g := s.Gossip; {
+	case g.Way == WayLedger:
+		return s.doc.Errorf("gossip.way", "way: ledger carries only a stream; for blocks choose pag, push or unicast")
+	case g.Way != WayPAG && s.Mode != Sim:
+		return s.doc.Errorf("gossip.way", "real relays run way: pag, not %s; leave way out, or write mode: sim", g.Way)
+	case g.Nodes > maxRelays:
+		return s.doc.Errorf("gossip.nodes", "%d relays exceed the limit of %d; add further followers as gossip.leaves",
+			g.Nodes, maxRelays)
+	case g.Nodes+g.Leaves > protocols.MaxReplicas:
+		return s.doc.Errorf("gossip.leaves", "%d relays and %d leaves exceed the limit of %d followers; use fewer leaves",
+			g.Nodes, g.Leaves, protocols.MaxReplicas)
+	case g.Way != WayUnicast && g.Leaves > g.Nodes*maxLeavesPerRelay:
+		return s.doc.Errorf("gossip.leaves", "%d leaves exceed the limit of %d per relay; raise gossip.nodes from %d to %d",
+			g.Leaves, maxLeavesPerRelay, g.Nodes, (g.Leaves-1)/maxLeavesPerRelay+1)
+	}
+	return nil
+}
