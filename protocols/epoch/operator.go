@@ -24,6 +24,8 @@ type Plan struct {
 	Version uint32
 	// Settings that change.
 	Settings []Setting
+	// Unset names the settings that are removed before Settings are applied.
+	Unset []string
 	// Administrators, if there are any, take the place of the present ones, and Need of them have to approve later changes.
 	Administrators []protocols.Digest
 	Need           int
@@ -80,7 +82,9 @@ func (p *Plan) Apply(old *Record, former protocols.Digest) (*Record, error) {
 	if i := r.rank(lead); i > 0 {
 		r.Members = slices.Concat(r.Members[i:], r.Members[:i])
 	}
-	r.Settings = slices.Clone(old.Settings)
+	r.Settings = slices.DeleteFunc(slices.Clone(old.Settings), func(s Setting) bool {
+		return slices.Contains(p.Unset, s.Name)
+	})
 	for _, s := range p.Settings {
 		if i := slices.IndexFunc(r.Settings, func(x Setting) bool { return x.Name == s.Name }); i >= 0 {
 			r.Settings[i] = s

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package enrol identifies the followers of a cluster. Call At to read the relays and the revoked leaves from an epoch
+// record, Change.Plan to alter them, and DecodeLeaf to read the file with which a leaf joins.
+//
+// Enrolment is stored in the settings of the epoch record rather than in the application's state. It is therefore
+// ordered, approved by administrators and proved by the chain of epochs, and it changes no state root.
+//
+//	app.relay.SLOT.TLS.VERIFY.AGREE.ADDRESS   the relay in a slot; the value is the epoch of its enrolment
+//	app.relay.SLOT                            the relay in this slot is revoked
+//	app.leaf.ID                               this leaf is revoked
+//	app.relays.round                          the duration of a gossip round, in nanoseconds
+//
+// A leaf needs only a certificate of the cluster's CA, so adding a leaf changes no record.
+package enrol

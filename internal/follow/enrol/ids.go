@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package enrol
+
+import (
+	"strconv"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// MaxRelays is the number of relay slots.
+	MaxRelays = 128
+	// RelayIDs is the number of client ids of a relay. The first identifies the relay; the others submit transactions.
+	RelayIDs = 64
+	// FirstLeaf is the first of LeafIDs ids, from which leaves draw theirs at random.
+	FirstLeaf protocols.NodeID = 1 << 29
+	// LeafIDs is the size of the range of leaf ids.
+	LeafIDs = 1 << 28
+
+	firstRelay = protocols.FirstClient + 40_000_000
+	firstAgent = protocols.FirstAgent + 8*protocols.MaxReplicas
+)
+
+// RelayID returns the first client id of the relay in a slot.
+func RelayID(slot int) protocols.NodeID { return firstRelay + protocols.NodeID(slot*RelayIDs) }
+
+// Slot is the inverse of RelayID. ok is false for all other ids.
+func Slot(id protocols.NodeID) (slot int, ok bool) {
+	if id < firstRelay || id >= RelayID(MaxRelays) || (id-firstRelay)%RelayIDs != 0 {
+		return 0, false
+	}
+	return int(id-firstRelay) / RelayIDs, true
+}
+
+// AgentID returns the id of the source agent in a replica's process.
+func AgentID(replica protocols.NodeID) protocols.NodeID { return firstAgent + replica }
+
+// IsLeaf reports whether id is in the range of leaf ids.
+func IsLeaf(id protocols.NodeID) bool { return id >= FirstLeaf && id < FirstLeaf+LeafIDs }
+
+// Name returns the name that users see: relay-3, validator-1 or leaf-ID.
+func Name(id protocols.NodeID) string {
+	switch slot, isRelay := Slot(id); {
+	case isRelay:
+		return "relay-" + strconv.Itoa(slot)
+	case IsLeaf(id):
+		return "leaf-" + strconv.Itoa(int(id))
+	case id >= firstAgent && id < AgentID(protocols.MaxReplicas):
+		return "validator-" + strconv.Itoa(int(id-firstAgent))
+	}
+	return id.Name()
+}

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package enrol
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+const (
+	// MaxRevokedLeaves bounds the revocations in a record.
+	MaxRevokedLeaves = 1024
+	// DefaultRound applies if neither the record nor the founding set has a round.
+	DefaultRound = 2 * time.Second
+	// MinRound and MaxRound bound the duration of a round.
+	MinRound, MaxRound = 50 * time.Millisecond, time.Minute
+)
+
+var (
+	relayPrefix  = epoch.AppSetting("relay.")
+	leafPrefix   = epoch.AppSetting("leaf.")
+	roundSetting = epoch.AppSetting("relays.round")
+)
+
+// Relay is an enrolled relay.
+type Relay struct {
+	Slot               int
+	Address            string
+	TLS, Verify, Agree protocols.Digest
+	// Since is the epoch of its last enrolment. Convictions from earlier epochs do not count.
+	Since uint64
+}
+
+// Set describes the followers of an epoch. Relays and RevokedLeaves are in ascending order.
+type Set struct {
+	Relays        []Relay
+	Round         time.Duration
+	RevokedLeaves []protocols.NodeID
+}
+
+// Relay returns the relay in a slot, or nil.
+func (s Set) Relay(slot int) *Relay {
+	if i := slices.IndexFunc(s.Relays, func(r Relay) bool { return r.Slot == slot }); i >= 0 {
+		return &s.Relays[i]
+	}
+	return nil
+}
+
+// At applies the settings of a record, which may be nil, to the founding set. It ignores malformed settings.
+func At(founding Set, r *epoch.Record) Set {
+	var c Change
+	if r != nil {
+		for _, s := range r.Settings {
+			c.read(s)
+		}
+	}
+	set := Set{Round: cmp.Or(c.Round, founding.Round, DefaultRound)}
+	for _, relay := range slices.Concat(c.Enrol, founding.Relays) {
+		if set.Relay(relay.Slot) == nil && !slices.Contains(c.RevokeRelays, relay.Slot) {
+			set.Relays = append(set.Relays, relay)
+		}
+	}
+	slices.SortFunc(set.Relays, func(a, b Relay) int { return a.Slot - b.Slot })
+	set.RevokedLeaves = slices.Concat(founding.RevokedLeaves, c.RevokeLeaves)
+	slices.Sort(set.RevokedLeaves)
+	return set
+}
+
+// Change alters the followers in one reconfiguration.
+type Change struct {
+	// Enrol replaces the relays in these slots. Since is ignored.
+	Enrol        []Relay
+	RevokeRelays []int
+	RevokeLeaves []protocols.NodeID
+	// PruneLeaves are revoked leaves whose certificates are no longer accepted anyway.
+	PruneLeaves []protocols.NodeID
+	// Round is 0 if it does not change.
+	Round time.Duration
+}
+
+// Plan adds the change to a plan for the epoch after r.
+func (c *Change) Plan(p *epoch.Plan, r *epoch.Record) {
+	set := func(name string) {
+		p.Settings = append(p.Settings, epoch.Setting{Name: name, Value: int64(r.Epoch + 1)})
+	}
+	setSlot := func(slot int, suffix string) {
+		name := relayPrefix + strconv.Itoa(slot)
+		for _, s := range r.Settings {
+			if s.Name == name || strings.HasPrefix(s.Name, name+".") {
+				p.Unset = append(p.Unset, s.Name)
+			}
+		}
+		set(name + suffix)
+	}
+	for _, x := range c.Enrol {
+		setSlot(x.Slot, fmt.Sprintf(".%x.%x.%x.%s", x.TLS[:], x.Verify[:], x.Agree[:], x.Address))
+	}
+	for _, slot := range c.RevokeRelays {
+		setSlot(slot, "")
+	}
+	for _, id := range c.RevokeLeaves {
+		set(leafPrefix + strconv.Itoa(int(id)))
+	}
+	for _, id := range c.PruneLeaves {
+		p.Unset = append(p.Unset, leafPrefix+strconv.Itoa(int(id)))
+	}
+	if c.Round != 0 {
+		p.Settings = append(p.Settings, epoch.Setting{Name: roundSetting, Value: int64(c.Round)})
+	}
+}
+
+// read adds the meaning of one setting to c.
+func (c *Change) read(s epoch.Setting) {
+	if round := time.Duration(s.Value); s.Name == roundSetting && round >= MinRound && round <= MaxRound {
+		c.Round = round
+	} else if rest, ok := strings.CutPrefix(s.Name, leafPrefix); ok {
+		if id, ok := number(rest); ok && IsLeaf(protocols.NodeID(id)) {
+			c.RevokeLeaves = append(c.RevokeLeaves, protocols.NodeID(id))
+		}
+	} else if rest, ok := strings.CutPrefix(s.Name, relayPrefix); ok {
+		c.readRelay(strings.SplitN(rest, ".", 5), uint64(s.Value))
+	}
+}
+
+func (c *Change) readRelay(parts []string, since uint64) {
+	switch slot, ok := number(parts[0]); {
+	case !ok || slot >= MaxRelays:
+	case len(parts) == 1:
+		c.RevokeRelays = append(c.RevokeRelays, slot)
+	case len(parts) == 5:
+		r := Relay{Slot: slot, Address: parts[4], Since: since}
+		for i, key := range []*protocols.Digest{&r.TLS, &r.Verify, &r.Agree} {
+			b, err := hex.DecodeString(parts[i+1])
+			if err != nil || len(b) != len(key) {
+				return
+			}
+			copy(key[:], b)
+		}
+		c.Enrol = append(c.Enrol, r)
+	}
+}
+
+// number parses a decimal number in its shortest form, so that each follower has one name.
+func number(text string) (int, bool) {
+	n, err := strconv.ParseUint(text, 10, 31)
+	return int(n), err == nil && strconv.FormatUint(n, 10) == text
+}
+
+// Describe explains a setting to an administrator. It returns "" for settings that At ignores.
+func Describe(s epoch.Setting) string {
+	var c Change
+	switch c.read(s); {
+	case c.Enrol != nil:
+		r := c.Enrol[0]
+		return fmt.Sprintf("relay-%d is enrolled at %q with the key %x", r.Slot, r.Address, r.Verify[:])
+	case c.RevokeRelays != nil:
+		return Name(RelayID(c.RevokeRelays[0])) + " is revoked"
+	case c.RevokeLeaves != nil:
+		return Name(c.RevokeLeaves[0]) + " is revoked"
+	case c.Round != 0:
+		return fmt.Sprintf("relays gossip in rounds of %v", c.Round)
+	}
+	return ""
+}
