@@ -10,10 +10,11 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"strconv"
 	"strings"
+
+	"github.com/edgebft/edgebft/internal/httpserver"
 )
 
 const minToken, maxToken = 16, 1024
@@ -30,7 +31,7 @@ func newAccess(o *Options) (*access, error) {
 	if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil {
 		return nil, fmt.Errorf("--listen %q is not a valid address; write host:port, such as 127.0.0.1:8470", o.Listen)
 	}
-	if !isLoopback(host) && (o.CertificateFile == "" || o.TokenFile == "") {
+	if !httpserver.IsLoopback(host) && (o.CertificateFile == "" || o.TokenFile == "") {
 		return nil, fmt.Errorf("--listen %q is not a loopback address; "+
 			"to serve other machines, set --tls-certificate, --tls-key and --token-file", o.Listen)
 	}
@@ -76,21 +77,13 @@ func isPrintable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
-func isLoopback(host string) bool {
-	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
-}
-
 // check rejects callers without the token, and all requests that a web page has caused: the gateway serves no pages.
-// Without a token it also checks Host, because DNS rebinding makes a page's requests look same-origin.
 func (a *access) check(r *http.Request) error {
-	if site := r.Header.Get("Sec-Fetch-Site"); r.Header["Origin"] != nil || site != "" && site != "none" {
-		return forbidden.with("requests from web pages are not allowed; call the gateway from a server")
+	if err := httpserver.RejectPages(r); err != nil {
+		return err
 	}
 	if a.token == nil {
-		if !isLoopback((&url.URL{Host: r.Host}).Hostname()) {
-			return forbidden.with("Host %q is not a loopback address; use 127.0.0.1, or set --token-file", r.Host)
-		}
-		return nil
+		return httpserver.RequireLoopbackHost(r, "use 127.0.0.1, or set --token-file")
 	}
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	digest := sha256.Sum256([]byte(token))
@@ -98,5 +91,5 @@ func (a *access) check(r *http.Request) error {
 	if valid || r.URL.Path == readyPath {
 		return nil
 	}
-	return unauthorized.with("the token is missing or wrong; send the header Authorization: Bearer TOKEN")
+	return unauthorized.With("the token is missing or wrong; send the header Authorization: Bearer TOKEN")
 }

@@ -12,9 +12,10 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/clusterclient"
+	"github.com/edgebft/edgebft/internal/httpserver"
 )
 
-var errInProgress = outcomeUnknown.with("the operation has no result yet; retry with the same Idempotency-Key")
+var errInProgress = httpserver.OutcomeUnknown.With("the operation has no result yet; retry with the same Idempotency-Key")
 
 // deduplicator executes at most one operation per idempotency key.
 type deduplicator struct {
@@ -91,7 +92,7 @@ func (d *deduplicator) lookup(key string, digest []byte) (*record, error) {
 		return nil, d.fail(err)
 	}
 	if r != nil && !bytes.Equal(r.Digest, digest) {
-		return nil, keyReused.with("the Idempotency-Key %q was used with another body; use a new key", key)
+		return nil, keyReused.With("the Idempotency-Key %q was used with another body; use a new key", key)
 	}
 	return r, nil
 }
@@ -100,7 +101,7 @@ func (d *deduplicator) lookup(key string, digest []byte) (*record, error) {
 func (r *record) problem() error {
 	switch {
 	case r.Lost:
-		return resultLost.with("outcome unknown: the gateway stopped during this operation and could not recover the " +
+		return resultLost.With("outcome unknown: the gateway stopped during this operation and could not recover the " +
 			"result; it was executed at most once, so check the application's state before you use a new key")
 	case r.Timestamp != 0:
 		return errInProgress
@@ -115,7 +116,7 @@ func (d *deduplicator) execute(session *clusterclient.Session, key string, r *re
 		return err // the connection is closed
 	}
 	r.Client, r.Timestamp = next.Client, next.Timestamp
-	if err := d.store.begin(key, r, time.Now()); errors.As(err, new(problem)) {
+	if err := d.store.begin(key, r, time.Now()); errors.As(err, new(httpserver.Problem)) {
 		session.Release()
 		return err
 	} else if err != nil {

@@ -4,12 +4,11 @@ package httpgateway
 
 import (
 	"context"
-	"errors"
-	"io"
 	"net/http"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/clusterclient"
+	"github.com/edgebft/edgebft/internal/httpserver"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -46,12 +45,12 @@ func (h *handler) route(w http.ResponseWriter, r *http.Request) error {
 	case r.URL.Path == readyPath && h.conn.Ready():
 		return nil
 	case r.URL.Path == readyPath:
-		return unavailable.with("no quorum of replicas is connected")
+		return httpserver.Unavailable.With("no quorum of replicas is connected")
 	case r.URL.Path != invokePath:
-		return notFound.with("%q is not a route; use POST %s or GET %s", r.URL.Path, invokePath, readyPath)
+		return notFound.With("%q is not a route; use POST %s or GET %s", r.URL.Path, invokePath, readyPath)
 	case r.Method != http.MethodPost:
 		w.Header().Set("Allow", http.MethodPost)
-		return methodNotAllowed.with("%s is not allowed; send the operation as the body of a POST", r.Method)
+		return methodNotAllowed.With("%s is not allowed; send the operation as the body of a POST", r.Method)
 	}
 	return h.invoke(w, r)
 }
@@ -65,10 +64,10 @@ func (h *handler) invoke(w http.ResponseWriter, r *http.Request) error {
 	case h.requests <- struct{}{}:
 		defer func() { <-h.requests }()
 	default:
-		return unavailable.with("the limit of %d concurrent requests is reached; retry, or raise --max-requests",
+		return httpserver.Unavailable.With("the limit of %d concurrent requests is reached; retry, or raise --max-requests",
 			cap(h.requests))
 	}
-	op, err := readOperation(w, r)
+	op, err := httpserver.ReadBody(w, r, "operation", protocols.MaxOperation)
 	if err != nil {
 		return err
 	}
@@ -103,23 +102,8 @@ func idempotencyKey(header http.Header) (string, error) {
 		key = key[1 : n-1]
 	}
 	if len(values) > 1 || key == "" || len(key) > maxKey || !isPrintable(key) {
-		return "", badRequest.with("%.40q is not a valid Idempotency-Key; "+
+		return "", httpserver.BadRequest.With("%.40q is not a valid Idempotency-Key; "+
 			"send one key of 1 to %d printable ASCII characters, such as a UUID", values, maxKey)
 	}
 	return key, nil
-}
-
-func readOperation(w http.ResponseWriter, r *http.Request) (op []byte, err error) {
-	if encoding := r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
-		return nil, badRequest.with("Content-Encoding %q is not supported; send the operation uncompressed", encoding)
-	}
-	if r.ContentLength <= protocols.MaxOperation {
-		if op, err = io.ReadAll(http.MaxBytesReader(w, r.Body, protocols.MaxOperation)); err == nil {
-			return op, nil
-		}
-		if !errors.As(err, new(*http.MaxBytesError)) {
-			return nil, badRequest.with("cannot read the body: %v", err)
-		}
-	}
-	return nil, tooLarge.with("the body exceeds the limit of %d bytes; split the operation", protocols.MaxOperation)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/httpserver"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -30,22 +31,22 @@ func TestHandlerRejectsBadRequests(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(*http.Request)
-		want   problem
+		want   httpserver.Problem
 	}{
-		{"cross-site form", set("Origin", "https://site.example"), forbidden},
-		{"sandboxed page", set("Origin", "null"), forbidden},
-		{"page on another port", set("Sec-Fetch-Site", "same-site"), forbidden},
-		{"DNS rebinding", func(r *http.Request) { r.Host = "localhost.site.example:8470" }, forbidden},
+		{"cross-site form", set("Origin", "https://site.example"), httpserver.Forbidden},
+		{"sandboxed page", set("Origin", "null"), httpserver.Forbidden},
+		{"page on another port", set("Sec-Fetch-Site", "same-site"), httpserver.Forbidden},
+		{"DNS rebinding", func(r *http.Request) { r.Host = "localhost.site.example:8470" }, httpserver.Forbidden},
 		{"GET", func(r *http.Request) { r.Method = http.MethodGet }, methodNotAllowed},
 		{"path", func(r *http.Request) { r.URL.Path = "/invoke" }, notFound},
-		{"empty key", set("Idempotency-Key", `""`), badRequest},
-		{"two keys", set("Idempotency-Key", "a", "b"), badRequest},
-		{"long key", set("Idempotency-Key", body[:maxKey+1]), badRequest},
-		{"non-ASCII key", set("Idempotency-Key", "é"), badRequest},
-		{"compressed", set("Content-Encoding", "gzip"), badRequest},
-		{"large", func(r *http.Request) { r.Host = "[::1]:8470" }, tooLarge},
-		{"large and chunked", func(r *http.Request) { r.ContentLength = -1 }, tooLarge},
-		{"busy", func(*http.Request) { h.requests <- struct{}{} }, unavailable},
+		{"empty key", set("Idempotency-Key", `""`), httpserver.BadRequest},
+		{"two keys", set("Idempotency-Key", "a", "b"), httpserver.BadRequest},
+		{"long key", set("Idempotency-Key", body[:maxKey+1]), httpserver.BadRequest},
+		{"non-ASCII key", set("Idempotency-Key", "é"), httpserver.BadRequest},
+		{"compressed", set("Content-Encoding", "gzip"), httpserver.BadRequest},
+		{"large", func(r *http.Request) { r.Host = "[::1]:8470" }, httpserver.TooLarge},
+		{"large and chunked", func(r *http.Request) { r.ContentLength = -1 }, httpserver.TooLarge},
+		{"busy", func(*http.Request) { h.requests <- struct{}{} }, httpserver.Unavailable},
 	} {
 		r := httptest.NewRequest(http.MethodPost, "http://localhost:8470"+invokePath, strings.NewReader(body))
 		c.change(r)

@@ -155,7 +155,7 @@ func (s *store) begin(key string, r *record, now time.Time) error {
 		return put(tx.Bucket(pendingBucket), []byte(key), r)
 	})
 	if err == nil && full {
-		return storeFull.with("the keys of the last %v fill the limit of %d MiB; "+
+		return storeFull.With("the keys of the last %v fill the limit of %d MiB; "+
 			"retry later, raise --key-store-mib or lower --key-retention", s.retention, s.maxBytes>>20)
 	}
 	return err

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package httpserver creates HTTP servers that close the connections of slow and idle clients.
+// Package httpserver creates HTTP servers that close the connections of slow and idle clients. It also has the
+// request guards and error responses of the APIs that submit operations.
 package httpserver
 
 import (
