@@ -78,6 +78,9 @@ type Cluster struct {
 	Portals []Grant `key:"portals" doc:"ranges of client ids, each granted to one portal"`
 	// Backups are processes that copy the state of the replicas.
 	Backups []Grant `key:"backups" doc:"ranges of client ids, each granted to a process that takes backups"`
+	// Relays and RelayRound hold only the founding values; see Followers.
+	Relays     []Replica       `key:"relays" doc:"the relays that the cluster was created with, in order; later changes are in the epoch records"`
+	RelayRound strict.Duration `key:"relay_round" min:"0" doc:"length of a gossip round among these relays"`
 	// Restored is the backup that the ledger goes on from, if it did not begin with the cluster.
 	Restored Restored `key:"restored" doc:"the backup from which the ledger was restored, if any"`
 
