@@ -57,8 +57,13 @@ func (c *conn) receiver(f *protocols.Frame, size int) (to destination, err error
 	if f.Type.Class != c.class {
 		return to, violated("a %s arrived in traffic class %s; it belongs to %s", f.Type.Name, c.class, f.Type.Class)
 	}
-	c.inFrames++
-	c.inBytes += uint64(size)
+	if c.h.isGuest(c.peer.member) && (f.To != c.h.self.First || f.Type.Seal != protocols.SealNone) {
+		return to, violated("a leaf may not send a %s to node %d", f.Type.Name, f.To)
+	}
+	if !c.peer.local {
+		c.inFrames++
+		c.inBytes += uint64(size)
+	}
 	if to = c.h.destination(f.To); to.keys == nil {
 		return to, violated("a %s is for node %d, which is not in this process", f.Type.Name, f.To)
 	}
@@ -189,6 +194,12 @@ func (c *conn) deliver() error {
 // gap tells the nodes of this process that messages of a peer were lost.
 func (c *conn) gap(n uint64) {
 	from := c.peer.member.First
+	if c.h.isGuest(c.peer.member) {
+		if to := c.h.destination(c.h.self.First); to.keys != nil {
+			c.h.notices.add(noticeKey{to.lane, to.sub, from, protocols.Lost}, n)
+		}
+		return
+	}
 	if c.h.replica != nil {
 		c.h.notices.add(noticeKey{c.h.replica.lanes[0], 0, from, protocols.Lost}, n)
 	}

@@ -4,6 +4,7 @@ package nettcp
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -28,10 +29,42 @@ func (h *Host) Reach(to protocols.NodeID) (connected func() bool, err error) {
 	if p := h.clients[m.First]; p != nil {
 		return p.connected, nil
 	}
-	p := &peer{member: m, way: h.shaper.way(m.First)}
-	p.links[protocols.ClassClient] = newLink(h, p, protocols.ClassClient)
+	return h.dialClient(m).connected, nil
+}
+
+// addClient creates the links to a client process. The caller holds h.mu.
+func (h *Host) addClient(m *Member) *peer {
+	p := newPeer(h, m)
 	h.clients[m.First], h.ranges = p, append(h.ranges, p)
 	p.run(h)
+	return p
+}
+
+// dialClient keeps a connection to a client process open until removeClient is called. The caller holds h.mu.
+func (h *Host) dialClient(m *Member) *peer {
+	p := h.addClient(m)
+	p.dialled = true
 	h.goRun(func() { h.dial(p, protocols.ClassClient) })
-	return p.connected, nil
+	return p
+}
+
+// removeClient closes the links to a client process and drops their queues. The caller holds h.mu.
+func (h *Host) removeClient(p *peer, why error) {
+	if h.clients[p.member.First] != p {
+		return
+	}
+	p.standing.Store(forgotten)
+	for _, k := range p.links {
+		if k != nil {
+			k.end()
+			k.drop(why)
+		}
+	}
+	delete(h.clients, p.member.First)
+	h.ranges = slices.DeleteFunc(slices.Clone(h.ranges), func(q *peer) bool { return q == p })
+}
+
+// carries reports whether there is a link to a process in a traffic class. Clients use only one among themselves.
+func (h *Host) carries(m *Member, c protocols.Class) bool {
+	return h.uses(c) && (c == protocols.ClassClient || m.First.IsReplica() || h.self.First.IsReplica())
 }

@@ -136,10 +136,7 @@ func (h *Host) serve(raw net.Conn) {
 	old := time.AfterFunc(spread(h.limits.Stay), func() { c.close(errAged) })
 	defer old.Stop()
 	k := p.links[c.class]
-	k.attach(c)
-	if h.revoked(p.member) { // during the handshake
-		k.drop(errRevoked)
-	}
+	k.attach(c)           // closes c if the peer was revoked during the handshake
 	k.detach(c, c.read()) // it has logged why it ended
 	c.release()
 	h.leave(p, c)
@@ -148,13 +145,13 @@ func (h *Host) serve(raw net.Conn) {
 // enter counts a connection of a life of a peer. Of two processes with one identity the
 // one that began later counts; an earlier one is refused while that is connected.
 func (h *Host) enter(m *Member, x *hello) (*peer, string) {
-	if h.shaper.way(m.First).cut() {
+	if h.wayTo(m).cut() {
 		return nil, errCut.Error()
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.revoked(m) {
-		return nil, errRevoked.Error()
+	if err := h.checkGrant(m); err != nil {
+		return nil, err.Error()
 	}
 	var p *peer
 	if m.First.IsReplica() {
@@ -163,15 +160,19 @@ func (h *Host) enter(m *Member, x *hello) (*peer, string) {
 		if h.stop.IsSet() {
 			return nil, "the process is shutting down"
 		}
-		p = newPeer(h, m)
-		p.run(h)
-		h.clients[m.First] = p
-		h.ranges = append(h.ranges, p)
+		if h.isGuest(m) {
+			if err := h.checkGuestLimit(); err != nil {
+				return nil, err.Error()
+			}
+		}
+		p = h.addClient(m)
+	} else if p.dialled {
+		return nil, "of two relays, the one with the higher id must dial"
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open > 0 && p.nonce != x.nonce {
-		if x.life < p.life {
+		if x.life < p.life && !h.isGuest(m) { // a guest needs no clock
 			return nil, fmt.Sprintf("a newer process with the identity of %s is connected; every process needs its own identity", m)
 		}
 		h.logger.Warn("a newer process replaced a connected process with the same identity", "peer", m.String())
@@ -194,20 +195,8 @@ func (h *Host) leave(p *peer, _ *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.open--
-	if p.open > 0 || p.member.First.IsReplica() {
-		return
-	}
-	for _, k := range p.links {
-		if k != nil {
-			k.end()
-		}
-	}
-	delete(h.clients, p.member.First)
-	for i, q := range h.ranges {
-		if q == p {
-			h.ranges = append(h.ranges[:i:i], h.ranges[i+1:]...)
-			break
-		}
+	if p.open == 0 && !p.member.First.IsReplica() {
+		h.removeClient(p, io.EOF)
 	}
 }
 
@@ -269,11 +258,19 @@ type batched struct {
 	items []item
 }
 
+func (h *Host) connOver(t net.Conn, p *peer, class protocols.Class) *conn {
+	c := &conn{
+		h: h, charge: h.count.charge(), peer: p, class: class, net: t,
+		gone: make(chan struct{}), said: make(chan struct{}), over: make(chan struct{}),
+	}
+	c.credit.init(p.limits.creditFrames, p.limits.creditBytes)
+	return c
+}
+
 func (h *Host) newConn(t net.Conn, p *peer, class protocols.Class) (*conn, error) {
 	s := h.newStream(t, p)
-	c := &conn{h: h, charge: h.count.charge(), peer: p, class: class, net: s, gone: make(chan struct{}), said: make(chan struct{}), over: make(chan struct{})}
+	c := h.connOver(s, p, class)
 	s.fail, s.framed = c.close, true
-	c.credit.init(h.limits.CreditFrames, h.limits.CreditBytes)
 	if !h.conns.add(c) {
 		return nil, errors.Join(errStopping, t.Close())
 	}
@@ -295,11 +292,14 @@ func (c *conn) close(why error) {
 		return
 	}
 	close(c.gone)
-	c.h.count.disconnects.Add(1)
+	if !c.peer.local {
+		c.h.count.disconnects.Add(1)
+	}
 	c.credit.end()
 	_ = c.net.Close() // whatever it says, the connection is gone
 	switch {
-	case errors.Is(why, errStopping), errors.Is(why, errReplaced), errors.Is(why, errCut), errors.Is(why, errLast), errors.Is(why, errAged), errors.Is(why, io.EOF):
+	case errors.Is(why, errStopping), errors.Is(why, errReplaced), errors.Is(why, errCut), errors.Is(why, errLast),
+		errors.Is(why, errAged), errors.Is(why, errIdle), errors.Is(why, io.EOF):
 		c.h.logger.Debug("connection closed", "peer", c.peer.member.String(), "class", c.class.String(), "reason", why)
 	default:
 		c.h.logger.Warn("connection closed after an error", "peer", c.peer.member.String(), "class", c.class.String(), "reason", why)
@@ -370,7 +370,8 @@ func (c *conn) read() error {
 }
 
 func (c *conn) frames() error {
-	buf := make([]byte, readBuffer)
+	limits := c.peer.limits
+	buf := make([]byte, limits.buffer)
 	start, end := 0, 0
 	// Of the frame that has begun: when it did, and for what size its end was limited, -1
 	// where it has not.
@@ -380,8 +381,8 @@ func (c *conn) frames() error {
 		whole := 0 // bytes of the frame that begins at start, once known
 		if end-start >= 4 {
 			n := binary.BigEndian.Uint32(buf[start:])
-			if n > protocols.MaxFrame-4 || n < 2 {
-				return violated("invalid frame length of %d bytes; 2 to %d are allowed", n, protocols.MaxFrame-4)
+			if n > uint32(limits.frame-4) || n < 2 {
+				return violated("invalid frame length of %d bytes; 2 to %d are allowed", n, limits.frame-4)
 			}
 			whole = 4 + int(n)
 		}
@@ -404,8 +405,8 @@ func (c *conn) frames() error {
 		switch {
 		case start == end:
 			start, end = 0, 0
-			if len(buf) > 16*readBuffer {
-				buf = make([]byte, readBuffer)
+			if len(buf) > 16*limits.buffer {
+				buf = make([]byte, limits.buffer)
 			}
 		case start > 0 && (end == len(buf) || whole > len(buf)-start):
 			end = copy(buf, buf[start:end])

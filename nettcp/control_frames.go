@@ -39,7 +39,7 @@ func appendGap(dst []byte, lost uint64) []byte {
 // appendWords appends what a replica does not know yet. It is called when the messages that go with it
 // were taken from the queue: their records are durable, and the mark covers them.
 func (k *link) appendWords(buf []byte, c *conn) []byte {
-	if !k.peer.member.First.IsReplica() {
+	if !k.peer.member.First.IsReplica() || k.peer.local {
 		return buf
 	}
 	if m := k.h.marks.own.Load(); m != nil && m.record != c.marked {

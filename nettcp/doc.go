@@ -45,7 +45,10 @@
 // without affecting other connections. A frame timeout, a write timeout or malformed input closes the connection, logs
 // the reason and increments a counter.
 //
-// Clients connect to replicas, and to client processes that have an address, such as gateways ([Host.Reach]).
+// Clients connect to replicas, and to client processes that have an address, such as gateways ([Host.Reach]). Relays
+// and leaves are client processes with a [Follower] configuration. A relay admits leaves by their certificates alone,
+// up to a limit, and gives each a small queue, credit and maximum frame size. A replica and its agents exchange
+// messages within their process.
 //
 // Connections are replaced twice a day without message loss, so that a peer whose key was removed from the directory
 // does not stay connected. Certificates and CAs can be replaced at run time ([Host.Renew]) and apply to new

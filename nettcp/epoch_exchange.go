@@ -25,7 +25,7 @@ type Epochs interface {
 
 const (
 	epochsProtocol   = "edgebft-epochs/1" // ALPN name
-	maxEpochProof    = 4 << 20
+	maxEpochProof    = 8 << 20
 	exchangeTimeout  = time.Minute
 	minExchangePause = 2 * time.Second
 	maxExchangePause = 30 * time.Second
@@ -34,12 +34,10 @@ const (
 // offerEpochs runs until the host stops or the replica leaves the cluster.
 func (h *Host) offerEpochs(p *peer) {
 	for pause := minExchangePause; p.standing.Load() == belongs; {
-		select {
-		case <-time.After(pause):
-		case <-h.stop.Done():
+		if !h.sleep(pause) {
 			return
 		}
-		if !p.connected() && !p.way.cut() && h.dialEpochs(p) {
+		if !p.connected() && !p.way.cut() && h.dialEpochs(h.member(p.member.First)) {
 			pause = min(2*pause, maxExchangePause)
 		} else {
 			pause = minExchangePause
@@ -47,11 +45,11 @@ func (h *Host) offerEpochs(p *peer) {
 	}
 }
 
-// dialEpochs reports whether the replica's address accepted a connection.
-func (h *Host) dialEpochs(p *peer) bool {
+// dialEpochs reports whether the member's address accepted a connection.
+func (h *Host) dialEpochs(m *Member) bool {
 	ctx, cancel := context.WithTimeout(h.ctx, h.limits.Handshake)
 	defer cancel()
-	raw, err := h.rawDial(ctx, h.member(p.member.First))
+	raw, err := h.rawDial(ctx, m)
 	if err != nil || !h.conns.add(raw) {
 		return false
 	}

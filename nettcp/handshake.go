@@ -207,7 +207,7 @@ func (h *Host) check(x *hello, m *Member) string {
 	if own := h.hello(nil, 0).genesis; x.genesis != own && x.genesis != (protocols.Digest{}) && own != (protocols.Digest{}) {
 		return fmt.Sprintf("its ledger has genesis %s, this process has %s: their scenarios or genesis files differ", hex.EncodeToString(x.genesis[:8]), hex.EncodeToString(own[:8]))
 	}
-	if m == h.self {
+	if m.First == h.self.First {
 		return "it has the same identity as this process"
 	}
 	return ""
@@ -220,7 +220,7 @@ func (h *Host) checkClass(class byte, m *Member) string {
 		if h.nativeStreams() == nil || !m.First.IsReplica() {
 			return "it requests a stream, which only replicas of native protocols may do"
 		}
-	case protocols.Class(class) >= protocols.NumClasses || !h.uses(protocols.Class(class)):
+	case protocols.Class(class) >= protocols.NumClasses || !h.carries(m, protocols.Class(class)):
 		return fmt.Sprintf("it requests traffic class %d, which this protocol does not use", class)
 	}
 	return ""
@@ -272,7 +272,7 @@ func (h *Host) greet(ctx context.Context, raw net.Conn, p *peer, class byte, fol
 	if err := t.HandshakeContext(ctx); err != nil {
 		return fail(err)
 	}
-	if proven.First != p.member.First {
+	if proven.First != p.member.First || h.isGuest(proven) {
 		p.standing.CompareAndSwap(hasLeft, forgotten) // its successor has its address
 		return fail(fmt.Errorf("%s answers at the address of %s", proven, p.member))
 	}

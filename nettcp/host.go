@@ -41,8 +41,8 @@ type Limits struct {
 	// Flight is the maximum number of bytes in flight per connection on a shaped path; default 16 MiB. Further data
 	// waits in the link's queue.
 	Flight int
-	// Pending is the maximum number of connections with an incomplete handshake; default 64. At the limit, each new
-	// connection evicts a random pending one.
+	// Pending is the maximum number of connections with an incomplete handshake; default 64, or 256 on a relay. At the
+	// limit, each new connection evicts a random pending one.
 	Pending int
 	// Life is the maximum age of an outbound connection; default 12 h. The connection is replaced, without message
 	// loss, at a random time in the second half of that period.
@@ -89,6 +89,8 @@ type Config struct {
 	Address func(replica protocols.NodeID) string
 	// Epochs, if set, lets the process catch up with reconfigurations that it has missed.
 	Epochs Epochs
+	// Follower, if set, makes a client process a relay or a leaf.
+	Follower *Follower
 	// Storage holds a replica's write-ahead log. If it is nil, nothing is persisted.
 	Storage *Storage
 	// Confirm is the number of peers that must report their watermark for this replica's log before the replica
@@ -185,6 +187,8 @@ type Host struct {
 	ranges  []*peer                    // the same
 	left    []*peer                    // replicas that left and are still dialled, in that order
 
+	local [protocols.NumClasses]*link // see localLink; guarded by mu
+
 	ctx     context.Context
 	cancel  context.CancelFunc
 	stop    chansync.SetOnce
@@ -217,6 +221,12 @@ func New(cfg Config) (*Host, error) {
 	}
 	if err := cfg.Identity.check(h.self); err != nil {
 		return nil, fmt.Errorf("nettcp: %w", err)
+	}
+	if cfg.Follower != nil && (!h.self.First.IsClient() || !h.uses(protocols.ClassClient)) {
+		return nil, fmt.Errorf("nettcp: Config.Follower needs a client identity and messages of class %s", protocols.ClassClient)
+	}
+	if h.admitsGuests() && cfg.Limits.Pending == 0 {
+		h.limits.Pending = defaultMaxGuests / 2 // the leaves of a failed relay arrive together
 	}
 	proof, err := newCredentials(cfg.Identity.Certificate, cfg.Directory.authorities())
 	if err != nil {
@@ -364,7 +374,7 @@ func (h *Host) Start() (err error) {
 	} else if err := h.startReplica(boot, records); err != nil {
 		return err
 	}
-	if h.replica != nil || h.self.First.IsClient() && h.self.Address != "" {
+	if h.replica != nil || h.self.First.IsClient() && h.self.Address != "" && !h.isLeaf() {
 		if err := h.listen(); err != nil {
 			return err
 		}
@@ -388,6 +398,7 @@ func (h *Host) Start() (err error) {
 			h.reach(p)
 		}
 	}
+	h.completeMesh()
 	h.mu.Unlock()
 	h.goRun(h.confirm)
 	if h.log != nil {
@@ -400,7 +411,11 @@ func (h *Host) Start() (err error) {
 	if h.replica != nil {
 		h.goRun(h.measureTrips)
 	}
-	h.goRun(h.watchClock)
+	if !h.isLeaf() {
+		h.goRun(h.watchClock)
+	} else if h.cfg.Epochs != nil {
+		h.goRun(h.seekEpochs)
+	}
 	return nil
 }
 

@@ -3,6 +3,7 @@
 package nettcp
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -156,7 +157,7 @@ func (k *link) add(pl *payload, to protocols.NodeID) bool {
 	n := pl.size()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.ended || k.cut || k.bytes > 0 && k.bytes+n > k.h.limits.Queue {
+	if k.ended || k.cut || k.bytes > 0 && k.bytes+n > k.peer.limits.queue {
 		k.lost++
 		k.h.count.dropped.Add(1)
 		return false
@@ -192,7 +193,7 @@ func (k *link) signal() {
 // attach gives the link a connection that is ready. An older one is closed.
 func (k *link) attach(c *conn) {
 	k.mu.Lock()
-	if k.cut {
+	if k.cut || k.ended {
 		k.mu.Unlock()
 		c.close(errCut)
 		return
@@ -231,6 +232,15 @@ func (k *link) detach(c *conn, why error) *conn {
 	k.mu.Unlock()
 	k.signal()
 	return next
+}
+
+// discard drops the queued messages, and reports them to the peer as a gap. The caller holds k.mu.
+func (k *link) discard() {
+	n := uint64(len(k.queue))
+	k.lost += n
+	k.h.count.dropped.Add(n)
+	clear(k.queue)
+	k.queue, k.bytes, k.count = k.queue[:0], 0, 0
 }
 
 // end makes the writer return.
@@ -314,9 +324,11 @@ func (k *link) write() {
 			bytes += uint64(len(buf))
 			err = c.send(buf)
 		}
-		k.h.count.framesOut[k.class].Add(frames)
-		k.h.count.bytesOut[k.class].Add(bytes)
-		if cap(buf) > 16*writeChunk {
+		if !k.peer.local {
+			k.h.count.framesOut[k.class].Add(frames)
+			k.h.count.bytesOut[k.class].Add(bytes)
+		}
+		if cap(buf) > 16*k.peer.limits.buffer {
 			buf = nil
 		}
 		if err != nil {
@@ -346,6 +358,10 @@ type peer struct {
 	member *Member
 	way    *way
 	links  [protocols.NumClasses]*link
+	limits peerLimits
+
+	local   bool // it is this process
+	dialled bool // it is a client process that this side dials; guarded by Host.mu
 
 	mu    sync.Mutex
 	nonce uint64 // of the life that is connected
@@ -361,9 +377,9 @@ type peer struct {
 }
 
 func newPeer(h *Host, m *Member) *peer {
-	p := &peer{member: m, way: h.shaper.way(m.First)}
+	p := &peer{member: m, way: h.wayTo(m), limits: h.limitsOf(m)}
 	for c := range p.links {
-		if h.uses(protocols.Class(c)) {
+		if h.carries(m, protocols.Class(c)) {
 			p.links[c] = newLink(h, p, protocols.Class(c))
 		}
 	}
@@ -403,17 +419,33 @@ func (h *Host) route(to protocols.NodeID, class protocols.Class) *link {
 	}
 	if to.IsReplica() {
 		p := h.other(to)
-		if p == nil {
+		if p == nil || h.isLeaf() {
 			return nil
 		}
 		return p.links[class]
 	}
 	h.mu.RLock()
 	defer h.mu.RUnlock()
+	if p := h.clients[to]; p != nil {
+		return p.links[class]
+	}
 	for _, p := range h.ranges {
 		if p.member.Has(to) {
 			return p.links[class]
 		}
+	}
+	return nil
+}
+
+// linkTo is like route, but also creates the links that exist only on demand.
+func (h *Host) linkTo(to protocols.NodeID, class protocols.Class) *link {
+	switch k := h.route(to, class); {
+	case k != nil:
+		return k
+	case h.isLeaf():
+		return h.dialOnDemand(to, class)
+	case len(h.agents) > 0 && h.destination(to).keys != nil:
+		return h.localLink(class)
 	}
 	return nil
 }
@@ -425,10 +457,16 @@ const (
 	dialLeft  = 30 * time.Second // the most for a replica that has left
 )
 
-// dial keeps a connection to a replica open, for one class, until the host stops or forgets the replica.
+// dial keeps a connection to a peer open, for one class, until the host stops or forgets the peer.
 func (h *Host) dial(p *peer, class protocols.Class) {
-	wait := dialFirst
-	failed := 0
+	first, unreachable := dialFirst, "no connection to a replica"
+	if h.isLeaf() {
+		first = leafDialPause
+	}
+	if h.isRelay(p.member) {
+		unreachable = "no connection to a relay"
+	}
+	wait, failed := first, 0
 	for h.ctx.Err() == nil && p.standing.Load() != forgotten {
 		changed := h.shaper.changed()
 		c, err := h.connect(p, class, false)
@@ -449,17 +487,21 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 				c = p.links[class].detach(c, err)
 			}
 			if time.Since(began) > dialMost {
-				wait = dialFirst
+				wait = first
 			}
+		} else if k := p.links[class]; h.isRelay(p.member) { // or each of many failed relays would fill a queue
+			k.mu.Lock()
+			k.discard()
+			k.mu.Unlock()
 		}
-		if h.ctx.Err() != nil {
+		if h.ctx.Err() != nil || p.standing.Load() == forgotten {
 			return
 		}
 		most := dialMost
 		if failed++; p.standing.Load() != belongs {
 			most = dialLeft
 		} else if failed == 1 || failed%32 == 0 {
-			h.logger.Info("no connection to a replica", "peer", p.member.String(), "class", class.String(), "attempts", failed, "error", err)
+			h.logger.Info(unreachable, "peer", p.member.String(), "class", class.String(), "attempts", failed, "error", err)
 		}
 		// Half to all of the wait, so that peers do not all come back at once.
 		t := time.NewTimer(wait/2 + rand.N(wait/2))
@@ -467,7 +509,7 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 		case <-t.C:
 		case <-changed: // perhaps a fault is over
 			t.Stop()
-			wait = dialFirst
+			wait = first
 			continue
 		case <-h.ctx.Done():
 			t.Stop()
@@ -484,7 +526,7 @@ func (h *Host) connect(p *peer, class protocols.Class, follows bool) (*conn, err
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, h.limits.Handshake)
 	defer cancel()
-	raw, err := h.rawDial(ctx, h.member(p.member.First))
+	raw, err := h.rawDial(ctx, cmp.Or(h.member(p.member.First), p.member))
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@
 package nettcp
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"slices"
@@ -110,39 +111,53 @@ func (h *Host) admitPeers(peers []protocols.Peer) {
 
 var errRevoked = errors.New("its identity was revoked")
 
-// SetClients replaces Directory.Clients on a replica's host. Processes whose keys are no longer listed are disconnected.
+// SetClients replaces Directory.Clients on the host of a replica or a follower. Processes whose entries have changed
+// are disconnected, as are guests that Follower.Guest no longer admits. A follower keeps its own entry.
 func (h *Host) SetClients(clients []Member) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.cfg.Follower != nil {
+		clients = slices.DeleteFunc(slices.Clone(clients), func(m Member) bool { return m.First == h.self.First })
+		clients = append(clients, *h.self)
+		slices.SortFunc(clients, func(a, b Member) int { return cmp.Compare(a.First, b.First) })
+	}
 	old, next := h.granted.Load(), *h.cfg.Directory
-	if next.Clients = clients; slices.Equal(clients, old.Clients) {
-		return nil
-	}
-	if err := next.Check(); err != nil {
-		return err
-	}
-	h.granted.Store(&next)
-	for _, m := range slices.Concat(old.Clients, clients) {
-		if slices.Contains(old.Clients, m) && slices.Contains(clients, m) {
-			continue
+	if next.Clients = clients; !slices.Equal(clients, old.Clients) {
+		if err := next.Check(); err != nil {
+			return err
 		}
-		for _, k := range h.rings {
-			auth.Forget(k, m.First)
-		}
-		if p := h.clients[m.First]; p != nil {
-			for _, k := range p.links {
-				if k != nil {
-					k.drop(errRevoked)
-				}
+		h.granted.Store(&next)
+		for _, m := range slices.Concat(old.Clients, clients) {
+			if slices.Contains(old.Clients, m) && slices.Contains(clients, m) {
+				continue
 			}
+			for _, k := range h.rings {
+				auth.Forget(k, m.First)
+			}
+			if p := h.clients[m.First]; p != nil {
+				h.removeClient(p, errRevoked)
+			}
+		}
+		h.completeMesh()
+	}
+	for _, p := range h.ranges {
+		if err := h.checkGrant(p.member); err != nil {
+			h.removeClient(p, err)
 		}
 	}
 	return nil
 }
 
-func (h *Host) revoked(m *Member) bool {
-	current := h.member(m.First)
-	return m.First.IsClient() && (current == nil || current.TLS != m.TLS)
+// checkGrant returns an error if an authenticated client process may not be connected.
+func (h *Host) checkGrant(m *Member) error {
+	switch current := h.member(m.First); {
+	case !m.First.IsClient():
+	case current == nil && h.isGuest(m):
+		return h.cfg.Follower.Guest(m.First)
+	case current == nil || current.TLS != m.TLS || h.isGuest(m):
+		return errRevoked
+	}
+	return nil
 }
 
 // lastLeft is how many of those that left a replica goes on dialling.
@@ -204,6 +219,9 @@ const (
 
 // reach keeps connections to a replica open if this side has to.
 func (h *Host) reach(p *peer) {
+	if h.isLeaf() {
+		return
+	}
 	if h.cfg.Epochs != nil && p.member.First.IsReplica() {
 		h.goRun(func() { h.offerEpochs(p) })
 	}

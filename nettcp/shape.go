@@ -141,6 +141,7 @@ type shaper struct {
 
 func (s *shaper) init(d *Directory, self *Member) {
 	s.ways, s.streams, s.news = make(map[protocols.NodeID]*way), make(map[*stream]struct{}), make(chan struct{})
+	s.ways[protocols.Nobody] = new(way) // to guests
 	for _, list := range [][]Member{d.Replicas, d.Clients} {
 		for i := range list {
 			if m := &list[i]; m != self {
@@ -189,7 +190,7 @@ func (h *Host) Shape(s Shape) error {
 		if m == nil && h.cfg.Directory.Member(id) != nil { // revoked since the start
 			continue
 		}
-		if m == nil || m == h.self {
+		if m == nil || m.First == h.self.First {
 			return fmt.Errorf("nettcp: invalid path from %s to node %d; the target must be another process of the cluster", h.self, id)
 		}
 		if _, twice := paths[m.First]; twice {
@@ -257,11 +258,7 @@ func (k *link) sever(cut bool) {
 	k.mu.Lock()
 	k.cut = cut
 	if cut {
-		n := uint64(len(k.queue))
-		k.lost += n
-		k.h.count.dropped.Add(n)
-		clear(k.queue)
-		k.queue, k.bytes, k.count = k.queue[:0], 0, 0
+		k.discard()
 	}
 	k.mu.Unlock()
 	if cut {

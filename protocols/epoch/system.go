@@ -48,6 +48,9 @@ type Options struct {
 	// Beside returns the first client of the process that a client belongs to: what one client of a process has checked, the others need not check
 	// again. All of them belong to one if it is nil.
 	Beside func(client protocols.NodeID) protocols.NodeID
+	// Readers, if set, returns the nodes that may fetch certified blocks in the epoch of a record, in addition to
+	// protocols.Config.Readers.
+	Readers func(r *Record) protocols.Group
 }
 
 func (x *system) known() []Link {
@@ -150,6 +153,9 @@ func (x *system) config(c *protocols.Config, r *Record, self protocols.NodeID) *
 	own.Replicas = protocols.Replicas(own.N)
 	if set := r.options(); len(set) > 0 {
 		own.Options = c.Options.With(set)
+	}
+	if x.opt.Readers != nil && self.IsReplica() {
+		own.Readers = slices.Concat(c.Readers, x.opt.Readers(r))
 	}
 	if x.opt.Application != nil {
 		if other := x.opt.Application(r); other != nil {

@@ -26,7 +26,7 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	if slots := x.opt.Ahead; slots > 0 && (waiting == 0 || !x.queue[x.head].replayed) {
 		add("ordered batches that wait for their execution", waiting, slots)
 		add("own checkpoints that are not stable", len(x.checkpoints), slots)
-		add("executed requests that could be taken back", len(x.exec.undo), slots*x.opt.BatchMax+heldForReaders)
+		add("executed requests that could be taken back", len(x.exec.undo), slots*x.opt.BatchMax+int(x.heldForReaders()))
 	}
 	if o, ok := x.orderer.(protocols.Bounded); ok {
 		dst = o.Bounds(dst)

@@ -62,6 +62,7 @@ func (r *Reader) certified(c *Certificate) {
 	}
 	l.cert = *c
 	l.transfer = NewTransfer(r.env, idleMost*r.Every, func() uint64 { return c.Applied })
+	l.transfer.StoreLarge()
 	l.transfer.Fetch(c.Applied, c.State, []int{int(r.at)})
 	l.transfer.onSkip = func() {
 		l.skipped++

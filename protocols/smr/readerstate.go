@@ -56,13 +56,14 @@ func (s *readerState) forget(now protocols.Time, x *notary) {
 	}
 }
 
-// heldForReaders bounds how many requests below a stable checkpoint can still be taken back, so that the state that readers
-// are given can be made also while nobody asks for anything new.
-const heldForReaders = 2048
+// heldForReaders returns how many requests below a stable checkpoint may keep their undo records, so that the last
+// certified state can be rebuilt for readers on an idle ledger. It covers the distance between two such states, and two
+// blocks whose certificates are late.
+func (x *notary) heldForReaders() uint64 { return min(max((stateEvery+2)*x.opt.Block, 1<<11), 1<<15) }
 
 // released is what of the history will not be taken back, once a checkpoint after so many requests is stable.
 func (x *notary) released(index uint64) uint64 {
-	if whole := x.certs.whole.Applied; len(x.cfg.Readers) > 0 && whole > 0 && whole < index && index-whole <= heldForReaders {
+	if whole := x.certs.whole.Applied; len(x.cfg.Readers) > 0 && whole > 0 && whole < index && index-whole <= x.heldForReaders() {
 		return whole
 	}
 	return index

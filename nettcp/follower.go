@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nettcp
+
+import (
+	"cmp"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Follower configures a client process as a relay or a leaf. These exchange messages of protocols.ClassClient with
+// relays, the clients that have an address in the directory. Relays keep a full mesh, in which the higher id dials. A
+// leaf dials a relay when it sends to it, and closes the connection after 10 s without traffic. Messages for an
+// unreachable relay are dropped.
+type Follower struct {
+	// Leaf is set for a process that neither listens nor sends to replicas. It authenticates relays only by their keys
+	// in the directory, so it needs no clock. The directory must list the leaf itself.
+	Leaf bool
+	// Guest, if set, decides whether a relay admits a client that has a certificate from the cluster's CA but is not in
+	// the directory. The error is sent to the client. Guest is called for each connection, and by Host.SetClients for
+	// each connected guest. It must be safe for concurrent use and must not call the Host.
+	//
+	// A guest can send only messages with protocols.SealNone, and only to the relay's first node.
+	Guest func(id protocols.NodeID) error
+	// MaxGuests is the maximum number of connected guests; default 512.
+	MaxGuests int
+
+	idleTimeout time.Duration // replaces leafIdleTimeout in tests
+}
+
+const (
+	leafIdleTimeout = 10 * time.Second
+	// leafDialPause replaces dialFirst, because hundreds of leaves may retry at one relay.
+	leafDialPause = 500 * time.Millisecond
+)
+
+var errIdle = errors.New("the connection was idle")
+
+func (h *Host) isLeaf() bool { return h.cfg.Follower != nil && h.cfg.Follower.Leaf }
+
+// isRelay reports whether this host is a follower and m, which may be nil, is a relay other than this host.
+func (h *Host) isRelay(m *Member) bool {
+	return h.cfg.Follower != nil && m != nil && m.First.IsClient() && m.Address != "" && m.First != h.self.First
+}
+
+// completeMesh dials the relays with lower ids. The caller holds h.mu.
+func (h *Host) completeMesh() {
+	if h.isLeaf() || h.phase < connects || h.stop.IsSet() {
+		return
+	}
+	clients := h.granted.Load().Clients
+	for i := range clients {
+		if m := &clients[i]; h.isRelay(m) && m.First < h.self.First && h.clients[m.First] == nil {
+			h.dialClient(m)
+		}
+	}
+}
+
+// dialOnDemand returns the link from a leaf to a relay, or nil. The link queues messages during the handshake.
+func (h *Host) dialOnDemand(to protocols.NodeID, class protocols.Class) *link {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m := h.member(to)
+	if !h.isRelay(m) || class != protocols.ClassClient || h.stop.IsSet() {
+		return nil
+	}
+	p := h.clients[m.First]
+	if p == nil {
+		p = h.dialClient(m)
+		h.goRun(func() { h.closeWhenIdle(p) })
+	}
+	return p.links[class]
+}
+
+func (h *Host) closeWhenIdle(p *peer) {
+	k, timeout := p.links[protocols.ClassClient], cmp.Or(h.cfg.Follower.idleTimeout, leafIdleTimeout)
+	for wait := timeout; wait > 0; {
+		if !h.sleep(wait) {
+			return
+		}
+		k.mu.Lock()
+		wait = timeout - h.elapsed().Sub(max(k.writes.queued, protocols.Time(p.lastRead.Load())))
+		k.mu.Unlock()
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.removeClient(p, errIdle)
+}
+
+// sleep returns false if the host stops first.
+func (h *Host) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-h.stop.Done():
+		return false
+	}
+}
+
+// seekEpochs asks one relay and one replica at a time for later epochs while a leaf is connected to no relay: the
+// relays that it knows may have been replaced.
+func (h *Host) seekEpochs() {
+	for pause, turn := minExchangePause, rand.N(1<<16); h.sleep(spread(pause)); turn++ {
+		h.mu.RLock()
+		connected := slices.ContainsFunc(h.ranges, (*peer).connected)
+		h.mu.RUnlock()
+		if connected {
+			pause = minExchangePause
+			continue
+		}
+		var relays, replicas []*Member
+		for _, m := range h.granted.Load().Clients {
+			if h.isRelay(&m) {
+				relays = append(relays, &m)
+			}
+		}
+		for _, p := range h.others() {
+			if p != nil && p.standing.Load() == belongs {
+				replicas = append(replicas, h.member(p.member.First))
+			}
+		}
+		known := h.cfg.Epochs.Current()
+		for _, list := range [][]*Member{relays, replicas} {
+			if len(list) > 0 && h.cfg.Epochs.Current() == known {
+				h.dialEpochs(list[turn%len(list)])
+			}
+		}
+		if pause = min(2*pause, maxExchangePause); h.cfg.Epochs.Current() != known {
+			pause = minExchangePause
+		}
+	}
+}

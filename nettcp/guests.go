@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nettcp
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"crypto/x509"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+)
+
+const defaultMaxGuests = 512
+
+// peerLimits bounds the memory of one link and its connection. Sizes are in bytes.
+type peerLimits struct {
+	queue, frame              int
+	creditFrames, creditBytes int
+	buffer                    int // initial read buffer; idle read and write buffers keep at most 16 times as much
+}
+
+// limitsOf returns the limits for a peer. They are lower at both ends of a leaf's connection: a relay has hundreds of
+// guests, which send at most one operation per frame, and a leaf has little memory.
+func (h *Host) limitsOf(m *Member) peerLimits {
+	l := peerLimits{h.limits.Queue, protocols.MaxFrame, h.limits.CreditFrames, h.limits.CreditBytes, readBuffer}
+	switch {
+	case h.isGuest(m):
+		l.queue, l.frame, l.buffer = min(l.queue, 2<<20), protocols.MaxOperation+4<<10, 2<<10
+		l.creditFrames, l.creditBytes = min(l.creditFrames, 64), min(l.creditBytes, 256<<10)
+	case h.isLeaf():
+		l.queue, l.frame, l.buffer = min(l.queue, 8<<20), 8<<20, 8<<10
+		l.creditBytes = min(l.creditBytes, 2<<20)
+	}
+	return l
+}
+
+func (h *Host) admitsGuests() bool { return h.cfg.Follower != nil && h.cfg.Follower.Guest != nil }
+
+// isGuest reports whether m comes from guestOf. Members of the directory have keys for their messages.
+func (h *Host) isGuest(m *Member) bool { return h.admitsGuests() && m.Public == (auth.Public{}) }
+
+// guestOf returns the client that a verified certificate names, or nil if it cannot be a guest.
+func (h *Host) guestOf(c *x509.Certificate) *Member {
+	key, _ := c.PublicKey.(ed25519.PublicKey)
+	number, named := strings.CutPrefix(c.Subject.CommonName, "node ")
+	n, err := strconv.ParseInt(number, 10, 32)
+	id := protocols.NodeID(n)
+	if !h.admitsGuests() || key == nil || !named || err != nil || !id.IsClient() || h.member(id) != nil {
+		return nil
+	}
+	return &Member{First: id, Count: 1, TLS: [32]byte(key)}
+}
+
+// checkGuestLimit returns an error if there is no room for another guest. The caller holds h.mu.
+func (h *Host) checkGuestLimit() error {
+	guests := 0
+	for _, p := range h.ranges {
+		if h.isGuest(p.member) {
+			guests++
+		}
+	}
+	if limit := cmp.Or(h.cfg.Follower.MaxGuests, defaultMaxGuests); guests >= limit {
+		return fmt.Errorf("the relay has reached its limit of %d connected leaves; use another relay, or add one", limit)
+	}
+	return nil
+}
+
+// wayTo returns the emulated path to a process. Guests share one, so that they leave nothing behind.
+func (h *Host) wayTo(m *Member) *way {
+	if h.isGuest(m) {
+		return h.shaper.way(protocols.Nobody)
+	}
+	return h.shaper.way(m.First)
+}
