@@ -5,6 +5,7 @@ package pag
 import (
 	"slices"
 
+	"github.com/edgebft/edgebft/pag/internal/announce"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -38,6 +39,32 @@ func (n *Node) onEpoch(from protocols.NodeID, m *Epoch) {
 	}
 	if len(a.by) > n.Faulty {
 		n.Announce(a.epoch)
+	}
+}
+
+// onChange handles EPOCH-CHANGE as the announcement of the epoch that it describes.
+func (n *Node) onChange(from protocols.NodeID, m *announce.Change) {
+	last := n.Epoch()
+	if n.Committee.Index(from) < 0 || m.Number != last.Number+1 {
+		n.requestEpoch(from, m.Number)
+		return
+	}
+	members := slices.DeleteFunc(slices.Concat(last.Members, m.Joined), func(id protocols.NodeID) bool {
+		_, left := slices.BinarySearch(m.Left, id)
+		_, source := slices.BinarySearch(m.Sources, id)
+		return left || source
+	})
+	slices.Sort(members)
+	n.onEpoch(from, &Epoch{
+		Number: m.Number, First: m.First, Seed: last.Seed,
+		Members: slices.Compact(members), Sources: m.Sources, Joined: m.Joined,
+	})
+}
+
+// requestEpoch asks a member of the committee for its epoch if that is later than the node's.
+func (n *Node) requestEpoch(from protocols.NodeID, number uint64) {
+	if own := n.Epoch().Number; number > own && n.Committee.Index(from) >= 0 {
+		n.env.Send(from, &announce.Latest{Number: own})
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/pag/internal/announce"
 	"github.com/edgebft/edgebft/pag/sethash"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -413,6 +414,12 @@ func (n *Node) Receive(e *protocols.Envelope, m protocols.Message, v protocols.V
 	switch m := m.(type) {
 	case *Epoch:
 		n.onEpoch(e.From, m)
+		return
+	case *announce.Change:
+		n.onChange(e.From, m)
+		return
+	case *announce.Latest:
+		n.requestEpoch(e.From, m.Number)
 		return
 	case *Verdict:
 		n.onVerdict(e.From, m)

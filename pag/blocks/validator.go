@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/pag"
+	"github.com/edgebft/edgebft/pag/internal/announce"
 	"github.com/edgebft/edgebft/pag/roster"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -155,7 +156,7 @@ func (v *Validator) Receive(e *protocols.Envelope, m protocols.Message, verdicts
 		if verdicts.All() {
 			v.look(m)
 		}
-	case *pag.Verdict, *roster.Petition:
+	case *pag.Verdict, *roster.Petition, *announce.Latest:
 		v.Agent.Receive(e, m, verdicts)
 	}
 	if e.Path == GossipPath {

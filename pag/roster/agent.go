@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/pag"
+	"github.com/edgebft/edgebft/pag/internal/announce"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -109,6 +110,10 @@ func (a *Agent) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 	case *Petition:
 		if a.clerk != nil {
 			a.clerk.OnPetition(e.From, m)
+		}
+	case *announce.Latest:
+		if a.clerk != nil {
+			a.clerk.sendEpoch(e.From, m.Number)
 		}
 	default:
 		a.inner.Receive(e, m, v)

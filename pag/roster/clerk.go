@@ -30,7 +30,8 @@ type Clerk struct {
 	round     uint64
 	busy      bool
 	pending   bool
-	news      []*pag.Epoch // that have not begun
+	news      news
+	answered  map[protocols.NodeID]bool // nodes that were sent an epoch in this round
 }
 
 // Bounds of what waits to be submitted; what exceeds them is dropped, since it comes again.
@@ -48,7 +49,7 @@ const idle = 8
 func NewClerk(cfg *Config, submit func(op []byte), learned func(e *pag.Epoch)) *Clerk {
 	return &Clerk{
 		cfg: cfg, submit: submit, learned: learned, ignored: make(map[protocols.NodeID]struct{}),
-		state: State{Epochs: []*pag.Epoch{cfg.Gossip.Genesis}},
+		state: State{Epochs: []*pag.Epoch{cfg.Gossip.Genesis}}, answered: make(map[protocols.NodeID]bool),
 	}
 }
 
@@ -93,8 +94,8 @@ func (c *Clerk) OnPetition(from protocols.NodeID, p *Petition) {
 	if p.Node != from || c.guilty(from) {
 		return
 	}
-	if last := c.state.last(); p.Epoch != last.Number {
-		c.env.Send(from, last)
+	if p.Epoch != c.state.last().Number {
+		c.sendEpoch(from, p.Epoch)
 		return
 	}
 	if c.state.wanted(p) && len(c.petitions) < maxWaiting && !slices.ContainsFunc(c.petitions, func(o *Petition) bool { return o.Node == p.Node }) {
@@ -102,10 +103,10 @@ func (c *Clerk) OnPetition(from protocols.NodeID, p *Petition) {
 	}
 }
 
-// Round begins a round: the clerk submits what it has, and repeats what is to be announced.
+// Round begins a round: the clerk submits what it has, and reminds the members of a coming epoch.
 func (c *Clerk) Round(round uint64) {
 	c.round = round
-	c.announce()
+	c.remind()
 	due := len(c.verdicts)+len(c.petitions) > 0 || c.pending || (round+uint64(c.cfg.Clerks.Index(c.env.Self())))%idle == 0
 	if c.busy || !due {
 		return
@@ -136,11 +137,12 @@ func (c *Clerk) Result(result []byte) {
 	c.verdicts, c.petitions = slices.Delete(c.verdicts, 0, c.sent), slices.Delete(c.petitions, 0, c.asked)
 	c.pending = d.Pending
 	for _, e := range d.Epochs {
-		if e.Number != c.state.last().Number+1 {
-			c.state.Epochs = nil // it was away for long
+		previous := c.state.last()
+		if e.Number != previous.Number+1 {
+			previous, c.state.Epochs = nil, nil // it was away for long
 		}
 		c.state.Epochs = append(c.state.Epochs[max(len(c.state.Epochs)-keptEpochs+1, 0):], e)
-		c.news = append(c.news, e)
+		c.announce(previous, e)
 		clear(c.ignored)
 		if c.learned != nil {
 			c.learned(e)
@@ -148,20 +150,5 @@ func (c *Clerk) Result(result []byte) {
 	}
 	if len(d.Epochs) > 0 {
 		c.verdicts = slices.DeleteFunc(c.verdicts, func(v *pag.Verdict) bool { return v.Kind == pag.Unresponsive && !c.state.lives(v) })
-		c.announce()
-	}
-}
-
-// announce tells all members of the epochs that have not begun, and those that they leave out.
-func (c *Clerk) announce() {
-	c.news = slices.DeleteFunc(c.news, func(e *pag.Epoch) bool { return e.First < c.round })
-	for _, e := range c.news {
-		to := slices.Concat(e.Members, e.Sources)
-		for _, old := range c.state.Epochs {
-			if old.Number+1 == e.Number {
-				to = append(to, slices.DeleteFunc(slices.Concat(old.Members, old.Sources), func(id protocols.NodeID) bool { return has(e, id) })...)
-			}
-		}
-		c.env.Multicast(protocols.Group(to), e)
 	}
 }

@@ -21,6 +21,12 @@
 // future. An epoch removes all nodes convicted so far. No further epoch is scheduled until it has begun, so churn
 // cannot speed up epoch changes.
 //
+// # Announcements
+//
+// 2*Faulty+1 clerks send each member an epoch once, as its difference from the previous epoch (EPOCH-CHANGE). Until the
+// epoch begins, all clerks repeat only its number (LATEST-EPOCH), and a member that lacks the epoch requests it. The
+// full member list (EPOCH) goes only to a member that also lacks the previous epoch.
+//
 // # Decisions
 //
 //   - After a reconfiguration, only the current replicas' clerks count ([Seat]). A new clerk asks to become a source in

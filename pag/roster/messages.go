@@ -19,6 +19,7 @@ package roster
 
 import (
 	"github.com/edgebft/edgebft/pag"
+	"github.com/edgebft/edgebft/pag/internal/announce"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -103,10 +104,10 @@ func (*Petition) Tag() protocols.Tag { return TagPetition }
 
 // MessageTypes returns the types of this package.
 func MessageTypes() []protocols.MessageType {
-	return []protocols.MessageType{{
+	return append([]protocols.MessageType{{
 		Tag: TagPetition, Name: "PETITION", Class: protocols.ClassGossip, Seal: protocols.SealMAC,
 		New:   func() protocols.WireMessage { return new(Petition) },
 		Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{Seq: m.(*Petition).Epoch} },
 		Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(uint64(uint32(m.(*Petition).Node))) },
-	}}
+	}}, announce.MessageTypes()...)
 }

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package announce has the messages by which clerks (package roster) announce a gossip epoch to its members (package
+// pag) without sending the member list.
+package announce
+
+//go:generate go tool -modfile=../../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
+//go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
+
+//msgp:tuple Change
+//msgp:tuple Latest
+//msgp:limit arrays:16384 maps:0
+//msgp:replace protocols.NodeID with:int32
+
+import "github.com/edgebft/edgebft/protocols"
+
+// The tags continue those of package roster.
+const (
+	tagChange protocols.Tag = iota + 0x07C3
+	tagLatest
+)
+
+// Change (EPOCH-CHANGE) describes an epoch by its difference from the previous epoch, whose seed it keeps. Left lists
+// the removed members in ascending order. The other fields are those of pag.Epoch.
+type Change struct {
+	Number, First uint64
+	Left, Joined  []protocols.NodeID
+	Sources       []protocols.NodeID `msg:",limit=256"`
+}
+
+// Latest (LATEST-EPOCH) has the number of the sender's latest epoch. From a clerk it is a reminder, and from a member a
+// request for a later epoch.
+type Latest struct{ Number uint64 }
+
+// Tag implements protocols.Message.
+func (*Change) Tag() protocols.Tag { return tagChange }
+
+// Tag implements protocols.Message.
+func (*Latest) Tag() protocols.Tag { return tagLatest }
+
+// MessageTypes returns the types of this package.
+func MessageTypes() []protocols.MessageType {
+	type wire = protocols.WireMessage
+	kind := func(name string, create func() wire, number func(wire) uint64) protocols.MessageType {
+		return protocols.MessageType{
+			Tag: create().Tag(), Name: name, Class: protocols.ClassGossip, Seal: protocols.SealMAC, New: create,
+			Round: func(m wire) protocols.Round { return protocols.Round{Seq: number(m)} },
+			Trace: func(m wire, t protocols.TraceHash) { t.U64(number(m)) },
+		}
+	}
+	return []protocols.MessageType{
+		kind("EPOCH-CHANGE", func() wire { return new(Change) }, func(m wire) uint64 { return m.(*Change).Number }),
+		kind("LATEST-EPOCH", func() wire { return new(Latest) }, func(m wire) uint64 { return m.(*Latest).Number }),
+	}
+}
