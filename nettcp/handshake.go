@@ -261,6 +261,8 @@ func readHello(r io.Reader) (x hello, former bool, err error) {
 	return x, false, err
 }
 
+var errRefused = errors.New("refuses this process")
+
 // greet proves the identity of this process to a peer, and asks for a traffic class or a stream. follows says that the connection
 // takes the place of an open one. It returns what the peer answered.
 func (h *Host) greet(ctx context.Context, raw net.Conn, p *peer, class byte, follows bool) (net.Conn, *hello, error) {
@@ -292,7 +294,7 @@ func (h *Host) greet(ctx context.Context, raw net.Conn, p *peer, class byte, fol
 	case err != nil:
 		return fail(err)
 	case x.refusal != "":
-		return fail(fmt.Errorf("%s refuses this process: %s", p.member, x.refusal))
+		return fail(fmt.Errorf("%s %w: %s", p.member, errRefused, x.refusal))
 	}
 	if why := h.check(&x, p.member); why != "" {
 		return fail(fmt.Errorf("this process refuses %s: %s", p.member, why))

@@ -466,7 +466,7 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 	if h.isRelay(p.member) {
 		unreachable = "no connection to a relay"
 	}
-	wait, failed := first, 0
+	wait, failed, refused := first, 0, false
 	for h.ctx.Err() == nil && p.standing.Load() != forgotten {
 		changed := h.shaper.changed()
 		c, err := h.connect(p, class, false)
@@ -500,7 +500,8 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 		most := dialMost
 		if failed++; p.standing.Load() != belongs {
 			most = dialLeft
-		} else if failed == 1 || failed%32 == 0 {
+		} else if failed == 1 || failed%32 == 0 || !refused && errors.Is(err, errRefused) {
+			refused = errors.Is(err, errRefused) // the first refusal is always logged
 			h.logger.Info(unreachable, "peer", p.member.String(), "class", class.String(), "attempts", failed, "error", err)
 		}
 		// Half to all of the wait, so that peers do not all come back at once.

@@ -127,3 +127,10 @@ func TestTheRuleSwitchesBehindItsLink(t *testing.T) {
 	require.Error(t, err)
 	require.Zero(t, a.after, "a forged link switches nothing")
 }
+
+func TestReadersFollowTheRecord(t *testing.T) {
+	x := &system{opt: Options{Readers: func(r *Record) protocols.Group { return protocols.Group{21, 22}[:r.Epoch] }}}
+	fixed := &protocols.Config{Readers: protocols.Group{20}}
+	require.Equal(t, protocols.Group{20, 21, 22}, x.config(fixed, &Record{Epoch: 2}, 0).Readers)
+	require.Equal(t, protocols.Group{20}, x.config(fixed, new(Record), 0).Readers)
+}

@@ -81,3 +81,11 @@ type hashing struct {
 
 func (h *hashing) Auth() protocols.Auth { return h.auth }
 func (*hashing) Emit(protocols.Event)   {}
+
+func TestCertifiedStateOfLargeBlocksIsHeldForReaders(t *testing.T) {
+	const block = 1024
+	x := newNotary(&protocols.Config{Readers: protocols.Group{protocols.FirstClient}}, ReplicaOptions{Block: block})
+	x.certs.whole.Applied = stateEvery * block
+	require.EqualValues(t, stateEvery*block, x.released(2*stateEvery*block))
+	require.EqualValues(t, 3*stateEvery*block, x.released(3*stateEvery*block), "the hold is bounded")
+}
