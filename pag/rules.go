@@ -174,7 +174,8 @@ func (r *rules) content(x *Exchange, b *Batch, it *Item, own owner) error {
 		return fmt.Errorf("an update of round %d in round %d", u.Created, x.Round)
 	case end < x.Round:
 		return fmt.Errorf("an update of round %d, which expired, in round %d", u.Created, x.Round)
-	case u.Index >= MaxUpdates || p != nil && !slices.Contains(p.Sources, u.Source):
+	case u.Index >= MaxUpdates || p != nil && !slices.Contains(p.Sources, u.Source) ||
+		p == nil && r.plan(x.Round).Has(u.Source): // a newcomer would be convicted of forwarding it
 		return fmt.Errorf("update %d of node %d, which is not a source of such updates", u.Index, u.Source)
 	case own.owns(u):
 		return errors.New("served content is already in the buffermap")

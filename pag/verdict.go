@@ -257,6 +257,9 @@ func (e *exhibit) update(place uint32) *Update { return e.places[place] }
 
 func (e *exhibit) owns(u *Update) bool {
 	entry, size := e.entry(u), e.Buffermap.EntrySize()
+	if len(e.k.Owned)%size != 0 {
+		return false // a correct sender treats a malformed buffermap as empty
+	}
 	for i := 0; i+size <= len(e.k.Owned); i += size {
 		if string(e.k.Owned[i:i+size]) == entry {
 			return true

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+//go:generate go tool -modfile=../../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
+//go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
+
+//msgp:tuple Roster
+//msgp:tuple Signature
+//msgp:tuple Certified
+//msgp:tuple Ping
+//msgp:tuple Pong
+//msgp:tuple View
+//msgp:tuple Proposal
+//msgp:tuple Vote
+//msgp:tuple Proof
+//msgp:limit arrays:256 maps:0
+//msgp:replace protocols.Digest with:[32]byte
+//msgp:replace protocols.Time with:int64
+
+import (
+	"github.com/edgebft/edgebft/pag"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	tagPing protocols.Tag = iota + 0x0841
+	tagPong
+	tagView
+	tagProposal
+	tagVote
+	tagCertified
+	tagProof
+)
+
+// Roster lists the relays that gossip in one term.
+type Roster struct {
+	// Record is the epoch of the record that enrols the relays and names the agents.
+	Record, Term uint64
+	// Previous is the digest of the roster that this one continues. If it is zero, all members start afresh.
+	Previous protocols.Digest
+	// Members, Joined, Suspended and Barred are bitmaps over the record's relays, and Injectors over its agents.
+	Members   []byte `msg:",zerocopy,limit=2048"`
+	Joined    []byte `msg:",zerocopy,limit=2048"`
+	Suspended []byte `msg:",zerocopy,limit=2048"`
+	Barred    []byte `msg:",zerocopy,limit=2048"`
+	Injectors []byte `msg:",zerocopy,limit=2048"`
+}
+
+// Signature is the signature of the agent with a rank in the record.
+type Signature struct {
+	Rank  uint32
+	Value []byte `msg:",zerocopy,limit=64"`
+}
+
+// Certified (ROSTER) is a roster with the votes of a quorum, in ascending order of rank.
+type Certified struct {
+	Roster Roster
+	Votes  []Signature
+}
+
+// Ping (RELAY-PING) asks an agent or a monitor for its clock, and an agent for a newer roster.
+type Ping struct {
+	// Sent is the sender's monotonic time.
+	Sent protocols.Time
+	// Record and Term identify the sender's latest roster; Term is 0 if it has none.
+	Record, Term uint64
+	// Ready asks for a place in the next roster.
+	Ready bool
+}
+
+// Pong (RELAY-PONG) answers a Ping.
+type Pong struct {
+	Sent, Clock protocols.Time
+	Roster      *Certified
+}
+
+// View (ROSTER-VIEW) is one agent's input to the roster of a term.
+type View struct {
+	Record, Term uint64
+	// Continues is true if the agent holds an active roster of the preceding term.
+	Continues bool
+	// Away is true if the agent could not take part in that term, so it should not be an injector.
+	Away bool
+	// Eligible, Suspended and Barred are bitmaps over the record's relays.
+	Eligible  []byte `msg:",zerocopy,limit=2048"`
+	Suspended []byte `msg:",zerocopy,limit=2048"`
+	Barred    []byte `msg:",zerocopy,limit=2048"`
+	Signature Signature
+}
+
+// Proposal (ROSTER-PROPOSAL) selects the views from which a roster is computed, in ascending order of rank.
+type Proposal struct{ Views []View }
+
+// Vote (ROSTER-VOTE) is an agent's signature over a roster.
+type Vote struct {
+	Roster    Roster
+	Signature Signature
+}
+
+// Proof (CONVICTION) is a verdict with the consecutive rosters that it refers to.
+type Proof struct {
+	Verdict pag.Verdict
+	Rosters []Certified `msg:",limit=3"`
+}
+
+// Tag implements protocols.Message.
+func (*Ping) Tag() protocols.Tag { return tagPing }
+
+// Tag implements protocols.Message.
+func (*Pong) Tag() protocols.Tag { return tagPong }
+
+// Tag implements protocols.Message.
+func (*View) Tag() protocols.Tag { return tagView }
+
+// Tag implements protocols.Message.
+func (*Proposal) Tag() protocols.Tag { return tagProposal }
+
+// Tag implements protocols.Message.
+func (*Vote) Tag() protocols.Tag { return tagVote }
+
+// Tag implements protocols.Message.
+func (*Certified) Tag() protocols.Tag { return tagCertified }
+
+// Tag implements protocols.Message.
+func (*Proof) Tag() protocols.Tag { return tagProof }

@@ -1,0 +1,314 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/pag"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// Standings of a relay. In all but Member it pulls blocks; in all of them it serves leaves.
+const (
+	Member     = "member"      // gossips
+	Joining    = "joining"     // waits for a roster that admits it
+	CatchingUp = "catching-up" // is more than a term behind the ledger
+	Clock      = "clock"       // its clock differs too much from the validators'
+	Delay      = "delay"       // its links are too slow for the round length
+	TooFew     = "too-few"     // fewer than Config.MinMembers relays are ready
+	Suspended  = "suspended"   // excluded for a limited time
+	Barred     = "barred"      // excluded until it is enrolled again
+)
+
+// Relay is a follower that receives blocks by gossip when it can. Its methods must be called on its lane.
+type Relay struct {
+	config   *Config
+	founding *epoch.Record
+	follower *follow.Follower
+	gossip   gossip
+	// delivered holds the updates of the message that is being handled.
+	delivered []*pag.Update
+
+	timing   timing
+	synced   bool               // the clock has been confirmed once under this record
+	heads    [TermRounds]uint64 // the ledger's head at the latest ticks
+	ticks    uint64
+	behind   bool
+	monitors protocols.Group // those that have not answered late since the latest tick
+	late     int             // the number of the other monitors
+	slowTill protocols.Time  // until then, slow links to its monitors keep the relay out
+
+	ready    bool // as last sent to the agents
+	standing string
+	patience time.Duration
+}
+
+var (
+	_ protocols.Client = (*Relay)(nil)
+	_ pag.Member       = (*Relay)(nil)
+)
+
+// New returns a relay. It sets f.Peers; the hooks in f are called as usual.
+func New(c *Config, f follow.Config) *Relay {
+	r := &Relay{config: c, founding: f.Founding, standing: Joining}
+	onEpoch := f.OnEpoch
+	f.Peers = r.peers
+	f.OnEpoch = func(record *epoch.Record, links []epoch.Link) {
+		if onEpoch != nil {
+			onEpoch(record, links)
+		}
+		r.enter(links)
+	}
+	r.follower = follow.New(f)
+	r.gossip.deliver = func(_ protocols.NodeID, _ protocols.Time, _ uint64, u *pag.Update) {
+		r.delivered = append(r.delivered, u)
+	}
+	return r
+}
+
+// Follower returns the follower that the relay contains.
+func (r *Relay) Follower() *follow.Follower { return r.follower }
+
+// Gossip implements pag.Member. The address never changes, but the node is valid only once the relay has gossiped.
+func (r *Relay) Gossip() *pag.Node { return &r.gossip.pag }
+
+// Standing returns Member, or the reason why the relay does not gossip.
+func (r *Relay) Standing() string { return r.standing }
+
+// Traffic returns the encoded size of the gossip that the relay has sent, if Config.Gossip.Metered is set.
+func (r *Relay) Traffic() pag.Traffic { return r.gossip.sent() }
+
+// Start implements protocols.Node. env is the outermost Env.
+func (r *Relay) Start(env protocols.Env, boot protocols.Boot) {
+	r.gossip.env = env.Sub(Path)
+	r.enter(nil)
+	r.follower.Start(env, boot)
+	r.update()
+}
+
+// enter begins to work under the record at the end of links.
+func (r *Relay) enter(links []epoch.Link) {
+	t := newTier(r.config, r.founding, links)
+	r.gossip.reset(t)
+	r.timing, r.synced, r.ready, r.monitors = make(timing, len(t.agents)), false, false, nil
+	r.standing = Joining
+}
+
+// Invoke implements protocols.Client and does nothing.
+func (*Relay) Invoke(uint64, []byte) {}
+
+// Bounds implements protocols.Bounded.
+func (r *Relay) Bounds(dst []protocols.Bound) []protocols.Bound {
+	return r.gossip.bounds(r.follower.Bounds(dst))
+}
+
+// Receive implements protocols.Node.
+func (r *Relay) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if e.Path != Path || e.Local {
+		r.follower.Receive(e, m, v)
+		return
+	}
+	g := &r.gossip
+	if g.tier.index(g.env.Self()) < 0 {
+		return
+	}
+	switch m := m.(type) {
+	case *Ping:
+		if g.tier.index(e.From) >= 0 {
+			g.env.Send(e.From, &Pong{Sent: m.Sent})
+		}
+	case *Pong:
+		if rank := g.tier.agents.Index(e.From); rank < 0 {
+			r.onMonitorPong(e.From, m)
+		} else if r.config.Way == wayPAG {
+			r.onAgentPong(rank, m)
+		}
+	default:
+		g.receive(e, m, v)
+		r.offer()
+	}
+}
+
+// offer hands delivered updates to the follower. It runs after the gossip node's handler, because a block can begin an
+// epoch, which stops that node.
+func (r *Relay) offer() {
+	updates := r.delivered
+	r.delivered = nil
+	for _, u := range updates {
+		for piece := range unbundle(u.Payload) {
+			r.follower.Offer(u.Source, piece)
+		}
+	}
+}
+
+// Timeout implements protocols.Node.
+func (r *Relay) Timeout(t protocols.Timer) {
+	switch {
+	case t.Path != Path:
+		r.follower.Timeout(t)
+	case t.Kind == timerTick:
+		r.tick()
+	default:
+		r.gossip.timeout(t)
+	}
+	r.update()
+}
+
+func (r *Relay) tick() {
+	g := &r.gossip
+	g.scheduleTick()
+	status, head := r.follower.Status(), &r.heads[r.ticks%TermRounds]
+	r.behind, *head = status.Applied < *head, status.Head
+	r.ticks++
+	if r.synced {
+		g.prepare()
+	}
+	if g.tier.roundAt(g.env.Clock())%pingRounds == 0 || r.isReady() != r.ready {
+		r.pingAgents()
+	}
+	r.pingMonitors()
+}
+
+func (r *Relay) pingAgents() {
+	g := &r.gossip
+	r.ready = r.isReady()
+	m := &Ping{Sent: g.env.Now(), Record: g.tier.record.Epoch, Ready: r.ready}
+	if c := g.rosters.latest(); c != nil {
+		m.Term = c.Roster.Term
+	}
+	g.env.Multicast(g.tier.agents, m)
+}
+
+func (r *Relay) onAgentPong(rank int, m *Pong) {
+	g, t := &r.gossip, r.gossip.tier
+	r.timing.add(rank, g.env.Now(), m)
+	if !r.synced && r.timing.obstacle(g.env.Now(), g.env.Clock(), t.round) == "" {
+		// An earlier incarnation may have signed messages in any term whose roster can exist by now.
+		r.synced, g.unused = true, (t.roundAt(g.env.Clock())+TermRounds-viewRound)/TermRounds+1
+		r.pingAgents()
+	}
+	if c := m.Roster; c != nil && g.rosters.lacks(c.Roster.Term) {
+		if c.Roster.Record != t.record.Epoch {
+			return
+		}
+		if !t.certifies(g.env.Auth(), c) {
+			g.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: t.agents[rank], Note: "forged roster"})
+			return
+		}
+		g.rosters.put(c)
+		r.follower.SetBarred(selected(t.relays, g.rosters.latest().Roster.Barred))
+		if r.synced {
+			g.prepare()
+		}
+	}
+}
+
+// pingMonitors measures the links on which this member's answers have to arrive in time.
+func (r *Relay) pingMonitors() {
+	g := &r.gossip
+	r.monitors, r.late = nil, 0
+	if c := g.rosters.at(g.term()); c != nil && g.running() {
+		if plan, err := g.pag.Plans.Of(g.tier.epoch(&c.Roster)); err == nil {
+			r.monitors = plan.Monitors(g.env.Self())
+			g.env.Multicast(r.monitors, &Ping{Sent: g.env.Now()})
+		}
+	}
+}
+
+// onMonitorPong withdraws a member whose links to most of its monitors have become too slow for a dispute. If it kept
+// reporting, its late answers would count as refusal.
+func (r *Relay) onMonitorPong(from protocols.NodeID, m *Pong) {
+	g := &r.gossip
+	if r.monitors.Index(from) < 0 || g.env.Now().Sub(m.Sent) < g.tier.round/2 {
+		return
+	}
+	r.monitors = r.monitors.Without(from)
+	if r.late++; r.late > r.config.Gossip.Monitors/2 {
+		r.slowTill = g.env.Now().Add(TermRounds * g.tier.round)
+		g.stop()
+	}
+}
+
+// obstacle returns the local condition that keeps the relay out of the roster, or "".
+func (r *Relay) obstacle() string {
+	g := &r.gossip
+	switch {
+	case r.behind:
+		return CatchingUp
+	case g.env.Now() < r.slowTill:
+		return Delay
+	}
+	return r.timing.obstacle(g.env.Now(), g.env.Clock(), g.tier.round)
+}
+
+// isReady reports whether the relay asks for a place in the next roster. A member whose run has stopped must first be
+// left out of one, because only a roster that lists it as joined releases it from its earlier duties.
+func (r *Relay) isReady() bool {
+	g := &r.gossip
+	c := g.rosters.latest()
+	listed := c != nil && c.Roster.Term >= g.term() && g.tier.active(&c.Roster) &&
+		bit(c.Roster.Members, g.tier.index(g.env.Self()))
+	nextBallot := (g.tier.roundAt(g.env.Clock())+TermRounds-viewRound-1)/TermRounds + 1
+	return r.synced && nextBallot >= g.unused && r.obstacle() == "" && (!listed || g.node != nil)
+}
+
+// update recomputes the standing, and how long the follower waits for gossip before it pulls a block.
+func (r *Relay) update() {
+	g := &r.gossip
+	r.standing = r.currentStanding()
+	var patience time.Duration
+	if g.running() {
+		patience = g.tier.round
+		for reached := 1; reached < len(g.tier.relays); reached *= r.config.Gossip.Successors + 1 {
+			patience += g.tier.round
+		}
+	}
+	if patience != r.patience {
+		r.patience = patience
+		r.follower.SetPatience(patience)
+	}
+}
+
+func (r *Relay) currentStanding() string {
+	g, t := &r.gossip, r.gossip.tier
+	c, i := g.rosters.latest(), t.index(g.env.Self())
+	switch {
+	case c != nil && bit(c.Roster.Barred, i):
+		return Barred
+	case c != nil && bit(c.Roster.Suspended, i):
+		return Suspended
+	case g.running():
+		return Member
+	case len(t.relays) < t.MinMembers():
+		return TooFew
+	}
+	if obstacle := r.obstacle(); obstacle != "" {
+		return obstacle
+	}
+	if c != nil && !t.active(&c.Roster) {
+		return TooFew
+	}
+	return Joining
+}
+
+// peers returns the nodes to pull from: the members while they gossip, and otherwise the agents.
+func (r *Relay) peers(*epoch.Record) (preferred, fallback protocols.Group) {
+	g, t := &r.gossip, r.gossip.tier
+	self := g.env.Self()
+	if t.Way == wayPush && g.running() {
+		return t.relays.Without(self), t.agents
+	}
+	if c := g.rosters.latest(); c != nil && t.active(&c.Roster) {
+		// Members that are not gossiping would otherwise all wait for each other.
+		if g.running() || !bit(c.Roster.Members, t.index(self)) {
+			return selected(t.relays, c.Roster.Members).Without(self), t.agents
+		}
+	}
+	if t.Way != wayPAG {
+		return t.agents, nil
+	}
+	return t.agents, t.relays.Without(self)
+}

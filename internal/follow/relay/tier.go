@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/pag"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// tier is what one epoch record determines: the agents, the relays, their keys and the schedule.
+type tier struct {
+	*Config
+	record   *epoch.Record
+	enrolled []Enrolled
+	relays   protocols.Group // ascending
+	agents   protocols.Group // by rank
+	sources  protocols.Group // the agents, ascending
+	round    time.Duration
+	seed     protocols.Digest
+}
+
+// newTier returns the tier of the record at the end of verified links.
+func newTier(c *Config, founding *epoch.Record, links []epoch.Link) *tier {
+	t := &tier{Config: c, record: founding}
+	seed := binary.BigEndian.AppendUint64([]byte("edgebft/relay/seed/v1"), c.Cluster)
+	if len(links) > 0 {
+		// The state is fixed only when the enrolment is ordered, so an applicant cannot pick a slot for its monitors.
+		last := &links[len(links)-1]
+		t.record = &last.Record
+		seed = append(binary.BigEndian.AppendUint64(seed, last.Applied), last.State[:]...)
+	}
+	t.seed = sha256.Sum256(seed)
+	t.enrolled, t.round = c.Relays(t.record)
+	for _, r := range t.enrolled {
+		t.relays = append(t.relays, r.ID)
+	}
+	for _, id := range t.record.Group() {
+		t.agents = append(t.agents, c.Agent(id))
+	}
+	t.sources = slices.Sorted(slices.Values(t.agents))
+	return t
+}
+
+// index returns the position of a relay in the bitmaps, or -1.
+func (t *tier) index(id protocols.NodeID) int {
+	if i, ok := slices.BinarySearch(t.relays, id); ok {
+		return i
+	}
+	return -1
+}
+
+func (t *tier) weakQuorum() int { return protocols.WeakQuorum(int(t.record.F)) }
+
+// quorum returns the number of votes that certify a roster. It is available with f agents down.
+func (t *tier) quorum() int {
+	if protocols.FaultModel(t.record.Model) == protocols.Byzantine {
+		return protocols.Quorum(len(t.agents), int(t.record.F))
+	}
+	return len(t.agents)/2 + 1
+}
+
+// uniqueQuorum returns the number of votes that share a correct agent with every quorum.
+func (t *tier) uniqueQuorum() int {
+	if protocols.FaultModel(t.record.Model) == protocols.CrossFault {
+		return len(t.agents) - t.quorum() + t.weakQuorum()
+	}
+	return t.quorum()
+}
+
+// roundAt returns the round at a wall-clock time. Times before the start count as round 0.
+func (t *tier) roundAt(clock protocols.Time) uint64 {
+	return uint64(max(clock.Sub(t.Gossip.Start), 0) / t.round)
+}
+
+func (t *tier) termAt(clock protocols.Time) uint64 { return t.roundAt(clock) / TermRounds }
+
+func (t *tier) startOf(term uint64) protocols.Time {
+	return t.Gossip.Start.Add(time.Duration(term*TermRounds) * t.round)
+}
+
+// untilTick returns the time to the next tick of the roster protocol. Ticks are at 0.6 of each round, when the
+// exchanges are normally over and the links are idle.
+func (t *tier) untilTick(clock protocols.Time) time.Duration {
+	phase := (clock.Sub(t.Gossip.Start)%t.round + t.round) % t.round
+	d := t.round*6/10 - phase
+	if d < t.round/10 {
+		d += t.round
+	}
+	return d
+}
+
+// pagConfig completes the template for a node or a proof that begins with an epoch.
+func (t *tier) pagConfig(genesis *pag.Epoch) (*pag.Config, error) {
+	c := t.Gossip
+	c.Genesis, c.Round, c.Certified = genesis, t.round, nil
+	c.Committee, c.Faulty = t.agents, int(t.record.F)
+	return &c, c.Check()
+}
+
+// recordAuth verifies signatures with the keys of a record and the rule of the offline checker. Members, agents and
+// third parties therefore agree on every signature, whatever keys their hosts hold.
+type recordAuth struct {
+	protocols.Auth
+	tier *tier
+}
+
+func (a recordAuth) VerifyPart(p *protocols.Part, index, size int) bool {
+	keyed := *p
+	keyed.Outside = true
+	if rank := a.tier.agents.Index(p.Signer); rank >= 0 {
+		keyed.Key = a.tier.record.Members[rank].Verify
+	} else if i := a.tier.index(p.Signer); i >= 0 && p.Type != pag.TagUpdate {
+		keyed.Key = a.tier.enrolled[i].Verify
+	} else {
+		return false
+	}
+	return a.Auth.VerifyPart(&keyed, index, size)
+}
+
+// signed reports whether s is a valid signature of an agent.
+func (t *tier) signed(a protocols.Auth, tag protocols.Tag, d protocols.Digest, s Signature) bool {
+	return s.Rank < uint32(len(t.agents)) && recordAuth{a, t}.VerifyPart(&protocols.Part{
+		Kind: protocols.PartSignature, Signer: t.agents[s.Rank], Path: Path, Type: tag, Digest: d, Proof: s.Value,
+	}, 0, 0)
+}

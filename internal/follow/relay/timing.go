@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// pingRounds is the interval of pings to the agents.
+	pingRounds = 2
+	// keptSamples is the number of samples per agent of which the fastest counts, because it was queued least.
+	keptSamples = 4
+	// toleranceShare is PAG's limit for one-way delay and for clock error, as a divisor of the round.
+	toleranceShare = 20
+)
+
+// sample is one round trip to an agent.
+type sample struct {
+	at    protocols.Time // monotonic time of the reply
+	delay time.Duration  // one way
+	base  time.Duration  // the agent's clock minus this node's monotonic time, so it survives a step of the own clock
+}
+
+// timing holds the latest samples of each agent, by rank.
+type timing [][]sample
+
+func (t timing) add(rank int, now protocols.Time, m *Pong) {
+	if delay := now.Sub(m.Sent) / 2; delay >= 0 {
+		kept := t[rank][max(len(t[rank])-keptSamples+1, 0):]
+		t[rank] = append(kept, sample{at: now, delay: delay, base: m.Clock.Sub(now) + delay})
+	}
+}
+
+// obstacle returns the standing that keeps this node out of gossip, or "" if a majority of the agents are near enough
+// and agree with its clock.
+func (t timing) obstacle(now, clock protocols.Time, round time.Duration) string {
+	var answered, near, agreeing int
+	for _, samples := range t {
+		var best *sample
+		for i, s := range samples {
+			if now.Sub(s.at) <= keptSamples*pingRounds*round && (best == nil || s.delay <= best.delay) {
+				best = &samples[i]
+			}
+		}
+		if best == nil {
+			continue
+		}
+		answered++
+		if best.delay < round/toleranceShare {
+			near++
+			if (best.base - clock.Sub(now)).Abs() < round/toleranceShare {
+				agreeing++
+			}
+		}
+	}
+	switch majority := len(t)/2 + 1; {
+	case answered < majority:
+		return Joining
+	case near < majority:
+		return Delay
+	case agreeing < majority:
+		return Clock
+	}
+	return ""
+}
