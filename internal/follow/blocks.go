@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"sort"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Bounds of the pieces that wait for earlier ones. Beyond them the latest are dropped, and pulled later.
+const (
+	maxWaiting      = 8192
+	maxWaitingBytes = 16 << 20
+)
+
+// assembly holds verified requests that are not applied yet.
+type assembly struct {
+	// requests is the beginning of the next block. pieces is its encoding as received, unless recut is set.
+	requests []protocols.Request
+	pieces   []stored
+	recut    bool
+
+	waiting      []span // by ascending start
+	waitingBytes int
+}
+
+// Offer hands over a piece that another follower passed to its Config.OnBlock. Pieces may come in any order. from is
+// named if the piece is forged. The follower keeps the slice.
+func (f *Follower) Offer(from protocols.NodeID, piece []byte) {
+	f.offered(from, f.addEncoded(piece, &f.status.Offered))
+}
+
+// OfferBlock is Offer for a whole decoded block. The requests must carry no authenticators.
+func (f *Follower) OfferBlock(from protocols.NodeID, c *smr.Certificate, requests []protocols.Request) {
+	f.offered(from, f.addPiece(&Piece{Certificate: *c, Requests: requests}, nil, &f.status.Offered))
+}
+
+func (f *Follower) offered(from protocols.NodeID, err error) {
+	if errors.Is(err, epoch.ErrLater) {
+		f.Inquire(from)
+	} else if err != nil {
+		f.suspect(from, err)
+	}
+	f.proceed()
+}
+
+// position returns the number of requests that the follower has without a gap.
+func (f *Follower) position() uint64 { return f.at.Applied + uint64(len(f.next.requests)) }
+
+func (f *Follower) addEncoded(b []byte, counter *uint64) error {
+	p, err := f.cfg.Cache.decode(b)
+	if err != nil {
+		return err
+	}
+	return f.addPiece(p, b, counter)
+}
+
+// addPiece verifies a piece and applies the blocks that it completes. counter counts the piece's own block.
+func (f *Follower) addPiece(p *Piece, encoded []byte, counter *uint64) error {
+	if f.stopped || p.Certificate.Applied <= f.at.Applied {
+		return nil
+	}
+	s, err := f.verifyPiece(p, encoded)
+	if err != nil {
+		return err
+	}
+	if s.start > f.position() {
+		f.next.hold(s)
+	} else {
+		f.extend(s, counter)
+		f.drain()
+	}
+	f.noteHead(p.Certificate.Applied)
+	return nil
+}
+
+// hold keeps a piece until the gap before it is closed.
+func (a *assembly) hold(s span) {
+	i := sort.Search(len(a.waiting), func(i int) bool { return a.waiting[i].start > s.start })
+	if i > 0 && a.waiting[i-1].end >= s.end {
+		return
+	}
+	a.waiting, a.waitingBytes = slices.Insert(a.waiting, i, s), a.waitingBytes+s.size
+	for n := len(a.waiting); n > maxWaiting || a.waitingBytes > maxWaitingBytes; n-- {
+		a.waitingBytes -= a.waiting[n-1].size
+		a.waiting = slices.Delete(a.waiting, n-1, n)
+	}
+}
+
+// restart discards the beginning of the next block.
+func (a *assembly) restart() { a.requests, a.pieces, a.recut = nil, nil, false }
+
+// drain continues with the waiting pieces. They were offered, since pulled pieces arrive in order.
+func (f *Follower) drain() {
+	for a := &f.next; len(a.waiting) > 0 && a.waiting[0].start <= f.position(); {
+		s := a.waiting[0]
+		a.waiting[0], a.waiting, a.waitingBytes = span{}, a.waiting[1:], a.waitingBytes-s.size
+		f.extend(s, &f.status.Offered)
+	}
+}
+
+// extend appends a piece that leaves no gap, and applies its block if that is complete.
+func (f *Follower) extend(s span, counter *uint64) {
+	a, position := &f.next, f.position()
+	switch {
+	case f.stopped || s.end <= position:
+		return
+	case s.start < position:
+		// Copy the new part, so that a peer cannot fill the memory with pieces that mostly overlap.
+		for _, r := range s.Requests[position-s.start:] {
+			r.Op = bytes.Clone(r.Op)
+			a.requests = append(a.requests, r)
+		}
+	case len(a.requests) == 0:
+		a.requests = slices.Clip(s.Requests)
+	default:
+		a.requests = append(a.requests, s.Requests...)
+	}
+	if a.recut = a.recut || s.start < position || s.encoded == nil; !a.recut {
+		a.pieces = append(a.pieces, stored{s.start, s.end, s.encoded})
+	}
+	if s.end == s.Certificate.Applied {
+		f.apply(&s.Certificate, counter)
+	}
+}
+
+// apply executes the assembled block, retains it and reports it.
+func (f *Follower) apply(c *smr.Certificate, counter *uint64) {
+	requests, pieces := f.next.requests, f.next.pieces
+	if f.next.recut && (f.cfg.Retain > 0 || f.cfg.OnBlock != nil) {
+		pieces = f.cut(c, requests)
+	}
+	f.next.restart()
+	if m := f.cfg.Machine; m != nil {
+		if err := m.Apply(f.env.Auth(), c, requests, f.trail.At); err != nil {
+			f.stop(c, err)
+			return
+		}
+	}
+	*counter++
+	if f.cfg.Retain > 0 {
+		f.store.add(pieces, f.cfg.Retain)
+	}
+	encoded := make([][]byte, len(pieces))
+	for i := range pieces {
+		encoded[i] = pieces[i].encoded
+	}
+	f.reach(c, encoded)
+}
+
+// adopt replaces the state by a verified later one.
+func (f *Follower) adopt(c *smr.Certificate, app protocols.Application) {
+	if f.stopped || c.Applied <= f.at.Applied {
+		return
+	}
+	if err := f.cfg.Machine.Adopt(c, app); err != nil {
+		f.stop(c, err)
+		return
+	}
+	f.status.Transfers++
+	f.next.restart()
+	f.store = store{}
+	f.reach(c, nil)
+	f.drain()
+	f.recovered()
+}
+
+func (f *Follower) reach(c *smr.Certificate, pieces [][]byte) {
+	f.at, f.advanced, f.server.news = c, instant{f.env.Now(), true}, true
+	f.noteHead(c.Applied)
+	if f.cfg.OnBlock != nil {
+		f.cfg.OnBlock(f.env.Now(), c, pieces)
+	}
+}
+
+// stop ends following after a divergence: more than f replicas are Byzantine, or the application differs from theirs.
+func (f *Follower) stop(c *smr.Certificate, err error) {
+	f.stopped = true
+	f.stopReader()
+	f.endTransfer()
+	f.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.Applied, Digest: c.Root, Note: err.Error()})
+	if f.cfg.OnError != nil {
+		f.cfg.OnError(err)
+	}
+}

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Path is the instance path of this package's messages and timers.
+const Path = "follow"
+
+// Ledger describes the cluster that is followed. It is immutable, and followers may share it.
+type Ledger struct {
+	// Founding is the record of the first epoch. It is required even if the members never change.
+	Founding *epoch.Record
+	// Config returns N, F, Options and NewApplication of an epoch. Options must include "block".
+	Config func(r *epoch.Record) *protocols.Config
+	// Window is the protocol's Entry.Outstanding.
+	Window int
+	// Speculative is true if the protocol's finality is speculative. Reconfigurable is true if the replicas run under
+	// package epoch.
+	Speculative, Reconfigurable bool
+}
+
+// Config configures a Follower. Only Ledger is required. All functions are called on the follower's lane.
+type Config struct {
+	*Ledger
+	// Machine executes the blocks. Without one, the follower only verifies and retains them, and tolerates gaps.
+	Machine Machine
+	// Peers returns the nodes to pull from. The follower uses fallback only while all preferred peers have failed.
+	// Peers is called about once a second and at each choice. If it is nil, the follower reads from the replicas.
+	Peers func(r *epoch.Record) (preferred, fallback protocols.Group)
+	// Reader is true if this node is in protocols.Config.Readers. It then turns to the replicas if no peer can help.
+	Reader bool
+	// Beside is the member id of the replica that is asked first.
+	Beside protocols.NodeID
+	// Known returns the links that the host has stored or learned. It is polled once a second; the links are verified.
+	Known func() []epoch.Link
+	// Retain is the number of bytes of recent blocks to keep for peers. If it is positive, the latest block is kept
+	// whatever its size.
+	Retain int
+	// MaxPeers is the number of peers served at a time. The default is 512.
+	MaxPeers int
+	// NewState returns storage for a snapshot. If it is nil or returns nil, snapshots are held in memory.
+	NewState func() protocols.State
+	// Cache lets the followers of a simulation share decoded blocks.
+	Cache *Cache
+	// Send replaces Env.Send for requests. Replies come back through Follower.Deliver, in a later handler.
+	Send func(to protocols.NodeID, m protocols.WireMessage)
+	// Order submits an operation to the replicas and calls done once. If it is nil, operations are passed upstream.
+	Order func(op []byte, done func(result []byte, err error))
+	// OnBlock is called after a block is applied, and with nil pieces after a state is adopted.
+	OnBlock func(now protocols.Time, c *smr.Certificate, pieces [][]byte)
+	// OnEpoch is called when the follower has verified links to a later epoch, including those from Known in Start.
+	OnEpoch func(r *epoch.Record, links []epoch.Link)
+	// OnError is called if the Machine rejects a certified block or state. The follower has then stopped following.
+	OnError func(error)
+}
+
+// Status is a follower's report for operators.
+type Status struct {
+	// Role and Standing are set by the owner of the follower.
+	Role     string `json:"role"`
+	Standing string `json:"standing,omitempty"`
+	// Applied is the number of operations in the state, and Root its root in hexadecimal, empty at genesis.
+	Applied uint64 `json:"applied"`
+	Root    string `json:"root"`
+	// Head is the highest position for which a valid certificate has been seen.
+	Head  uint64 `json:"head"`
+	Epoch uint64 `json:"epoch"`
+	// Upstream is the peer or replica that blocks are pulled from, or -1 while none answers.
+	Upstream protocols.NodeID `json:"upstream"`
+	// Peers is the number of peers being served.
+	Peers int `json:"peers"`
+	// Switches counts changes of upstream, Transfers adopted states, Rejected forgeries received, and Refused the
+	// requests that this node refused.
+	Switches  uint64 `json:"switches"`
+	Transfers uint64 `json:"transfers"`
+	Rejected  uint64 `json:"rejected"`
+	Refused   uint64 `json:"refused"`
+	// Offered counts the applied blocks that came through Offer or OfferBlock, and Pulled all others.
+	Offered uint64 `json:"offered"`
+	Pulled  uint64 `json:"pulled"`
+	// AgeMS is the time since the state last advanced, and ContactAgeMS the time since a peer last answered. Both are
+	// nil until that has happened once since the start.
+	AgeMS        *int64 `json:"age_ms"`
+	ContactAgeMS *int64 `json:"contact_age_ms"`
+	// Suspects are the most recent senders of forgeries.
+	Suspects []protocols.NodeID `json:"suspects"`
+}

@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"cmp"
+	"encoding/hex"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+const (
+	// tick is the period of housekeeping, and therefore the precision of timeouts.
+	tick = time.Second
+	// contactTimeout is the silence after which Status reports no upstream.
+	contactTimeout  = 10 * time.Second
+	maxSuspects     = 128
+	defaultMaxPeers = 512
+)
+
+const (
+	timerTick uint32 = iota + 1
+	timerWake
+)
+
+// Follower follows the certified blocks of a cluster and serves them to other followers. It is a complete node, and
+// may also be embedded: it ignores messages and timers that are not its own. Call its methods on its lane only.
+type Follower struct {
+	cfg   Config
+	outer protocols.Env
+	env   protocols.Env // at Path
+
+	trail    *epoch.Trail
+	links    []epoch.Link
+	known    int              // the number of links in Config.Known at the last poll
+	verified *smr.Certificate // the last valid certificate
+	at       *smr.Certificate // of the state
+	next     assembly
+	store    store
+	stopped  bool
+
+	lag         lag
+	peers       peers
+	upstream    upstream
+	transfer    transfer
+	reader      *reader // nil unless the follower reads from the replicas
+	server      server
+	submissions []*submission // oldest first
+
+	lastID    uint64
+	wakeTimer protocols.TimerID
+	wakeTime  protocols.Time
+
+	status            Status // Head, the counters and Suspects
+	advanced, contact instant
+	contactPeer       protocols.NodeID
+}
+
+var (
+	_ protocols.Client  = (*Follower)(nil)
+	_ protocols.Bounded = (*Follower)(nil)
+)
+
+// instant is the time of an event that may not have happened yet.
+type instant struct {
+	at  protocols.Time
+	set bool
+}
+
+// call identifies a request that awaits its reply. The zero value is no request.
+type call struct {
+	peer      protocols.NodeID
+	id, epoch uint64
+	sent      protocols.Time
+}
+
+func (c *call) open() bool { return c.id != 0 }
+
+// close ends the call if a reply belongs to it, and reports whether it does.
+func (c *call) close(from protocols.NodeID, id uint64) bool {
+	if !c.open() || c.peer != from || c.id != id {
+		return false
+	}
+	c.id = 0
+	return true
+}
+
+func (f *Follower) newCall(to protocols.NodeID) call {
+	f.lastID++
+	return call{peer: to, id: f.lastID, epoch: f.epoch(), sent: f.env.Now()}
+}
+
+// New returns a follower that continues from the state of c.Machine.
+func New(c Config) *Follower {
+	c.MaxPeers = cmp.Or(c.MaxPeers, defaultMaxPeers)
+	return &Follower{
+		cfg: c, trail: epoch.NewTrail(c.Founding), at: new(smr.Certificate),
+		upstream: upstream{peer: protocols.Nobody, timeout: minTimeout, limit: minReplyBytes},
+		peers:    peers{ahead: protocols.Nobody},
+	}
+}
+
+// Start implements protocols.Node. env must be the node's outermost Env.
+func (f *Follower) Start(env protocols.Env, boot protocols.Boot) {
+	f.outer, f.env = env, env.Sub(Path)
+	if f.cfg.Send == nil {
+		f.cfg.Send = f.env.Send
+	}
+	if f.cfg.Machine != nil {
+		*f.at = f.cfg.Machine.Certificate()
+	}
+	f.status.Head = f.at.Applied
+	// A reply to an earlier incarnation must not match a new request.
+	f.lastID = boot.Timestamp() + uint64(f.env.Rand().Uint32())
+	f.env.SetTimer(1+time.Duration(f.env.Rand().Int64N(int64(tick))), timerTick, 0)
+	f.pollKnown()
+	if f.cfg.Peers == nil {
+		f.startReader()
+	}
+	f.proceed()
+}
+
+// Invoke implements protocols.Client and does nothing; see Submit.
+func (*Follower) Invoke(uint64, []byte) {}
+
+// Receive implements protocols.Node.
+func (f *Follower) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+	from := e.From
+	switch m := m.(type) {
+	case *Pull, *Peek, *GetState, *Submit:
+		f.Serve(from, m.(protocols.WireMessage), func(reply protocols.WireMessage) { f.env.Send(from, reply) })
+	case *Blocks, *Head, *Links, *State, *Result, *Refused:
+		f.Deliver(from, m.(protocols.WireMessage))
+	case *smr.Block, *smr.StateChunk, *epoch.Links:
+		if f.reader != nil && from.IsReplica() {
+			f.onReplica(e, m)
+			f.proceed()
+		}
+	}
+}
+
+// Deliver handles a reply that arrived over the transport of Config.Send. If that transport fails, the request simply
+// times out.
+func (f *Follower) Deliver(from protocols.NodeID, m protocols.WireMessage) {
+	id := idOf(m)
+	switch u := &f.upstream; {
+	case f.onSubmitReply(from, id, m), f.stopped:
+	case u.call.close(from, id):
+		f.onPullReply(u.call, m)
+	case f.transfer.call.close(from, id):
+		f.onStateReply(f.transfer.call, m)
+	default:
+		if c, ok := f.peers.peeks.close(from, id); ok {
+			f.onPeekReply(c, m)
+		} else if c, ok := u.abandoned.close(from, id); ok {
+			f.onLateReply(c, m)
+		}
+	}
+	f.proceed()
+}
+
+// Timeout implements protocols.Node.
+func (f *Follower) Timeout(t protocols.Timer) {
+	switch {
+	case t.Path != f.env.Path():
+		if f.reader == nil || !f.reader.Timeout(t) {
+			return
+		}
+	case t.Kind == timerWake:
+		f.wakeTimer = 0
+	default:
+		f.env.SetTimer(tick, timerTick, 0)
+		f.pollKnown()
+		f.tickServer()
+		f.expireSubmissions()
+		f.tickReader()
+		if f.cfg.Peers != nil && !f.stopped {
+			f.tickPeers()
+			f.tickUpstream()
+			f.tickTransfer()
+		}
+	}
+	f.proceed()
+}
+
+// proceed ends every handler: it sends the replies and requests that have become possible.
+func (f *Follower) proceed() {
+	f.answerParked()
+	if f.cfg.Peers != nil && !f.stopped {
+		f.pull()
+		f.forwardSubmissions()
+	}
+}
+
+// wakeAt arranges for proceed to run no later than t.
+func (f *Follower) wakeAt(t protocols.Time) {
+	if f.wakeTimer == 0 || t < f.wakeTime {
+		f.env.CancelTimer(f.wakeTimer)
+		f.wakeTimer, f.wakeTime = f.env.SetTimer(max(t.Sub(f.env.Now()), 1), timerWake, 0), t
+	}
+}
+
+func (f *Follower) since(t protocols.Time) time.Duration { return f.env.Now().Sub(t) }
+
+// suspect names the sender of a forgery. It is then chosen only if no other peer is left.
+func (f *Follower) suspect(from protocols.NodeID, err error) {
+	f.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
+	f.countForgery(from)
+}
+
+func (f *Follower) countForgery(from protocols.NodeID) {
+	s := &f.status
+	s.Rejected++
+	s.Suspects = append(protocols.Group(s.Suspects).Without(from), from)
+	s.Suspects = s.Suspects[max(0, len(s.Suspects)-maxSuspects):]
+}
+
+func (f *Follower) noteContact(peer protocols.NodeID) {
+	f.contact, f.contactPeer = instant{f.env.Now(), true}, peer
+}
+
+// Status returns the follower's position and counters.
+func (f *Follower) Status() Status {
+	age := func(t instant) *int64 {
+		if !t.set {
+			return nil
+		}
+		ms := f.since(t.at).Milliseconds()
+		return &ms
+	}
+	s := f.status
+	s.Applied, s.Epoch, s.Peers = f.at.Applied, f.epoch(), f.server.subscribers
+	s.AgeMS, s.ContactAgeMS = age(f.advanced), age(f.contact)
+	s.Suspects = append([]protocols.NodeID{}, s.Suspects...)
+	if s.Applied > 0 {
+		s.Root = hex.EncodeToString(f.at.Root[:])
+	}
+	switch {
+	case !f.contact.set || f.since(f.contact.at) > contactTimeout:
+		s.Upstream = protocols.Nobody
+	case f.upstream.answers && f.lag.patience == 0:
+		s.Upstream = f.upstream.peer
+	default:
+		s.Upstream = f.contactPeer
+	}
+	return s
+}
+
+// Bounds implements protocols.Bounded.
+func (f *Follower) Bounds(dst []protocols.Bound) []protocols.Bound {
+	bound := func(quantity string, value, limit int) protocols.Bound {
+		return protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(limit)}
+	}
+	return append(dst,
+		bound("pieces that wait for earlier blocks", len(f.next.waiting), maxWaiting),
+		bound("bytes that wait for earlier blocks", f.next.waitingBytes, maxWaitingBytes),
+		bound("bytes of retained blocks", f.store.bytes, f.store.limit),
+		bound("accounts of served peers", len(f.server.accounts), f.maxAccounts()),
+		bound("submitted operations", len(f.submissions), maxSubmissions),
+		bound("positions that wait to become overdue", len(f.lag.marks), maxMarks),
+	)
+}

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Machine holds a follower's copy of the state. It receives only verified blocks and states, in order.
+type Machine interface {
+	// Certificate returns the certificate of the current state, which is zero at genesis.
+	Certificate() smr.Certificate
+	// Apply executes the requests that lead from the current state to c, and fails if the root differs from c.Root. at
+	// returns the record of the epoch that executed a request; requests count from 1.
+	Apply(a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(request uint64) *epoch.Record) error
+	// Adopt replaces the state by app, whose root is c.Root.
+	Adopt(c *smr.Certificate, app protocols.Application) error
+	// Application returns the state for reading, or nil if the follower does not serve states.
+	Application() protocols.Application
+}
+
+// NewMachine returns a Machine over an application whose state is that of the certificate at. prepare, if not nil, is
+// called before the first request of each epoch and after a state transfer.
+func NewMachine(
+	app protocols.Application, at smr.Certificate, prepare func(protocols.Application, *epoch.Record),
+) Machine {
+	return &machine{app: app, at: at, prepare: prepare}
+}
+
+type machine struct {
+	app      protocols.Application
+	at       smr.Certificate
+	prepare  func(protocols.Application, *epoch.Record)
+	prepared *epoch.Record
+}
+
+func (m *machine) Certificate() smr.Certificate       { return m.at }
+func (m *machine) Application() protocols.Application { return m.app }
+
+func (m *machine) Adopt(c *smr.Certificate, app protocols.Application) error {
+	m.app, m.at, m.prepared = app, *c, nil
+	return nil
+}
+
+func (m *machine) Apply(
+	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
+) error {
+	before, verify := m.app.Version(), a.VerifyApp
+	attributed, _ := m.app.(protocols.Attributed)
+	for i := range requests {
+		if m.prepare != nil {
+			if record := at(m.at.Applied + uint64(i) + 1); record != m.prepared {
+				m.prepare(m.app, record)
+				m.prepared = record
+			}
+		}
+		r := &requests[i]
+		a.Charge(protocols.OpApply, len(r.Op))
+		if attributed != nil {
+			attributed.ApplyFrom(r.Client, r.Op, verify)
+		} else {
+			m.app.Apply(r.Op, verify)
+		}
+	}
+	if root := m.app.Root(); root != c.Root {
+		err := fmt.Errorf("the operations up to %d produce root %v, but the certified root is %v; "+
+			"check that this node has the validators' release and genesis", c.Applied, root, c.Root)
+		return errors.Join(err, m.app.Rollback(before))
+	}
+	m.app.Release(m.app.Version())
+	m.at = *c
+	return nil
+}

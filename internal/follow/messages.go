@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+//go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
+//go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
+
+//msgp:tuple Piece Pull Blocks Peek Head Links GetState State Submit Result Refused
+//msgp:limit arrays:4096 maps:0
+//msgp:replace protocols.Digest with:[32]byte
+//msgp:replace protocols.NodeID with:int32
+
+// Piece is a run of requests of one block, without authenticators, and proves itself. It travels in encoded form.
+type Piece struct {
+	Certificate smr.Certificate
+	// From is the index of the first request in the block.
+	From     uint32
+	Requests []protocols.Request
+	// Proof is the Merkle path of the requests. It is empty for a whole block.
+	Proof []protocols.Digest
+}
+
+// Pull (PULL) asks for the requests after position After. The reply is BLOCKS, or HEAD if they are not retained.
+//
+// Every request has an ID, which its reply repeats. A request whose Epoch is over is answered by EPOCHS instead.
+type Pull struct {
+	ID, Epoch, After uint64
+	// Until is the last position wanted, or 0 for all.
+	Until uint64
+	// Limit bounds the bytes of a reply with more than one piece.
+	Limit uint32
+	// Wait delays an empty reply until a block arrives, for at most two seconds.
+	Wait bool
+}
+
+// Blocks (BLOCKS) carries consecutive encoded pieces.
+type Blocks struct {
+	ID     uint64
+	Pieces [][]byte
+	// Latest is the sender's latest certificate if Pull.Limit cut the reply short.
+	Latest *smr.Certificate
+}
+
+// Peek (PEEK) asks for HEAD.
+type Peek struct{ ID, Epoch uint64 }
+
+// Head (HEAD) describes the sender's position.
+type Head struct {
+	ID uint64
+	// Latest is nil at genesis.
+	Latest   *smr.Certificate
+	HasState bool
+	// Barred lists the relays that are excluded from the gossip. It is an unverified hint.
+	Barred []protocols.NodeID
+}
+
+// Links (EPOCHS) carries the next links of the chain of epochs.
+type Links struct {
+	ID    uint64
+	Links []epoch.Link
+}
+
+// GetState (GET-STATE) asks for at most Limit bytes of a snapshot. At Offset 0 any snapshot beyond position Applied
+// will do; at other offsets Applied identifies the snapshot.
+type GetState struct {
+	ID, Epoch, Applied, Offset uint64
+	Limit                      uint32
+}
+
+// State (SNAPSHOT) carries a part of an application snapshot of Size bytes.
+type State struct {
+	ID          uint64
+	Certificate smr.Certificate
+	Size        uint64
+	Data        []byte `msg:",zerocopy,limit=262144"`
+}
+
+// Submit (SUBMIT) passes an operation towards the replicas.
+type Submit struct {
+	ID uint64
+	Op []byte `msg:",zerocopy,limit=1048576"`
+}
+
+// Result (RESULT) answers SUBMIT. Unknown means that there is no result, although the operation may execute.
+type Result struct {
+	ID      uint64
+	Unknown bool
+	Result  []byte `msg:",zerocopy,limit=1048576"`
+}
+
+// Refused (REFUSED) answers any request that had no effect. Retry means that the request may succeed shortly.
+type Refused struct {
+	ID     uint64
+	Retry  bool
+	Reason []byte `msg:",zerocopy,limit=512"`
+}

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// A block is cut into pieces of about pieceBytes. A piece is larger only if it is one request or a coalesced block.
+const (
+	pieceBytes    = 32 << 10
+	maxPieceBytes = protocols.MaxOperation + 256<<10
+)
+
+// span is a verified piece. It holds the requests at the positions from start+1 to end.
+type span struct {
+	*Piece
+	start, end uint64
+	encoded    []byte // nil if the piece arrived decoded
+	size       int
+}
+
+// newSpan places a piece of a block of total requests in the history.
+func newSpan(p *Piece, total uint64, encoded []byte) span {
+	s := span{Piece: p, start: p.Certificate.Applied - total + uint64(p.From), encoded: encoded, size: len(encoded)}
+	s.end = s.start + uint64(len(p.Requests))
+	if encoded == nil {
+		s.size = p.Msgsize()
+	}
+	return s
+}
+
+// verifyPiece checks a piece's certificate and its Merkle path.
+func (f *Follower) verifyPiece(p *Piece, encoded []byte) (span, error) {
+	c, auth := &p.Certificate, f.env.Auth()
+	if err := f.verify(c); err != nil {
+		return span{}, err
+	}
+	// A Merkle path does not authenticate the length of a block, so only blocks of the configured length are cut.
+	total := uint64(len(p.Requests))
+	if len(p.Proof) > 0 {
+		total = f.blockLength(c)
+	}
+	// The digest of a request covers none of these fields, and a request with Ident names its own digest.
+	unproved := func(r protocols.Request) bool { return len(r.Ident) > 0 || len(r.Auth) > 0 || r.Signed }
+	root, err := smr.BlockRoot(auth, int(total), int(p.From), smr.RequestDigests(auth, p.Requests), p.Proof)
+	if err != nil || root != c.Block || total > c.Applied || slices.ContainsFunc(p.Requests, unproved) {
+		return span{}, fmt.Errorf("block %d: its requests do not match the certificate", c.Applied)
+	}
+	return newSpan(p, total, encoded), nil
+}
+
+// verify checks a certificate. It skips the signatures if they are those of the previous valid certificate.
+func (f *Follower) verify(c *smr.Certificate) error {
+	if v := f.verified; v != nil && v.Applied == c.Applied && v.Epoch == c.Epoch && v.Block == c.Block &&
+		v.Root == c.Root && v.State == c.State && slices.Equal(v.Signers, c.Signers) &&
+		slices.EqualFunc(v.Signatures, c.Signatures, bytes.Equal) {
+		return nil
+	}
+	if c.Block.IsZero() { // a backup's certificate, from which no block continues
+		return fmt.Errorf("certificate: no block ends at %d", c.Applied)
+	}
+	err := f.trail.Certified(c, f.env.Auth())
+	if err == nil {
+		f.verified = c
+	}
+	return err
+}
+
+func (f *Follower) blockLength(c *smr.Certificate) uint64 {
+	return uint64(f.cfg.Config(f.trail.At(c.Applied)).Options.Int("block"))
+}
+
+// cut encodes a whole block.
+func (f *Follower) cut(c *smr.Certificate, block []protocols.Request) (list []stored) {
+	requests := make([]protocols.Request, len(block))
+	for i, r := range block {
+		r.Signed, r.Auth = false, nil
+		requests[i] = r
+	}
+	var tree *smr.BlockTree
+	if fitting(requests) < len(requests) && uint64(len(requests)) == f.blockLength(c) {
+		tree = smr.NewBlockTree(f.env.Auth(), smr.RequestDigests(f.env.Auth(), requests))
+	}
+	for from := 0; from < len(requests); {
+		p := Piece{Certificate: *c, From: uint32(from), Requests: requests[from:]}
+		if tree != nil {
+			p.Requests = p.Requests[:fitting(p.Requests)]
+			p.Proof = tree.Path(from, len(p.Requests))
+		}
+		s := newSpan(&p, uint64(len(requests)), marshal(nil, &p))
+		list = append(list, stored{s.start, s.end, s.encoded})
+		from += len(p.Requests)
+	}
+	return list
+}
+
+// fitting returns how many of the requests go into the next piece, at least one.
+func fitting(requests []protocols.Request) int {
+	size := 0
+	for i := range requests {
+		if size += requests[i].Msgsize(); size > pieceBytes && i > 0 {
+			return i
+		}
+	}
+	return len(requests)
+}
+
+// Cache shares decoded pieces among followers that run on one goroutine and pass the same slices to each other, as in
+// the simulator. Every follower still verifies every piece. The zero value is ready to use.
+type Cache struct {
+	pieces map[sliceID]*Piece
+	bytes  int
+}
+
+type sliceID struct {
+	first  *byte
+	length int
+}
+
+// maxCached is the number of encoded bytes at which a Cache is emptied.
+const maxCached = 16 << 20
+
+// decode decodes a piece, which then aliases b. The cache may be nil.
+func (c *Cache) decode(b []byte) (*Piece, error) {
+	if len(b) == 0 || len(b) > maxPieceBytes {
+		return nil, fmt.Errorf("block: a piece has %d bytes; the range is 1 to %d", len(b), maxPieceBytes)
+	}
+	id := sliceID{&b[0], len(b)}
+	if c != nil && c.pieces[id] != nil {
+		return c.pieces[id], nil
+	}
+	p := new(Piece)
+	if rest, err := p.UnmarshalMsg(b); err != nil || len(rest) > 0 {
+		return nil, errors.New("block: malformed piece")
+	}
+	if c != nil {
+		if c.bytes += len(b); c.pieces == nil || c.bytes > maxCached {
+			c.pieces, c.bytes = make(map[sliceID]*Piece), len(b)
+		}
+		c.pieces[id] = p
+	}
+	return p, nil
+}

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// The timeout of a request doubles when a reply comes too late, and decays when replies are quick.
+	minTimeout = 2 * time.Second
+	maxTimeout = 64 * time.Second
+	// The size of a reply adapts so that it takes about a second.
+	minReplyBytes = 16 << 10
+	maxReplyBytes = 256 << 10
+	// pause is the unit of the delay after a reply without progress.
+	pause = 50 * time.Millisecond
+	// fallbackTenure is how long a fallback peer is used before the preferred peers are tried again.
+	fallbackTenure = 10 * time.Second
+)
+
+// upstream is the peer that blocks are pulled from. One PULL is outstanding at a time.
+type upstream struct {
+	peer     protocols.NodeID
+	chosen   protocols.Time
+	answers  bool // the peer has answered since it was chosen
+	leave    bool // the peer failed to get an operation ordered
+	failures int  // peers in a row that did not help
+
+	call      call
+	request   *Pull
+	notBefore protocols.Time
+	abandoned recentCalls
+	timeout   time.Duration
+	limit     uint32
+}
+
+// pull sends the next PULL if one is due.
+func (f *Follower) pull() {
+	u, overdue := &f.upstream, f.overdue()
+	switch {
+	case u.call.open():
+		return
+	case f.lag.patience > 0 && !overdue:
+		f.recovered()
+		if len(f.lag.marks) > 0 {
+			f.wakeAt(f.lag.marks[0].seen.Add(f.lag.patience))
+		}
+		return
+	case f.env.Now() < u.notBefore:
+		f.wakeAt(u.notBefore)
+		return
+	}
+	if f.shouldMove(overdue) {
+		f.move()
+	}
+	if u.peer == protocols.Nobody {
+		u.notBefore = f.env.Now().Add(tick)
+		f.escalate()
+		return
+	}
+	u.call = f.newCall(u.peer)
+	u.request = &Pull{ID: u.call.id, Epoch: u.call.epoch, After: f.position(), Limit: u.limit}
+	u.request.Wait = u.answers && !overdue
+	if f.lag.patience > 0 {
+		u.request.Until = f.lag.due
+		if len(f.next.waiting) > 0 {
+			u.request.Until = min(f.lag.due, f.next.waiting[0].start)
+		}
+	}
+	f.cfg.Send(u.peer, u.request)
+}
+
+// shouldMove reports whether the next PULL goes to another peer. A follower that stays behind moves even if its
+// upstream delivers something, so trickling gains nothing. Moving between two requests wastes no download.
+func (f *Follower) shouldMove(overdue bool) bool {
+	u, p := &f.upstream, &f.peers
+	tenure := f.since(u.chosen)
+	return u.leave || !p.has(u.peer) || slices.Contains(p.tried, u.peer) || overdue && tenure >= defaultPatience ||
+		tenure >= fallbackTenure && len(p.preferred) > 0 && !slices.Contains(p.preferred, u.peer)
+}
+
+// move chooses another upstream. When all peers have been tried, a new pass begins.
+func (f *Follower) move() {
+	u, p := &f.upstream, &f.peers
+	if u.peer != protocols.Nobody && !slices.Contains(p.tried, u.peer) {
+		p.tried = append(p.tried, u.peer)
+	}
+	next := f.choose()
+	if next == protocols.Nobody {
+		p.tried = nil
+		f.transfer.endPass()
+		next = f.choose()
+	}
+	if next != u.peer {
+		if u.answers = false; u.peer != protocols.Nobody {
+			f.status.Switches++
+		}
+	}
+	u.peer, u.chosen, u.leave = next, f.env.Now(), false
+}
+
+func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
+	u := &f.upstream
+	switch m := m.(type) {
+	case *Blocks:
+		if !f.onBlocks(c.peer, m) {
+			break
+		}
+		u.answers = true
+		f.noteContact(c.peer)
+		progress := len(m.Pieces) > 0 && f.position() > u.request.After
+		if !progress && f.overdue() {
+			break
+		}
+		f.recovered()
+		if !progress {
+			u.notBefore = c.sent.Add(pause)
+		} else if m.Latest != nil || !u.request.Wait {
+			u.adapt(f.since(c.sent), m.Latest != nil)
+		}
+		return
+	case *Links:
+		if f.onLinks(c, m) {
+			return
+		}
+	case *Head: // the peer no longer has the next block
+		if f.onLatest(c.peer, m.Latest) {
+			f.noteContact(c.peer)
+			f.lag.due = max(f.lag.due, m.Latest.Applied)
+			if m.HasState {
+				f.transfer.addHolder(c.peer)
+			}
+		}
+	case *Refused:
+		f.report(c.peer, m)
+	}
+	f.failed()
+}
+
+// onBlocks adds the pieces of a reply, and reports whether all were valid.
+func (f *Follower) onBlocks(from protocols.NodeID, m *Blocks) bool {
+	for _, piece := range m.Pieces {
+		if err := f.addEncoded(piece, &f.status.Pulled); err != nil {
+			f.suspect(from, err)
+			return false
+		}
+	}
+	f.onLatest(from, m.Latest)
+	return true
+}
+
+// onLateReply handles the reply to a PULL that timed out. The link is slower than assumed.
+func (f *Follower) onLateReply(c call, m protocols.WireMessage) {
+	f.upstream.timeout = min(2*f.upstream.timeout, maxTimeout)
+	switch m := m.(type) {
+	case *Blocks:
+		f.onBlocks(c.peer, m)
+	case *Links:
+		f.onLinks(c, m)
+	}
+}
+
+// adapt adjusts the timeout and the size of replies to the time that a reply took. full is true if the size limited it.
+func (u *upstream) adapt(took time.Duration, full bool) {
+	u.timeout = min(max(u.timeout-u.timeout/8, 2*took, minTimeout), maxTimeout)
+	switch {
+	case took > minTimeout:
+		u.limit = max(u.limit/2, minReplyBytes)
+	case took < minTimeout/2 && full:
+		u.limit = min(2*u.limit, maxReplyBytes)
+	}
+}
+
+func (f *Follower) tickUpstream() {
+	u := &f.upstream
+	if !u.call.open() {
+		return
+	}
+	timeout := u.timeout
+	if u.request.Wait {
+		timeout += maxPark
+	}
+	if f.since(u.call.sent) > timeout {
+		u.abandoned.add(u.call)
+		u.call, u.limit = call{}, minReplyBytes
+		f.failed()
+	}
+}
+
+// failed gives up the upstream. The delay before the next attempt grows with the failures in a row.
+func (f *Follower) failed() {
+	u := &f.upstream
+	delay := pause * time.Duration(min(u.failures, 4)*min(u.failures, 4))
+	u.failures, u.answers = u.failures+1, false
+	f.peers.tried = append(f.peers.tried, u.peer)
+	if f.escalate(); f.transfer.active {
+		delay = peekPeriod
+	}
+	u.notBefore = f.env.Now().Add(delay)
+}
+
+// escalate turns to the costlier sources once enough peers have failed: a peer's state, and then the replicas.
+func (f *Follower) escalate() {
+	tries := min(preferredTries, len(f.peers.preferred))
+	if f.upstream.failures >= tries {
+		f.startTransfer()
+	}
+	if f.upstream.failures >= tries+len(f.peers.fallback) && f.cfg.Reader && !f.transfer.active {
+		f.startReader()
+	}
+}
+
+// recovered ends a series of failures.
+func (f *Follower) recovered() {
+	u, p := &f.upstream, &f.peers
+	u.failures, u.notBefore, p.tried, f.transfer.holders = 0, 0, p.tried[:0], nil
+	if f.cfg.Peers != nil {
+		f.stopReader()
+	}
+}
+
+// report emits a peer's refusal for the operator.
+func (f *Follower) report(from protocols.NodeID, m *Refused) {
+	f.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: from, Note: m.err().Error()})
+}
+
+func (m *Refused) err() error { return fmt.Errorf("refused by the upstream: %q", m.Reason) }

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Polling intervals of smr.Reader, which also scale its timeouts. A follower without peers runs close to the replicas.
+const (
+	nearPoll = 100 * time.Millisecond
+	farPoll  = 500 * time.Millisecond
+)
+
+// reader reads from the replicas of one epoch, which it addresses by rank.
+type reader struct {
+	smr.Reader
+	env *readerEnv
+}
+
+func (f *Follower) startReader() {
+	if f.reader != nil || f.stopped {
+		return
+	}
+	record := f.trail.Record()
+	cfg, members := f.cfg.Config(record), record.Group()
+	beside := members.Index(f.cfg.Beside)
+	if beside < 0 {
+		beside = f.env.Rand().IntN(len(members))
+	}
+	r := &reader{env: &readerEnv{Env: f.trail.Within(f.outer), follower: f, members: members}}
+	r.Reader = smr.Reader{
+		Config: cfg, Block: uint64(cfg.Options.Int("block")), Beside: protocols.NodeID(beside), Every: nearPoll,
+		Window: f.cfg.Window, Speculative: f.cfg.Speculative, Deliver: f.onRead,
+		Verify: func(c *smr.Certificate) error { return f.trail.Certified(c, f.env.Auth()) },
+	}
+	if f.cfg.Peers != nil {
+		r.Every = farPoll
+	}
+	if f.cfg.Machine != nil {
+		r.Restore = f.adopt
+	}
+	f.reader = r
+	r.Start(r.env, f.at.Applied)
+}
+
+func (f *Follower) stopReader() {
+	if f.reader != nil {
+		f.reader.env.state.Release()
+		f.reader = nil
+	}
+}
+
+// onRead handles a block that the reader has verified. The reader skips blocks only if there is no Machine.
+func (f *Follower) onRead(c *smr.Certificate, requests []protocols.Request, _ *smr.BlockTree) {
+	s := newSpan(&Piece{Certificate: *c, Requests: requests}, uint64(len(requests)), nil)
+	if s.start > f.position() {
+		f.next.restart()
+	}
+	f.extend(s, &f.status.Pulled)
+	f.drain()
+}
+
+func (f *Follower) onReplica(e *protocols.Envelope, m protocols.Message) {
+	if links, ok := m.(*epoch.Links); ok {
+		if err := f.learn(links.Links); err != nil {
+			f.suspect(e.From, err)
+		}
+		return
+	}
+	r := f.reader
+	rank := protocols.NodeID(r.env.members.Index(e.From))
+	if rank < 0 || e.Path != r.env.Path() {
+		return
+	}
+	f.noteContact(e.From)
+	switch m := m.(type) {
+	case *smr.Block:
+		r.OnBlock(rank, m)
+	case *smr.StateChunk:
+		r.OnState(rank, m)
+	}
+}
+
+// tickReader asks a random replica for later links. An agent also asks its own replica, which may be a new member.
+func (f *Follower) tickReader() {
+	if f.reader == nil || !f.cfg.Reconfigurable {
+		return
+	}
+	env, members := f.outer.Sub(epoch.Path), f.reader.env.members
+	env.Send(members[f.env.Rand().IntN(len(members))], f.trail.Ask())
+	if f.cfg.Beside >= f.trail.Record().Next && f.cfg.Beside.IsReplica() && !f.env.Self().IsClient() {
+		env.Send(f.cfg.Beside, f.trail.Ask())
+	}
+}
+
+// readerEnv gives the reader the follower's storage, and counts the forgeries that it finds.
+type readerEnv struct {
+	protocols.Env
+	follower *Follower
+	members  protocols.Group
+	state    *readerState // the latest; a reader fetches one state at a time
+}
+
+func (e *readerEnv) NewState() protocols.State {
+	e.state = &readerState{State: e.follower.newState()}
+	return e.state
+}
+
+func (e *readerEnv) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(e.Env, to)
+}
+
+func (e *readerEnv) Emit(ev protocols.Event) {
+	if ev.Kind == protocols.EventSuspect && ev.Peer >= 0 && int(ev.Peer) < len(e.members) {
+		e.follower.countForgery(e.members[ev.Peer])
+	}
+	e.Env.Emit(ev)
+}
+
+// readerState is released once: by the reader, or when the reader is stopped during a transfer.
+type readerState struct {
+	protocols.State
+	released bool
+}
+
+func (s *readerState) Release() {
+	if s != nil && !s.released {
+		s.released = true
+		s.State.Release()
+	}
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+const (
+	// snapshotLife is the idle time after which the shared snapshot is released.
+	snapshotLife = time.Minute
+	// An outdated snapshot is replaced once it has been idle for snapshotIdle, or is older than snapshotAge.
+	snapshotIdle = 2 * time.Second
+	snapshotAge  = 10 * time.Minute
+)
+
+// snapshot is the state that a follower serves. All peers share one, so that requests cannot force repeated work.
+type snapshot struct {
+	certificate *smr.Certificate
+	data        protocols.State // nil if there is no snapshot
+	made, read  protocols.Time
+}
+
+func (s *snapshot) release() {
+	if s.data != nil {
+		s.data.Release()
+		s.data = nil
+	}
+}
+
+func (f *Follower) servesStates() bool {
+	return f.latest() != nil && f.cfg.Machine != nil && f.cfg.Machine.Application() != nil
+}
+
+// answerGetState returns the reply to GET-STATE.
+func (f *Follower) answerGetState(m *GetState) protocols.WireMessage {
+	if m.Epoch < f.epoch() {
+		return f.linksFrom(m.ID, m.Epoch)
+	}
+	s := &f.server.snapshot
+	if m.Offset == 0 && m.Applied < f.at.Applied && f.servesStates() && f.needsSnapshot() {
+		if err := f.takeSnapshot(); err != nil {
+			return f.refuse(m.ID, "cannot write a snapshot: %v", err)
+		}
+	}
+	switch {
+	case m.Offset == 0 && (s.data == nil || s.certificate.Applied <= m.Applied):
+		return f.refuse(m.ID, "no state beyond %d is available", m.Applied)
+	case m.Offset > 0 && (s.data == nil || s.certificate.Applied != m.Applied || m.Offset >= uint64(s.data.Size())):
+		return f.refuse(m.ID, "offset %d of state %d is not available", m.Offset, m.Applied)
+	}
+	s.read = f.env.Now()
+	data := make([]byte, min(int64(replyLimit(m.Limit)), s.data.Size()-int64(m.Offset)))
+	if n, err := s.data.ReadAt(data, int64(m.Offset)); n < len(data) {
+		s.release()
+		return f.refuse(m.ID, "cannot read the snapshot: %v", err)
+	}
+	return &State{ID: m.ID, Certificate: *s.certificate, Size: uint64(s.data.Size()), Data: data}
+}
+
+// needsSnapshot reports whether a new transfer gets a new snapshot. The old one will do while the blocks after it are
+// retained.
+func (f *Follower) needsSnapshot() bool {
+	s := &f.server.snapshot
+	if s.data == nil {
+		return true
+	}
+	next, _ := f.store.read(s.certificate.Applied, f.at.Applied, 0)
+	outdated := len(next) == 0 && s.certificate.Applied < f.at.Applied
+	return outdated && (f.since(s.read) >= snapshotIdle || f.since(s.made) >= snapshotAge)
+}
+
+func (f *Follower) takeSnapshot() error {
+	s := &f.server.snapshot
+	s.release()
+	*s = snapshot{certificate: f.at, data: f.newState(), made: f.env.Now(), read: f.env.Now()}
+	w := bufio.NewWriter(s.data)
+	if err := cmp.Or(f.cfg.Machine.Application().Snapshot(w), w.Flush()); err != nil {
+		s.release()
+		return err
+	}
+	f.env.Auth().Charge(protocols.OpSnapshot, int(s.data.Size()))
+	return nil
+}
+
+func (f *Follower) newState() protocols.State {
+	if f.cfg.NewState != nil {
+		if s := f.cfg.NewState(); s != nil {
+			return s
+		}
+	}
+	return new(memoryState)
+}
+
+// memoryState is a protocols.State for hosts without storage.
+type memoryState struct{ bytes.Buffer }
+
+func (s *memoryState) Size() int64 { return int64(s.Len()) }
+func (s *memoryState) Release()    {}
+
+func (s *memoryState) ReadAt(b []byte, offset int64) (int, error) {
+	return bytes.NewReader(s.Bytes()).ReadAt(b, offset)
+}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"sort"
+)
+
+// stored is an encoded piece with the requests at the positions from start+1 to end.
+type stored struct {
+	start, end uint64
+	encoded    []byte
+}
+
+// store retains recent pieces for peers, in ascending order. It may have gaps.
+type store struct {
+	pieces []stored
+	bytes  int
+	limit  int // Config.Retain, or the size of the latest block if that is larger
+}
+
+// add appends the pieces of a block, and evicts the oldest pieces beyond retain bytes.
+func (s *store) add(block []stored, retain int) {
+	size := 0
+	for _, p := range block {
+		size += len(p.encoded)
+	}
+	s.pieces, s.bytes, s.limit = append(s.pieces, block...), s.bytes+size, max(retain, size)
+	for s.bytes > s.limit {
+		s.bytes -= len(s.pieces[0].encoded)
+		s.pieces[0], s.pieces = stored{}, s.pieces[1:]
+	}
+}
+
+// read returns consecutive pieces for the positions from after+1 to until: at most limit bytes, or one piece. end is
+// the position that they reach.
+func (s *store) read(after, until uint64, limit int) (pieces [][]byte, end uint64) {
+	first := sort.Search(len(s.pieces), func(i int) bool { return s.pieces[i].end > after })
+	end = after
+	for _, p := range s.pieces[first:] {
+		if limit -= len(p.encoded); p.start > end || end >= until || limit < 0 && len(pieces) > 0 {
+			break
+		}
+		pieces, end = append(pieces, p.encoded), p.end
+	}
+	return pieces, end
+}

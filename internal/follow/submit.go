@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// maxInFlight bounds the operations of one peer at its upstream. Further operations wait at the peer.
+	maxInFlight = 4
+	// A follower holds at most maxSubmissions operations with maxSubmissionBytes in all.
+	maxSubmissions     = 1024
+	maxSubmissionBytes = 16 << 20
+	// queueTimeout bounds the wait for an upstream, and resultTimeout the wait for the result.
+	queueTimeout  = 10 * time.Second
+	resultTimeout = 30 * time.Second
+	// reservedPrefix begins the cluster's own operations, such as reconfigurations.
+	reservedPrefix = "\x00edgebft/"
+)
+
+// ErrOutcomeUnknown means that an operation was passed on, but no result came back. Config.Order may wrap it too.
+var ErrOutcomeUnknown = errors.New("the outcome is unknown: the operation may still execute; " +
+	"read the state before you submit it again")
+
+type submission struct {
+	op     []byte
+	done   func([]byte, error)
+	queued protocols.Time
+	call   call // open once the operation has been passed on
+}
+
+// Submit passes an operation towards the replicas, at most once, and calls done exactly once, perhaps before it
+// returns. The result, or the refusal, is the upstream's unverified statement; only a read proves the effect. An error
+// other than ErrOutcomeUnknown means that the operation was not submitted.
+func (f *Follower) Submit(op []byte, done func(result []byte, err error)) {
+	if err := f.checkSubmission(op); err != nil {
+		done(nil, err)
+		return
+	}
+	s := &submission{op: op, done: done, queued: f.env.Now()}
+	f.submissions = append(f.submissions, s)
+	if f.cfg.Order == nil {
+		f.forwardSubmissions()
+		return
+	}
+	s.call = f.newCall(protocols.Nobody)
+	f.cfg.Order(op, func(result []byte, err error) { f.finish(s, result, err) })
+}
+
+func (f *Follower) checkSubmission(op []byte) error {
+	size := len(op)
+	for _, s := range f.submissions {
+		size += len(s.op)
+	}
+	switch {
+	case f.cfg.Order == nil && f.cfg.Peers == nil:
+		return errors.New("this node does not accept operations; submit them to a relay or a leaf")
+	case len(op) > protocols.MaxOperation:
+		return fmt.Errorf("the operation has %d bytes; the limit is %d", len(op), protocols.MaxOperation)
+	case bytes.HasPrefix(op, []byte(reservedPrefix)):
+		return fmt.Errorf("operations that begin with %q are reserved for the cluster's administration", reservedPrefix)
+	case len(f.submissions) >= maxSubmissions || size > maxSubmissionBytes:
+		return fmt.Errorf("the limit of %d pending operations or %d MiB is reached; retry later",
+			maxSubmissions, maxSubmissionBytes>>20)
+	}
+	return nil
+}
+
+// forwardSubmissions sends waiting operations to an upstream that is known to answer.
+func (f *Follower) forwardSubmissions() {
+	u, inFlight := &f.upstream, 0
+	if f.cfg.Order != nil || !u.answers {
+		return
+	}
+	for _, s := range f.submissions {
+		if !s.call.open() {
+			s.call = f.newCall(u.peer)
+			f.cfg.Send(u.peer, &Submit{ID: s.call.id, Op: s.op})
+		}
+		if s.call.peer == u.peer {
+			if inFlight++; inFlight == maxInFlight {
+				return
+			}
+		}
+	}
+}
+
+// onSubmitReply handles a reply if it belongs to a submission, and reports whether it does.
+func (f *Follower) onSubmitReply(from protocols.NodeID, id uint64, m protocols.WireMessage) bool {
+	for _, s := range f.submissions {
+		if !s.call.close(from, id) {
+			continue
+		}
+		if r, ok := m.(*Result); ok && !r.Unknown {
+			f.finish(s, r.Result, nil)
+			return true
+		}
+		f.distrust(from)
+		if r, ok := m.(*Refused); ok {
+			f.finish(s, nil, r.err())
+		} else {
+			f.finish(s, nil, ErrOutcomeUnknown)
+		}
+		return true
+	}
+	return false
+}
+
+// distrust makes the follower leave an upstream that delivers blocks, but does not get operations ordered.
+func (f *Follower) distrust(peer protocols.NodeID) {
+	u := &f.upstream
+	u.leave = u.leave || peer == u.peer
+}
+
+// finish ends a submission, unless it has ended already.
+func (f *Follower) finish(s *submission, result []byte, err error) {
+	if i := slices.Index(f.submissions, s); i >= 0 {
+		f.submissions = slices.Delete(f.submissions, i, i+1)
+		s.done(result, err)
+	}
+}
+
+func (f *Follower) expireSubmissions() {
+	for _, s := range slices.Clone(f.submissions) {
+		switch {
+		case s.call.open() && f.since(s.call.sent) > resultTimeout:
+			f.distrust(s.call.peer)
+			f.finish(s, nil, ErrOutcomeUnknown)
+		case !s.call.open() && f.since(s.queued) > queueTimeout:
+			f.finish(s, nil, fmt.Errorf("the operation was not submitted: no upstream was available within %v; "+
+				"check the uplink and retry", queueTimeout))
+		}
+	}
+}
+
+// onSubmit handles a peer's SUBMIT.
+func (f *Follower) onSubmit(a *account, m *Submit, reply func(protocols.WireMessage)) {
+	if a.submitted >= maxInFlight {
+		reply(f.refuse(m.ID, "the limit of %d operations in flight per peer is reached; retry later", maxInFlight))
+		return
+	}
+	a.submitted++
+	f.Submit(m.Op, func(result []byte, err error) {
+		a.submitted--
+		if err != nil && !errors.Is(err, ErrOutcomeUnknown) {
+			reply(f.refuse(m.ID, "%v", err))
+			return
+		}
+		reply(&Result{ID: m.ID, Unknown: err != nil, Result: result})
+	})
+}

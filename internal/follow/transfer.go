@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// A snapshot can be verified only when it is complete, and its sender states its size. A minimum rate in bytes would let
+// a Byzantine peer occupy the follower for hours. Instead the transfer must keep the pace that completes it within an
+// allowance. Allowance and size limit are quadrupled whenever several peers, or all, have missed them.
+const (
+	transferGrace  = 5 * time.Second
+	firstAllowance = 30 * time.Second
+	firstSizeLimit = 64 << 20
+	maxStateBytes  = 2 << 30
+	maxLevel       = 6
+)
+
+// transfer fetches a state from one peer. Blocks are pulled and accepted meanwhile.
+type transfer struct {
+	holders protocols.Group // peers that offered a state instead of blocks
+	failed  protocols.Group // peers whose transfer failed in this pass
+	misses  int             // transfers at this level that were too slow or too large
+	level   int
+
+	active      bool
+	call        call
+	began       protocols.Time
+	certificate smr.Certificate
+	size        uint64
+	data        protocols.State // nil before the first reply
+}
+
+func (t *transfer) addHolder(peer protocols.NodeID) {
+	if !slices.Contains(t.holders, peer) && !slices.Contains(t.failed, peer) {
+		t.holders = append(t.holders, peer)
+	}
+}
+
+// endPass is called when all peers have been asked. If no new holder turned up, the failed ones get another chance.
+func (t *transfer) endPass() {
+	if !t.active && len(t.holders) == 0 {
+		if t.failed = nil; t.misses > 0 {
+			t.relax()
+		}
+	}
+}
+
+func (t *transfer) relax() { t.level, t.misses = min(t.level+1, maxLevel), 0 }
+
+func (t *transfer) received() uint64 {
+	if t.data == nil {
+		return 0
+	}
+	return uint64(t.data.Size())
+}
+
+func (f *Follower) startTransfer() {
+	if t := &f.transfer; !t.active && len(t.holders) > 0 && f.cfg.Machine != nil && !f.stopped {
+		t.active, t.began = true, f.env.Now()
+		f.getState(t.holders[0])
+	}
+}
+
+func (f *Follower) getState(peer protocols.NodeID) {
+	t := &f.transfer
+	t.call = f.newCall(peer)
+	m := &GetState{ID: t.call.id, Epoch: t.call.epoch, Applied: f.at.Applied, Limit: f.upstream.limit}
+	if t.data != nil {
+		m.Applied, m.Offset = t.certificate.Applied, t.received()
+	}
+	f.cfg.Send(peer, m)
+}
+
+func (f *Follower) onStateReply(c call, m protocols.WireMessage) {
+	switch m := m.(type) {
+	case *State:
+		f.upstream.adapt(f.since(c.sent), true)
+		f.onState(c.peer, m)
+		return
+	case *Links:
+		if f.onLinks(c, m) {
+			f.getState(c.peer)
+			return
+		}
+	case *Refused:
+		if m.Retry {
+			return // until the next tick
+		}
+		f.report(c.peer, m)
+	}
+	f.failTransfer()
+}
+
+func (f *Follower) onState(from protocols.NodeID, m *State) {
+	t := &f.transfer
+	if t.data == nil {
+		if err := f.verify(&m.Certificate); err != nil {
+			f.suspect(from, err)
+			f.failTransfer()
+			return
+		}
+		if limit := min(uint64(firstSizeLimit)<<(2*t.level), maxStateBytes); m.Size > limit {
+			f.missTransfer(fmt.Sprintf("the state has %d bytes; the current limit is %d", m.Size, limit))
+			return
+		}
+		t.certificate, t.size, t.data = m.Certificate, m.Size, f.newState()
+	}
+	if t.certificate.Applied <= f.at.Applied { // blocks have overtaken it, or it was never useful
+		f.failTransfer()
+		return
+	}
+	if left, n := t.size-t.received(), uint64(len(m.Data)); n > left || n == 0 && left > 0 {
+		f.suspect(from, fmt.Errorf("state %d: a part has %d bytes, but %d remain", t.certificate.Applied, n, left))
+		f.failTransfer()
+		return
+	}
+	if _, err := t.data.Write(m.Data); err != nil {
+		f.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: "cannot store a state: " + err.Error()})
+		f.failTransfer()
+		return
+	}
+	f.noteContact(from)
+	if t.received() < t.size {
+		f.getState(from)
+		return
+	}
+	c := t.certificate
+	app, err := f.restore(&c, t.data)
+	if err != nil {
+		f.suspect(from, fmt.Errorf("state %d: %w", c.Applied, err))
+		f.failTransfer()
+		return
+	}
+	f.endTransfer()
+	f.transfer = transfer{}
+	f.adopt(&c, app)
+}
+
+// restore loads a snapshot into a fresh application and compares it with the certificate.
+func (f *Follower) restore(c *smr.Certificate, data protocols.State) (protocols.Application, error) {
+	f.env.Auth().Charge(protocols.OpSnapshot, int(data.Size()))
+	app := f.cfg.Config(f.trail.At(c.Applied)).NewApplication()
+	if err := app.Restore(bufio.NewReader(io.NewSectionReader(data, 0, data.Size()))); err != nil {
+		return nil, err
+	}
+	if root := app.Root(); root != c.Root || app.Version() != c.Applied {
+		return nil, fmt.Errorf("root %v after %d operations, but the certified root is %v", root, app.Version(), c.Root)
+	}
+	return app, nil
+}
+
+func (f *Follower) tickTransfer() {
+	t := &f.transfer
+	if !t.active {
+		return
+	}
+	const steps = 1 << 16
+	grace, allowance := transferGrace<<t.level, firstAllowance<<(2*t.level)
+	earned := allowance / steps * time.Duration(t.received()*steps/max(t.size, 1))
+	switch elapsed := f.since(t.began); {
+	case elapsed > grace+earned || f.since(t.call.sent) > grace:
+		f.missTransfer(fmt.Sprintf("%d bytes in %v is too slow", t.received(), elapsed.Round(tick)))
+	case !t.call.open():
+		f.getState(t.call.peer)
+	}
+}
+
+// missTransfer abandons a transfer that exceeds the current limits, which a correct peer's transfer may also do.
+func (f *Follower) missTransfer(reason string) {
+	t := &f.transfer
+	f.env.Emit(protocols.Event{
+		Kind: protocols.EventProtocol, Peer: t.call.peer, Note: "state transfer abandoned: " + reason,
+	})
+	if t.misses++; t.misses == preferredTries {
+		t.relax()
+	}
+	f.failTransfer()
+}
+
+// failTransfer continues with the next source.
+func (f *Follower) failTransfer() {
+	t := &f.transfer
+	t.holders, t.failed = t.holders.Without(t.call.peer), append(t.failed, t.call.peer)
+	f.endTransfer()
+	f.escalate()
+}
+
+func (f *Follower) endTransfer() {
+	t := &f.transfer
+	if t.data != nil {
+		t.data.Release()
+	}
+	t.active, t.call, t.data = false, call{}, nil
+}
