@@ -275,6 +275,9 @@ type Load struct {
 func (a *Assembly) Build(c Crew) error {
 	k := a.Kernel
 	k.Observers = append(k.Observers, c.Observers...)
+	if a.Scenario.Gossip.Tiered() {
+		k.Observers = append(k.Observers, a.Gossip.Followers)
+	}
 	if own := a.Entry.Observers; own != nil {
 		config := a.Config
 		for _, o := range own(&config, a.Correct) {

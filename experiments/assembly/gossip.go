@@ -6,13 +6,16 @@ import (
 	"fmt"
 
 	"github.com/edgebft/edgebft/experiments/internal/byzantine"
+	"github.com/edgebft/edgebft/experiments/internal/followers"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/baseline"
 	"github.com/edgebft/edgebft/pag/blocks"
 	"github.com/edgebft/edgebft/pag/roster"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
 // Gossip is the layer of members beside the committee.
@@ -25,8 +28,10 @@ type Gossip struct {
 	// Registrar orders evictions from a stream; nil for ways without verdicts, and for blocks, where
 	// the committee does.
 	Registrar *pag.Registrar
-	// Blocks is nil for a stream. The caller may add Applied before Build.
+	// Blocks is nil for a stream, and for relays and leaves. The caller may add Applied before Build.
 	Blocks *blocks.Config
+	// Followers is set by Equip if the members are relays and leaves. Sources is then empty.
+	Followers *followers.Group
 
 	way *scenario.Gossip
 }
@@ -37,14 +42,17 @@ func newGossip(s *scenario.Scenario) (*Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Gossip{Config: c, Members: make([]protocols.Node, g.Nodes), Sources: make([]protocols.Node, 1), way: g}, nil
+	return &Gossip{Config: c, Members: make([]protocols.Node, g.Nodes+g.Leaves), Sources: make([]protocols.Node, 1), way: g}, nil
 }
 
 // withGossip adds the messages of all ways to a table.
-func withGossip(t *protocols.MessageTable) *protocols.MessageTable {
+func withGossip(t *protocols.MessageTable, g *scenario.Gossip) *protocols.MessageTable {
 	var types []protocols.MessageType
 	for _, mt := range t.Types() {
 		types = append(types, *mt)
+	}
+	if g.Tiered() {
+		return protocols.NewMessageTable(types, relay.MessageTypes())
 	}
 	return protocols.NewMessageTable(types, pag.MessageTypes(), baseline.MessageTypes(), blocks.MessageTypes(), roster.MessageTypes())
 }
@@ -72,6 +80,10 @@ func (a *Assembly) follow(app func() protocols.Application) (func() protocols.Ap
 	if !s.Gossip.Blocks() {
 		return app, nil
 	}
+	if s.Gossip.Tiered() {
+		a.followInTiers(app)
+		return app, nil
+	}
 	agents := scenario.Validators(s.N)
 	genesis := *g.Config.Genesis
 	genesis.Sources = agents
@@ -93,6 +105,17 @@ func (a *Assembly) follow(app func() protocols.Application) (func() protocols.Ap
 	return g.Blocks.NewApplication, g.Blocks.Check()
 }
 
+// followInTiers creates relays and leaves, whose roster is not part of the application.
+func (a *Assembly) followInTiers(app func() protocols.Application) {
+	c := followers.Config{Scenario: a.Scenario, Replicas: a.Config, Gossip: a.Gossip.Config, Byzantine: a.Lies}
+	c.Replicas.NewApplication = app
+	if t := a.turns; t != nil {
+		c.Founding, c.Links = t.founding, func() []epoch.Link { return t.links }
+	}
+	a.Gossip.Followers, a.Gossip.Sources = followers.New(c), nil
+	a.Config.Readers = a.Gossip.Followers.Readers()
+}
+
 // besideOf returns the agents and gateways on the machine of a replica that are clients.
 func (a *Assembly) besideOf(replica protocols.NodeID) []protocols.NodeID {
 	ids := a.Scenario.GatewaysBeside(replica)
@@ -107,6 +130,9 @@ func (a *Assembly) validators(watch func(inner protocols.Client, id protocols.No
 	for i, host := range a.Hosts {
 		id := scenario.FirstValidator + protocols.NodeID(i)
 		if err := a.Sim.AddClients(netsim.ClientsSpec{Host: host, First: id, Count: 1, Adversary: a.lies[id], New: func(protocols.NodeID) protocols.Client {
+			if f := a.Gossip.Followers; f != nil {
+				return f.NewSource(protocols.NodeID(i))
+			}
 			v := blocks.NewValidator(a.Gossip.Blocks, i, watch(a.newClient(id), id))
 			a.Gossip.Sources[i] = v
 			return v
@@ -136,13 +162,17 @@ func (a *Assembly) members(c *Crew) error {
 	}
 	for i := range g.Members {
 		if err := add(scenario.FirstMember+protocols.NodeID(i), fmt.Sprintf("member-%d", i), a.MemberPlace(i), func() protocols.Node {
-			g.Members[i] = g.node()
+			if g.Followers != nil {
+				g.Members[i] = g.Followers.NewMember(i)
+			} else {
+				g.Members[i] = g.node()
+			}
 			return g.Members[i]
 		}); err != nil {
 			return err
 		}
 	}
-	if g.Blocks != nil {
+	if g.way.Blocks() {
 		return a.validators(c.Agent)
 	}
 	if err := add(scenario.SourceID, "source", a.Place(0), func() protocols.Node {

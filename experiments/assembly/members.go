@@ -60,14 +60,14 @@ func (a *Assembly) changeMembers() error {
 	}
 	a.Entry, a.Kernel.Table, a.turns = entry, app.Table(entry, false), t
 	if t.founding = founding; s.Gossip != nil {
-		a.Kernel.Table = withGossip(a.Kernel.Table)
+		a.Kernel.Table = withGossip(a.Kernel.Table, s.Gossip)
 	}
 	return nil
 }
 
 // seat tells an application that keeps the membership of a gossip who the validators are.
 func (a *Assembly) seat(app protocols.Application, r *epoch.Record) {
-	if a.Gossip != nil {
+	if a.Gossip != nil && a.Gossip.Blocks != nil {
 		a.Gossip.Blocks.Prepare(app, r)
 	}
 }

@@ -26,6 +26,7 @@ type protocolKey struct {
 	app      string
 	gateways bool
 	gossip   string // way
+	tiered   bool
 }
 
 type protocolParts struct {
@@ -66,7 +67,7 @@ func (p *Parts) profile(name string, file *scenario.File) (*profile.Profile, err
 }
 
 func (p *Parts) protocol(s *scenario.Scenario) (*protocolParts, error) {
-	key := protocolKey{s.Protocol, len(s.Compose) > 0, s.Workload.App, s.Gateways != nil, ""}
+	key := protocolKey{s.Protocol, len(s.Compose) > 0, s.Workload.App, s.Gateways != nil, "", s.Gossip.Tiered()}
 	if s.Gossip != nil {
 		key.gossip = s.Gossip.Way
 	}
@@ -86,7 +87,7 @@ func (p *Parts) protocol(s *scenario.Scenario) (*protocolParts, error) {
 	}
 	t := &protocolParts{entry: e, table: a.Table(e, key.gateways)}
 	if s.Gossip != nil {
-		t.table = withGossip(t.table)
+		t.table = withGossip(t.table, s.Gossip)
 	}
 	t.attacks = byzantine.For(s, e, t.table)
 	p.protocols[key] = t

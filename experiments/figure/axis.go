@@ -17,6 +17,7 @@ import (
 // axisTitles name axes of scenarios for readers.
 var axisTitles = map[string]string{
 	"gossip.nodes":       "Members",
+	"gossip.leaves":      "Leaves",
 	"gossip.successors":  "Successors of a member",
 	"gossip.updates":     "Updates per round",
 	"gossip.free_riders": "Free riders (%)",

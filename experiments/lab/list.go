@@ -83,8 +83,8 @@ func List(w IO, what, name string) error {
 			all = append(all, listed{Name: a.Name, Doc: a.Doc, Options: options(a.Options)})
 		}
 	case "member-attacks":
-		for _, way := range []string{scenario.WayPAG, scenario.WayPush} {
-			for _, a := range (&scenario.Gossip{Way: way}).Attacks() {
+		for _, g := range []scenario.Gossip{{Way: scenario.WayPAG, Roster: "signed"}, {Way: scenario.WayPush}} {
+			for _, a := range g.Attacks() {
 				all = append(all, listed{Name: a.Name, Doc: a.Doc, Options: options(a.Options)})
 			}
 		}

@@ -27,11 +27,13 @@ type Gossip struct {
 	Published       *UploadKbps `json:"published_upload_kbps,omitempty" doc:"upload with the message sizes of the PAG authors' simulator, for comparison with their results"`
 	PublishedCauses *CausesKbps `json:"published_upload_causes_kbps,omitempty"`
 	SourceKbps      Fixed       `json:"source_kbps" doc:"upload of the source, or of all validators"`
-	Copies          Fixed       `json:"copies" null:"all members were excluded" doc:"how often an update was sent to a member that was not excluded, on average"`
+	Copies          Fixed       `json:"copies" null:"all members were excluded, or they are relays and leaves" doc:"how often an update was sent to a member that was not excluded, on average"`
 	CPUMS           *Fixed      `json:"cpu_ms_per_round" doc:"CPU time of a member in a round; null if that costs nothing"`
 
 	// Blocks is nil for a stream.
 	Blocks *GossipBlocks `json:"blocks,omitempty" doc:"dissemination of the committee's blocks; each update is a block, and counts as delivered when the member has the resulting state"`
+	// Followers is nil unless the members are simulated relays and leaves.
+	Followers *Followers `json:"followers,omitempty" doc:"simulated relays and leaves, by tier"`
 	// Verdicts and what follows are about the whole run.
 	Verdicts Verdicts `json:"verdicts" doc:"convictions of members by a proof, in the whole run"`
 	// Exclusion is nil if nobody was excluded.
@@ -44,6 +46,24 @@ type GossipBlocks struct {
 	Pieces   int64 `json:"pieces" doc:"pieces in which the blocks of the window travelled"`
 	Late     int64 `json:"late" doc:"states that members reached after the deadline; states neither on time nor late were never reached"`
 	Roots    bool  `json:"roots_equal" doc:"in the whole run, no two nodes had different states after the same block"`
+}
+
+// Followers describes the correct relays and leaves that no fault stopped. Uploads are means over the nodes of a tier
+// in the measured window, in 1000 bits per second on the link.
+type Followers struct {
+	Relays int `json:"relays" doc:"number of relays"`
+	Leaves int `json:"leaves" doc:"number of leaves"`
+
+	Standings   map[string]int64 `json:"standings" doc:"relays by standing at the end of the window; only a member gossips"`
+	GossipShare Fixed            `json:"gossip_share" null:"relays applied no block" doc:"share of the relays' blocks that came by gossip; the others were pulled"`
+
+	ValidatorKbps Fixed `json:"validator_kbps" doc:"upload of a validator's host, consensus included"`
+	RelayKbps     Fixed `json:"relay_kbps" null:"no relay was counted" doc:"upload of a relay"`
+	LeafKbps      Fixed `json:"leaf_kbps" null:"no leaf was counted" doc:"upload of a leaf"`
+	RelayCores    Fixed `json:"relay_cores" null:"no relay was counted, or CPU time costs nothing" doc:"CPU load of a relay, in cores"`
+
+	Switches  int64 `json:"switches" doc:"times that a leaf changed its upstream, until the end of the window"`
+	Transfers int64 `json:"transfers" doc:"state transfers until the end of the window"`
 }
 
 // Delivery is the share of the updates that a member had before they expired.
@@ -84,7 +104,7 @@ type CausesKbps struct {
 	Signatures Fixed `json:"signatures" null:"no member was counted" doc:"the rest of what predecessors and successors exchange: signatures, hashes and keys"`
 	Monitoring Fixed `json:"monitoring" null:"no member was counted" doc:"messages to monitors and among them"`
 	Disputes   Fixed `json:"disputes" null:"no member was counted" doc:"questions, accusations and verdicts"`
-	Transport  Fixed `json:"transport" null:"no member was counted" doc:"frames and packets around messages"`
+	Transport  Fixed `json:"transport" null:"no member was counted" doc:"frames and packets around messages; for relays and leaves also all traffic outside the gossip, such as pulled blocks"`
 }
 
 // Verdicts counts the members that were convicted, each once.

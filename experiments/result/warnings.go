@@ -56,6 +56,14 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	if r.TimedOut > 0 {
 		warn("requests timed out without a fault", []string{"workload.timeout"})
 	}
+	if g := r.Gossip; g != nil && g.Followers != nil && g.Way == scenario.WayPAG {
+		if g.Followers.Standings["too-few"] > 0 {
+			warn("too few relays were ready for PAG, so relays pulled their blocks", []string{"gossip.nodes"})
+		}
+		if g.Followers.Standings["delay"]+g.Followers.Standings["clock"]+g.Verdicts.Wrong > 0 {
+			warn("correct relays were too slow for PAG and pulled their blocks", []string{"gossip.round"})
+		}
+	}
 }
 
 // durationKeys returns the scenario keys of a protocol's durations that have one of the names.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/baseline"
@@ -141,13 +142,17 @@ func (g *Gossip) Config(seed int64) (*pag.Config, error) {
 
 // Attacks lists the attacks on the way of spreading.
 func (g *Gossip) Attacks() []protocols.Attack {
+	var attacks []protocols.Attack
 	switch g.Way {
 	case WayPAG:
-		return pag.Attacks()
+		attacks = pag.Attacks()
 	case WayPush, WayLedger:
-		return []protocols.Attack{baseline.FreeRide()}
+		attacks = []protocols.Attack{baseline.FreeRide()}
 	}
-	return nil
+	if g.Tiered() {
+		attacks = append(attacks, follow.Attacks()...)
+	}
+	return attacks
 }
 
 // FreeRide is the name of the attack of free riders.
@@ -312,6 +317,12 @@ func (s *Scenario) resolveMemberAttack(c *Catalog, a *Adversary, path string) (*
 		}
 		if all[i].Copies > 1 {
 			return nil, s.doc.Errorf(path+".attack", "%s runs several nodes with one identity, which members cannot have; give it to a replica", a.Attack)
+		}
+		for _, n := range a.Nodes {
+			if _, end, _ := n.Members(); end > s.Gossip.Nodes && i < len(all)-len(c.Attacks) {
+				return nil, s.doc.Errorf(path+".nodes", "%s is an attack of relays, but %s includes a leaf; the relays are %s",
+					a.Attack, n, Members(0, s.Gossip.Nodes))
+			}
 		}
 		return &all[i], nil
 	}

@@ -112,6 +112,13 @@ var metrics = []Metric{
 		}
 		return 0, false
 	}},
+	{"block_delay_p50", "Block delay p50", "ms", true, blockDelay(50)},
+	{"block_delay_p99", "Block delay p99", "ms", true, blockDelay(99)},
+	{"upload_validator", "Validator upload", "kbit/s", true, ofFollowers(func(f *result.Followers) result.Fixed { return f.ValidatorKbps })},
+	{"upload_relay", "Relay upload", "kbit/s", true, ofFollowers(func(f *result.Followers) result.Fixed { return f.RelayKbps })},
+	{"upload_leaf", "Leaf upload", "kbit/s", true, ofFollowers(func(f *result.Followers) result.Fixed { return f.LeafKbps })},
+	{"cpu_relay", "Relay CPU load", "cores", true, ofFollowers(func(f *result.Followers) result.Fixed { return f.RelayCores })},
+	{"gossip_share", "Share of blocks by gossip", "", false, ofFollowers(func(f *result.Followers) result.Fixed { return f.GossipShare })},
 	{"detection", "Rounds to a proof", "", true, func(r *result.Result) (float64, bool) {
 		if r.Gossip == nil || r.Gossip.Verdicts.Delay == nil {
 			return 0, false
@@ -176,6 +183,8 @@ func (m Metric) lost(r *result.Result) string {
 	switch {
 	case m.Name == "rounds_99" && r.Gossip != nil:
 		return "99 % were never reached"
+	case strings.HasPrefix(m.Name, "block_delay_") && r.Gossip != nil && r.Gossip.Blocks != nil:
+		return "too few blocks arrived by the deadline"
 	case m.Name == "spike_recovery" && r.Spike != nil:
 		return "latency did not return to normal"
 	case r.Committed == 0 && (strings.HasPrefix(m.Name, "latency_") || strings.HasSuffix(m.Name, "_per_req") || strings.HasSuffix(m.Name, "_share") || m.Name == "cpct_usd"):
@@ -233,6 +242,27 @@ func ofGossip(f func(*result.Gossip) float64) func(*result.Result) (float64, boo
 		}
 		return there(f(r.Gossip))
 	}
+}
+
+func ofFollowers(f func(*result.Followers) result.Fixed) func(*result.Result) (float64, bool) {
+	return ofGossip(func(g *result.Gossip) float64 {
+		if g.Followers == nil {
+			return math.NaN()
+		}
+		return f(g.Followers).Float()
+	})
+}
+
+// blockDelay returns a percentile of the time from a block's certificate to its execution by a follower.
+func blockDelay(percent int) func(*result.Result) (float64, bool) {
+	return ofGossip(func(g *result.Gossip) float64 {
+		for _, c := range g.Coverage {
+			if g.Blocks != nil && c.Percent == percent && c.MS != nil {
+				return c.MS.Float()
+			}
+		}
+		return math.NaN()
+	})
 }
 
 func publishedUpload(f func(*result.UploadKbps) result.Fixed) func(*result.Result) (float64, bool) {

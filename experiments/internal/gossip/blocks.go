@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/blocks"
 	"github.com/edgebft/edgebft/pag/roster"
@@ -19,6 +20,8 @@ type followed struct {
 	at      map[uint64]protocols.Time   // when a correct replica had the first certificate
 	roots   map[uint64]protocols.Digest // of the states that members had, by number of requests
 	differ  uint64                      // the first state of which there were two
+	heights []uint64                    // the keys of at, ascending
+	size    int64                       // requests per block
 	late    int64
 	byRound []int64 // certified blocks
 }
@@ -27,8 +30,8 @@ func (f *followed) certified(at protocols.Time, requests uint64) {
 	if f.at == nil {
 		f.at, f.roots = make(map[uint64]protocols.Time), make(map[uint64]protocols.Digest)
 	}
-	if _, known := f.at[requests]; !known {
-		f.at[requests] = at
+	if i, known := slices.BinarySearch(f.heights, requests); !known {
+		f.at[requests], f.heights = at, slices.Insert(f.heights, i, requests)
 	}
 }
 
@@ -50,11 +53,15 @@ func (g *Meter) applied(node protocols.NodeID, now protocols.Time, c *smr.Certif
 	} else if known != root && g.blocks.differ == 0 {
 		g.blocks.differ = c.Applied
 	}
-	if !g.counts[m] {
-		return
+	if g.counts[m] {
+		g.delivered(m, now, c.Applied)
 	}
-	at := g.blocks.at[c.Applied]
-	created, took := g.roundOf(at), now.Sub(at)
+}
+
+// delivered records the delay of the block that ends at a height.
+func (g *Meter) delivered(m int, now protocols.Time, height uint64) {
+	at := g.blocks.at[height]
+	created, took := g.roundOf(at), max(now.Sub(at), 0)
 	switch {
 	case took <= time.Duration(g.s.Deadline)*g.Config.Round:
 		g.had(m, created, uint64(took/g.Config.Round), protocols.Time(took))
@@ -65,7 +72,7 @@ func (g *Meter) applied(node protocols.NodeID, now protocols.Time, c *smr.Certif
 
 // madeIn returns how many updates or blocks there were in a round; at least 1, to divide by.
 func (g *Meter) madeIn(round uint64) int64 {
-	if g.Blocks == nil {
+	if !g.s.Blocks() {
 		return int64(g.s.Updates)
 	}
 	if g.blocks.byRound == nil {
@@ -94,6 +101,14 @@ func (g *Meter) epochs() (latest []*pag.Epoch) {
 	if g.Registrar != nil {
 		return g.Registrar.Epochs()
 	}
+	if g.Followers != nil {
+		for _, r := range g.Followers.Rosters {
+			if len(r.Members) == 0 { // the term has no roster
+				continue
+			}
+			latest = append(latest, &pag.Epoch{Number: r.Term, First: r.Term * relay.TermRounds, Members: r.Members})
+		}
+	}
 	for _, n := range g.Sources {
 		if v, ok := n.(*blocks.Validator); ok {
 			if e := v.Epochs(); len(e) > 0 && (latest == nil || e[len(e)-1].Number > latest[len(latest)-1].Number) {
@@ -116,11 +131,29 @@ func (g *Meter) convicted() (all []roster.Barred) {
 			all = append(all, roster.Barred{Node: v.Accused, Offence: v.Kind, Round: v.Round})
 		}
 	}
+	if g.Followers != nil {
+		for _, c := range g.Followers.Convictions {
+			all = append(all, roster.Barred{Node: c.Verdict.Accused, Offence: c.Verdict.Kind, Round: c.Verdict.Round})
+		}
+	}
 	return all
 }
 
+// evicted returns the number of members that are excluded at the end of the run.
+func (g *Meter) evicted() int {
+	if f := g.Followers; f != nil && len(f.Rosters) > 0 {
+		last := f.Rosters[len(f.Rosters)-1]
+		return len(last.Barred) + len(last.Suspended)
+	}
+	if e := g.epochs(); len(e) > 0 {
+		return g.s.Nodes - len(e[len(e)-1].Members)
+	}
+	return 0
+}
+
 func (g *Meter) followed(pieces int64) *result.GossipBlocks {
-	return &result.GossipBlocks{Requests: int64(g.Blocks.Block), Pieces: pieces, Late: g.blocks.late, Roots: g.blocks.differ == 0}
+	equal := g.blocks.differ == 0 && (g.Followers == nil || g.Followers.RootsEqual())
+	return &result.GossipBlocks{Requests: g.blocks.size, Pieces: pieces, Late: g.blocks.late, Roots: equal}
 }
 
 // exclusion returns the time from the first proof about a member to its exclusion, over all excluded members.

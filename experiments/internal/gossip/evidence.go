@@ -3,8 +3,11 @@
 package gossip
 
 import (
+	"fmt"
+
 	"github.com/edgebft/edgebft/experiments/evidence"
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -14,11 +17,14 @@ import (
 // results of a run.
 func Evidence(c *pag.Config, cluster uint64, epochs []*pag.Epoch, verdicts []*pag.Verdict, keys func(protocols.NodeID) (auth.Public, bool)) ([]result.Attachment, error) {
 	files, err := evidence.Files(c, cluster, "", epochs, verdicts, keys)
-	var out []result.Attachment
+	return attachments("gossip/", files), err
+}
+
+func attachments(dir string, files []evidence.File) (out []result.Attachment) {
 	for _, f := range files {
-		out = append(out, result.Attachment{Name: "gossip/" + f.Name, Data: f.Data})
+		out = append(out, result.Attachment{Name: dir + f.Name, Data: f.Data})
 	}
-	return out, err
+	return out
 }
 
 // Recorded is Evidence with verdicts that a process reported as files of package evidence.
@@ -33,8 +39,20 @@ func Recorded(c *pag.Config, cluster uint64, epochs []*pag.Epoch, files [][]byte
 	return Evidence(c, cluster, epochs, verdicts, keys)
 }
 
-// Evidence returns the files about the verdicts of a registrar; none if there is no verdict.
+// Evidence returns the files about the verdicts of a registrar or of source agents; none if there is no verdict.
 func (g *Meter) Evidence(cluster uint64, keys func(protocols.NodeID) (auth.Public, bool)) ([]result.Attachment, error) {
+	if g != nil && g.Followers != nil {
+		var out []result.Attachment
+		for _, c := range g.Followers.Convictions {
+			files, err := evidence.Files(g.Config, cluster, relay.Path, c.Epochs, []*pag.Verdict{c.Verdict}, keys)
+			if err != nil {
+				return nil, err
+			}
+			dir := fmt.Sprintf("gossip/m%d-%s/", memberOf(c.Verdict.Accused), c.Verdict.Kind)
+			out = append(out, attachments(dir, files)...)
+		}
+		return out, nil
+	}
 	if g == nil || g.Registrar == nil {
 		return nil, nil
 	}

@@ -32,9 +32,10 @@ func NewLocal(s *scenario.Scenario) (*Local, error) {
 	lies := func(id protocols.NodeID) bool {
 		return memberOf(id) >= 0 && (memberOf(id) < s.Gossip.Riders() || named.Index(id) >= 0)
 	}
-	g := NewMeter(s, &assembly.Gossip{Config: c, Members: make([]protocols.Node, s.Gossip.Nodes)}, lies)
+	members := s.Gossip.Nodes + s.Gossip.Leaves
+	g := NewMeter(s, &assembly.Gossip{Config: c, Members: make([]protocols.Node, members)}, lies)
 	counters := func() Counters {
-		return Counters{wire: make([]int64, s.Gossip.Nodes), published: make([]int64, s.Gossip.Nodes)}
+		return Counters{wire: make([]int64, members), published: make([]int64, members)}
 	}
 	return &Local{g: g, from: counters(), to: counters()}, nil
 }
@@ -42,6 +43,16 @@ func NewLocal(s *scenario.Scenario) (*Local, error) {
 // Deliver takes an update that was made in one round and came to a member in another.
 func (l *Local) Deliver(member int, at time.Duration, created, in uint64) {
 	l.g.deliver(scenario.FirstMember+protocols.NodeID(member), protocols.Time(at), in, &pag.Update{Created: created})
+}
+
+// Certified records when the block that ends at a height was first certified. Call it before Applied.
+func (l *Local) Certified(at time.Duration, height uint64) {
+	l.g.blocks.certified(protocols.Time(at), height)
+}
+
+// Applied records when a relay or leaf reached a height. Call it in ascending order for each member.
+func (l *Local) Applied(member int, at time.Duration, height uint64) {
+	l.g.advanced(member, protocols.Time(at), height)
 }
 
 // Blame takes a proof of a process about a member.

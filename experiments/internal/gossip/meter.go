@@ -10,8 +10,10 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/internal/followers"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/blocks"
@@ -37,6 +39,7 @@ type Meter struct {
 	blamed  map[protocols.NodeID]proof
 	accused []protocols.NodeID // in the order of the first proof
 	blocks  followed
+	reached []uint64 // the last block delivered to each relay and leaf
 }
 
 // proof is the first proof about a member.
@@ -52,9 +55,10 @@ func NewMeter(s *scenario.Scenario, a *assembly.Gossip, lies func(protocols.Node
 	if a == nil {
 		return nil
 	}
+	members := s.Gossip.Nodes + s.Gossip.Leaves
 	g := &Meter{
 		Gossip: a, s: s.Gossip, lies: lies, blamed: make(map[protocols.NodeID]proof),
-		counts: make([]bool, s.Gossip.Nodes), stopped: make([]bool, s.Gossip.Nodes), got: make([]int64, s.Gossip.Nodes),
+		counts: make([]bool, members), stopped: make([]bool, members), got: make([]int64, members),
 		after: make([]int64, s.Gossip.Useful()+2),
 	}
 	g.first, g.end = s.Gossip.Measured(s.Window)
@@ -70,6 +74,13 @@ func NewMeter(s *scenario.Scenario, a *assembly.Gossip, lies func(protocols.Node
 	}
 	for i := range g.counts {
 		g.counts[i] = !g.stopped[i] && !lies(scenario.FirstMember+protocols.NodeID(i))
+	}
+	if g.s.Blocks() {
+		g.blocks.size = int64(s.Options.Resolved.Int(scenario.BlockOption))
+	}
+	if g.s.Tiered() {
+		g.reached = make([]uint64, members)
+		return g
 	}
 	g.Config.Metered = true
 	if g.Blocks != nil {
@@ -125,7 +136,10 @@ func (g *Meter) begins(round uint64) protocols.Time {
 
 // Observe implements protocols.Observer: it keeps the first proof about each member.
 func (g *Meter) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
-	if g.Blocks != nil && node.IsReplica() && !g.lies(node) && e.Kind == protocols.EventProtocol && e.Note == smr.Certified {
+	if e.Kind == protocols.EventProtocol && e.Note == followers.NoteApplied {
+		g.advanced(memberOf(node), at, e.Index)
+	}
+	if g.s.Blocks() && node.IsReplica() && !g.lies(node) && e.Kind == protocols.EventProtocol && e.Note == smr.Certified {
 		g.blocks.certified(at, e.Index)
 	}
 	if e.Kind != protocols.EventSuspect || memberOf(node) < 0 || g.lies(node) {
@@ -133,6 +147,9 @@ func (g *Meter) Observe(at protocols.Time, node protocols.NodeID, e *protocols.E
 	}
 	if _, known := g.blamed[e.Peer]; !known && memberOf(e.Peer) >= 0 {
 		g.blamed[e.Peer] = proof{kind: e.Note, round: e.Seq, found: uint64(at.Sub(g.Config.Start) / g.Config.Round), timed: true}
+		if g.s.Tiered() && e.Path == follow.Path { // a forged block, certificate, link or state has no round
+			g.blamed[e.Peer] = proof{kind: "forgery", found: g.roundOf(at)}
+		}
 		g.accused = append(g.accused, e.Peer)
 	}
 }
@@ -169,6 +186,7 @@ type Counters struct {
 	source, cpu      int64
 	copies           uint64 // of updates, those of the source included
 	pieces           uint64 // of blocks
+	tiers            tierCounters
 }
 
 func (g *Meter) Count(st *netsim.Stats) (c Counters) {
@@ -178,19 +196,22 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 	c.wire, c.published = make([]int64, len(g.Members)), make([]int64, len(g.Members))
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
-		wire := int64(0)
-		for class := range n.Sent {
-			wire += int64(n.Sent[class].Wire)
-		}
+		wire := wireBytes(n)
 		switch m := memberOf(n.ID); {
 		case n.ID == scenario.SourceID:
 			c.source = wire
 		case g.Blocks != nil && n.ID >= scenario.FirstValidator && n.ID < scenario.FirstValidator+protocols.NodeID(len(g.Sources)): // it is a client, too
 			c.source += int64(n.Sent[protocols.ClassGossip].Wire)
+		case g.s.Tiered() && n.ID >= scenario.FirstValidator && n.ID.IsClient():
+			c.source += wire
 		case m >= 0 && g.counts[m]:
 			c.wire[m] = wire
 			c.cpu += n.CPU
 		}
+	}
+	if g.Followers != nil {
+		g.countTiers(&c, st)
+		return c
 	}
 	for i, n := range g.Members {
 		s := senderOf(n)
@@ -221,15 +242,15 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 	if g == nil {
 		return
 	}
-	counted, evicted := int64(0), 0
+	counted, evicted := int64(0), g.evicted()
 	for _, c := range g.counts {
 		if c {
 			counted++
 		}
 	}
 	rounds := int64(g.end - g.first)
-	out := &result.Gossip{Way: g.s.Way, Members: g.s.Nodes, Counted: int(counted), Rounds: rounds, Updates: rounds * int64(g.s.Updates)}
-	if g.Blocks != nil {
+	out := &result.Gossip{Way: g.s.Way, Members: len(g.counts), Counted: int(counted), Rounds: rounds, Updates: rounds * int64(g.s.Updates)}
+	if g.s.Blocks() {
 		out.Updates = g.made()
 		out.Blocks = g.followed(int64(to.pieces - from.pieces))
 	}
@@ -273,7 +294,7 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 	if counted > 0 {
 		c.Transport = out.Upload.Mean - c.Payload - c.Buffermap - c.Signatures - c.Monitoring - c.Disputes
 	}
-	if g.s.Way == scenario.WayPAG {
+	if g.s.Way == scenario.WayPAG && !g.s.Tiered() {
 		u, c := sent(from.published, to.published, 1), causes(&from.bySizes, &to.bySizes)
 		c.Disputes = 0 // which the published numbers do not have
 		out.Published, out.PublishedCauses = &u, &c
@@ -284,10 +305,16 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 	if g.Blocks != nil {
 		travelled = out.Blocks.Pieces
 	}
-	if e := g.epochs(); len(e) > 0 {
-		evicted = g.s.Nodes - len(e[len(e)-1].Members)
-	}
 	out.Copies = result.FixedRatio(int64(to.copies-from.copies), max(travelled, 1)*int64(g.s.Nodes-evicted))
+	if g.s.Tiered() {
+		out.Copies = result.None
+	}
+	if g.Followers != nil {
+		out.Followers = g.reportTiers(&from, &to, window, charged)
+		if g.Followers.SharesExecution() {
+			r.Labels = append(r.Labels, "leaves share one execution of the blocks, and each is charged its CPU cost")
+		}
+	}
 	if charged {
 		ms := result.FixedRatio(to.cpu-from.cpu, passed*counted*int64(time.Millisecond))
 		out.CPUMS = &ms

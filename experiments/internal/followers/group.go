@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followers
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/relay"
+	"github.com/edgebft/edgebft/pag"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+const (
+	// maxIndependent is the largest number of followers that each run their own application.
+	maxIndependent = 256
+	// retainedBytes is the size of the recent blocks that relays and source agents keep, as in the daemon.
+	retainedBytes = 64 << 20
+)
+
+// Config describes the cluster that is followed.
+type Config struct {
+	Scenario *scenario.Scenario
+	// Replicas is the configuration of the replicas in the first epoch, and Gossip the template for PAG.
+	Replicas protocols.Config
+	Gossip   *pag.Config
+	// Founding is the first epoch record, and Links returns the links that the replicas have. Both are nil if the
+	// replicas never change.
+	Founding *epoch.Record
+	Links    func() []epoch.Link
+	// Byzantine reports whether a node has an adversary.
+	Byzantine func(protocols.NodeID) bool
+}
+
+// Group holds the followers of one run. Members are numbered from 0, relays first.
+type Group struct {
+	// Rosters are the rosters that correct source agents have seen certified, by ascending term.
+	Rosters []relay.Report
+	// Convictions are those of correct source agents, one for each relay and offence.
+	Convictions []relay.Conviction
+
+	config  Config
+	ledger  *follow.Ledger
+	gossip  *relay.Config
+	relays  protocols.Group
+	members []member
+	sources []sourceState
+	cache   *follow.Cache    // nil if followers are independent
+	shared  *sharedExecution // nil if followers are independent
+
+	roots      map[uint64]protocols.Digest
+	violations []protocols.Violation
+}
+
+// New returns the followers of a scenario whose gossip is tiered.
+func New(c Config) *Group {
+	s, entry := c.Scenario, c.Scenario.Entry()
+	g := &Group{
+		config:  c,
+		relays:  scenario.Members(0, s.Gossip.Nodes).IDs(),
+		members: make([]member, s.Gossip.Nodes+s.Gossip.Leaves),
+		sources: make([]sourceState, s.Machines()),
+		roots:   make(map[uint64]protocols.Digest),
+	}
+	g.ledger = &follow.Ledger{
+		Founding: c.Founding, Config: g.replicasAt, Window: entry.Outstanding,
+		Speculative: entry.Finality == protocols.Speculative, Reconfigurable: c.Founding != nil,
+	}
+	if c.Founding == nil {
+		g.ledger.Founding = epoch.Founding(entry.FaultModel, make([]epoch.Member, s.N), s.F, 0, nil)
+	}
+	enrolled := make([]relay.Enrolled, len(g.relays))
+	for i, id := range g.relays {
+		enrolled[i].ID = id
+	}
+	g.gossip = &relay.Config{
+		Cluster: c.Replicas.Cluster, Way: s.Gossip.Way, Gossip: *c.Gossip, Evict: s.Gossip.Evict, Agent: agentOf,
+		Offers: s.Gossip.Offers,
+		Relays: func(*epoch.Record) ([]relay.Enrolled, time.Duration) { return enrolled, c.Gossip.Round },
+	}
+	g.gossip.Gossip.Plans, g.gossip.Gossip.Metered = nil, true
+	if len(g.members) > maxIndependent {
+		g.cache, g.shared = new(follow.Cache), &sharedExecution{machine: g.genesis()}
+	}
+	return g
+}
+
+// Readers returns the nodes that may fetch blocks and states from the replicas: source agents and relays.
+func (g *Group) Readers() protocols.Group {
+	return append(scenario.Validators(len(g.sources)), g.relays...)
+}
+
+// SharesExecution reports whether the leaves share one execution of the blocks.
+func (g *Group) SharesExecution() bool { return g.shared != nil }
+
+func agentOf(replica protocols.NodeID) protocols.NodeID { return scenario.FirstValidator + replica }
+
+func (g *Group) replicasAt(r *epoch.Record) *protocols.Config {
+	c := g.config.Replicas
+	c.N, c.F, c.Replicas = len(r.Members), int(r.F), protocols.Replicas(len(r.Members))
+	return &c
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followers
+
+import (
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/relay"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// NoteApplied is the note of the EventProtocol that a member emits when its state advances. Index is the number of
+// operations in the state, and Digest its root.
+const NoteApplied = "block applied"
+
+// hostPath is the instance path of the timers and events of this package.
+const hostPath = "host"
+
+// member is the host of a relay or a leaf. The Machine and the links are its disk, and survive a crash.
+type member struct {
+	follow.Machine
+	links []epoch.Link
+
+	env      protocols.Env
+	follower *follow.Follower
+	relay    *relay.Relay // nil for a leaf
+}
+
+// Follower returns the current incarnation of member i.
+func (g *Group) Follower(i int) *follow.Follower { return g.members[i].follower }
+
+// Relay returns the current incarnation of member i, or nil if that member is a leaf.
+func (g *Group) Relay(i int) *relay.Relay { return g.members[i].relay }
+
+// NewMember returns the next incarnation of member i.
+func (g *Group) NewMember(i int) protocols.Node {
+	m := &g.members[i]
+	if m.Machine == nil {
+		g.wipe(i)
+	}
+	onStart := func(env protocols.Env, boot protocols.Boot) {
+		if m.env != nil && boot.Kind != protocols.Recovered {
+			g.wipe(i)
+		}
+		m.env = env.Sub(hostPath)
+	}
+	c := follow.Config{
+		Ledger: g.ledger, Machine: m, Cache: g.cache,
+		OnBlock: func(now protocols.Time, c *smr.Certificate, _ [][]byte) { g.onBlock(m, now, c) },
+		Known:   func() []epoch.Link { return m.links },
+		OnEpoch: func(_ *epoch.Record, links []epoch.Link) { m.links = links },
+		OnError: func(err error) { g.violate(invariantRoot, m.env.Now(), m.env.Self(), err.Error()) },
+	}
+	if i >= len(g.relays) {
+		c.Peers = g.leafPeers
+		m.follower = follow.New(c)
+		return leafNode{m.follower, m, onStart}
+	}
+	c.Reader, c.Retain, c.Beside = true, retainedBytes, protocols.NodeID(i%g.config.Scenario.N)
+	m.relay = relay.New(g.gossip, c)
+	m.follower = m.relay.Follower()
+	return relayNode{m.relay, m, onStart}
+}
+
+func (g *Group) genesis() follow.Machine {
+	return follow.NewMachine(g.config.Replicas.NewApplication(), smr.Certificate{}, nil)
+}
+
+// wipe resets the disk of member i to the genesis state.
+func (g *Group) wipe(i int) {
+	m := &g.members[i]
+	m.links = nil
+	if g.shared != nil && i >= len(g.relays) {
+		m.Machine = &sharedMachine{shared: g.shared}
+	} else {
+		m.Machine = g.genesis()
+	}
+}
+
+// leafPeers returns the relays. With direct download it prefers the source agents, and relays only supply states.
+func (g *Group) leafPeers(r *epoch.Record) (preferred, fallback protocols.Group) {
+	if g.gossip.Way != scenario.WayUnicast {
+		return g.relays, nil
+	}
+	agents := make(protocols.Group, len(r.Members))
+	for i := range agents {
+		agents[i] = agentOf(r.Members[i].ID)
+	}
+	return agents, g.relays
+}
+
+func (g *Group) onBlock(m *member, now protocols.Time, c *smr.Certificate) {
+	root := c.Root
+	if app := m.Application(); app != nil {
+		root = app.Root()
+	}
+	g.checkRoot(now, m.env.Self(), c.Applied, root)
+	// An event has the time at which its handler began. The timer fires once the CPU has executed the block.
+	m.env.SetTimer(0, 0, 0)
+}
+
+func (m *member) timeout(inner protocols.Node, t protocols.Timer) {
+	if t.Path != hostPath {
+		inner.Timeout(t)
+		return
+	}
+	c := m.Certificate()
+	m.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: NoteApplied, Index: c.Applied, Digest: c.Root})
+}
+
+// leafNode and relayNode embed concrete types, so that adversaries and observers find their optional interfaces.
+type (
+	leafNode struct {
+		*follow.Follower
+		host    *member
+		onStart func(protocols.Env, protocols.Boot)
+	}
+	relayNode struct {
+		*relay.Relay
+		host    *member
+		onStart func(protocols.Env, protocols.Boot)
+	}
+)
+
+func (n leafNode) Timeout(t protocols.Timer)  { n.host.timeout(n.Follower, t) }
+func (n relayNode) Timeout(t protocols.Timer) { n.host.timeout(n.Relay, t) }
+
+func (n leafNode) Start(env protocols.Env, boot protocols.Boot) {
+	n.onStart(env, boot)
+	n.Follower.Start(env, boot)
+}
+
+func (n relayNode) Start(env protocols.Env, boot protocols.Boot) {
+	n.onStart(env, boot)
+	n.Relay.Start(env, boot)
+}

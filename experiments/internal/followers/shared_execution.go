@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followers
+
+import (
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// sharedExecution executes each request once for all leaves, on behalf of the first leaf that receives it.
+type sharedExecution struct {
+	machine follow.Machine
+	// signatures is the number of signatures that each executed request verified.
+	signatures []uint32
+}
+
+// recordingAuth fills in sharedExecution.signatures. A Machine charges OpApply before each request.
+type recordingAuth struct {
+	protocols.Auth
+	shared *sharedExecution
+}
+
+func (a recordingAuth) Charge(op protocols.Op, size int) {
+	if op == protocols.OpApply {
+		a.shared.signatures = append(a.shared.signatures, 0)
+	}
+	a.Auth.Charge(op, size)
+}
+
+func (a recordingAuth) VerifyApp(c protocols.SigCheck) bool {
+	a.shared.signatures[len(a.shared.signatures)-1]++
+	return a.Auth.VerifyApp(c)
+}
+
+// sharedMachine is the follow.Machine of a leaf that has only a position in a sharedExecution.
+type sharedMachine struct {
+	shared *sharedExecution
+	at     smr.Certificate
+	// own is set while a state transfer has put the leaf ahead of the shared execution.
+	own follow.Machine
+}
+
+func (m *sharedMachine) Certificate() smr.Certificate       { return m.at }
+func (m *sharedMachine) Application() protocols.Application { return nil }
+
+func (m *sharedMachine) Adopt(c *smr.Certificate, app protocols.Application) error {
+	m.at, m.own = *c, follow.NewMachine(app, *c, nil)
+	return nil
+}
+
+func (m *sharedMachine) Apply(
+	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
+) (err error) {
+	if m.at.Applied > m.shared.machine.Certificate().Applied {
+		err = m.own.Apply(a, c, requests, at)
+	} else {
+		m.own, err = nil, m.shared.apply(a, c, requests, at)
+	}
+	if err == nil {
+		m.at = *c
+	}
+	return err
+}
+
+// apply charges the cost of the requests that were executed before, and executes the others.
+func (s *sharedExecution) apply(
+	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
+) error {
+	first, executed := c.Applied-uint64(len(requests)), s.machine.Certificate().Applied
+	for i, signatures := range s.signatures[first:min(executed, c.Applied)] {
+		a.Charge(protocols.OpApply, len(requests[i].Op))
+		for range signatures {
+			a.Charge(protocols.OpAppVerify, 0)
+		}
+	}
+	if c.Applied <= executed {
+		return nil
+	}
+	s.signatures = s.signatures[:executed] // drops the records of a block that was rolled back
+	return s.machine.Apply(recordingAuth{a, s}, c, requests[executed-first:], at)
+}

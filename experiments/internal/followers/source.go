@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followers
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/relay"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// sourceState outlives the incarnations of a source agent.
+type sourceState struct {
+	saved  [][]byte // the conviction on disk for each relay, or nil
+	pieces uint64
+}
+
+// sourceNode runs a source agent as a client process. It creates the agent in Start, when the boot kind is known.
+type sourceNode struct {
+	*relay.Source
+	group   *Group
+	replica protocols.NodeID
+}
+
+// NewSource returns the next incarnation of the source agent beside a replica.
+func (g *Group) NewSource(replica protocols.NodeID) protocols.Client {
+	return &sourceNode{group: g, replica: replica}
+}
+
+// Pieces returns the largest number of block pieces that a source agent has read.
+func (g *Group) Pieces() (n uint64) {
+	for i := range g.sources {
+		n = max(n, g.sources[i].pieces)
+	}
+	return n
+}
+
+func (n *sourceNode) Invoke(uint64, []byte) {}
+
+func (n *sourceNode) Start(env protocols.Env, boot protocols.Boot) {
+	g, state := n.group, &n.group.sources[n.replica]
+	if boot.Kind != protocols.Recovered || state.saved == nil {
+		state.saved = make([][]byte, len(g.relays))
+	}
+	c := follow.Config{
+		Ledger: g.ledger, Reader: true, Beside: n.replica, Known: g.config.Links, Retain: retainedBytes,
+		OnBlock: func(_ protocols.Time, _ *smr.Certificate, pieces [][]byte) { state.pieces += uint64(len(pieces)) },
+	}
+	if g.gossip.Way == scenario.WayUnicast {
+		c.MaxPeers = len(g.members)
+	}
+	correct := !g.config.Byzantine(agentOf(n.replica))
+	n.Source = relay.NewSource(g.gossip, c, relay.SourceHooks{
+		Saved: slices.DeleteFunc(slices.Clone(state.saved), func(b []byte) bool { return b == nil }),
+		OnConviction: func(c relay.Conviction) {
+			if i := g.relays.Index(c.Verdict.Accused); i >= 0 {
+				state.saved[i] = c.Encoded
+			}
+			if correct {
+				g.onConviction(c)
+			}
+		},
+		OnRoster: func(r relay.Report) {
+			if correct {
+				g.onRoster(env.Now(), r)
+			}
+		},
+	})
+	n.Source.Start(env, boot)
+}
+
+func (g *Group) onConviction(c relay.Conviction) {
+	if !slices.ContainsFunc(g.Convictions, func(known relay.Conviction) bool {
+		return known.Verdict.Accused == c.Verdict.Accused && known.Verdict.Kind == c.Verdict.Kind
+	}) {
+		g.Convictions = append(g.Convictions, c)
+	}
+}
+
+func (g *Group) onRoster(now protocols.Time, r relay.Report) {
+	if n := len(g.Rosters); n == 0 || g.Rosters[n-1].Term < r.Term {
+		g.Rosters = append(g.Rosters, r)
+	}
+	for _, id := range r.Barred {
+		g.violate(invariantAccountability, now, id, fmt.Sprintf("a correct relay is barred in term %d", r.Term))
+	}
+}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package gossip
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// advanced records that member m has the state after a number of operations. That delivers all earlier blocks too,
+// because blocks may be merged, or replaced by a state transfer.
+func (g *Meter) advanced(m int, now protocols.Time, height uint64) {
+	if !g.counts[m] {
+		return
+	}
+	heights := g.blocks.heights
+	i, _ := slices.BinarySearch(heights, g.reached[m]+1)
+	for ; i < len(heights) && heights[i] <= height; i++ {
+		g.delivered(m, now, heights[i])
+		g.reached[m] = heights[i]
+	}
+}
+
+// tierCounters are the Counters that only relays and leaves have.
+type tierCounters struct {
+	validators          int64 // bytes sent by all processes on the replicas' hosts
+	hosts               int64 // of the replicas
+	relayCPU            int64
+	offered, pulled     uint64 // blocks at relays
+	switches, transfers uint64
+	standings           map[string]int64
+}
+
+func wireBytes(n *netsim.NodeStats) (sum int64) {
+	for class := range n.Sent {
+		sum += int64(n.Sent[class].Wire)
+	}
+	return sum
+}
+
+// countTiers adds the counters of simulated relays and leaves.
+func (g *Meter) countTiers(c *Counters, st *netsim.Stats) {
+	t := &c.tiers
+	hosts := make(map[netsim.HostID]bool)
+	for i := range st.Nodes { // a replica is the first process on its host
+		n := &st.Nodes[i]
+		if n.ID.IsReplica() {
+			hosts[n.Host] = true
+		}
+		if hosts[n.Host] {
+			t.validators += wireBytes(n)
+		}
+		if m := memberOf(n.ID); m >= 0 && m < g.s.Nodes && g.counts[m] {
+			t.relayCPU += n.CPU
+		}
+	}
+	t.hosts, t.standings, c.pieces = int64(len(hosts)), make(map[string]int64), g.Followers.Pieces()
+	for m, counts := range g.counts {
+		if !counts {
+			continue
+		}
+		status := g.Followers.Follower(m).Status()
+		t.transfers += status.Transfers
+		relay := g.Followers.Relay(m)
+		if relay == nil {
+			t.switches += status.Switches
+			continue
+		}
+		traffic := relay.Traffic()
+		c.encoded.Add(&traffic)
+		t.offered, t.pulled = t.offered+status.Offered, t.pulled+status.Pulled
+		t.standings[relay.Standing()]++
+	}
+}
+
+// reportTiers returns the measurements of simulated relays and leaves.
+func (g *Meter) reportTiers(from, to *Counters, window time.Duration, charged bool) *result.Followers {
+	kbps := func(bytes, nodes int64) result.Fixed {
+		return result.FixedRatio(bytes*8000, nodes*window.Microseconds())
+	}
+	sent := func(first, end int) (bytes, nodes int64) {
+		for m := first; m < end; m++ {
+			if g.counts[m] {
+				bytes, nodes = bytes+to.wire[m]-from.wire[m], nodes+1
+			}
+		}
+		return bytes, nodes
+	}
+	a, b := &from.tiers, &to.tiers
+	relayBytes, relays := sent(0, g.s.Nodes)
+	offered := int64(b.offered - a.offered)
+	out := &result.Followers{
+		Relays: g.s.Nodes, Leaves: g.s.Leaves, Standings: b.standings,
+		GossipShare:   result.FixedRatio(offered, offered+int64(b.pulled-a.pulled)),
+		ValidatorKbps: kbps(b.validators-a.validators, b.hosts),
+		RelayKbps:     kbps(relayBytes, relays),
+		LeafKbps:      kbps(sent(g.s.Nodes, len(g.counts))),
+		RelayCores:    result.None,
+		Switches:      int64(b.switches),
+		Transfers:     int64(b.transfers),
+	}
+	if charged {
+		out.RelayCores = result.FixedRatio(b.relayCPU-a.relayCPU, relays*int64(window))
+	}
+	return out
+}
