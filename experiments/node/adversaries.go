@@ -12,6 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/byzantine"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
 	"github.com/edgebft/edgebft/workloads"
@@ -110,6 +111,54 @@ func (l *Liars) ofMember(id protocols.NodeID) protocols.Adversary {
 	}
 	n := l.c.scenario.Gossip.Nodes
 	return own.New(protocols.Config{N: n, Replicas: protocols.Replicas(n), Elapsed: l.elapsed})
+}
+
+// relayAdversary returns the adversary of a relay in an experiment, or nil. Member m0 of a scenario is relay-0.
+func (n *Node) relayAdversary(x *System, slot int) (protocols.Adversary, error) {
+	if !lab {
+		return nil, nil
+	}
+	lies, err := n.liars(x)
+	if err != nil {
+		return nil, err
+	}
+	s, id := x.cluster.scenario, enrol.RelayID(slot)
+	role, cfg := byzantine.Role{Node: id, Self: id}, *x.Config(id, s)
+	switch member := scenario.FirstMember + protocols.NodeID(slot); {
+	case lies.Lies(member):
+		r := lies.roles[member]
+		role.Attack, role.Options, cfg.Elapsed = r.Attack, r.Options, lies.elapsed
+		for _, peer := range r.Peers {
+			role.Peers = append(role.Peers, enrol.RelayID(int(peer-scenario.FirstMember)))
+		}
+	case s.Gossip.Tiered() && slot < s.Gossip.Riders():
+		role.Attack = byzantine.For(s, s.Entry(), x.Table).OfMembers(s.Gossip.FreeRide())
+		if role.Options, err = protocols.ResolveOptions(role.Attack.Options, nil); err != nil {
+			return nil, err
+		}
+	default:
+		return nil, nil
+	}
+	return firstClientOnly{role.New(cfg)}, nil
+}
+
+// firstClientOnly restricts an adversary to the first client of a pool.
+type firstClientOnly struct{ protocols.Adversary }
+
+// Env implements protocols.Adversary.
+func (a firstClientOnly) Env(client int, inner protocols.Env) protocols.Env {
+	if client > 0 {
+		return inner
+	}
+	return a.Adversary.Env(client, inner)
+}
+
+// Node implements protocols.Adversary.
+func (a firstClientOnly) Node(client int, inner protocols.Node) protocols.Node {
+	if client > 0 {
+		return inner
+	}
+	return a.Adversary.Node(client, inner)
 }
 
 // readAdversaries reads the scenario of the flag Adversaries, if this cluster may have any.

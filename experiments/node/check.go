@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 // question is the value of the flag --check, which may stand without one.
@@ -51,8 +53,15 @@ func Check(path, question string) error {
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
+	role := "replica"
+	if isFollower(protocols.NodeID(n.Node)) {
+		role = "follower"
+	}
+	if n.Metrics == "" && enrol.IsLeaf(protocols.NodeID(n.Node)) {
+		return exit.Errorf(exit.Usage, "the leaf serves no HTTP; start it with --listen, or read %s", n.file(followerStatusFile))
+	}
 	if n.Metrics == "" {
-		return exit.Wrap(exit.Usage, n.doc.Errorf("", "the replica has no metrics address; set metrics: 127.0.0.1:PORT"))
+		return exit.Wrap(exit.Usage, n.doc.Errorf("", "the %s has no metrics address; set metrics: 127.0.0.1:PORT", role))
 	}
 	status, by, said, err := ask(n.Metrics, questions[question])
 	if err != nil && n.MetricsListen != "" { // behind NAT, a machine may not reach its own public address
@@ -62,10 +71,10 @@ func Check(path, question string) error {
 		return err
 	}
 	if n.Another(by) {
-		return fmt.Errorf("the replica is down: a replica of another cluster, or with another id, answers at its address %s", n.Metrics)
+		return fmt.Errorf("the %s is down: a %[1]s of another cluster, or with another id, answers at its address %s", role, n.Metrics)
 	}
 	if status != http.StatusOK {
-		return fmt.Errorf("the replica at %s is not %s: %s", n.Metrics, strings.ReplaceAll(question, "-", " "), said)
+		return fmt.Errorf("the %s at %s is not %s: %s", role, n.Metrics, strings.ReplaceAll(question, "-", " "), said)
 	}
 	return nil
 }

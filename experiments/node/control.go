@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,9 +21,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/httpserver"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
 // Control tells the processes of a cluster that its network has changed. Each process listens at a socket in
@@ -37,8 +40,9 @@ type Control struct {
 	server  *http.Server
 	path    string
 
-	mu    sync.Mutex // one change at a time
-	going atomic.Pointer[Going]
+	mu     sync.Mutex // one change at a time
+	relays []enrol.Relay
+	going  atomic.Pointer[Going]
 }
 
 // Going is the state of the network that a process applies.
@@ -57,7 +61,7 @@ const maxSocket = 107
 // the host is started, so that nothing is sent without its delays. dir is the directory of the process, self
 // its first node.
 func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, logger *slog.Logger) (*Control, error) {
-	x := &Control{cluster: c, host: h, self: self, logger: logger}
+	x := &Control{cluster: c, relays: c.enrolled, host: h, self: self, logger: logger}
 	ln, err := x.listen(dir)
 	if err != nil {
 		return nil, err
@@ -127,11 +131,13 @@ func (x *Control) listen(dir string) (ln net.Listener, err error) {
 func (x *Control) reload() (int64, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	n, err := x.cluster.Network()
+	c := *x.cluster
+	c.enrolled, c.relaySlots = x.relays, enrol.MaxRelays // the file may name relays that this process does not use
+	n, err := c.Network()
 	if err != nil {
 		return 0, err
 	}
-	s, err := x.cluster.Shape(n, x.self)
+	s, err := c.Shape(n, x.self)
 	if err == nil {
 		err = x.host.Shape(s)
 	}
@@ -145,6 +151,22 @@ func (x *Control) reload() (int64, error) {
 	x.going.Store(g)
 	x.logger.Info("network", "revision", g.Revision, "topology", g.Topology, "faults", strings.Join(g.Faults, "; "))
 	return n.Revision, nil
+}
+
+// enter shapes the paths to the relays of a new epoch. x may be nil.
+func (x *Control) enter(r *epoch.Record) (err error) {
+	if x == nil {
+		return nil
+	}
+	relays := x.cluster.Followers(r).Relays
+	x.mu.Lock()
+	changed := !slices.Equal(relays, x.relays)
+	x.relays = relays
+	x.mu.Unlock()
+	if changed {
+		_, err = x.reload()
+	}
+	return err
 }
 
 // Going returns the network that the process applies.

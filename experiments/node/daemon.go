@@ -11,7 +11,9 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
+	"time"
 
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -30,7 +32,7 @@ const WithParent = "--with-parent"
 // that waits for it. Later errors do not end it.
 const EndEarly = "--end-early"
 
-// Daemon is the program edgebftd: it parses its arguments, runs a replica until it is told to stop, and
+// Daemon is the program edgebftd: it parses its arguments, runs a replica or followers until it is told to stop, and
 // returns the exit code of the process. Errors that may pass do not end it; it returns NoRestart where no
 // restart can help.
 func Daemon(args []string) int { return DaemonOf(nil, args) }
@@ -52,6 +54,15 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	early := fs.Bool("fail-fast", false, "exit on the first error during startup instead of retrying")
 	fs.BoolVar(early, EndEarly[2:], false, "alias for --fail-fast")
 	lies := fs.String(Adversaries[2:], "", "run the Byzantine attacks in this scenario file (only for experiments in mode local)")
+	offset := fs.Duration("clock-offset", 0, "add this to a follower's wall clock (only for experiments)")
+	var join joinFlags
+	fs.Func("join", "run the leaf of this `file` from edgebft cluster follower add; repeatable", func(path string) error {
+		join.files = append(join.files, path)
+		return nil
+	})
+	fs.StringVar(&join.data, "data", "", "with --join: `directory` for the leaves' data (default: beside each file)")
+	fs.StringVar(&join.listen, "listen", "", "with --join: `address` for reads, transactions and metrics (default: none)")
+	fs.StringVar(&join.log, "log", "", "with --join: minimum log `level`: debug, info (default), warn or error")
 	switch err := fs.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		return exit.OK
@@ -62,8 +73,30 @@ func DaemonOf(own *catalog.Own, args []string) int {
 		fmt.Println(DaemonName, version.Read())
 		return exit.OK
 	}
-	if *config == "" || fs.NArg() > 0 {
+	if (*config == "") == (len(join.files) == 0) || fs.NArg() > 0 {
 		fmt.Fprintln(os.Stderr, "edgebftd: usage: edgebftd --config replica-0/node.yaml (edgebft cluster init creates the files)")
+		fmt.Fprintln(os.Stderr, "             or: edgebftd --join FILE.leaf [--join FILE.leaf]... (edgebft cluster follower add creates them)")
+		return NoRestart
+	}
+	leaves, err := join.read()
+	switch {
+	case err != nil:
+	case *offset != 0 && !(lab && *parent):
+		err = fmt.Errorf("--clock-offset is only for processes managed by an experiment (%s); omit the flag", WithParent)
+	case strings.HasSuffix(*config, ".leaf"):
+		err = fmt.Errorf("%s is a leaf file; use --join instead of --config", *config)
+	case len(leaves) > 0 && keys != "":
+		err = errors.New("--keys needs --config; a leaf file already contains its key")
+	case len(leaves) > 1 && check != "":
+		err = fmt.Errorf("--check checks one leaf, but %d leaf files are given", len(leaves))
+	case len(leaves) > 0:
+		*config = leaves[0].nodeFile()
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "edgebftd:", err)
+		if refused(err) { // the file's disk may not be mounted yet
+			return exit.Infrastructure
+		}
 		return NoRestart
 	}
 	if *lies != "" && !*parent {
@@ -104,13 +137,13 @@ func DaemonOf(own *catalog.Own, args []string) int {
 		handler = slog.NewTextHandler(os.Stderr, opt)
 	}
 	logger := slog.New(handler)
-	slog.SetDefault(logger)         // for the program's own applications
-	look := make(chan os.Signal, 1) // renewed certificates are there
-	signal.Notify(look, syscall.SIGHUP)
-	defer signal.Stop(look)
-	err := persist(ctx, logger, *early, func(ctx context.Context, up func()) error {
-		return serve(ctx, *config, *lies, CatalogOf(own), logger, level, up, look)
-	})
+	slog.SetDefault(logger) // for the program's own applications
+	d := &daemon{own, logger, level, *early, launch{adversaries: *lies, clockOffset: *offset}}
+	if len(leaves) > 0 {
+		err = join.run(ctx, leaves, d)
+	} else {
+		_, err = d.run(ctx, *config)
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "edgebftd:", err)
 	}
@@ -118,4 +151,32 @@ func DaemonOf(own *catalog.Own, args []string) int {
 		return NoRestart
 	}
 	return exit.Code(err)
+}
+
+// launch holds the settings of a node that come from the command line.
+type launch struct {
+	adversaries string
+	clockOffset time.Duration
+	name        string         // of a leaf
+	shared      *sharedLedgers // nil unless the process runs several leaves
+}
+
+// daemon holds the settings of a process.
+type daemon struct {
+	own      *catalog.Own
+	logger   *slog.Logger
+	level    *slog.LevelVar
+	failFast bool
+	launch   launch
+}
+
+// run serves the node of a file, and restarts it after transient errors, until ctx is done.
+func (d *daemon) run(ctx context.Context, path string) (wasUp bool, err error) {
+	look := make(chan os.Signal, 1) // renewed certificates are there
+	signal.Notify(look, syscall.SIGHUP)
+	defer signal.Stop(look)
+	err = persist(ctx, d.logger, d.failFast, func(ctx context.Context, up func()) error {
+		return serve(ctx, path, d.launch, CatalogOf(d.own), d.logger, d.level, func() { wasUp = true; up() }, look)
+	})
+	return wasUp, err
 }

@@ -33,21 +33,13 @@ func (x *System) EpochExchange() nettcp.Epochs {
 
 // Current implements nettcp.Epochs.
 func (e *epochExchange) Current() uint64 {
-	r, _ := e.known()
+	r, _ := e.system.latest()
 	return r.Epoch
-}
-
-// known returns the last epoch that the nodes have entered, or that they will read from the files.
-func (e *epochExchange) known() (*epoch.Record, []epoch.Link) {
-	if r, links := e.system.Epoch(); len(links) >= len(e.system.cluster.links) {
-		return r, links
-	}
-	return e.system.cluster.Record(), e.system.cluster.links
 }
 
 // After implements nettcp.Epochs.
 func (e *epochExchange) After(number uint64) []byte {
-	_, links := e.known()
+	_, links := e.system.latest()
 	links = links[min(number, uint64(len(links))):]
 	proof, _ := epoch.Save(links[:min(len(links), maxExchanged)]) // links always encode
 	return proof
@@ -59,7 +51,7 @@ func (e *epochExchange) Learn(proof []byte) {
 	if err != nil || len(later) == 0 || len(later) > maxExchanged {
 		return
 	}
-	record, links := e.known()
+	record, links := e.system.latest()
 	verifier, err := e.system.Verifier()
 	if err != nil {
 		return

@@ -37,6 +37,7 @@ type Joined struct {
 func (c *Cluster) readJoined() error {
 	if c.founders == 0 {
 		c.founders, c.began = len(c.Replicas), slices.Clone(c.Replicas)
+		c.setRelays(nil)
 	}
 	path := c.Path(JoinedFile)
 	if _, err := os.Stat(path); err == nil {
@@ -90,6 +91,7 @@ func (c *Cluster) ReadEpochs(path string) error {
 
 func (c *Cluster) adopt(links []epoch.Link) {
 	for i := len(c.links); i < len(links); i++ { // a member may have joined and left in between
+		c.setRelays(&links[i].Record)
 		for _, m := range links[i].Record.Members {
 			for int(m.ID) >= len(c.Replicas) { // it joined after this copy of the files was made
 				c.Replicas = append(c.Replicas, Replica{})
@@ -224,7 +226,7 @@ func (c *Cluster) changing(e *protocols.Entry, opt epoch.Options) (*protocols.En
 	if c.founders == 0 || !Changing(c.scenario.Entry()) { // no founders: it was put together by hand
 		return e, nil
 	}
-	opt.LegacyBatchDigest = c.BatchDigest < 2
+	opt.LegacyBatchDigest, opt.Readers = c.BatchDigest < 2, c.followingReaders
 	return epoch.Of(e, c.Founding(), opt)
 }
 
@@ -247,4 +249,29 @@ func (x *System) knownLinks() func() []epoch.Link {
 		}
 		return known
 	}
+}
+
+// latest returns the last epoch that the nodes have entered, or that they will read from the files.
+func (x *System) latest() (*epoch.Record, []epoch.Link) {
+	if r, links := x.Epoch(); len(links) >= len(x.cluster.links) {
+		return r, links
+	}
+	return x.cluster.Record(), x.cluster.links
+}
+
+// longestChain returns the links of latest, or those from an exchange if they lead further.
+func (x *System) longestChain() []epoch.Link {
+	_, links := x.latest()
+	if exchanged := x.exchanged.Load(); exchanged != nil && len(*exchanged) > len(links) {
+		return *exchanged
+	}
+	return links
+}
+
+// recordOf returns the record of an epoch that links reach.
+func (c *Cluster) recordOf(number uint64, links []epoch.Link) *epoch.Record {
+	if number == 0 {
+		return c.Founding()
+	}
+	return &links[number-1].Record
 }

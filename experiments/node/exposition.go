@@ -8,8 +8,11 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/version"
 	"github.com/edgebft/edgebft/nettcp"
 )
+
+const metricsContentType = "text/plain; version=0.0.4; charset=utf-8"
 
 // exposition writes metrics in the text format of Prometheus.
 type exposition struct {
@@ -50,6 +53,12 @@ func (x exposition) gauge(name, help string, v uint64) {
 func (x exposition) counter(name, help string, v uint64) {
 	x.family(name, "counter", help)
 	x.add(name, v)
+}
+
+func (x exposition) buildInfo(name string) {
+	program := version.Read()
+	x.family(name, "gauge", "build information; always 1")
+	x.add(name, 1, "version", program.Version, "revision", program.Revision, "go", program.Go)
 }
 
 // date is a time in seconds since 1970.

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/nettcp"
@@ -97,6 +98,9 @@ type Cluster struct {
 	moved    []move       // from AddressesFile
 	moves    int          // its revision
 	revoked  []int64      // first ids of revoked grants
+
+	enrolled   []enrol.Relay // in the last known epoch
+	relaySlots int           // above every slot that a known epoch has used
 }
 
 // Replica is one replica in cluster.yaml.
@@ -128,7 +132,7 @@ type Node struct {
 	Gossip        bool   `key:"gossip" doc:"whether this is a gossip process: a member, the source or the registrar"`
 	Seed          string `key:"seed" doc:"file with the private seed from which all of the node's keys are derived"`
 	Certificate   string `key:"certificate" doc:"certificate file"`
-	Data          string `key:"data" doc:"directory of the write-ahead log (replicas only)"`
+	Data          string `key:"data" doc:"directory of a replica's write-ahead log or a follower's state"`
 	Fsync         string `key:"fsync" enum:"always,never,off,drill" doc:"always: the log is synced before any message that depends on it is sent; drill: like always, but unsynced records stay in memory, so that kill -9 loses as much as a machine failure would; never: the operating system decides when to write; off: no log, and the replica restarts as a new node"`
 	Listen        string `key:"listen" doc:"listen address, if different from the address in the cluster file"`
 	Metrics       string `key:"metrics" doc:"address of /metrics, /status, /counters, /order, /certificates, /epochs, /healthz, /readyz and /caughtup; disabled if omitted"`
@@ -141,6 +145,7 @@ type Node struct {
 	dir         string
 	doc         *strict.Document
 	fingerprint string
+	launch      launch
 	adversaries *scenario.Scenario // of the flag Adversaries; nil without it
 }
 
@@ -191,6 +196,9 @@ func LoadCluster(path string, catalog *scenario.Catalog) (*Cluster, error) {
 	if got := len(c.Replicas); got != c.scenario.N {
 		return nil, doc.Errorf("replicas", "%d replicas are listed; the scenario in %s has n = %d", got, file, c.scenario.N)
 	}
+	if err := c.checkRelays(); err != nil {
+		return nil, err
+	}
 	if err := c.readJoined(); err != nil {
 		return nil, err
 	}
@@ -233,7 +241,7 @@ func (c *Cluster) Files() []string {
 
 // Directory reads the authority and gathers the public data of all nodes.
 func (c *Cluster) Directory() (*nettcp.Directory, error) {
-	d, err := c.directory(c.Replicas, c.grants())
+	d, err := c.directory(c.Replicas, c.clients())
 	if err != nil {
 		return nil, c.doc.Errorf("", "%w", err)
 	}
@@ -243,7 +251,7 @@ func (c *Cluster) Directory() (*nettcp.Directory, error) {
 	return d, nil
 }
 
-func (c *Cluster) directory(replicas []Replica, clients []Grant) (*nettcp.Directory, error) {
+func (c *Cluster) directory(replicas []Replica, clients []nettcp.Member) (*nettcp.Directory, error) {
 	authorities, err := ReadCertificates(c.AuthorityFile())
 	if err != nil {
 		return nil, c.doc.Errorf("authority", "%w", err)
@@ -254,7 +262,7 @@ func (c *Cluster) directory(replicas []Replica, clients []Grant) (*nettcp.Direct
 			First: protocols.NodeID(i), Count: 1, Address: r.Address, TLS: r.TLS, Public: auth.Public{Verify: r.Verify, Agree: r.Agree},
 		})
 	}
-	d.Clients = membersOf(clients)
+	d.Clients = clients
 	return d, d.Check()
 }
 

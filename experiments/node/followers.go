@@ -3,9 +3,17 @@
 package node
 
 import (
+	"fmt"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/member"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/follow/relay"
+	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
@@ -45,4 +53,97 @@ func (x *System) configAt(r *epoch.Record) *protocols.Config {
 		return app
 	}
 	return cfg
+}
+
+// setRelays makes the relays of a record the current ones. A nil record stands for the first epoch.
+func (c *Cluster) setRelays(r *epoch.Record) {
+	if c.enrolled = c.Followers(r).Relays; len(c.enrolled) > 0 {
+		c.relaySlots = max(c.relaySlots, c.enrolled[len(c.enrolled)-1].Slot+1)
+	}
+}
+
+func (c *Cluster) checkRelays() error {
+	if len(c.Relays) > enrol.MaxRelays {
+		return c.doc.Errorf("relays", "%d relays are listed; the limit is %d", len(c.Relays), enrol.MaxRelays)
+	}
+	if round := c.RelayRound.Std(); round != 0 && (round < enrol.MinRound || round > enrol.MaxRound) {
+		return c.doc.Errorf("relay_round", "%v is out of range; use %v to %v", round, enrol.MinRound, enrol.MaxRound)
+	}
+	return nil
+}
+
+// relayMembers returns the directory entries of the current relays.
+func (c *Cluster) relayMembers() (list []nettcp.Member) {
+	for _, r := range c.enrolled {
+		list = append(list, nettcp.Member{
+			First: enrol.RelayID(r.Slot), Count: enrol.RelayIDs, Address: r.Address,
+			TLS: r.TLS, Public: auth.Public{Verify: r.Verify, Agree: r.Agree},
+		})
+	}
+	return list
+}
+
+func relayIDs(relays []enrol.Relay) (ids protocols.Group) {
+	for _, r := range relays {
+		ids = append(ids, enrol.RelayID(r.Slot))
+	}
+	return ids
+}
+
+// followingReaders is epoch.Options.Readers. It is empty without relays, because readers make replicas retain blocks.
+func (c *Cluster) followingReaders(r *epoch.Record) protocols.Group {
+	ids := relayIDs(c.Followers(r).Relays)
+	for i := 0; len(ids) > 0 && i < len(r.Members); i++ {
+		ids = append(ids, enrol.AgentID(r.Members[i].ID))
+	}
+	return ids
+}
+
+// setTable sets the message table, which includes the followers' messages in all processes of a cluster that can have
+// followers.
+func (x *System) setTable(t *protocols.MessageTable) {
+	x.Table = t
+	if !x.cluster.scenario.Certifies() {
+		x.unfollowable = fmt.Errorf("%s does not certify blocks, so it cannot have followers", x.Entry.Name)
+		return
+	}
+	types := relay.MessageTypes()
+	for i := range types {
+		if own := t.Lookup(types[i].Tag); own != nil {
+			x.unfollowable = fmt.Errorf("the message %s of %s has the tag %#04x, which followers need; change the tag",
+				own.Name, x.Entry.Name, uint16(own.Tag))
+			return
+		}
+	}
+	for _, mt := range t.Types() {
+		types = append(types, *mt)
+	}
+	x.Table = protocols.NewMessageTable(types)
+}
+
+// relayConfig returns the configuration that relays and source agents share.
+func (c *Cluster) relayConfig() (*relay.Config, error) {
+	gossip, err := relay.Defaults(protocols.Time(c.Origin))
+	if err != nil {
+		return nil, err
+	}
+	evict := true
+	if g := c.scenario.Gossip; g.Tiered() {
+		own, err := member.NewConfig(c.scenario)
+		if err != nil {
+			return nil, err
+		}
+		gossip.Relations, gossip.Scheme, gossip.Buffermap = own.Relations, own.Scheme, own.Buffermap
+		gossip.Window, gossip.Expiry, gossip.Memory, evict = own.Window, own.Expiry, own.Memory, g.Evict
+	}
+	return &relay.Config{
+		Cluster: uint64(c.ID), Way: scenario.WayPAG, Gossip: gossip, Evict: evict, Agent: enrol.AgentID,
+		Relays: func(r *epoch.Record) (list []relay.Enrolled, round time.Duration) {
+			set := c.Followers(r)
+			for _, x := range set.Relays {
+				list = append(list, relay.Enrolled{ID: enrol.RelayID(x.Slot), Verify: x.Verify, Since: x.Since})
+			}
+			return list, set.Round
+		},
+	}, nil
 }

@@ -31,8 +31,8 @@ type Gateway struct {
 	Served *shares.Gateway `json:"served,omitempty"`
 }
 
-// relay is the process of a gateway.
-type relay struct {
+// gatewayProcess is the process of a gateway.
+type gatewayProcess struct {
 	id     protocols.NodeID
 	born   time.Time
 	host   *nettcp.Host
@@ -44,7 +44,7 @@ type relay struct {
 }
 
 // observe counts the requests of the protocol's client.
-func (r *relay) observe(_ protocols.Time, id protocols.NodeID, ev *protocols.Event) {
+func (r *gatewayProcess) observe(_ protocols.Time, id protocols.NodeID, ev *protocols.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch ev.Kind {
@@ -56,7 +56,7 @@ func (r *relay) observe(_ protocols.Time, id protocols.NodeID, ev *protocols.Eve
 	}
 }
 
-func (r *relay) answer(w http.ResponseWriter, _ *http.Request) {
+func (r *gatewayProcess) answer(w http.ResponseWriter, _ *http.Request) {
 	said := make(chan Gateway, 1)
 	if !r.host.Do(r.id, func(protocols.LoadEnv) {
 		r.mu.Lock()
@@ -92,7 +92,7 @@ func serveGateway(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	}
 	var open closers
 	defer func() { err = errors.Join(err, open.Close()) }()
-	r := &relay{id: protocols.NodeID(n.Node), born: time.Now(), config: x.Load.Gateways}
+	r := &gatewayProcess{id: protocols.NodeID(n.Node), born: time.Now(), config: x.Load.Gateways}
 	r.served = shares.NewGateway(len(x.Entry.Instances))
 	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: logger, Observer: r.observe}
 	c.Judge(&cfg, n)

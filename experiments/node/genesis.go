@@ -62,6 +62,9 @@ func (c *Cluster) readers() (ids protocols.Group) {
 	for _, g := range c.possiblePortals() {
 		ids = append(ids, g.Reader())
 	}
+	if len(c.Relays) > 0 && !Changing(c.scenario.Entry()) { // otherwise each epoch has its own
+		ids = append(ids, c.followingReaders(c.Founding())...)
+	}
 	return ids
 }
 

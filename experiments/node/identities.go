@@ -88,6 +88,7 @@ func IdentityOf(s epoch.Setting) (x ClientIdentity, ok bool) {
 
 // applyIdentities replays the changes in a record. It modifies no slice, because copies of c share them.
 func (c *Cluster) applyIdentities(r *epoch.Record) {
+	c.setRelays(r)
 	for _, s := range slices.SortedStableFunc(slices.Values(r.Settings), func(a, b epoch.Setting) int { return cmp.Compare(a.Value, b.Value) }) {
 		x, ok := IdentityOf(s)
 		if !ok {
@@ -131,7 +132,12 @@ func (c *Cluster) CheckIdentity(first int64) error {
 func (c *Cluster) clientsAt(r *epoch.Record) []nettcp.Member {
 	later := *c
 	later.applyIdentities(r)
-	return membersOf(later.grants())
+	return later.clients()
+}
+
+// clients returns the client processes of the last known epoch, including the relays.
+func (c *Cluster) clients() []nettcp.Member {
+	return append(membersOf(c.grants()), c.relayMembers()...)
 }
 
 func membersOf(grants []Grant) (list []nettcp.Member) {

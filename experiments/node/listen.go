@@ -10,6 +10,9 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 // listener opens the address at which a node listens if that is not the one in the file of the
@@ -30,17 +33,23 @@ const lookupTimeout = 5 * time.Second
 
 type lookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
-// avoidLoopback makes a replica listen on all interfaces if its host name resolves to a loopback address while other
+// avoidLoopback makes a node listen on all interfaces if its host name resolves to a loopback address while other
 // members are remote. Debian maps a machine's own name to 127.0.1.1. Explicit listen addresses are not changed.
 func (n *Node) avoidLoopback(ctx context.Context, c *Cluster, lookup lookupFunc, logger *slog.Logger) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
+	address := func(id int) string {
+		if slot, ok := enrol.Slot(protocols.NodeID(id)); ok {
+			return c.Followers(c.Record()).Relay(slot).Address
+		}
+		return c.Replicas[id].Address
+	}
 	remote := func(id int) bool {
-		host, _, _ := net.SplitHostPort(c.Replicas[id].Address)
+		host, _, _ := net.SplitHostPort(address(id))
 		addresses, _ := lookup(ctx, "ip", host) // a name that does not resolve is not on the loopback interface
 		return !slices.ContainsFunc(addresses, netip.Addr.IsLoopback)
 	}
-	host, port, _ := net.SplitHostPort(c.Replicas[n.Node].Address)
+	host, port, _ := net.SplitHostPort(address(int(n.Node)))
 	if host == "localhost" || net.ParseIP(host) != nil || remote(int(n.Node)) || !slices.ContainsFunc(c.Present(), remote) {
 		return
 	}
@@ -48,5 +57,5 @@ func (n *Node) avoidLoopback(ctx context.Context, c *Cluster, lookup lookupFunc,
 	if metricsHost, port, _ := net.SplitHostPort(n.Metrics); metricsHost == host {
 		n.MetricsListen = cmp.Or(n.MetricsListen, ":"+port)
 	}
-	logger.Info("the replica's host name resolves to a loopback address", "host", host, "listen", n.Listen, "metrics_listen", n.MetricsListen)
+	logger.Info("the node's host name resolves to a loopback address", "host", host, "listen", n.Listen, "metrics_listen", n.MetricsListen)
 }

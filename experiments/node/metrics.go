@@ -34,6 +34,7 @@ type metrics struct {
 	network       func() Going
 	behind        func() string // why the replica has not caught up
 	health        *health
+	source        *sourceAgent
 	readings      func() nettcp.Readings
 	certificates  func() (own *x509.Certificate, authorities []*x509.Certificate)
 	about         about
@@ -164,11 +165,9 @@ func (m *metrics) watch(h *nettcp.Host) {
 
 // serve answers /metrics.
 func (m *metrics) serve(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	w.Header().Set("Content-Type", metricsContentType)
 	x := exposition{w, m.labels}
-	program := version.Read()
-	x.family("build_info", "gauge", "build information; always 1")
-	x.add("build_info", 1, "version", program.Version, "revision", program.Revision, "go", program.Go)
+	x.buildInfo("build_info")
 	m.membership(x)
 	m.progress(x)
 	x.family("events_total", "counter", "protocol events at the replica")
@@ -184,6 +183,7 @@ func (m *metrics) serve(w http.ResponseWriter, _ *http.Request) {
 		r := m.readings()
 		x.readings(&r)
 	}
+	m.source.metrics(x)
 	vm.WriteProcessMetrics(w)
 }
 

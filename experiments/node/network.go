@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/nettcp"
@@ -32,7 +33,7 @@ type Network struct {
 
 // Link is one path in network.yaml.
 type Link struct {
-	From   scenario.Node   `key:"from" doc:"sender: a replica (0), or a client (c0) to select its process"`
+	From   scenario.Node   `key:"from" doc:"sender: a replica (0), a relay (m0), or a client (c0) to select its process"`
 	To     scenario.Node   `key:"to" doc:"receiver"`
 	Delay  strict.Duration `key:"delay" max:"600000000000" doc:"additional one-way delay"`
 	Jitter strict.Duration `key:"jitter" max:"600000000000" doc:"uniformly distributed delay, added to delay"`
@@ -157,8 +158,8 @@ func (c *Cluster) CheckNetwork(n *Network) error {
 	return nil
 }
 
-// process returns the number of the process of a node: replicas come first, then the ranges of
-// clients.
+// process returns the number of the process of a node: replicas come first, then the ranges of clients, then the relay
+// slots. A removed relay keeps its number, because network.yaml may still name it.
 func (c *Cluster) process(x scenario.Node) (int, error) {
 	if i, ok := x.Replica(); ok {
 		if i >= len(c.Replicas) {
@@ -168,6 +169,12 @@ func (c *Cluster) process(x scenario.Node) (int, error) {
 	}
 	if i, ok := x.Gateway(); ok && i < len(c.Gateways) {
 		return c.machine(len(c.Replicas) + len(c.Clients) + i), nil
+	}
+	if slot, end, ok := x.Members(); ok && end == slot+1 && c.relaySlots > 0 {
+		if slot >= c.relaySlots {
+			return 0, fmt.Errorf("there is no relay %s; the last is m%d, which is relay-%[2]d", x, c.relaySlots-1)
+		}
+		return c.firstRelay() + slot, nil
 	}
 	i, ok := x.Client()
 	if !ok {
@@ -186,6 +193,22 @@ func (c *Cluster) process(x scenario.Node) (int, error) {
 	return 0, fmt.Errorf("there is no client %s; the cluster has %s", x, strings.Join(known, ", "))
 }
 
+// firstRelay returns the process number of relay slot 0.
+func (c *Cluster) firstRelay() int {
+	return len(c.Replicas) + len(c.Clients) + len(c.Gateways) + len(c.Portals)
+}
+
+// processes returns the numbers of all processes, without the empty relay slots.
+func (c *Cluster) processes() (list []int) {
+	for p := range c.firstRelay() {
+		list = append(list, p)
+	}
+	for _, r := range c.enrolled {
+		list = append(list, c.firstRelay()+r.Slot)
+	}
+	return list
+}
+
 // gateway returns the number of the gateway that a process is, or false.
 func (c *Cluster) gateway(process int) (int, bool) {
 	i := process - len(c.Replicas) - len(c.Clients)
@@ -202,10 +225,10 @@ func (c *Cluster) machine(process int) int {
 }
 
 // Processes names all processes, each by a node of it: replicas come first, then the ranges of
-// clients. A gateway on the machine of a replica goes by the name of that one.
+// clients, then the relays. A gateway on the machine of a replica goes by the name of that one.
 func (c *Cluster) Processes() []scenario.Node {
 	var out []scenario.Node
-	for p := range len(c.Replicas) + len(c.users()) {
+	for _, p := range c.processes() {
 		if c.machine(p) == p {
 			out = append(out, c.name(p))
 		}
@@ -219,6 +242,9 @@ func (c *Cluster) name(process int) scenario.Node {
 	}
 	if process < len(c.Replicas) {
 		return scenario.Node(fmt.Sprint(process))
+	}
+	if slot := process - c.firstRelay(); slot >= 0 {
+		return scenario.Node(fmt.Sprintf("m%d", slot))
 	}
 	return scenario.Node(fmt.Sprintf("c%d", c.first(process)-protocols.FirstClient))
 }
@@ -237,6 +263,9 @@ func (c *Cluster) first(process int) protocols.NodeID {
 	if process < len(c.Replicas) {
 		return protocols.NodeID(process)
 	}
+	if slot := process - c.firstRelay(); slot >= 0 {
+		return enrol.RelayID(slot)
+	}
 	return protocols.NodeID(c.users()[process-len(c.Replicas)].First)
 }
 
@@ -253,6 +282,9 @@ func (c *Cluster) place(process int) int {
 		return t.Replicas[process%len(t.Replicas)]
 	}
 	places := t.Clients
+	if slot := process - c.firstRelay(); slot >= 0 {
+		return places[slot%len(places)]
+	}
 	if len(c.Gateways) > 0 {
 		places = t.Devices
 	}
@@ -266,6 +298,9 @@ func (c *Cluster) processOf(first protocols.NodeID) int {
 	}
 	if i := slices.IndexFunc(c.users(), func(g Grant) bool { return g.First == int64(first) }); i >= 0 {
 		return len(c.Replicas) + i
+	}
+	if slot, ok := enrol.Slot(first); ok && slot < c.relaySlots {
+		return c.firstRelay() + slot
 	}
 	return -1
 }
@@ -283,7 +318,7 @@ func (c *Cluster) Link(first protocols.NodeID) *topology.Link {
 // network on top.
 func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error) {
 	s := nettcp.Shape{Paths: make(map[protocols.NodeID]nettcp.Path)}
-	total := len(c.Replicas) + len(c.users())
+	total := c.firstRelay() + c.relaySlots
 	own := c.processOf(self)
 	if own < 0 {
 		return s, fmt.Errorf("node %d is not the first id of any process in the cluster", self)
@@ -325,7 +360,7 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 	if err != nil {
 		return s, err
 	}
-	for p := range total {
+	for _, p := range c.processes() {
 		if there := c.machine(p); there != home && !slices.Contains(c.revoked, int64(c.first(p))) {
 			paths[there].Cut = side[there] != side[home] && side[there] >= 0 && side[home] >= 0
 			s.Paths[c.first(p)] = paths[there]
@@ -336,7 +371,7 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 
 // sides returns the side of the partition that each process is on, -1 for those that reach all.
 func (c *Cluster) sides(n *Network) ([]int, error) {
-	side := make([]int, len(c.Replicas)+len(c.users()))
+	side := make([]int, c.firstRelay()+c.relaySlots)
 	for p := range side {
 		if side[p] = len(n.Groups); p >= len(c.Replicas) || len(n.Groups) == 0 {
 			side[p] = -1

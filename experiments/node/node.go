@@ -20,6 +20,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -44,6 +45,8 @@ type System struct {
 	unjournaled *workloads.Workload          // nil if the first epoch has no journal
 	exchanged   atomic.Pointer[[]epoch.Link] // see EpochExchange
 	logOnly     bool                         // ignore later epochs, which would replace the state in the log
+
+	unfollowable error // why the cluster cannot have followers, or nil
 }
 
 // hook is who is told of epochs.
@@ -99,17 +102,19 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 		return nil, fmt.Errorf("%s does not run over TCP; edgebft list protocols shows which protocols do", e.Name)
 	}
 	if s == nil {
-		x.Load, x.Table = new(workloads.Workload), x.Entry.Messages()
+		x.Load = new(workloads.Workload)
+		table := x.Entry.Messages()
 		if app, err := c.scenario.Application(); err == nil { // only built-in applications add message types
-			x.Table = app.Table(x.Entry, c.scenario.Gateways != nil)
+			table = app.Table(x.Entry, c.scenario.Gateways != nil)
 		}
+		x.setTable(table)
 		return x, nil
 	}
 	app, err := s.Application()
 	if err != nil {
 		return nil, err
 	}
-	x.Table = app.Table(x.Entry, s.Gateways != nil)
+	x.setTable(app.Table(x.Entry, s.Gateways != nil))
 	if c.founding != nil {
 		return x, x.founded(c, s)
 	}
@@ -148,20 +153,21 @@ func (x *System) storageGenesis() protocols.Digest {
 // Stopping is how long a node may take to stop.
 const Stopping = 10 * time.Second
 
-// Serve runs a replica, a gateway or a process of a gossip, until ctx is done. Its file sets the level of the logger.
+// Serve runs a replica, a follower, a gateway or a gossip process until ctx is done. Its file sets the logger's level.
 // ready, if not nil, is called when it is up. Serve closes everything that it opened, also after an error, so
 // that it can be called again; an error with the code exit.Usage would occur again.
 func Serve(ctx context.Context, path string, catalog *scenario.Catalog, logger *slog.Logger, level *slog.LevelVar, ready func()) error {
-	return serve(ctx, path, "", catalog, logger, level, ready, nil)
+	return serve(ctx, path, launch{}, catalog, logger, level, ready, nil)
 }
 
-// serve is Serve with the value of the flag Adversaries, and a channel whose values make the process look at its
+// serve is Serve with the daemon's flags, and a channel whose values make the process look at its
 // certificates at once.
-func serve(ctx context.Context, path, lies string, catalog *scenario.Catalog, logger *slog.Logger, level *slog.LevelVar, ready func(), look <-chan os.Signal) error {
+func serve(ctx context.Context, path string, flags launch, catalog *scenario.Catalog, logger *slog.Logger, level *slog.LevelVar, ready func(), look <-chan os.Signal) error {
 	n, err := LoadNode(path)
 	if err != nil {
 		return wrong(err)
 	}
+	n.launch = flags
 	var least slog.Level
 	if err := least.UnmarshalText([]byte(n.Log)); err != nil {
 		return wrong(n.doc.Errorf("log", "%v", err))
@@ -171,7 +177,7 @@ func serve(ctx context.Context, path, lies string, catalog *scenario.Catalog, lo
 	if err != nil {
 		return wrong(err)
 	}
-	if lies != "" || len(c.Gateways) > 0 {
+	if lies := flags.adversaries; lies != "" || len(c.Gateways) > 0 {
 		if !lab {
 			return wrong(errNoLab)
 		}
@@ -183,6 +189,9 @@ func serve(ctx context.Context, path, lies string, catalog *scenario.Catalog, lo
 		if i := n.Node - int64(gateway.First); i >= 0 && i < int64(len(c.Gateways)) {
 			return serveGateway(ctx, n, c, logger, ready, look)
 		}
+	}
+	if isFollower(protocols.NodeID(n.Node)) {
+		return serveFollower(ctx, n, c, logger, ready, look)
 	}
 	if n.Gossip {
 		return serveMember(ctx, n, c, logger, ready, look)
@@ -224,6 +233,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	m.about.self = id
 	m.size.Store(size(c.Record()))
 	var h *nettcp.Host
+	var control *Control
 	began, file := len(c.links), &epochsFile{path: saved}
 	x.Follow(func(r *epoch.Record, links []epoch.Link) {
 		m.size.Store(size(r))
@@ -231,7 +241,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 			return
 		}
 		logger.Info("entered a new epoch", "epoch", r.Epoch, "members", r.Group(), "f", r.F, "cluster_version", r.Version)
-		if err := h.SetClients(c.clientsAt(r)); err != nil {
+		if err := errors.Join(h.SetClients(c.clientsAt(r)), control.enter(r)); err != nil {
 			logger.Error("cannot apply the client identities of this epoch", "error", err)
 		}
 		if size(r).removed {
@@ -246,6 +256,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 			cancel(errNewKey)
 		}
 	})
+	observeSource := logSuspects(logger, enrol.AgentID(id))
 	cfg := nettcp.Config{
 		Directory: x.Directory, Identity: identity, Table: x.Table, Storage: n.Storage(), Logger: logger,
 		Failed: func(err error) { cancel(permanent(err)) }, Begins: m.stand.begin, Damaged: m.damaged,
@@ -253,6 +264,8 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 		Observer: func(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 			if node.IsReplica() {
 				m.observe(at, ev)
+			} else {
+				observeSource(at, node, ev)
 			}
 		},
 	}
@@ -302,7 +315,11 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 			return wrong(err)
 		}
 	}
-	control, err := OpenControl(c, h, id, n.dir, logger)
+	m.source = &sourceAgent{system: x, dir: m.about.data, logger: logger}
+	if err := m.source.add(h, id); err != nil {
+		return wrong(err)
+	}
+	control, err = OpenControl(c, h, id, n.dir, logger)
 	if exit.Code(err) == exit.Usage { // but not if another process has the socket
 		return wrong(err)
 	}
@@ -348,12 +365,17 @@ func (n *Node) serve(x *System, m *metrics, state *health, h *nettcp.Host, logge
 		mux.HandleFunc("GET /order", m.witness.serveOrder)
 		mux.HandleFunc("GET /epochs", x.serveEpochs)
 		serveCertificates(mux, h)
+		m.source.register(mux)
 		site, err := n.open("metrics", cmp.Or(n.MetricsListen, n.Metrics), mux, logger)
 		if err != nil {
 			return err
 		}
 		*open = append(*open, site)
 	}
+	return n.serveProfiler(logger, open)
+}
+
+func (n *Node) serveProfiler(logger *slog.Logger, open *closers) error {
 	if n.Pprof != "" {
 		host, _, err := net.SplitHostPort(n.Pprof)
 		if ip := net.ParseIP(host); err != nil || host != "localhost" && (ip == nil || !ip.IsLoopback()) {

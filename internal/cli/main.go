@@ -29,6 +29,9 @@ func Main(own *catalog.Own) int {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)
 		return exit.Usage
 	}
+	if len(os.Args) > 1 && (os.Args[1] == "--join" || strings.HasPrefix(os.Args[1], "--join=")) {
+		name = node.DaemonName // a leaf needs no renamed copy of a program
+	}
 	switch name {
 	case node.DaemonName:
 		return node.DaemonOf(own, os.Args[1:])

@@ -54,6 +54,17 @@ func (f *Follower) Submit(op []byte, done func(result []byte, err error)) {
 	f.cfg.Order(op, func(result []byte, err error) { f.finish(s, result, err) })
 }
 
+// CheckOperation returns an error for an operation that no follower passes on.
+func CheckOperation(op []byte) error {
+	switch {
+	case len(op) > protocols.MaxOperation:
+		return fmt.Errorf("the operation has %d bytes; the limit is %d", len(op), protocols.MaxOperation)
+	case bytes.HasPrefix(op, []byte(reservedPrefix)):
+		return fmt.Errorf("operations that begin with %q are reserved for the cluster's administration", reservedPrefix)
+	}
+	return nil
+}
+
 func (f *Follower) checkSubmission(op []byte) error {
 	size := len(op)
 	for _, s := range f.submissions {
@@ -62,15 +73,11 @@ func (f *Follower) checkSubmission(op []byte) error {
 	switch {
 	case f.cfg.Order == nil && f.cfg.Peers == nil:
 		return errors.New("this node does not accept operations; submit them to a relay or a leaf")
-	case len(op) > protocols.MaxOperation:
-		return fmt.Errorf("the operation has %d bytes; the limit is %d", len(op), protocols.MaxOperation)
-	case bytes.HasPrefix(op, []byte(reservedPrefix)):
-		return fmt.Errorf("operations that begin with %q are reserved for the cluster's administration", reservedPrefix)
 	case len(f.submissions) >= maxSubmissions || size > maxSubmissionBytes:
 		return fmt.Errorf("the limit of %d pending operations or %d MiB is reached; retry later",
 			maxSubmissions, maxSubmissionBytes>>20)
 	}
-	return nil
+	return CheckOperation(op)
 }
 
 // forwardSubmissions sends waiting operations to an upstream that is known to answer.

@@ -1,0 +1,374 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/follow/relay"
+	"github.com/edgebft/edgebft/internal/followhost"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Bytes of recent blocks that are kept for peers. A leaf has peers only if it serves HTTP.
+const relayRetention, leafRetention = 64 << 20, 4 << 20
+
+// follower is one incarnation of a relay or a leaf.
+type follower struct {
+	id     protocols.NodeID
+	name   string
+	node   *Node
+	system *System
+	logger *slog.Logger
+	fail   context.CancelCauseFunc
+
+	host      *nettcp.Host
+	control   *Control // nil for a leaf
+	health    *health
+	files     *followerFiles
+	enrolment atomic.Pointer[enrol.Set]
+	keepingUp atomic.Bool // see progress
+
+	// The remaining fields belong to the lane.
+	core    *follow.Follower
+	relay   *relay.Relay // nil for a leaf
+	machine follow.Machine
+	epoch   uint64
+}
+
+func isFollower(id protocols.NodeID) bool {
+	_, isRelay := enrol.Slot(id)
+	return isRelay || enrol.IsLeaf(id)
+}
+
+// serveFollower runs a relay or a leaf until ctx is done.
+func serveFollower(
+	ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal,
+) (err error) {
+	LimitMemory()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var open closers
+	defer func() { err = errors.Join(err, open.Close()) }()
+	f := &follower{id: protocols.NodeID(n.Node), node: n, fail: cancel}
+	f.name = cmp.Or(n.launch.name, enrol.Name(f.id))
+	f.logger = logger.With("follower", f.name)
+	if err := f.load(c); err != nil {
+		return wrong(err)
+	}
+	build := f.buildRelay
+	if enrol.IsLeaf(f.id) {
+		build = f.buildLeaf
+	}
+	if err := build(ctx, &open); errors.Is(err, ErrRunning) {
+		return err
+	} else if err != nil {
+		return wrong(err)
+	}
+	f.health = &health{host: f.host, born: time.Now()}
+	f.health.up.Store(true)
+	if err := f.host.Start(); err != nil {
+		return err
+	}
+	if err := f.serveHTTP(&open); err != nil {
+		return errors.Join(wrong(err), finish(ctx, f.host))
+	}
+	f.logger.Info("up", "id", f.id, "protocol", c.scenario.Protocol, "application", c.scenario.Workload.App,
+		"height", f.files.saved, "data", f.files.dir, "http", n.Metrics)
+	if os.Getenv("GOGC") == "" && n.launch.shared == nil {
+		go keepSmall(ctx)
+	}
+	go f.health.watch(ctx)
+	go KeepCertificates(ctx, c, n, f.host, f.logger, look)
+	if ready != nil {
+		ready()
+	}
+	f.watch(ctx)
+	f.health.up.Store(false)
+	if err = finish(ctx, f.host); !errors.As(err, new(stuck)) {
+		f.files.saveState(f.machine, f.machine.Certificate().Applied, func(call func()) bool { call(); return true })
+	}
+	f.logger.Info("down", "error", err)
+	return err
+}
+
+// load builds the system and restores the epochs and the state from the data directory.
+func (f *follower) load(c *Cluster) (err error) {
+	if f.files, err = openFollowerFiles(f.node, c, f.logger); err != nil {
+		return err
+	}
+	if f.system, err = f.node.launch.shared.newSystem(c); err != nil {
+		return err
+	}
+	if f.system.unfollowable != nil {
+		return f.system.unfollowable
+	}
+	set := c.Followers(c.Record())
+	f.enrolment.Store(&set)
+	if err := f.checkEnrolment(&set); err != nil {
+		return err
+	}
+	f.epoch, f.machine = c.Record().Epoch, f.files.loadState(f.system)
+	f.system.Follow(f.enter)
+	return nil
+}
+
+// checkEnrolment returns an error if this incarnation cannot continue among the followers of an epoch.
+func (f *follower) checkEnrolment(set *enrol.Set) error {
+	slot, isRelay := enrol.Slot(f.id)
+	if !isRelay {
+		return wrong(admitLeaf(set, f.id))
+	}
+	was, now := f.enrolment.Load().Relay(slot), set.Relay(slot)
+	switch {
+	case now == nil:
+		return wrong(fmt.Errorf("%s is not enrolled, or was removed; enrol it with edgebft cluster follower add, "+
+			"and copy the cluster's file %s to this machine", f.name, EpochsFile))
+	case now.TLS != was.TLS || now.Address != was.Address:
+		return errMissedEpochs
+	}
+	return nil
+}
+
+func admitLeaf(set *enrol.Set, id protocols.NodeID) error {
+	switch {
+	case !enrol.IsLeaf(id):
+		return fmt.Errorf("%s is neither a leaf nor an enrolled relay", enrol.Name(id))
+	case slices.Contains(set.RevokedLeaves, id):
+		return fmt.Errorf("%s is revoked; create another leaf file with edgebft cluster follower add", enrol.Name(id))
+	}
+	return nil
+}
+
+// newHost completes cfg and creates the host.
+func (f *follower) newHost(cfg nettcp.Config) (err error) {
+	x := f.system
+	cfg.Directory, cfg.Table, cfg.Epochs = x.Directory, x.Table, x.EpochExchange()
+	cfg.Logger, cfg.Failed, cfg.Observer = f.logger, f.fail, logSuspects(f.logger, f.id)
+	if cfg.Identity, err = f.node.Identity(); err != nil {
+		return err
+	}
+	if cfg.Follower.Leaf {
+		self, err := nettcp.MemberOf(f.id, 1, "", cfg.Identity.Seed)
+		if err != nil {
+			return err
+		}
+		x.Directory.Clients = append(x.Directory.Clients, self)
+	}
+	if offset := f.node.launch.clockOffset; offset != 0 {
+		cfg.Clock = func() time.Time { return time.Now().Add(offset) }
+	}
+	x.cluster.Judge(&cfg, f.node)
+	f.host, err = nettcp.New(cfg)
+	return err
+}
+
+// logSuspects returns an observer that logs the senders of forgeries to one node, at most once a second.
+func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, protocols.NodeID, *protocols.Event) {
+	var next protocols.Time // belongs to that node's lane
+	return func(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+		if node == id && ev.Kind == protocols.EventSuspect && at >= next {
+			next = at.Add(time.Second)
+			logger.Warn("a peer is suspected", "peer", enrol.Name(ev.Peer), "reason", ev.Note)
+		}
+	}
+}
+
+// config returns the settings that relays and leaves have in common.
+func (f *follower) config() follow.Config {
+	return follow.Config{
+		Ledger: f.system.Following(), Machine: f.machine, Known: f.system.longestChain, OnEpoch: f.system.hook.enter,
+		NewState: func() protocols.State { return NewState(f.files.dir) },
+		OnError:  func(err error) { f.fail(wrong(err)) },
+		OnBlock: func(_ protocols.Time, c *smr.Certificate, pieces [][]byte) {
+			if pieces == nil {
+				f.logger.Info("caught up by state transfer", "height", c.Applied)
+			}
+			f.logger.Debug("applied", "height", c.Applied)
+		},
+	}
+}
+
+// buildRelay creates a relay's host. Its first client is the follower, and the others submit transactions.
+func (f *follower) buildRelay(ctx context.Context, open *closers) error {
+	x, c := f.system, f.system.cluster
+	slot, _ := enrol.Slot(f.id)
+	gossip, err := c.relayConfig()
+	if err != nil {
+		return err
+	}
+	adversary, err := f.node.relayAdversary(x, slot)
+	if err != nil {
+		return err
+	}
+	f.node.avoidLoopback(ctx, c, net.DefaultResolver.LookupNetIP, f.logger)
+	listener, err := f.node.listener(ctx)
+	if err != nil {
+		return err
+	} else if listener != nil {
+		*open = append(*open, listener)
+	}
+	guest := func(id protocols.NodeID) error { return admitLeaf(f.enrolment.Load(), id) }
+	if err := f.newHost(nettcp.Config{Listener: listener, Follower: &nettcp.Follower{Guest: guest}}); err != nil {
+		return err
+	}
+	if f.control, err = OpenControl(c, f.host, f.id, f.node.dir, f.logger); err != nil {
+		return err
+	}
+	*open = append(*open, f.control)
+	orderer := &followhost.Orderer{Connected: func() bool {
+		r, _ := x.Epoch()
+		return f.host.ConnectedOf(r.Group()) >= Quorum(x.Entry, len(r.Members), int(r.F))
+	}}
+	cfg, members := f.config(), c.Record().Group()
+	cfg.Reader, cfg.Beside, cfg.Retain, cfg.Order = true, members[slot%len(members)], relayRetention, orderer.Order
+	f.relay = relay.New(gossip, cfg)
+	f.core = f.relay.Follower()
+	return f.host.AddClients(nettcp.ClientsSpec{
+		First: f.id, Count: enrol.RelayIDs, Load: orderer, Adversary: adversary,
+		New: func(id protocols.NodeID) protocols.Client {
+			if id == f.id {
+				return f.relay
+			}
+			client := x.Entry.NewClient(x.Config(id, c.scenario))
+			if id == f.id+1 { // it makes the host connect to new replicas
+				return epoch.Attend(client)
+			}
+			return client
+		},
+	})
+}
+
+// buildLeaf creates a leaf's host.
+func (f *follower) buildLeaf(context.Context, *closers) error {
+	if err := f.newHost(nettcp.Config{Follower: &nettcp.Follower{Leaf: true}}); err != nil {
+		return err
+	}
+	cfg, node := f.config(), new(leafNode)
+	if f.node.Metrics != "" {
+		cfg.Retain = leafRetention
+	}
+	cfg.Peers = func(*epoch.Record) (preferred, fallback protocols.Group) {
+		return relayIDs(f.enrolment.Load().Relays), nil
+	}
+	cfg.OnEpoch = func(r *epoch.Record, links []epoch.Link) {
+		node.admit(r)
+		f.system.hook.enter(r, links)
+	}
+	f.core = follow.New(cfg)
+	node.Client = f.node.launch.shared.cacheSignatures(f.system.cluster, f.core)
+	return f.host.AddClients(nettcp.ClientsSpec{
+		First: f.id, Count: 1, New: func(protocols.NodeID) protocols.Client { return node },
+	})
+}
+
+// leafNode keeps a leaf's host informed of the replicas, which it asks for epochs when no relay is reachable.
+type leafNode struct {
+	protocols.Client
+	env protocols.Env
+}
+
+// Start implements protocols.Node.
+func (l *leafNode) Start(env protocols.Env, boot protocols.Boot) {
+	l.env = env
+	l.Client.Start(env, boot)
+}
+
+func (l *leafNode) admit(r *epoch.Record) {
+	var peers []protocols.Peer
+	for id := range r.Next {
+		if m := r.Member(id); m == nil {
+			peers = append(peers, protocols.Peer{ID: id, Left: true})
+		} else if m.Address != "" {
+			peers = append(peers, protocols.Peer{ID: id, Address: m.Address, TLS: m.TLS, Verify: m.Verify, Agree: m.Agree})
+		}
+	}
+	protocols.Admit(l.env, peers)
+}
+
+// enter applies an epoch that the follower or one of a relay's clients has verified.
+func (f *follower) enter(r *epoch.Record, links []epoch.Link) {
+	if r.Epoch <= f.epoch {
+		return
+	}
+	x, set := f.system, f.system.cluster.Followers(r)
+	f.epoch = r.Epoch
+	f.logger.Info("entered a new epoch", "epoch", r.Epoch, "members", r.Group(), "relays", len(set.Relays))
+	f.files.report(EpochsFile, f.files.epochs.save(links))
+	if err := f.checkEnrolment(&set); err != nil {
+		f.fail(err)
+		return
+	}
+	f.enrolment.Store(&set)
+	longest := x.longestChain()
+	x.exchanged.Store(&longest) // for a relay's clients
+	if err := errors.Join(f.host.SetClients(x.cluster.clientsAt(r)), f.control.enter(r)); err != nil {
+		f.logger.Error("cannot apply the relays of this epoch", "error", err)
+	}
+}
+
+// lane implements followhost.Lane.
+func (f *follower) lane(call func()) bool {
+	return f.host.Do(f.id, func(protocols.LoadEnv) { call() })
+}
+
+func (f *follower) status() (follow.Status, error) {
+	var s follow.Status
+	if !f.lane(func() {
+		s = f.core.Status()
+		if s.Role = "leaf"; f.relay != nil {
+			s.Role, s.Standing = "relay", f.relay.Standing()
+		}
+	}) {
+		return follow.Status{}, errors.New(Starting)
+	}
+	return s, nil
+}
+
+// watch logs changes of the status and keeps the files current until ctx is done.
+func (f *follower) watch(ctx context.Context) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	var p progress
+	for standing, isolated := "", false; ctx.Err() == nil; {
+		s, err := f.status()
+		if err != nil {
+			return
+		}
+		if s.Standing != standing {
+			standing = s.Standing
+			f.logger.Info("the relay's standing in PAG changed", "standing", standing)
+		}
+		switch err := f.hasUpstream(&s); {
+		case err != nil && !isolated && time.Since(f.health.born) > upstreamTimeout:
+			isolated = true
+			f.logger.Warn("this follower receives no blocks; reads return its last state", "reason", err)
+		case err == nil && isolated:
+			isolated = false
+			f.logger.Info("this follower has an upstream again")
+		}
+		f.keepingUp.Store(p.observe(time.Now(), &s, upstreamTimeout+transitRounds*f.enrolment.Load().Round))
+		f.files.saveStatus(s)
+		if time.Now().After(f.files.nextSave) {
+			f.files.saveState(f.machine, s.Applied, f.lane)
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	vm "github.com/VictoriaMetrics/metrics"
+
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/followhost"
+	"github.com/edgebft/edgebft/internal/httpserver"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// upstreamTimeout is how long a follower stays ready without an answer from a peer.
+const upstreamTimeout = 10 * time.Second
+
+// serveHTTP opens the follower's HTTP addresses, if it has any.
+func (f *follower) serveHTTP(open *closers) error {
+	n := f.node
+	if n.Metrics != "" {
+		mux, address := http.NewServeMux(), cmp.Or(n.MetricsListen, n.Metrics)
+		api := &followhost.API{Follower: f.core, Machine: f.machine, Lane: f.lane, Loopback: httpserver.IsLoopback(address)}
+		api.Register(mux)
+		mux.HandleFunc("GET "+questions[Alive], f.health.answers("ok", f.health.alive))
+		mux.HandleFunc("GET "+questions[CanServe], f.check("ready", f.hasUpstream))
+		mux.HandleFunc("GET "+questions[CaughtUp], f.check("caught up", f.caughtUp))
+		mux.HandleFunc("GET /status", f.withStatus(func(w http.ResponseWriter, s *follow.Status) { answer(w, s) }))
+		mux.HandleFunc("GET /metrics", f.withStatus(f.serveMetrics))
+		mux.HandleFunc("GET /epochs", f.system.serveEpochs)
+		serveCertificates(mux, f.host)
+		site, err := n.open("metrics", address, mux, f.logger)
+		if err != nil {
+			return err
+		}
+		*open = append(*open, site)
+	}
+	return n.serveProfiler(f.logger, open)
+}
+
+func (f *follower) withStatus(serve func(http.ResponseWriter, *follow.Status)) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		if s, err := f.status(); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		} else {
+			serve(w, &s)
+		}
+	}
+}
+
+func (f *follower) check(yes string, test func(*follow.Status) error) http.HandlerFunc {
+	return f.health.answers(yes, func() error {
+		s, err := f.status()
+		return cmp.Or(err, test(&s))
+	})
+}
+
+func (f *follower) hasUpstream(s *follow.Status) error {
+	switch {
+	case len(f.enrolment.Load().Relays) == 0:
+		return errors.New("the cluster has no relays; add one with edgebft cluster follower add")
+	case s.ContactAgeMS == nil:
+		return errors.New("no upstream peer has answered yet")
+	case *s.ContactAgeMS > upstreamTimeout.Milliseconds():
+		return fmt.Errorf("no upstream peer has answered for %d s", *s.ContactAgeMS/1000)
+	}
+	return nil
+}
+
+// caughtUp allows for blocks in transit, since a busy follower is rarely exactly at the head.
+func (f *follower) caughtUp(s *follow.Status) error {
+	if err := f.hasUpstream(s); err != nil {
+		return err
+	}
+	if s.Applied < s.Head && !f.keepingUp.Load() {
+		return fmt.Errorf("has applied %d of %d certified operations", s.Applied, s.Head)
+	}
+	return nil
+}
+
+// transitRounds is the number of gossip rounds that a block may need to reach a follower.
+const transitRounds = 8
+
+// progress tracks how long a follower needs to reach a head that it has seen.
+type progress struct {
+	target    uint64
+	since     time.Time
+	keepingUp bool
+}
+
+// observe reports whether the follower reached its last target within the limit and is not late for the current one.
+func (p *progress) observe(now time.Time, s *follow.Status, limit time.Duration) bool {
+	timely := now.Sub(p.since) <= limit
+	if s.Applied >= p.target {
+		p.keepingUp = p.target > 0
+		p.target, p.since = s.Head, now
+		if s.ContactAgeMS == nil { // the head is only that of the stored state
+			p.target = 0
+		}
+	}
+	p.keepingUp = p.keepingUp && timely
+	return p.keepingUp
+}
+
+func (f *follower) serveMetrics(w http.ResponseWriter, s *follow.Status) {
+	w.Header().Set("Content-Type", metricsContentType)
+	x := exposition{w, fmt.Sprintf("follower=%q,role=%q", f.name, s.Role)}
+	x.buildInfo("follower_build_info")
+	x.family("follower_ready", "gauge", "1 if the health check passes: ready, caught-up")
+	x.flag("follower_ready", f.hasUpstream(s) == nil, "check", CanServe)
+	x.flag("follower_ready", f.caughtUp(s) == nil, "check", CaughtUp)
+	x.gauge("follower_epoch", "number of verified reconfigurations", s.Epoch)
+	x.gauge("follower_applied_height", "number of operations in the follower's state", s.Applied)
+	x.gauge("follower_head_height", "highest position for which it has seen a valid certificate", s.Head)
+	x.age("follower_state_age_seconds", "time since the state last advanced", s.AgeMS)
+	x.age("follower_contact_age_seconds", "time since an upstream peer last answered", s.ContactAgeMS)
+	x.family("follower_standing", "gauge", "1 for a relay's current standing in PAG")
+	if s.Standing != "" {
+		x.add("follower_standing", 1, "standing", s.Standing)
+	}
+	x.gauge("follower_peers", "number of peers being served", uint64(s.Peers))
+	x.family("follower_blocks_total", "counter", "applied blocks, by source: gossip, pull")
+	x.add("follower_blocks_total", s.Offered, "source", "gossip")
+	x.add("follower_blocks_total", s.Pulled, "source", "pull")
+	x.counter("follower_switches_total", "changes of the upstream peer", s.Switches)
+	x.counter("follower_transfers_total", "completed state transfers", s.Transfers)
+	x.counter("follower_forgeries_total", "forged blocks, certificates, links and states received", s.Rejected)
+	x.counter("follower_storage_errors_total", "files that could not be read or written", f.files.failures.Load())
+	stats := f.host.Stats()
+	x.family("follower_refused_total", "counter", "refusals, by kind: request, connection")
+	x.add("follower_refused_total", s.Refused, "kind", "request")
+	x.add("follower_refused_total", stats.Refused, "kind", "connection")
+	var in, out uint64
+	for class := range protocols.NumClasses {
+		in, out = in+stats.BytesIn[class], out+stats.BytesOut[class]
+	}
+	x.counter("follower_bytes_in_total", "bytes received, without TLS and HTTP", in)
+	x.counter("follower_bytes_out_total", "bytes sent, without TLS and HTTP", out)
+	const expiry = "follower_certificate_expiry_timestamp_seconds"
+	own, authorities := f.host.Certificates()
+	x.family(expiry, "gauge", "expiry time of the follower's certificate or of its CA, whichever is earlier")
+	x.date(expiry, Ends(own, Issuer(own, authorities)))
+	vm.WriteProcessMetrics(w)
+}
+
+func (x exposition) age(name, help string, ms *int64) {
+	x.family(name, "gauge", help+"; absent until then")
+	if ms != nil {
+		x.sample(name, seconds(time.Duration(*ms)*time.Millisecond))
+	}
+}

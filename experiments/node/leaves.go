@@ -1,0 +1,217 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/followhost"
+	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// leafClusterDir holds the cluster's public files, within a leaf's directory.
+const leafClusterDir = "cluster"
+
+// joinFlags are the daemon's flags for leaves.
+type joinFlags struct {
+	files             []string
+	data, listen, log string
+}
+
+// leaf is a leaf file and the directory into which it is unpacked.
+type leaf struct {
+	*enrol.LeafFile
+	path, dir string
+}
+
+func (l *leaf) nodeFile() string { return filepath.Join(l.dir, NodeFile) }
+
+func (j *joinFlags) check() error {
+	if len(j.files) == 0 && j.data+j.listen+j.log != "" {
+		return errors.New("--data, --listen and --log need --join; with --config, set data, metrics and log in that file")
+	}
+	_, port, _ := net.SplitHostPort(j.listen)
+	if number, err := strconv.ParseUint(port, 10, 16); j.listen != "" && (err != nil || number == 0) {
+		return fmt.Errorf("--listen %q is not a valid address; write host:port, such as 127.0.0.1:8480", j.listen)
+	}
+	if j.listen != "" && len(j.files) > 1 {
+		return fmt.Errorf("--listen serves one leaf, but %d leaf files are given; start a process for each", len(j.files))
+	}
+	switch j.log {
+	case "", "debug", "info", "warn", "error":
+		return nil
+	}
+	return fmt.Errorf("--log %q is not a valid level; use debug, info, warn or error", j.log)
+}
+
+// read checks the flags and reads all leaf files.
+func (j *joinFlags) read() (leaves []leaf, err error) {
+	if err := j.check(); err != nil {
+		return nil, err
+	}
+	for _, path := range j.files {
+		file, err := readLeaf(path)
+		if err != nil {
+			return nil, fmt.Errorf("--join %s: %w", path, err)
+		}
+		l := leaf{file, path, filepath.Join(cmp.Or(j.data, filepath.Dir(path)), file.Name)}
+		for _, other := range leaves {
+			if other.ID == l.ID || other.dir == l.dir {
+				return nil, fmt.Errorf("%s and %s both describe %s; give each leaf once", other.path, path, l.Name)
+			}
+		}
+		leaves = append(leaves, l)
+	}
+	return leaves, nil
+}
+
+func readLeaf(path string) (*enrol.LeafFile, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, enrol.MaxLeafFile+1))
+	if err != nil {
+		return nil, err
+	}
+	return enrol.DecodeLeaf(data)
+}
+
+// unpack locks the leaf's directory and makes it an ordinary node directory. The leaf file takes precedence over
+// earlier copies of its content, so a renewed file needs only a restart.
+func (j *joinFlags) unpack(l *leaf, open *closers) error {
+	if err := os.MkdirAll(filepath.Join(l.dir, leafClusterDir), 0o700); err != nil {
+		return fmt.Errorf("cannot create the directory of %s: %w; choose another with --data", l.Name, err)
+	}
+	lock, err := disk.Lock(filepath.Join(l.dir, "join.lock"))
+	if errors.Is(err, disk.ErrLocked) {
+		return fmt.Errorf("%s is already running in %s; stop that process first", l.Name, l.dir)
+	} else if err != nil {
+		return err
+	}
+	*open = append(*open, lock)
+	n := DefaultNode()
+	n.Node, n.Cluster, n.Data = int64(l.ID), filepath.Join(leafClusterDir, ClusterFile), "."
+	n.Metrics, n.Log = j.listen, cmp.Or(j.log, n.Log)
+	files := map[string][]byte{SeedFile: fmt.Appendln(nil, Key(l.Seed)), TLSFile: l.Certificate}
+	if files[NodeFile], err = yaml.Marshal(strict.Text(n, nil)); err != nil {
+		return err
+	}
+	for _, optional := range []string{JoinedFile, EpochsFile, AddressesFile} {
+		if l.Files[optional] == nil {
+			if err := os.Remove(filepath.Join(l.dir, leafClusterDir, optional)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+	}
+	for name, content := range l.Files {
+		files[filepath.Join(leafClusterDir, name)] = content
+	}
+	for name, content := range files {
+		path := filepath.Join(l.dir, name)
+		if old, err := os.ReadFile(path); err != nil || !bytes.Equal(old, content) {
+			if err := replaceUnsynced(path, content); err != nil {
+				return err
+			}
+		}
+	}
+	l.Files = nil // they may be large
+	return nil
+}
+
+// run unpacks the leaves and runs them. It returns when all have ended. If one fails, for example because it
+// was revoked, the others continue, unless failFast is set and it has never been up.
+func (j *joinFlags) run(ctx context.Context, leaves []leaf, d *daemon) (err error) {
+	var open closers
+	defer func() { err = errors.Join(err, open.Close()) }()
+	for i := range leaves {
+		if err := j.unpack(&leaves[i], &open); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if len(leaves) > 1 {
+		d.launch.shared = new(sharedLedgers)
+	}
+	results := make(chan error)
+	for _, l := range leaves {
+		go func() {
+			own := *d
+			own.launch.name = l.Name
+			wasUp, err := own.run(ctx, l.nodeFile())
+			if err != nil && d.failFast && !wasUp {
+				cancel()
+			} else if err != nil && len(leaves) > 1 {
+				d.logger.Error("a leaf has stopped", "follower", l.Name, "error", err)
+			}
+			results <- err
+		}()
+	}
+	for range leaves {
+		err = cmp.Or(err, <-results)
+	}
+	return err
+}
+
+// sharedLedgers holds the work that the leaves in one process share. A nil value shares nothing.
+type sharedLedgers struct {
+	byAnchor sync.Map // of *sharedLedger
+}
+
+type sharedLedger struct {
+	signatures followhost.Signatures
+	mu         sync.Mutex
+	first      *System
+}
+
+func (s *sharedLedgers) of(c *Cluster) *sharedLedger {
+	l, _ := s.byAnchor.LoadOrStore(c.Anchor(), new(sharedLedger))
+	return l.(*sharedLedger)
+}
+
+// newSystem derives the genesis only once per cluster. Each leaf still has its own application.
+func (s *sharedLedgers) newSystem(c *Cluster) (*System, error) {
+	if s == nil {
+		return NewSystem(c, c.scenario)
+	}
+	l := s.of(c)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.first == nil {
+		x, err := NewSystem(c, c.scenario)
+		if err == nil {
+			l.first = x
+		}
+		return x, err
+	}
+	x, err := NewSystem(c, nil)
+	if err == nil {
+		x.Load, x.unjournaled = l.first.Load, l.first.unjournaled
+	}
+	return x, err
+}
+
+func (s *sharedLedgers) cacheSignatures(c *Cluster, node protocols.Client) protocols.Client {
+	if s == nil {
+		return node
+	}
+	return s.of(c).signatures.Share(node)
+}

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"github.com/edgebft/edgebft/experiments/evidence"
+	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/follow/relay"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/pag"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+const (
+	convictionSuffix  = ".conviction"
+	convictionVersion = 1
+)
+
+// conviction is the file relay-N.conviction in a replica's data directory. It holds the slot's latest conviction.
+type conviction struct {
+	Version  int             `json:"version"`
+	Slot     int             `json:"slot"`
+	Encoded  []byte          `json:"conviction"`
+	Evidence []evidence.File `json:"evidence"`
+}
+
+// sourceAgent is the process's side of the agent that passes a replica's blocks to the relays.
+type sourceAgent struct {
+	system *System
+	config *relay.Config
+	dir    string // "" if the replica stores nothing
+	logger *slog.Logger
+	links  []epoch.Link // that the agent has verified; only for its lane
+
+	mu          sync.Mutex
+	roster      relay.Report
+	convictions [enrol.MaxRelays]conviction
+}
+
+// add adds the agent to a replica's host. It sends nothing until the cluster has relays.
+func (a *sourceAgent) add(h *nettcp.Host, replica protocols.NodeID) (err error) {
+	x := a.system
+	if x.unfollowable != nil {
+		return nil
+	}
+	if a.config, err = x.cluster.relayConfig(); err != nil {
+		return err
+	}
+	cfg := follow.Config{
+		Ledger: x.Following(), Reader: true, Beside: replica, Known: x.longestChain, Retain: relayRetention,
+		OnEpoch: func(_ *epoch.Record, links []epoch.Link) { a.links = links },
+	}
+	hooks := relay.SourceHooks{Saved: a.load(), OnConviction: a.onConviction, OnRoster: a.onRoster}
+	return h.AddAgent(nettcp.AgentSpec{
+		ID: enrol.AgentID(replica), New: func() protocols.Node { return relay.NewSource(a.config, cfg, hooks) },
+	})
+}
+
+// load reads the stored convictions, which the agent verifies again.
+func (a *sourceAgent) load() (encoded [][]byte) {
+	entries, _ := os.ReadDir(a.dir) // the host creates the directory, and reports an unreadable one
+	for _, entry := range entries {
+		if !strings.HasSuffix(entry.Name(), convictionSuffix) {
+			continue
+		}
+		var c conviction
+		data, err := os.ReadFile(filepath.Join(a.dir, entry.Name()))
+		err = cmp.Or(err, json.Unmarshal(data, &c))
+		if err == nil && (c.Version != convictionVersion || c.Slot < 0 || c.Slot >= enrol.MaxRelays) {
+			err = fmt.Errorf("version %d with slot %d is not supported", c.Version, c.Slot)
+		}
+		if err != nil {
+			a.logger.Warn("cannot read a conviction; the other validators will resend it", "file", entry.Name(), "error", err)
+			continue
+		}
+		a.convictions[c.Slot], encoded = c, append(encoded, c.Encoded)
+	}
+	return encoded
+}
+
+func (a *sourceAgent) onConviction(c relay.Conviction) {
+	name := enrol.Name(c.Verdict.Accused)
+	a.logger.Warn("a relay was convicted", "relay", name, "kind", c.Verdict.Kind.String(), "barred", c.Barred)
+	slot, ok := enrol.Slot(c.Verdict.Accused)
+	if !ok {
+		return
+	}
+	files, err := a.evidence(&c)
+	if err != nil {
+		a.logger.Error("cannot export the evidence of a conviction", "relay", name, "error", err)
+	}
+	stored := conviction{convictionVersion, slot, c.Encoded, files}
+	a.mu.Lock()
+	a.convictions[slot] = stored
+	a.mu.Unlock()
+	if a.dir != "" {
+		data, _ := json.Marshal(stored) // its types always encode
+		if err := disk.Replace(filepath.Join(a.dir, name+convictionSuffix), data); err != nil {
+			a.logger.Warn("cannot save a conviction; check the disk", "relay", name, "error", err)
+		}
+	}
+}
+
+// evidence returns the files for edgebft evidence, with the keys of the conviction's epoch.
+func (a *sourceAgent) evidence(c *relay.Conviction) ([]evidence.File, error) {
+	if known := a.system.longestChain(); len(known) > len(a.links) {
+		a.links = known
+	}
+	record, keys := a.system.cluster.recordOf(c.RecordEpoch, a.links), map[protocols.NodeID]protocols.Digest{}
+	for _, m := range record.Members {
+		keys[enrol.AgentID(m.ID)] = m.Verify
+	}
+	for _, r := range a.system.cluster.Followers(record).Relays {
+		keys[enrol.RelayID(r.Slot)] = r.Verify
+	}
+	return evidence.Files(&a.config.Gossip, a.config.Cluster, relay.Path, c.Epochs, []*pag.Verdict{c.Verdict},
+		func(id protocols.NodeID) (auth.Public, bool) {
+			key, ok := keys[id]
+			return auth.Public{Verify: key}, ok
+		})
+}
+
+func (a *sourceAgent) onRoster(r relay.Report) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.roster = r
+}
+
+func (a *sourceAgent) report() relay.Report {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.roster
+}
+
+func (a *sourceAgent) register(mux *http.ServeMux) {
+	mux.HandleFunc("GET /followers", func(w http.ResponseWriter, _ *http.Request) { answer(w, a.report()) })
+	mux.HandleFunc("GET /evidence", func(w http.ResponseWriter, _ *http.Request) {
+		files := []evidence.File{}
+		a.mu.Lock()
+		for slot := range a.convictions {
+			for _, f := range a.convictions[slot].Evidence {
+				files = append(files, evidence.File{Name: enrol.Name(enrol.RelayID(slot)) + "/" + f.Name, Data: f.Data})
+			}
+		}
+		a.mu.Unlock()
+		answer(w, files)
+	})
+}
+
+// metrics writes no samples for a cluster without relays. a may be nil.
+func (a *sourceAgent) metrics(x exposition) {
+	x.family("relays", "gauge", "number of relays, by state: enrolled, gossiping, suspended, barred; absent without relays")
+	if a == nil {
+		return
+	}
+	record, _ := a.system.latest()
+	if enrolled := len(a.system.cluster.Followers(record).Relays); enrolled > 0 {
+		r := a.report()
+		if !r.Active {
+			r.Members = nil
+		}
+		x.add("relays", uint64(enrolled), "state", "enrolled")
+		x.add("relays", uint64(len(r.Members)), "state", "gossiping")
+		x.add("relays", uint64(len(r.Suspended)), "state", "suspended")
+		x.add("relays", uint64(len(r.Barred)), "state", "barred")
+	}
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followhost
+
+import (
+	"crypto/sha256"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+)
+
+// maxSignatures bounds each of the two generations of Signatures.
+const maxSignatures = 1 << 13
+
+// Signatures caches valid signatures of certificates and transactions, so that the leaves in one process verify each
+// only once. All of them must follow the same cluster. The zero value is ready for concurrent use.
+type Signatures struct {
+	mu           sync.Mutex
+	recent, past map[claim]bool
+}
+
+// claim is all that the validity of a signature depends on.
+type claim struct {
+	key, digest [32]byte
+	signature   [protocols.SignatureSize]byte
+	// For transactions.
+	transaction, cofactored bool
+	// For certificates.
+	tag    protocols.Tag
+	signer protocols.NodeID
+	path   string
+}
+
+func (s *Signatures) valid(c claim, signature []byte, verify func() bool) bool {
+	if len(signature) != len(c.signature) {
+		return verify()
+	}
+	copy(c.signature[:], signature)
+	s.mu.Lock()
+	known := s.recent[c] || s.past[c]
+	s.mu.Unlock()
+	if known || !verify() {
+		return known
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.recent == nil || len(s.recent) == maxSignatures {
+		s.recent, s.past = map[claim]bool{}, s.recent
+	}
+	s.recent[c] = true
+	return true
+}
+
+// Share returns a node that verifies signatures through the cache.
+func (s *Signatures) Share(c protocols.Client) protocols.Client { return cachingClient{c, s} }
+
+type cachingClient struct {
+	protocols.Client
+	cache *Signatures
+}
+
+func (c cachingClient) Start(env protocols.Env, boot protocols.Boot) {
+	c.Client.Start(cachingEnv{env, c.cache}, boot)
+}
+
+type cachingEnv struct {
+	protocols.Env
+	cache *Signatures
+}
+
+func (e cachingEnv) Sub(label string) protocols.Env { return cachingEnv{e.Env.Sub(label), e.cache} }
+func (e cachingEnv) Admit(peers []protocols.Peer)   { protocols.Admit(e.Env, peers) }
+func (e cachingEnv) NewState() protocols.State      { return protocols.NewState(e.Env) }
+
+func (e cachingEnv) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(e.Env, to)
+}
+
+func (e cachingEnv) Auth() protocols.Auth {
+	if a, ok := e.Env.Auth().(*auth.Auth); ok {
+		return cachingAuth{a, e.cache}
+	}
+	return e.Env.Auth()
+}
+
+// cachingAuth embeds the concrete type to keep its optional methods.
+type cachingAuth struct {
+	*auth.Auth
+	cache *Signatures
+}
+
+func (a cachingAuth) VerifyApp(c protocols.SigCheck) bool {
+	signed := claim{key: c.Key, digest: sha256.Sum256(c.Message), transaction: true, cofactored: c.Cofactored}
+	return a.cache.valid(signed, c.Signature, func() bool { return a.Auth.VerifyApp(c) })
+}
+
+func (a cachingAuth) VerifyPart(p *protocols.Part, index, size int) bool {
+	verify := func() bool { return a.Auth.VerifyPart(p, index, size) }
+	if p.Kind != protocols.PartSignature || !p.Outside || p.Key == [32]byte{} { // the host chooses the rule or the key
+		return verify()
+	}
+	signed := claim{key: p.Key, digest: p.Digest, tag: p.Type, signer: p.Signer, path: p.Path}
+	return a.cache.valid(signed, p.Proof, verify)
+}
