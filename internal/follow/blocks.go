@@ -36,9 +36,9 @@ func (f *Follower) Offer(from protocols.NodeID, piece []byte) {
 	f.offered(from, f.addEncoded(piece, &f.status.Offered))
 }
 
-// OfferBlock is Offer for a whole decoded block. The requests must carry no authenticators.
-func (f *Follower) OfferBlock(from protocols.NodeID, c *smr.Certificate, requests []protocols.Request) {
-	f.offered(from, f.addPiece(&Piece{Certificate: *c, Requests: requests}, nil, &f.status.Offered))
+// OfferPiece is Offer for a decoded piece.
+func (f *Follower) OfferPiece(from protocols.NodeID, p *Piece) {
+	f.offered(from, f.addPiece(p, nil, &f.status.Offered))
 }
 
 func (f *Follower) offered(from protocols.NodeID, err error) {

@@ -80,7 +80,7 @@ type Status struct {
 	Transfers uint64 `json:"transfers"`
 	Rejected  uint64 `json:"rejected"`
 	Refused   uint64 `json:"refused"`
-	// Offered counts the applied blocks that came through Offer or OfferBlock, and Pulled all others.
+	// Offered counts the applied blocks that came through Offer or OfferPiece, and Pulled all others.
 	Offered uint64 `json:"offered"`
 	Pulled  uint64 `json:"pulled"`
 	// AgeMS is the time since the state last advanced, and ContactAgeMS the time since a peer last answered. Both are
