@@ -209,8 +209,16 @@ func (f *Fault) check(s *Scenario, path string) error {
 			return fail("nodes", "disk: forget makes a replica Byzantine, which must be named by its number")
 		}
 	}
-	if f.Disk != "" && slices.ContainsFunc(f.Nodes, func(n Node) bool { _, is := n.Replica(); return !is && n != Primary }) {
-		return fail("disk", "only replicas have a disk; leave it out")
+	for _, n := range f.Nodes {
+		_, replica := n.Replica()
+		_, _, member := n.Members()
+		switch {
+		case f.Disk == "" || replica || n == Primary:
+		case !member || !s.Gossip.Tiered() || s.Mode != Sim:
+			return fail("disk", "only replicas have a disk, and simulated relays and leaves; leave it out")
+		case f.Disk != "keep" && f.Disk != "wipe":
+			return fail("disk", "a relay or leaf has no log, so disk: %s does not apply; choose keep or wipe", f.Disk)
+		}
 	}
 	if (f.Kind == "duplicate" || f.Kind == "reorder") && s.Transport == "tcp" {
 		return fail("kind", "transport tcp hides repeated and reordered messages from the protocol; choose transport: datagram")
