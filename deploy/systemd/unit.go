@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package systemd embeds the systemd units that run a replica and a portal.
+// Package systemd embeds the systemd units that run a replica, a portal and a follower.
 package systemd
 
 import _ "embed"
@@ -14,3 +14,8 @@ var Unit []byte
 //
 //go:embed edgebft-portal.service
 var PortalUnit []byte
+
+// FollowerUnit is edgebft-follower.service.
+//
+//go:embed edgebft-follower.service
+var FollowerUnit []byte

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/version"
 	"github.com/edgebft/edgebft/nettcp"
@@ -106,6 +107,8 @@ type Certificate struct {
 	x     *x509.Certificate
 	said  *node.Certificates // nil if the process did not answer
 	older bool               // it answered, but does not know the question
+
+	unrenewable bool // a leaf whose file is not in the directory
 }
 
 // Certificates are those of a cluster whose directories are in one place.
@@ -151,6 +154,9 @@ func (c *Cluster) Certificates(ctx context.Context, now time.Time, good Lifetime
 			s.add(x.Name, protocols.NodeID(x.First), x.TLS)
 		}
 	}
+	for _, f := range followerdir.Relays(c.Cluster) {
+		s.Nodes = append(s.Nodes, Certificate{Name: f.Name, Machine: f.Host, first: f.ID, key: f.Relay.TLS})
+	}
 	for i, g := range c.Operators {
 		s.add(OperatorName(i), protocols.NodeID(g.First), g.TLS)
 	}
@@ -169,7 +175,7 @@ func (c *Cluster) Certificates(ctx context.Context, now time.Time, good Lifetime
 	}
 	_ = all.Wait() // none fails
 	s.Nodes = slices.DeleteFunc(s.Nodes, func(x Certificate) bool { return x.node == nil })
-	return s, nil
+	return s, s.addLeaves()
 }
 
 func (s *Certificates) add(name string, first protocols.NodeID, key [32]byte) {
@@ -198,6 +204,12 @@ func (s *Certificates) look(x *Certificate, authorities []*x509.Certificate) err
 		return err
 	}
 	x.x = list[0]
+	s.assess(x, authorities)
+	return nil
+}
+
+// assess sets Ends and Due.
+func (s *Certificates) assess(x *Certificate, authorities []*x509.Certificate) {
 	issuer := node.Issuer(x.x, authorities)
 	x.Ends = node.Ends(x.x, issuer)
 	key, _ := x.x.PublicKey.(ed25519.PublicKey)
@@ -211,7 +223,6 @@ func (s *Certificates) look(x *Certificate, authorities []*x509.Certificate) err
 	case due(x.x, s.now, s.good.node()):
 		x.Due = "two thirds of its lifetime have passed"
 	}
-	return nil
 }
 
 // ask asks the process of a node what it uses.
@@ -326,7 +337,7 @@ func (s *Certificates) Renew(all bool) error {
 	}
 	for i := range s.Nodes {
 		x := &s.Nodes[i]
-		if !all && x.Due == "" {
+		if !all && x.Due == "" || x.unrenewable {
 			continue
 		}
 		id, err := certify(s.issuer, x.first, x.key, time.Unix(0, s.c.Origin), s.now, s.good)
@@ -341,7 +352,7 @@ func (s *Certificates) Renew(all bool) error {
 		}
 		x.Ends, x.Due, x.Renewed = node.Ends(x.x, s.issuer.Certificate), "", true
 	}
-	return nil
+	return s.c.refreshLeaves()
 }
 
 // replacePublic replaces a file that everybody may read.
@@ -380,7 +391,7 @@ func (s *Certificates) AddAuthority() (bool, error) {
 	s.issuer = a
 	s.Authorities = append(s.Authorities[:at+1], Certificate{Name: AuthorityName, File: s.c.AuthorityFile(), Ends: a.Certificate.NotAfter, Renewed: true, x: a.Certificate})
 	s.Authorities[at].Due = ""
-	return true, nil
+	return true, s.c.refreshLeaves()
 }
 
 func (s *Certificates) authorities() []*x509.Certificate {

@@ -36,6 +36,11 @@ func (c *Cluster) IdentityToChange(name string, revoke bool) (node.ClientIdentit
 // NewIdentityKey writes the directory of an identity that is about to be granted, and sets its keys. It reuses the key of
 // an earlier call that has never been granted, so that a proposal keeps its approvals.
 func (c *Cluster) NewIdentityKey(x *node.ClientIdentity, now time.Time) error {
+	return c.proposeKey(x, &node.Node{Node: x.First, Fsync: "off", Log: "info"}, now)
+}
+
+// proposeKey is NewIdentityKey with the given node file.
+func (c *Cluster) proposeKey(x *node.ClientIdentity, n *node.Node, now time.Time) error {
 	authority, err := c.issuer()
 	if err != nil {
 		return err
@@ -51,7 +56,6 @@ func (c *Cluster) NewIdentityKey(x *node.ClientIdentity, now time.Time) error {
 		}
 	}
 	x.TLS, x.Verify, x.Agree, x.Revoked = who.TLS, who.Public.Verify, who.Public.Agree, false
-	n := &node.Node{Node: x.First, Fsync: "off", Log: "info"}
 	if _, err = issue(authority, c.Path(x.Name), n, who, InitOptions{Now: now, origin: time.Unix(0, c.Origin)}); err != nil {
 		return err
 	}

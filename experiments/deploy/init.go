@@ -61,6 +61,8 @@ type InitOptions struct {
 	Seeds [][32]byte
 	// Restored is the backup that the ledger goes on from, nil for a new one.
 	Restored *Restored
+	// Relays is the number of founding relays. Their hosts, if any, follow those of the replicas in Hosts.
+	Relays int
 
 	// origin is when the cluster began, if that is not now: certificates are good since then, for boards whose clock is behind.
 	origin time.Time
@@ -93,6 +95,10 @@ func Init(dir string, o InitOptions) error {
 		return err
 	}
 	top, err := shape(o.Scenario, o.apart())
+	if err != nil {
+		return err
+	}
+	relays, err := o.relayPlaces()
 	if err != nil {
 		return err
 	}
@@ -240,7 +246,14 @@ func Init(dir string, o InitOptions) error {
 			return err
 		}
 	}
-	return node.Write(filepath.Join(dir, node.ClusterFile), *c) // this file comes last: a directory without it is no cluster
+	if err := foundRelays(authority, dir, c, relays, o); err != nil {
+		return err
+	}
+	// This file marks the directory as a cluster. Only the leaf files, which contain it, are written later.
+	if err := node.Write(filepath.Join(dir, node.ClusterFile), *c); err != nil {
+		return err
+	}
+	return foundLeaves(authority, dir, *c, o)
 }
 
 // shape returns the file of the topology that the links of a scenario are shaped like, nil for none.

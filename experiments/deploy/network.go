@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/strict"
@@ -78,6 +79,9 @@ func (c *Cluster) ChangeNetwork(ctx context.Context, f func(n *node.Network) err
 	}
 	for i := range c.Portals {
 		names = append(names, PortalName(i))
+	}
+	for _, f := range followerdir.Relays(c.Cluster) {
+		names = append(names, f.Name)
 	}
 	for _, name := range names {
 		if err := c.tell(ctx, name, n.Revision); err != nil {

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
@@ -76,6 +77,11 @@ func (c *Cluster) listens(n *node.Node) []string {
 			all[0] = list[n.Node].Address
 		} else if i := n.Node - int64(gateway.First); i >= 0 && i < int64(len(c.Gateways)) {
 			all[0] = c.Gateways[i].Address
+		}
+		for _, f := range followerdir.Relays(c.Cluster) {
+			if int64(f.ID) == n.Node {
+				all[0] = f.Relay.Address
+			}
 		}
 	}
 	return slices.DeleteFunc(all, func(a string) bool { return a == "" })

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cgroup"
@@ -142,7 +143,8 @@ func (p *process) dead() bool {
 
 // is reports whether a command line is that of the process of this replica.
 func (p *process) is(line []byte) bool {
-	return strings.Contains(string(line), "\x00"+filepath.Join(p.dir, node.NodeFile)+"\x00")
+	return strings.Contains(string(line), "\x00"+filepath.Join(p.dir, node.NodeFile)+"\x00") ||
+		strings.Contains(string(line), "\x00--data\x00"+p.dir+"\x00")
 }
 
 // Daemon returns the program that runs nodes: edgebftd beside this program or in PATH, or else this program,
@@ -184,10 +186,7 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 	if err != nil || p.pid != 0 {
 		return p.pid, err
 	}
-	if err := c.vacant(name); err != nil {
-		return 0, err
-	}
-	lying, err := c.lying(name)
+	args, err := c.daemonArgs(name, p.dir)
 	if err != nil {
 		return 0, err
 	}
@@ -197,13 +196,12 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 		return 0, err
 	}
 	// The caller waits for the process, and wants to know at once why it cannot run.
-	cmd := exec.Command(daemon, "--config", filepath.Join(dir, node.NodeFile), node.EndEarly)
+	cmd := exec.Command(daemon, append(args, node.EndEarly)...)
 	cmd.Args[0] = node.DaemonName
-	cmd.Args = append(cmd.Args, lying...)
 	cmd.Stdout, cmd.Stderr = out, out
 	if os.Getenv(threads) == "" {
 		// Processes that outnumber the cores slow each other down if each uses all of them.
-		cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", threads, max(cgroup.Cores()/(len(c.Replicas)+len(c.Members)+len(c.Gateways)), 1)))
+		cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", threads, max(cgroup.Cores()/(len(c.Replicas)+len(c.Members)+len(c.Gateways)+len(c.Relays)), 1)))
 	}
 	if c.tie != nil {
 		cmd.Args, cmd.Stdin = append(cmd.Args, node.WithParent), c.tie
@@ -262,6 +260,9 @@ func (c *Cluster) Up(ctx context.Context, daemon string) error {
 		return err
 	}
 	if err := c.upGateways(ctx, daemon); err != nil {
+		return err
+	}
+	if err := c.upFollowers(ctx, daemon); err != nil {
 		return err
 	}
 	return c.upMembers(ctx, daemon)
@@ -338,7 +339,7 @@ func tail(path string) string {
 // the directory of the cluster.
 func (c *Cluster) Down(ctx context.Context, purge bool) error {
 	var running []process
-	names := c.processes()
+	names := append(c.processes(), c.followerDirs()...)
 	for i := range c.Replicas {
 		if c.Gone(i) { // a command that was interrupted may have left its process
 			names = append(names, ReplicaName(i))
@@ -409,6 +410,7 @@ func (c *Cluster) await(ctx context.Context, running []process) error {
 // purge removes the files that Init and the processes made, and the directory if it is empty then.
 func (c *Cluster) purge() error {
 	names := []string{node.JoinedFile, node.EpochsFile, node.AddressesFile, targetsFile, backupMetricsFile, AdministratorFile, ProposalFile, intentFile, OperatorName(0), node.ScenarioFile, node.NetworkFile, node.TopologyFile, node.TraceFile, node.CAFile, node.CAKeyFile, node.GossipFile, ClientsName(0)}
+	names = append(append(names, c.followerDirs()...), followerdir.Dir, relayTargetsFile)
 	if c.GenesisFile == founding.Name { // another one is not from here
 		names = append(names, founding.Name)
 	}

@@ -7,31 +7,48 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 
-	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 )
 
 const (
 	// targetsFile lists the members for Prometheus's file-based service discovery.
 	targetsFile = "targets.json"
+	// relayTargetsFile lists the relays, which must not count towards the alerts on the quorum.
+	relayTargetsFile = "relay-targets.json"
 	// backupMetricsFile has the time of the last backup, for the textfile collector of the node exporter.
 	backupMetricsFile = "backup.prom"
 )
 
 // WriteTargets updates the list of Prometheus targets in the cluster directory.
 func (c *Cluster) WriteTargets() error {
-	targets := []string{}
+	var replicas, relays []string
 	for _, id := range c.Present() {
-		if n, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(id)), node.NodeFile)); err == nil && n.Metrics != "" {
+		replicas = append(replicas, ReplicaName(id))
+	}
+	for _, f := range followerdir.Relays(c.Cluster) {
+		relays = append(relays, f.Name)
+	}
+	if _, missing := os.Stat(c.Path(relayTargetsFile)); missing == nil || len(relays) > 0 {
+		if err := c.writeTargets(relayTargetsFile, relays); err != nil {
+			return err
+		}
+	}
+	return c.writeTargets(targetsFile, replicas)
+}
+
+func (c *Cluster) writeTargets(file string, names []string) error {
+	targets := []string{}
+	for _, name := range names {
+		if n, err := c.reachable(name); err == nil && n.Metrics != "" {
 			targets = append(targets, n.Metrics)
 		}
 	}
 	text, err := json.Marshal([]map[string][]string{{"targets": targets}})
-	if old, _ := os.ReadFile(c.Path(targetsFile)); err != nil || bytes.Equal(old, text) {
+	if old, _ := os.ReadFile(c.Path(file)); err != nil || bytes.Equal(old, text) {
 		return err
 	}
-	return replacePublic(c.Path(targetsFile), text)
+	return replacePublic(c.Path(file), text)
 }
 
 // WriteBackupMetrics records the time of a successful backup in the cluster directory.

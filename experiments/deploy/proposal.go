@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
@@ -227,6 +228,8 @@ func (p *Proposal) Changes() (lines []string) {
 		identity, ofIdentity := node.IdentityOf(s)
 		switch id, name, ofMember := s.OfMember(); {
 		case slices.Contains(old.Settings, s):
+		case enrol.Describe(s) != "":
+			say("%s", enrol.Describe(s))
 		case ofIdentity && identity.Revoked:
 			say("the identity %q is revoked", identity.Name)
 		case ofIdentity:
@@ -243,7 +246,11 @@ func (p *Proposal) Changes() (lines []string) {
 		if id, _, ofMember := s.OfMember(); ofMember && next.Member(id) == nil {
 			continue
 		}
-		if !slices.ContainsFunc(next.Settings, func(x epoch.Setting) bool { return x.Name == s.Name }) {
+		switch _, kept := next.Setting(s.Name); {
+		case kept:
+		case enrol.Describe(s) != "":
+			say("this no longer applies: %s", enrol.Describe(s))
+		default:
 			say("option %q is reset to the scenario's value", s.Name)
 		}
 	}

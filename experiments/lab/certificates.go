@@ -7,10 +7,12 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/remote"
 )
@@ -131,6 +133,8 @@ func printCertificates(w IO, s *deploy.Certificates) error {
 		switch {
 		case x.Due != "":
 			note = "due: " + x.Due
+		case x.Renewed && strings.HasPrefix(x.Name, followerdir.LeafPrefix):
+			note = "new; deploy or copy its leaf file, and restart it"
 		case x.Renewed:
 			note = "new"
 		case x.Waits != "":
@@ -166,9 +170,14 @@ func warnOfCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
 		fmt.Fprintln(out, "the certificates cannot be read:", err)
 		return
 	}
+	var leaves []string
 	for _, x := range s.All() {
 		ends := x.Used()
 		if ends.IsZero() || ends.Sub(now) > node.LastDays {
+			continue
+		}
+		if strings.HasPrefix(x.Name, followerdir.LeafPrefix) {
+			leaves = append(leaves, x.Name)
 			continue
 		}
 		command := "renew"
@@ -176,5 +185,8 @@ func warnOfCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
 			command = "authority"
 		}
 		fmt.Fprintf(out, "the certificate of %s expires on %s: edgebft cluster cert %s %s\n", x.Name, ends.UTC().Format(time.DateOnly), command, filepath.Clean(c.Dir))
+	}
+	if len(leaves) > 0 {
+		fmt.Fprintf(out, "the certificates of %s expire soon: edgebft cluster cert renew %s\n", summarize(leaves), c.Dir)
 	}
 }

@@ -51,6 +51,8 @@ type ClusterOptions struct {
 	Force bool
 	// Check makes status fail without a quorum.
 	Check bool
+	// Relays is the number of relays that a new cluster starts with.
+	Relays int
 }
 
 // clusterScenario is the default scenario of a cluster.
@@ -80,6 +82,14 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	if err != nil {
 		return err
 	}
+	if o.Relays > 0 && s.Certifies() && s.Options.Set[scenario.BlockOption] == "" { // followers see only whole blocks
+		if set = append(set, "options.block=1"); s.Options.Set["certificates"] == "" {
+			set = append(set, "options.certificates=1024")
+		}
+		if s, err = loadScenario(c, o.File, set); err != nil {
+			return err
+		}
+	}
 	if s.Spec().Own == nil {
 		w.noteOwnApplication()
 	}
@@ -108,7 +118,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 			return exit.Wrap(exit.Usage, err)
 		}
 	}
-	if err := deploy.Init(o.Dir, deploy.InitOptions{Scenario: s, Host: "127.0.0.1", Port: o.Port, Hosts: o.Hosts, Metrics: true, Fsync: o.Fsync, Log: o.Log, Now: time.Now()}); err != nil {
+	if err := deploy.Init(o.Dir, deploy.InitOptions{Scenario: s, Host: "127.0.0.1", Port: o.Port, Hosts: o.Hosts, Metrics: true, Fsync: o.Fsync, Log: o.Log, Now: time.Now(), Relays: o.Relays}); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
 	w.updateTargets(o.Dir)
@@ -142,6 +152,8 @@ func ClusterUp(ctx context.Context, w IO, o ClusterOptions) error {
 		if err := ClusterInit(quiet, o); err != nil {
 			return err
 		}
+	} else if o.Relays != 0 {
+		return exit.Errorf(exit.Usage, "%s holds a cluster already; omit --relays, and use: edgebft cluster follower add", o.Dir)
 	} else if o.Genesis != "" {
 		return exit.Errorf(exit.Usage, "%s holds a cluster already; omit --genesis to start it, or choose another directory", o.Dir)
 	} else if len(o.Set) > 0 || o.File != "" {

@@ -5,6 +5,7 @@ package lab
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -63,12 +64,12 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 		case m.Started:
 			did = fmt.Sprintf("started, %d files updated", len(m.Changed))
 		}
-		rows = append(rows, []string{cmp.Or(m.Portal, strconv.Itoa(m.Replica)), m.Destination, m.Found.Processor, strconv.FormatInt(m.Found.Free>>10, 10), m.Found.Ahead.Round(time.Second).String(), strings.TrimSpace(did)})
+		rows = append(rows, []string{cmp.Or(m.Portal, m.Follower, strconv.Itoa(m.Replica)), m.Destination, m.Found.Processor, strconv.FormatInt(m.Found.Free>>10, 10), m.Found.Ahead.Round(time.Second).String(), strings.TrimSpace(did)})
 	}
 	return sweep.WriteTable(w.Out, []string{"replica", "machine", "architecture", "free MB", "clock offset", "state"}, rows)
 }
 
-// deploy updates the replicas, and then the portals. An installed portal that is unreachable does not hold up the replicas.
+// deploy updates the replicas, the portals and the followers. An unreachable portal or follower holds up no replica.
 func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]remote.Machine, error) {
 	o = w.ssh(o)
 	if look := o; len(o.Portals) > 0 && !o.Look {
@@ -85,7 +86,11 @@ func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]
 	if err != nil && !o.Look {
 		err = fmt.Errorf("the replicas are up to date; on the portals, %w", err)
 	}
-	return append(replicas, portals...), err
+	followers, failed := remote.DeployFollowers(ctx, c.Cluster, o)
+	if failed != nil && !o.Look {
+		failed = fmt.Errorf("the replicas are up to date, but %w", failed)
+	}
+	return slices.Concat(replicas, portals, followers), errors.Join(err, failed)
 }
 
 // usesSSH reports whether the operator has said how to reach the machines.

@@ -43,7 +43,7 @@ func foundedInit(w IO, o ClusterOptions) error {
 	}
 	if err := deploy.Init(o.Dir, deploy.InitOptions{
 		Scenario: s, Host: "127.0.0.1", Port: o.Port, Hosts: o.Hosts, Metrics: true, Fsync: o.Fsync, Log: o.Log, Now: time.Now(),
-		Genesis: f, Portals: o.Portals, Seeds: seeds,
+		Genesis: f, Portals: o.Portals, Seeds: seeds, Relays: o.Relays,
 	}); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}

@@ -39,6 +39,7 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 		return cmp.Or(w.json(list), verdict)
 	}
 	printStatus(w, c, n, list)
+	printRelays(w.Out, c.RelayStatus(ctx))
 	r := c.Record()
 	fmt.Fprintf(w.Out, "epoch %d, cluster version %d%s: %s\n", r.Epoch, r.Version, releases(list), h)
 	return verdict

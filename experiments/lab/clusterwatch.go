@@ -34,8 +34,9 @@ type watched struct {
 	Cluster  string    `json:"cluster"`
 	CaughtUp int       `json:"caught_up"`
 	// Spare is how many more may fail before the cluster stands still; below 0 it does.
-	Spare    int              `json:"spare"`
-	Replicas []watchedReplica `json:"replicas"`
+	Spare    int                  `json:"spare"`
+	Replicas []watchedReplica     `json:"replicas"`
+	Relays   []deploy.RelayStatus `json:"relays,omitempty"`
 }
 
 // watchedReplica is one line. What is not known is null.
@@ -78,6 +79,9 @@ func ClusterWatch(ctx context.Context, w IO, o WatchOptions) error {
 		case <-ctx.Done():
 			return nil
 		}
+		poll, cancel := context.WithTimeout(ctx, max(o.Interval, time.Second))
+		relays := c.RelayStatus(poll)
+		cancel()
 		now, err := c.Look(ctx)
 		if err != nil {
 			return err
@@ -86,7 +90,7 @@ func ClusterWatch(ctx context.Context, w IO, o WatchOptions) error {
 			return nil
 		}
 		x := watch(c, before, now)
-		before = now
+		x.Relays, before = relays, now
 		if w.JSON {
 			err = json.NewEncoder(w.Out).Encode(x)
 		} else {
@@ -201,6 +205,7 @@ func (x *watched) print(w io.Writer, redraw bool) error {
 		}
 		line(strconv.Itoa(r.Replica), r.State, role, whole(r.View), whole(r.Height), measure(r.Rate), measure(r.P50), measure(r.P99), whole(r.Peers), free, strings.Join(r.Trouble, "; "))
 	}
+	printRelays(&b, x.Relays)
 	text := b.String() + "\n"
 	if redraw {
 		// From the upper left corner, each line and then the rest of the screen is cleared behind the text.

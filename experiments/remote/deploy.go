@@ -68,8 +68,9 @@ func (o *Options) inTurn() {
 // Machine is what became of the machine of one replica.
 type Machine struct {
 	Replica int `json:"replica"`
-	// Portal is the name of a portal; Replica is then -1.
+	// Portal or Follower is the name of a process that is not a replica; Replica is then -1.
 	Portal      string   `json:"portal,omitempty"`
+	Follower    string   `json:"follower,omitempty"`
 	Destination string   `json:"machine"`
 	Found       *Found   `json:"found,omitempty"`
 	Problems    []string `json:"problems,omitempty"`
@@ -151,8 +152,8 @@ func shareAddresses(ctx context.Context, c *node.Cluster, all []*machine, o *Opt
 // label names the machine in messages.
 func (m *machine) label() string {
 	switch {
-	case m.Portal != "":
-		return m.Portal + ", " + m.Destination
+	case m.Portal != "" || m.Follower != "":
+		return cmp.Or(m.Portal, m.Follower) + ", " + m.Destination
 	case m.Replica < 0:
 		return m.Destination
 	}

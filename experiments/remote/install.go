@@ -212,6 +212,8 @@ func (m *machine) put(ctx context.Context, files []file, o *Options) error {
 	all, home := files, stateDir
 	if m.Portal != "" {
 		home = portalStateDir
+	} else if m.Follower != "" {
+		home = followerStateDir
 	}
 	if !m.Found.Due && slices.ContainsFunc(files, func(f file) bool { return needsStart(f.path) }) {
 		// Whoever is interrupted before the restart has to make up for it next time.

@@ -137,7 +137,7 @@ func startMachines(t *testing.T, n int) (list []*testMachine, config string) {
 	for i := range n {
 		// Without a home of its own each command would read the start-up files of whoever runs the tests.
 		m := start(fmt.Sprintf("m%d", i), `ip link set lo up
-for d in /root /run /var/tmp /var/lib /usr/local/bin /etc/systemd/system; do mount -t tmpfs tmpfs $d; done
+for d in /root /run /var/tmp /var/lib /usr/local/bin /usr/local/lib /etc/systemd/system; do mount -t tmpfs tmpfs $d; done
 mkdir -p /run/sshd
 cat >/usr/local/bin/systemctl <<'END'
 `+systemctl+`END
@@ -167,6 +167,6 @@ const patience = 2 * time.Minute
 
 // installed lists the files and running services that deployments have left on the machine.
 func (m *testMachine) installed(t testing.TB) string {
-	return m.in(t, `find /var/lib /usr/local/bin /etc/systemd/system ! -type d ! -name systemctl
-for unit in edgebft edgebft-portal; do if /usr/local/bin/systemctl is-active $unit; then echo $unit; fi; done`)
+	return m.in(t, `find /var/lib /usr/local/bin /usr/local/lib /etc/systemd/system ! -type d ! -name systemctl
+for unit in edgebft edgebft-portal edgebft-follower; do if /usr/local/bin/systemctl is-active $unit; then echo $unit; fi; done`)
 }

@@ -62,6 +62,7 @@ type Found struct {
 	// orphaned is true if systemd's directory with the replica's files exists, but the link to it does not.
 	orphaned    bool
 	portal      string // cluster id and first client id of the installed portal
+	follower    string // cluster id, name and public key of the installed follower
 	portalFlags string // SHA-256 of its flags
 	epochs      int64  // size of the replica's own copy of the epochs
 	authorities string // installed ca.crt
@@ -132,6 +133,8 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 			f.keys += value
 		case "portal":
 			f.portal = value
+		case "follower":
+			f.follower = value
 		case "portal-flags":
 			f.portalFlags = value
 		case "epochs":

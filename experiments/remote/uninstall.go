@@ -16,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
@@ -32,17 +33,23 @@ type Uninstalled struct {
 // UninstallOptions select the hosts, and what may be deleted besides removed members and revoked portals.
 type UninstallOptions struct {
 	Options
-	// Hosts default to those of all members and portals.
+	// Hosts default to those of all members, portals and followers.
 	Hosts []string
 	// Force allows the cluster's members and portals, and OtherCluster those of the cluster with that id.
 	Force        bool
 	OtherCluster string
+	// FollowersOnly keeps the replicas and portals on the hosts.
+	FollowersOnly bool
 }
 
 // Uninstall removes services, binaries, keys and data from hosts. It first copies the device descriptions and broker keys
 // of the cluster's portals into its directory.
 func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list []Uninstalled, err error) {
-	all, err := machinesToClear(c, o.Hosts, &o.Options)
+	followers, err := followerdir.All(c)
+	if err != nil {
+		return nil, err
+	}
+	all, err := machinesToClear(c, o.Hosts, followers, &o.Options)
 	if err != nil {
 		return nil, err
 	}
@@ -56,31 +63,51 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 	}
 	var inUse []string
 	for _, m := range all {
+		if o.FollowersOnly {
+			m.Found = &Found{follower: m.Found.follower}
+		}
+		followerCluster, _, _ := strings.Cut(m.Found.follower, " ")
 		portalCluster, _, _ := strings.Cut(m.Found.portal, " ")
-		for _, id := range []string{m.Found.Cluster, portalCluster} {
+		for _, id := range []string{m.Found.Cluster, portalCluster, followerCluster} {
 			if id != "" && id != fmt.Sprint(c.ID) && id != o.OtherCluster {
 				return nil, exit.Errorf(exit.Usage, "%s belongs to another cluster; nothing was changed. Check the address, or add --other-cluster %s", m.Destination, id)
 			}
 		}
 		had, needed := m.Found.services(c)
+		if f := m.Found.followerOf(c, followers); f != nil {
+			had, needed = append(had, f.Name), true
+		} else if m.Found.follower != "" {
+			had = append(had, "a follower that is not enrolled")
+		}
 		list = append(list, Uninstalled{m.Destination, had})
 		if needed {
 			inUse = append(inUse, m.Destination+" has "+strings.Join(had, " and "))
 		}
 	}
 	if len(inUse) > 0 && !o.Force {
-		return nil, exit.Errorf(exit.Usage, "nothing was changed, because these keys and data may still be needed:\n  %s\nFirst run member remove or identity revoke, or add --force to delete them", strings.Join(inUse, "\n  "))
+		return nil, exit.Errorf(exit.Usage, "nothing was changed, because these keys and data may still be needed:\n  %s\nFirst run member remove, follower remove or identity revoke, or add --force to delete them", strings.Join(inUse, "\n  "))
 	}
 	if o.Look {
 		return list, nil
 	}
-	if err := each(all, func(m *machine) error { return m.uninstall(ctx, c) }); err != nil {
+	units := []string{followerUnit}
+	if !o.FollowersOnly {
+		units = append(units, "edgebft", "edgebft-portal")
+	}
+	if err := each(all, func(m *machine) error { return m.uninstall(ctx, c, units) }); err != nil {
 		return nil, goOn(ctx, err)
+	}
+	for _, m := range all {
+		if f := m.Found.followerOf(c, followers); f != nil && f.Relay == nil {
+			if err := followerdir.SetHost(c, f.Name, ""); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return list, nil
 }
 
-func machinesToClear(c *node.Cluster, hosts []string, o *Options) (all []*machine, err error) {
+func machinesToClear(c *node.Cluster, hosts []string, followers []followerdir.Follower, o *Options) (all []*machine, err error) {
 	if len(hosts) == 0 {
 		replicas, err := machines(c, o)
 		if err != nil {
@@ -88,6 +115,11 @@ func machinesToClear(c *node.Cluster, hosts []string, o *Options) (all []*machin
 		}
 		for _, m := range replicas {
 			hosts = append(hosts, m.Destination)
+		}
+		for _, f := range followers {
+			if f.Host != "" {
+				hosts = append(hosts, f.Host)
+			}
 		}
 		for i := range c.Portals {
 			if at := deployedAt(c, deploy.PortalName(i)); at != "" {
@@ -140,7 +172,7 @@ func (f *Found) portalOf(c *node.Cluster) *node.ClientIdentity {
 	return nil
 }
 
-func (m *machine) uninstall(ctx context.Context, c *node.Cluster) error {
+func (m *machine) uninstall(ctx context.Context, c *node.Cluster, units []string) error {
 	x := m.Found.portalOf(c)
 	current := x != nil && hostOf(cmp.Or(deployedAt(c, x.Name), m.Destination)) == hostOf(m.Destination)
 	if current {
@@ -148,7 +180,7 @@ func (m *machine) uninstall(ctx context.Context, c *node.Cluster) error {
 			return fmt.Errorf("cannot save the files of %s: %w", x.Name, err)
 		}
 	}
-	if _, err := m.run(ctx, uninstallScript, nil); err != nil || !current {
+	if _, err := m.run(ctx, uninstallScript, nil, units...); err != nil || !current {
 		return err
 	}
 	return os.RemoveAll(filepath.Join(c.Path(x.Name), machineFile))

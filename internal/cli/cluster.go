@@ -34,6 +34,7 @@ SSH. DIR defaults to ` + clusterDir + ".",
 		f.StringVar(&o.Genesis, "genesis", "", "marketplace genesis file (edgebft portal genesis); its validators run the replicas, and no load is generated")
 		f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; if a key is missing, its owner must copy it to the file \"seed\" in the replica's directory")
 		f.IntVar(&o.Portals, "portals", 1, "with --genesis, allocate client ids for this many portals")
+		f.IntVar(&o.Relays, "relays", 0, "number of relays (see cluster follower); their --hosts follow the replicas'")
 		f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")
 		return scenarioFlags(sub)
 	}
@@ -79,7 +80,7 @@ A path is '0->2', '0<->2', or one process (1, c0) for all of its links. Either e
 			return lab.ClusterFault(cmd.Context(), c.io(), clusterDir, args)
 		},
 	}
-	down := &cobra.Command{Use: "down [DIR]", Short: "stop the local replicas", Args: cobra.MaximumNArgs(1)}
+	down := &cobra.Command{Use: "down [DIR]", Short: "stop the local replicas and relays", Args: cobra.MaximumNArgs(1)}
 	down.Flags().BoolVar(&o.Purge, "purge", false, "also delete keys, logs and configuration files")
 	down.Flags().BoolVar(&o.Force, "force", false, "continue although replicas may keep running elsewhere")
 	downWait := down.Flags().Duration("wait", 15*time.Second, "grace period before the processes are killed")
@@ -88,6 +89,6 @@ A path is '0->2', '0<->2', or one process (1, c0) for all of its links. Either e
 		o.Wait = *downWait
 		return lab.ClusterDown(cmd.Context(), c.io(), o)
 	}
-	cmd.AddCommand(initCmd, up, clusterDeployCommand(c), status, clusterWatchCommand(c), fault, clusterCertCommand(c), clusterMemberCommand(c), clusterAdminCommand(c), clusterKeyCommand(c), clusterIdentityCommand(c), clusterUpgradeCommand(c), clusterBackupCommand(c), clusterRestoreCommand(c), down, clusterUninstallCommand(c))
+	cmd.AddCommand(initCmd, up, clusterDeployCommand(c), status, clusterWatchCommand(c), fault, clusterCertCommand(c), clusterMemberCommand(c), clusterAdminCommand(c), clusterKeyCommand(c), clusterIdentityCommand(c), clusterFollowerCommand(c), clusterUpgradeCommand(c), clusterBackupCommand(c), clusterRestoreCommand(c), down, clusterUninstallCommand(c))
 	return cmd
 }

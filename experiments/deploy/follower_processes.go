@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+)
+
+const (
+	// leavesPerProcess applies to the leaves of a scenario.
+	leavesPerProcess = 50
+	// measuredLog is the level at which followers log each block, from which a run computes the delays.
+	measuredLog = "debug"
+)
+
+func leafName(i int) string { return followerdir.LeafPrefix + strconv.Itoa(i) }
+
+// leavesName names the directory of the process that runs leaf i of a scenario.
+func leavesName(i int) string { return "leaves-" + strconv.Itoa(i/leavesPerProcess) }
+
+// followerArgs returns the daemon's arguments for the local relays and for the scenario's leaves, by process name.
+func (c *Cluster) followerArgs() map[string][]string {
+	dir, _ := filepath.Abs(c.Dir) // named reports the error
+	args := make(map[string][]string)
+	for _, f := range followerdir.Relays(c.Cluster) {
+		path := filepath.Join(dir, f.Name, node.NodeFile)
+		if _, err := os.Stat(path); err == nil && f.Host == "" { // another copy of the directory may have enrolled it
+			args[f.Name] = []string{"--config", path}
+		}
+	}
+	for i, g := 0, c.Resolved().Gossip; g.Tiered() && i < g.Leaves; i++ {
+		name := leavesName(i)
+		if args[name] == nil {
+			if args[name] = []string{"--data", filepath.Join(dir, name)}; c.tie != nil {
+				args[name] = append(args[name], "--log", measuredLog)
+			}
+		}
+		args[name] = append(args[name], "--join", filepath.Join(dir, followerdir.Dir, leafName(i)+followerdir.LeafExt))
+	}
+	return args
+}
+
+// followerDirs names the directories that follower processes can have, including those of revoked relays.
+func (c *Cluster) followerDirs() (names []string) {
+	for slot := range enrol.MaxRelays {
+		names = append(names, relayName(slot))
+	}
+	for i, g := 0, c.Resolved().Gossip; g.Tiered() && i < g.Leaves; i += leavesPerProcess {
+		names = append(names, leavesName(i))
+	}
+	return names
+}
+
+// daemonArgs returns the arguments of a process that is about to start, whose absolute directory is dir.
+func (c *Cluster) daemonArgs(name, dir string) ([]string, error) {
+	if args := c.followerArgs()[name]; slices.Contains(args, "--join") {
+		return args, os.MkdirAll(dir, 0o755)
+	}
+	if err := c.vacant(name); err != nil {
+		return nil, err
+	}
+	lying, err := c.lying(name)
+	return append([]string{"--config", filepath.Join(dir, node.NodeFile)}, lying...), err
+}
+
+// SyncRelays starts those of the named local relays that are enrolled, and stops the others.
+func (c *Cluster) SyncRelays(ctx context.Context, names []string, daemon string) error {
+	enrolled := c.followerArgs()
+	var started []string
+	var revoked []process
+	for _, name := range names {
+		p, err := c.named(name)
+		if enrolled[name] != nil {
+			_, err = c.start(name, daemon)
+			started = append(started, name)
+		} else if p.pid != 0 {
+			revoked = append(revoked, p)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, name := range started {
+		if err := c.alive(ctx, name); err != nil {
+			return err
+		}
+	}
+	return c.finish(ctx, revoked)
+}
+
+// upFollowers starts the local relays, and then the scenario's leaves.
+func (c *Cluster) upFollowers(ctx context.Context, daemon string) error {
+	var relays []string
+	others := c.followerArgs()
+	for _, f := range followerdir.Relays(c.Cluster) {
+		relays = append(relays, f.Name)
+		delete(others, f.Name)
+	}
+	if err := c.SyncRelays(ctx, relays, daemon); err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(others)) {
+		if _, err := c.start(name, daemon); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
+}

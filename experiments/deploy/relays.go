@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+const (
+	// relayPort differs from firstPort, so that a relay can share a machine with a replica.
+	relayPort = 7100
+	// lanRound lets a block reach all relays within 3 s.
+	lanRound = 500 * time.Millisecond
+	// retainedRequests is how many requests a replica keeps for source agents that fall behind.
+	retainedRequests = 1 << 16
+)
+
+func relayName(slot int) string { return enrol.Name(enrol.RelayID(slot)) }
+
+// RelayOptions describe relays to enrol.
+type RelayOptions struct {
+	// Addresses has a host or host:port for each relay. Without any, the relays get free ports of this machine.
+	Addresses []string
+	// Round is the duration of a gossip round, and Block the protocol's option of that name. 0 keeps the current value.
+	Round time.Duration
+	Block int
+	// Readmit enrols relays again with their keys, which lifts their convictions.
+	Readmit bool
+}
+
+// PlanRelays returns the reconfiguration that enrols the named relays, or nil if none is needed. Unless dryRun is set,
+// it writes the directories of new relays. It returns the same plan until the epoch changes, so that a proposal keeps
+// its approvals.
+func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now time.Time) (*epoch.Plan, error) {
+	if err := cmp.Or(checkCertifies(c.Resolved()), c.MayChange(), o.check(len(names))); err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
+	}
+	record := c.Record()
+	current := c.Followers(record)
+	relays, metrics, err := c.placeRelays(names, &o, current)
+	if err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
+	}
+	plan, _, err := c.Step(nil, nil, int(record.F))
+	if err != nil {
+		return nil, err
+	}
+	if plan.Settings, err = c.blockSettings(int64(o.Block)); err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
+	}
+	for i := range relays {
+		if current.Relay(relays[i].Slot) == nil && !dryRun {
+			if err := c.writeRelay(&relays[i], metrics[i], now); err != nil {
+				return nil, err
+			}
+		}
+	}
+	change := enrol.Change{Enrol: relays, Round: o.Round}
+	if len(current.Relays) == 0 {
+		change.Round = cmp.Or(o.Round, defaultRound(relays, c.Topology() != nil))
+	} else if o.Round == current.Round {
+		change.Round = 0
+	}
+	if change.Plan(plan, record); len(plan.Settings) == 0 {
+		return nil, nil
+	}
+	plan.Version = epoch.Cofactored // older releases would ignore the relays
+	return plan, nil
+}
+
+func (o *RelayOptions) check(relays int) error {
+	switch {
+	case len(o.Addresses) > 0 && len(o.Addresses) != relays:
+		return fmt.Errorf("%d addresses for %d relays; give one for each, in order", len(o.Addresses), relays)
+	case o.Round != 0 && (o.Round < enrol.MinRound || o.Round > enrol.MaxRound):
+		return fmt.Errorf("the round is %v; the allowed range is %v to %v", o.Round, enrol.MinRound, enrol.MaxRound)
+	}
+	return nil
+}
+
+func checkCertifies(s *scenario.Scenario) error {
+	if !s.Certifies() {
+		return fmt.Errorf("%s does not certify blocks, which followers need; use pbft, rbft, chain or xpaxos", s.Protocol)
+	}
+	return nil
+}
+
+// placeRelays returns the relays that need an enrolment, and their HTTP addresses. New relays have no keys yet.
+func (c *Cluster) placeRelays(names []string, o *RelayOptions, current enrol.Set) ([]enrol.Relay, []string, error) {
+	var relays []enrol.Relay
+	var metrics []string
+	taken := c.addressesInUse()
+	for i, name := range names {
+		slot, err := followerdir.RelaySlot(name)
+		if err != nil {
+			return nil, nil, err
+		}
+		old, at := current.Relay(slot), place{}
+		if len(o.Addresses) > 0 {
+			at, err = relayPlace(o.Addresses[i])
+		} else if old == nil {
+			at, err = c.localRelayPlace(slot)
+		}
+		switch {
+		case err != nil:
+		case old == nil && o.Readmit:
+			err = fmt.Errorf("%s is not enrolled; omit --readmit to add it", name)
+		case old == nil && remoteAddress(at.node) != slices.ContainsFunc(c.Present(), c.elsewhere):
+			err = fmt.Errorf("%s would be at %s and a replica is at %s; either all or none must have loopback addresses, "+
+				"so check --address", name, at.node, c.Replicas[c.Present()[0]].Address)
+		case old == nil:
+			err = taken.claim(name, at)
+			relays, metrics = append(relays, enrol.Relay{Slot: slot, Address: at.node}), append(metrics, at.metrics)
+		case at.node != "" && at.node != old.Address:
+			err = fmt.Errorf("%s is already enrolled at %s; choose another name, or remove it first", name, old.Address)
+		case o.Readmit:
+			relays, metrics = append(relays, *old), append(metrics, "")
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	return relays, metrics, nil
+}
+
+// relayPlace parses host or host:port. The relay serves HTTP on the next port.
+func relayPlace(address string) (place, error) {
+	host, text, err := net.SplitHostPort(address)
+	if err != nil {
+		host, text = strings.Trim(address, "[]"), strconv.Itoa(relayPort)
+	}
+	port, err := strconv.Atoi(text)
+	if err != nil || port < 1 || port > 65534 || !dialable(host) {
+		return place{}, fmt.Errorf("%.300q is not a valid relay address; give a host name or an IP address that other "+
+			"machines can dial, optionally followed by :PORT (1 to 65534)", address)
+	}
+	return place{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}, nil
+}
+
+func dialable(host string) bool {
+	if ip := net.ParseIP(host); ip != nil {
+		return !ip.IsUnspecified()
+	}
+	mistypedIP := strings.Trim(host, "0123456789.") == ""
+	badLabel := func(label string) bool { return !enrol.PlainName(label) }
+	return len(host) <= 253 && !mistypedIP && !slices.ContainsFunc(strings.Split(host, "."), badLabel)
+}
+
+// localRelayPlace returns free ports, but keeps the address in a waiting proposal.
+func (c *Cluster) localRelayPlace(slot int) (place, error) {
+	at, err := placeOf(InitOptions{Scenario: c.Resolved(), Host: "127.0.0.1"})
+	if err != nil {
+		return at, err
+	}
+	waiting, err := c.Waiting()
+	if waiting != nil {
+		if r := c.Followers(waiting.Next).Relay(slot); r != nil {
+			at.node = r.Address
+		}
+	}
+	return at, err
+}
+
+// addressOwners maps addresses to the names of the processes that listen there.
+type addressOwners map[string]string
+
+func (taken addressOwners) claim(name string, at place) error {
+	for _, address := range []string{at.node, at.metrics} {
+		if owner := taken[address]; owner != "" {
+			return fmt.Errorf("%s and %s would both listen at %s; choose ports that differ by at least 2", owner, name, address)
+		}
+		taken[address] = name
+	}
+	return nil
+}
+
+func (c *Cluster) addressesInUse() addressOwners {
+	taken := make(addressOwners)
+	add := func(name, address string) {
+		taken[address] = name
+		if n, err := c.nodeFile(name); err == nil {
+			taken[n.Metrics] = name
+		}
+	}
+	for _, id := range c.present() {
+		add(ReplicaName(id), c.Replicas[id].Address)
+	}
+	for _, f := range followerdir.Relays(c.Cluster) {
+		add(f.Name, f.Relay.Address)
+	}
+	return taken
+}
+
+func (c *Cluster) nodeFile(name string) (*node.Node, error) {
+	return node.LoadNode(filepath.Join(c.Path(name), node.NodeFile))
+}
+
+// writeRelay creates the directory of a new relay and sets its keys.
+func (c *Cluster) writeRelay(r *enrol.Relay, metrics string, now time.Time) error {
+	x := node.ClientIdentity{Name: relayName(r.Slot)}
+	x.First, x.Count = int64(enrol.RelayID(r.Slot)), enrol.RelayIDs
+	err := c.proposeKey(&x, &node.Node{Node: x.First, Fsync: "always", Log: "info", Metrics: metrics}, now)
+	r.TLS, r.Verify, r.Agree = [32]byte(x.TLS), [32]byte(x.Verify), [32]byte(x.Agree)
+	return err
+}
+
+// defaultRound is short if the relays appear to be on one LAN.
+func defaultRound(relays []enrol.Relay, shaped bool) time.Duration {
+	for _, r := range relays {
+		host, _, _ := net.SplitHostPort(r.Address)
+		if shaped || remoteAddress(r.Address) && !net.ParseIP(host).IsPrivate() {
+			return enrol.DefaultRound
+		}
+	}
+	return lanRound
+}
+
+// blockSettings returns the changes with which the replicas certify and retain blocks for followers.
+func (c *Cluster) blockSettings(block int64) (settings []epoch.Setting, err error) {
+	current := followerdir.Option(c.Cluster, scenario.BlockOption)
+	if block = cmp.Or(block, current, 1); block != current {
+		settings = append(settings, epoch.Setting{Name: scenario.BlockOption, Value: block})
+	}
+	for _, o := range c.Resolved().Entry().Options {
+		switch retained := portalBlocks[1]; {
+		case o.Name == scenario.BlockOption && (block < 1 || block > o.Max):
+			return nil, fmt.Errorf("--block is %d; the allowed range is 1 to %d", block, o.Max)
+		case o.Name == retained.Name:
+			retained.Value = min(retained.Value, retainedRequests/block)
+			if retained.Value > followerdir.Option(c.Cluster, o.Name) {
+				settings = append(settings, retained)
+			}
+		}
+	}
+	return settings, nil
+}

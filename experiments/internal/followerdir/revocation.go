@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followerdir
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Revocation returns the change that revokes the named followers, except for leaves that are already revoked. A leaf
+// that was issued from another copy of the directory is named by its id: leaf-ID.
+func Revocation(c *node.Cluster, names []string) (*enrol.Change, error) {
+	all, err := All(c)
+	if err != nil {
+		return nil, err
+	}
+	change, revoked := new(enrol.Change), c.Followers(c.Record()).RevokedLeaves
+	for _, name := range names {
+		switch f, ok := lookUp(all, name); {
+		case !ok:
+			return nil, exit.Errorf(exit.Usage, "there is no follower %q; see: edgebft cluster follower list %s", name, c.Dir)
+		case f.Relay != nil:
+			change.RevokeRelays = append(change.RevokeRelays, f.Relay.Slot)
+		case !slices.Contains(revoked, f.ID):
+			change.RevokeLeaves = append(change.RevokeLeaves, f.ID)
+			revoked = append(revoked, f.ID)
+		}
+	}
+	// Pruning waits until it is necessary, because a relay may not have received the new list of CAs yet.
+	for _, f := range all {
+		if len(revoked) > enrol.MaxRevokedLeaves && f.Revoked && f.Retired {
+			change.PruneLeaves = append(change.PruneLeaves, f.ID)
+		}
+	}
+	if n := len(revoked) - len(change.PruneLeaves); n > enrol.MaxRevokedLeaves {
+		return nil, exit.Errorf(exit.Usage, "%d leaves would be revoked, and the limit is %d; rotating the CA "+
+			"(edgebft cluster cert authority) frees the earlier revocations", n, enrol.MaxRevokedLeaves)
+	}
+	return change, nil
+}
+
+func lookUp(all []Follower, name string) (Follower, bool) {
+	if i := slices.IndexFunc(all, func(f Follower) bool { return f.Name == name }); i >= 0 {
+		return all[i], true
+	}
+	id, ok := leafID(name)
+	return Follower{ID: id}, ok
+}
+
+// leafID parses a name of the form leaf-ID.
+func leafID(name string) (protocols.NodeID, bool) {
+	number, ok := strings.CutPrefix(name, LeafPrefix)
+	id, err := strconv.ParseInt(number, 10, 32)
+	return protocols.NodeID(id), ok && err == nil && enrol.IsLeaf(protocols.NodeID(id))
+}

@@ -1,0 +1,285 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
+	"github.com/edgebft/edgebft/experiments/remote"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// FollowerOptions are the arguments and flags of edgebft cluster follower add and remove.
+type FollowerOptions struct {
+	Dir string
+	// Names are relay-N or leaf-NAME.
+	Names []string
+	deploy.RelayOptions
+	// Count, if positive, turns one leaf name into that many, with the suffixes -0, -1 and so on.
+	Count int
+	// Hosts has an SSH destination for each follower. A relay's default is the host of its address.
+	Hosts []string
+	// SSH, if it names a user or a configuration, has the new followers installed.
+	SSH remote.Options
+	// Force tries a change although no quorum answers. DryRun only prints it.
+	Force, DryRun bool
+}
+
+const (
+	maxNewLeaves      = 10_000
+	relayStartTimeout = time.Minute
+)
+
+func isRelay(name string) bool { return strings.HasPrefix(name, followerdir.RelayPrefix) }
+
+// resolve checks the options of FollowerAdd and applies Count.
+func (o *FollowerOptions) resolve() error {
+	for i, name := range o.Names {
+		switch err := followerdir.CheckLeafName(name); {
+		case err != nil && !isRelay(name):
+			return err
+		case isRelay(name) != isRelay(o.Names[0]):
+			return exit.Errorf(exit.Usage, "add relays and leaves in separate commands, the relays first")
+		case slices.Contains(o.Names[:i], name):
+			return exit.Errorf(exit.Usage, "%s is named twice", name)
+		}
+	}
+	switch {
+	case len(o.Names) == 0:
+		return exit.Errorf(exit.Usage, "name the followers: relay-N or leaf-NAME")
+	case o.Count < 0 || o.Count > maxNewLeaves:
+		return exit.Errorf(exit.Usage, "--count is %d; the allowed range is 1 to %d", o.Count, maxNewLeaves)
+	case o.Count > 0 && (len(o.Names) > 1 || isRelay(o.Names[0])):
+		return exit.Errorf(exit.Usage, "--count takes one leaf name; name relays individually: relay-0 relay-1")
+	case !isRelay(o.Names[0]) && (len(o.Addresses) > 0 || o.Round != 0 || o.Block != 0 || o.Readmit):
+		return exit.Errorf(exit.Usage, "--address, --round, --block and --readmit apply only to relays; "+
+			"to install a leaf over SSH, use --hosts")
+	case o.Count > 0:
+		stem := o.Names[0]
+		o.Names = make([]string, o.Count)
+		for i := range o.Names {
+			o.Names[i] = fmt.Sprintf("%s-%d", stem, i)
+		}
+		return cmp.Or(followerdir.CheckLeafName(o.Names[o.Count-1]), o.checkHosts())
+	}
+	return o.checkHosts()
+}
+
+func (o *FollowerOptions) checkHosts() error {
+	if len(o.Hosts) > 0 && len(o.Hosts) != len(o.Names) {
+		return exit.Errorf(exit.Usage, "%d hosts for %d followers; give one for each, in order", len(o.Hosts), len(o.Names))
+	}
+	for _, host := range o.Hosts {
+		if host == "" || host[0] == '-' || strings.ContainsAny(host, " \t\r\n") {
+			return exit.Errorf(exit.Usage, "%q is not a valid SSH destination; use a host name, an address or user@host", host)
+		}
+	}
+	return nil
+}
+
+// FollowerAdd enrols relays, or writes the files with which leaves join.
+func FollowerAdd(ctx context.Context, w IO, o FollowerOptions) error {
+	if err := o.resolve(); err != nil {
+		return err
+	}
+	c, _, unlock, err := toChange(ctx, w, o.Dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := checkFollowerHosts(c, &o); err != nil {
+		return err
+	}
+	add := addLeaves
+	if isRelay(o.Names[0]) {
+		add = addRelays
+	}
+	if err := add(ctx, w, c, &o); err != nil || o.DryRun {
+		return err
+	}
+	for i, host := range o.Hosts {
+		if err := followerdir.SetHost(c.Cluster, o.Names[i], host); err != nil {
+			return err
+		}
+	}
+	if usesSSH(&o.SSH) {
+		o.SSH.Wait = cmp.Or(o.SSH.Wait, deployTimeout)
+		if _, err := remote.DeployFollowers(ctx, c.Cluster, w.ssh(o.SSH), o.Names...); err != nil {
+			return fmt.Errorf("the followers are added, but not installed: %w", err)
+		}
+	} else if len(o.Hosts) > 0 || isRelay(o.Names[0]) && slices.ContainsFunc(c.Present(), c.Elsewhere) {
+		fmt.Fprintf(w.Err, "to install the followers: edgebft cluster deploy %s --user NAME\n", o.Dir)
+	}
+	return printFollowers(ctx, w, c, o.Names, nil)
+}
+
+func checkFollowerHosts(c *deploy.Cluster, o *FollowerOptions) error {
+	if len(o.Hosts) == 0 {
+		return nil
+	}
+	if !slices.ContainsFunc(c.Present(), c.Elsewhere) {
+		return exit.Errorf(exit.Usage, "%s has loopback addresses, which other machines cannot reach; omit --hosts", o.Dir)
+	}
+	leaves, err := followerdir.Leaves(c.Cluster)
+	for _, f := range leaves {
+		if i := slices.Index(o.Names, f.Name); i >= 0 && f.Valid() && f.Host != "" && f.Host != o.Hosts[i] {
+			return exit.Errorf(exit.Usage, "%s belongs on %s and must not run twice; choose another name, or correct %s",
+				f.Name, f.Host, followerdir.Path(c.Cluster, f.Name, followerdir.HostExt))
+		}
+	}
+	return err
+}
+
+func addLeaves(_ context.Context, w IO, c *deploy.Cluster, o *FollowerOptions) error {
+	if len(followerdir.Relays(c.Cluster)) == 0 {
+		return exit.Errorf(exit.Usage, "a leaf needs a relay; add one first: edgebft cluster follower add %s relay-0", o.Dir)
+	}
+	if o.DryRun {
+		return w.dryRun("write the files of %s", summarize(o.Names))
+	}
+	before, err := followerdir.Leaves(c.Cluster)
+	if err == nil {
+		err = c.AddLeaves(o.Names, time.Now())
+	}
+	if err != nil {
+		return err
+	}
+	var kept []string
+	for _, f := range before {
+		if f.Valid() && slices.Contains(o.Names, f.Name) {
+			kept = append(kept, f.Name)
+		}
+	}
+	if len(kept) > 0 {
+		fmt.Fprintf(w.Err, "%s already existed; the files are updated and keep their keys\n", summarize(kept))
+	}
+	if fresh, _ := c.NeverRan(); fresh && c.Genesis() == nil && slices.ContainsFunc(c.Present(), c.Elsewhere) {
+		fmt.Fprintln(w.Err, "warning: the first deployment changes the replicas' keys; copy the leaf files only after it")
+	}
+	if len(o.Hosts) == 0 && !w.Quiet {
+		fmt.Fprintf(w.Err, "a leaf file contains a private key; copy it to one machine and run there: edgebftd --join %s\n",
+			o.Names[0]+followerdir.LeafExt)
+	}
+	return nil
+}
+
+// summarize shortens a long list of names.
+func summarize(names []string) string {
+	const shown = 5
+	if len(names) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	}
+	return strings.Join(names, ", ")
+}
+
+func addRelays(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions) error {
+	plan, err := c.PlanRelays(o.Names, o.RelayOptions, o.DryRun, time.Now())
+	if err != nil {
+		return err
+	}
+	if err := changeFollowers(ctx, w, c, o, plan, "enrol"); err != nil || o.DryRun {
+		return err
+	}
+	if block := followerdir.Option(c.Cluster, scenario.BlockOption); block > 1 && o.Block == 0 {
+		fmt.Fprintf(w.Err, "warning: a block has %d operations, so followers can lag by %d while the ledger is idle; to "+
+			"certify every batch, which costs the replicas more signatures, rerun this with --block 1\n", block, block-1)
+	}
+	return nil
+}
+
+// FollowerRemove has the members revoke relays and leaves.
+func FollowerRemove(ctx context.Context, w IO, o FollowerOptions) error {
+	c, _, unlock, err := toChange(ctx, w, o.Dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	change, err := followerdir.Revocation(c.Cluster, o.Names)
+	if err = cmp.Or(c.MayChange(), err); err != nil {
+		return err
+	}
+	all, err := followerdir.All(c.Cluster)
+	if err != nil {
+		return err
+	}
+	named := func(f followerdir.Follower) bool {
+		return slices.Contains(o.Names, f.Name) || slices.Contains(change.RevokeLeaves, f.ID)
+	}
+	first := slices.IndexFunc(all, func(f followerdir.Follower) bool { return f.Valid() && !named(f) }) // relays come first
+	if len(change.RevokeRelays) > 0 && first >= 0 && all[first].Relay == nil && !o.Force {
+		return exit.Errorf(exit.Usage, "no relay would remain for the leaves; add another relay first, or add --force")
+	}
+	plan, _, err := c.Step(nil, nil, int(c.Record().F))
+	if err != nil {
+		return err
+	}
+	plan.Version = epoch.Cofactored
+	if change.Plan(plan, c.Record()); len(plan.Settings) == 0 {
+		plan = nil
+	}
+	if err := changeFollowers(ctx, w, c, &o, plan, "revoke"); err != nil || o.DryRun {
+		return err
+	}
+	for _, f := range all {
+		if named(f) && f.Host != "" {
+			fmt.Fprintf(w.Err, "to delete %s from its machine: edgebft cluster uninstall %s --followers-only --hosts %s\n",
+				f.Name, o.Dir, f.Host)
+			if err := followerdir.SetHost(c.Cluster, f.Name, ""); err != nil {
+				return err
+			}
+		}
+	}
+	fmt.Fprintf(w.text(), "revoked: %s\n", summarize(o.Names))
+	return w.summary(map[string]any{"revoked": o.Names, "epoch": c.Record().Epoch})
+}
+
+// changeFollowers submits a plan, unless it is nil, and then starts or stops the named local relays.
+func changeFollowers(
+	ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions, plan *epoch.Plan, verb string,
+) error {
+	if o.DryRun {
+		return w.dryRun("%s", describeFollowerPlan(plan, verb+" "+summarize(o.Names)))
+	}
+	if plan != nil {
+		guard, err := newToleranceGuard(ctx, c, &MemberOptions{Force: o.Force})
+		if err != nil {
+			return err
+		}
+		if c.Record().Version < plan.Version {
+			fmt.Fprintf(w.Err, "raising the cluster version to %d, which changes of followers need\n", plan.Version)
+		}
+		guard.chooseLeader(plan)
+		if err := w.change(ctx, c, plan); err != nil {
+			return err
+		}
+	}
+	daemon, err := deploy.DaemonOf(w.catalog())
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, relayStartTimeout)
+	defer cancel()
+	return c.SyncRelays(ctx, o.Names, daemon)
+}
+
+func describeFollowerPlan(plan *epoch.Plan, action string) string {
+	if plan == nil {
+		return "need no reconfiguration"
+	}
+	for _, s := range plan.Settings {
+		if enrol.Describe(s) == "" {
+			action += fmt.Sprintf(", set the option %s to %d", s.Name, s.Value)
+		}
+	}
+	return fmt.Sprintf("%s, at cluster version %d", action, plan.Version)
+}

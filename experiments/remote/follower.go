@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	_ "embed"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/deploy/systemd"
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/nettcp"
+)
+
+//go:embed script/follower-start.sh
+var followerStartScript string
+
+// Names on a follower's machine. The follower has its own binary, because a replica may share the machine.
+const (
+	followerUnit     = "edgebft-follower"
+	followerStateDir = "/var/lib/" + followerUnit
+	followerNodeDir  = followerStateDir + "/node"
+	followerUnitFile = "/etc/systemd/system/" + followerUnit + ".service"
+	followerProgram  = "/usr/local/lib/" + followerUnit + "/" + node.DaemonName
+	leafFile         = followerStateDir + "/follower" + followerdir.LeafExt
+	leafListen       = "127.0.0.1:7101"
+)
+
+// parallelLeaves bounds the SSH connections to leaves.
+const parallelLeaves = 8
+
+// DeployFollowers installs or updates followers as systemd services: the named ones, or all remote relays and all
+// leaves that have a host. Relays restart one at a time. A machine that fails its checks is skipped and reported,
+// whereas a relay that does not come up ends the deployment.
+func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...string) ([]Machine, error) {
+	followers, err := followerdir.All(c)
+	if app := c.Resolved().Spec().Own; app != nil {
+		err = cmp.Or(err, rejectStock(o.Programs, app.Name))
+	}
+	if err != nil {
+		return nil, err
+	}
+	followers = slices.DeleteFunc(followers, func(f followerdir.Follower) bool {
+		return f.Host == "" || !f.Valid() || len(names) > 0 && !slices.Contains(names, f.Name)
+	})
+	o.inTurn()
+	list, errs := make([]Machine, len(followers)), make([]error, len(followers))
+	owners := make(map[string]string)
+	var leaves errgroup.Group
+	leaves.SetLimit(parallelLeaves)
+	for i, f := range followers {
+		if other := owners[hostOf(f.Host)]; other != "" {
+			errs[i] = fmt.Errorf("%s and %s would both run on %s; each needs a machine of its own", other, f.Name, f.Host)
+			continue
+		}
+		owners[hostOf(f.Host)] = f.Name
+		if f.Relay == nil {
+			leaves.Go(func() error {
+				list[i], errs[i] = deployFollower(ctx, c, &f, &o)
+				return nil
+			})
+		} else if list[i], errs[i] = deployFollower(ctx, c, &f, &o); errs[i] != nil && len(list[i].Problems) == 0 {
+			break
+		}
+	}
+	_ = leaves.Wait() // the errors are in errs
+	list = slices.DeleteFunc(list, func(m Machine) bool { return m.Follower == "" })
+	if err := errors.Join(errs...); err != nil {
+		return list, goOn(ctx, fmt.Errorf("these followers failed (cluster follower remove revokes lost ones):\n%w", err))
+	}
+	return list, nil
+}
+
+func deployFollower(ctx context.Context, c *node.Cluster, f *followerdir.Follower, o *Options) (Machine, error) {
+	m := o.machineAt(o.destination(f.Host))
+	m.Follower = f.Name
+	if err := checkDestination(m.Destination); err != nil {
+		return m.Machine, m.named(err)
+	}
+	all := []*machine{m}
+	disconnect, err := connect(all)
+	if err != nil {
+		return m.Machine, err
+	}
+	err = lookAtAll(ctx, all, o.Programs, func(m *machine) []string { return m.followerProblems(c, f, o) })
+	if len(m.Problems) > 0 {
+		err = errors.New(strings.Join(m.Problems, "; "))
+	} else if err == nil && !o.Look {
+		err = m.installFollower(ctx, c, f, o)
+	}
+	return m.Machine, m.named(errors.Join(err, disconnect()))
+}
+
+// followerIdentity returns Found.follower for a machine on which the follower is installed.
+func followerIdentity(c *node.Cluster, f *followerdir.Follower) string {
+	if f.Relay != nil {
+		return fmt.Sprintf("%d %s %x", c.ID, f.Name, f.Relay.TLS[:])
+	}
+	return fmt.Sprintf("%d %s %x", c.ID, f.Name, f.Certificate.PublicKey)
+}
+
+// followerOf returns the installed follower, or nil unless it is one of all and is not revoked.
+func (f *Found) followerOf(c *node.Cluster, all []followerdir.Follower) *followerdir.Follower {
+	for i := range all {
+		if all[i].Valid() && f.follower == followerIdentity(c, &all[i]) {
+			return &all[i]
+		}
+	}
+	return nil
+}
+
+func (m *machine) followerProblems(c *node.Cluster, f *followerdir.Follower, o *Options) []string {
+	m.Found.Due, m.Found.Active = false, false // these describe a replica on the same machine
+	found := *m.Found
+	if f.Relay == nil {
+		found.Ahead = 0 // a leaf needs no clock
+	}
+	list := found.serviceProblems()
+	if found.follower != "" && !strings.HasPrefix(found.follower, fmt.Sprintf("%d %s ", c.ID, f.Name)) {
+		list = append(list, "the machine has another follower; use another machine, or cluster uninstall --followers-only")
+	}
+	if f.Relay != nil {
+		seed, err := deploy.ReadSecret(filepath.Join(c.Path(f.Name), node.SeedFile))
+		if err != nil || !ed25519.PublicKey(f.Relay.TLS[:]).Equal(nettcp.TLSKey(seed).Public()) {
+			list = append(list, "this directory lacks the relay's current key; use the copy that enrolled the relay")
+		}
+	}
+	var err error
+	if m.program, err = programFor(found.Processor, o.Programs); err != nil {
+		list = append(list, err.Error())
+	}
+	return list
+}
+
+func (m *machine) installFollower(ctx context.Context, c *node.Cluster, f *followerdir.Follower, o *Options) error {
+	files := append(followerFiles(c, f), file{path: followerProgram, mode: "755", from: m.program, large: true})
+	if err := m.update(ctx, files, o); err != nil {
+		return err
+	}
+	said, err := m.run(ctx, followerStartScript, nil)
+	if err != nil {
+		return err
+	}
+	if m.Started = strings.Contains(said, "started"); m.Started {
+		o.Say("%s: waiting until it is %s", m.label(), node.CanServe)
+	} else if len(m.Changed) > 0 {
+		_, _ = m.run(ctx, "systemctl reload "+followerUnit, nil) // otherwise it reads certificates within a minute
+	}
+	seconds := strconv.Itoa(int(max(o.Wait/time.Second, 1)))
+	_, err = m.run(ctx, waitScript, nil, node.CanServe, seconds, followerUnit, followerProgram)
+	return err
+}
+
+// followerFiles returns the files of a follower's machine, except for the binary.
+func followerFiles(c *node.Cluster, f *followerdir.Follower) []file {
+	files := []file{{path: followerStateDir + "/identity", data: []byte(followerIdentity(c, f) + "\n")}}
+	if f.Relay == nil {
+		const nodeFile = followerNodeDir + "/" + node.NodeFile
+		const args = "--join " + leafFile + " --listen " + leafListen
+		return append(files,
+			file{path: leafFile, mode: "600", from: followerdir.Path(c, f.Name, followerdir.LeafExt)},
+			file{path: nodeFile, data: fmt.Appendf(nil, "# For edgebftd --check.\nnode: %d\nmetrics: %s\n", f.ID, leafListen)},
+			file{path: followerUnitFile, data: bytes.Replace(systemd.FollowerUnit, []byte("--config "+nodeFile), []byte(args), 1)})
+	}
+	for _, name := range c.Files() {
+		files = append(files, file{path: followerStateDir + "/" + name, from: c.Path(name), large: name == c.Restored.File})
+	}
+	for _, name := range []string{node.NodeFile, node.TLSFile, node.SeedFile} {
+		files = append(files, file{path: followerNodeDir + "/" + name, mode: "600", from: c.Path(f.Name + "/" + name)})
+	}
+	return append(files, file{path: followerUnitFile, data: systemd.FollowerUnit})
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/lab"
+	"github.com/edgebft/edgebft/experiments/node"
+)
+
+func clusterFollowerCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "follower", Short: "list, add or remove the relays and leaves that follow the ledger",
+		Long: `Followers verify and execute certified blocks without voting. Relays have a reachable address and exchange
+blocks through PAG. Leaves only dial relays, so they work behind NAT. See docs/operations/followers.md.`,
+	}
+	list := &cobra.Command{
+		Use: "list [DIR]", Short: "show the state of the relays, and list the leaves", Args: cobra.MaximumNArgs(1),
+		Example: "  edgebft cluster follower list edge --evidence proofs",
+	}
+	evidence := list.Flags().String("evidence", "", "directory in which to save the proofs against convicted relays")
+	list.RunE = func(cmd *cobra.Command, args []string) error {
+		return lab.FollowerList(cmd.Context(), c.io(), append(args, clusterDir)[0], *evidence)
+	}
+	cmd.AddCommand(list, followerAddCommand(c), followerRemoveCommand(c))
+	return cmd
+}
+
+func followerAddCommand(c *common) *cobra.Command {
+	o := lab.FollowerOptions{}
+	cmd := &cobra.Command{
+		Use: "add [DIR] NAME...", Short: "enrol relays, or write the files with which leaves join",
+		Long: `For relay-0 to relay-127, creates DIR/NAME and has the members enrol the relays in one reconfiguration. Local
+relays start at once. No replica restarts.
+
+For leaf-NAME, writes DIR/followers/NAME.leaf, even while the cluster is down. Copy that file to the leaf's machine
+and run: edgebftd --join FILE
+
+The command is idempotent. An existing follower keeps its key; to replace the key, remove the follower first.`,
+		Example: `  edgebft cluster follower add edge relay-0 relay-1 --address 192.168.1.21,192.168.1.22 --user root
+  edgebft cluster follower add edge leaf-depot --count 20`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := followerArgs(&o, args); err != nil {
+				return err
+			}
+			for _, name := range []string{"count", "block", "round"} {
+				if f := cmd.Flag(name); f.Changed && f.Value.String() == f.DefValue {
+					return exit.Errorf(exit.Usage, "--%s must be positive", name)
+				}
+			}
+			return lab.FollowerAdd(cmd.Context(), c.io(), o)
+		},
+	}
+	f := cmd.Flags()
+	f.StringSliceVar(&o.Addresses, "address", nil,
+		"addresses of the relays, in order, as host (port 7100) or host:port (default: this machine)")
+	f.DurationVar(&o.Round, "round", 0,
+		"gossip round of all relays, above 20 times the one-way delay (initially 500ms with private addresses, else 2s)")
+	f.IntVar(&o.Block, "block", 0, "change the number of operations per certified block; 1 certifies every batch")
+	f.BoolVar(&o.Readmit, "readmit", false, "lift the convictions of the named relays")
+	f.IntVar(&o.Count, "count", 0, "add this many leaves, named NAME-0, NAME-1 and so on")
+	f.StringSliceVar(&o.Hosts, "hosts", nil,
+		"SSH destinations on which to install the followers, in order (default: a relay's address; none for a leaf)")
+	f.StringVar(&o.SSH.User, "user", "", "SSH user on the followers' hosts; also installs the followers")
+	f.StringVar(&o.SSH.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")
+	f.StringSliceVar(&o.SSH.Programs, "program", nil, "daemon binaries for the hosts' architectures")
+	f.BoolVar(&o.Force, "force", false, "try even if no quorum answers on its status ports")
+	dryRunFlag(f, &o.DryRun)
+	return cmd
+}
+
+func followerRemoveCommand(c *common) *cobra.Command {
+	o := lab.FollowerOptions{}
+	cmd := &cobra.Command{
+		Use: "remove [DIR] NAME...", Short: "revoke relays or leaves", Args: cobra.MinimumNArgs(1),
+		Long: `Has the members revoke the followers in one reconfiguration, and stops local relays. A leaf can also be named
+by its id, as in the relays' logs: leaf-ID. Keys and data are not deleted.`,
+		Example: "  edgebft cluster follower remove edge relay-1 leaf-depot-7",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := followerArgs(&o, args); err != nil {
+				return err
+			}
+			return lab.FollowerRemove(cmd.Context(), c.io(), o)
+		},
+	}
+	cmd.Flags().BoolVar(&o.Force, "force", false, "remove the last relay despite leaves, and try without a visible quorum")
+	dryRunFlag(cmd.Flags(), &o.DryRun)
+	return cmd
+}
+
+// followerArgs reads [DIR] NAME... into the options.
+func followerArgs(o *lab.FollowerOptions, args []string) error {
+	o.Dir, o.Names = clusterDir, args
+	_, missing := os.Stat(filepath.Join(args[0], node.ClusterFile))
+	if missing == nil || len(args) > 1 && !strings.HasPrefix(args[0], "relay-") && !strings.HasPrefix(args[0], "leaf-") {
+		o.Dir, o.Names = args[0], args[1:]
+	}
+	if len(o.Names) == 0 {
+		return exit.Errorf(exit.Usage, "name the followers after the directory: relay-N or leaf-NAME")
+	}
+	return nil
+}
