@@ -42,7 +42,7 @@ type Pull struct {
 // Blocks (BLOCKS) carries consecutive encoded pieces.
 type Blocks struct {
 	ID     uint64
-	Pieces [][]byte
+	Pieces [][]byte `msg:",limit=1310720"`
 	// Latest is the sender's latest certificate if Pull.Limit cut the reply short.
 	Latest *smr.Certificate
 }

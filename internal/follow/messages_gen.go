@@ -61,12 +61,12 @@ func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Pieces")
 		return
 	}
-	if zb0002 > z2c18a699limitArrays {
+	if zb0002 > 1310720 {
 		err = msgp.ErrLimitExceeded
 		return
 	}
 	if cap(z.Pieces) >= int(zb0002) {
-		z.Pieces = z.Pieces[:zb0002]
+		z.Pieces = (z.Pieces)[:zb0002]
 	} else {
 		z.Pieces = make([][]byte, zb0002)
 	}
@@ -77,7 +77,7 @@ func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			err = msgp.WrapError(err, "Pieces", za0002)
 			return
 		}
-		if zb0003 > z2c18a699limitArrays {
+		if zb0003 > 1310720 {
 			err = msgp.ErrLimitExceeded
 			return
 		}
@@ -259,7 +259,7 @@ func (z *Head) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Barred) >= int(zb0002) {
-		z.Barred = z.Barred[:zb0002]
+		z.Barred = (z.Barred)[:zb0002]
 	} else {
 		z.Barred = make([]protocols.NodeID, zb0002)
 	}
@@ -286,7 +286,7 @@ func (z *Head) Msgsize() (s int) {
 	} else {
 		s += z.Latest.Msgsize()
 	}
-	s += msgp.BoolSize + msgp.ArrayHeaderSize + (len(z.Barred) * msgp.Int32Size)
+	s += msgp.BoolSize + msgp.ArrayHeaderSize + (len(z.Barred) * (msgp.Int32Size))
 	return
 }
 
@@ -335,7 +335,7 @@ func (z *Links) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Links) >= int(zb0002) {
-		z.Links = z.Links[:zb0002]
+		z.Links = (z.Links)[:zb0002]
 	} else {
 		z.Links = make([]epoch.Link, zb0002)
 	}
@@ -422,7 +422,7 @@ func (z *Piece) MarshalMsg(b []byte) (o []byte, err error) {
 	}
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Proof)))
 	for za0002 := range z.Proof {
-		o = msgp.AppendBytes(o, z.Proof[za0002][:])
+		o = msgp.AppendBytes(o, (z.Proof[za0002])[:])
 	}
 	return
 }
@@ -460,7 +460,7 @@ func (z *Piece) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -482,12 +482,12 @@ func (z *Piece) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Proof) >= int(zb0003) {
-		z.Proof = z.Proof[:zb0003]
+		z.Proof = (z.Proof)[:zb0003]
 	} else {
 		z.Proof = make([]protocols.Digest, zb0003)
 	}
 	for za0002 := range z.Proof {
-		bts, err = canonical.ReadExactBytes(bts, z.Proof[za0002][:])
+		bts, err = canonical.ReadExactBytes(bts, (z.Proof[za0002])[:])
 		if err != nil {
 			err = msgp.WrapError(err, "Proof", za0002)
 			return
@@ -503,7 +503,7 @@ func (z *Piece) Msgsize() (s int) {
 	for za0001 := range z.Requests {
 		s += z.Requests[za0001].Msgsize()
 	}
-	s += msgp.ArrayHeaderSize + (len(z.Proof) * (32 * msgp.ByteSize))
+	s += msgp.ArrayHeaderSize + (len(z.Proof) * (32 * (msgp.ByteSize)))
 	return
 }
 

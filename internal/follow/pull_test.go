@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+func TestWaitingLeafGetsABlockAfterOneDelay(t *testing.T) {
+	w := newWorld(t)
+	relay := w.relay()
+	leaf := w.leaf(relay, w.relay())
+	w.run(time.Minute + 500*time.Millisecond)
+	require.Zero(t, leaf.Status().Switches, "an idle ledger is not a fault")
+	require.Nil(t, leaf.Status().AgeMS)
+	require.Less(t, leaf.sent, 1500)
+	w.publish(1, 8, relay)
+	w.run(step)
+	w.requireCurrent(leaf)
+	require.Equal(t, relay.id, leaf.Status().Upstream)
+}
+
+func TestLeafLeavesAFaultyRelay(t *testing.T) {
+	for _, c := range []struct {
+		attack string
+		named  bool
+	}{
+		{"crash", false},
+		{"withhold", false},
+		{"trickle", false},
+		{"forge-state", false},
+		{"forge-block", true},
+		{"forge-certificate", true},
+		{"forge-link", true},
+	} {
+		t.Run(c.attack, func(t *testing.T) {
+			w := newWorld(t)
+			faulty, correct := w.add(Config{Retain: 1 << 20}, c.attack), w.relay()
+			leaf := w.leaf(faulty, correct)
+			w.run(2 * time.Second)
+			require.Equal(t, faulty.id, leaf.Status().Upstream)
+			faulty.down = c.attack == "crash"
+			w.publish(100, 8, faulty, correct)
+			w.run(8 * time.Second)
+			w.requireCurrent(leaf)
+			s := leaf.Status()
+			require.Equal(t, correct.id, s.Upstream)
+			require.Equal(t, c.named, slices.Equal(s.Suspects, protocols.Group{faulty.id}))
+			require.Zero(t, s.Transfers, "one relay cannot force a state transfer")
+			require.Zero(t, s.Epoch)
+		})
+	}
+}
+
+func TestStatusShowsAnOutage(t *testing.T) {
+	w := newWorld(t)
+	relay := w.relay()
+	leaf := w.leaf(relay)
+	w.publish(1, 8, relay)
+	w.run(2 * step)
+	relay.down = true
+	w.publish(1, 8, relay)
+	w.run(time.Minute)
+	s := leaf.Status()
+	require.Equal(t, protocols.Nobody, s.Upstream)
+	require.Equal(t, []int64{60_000, 60_000}, []int64{*s.AgeMS, *s.ContactAgeMS})
+	relay.down = false
+	w.run(5 * time.Second)
+	w.requireCurrent(leaf)
+}
+
+func TestPatientFollowerPullsOnlyWhatGossipMissed(t *testing.T) {
+	w := newWorld(t)
+	relay := w.relay()
+	n := w.leaf(relay)
+	n.SetPatience(2 * time.Second)
+	w.run(time.Second)
+	w.publish(1, 1000, relay)
+	w.publish(9, 1000, relay, n)
+	w.run(2*time.Second - step)
+	require.Zero(t, n.Status().Applied)
+	w.run(3 * step)
+	w.requireCurrent(n)
+	require.Less(t, relay.sent, 2*testBlock*1000)
+
+	w.publish(1, 1000, relay) // no later piece reveals this loss
+	w.run(5 * time.Second)
+	w.requireCurrent(n)
+	require.Equal(t, []uint64{9, 2}, []uint64{n.Status().Offered, n.Status().Pulled})
+}
+
+func TestFallbackIsUsedOnlyWhilePreferredPeersAreBehind(t *testing.T) {
+	w := newWorld(t)
+	agent, relay := w.relay(), w.relay()
+	n := w.add(Config{Peers: func(*epoch.Record) (_, _ protocols.Group) {
+		return protocols.Group{relay.id}, protocols.Group{agent.id}
+	}}, "")
+	block := w.certify(8)
+	agent.OfferPiece(0, block)
+	w.run(20 * time.Second)
+	w.requireCurrent(n)
+	relay.OfferPiece(0, block)
+	w.run(fallbackTenure + maxPark)
+	require.Equal(t, relay.id, n.Status().Upstream)
+}
+
+// At 32 kbit/s one piece takes several times the initial timeout, and the state ten times the initial allowance.
+func TestCatchUpOverAThinLink(t *testing.T) {
+	for name, retain := range map[string]int{"blocks": 1 << 30, "state": 1} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			a, b := w.add(Config{Retain: retain}, ""), w.add(Config{Retain: retain}, "")
+			w.publish(10, 30_000, a, b)
+			leaf := w.leaf(a, b)
+			leaf.rate = 4000
+			w.run(400 * time.Second) // the payload alone takes 300 s
+			w.requireCurrent(leaf)
+			require.Empty(t, leaf.Status().Suspects)
+		})
+	}
+}

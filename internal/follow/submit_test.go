@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// submitter is a leaf of two relays that record the operations instead of ordering them.
+type submitter struct {
+	*world
+	node    *testNode
+	ordered []func(error) // completes an operation with itself as the result
+	results []string
+	errs    []error
+}
+
+func newSubmitter(t *testing.T) *submitter {
+	s := &submitter{world: newWorld(t)}
+	c := Config{Order: func(op []byte, done func([]byte, error)) {
+		s.ordered = append(s.ordered, func(err error) { done(op, err) })
+	}}
+	s.node = s.leaf(s.add(c, ""), s.add(c, ""))
+	return s
+}
+
+func (s *submitter) submit(op string) {
+	s.node.Submit([]byte(op), func(result []byte, err error) {
+		s.results, s.errs = append(s.results, string(result)), append(s.errs, err)
+	})
+}
+
+func TestSubmitQueuesBeyondTheLimitInFlight(t *testing.T) {
+	s, ops := newSubmitter(t), strings.Fields("a b c d e f")
+	for _, op := range ops {
+		s.submit(op)
+	}
+	s.run(tick)
+	require.Len(t, s.ordered, maxInFlight)
+	requireRefusal(t, s.nodes[0].ask(s.node.id, new(Submit)), "the limit of 4 operations in flight")
+	for i := range ops {
+		s.ordered[i](nil)
+		s.run(2 * step)
+	}
+	require.Equal(t, ops, s.results)
+	require.NoError(t, errors.Join(s.errs...))
+}
+
+func TestSubmitNeverResendsAndLeavesARelayThatDropsOperations(t *testing.T) {
+	s := newSubmitter(t)
+	s.submit("a")
+	s.run(resultTimeout + 2*maxPark)
+	require.Len(t, s.ordered, 1)
+	s.ordered[0](nil)
+	s.run(tick)
+	require.Equal(t, []error{ErrOutcomeUnknown}, s.errs)
+	require.Equal(t, s.nodes[1].id, s.node.Status().Upstream)
+}
+
+func TestSubmitReportsWhatWasNotSubmitted(t *testing.T) {
+	s := newSubmitter(t)
+	requireRefusal(t, s.nodes[0].ask(1, &Submit{Op: new(epoch.Change).Op()}), "reserved")
+	s.nodes[0].down, s.nodes[1].down = true, true
+	s.submit(strings.Repeat("x", protocols.MaxOperation+1))
+	for range maxSubmissions + 1 {
+		s.submit("a")
+	}
+	s.run(queueTimeout + tick)
+	require.Len(t, s.errs, maxSubmissions+2)
+	require.ErrorContains(t, s.errs[0], "1048577 bytes; the limit is 1048576")
+	require.ErrorContains(t, s.errs[1], "the limit of 1024 pending operations")
+	require.ErrorContains(t, s.errs[2], "not submitted: no upstream")
+	require.Empty(t, s.ordered)
+}

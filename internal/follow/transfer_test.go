@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// countedState counts the states that are not released.
+type countedState struct {
+	memoryState
+	open *int
+}
+
+func (s *countedState) Release() { *s.open-- }
+
+func TestTransferLeavesAFaultySource(t *testing.T) {
+	for attack, named := range map[string]bool{"forge-state": true, "trickle": false} {
+		t.Run(attack, func(t *testing.T) {
+			w, open, made := newWorld(t), 0, 0
+			faulty, correct := w.add(Config{Retain: 1}, attack), w.add(Config{Retain: 1}, "")
+			w.publish(10, 10_000, faulty, correct)
+			leaf := w.leaf(faulty, correct)
+			for _, n := range w.nodes {
+				n.cfg.NewState = func() protocols.State {
+					open, made = open+1, made+1
+					return &countedState{open: &open}
+				}
+			}
+			w.run(8 * time.Second)
+			w.requireCurrent(leaf)
+			require.EqualValues(t, 1, leaf.Status().Transfers)
+			require.Equal(t, named, slices.Equal(leaf.Status().Suspects, protocols.Group{faulty.id}))
+
+			w.run(snapshotLife + tick)
+			require.Equal(t, 4, made, "each source was tried once")
+			require.Zero(t, open)
+		})
+	}
+}
+
+func TestBlocksAreAppliedDuringATransfer(t *testing.T) {
+	w := newWorld(t)
+	trickler, first := w.add(Config{Retain: 1}, "trickle"), w.certify(1000)
+	trickler.OfferPiece(0, first)
+	w.publish(1, 1000, trickler)
+	leaf := w.leaf(trickler)
+	w.run(2 * time.Second)
+	require.True(t, leaf.transfer.active)
+	leaf.OfferPiece(0, first)
+	w.run(3 * time.Second)
+	w.requireCurrent(leaf)
+	require.Zero(t, leaf.Status().Transfers)
+}
+
+func TestTransferRejectsBadReplies(t *testing.T) {
+	for note, forge := range map[string]func(*State){
+		"the current limit is 67108864": func(m *State) { m.Size = math.MaxUint64 },
+		"a part has 0 bytes":            func(m *State) { m.Data = nil },
+		"but 1 remain":                  func(m *State) { m.Size = 1 },
+		"does not verify":               func(m *State) { m.Certificate.Root[0]++ },
+		"after 9 operations":            func(m *State) { m.Data[7]++ },
+	} {
+		w := newWorld(t)
+		relay := w.add(Config{}, "")
+		w.publish(2, 8, relay)
+		leaf := w.leaf(relay)
+		w.run(2 * step)
+		m := relay.ask(leaf.id, scripted.Sent[*GetState](leaf.host)[0]).(*State)
+		forge(m)
+		leaf.Deliver(relay.id, m)
+		require.Zero(t, leaf.Status().Applied)
+		require.Contains(t, leaf.host.Events[0].Note, note)
+		require.Equal(t, relay.id, leaf.host.Events[0].Peer)
+		w.run(10 * time.Second)
+		w.requireCurrent(leaf)
+	}
+}
