@@ -72,7 +72,7 @@ func (b *byzantine) Timeout(*adversary.Actor, uint64) {
 // firstPiece returns a private copy of the first piece of BLOCKS, and nil for other messages.
 func firstPiece(m protocols.WireMessage) *Piece {
 	if b, ok := m.(*Blocks); ok && len(b.Pieces) > 0 {
-		if p, err := (*Cache)(nil).decode(bytes.Clone(b.Pieces[0])); err == nil {
+		if p, err := (*Cache)(nil).decode(bytes.Clone(b.Pieces[0].Bytes)); err == nil {
 			return p
 		}
 	}
@@ -89,7 +89,7 @@ func withhold(m protocols.WireMessage, _ uint64) protocols.WireMessage {
 func forgeBlock(m protocols.WireMessage, _ uint64) protocols.WireMessage {
 	if p := firstPiece(m); p != nil {
 		p.Requests[0].Op = append([]byte{1}, p.Requests[0].Op...)
-		return &Blocks{ID: idOf(m), Pieces: [][]byte{marshal(nil, p)}}
+		return &Blocks{ID: idOf(m), Pieces: []Encoded{{marshal(nil, p)}}}
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func forgeBlock(m protocols.WireMessage, _ uint64) protocols.WireMessage {
 func forgeCertificate(m protocols.WireMessage, _ uint64) protocols.WireMessage {
 	if p := firstPiece(m); p != nil {
 		p.Certificate.Root[0] ^= 1
-		return &Blocks{ID: idOf(m), Pieces: [][]byte{marshal(nil, p)}}
+		return &Blocks{ID: idOf(m), Pieces: []Encoded{{marshal(nil, p)}}}
 	}
 	if head, ok := m.(*Head); ok && head.Latest != nil {
 		c := *head.Latest

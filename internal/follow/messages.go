@@ -11,7 +11,7 @@ import (
 //go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
 //go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
 
-//msgp:tuple Piece Pull Blocks Peek Head Links GetState State Submit Result Refused
+//msgp:tuple Piece Encoded Pull Blocks Peek Head Links GetState State Submit Result Refused
 //msgp:limit arrays:4096 maps:0
 //msgp:replace protocols.Digest with:[32]byte
 //msgp:replace protocols.NodeID with:int32
@@ -24,6 +24,11 @@ type Piece struct {
 	Requests []protocols.Request
 	// Proof is the Merkle path of the requests. It is empty for a whole block.
 	Proof []protocols.Digest
+}
+
+// Encoded is an encoded Piece. It is a struct so that its size and the number of pieces have separate limits.
+type Encoded struct {
+	Bytes []byte `msg:",zerocopy,limit=1310720"`
 }
 
 // Pull (PULL) asks for the requests after position After. The reply is BLOCKS, or HEAD if they are not retained.
@@ -42,7 +47,7 @@ type Pull struct {
 // Blocks (BLOCKS) carries consecutive encoded pieces.
 type Blocks struct {
 	ID     uint64
-	Pieces [][]byte `msg:",limit=1310720"`
+	Pieces []Encoded
 	// Latest is the sender's latest certificate if Pull.Limit cut the reply short.
 	Latest *smr.Certificate
 }

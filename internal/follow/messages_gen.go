@@ -24,7 +24,9 @@ func (z *Blocks) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendUint64(o, z.ID)
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Pieces)))
 	for za0002 := range z.Pieces {
-		o = msgp.AppendBytes(o, z.Pieces[za0002])
+		// array header, size 1
+		o = append(o, 0x91)
+		o = msgp.AppendBytes(o, z.Pieces[za0002].Bytes)
 	}
 	if z.Latest == nil {
 		o = msgp.AppendNil(o)
@@ -61,37 +63,42 @@ func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Pieces")
 		return
 	}
-	if zb0002 > 1310720 {
+	if zb0002 > z2c18a699limitArrays {
 		err = msgp.ErrLimitExceeded
 		return
 	}
 	if cap(z.Pieces) >= int(zb0002) {
 		z.Pieces = (z.Pieces)[:zb0002]
 	} else {
-		z.Pieces = make([][]byte, zb0002)
+		z.Pieces = make([]Encoded, zb0002)
 	}
 	for za0002 := range z.Pieces {
 		var zb0003 uint32
-		zb0003, bts, err = canonical.ReadBytesHeader(bts)
+		zb0003, bts, err = canonical.ReadArrayHeaderBytes(bts)
 		if err != nil {
 			err = msgp.WrapError(err, "Pieces", za0002)
 			return
 		}
-		if zb0003 > 1310720 {
+		if zb0003 != 1 {
+			err = msgp.ArrayError{Wanted: 1, Got: zb0003}
+			return
+		}
+		var zb0004 uint32
+		zb0004, bts, err = canonical.ReadBytesHeader(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Pieces", za0002, "Bytes")
+			return
+		}
+		if zb0004 > 1310720 {
 			err = msgp.ErrLimitExceeded
 			return
 		}
-		if z.Pieces[za0002] == nil || uint32(cap(z.Pieces[za0002])) < zb0003 {
-			z.Pieces[za0002] = make([]byte, zb0003)
-		} else {
-			z.Pieces[za0002] = z.Pieces[za0002][:zb0003]
-		}
-		if uint32(len(bts)) < zb0003 {
+		if uint32(len(bts)) < zb0004 {
 			err = msgp.ErrShortBytes
 			return
 		}
-		copy(z.Pieces[za0002], bts[:zb0003])
-		bts = bts[zb0003:]
+		z.Pieces[za0002].Bytes = bts[:zb0004]
+		bts = bts[zb0004:]
 	}
 	if msgp.IsNil(bts) {
 		bts, err = msgp.ReadNilBytes(bts)
@@ -117,13 +124,60 @@ func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 func (z *Blocks) Msgsize() (s int) {
 	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize
 	for za0002 := range z.Pieces {
-		s += msgp.BytesPrefixSize + len(z.Pieces[za0002])
+		s += 1 + msgp.BytesPrefixSize + len(z.Pieces[za0002].Bytes)
 	}
 	if z.Latest == nil {
 		s += msgp.NilSize
 	} else {
 		s += z.Latest.Msgsize()
 	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *Encoded) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 1
+	o = append(o, 0x91)
+	o = msgp.AppendBytes(o, z.Bytes)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Encoded) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 1 {
+		err = msgp.ArrayError{Wanted: 1, Got: zb0001}
+		return
+	}
+	var zb0002 uint32
+	zb0002, bts, err = canonical.ReadBytesHeader(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Bytes")
+		return
+	}
+	if zb0002 > 1310720 {
+		err = msgp.ErrLimitExceeded
+		return
+	}
+	if uint32(len(bts)) < zb0002 {
+		err = msgp.ErrShortBytes
+		return
+	}
+	z.Bytes = bts[:zb0002]
+	bts = bts[zb0002:]
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *Encoded) Msgsize() (s int) {
+	s = 1 + msgp.BytesPrefixSize + len(z.Bytes)
 	return
 }
 
@@ -815,6 +869,9 @@ func (z *Submit) Msgsize() (s int) {
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Blocks) Canonical() any { return z }
+
+// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
+func (z *Encoded) Canonical() any { return z }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *GetState) Canonical() any { return z }

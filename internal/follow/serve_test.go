@@ -69,7 +69,7 @@ func FuzzFollower(f *testing.F) {
 	}
 	f.Add(Encode(&Pull{After: math.MaxUint64, Wait: true}))
 	f.Add(Encode(&GetState{Applied: testBlock, Offset: math.MaxUint64}))
-	f.Add(Encode(&Blocks{Pieces: [][]byte{marshal(nil, part(block, 0, 1)), marshal(nil, block), nil}}))
+	f.Add(Encode(&Blocks{Pieces: []Encoded{{marshal(nil, part(block, 0, 1))}, {marshal(nil, block)}, {}}}))
 	f.Add(Encode(&Head{Latest: &block.Certificate, HasState: true}))
 	f.Add(Encode(&Links{Links: []epoch.Link{{Record: epoch.Record{Epoch: 1}}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {

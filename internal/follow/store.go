@@ -34,14 +34,14 @@ func (s *store) add(block []stored, retain int) {
 
 // read returns consecutive pieces for the positions from after+1 to until: at most limit bytes, or one piece. end is
 // the position that they reach.
-func (s *store) read(after, until uint64, limit int) (pieces [][]byte, end uint64) {
+func (s *store) read(after, until uint64, limit int) (pieces []Encoded, end uint64) {
 	first := sort.Search(len(s.pieces), func(i int) bool { return s.pieces[i].end > after })
 	end = after
 	for _, p := range s.pieces[first:] {
 		if limit -= len(p.encoded); p.start > end || end >= until || limit < 0 && len(pieces) > 0 {
 			break
 		}
-		pieces, end = append(pieces, p.encoded), p.end
+		pieces, end = append(pieces, Encoded{p.encoded}), p.end
 	}
 	return pieces, end
 }
