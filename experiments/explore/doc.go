@@ -50,6 +50,9 @@
 // Gossip is explored under its own name (pag): members crash, pause, leave, rejoin and attack while the committee is
 // almost idle, and [observe.Gossip] checks them.
 //
+// The strategy followers, which runs only if it is named, adds relays and leaves to a cluster. Correct followers must
+// have only certified states and must reach the last certified block, and no correct relay may be barred.
+//
 // In a schedule with the marketplace the agreed order is replayed on a further copy, which is compared with
 // an independent model of it.
 //

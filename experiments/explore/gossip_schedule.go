@@ -29,7 +29,7 @@ var gossipStrategies = []Strategy{
 
 // Selection returns the argument for NewSpace that explores the protocol of a scenario.
 func Selection(s *scenario.Scenario) string {
-	if s.Gossip != nil {
+	if s.Gossip != nil && !s.Gossip.Blocks() {
 		return scenario.WayPAG
 	}
 	return s.Selection()

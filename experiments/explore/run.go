@@ -45,6 +45,7 @@ type simulation struct {
 	own        *workloads.Workload // nil for built-in applications
 	scheme     protocols.AppScheme // signs for market and own
 	progress   *progress
+	certified  *certified // nil without followers
 	judges     *judges
 	anarchy    *observe.Anarchy // nil for protocols that anarchy does not excuse
 	loads      []*load.Closed   // of correct clients
@@ -120,7 +121,10 @@ func (x *simulation) build(r *Simulator) error {
 	if x.market != nil {
 		observers = append(observers, x.market)
 	}
-	if x.Gossip != nil {
+	if s.Gossip.Tiered() { // the assembly checks roots and accountability
+		x.certified = &certified{faulty: x.Faulty}
+		observers = append(observers, x.certified)
+	} else if x.Gossip != nil {
 		observers = append(observers, x.judgeGossip())
 	}
 	if x.anarchy, err = x.Anarchy(); err != nil {
@@ -178,6 +182,10 @@ func (x *simulation) run() (Outcome, error) {
 		err = x.advance(min(end, x.Sim.Now().Add(step)))
 		step = max(firstSlice, min(2*step, bound/64))
 	}
+	lagging := protocols.Nobody
+	if err == nil && x.certified != nil && x.settled() {
+		lagging, err = x.awaitFollowers()
+	}
 	exhausted := x.steps >= overrun*Budget
 	out, ended := x.outcome(err)
 	if ended {
@@ -193,6 +201,8 @@ func (x *simulation) run() (Outcome, error) {
 	case !x.settled():
 		out.Verdict, out.Invariant, out.Node = NoProgress, "convergence", x.progress.behind(x.target)
 		out.Detail = fmt.Sprintf("replica %d did not catch up within %s after GST (%s)", out.Node, bound.Round(time.Millisecond), x.progress)
+	case lagging != protocols.Nobody:
+		out.Verdict, out.Invariant, out.Node, out.Detail = NoProgress, "following", lagging, x.describeLag(lagging)
 	case !out.Anarchy:
 		x.judges.finish(&out)
 	}

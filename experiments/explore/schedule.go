@@ -45,6 +45,9 @@ func (sp *Space) Draw(seed int64) Schedule {
 	if periodic, ok := sp.periodic(); ok && seed > 0 && seed%throughputEvery == 0 {
 		st = periodic
 	}
+	if st.Name == followersStrategy {
+		return sp.drawFollowers(seed, st)
+	}
 	if st.throughput {
 		return sp.drawThroughput(seed, st)
 	}

@@ -203,7 +203,7 @@ func (sh *shrinker) requests() bool {
 				return false
 			}
 		}
-		if s.Gossip != nil && shorter.Std() < CalmAt(s)+aftermath(s.Gossip) { // otherwise the run fails for lack of time
+		if s.Gossip != nil && !s.Gossip.Blocks() && shorter.Std() < CalmAt(s)+aftermath(s.Gossip) { // otherwise the run fails for lack of time
 			return false
 		}
 		s.Schedule.For = min(s.Schedule.For, shorter)
@@ -262,6 +262,9 @@ func (sh *shrinker) members() bool {
 		return false
 	}
 	changed := false
+	for sh.try(func(s *scenario.Scenario) bool { s.Gossip.Leaves--; return s.Gossip.Leaves >= 0 }) {
+		changed = true
+	}
 	for by := sh.best.Scenario.Gossip.Nodes / 2; by > 0; by /= 2 {
 		for sh.try(func(s *scenario.Scenario) bool { s.Gossip.Nodes -= by; return s.Gossip.Nodes > 0 }) {
 			changed = true

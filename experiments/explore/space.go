@@ -45,8 +45,8 @@ type Space struct {
 // that apply to the protocol.
 func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, error) {
 	gossip := protocol == scenario.WayPAG
-	if gossip {
-		protocol = committee
+	if gossip { // relays run PAG too, but their schedules are those of a cluster
+		protocol, gossip = committee, !slices.Equal(names, []string{followersStrategy})
 	}
 	e, compose, err := c.Select(protocol)
 	if err != nil {
@@ -159,7 +159,7 @@ func (sp *Space) choose(names []string) error {
 	for _, s := range strategies {
 		if why := sp.unusable(s); why == "" {
 			usable = append(usable, s.Name)
-			if !s.throughput {
+			if !s.throughput && s.Name != followersStrategy {
 				usual = append(usual, s.Name)
 			}
 		}
@@ -212,6 +212,10 @@ func (sp *Space) unusable(s Strategy) string {
 	}
 	if s.throughput && sp.entry.Throughput.AfterGST == 0 {
 		return "it declares no share of its fault-free throughput (Entry.Throughput)"
+	}
+	certifies := slices.ContainsFunc(sp.entry.Options, func(o protocols.Option) bool { return o.Name == scenario.BlockOption })
+	if s.Name == followersStrategy && (!certifies || sp.entry.FaultModel == protocols.Crash) {
+		return "it certifies no blocks; use a Byzantine fault tolerant protocol"
 	}
 	if s.members {
 		if _, err := epoch.Of(sp.entry, epoch.Founding(sp.entry.FaultModel, make([]epoch.Member, sp.entry.Replicas(1)), 1, 1, nil), epoch.Options{Joins: true}); err != nil {

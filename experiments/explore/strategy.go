@@ -70,6 +70,11 @@ var strategies = []Strategy{
 	{Name: scenario.Rounds, Doc: "one identity is shared by two replicas, and each phase of the first rounds has its own partition", weight: 12, byzantine: 2, attack: "twins", shape: (*Space).sampleRounds},
 	{Name: scenario.Forks, Doc: "certificates are hidden from all but one replica, so that competing branches grow; for protocols on kit/blockchain only", weight: 40, shape: (*Space).growForks},
 	{Name: "delays", Doc: "no faults: random delays and contention, and timers of any length", weight: 4, faults: []string{"slow-link"}},
+	{
+		Name: followersStrategy, weight: 10, faults: append([]string{"crash", "crash", "pause", "clock"}, memberLinks...),
+		Doc: "relays and leaves follow the cluster under crashes, lost disks, wrong clocks, bad links and Byzantine relays; " +
+			"runs only if named",
+	},
 	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, throughput: true},
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/baseline"
 	"github.com/edgebft/edgebft/pag/blocks"
@@ -66,6 +67,7 @@ func TestMessagesHaveOneEncoding(t *testing.T) {
 	tables := map[string]*protocols.MessageTable{
 		"pag": protocols.NewMessageTable(pag.MessageTypes()), "gossip": protocols.NewMessageTable(baseline.MessageTypes()),
 		"roster": protocols.NewMessageTable(roster.MessageTypes()), "blocks": protocols.NewMessageTable(blocks.MessageTypes()),
+		"followers": protocols.NewMessageTable(relay.MessageTypes()),
 	}
 	registry := run.Catalog().Registry
 	for _, name := range registry.Names() {
