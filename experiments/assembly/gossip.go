@@ -91,7 +91,7 @@ func (a *Assembly) follow(app func() protocols.Application) (func() protocols.Ap
 	g.Sources = make([]protocols.Node, s.Machines())
 	g.Blocks = &blocks.Config{
 		N: s.N, F: s.F, Block: uint64(a.Config.Options.Int(scenario.BlockOption)), Validators: agents,
-		Gossip: g.Config, Piece: int(g.way.PieceBytes), NewApplication: app,
+		Gossip: g.Config, Piece: int(g.way.PieceBytes), NewApplication: app, Protocol: a.Entry,
 	}
 	if g.way.Evict {
 		r := &roster.Config{Judge: netsim.JudgeOf(&a.Kernel)}

@@ -163,11 +163,14 @@ func (f *Follower) Deliver(from protocols.NodeID, m protocols.WireMessage) {
 }
 
 // Timeout implements protocols.Node.
-func (f *Follower) Timeout(t protocols.Timer) {
+func (f *Follower) Timeout(t protocols.Timer) { f.HandleTimeout(t) }
+
+// HandleTimeout handles a timer if it is the follower's, and reports whether it is.
+func (f *Follower) HandleTimeout(t protocols.Timer) bool {
 	switch {
 	case t.Path != f.env.Path():
 		if f.reader == nil || !f.reader.Timeout(t) {
-			return
+			return false
 		}
 	case t.Kind == timerWake:
 		f.wakeTimer = 0
@@ -184,6 +187,7 @@ func (f *Follower) Timeout(t protocols.Timer) {
 		}
 	}
 	f.proceed()
+	return true
 }
 
 // proceed ends every handler: it sends the replies and requests that have become possible.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag/roster"
@@ -40,9 +41,9 @@ func TestCatchUp(t *testing.T) {
 			require.True(t, w.Answered(t, time.Minute, total))
 			w.Run(t, 30*time.Second)
 			late := w.edges[3]
-			require.GreaterOrEqual(t, late.state.at.Applied, uint64(total))
+			require.GreaterOrEqual(t, late.machine.Certificate().Applied, uint64(total))
 			app, _ := late.State()
-			require.Equal(t, late.state.at.Root, app.Root())
+			require.Equal(t, late.machine.Certificate().Root, app.Root())
 			// It was excluded as unresponsive, and asked to be let in again.
 			epochs := w.validators[0].Epochs()
 			require.False(t, slices.Contains(epochs[1].Members, firstEdge+3))
@@ -80,11 +81,17 @@ func (e falseEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 		return b
 	}
 	switch x := m.(type) {
-	case *Piece:
-		p := *x
-		p.Proof = flip(p.Proof)
-		m = &p
-	case *State:
+	case *follow.Blocks:
+		if len(x.Pieces) > 0 {
+			m = &follow.Blocks{ID: x.ID, Pieces: []follow.Encoded{{Bytes: flip(x.Pieces[0].Bytes)}}}
+		}
+	case *follow.Head:
+		if x.Latest != nil {
+			c := *x.Latest
+			c.Root[0] ^= 1
+			m = &follow.Head{ID: x.ID, Latest: &c, HasState: true}
+		}
+	case *follow.State:
 		s := *x
 		s.Data = flip(s.Data)
 		m = &s
@@ -193,7 +200,7 @@ func TestCommitteeRestarts(t *testing.T) {
 	require.True(t, w.Answered(t, time.Minute, total))
 	w.Run(t, 20*time.Second)
 	for i, e := range w.edges {
-		require.GreaterOrEqual(t, e.state.at.Applied, uint64(total), "edge %d", i)
+		require.GreaterOrEqual(t, e.machine.Certificate().Applied, uint64(total), "edge %d", i)
 	}
 	for i, v := range w.validators {
 		require.False(t, v.gossip.Away(), "validator %d", i)

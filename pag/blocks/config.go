@@ -32,6 +32,9 @@ type Config struct {
 	Patience int
 	// NewApplication returns the application at genesis, as the replicas have it.
 	NewApplication func() protocols.Application
+	// Protocol is that of the replicas, and determines how their states are decoded. If it is set, validators execute
+	// the blocks and serve states. Otherwise they serve only the last 64 MiB of blocks.
+	Protocol *protocols.Entry
 	// Roster says how the committee keeps the membership; nil if it does not. NewApplication has to
 	// be made with it, and Gossip, Path, Clerks and Faulty are set here.
 	Roster *roster.Config

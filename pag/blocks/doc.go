@@ -5,7 +5,7 @@
 //
 //	replica -> Validator    the block, with FETCH-BLOCK and BLOCK (smr.Reader)
 //	Validator -> Edge       its pieces, by gossip (Validator.produce)
-//	Edge                    applies complete blocks in order (Edge.advance)
+//	Edge                    applies complete blocks in order (Edge.onPiece)
 //	reader -> Edge          READ, ANSWER: a result under a certified root (Answer.Verify)
 //
 // A [Validator] runs next to each replica and splits blocks deterministically into pieces. A piece is a PAG update that
@@ -22,17 +22,18 @@
 //
 // # Repair
 //
-// Gossip occasionally misses a node. An [Edge] whose block stays incomplete for some rounds fetches the missing
-// operations from other members (FETCH, PIECE), and from a validator only after all injectors have had their turn. An
-// edge node that sees no new block polls its peers every second round. Edge nodes keep the last 16 blocks; a node that
-// lags further fetches a state (FETCH-STATE, STATE) and checks it against a certified root. All responses are
-// verifiable, so peers need not be trusted. The sender of invalid data is reported in an event.
+// Gossip occasionally misses a node. Edge nodes and validators contain the follower that relays, leaves and portals
+// also run. It verifies and applies the pieces, and pulls what is still missing after three rounds: from other members,
+// and from a validator only after all injectors have had their turn. A node that lags beyond the retained blocks
+// fetches a state and checks it against a certified root. A transfer that is too slow moves to another peer. With
+// Config.Protocol, validators serve states too, so the edge nodes recover even if all of them restart. All responses
+// are verifiable, so peers need not be trusted. The sender of invalid data is reported in an event.
 //
 // # Reconfiguration
 //
 // With Config.Members, every node verifies the chain of epochs from the genesis record (epoch.Trail), and each
 // certificate against the members of its epoch. An edge node that receives a certificate from a later epoch asks the
-// sender for the missing links (ASK, LINKS), so it can catch up even if all validators have been replaced. A new
+// sender for the missing links, so it can catch up even if all validators have been replaced. A new
 // replica's validator asks to become a source; a removed replica's validator is dropped in the next gossip epoch.
 //
 // Nodes receive links at different times, and verdicts must not depend on that timing. With Config.Members, the gossip
@@ -43,7 +44,7 @@
 // # Decisions
 //
 //   - An edge node executes the operations, including signature checks, and compares its root with the certified root.
-//     A mismatch means that more than F replicas are Byzantine; the node keeps its old state.
+//     A mismatch means that more than F replicas are Byzantine; the node keeps its old state and stops following.
 //   - It keeps no log. After a restart it begins at genesis and fetches a state.
 //   - A read returns the result of Application.Query. The application provides the proof; without one, the reader must
 //     trust the edge node.

@@ -91,6 +91,9 @@ func TestEdgesFollow(t *testing.T) {
 				require.Zero(t, missing, "block at %d", applied)
 				require.LessOrEqual(t, last, c.rounds, "block at %d", applied)
 			}
+			if status := w.edges[0].follower.Status(); c.name == "no fault" {
+				require.Greater(t, status.Offered, 4*status.Pulled, "repair must not replace the gossip")
+			}
 			for who := range w.suspects {
 				if c.dead && strings.Contains(who, "unresponsive") {
 					continue

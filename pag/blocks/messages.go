@@ -22,6 +22,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -58,7 +59,7 @@ type Proof struct {
 }
 
 // Fetch (FETCH) asks for the piece that begins at From of the block that ends at Applied. With Peek
-// it asks only whether there are later blocks.
+// it asks only whether there are later blocks. Nodes neither send nor answer it; see Repair in the package comment.
 type Fetch struct {
 	Applied uint64
 	From    uint32
@@ -75,7 +76,7 @@ type Piece struct {
 }
 
 // FetchState (FETCH-STATE) asks an edge node for its state at a certificate above After, from a
-// chunk on.
+// chunk on. Like Fetch, it remains only for compatibility.
 type FetchState struct {
 	After uint64
 	Chunk uint32
@@ -120,7 +121,7 @@ func (*Read) Tag() protocols.Tag { return TagRead }
 // Tag implements protocols.Message.
 func (*Answer) Tag() protocols.Tag { return TagAnswer }
 
-// MessageTypes returns the types of this package. Those of package pag are needed beside them.
+// MessageTypes returns the types of this package, including those for repair. Those of package pag are also needed.
 func MessageTypes() []protocols.MessageType {
 	type wire = protocols.WireMessage
 	kind := func(tag protocols.Tag, name string, mk func() wire, about func(m wire) (uint64, uint64), mutations ...protocols.Mutation) protocols.MessageType {
@@ -136,7 +137,7 @@ func MessageTypes() []protocols.MessageType {
 		}
 		return b
 	}
-	return []protocols.MessageType{
+	return append([]protocols.MessageType{
 		kind(TagFetch, "FETCH", func() wire { return new(Fetch) }, func(m wire) (uint64, uint64) { f := m.(*Fetch); return f.Applied, uint64(f.From) }),
 		kind(TagPiece, "PIECE", func() wire { return new(Piece) }, func(m wire) (uint64, uint64) { p := m.(*Piece); return uint64(len(p.Payload)), uint64(len(p.Proof)) },
 			protocols.Mutation{Name: "payload", Apply: func(m wire, r *rand.Rand) wire { p := *m.(*Piece); p.Payload = flip(p.Payload, r); return &p }},
@@ -147,5 +148,5 @@ func MessageTypes() []protocols.MessageType {
 		kind(TagRead, "READ", func() wire { return new(Read) }, func(m wire) (uint64, uint64) { r := m.(*Read); return r.ID, uint64(len(r.Query)) }),
 		kind(TagAnswer, "ANSWER", func() wire { return new(Answer) }, func(m wire) (uint64, uint64) { a := m.(*Answer); return a.ID, a.Certificate.Applied },
 			protocols.Mutation{Name: "result", Apply: func(m wire, r *rand.Rand) wire { a := *m.(*Answer); a.Result = flip(a.Result, r); return &a }}),
-	}
+	}, follow.MessageTypes()...)
 }

@@ -35,7 +35,7 @@ func TestEdgesThatWereCutOff(t *testing.T) {
 				require.False(t, e.gossip.Away())
 				require.Equal(t, last.Number, e.gossip.Epoch().Number)
 				if struck < edges { // who was there has them
-					require.GreaterOrEqual(t, e.state.at.Applied, uint64(total))
+					require.GreaterOrEqual(t, e.machine.Certificate().Applied, uint64(total))
 				}
 			}
 		})

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
@@ -78,14 +77,13 @@ func (b *block) pieces(h protocols.Hasher, size int) (all []*Piece) {
 type judge struct {
 	cfg   *Config
 	known []protocols.Digest
-	trail *epoch.Trail // nil where the replicas are fixed
 	// pathOnly leaves the signatures of certificates unchecked: see the package comment on members.
 	pathOnly bool
 }
 
 const certificatesKnown = 64
 
-// certificate checks one. Without a trail, what it says depends on the certificate alone.
+// certificate checks one. The result depends on the certificate alone.
 func (j *judge) certificate(a protocols.Auth, c *smr.Certificate) error {
 	b, err := c.MarshalMsg(make([]byte, 0, c.Msgsize()))
 	if err != nil {
@@ -98,14 +96,10 @@ func (j *judge) certificate(a protocols.Auth, c *smr.Certificate) error {
 	if c.Applied%j.cfg.Block != 0 {
 		return fmt.Errorf("certificate at %d is not at a block boundary; blocks have %d operations", c.Applied, j.cfg.Block)
 	}
-	switch {
-	case j.trail != nil:
-		err = j.trail.Certified(c, a)
-	case !j.pathOnly:
-		err = smr.VerifyCertificate(c, a, smr.SignedAt(a, ""), j.cfg.N, j.cfg.F)
-	}
-	if err != nil {
-		return err
+	if !j.pathOnly {
+		if err := smr.VerifyCertificate(c, a, smr.SignedAt(a, ""), j.cfg.N, j.cfg.F); err != nil {
+			return err
+		}
 	}
 	if len(j.known) == certificatesKnown {
 		j.known = append(j.known[:0], j.known[1:]...)
@@ -118,8 +112,7 @@ var errProof = errors.New("malformed proof")
 
 var errPath = errors.New("the piece's Merkle path does not match its certificate")
 
-// piece checks a piece and returns what is in it.
-func (j *judge) piece(a protocols.Auth, payload, proof []byte) (*Content, *smr.Certificate, error) {
+func decodePiece(payload, proof []byte) (*Content, *Proof, error) {
 	var c Content
 	var p Proof
 	if rest, err := c.UnmarshalMsg(payload); err != nil || len(rest) > 0 {
@@ -130,6 +123,15 @@ func (j *judge) piece(a protocols.Auth, payload, proof []byte) (*Content, *smr.C
 	}
 	if c.Applied != p.Certificate.Applied {
 		return nil, nil, fmt.Errorf("a piece of the block at %d with a certificate at %d", c.Applied, p.Certificate.Applied)
+	}
+	return &c, &p, nil
+}
+
+// piece checks a piece and returns what is in it.
+func (j *judge) piece(a protocols.Auth, payload, proof []byte) (*Content, *smr.Certificate, error) {
+	c, p, err := decodePiece(payload, proof)
+	if err != nil {
+		return nil, nil, err
 	}
 	if err := j.certificate(a, &p.Certificate); err != nil {
 		return nil, nil, err
@@ -145,7 +147,7 @@ func (j *judge) piece(a protocols.Auth, payload, proof []byte) (*Content, *smr.C
 	if root != p.Certificate.Block {
 		return nil, nil, errPath
 	}
-	return &c, &p.Certificate, nil
+	return c, &p.Certificate, nil
 }
 
 func (c *Content) request(i int) *protocols.Request {

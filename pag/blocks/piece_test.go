@@ -3,7 +3,6 @@
 package blocks
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"testing"
@@ -203,40 +202,25 @@ func FuzzMessages(f *testing.F) {
 	})
 }
 
-// Operations that do not lead to the certified root change nothing, nor does a state with another one.
+// Operations that do not lead to the certified root change nothing.
 func TestWrongRoot(t *testing.T) {
 	ring := auth.NewModelled(7, 1)
-	env := &authEnv{auth: auth.New(ring.Keys(protocols.FirstAgent), "", nil)}
+	a := auth.New(ring.Keys(protocols.FirstAgent), "", nil)
 	requests := operations(5, 10)
 	fresh := func() protocols.Application { return micro.New(micro.Config{ReplyBytes: 8}) }
 	right := fresh()
 	for i := range requests {
 		right.Apply(requests[i].Op, nil)
 	}
-	var snapshot bytes.Buffer
-	require.NoError(t, right.Snapshot(&snapshot))
 	for _, root := range []protocols.Digest{right.Root(), {9}} {
-		s := &copyOf{env: env, app: fresh()}
-		b := certified(ring, 5, root, requests, 0, 1)
-		err := s.apply(b)
-		other := &copyOf{env: env, app: fresh()}
-		restored := other.restore(fresh(), &b.Certificate, snapshot.Bytes())
+		m := (&Config{NewApplication: fresh}).newMachine()
+		err := m.Apply(a, &certified(ring, 5, root, requests, 0, 1).Certificate, requests, nil)
 		if root == right.Root() {
 			require.NoError(t, err)
-			require.NoError(t, restored)
 			continue
 		}
 		require.ErrorContains(t, err, "but the certified root is")
-		require.Equal(t, fresh().Root(), s.app.Root())
-		require.Zero(t, s.at.Applied)
-		require.ErrorContains(t, restored, "the certificate is for")
-		require.Zero(t, other.at.Applied)
+		require.Equal(t, fresh().Root(), m.Application().Root())
+		require.Zero(t, m.Certificate().Applied)
 	}
 }
-
-type authEnv struct {
-	protocols.Env
-	auth protocols.Auth
-}
-
-func (e *authEnv) Auth() protocols.Auth { return e.auth }

@@ -8,17 +8,40 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
+// Bounds of the READ and ASK requests that are answered in one round: per node, and the number of nodes.
+const maxAnswers, maxAskers = 256, 1 << 14
+
+// quota counts the answers to each node in the current round.
+type quota map[protocols.NodeID]int
+
+// take counts an answer, and reports whether it is within the bounds.
+func (q quota) take(to protocols.NodeID) bool {
+	if n := q[to]; n == maxAnswers || n == 0 && len(q) == maxAskers {
+		return false
+	}
+	q[to]++
+	return true
+}
+
+// onAsk handles ASK.
+func (q quota) onAsk(env protocols.Env, t *epoch.Trail, from protocols.NodeID, m *epoch.Ask) {
+	if links := t.Answer(m); links != nil && q.take(from) {
+		env.Send(from, links)
+	}
+}
+
 // onRead handles READ. At genesis there is no certificate, and no answer.
 func (e *Edge) onRead(from protocols.NodeID, m *Read) {
-	if e.state.at.Applied == 0 || !e.store.may(from) {
+	app, at := e.State()
+	if at.Applied == 0 || !e.reads.take(from) {
 		return
 	}
 	e.env.Auth().Charge(protocols.OpApply, len(m.Query))
-	result := e.state.app.Query(m.Query)
+	result := app.Query(m.Query)
 	if len(result) > protocols.MaxOperation {
 		return
 	}
-	e.env.Send(from, &Answer{ID: m.ID, Certificate: e.state.at, Result: result})
+	e.env.Send(from, &Answer{ID: m.ID, Certificate: at, Result: result})
 }
 
 // Verify checks an answer with nothing but the keys of the n replicas, of which f may be faulty.

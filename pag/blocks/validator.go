@@ -5,6 +5,7 @@ package blocks
 import (
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/internal/announce"
 	"github.com/edgebft/edgebft/pag/roster"
@@ -23,22 +24,20 @@ const (
 // the committee order who is a member.
 type Validator struct {
 	*roster.Agent
-	cfg    *Config
-	index  int // among the present validators, -1 if it is none of them
-	gossip *pag.Node
-	reader smr.Reader
-	env    protocols.Env
-	store  store
-	open   []*injection
-	round  uint64 // that begins next
-	cut    uint64 // pieces of all blocks so far
+	cfg      *Config
+	index    int // among the present validators, -1 if it is none of them
+	gossip   *pag.Node
+	follower *follow.Follower
+	env      protocols.Env
+	asks     quota
+	open     []*injection
+	round    uint64 // that begins next
+	cut      uint64 // pieces of all blocks so far
 
 	replica protocols.NodeID // beside it
 	outer   protocols.Env
 	boot    protocols.Boot
-	begun   bool         // its replica is a member, or was one
-	trail   *epoch.Trail // nil where the replicas are fixed
-	reads   string       // the path of the replicas that the reader asks
+	begun   bool // its replica is a member, or was one
 }
 
 // injection is a block whose pieces are being injected.
@@ -67,7 +66,14 @@ var (
 // NewValidator returns the agent beside a replica, which is one of protocols.Config.Readers. It
 // submits operations by a client of the protocol. Config.Check must have been called.
 func NewValidator(cfg *Config, replica int, client protocols.Client) *Validator {
-	v := &Validator{cfg: cfg, index: replica, replica: protocols.NodeID(replica), trail: cfg.trail(), store: store{size: cfg.Piece, most: maxOpen}}
+	v := &Validator{cfg: cfg, index: replica, replica: protocols.NodeID(replica), asks: make(quota)}
+	following := follow.Config{
+		Ledger: cfg.ledger(), Reader: true, Beside: v.replica, Retain: maxRetained, OnBlock: v.onBlock, OnEpoch: v.onEpoch,
+	}
+	if cfg.Protocol != nil {
+		following.Machine = cfg.newMachine()
+	}
+	v.follower = follow.New(following)
 	if replica >= cfg.N {
 		v.index = -1
 	}
@@ -92,65 +98,33 @@ func (v *Validator) learned(e *pag.Epoch) { v.gossip.Announce(e) }
 func (v *Validator) Start(env protocols.Env, boot protocols.Boot) {
 	v.outer, v.env, v.boot = env, env.Sub(Path), boot
 	if v.index >= 0 {
-		v.begin(0)
+		v.begin()
 	}
-	if v.trail != nil {
+	v.follower.Start(env, boot)
+	if v.cfg.Members != nil {
 		v.watchMembers()
 	}
 }
 
-// begin takes up the work, with the blocks after so many requests.
-func (v *Validator) begin(after uint64) {
+// begin starts the clerk and the gossip.
+func (v *Validator) begin() {
 	v.begun = true
 	v.env.SetTimer(asks*v.cfg.Gossip.Round, timerTick, 0)
 	v.Agent.Start(v.outer, v.boot)
 	v.gossip.Start(v.outer.Sub(GossipPath), v.boot)
-	v.read(after)
-}
-
-// read starts a reader that asks the present replicas.
-func (v *Validator) read(after uint64) {
-	env := v.outer
-	v.reader = smr.Reader{
-		Config: &protocols.Config{N: v.cfg.N, F: v.cfg.F}, Block: v.cfg.Block, Beside: protocols.NodeID(v.index), Every: v.cfg.Gossip.Round / 4,
-		Deliver: v.onBlock,
-	}
-	if v.trail != nil {
-		env = v.trail.Within(env)
-		v.reader.Verify = func(c *smr.Certificate) error { return v.trail.Certified(c, v.env.Auth()) }
-	}
-	v.reads = env.Path()
-	v.reader.Start(env, after)
-}
-
-// rank returns what the reader calls a replica, -1 for one that is no member.
-func (v *Validator) rank(replica protocols.NodeID) protocols.NodeID {
-	if v.trail == nil {
-		return replica
-	}
-	return protocols.NodeID(v.trail.Record().Group().Index(replica))
 }
 
 // Receive implements protocols.Node.
 func (v *Validator) Receive(e *protocols.Envelope, m protocols.Message, verdicts protocols.Verdicts) {
-	if links, ok := m.(*epoch.Links); ok {
-		v.onLinks(e.From, links) // they are for its client, too
-	}
-	if !v.begun {
+	if v.follower.Receive(e, m, verdicts); !v.begun || e.Path == follow.Path {
 		return
 	}
 	switch m := m.(type) {
-	case *smr.Block:
-		if from := v.rank(e.From); v.index >= 0 && e.Path == v.reads && from >= 0 {
-			v.reader.OnBlock(from, m)
-		}
-		return
-	case *Fetch:
-		v.store.onFetch(v.env, e.From, m)
+	case *smr.Block, *smr.StateChunk:
 		return
 	case *epoch.Ask:
 		if e.Path == Path {
-			v.store.onAsk(v.env, v.trail, e.From, m)
+			v.asks.onAsk(v.env, v.follower.Trail(), e.From, m)
 		}
 	case *pag.KeyResponse:
 		if verdicts.All() {
@@ -178,15 +152,22 @@ func (v *Validator) Timeout(t protocols.Timer) {
 		if v.env.SetTimer(asks*v.cfg.Gossip.Round, timerTick, 0); v.cfg.leftOut(v.gossip, v.env) {
 			v.Return()
 		}
-	case !v.reader.Timeout(t):
+	case !v.follower.HandleTimeout(t) && v.begun:
 		v.Agent.Timeout(t)
 	}
 }
 
-// onBlock takes a block from the replica.
-func (v *Validator) onBlock(c *smr.Certificate, requests []protocols.Request, tree *smr.BlockTree) {
-	b := &block{Certificate: *c, requests: requests, tree: tree}
-	v.store.keep(b)
+// onBlock prepares the injection of a block that the follower has read from the replicas.
+func (v *Validator) onBlock(_ protocols.Time, c *smr.Certificate, pieces [][]byte) {
+	if v.index < 0 || pieces == nil {
+		return
+	}
+	b := &block{Certificate: *c}
+	for _, encoded := range pieces {
+		var p follow.Piece
+		_, _ = p.UnmarshalMsg(encoded) // the follower has just encoded it
+		b.requests = append(b.requests, p.Requests...)
+	}
 	x := &injection{applied: c.Applied, since: v.round, pieces: b.pieces(v.env.Auth(), v.cfg.Piece)}
 	v.cut += uint64(len(x.pieces))
 	if x.turns = v.turns(); x.turns.Validators.Index(v.env.Self()) < 0 {
@@ -206,7 +187,7 @@ func (v *Validator) attempt(x *injection, piece int) int {
 
 // produce returns what this validator injects in a round.
 func (v *Validator) produce(_ protocols.NodeID, round uint64) (list []pag.Piece) {
-	v.store.tick()
+	clear(v.asks)
 	v.round = round + 1
 	v.open = slices.DeleteFunc(v.open, func(x *injection) bool {
 		return x.since+uint64((v.cfg.F+1)*v.cfg.Patience) < round

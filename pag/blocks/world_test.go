@@ -78,7 +78,7 @@ func newWorld(t testing.TB, s setup) *world {
 	}
 	s.App = func() protocols.Application { return roster.NewLedger(w.cfg.Roster, app()) }
 	w.cfg = &Config{
-		N: s.N, F: s.F, Block: s.block, Validators: s.Readers, NewApplication: s.App,
+		N: s.N, F: s.F, Block: s.block, Validators: s.Readers, NewApplication: s.App, Protocol: &s.Entry,
 		Roster: &roster.Config{Judge: auth.New(auth.NewModelled(cluster.ID, s.Seed+1).Keys(0), "", nil)},
 		Gossip: &pag.Config{
 			Relations: pag.Relations{Successors: 3, Monitors: 3, Targets: 3},
