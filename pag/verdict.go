@@ -513,6 +513,9 @@ func (n *Node) convict(v *Verdict) {
 // onVerdict takes the proof of somebody else. To check one takes time, so a node that sends one
 // which proves nothing is not listened to any more in this epoch.
 func (n *Node) onVerdict(from protocols.NodeID, v *Verdict) {
+	if from == v.Accused {
+		return // it would be excused by its monitors, while the committee knows nothing
+	}
 	_, babbler := n.ignored[from]
 	if p := n.plan(n.round); babbler || v.Accused == n.self || p == nil || !p.Has(from) || n.excused(v.Accused, n.round) {
 		return

@@ -11,6 +11,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/evidence"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 // checked describes one file in the output of edgebft evidence --json.
@@ -112,7 +114,9 @@ func (w IO) evidence(all []checked) error {
 	}
 	for _, c := range all {
 		node := fmt.Sprintf("node %d", c.Node)
-		if m := c.Node - int64(scenario.FirstMember); m >= 0 { // verdicts of a simulation
+		if _, ok := enrol.Slot(protocols.NodeID(c.Node)); ok {
+			node = enrol.Name(protocols.NodeID(c.Node))
+		} else if m := c.Node - int64(scenario.FirstMember); m >= 0 { // verdicts of a simulation
 			node = fmt.Sprintf("m%d", m)
 		}
 		text := fmt.Sprintf("proved: %s, %s in round %d", node, c.Offence, c.Round)

@@ -18,8 +18,8 @@ type applicant struct {
 	readyTill protocols.Time // monotonic
 	// unresponsiveTill is the first term that the relay may continue into after a verdict of unresponsiveness.
 	unresponsiveTill uint64
-	// strikes counts recent departures, served the terms since it last changed, and notBefore is the first term that the
-	// relay may join.
+	// strikes counts recent departures, served the terms since it last changed, and notBefore is the first term that
+	// the relay may join.
 	strikes, served int
 	notBefore       uint64
 	// suspendedBy and barredBy are the agents that have sent such a conviction from an earlier record.

@@ -25,7 +25,8 @@ type ballot struct {
 
 func newBallot(term uint64, agents int) ballot {
 	return ballot{
-		term: term, views: make([]*View, agents), votes: make([]*Vote, agents), digests: make([]protocols.Digest, agents),
+		term: term, views: make([]*View, agents), votes: make([]*Vote, agents),
+		digests: make([]protocols.Digest, agents),
 	}
 }
 

@@ -71,7 +71,8 @@ func (t *tier) verify(a protocols.Auth, p *Proof) error {
 			return fmt.Errorf("the roster of term %d is not certified", r.Term)
 		}
 		// A member that starts afresh owes nothing from before, which pag.Prove does not check.
-		if i > 0 && (!r.continues(a, &p.Rosters[i-1].Roster) || bit(r.Joined, t.index(v.Accused)) && i > 1) {
+		rejoined := i > 1 && bit(r.Joined, t.index(v.Accused))
+		if rejoined || i > 0 && !r.continues(a, &p.Rosters[i-1].Roster) {
 			return fmt.Errorf("the roster of term %d does not continue the previous one", r.Term)
 		}
 		covered = covered || r.Term == v.Round/TermRounds
@@ -98,7 +99,8 @@ func (s *Source) onVerdict(from protocols.NodeID, v *pag.Verdict) {
 	if before := g.rosters.at(term - 1); before != nil && c.Roster.continues(a, &before.Roster) {
 		p.Rosters = []Certified{*before, *c}
 	}
-	if after := g.rosters.at((v.Round + disputeRounds) / TermRounds); after != nil && after.Roster.continues(a, &c.Roster) {
+	after := g.rosters.at((v.Round + disputeRounds) / TermRounds)
+	if after != nil && after.Roster.continues(a, &c.Roster) {
 		p.Rosters = append(p.Rosters, *after)
 	}
 	if v.Kind != pag.Unresponsive {
@@ -119,7 +121,8 @@ func (s *Source) check(from protocols.NodeID, t *tier, p *Proof) bool {
 	err := t.verify(s.gossip.env.Auth(), p)
 	if err != nil {
 		s.failures[from]++
-		s.gossip.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: from, Note: "invalid proof: " + err.Error()})
+		note := "invalid proof: " + err.Error()
+		s.gossip.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: from, Note: note})
 	}
 	return err == nil
 }

@@ -32,12 +32,13 @@ type gossip struct {
 	produce func(protocols.NodeID, uint64) [][]byte
 	deliver func(protocols.NodeID, protocols.Time, uint64, *pag.Update)
 
-	pag        pag.Node   // reused in place, because adversaries keep its address
-	node       gossipNode // nil between runs
-	first      uint64     // the first term of the run
-	last       *Roster    // the last roster of the run; nil for plain gossip
-	unused     uint64     // the first term in which this node cannot have signed anything
-	clockBase  time.Duration
+	pag        pag.Node      // reused in place, because adversaries keep its address
+	node       gossipNode    // nil between runs
+	first      uint64        // the first term of the run
+	last       *Roster       // the last roster of the run; nil for plain gossip
+	unused     uint64        // the first term in which this node cannot have signed anything
+	clockBase  time.Duration // wall clock minus monotonic time at the last step
+	convicted  bool          // the node has accepted the verdict that it was given
 	step, tick protocols.TimerID
 	traffic    pag.Traffic // of earlier runs
 }
@@ -154,8 +155,21 @@ func (g *gossip) receive(e *protocols.Envelope, m protocols.Message, v protocols
 	if g.last != nil {
 		members = g.pag.Members()
 	}
-	if _, member := slices.BinarySearch(members, e.From); member || g.tier.agents.Index(e.From) >= 0 {
+	if _, member := slices.BinarySearch(members, e.From); !member && g.tier.agents.Index(e.From) < 0 {
+		return
+	}
+	verdict, ok := m.(*pag.Verdict)
+	if !ok {
 		g.node.Receive(e, m, v)
+		return
+	}
+	// Monitors stop checking a convicted member. A verdict that only they see, or that is too old for the agents to act
+	// on, would therefore shelter a free rider.
+	if round := g.tier.roundAt(g.env.Clock()); verdict.Round <= round && round-verdict.Round < TermRounds {
+		g.convicted = false
+		if g.node.Receive(e, m, v); g.convicted {
+			g.env.Multicast(g.tier.agents, verdict)
+		}
 	}
 }
 
@@ -166,7 +180,7 @@ func (g *gossip) bounds(dst []protocols.Bound) []protocols.Bound {
 	return dst
 }
 
-// gossipEnv gives a gossip node the record's keys, and notes its one timer so that the run can be stopped.
+// gossipEnv gives a gossip node the record's keys, and notes its timer and its convictions.
 type gossipEnv struct {
 	protocols.Env
 	g *gossip
@@ -177,6 +191,11 @@ func (e gossipEnv) Auth() protocols.Auth { return recordAuth{e.Env.Auth(), e.g.t
 func (e gossipEnv) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
 	e.g.step = e.Env.SetTimer(d, kind, arg)
 	return e.g.step
+}
+
+func (e gossipEnv) Emit(ev protocols.Event) {
+	e.g.convicted = e.g.convicted || ev.Kind == protocols.EventSuspect
+	e.Env.Emit(ev)
 }
 
 func (e gossipEnv) NewState() protocols.State { return protocols.NewState(e.Env) }

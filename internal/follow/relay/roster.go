@@ -51,7 +51,9 @@ func (t *tier) merge(h protocols.Hasher, views []View, previous *Certified) *Ros
 		return count >= t.weakQuorum()
 	}
 	listed := func(list func(v *View) []byte) []byte {
-		return bitmap(len(t.relays), func(i int) bool { return attested(func(v *View) bool { return bit(list(v), i) }) })
+		return bitmap(len(t.relays), func(i int) bool {
+			return attested(func(v *View) bool { return bit(list(v), i) })
+		})
 	}
 	allAway := !slices.ContainsFunc(views, func(v View) bool { return !v.Away })
 	r := &Roster{

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package relay carries certified blocks from validators to relays by accountable gossip (package pag). Run [NewSource]
+// beside each replica and [New] on each relay, with one [Config] and the types of [MessageTypes]. Both contain a
+// follow.Follower, which verifies every block and pulls those that gossip does not bring. A failure of anything in this
+// package therefore costs upload, but never a follower's state or progress.
+//
+// # Rosters
+//
+// The epoch record enrols the relays. The subset that gossips is a roster, which the source agents sign for each term
+// of [TermRounds] rounds. It is not kept in the application, as in package roster, because that would change the state
+// root of existing clusters, and with it their proofs and backups. A term may have no roster, so the protocol needs
+// uniqueness but no consensus. During the preceding term:
+//
+//	RELAY-PING       every second round, a relay tells each agent whether it is ready     pingAgents, onPing
+//	ROSTER-VIEW      in round 3, each agent signs the relays that it would admit          sendView, onView
+//	ROSTER-PROPOSAL  the first agent in rotation that sent a view picks a quorum of them  propose, onProposal
+//	ROSTER-VOTE      each agent signs the roster that follows from these views            merge, onVote
+//	RELAY-PONG       returns the agent's clock and a roster that the relay lacks          onAgentPong
+//
+// A roster names its predecessor by digest if f+1 views hold one, and the members' duties then carry over. Otherwise
+// all members start afresh. Each agent verifies verdicts itself, and sends a CONVICTION to agents whose views lack it.
+//
+// # No correct relay is barred
+//
+// Assume that at most f agents of the current record are faulty, and count as faulty an agent whose clock goes back
+// into an earlier term across a restart. Delays, crashes, the relays' clocks and all other relays are arbitrary.
+//
+// A roster bars a relay only if f+1 views do, so a correct agent has verified a proof of cheating. PAG guarantees that
+// no such proof exists against a node that ran once, without losing its memory, under the epochs and keys with which
+// the proof is verified. These conditions hold:
+//
+//  1. A term has one roster. An agent votes once per term, in ascending order, and not during the term in which it
+//     started, so it needs no disk (maySign). Any two Byzantine quorums share a correct agent. Two majorities under
+//     XPaxos need not, so there a proof bars only if its rosters have enough further votes (uniqueQuorum; all 2f+1).
+//  2. Signatures do not carry over between records: the PAG epoch number contains the record's epoch (termBits), and
+//     all parties verify with that record's keys and one signature rule (recordAuth).
+//  3. Retired keys cannot forge a second roster for a past term: an agent accepts a conviction under an earlier record
+//     only from its own disk or from f+1 current agents (onProof).
+//  4. A relay runs each term at most once. After a restart it waits until a majority of the agents confirm its clock,
+//     and skips every term whose roster can exist by then (onAgentPong).
+//  5. A relay starts an empty PAG node only in a term whose roster lists it as joined (prepare), and no proof may span
+//     such a start (verify). It is thus never asked for updates that an earlier node received.
+//
+// Two offences can be provoked, and only suspend: refusal, which a slow link or a faulty majority of the monitors
+// can cause, and bad-box, because faulty predecessors can make a correct SERVE too large to decode. A member withdraws
+// when its clock steps or its monitors answer slowly, so that these faults normally look like a crash.
+//
+// With Byzantine quorums, any proposal has f+1 correct views. Faulty agents therefore cannot leave out a relay that
+// all correct agents admit, admit one that they all exclude, or discard a predecessor that they all hold. They can
+// spoil the terms in which they propose, and withhold the blocks that they should inject. Under XPaxos a Byzantine
+// agent can also keep correct relays out of rosters or have them suspended, and reduce bars to suspensions.
+//
+// # Free riders
+//
+// A conviction belongs to an enrolment. It outlasts restarts, new records and changes of readiness, and a verdict
+// counts even if the accused has left since. Members pass every verdict that they accept on to the agents.
+//
+// A relay cannot rejoin in each term to shed its duties: a member of the previous roster is never listed as joined. It
+// can leave, and then its last two rounds go unchecked; or fall silent, and be removed as unresponsive within two
+// terms. Both look like a crash, so neither convicts. Instead each departure doubles the wait before the next
+// admission, from 1 to 16 terms, and only eight consecutive terms of membership undo one doubling (countDepartures).
+// The agents keep these counts in memory, per record.
+//
+// A relay that always stands aside gains what a leaf has: it pulls every block from a member, one hop later, and
+// forwards nothing. It is never convicted, because it cannot be told from a relay with a slow link, and a barred relay
+// may pull too. Neither can harm gossip, since no member depends on it, and both appear in the [Report] as non-members.
+// Accountability thus ensures that the members do their share; it does not force a relay to become one. That is left
+// to the administrators, who can revoke it.
+package relay
