@@ -21,7 +21,7 @@ func Attacks() []protocols.Attack {
 			})
 	}
 	return []protocols.Attack{
-		attack("withhold", "a relay answers its followers promptly, but sends no blocks", 0, withhold),
+		attack("withhold-blocks", "a relay answers its followers promptly, but sends no blocks", 0, withhold),
 		attack("forge-block", "a relay changes an operation in the blocks that it serves", 0, forgeBlock),
 		attack("forge-certificate", "a relay changes the root in the certificates that it serves", 0, forgeCertificate),
 		attack("forge-link", "a relay answers with a link to an invented epoch", 0, forgeLink),

@@ -33,7 +33,7 @@ func TestLeafLeavesAFaultyRelay(t *testing.T) {
 		named  bool
 	}{
 		{"crash", false},
-		{"withhold", false},
+		{"withhold-blocks", false},
 		{"trickle", false},
 		{"forge-state", false},
 		{"forge-block", true},

@@ -84,3 +84,12 @@ func TestTransferRejectsBadReplies(t *testing.T) {
 		w.requireCurrent(leaf)
 	}
 }
+
+func TestTrickledBlocksDoNotPreventATransfer(t *testing.T) {
+	w := newWorld(t)
+	trickler, correct := w.add(Config{Retain: 1 << 20}, "trickle"), w.add(Config{Retain: 1}, "")
+	w.publish(100, 8, trickler, correct)
+	leaf := w.leaf(trickler, correct)
+	w.run(10 * time.Second)
+	w.requireCurrent(leaf)
+}
