@@ -278,6 +278,14 @@ func TestRelayMeshFollowsEnrolment(t *testing.T) {
 	low.expectConnections(t, 0)
 }
 
+func TestShapeAppliesToRelaysEnrolledLater(t *testing.T) {
+	c := newRelayCluster(t)
+	low := c.follower(relay0, func(cfg *Config) { cfg.Directory.Clients = cfg.Directory.Clients[:1] })
+	require.NoError(t, low.SetClients(c.dir.Clients))
+	require.NoError(t, low.Shape(Shape{Paths: map[protocols.NodeID]Path{relay1: {Cut: true}}}))
+	c.follower(relay1).expectLog(t, errCut.Error())
+}
+
 // epochCounter is an Epochs whose proof is the epoch number.
 type epochCounter struct{ atomic.Uint64 }
 

@@ -200,6 +200,7 @@ func (h *Host) Shape(s Shape) error {
 			return fmt.Errorf("nettcp: the path from %s to %s has %w", h.self, m, err)
 		}
 		paths[m.First] = p
+		h.shaper.way(m.First) // a client that SetClients added may have none yet
 	}
 	h.shaper.one.Lock()
 	defer h.shaper.one.Unlock()

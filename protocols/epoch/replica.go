@@ -206,6 +206,7 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
 		Late:      x.owe,
 		Recovered: x.recovered,
 	}
+	changes.HasFollowers = x.opt.Readers != nil && len(x.opt.Readers(x.record)) > 0
 	changes.LegacyBatchDigest = x.opt.LegacyBatchDigest && x.record.Version < Cofactored
 	if x.opt.Migrate != nil {
 		changes.Migrate = func(app protocols.Application, next []byte) protocols.Application {

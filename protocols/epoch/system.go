@@ -49,7 +49,7 @@ type Options struct {
 	// again. All of them belong to one if it is nil.
 	Beside func(client protocols.NodeID) protocols.NodeID
 	// Readers, if set, returns the nodes that may fetch certified blocks in the epoch of a record, in addition to
-	// protocols.Config.Readers.
+	// protocols.Config.Readers. It must be the same function on all replicas.
 	Readers func(r *Record) protocols.Group
 }
 

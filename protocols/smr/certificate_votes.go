@@ -203,8 +203,9 @@ func (x *notary) addToBlock(r *protocols.Request, first bool) {
 // endBlock ends a block of size requests with the request that was just executed.
 func (x *notary) endBlock(block protocols.Digest, size uint64, replayed bool) {
 	m := &Certify{Applied: x.exec.Executed(), Block: block}
-	// An epoch may enable the blocks of a speculative protocol, and readers then need a state to start from.
-	first := x.speculative && x.changes != nil && x.changes.Epoch > 0 && m.Applied-size == x.changes.Applied
+	// An epoch may add followers or enable the blocks of a speculative protocol. Readers then need a state to start from.
+	c, start := x.changes, m.Applied-size
+	first := c != nil && c.Epoch > 0 && (x.speculative && start == c.Applied || c.HasFollowers && start <= c.Applied)
 	if first || m.Applied%(stateEvery*x.opt.Block) < size {
 		m.State, m.Root = x.exec.Digest()
 	} else {

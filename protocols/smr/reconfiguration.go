@@ -26,6 +26,9 @@ type Changes struct {
 	Ended func(End)
 	// EndSigned is true if an earlier incarnation signed the end of this epoch.
 	EndSigned bool
+	// HasFollowers is true if the epoch's record names readers. The first block of the epoch then certifies the whole
+	// state. It must be equal on all replicas.
+	HasFollowers bool
 	// LegacyBatchDigest is true if this epoch must use the batch digest of releases up to acca9340.
 	LegacyBatchDigest bool
 	// Migrate, if set, returns the application with which the epoch of the record next begins, or nil if app continues.
