@@ -91,6 +91,9 @@ func (c *Cluster) nodes() map[string]protocols.NodeID {
 	for i := range c.Gateways {
 		all[GatewayName(i)] = gateway.First + protocols.NodeID(i)
 	}
+	for i := range c.Relays {
+		all[relayName(i)] = scenario.FirstMember + protocols.NodeID(i)
+	}
 	for i := range c.Members {
 		all[MemberName(i)] = scenario.FirstMember + protocols.NodeID(i)
 	}

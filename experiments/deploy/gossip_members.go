@@ -93,6 +93,9 @@ func (c *Cluster) strikeMembers(x stroke, daemon string) error {
 
 // FaultMember applies a fault to a process of the gossip: kill -9, pause, resume, or start again.
 func (c *Cluster) FaultMember(kind string, i int, daemon string) error {
+	if i >= 0 && i < len(c.Relays) {
+		return c.fault(kind, relayName(i), daemon)
+	}
 	if i < 0 || i >= len(c.Members) {
 		return errors.New("there is no member " + strconv.Itoa(i))
 	}

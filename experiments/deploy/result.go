@@ -86,6 +86,11 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 	if err != nil {
 		return nil, err
 	}
+	proofs, err := d.measureFollowers(ctx, r, p)
+	if err != nil {
+		return nil, err
+	}
+	files = append(files, proofs...)
 	if p.profile != nil {
 		files = append(files, result.Attachment{Name: ProfileFile, Data: p.profile})
 	}

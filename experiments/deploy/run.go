@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,6 +65,9 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	if err := loadcheck.RequireGenerator(s.Spec().Own); err != nil {
 		return nil, err
 	}
+	if err := checkLeafFaults(s); err != nil {
+		return nil, err
+	}
 	if o.Daemon == "" && !away {
 		if o.Daemon, err = DaemonOf(catalog); err != nil {
 			return nil, err
@@ -88,6 +92,9 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	var taken []int
 	defer func() { err = errors.Join(err, ports.Release(taken...)) }()
 	init := InitOptions{taken: &taken, once: true, Scenario: same, Host: "127.0.0.1", Metrics: true, Pprof: o.Profile, Fsync: fsync, Log: "warn", Now: time.Now()}
+	if s.Gossip.Tiered() {
+		init.Log = measuredLog
+	}
 	if away {
 		if init.Hosts, err = o.Machines.Addresses(s.N); err != nil {
 			return nil, err
@@ -151,6 +158,9 @@ func (c *Cluster) end() error {
 // maxSaid bounds the part of the log of a replica that is kept.
 const maxSaid = 64 << 10
 
+// routineLines matches the log lines below the level warn, which processes write only to be measured.
+var routineLines = regexp.MustCompile(`(?m)^\{"time":"[^"]*","level":"(DEBUG|INFO)".*\n`)
+
 // said returns the ends of the logs of the replicas, "" if they are empty.
 func (c *Cluster) said() string {
 	var b strings.Builder
@@ -163,7 +173,7 @@ func (c *Cluster) said() string {
 		if i < len(there) {
 			data, err = there[i], nil
 		}
-		if err != nil || len(data) == 0 {
+		if data = routineLines.ReplaceAll(data, nil); err != nil || len(data) == 0 {
 			continue
 		}
 		fmt.Fprintf(&b, "\n%s:\n%s", name, data[max(len(data)-maxSaid, 0):])

@@ -5,6 +5,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -19,6 +20,7 @@ import (
 	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/internal/followhost"
 	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -48,6 +50,8 @@ type follower struct {
 	relay   *relay.Relay // nil for a leaf
 	machine follow.Machine
 	epoch   uint64
+
+	firstBlock firstBlock
 }
 
 func isFollower(id protocols.NodeID) bool {
@@ -193,12 +197,15 @@ func (f *follower) config() follow.Config {
 	return follow.Config{
 		Ledger: f.system.Following(), Machine: f.machine, Known: f.system.longestChain, OnEpoch: f.system.hook.enter,
 		NewState: func() protocols.State { return NewState(f.files.dir) },
-		OnError:  func(err error) { f.fail(wrong(err)) },
+		OnError: func(err error) {
+			f.logger.Debug("diverged")
+			f.fail(wrong(err))
+		},
 		OnBlock: func(_ protocols.Time, c *smr.Certificate, pieces [][]byte) {
 			if pieces == nil {
 				f.logger.Info("caught up by state transfer", "height", c.Applied)
 			}
-			f.logger.Debug("applied", "height", c.Applied)
+			f.logger.Debug("applied", "height", c.Applied, "root", hex.EncodeToString(c.Root[:]))
 		},
 	}
 }
@@ -237,7 +244,7 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 	cfg, members := f.config(), c.Record().Group()
 	cfg.Reader, cfg.Beside, cfg.Retain, cfg.Order = true, members[slot%len(members)], relayRetention, orderer.Order
 	f.relay = relay.New(gossip, cfg)
-	f.core = f.relay.Follower()
+	f.core, f.firstBlock.order = f.relay.Follower(), orderer.Order
 	return f.host.AddClients(nettcp.ClientsSpec{
 		First: f.id, Count: enrol.RelayIDs, Load: orderer, Adversary: adversary,
 		New: func(id protocols.NodeID) protocols.Client {
@@ -339,6 +346,17 @@ func (f *follower) status() (follow.Status, error) {
 	return s, nil
 }
 
+// logCounters logs the traffic so far. A run of mode local measures its followers by their debug lines.
+func (f *follower) logCounters(s *follow.Status) {
+	var traffic pag.Traffic
+	if f.relay != nil && !f.lane(func() { traffic = f.relay.Traffic() }) {
+		return
+	}
+	var counters Counters
+	counters.Count(new(f.host.Stats()))
+	f.logger.Debug("counters", "sent", counters.SentBytes, "status", s, "traffic", traffic)
+}
+
 // watch logs changes of the status and keeps the files current until ctx is done.
 func (f *follower) watch(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
@@ -363,6 +381,12 @@ func (f *follower) watch(ctx context.Context) {
 		}
 		f.keepingUp.Store(p.observe(time.Now(), &s, upstreamTimeout+transitRounds*f.enrolment.Load().Round))
 		f.files.saveStatus(s)
+		if f.relay != nil {
+			f.lane(f.requestFirstBlock)
+		}
+		if f.logger.Enabled(ctx, slog.LevelDebug) {
+			f.logCounters(&s)
+		}
 		if time.Now().After(f.files.nextSave) {
 			f.files.saveState(f.machine, s.Applied, f.lane)
 		}

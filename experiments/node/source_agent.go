@@ -4,6 +4,7 @@ package node
 
 import (
 	"cmp"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -23,6 +24,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 const (
@@ -63,6 +65,9 @@ func (a *sourceAgent) add(h *nettcp.Host, replica protocols.NodeID) (err error) 
 	cfg := follow.Config{
 		Ledger: x.Following(), Reader: true, Beside: replica, Known: x.longestChain, Retain: relayRetention,
 		OnEpoch: func(_ *epoch.Record, links []epoch.Link) { a.links = links },
+		OnBlock: func(_ protocols.Time, c *smr.Certificate, pieces [][]byte) {
+			a.logger.Debug("certified", "height", c.Applied, "root", hex.EncodeToString(c.Root[:]), "pieces", len(pieces))
+		},
 	}
 	hooks := relay.SourceHooks{Saved: a.load(), OnConviction: a.onConviction, OnRoster: a.onRoster}
 	return h.AddAgent(nettcp.AgentSpec{

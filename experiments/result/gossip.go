@@ -32,8 +32,8 @@ type Gossip struct {
 
 	// Blocks is nil for a stream.
 	Blocks *GossipBlocks `json:"blocks,omitempty" doc:"dissemination of the committee's blocks; each update is a block, and counts as delivered when the member has the resulting state"`
-	// Followers is nil unless the members are simulated relays and leaves.
-	Followers *Followers `json:"followers,omitempty" doc:"simulated relays and leaves, by tier"`
+	// Followers is nil unless the members are relays and leaves.
+	Followers *Followers `json:"followers,omitempty" doc:"relays and leaves, by tier"`
 	// Verdicts and what follows are about the whole run.
 	Verdicts Verdicts `json:"verdicts" doc:"convictions of members by a proof, in the whole run"`
 	// Exclusion is nil if nobody was excluded.

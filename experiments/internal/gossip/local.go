@@ -8,6 +8,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -35,7 +36,10 @@ func NewLocal(s *scenario.Scenario) (*Local, error) {
 	members := s.Gossip.Nodes + s.Gossip.Leaves
 	g := NewMeter(s, &assembly.Gossip{Config: c, Members: make([]protocols.Node, members)}, lies)
 	counters := func() Counters {
-		return Counters{wire: make([]int64, members), published: make([]int64, members)}
+		return Counters{
+			wire: make([]int64, members), published: make([]int64, members),
+			tiers: tierCounters{standings: make(map[string]int64)},
+		}
 	}
 	return &Local{g: g, from: counters(), to: counters()}, nil
 }
@@ -82,9 +86,45 @@ func (l *Local) Count(end bool, member int, wire, cpu int64, encoded, published 
 	}
 }
 
+// Convicted records that a validator has a proof against a relay.
+func (l *Local) Convicted(member int, kind string) {
+	id := scenario.FirstMember + protocols.NodeID(member)
+	if _, known := l.g.blamed[id]; !known {
+		l.g.blamed[id], l.g.accused = proof{kind: kind}, append(l.g.accused, id)
+	}
+}
+
+// CountFollower is Count for a relay or a leaf.
+func (l *Local) CountFollower(end bool, member int, wire int64, s *follow.Status, encoded *pag.Traffic) {
+	if !l.g.counts[member] {
+		return
+	}
+	l.Count(end, member, wire, 0, encoded, new(pag.Traffic))
+	t := &l.from.tiers
+	if end {
+		t = &l.to.tiers
+	}
+	if t.transfers += s.Transfers; member >= l.g.s.Nodes {
+		t.switches += s.Switches
+		return
+	}
+	t.offered, t.pulled = t.offered+s.Offered, t.pulled+s.Pulled
+	t.standings[s.Standing]++
+}
+
+// CountValidator adds the bytes that a replica's process sent in the window.
+func (l *Local) CountValidator(sent int64) {
+	l.to.source += sent
+	l.to.tiers.validators += sent
+	l.to.tiers.hosts++
+}
+
 // Report fills in the section of the result.
 func (l *Local) Report(r *result.Result, window time.Duration, evicted int) {
-	l.g.Report(r, l.from, l.to, window, true)
+	l.g.Report(r, l.from, l.to, window, !l.g.s.Tiered())
+	if l.g.s.Tiered() {
+		r.Gossip.Followers = l.g.reportTiers(&l.from, &l.to, window, false)
+	}
 	r.Gossip.Verdicts.Evicted = int64(evicted)
 	for _, v := range l.g.Finish(0) {
 		r.Safety.Violations = append(r.Safety.Violations, result.Violation{Invariant: v.Invariant, AtS: result.Seconds(v.At), Node: int(v.Node), Detail: v.Detail})

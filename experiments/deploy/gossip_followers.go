@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/evidence"
+	"github.com/edgebft/edgebft/experiments/exit"
+	dissemination "github.com/edgebft/edgebft/experiments/internal/gossip"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/pag"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// logLine has the fields of the log lines by which a run measures its relays and leaves, since leaves have no socket.
+type logLine struct {
+	Time          time.Time
+	Msg, Follower string
+	// "certified" at a validator, and "applied" at a follower.
+	Height uint64
+	Root   string
+	Pieces int64
+	// "counters", once a second at a follower.
+	Sent    int64
+	Status  *follow.Status
+	Traffic *pag.Traffic
+	// "a relay was convicted", at a validator.
+	Relay, Kind string
+}
+
+// readLog calls f with each line of a process's log that fits logLine.
+func (c *Cluster) readLog(process string, f func(*logLine)) error {
+	file, err := os.Open(filepath.Join(c.Path(process), logFile))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	for r := bufio.NewReader(file); ; {
+		text, err := r.ReadBytes('\n')
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if line := new(logLine); json.Unmarshal(text, line) == nil {
+			f(line)
+		}
+	}
+}
+
+// checkLeafFaults rejects faults and attacks that name a leaf, because leaves share processes.
+func checkLeafFaults(s *scenario.Scenario) error {
+	if !s.Gossip.Tiered() {
+		return nil
+	}
+	var named []scenario.Node
+	for i := range s.Faults {
+		named = append(named, s.Faults[i].Nodes...)
+	}
+	for i := range s.Adversaries {
+		named = append(named, s.Adversaries[i].Nodes...)
+	}
+	for _, n := range named {
+		if _, end, ok := n.Members(); ok && end > s.Gossip.Nodes {
+			return exit.Errorf(exit.Usage, "m%d is a leaf, and real leaves share processes; "+
+				"restrict faults and attacks to the relays m0-%d, or set mode: sim", end-1, s.Gossip.Nodes-1)
+		}
+	}
+	return nil
+}
+
+// followerRun evaluates the logs of a run with relays and leaves.
+type followerRun struct {
+	*drive
+	local     *dissemination.Local
+	members   map[string]int    // by follower name
+	roots     map[uint64]string // the certified ones, by height
+	pieces    int64             // of the blocks in the window
+	convicted map[string]bool   // by relay name
+	differ    *result.Violation
+}
+
+// measureFollowers fills in the gossip section of the result, and returns the proofs against relays. Only a cluster
+// that Run started has the necessary logs.
+func (d *drive) measureFollowers(ctx context.Context, r *result.Result, p *played) ([]result.Attachment, error) {
+	g, w := d.s.Gossip, d.s.Window
+	if !g.Tiered() || d.c.tie == nil {
+		return nil, nil
+	}
+	local, err := dissemination.NewLocal(d.s)
+	if err != nil {
+		return nil, err
+	}
+	m := &followerRun{
+		drive: d, local: local,
+		members: make(map[string]int), roots: make(map[uint64]string), convicted: make(map[string]bool),
+	}
+	var processes []string
+	for i := range g.Nodes {
+		m.members[relayName(i)], processes = i, append(processes, relayName(i))
+	}
+	for i := range g.Leaves {
+		m.members[leafName(i)], processes = g.Nodes+i, append(processes, leavesName(i))
+	}
+	if err := m.readValidators(); err != nil {
+		return nil, err
+	}
+	window := (w.Measure.Std() + time.Second - 1).Truncate(time.Second) // followers log their counters once a second
+	for _, name := range slices.Compact(processes) {
+		if err := m.readFollowers(name, window); err != nil {
+			return nil, err
+		}
+	}
+	for i := range p.to.replicas {
+		sent := p.to.replicas[i].SentBytes - p.from.of(i).SentBytes
+		local.CountValidator(int64(float64(sent) * float64(window) / float64(w.Measure)))
+	}
+	local.Report(r, window, len(m.convicted))
+	r.Labels = append(r.Labels, "uploads exclude TLS and TCP, and source_kbps includes consensus")
+	if r.Gossip.Blocks.Pieces, r.Gossip.Blocks.Roots = m.pieces, m.differ == nil; m.differ != nil {
+		r.Safety.Violations = append(r.Safety.Violations, *m.differ)
+	}
+	return m.evidence(ctx), nil
+}
+
+func (m *followerRun) correctReplicas() []int {
+	return slices.DeleteFunc(slices.Clone(m.c.Present()), func(id int) bool { return m.c.liars.Lies(protocols.NodeID(id)) })
+}
+
+// readValidators records when each block first reached a validator's agent, and the convictions.
+func (m *followerRun) readValidators() error {
+	var lines []*logLine
+	for _, id := range m.correctReplicas() {
+		if err := m.c.readLog(ReplicaName(id), func(l *logLine) { lines = append(lines, l) }); err != nil {
+			return err
+		}
+	}
+	slices.SortStableFunc(lines, func(a, b *logLine) int { return a.Time.Compare(b.Time) })
+	for _, l := range lines {
+		switch at := max(0, l.Time.Sub(m.origin)); {
+		case l.Msg == "certified" && m.roots[l.Height] == "":
+			m.roots[l.Height] = l.Root
+			if m.local.Certified(at, l.Height); at >= m.s.Window.Start() && at < m.s.Window.End() {
+				m.pieces += l.Pieces
+			}
+		case l.Msg == "a relay was convicted":
+			m.convicted[l.Relay] = true
+			m.local.Convicted(m.members[l.Relay], l.Kind)
+		}
+	}
+	return nil
+}
+
+// readFollowers records the blocks and the traffic of the followers in one process.
+func (m *followerRun) readFollowers(process string, window time.Duration) error {
+	first, last := make(map[int]*logLine), make(map[int]*logLine) // counters at both ends of the window
+	err := m.c.readLog(process, func(l *logLine) {
+		member, known := m.members[l.Follower]
+		switch at := max(0, l.Time.Sub(m.origin)); {
+		case !known:
+		case l.Msg == "applied":
+			m.local.Applied(member, at, l.Height)
+			if root := m.roots[l.Height]; root != "" && root != l.Root {
+				m.diverged(member, at, fmt.Sprintf("%s has root %s at %d; a validator has %s", l.Follower, l.Root, l.Height, root))
+			}
+		case l.Msg == "diverged":
+			m.diverged(member, at, l.Follower+" computed a root that differs from the certified root")
+		case l.Msg != "counters":
+		case first[member] == nil || at <= m.s.Window.Start():
+			first[member], last[member] = l, l
+		case l.Time.Sub(first[member].Time) < window+time.Second/2:
+			last[member] = l
+		}
+	})
+	for member, from := range first { //lint:allow determinism the counters are sums
+		to := last[member]
+		m.local.CountFollower(false, member, from.Sent, from.Status, from.Traffic)
+		m.local.CountFollower(true, member, to.Sent, to.Status, to.Traffic)
+	}
+	return err
+}
+
+func (m *followerRun) diverged(member int, at time.Duration, detail string) {
+	if m.differ == nil {
+		m.differ = &result.Violation{
+			Invariant: "root", AtS: result.Seconds(protocols.Time(at)), Node: int(scenario.FirstMember) + member, Detail: detail,
+		}
+	}
+}
+
+// evidence returns the proofs of the first correct validator that has any.
+func (m *followerRun) evidence(ctx context.Context) (list []result.Attachment) {
+	for _, id := range m.correctReplicas() {
+		if len(m.convicted) == 0 || len(list) > 0 {
+			break
+		}
+		var files []evidence.File
+		wait, cancel := context.WithTimeout(ctx, statusTimeout)
+		_ = m.c.fetchJSON(wait, ReplicaName(id), "/evidence", maxEvidenceBytes, &files) // a fault may have stopped it
+		cancel()
+		for _, f := range files {
+			list = append(list, result.Attachment{Name: "gossip/" + f.Name, Data: f.Data})
+		}
+	}
+	return list
+}
