@@ -211,11 +211,10 @@ func (f *Follower) failed() {
 // escalate turns to the costlier sources once enough peers have failed: a peer's state, and then the replicas.
 func (f *Follower) escalate() {
 	tries := min(preferredTries, len(f.peers.preferred))
-	failures := max(f.upstream.failures, len(f.peers.tried)) // a peer that was left for being slow counts too
-	if failures >= tries {
+	if f.upstream.failures >= tries {
 		f.startTransfer()
 	}
-	if failures >= tries+len(f.peers.fallback) && f.cfg.Reader && !f.transfer.active {
+	if f.upstream.failures >= tries+len(f.peers.fallback) && f.cfg.Reader && !f.transfer.active {
 		f.startReader()
 	}
 }
