@@ -218,8 +218,8 @@ func (r *Relay) pingMonitors() {
 	}
 }
 
-// onMonitorPong withdraws a member whose links to most of its monitors have become too slow for a dispute. If it kept
-// reporting, its late answers would count as refusal.
+// onMonitorPong withdraws a member whose links to most of its monitors have become too slow for a dispute. If it stayed,
+// late answers from it or to it would count as refusal.
 func (r *Relay) onMonitorPong(from protocols.NodeID, m *Pong) {
 	g := &r.gossip
 	if r.monitors.Index(from) < 0 || g.env.Now().Sub(m.Sent) < g.tier.round/2 {

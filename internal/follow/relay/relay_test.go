@@ -114,6 +114,16 @@ func TestMemberSurvivesFault(t *testing.T) {
 	}
 }
 
+// Slow monitors withdraw before they can accuse a member whose answers reach them late.
+func TestSlowLinksBetweenRelaysSuspendNobody(t *testing.T) {
+	w := newWorld(t, setup{})
+	w.runTo(2, 1)
+	relays := w.tier().relays
+	w.inject(netsim.Fault{Kind: netsim.FaultDelay, Delay: 260 * time.Millisecond, Peers: relays}, relays[:3]...)
+	w.runTo(4, 0)
+	w.requireConvictedOnly()
+}
+
 func TestGossipResumesAfterAllRestart(t *testing.T) {
 	for _, agents := range []bool{false, true} {
 		w := newWorld(t, setup{})
