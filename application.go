@@ -13,6 +13,9 @@ import (
 // StateMachine is a replicated application; see [NewApplication]. The methods of one value are never called
 // concurrently. They must be deterministic: clocks, randomness and the iteration order of maps must not affect the
 // state, the results or the snapshots.
+//
+// A state machine may also have the method Query(q []byte) []byte, with which followers answer reads from their own
+// copy of the state. Query must not change the state.
 type StateMachine interface {
 	// Apply executes an operation and returns its result. Clients can send any bytes, so report an invalid operation in
 	// the result. Apply must have no effects outside the state, because operations are replayed and may be rolled back.

@@ -82,3 +82,58 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "cluster {{ $labels.cluster }}: no complete backup for two days"
+
+  # Relays and leaves need a job of their own, with a name that starts with followers.
+  - name: edgebft-followers
+    rules:
+      - alert: EdgebftFollower
+        expr: up{job=~"followers.*"} == 0
+        for: 5m
+        labels: {severity: warning, problem: down}
+        annotations:
+          summary: "{{ $labels.instance }}: the follower is down"
+      - alert: EdgebftFollower
+        expr: max by (job, follower) (edgebft_follower_ready{check="ready"}) == 0
+        for: 5m
+        labels: {severity: warning, problem: no-upstream}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.follower }} reaches no upstream peer, so its reads are stale"
+      - alert: EdgebftFollower
+        expr: |
+          max by (job, follower) (edgebft_follower_ready{check="caught-up"}) == 0
+          and on (job, follower) edgebft_follower_ready{check="ready"} == 1
+        for: 10m
+        labels: {severity: warning, problem: behind}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.follower }} has not caught up for 10 minutes"
+      - alert: EdgebftFollower
+        expr: min by (job, follower) (edgebft_follower_certificate_expiry_timestamp_seconds) - time() < 30 * 86400
+        labels: {severity: warning, problem: certificate}
+        annotations:
+          summary: "{{ $labels.job }}: the certificate of {{ $labels.follower }} expires within 30 days"
+
+      # A forgery may precede the first scrape, so a new series counts too.
+      - alert: EdgebftForgery
+        expr: |
+          sum by (job, follower) (
+            increase(edgebft_follower_forgeries_total[1h]) > 0
+            or edgebft_follower_forgeries_total > 0 unless edgebft_follower_forgeries_total offset 1h
+          )
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.follower }} rejected forged data; its log names the sender"
+
+      # These two read the replicas' metrics, because a relay can lie about its standing.
+      - alert: EdgebftRelayBarred
+        expr: max by (job) (edgebft_relays{state="barred"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: relays barred for cheating: {{ $value }}"
+      - alert: EdgebftGossipInactive
+        expr: |
+          max by (job) (edgebft_relays{state="gossiping"}) == 0
+          and max by (job) (edgebft_relays{state="enrolled"}) >= 5
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: PAG is inactive, so all relays pull blocks from the validators"

@@ -157,3 +157,58 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: "7"}
             exp_annotations: {summary: 'cluster 7: no complete backup for two days'}
+
+  - name: followers
+    interval: 1m
+    input_series:
+      - {series: 'up{job="followers",instance="a"}', values: '0x30'}
+      - {series: 'edgebft_follower_ready{job="followers",follower="leaf-cut",check="ready"}', values: '0x30'}
+      - {series: 'edgebft_follower_ready{job="followers",follower="leaf-cut",check="caught-up"}', values: '0x30'}
+      - {series: 'edgebft_follower_ready{job="followers",follower="leaf-slow",check="ready"}', values: '1x30'}
+      - {series: 'edgebft_follower_ready{job="followers",follower="leaf-slow",check="caught-up"}', values: '0x30'}
+      - series: 'edgebft_follower_certificate_expiry_timestamp_seconds{job="followers",follower="relay-0"}'
+        values: '2592600x30'
+      - {series: 'edgebft_follower_forgeries_total{job="followers",follower="relay-0"}', values: '1x80 2x20'}
+      - {series: 'edgebft_follower_forgeries_total{job="followers",follower="relay-1"}', values: '0x100'}
+    alert_rule_test:
+      - {alertname: EdgebftFollower, eval_time: 4m}
+      - alertname: EdgebftFollower
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, problem: down, job: followers, instance: a}
+            exp_annotations: {summary: 'a: the follower is down'}
+          - exp_labels: {severity: warning, problem: no-upstream, job: followers, follower: leaf-cut}
+            exp_annotations: {summary: 'followers: leaf-cut reaches no upstream peer, so its reads are stale'}
+          - exp_labels: {severity: warning, problem: behind, job: followers, follower: leaf-slow}
+            exp_annotations: {summary: 'followers: leaf-slow has not caught up for 10 minutes'}
+          - exp_labels: {severity: warning, problem: certificate, job: followers, follower: relay-0}
+            exp_annotations: {summary: 'followers: the certificate of relay-0 expires within 30 days'}
+      - alertname: EdgebftForgery
+        eval_time: 5m
+        exp_alerts: &forgery
+          - exp_labels: {severity: critical, job: followers, follower: relay-0}
+            exp_annotations: {summary: 'followers: relay-0 rejected forged data; its log names the sender'}
+      - {alertname: EdgebftForgery, eval_time: 70m}
+      - {alertname: EdgebftForgery, eval_time: 90m, exp_alerts: *forgery}
+
+  - name: one of five relays is barred
+    interval: 1m
+    input_series:
+      - {series: 'edgebft_relays{job="edgebft",state="enrolled"}', values: '5x30'}
+      - {series: 'edgebft_relays{job="edgebft",state="gossiping"}', values: '5x5 0x25'}
+      - {series: 'edgebft_relays{job="edgebft",state="barred"}', values: '0x5 1x25'}
+      - {series: 'edgebft_relays{job="edgebft-small",state="enrolled"}', values: '2x30'}
+      - {series: 'edgebft_relays{job="edgebft-small",state="gossiping"}', values: '0x30'}
+    alert_rule_test:
+      - {alertname: EdgebftRelayBarred, eval_time: 4m}
+      - alertname: EdgebftRelayBarred
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: edgebft}
+            exp_annotations: {summary: 'edgebft: relays barred for cheating: 1'}
+      - {alertname: EdgebftGossipInactive, eval_time: 18m}
+      - alertname: EdgebftGossipInactive
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: edgebft}
+            exp_annotations: {summary: 'edgebft: PAG is inactive, so all relays pull blocks from the validators'}

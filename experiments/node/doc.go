@@ -48,9 +48,17 @@
 // written to that file. Each process is then notified through an owner-only socket in its directory ([Control]), and
 // responds once it has applied the change. Packet loss is not emulated, because TCP hides it.
 //
+// # Followers
+//
+// A relay has a node directory like a replica's, relay-0/. For a leaf, the flag --join unpacks a leaf file into such a
+// directory. Each runs package internal/follow on one event loop, and finds its peers in the epoch records
+// ([Cluster.Followers]). Every replica's process contains a source agent, which passes certified blocks to the relays
+// and stores their convictions. In network.yaml, relay-0 is m0. docs/reference/followers.md lists the flags, files and
+// routes.
+//
 // # Gossip members
 //
-// If the scenario uses gossip, the source, the registrar and each member run as separate processes. They form their own
+// If the scenario gossips a stream, the source, the registrar and each member are processes. They form their own
 // network, with keys and connections separate from the replicas', and store nothing: a killed member restarts as a new
 // member and asks to join. All of them wait for the file gossip-start, which is written once all are connected and
 // contains the start time of the first round. At /gossip, each serves its message counts, received updates and proofs

@@ -171,7 +171,7 @@ func TestServe(t *testing.T) {
 		require.Contains(t, string(text), want)
 		if url == "/metrics" {
 			exposed(t, string(text))
-			documented(t, string(text))
+			documented(t, "metrics", string(text))
 		}
 	}
 	res, err := http.Get("http://" + n.Metrics + "/order?from=first")
@@ -219,7 +219,7 @@ func exposed(t *testing.T, text string) {
 }
 
 // documented checks that the manual for operators has all metrics, with what they say of themselves.
-func documented(t *testing.T, text string) {
+func documented(t *testing.T, section, text string) {
 	t.Helper()
 	table := "| metric | type | description |\n|---|---|---|\n"
 	for _, m := range regexp.MustCompile(`# HELP (edgebft_\w+) (.*)\n# TYPE \w+ (\w+)\n`).FindAllStringSubmatch(text, -1) {
@@ -227,7 +227,7 @@ func documented(t *testing.T, text string) {
 	}
 	page, err := os.ReadFile("../../docs/reference/metrics.md")
 	require.NoError(t, err)
-	_, present, _ := strings.Cut(string(page), "<!-- metrics -->\n")
+	_, present, _ := strings.Cut(string(page), "<!-- "+section+" -->\n")
 	present, _, _ = strings.Cut(present, "<!-- end -->")
 	require.Equal(t, table, present, "docs/reference/metrics.md has another table between its marks; this one is right:\n%s", table)
 }

@@ -193,5 +193,21 @@ func (a *adapter) Restore(r io.Reader) error {
 // Checks implements protocols.Application. A Machine has no signatures that replicas check in advance.
 func (*adapter) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck { return dst }
 
-// Query implements protocols.Application. A Machine is read only through ordered operations.
-func (*adapter) Query([]byte) []byte { return nil }
+// Query implements protocols.Application. It returns nil if the machine has no method Query.
+func (a *adapter) Query(q []byte) []byte {
+	m, ok := a.current().(querier)
+	if !ok {
+		return nil
+	}
+	result, err := call(m.Query, "Query", q)
+	if err != nil {
+		a.onError(err)
+	}
+	return result
+}
+
+// AnswersQueries lets a follower distinguish an empty result from a missing method.
+func (a *adapter) AnswersQueries() bool {
+	_, ok := a.current().(querier)
+	return ok
+}

@@ -238,3 +238,22 @@ func BenchmarkAdapter(b *testing.B) {
 		})
 	}
 }
+
+// readableTable is a table with the optional method Query, which panics on an empty query.
+type readableTable struct{ table }
+
+func (m readableTable) Query(q []byte) []byte { return []byte(m.table[string(q[0])]) }
+
+func TestQueryReadsTheCurrentVersion(t *testing.T) {
+	require.False(t, adapt(newTable).AnswersQueries())
+	var bug error
+	a := newAdapter("test", func() Machine { return readableTable{table{}} }, func(err error) { bug = err })
+	require.True(t, a.AnswersQueries())
+	a.Apply([]byte("k=1"), nil)
+	a.Apply([]byte("k=2"), nil)
+	require.Equal(t, "2", string(a.Query([]byte("k"))))
+	require.NoError(t, a.Rollback(1))
+	require.Equal(t, "1", string(a.Query([]byte("k"))))
+	require.Equal(t, panicResult, string(a.Query(nil)))
+	require.ErrorContains(t, bug, "method Query panicked")
+}

@@ -20,6 +20,9 @@ type Machine interface {
 	Restore(r io.Reader) error
 }
 
+// querier is a Machine that followers can read without ordering an operation.
+type querier interface{ Query(q []byte) []byte }
+
 // Results that replace the machine's result. They are part of the replicated state and must never change. The value of
 // a panic is left out because it may differ between replicas.
 const (
@@ -29,27 +32,29 @@ const (
 
 // apply runs an operation on a copy of op and returns a copy of the result, so the machine may retain and change both.
 // After an error the machine may hold partial changes.
-func apply(m Machine, op []byte) (result []byte, err error) {
+func apply(m Machine, op []byte) ([]byte, error) { return call(m.Apply, "Apply", op) }
+
+func call(method func([]byte) []byte, name string, op []byte) (result []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			result = []byte(panicResult)
-			err = fmt.Errorf("method Apply panicked on the operation %.64q: %v (at %s)", op, p, panicSite())
+			err = fmt.Errorf("method %s panicked on the operation %.64q: %v (at %s)", name, op, p, panicSite())
 		}
 	}()
-	if result = m.Apply(bytes.Clone(op)); len(result) > protocols.MaxOperation {
+	if result = method(bytes.Clone(op)); len(result) > protocols.MaxOperation {
 		return []byte(oversizedResult), nil
 	}
 	return append([]byte{}, result...), nil
 }
 
-// panicSite lists the source lines from a panic up to the machine's Apply. Only apply's deferred function may call it.
+// panicSite lists the source lines from a panic up to the machine's method. Only call's deferred function may use it.
 func panicSite() string {
 	var callers [16]uintptr
 	var lines []string
 	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
 	for {
 		f, more := frames.Next()
-		if !more || strings.HasSuffix(f.Function, "/internal/statemachine.apply") {
+		if !more || strings.HasSuffix(f.Function, "/internal/statemachine.call") {
 			return strings.Join(lines, ", called from ")
 		}
 		if !strings.HasPrefix(f.Function, "runtime.") {

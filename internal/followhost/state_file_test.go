@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followhost
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+func TestLoadStateDetectsEveryCorruptOrMissingByte(t *testing.T) {
+	app, path := newRegister(), filepath.Join(t.TempDir(), "state")
+	app.Apply([]byte("value"), nil)
+	valid := smr.Certificate{Applied: 1, Root: app.Root(), Signers: []protocols.NodeID{0}, Signatures: [][]byte{{7}}}
+	verify := func(c *smr.Certificate) (protocols.Application, error) {
+		if !reflect.DeepEqual(*c, valid) {
+			return nil, errors.New("invalid certificate")
+		}
+		return newRegister(), nil
+	}
+	require.NoError(t, SaveState(path, follow.NewMachine(app, valid, nil), direct))
+	require.ErrorIs(t, SaveState(path, nil, func(func()) bool { return false }), errStopped)
+	loaded, c, err := LoadState(path, verify)
+	require.NoError(t, err, "a failed save keeps the old file")
+	require.Equal(t, valid, c)
+	require.Equal(t, app.Root(), loaded.Root())
+
+	file, err := os.ReadFile(path)
+	require.NoError(t, err)
+	for i := range file {
+		flipped := bytes.Clone(file)
+		flipped[i] ^= 0x81
+		for _, corrupt := range [][]byte{file[:i], flipped} {
+			require.NoError(t, os.WriteFile(path, corrupt, 0o600))
+			_, _, err := LoadState(path, verify)
+			require.Error(t, err, "byte %d", i)
+		}
+	}
+}
