@@ -32,6 +32,9 @@ type Config struct {
 	// Peers returns the nodes to pull from. The follower uses fallback only while all preferred peers have failed.
 	// Peers is called about once a second and at each choice. If it is nil, the follower reads from the replicas.
 	Peers func(r *epoch.Record) (preferred, fallback protocols.Group)
+	// Sources returns the peers that run beside the validators. If it is set, other peers count as contact in Status
+	// only when they deliver data, so that relays notice when they are cut off together.
+	Sources func() protocols.Group
 	// Reader is true if this node is in protocols.Config.Readers. It then turns to the replicas if no peer can help.
 	Reader bool
 	// Beside is the member id of the replica that is asked first.

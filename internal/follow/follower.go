@@ -5,6 +5,7 @@ package follow
 import (
 	"cmp"
 	"encoding/hex"
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -220,6 +221,13 @@ func (f *Follower) countForgery(from protocols.NodeID) {
 	s.Rejected++
 	s.Suspects = append(protocols.Group(s.Suspects).Without(from), from)
 	s.Suspects = s.Suspects[max(0, len(s.Suspects)-maxSuspects):]
+}
+
+// noteAnswer records a reply that brought no data.
+func (f *Follower) noteAnswer(peer protocols.NodeID) {
+	if f.cfg.Sources == nil || slices.Contains(f.cfg.Sources(), peer) {
+		f.noteContact(peer)
+	}
 }
 
 func (f *Follower) noteContact(peer protocols.NodeID) {

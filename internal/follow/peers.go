@@ -28,6 +28,7 @@ type peers struct {
 
 	peeks    recentCalls
 	ticks    int // until the next PEEK
+	source   int // index of the last peer of Config.Sources that was asked
 	inquired protocols.Group
 
 	witness        protocols.NodeID
@@ -121,6 +122,12 @@ func (f *Follower) tickPeers() {
 	f.refreshPeers()
 	p := &f.peers
 	p.inquired = p.inquired[:0]
+	if f.cfg.Sources != nil && (!f.contact.set || f.since(f.contact.at) > contactTimeout/2) {
+		if sources := f.cfg.Sources(); len(sources) > 0 {
+			p.source = (p.source + 1) % len(sources)
+			f.peek(sources[p.source])
+		}
+	}
 	if p.ticks--; p.ticks > 0 {
 		return
 	}
@@ -175,7 +182,7 @@ func (f *Follower) onPeekReply(c call, m protocols.WireMessage) {
 	case *Head:
 		f.peers.hinted = m.Barred
 		f.peers.witnessAnswers = f.peers.witnessAnswers || c.peer == f.peers.witness
-		f.noteContact(c.peer)
+		f.noteAnswer(c.peer)
 		if f.onLatest(c.peer, m.Latest) {
 			f.peers.ahead = c.peer
 		}

@@ -113,9 +113,11 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 			break
 		}
 		u.answers = true
-		f.noteContact(c.peer)
+		f.noteAnswer(c.peer)
 		progress := len(m.Pieces) > 0 && f.position() > u.request.After
-		if !progress && f.overdue() {
+		if progress {
+			f.noteContact(c.peer)
+		} else if f.overdue() {
 			break
 		}
 		f.recovered()
@@ -131,7 +133,7 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 		}
 	case *Head: // the peer no longer has the next block
 		if f.onLatest(c.peer, m.Latest) {
-			f.noteContact(c.peer)
+			f.noteAnswer(c.peer)
 			f.lag.due = max(f.lag.due, m.Latest.Applied)
 			if m.HasState {
 				f.transfer.addHolder(c.peer)

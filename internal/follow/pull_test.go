@@ -76,6 +76,21 @@ func TestStatusShowsAnOutage(t *testing.T) {
 	w.requireCurrent(leaf)
 }
 
+func TestRelaysThatReachOnlyEachOtherReportNoUpstream(t *testing.T) {
+	w := newWorld(t)
+	a, b := w.relay(), w.relay()
+	n := w.leaf(w.relay())
+	n.cfg.Sources = func() protocols.Group { return protocols.Group{a.id, b.id} }
+	a.down = true
+	for range 30 {
+		w.run(2 * tick)
+		require.NotEqual(t, protocols.Nobody, n.Status().Upstream)
+	}
+	b.down = true
+	w.run(contactTimeout + step)
+	require.Equal(t, protocols.Nobody, n.Status().Upstream)
+}
+
 func TestPatientFollowerPullsOnlyWhatGossipMissed(t *testing.T) {
 	w := newWorld(t)
 	relay := w.relay()

@@ -51,11 +51,12 @@ var (
 	_ pag.Member       = (*Relay)(nil)
 )
 
-// New returns a relay. It sets f.Peers; the hooks in f are called as usual.
+// New returns a relay. It sets f.Peers and f.Sources; the hooks in f are called as usual.
 func New(c *Config, f follow.Config) *Relay {
 	r := &Relay{config: c, founding: f.Founding, standing: Joining}
 	onEpoch := f.OnEpoch
 	f.Peers = r.peers
+	f.Sources = func() protocols.Group { return r.gossip.tier.agents }
 	f.OnEpoch = func(record *epoch.Record, links []epoch.Link) {
 		if onEpoch != nil {
 			onEpoch(record, links)
