@@ -3,6 +3,7 @@
 package scenario
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/strict"
@@ -51,7 +52,7 @@ func (s *Scenario) resolveFollowers(c *Catalog) error {
 	g.Roster, g.Regular = rosterSigned, true
 	if g.Round == 0 {
 		g.Round = strict.Duration(2 * time.Second)
-		if s.Topology == "lan" || s.Topology == "real" {
+		if name := cmp.Or(s.Topology, c.DefaultTopology, "lan"); name == "lan" || name == "real" {
 			g.Round = strict.Duration(500 * time.Millisecond)
 		}
 	}
