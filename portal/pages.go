@@ -35,13 +35,17 @@ func (p *process) pages() (http.Handler, error) {
 		means = p.broker.Means
 		clients, lastHeard = p.broker.Clients, p.broker.LastHeard
 	}
-	return page.New(p.ledger, page.Options{
+	options := page.Options{
 		Unproven: p.unproven(), Clients: clients, LastHeard: lastHeard, Means: means, Certificates: p.certificates,
 		Vocabulary: f.Vocabulary, Accounts: names, Description: things.Get, Log: p.Logger, Relay: &p.relay,
 		Consensus: p.monitor.Snapshot, SetValidator: p.SetValidator, AccountName: p.AccountName,
 		Validators: func() (up, need, all int) { return p.link.Up(), p.link.Quorum(), p.link.N() },
 		Origin:     func() time.Time { return time.Unix(0, p.cluster.Origin) },
-	})
+	}
+	if p.Follow != nil {
+		options.Validators, options.Consensus, options.Uplink = nil, nil, p.link.Uplink
+	}
+	return page.New(p.ledger, options)
 }
 
 // unproven names the protocol if it makes no certificates.
@@ -66,7 +70,7 @@ func (p *process) certificates() (list []page.Certificate) {
 		}
 	}
 	own, err := node.ReadCertificates(p.node.CertificateFile())
-	if err == nil {
+	if err == nil && p.Follow == nil {
 		list = append(list, page.Certificate{Name: "this portal in the cluster", End: own[0].NotAfter})
 		if all, err := node.ReadCertificates(p.cluster.AuthorityFile()); err == nil {
 			if a := node.Issuer(own[0], all); a != nil { // others may be there for a time

@@ -50,6 +50,9 @@ type Options struct {
 	MosquittoPassword string
 	// Reserve says that another portal makes ledger time advance.
 	Reserve bool
+	// Follow, if set, is the HTTP address of a leaf or relay. The portal then takes its blocks from that follower,
+	// verifies them, submits transactions through it and dials no validator. It implies Reserve.
+	Follow *url.URL
 	// Reads an address may make in a second (100), Writes an account (20), and Streams of events that an address may have open (4).
 	Reads, Writes float64
 	Streams       int
@@ -150,7 +153,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	p.monitor = monitor.New(p.cluster.Resolved().Protocol, p.cluster.Resolved().Entry().Instances)
 	if p.link, err = link.New(link.Config{
 		Cluster: p.cluster, Node: p.node, Portal: p.number, Ledger: p.ledger, Clock: !p.Reserve, Logger: p.Logger, Failed: p.fail,
-		OnLatency: p.monitor.Complete, MinTickPeriod: p.minTickPeriod,
+		OnLatency: p.monitor.Complete, MinTickPeriod: p.minTickPeriod, Follow: p.Follow,
 	}); err != nil {
 		return err
 	}
@@ -162,7 +165,9 @@ func (p *process) start(ctx context.Context) (err error) {
 	}
 	p.started = true
 	p.catchUp(ctx)
-	p.watchConsensus(ctx)
+	if p.Follow == nil {
+		p.watchConsensus(ctx)
+	}
 	p.queue = order.NewQueue(p.ledger, p.link, order.Options{Quorum: p.link.Quorum})
 	f := p.cluster.Genesis()
 	mqtt, live, err := p.startBroker(ctx)
@@ -173,12 +178,16 @@ func (p *process) start(ctx context.Context) (err error) {
 	if p.broker != nil {
 		lastHeard = p.broker.LastHeard
 	}
-	handler, err := api.New(p.ledger, p.queue, api.Options{
+	options := api.Options{
 		Genesis: f.Hash(), Founded: f.Data(), Cluster: uint64(p.cluster.ID), Unproven: p.unproven(), Validators: func() (up, all int) { return p.link.Up(), p.link.N() },
 		Epochs: p.link.Epochs, Certified: p.ledger.Certified, Origin: func() time.Time { return time.Unix(0, p.cluster.Origin) },
 		Reads: p.Reads, Writes: p.Writes, Streams: p.Streams, Relay: &p.relay, LastHeard: lastHeard,
 		Vocabulary: f.Vocabulary, Things: filepath.Join(p.Dir, "things"), Broker: mqtt, Live: live, Log: p.Logger,
-	})
+	}
+	if p.Follow != nil {
+		options.Validators, options.Uplink = nil, p.link.Uplink
+	}
+	handler, err := api.New(p.ledger, p.queue, options)
 	if err != nil {
 		return err
 	}
@@ -250,6 +259,12 @@ const catchingUp = 10 * time.Second
 
 // ready says whether transactions can be ordered.
 func (p *process) ready(w http.ResponseWriter, _ *http.Request) {
+	if p.Follow != nil {
+		if problem := p.link.Uplink().Problem(); problem != "" {
+			http.Error(w, problem, http.StatusServiceUnavailable)
+			return
+		}
+	}
 	if up, need := p.link.Up(), p.link.Quorum(); up < need {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		fmt.Fprintf(w, "%d of %d validators can be reached, %d are needed\n", up, p.link.N(), need)
@@ -264,8 +279,18 @@ func (p *process) metrics(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, "# HELP edgebft_portal_%s %s\n# TYPE edgebft_portal_%s gauge\nedgebft_portal_%s %g\n", name, help, name, name, v)
 	}
 	gauge("transactions", "Transactions in certified blocks that this portal has executed.", float64(p.ledger.Applied()))
-	gauge("validators_up", "Validators that this portal is connected to.", float64(p.link.Up()))
-	gauge("validators", "Validators of the cluster.", float64(p.link.N()))
+	if p.Follow == nil {
+		gauge("validators_up", "Validators that this portal is connected to.", float64(p.link.Up()))
+		gauge("validators", "Validators of the cluster.", float64(p.link.N()))
+	} else {
+		up := 0.0
+		if p.link.Uplink() == monitor.UplinkUp {
+			up = 1
+		}
+		gauge("uplink_up", "1 if the portal's follower answers and has an upstream.", up)
+		age := p.ledger.Age(time.Unix(0, p.cluster.Origin), time.Now())
+		gauge("state_age_seconds", "Age of the state that reads return.", age.Seconds())
+	}
 	if p.broker != nil {
 		gauge("mqtt_clients", "Clients connected to the broker.", float64(p.broker.Clients()))
 	}

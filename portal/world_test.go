@@ -41,6 +41,9 @@ const portalReserve = "EDGEBFT_TEST_RESERVE"
 // portalMosquitto is what does the work of the broker, if not the portal itself, with the password.
 const portalMosquitto = "EDGEBFT_TEST_MOSQUITTO"
 
+// portalFollow is the value of --follow.
+const portalFollow = "EDGEBFT_TEST_FOLLOW"
+
 func TestMain(m *testing.M) {
 	dir := os.Getenv(portalDir)
 	if dir == "" {
@@ -55,6 +58,9 @@ func TestMain(m *testing.M) {
 	if at, err := url.Parse(os.Getenv(portalMosquitto)); err == nil && at.Host != "" {
 		o.Mosquitto = at
 		o.MosquittoPassword, _ = at.User.Password()
+	}
+	if at := os.Getenv(portalFollow); at != "" {
+		o.Follow, _ = url.Parse(at)
 	}
 	fmt.Fprintln(os.Stderr, Serve(context.Background(), o))
 	os.Exit(1)

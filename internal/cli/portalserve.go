@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -34,6 +35,9 @@ func portalServeCommand(c *common) *cobra.Command {
 /openapi.json). Private keys stay with their owners. DIR is a portal directory or a cluster directory; a cluster
 directory selects the cluster's first portal. DIR defaults to ` + clusterDir + `.
 
+With --follow, blocks and transactions pass through a follower on this machine, and the portal dials no validator. It
+still verifies every block. While the uplink is down, it answers reads and shows their age.
+
 With --mosquitto, your own Mosquitto broker (2.0 or later) distributes the readings. Only the portal connects to it.
 Add to mosquitto.conf:
 
@@ -42,7 +46,8 @@ Add to mosquitto.conf:
   plugin_opt_config_file /etc/mosquitto/dynamic-security.json
 
 Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-security.json admin`,
-		Example: "  edgebft portal serve edgebft-cluster --listen 127.0.0.1:8080",
+		Example: "  edgebft portal serve edgebft-cluster --listen 127.0.0.1:8080\n" +
+			"  edgebft portal serve edgebft-cluster/portal-1 --follow http://127.0.0.1:9200",
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.Listen, "listen", "127.0.0.1:8080", "listen address")
@@ -55,6 +60,7 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 	password := f.String("mosquitto-password", "", "file with the Mosquitto admin password")
 	f.BoolVar(&o.Reserve, "no-clock", false, "do not advance ledger time; another portal or \"portal clock\" must do so")
 	alias(f, "no-clock", "reserve")
+	follower := f.String("follow", "", "HTTP address of a leaf or relay to use instead of the validators; implies --no-clock")
 	f.Float64Var(&o.Reads, "reads", 100, "maximum reads per second per client address")
 	f.Float64Var(&o.Writes, "writes", 20, "maximum transactions per second per account")
 	f.IntVar(&o.Streams, "streams", 4, "maximum open event streams per client address")
@@ -62,6 +68,11 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 	cmd.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
 	cmd.MarkFlagsRequiredTogether("mosquitto", "mosquitto-password")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if f.Changed("follow") {
+			if o.Follow, err = followerURL(*follower); err != nil {
+				return usageError{err}
+			}
+		}
 		if *mosquitto != "" {
 			if o.MQTT == "" {
 				return usageError{errors.New("--mosquitto requires a non-empty --mqtt address, because clients connect through the portal")}
@@ -105,6 +116,23 @@ func notifySystemd() {
 			_, _ = c.Write([]byte("READY=1"))
 		}
 	}
+}
+
+// followerURL parses the value of --follow: a URL, or HOST:PORT.
+func followerURL(address string) (*url.URL, error) {
+	full, bare := address, !strings.Contains(address, "/")
+	if bare {
+		full = "http://" + address
+	}
+	u, err := url.Parse(full)
+	if err == nil && (bare || u.Port() != "") {
+		_, err = strconv.ParseUint(u.Port(), 10, 16)
+	}
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+		return nil, fmt.Errorf("--follow: %q is not a valid address; give a leaf's --listen address "+
+			"or a relay's metrics address, such as http://127.0.0.1:9200", address)
+	}
+	return u, nil
 }
 
 // mosquittoAt reads the address of a Mosquitto.

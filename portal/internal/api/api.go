@@ -26,6 +26,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/internal/monitor"
 	"github.com/edgebft/edgebft/portal/internal/order"
 	"github.com/edgebft/edgebft/portal/internal/plain"
 	"github.com/edgebft/edgebft/portal/internal/relay"
@@ -48,6 +49,8 @@ type Options struct {
 	Validators func() (up, all int)
 	// Epochs returns the first record of the validators, and the links to the present one.
 	Epochs func() (*epoch.Record, []epoch.Link)
+	// Uplink is set if the portal takes its blocks from a follower. It requires Origin.
+	Uplink func() monitor.Uplink
 	// Certified is when the last block arrived here.
 	Certified func() time.Time
 	// Broker is where readings come from; nil if there is none here.

@@ -31,6 +31,7 @@ type overview struct {
 	Behind         *uint64     `json:"behind,omitempty" doc:"How far the ledger's time is behind the clock of this portal, in ms."`
 	CertificateAge *uint64     `json:"certificateAge,omitempty" doc:"How long ago the last block arrived, in ms."`
 	Validators     *validators `json:"validators,omitempty"`
+	Follower       *follower   `json:"follower,omitempty" doc:"Replaces validators if the portal runs with --follow."`
 	Unproven       string      `json:"unproven,omitempty" doc:"Name of the protocol, if it produces no certificates; responses then have no proofs."`
 	Broker         *Broker     `json:"broker,omitempty"`
 }
@@ -44,6 +45,16 @@ type Broker struct {
 }
 
 type validators struct{ Up, All int }
+
+type follower struct {
+	Uplink string `doc:"up; down if the follower has no upstream; unreachable; invalid if its data fails verification."`
+	Age    uint64 `doc:"Age of the state in ms: the greater of behind and certificateAge."`
+}
+
+// ageHeader carries follower.Age in every response.
+const ageHeader = "Edgebft-Age-Ms"
+
+func (s *server) age() uint64 { return uint64(s.ledger.Age(s.o.Origin(), s.o.Now()).Milliseconds()) }
 
 // params are the rules that administrators can change, by name.
 type params struct {
@@ -90,6 +101,9 @@ func (s *server) addStatus() {
 				age := uint64(max(0, now.Sub(at).Milliseconds()))
 				x.CertificateAge = &age
 			}
+		}
+		if s.o.Uplink != nil {
+			x.Follower = &follower{string(s.o.Uplink()), s.age()}
 		}
 		if s.o.Validators != nil {
 			x.Validators = new(validators)

@@ -31,6 +31,10 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		})
 		return
 	}
+	if s.o.Uplink != nil {
+		h.Add("Access-Control-Expose-Headers", ageHeader)
+		h.Set(ageHeader, decimal(s.age()))
+	}
 	// Whoever takes the answer too slowly loses it: sending and taking each have their time. A test's recorder knows no deadlines.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(s.o.Slow + s.o.Wait + s.o.Slow))
 	if found, pattern := s.mux.Handler(r); pattern == "" {

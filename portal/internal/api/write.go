@@ -141,7 +141,7 @@ func (s *server) send(ctx context.Context, op []byte, async bool) (*sent, error)
 		return s.tell(&f.receipt)
 	case errors.Is(f.err, order.ErrPending), errors.Is(f.err, context.DeadlineExceeded):
 		return onItsWay(&fresh), nil
-	case errors.Is(f.err, order.ErrNoQuorum):
+	case errors.Is(f.err, order.ErrNoQuorum), errors.Is(f.err, order.ErrNotSent):
 		return nil, &problem{
 			Status: http.StatusServiceUnavailable, Txid: &id, NonceUsed: new(bool), wait: 5 * time.Second,
 			Detail: f.err.Error() + ". Send the same bytes again later.",

@@ -2,7 +2,7 @@
 
 // Package link connects a portal to its cluster. A process uses the client IDs of one grant. The first follows
 // certified blocks, or sends ordered queries if the protocol has no certificates. The second advances ledger time. The
-// others submit transactions.
+// others submit transactions. With Config.Follow, blocks and transactions pass through a follower instead.
 package link
 
 import (
@@ -10,10 +10,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/clusterclient"
+	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"
@@ -27,6 +29,8 @@ type Config struct {
 	Node   *node.Node
 	Portal int
 	Ledger *ledger.Ledger
+	// Follow, if set, is the HTTP address of a follower that replaces the validators. Clock is then ignored.
+	Follow *url.URL
 	// Clock says that this portal makes ledger time advance.
 	Clock  bool
 	Logger *slog.Logger
@@ -46,8 +50,9 @@ type Link struct {
 	logger    *slog.Logger
 	host      *nettcp.Host
 	reader    protocols.NodeID
-	senders   *clusterclient.Pool
-	tail      *tail // nil if blocks are certified
+	invoke    func(ctx context.Context, op []byte) ([]byte, error)
+	tail      *tail   // nil if blocks are certified
+	uplink    *uplink // nil without Config.Follow
 	failed    func(error)
 	onLatency func(time.Duration)
 	stop      context.Context
@@ -74,14 +79,23 @@ func New(c Config) (*Link, error) {
 		l.onLatency = func(time.Duration) {}
 	}
 	l.stop, l.end = context.WithCancel(context.Background())
+	if c.Follow != nil {
+		return l, l.throughFollower(&c)
+	}
 	cfg := nettcp.Config{Logger: c.Logger, Epochs: x.EpochExchange()}
 	if l.host, err = clusterclient.NewHost(c.Cluster, x, c.Node, cfg); err != nil {
 		return nil, err
 	}
 	newClient := func(id protocols.NodeID) protocols.Client { return x.Entry.NewClient(x.Config(id, s)) }
 	if c.Cluster.CertifiesBlocks(c.Cluster.Record()) {
-		follow := epoch.Read(newClient(l.reader), x.Config(l.reader, s), followers(&c, x))
-		err = l.host.AddClients(nettcp.ClientsSpec{First: l.reader, Count: 1, New: func(protocols.NodeID) protocols.Client { return follow }})
+		direct := following(&c, x)
+		members := c.Cluster.Record().Members
+		direct.Reader, direct.Beside = true, members[c.Portal%len(members)].ID
+		direct.Known = func() []epoch.Link {
+			_, links := x.Epoch()
+			return links
+		}
+		err = l.addFollower(&reader{epoch.Attend(newClient(l.reader)), follow.New(direct)})
 	} else {
 		var one *clusterclient.Pool
 		one, err = clusterclient.AddPool(l.stop, l.host, clusterclient.PoolConfig{First: l.reader, Count: 1, New: newClient})
@@ -98,14 +112,51 @@ func New(c Config) (*Link, error) {
 		}
 	}
 	first, count := grant.Senders()
-	l.senders, err = clusterclient.AddPool(l.stop, l.host, clusterclient.PoolConfig{First: first, Count: count, New: newClient})
+	senders, err := clusterclient.AddPool(l.stop, l.host, clusterclient.PoolConfig{First: first, Count: count, New: newClient})
+	l.invoke = senders.Invoke
 	return l, err
+}
+
+func (l *Link) addFollower(f protocols.Client) error {
+	return l.host.AddClients(nettcp.ClientsSpec{
+		First: l.reader, Count: 1, New: func(protocols.NodeID) protocols.Client { return f },
+	})
+}
+
+// reader follows the validators directly. Its protocol client invokes nothing; it tracks the epochs for the process, so
+// that the host connects to new validators.
+type reader struct {
+	protocols.Client
+	follower *follow.Follower
+}
+
+func (r *reader) Start(env protocols.Env, boot protocols.Boot) {
+	r.Client.Start(env, boot)
+	r.follower.Start(env, boot)
+}
+
+func (r *reader) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if e.Path == epoch.Path {
+		r.Client.Receive(e, m, v)
+	}
+	r.follower.Receive(e, m, v)
+}
+
+func (r *reader) Timeout(t protocols.Timer) {
+	if t.Path == epoch.Path {
+		r.Client.Timeout(t)
+	}
+	r.follower.Timeout(t)
 }
 
 // Start opens the connections.
 func (l *Link) Start() error {
 	if err := l.host.Start(); err != nil {
 		return err
+	}
+	if l.uplink != nil {
+		l.uplink.watch()
+		return nil
 	}
 	go node.KeepCertificates(l.stop, l.cluster, l.node, l.host, l.logger, nil)
 	if l.tail == nil {
@@ -133,6 +184,9 @@ func (l *Link) Up() int {
 
 // Quorum is how many replicas have to be connected for a transaction to be ordered.
 func (l *Link) Quorum() int {
+	if l.uplink != nil {
+		return 0
+	}
 	r, _ := l.system.Epoch()
 	return node.Quorum(l.system.Entry, len(r.Members), int(r.F))
 }
@@ -140,6 +194,9 @@ func (l *Link) Quorum() int {
 // Epochs returns the first record of the members, and the links to the present one.
 func (l *Link) Epochs() (*epoch.Record, []epoch.Link) {
 	_, links := l.system.Epoch()
+	if l.uplink != nil {
+		links = *l.uplink.links.Load()
+	}
 	return l.cluster.Founding(), links
 }
 
@@ -152,7 +209,7 @@ func (l *Link) N() int {
 // Submit implements order.Cluster.
 func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
 	began := time.Now()
-	result, err := l.senders.Invoke(ctx, op)
+	result, err := l.invoke(ctx, op)
 	if err == nil {
 		l.onLatency(time.Since(began))
 	}

@@ -25,6 +25,9 @@ var ErrPending = errors.New("the transaction is pending; poll for its result")
 // ErrNoQuorum says that too few replicas are connected. The transaction was not sent.
 var ErrNoQuorum = errors.New("too few validators can be reached; nothing was sent")
 
+// ErrNotSent marks an error of Cluster.Submit after which the operation will not be ordered.
+var ErrNotSent = errors.New("the transaction was not sent")
+
 // Sender is what the portal's other parts see of a Queue.
 type Sender interface {
 	// Send has a transaction ordered, and waits for its receipt until ctx ends, then with ErrPending. The transaction goes

@@ -148,14 +148,20 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 	}
 	before := q.ledger.Applied()
 	submitted := make(chan error, 1)
+	waiting, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
 	go func() {
 		_, err := q.cluster.Submit(ctx, op)
-		submitted <- err
+		if submitted <- err; errors.Is(err, ErrNotSent) {
+			giveUp(err)
+		}
 	}()
-	r, err := q.ledger.Await(ctx, x.ID(), before)
+	r, err := q.ledger.Await(waiting, x.ID(), before)
 	switch {
 	case err == nil:
 		return r, nil
+	case errors.Is(context.Cause(waiting), ErrNotSent):
+		return r, context.Cause(waiting)
 	case q.stop.Err() != nil:
 		return r, fmt.Errorf("%w: the portal is shutting down", ErrPending)
 	}

@@ -45,6 +45,11 @@ type health struct {
 
 func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 	x := health{Consensus: s.consensus()}
+	offline := false
+	if s.o.Uplink != nil {
+		f := uplinkFinding(s.o.Uplink())
+		x.Findings, offline = append(x.Findings, f), !f.Good
+	}
 	if s.o.Validators != nil {
 		up, need, all := s.o.Validators()
 		f := finding{"Validators", fmt.Sprintf("%d of %d", up, all), "All can be reached.", true}
@@ -72,9 +77,13 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 		if s.o.Unproven != "" {
 			age.Meaning = s.o.Unproven + " makes no certificates. Enough validators sent matching replies."
 		}
+	} else if signers > 0 {
+		age.Value, age.Meaning = "from disk", "No block has arrived since this portal started."
 	}
 	clock := finding{"Ledger clock", "right", "It is less than a second behind the clock of this portal.", true}
 	switch behind := wall.Sub(s.o.Origin().Add(milliseconds(now))); {
+	case offline && behind >= time.Second:
+		clock = finding{"Ledger clock", span(behind) + " behind", "It catches up when the uplink is back.", false}
 	case now == 0:
 		clock = finding{"Ledger clock", "not started", "It advances while a portal collects the clocks of the validators.", false}
 	case behind > late:

@@ -40,6 +40,8 @@ type Options struct {
 	Accounts map[uint64]string
 	// Validators is how many can be reached, how many it takes to order transactions, and how many there are.
 	Validators func() (up, need, all int)
+	// Uplink is set if the portal takes its blocks from a follower.
+	Uplink func() monitor.Uplink
 	// AccountName, if set, returns the name of an account that Accounts lacks, or "".
 	AccountName func(uint64) string
 	// Consensus, if set, returns the protocol's state and recent history.
@@ -175,6 +177,7 @@ type frame struct {
 	Applied              uint64
 	Unproven             string
 	Time                 moment // of the ledger
+	Freshness            *freshness
 	Body                 any
 }
 
@@ -182,6 +185,7 @@ type frame struct {
 func (s *server) show(w http.ResponseWriter, r *http.Request, status int, name, title, every string, body any) {
 	f := frame{Title: title, Here: name, Address: r.URL.RequestURI(), Every: every, Unproven: s.o.Unproven, Body: body}
 	s.ledger.View(func(v *ledger.View) { f.Applied, f.Time = v.Version(), s.at(v.Now()) })
+	f.Freshness = s.freshness()
 	var b bytes.Buffer
 	if err := s.pages[name].ExecuteTemplate(&b, "frame.html", &f); err != nil {
 		s.o.Log.Error("internal error while rendering a page", "path", r.URL.Path, "error", err)

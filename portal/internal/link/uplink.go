@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package link
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"sync/atomic"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/clusterclient"
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/httpserver"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/portal/internal/monitor"
+	"github.com/edgebft/edgebft/portal/internal/order"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+const (
+	// remote is the peer id under which the portal's own follower addresses the follower at Config.Follow.
+	remote = protocols.FirstClient
+	// Bounds of the concurrent requests. Further exchanges are dropped and time out; further invocations wait.
+	maxExchanges, maxInvocations = 8, 16
+	probePeriod, probeTimeout    = time.Second, 5 * time.Second
+	requestTimeout               = time.Minute
+)
+
+// uplink exchanges blocks and transactions with a follower over HTTP. That follower is trusted only for availability.
+type uplink struct {
+	link                   *Link
+	url                    *url.URL
+	client                 http.Client
+	follower               *follow.Follower // the portal's own
+	exchanges, invocations chan struct{}    // semaphores
+	links                  atomic.Pointer[[]epoch.Link]
+	state                  atomic.Value          // monitor.Uplink
+	failure                atomic.Pointer[error] // of the last exchange
+	lastRejection          follow.Status         // the own follower's status at the probe after its last rejection
+}
+
+// throughFollower completes a Link that dials no validator. Its host only runs the portal's own follower.
+func (l *Link) throughFollower(c *Config) error {
+	if !c.Cluster.CertifiesBlocks(c.Cluster.Record()) {
+		return errors.New("--follow needs certified blocks, but this portal's files show a cluster without them; " +
+			"run edgebft cluster follower add, and copy the cluster's file " + node.EpochsFile + " to this machine")
+	}
+	remember, err := c.Cluster.Remember(c.Node, c.Logger)
+	if err != nil {
+		return err
+	}
+	u := &uplink{
+		link: l, url: c.Follow,
+		exchanges: make(chan struct{}, maxExchanges), invocations: make(chan struct{}, maxInvocations),
+	}
+	u.client.Transport = &http.Transport{MaxIdleConnsPerHost: maxInvocations, IdleConnTimeout: probeTimeout}
+	u.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	u.client.Timeout = requestTimeout
+	u.links.Store(new([]epoch.Link))
+	u.failure.Store(new(error))
+	cfg := following(c, l.system)
+	stored := storedLinks(l.system)
+	cfg.Known, cfg.Send = func() []epoch.Link { return stored }, u.send
+	cfg.Peers = func(*epoch.Record) (preferred, fallback protocols.Group) { return protocols.Group{remote}, nil }
+	cfg.OnEpoch = func(r *epoch.Record, links []epoch.Link) {
+		remember(r, links)
+		u.links.Store(&links)
+	}
+	l.uplink, l.invoke, u.follower = u, u.invoke, follow.New(cfg)
+	host := nettcp.Config{Logger: c.Logger, Follower: &nettcp.Follower{Leaf: true}}
+	if l.host, err = clusterclient.NewHost(c.Cluster, l.system, c.Node, host); err != nil {
+		return err
+	}
+	return l.addFollower(u.follower)
+}
+
+// storedLinks returns the chain of epochs in the files of the cluster and the portal.
+func storedLinks(x *node.System) (links []epoch.Link) {
+	for files := x.EpochExchange(); ; {
+		more, err := epoch.Saved(files.After(uint64(len(links))))
+		if err != nil || len(more) == 0 {
+			return links
+		}
+		links = append(links, more...)
+	}
+}
+
+// Uplink returns the state of the path through the follower. It requires Config.Follow and Start.
+func (l *Link) Uplink() monitor.Uplink { return l.uplink.state.Load().(monitor.Uplink) }
+
+// call returns the body of a successful response. The follower's own refusals are of type httpserver.Problem.
+func (u *uplink) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, method, u.url.JoinPath(path).String(), bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	response, err := u.client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(response.Body, follow.MaxMessage+1))
+	var problem httpserver.Problem
+	switch {
+	case err != nil:
+		return nil, err
+	case len(data) > follow.MaxMessage:
+		return nil, fmt.Errorf("the response to %s exceeds the limit of %d bytes", path, follow.MaxMessage)
+	case response.StatusCode == http.StatusOK:
+		return data, nil
+	case json.Unmarshal(data, &problem) == nil && problem.Code != "":
+		return nil, problem.With("%.500s", problem.Detail)
+	}
+	return nil, fmt.Errorf("%s returned status %d; %w", path, response.StatusCode, errNoFollower)
+}
+
+var errNoFollower = errors.New("--follow must name a leaf's --listen address or a relay's metrics address")
+
+func (u *uplink) onLane(f func()) { u.link.host.Do(u.link.reader, func(protocols.LoadEnv) { f() }) }
+
+// send is follow.Config.Send.
+func (u *uplink) send(_ protocols.NodeID, m protocols.WireMessage) {
+	select {
+	case u.exchanges <- struct{}{}:
+	default:
+		return
+	}
+	request := follow.Encode(m)
+	go func() {
+		var reply protocols.WireMessage
+		data, err := u.call(u.link.stop, http.MethodPost, "/v1/follow", request)
+		if err == nil {
+			reply, err = follow.Decode(data)
+		}
+		u.failure.Store(&err)
+		<-u.exchanges
+		if err == nil {
+			u.onLane(func() { u.follower.Deliver(remote, reply) })
+		}
+	}()
+}
+
+// invoke passes an operation to the follower. The result is unverified; receipts come from certified blocks.
+func (u *uplink) invoke(ctx context.Context, op []byte) ([]byte, error) {
+	select {
+	case u.invocations <- struct{}{}:
+		defer func() { <-u.invocations }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	if problem := u.link.Uplink().Problem(); problem != "" {
+		return nil, fmt.Errorf("%w: %s", order.ErrNotSent, problem)
+	}
+	result, err := u.call(ctx, http.MethodPost, "/v1/invoke", op)
+	var refusal httpserver.Problem
+	var network *net.OpError
+	switch {
+	case errors.As(err, &refusal) && refusal.Code != httpserver.OutcomeUnknown.Code:
+		err = fmt.Errorf("%w: the follower refused it: %w", order.ErrNotSent, err)
+	case errors.As(err, &network) && network.Op == "dial":
+		err = fmt.Errorf("%w: %s", order.ErrNotSent, monitor.FollowerUnreachable.Problem())
+	}
+	return result, err
+}
+
+// watch determines the state now, and then in the background until the link stops.
+func (u *uplink) watch() {
+	u.update()
+	go func() {
+		defer u.client.CloseIdleConnections()
+		for {
+			select {
+			case <-time.After(probePeriod):
+				u.update()
+			case <-u.link.stop.Done():
+				return
+			}
+		}
+	}()
+}
+
+func (u *uplink) update() {
+	state, cause := u.probe()
+	switch logger := u.link.logger.With("follower", u.url.Redacted()); {
+	case u.state.Swap(state) == state || u.link.stop.Err() != nil:
+	case state == monitor.UplinkUp:
+		logger.Info("the uplink is up")
+	default:
+		logger.Warn(state.Problem()+"; serving reads from the local state", "error", cause)
+	}
+}
+
+// probe returns the state and, unless the uplink is up, the cause.
+func (u *uplink) probe() (monitor.Uplink, error) {
+	ctx, cancel := context.WithTimeout(u.link.stop, probeTimeout)
+	defer cancel()
+	data, err := u.call(ctx, http.MethodGet, "/status", nil)
+	var own, theirs follow.Status
+	if u.onLane(func() { own = u.follower.Status() }); own.Rejected > u.lastRejection.Rejected {
+		u.lastRejection = own
+	}
+	switch failure := *u.failure.Load(); {
+	case err != nil:
+		return monitor.FollowerUnreachable, err
+	case json.Unmarshal(data, &theirs) != nil || theirs.Role == "":
+		return monitor.FollowerUnreachable, fmt.Errorf("/status is not a follower's status; %w", errNoFollower)
+	case failure != nil:
+		return monitor.FollowerUnreachable, failure
+	case own.Rejected > 0 && own.Applied == u.lastRejection.Applied:
+		return monitor.FollowerInvalid, errors.New("the follower is faulty, or belongs to another cluster")
+	case theirs.Upstream == protocols.Nobody:
+		return monitor.UplinkDown, errors.New("the follower has no upstream")
+	}
+	return monitor.UplinkUp, nil
+}
