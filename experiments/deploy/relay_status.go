@@ -92,7 +92,9 @@ func (c *Cluster) relayStatus(ctx context.Context, f followerdir.Follower) Relay
 	if enrol.PlainName(report.Standing) { // a relay is not trusted with the operator's terminal
 		st.Standing = report.Standing
 	}
-	if report.ContactAgeMS == nil || *report.ContactAgeMS > maxContactAge.Milliseconds() {
+	if report.ContactAgeMS == nil {
+		st.Warnings = append(st.Warnings, "not connected yet")
+	} else if *report.ContactAgeMS > maxContactAge.Milliseconds() {
 		st.Warnings = append(st.Warnings, "no upstream answers")
 	}
 	for _, id := range report.Suspects {

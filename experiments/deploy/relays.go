@@ -35,9 +35,8 @@ func relayName(slot int) string { return enrol.Name(enrol.RelayID(slot)) }
 type RelayOptions struct {
 	// Addresses has a host or host:port for each relay. Without any, the relays get free ports of this machine.
 	Addresses []string
-	// Round is the duration of a gossip round, and Block the protocol's option of that name. 0 keeps the current value.
+	// Round is the duration of a gossip round. 0 keeps the current value.
 	Round time.Duration
-	Block int
 	// Readmit enrols relays again with their keys, which lifts their convictions.
 	Readmit bool
 }
@@ -59,9 +58,7 @@ func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now ti
 	if err != nil {
 		return nil, err
 	}
-	if plan.Settings, err = c.blockSettings(int64(o.Block)); err != nil {
-		return nil, exit.Wrap(exit.Usage, err)
-	}
+	plan.Settings = c.blockSettings()
 	for i := range relays {
 		if current.Relay(relays[i].Slot) == nil && !dryRun {
 			if err := c.writeRelay(&relays[i], metrics[i], now); err != nil {
@@ -230,21 +227,18 @@ func defaultRound(relays []enrol.Relay, shaped bool) time.Duration {
 }
 
 // blockSettings returns the changes with which the replicas certify and retain blocks for followers.
-func (c *Cluster) blockSettings(block int64) (settings []epoch.Setting, err error) {
-	current := followerdir.Option(c.Cluster, scenario.BlockOption)
-	if block = cmp.Or(block, current, 1); block != current {
-		settings = append(settings, epoch.Setting{Name: scenario.BlockOption, Value: block})
+// A positive block length must never change: a snapshot contains the unfinished block, and would become unreadable.
+func (c *Cluster) blockSettings() (settings []epoch.Setting) {
+	enabled, retained := portalBlocks[0], portalBlocks[1]
+	block := followerdir.Option(c.Cluster, enabled.Name)
+	if block == 0 {
+		settings, block = append(settings, enabled), enabled.Value
 	}
+	retained.Value = min(retained.Value, retainedRequests/block)
 	for _, o := range c.Resolved().Entry().Options {
-		switch retained := portalBlocks[1]; {
-		case o.Name == scenario.BlockOption && (block < 1 || block > o.Max):
-			return nil, fmt.Errorf("--block is %d; the allowed range is 1 to %d", block, o.Max)
-		case o.Name == retained.Name:
-			retained.Value = min(retained.Value, retainedRequests/block)
-			if retained.Value > followerdir.Option(c.Cluster, o.Name) {
-				settings = append(settings, retained)
-			}
+		if o.Name == retained.Name && retained.Value > followerdir.Option(c.Cluster, o.Name) {
+			settings = append(settings, retained)
 		}
 	}
-	return settings, nil
+	return settings
 }

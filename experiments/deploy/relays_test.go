@@ -96,7 +96,6 @@ func TestPlanRelaysRejectsBadInput(t *testing.T) {
 		{"relay-0", at("127.0.0.1:9"), "already enrolled"},
 		{"relay-1", RelayOptions{Readmit: true}, "not enrolled"},
 		{"relay-1", RelayOptions{Round: time.Millisecond}, "50ms to 1m"},
-		{"relay-1", RelayOptions{Block: -1}, "allowed range"},
 	} {
 		_, err := c.PlanRelays([]string{x.name}, x.o, false, time.Now())
 		require.ErrorContains(t, err, x.want, "%+v", x)

@@ -61,8 +61,8 @@ func (o *FollowerOptions) resolve() error {
 		return exit.Errorf(exit.Usage, "--count is %d; the allowed range is 1 to %d", o.Count, maxNewLeaves)
 	case o.Count > 0 && (len(o.Names) > 1 || isRelay(o.Names[0])):
 		return exit.Errorf(exit.Usage, "--count takes one leaf name; name relays individually: relay-0 relay-1")
-	case !isRelay(o.Names[0]) && (len(o.Addresses) > 0 || o.Round != 0 || o.Block != 0 || o.Readmit):
-		return exit.Errorf(exit.Usage, "--address, --round, --block and --readmit apply only to relays; "+
+	case !isRelay(o.Names[0]) && (len(o.Addresses) > 0 || o.Round != 0 || o.Readmit):
+		return exit.Errorf(exit.Usage, "--address, --round and --readmit apply only to relays; "+
 			"to install a leaf over SSH, use --hosts")
 	case o.Count > 0:
 		stem := o.Names[0]
@@ -190,9 +190,9 @@ func addRelays(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions)
 	if err := changeFollowers(ctx, w, c, o, plan, "enrol"); err != nil || o.DryRun {
 		return err
 	}
-	if block := followerdir.Option(c.Cluster, scenario.BlockOption); block > 1 && o.Block == 0 {
-		fmt.Fprintf(w.Err, "warning: a block has %d operations, so followers can lag by %d while the ledger is idle; to "+
-			"certify every batch, which costs the replicas more signatures, rerun this with --block 1\n", block, block-1)
+	if block := followerdir.Option(c.Cluster, scenario.BlockOption); block > 1 {
+		fmt.Fprintf(w.Err, "warning: a block has %d operations, so the latest %d can be invisible to followers; the "+
+			"block length is fixed, and is 1 in a cluster that is created with --relays\n", block, block-1)
 	}
 	return nil
 }

@@ -37,6 +37,8 @@ const (
 	followerProgram  = "/usr/local/lib/" + followerUnit + "/" + node.DaemonName
 	leafFile         = followerStateDir + "/follower" + followerdir.LeafExt
 	leafListen       = "127.0.0.1:7101"
+	leafArgs         = "--join " + leafFile
+	relayArgs        = "--config " + followerNodeDir + "/" + node.NodeFile
 )
 
 // parallelLeaves bounds the SSH connections to leaves.
@@ -159,8 +161,12 @@ func (m *machine) installFollower(ctx context.Context, c *node.Cluster, f *follo
 	} else if len(m.Changed) > 0 {
 		_, _ = m.run(ctx, "systemctl reload "+followerUnit, nil) // otherwise it reads certificates within a minute
 	}
+	args := relayArgs
+	if f.Relay == nil {
+		args = leafArgs
+	}
 	seconds := strconv.Itoa(int(max(o.Wait/time.Second, 1)))
-	_, err = m.run(ctx, waitScript, nil, node.CanServe, seconds, followerUnit, followerProgram)
+	_, err = m.run(ctx, waitScript, nil, node.CanServe, seconds, followerUnit, followerProgram+" "+args)
 	return err
 }
 
@@ -168,12 +174,9 @@ func (m *machine) installFollower(ctx context.Context, c *node.Cluster, f *follo
 func followerFiles(c *node.Cluster, f *followerdir.Follower) []file {
 	files := []file{{path: followerStateDir + "/identity", data: []byte(followerIdentity(c, f) + "\n")}}
 	if f.Relay == nil {
-		const nodeFile = followerNodeDir + "/" + node.NodeFile
-		const args = "--join " + leafFile + " --listen " + leafListen
-		return append(files,
-			file{path: leafFile, mode: "600", from: followerdir.Path(c, f.Name, followerdir.LeafExt)},
-			file{path: nodeFile, data: fmt.Appendf(nil, "# For edgebftd --check.\nnode: %d\nmetrics: %s\n", f.ID, leafListen)},
-			file{path: followerUnitFile, data: bytes.Replace(systemd.FollowerUnit, []byte("--config "+nodeFile), []byte(args), 1)})
+		unit := bytes.Replace(systemd.FollowerUnit, []byte(relayArgs), []byte(leafArgs+" --listen "+leafListen), 1)
+		return append(files, file{path: leafFile, mode: "600", from: followerdir.Path(c, f.Name, followerdir.LeafExt)},
+			file{path: followerUnitFile, data: unit})
 	}
 	for _, name := range c.Files() {
 		files = append(files, file{path: followerStateDir + "/" + name, from: c.Path(name), large: name == c.Restored.File})

@@ -35,6 +35,8 @@ func TestDeployFollowers(t *testing.T) {
 	plan, err := c.PlanRelays([]string{"relay-0"}, relay, false, time.Now())
 	require.NoError(t, err)
 	require.NoError(t, c.Change(t.Context(), plan, slog.New(slog.DiscardHandler), nil))
+	_, changed := c.Record().Setting("block")
+	require.False(t, changed, "replicas cannot read their snapshots with another block length")
 	require.NoError(t, c.AddLeaves([]string{"leaf-a", "leaf-b"}, time.Now()))
 	require.NoError(t, followerdir.SetHost(c.Cluster, "relay-0", "m0"))
 	require.NoError(t, followerdir.SetHost(c.Cluster, "leaf-a", "m1"))

@@ -50,7 +50,7 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
 			if err := followerArgs(&o, args); err != nil {
 				return err
 			}
-			for _, name := range []string{"count", "block", "round"} {
+			for _, name := range []string{"count", "round"} {
 				if f := cmd.Flag(name); f.Changed && f.Value.String() == f.DefValue {
 					return exit.Errorf(exit.Usage, "--%s must be positive", name)
 				}
@@ -63,7 +63,6 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
 		"addresses of the relays, in order, as host (port 7100) or host:port (default: this machine)")
 	f.DurationVar(&o.Round, "round", 0,
 		"gossip round of all relays, above 20 times the one-way delay (initially 500ms with private addresses, else 2s)")
-	f.IntVar(&o.Block, "block", 0, "change the number of operations per certified block; 1 certifies every batch")
 	f.BoolVar(&o.Readmit, "readmit", false, "lift the convictions of the named relays")
 	f.IntVar(&o.Count, "count", 0, "add this many leaves, named NAME-0, NAME-1 and so on")
 	f.StringSliceVar(&o.Hosts, "hosts", nil,
