@@ -225,6 +225,7 @@ func printResult(w IO, r *result.Result) error {
 		rows = append(rows, []string{"at once, in different orders, in conflict", fmt.Sprintf("%.4g, %s, %s", c.Overlap.Float(), share(c.Divergence), share(c.Conflict))})
 	}
 	rows = append(rows, instances(r)...)
+	rows = append(rows, gossipRows(r.Gossip)...)
 	if c := r.Counters; c["gateway_requests"] > 0 {
 		rows = append(rows, []string{"gateways", fmt.Sprintf("%d transactions in %d requests; devices timed out %d times, had %d replies verified and detected %d false replies",
 			c["gateway_transactions"], c["gateway_requests"], c["gateway_silent"], c["gateway_checks"], c["gateway_lies"])})

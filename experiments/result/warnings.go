@@ -56,6 +56,9 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	if r.TimedOut > 0 {
 		warn("requests timed out without a fault", []string{"workload.timeout"})
 	}
+	if g := r.Gossip; g != nil && g.Blocks != nil && g.Updates == 0 {
+		warn("no block was certified in the measured window; lower options.block, or measure for longer", nil)
+	}
 	if g := r.Gossip; g != nil && g.Followers != nil && g.Way == scenario.WayPAG {
 		if g.Followers.Standings["too-few"] > 0 {
 			warn("too few relays were ready for PAG, so relays pulled their blocks", []string{"gossip.nodes"})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/internal/followers"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/workloads"
 )
@@ -26,6 +27,8 @@ const (
 	bytesMember    = 300 << 10
 	workExchange   = 4 // of a member with a successor in a round, beside the updates
 	workUpdate     = 0.1
+	bytesLeaf      = 30 << 10
+	workLeafBlock  = 3
 )
 
 // Estimate forecasts the simulation of a resolved scenario: work is proportional to its run time, memory is
@@ -52,9 +55,18 @@ func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 	n, ops := float64(s.N), rate*seconds
 	work = ops*n + seconds*workPairSecond*n*n
 	bytes := bytesBase + bytesReplica*n + bytesPair*n*n + bytesClient*float64(s.Clients)
+	applications := n
+	if g := s.Gossip; g.Tiered() {
+		applications += float64(g.Nodes)
+		if g.Nodes+g.Leaves <= followers.MaxIndependent {
+			applications += float64(g.Leaves)
+		}
+		work += ops / float64(s.Options.Resolved.Int(scenario.BlockOption)) * float64(g.Leaves) * workLeafBlock
+		bytes += bytesLeaf * float64(g.Leaves)
+	}
 	if app, err := s.Application(); err == nil && app.Ledger {
-		work += ops * n * workLedgerOp
-		bytes += ops * n * bytesLedgerOp
+		work += ops * applications * workLedgerOp
+		bytes += ops * applications * bytesLedgerOp
 	}
 	if g := s.Gossip; g != nil {
 		work += seconds / g.Round.Std().Seconds() * float64(g.Nodes*g.Successors) * (workExchange + workUpdate*float64(g.Updates))

@@ -4,6 +4,7 @@ package scenario
 
 import (
 	"cmp"
+	"maps"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/strict"
@@ -56,7 +57,24 @@ func (s *Scenario) resolveFollowers(c *Catalog) error {
 			g.Round = strict.Duration(500 * time.Millisecond)
 		}
 	}
+	s.defaultBlocks()
 	return s.checkFollowers()
+}
+
+// defaultBlocks certifies blocks as a cluster with relays does, unless the scenario sets their length. The defaults of
+// the protocols certify no blocks, or blocks that take minutes to fill at a low rate.
+func (s *Scenario) defaultBlocks() {
+	if _, given := s.Options.Set[BlockOption]; given || !s.Certifies() {
+		return
+	}
+	set := map[string]string{BlockOption: "1"}
+	for _, o := range s.entry.Options {
+		if o.Name == "certificates" {
+			set[o.Name] = "1024"
+		}
+	}
+	maps.Copy(set, s.Options.Set) // it may be shared with a copy of the scenario
+	s.Options.Set = set
 }
 
 // checkFollowers rejects relays and leaves that a cluster cannot have.

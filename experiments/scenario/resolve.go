@@ -24,13 +24,13 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.resolveSize(entry); err != nil {
 		return err
 	}
+	if err := s.resolveFollowers(c); err != nil {
+		return err
+	}
 	if err := s.resolveOptions(entry.Options); err != nil {
 		return err
 	}
 	if err := s.resolveTrace(c); err != nil {
-		return err
-	}
-	if err := s.resolveFollowers(c); err != nil {
 		return err
 	}
 	s.Gossip.resolve()

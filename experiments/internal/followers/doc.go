@@ -4,6 +4,6 @@
 // [Group.NewMember] and [Group.NewSource] on hosts, and register the [Group] as an observer.
 //
 // The nodes are those that the daemon runs. Two things differ. A crash keeps the latest state, whereas the daemon saves
-// it periodically. In a run with more than 256 followers the leaves share one execution of the blocks, and each leaf is
+// it periodically. In a run with more than 64 followers the leaves share one execution of the blocks, and each leaf is
 // charged its CPU cost.
 package followers

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// maxIndependent is the largest number of followers that each run their own application.
-	maxIndependent = 256
+	// MaxIndependent is the largest number of followers that each run their own application.
+	MaxIndependent = 64
 	// retainedBytes is the size of the recent blocks that relays and source agents keep, as in the daemon.
 	retainedBytes = 64 << 20
 )
@@ -80,8 +80,8 @@ func New(c Config) *Group {
 		Offers: s.Gossip.Offers,
 		Relays: func(*epoch.Record) ([]relay.Enrolled, time.Duration) { return enrolled, c.Gossip.Round },
 	}
-	g.gossip.Gossip.Plans, g.gossip.Gossip.Metered = nil, true
-	if len(g.members) > maxIndependent {
+	g.gossip.Gossip.Metered = true
+	if len(g.members) > MaxIndependent {
 		g.cache, g.shared = new(follow.Cache), &sharedExecution{machine: g.genesis()}
 	}
 	return g

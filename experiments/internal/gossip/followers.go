@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -73,7 +74,9 @@ func (g *Meter) countTiers(c *Counters, st *netsim.Stats) {
 		traffic := relay.Traffic()
 		c.encoded.Add(&traffic)
 		t.offered, t.pulled = t.offered+status.Offered, t.pulled+status.Pulled
-		t.standings[relay.Standing()]++
+		if g.s.Way != scenario.WayUnicast {
+			t.standings[relay.Standing()]++
+		}
 	}
 }
 

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const followersScenario = `{protocol: pbft, duration: 3s, workload: {app: kv, kind: open, rate: 20/s}, clients: 8,
+	options: {block: 5}, checks: {linearizability: false}, gossip: {content: blocks, nodes: 7, leaves: 10, round: 200ms}}`
+
+// runFollowers runs a variant of followersScenario, and requires that no invariant is violated.
+func runFollowers(t *testing.T, overrides ...string) (*run, *result.Outcome) {
+	t.Helper()
+	s, err := scenario.Parse("test.yaml", []byte(followersScenario), overrides...)
+	require.NoError(t, err)
+	require.NoError(t, s.Resolve(Catalog()))
+	x := newRun(s, Options{})
+	require.NoError(t, x.build(Catalog()))
+	out, err := x.play(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, out.Result.Safety.Violations)
+	require.True(t, out.Result.Gossip.Blocks.Roots)
+	return x, out
+}
+
+var fullDelivery = result.Delivery{Mean: 1e6, Least: 1e6}
+
+func TestFollowersReceiveEveryBlock(t *testing.T) {
+	for _, overrides := range []string{
+		"protocol=quorum clients=1", "protocol=chain", "protocol=rbft", "protocol=xpaxos",
+		"protocol=chain options={}", "gossip.way=push", "wire=true",
+	} {
+		t.Run(overrides, func(t *testing.T) {
+			_, out := runFollowers(t, strings.Fields(overrides)...)
+			g := out.Result.Gossip
+			require.Equal(t, 17, g.Counted)
+			require.Equal(t, fullDelivery, g.Delivery)
+			require.Equal(t, map[string]int64{"member": 7}, g.Followers.Standings)
+			require.Greater(t, g.Followers.GossipShare.Float(), 0.9, "pulling must not hide a failure of the gossip")
+			require.Zero(t, g.Verdicts.Wrong)
+		})
+	}
+}
+
+func TestFollowerDefaults(t *testing.T) {
+	resolve := func(overrides ...string) *scenario.Scenario {
+		s, err := scenario.Parse("test.yaml", []byte("{protocol: pbft, gossip: {content: blocks}}"), overrides...)
+		require.NoError(t, err)
+		require.NoError(t, s.Resolve(Catalog()))
+		return s
+	}
+	require.False(t, resolve().Gossip.Tiered(), "released scenarios keep their meaning")
+	require.Equal(t, resolve().ID(), resolve("gossip.roster=ledger").ID())
+	require.Equal(t, "500ms", resolve("gossip.leaves=1").Gossip.Round.String())
+	require.Equal(t, "2s", resolve("gossip.leaves=1", "topology=wan").Gossip.Round.String())
+	require.EqualValues(t, 1, resolve("mode=local").Options.Resolved.Int(scenario.BlockOption))
+}
+
+func TestValidatorUploadGrowsOnlyWithDirectDownload(t *testing.T) {
+	growth := func(way string) float64 {
+		_, few := runFollowers(t, "gossip.way="+way, "gossip.leaves=20")
+		_, many := runFollowers(t, "gossip.way="+way, "gossip.leaves=200")
+		require.Equal(t, fullDelivery, many.Result.Gossip.Delivery)
+		return many.Result.Gossip.SourceKbps.Float() / few.Result.Gossip.SourceKbps.Float()
+	}
+	require.Less(t, growth("pag"), 1.1)
+	require.InEpsilon(t, 207.0/27, growth("unicast"), 0.1)
+}
+
+func TestFollowersOutsidePAGPullWithAWarning(t *testing.T) {
+	for override, remedy := range map[string]string{
+		"gossip.nodes=1":      "raise gossip.nodes",
+		"topology=jitter-3ms": "raise gossip.round",
+	} {
+		_, out := runFollowers(t, override)
+		require.Equal(t, fullDelivery, out.Result.Gossip.Delivery)
+		require.Zero(t, out.Result.Gossip.Followers.GossipShare)
+		require.Contains(t, strings.Join(out.Result.Warnings, "\n"), remedy)
+	}
+}
+
+func TestFreeRidingRelayIsExcludedWithEvidence(t *testing.T) {
+	testenv.Campaign(t)
+	_, out := runFollowers(t, "gossip.free_riders=15%", "crypto=real")
+	g := out.Result.Gossip
+	require.Equal(t, []int64{1, 0, 1}, []int64{g.Verdicts.Right, g.Verdicts.Wrong, g.Verdicts.Evicted})
+	require.LessOrEqual(t, g.Exclusion.Max, int64(16), "two terms")
+	require.Equal(t, fullDelivery, g.Delivery)
+	files := 0
+	for _, a := range out.Attachments {
+		if strings.HasPrefix(a.Name, "gossip/m0-") {
+			files++
+		}
+	}
+	require.Equal(t, 2, files, "the group and the verdict")
+}
+
+func TestForgingRelayIsNamed(t *testing.T) {
+	_, out := runFollowers(t, "gossip.leaves=40", "adversaries=[{nodes: [m0], attack: forge-block}]")
+	g := out.Result.Gossip
+	require.Equal(t, map[string]int64{"forgery": 1}, g.Verdicts.Kinds)
+	require.Positive(t, g.Followers.Switches)
+	require.Equal(t, fullDelivery, g.Delivery)
+}
+
+// requireCaughtUp requires every follower to be near the end of a ledger that grows by 20 operations per second.
+func requireCaughtUp(t *testing.T, x *run) {
+	t.Helper()
+	var ordered uint64
+	for _, l := range x.loads {
+		ordered += l.Stats().Completed
+	}
+	for i := range x.Gossip.Members {
+		require.InDelta(t, ordered, x.Gossip.Followers.Follower(i).Status().Applied, 40, "m%d", i)
+	}
+}
+
+func leafStats(x *run, leaf int) (stats *netsim.NodeStats, applied uint64) {
+	st, m := x.Sim.Stats(), x.s.Gossip.Nodes+leaf
+	return st.Node(scenario.FirstMember + protocols.NodeID(m)), x.Gossip.Followers.Follower(m).Status().Applied
+}
+
+func TestFollowerKeepsItsStateUnlessWiped(t *testing.T) {
+	for _, leaves := range []int{2, 60} { // with independent and shared execution
+		x, _ := runFollowers(t, fmt.Sprint("gossip.leaves=", leaves),
+			"faults=[{kind: crash, at: 4s, for: 1s, nodes: [m7]}, {kind: crash, at: 4s, for: 1s, nodes: [m8], disk: wipe}]")
+		requireCaughtUp(t, x)
+		kept, applied := leafStats(x, 0)
+		require.Equal(t, applied, kept.Ops[protocols.OpApply])
+		wiped, applied := leafStats(x, 1)
+		require.Greater(t, wiped.Ops[protocols.OpApply], applied)
+	}
+}
+
+func TestSharedExecutionChargesWhatARelayPays(t *testing.T) {
+	x, out := runFollowers(t, "workload.app=market", "gossip.nodes=1", "gossip.leaves=64")
+	require.Contains(t, strings.Join(out.Result.Labels, "\n"), "leaves share one execution")
+	require.NoError(t, x.Sim.Run(x.Sim.Now().Add(x.s.Gossip.Round.Std()))) // for the last block
+	st := x.Sim.Stats()
+	relay := st.Node(scenario.FirstMember)
+	require.Positive(t, relay.Ops[protocols.OpAppVerify])
+	for i := range protocols.NodeID(64) {
+		leaf := st.Node(scenario.FirstMember + 1 + i)
+		require.Equal(t, relay.Ops[protocols.OpAppVerify], leaf.Ops[protocols.OpAppVerify])
+		require.Equal(t, relay.OpBytes[protocols.OpApply], leaf.OpBytes[protocols.OpApply])
+	}
+}
+
+func TestFollowersOutliveAllFoundingValidators(t *testing.T) {
+	x, out := runFollowers(t, "duration=12s",
+		`membership={changes: [{at: 1s, join: [4], leave: [0]}, {at: 3s, join: [5], leave: [1]},
+			{at: 5s, join: [6], leave: [2]}, {at: 7s, join: [7], leave: [3]}]}`,
+		"faults=[{kind: crash, at: 9s, nodes: [0, 1, 2, 3]}, {kind: crash, at: 500ms, for: 9s, nodes: [m7]}]")
+	requireCaughtUp(t, x)
+	require.EqualValues(t, 4, x.Gossip.Followers.Follower(7).Status().Epoch)
+	require.Equal(t, map[string]int64{"member": 7}, out.Result.Gossip.Followers.Standings)
+}
