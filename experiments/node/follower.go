@@ -181,13 +181,17 @@ func (f *follower) newHost(cfg nettcp.Config) (err error) {
 	return err
 }
 
-// logSuspects returns an observer that logs the senders of forgeries to one node, at most once a second.
+// logSuspects returns an observer that logs the senders of forgeries to one node, at most once a second, and
+// the node's own gossip events, such as the reason why it left.
 func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, protocols.NodeID, *protocols.Event) {
 	var next protocols.Time // belongs to that node's lane
 	return func(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 		if node == id && ev.Kind == protocols.EventSuspect && at >= next {
 			next = at.Add(time.Second)
 			logger.Warn("a peer is suspected", "peer", enrol.Name(ev.Peer), "reason", ev.Note)
+		}
+		if node == id && ev.Kind == protocols.EventProtocol && ev.Path == relay.Path && ev.Peer == protocols.Nobody {
+			logger.Info("gossip", "event", ev.Note)
 		}
 	}
 }

@@ -40,7 +40,9 @@ type gossip struct {
 	clockBase  time.Duration // wall clock minus monotonic time at the last step
 	convicted  bool          // the node has accepted the verdict that it was given
 	step, tick protocols.TimerID
-	traffic    pag.Traffic // of earlier runs
+	stepDue    protocols.Time
+	stalled    protocols.Time // when a step was last found overdue
+	traffic    pag.Traffic    // of earlier runs
 }
 
 // reset ends all activity under the previous record and begins under a new one.
@@ -115,6 +117,15 @@ func (g *gossip) stop() {
 	g.node, g.last = nil, nil
 }
 
+// withdraw stops the run, if there is one, and reports the reason.
+func (g *gossip) withdraw(reason string) {
+	if g.node != nil {
+		note := "left gossip: " + reason
+		g.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: protocols.Nobody, Note: note})
+		g.stop()
+	}
+}
+
 func (g *gossip) sent() pag.Traffic {
 	sum := g.traffic
 	if g.node != nil {
@@ -135,14 +146,25 @@ func (g *gossip) timeout(t protocols.Timer) {
 	clock, round := g.env.Clock(), g.tier.round
 	base := clock.Sub(g.env.Now())
 	// The margin is half the distance between the last step of a round and the first step of the next.
-	expired := g.tier.termAt(clock.Add(round/40)) > g.last.Term
-	if stepped := (base - g.clockBase).Abs() > round/4; expired || stepped {
-		g.stop()
+	if g.tier.termAt(clock.Add(round/40)) > g.last.Term {
+		g.withdraw("no roster of the next term includes this node")
+		return
+	}
+	if (base - g.clockBase).Abs() > round/4 {
+		g.withdraw("the clock has jumped")
 		return
 	}
 	g.clockBase = base
+	g.noteStall()
 	if g.pag.Timeout(t); g.pag.Away() {
-		g.stop()
+		g.withdraw("this node was stalled or got no answers for a round")
+	}
+}
+
+// noteStall records whether this node's own lane has just been held up, for example by a large block.
+func (g *gossip) noteStall() {
+	if now := g.env.Now(); now.Sub(g.stepDue) > g.tier.round/10 {
+		g.stalled = now
 	}
 }
 
@@ -189,7 +211,7 @@ type gossipEnv struct {
 func (e gossipEnv) Auth() protocols.Auth { return recordAuth{e.Env.Auth(), e.g.tier} }
 
 func (e gossipEnv) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
-	e.g.step = e.Env.SetTimer(d, kind, arg)
+	e.g.step, e.g.stepDue = e.Env.SetTimer(d, kind, arg), e.Now().Add(d)
 	return e.g.step
 }
 

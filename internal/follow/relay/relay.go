@@ -223,13 +223,14 @@ func (r *Relay) pingMonitors() {
 // late answers from it or to it would count as refusal.
 func (r *Relay) onMonitorPong(from protocols.NodeID, m *Pong) {
 	g := &r.gossip
-	if r.monitors.Index(from) < 0 || g.env.Now().Sub(m.Sent) < g.tier.round/2 {
+	g.noteStall() // a stall says nothing about the links, and PAG handles it as a pause
+	if r.monitors.Index(from) < 0 || m.Sent < g.stalled || g.env.Now().Sub(m.Sent) < g.tier.round/2 {
 		return
 	}
 	r.monitors = r.monitors.Without(from)
 	if r.late++; r.late > r.config.Gossip.Monitors/2 {
 		r.slowTill = g.env.Now().Add(TermRounds * g.tier.round)
-		g.stop()
+		g.withdraw("most monitors answer too slowly")
 	}
 }
 

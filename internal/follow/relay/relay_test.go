@@ -124,6 +124,15 @@ func TestSlowLinksBetweenRelaysSuspendNobody(t *testing.T) {
 	w.requireConvictedOnly()
 }
 
+func TestShortStallKeepsMembership(t *testing.T) {
+	w := newWorld(t, setup{})
+	w.runTo(2, 2)
+	afterPing := protocols.Time(w.round*6/10 + time.Millisecond)
+	w.inject(netsim.Fault{Kind: netsim.FaultPause, At: afterPing, For: w.round * 55 / 100}, relayID(0))
+	w.runTo(3, 1)
+	w.requireStandings(Member, nil)
+}
+
 func TestGossipResumesAfterAllRestart(t *testing.T) {
 	for _, agents := range []bool{false, true} {
 		w := newWorld(t, setup{})
