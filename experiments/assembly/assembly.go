@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/edgebft/edgebft/experiments/internal/followers"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"
@@ -377,6 +378,9 @@ func (a *Assembly) replicas(checker *observe.Checker) error {
 		c := a.Config
 		c.Self = protocols.NodeID(i)
 		c.NewApplication = checker.Audit(c.Self, c.NewApplication)
+		if a.Scenario.Gossip.Tiered() {
+			c.NewApplication = followers.KeepCoalescing(c.NewApplication)
+		}
 		if err := a.addReplica(c, a.Hosts[i], a.lies[c.Self], false); err != nil {
 			return err
 		}

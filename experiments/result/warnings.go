@@ -13,6 +13,9 @@ import (
 // manyResent is the share of retransmitted requests, in percent, above which a run gets a warning.
 const manyResent = 5
 
+// saturatedCore is the CPU load of a relay, in cores, above which a run gets a warning.
+const saturatedCore = 0.95
+
 // The options whose expiry causes each symptom. A protocol inside another one has them with a prefix.
 var (
 	viewOptions   = []string{"view_change_timeout", "round_timeout", "election_timeout", "request_timeout", "heartbeat", "lambda", "omega"}
@@ -60,11 +63,13 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 		warn("no block was certified in the measured window; lower options.block, or measure for longer", nil)
 	}
 	if g := r.Gossip; g != nil && g.Followers != nil && g.Way == scenario.WayPAG {
-		if g.Followers.Standings["too-few"] > 0 {
-			warn("too few relays were ready for PAG, so relays pulled their blocks", []string{"gossip.nodes"})
-		}
-		if g.Followers.Standings["delay"]+g.Followers.Standings["clock"]+g.Verdicts.Wrong > 0 {
+		switch f := g.Followers; {
+		case f.RelayCores.Float() > saturatedCore:
+			warn("relays cannot keep up, because they execute blocks on one core; lower the load", nil)
+		case f.Standings["delay"]+f.Standings["clock"]+g.Verdicts.Wrong > 0:
 			warn("correct relays were too slow for PAG and pulled their blocks", []string{"gossip.round"})
+		case f.Standings["too-few"] > 0:
+			warn("too few relays were ready for PAG, so relays pulled their blocks", []string{"gossip.nodes"})
 		}
 	}
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-const followersScenario = `{protocol: pbft, duration: 3s, workload: {app: kv, kind: open, rate: 20/s}, clients: 8,
+const followersScenario = `{protocol: pbft, window: {measure: 3s}, clients: 8,
+	workload: {app: kv, kind: open, rate: 20/s},
 	options: {block: 5}, checks: {linearizability: false}, gossip: {content: blocks, nodes: 7, leaves: 10, round: 200ms}}`
 
 // runFollowers runs a variant of followersScenario, and requires that no invariant is violated.
@@ -65,6 +66,13 @@ func TestFollowerDefaults(t *testing.T) {
 	require.Equal(t, "500ms", resolve("gossip.leaves=1").Gossip.Round.String())
 	require.Equal(t, "2s", resolve("gossip.leaves=1", "topology=wan").Gossip.Round.String())
 	require.EqualValues(t, 1, resolve("mode=local").Options.Resolved.Int(scenario.BlockOption))
+}
+
+func TestFollowersReceiveCoalescedMarketplaceBlocks(t *testing.T) {
+	_, out := runFollowers(t, "options={}", "workload={app: market}", "clients=32", "topology=lan-10ms",
+		"gossip.nodes=1", "gossip.leaves=64", "gossip.round=20ms", "window={warmup: 1s, measure: 1s}")
+	require.Equal(t, fullDelivery, out.Result.Gossip.Delivery)
+	require.Less(t, out.Result.Gossip.Updates, out.Result.Committed*3/4)
 }
 
 func TestValidatorUploadGrowsOnlyWithDirectDownload(t *testing.T) {
@@ -158,7 +166,7 @@ func TestSharedExecutionChargesWhatARelayPays(t *testing.T) {
 }
 
 func TestFollowersOutliveAllFoundingValidators(t *testing.T) {
-	x, out := runFollowers(t, "duration=12s",
+	x, out := runFollowers(t, "window.measure=12s",
 		`membership={changes: [{at: 1s, join: [4], leave: [0]}, {at: 3s, join: [5], leave: [1]},
 			{at: 5s, join: [6], leave: [2]}, {at: 7s, join: [7], leave: [3]}]}`,
 		"faults=[{kind: crash, at: 9s, nodes: [0, 1, 2, 3]}, {kind: crash, at: 500ms, for: 9s, nodes: [m7]}]")
