@@ -31,20 +31,30 @@ func (c *certified) Observe(_ protocols.Time, node protocols.NodeID, e *protocol
 
 func (*certified) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// awaitFollowers runs without load until all correct followers have the last certified block. If that takes longer than
-// followersBound, it returns a follower that is behind; otherwise Nobody.
+// stateEvery is the number of blocks within which the replicas certify a state that they can serve.
+const stateEvery = 16
+
+// awaitFollowers runs until all correct followers have the last certified block, and returns Nobody or a follower that
+// is behind. The ledger stays idle unless all followers are behind: their blocks may then be pruned everywhere.
 func (x *simulation) awaitFollowers() (protocols.NodeID, error) {
-	waiting, target := x.liveFollowers(), x.certified.head
-	for end := x.Sim.Now().Add(followersBound); ; {
-		waiting = slices.DeleteFunc(waiting, func(id protocols.NodeID) bool { return x.statusOf(id).Applied >= target })
-		switch {
-		case len(waiting) == 0:
-			return protocols.Nobody, nil
-		case x.stopped || x.Sim.Now() >= end:
-			return waiting[0], nil
-		}
-		if err := x.advance(x.Sim.Now().Add(time.Second)); err != nil {
-			return protocols.Nobody, err
+	live, target := x.liveFollowers(), x.certified.head
+	behind, err := x.awaitPosition(slices.Clone(live), target)
+	if err == nil && len(behind) > 0 && len(behind) == len(live) {
+		x.again(stateEvery * x.s.Options.Resolved.Int(scenario.BlockOption))
+		behind, err = x.awaitPosition(behind, target)
+	}
+	if len(behind) == 0 {
+		return protocols.Nobody, err
+	}
+	return behind[0], err
+}
+
+// awaitPosition runs for at most followersBound, and returns the followers that have not reached target.
+func (x *simulation) awaitPosition(behind protocols.Group, target uint64) (_ protocols.Group, err error) {
+	for end := x.Sim.Now().Add(followersBound); ; err = x.advance(x.Sim.Now().Add(time.Second)) {
+		behind = slices.DeleteFunc(behind, func(id protocols.NodeID) bool { return x.statusOf(id).Applied >= target })
+		if err != nil || x.stopped || x.Sim.Now() >= end || len(behind) == 0 && x.waiting() == 0 {
+			return behind, err
 		}
 	}
 }

@@ -44,6 +44,7 @@ func requireFollowing(t *testing.T, x *simulation) {
 	out, err := x.run()
 	require.NoError(t, err)
 	require.Equal(t, OK, out.Verdict, out.String())
+	require.Less(t, out.Virtual, followersBound, "the followers needed no further load")
 }
 
 // The validators restart too, so their agents have lost the blocks. The ledger is idle when the followers return.

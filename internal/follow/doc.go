@@ -24,9 +24,9 @@
 //
 // # Sources
 //
-// A follower pulls from one upstream and peeks at a second peer. It moves if the upstream is silent, refuses, forges, or
-// has not delivered a block three seconds after its certificate was seen. Sources are tried in the order of their cost:
-// the blocks of three preferred peers; then a peer's state and the blocks of the fallback peers; and last the replicas,
+// A follower pulls from one upstream and peeks at a second peer. It moves if the upstream is silent, refuses, forges,
+// or has not delivered a block three seconds after its certificate was seen. Sources are tried by ascending cost: the
+// blocks of three preferred peers; then a peer's state and the blocks of the fallback peers; and last the replicas,
 // if the node is one of their readers.
 //
 // Gossip is an optimisation. It delivers pieces through Offer, and with SetPatience the follower pulls only what the
@@ -37,4 +37,7 @@
 // A follower whose peers all withhold blocks cannot tell that from an idle ledger; Status reports the age of its state.
 // Like any light client, a follower that has missed a reconfiguration relies on the keys of the last epoch that it
 // verified, so the keys of retired validators must be destroyed. A snapshot has at most 2 GiB.
+//
+// Replicas certify a state in every 16th block. If the next block is pruned everywhere and no peer has a state, a
+// follower may have to wait for up to 16 further blocks.
 package follow

@@ -17,7 +17,7 @@ type Machine interface {
 	Certificate() smr.Certificate
 	// Apply executes the requests that lead from the current state to c, and fails if the root differs from c.Root. at
 	// returns the record of the epoch that executed a request; requests count from 1.
-	Apply(a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(request uint64) *epoch.Record) error
+	Apply(a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record) error
 	// Adopt replaces the state by app, whose root is c.Root.
 	Adopt(c *smr.Certificate, app protocols.Application) error
 	// Application returns the state for reading, or nil if the follower does not serve states.

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// A snapshot can be verified only when it is complete, and its sender states its size. A minimum rate in bytes would let
+// A snapshot can be verified only when complete, and its sender states its size. A minimum rate in bytes would let
 // a Byzantine peer occupy the follower for hours. Instead the transfer must keep the pace that completes it within an
 // allowance. Allowance and size limit are quadrupled whenever several peers, or all, have missed them.
 const (
