@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followers
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/follow/relay"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// startByzantine starts relay-0 with an attack.
+func (c *cluster) startByzantine(attack string) {
+	c.write("adversaries.yaml", fmt.Sprintf("%sgossip: {content: blocks, nodes: 12}\n"+
+		"adversaries: [{nodes: [m0], attack: %s}]\n", c.read("scenario.yaml"), attack))
+	c.write("load-start", fmt.Sprintln(time.Now().UnixNano()))
+	c.start("relay-0", "--adversaries", c.path("adversaries.yaml"))
+}
+
+// requireExcluded checks that exactly these relays are barred, and at full size that none is suspended. On a busy
+// machine, a stalled relay is indistinguishable from one that refuses blocks.
+func (c *cluster) requireExcluded(ids ...protocols.NodeID) {
+	for _, name := range c.replicas {
+		r := c.roster(name)
+		require.ElementsMatch(c.t, ids, r.Barred, name)
+		require.Empty(c.t, size(nil, r.Suspended), name)
+	}
+}
+
+// barsWithin reports whether a relay is barred within n terms.
+func (c *cluster) barsWithin(n int) bool {
+	r := c.roster(c.replicas[0])
+	for ; n > 0 && len(r.Barred) == 0; n-- {
+		term := r.Term
+		c.await("the next term begins", func() bool {
+			r = c.roster(c.replicas[0])
+			return r.Term != term || len(r.Barred) > 0
+		})
+	}
+	return len(r.Barred) > 0
+}
+
+func (c *cluster) awaitStanding(standing string, names ...string) {
+	c.t.Helper()
+	c.awaitEach(names, "has the standing "+standing, func(s follow.Status) bool { return s.Standing == standing })
+}
+
+func TestFreeRiderIsExcluded(t *testing.T) {
+	campaign(t)
+	c, rider := newCluster(t, "pbft", "--relays", size("7", "12")), enrol.RelayID(0)
+	c.startByzantine("hoard")
+	c.up()
+	c.addLeaves("leaf-a", size(2, 20))
+	c.startLoad(size([]string{"--rate", "5/s"}, nil)...)
+	// PAG stops when messages take more than a fraction of a round. On a busy machine, do what an operator would do.
+	for round := time.Second; !c.barsWithin(6); round *= 2 {
+		require.True(t, !*full && round <= 8*time.Second, "no relay was barred with rounds of %v", round/2)
+		t.Logf("raising the round to %v", round)
+		var args []string
+		for _, id := range c.roster(c.replicas[0]).Suspended {
+			args = append(args, enrol.Name(id), "--readmit")
+		}
+		if args == nil {
+			args = c.relays[:1]
+		}
+		c.run("cluster follower add --force --round "+round.String(), args...)
+	}
+	for _, name := range c.replicas {
+		c.await(name+" has excluded the free rider", func() bool {
+			r := c.roster(name)
+			return slices.Contains(r.Barred, rider) && !slices.Contains(r.Members, rider)
+		})
+	}
+	c.awaitGossip(size(0, 11))
+	c.stopLoad()
+	c.awaitEqualRoots()
+	c.requireExcluded(rider)
+	gossiped := func(name string) bool { return c.status(name).Offered > 0 }
+	require.True(t, slices.ContainsFunc(c.relays, gossiped), "PAG has carried blocks")
+
+	c.run("cluster follower list --evidence proofs")
+	c.kill(slices.Concat(c.replicas, c.followers())...)
+	report := c.run("evidence proofs/replica-0/relay-0")
+	require.Contains(t, report, "relay-0")
+	t.Log(report)
+}
+
+func TestHonestRelaysAreNotExcluded(t *testing.T) {
+	fullOnly(t)
+	c := newCluster(t, "pbft", "--relays", "12")
+	c.start("relay-0", "--clock-offset=5s")
+	c.start("relay-1", "--clock-offset=-5s")
+	c.start("relay-2", fmt.Sprint("--clock-offset=", time.Until(time.Unix(0, 0))))
+	c.up()
+	c.addLeaves("leaf-a", 20)
+	c.startLoad()
+	check := func(condition string, members int) {
+		require.False(t, c.barsWithin(4), condition)
+		c.awaitGossip(members)
+		c.awaitProgress()
+		c.requireExcluded()
+		t.Logf("%s: no relay is excluded, and %d gossip", condition, len(c.roster(c.replicas[0]).Members))
+	}
+	c.awaitStanding(relay.Clock, c.relays[:3]...)
+	check("clocks 5 s ahead, 5 s behind and at 1970", 9)
+
+	c.run("cluster fault shape m3 delay=200ms")
+	c.awaitStanding(relay.Delay, "relay-3")
+	check("200 ms on the links of one member", 8)
+
+	c.run("cluster fault shape all<->all delay=200ms")
+	c.awaitStanding(relay.Delay, c.relays...)
+	check("200 ms on all links", 0)
+
+	c.run("cluster fault clear")
+	check("without delays again", 9)
+	c.stopLoad()
+	c.awaitEqualRoots()
+}
+
+func TestLeavesAbandonByzantineRelays(t *testing.T) {
+	fullOnly(t)
+	for attack, forges := range map[string]bool{
+		"withhold-blocks": false, "trickle": false,
+		"forge-block": true, "forge-certificate": true, "forge-link": true, "forge-state": true,
+	} {
+		t.Run(attack, func(t *testing.T) {
+			c, byzantine := newCluster(t, "xpaxos", "--relays", "2"), enrol.RelayID(0)
+			c.startByzantine(attack)
+			c.up()
+			c.kill("relay-1") // so that all leaves begin with relay-0
+			c.orderBlocks(200)
+			c.addLeaves("leaf-a", 4)
+			c.awaitEach(c.leaves, "has heard from relay-0", func(s follow.Status) bool {
+				return slices.Contains(s.Suspects, byzantine) || !forges && s.Upstream == byzantine
+			})
+			if forges {
+				require.Regexp(t, `is suspected.*"peer":"relay-0"`, c.read(c.leaves[0], "log"))
+			}
+			c.up()
+			c.awaitEqualRoots()
+			for _, name := range c.leaves {
+				require.NotContains(t, c.status(name).Suspects, enrol.RelayID(1))
+			}
+		})
+	}
+}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followers
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestEnrolReplaceAndRevoke(t *testing.T) {
+	campaign(t)
+	c := newCluster(t, "chain", "--set", "options.block=1")
+	c.up()
+	c.startLoad()
+	c.await("the ledger has a history", func() bool { return c.height() > 3 })
+	c.stopLoad()
+
+	t.Log("enrolling the first relay on an idle ledger")
+	c.relays = []string{"relay-0"}
+	c.run("cluster follower add relay-0")
+	kept, revoked := c.addLeaves("leaf-a", size(2, 20)), c.addLeaves("leaf-b", 1)
+	c.awaitEqualRoots()
+
+	t.Log("enrolling and revoking under load")
+	c.startLoad()
+	c.relays = numbered("relay", size(2, 7))[1:]
+	c.run("cluster follower add", c.relays...)
+	c.awaitProgress()
+	seed := c.read("relay-0", "seed")
+	c.run("cluster follower remove relay-0", revoked...)
+	c.leaves = kept
+	c.await("the revoked leaf learns why", func() bool { return strings.Contains(c.read(revoked[0], "log"), "is revoked") })
+	c.awaitProgress()
+
+	t.Log("replacing the relay under load")
+	c.run("cluster follower add relay-0")
+	require.NotEqual(t, seed, c.read("relay-0", "seed"))
+	c.relays = append(c.relays, "relay-0")
+	c.awaitGossip(size(0, 7))
+	replaced := c.height()
+	c.awaitProgress()
+	c.stopLoad()
+	c.awaitEqualRoots()
+	require.Less(t, c.status(revoked[0]).Applied, replaced)
+}

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followers
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/follow"
+)
+
+func TestFollowersConvergeAndRecover(t *testing.T) {
+	campaign(t)
+	// The outage is longer than the replicas retain blocks. PAG at the small size is left to TestFreeRiderIsExcluded.
+	outage := size(60, 1000)
+	c := newCluster(t, "rbft", "--relays", size("2", "12"), "--set", "options.certificates="+size("32", "256"))
+	c.up()
+	c.addLeaves("leaf-a", size(4, 200))
+	c.startLoad()
+	c.awaitGossip(size(0, 12))
+	c.awaitEach(c.leaves, "follows the load", func(s follow.Status) bool { return s.Applied > size[uint64](20, 1000) })
+	for group := range slices.Chunk(c.leaves, leavesPerProcess) {
+		c.requireNoListener(group[0])
+	}
+	c.stopLoad()
+	c.awaitEqualRoots()
+
+	t.Logf("killing all followers, ordering %d blocks, restarting with disks", outage)
+	for _, name := range c.followers() {
+		c.await(name+" has saved a state", func() bool {
+			_, err := os.Stat(filepath.Join(c.dataDir(name), "state"))
+			return err == nil
+		})
+	}
+	c.kill(c.followers()...)
+	c.orderBlocks(outage)
+	c.up()
+	c.startLeaves(c.leaves)
+	c.awaitEqualRoots()
+	for _, process := range []string{c.relays[0], c.leaves[0]} {
+		require.Regexp(t, `"msg":"up".*"height":[1-9]`, c.read(process, "log"), "it resumes from its disk")
+	}
+
+	t.Logf("killing all followers, ordering %d blocks, restarting without disks", outage)
+	c.kill(c.followers()...)
+	for _, name := range c.followers() {
+		require.NoError(t, os.RemoveAll(c.dataDir(name)))
+	}
+	c.orderBlocks(outage)
+	c.kill(c.replicas...) // their agents would still have all blocks in memory
+	c.up()
+	c.startLeaves(c.leaves)
+	c.awaitEqualRoots()
+	for _, name := range c.followers() {
+		require.Positive(t, c.status(name).Transfers, name)
+		require.Zero(t, c.status(name).Rejected, name)
+	}
+}
+
+func TestFollowersSleepUntilAllValidatorsAreReplaced(t *testing.T) {
+	fullOnly(t)
+	c := newCluster(t, "pbft", "--relays", "2")
+	c.up()
+	c.addLeaves("leaf-a", 2)
+	c.orderBlocks(20)
+	c.awaitEqualRoots()
+	c.kill("relay-0", c.leaves[0]) // only relay-1 stays awake
+	stale := c.copyRelayFiles()
+	n := len(c.replicas)
+	for _, name := range c.replicas {
+		c.run("cluster member replace", name[len("replica-"):])
+	}
+	c.replicas = numbered("replica", 2*n)[n:]
+	c.startLoad()
+	c.daemon("relay-0", "--config", filepath.Join(stale, "relay-0", "node.yaml"))
+	c.startLeaves(c.leaves)
+	c.awaitProgress()
+	c.stopLoad()
+	c.awaitEqualRoots()
+	require.GreaterOrEqual(t, c.status(c.leaves[0]).Epoch, uint64(n))
+}
+
+// copyRelayFiles returns a directory like that on the relays' own machines, which later commands do not update.
+func (c *cluster) copyRelayFiles() string {
+	dir := c.t.TempDir()
+	files := []string{"cluster.yaml", "scenario.yaml", "ca.crt"}
+	for _, name := range c.relays {
+		require.NoError(c.t, os.Mkdir(filepath.Join(dir, name), 0o700))
+		require.NoError(c.t, os.Symlink(c.dataDir(name), filepath.Join(dir, name, "data")))
+		files = append(files, name+"/node.yaml", name+"/seed", name+"/tls.crt")
+	}
+	for _, name := range files {
+		require.NoError(c.t, os.WriteFile(filepath.Join(dir, name), []byte(c.read(name)), 0o600))
+	}
+	return dir
+}
