@@ -680,6 +680,20 @@ func TestBarsOfFurtherAxesAreSeries(t *testing.T) {
 	require.Len(t, p.Series[1].Points, 2)
 }
 
+func TestBarsByProtocolShowEveryProtocol(t *testing.T) {
+	const text = `{suite: b, base: {workload: {kind: open, rate: 100/s}, window: {warmup: 100ms, measure: 200ms}},
+matrix: {protocol: [alpha, beta]}, figures: [{kind: bars, by: protocol, y: latency_p50}]}`
+	records, err := record("bars-by-protocol", text)
+	require.NoError(t, err)
+	d := dataOf(t, text, records)
+	fig, err := Build(d, d.Suite.Figures[0])
+	require.NoError(t, err)
+	p := fig.Panels[0]
+	require.Equal(t, []string{"alpha", "beta"}, p.Categories)
+	require.Len(t, p.Series, 1)
+	require.Len(t, p.Series[0].Points, 2)
+}
+
 // One figure looks as it does among all of them.
 func TestOneFigureLooksTheSame(t *testing.T) {
 	if testing.Short() {

@@ -61,6 +61,9 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 		more := ""
 		for _, g := range all {
 			name := seriesValue(g, by)
+			if b.f.Kind == "bars" && b.f.By == by { // a bar must be in the same series as its baseline
+				name = "all protocols"
+			}
 			if g.Run != "" && (skip["run"] || odd(g)) && by != "run" { // the matrix has no name
 				name += " " + g.Run
 			}
