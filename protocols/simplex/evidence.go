@@ -50,7 +50,7 @@ func withEvidence(s blockchain.Spec) protocols.Entry {
 		if e.minimmit = len(s.Votes) <= int(finalize); e.minimmit {
 			e.certificate, e.commitQuorum = 2*c.F+1, c.N-c.F
 		}
-		for _, id := range c.Replicas {
+		for id := range protocols.NodeID(c.N) {
 			e.unknown = append(e.unknown, !correct(id))
 		}
 		return []protocols.Observer{e}
