@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -101,9 +102,12 @@ func serveFollower(
 	if ready != nil {
 		ready()
 	}
-	f.watch(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() { f.watch(ctx) }) // it may block on the lane until the host stops
+	<-ctx.Done()
 	f.health.up.Store(false)
 	if err = finish(ctx, f.host); !errors.As(err, new(stuck)) {
+		watching.Wait()
 		f.files.saveState(f.machine, f.machine.Certificate().Applied, func(call func()) bool { call(); return true })
 	}
 	f.logger.Info("down", "error", err)

@@ -104,7 +104,7 @@ func (d *followerFiles) ignore(name string, err error) {
 
 // report counts a failed write, and logs the 1st, 2nd, 4th (and so on) failure.
 func (d *followerFiles) report(name string, err error) {
-	if err == nil {
+	if err == nil || errors.Is(err, followhost.ErrStopped) {
 		return
 	}
 	if n := d.failures.Add(1); n&(n-1) == 0 {

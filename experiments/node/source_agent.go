@@ -168,7 +168,7 @@ func (a *sourceAgent) register(mux *http.ServeMux) {
 
 // metrics writes no samples for a cluster without relays. a may be nil.
 func (a *sourceAgent) metrics(x exposition) {
-	x.family("relays", "gauge", "number of relays, by state: enrolled, gossiping, suspended, barred; absent without relays")
+	x.family("relays", "gauge", "relays by state: enrolled, gossiping, suspended, barred; absent without relays")
 	if a == nil {
 		return
 	}

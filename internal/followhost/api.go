@@ -144,7 +144,7 @@ func (a *API) query(w http.ResponseWriter, r *http.Request, _ int) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	return a.await(r, errStopped, func(done func([]byte, error)) { done(a.read(q)) })
+	return a.await(r, ErrStopped, func(done func([]byte, error)) { done(a.read(q)) })
 }
 
 func readQuery(w http.ResponseWriter, r *http.Request) ([]byte, error) {
@@ -222,7 +222,7 @@ func (a *API) follow(w http.ResponseWriter, r *http.Request, slot int) ([]byte, 
 	if err != nil {
 		return nil, httpserver.BadRequest.With("the body is not a valid message: %v", err)
 	}
-	timeout := errStopped
+	timeout := ErrStopped
 	if _, submits := m.(*follow.Submit); submits {
 		if err := checkCaller(r, true); err != nil {
 			return nil, err

@@ -23,8 +23,8 @@ const stateMagic = "edgebft follower state 1\n"
 
 const maxCertificate = 1 << 20
 
-// errStopped is returned when the follower's host stops during a call.
-var errStopped = errors.New("the follower is shutting down")
+// ErrStopped is returned when the follower's host stops during a call.
+var ErrStopped = errors.New("the follower is shutting down")
 
 // SaveState atomically replaces a file with the machine's state. The lane does not wait for the disk to sync.
 func SaveState(path string, m follow.Machine, lane Lane) error {
@@ -36,7 +36,7 @@ func SaveState(path string, m follow.Machine, lane Lane) error {
 	if lane(func() { written <- writeState(f, m) }) {
 		err = errors.Join(<-written, f.Sync())
 	} else {
-		err = errStopped
+		err = ErrStopped
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
 		err = os.Rename(f.Name(), path)

@@ -28,7 +28,7 @@ func TestLoadStateDetectsEveryCorruptOrMissingByte(t *testing.T) {
 		return newRegister(), nil
 	}
 	require.NoError(t, SaveState(path, follow.NewMachine(app, valid, nil), direct))
-	require.ErrorIs(t, SaveState(path, nil, func(func()) bool { return false }), errStopped)
+	require.ErrorIs(t, SaveState(path, nil, func(func()) bool { return false }), ErrStopped)
 	loaded, c, err := LoadState(path, verify)
 	require.NoError(t, err, "a failed save keeps the old file")
 	require.Equal(t, valid, c)
