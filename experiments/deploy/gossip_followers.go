@@ -130,7 +130,7 @@ func (d *drive) measureFollowers(ctx context.Context, r *result.Result, p *playe
 	local.Report(r, window, len(m.convicted))
 	r.Labels = append(r.Labels, "uploads exclude TLS and TCP, and source_kbps includes consensus")
 	if r.Gossip.Blocks.Pieces, r.Gossip.Blocks.Roots = m.pieces, m.differ == nil; m.differ != nil {
-		r.Safety.Violations = append(r.Safety.Violations, *m.differ)
+		r.Safety.Root, r.Safety.Violations = result.Fail, append(r.Safety.Violations, *m.differ)
 	}
 	return m.evidence(ctx), nil
 }

@@ -124,7 +124,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 			out = nil
 		}
 	}()
-	wait, cancel := context.WithTimeout(ctx, startTimeout+joinTimeout*time.Duration(len(c.Members)+len(c.Gateways)))
+	wait, cancel := context.WithTimeout(ctx, startTimeout+joinTimeout*time.Duration(len(c.Members)+len(c.Gateways)+len(c.Relays)))
 	defer cancel()
 	if away {
 		err = c.there.Up(ctx, c.Cluster)

@@ -251,6 +251,7 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 	}}
 	cfg, members := f.config(), c.Record().Group()
 	cfg.Reader, cfg.Beside, cfg.Retain, cfg.Order = true, members[slot%len(members)], relayRetention, orderer.Order
+	gossip.Gossip.Metered = f.logger.Enabled(ctx, slog.LevelDebug) // for logCounters
 	f.relay = relay.New(gossip, cfg)
 	f.core, f.firstBlock.order = f.relay.Follower(), orderer.Order
 	return f.host.AddClients(nettcp.ClientsSpec{
