@@ -68,8 +68,6 @@ func (f *follower) hasUpstream(s *follow.Status) error {
 		return errors.New("no upstream peer has answered yet")
 	case *s.ContactAgeMS > upstreamTimeout.Milliseconds():
 		return fmt.Errorf("no upstream peer has answered for %d s", *s.ContactAgeMS/1000)
-	case f.relay != nil && f.host.Connected() == 0 && (s.AgeMS == nil || *s.AgeMS > upstreamTimeout.Milliseconds()):
-		return errors.New("no validator is connected, and the other relays have no new blocks")
 	}
 	return nil
 }

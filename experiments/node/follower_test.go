@@ -240,18 +240,6 @@ func TestJoinRejectsMistakes(t *testing.T) {
 	}
 }
 
-func TestRelayWithoutValidatorsIsNotReady(t *testing.T) {
-	s := newSite(t, nil, "xpaxos", "kv")
-	s.serve("relay-0")
-	first, second := s.serve("replica-0"), s.serve("replica-1") // a process sends nothing without a quorum
-	ready := func() error { return node.Ready(s.Path("relay-0/node.yaml")) }
-	testenv.Eventually(t, "the relay is ready", func() bool { return ready() == nil })
-	first()
-	second()
-	testenv.Eventually(t, "the relay is not ready", func() bool { return ready() != nil })
-	require.ErrorContains(t, ready(), "no validator is connected")
-}
-
 func TestNetworkFaultsOutliveARelay(t *testing.T) {
 	s := newSite(t, nil, "chain", "kv")
 	faults := &node.Network{Paths: []node.Link{{From: "0", To: "m0", Delay: strict.Duration(time.Second)}}}
