@@ -169,6 +169,7 @@ func (f *Follower) adopt(c *smr.Certificate, app protocols.Application) {
 	f.reach(c, nil)
 	f.drain()
 	f.recovered()
+	f.upstream.leave = !slices.Contains(f.peers.preferred, f.upstream.peer)
 }
 
 func (f *Follower) reach(c *smr.Certificate, pieces [][]byte) {

@@ -9,7 +9,9 @@ import (
 )
 
 //go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
-//go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
+
+// The codecs are not marked as canonical, because that of epoch.Link accepts several encodings. DecodeMessage therefore
+// re-encodes and compares.
 
 //msgp:tuple Piece Encoded Pull Blocks Peek Head Links GetState State Submit Result Refused
 //msgp:limit arrays:4096 maps:0

@@ -3,7 +3,6 @@
 package follow
 
 import (
-	"github.com/edgebft/edgebft/internal/canonical"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -43,7 +42,7 @@ func (z *Blocks) MarshalMsg(b []byte) (o []byte, err error) {
 // UnmarshalMsg implements msgp.Unmarshaler
 func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
-	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err)
 		return
@@ -52,13 +51,13 @@ func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 3, Got: zb0001}
 		return
 	}
-	z.ID, bts, err = canonical.ReadUint64Bytes(bts)
+	z.ID, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
 	}
 	var zb0002 uint32
-	zb0002, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Pieces")
 		return
@@ -68,13 +67,13 @@ func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Pieces) >= int(zb0002) {
-		z.Pieces = z.Pieces[:zb0002]
+		z.Pieces = (z.Pieces)[:zb0002]
 	} else {
 		z.Pieces = make([]Encoded, zb0002)
 	}
 	for za0002 := range z.Pieces {
 		var zb0003 uint32
-		zb0003, bts, err = canonical.ReadArrayHeaderBytes(bts)
+		zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 		if err != nil {
 			err = msgp.WrapError(err, "Pieces", za0002)
 			return
@@ -84,7 +83,7 @@ func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 		var zb0004 uint32
-		zb0004, bts, err = canonical.ReadBytesHeader(bts)
+		zb0004, bts, err = msgp.ReadBytesHeader(bts)
 		if err != nil {
 			err = msgp.WrapError(err, "Pieces", za0002, "Bytes")
 			return
@@ -146,7 +145,7 @@ func (z *Encoded) MarshalMsg(b []byte) (o []byte, err error) {
 // UnmarshalMsg implements msgp.Unmarshaler
 func (z *Encoded) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
-	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err)
 		return
@@ -156,7 +155,7 @@ func (z *Encoded) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	var zb0002 uint32
-	zb0002, bts, err = canonical.ReadBytesHeader(bts)
+	zb0002, bts, err = msgp.ReadBytesHeader(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Bytes")
 		return
@@ -197,7 +196,7 @@ func (z *GetState) MarshalMsg(b []byte) (o []byte, err error) {
 // UnmarshalMsg implements msgp.Unmarshaler
 func (z *GetState) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
-	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err)
 		return
@@ -206,27 +205,27 @@ func (z *GetState) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 5, Got: zb0001}
 		return
 	}
-	z.ID, bts, err = canonical.ReadUint64Bytes(bts)
+	z.ID, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
 	}
-	z.Epoch, bts, err = canonical.ReadUint64Bytes(bts)
+	z.Epoch, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Epoch")
 		return
 	}
-	z.Applied, bts, err = canonical.ReadUint64Bytes(bts)
+	z.Applied, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Applied")
 		return
 	}
-	z.Offset, bts, err = canonical.ReadUint64Bytes(bts)
+	z.Offset, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Offset")
 		return
 	}
-	z.Limit, bts, err = canonical.ReadUint32Bytes(bts)
+	z.Limit, bts, err = msgp.ReadUint32Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Limit")
 		return
@@ -267,7 +266,7 @@ func (z *Head) MarshalMsg(b []byte) (o []byte, err error) {
 // UnmarshalMsg implements msgp.Unmarshaler
 func (z *Head) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
-	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err)
 		return
@@ -276,7 +275,7 @@ func (z *Head) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 4, Got: zb0001}
 		return
 	}
-	z.ID, bts, err = canonical.ReadUint64Bytes(bts)
+	z.ID, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
@@ -303,7 +302,7 @@ func (z *Head) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	var zb0002 uint32
-	zb0002, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Barred")
 		return
@@ -313,14 +312,14 @@ func (z *Head) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Barred) >= int(zb0002) {
-		z.Barred = z.Barred[:zb0002]
+		z.Barred = (z.Barred)[:zb0002]
 	} else {
 		z.Barred = make([]protocols.NodeID, zb0002)
 	}
 	for za0001 := range z.Barred {
 		{
 			var zb0003 int32
-			zb0003, bts, err = canonical.ReadInt32Bytes(bts)
+			zb0003, bts, err = msgp.ReadInt32Bytes(bts)
 			if err != nil {
 				err = msgp.WrapError(err, "Barred", za0001)
 				return
@@ -340,7 +339,7 @@ func (z *Head) Msgsize() (s int) {
 	} else {
 		s += z.Latest.Msgsize()
 	}
-	s += msgp.BoolSize + msgp.ArrayHeaderSize + (len(z.Barred) * msgp.Int32Size)
+	s += msgp.BoolSize + msgp.ArrayHeaderSize + (len(z.Barred) * (msgp.Int32Size))
 	return
 }
 
@@ -364,7 +363,7 @@ func (z *Links) MarshalMsg(b []byte) (o []byte, err error) {
 // UnmarshalMsg implements msgp.Unmarshaler
 func (z *Links) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
-	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err)
 		return
@@ -373,13 +372,13 @@ func (z *Links) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
 		return
 	}
-	z.ID, bts, err = canonical.ReadUint64Bytes(bts)
+	z.ID, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
 	}
 	var zb0002 uint32
-	zb0002, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Links")
 		return
@@ -389,7 +388,7 @@ func (z *Links) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Links) >= int(zb0002) {
-		z.Links = z.Links[:zb0002]
+		z.Links = (z.Links)[:zb0002]
 	} else {
 		z.Links = make([]epoch.Link, zb0002)
 	}
@@ -426,7 +425,7 @@ func (z Peek) MarshalMsg(b []byte) (o []byte, err error) {
 // UnmarshalMsg implements msgp.Unmarshaler
 func (z *Peek) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
-	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err)
 		return
@@ -435,12 +434,12 @@ func (z *Peek) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
 		return
 	}
-	z.ID, bts, err = canonical.ReadUint64Bytes(bts)
+	z.ID, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
 	}
-	z.Epoch, bts, err = canonical.ReadUint64Bytes(bts)
+	z.Epoch, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Epoch")
 		return
@@ -476,7 +475,7 @@ func (z *Piece) MarshalMsg(b []byte) (o []byte, err error) {
 	}
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Proof)))
 	for za0002 := range z.Proof {
-		o = msgp.AppendBytes(o, z.Proof[za0002][:])
+		o = msgp.AppendBytes(o, (z.Proof[za0002])[:])
 	}
 	return
 }
@@ -484,7 +483,7 @@ func (z *Piece) MarshalMsg(b []byte) (o []byte, err error) {
 // UnmarshalMsg implements msgp.Unmarshaler
 func (z *Piece) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
-	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err)
 		return
@@ -498,13 +497,13 @@ func (z *Piece) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Certificate")
 		return
 	}
-	z.From, bts, err = canonical.ReadUint32Bytes(bts)
+	z.From, bts, err = msgp.ReadUint32Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "From")
 		return
 	}
 	var zb0002 uint32
-	zb0002, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Requests")
 		return
@@ -514,7 +513,7 @@ func (z *Piece) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -526,7 +525,7 @@ func (z *Piece) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 	}
 	var zb0003 uint32
-	zb0003, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Proof")
 		return
@@ -536,12 +535,12 @@ func (z *Piece) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Proof) >= int(zb0003) {
-		z.Proof = z.Proof[:zb0003]
+		z.Proof = (z.Proof)[:zb0003]
 	} else {
 		z.Proof = make([]protocols.Digest, zb0003)
 	}
 	for za0002 := range z.Proof {
-		bts, err = canonical.ReadExactBytes(bts, z.Proof[za0002][:])
+		bts, err = msgp.ReadExactBytes(bts, (z.Proof[za0002])[:])
 		if err != nil {
 			err = msgp.WrapError(err, "Proof", za0002)
 			return
@@ -557,7 +556,7 @@ func (z *Piece) Msgsize() (s int) {
 	for za0001 := range z.Requests {
 		s += z.Requests[za0001].Msgsize()
 	}
-	s += msgp.ArrayHeaderSize + (len(z.Proof) * (32 * msgp.ByteSize))
+	s += msgp.ArrayHeaderSize + (len(z.Proof) * (32 * (msgp.ByteSize)))
 	return
 }
 
@@ -578,7 +577,7 @@ func (z *Pull) MarshalMsg(b []byte) (o []byte, err error) {
 // UnmarshalMsg implements msgp.Unmarshaler
 func (z *Pull) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
-	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err)
 		return
@@ -587,27 +586,27 @@ func (z *Pull) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 6, Got: zb0001}
 		return
 	}
-	z.ID, bts, err = canonical.ReadUint64Bytes(bts)
+	z.ID, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
 	}
-	z.Epoch, bts, err = canonical.ReadUint64Bytes(bts)
+	z.Epoch, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Epoch")
 		return
 	}
-	z.After, bts, err = canonical.ReadUint64Bytes(bts)
+	z.After, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "After")
 		return
 	}
-	z.Until, bts, err = canonical.ReadUint64Bytes(bts)
+	z.Until, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Until")
 		return
 	}
-	z.Limit, bts, err = canonical.ReadUint32Bytes(bts)
+	z.Limit, bts, err = msgp.ReadUint32Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Limit")
 		return
@@ -641,7 +640,7 @@ func (z *Refused) MarshalMsg(b []byte) (o []byte, err error) {
 // UnmarshalMsg implements msgp.Unmarshaler
 func (z *Refused) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
-	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err)
 		return
@@ -650,7 +649,7 @@ func (z *Refused) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 3, Got: zb0001}
 		return
 	}
-	z.ID, bts, err = canonical.ReadUint64Bytes(bts)
+	z.ID, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
@@ -661,7 +660,7 @@ func (z *Refused) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	var zb0002 uint32
-	zb0002, bts, err = canonical.ReadBytesHeader(bts)
+	zb0002, bts, err = msgp.ReadBytesHeader(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Reason")
 		return
@@ -700,7 +699,7 @@ func (z *Result) MarshalMsg(b []byte) (o []byte, err error) {
 // UnmarshalMsg implements msgp.Unmarshaler
 func (z *Result) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
-	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err)
 		return
@@ -709,7 +708,7 @@ func (z *Result) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 3, Got: zb0001}
 		return
 	}
-	z.ID, bts, err = canonical.ReadUint64Bytes(bts)
+	z.ID, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
@@ -720,7 +719,7 @@ func (z *Result) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	var zb0002 uint32
-	zb0002, bts, err = canonical.ReadBytesHeader(bts)
+	zb0002, bts, err = msgp.ReadBytesHeader(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Result")
 		return
@@ -764,7 +763,7 @@ func (z *State) MarshalMsg(b []byte) (o []byte, err error) {
 // UnmarshalMsg implements msgp.Unmarshaler
 func (z *State) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
-	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err)
 		return
@@ -773,7 +772,7 @@ func (z *State) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 4, Got: zb0001}
 		return
 	}
-	z.ID, bts, err = canonical.ReadUint64Bytes(bts)
+	z.ID, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
@@ -783,13 +782,13 @@ func (z *State) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Certificate")
 		return
 	}
-	z.Size, bts, err = canonical.ReadUint64Bytes(bts)
+	z.Size, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Size")
 		return
 	}
 	var zb0002 uint32
-	zb0002, bts, err = canonical.ReadBytesHeader(bts)
+	zb0002, bts, err = msgp.ReadBytesHeader(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Data")
 		return
@@ -827,7 +826,7 @@ func (z *Submit) MarshalMsg(b []byte) (o []byte, err error) {
 // UnmarshalMsg implements msgp.Unmarshaler
 func (z *Submit) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
-	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err)
 		return
@@ -836,13 +835,13 @@ func (z *Submit) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
 		return
 	}
-	z.ID, bts, err = canonical.ReadUint64Bytes(bts)
+	z.ID, bts, err = msgp.ReadUint64Bytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "ID")
 		return
 	}
 	var zb0002 uint32
-	zb0002, bts, err = canonical.ReadBytesHeader(bts)
+	zb0002, bts, err = msgp.ReadBytesHeader(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Op")
 		return
@@ -866,39 +865,3 @@ func (z *Submit) Msgsize() (s int) {
 	s = 1 + msgp.Uint64Size + msgp.BytesPrefixSize + len(z.Op)
 	return
 }
-
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Blocks) Canonical() any { return z }
-
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Encoded) Canonical() any { return z }
-
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *GetState) Canonical() any { return z }
-
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Head) Canonical() any { return z }
-
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Links) Canonical() any { return z }
-
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Peek) Canonical() any { return z }
-
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Piece) Canonical() any { return z }
-
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Pull) Canonical() any { return z }
-
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Refused) Canonical() any { return z }
-
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Result) Canonical() any { return z }
-
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *State) Canonical() any { return z }
-
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Submit) Canonical() any { return z }

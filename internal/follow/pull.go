@@ -29,7 +29,7 @@ type upstream struct {
 	peer     protocols.NodeID
 	chosen   protocols.Time
 	answers  bool // the peer has answered since it was chosen
-	leave    bool // the peer failed to get an operation ordered
+	leave    bool // the next PULL goes to another peer
 	failures int  // peers in a row that did not help
 
 	call      call

@@ -12,6 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/scripted"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
 // countedState counts the states that are not released.
@@ -92,4 +93,19 @@ func TestTrickledBlocksDoNotPreventATransfer(t *testing.T) {
 	leaf := w.leaf(trickler, correct)
 	w.run(10 * time.Second)
 	w.requireCurrent(leaf)
+}
+
+func TestFollowerReturnsToAPreferredPeerAfterATransfer(t *testing.T) {
+	w := newWorld(t)
+	agent, idle := w.add(Config{Retain: 1}, ""), w.relay()
+	w.publish(2, 8, agent)
+	n := w.add(Config{Peers: func(*epoch.Record) (_, _ protocols.Group) {
+		return protocols.Group{agent.id}, protocols.Group{idle.id}
+	}}, "")
+	n.upstream.peer, n.upstream.call = idle.id, call{}
+	n.adopt(agent.at, &journal{version: w.state.version, data: slices.Clone(w.state.data)})
+	w.run(tick)
+	w.publish(1, 8, agent)
+	w.run(2 * step)
+	w.requireCurrent(n)
 }
