@@ -215,7 +215,8 @@ func FollowerRemove(ctx context.Context, w IO, o FollowerOptions) error {
 	named := func(f followerdir.Follower) bool {
 		return slices.Contains(o.Names, f.Name) || slices.Contains(change.RevokeLeaves, f.ID)
 	}
-	first := slices.IndexFunc(all, func(f followerdir.Follower) bool { return f.Valid() && !named(f) }) // relays come first
+	// Relays are listed first, so the first follower that stays is a leaf only if no relay stays.
+	first := slices.IndexFunc(all, func(f followerdir.Follower) bool { return f.Valid() && !named(f) })
 	if len(change.RevokeRelays) > 0 && first >= 0 && all[first].Relay == nil && !o.Force {
 		return exit.Errorf(exit.Usage, "no relay would remain for the leaves; add another relay first, or add --force")
 	}

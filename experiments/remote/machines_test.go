@@ -47,6 +47,7 @@ case $1 in
 daemon-reload | enable) ;;
 is-active) running ;;
 disable) stop ;;
+reload) kill -HUP "$(cat $pid)" ;;
 restart)
 	echo "$(date +%s)" >>/run/restarts
 	stop
