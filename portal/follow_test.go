@@ -104,6 +104,9 @@ func TestFollowingPortalServesReadsWhileItsUplinkIsDown(t *testing.T) {
 	site.submit(postponed, http.StatusOK)
 	w.balances(site, map[string]string{"alice": "49887", "bob": "50113"})
 	site.eventually("/", http.StatusOK, `<div id="freshness"></div>`)
+
+	// A new portal catches up although the restarted leaf retains no block from before its saved state.
+	w.portal(2, portalFollow+"=http://"+address).eventually("/v1/accounts/13", http.StatusOK, "50113")
 }
 
 func TestFollowingPortalReportsAFaultyFollower(t *testing.T) {

@@ -35,7 +35,9 @@ func NewConfig(s *scenario.Scenario) (*Config, error) {
 		return nil, err
 	}
 	source := protocols.NodeID(g.Nodes)
-	c.Genesis = &pag.Epoch{Members: protocols.Replicas(g.Nodes), Sources: []protocols.NodeID{source}, Seed: c.Genesis.Seed}
+	if !g.Tiered() { // signed rosters name the relays, which may be too few for PAG
+		c.Genesis = &pag.Epoch{Members: protocols.Replicas(g.Nodes), Sources: []protocols.NodeID{source}, Seed: c.Genesis.Seed}
+	}
 	c.Committee = protocols.Group{source + 1}
 	c.Plans = nil // those of other members
 	// Real processes have secrets.
