@@ -136,7 +136,8 @@ func (d *drive) measureFollowers(ctx context.Context, r *result.Result, p *playe
 }
 
 func (m *followerRun) correctReplicas() []int {
-	return slices.DeleteFunc(slices.Clone(m.c.Present()), func(id int) bool { return m.c.liars.Lies(protocols.NodeID(id)) })
+	byzantine := func(id int) bool { return m.c.liars.Lies(protocols.NodeID(id)) }
+	return slices.DeleteFunc(slices.Clone(m.c.Present()), byzantine)
 }
 
 // readValidators records when each block first reached a validator's agent, and the convictions.
