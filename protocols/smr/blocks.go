@@ -239,11 +239,15 @@ func fitting(requests []protocols.Request, limit int) int {
 
 var errOtherBlock = errors.New("block: its requests do not match the certificate")
 
-// RequestDigests returns the leaves of a BlockTree.
+// RequestDigests returns the leaves of a BlockTree. A forged request that could have the digest of an inner node gets
+// a leaf that is in no block.
 func RequestDigests(h protocols.Hasher, requests []protocols.Request) []protocols.Digest {
 	leaves := make([]protocols.Digest, len(requests))
 	for i := range requests {
 		leaves[i] = requests[i].Digest(h)
+		if requests[i].Client == blockDomainClient {
+			leaves[i] = blockNode(h, new(protocols.Digest), &leaves[i])
+		}
 	}
 	return leaves
 }

@@ -12,9 +12,13 @@ import (
 // The digest of a block is the root of a Merkle tree over the digests of its requests in
 // their order, so that some of them can be proved to belong to it without the others. The
 // left subtree of a node is the largest one of 2^k leaves that leaves something to the right.
-// No request has the digest of a node: its body does not begin with the text that this does.
 
-const blockDomain = "edgebft/block/v2"
+const (
+	blockDomain = "edgebft/block/v2"
+	// blockDomainClient is the start of blockDomain, read as the client id with which a request's body begins. It is
+	// outside the range of clients, so no ordered request has the digest of an inner node.
+	blockDomainClient protocols.NodeID = 'e'<<24 | 'd'<<16 | 'g'<<8 | 'e'
+)
 
 func blockNode(h protocols.Hasher, left, right *protocols.Digest) protocols.Digest {
 	var stack [len(blockDomain) + 2*protocols.DigestSize]byte
