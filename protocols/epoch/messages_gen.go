@@ -1095,14 +1095,14 @@ func (z *Approval) Canonical() any { return z }
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Ask) Canonical() any { return z }
 
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Chain) Canonical() any { return z }
+// Canonical returns nil, because a field of z accepts several encodings.
+func (z *Chain) Canonical() any { return nil }
 
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Change) Canonical() any { return z }
+// Canonical returns nil, because a field of z accepts several encodings.
+func (z *Change) Canonical() any { return nil }
 
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Draft) Canonical() any { return z }
+// Canonical returns nil, because a field of z accepts several encodings.
+func (z *Draft) Canonical() any { return nil }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Hail) Canonical() any { return z }
@@ -1110,11 +1110,11 @@ func (z *Hail) Canonical() any { return z }
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Handover) Canonical() any { return z }
 
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Link) Canonical() any { return z }
+// Canonical returns nil, because a field of z accepts several encodings.
+func (z *Link) Canonical() any { return nil }
 
-// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
-func (z *Links) Canonical() any { return z }
+// Canonical returns nil, because a field of z accepts several encodings.
+func (z *Links) Canonical() any { return nil }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Over) Canonical() any { return z }
