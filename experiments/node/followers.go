@@ -137,7 +137,8 @@ func (c *Cluster) relayConfig() (*relay.Config, error) {
 		gossip.Window, gossip.Expiry, gossip.Memory, evict = own.Window, own.Expiry, own.Memory, g.Evict
 	}
 	return &relay.Config{
-		Cluster: uint64(c.ID), Way: scenario.WayPAG, Gossip: gossip, Evict: evict, Agent: enrol.AgentID,
+		Cluster: uint64(c.ID), Way: scenario.WayPAG, Gossip: gossip, Evict: evict,
+		Agent: enrol.AgentID, IsLeaf: enrol.IsLeaf,
 		Relays: func(r *epoch.Record) (list []relay.Enrolled, round time.Duration) {
 			set := c.Followers(r)
 			for _, x := range set.Relays {

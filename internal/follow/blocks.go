@@ -31,7 +31,7 @@ type assembly struct {
 }
 
 // Offer hands over a piece that another follower passed to its Config.OnBlock. Pieces may come in any order. from is
-// named if the piece is forged. The follower keeps the slice.
+// named if the piece is forged. A follower with a Cache keeps the slice.
 func (f *Follower) Offer(from protocols.NodeID, piece []byte) {
 	f.offered(from, f.addEncoded(piece, &f.status.Offered))
 }
@@ -54,6 +54,9 @@ func (f *Follower) offered(from protocols.NodeID, err error) {
 func (f *Follower) position() uint64 { return f.at.Applied + uint64(len(f.next.requests)) }
 
 func (f *Follower) addEncoded(b []byte, counter *uint64) error {
+	if f.cfg.Cache == nil { // a retained piece must not keep its whole message in memory
+		b = bytes.Clone(b)
+	}
 	p, err := f.cfg.Cache.decode(b)
 	if err != nil {
 		return err

@@ -82,6 +82,15 @@ func marshal(dst []byte, m interface{ MarshalMsg([]byte) ([]byte, error) }) []by
 	return b
 }
 
+// IsRequest reports whether a message is one that Follower.Serve answers.
+func IsRequest(m protocols.Message) bool {
+	switch m.(type) {
+	case *Pull, *Peek, *GetState, *Submit:
+		return true
+	}
+	return false
+}
+
 // idOf returns the ID of a request or a reply, and 0 for a message of another package.
 func idOf(m protocols.Message) uint64 {
 	if m, ok := m.(interface{ id() uint64 }); ok {

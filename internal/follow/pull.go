@@ -3,7 +3,6 @@
 package follow
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"time"
@@ -148,9 +147,6 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 // onBlocks adds the pieces of a reply, and reports whether all were valid.
 func (f *Follower) onBlocks(from protocols.NodeID, m *Blocks) bool {
 	for _, piece := range m.Pieces {
-		if f.cfg.Cache == nil { // a retained piece must not keep its whole message in memory
-			piece.Bytes = bytes.Clone(piece.Bytes)
-		}
 		if err := f.addEncoded(piece.Bytes, &f.status.Pulled); err != nil {
 			f.suspect(from, err)
 			return false

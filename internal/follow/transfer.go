@@ -146,7 +146,12 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 }
 
 // restore loads a snapshot into a fresh application and compares it with the certificate.
-func (f *Follower) restore(c *smr.Certificate, data protocols.State) (protocols.Application, error) {
+func (f *Follower) restore(c *smr.Certificate, data protocols.State) (_ protocols.Application, err error) {
+	defer func() { // the application parses a peer's bytes before they can be verified
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the application panicked on the snapshot: %v", p)
+		}
+	}()
 	f.env.Auth().Charge(protocols.OpSnapshot, int(data.Size()))
 	app := f.cfg.Config(f.trail.At(c.Applied)).NewApplication()
 	if err := app.Restore(bufio.NewReader(io.NewSectionReader(data, 0, data.Size()))); err != nil {

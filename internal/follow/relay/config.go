@@ -19,8 +19,9 @@ const TermRounds = 8
 
 // Values of Config.Way.
 const (
-	wayPAG  = "pag"
-	wayPush = "push"
+	wayPAG     = "pag"
+	wayPush    = "push"
+	wayUnicast = "unicast"
 )
 
 // Enrolled is a relay of an epoch record.
@@ -49,6 +50,8 @@ type Config struct {
 	Relays func(r *epoch.Record) (ascending []Enrolled, round time.Duration)
 	// Agent returns the id of the source agent that runs beside a replica and signs with the replica's key.
 	Agent func(replica protocols.NodeID) protocols.NodeID
+	// IsLeaf reports whether a node is a leaf. If it is nil, relays serve every node.
+	IsLeaf func(protocols.NodeID) bool
 }
 
 // Defaults returns Config.Gossip for real clusters. Round 0 begins at the wall-clock time start.

@@ -108,6 +108,9 @@ func (r *Relay) Bounds(dst []protocols.Bound) []protocols.Bound {
 
 // Receive implements protocols.Node.
 func (r *Relay) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if follow.IsRequest(m) && !r.serves(e.From) {
+		return
+	}
 	if e.Path != Path || e.Local {
 		r.follower.Receive(e, m, v)
 		return
@@ -131,6 +134,12 @@ func (r *Relay) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 		g.receive(e, m, v)
 		r.offer()
 	}
+}
+
+// serves reports whether a node may send requests to the follower. Its limits apply per id, and any other process owns
+// enough ids to lock out all peers.
+func (r *Relay) serves(id protocols.NodeID) bool {
+	return r.config.IsLeaf == nil || r.config.IsLeaf(id) || r.gossip.tier.index(id) >= 0
 }
 
 // offer hands delivered updates to the follower. It runs after the gossip node's handler, because a block can begin an

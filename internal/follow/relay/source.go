@@ -150,6 +150,7 @@ func (s *Source) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	t := s.gossip.tier
 	switch {
 	case s.follower == nil || len(t.relays) == 0:
+	case follow.IsRequest(m) && t.index(e.From) < 0 && t.Way != wayUnicast: // see Relay.serves
 	case e.Path != Path || e.Local:
 		s.follower.Receive(e, m, v)
 	case t.Way != wayPAG:
