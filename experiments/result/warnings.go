@@ -14,7 +14,7 @@ import (
 const manyResent = 5
 
 // saturatedCore is the CPU load of a relay, in cores, above which a run gets a warning.
-const saturatedCore = 0.95
+const saturatedCore = 0.85
 
 // The options whose expiry causes each symptom. A protocol inside another one has them with a prefix.
 var (
