@@ -98,6 +98,22 @@ func (c *Cluster) SyncRelays(ctx context.Context, names []string, daemon string)
 	return c.finish(ctx, revoked)
 }
 
+// RestartRelay restarts a relay if it runs from this directory, and reports whether it does. It waits until the relay
+// is alive.
+func (c *Cluster) RestartRelay(ctx context.Context, name, daemon string) (bool, error) {
+	if c.followerArgs()[name] == nil {
+		return false, nil
+	}
+	p, err := c.named(name)
+	if err != nil || p.pid == 0 {
+		return false, err
+	}
+	if err := c.finish(ctx, []process{p}); err != nil {
+		return true, err
+	}
+	return true, c.SyncRelays(ctx, []string{name}, daemon)
+}
+
 // upFollowers starts the local relays, and then the scenario's leaves.
 func (c *Cluster) upFollowers(ctx context.Context, daemon string) error {
 	var relays []string

@@ -31,30 +31,17 @@ func (c *certified) Observe(_ protocols.Time, node protocols.NodeID, e *protocol
 
 func (*certified) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// stateEvery is the number of blocks within which the replicas certify a state that they can serve.
-const stateEvery = 16
-
-// awaitFollowers runs until all correct followers have the last certified block, and returns Nobody or a follower that
-// is behind. The ledger stays idle unless all followers are behind: their blocks may then be pruned everywhere.
-func (x *simulation) awaitFollowers() (protocols.NodeID, error) {
-	live, target := x.liveFollowers(), x.certified.head
-	behind, err := x.awaitPosition(slices.Clone(live), target)
-	if err == nil && len(behind) > 0 && len(behind) == len(live) {
-		x.again(stateEvery * x.s.Options.Resolved.Int(scenario.BlockOption))
-		behind, err = x.awaitPosition(behind, target)
-	}
-	if len(behind) == 0 {
-		return protocols.Nobody, err
-	}
-	return behind[0], err
-}
-
-// awaitPosition runs for at most followersBound, and returns the followers that have not reached target.
-func (x *simulation) awaitPosition(behind protocols.Group, target uint64) (_ protocols.Group, err error) {
+// awaitFollowers runs on an idle ledger until all correct followers have the last certified block, for at most
+// followersBound. It returns Nobody or a follower that is behind.
+func (x *simulation) awaitFollowers() (_ protocols.NodeID, err error) {
+	behind, target := x.liveFollowers(), x.certified.head
 	for end := x.Sim.Now().Add(followersBound); ; err = x.advance(x.Sim.Now().Add(time.Second)) {
 		behind = slices.DeleteFunc(behind, func(id protocols.NodeID) bool { return x.statusOf(id).Applied >= target })
-		if err != nil || x.stopped || x.Sim.Now() >= end || len(behind) == 0 && x.waiting() == 0 {
-			return behind, err
+		if len(behind) == 0 {
+			return protocols.Nobody, err
+		}
+		if err != nil || x.stopped || x.Sim.Now() >= end {
+			return behind[0], err
 		}
 	}
 }

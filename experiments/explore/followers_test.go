@@ -97,6 +97,20 @@ faults:
 	}
 }
 
+// These schedules end before any certificate has a checkpoint digest, and the first blocks are lost.
+func TestFollowersGetAStateFromAnIdleLedger(t *testing.T) {
+	for protocol, seed := range map[string]int64{"xpaxos": 130, "pbft": 146} {
+		sp, err := NewSpace(simCatalog(), protocol, followersStrategy)
+		require.NoError(t, err)
+		s := sp.Draw(seed).Scenario
+		require.NoError(t, s.Resolve(sp.catalog))
+		x := &simulation{s: s, progress: newProgress(s)}
+		require.NoError(t, x.build(NewSimulator(sp.catalog)))
+		requireFollowing(t, x)
+		require.NotZero(t, x.statusOf(scenario.FirstMember).Transfers, protocol)
+	}
+}
+
 func TestLaggingFollowerIsAFinding(t *testing.T) {
 	x := withFollowers(t, "pbft", "1s", "faults: [{kind: crash, at: 5s, nodes: [m3]}]")
 	require.NotContains(t, x.liveFollowers(), scenario.FirstMember+3)

@@ -16,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/remote"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/padding"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
@@ -190,9 +191,12 @@ func addRelays(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions)
 	if err := changeFollowers(ctx, w, c, o, plan, "enrol"); err != nil || o.DryRun {
 		return err
 	}
-	if block := followerdir.Option(c.Cluster, scenario.BlockOption); block > 1 {
+	if block := followerdir.Option(c.Cluster, scenario.BlockOption); block > padding.MaxBlock {
 		fmt.Fprintf(w.Err, "warning: a block has %d operations, so the latest %d can be invisible to followers; the "+
 			"block length is fixed, and is 1 in a cluster that is created with --relays\n", block, block-1)
+	} else if block > 1 {
+		fmt.Fprintf(w.Err, "warning: a block has %d operations, so under light load a relay completes each block with "+
+			"no-ops; a cluster that is created with --relays needs none\n", block)
 	}
 	return nil
 }

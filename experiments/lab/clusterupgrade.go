@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -39,6 +40,9 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	if o.DryRun {
 		steps := fmt.Sprintf("restart the replicas on the installed binary, set the cluster version to %d (now %d)", epoch.MaxVersion(), c.Record().Version)
+		if len(followerdir.Relays(c.Cluster)) > 0 {
+			steps += ", restart the local relays"
+		}
 		if o.Rules != 0 {
 			steps += fmt.Sprintf(", set the ledger rules to %d (now %d)", o.Rules, c.Rules())
 		}
@@ -57,6 +61,9 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	if waiting == nil || !waiting.Upgrades() { // otherwise this command has done that before it stopped for approvals
 		if err := restartLocal(ctx, w, c, daemon, o.Wait); err != nil {
+			return err
+		}
+		if err := restartLocalRelays(ctx, w, c, daemon, o.Wait); err != nil {
 			return err
 		}
 	}
@@ -148,6 +155,23 @@ func restartLocal(ctx context.Context, w IO, c *deploy.Cluster, daemon string, b
 		}
 		if !w.Quiet {
 			fmt.Fprintf(w.Err, "replica %d runs the installed binary\n", id)
+		}
+	}
+	return nil
+}
+
+// restartLocalRelays performs a rolling restart of the relays on this machine. Relays execute the ledger, so they need
+// the new binary before its rules change.
+func restartLocalRelays(ctx context.Context, w IO, c *deploy.Cluster, daemon string, bound time.Duration) error {
+	for _, f := range followerdir.Relays(c.Cluster) {
+		wait, cancel := context.WithTimeout(ctx, bound)
+		restarted, err := c.RestartRelay(wait, f.Name, daemon)
+		cancel()
+		if err != nil {
+			return fmt.Errorf("%w; start it with edgebft cluster up %s, and repeat the upgrade", err, c.Dir)
+		}
+		if restarted && !w.Quiet {
+			fmt.Fprintf(w.Err, "%s runs the installed binary\n", f.Name)
 		}
 	}
 	return nil

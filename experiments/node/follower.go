@@ -188,11 +188,15 @@ func (f *follower) newHost(cfg nettcp.Config) (err error) {
 // logSuspects returns an observer that logs the senders of forgeries to one node, at most once a second, and
 // the node's own gossip events, such as the reason why it left.
 func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, protocols.NodeID, *protocols.Event) {
-	var next protocols.Time // belongs to that node's lane
+	var next, nextNote protocols.Time // belong to that node's lane
 	return func(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 		if node == id && ev.Kind == protocols.EventSuspect && at >= next {
 			next = at.Add(time.Second)
 			logger.Warn("a peer is suspected", "peer", enrol.Name(ev.Peer), "reason", ev.Note)
+		}
+		if node == id && ev.Kind == protocols.EventProtocol && ev.Path == follow.Path && at >= nextNote {
+			nextNote = at.Add(upstreamTimeout)
+			logger.Info("a request failed", "peer", enrol.Name(ev.Peer), "reason", ev.Note)
 		}
 		if node == id && ev.Kind == protocols.EventProtocol && ev.Path == relay.Path && ev.Peer == protocols.Nobody {
 			logger.Info("gossip", "event", ev.Note)
@@ -204,6 +208,9 @@ func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, 
 func (f *follower) config() follow.Config {
 	return follow.Config{
 		Ledger: f.system.Following(), Machine: f.machine, Known: f.system.longestChain, OnEpoch: f.system.hook.enter,
+		Checks: func(dst []protocols.SigCheck, _ uint64, op []byte) []protocols.SigCheck {
+			return f.machine.Application().Checks(dst, op)
+		},
 		NewState: func() protocols.State { return NewState(f.files.dir) },
 		OnError: func(err error) {
 			f.logger.Debug("diverged")
@@ -252,6 +259,9 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 	cfg, members := f.config(), c.Record().Group()
 	cfg.Reader, cfg.Beside, cfg.Retain, cfg.Order = true, members[slot%len(members)], relayRetention, orderer.Order
 	gossip.Gossip.Metered = f.logger.Enabled(ctx, slog.LevelDebug) // for logCounters
+	if !c.scenario.Gossip.Tiered() {                               // an experiment measures the block length that it sets
+		cfg.PadAfter = f.padAfter
+	}
 	f.relay = relay.New(gossip, cfg)
 	f.core, f.firstBlock.order = f.relay.Follower(), orderer.Order
 	return f.host.AddClients(nettcp.ClientsSpec{
@@ -284,6 +294,9 @@ func (f *follower) buildLeaf(context.Context, *closers) error {
 	cfg.OnEpoch = func(r *epoch.Record, links []epoch.Link) {
 		node.admit(r)
 		f.system.hook.enter(r, links)
+	}
+	if f.node.launch.shared != nil { // the leaves of one process share a cache of verdicts instead
+		cfg.Checks = nil
 	}
 	f.core = follow.New(cfg)
 	node.Client = f.node.launch.shared.cacheSignatures(f.system.cluster, f.core)

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// upstreamTimeout is how long a follower stays ready without an answer from a peer.
+// upstreamTimeout is how long a follower stays ready without contact with a validator.
 const upstreamTimeout = 10 * time.Second
 
 // serveHTTP opens the follower's HTTP addresses, if it has any.
@@ -65,9 +65,9 @@ func (f *follower) hasUpstream(s *follow.Status) error {
 	case len(f.enrolment.Load().Relays) == 0:
 		return errors.New("the cluster has no relays; add one with edgebft cluster follower add")
 	case s.ContactAgeMS == nil:
-		return errors.New("no upstream peer has answered yet")
+		return errors.New("no upstream peer has reported contact with a validator yet")
 	case *s.ContactAgeMS > upstreamTimeout.Milliseconds():
-		return fmt.Errorf("no upstream peer has answered for %d s", *s.ContactAgeMS/1000)
+		return fmt.Errorf("no upstream peer has reported contact with a validator for %d s", *s.ContactAgeMS/1000)
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (f *follower) serveMetrics(w http.ResponseWriter, s *follow.Status) {
 	x.gauge("follower_applied_height", "number of operations in the follower's state", s.Applied)
 	x.gauge("follower_head_height", "highest position for which it has seen a valid certificate", s.Head)
 	x.age("follower_state_age_seconds", "time since the state last advanced", s.AgeMS)
-	x.age("follower_contact_age_seconds", "time since an upstream peer last answered", s.ContactAgeMS)
+	x.age("follower_contact_age_seconds", "time since the last contact with a validator", s.ContactAgeMS)
 	x.family("follower_standing", "gauge", "1 for a relay's current standing in PAG")
 	if s.Standing != "" {
 		x.add("follower_standing", 1, "standing", s.Standing)

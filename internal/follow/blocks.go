@@ -51,7 +51,7 @@ func (f *Follower) offered(from protocols.NodeID, err error) {
 }
 
 // position returns the number of requests that the follower has without a gap.
-func (f *Follower) position() uint64 { return f.at.Applied + uint64(len(f.next.requests)) }
+func (f *Follower) position() uint64 { return f.assembled() + uint64(len(f.next.requests)) }
 
 func (f *Follower) addEncoded(b []byte, counter *uint64) error {
 	if f.cfg.Cache == nil { // a retained piece must not keep its whole message in memory
@@ -66,7 +66,7 @@ func (f *Follower) addEncoded(b []byte, counter *uint64) error {
 
 // addPiece verifies a piece and applies the blocks that it completes. counter counts the piece's own block.
 func (f *Follower) addPiece(p *Piece, encoded []byte, counter *uint64) error {
-	if f.stopped || p.Certificate.Applied <= f.at.Applied {
+	if f.stopped || p.Certificate.Applied <= f.assembled() {
 		return nil
 	}
 	s, err := f.verifyPiece(p, encoded)
@@ -75,7 +75,7 @@ func (f *Follower) addPiece(p *Piece, encoded []byte, counter *uint64) error {
 	}
 	if s.start > f.position() {
 		f.next.hold(s)
-	} else {
+	} else if f.backlog.bytes < offerBacklog {
 		f.extend(s, counter)
 		f.drain()
 	}
@@ -108,7 +108,7 @@ func (f *Follower) drain() {
 	}
 }
 
-// extend appends a piece that leaves no gap, and applies its block if that is complete.
+// extend appends a piece that leaves no gap, and queues its block if that is complete.
 func (f *Follower) extend(s span, counter *uint64) {
 	a, position := &f.next, f.position()
 	switch {
@@ -129,24 +129,30 @@ func (f *Follower) extend(s span, counter *uint64) {
 		a.pieces = append(a.pieces, stored{s.start, s.end, s.encoded})
 	}
 	if s.end == s.Certificate.Applied {
-		f.apply(&s.Certificate, counter)
+		f.complete(&s.Certificate, counter)
 	}
 }
 
-// apply executes the assembled block, retains it and reports it.
-func (f *Follower) apply(c *smr.Certificate, counter *uint64) {
+// complete moves the assembled block to the backlog.
+func (f *Follower) complete(c *smr.Certificate, counter *uint64) {
 	requests, pieces := f.next.requests, f.next.pieces
 	if f.next.recut && (f.cfg.Retain > 0 || f.cfg.OnBlock != nil) {
 		pieces = f.cut(c, requests)
 	}
 	f.next.restart()
+	f.enqueue(&queuedBlock{certificate: c, requests: requests, pieces: pieces, counter: counter})
+}
+
+// apply executes a block, retains it and reports it.
+func (f *Follower) apply(b *queuedBlock) {
+	c, pieces := b.certificate, b.pieces
 	if m := f.cfg.Machine; m != nil {
-		if err := m.Apply(f.env.Auth(), c, requests, f.trail.At); err != nil {
+		if err := m.Apply(b.auth(f.env.Auth()), c, b.requests, f.trail.At); err != nil {
 			f.stop(c, err)
 			return
 		}
 	}
-	*counter++
+	*b.counter++
 	if f.cfg.Retain > 0 {
 		f.store.add(pieces, f.cfg.Retain)
 	}
@@ -159,7 +165,7 @@ func (f *Follower) apply(c *smr.Certificate, counter *uint64) {
 
 // adopt replaces the state by a verified later one.
 func (f *Follower) adopt(c *smr.Certificate, app protocols.Application) {
-	if f.stopped || c.Applied <= f.at.Applied {
+	if f.stopped || c.Applied <= f.assembled() {
 		return
 	}
 	if err := f.cfg.Machine.Adopt(c, app); err != nil {
@@ -168,7 +174,7 @@ func (f *Follower) adopt(c *smr.Certificate, app protocols.Application) {
 	}
 	f.status.Transfers++
 	f.next.restart()
-	f.store = store{}
+	f.store, f.backlog = store{}, backlog{}
 	f.reach(c, nil)
 	f.drain()
 	f.recovered()
@@ -185,7 +191,7 @@ func (f *Follower) reach(c *smr.Certificate, pieces [][]byte) {
 
 // stop ends following after a divergence: more than f replicas are Byzantine, or the application differs from theirs.
 func (f *Follower) stop(c *smr.Certificate, err error) {
-	f.stopped = true
+	f.stopped, f.backlog = true, backlog{}
 	f.stopReader()
 	f.endTransfer()
 	f.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.Applied, Digest: c.Root, Note: err.Error()})

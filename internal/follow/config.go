@@ -3,6 +3,8 @@
 package follow
 
 import (
+	"time"
+
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -29,6 +31,9 @@ type Config struct {
 	*Ledger
 	// Machine executes the blocks. Without one, the follower only verifies and retains them, and tolerates gaps.
 	Machine Machine
+	// Checks is Application.Checks for the operation at a position, which counts from 1. If it is set, Env.Check verifies
+	// signatures in batches on all cores, and the owner must pass protocols.Checked to Receive.
+	Checks func(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck
 	// Peers returns the nodes to pull from. The follower uses fallback only while all preferred peers have failed.
 	// Peers is called about once a second and at each choice. If it is nil, the follower reads from the replicas.
 	Peers func(r *epoch.Record) (preferred, fallback protocols.Group)
@@ -54,6 +59,9 @@ type Config struct {
 	Send func(to protocols.NodeID, m protocols.WireMessage)
 	// Order submits an operation to the replicas and calls done once. If it is nil, operations are passed upstream.
 	Order func(op []byte, done func(result []byte, err error))
+	// PadAfter returns the time without a new block after which the follower completes an unfinished block with no-ops.
+	// It requires Reader and Order. If it is nil, blocks are not padded.
+	PadAfter func() time.Duration
 	// OnBlock is called after a block is applied, and with nil pieces after a state is adopted.
 	OnBlock func(now protocols.Time, c *smr.Certificate, pieces [][]byte)
 	// OnEpoch is called when the follower has verified links to a later epoch, including those from Known in Start.
@@ -73,7 +81,7 @@ type Status struct {
 	// Head is the highest position for which a valid certificate has been seen.
 	Head  uint64 `json:"head"`
 	Epoch uint64 `json:"epoch"`
-	// Upstream is the peer or replica that blocks are pulled from, or -1 while none answers.
+	// Upstream is the peer or replica that blocks are pulled from, or -1 without recent contact with a validator.
 	Upstream protocols.NodeID `json:"upstream"`
 	// Peers is the number of peers being served.
 	Peers int `json:"peers"`
@@ -86,8 +94,8 @@ type Status struct {
 	// Offered counts the applied blocks that came through Offer or OfferPiece, and Pulled all others.
 	Offered uint64 `json:"offered"`
 	Pulled  uint64 `json:"pulled"`
-	// AgeMS is the time since the state last advanced, and ContactAgeMS the time since a peer last answered. Both are
-	// nil until that has happened once since the start.
+	// AgeMS is the time since the state last advanced, and ContactAgeMS the time since a validator last answered
+	// this follower or its upstream peers. Both are nil until that has happened once since the start.
 	AgeMS        *int64 `json:"age_ms"`
 	ContactAgeMS *int64 `json:"contact_age_ms"`
 	// Suspects are the most recent senders of forgeries.

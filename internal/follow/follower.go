@@ -5,6 +5,7 @@ package follow
 import (
 	"cmp"
 	"encoding/hex"
+	"math"
 	"slices"
 	"time"
 
@@ -40,6 +41,7 @@ type Follower struct {
 	verified *smr.Certificate // the last valid certificate
 	at       *smr.Certificate // of the state
 	next     assembly
+	backlog  backlog
 	store    store
 	stopped  bool
 
@@ -49,6 +51,7 @@ type Follower struct {
 	transfer    transfer
 	reader      *reader // nil unless the follower reads from the replicas
 	server      server
+	padder      padder
 	submissions []*submission // oldest first
 
 	lastID    uint64
@@ -135,8 +138,15 @@ func (f *Follower) Receive(e *protocols.Envelope, m protocols.Message, _ protoco
 		f.Serve(from, m.(protocols.WireMessage), func(reply protocols.WireMessage) { f.env.Send(from, reply) })
 	case *Blocks, *Head, *Links, *State, *Result, *Refused:
 		f.Deliver(from, m.(protocols.WireMessage))
+	case *protocols.Checked:
+		if e.Path == f.env.Path() {
+			f.onChecked(m)
+			f.proceed()
+		}
 	case *smr.Block, *smr.StateChunk, *epoch.Links:
-		if f.reader != nil && from.IsReplica() {
+		if b, ok := m.(*smr.Block); ok && b.Certificate.Applied == 0 {
+			f.onUnfinished(from, b.From)
+		} else if f.reader != nil && from.IsReplica() {
 			f.onReplica(e, m)
 			f.proceed()
 		}
@@ -185,6 +195,7 @@ func (f *Follower) HandleTimeout(t protocols.Timer) bool {
 			f.tickPeers()
 			f.tickUpstream()
 			f.tickTransfer()
+			f.tickPadding()
 		}
 	}
 	f.proceed()
@@ -224,14 +235,29 @@ func (f *Follower) countForgery(from protocols.NodeID) {
 }
 
 // noteAnswer records a reply that brought no data.
-func (f *Follower) noteAnswer(peer protocols.NodeID) {
+func (f *Follower) noteAnswer(peer protocols.NodeID, ageMS uint32) {
 	if f.cfg.Sources == nil || slices.Contains(f.cfg.Sources(), peer) {
-		f.noteContact(peer)
+		f.noteContact(peer, ageMS)
 	}
 }
 
-func (f *Follower) noteContact(peer protocols.NodeID) {
-	f.contact, f.contactPeer = instant{f.env.Now(), true}, peer
+// noteContact records a reply from a peer whose own contact with a validator was ageMS ago.
+func (f *Follower) noteContact(peer protocols.NodeID, ageMS uint32) {
+	at := f.env.Now().Add(-time.Duration(ageMS) * time.Millisecond)
+	if ageMS != math.MaxUint32 && (!f.contact.set || at >= f.contact.at) {
+		f.contact, f.contactPeer = instant{at, true}, peer
+	}
+}
+
+// contactAgeMS returns the contact age for a reply. A follower without peers runs beside a validator.
+func (f *Follower) contactAgeMS() uint32 {
+	switch {
+	case f.cfg.Peers == nil:
+		return 0
+	case !f.contact.set:
+		return math.MaxUint32
+	}
+	return uint32(min(f.since(f.contact.at).Milliseconds(), math.MaxUint32))
 }
 
 // Status returns the follower's position and counters.
@@ -269,6 +295,7 @@ func (f *Follower) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst,
 		bound("pieces that wait for earlier blocks", len(f.next.waiting), maxWaiting),
 		bound("bytes that wait for earlier blocks", f.next.waitingBytes, maxWaitingBytes),
+		bound("bytes that wait for signature checks", f.backlog.bytes, maxBacklog),
 		bound("bytes of retained blocks", f.store.bytes, f.store.limit),
 		bound("accounts of served peers", len(f.server.accounts), f.maxAccounts()),
 		bound("submitted operations", len(f.submissions), maxSubmissions),

@@ -52,6 +52,8 @@ type Blocks struct {
 	Pieces []Encoded
 	// Latest is the sender's latest certificate if Pull.Limit cut the reply short.
 	Latest *smr.Certificate
+	// ContactAgeMS is as in Head.
+	ContactAgeMS uint32
 }
 
 // Peek (PEEK) asks for HEAD.
@@ -65,6 +67,8 @@ type Head struct {
 	HasState bool
 	// Barred lists the relays that are excluded from the gossip. It is an unverified hint.
 	Barred []protocols.NodeID
+	// ContactAgeMS is the sender's Status.ContactAgeMS, or the largest value if that is unknown. It is not verified.
+	ContactAgeMS uint32
 }
 
 // Links (EPOCHS) carries the next links of the chain of epochs.

@@ -18,8 +18,8 @@ const (
 // MarshalMsg implements msgp.Marshaler
 func (z *Blocks) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// array header, size 3
-	o = append(o, 0x93)
+	// array header, size 4
+	o = append(o, 0x94)
 	o = msgp.AppendUint64(o, z.ID)
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Pieces)))
 	for za0002 := range z.Pieces {
@@ -36,6 +36,7 @@ func (z *Blocks) MarshalMsg(b []byte) (o []byte, err error) {
 			return
 		}
 	}
+	o = msgp.AppendUint32(o, z.ContactAgeMS)
 	return
 }
 
@@ -47,8 +48,8 @@ func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err)
 		return
 	}
-	if zb0001 != 3 {
-		err = msgp.ArrayError{Wanted: 3, Got: zb0001}
+	if zb0001 != 4 {
+		err = msgp.ArrayError{Wanted: 4, Got: zb0001}
 		return
 	}
 	z.ID, bts, err = msgp.ReadUint64Bytes(bts)
@@ -67,7 +68,7 @@ func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Pieces) >= int(zb0002) {
-		z.Pieces = (z.Pieces)[:zb0002]
+		z.Pieces = z.Pieces[:zb0002]
 	} else {
 		z.Pieces = make([]Encoded, zb0002)
 	}
@@ -115,6 +116,11 @@ func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 	}
+	z.ContactAgeMS, bts, err = msgp.ReadUint32Bytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "ContactAgeMS")
+		return
+	}
 	o = bts
 	return
 }
@@ -130,6 +136,7 @@ func (z *Blocks) Msgsize() (s int) {
 	} else {
 		s += z.Latest.Msgsize()
 	}
+	s += msgp.Uint32Size
 	return
 }
 
@@ -243,8 +250,8 @@ func (z *GetState) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Head) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// array header, size 4
-	o = append(o, 0x94)
+	// array header, size 5
+	o = append(o, 0x95)
 	o = msgp.AppendUint64(o, z.ID)
 	if z.Latest == nil {
 		o = msgp.AppendNil(o)
@@ -260,6 +267,7 @@ func (z *Head) MarshalMsg(b []byte) (o []byte, err error) {
 	for za0001 := range z.Barred {
 		o = msgp.AppendInt32(o, int32(z.Barred[za0001]))
 	}
+	o = msgp.AppendUint32(o, z.ContactAgeMS)
 	return
 }
 
@@ -271,8 +279,8 @@ func (z *Head) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err)
 		return
 	}
-	if zb0001 != 4 {
-		err = msgp.ArrayError{Wanted: 4, Got: zb0001}
+	if zb0001 != 5 {
+		err = msgp.ArrayError{Wanted: 5, Got: zb0001}
 		return
 	}
 	z.ID, bts, err = msgp.ReadUint64Bytes(bts)
@@ -312,7 +320,7 @@ func (z *Head) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Barred) >= int(zb0002) {
-		z.Barred = (z.Barred)[:zb0002]
+		z.Barred = z.Barred[:zb0002]
 	} else {
 		z.Barred = make([]protocols.NodeID, zb0002)
 	}
@@ -327,6 +335,11 @@ func (z *Head) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			z.Barred[za0001] = protocols.NodeID(zb0003)
 		}
 	}
+	z.ContactAgeMS, bts, err = msgp.ReadUint32Bytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "ContactAgeMS")
+		return
+	}
 	o = bts
 	return
 }
@@ -339,7 +352,7 @@ func (z *Head) Msgsize() (s int) {
 	} else {
 		s += z.Latest.Msgsize()
 	}
-	s += msgp.BoolSize + msgp.ArrayHeaderSize + (len(z.Barred) * (msgp.Int32Size))
+	s += msgp.BoolSize + msgp.ArrayHeaderSize + (len(z.Barred) * msgp.Int32Size) + msgp.Uint32Size
 	return
 }
 
@@ -388,7 +401,7 @@ func (z *Links) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Links) >= int(zb0002) {
-		z.Links = (z.Links)[:zb0002]
+		z.Links = z.Links[:zb0002]
 	} else {
 		z.Links = make([]epoch.Link, zb0002)
 	}
@@ -475,7 +488,7 @@ func (z *Piece) MarshalMsg(b []byte) (o []byte, err error) {
 	}
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Proof)))
 	for za0002 := range z.Proof {
-		o = msgp.AppendBytes(o, (z.Proof[za0002])[:])
+		o = msgp.AppendBytes(o, z.Proof[za0002][:])
 	}
 	return
 }
@@ -513,7 +526,7 @@ func (z *Piece) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = (z.Requests)[:zb0002]
+		z.Requests = z.Requests[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -535,12 +548,12 @@ func (z *Piece) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Proof) >= int(zb0003) {
-		z.Proof = (z.Proof)[:zb0003]
+		z.Proof = z.Proof[:zb0003]
 	} else {
 		z.Proof = make([]protocols.Digest, zb0003)
 	}
 	for za0002 := range z.Proof {
-		bts, err = msgp.ReadExactBytes(bts, (z.Proof[za0002])[:])
+		bts, err = msgp.ReadExactBytes(bts, z.Proof[za0002][:])
 		if err != nil {
 			err = msgp.WrapError(err, "Proof", za0002)
 			return
@@ -556,7 +569,7 @@ func (z *Piece) Msgsize() (s int) {
 	for za0001 := range z.Requests {
 		s += z.Requests[za0001].Msgsize()
 	}
-	s += msgp.ArrayHeaderSize + (len(z.Proof) * (32 * (msgp.ByteSize)))
+	s += msgp.ArrayHeaderSize + (len(z.Proof) * (32 * msgp.ByteSize))
 	return
 }
 

@@ -122,7 +122,7 @@ func (f *Follower) tickPeers() {
 	f.refreshPeers()
 	p := &f.peers
 	p.inquired = p.inquired[:0]
-	if f.cfg.Sources != nil && (!f.contact.set || f.since(f.contact.at) > contactTimeout/2) {
+	if f.cfg.Sources != nil && (!f.contact.set || f.since(f.contact.at) > contactTimeout/3) {
 		if sources := f.cfg.Sources(); len(sources) > 0 {
 			p.source = (p.source + 1) % len(sources)
 			f.peek(sources[p.source])
@@ -182,7 +182,7 @@ func (f *Follower) onPeekReply(c call, m protocols.WireMessage) {
 	case *Head:
 		f.peers.hinted = m.Barred
 		f.peers.witnessAnswers = f.peers.witnessAnswers || c.peer == f.peers.witness
-		f.noteAnswer(c.peer)
+		f.noteAnswer(c.peer, m.ContactAgeMS)
 		if f.onLatest(c.peer, m.Latest) {
 			f.peers.ahead = c.peer
 		}

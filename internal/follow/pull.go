@@ -43,7 +43,7 @@ type upstream struct {
 func (f *Follower) pull() {
 	u, overdue := &f.upstream, f.overdue()
 	switch {
-	case u.call.open():
+	case u.call.open(), f.backlog.bytes >= pullBacklog:
 		return
 	case f.lag.patience > 0 && !overdue:
 		f.recovered()
@@ -112,10 +112,10 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 			break
 		}
 		u.answers = true
-		f.noteAnswer(c.peer)
+		f.noteAnswer(c.peer, m.ContactAgeMS)
 		progress := len(m.Pieces) > 0 && f.position() > u.request.After
 		if progress {
-			f.noteContact(c.peer)
+			f.noteContact(c.peer, m.ContactAgeMS)
 		} else if f.overdue() {
 			break
 		}
@@ -132,7 +132,7 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 		}
 	case *Head: // the peer no longer has the next block
 		if f.onLatest(c.peer, m.Latest) {
-			f.noteAnswer(c.peer)
+			f.noteAnswer(c.peer, m.ContactAgeMS)
 			f.lag.due = max(f.lag.due, m.Latest.Applied)
 			if m.HasState {
 				f.transfer.addHolder(c.peer)

@@ -76,6 +76,22 @@ func TestStatusShowsAnOutage(t *testing.T) {
 	w.requireCurrent(leaf)
 }
 
+func TestContactAgeIsEndToEnd(t *testing.T) {
+	w := newWorld(t)
+	agent := w.relay()
+	portal := w.leaf(w.leaf(w.leaf(agent)))
+	agent.down = true
+	w.run(contactTimeout)
+	require.Nil(t, portal.Status().ContactAgeMS)
+	agent.down = false
+	w.run(contactTimeout)
+	require.NotEqual(t, protocols.Nobody, portal.Status().Upstream)
+	agent.down = true
+	w.run(time.Minute)
+	require.Equal(t, protocols.Nobody, portal.Status().Upstream)
+	require.InDelta(t, 61_000, *portal.Status().ContactAgeMS, 1100)
+}
+
 func TestRelaysThatReachOnlyEachOtherReportNoUpstream(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.relay(), w.relay()

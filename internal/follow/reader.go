@@ -45,7 +45,7 @@ func (f *Follower) startReader() {
 		r.Restore = f.adopt
 	}
 	f.reader = r
-	r.Start(r.env, f.at.Applied)
+	r.Start(r.env, f.assembled())
 }
 
 func (f *Follower) stopReader() {
@@ -77,7 +77,7 @@ func (f *Follower) onReplica(e *protocols.Envelope, m protocols.Message) {
 	if rank < 0 || e.Path != r.env.Path() {
 		return
 	}
-	f.noteContact(e.From)
+	f.noteContact(e.From, 0)
 	switch m := m.(type) {
 	case *smr.Block:
 		r.OnBlock(rank, m)

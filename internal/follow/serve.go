@@ -129,7 +129,9 @@ func (f *Follower) answerPeek(id, peerEpoch uint64) protocols.WireMessage {
 	if peerEpoch < f.epoch() {
 		return f.linksFrom(id, peerEpoch)
 	}
-	return &Head{ID: id, Latest: f.latest(), HasState: f.servesStates(), Barred: f.peers.barred}
+	return &Head{
+		ID: id, Latest: f.latest(), HasState: f.servesStates(), Barred: f.peers.barred, ContactAgeMS: f.contactAgeMS(),
+	}
 }
 
 func (f *Follower) hasNews(m *Pull) bool { return m.After < f.at.Applied || m.Epoch < f.epoch() }
@@ -143,9 +145,9 @@ func (f *Follower) answerPull(m *Pull) protocols.WireMessage {
 	case m.Epoch < f.epoch() || len(pieces) == 0 && end < until:
 		return f.answerPeek(m.ID, m.Epoch)
 	case end < until:
-		return &Blocks{ID: m.ID, Pieces: pieces, Latest: f.latest()}
+		return &Blocks{ID: m.ID, Pieces: pieces, Latest: f.latest(), ContactAgeMS: f.contactAgeMS()}
 	}
-	return &Blocks{ID: m.ID, Pieces: pieces}
+	return &Blocks{ID: m.ID, Pieces: pieces, ContactAgeMS: f.contactAgeMS()}
 }
 
 // unpark answers a peer's waiting PULL, if it has one.

@@ -128,7 +128,6 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 		f.failTransfer()
 		return
 	}
-	f.noteContact(from)
 	if t.received() < t.size {
 		f.getState(from)
 		return

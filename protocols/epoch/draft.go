@@ -46,6 +46,9 @@ func (x *Replica) fits(r *Record) bool {
 	if _, err := protocols.ResolveOptions(x.entry.Options, r.options()); err != nil {
 		return false
 	}
+	if x.checkBlockLength(x.cfg.Options, x.record, r) != nil {
+		return false
+	}
 	return x.entry.Lanes == nil || len(x.entry.Lanes(x.config(&x.cfg, r, 0))) <= x.lanes
 }
 

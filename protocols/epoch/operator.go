@@ -22,7 +22,7 @@ type Plan struct {
 	Lead protocols.NodeID
 	// Version to raise to, 0 for the present one.
 	Version uint32
-	// Settings that change.
+	// Settings that change. The option "block" can change only from 0 to 1, under a speculative protocol.
 	Settings []Setting
 	// Unset names the settings that are removed before Settings are applied.
 	Unset []string
@@ -187,6 +187,9 @@ func (o *Operator) propose() {
 	}
 	auth := o.own.Auth()
 	r, err := plan.Draft(o.record, auth, o.entry.Replicas)
+	if err == nil {
+		err = o.checkBlockLength(o.cfg.Options, o.record, r)
+	}
 	if o.untested = nil; err == nil && !plan.Force {
 		o.untested, err = r.untested(o.record, o.liveQuorum(r))
 	}

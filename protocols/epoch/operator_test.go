@@ -19,7 +19,10 @@ func startOperator(t *testing.T, c *court, plan Plan) (*Operator, *scripted.Host
 func startOperatorOf(t *testing.T, inner protocols.Entry, c *court, plan Plan) (*Operator, *scripted.Host) {
 	e, err := Of(&inner, c.founding, Options{})
 	require.NoError(t, err)
-	o, h := Operate(e.NewClient(new(protocols.Config))), scripted.NewHost(c.ring.Keys(operatorID), e.Messages(), 4)
+	cfg := new(protocols.Config)
+	cfg.Options, err = protocols.ResolveOptions(e.Options, nil)
+	require.NoError(t, err)
+	o, h := Operate(e.NewClient(cfg)), scripted.NewHost(c.ring.Keys(operatorID), e.Messages(), 4)
 	o.Plan = func(uint64) *Plan { return &plan }
 	o.Approve = func([]byte) []Approval { return nil }
 	o.Start(h.Env(""), protocols.Boot{})
@@ -148,4 +151,31 @@ func TestSharedLinksAndRostersOnlyGrow(t *testing.T) {
 	r.enter(&Record{F: 1})
 	r.enter(&Record{F: 2})
 	require.Equal(t, 1, r.of(0).f)
+}
+
+func TestOperatorAndMembersRefuseAnotherBlockLength(t *testing.T) {
+	for _, tc := range []struct {
+		from, to             int64
+		speculative, allowed bool
+	}{
+		{8, 8, false, true},
+		{8, 1, false, false},
+		{0, 1, false, false},
+		{0, 1, true, true},
+		{0, 8, true, false},
+		{1, 0, true, false},
+	} {
+		c, inner, plan := newCourt(4, 1), puppets(), update()
+		inner.Options = []protocols.Option{{Name: "block", Kind: protocols.OptionInt, Default: tc.from, Max: 8}}
+		if tc.speculative {
+			inner.Finality = protocols.Speculative
+		}
+		plan.Settings, plan.Force = []Setting{{"block", tc.to}}, true
+		_, h := startOperatorOf(t, inner, c, plan)
+		require.Equal(t, tc.allowed, len(scripted.Sent[*Draft](h)) > 0, "operator: %+v", tc)
+
+		change, x := c.change(t, c.founding, plan), hostReplica(t, c, inner, 1, protocols.Fresh)
+		x.deliver(operatorID, &Draft{Record: change.Record, Approvals: change.Approvals})
+		require.Equal(t, tc.allowed, len(scripted.Sent[*Hail](x.host)) > 0, "member: %+v", tc)
+	}
 }

@@ -3,11 +3,13 @@
 package epoch
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // What the names of settings begin with that are no options of the protocol. Records have them from version Seated on.
@@ -49,4 +51,25 @@ func (r *Record) options() map[string]int64 {
 		}
 	}
 	return set
+}
+
+// checkBlockLength rejects a record that changes the block length. A snapshot contains the unfinished block, so the next
+// epoch could not read its first state. founding holds the options of the first epoch.
+func (x *system) checkBlockLength(founding protocols.Options, old, next *Record) error {
+	const name = "block"
+	before, wasSet := old.Setting(name)
+	after, isSet := next.Setting(name)
+	if !slices.ContainsFunc(x.entry.Options, func(o protocols.Option) bool { return o.Name == name }) {
+		return nil
+	}
+	if isSet && !wasSet {
+		before = int64(founding.Int(name))
+	} else if wasSet && !isSet {
+		after = int64(founding.Int(name))
+	}
+	if before == after || before == 0 && smr.StateBlock(uint64(after), x.entry.Finality == protocols.Speculative) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the option block cannot change from %d to %d, because the stored state depends on it; "+
+		"create a cluster with options.block=%[2]d", before, after)
 }

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/edgebft/edgebft/internal/budget"
+	"github.com/edgebft/edgebft/internal/padding"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -146,6 +147,8 @@ func (x *notary) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 	i := x.cfg.Readers.Index(from)
 	switch {
 	case i < 0:
+	case m.After == padding.Query:
+		x.onPaddingQuery(from)
 	case from.IsClient() && m.From == 0:
 		x.streams[i] = stream{sent: m.After, most: m.After + streamAhead*x.opt.Block}
 		x.stream(i)

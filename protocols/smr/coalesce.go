@@ -40,6 +40,7 @@ func (x *notary) extendBlock(r *protocols.Request, replayed bool) {
 		return
 	}
 	if x.opt.Block > 1 {
+		x.noOps.note(r.Op, x.exec.Executed())
 		x.addToBlock(r, (x.exec.Executed()-1)%x.opt.Block == 0)
 		if digest, end := x.exec.Block(); end {
 			x.endBlock(digest, x.opt.Block, replayed)

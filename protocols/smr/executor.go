@@ -383,6 +383,16 @@ func (x *Executor) Restore(snapshot []byte, want protocols.Digest) error {
 
 // RestoreFrom is Restore for a state that may be in the host's storage. The caller retains ownership.
 func (x *Executor) RestoreFrom(s *State, want protocols.Digest) error {
+	return x.restoreVerified(s, func(fresh *Executor) error {
+		if got, _ := fresh.Digest(); got != want {
+			return fmt.Errorf("snapshot: digest %v, want %v", got, want)
+		}
+		return nil
+	})
+}
+
+// restoreVerified replaces the state by a snapshot, unless verify rejects the decoded snapshot.
+func (x *Executor) restoreVerified(s *State, verify func(fresh *Executor) error) error {
 	if s == nil {
 		return errors.New("snapshot: missing")
 	}
@@ -432,8 +442,8 @@ func (x *Executor) RestoreFrom(s *State, want protocols.Digest) error {
 		env: x.env, app: app, newApp: x.newApp, window: x.window, clients: clients, undoOn: x.undoOn, every: x.every,
 		ordered: ordered, block: readPeaks(leaves, peaks), judge: x.judge, own: x.own, epoch: epoch,
 	}
-	if got, _ := fresh.Digest(); got != want {
-		return fmt.Errorf("snapshot: digest %v, want %v", got, want)
+	if err := verify(&fresh); err != nil {
+		return err
 	}
 	fresh.verify = x.verify // of x, which stays where it is
 	*x = fresh

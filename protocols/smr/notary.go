@@ -24,6 +24,7 @@ type notary struct {
 	certs      certifier
 	blocks     blockLog
 	coalesced  coalesced
+	noOps      noOps
 	replayed   []*Certify // blocks of the log that are not signed yet: see certifyReplayed
 	forReaders readerState
 	streams    []stream  // by reader

@@ -2,7 +2,11 @@
 
 package smr
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // latecomer is a Reader that was away for longer than replicas keep blocks. It takes the state of one of them, which a
 // certificate covers, and reads on from there:
@@ -52,7 +56,7 @@ func (r *Reader) lateTime() {
 func (r *Reader) certified(c *Certificate) {
 	l := &r.late
 	// No block ends where a state was certified for a backup, so that a reader could not go on from there.
-	if l.transfer != nil || c.Applied <= r.after || c.State == (protocols.Digest{}) || c.Block == (protocols.Digest{}) {
+	if l.transfer != nil || c.Applied <= r.after || c.stateDigest().IsZero() || c.Block == (protocols.Digest{}) {
 		return
 	}
 	if err := r.verify(c); err != nil {
@@ -63,7 +67,7 @@ func (r *Reader) certified(c *Certificate) {
 	l.cert = *c
 	l.transfer = NewTransfer(r.env, idleMost*r.Every, func() uint64 { return c.Applied })
 	l.transfer.StoreLarge()
-	l.transfer.Fetch(c.Applied, c.State, []int{int(r.at)})
+	l.transfer.Fetch(c.Applied, c.stateDigest(), []int{int(r.at)})
 	l.transfer.onSkip = func() {
 		l.skipped++
 		r.catchUp((r.at + 1) % protocols.NodeID(r.Config.N))
@@ -79,12 +83,12 @@ func (r *Reader) OnState(from protocols.NodeID, m *StateChunk) {
 	if l.transfer == nil {
 		return
 	}
-	_, digest, state := l.transfer.OnState(from, m)
+	_, _, state := l.transfer.OnState(from, m)
 	if state == nil {
 		return
 	}
 	x := NewExecutor(r.env, r.Config.NewApplication, readerWindow(r.Window), false, StateBlock(r.Block, r.Speculative))
-	err := x.RestoreFrom(state, digest)
+	err := x.restoreVerified(state, l.verify)
 	state.Release()
 	if err != nil {
 		r.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Index: m.Slot, Note: err.Error()})
@@ -97,4 +101,19 @@ func (r *Reader) OnState(from protocols.NodeID, m *StateChunk) {
 	r.after = c.Applied
 	r.begin(from)
 	r.Restore(&c, x.Application())
+}
+
+// verify compares a snapshot with the certificate. A root covers only the application, which is all that a reader keeps.
+func (l *latecomer) verify(x *Executor) error {
+	c := &l.cert
+	got, root := x.Digest()
+	if c.State.IsZero() {
+		if got = root; x.app.Version() != c.Applied {
+			return fmt.Errorf("snapshot: %d operations, want %d", x.app.Version(), c.Applied)
+		}
+	}
+	if got != c.stateDigest() {
+		return fmt.Errorf("snapshot: digest %v, want %v", got, c.stateDigest())
+	}
+	return nil
 }

@@ -3,13 +3,14 @@
 package smr
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// readerState is the state that a replica hands out to readers: one that a certificate covers as a whole, so that a reader
-// has to believe nobody. There is one at a time, for all of them.
+// readerState is the certified state that a replica serves to readers. All readers share one at a time.
 type readerState struct {
 	cert     Certificate
 	snapshot *State
@@ -21,9 +22,10 @@ type readerState struct {
 // certificate of a later state, without requests, and the state.
 func (x *notary) onReaderFetchState(from protocols.NodeID, m *FetchState) {
 	s, now := &x.forReaders, x.env.Now()
-	if s.snapshot == nil || s.cert.Applied < m.Slot {
-		c := x.certs.whole
-		if c.Applied < m.Slot || c.Applied > x.final() || !x.exec.reaches(c.Applied) || s.snapshot != nil && now.Sub(s.asked) < x.opt.TransferTimeout/2 || now.Sub(x.made) < makeEvery*x.opt.TransferTimeout {
+	superseded := m.Chunk == 0 && s.cert.State.IsZero() && x.canRebuild(&x.certs.whole, s.cert.Applied)
+	if s.snapshot == nil || s.cert.Applied < m.Slot || superseded {
+		c, ok := x.stateForReader(m.Slot)
+		if !ok || s.snapshot != nil && now.Sub(s.asked) < x.opt.TransferTimeout/2 || now.Sub(x.made) < makeEvery*x.opt.TransferTimeout {
 			return // another replica may have one; or this one, later
 		}
 		x.made = now
@@ -43,10 +45,32 @@ func (x *notary) onReaderFetchState(from protocols.NodeID, m *FetchState) {
 	if m.Chunk == 0 {
 		x.env.Send(from, &Block{Certificate: s.cert})
 	}
-	if err := x.transfer.SendState(from, m.Chunk, index, s.cert.State, s.snapshot); err != nil {
+	if err := x.transfer.SendState(from, m.Chunk, index, s.cert.stateDigest(), s.snapshot); err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: index, Note: fmt.Sprintf("the state for readers cannot be read: %v", err)})
 	}
 }
+
+// stateForReader returns the certificate of a state at or above a position that this replica can rebuild. It prefers a
+// certificate with a checkpoint digest, which readers of earlier releases require. An idle ledger may have none from
+// which the retained blocks continue; the root in the latest certificate then proves the application's state.
+func (x *notary) stateForReader(position uint64) (Certificate, bool) {
+	if x.canRebuild(&x.certs.whole, position) {
+		return x.certs.whole, true
+	}
+	for _, c := range slices.Backward(x.certs.kept) {
+		if x.canRebuild(&c, position) {
+			return c, true
+		}
+	}
+	return Certificate{}, false
+}
+
+func (x *notary) canRebuild(c *Certificate, position uint64) bool {
+	return c.Applied >= max(position, 1) && c.Applied <= x.final() && x.exec.reaches(c.Applied)
+}
+
+// stateDigest returns the digest that identifies a certified state in a transfer to a reader.
+func (c *Certificate) stateDigest() protocols.Digest { return cmp.Or(c.State, c.Root) }
 
 // forget releases the state when no reader has asked for it in a while.
 func (s *readerState) forget(now protocols.Time, x *notary) {
@@ -65,6 +89,9 @@ func (x *notary) heldForReaders() uint64 { return min(max((stateEvery+2)*x.opt.B
 func (x *notary) released(index uint64) uint64 {
 	if whole := x.certs.whole.Applied; len(x.cfg.Readers) > 0 && whole > 0 && whole < index && index-whole <= x.heldForReaders() {
 		return whole
+	}
+	if open := index % max(x.opt.Block, 1); len(x.cfg.Readers) > 0 && open <= x.heldForReaders() {
+		return index - open // the end of the last block
 	}
 	return index
 }

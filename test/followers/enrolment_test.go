@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/follow"
 )
 
 func TestEnrolReplaceAndRevoke(t *testing.T) {
@@ -44,4 +46,18 @@ func TestEnrolReplaceAndRevoke(t *testing.T) {
 	c.stopLoad()
 	c.awaitEqualRoots()
 	require.Less(t, c.status(revoked[0]).Applied, replaced)
+}
+
+func TestRelaysPadDefaultBlocksAndAreUpgraded(t *testing.T) {
+	campaign(t)
+	c := newCluster(t, "rbft", "--set", "options.block=1024")
+	c.run("cluster up")
+	c.relays = numbered("relay", 1)
+	c.run("cluster follower add relay-0")
+	c.awaitEach(c.relays, "the enrolment is visible", func(s follow.Status) bool { return s.Applied > 0 })
+
+	before := c.read("relay-0", "pid")
+	c.run("cluster upgrade")
+	require.NotEqual(t, before, c.read("relay-0", "pid"))
+	c.get("relay-0", "/healthz")
 }

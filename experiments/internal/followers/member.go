@@ -47,7 +47,7 @@ func (g *Group) NewMember(i int) protocols.Node {
 		m.env = env.Sub(hostPath)
 	}
 	c := follow.Config{
-		Ledger: g.ledger, Machine: m, Cache: g.cache,
+		Ledger: g.ledger, Machine: m, Checks: m.checks, Cache: g.cache,
 		OnBlock: func(now protocols.Time, c *smr.Certificate, _ [][]byte) { g.onBlock(m, now, c) },
 		Known:   func() []epoch.Link { return m.links },
 		OnEpoch: func(_ *epoch.Record, links []epoch.Link) { m.links = links },
@@ -99,6 +99,14 @@ func (g *Group) onBlock(m *member, now protocols.Time, c *smr.Certificate) {
 	g.checkRoot(now, m.env.Self(), c.Applied, root)
 	// An event has the time at which its handler began. The timer fires once the CPU has executed the block.
 	m.env.SetTimer(0, 0, 0)
+}
+
+// checks is follow.Config.Checks.
+func (m *member) checks(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck {
+	if leaf, ok := m.Machine.(*sharedMachine); ok {
+		return leaf.shared.checks(dst, position, op)
+	}
+	return m.Application().Checks(dst, op)
 }
 
 func (m *member) timeout(inner protocols.Node, t protocols.Timer) {

@@ -3,6 +3,8 @@
 package followers
 
 import (
+	"bytes"
+
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -12,8 +14,16 @@ import (
 // sharedExecution executes each request once for all leaves, on behalf of the first leaf that receives it.
 type sharedExecution struct {
 	machine follow.Machine
-	// signatures is the number of signatures that each executed request verified.
-	signatures []uint32
+	// signatures holds the signatures that each executed request verified.
+	signatures [][]protocols.SigCheck
+}
+
+// checks appends the signatures of the request at a position.
+func (s *sharedExecution) checks(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck {
+	if position <= uint64(len(s.signatures)) {
+		return append(dst, s.signatures[position-1]...)
+	}
+	return s.machine.Application().Checks(dst, op)
 }
 
 // recordingAuth fills in sharedExecution.signatures. A Machine charges OpApply before each request.
@@ -24,13 +34,15 @@ type recordingAuth struct {
 
 func (a recordingAuth) Charge(op protocols.Op, size int) {
 	if op == protocols.OpApply {
-		a.shared.signatures = append(a.shared.signatures, 0)
+		a.shared.signatures = append(a.shared.signatures, nil)
 	}
 	a.Auth.Charge(op, size)
 }
 
 func (a recordingAuth) VerifyApp(c protocols.SigCheck) bool {
-	a.shared.signatures[len(a.shared.signatures)-1]++
+	c.Message, c.Signature = bytes.Clone(c.Message), bytes.Clone(c.Signature)
+	last := &a.shared.signatures[len(a.shared.signatures)-1]
+	*last = append(*last, c)
 	return a.Auth.VerifyApp(c)
 }
 
@@ -71,8 +83,8 @@ func (s *sharedExecution) apply(
 	first, executed := c.Applied-uint64(len(requests)), s.machine.Certificate().Applied
 	for i, signatures := range s.signatures[first:min(executed, c.Applied)] {
 		a.Charge(protocols.OpApply, len(requests[i].Op))
-		for range signatures {
-			a.Charge(protocols.OpAppVerify, 0)
+		for _, check := range signatures {
+			a.VerifyApp(check)
 		}
 	}
 	if c.Applied <= executed {

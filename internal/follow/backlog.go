@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+const (
+	// Sizes of the backlog in bytes: at the first the follower stops pulling, at the second it drops offered pieces, and
+	// above the third it executes blocks without waiting for their checks.
+	pullBacklog  = 512 << 10
+	offerBacklog = 4 << 20
+	maxBacklog   = 16 << 20
+	// checkWindow is the number of signatures under verification at which later blocks wait. Messages are admitted on
+	// the same cores.
+	checkWindow = 512
+)
+
+// backlog holds the certified blocks whose application signatures are being verified.
+type backlog struct {
+	blocks     []*queuedBlock // ascending
+	bytes      int
+	started    int // the number of blocks whose checks have been collected
+	signatures int // of those blocks
+}
+
+type queuedBlock struct {
+	certificate *smr.Certificate
+	requests    []protocols.Request
+	pieces      []stored
+	counter     *uint64
+	size        int
+
+	checks  []protocols.SigCheck
+	checkID uint64 // 0 unless the verdicts are pending
+	invalid []int
+}
+
+// assembled returns the position at which the last complete block ends.
+func (f *Follower) assembled() uint64 {
+	if n := len(f.backlog.blocks); n > 0 {
+		return f.backlog.blocks[n-1].certificate.Applied
+	}
+	return f.at.Applied
+}
+
+func (f *Follower) enqueue(b *queuedBlock) {
+	if f.cfg.Checks == nil {
+		f.apply(b)
+		return
+	}
+	b.size = b.certificate.Msgsize()
+	for i := range b.requests {
+		b.size += b.requests[i].Msgsize()
+	}
+	f.backlog.blocks, f.backlog.bytes = append(f.backlog.blocks, b), f.backlog.bytes+b.size
+	f.executeBacklog()
+}
+
+func (f *Follower) onChecked(m *protocols.Checked) {
+	for _, b := range f.backlog.blocks[:f.backlog.started] {
+		if b.checkID == m.ID {
+			b.checkID, b.invalid = 0, m.Bad
+		}
+	}
+	f.executeBacklog()
+}
+
+// executeBacklog applies the blocks that have their verdicts, in order, and starts further checks.
+func (f *Follower) executeBacklog() {
+	for q := &f.backlog; len(q.blocks) > 0; {
+		for ; q.started < len(q.blocks) && q.signatures < checkWindow; q.started++ {
+			f.startChecks(q.blocks[q.started])
+		}
+		b := q.blocks[0]
+		if b.checkID != 0 && q.bytes <= maxBacklog {
+			return
+		}
+		q.blocks[0] = nil
+		*q = backlog{q.blocks[1:], q.bytes - b.size, q.started - 1, q.signatures - len(b.checks)}
+		f.apply(b)
+	}
+}
+
+func (f *Follower) startChecks(b *queuedBlock) {
+	for i := range b.requests {
+		b.checks = f.cfg.Checks(b.checks, b.certificate.Applied-uint64(len(b.requests)-1-i), b.requests[i].Op)
+	}
+	if len(b.checks) > 0 {
+		f.lastID++
+		b.checkID = f.lastID
+		f.backlog.signatures += len(b.checks)
+		f.env.Check(b.checkID, b.checks)
+	}
+}
+
+// auth returns an Auth that uses the block's verdicts, if it has any.
+func (b *queuedBlock) auth(a protocols.Auth) protocols.Auth {
+	if b.checkID != 0 || len(b.checks) == 0 {
+		return a
+	}
+	return &checkedAuth{Auth: a, block: b}
+}
+
+type checkedAuth struct {
+	protocols.Auth
+	block *queuedBlock
+	next  int // applications usually verify in the order of their checks
+}
+
+// VerifyApp verifies a signature itself only if it was not predicted, as after a change of keys in the backlog.
+func (a *checkedAuth) VerifyApp(c protocols.SigCheck) bool {
+	for range a.block.checks {
+		i := a.next
+		a.next = (i + 1) % len(a.block.checks)
+		if q := &a.block.checks[i]; q.Key == c.Key && q.Cofactored == c.Cofactored &&
+			bytes.Equal(q.Signature, c.Signature) && bytes.Equal(q.Message, c.Message) {
+			return !slices.Contains(a.block.invalid, i)
+		}
+	}
+	return a.Auth.VerifyApp(c)
+}

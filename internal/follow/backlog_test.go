@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+var noVerdicts protocols.Verdicts
+
+// signedJournal verifies one signature per operation. All are invalid, unless a test supplies another verdict.
+type signedJournal struct {
+	journal
+	verdicts []bool
+}
+
+func (j *signedJournal) Apply(op []byte, verify protocols.Verify) []byte {
+	j.verdicts = append(j.verdicts, verify(protocols.SigCheck{Message: op}))
+	return j.journal.Apply(op, verify)
+}
+
+// checkSignatures makes the node predict all checks, but the fourth under another rule.
+func (n *testNode) checkSignatures() *signedJournal {
+	app := new(signedJournal)
+	n.cfg.Machine = NewMachine(app, smr.Certificate{}, nil)
+	n.cfg.Checks = func(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck {
+		return append(dst, protocols.SigCheck{Message: op, Cofactored: position == 4})
+	}
+	return app
+}
+
+// answerChecks answers the pending checks in reverse order.
+func (n *testNode) answerChecks(invalid ...int) {
+	posts := n.host.Posts
+	n.host.Posts = nil
+	for _, p := range slices.Backward(posts) {
+		answer := &protocols.Checked{ID: p.Message.(*protocols.Checked).ID, Bad: invalid}
+		n.Receive(&protocols.Envelope{Path: p.Path, Local: true}, answer, noVerdicts)
+	}
+}
+
+func TestBlocksExecuteInOrderWithTheVerdictsOfTheHost(t *testing.T) {
+	w := newWorld(t)
+	n := w.relay()
+	app := n.checkSignatures()
+	w.publish(2, 8, n)
+	require.Len(t, n.host.Posts, 2)
+	n.answerChecks(1)
+	w.requireCurrent(n)
+	require.Equal(t, []bool{true, false, true, false, true, false, true, true}, app.verdicts)
+}
+
+func TestSlowChecksBoundTheBacklog(t *testing.T) {
+	w := newWorld(t)
+	relay := w.relay()
+	n := w.leaf(relay)
+	n.checkSignatures()
+	w.publish(12, 100_000, relay, n)
+	require.Less(t, n.position(), w.state.version, "offers are dropped")
+	w.run(time.Second)
+	require.Less(t, relay.sent, 200_000, "only the first PULL is sent")
+	for range 3 {
+		n.answerChecks()
+		w.run(time.Second)
+	}
+	w.requireCurrent(n)
+}

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package padding defines how a reader completes an unfinished block with no-ops, so that it is certified.
+//
+// The reader sends FETCH-BLOCK with After set to Query. If the unfinished block should be completed, a
+// replica answers with a BLOCK that has no certificate, and whose From is the number of missing operations. Replicas of
+// earlier releases do not answer.
+package padding
+
+const (
+	// NoOp is ordered like any other operation, and every application rejects it.
+	NoOp = "\x00edgebft/noop"
+	// Query is a position that no ledger reaches.
+	Query = 1<<64 - 1
+	// MaxBlock is the length of the longest block that is padded.
+	MaxBlock = 4096
+)
