@@ -58,7 +58,11 @@ func (m *Member) String() string {
 	if m.First.IsReplica() {
 		return fmt.Sprintf("replica %d", m.First)
 	}
-	return fmt.Sprintf("clients %d to %d", m.First, int64(m.First)+int64(m.Count)-1)
+	name := fmt.Sprintf("clients %d to %d", m.First, int64(m.First)+int64(m.Count)-1)
+	if m.Address != "" { // operators know a relay or a gateway by its address
+		name += " at " + m.Address
+	}
+	return name
 }
 
 // Directory is the public configuration that all processes of a cluster share. It must not be changed once in use.

@@ -196,7 +196,11 @@ func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, 
 		}
 		if node == id && ev.Kind == protocols.EventProtocol && ev.Path == follow.Path && at >= nextNote {
 			nextNote = at.Add(upstreamTimeout)
-			logger.Info("a request failed", "peer", enrol.Name(ev.Peer), "reason", ev.Note)
+			details := []any{"reason", ev.Note}
+			if ev.Peer >= protocols.FirstClient { // a relay or an agent; local failures have no peer
+				details = append(details, "peer", enrol.Name(ev.Peer))
+			}
+			logger.Info("following was interrupted", details...)
 		}
 		if node == id && ev.Kind == protocols.EventProtocol && ev.Path == relay.Path && ev.Peer == protocols.Nobody {
 			logger.Info("gossip", "event", ev.Note)
