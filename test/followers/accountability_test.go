@@ -5,6 +5,7 @@ package followers
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,8 +19,9 @@ import (
 
 // startByzantine starts relay-0 with an attack.
 func (c *cluster) startByzantine(attack string) {
+	scenario, _, _ := strings.Cut(c.read("scenario.yaml"), "window:") // gossip has its own default window
 	c.write("adversaries.yaml", fmt.Sprintf("%sgossip: {content: blocks, nodes: 12}\n"+
-		"adversaries: [{nodes: [m0], attack: %s}]\n", c.read("scenario.yaml"), attack))
+		"adversaries: [{nodes: [m0], attack: %s}]\n", scenario, attack))
 	c.write("load-start", fmt.Sprintln(time.Now().UnixNano()))
 	c.start("relay-0", "--adversaries", c.path("adversaries.yaml"))
 }
@@ -61,7 +63,7 @@ func TestFreeRiderIsExcluded(t *testing.T) {
 	c.startLoad(size([]string{"--rate", "5/s"}, nil)...)
 	// PAG stops when messages take more than a fraction of a round. On a busy machine, do what an operator would do.
 	for round := time.Second; !c.barsWithin(6); round *= 2 {
-		require.True(t, !*full && round <= 8*time.Second, "no relay was barred with rounds of %v", round/2)
+		require.True(t, !*full && round <= 4*time.Second, "no relay was barred with rounds of %v", round/2)
 		t.Logf("raising the round to %v", round)
 		var args []string
 		for _, id := range c.roster(c.replicas[0]).Suspended {
@@ -79,7 +81,7 @@ func TestFreeRiderIsExcluded(t *testing.T) {
 		})
 	}
 	c.awaitGossip(size(0, 11))
-	c.stopLoad()
+	c.pauseLoad()
 	c.awaitEqualRoots()
 	c.requireExcluded(rider)
 	gossiped := func(name string) bool { return c.status(name).Offered > 0 }
@@ -121,7 +123,7 @@ func TestHonestRelaysAreNotExcluded(t *testing.T) {
 
 	c.run("cluster fault clear")
 	check("without delays again", 9)
-	c.stopLoad()
+	c.pauseLoad()
 	c.awaitEqualRoots()
 }
 
@@ -136,7 +138,7 @@ func TestLeavesAbandonByzantineRelays(t *testing.T) {
 			c.startByzantine(attack)
 			c.up()
 			c.kill("relay-1") // so that all leaves begin with relay-0
-			c.orderBlocks(200)
+			c.orderBlocks(150)
 			c.addLeaves("leaf-a", 4)
 			c.awaitEach(c.leaves, "has heard from relay-0", func(s follow.Status) bool {
 				return slices.Contains(s.Suspects, byzantine) || !forges && s.Upstream == byzantine

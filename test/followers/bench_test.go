@@ -39,7 +39,7 @@ func BenchmarkLeaves(b *testing.B) {
 			c.startLoad()
 			c.await("the operations are ordered", func() bool { return c.height() >= measuredOperations })
 			b.ReportMetric((c.validatorUpload()-uploaded)/float64(c.height()), "validator-B/tx")
-			c.stopLoad()
+			c.pauseLoad()
 			c.awaitEqualRoots()
 
 			delays := c.blockDelays()

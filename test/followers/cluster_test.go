@@ -6,12 +6,14 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -142,7 +144,13 @@ func (c *cluster) up() {
 			c.start(name)
 		}
 	}
-	c.run("cluster up --wait", testenv.Hang.String())
+	for _, name := range slices.Concat(c.replicas, c.relays) {
+		c.await(name+" is up", func() bool {
+			response, err := httpClient.Get(c.url(name, "/status"))
+			return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+		})
+	}
+	c.run("cluster up --wait", testenv.Hang.String()) // only waits until a quorum is ready
 }
 
 // addLeaves issues n leaf files and starts the leaves.
@@ -175,20 +183,28 @@ func (c *cluster) kill(names ...string) {
 	}
 }
 
-// startLoad runs the marketplace load until stopLoad is called.
+// startLoad starts or resumes the marketplace load. A second load would begin with thousands of queries.
 func (c *cluster) startLoad(flags ...string) {
-	c.spawn("load", c.command(append([]string{"load", "--duration", "10m"}, flags...)...))
+	if cmd := c.processes["load"]; cmd != nil {
+		require.NoError(c.t, cmd.Process.Signal(syscall.SIGCONT))
+		return
+	}
+	cmd := c.command(append([]string{"load", "--duration", "10m"}, flags...)...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // the kernel ends a paused group whose parent has exited
+	c.spawn("load", cmd)
 }
 
-func (c *cluster) stopLoad() { c.kill("load") }
+func (c *cluster) pauseLoad() {
+	require.NoError(c.t, c.processes["load"].Process.Signal(syscall.SIGSTOP))
+}
 
 // orderBlocks orders at least n blocks. The cluster must have relays.
 func (c *cluster) orderBlocks(n int) {
 	certified := func() int { return strings.Count(c.read(c.replicas[0], "log"), `"msg":"certified"`) }
 	target := certified() + n
-	c.startLoad("--rate", size("40/s", "100/s"))
+	c.startLoad()
 	c.await("the blocks are ordered", func() bool { return certified() >= target })
-	c.stopLoad()
+	c.pauseLoad()
 }
 
 func (c *cluster) read(names ...string) string {

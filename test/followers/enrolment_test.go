@@ -17,7 +17,7 @@ func TestEnrolReplaceAndRevoke(t *testing.T) {
 	c.up()
 	c.startLoad()
 	c.await("the ledger has a history", func() bool { return c.height() > 3 })
-	c.stopLoad()
+	c.pauseLoad()
 
 	t.Log("enrolling the first relay on an idle ledger")
 	c.relays = []string{"relay-0"}
@@ -43,7 +43,7 @@ func TestEnrolReplaceAndRevoke(t *testing.T) {
 	c.awaitGossip(size(0, 7))
 	replaced := c.height()
 	c.awaitProgress()
-	c.stopLoad()
+	c.pauseLoad()
 	c.awaitEqualRoots()
 	require.Less(t, c.status(revoked[0]).Applied, replaced)
 }

@@ -26,7 +26,7 @@ func TestFollowersConvergeAndRecover(t *testing.T) {
 	for group := range slices.Chunk(c.leaves, leavesPerProcess) {
 		c.requireNoListener(group[0])
 	}
-	c.stopLoad()
+	c.pauseLoad()
 	c.awaitEqualRoots()
 
 	t.Logf("killing all followers, ordering %d blocks, restarting with disks", outage)
@@ -68,7 +68,7 @@ func TestFollowersSleepUntilAllValidatorsAreReplaced(t *testing.T) {
 	c.addLeaves("leaf-a", 2)
 	c.orderBlocks(20)
 	c.awaitEqualRoots()
-	c.kill("relay-0", c.leaves[0]) // only relay-1 stays awake
+	c.kill("load", "relay-0", c.leaves[0]) // only relay-1 stays awake
 	stale := c.copyRelayFiles()
 	n := len(c.replicas)
 	for _, name := range c.replicas {
@@ -79,7 +79,7 @@ func TestFollowersSleepUntilAllValidatorsAreReplaced(t *testing.T) {
 	c.daemon("relay-0", "--config", filepath.Join(stale, "relay-0", "node.yaml"))
 	c.startLeaves(c.leaves)
 	c.awaitProgress()
-	c.stopLoad()
+	c.pauseLoad()
 	c.awaitEqualRoots()
 	require.GreaterOrEqual(t, c.status(c.leaves[0]).Epoch, uint64(n))
 }

@@ -62,7 +62,10 @@ func (c *cluster) status(follower string) (s follow.Status) {
 	return s
 }
 
-var httpAddress = regexp.MustCompile(`(?m)^metrics: (.+)$`)
+var (
+	httpAddress = regexp.MustCompile(`(?m)^metrics: (.+)$`)
+	httpClient  = http.Client{Timeout: testenv.Hang}
+)
 
 func (c *cluster) url(name, path string) string {
 	return "http://" + httpAddress.FindStringSubmatch(c.read(name, "node.yaml"))[1] + path
@@ -70,8 +73,7 @@ func (c *cluster) url(name, path string) string {
 
 // get returns a page of a replica or a relay.
 func (c *cluster) get(name, path string) []byte {
-	client := http.Client{Timeout: testenv.Hang}
-	response, err := client.Get(c.url(name, path))
+	response, err := httpClient.Get(c.url(name, path))
 	require.NoError(c.t, err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
