@@ -64,8 +64,8 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	}
 	if g := r.Gossip; g != nil && g.Followers != nil && g.Way == scenario.WayPAG {
 		switch f := g.Followers; {
-		case f.RelayCores.Float() > saturatedCore:
-			warn("relays cannot keep up, because they execute blocks on one core; lower the load", nil)
+		case f.RelayCores.Float() > saturatedCore && g.Delivery.Mean.Float() < 1:
+			warn("relays cannot keep up with the ledger; lower the load", nil)
 		case f.Standings["delay"]+f.Standings["clock"]+g.Verdicts.Wrong > 0:
 			warn("correct relays were too slow for PAG and pulled their blocks", []string{"gossip.round"})
 		case f.Standings["too-few"] > 0:
