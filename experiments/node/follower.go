@@ -28,7 +28,8 @@ import (
 )
 
 // Bytes of recent blocks that are kept for peers. A leaf has peers only if it serves HTTP.
-const relayRetention, leafRetention = 64 << 20, 4 << 20
+// Allocator rounding and garbage collection multiply them by about 2.5 in resident memory.
+const relayRetention, leafRetention = 16 << 20, 4 << 20
 
 // follower is one incarnation of a relay or a leaf.
 type follower struct {
@@ -94,7 +95,7 @@ func serveFollower(
 	}
 	f.logger.Info("up", "id", f.id, "protocol", c.scenario.Protocol, "application", c.scenario.Workload.App,
 		"height", f.files.saved, "data", f.files.dir, "http", n.Metrics)
-	if os.Getenv("GOGC") == "" && n.launch.shared == nil {
+	if os.Getenv("GOGC") == "" && f.relay != nil { // a leaf keeps Go's default, which allows less garbage
 		go keepSmall(ctx)
 	}
 	go f.health.watch(ctx)

@@ -60,7 +60,7 @@ func BenchmarkLeaves(b *testing.B) {
 // BenchmarkMemory measures the peak resident memory of one relay with 200 leaves, and of a leaf in its own process.
 // Large operations first fill the relay's block store, so that the other leaves all fetch a state at once.
 func BenchmarkMemory(b *testing.B) {
-	const fillBytes, operationBytes = 96 << 20, 32 << 10
+	const fillBytes, operationBytes = 32 << 20, 32 << 10
 	c := newCluster(b, "pbft", "--relays", "1")
 	c.daemonProgram = "edgebftd"
 	c.up()

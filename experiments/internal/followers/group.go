@@ -17,7 +17,7 @@ const (
 	// MaxIndependent is the largest number of followers that each run their own application.
 	MaxIndependent = 64
 	// retainedBytes is the size of the recent blocks that relays and source agents keep, as in the daemon.
-	retainedBytes = 64 << 20
+	retainedBytes = 16 << 20
 )
 
 // Config describes the cluster that is followed.
