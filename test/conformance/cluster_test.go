@@ -116,7 +116,7 @@ func newCluster(t testing.TB, e *protocols.Entry, sp spec, on func(*cluster) hos
 	c.judge = newJudge(c)
 	c.crowd = &crowd{c: c, shared: sp.shared, random: rand.New(rand.NewPCG(sp.seed, 1))}
 	c.host = on(c)
-	t.Cleanup(func() {
+	cleanup(t, func() {
 		if t.Failed() {
 			c.judge.mu.Lock()
 			defer c.judge.mu.Unlock()
@@ -124,6 +124,15 @@ func newCluster(t testing.TB, e *protocols.Entry, sp spec, on func(*cluster) hos
 		}
 	})
 	return c
+}
+
+// cleanup is t.Cleanup, but releases f afterwards. Package testing keeps the cleanup functions of parallel subtests, and
+// with them their clusters, until the parent test ends.
+func cleanup(t testing.TB, f func()) {
+	t.Cleanup(func() {
+		f()
+		f = nil
+	})
 }
 
 // liar is the replica that an attack has.

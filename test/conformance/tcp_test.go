@@ -119,7 +119,7 @@ func (h *tcpHost) up(i int) {
 	}, Adversary: h.c.adversary(id)}))
 	require.NoError(h.c.t, host.Start())
 	h.replicas[i] = host
-	h.c.t.Cleanup(func() { h.ended(host.Stop) })
+	cleanup(h.c.t, func() { h.ended(host.Stop) })
 }
 
 // ended ends a host.
@@ -136,7 +136,7 @@ func (h *tcpHost) clients(first protocols.NodeID, spec nettcp.ClientsSpec) *nett
 	spec.First, spec.Seed = first, 7
 	require.NoError(h.c.t, host.AddClients(spec))
 	require.NoError(h.c.t, host.Start())
-	h.c.t.Cleanup(func() { h.ended(host.Stop) })
+	cleanup(h.c.t, func() { h.ended(host.Stop) })
 	return host
 }
 

@@ -591,7 +591,7 @@ func (s *tcpStage) start() {
 	})
 	for _, h := range s.hosts {
 		require.NoError(s.p.t, h.Start())
-		s.p.t.Cleanup(func() { s.keys.ended(h.Stop) })
+		cleanup(s.p.t, func() { s.keys.ended(h.Stop) })
 	}
 	for _, h := range s.hosts {
 		testenv.Eventually(s.p.t, "the replica is connected", func() bool { return h.Connected() >= s.p.n-1 })
