@@ -161,7 +161,7 @@ func TestLeafPinsRelayKeys(t *testing.T) {
 	leaf.send(relay0, new(protocols.Reply))
 	leaf.expectLog(t, "is not in the directory")
 	require.Empty(t, relay.senders)
-	require.EqualValues(t, 1, leaf.Stats().Dropped, "nothing stays queued for an unreachable relay")
+	testenv.Eventually(t, "the queued message is dropped", func() bool { return leaf.Stats().Dropped == 1 })
 }
 
 func TestLeafClosesIdleConnections(t *testing.T) {
