@@ -33,7 +33,7 @@ func TestEnrolReplaceAndRevoke(t *testing.T) {
 	seed := c.read("relay-0", "seed")
 	c.run("cluster follower remove relay-0", revoked...)
 	c.leaves = kept
-	c.await("the revoked leaf learns why", func() bool { return strings.Contains(c.read(revoked[0], "log"), "is revoked") })
+	c.await("the leaf learns why", func() bool { return strings.Contains(c.read(revoked[0], "log"), "is revoked") })
 	c.awaitProgress()
 
 	t.Log("replacing the relay under load")
