@@ -19,6 +19,8 @@ const (
 	// checkWindow is the number of signatures under verification at which later blocks wait. Messages are admitted on
 	// the same cores.
 	checkWindow = 512
+	// checkBatch is the number of requests up to which short blocks share one check.
+	checkBatch = 32
 )
 
 // backlog holds the certified blocks whose application signatures are being verified.
@@ -38,7 +40,8 @@ type queuedBlock struct {
 
 	checks  []protocols.SigCheck
 	checkID uint64 // 0 unless the verdicts are pending
-	invalid []int
+	invalid []int  // indexes into the shared check, in which this block's signatures begin at offset
+	offset  int
 }
 
 // assembled returns the position at which the last complete block ends.
@@ -74,8 +77,8 @@ func (f *Follower) onChecked(m *protocols.Checked) {
 // executeBacklog applies the blocks that have their verdicts, in order, and starts further checks.
 func (f *Follower) executeBacklog() {
 	for q := &f.backlog; len(q.blocks) > 0; {
-		for ; q.started < len(q.blocks) && q.signatures < checkWindow; q.started++ {
-			f.startChecks(q.blocks[q.started])
+		for batch := q.nextBatch(); len(batch) > 0; batch = q.nextBatch() {
+			f.startChecks(batch)
 		}
 		b := q.blocks[0]
 		if b.checkID != 0 && q.bytes <= maxBacklog {
@@ -87,15 +90,39 @@ func (f *Follower) executeBacklog() {
 	}
 }
 
-func (f *Follower) startChecks(b *queuedBlock) {
-	for i := range b.requests {
-		b.checks = f.cfg.Checks(b.checks, b.certificate.Applied-uint64(len(b.requests)-1-i), b.requests[i].Op)
+// nextBatch returns the blocks to check next. A batch that is not full waits for the previous check.
+func (q *backlog) nextBatch() []*queuedBlock {
+	if q.signatures >= checkWindow {
+		return nil
 	}
-	if len(b.checks) > 0 {
-		f.lastID++
-		b.checkID = f.lastID
-		f.backlog.signatures += len(b.checks)
-		f.env.Check(b.checkID, b.checks)
+	waiting, requests := q.blocks[q.started:], 0
+	for i, b := range waiting {
+		if requests += len(b.requests); requests >= checkBatch {
+			return waiting[:i+1]
+		}
+	}
+	if q.started > 0 && q.blocks[q.started-1].checkID != 0 {
+		return nil
+	}
+	return waiting
+}
+
+func (f *Follower) startChecks(batch []*queuedBlock) {
+	checks := make([]protocols.SigCheck, 0, len(batch))
+	f.lastID++
+	for _, b := range batch {
+		b.offset = len(checks)
+		for i := range b.requests {
+			checks = f.cfg.Checks(checks, b.certificate.Applied-uint64(len(b.requests)-1-i), b.requests[i].Op)
+		}
+		if b.checks = checks[b.offset:]; len(checks) > 0 {
+			b.checkID = f.lastID
+		}
+	}
+	f.backlog.started += len(batch)
+	f.backlog.signatures += len(checks)
+	if len(checks) > 0 {
+		f.env.Check(f.lastID, checks)
 	}
 }
 
@@ -120,7 +147,7 @@ func (a *checkedAuth) VerifyApp(c protocols.SigCheck) bool {
 		a.next = (i + 1) % len(a.block.checks)
 		if q := &a.block.checks[i]; q.Key == c.Key && q.Cofactored == c.Cofactored &&
 			bytes.Equal(q.Signature, c.Signature) && bytes.Equal(q.Message, c.Message) {
-			return !slices.Contains(a.block.invalid, i)
+			return !slices.Contains(a.block.invalid, a.block.offset+i)
 		}
 	}
 	return a.Auth.VerifyApp(c)

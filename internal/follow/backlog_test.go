@@ -50,11 +50,15 @@ func TestBlocksExecuteInOrderWithTheVerdictsOfTheHost(t *testing.T) {
 	w := newWorld(t)
 	n := w.relay()
 	app := n.checkSignatures()
-	w.publish(2, 8, n)
-	require.Len(t, n.host.Posts, 2)
+	w.publish(11, 8, n)
+	require.Len(t, n.host.Posts, 2, "the first block is checked at once, and the next eight in one batch")
 	n.answerChecks(1)
+	require.Len(t, n.host.Posts, 1, "the last two blocks have waited")
+	n.answerChecks(6)
 	w.requireCurrent(n)
-	require.Equal(t, []bool{true, false, true, false, true, false, true, true}, app.verdicts)
+	want := slices.Repeat([]bool{true}, 44)
+	want[1], want[3], want[4+1], want[36+6] = false, false, false, false
+	require.Equal(t, want, app.verdicts)
 }
 
 func TestSlowChecksBoundTheBacklog(t *testing.T) {
