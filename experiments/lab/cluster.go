@@ -222,6 +222,10 @@ func ClusterFault(ctx context.Context, w IO, dir string, args []string) error {
 	if own == 0 {
 		return exit.Errorf(exit.Usage, "%s needs the number of a replica", kind)
 	}
+	if strings.HasPrefix(rest[0], "relay-") {
+		return exit.Errorf(exit.Usage, "%s applies only to replicas; signal the process in %s instead, "+
+			"and restart relays with edgebft cluster up", kind, filepath.Join(dir, rest[0], "pid"))
+	}
 	replica, err := strconv.Atoi(rest[0])
 	if err != nil {
 		return exit.Errorf(exit.Usage, "%q is not a valid replica number", rest[0])

@@ -170,6 +170,7 @@ func addLeaves(_ context.Context, w IO, c *deploy.Cluster, o *FollowerOptions) e
 	if len(o.Hosts) == 0 && !w.Quiet {
 		fmt.Fprintf(w.Err, "a leaf file contains a private key; copy it to one machine and run there: edgebftd --join %s\n",
 			o.Names[0]+followerdir.LeafExt)
+		fmt.Fprintln(w.Err, "to read from the leaf or run a portal on it, add --listen 127.0.0.1:7101")
 	}
 	return nil
 }

@@ -41,6 +41,7 @@ func TestClusterNetwork(t *testing.T) {
 	for _, x := range []struct{ words, want string }{
 		{"kil 0", `did you mean "kill"`},
 		{"kill", "kill needs the number of a replica"},
+		{"kill relay-0", "restart relays with edgebft cluster up"},
 		{"kill one", `"one" is not a valid replica number`},
 		{"kill 0 " + dir + " more", `fault kill takes no argument "more"`},
 		{"heal a b", `fault heal takes no argument "b"`},

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/warn"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -205,6 +206,9 @@ func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 			return nil, p
 		case p != nil:
 			wait = max(wait, p.Retry)
+		}
+		if err != nil && (p == nil || p.Status == http.StatusServiceUnavailable) {
+			warn.Printf(ctx, "the transaction is unconfirmed; retrying until interrupted: %.500q", err)
 		}
 		if err := pause(ctx, wait); err != nil { // on its way, or the portal is down: the same bytes get the same answer
 			return nil, err

@@ -20,6 +20,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/warn"
 )
 
 // Client talks to one portal.
@@ -52,6 +54,9 @@ func (p *Problem) Error() string { return p.Detail }
 // answerMost bounds what is read of an answer, in bytes.
 const answerMost = 64 << 20
 
+// staleAge is the age of a following portal's state above which commands warn.
+const staleAge = 10 * time.Second
+
 // Get fetches a path such as /v1/devices?class=1 and decodes the response with encoding/json. The API encodes 64-bit
 // numbers as strings (json:",string").
 func (c *Client) Get(ctx context.Context, path string, into any) error {
@@ -77,6 +82,10 @@ func (c *Client) send(ctx context.Context, method, path, contentType string, bod
 		return 0, err
 	}
 	defer a.Body.Close()
+	if age, err := time.ParseDuration(a.Header.Get("Edgebft-Age-Ms") + "ms"); err == nil && age > staleAge {
+		warn.Printf(ctx, "the portal's data is %v old: its uplink is down or slow, or ledger time has stopped "+
+			"(see edgebft portal clock --help)", age.Round(time.Second))
+	}
 	data, err := io.ReadAll(io.LimitReader(a.Body, answerMost))
 	if err != nil {
 		return 0, err
