@@ -68,7 +68,7 @@ func (z *Blocks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Pieces) >= int(zb0002) {
-		z.Pieces = z.Pieces[:zb0002]
+		z.Pieces = (z.Pieces)[:zb0002]
 	} else {
 		z.Pieces = make([]Encoded, zb0002)
 	}
@@ -320,7 +320,7 @@ func (z *Head) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Barred) >= int(zb0002) {
-		z.Barred = z.Barred[:zb0002]
+		z.Barred = (z.Barred)[:zb0002]
 	} else {
 		z.Barred = make([]protocols.NodeID, zb0002)
 	}
@@ -352,7 +352,7 @@ func (z *Head) Msgsize() (s int) {
 	} else {
 		s += z.Latest.Msgsize()
 	}
-	s += msgp.BoolSize + msgp.ArrayHeaderSize + (len(z.Barred) * msgp.Int32Size) + msgp.Uint32Size
+	s += msgp.BoolSize + msgp.ArrayHeaderSize + (len(z.Barred) * (msgp.Int32Size)) + msgp.Uint32Size
 	return
 }
 
@@ -401,7 +401,7 @@ func (z *Links) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Links) >= int(zb0002) {
-		z.Links = z.Links[:zb0002]
+		z.Links = (z.Links)[:zb0002]
 	} else {
 		z.Links = make([]epoch.Link, zb0002)
 	}
@@ -488,7 +488,7 @@ func (z *Piece) MarshalMsg(b []byte) (o []byte, err error) {
 	}
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Proof)))
 	for za0002 := range z.Proof {
-		o = msgp.AppendBytes(o, z.Proof[za0002][:])
+		o = msgp.AppendBytes(o, (z.Proof[za0002])[:])
 	}
 	return
 }
@@ -526,7 +526,7 @@ func (z *Piece) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -548,12 +548,12 @@ func (z *Piece) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Proof) >= int(zb0003) {
-		z.Proof = z.Proof[:zb0003]
+		z.Proof = (z.Proof)[:zb0003]
 	} else {
 		z.Proof = make([]protocols.Digest, zb0003)
 	}
 	for za0002 := range z.Proof {
-		bts, err = msgp.ReadExactBytes(bts, z.Proof[za0002][:])
+		bts, err = msgp.ReadExactBytes(bts, (z.Proof[za0002])[:])
 		if err != nil {
 			err = msgp.WrapError(err, "Proof", za0002)
 			return
@@ -569,7 +569,7 @@ func (z *Piece) Msgsize() (s int) {
 	for za0001 := range z.Requests {
 		s += z.Requests[za0001].Msgsize()
 	}
-	s += msgp.ArrayHeaderSize + (len(z.Proof) * (32 * msgp.ByteSize))
+	s += msgp.ArrayHeaderSize + (len(z.Proof) * (32 * (msgp.ByteSize)))
 	return
 }
 
