@@ -229,7 +229,7 @@ func TestJoinRejectsMistakes(t *testing.T) {
 	}{
 		{"8480", []string{b}, "write host:port"},
 		{s.listen, []string{a, b}, "--listen serves one leaf"},
-		{s.listen, []string{b}, "address already in use"},
+		{s.listen, []string{b}, "--listen: listen tcp " + s.listen + ": bind: address already in use"},
 		{"", []string{b, b}, "give each leaf once"},
 		{"", []string{b, a}, "leaf-a is already running"},
 		{"", []string{s.Path(node.ClusterFile)}, "not a valid leaf file"},

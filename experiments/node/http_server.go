@@ -6,13 +6,16 @@ import (
 	"crypto/ed25519"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/httpserver"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 // closers are the open files, listeners and hosts of one life of a node, in the order in which they were
@@ -33,7 +36,9 @@ func (c closers) Close() error {
 // open starts a server at an address that the file of the node has under a key.
 func (n *Node) open(key, address string, mux *http.ServeMux, logger *slog.Logger) (io.Closer, error) {
 	ln, err := net.Listen("tcp", address)
-	if err != nil {
+	if err != nil && enrol.IsLeaf(protocols.NodeID(n.Node)) {
+		return nil, fmt.Errorf("--listen: %w", err)
+	} else if err != nil {
 		return nil, n.doc.Errorf(key, "%w", err)
 	}
 	srv := httpserver.New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -23,6 +23,7 @@ func TestFollowerCommands(t *testing.T) {
 		"add edge leaf-../a":          "not a valid follower name",
 		"add edge relay-0 relay-0":    "named twice",
 		"add edge relay-0 leaf-a":     "separate commands",
+		"add edge leaf-Depot":         "lowercase letters",
 		"add edge relay-0 --count 3":  "one leaf name",
 		"add edge leaf-a --count 0":   "must be positive",
 		"add edge leaf-a --address a": "only to relays",

@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/floor"
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/warn"
 )
 
 // Main runs the program and returns its exit code. own holds the names that it knows besides those of edgebft.
@@ -53,7 +54,7 @@ func (e usageError) Error() string { return e.err.Error() }
 func execute(c *common, args []string) int {
 	root := command(c)
 	root.SetArgs(args)
-	cmd, err := root.ExecuteContextC(context.Background())
+	cmd, err := root.ExecuteContextC(warn.To(context.Background(), root.ErrOrStderr()))
 	if err == nil {
 		return exit.OK
 	}

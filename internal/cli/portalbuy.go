@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/edgebft/edgebft/internal/warn"
 	"github.com/edgebft/edgebft/portal"
 )
 
@@ -45,7 +44,7 @@ func asBuyer(c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra
 				b.Logger.Info("saving readings", "device", fmt.Sprintf("%x", x.Device), "unit", x.Unit, "file", b.Save)
 			}
 		}
-		ctx, stop := signal.NotifyContext(warn.To(cmd.Context(), cmd.ErrOrStderr()), os.Interrupt, syscall.SIGTERM)
+		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		cmd.SetContext(ctx)
 		return served(run(cmd, args))

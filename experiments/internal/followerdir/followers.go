@@ -67,15 +67,16 @@ func RelaySlot(name string) (int, error) {
 	return slot, nil
 }
 
-// CheckLeafName returns an error if a new leaf cannot have this name.
+// CheckLeafName returns an error if a new leaf cannot have this name. Names are lowercase, because on some file
+// systems leaf-A would overwrite the key of leaf-a.
 func CheckLeafName(name string) error {
 	if _, reserved := leafID(name); reserved {
 		return exit.Errorf(exit.Usage, "the name %s is reserved for the leaf with that id; add a letter to it", name)
 	}
 	rest, ok := strings.CutPrefix(name, LeafPrefix)
-	if !ok || rest == "" || !enrol.PlainName(name) || strings.Contains(name, ".") {
+	if !ok || rest == "" || !enrol.PlainName(name) || strings.Contains(name, ".") || name != strings.ToLower(name) {
 		return exit.Errorf(exit.Usage, "%.100q is not a valid follower name; use relay-N, or leaf-NAME with at most %d "+
-			"letters, digits, - and _", name, enrol.MaxName)
+			"lowercase letters, digits, - and _", name, enrol.MaxName)
 	}
 	return nil
 }
