@@ -40,8 +40,8 @@ type Control struct {
 	server  *http.Server
 	path    string
 
-	mu     sync.Mutex // one change at a time
-	relays []enrol.Relay
+	mu     sync.Mutex     // one change at a time
+	relays *[]enrol.Relay // a pointer keeps Control comparable
 	going  atomic.Pointer[Going]
 }
 
@@ -61,7 +61,8 @@ const maxSocket = 107
 // the host is started, so that nothing is sent without its delays. dir is the directory of the process, self
 // its first node.
 func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, logger *slog.Logger) (*Control, error) {
-	x := &Control{cluster: c, relays: c.enrolled, host: h, self: self, logger: logger}
+	relays := c.enrolled
+	x := &Control{cluster: c, relays: &relays, host: h, self: self, logger: logger}
 	ln, err := x.listen(dir)
 	if err != nil {
 		return nil, err
@@ -132,7 +133,7 @@ func (x *Control) reload() (int64, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := *x.cluster
-	c.enrolled, c.relaySlots = x.relays, enrol.MaxRelays // the file may name relays that this process does not use
+	c.enrolled, c.relaySlots = *x.relays, enrol.MaxRelays // the file may name relays that this process does not use
 	n, err := c.Network()
 	if err != nil {
 		return 0, err
@@ -160,8 +161,8 @@ func (x *Control) enter(r *epoch.Record) (err error) {
 	}
 	relays := x.cluster.Followers(r).Relays
 	x.mu.Lock()
-	changed := !slices.Equal(relays, x.relays)
-	x.relays = relays
+	changed := !slices.Equal(relays, *x.relays)
+	x.relays = &relays
 	x.mu.Unlock()
 	if changed {
 		_, err = x.reload()
