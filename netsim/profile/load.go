@@ -69,6 +69,8 @@ const (
 	maxCores   = 4096
 	maxTable   = 1024
 	maxPrice   = 1e9 // thousandths
+
+	minBusRate, maxBusRate = 1e3, 1e12 // bit/s
 )
 
 // Parse reads a profile. file appears in errors. The format, with every key that
@@ -87,6 +89,7 @@ const (
 //	  {work: 9000000, idle: 8000000, latency: 5000000, after: 0, slice: 3000000000, rested: {table: [[0, 0], [1000, 20000000]]}}
 //	step: {base: 200000, timer: 100000, client: 3000000}     # client is optional
 //	disk: {fsync: 68000000, per_record: 2500000}
+//	wifi: {bus: 100000000}         # optional: bit/s, both directions together
 //	ops:                           # every operation, in one of two forms
 //	  digest: {linear: [65000, 460]}
 //	  mac: {table: [[64, 155000], [1024, 604000]]}
@@ -103,7 +106,7 @@ const (
 func Parse(file string, data []byte) (*Profile, error) {
 	d := strict.NewReader(file, data)
 	p := &Profile{ScalePermille: 1000}
-	top := d.Root().Map("schema", "name", "doc", "origin", "host", "scale_permille", "io", "wake", "step", "disk", "ops", "ed25519", "ledger", "assumed", "measured", "price")
+	top := d.Root().Map("schema", "name", "doc", "origin", "host", "scale_permille", "io", "wake", "step", "disk", "wifi", "ops", "ed25519", "ledger", "assumed", "measured", "price")
 	top.Need("schema").Int(1, 1)
 	p.Name = top.Need("name").Name()
 	if v := top.Get("doc"); v.Present() {
@@ -137,6 +140,9 @@ func Parse(file string, data []byte) (*Profile, error) {
 	}
 	disk := top.Need("disk").Map("fsync", "per_record")
 	p.Fsync, p.PerRecord = disk.Need("fsync").Int(0, maxCost), disk.Need("per_record").Int(0, maxCost)
+	if v := top.Get("wifi"); v.Present() {
+		p.WiFiBus = v.Map("bus").Need("bus").Int(minBusRate, maxBusRate)
+	}
 	ops := top.Need("ops").Map(opNames()...)
 	for op := range p.Ops {
 		p.Ops[op] = parseCost(ops.Need(protocols.Op(op).String()))
@@ -292,7 +298,11 @@ func (p *Profile) Encode() []byte {
 	if p.StepClient > 0 {
 		fmt.Fprintf(&b, ", client: %d", p.StepClient)
 	}
-	fmt.Fprintf(&b, "}\ndisk: {fsync: %d, per_record: %d}\nops:\n", p.Fsync, p.PerRecord)
+	fmt.Fprintf(&b, "}\ndisk: {fsync: %d, per_record: %d}\n", p.Fsync, p.PerRecord)
+	if p.WiFiBus > 0 {
+		fmt.Fprintf(&b, "wifi: {bus: %d}\n", p.WiFiBus)
+	}
+	b.WriteString("ops:\n")
 	for op := range p.Ops {
 		fmt.Fprintf(&b, "  %s: %s\n", protocols.Op(op), p.Ops[op].encode())
 	}

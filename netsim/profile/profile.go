@@ -118,6 +118,9 @@ type Profile struct {
 	Ops              [protocols.NumOps]Cost
 	Ed25519          Ed25519
 	Ledger           Ledger
+	// WiFiBus is the maximum rate between the CPU and its Wi-Fi chip in bit/s, for both directions together. It applies
+	// to hosts on a shared channel; 0 is no limit.
+	WiFiBus int64
 	// Price is what such a host costs, which is an assumption in all profiles. The simulator
 	// does not need it.
 	Price Price

@@ -304,3 +304,14 @@ func TestDerivedCosts(t *testing.T) {
 		require.Equal(t, d.Ledger, stated.Derived().Ledger)
 	}
 }
+
+func TestWiFiBus(t *testing.T) {
+	for name, want := range map[string]int64{"pi4": 100e6, "pi4-18": 100e6, "pi5": 250e6, "server": 0} {
+		p, err := Load(name)
+		require.NoError(t, err)
+		require.Equal(t, want, p.WiFiBus, name)
+		again, err := Parse(name, p.Encode())
+		require.NoError(t, err)
+		require.Equal(t, p, again)
+	}
+}

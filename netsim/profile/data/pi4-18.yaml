@@ -10,6 +10,7 @@ io:
   tcp: {send: [21353474, 1123867, 1498], recv: [14516616, 936556, 937]}
 step: {base: 1873112, timer: 936556}
 disk: {fsync: 5000000000, per_record: 23413897}
+wifi: {bus: 100000000}
 ops:
   digest: {linear: [740698, 6452]}
   mac: {linear: [2298655, 0]}

@@ -10,6 +10,7 @@ io:
   tcp: {send: [25486405, 1341390, 1789], recv: [17326284, 1117825, 1118]}
 step: {base: 2235650, timer: 1117825}
 disk: {fsync: 5000000000, per_record: 27945619}
+wifi: {bus: 100000000}
 ops:
   digest: {linear: [887363, 7752]}
   mac: {linear: [2760076, 0]}

@@ -10,6 +10,7 @@ io:
   tcp: {send: [8954683, 471299, 628], recv: [6087613, 392749, 393]}
 step: {base: 785498, timer: 392749}
 disk: {fsync: 2000000000, per_record: 9818731}
+wifi: {bus: 250000000}
 ops:
   digest: {linear: [199001, 962]}
   mac: {linear: [405880, 0]}
