@@ -130,7 +130,7 @@ func (s *Sim) onAppend(l *lane, inc uint32) {
 	if g.forced <= g.durable || p.diskBroken {
 		return
 	}
-	if prof := p.host.prof; prof == nil || prof.Fsync == 0 && prof.PerRecord == 0 {
+	if prof := p.host.prof; prof == nil || prof.Fsync == 0 && prof.PerRecord == 0 && prof.DiskPerByte == 0 && len(prof.SlowSyncs) == 0 {
 		if h := p.host; h.slowDisk == 1000 && h.diskDelay == 0 && h.diskJitter == 0 {
 			p.stats.Fsyncs++
 			if p.diskFails {
@@ -207,20 +207,23 @@ func (s *Sim) beginSync(p *proc) {
 	h := p.host
 	d := &h.disk
 	d.syncing = p
-	records := int64(0)
+	var records, bytes int64
 	s.coverAll(p)
 	for _, l := range p.lanes {
 		g := &l.log
 		for i := len(g.records) - 1; i >= 0 && !g.records[i].durable; i-- {
 			if g.records[i].seq <= g.covered {
 				records++
+				bytes += int64(g.records[i].size) // includes snapshots, which are inside their records here
 			}
 		}
 	}
 	p.stats.Fsyncs++
 	d.took = 0
 	if h.prof != nil {
-		d.took = nanos(h.prof.Fsync + records*h.prof.PerRecord)
+		// Destination 0 keys the jitter of a slow-disk fault.
+		quantile := below(s.draw(drawFsync, h.id, 1, d.count), 1_000_000)
+		d.took = nanos(h.prof.SyncTime(records, bytes, int64(quantile)))
 	}
 	d.count++
 	s.syncUntil(h, later(s.now, s.syncs(h)))

@@ -142,6 +142,8 @@ func (s *Sim) AddHost(spec HostSpec) (HostID, error) {
 		if s.cfg.Transport == Datagram && p.UDP != nil {
 			h.io = *p.UDP
 		}
+		h.io.Send.Byte += p.TLSPerByte
+		h.io.Recv.Byte += p.TLSPerByte
 	}
 	l := &h.link
 	if l.MTU == 0 {

@@ -333,7 +333,7 @@ func cpuFree(p *profile.Profile) bool {
 		return true
 	}
 	q := *p
-	q.Fsync, q.PerRecord = 0, 0
+	q.Fsync, q.PerRecord, q.DiskPerByte, q.SlowSyncs = 0, 0, 0, nil
 	return q.Free()
 }
 

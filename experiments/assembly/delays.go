@@ -32,7 +32,7 @@ var shared = struct {
 // Delays estimates the message delays from which a scenario's timeouts are derived. A delay is the sum of:
 //   - the 99th percentile of the slowest path, plus one TCP retransmission timeout if that path loses packets;
 //   - the time to send a copy to every replica through the sender's link;
-//   - one sync of the slowest disk of a replica.
+//   - the 99th percentile of syncing one batch on the slowest disk of a replica.
 func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	shared.Lock()
 	defer shared.Unlock()
@@ -49,16 +49,17 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	if s.Gateways != nil {
 		clients = slices.Concat(t.Gateways, t.Devices)
 	}
-	var fsync time.Duration
+	size := int64(s.Workload.RequestBytes) + requestBytes
+	var fsync, medianSync time.Duration
 	for _, place := range replicas {
 		if p := costs.Replica(place); p != nil {
-			fsync = max(fsync, time.Duration(p.Fsync/1000)) // from picoseconds
+			fsync = max(fsync, time.Duration(p.SyncTime(0, max(size, batchBytes), tailPPM)/1000)) // from picoseconds
+			medianSync = max(medianSync, time.Duration(p.SyncTime(0, size, medianPPM)/1000))
 		}
 	}
-	size := int64(s.Workload.RequestBytes) + requestBytes
 	d := scenario.Delays{Replica: fsync + slowest(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes), frequentLossPPM)}
 	d.Client = max(d.Replica, fsync+slowest(t, clients, replicas, int64(s.N)*size, 1))
-	d.Expected = estimate(s, t, replicas, costs.Replica(replicas[0]), fsync)
+	d.Expected = estimate(s, t, replicas, costs.Replica(replicas[0]), medianSync)
 	d.Expected.Stall = d.Client + d.Replica
 	return d, nil
 }

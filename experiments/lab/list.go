@@ -20,7 +20,6 @@ import (
 	"github.com/edgebft/edgebft/internal/founders"
 	roundtrips "github.com/edgebft/edgebft/internal/pings"
 	"github.com/edgebft/edgebft/internal/strict"
-	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/market/founding"
@@ -116,17 +115,7 @@ func List(w IO, what, name string) error {
 			all = append(all, listed{Name: t.Name, Doc: t.Doc, Source: string(t.Source)})
 		}
 	case "profiles":
-		for _, n := range profile.Names() {
-			p, err := profile.Load(n)
-			if err != nil {
-				return err
-			}
-			source, err := profile.Source(n)
-			if err != nil {
-				return err
-			}
-			all = append(all, listed{Name: n, Doc: fmt.Sprintf("%d cores, %s", p.Cores, p.Origin), Source: string(source)})
-		}
+		return listProfiles(w, name)
 	case "metrics":
 		for _, m := range stats.Metrics() {
 			all = append(all, listed{Name: m.Name, Doc: m.Axis()})

@@ -72,7 +72,7 @@ func (x *run) count() counters {
 		case n.ID.IsReplica():
 			c.lanes = append(c.lanes, n.LaneCPU...)
 			if p := x.Costs.Replica(x.Place(int(n.ID))); p != nil {
-				c.disks[n.Host] += (int64(n.Fsyncs)*p.Fsync + int64(n.Records)*p.PerRecord) / 1000
+				c.disks[n.Host] += p.DiskTime(int64(n.Fsyncs), int64(n.Records), int64(n.LogBytes)) / 1000
 			}
 			c.macs[n.ID] = n.Ops[protocols.OpMAC] + n.Ops[protocols.OpMACVerify]
 			c.cpu += n.CPU

@@ -44,8 +44,8 @@ func TestDerivedTimeoutsFollowLinksDisksAndSize(t *testing.T) {
 	resend := func(set ...string) time.Duration {
 		return resolveText(t, "{protocol: pbft, topology: t1-site}", set...).Options.Resolved.Duration("resend")
 	}
-	// R = 45 ms (p99) + 205 ms (retransmission) + 2 ms (three copies) + 5 ms (sync).
-	require.Equal(t, 520*time.Millisecond, resend())
+	// R = 45 ms (p99) + 205 ms (retransmission) + 2 ms (three copies) + 9 ms (p99 of a sync).
+	require.Equal(t, 530*time.Millisecond, resend())
 	require.Less(t, resend("topology=wan"), time.Second, "a rare loss does not add a round trip to every hop")
 	require.Greater(t, resend("n=64"), resend())
 	require.Less(t, resend("costs=server"), resend())
@@ -58,7 +58,7 @@ func TestDerivedTimeoutsFollowLinksDisksAndSize(t *testing.T) {
 
 func TestLongTimingMultipliesOnlyTimeoutsThatAreLeftOut(t *testing.T) {
 	o := resolveText(t, "{protocol: rbft, topology: t1-site, timing: long, options: {client_timeout: 1s}}").Options.Resolved
-	require.Equal(t, 64*520*time.Millisecond, o.Duration("resend"))
+	require.Equal(t, 64*530*time.Millisecond, o.Duration("resend"))
 	require.Equal(t, time.Second, o.Duration("client_timeout"))
 	require.Equal(t, time.Minute, o.Duration("blacklist"), "not a timeout")
 	o = resolveText(t, "{protocol: pbft, topology: lan, timing: long}").Options.Resolved

@@ -10,7 +10,7 @@
 //
 // Origin indicates how reliable a profile is: measured on the named host, emulated (scaled from library cycle counts to
 // a board that was not available), assumed, or none (the network-only model). Figures print it unless it is measured.
-// Assumed lists the keys of a profile that are assumed even so.
+// Assumed lists the keys of a profile that are assumed even so. [Profile.Constants] gives the basis of each constant.
 //
 // Decisions where the sources are silent:
 //
@@ -22,7 +22,7 @@
 //     extrapolated.
 //   - The emulated profiles scale everything that their source does not give
 //     (socket work, steps, fixed parts of hashing) by their ratio of Ed25519
-//     verification to that of the measured server. Storage times are assumed.
+//     verification to that of the measured server.
 //   - The keys ed25519 and ledger describe this project's code more than the hardware. The embedded profiles omit them,
 //     and [Profile.Derived] supplies them.
 //

@@ -85,10 +85,12 @@ const (
 //	io:                            # [per flush, per message, per byte]
 //	  tcp: {send: [2280000, 120000, 160], recv: [1550000, 100000, 100]}
 //	  udp: {send: [3660000, 0, 0], recv: [1660000, 0, 16]}    # optional
+//	tls: {per_byte: 8139}          # optional: added for each byte sent or received
 //	wake:                          # optional, and so is rested: latency by microseconds that the core slept
 //	  {work: 9000000, idle: 8000000, latency: 5000000, after: 0, slice: 3000000000, rested: {table: [[0, 0], [1000, 20000000]]}}
 //	step: {base: 200000, timer: 100000, client: 3000000}     # client is optional
-//	disk: {fsync: 68000000, per_record: 2500000}
+//	disk:                          # per_byte and slow are optional; slow is [syncs per million, extra time]
+//	  {fsync: 68000000, per_record: 2500000, per_byte: 30764, slow: [[10000, 3400000000], [1000, 24800000000]]}
 //	wifi: {bus: 100000000}         # optional: bit/s, both directions together
 //	ops:                           # every operation, in one of two forms
 //	  digest: {linear: [65000, 460]}
@@ -98,6 +100,8 @@ const (
 //	ledger: {apply: 60000, client: 0}                                # optional
 //	price: {month: 2.083, idle: 2.2, load: 5.4}  # optional: US dollars, watts; "energy: included" if it costs no more
 //	assumed: [step, ops.apply]     # optional
+//	sources:                       # optional, and not part of the hash: see Profile.Constants
+//	  - {keys: [tls, disk.fsync], basis: published, note: "..."}     # measured, published or assumed
 //	measured:                      # optional: name, minimum, median, rounds
 //	  - [digest/64, 95000, 97000, 5]
 //
@@ -106,7 +110,7 @@ const (
 func Parse(file string, data []byte) (*Profile, error) {
 	d := strict.NewReader(file, data)
 	p := &Profile{ScalePermille: 1000}
-	top := d.Root().Map("schema", "name", "doc", "origin", "host", "scale_permille", "io", "wake", "step", "disk", "wifi", "ops", "ed25519", "ledger", "assumed", "measured", "price")
+	top := d.Root().Map("schema", "name", "doc", "origin", "host", "scale_permille", "io", "tls", "wake", "step", "disk", "wifi", "ops", "ed25519", "ledger", "assumed", "sources", "measured", "price")
 	top.Need("schema").Int(1, 1)
 	p.Name = top.Need("name").Name()
 	if v := top.Get("doc"); v.Present() {
@@ -124,6 +128,9 @@ func Parse(file string, data []byte) (*Profile, error) {
 		udp := parseSockets(v)
 		p.UDP = &udp
 	}
+	if v := top.Get("tls"); v.Present() {
+		p.TLSPerByte = v.Map("per_byte").Need("per_byte").Int(0, maxPerByte)
+	}
 	if v := top.Get("wake"); v.Present() {
 		m := v.Map("work", "idle", "latency", "after", "slice", "rested")
 		cost := func(key string) int64 { return m.Need(key).Int(0, maxCost) }
@@ -138,8 +145,7 @@ func Parse(file string, data []byte) (*Profile, error) {
 	if v := step.Get("client"); v.Present() {
 		p.StepClient = v.Int(0, maxCost)
 	}
-	disk := top.Need("disk").Map("fsync", "per_record")
-	p.Fsync, p.PerRecord = disk.Need("fsync").Int(0, maxCost), disk.Need("per_record").Int(0, maxCost)
+	p.parseDisk(top.Need("disk"))
 	if v := top.Get("wifi"); v.Present() {
 		p.WiFiBus = v.Map("bus").Need("bus").Int(minBusRate, maxBusRate)
 	}
@@ -170,6 +176,9 @@ func Parse(file string, data []byte) (*Profile, error) {
 		for _, e := range v.List(0, 64) {
 			p.Assumed = append(p.Assumed, e.Text())
 		}
+	}
+	if v := top.Get("sources"); v.Present() {
+		p.parseSources(v)
 	}
 	if v := top.Get("measured"); v.Present() {
 		for _, e := range v.List(0, 256) {
@@ -287,6 +296,9 @@ func (p *Profile) Encode() []byte {
 	if u := p.UDP; u != nil {
 		fmt.Fprintf(&b, "  udp: {send: [%d, %d, %d], recv: [%d, %d, %d]}\n", u.Send.Flush, u.Send.Message, u.Send.Byte, u.Recv.Flush, u.Recv.Message, u.Recv.Byte)
 	}
+	if p.TLSPerByte > 0 {
+		fmt.Fprintf(&b, "tls: {per_byte: %d}\n", p.TLSPerByte)
+	}
 	if w := p.Wake; w != nil {
 		fmt.Fprintf(&b, "wake: {work: %d, idle: %d, latency: %d, after: %d, slice: %d", w.Work, w.Idle, w.Latency, w.After, w.Slice)
 		if !w.Rested.free() {
@@ -298,7 +310,7 @@ func (p *Profile) Encode() []byte {
 	if p.StepClient > 0 {
 		fmt.Fprintf(&b, ", client: %d", p.StepClient)
 	}
-	fmt.Fprintf(&b, "}\ndisk: {fsync: %d, per_record: %d}\n", p.Fsync, p.PerRecord)
+	fmt.Fprintf(&b, "}\ndisk: %s\n", p.encodeDisk())
 	if p.WiFiBus > 0 {
 		fmt.Fprintf(&b, "wifi: {bus: %d}\n", p.WiFiBus)
 	}
@@ -329,6 +341,7 @@ func (p *Profile) Encode() []byte {
 		}
 		fmt.Fprintf(&b, "assumed: [%s]\n", strings.Join(quoted, ", "))
 	}
+	p.encodeSources(&b)
 	if len(p.Measurements) > 0 {
 		b.WriteString("measured: # [name, minimum, median, rounds], picoseconds\n")
 		for _, m := range p.Measurements {
@@ -349,9 +362,10 @@ func (c *Cost) encode() string {
 	return "{table: [" + strings.Join(rows, ", ") + "]}"
 }
 
-// hash identifies what the file says, not how it says it: comments and layout do
-// not matter.
+// hash identifies what the file says, not how it says it: comments, layout and sources do not matter.
 func (p *Profile) hash() string {
-	sum := sha256.Sum256(p.Encode())
+	costs := *p
+	costs.sources = nil
+	sum := sha256.Sum256(costs.Encode())
 	return hex.EncodeToString(sum[:8])
 }

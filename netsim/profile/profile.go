@@ -106,6 +106,9 @@ type Profile struct {
 	// of its own; nil charges them what TCP does.
 	Send, Recv IO
 	UDP        *Sockets
+	// TLSPerByte is the cost of encrypting or decrypting one byte, in addition to the socket work. It is 0 where Send and
+	// Recv were measured with TLS.
+	TLSPerByte int64
 	// Wake is what it takes to wake a process; nil where nothing is known of it, and
 	// then every flush is a read, and processes share cores message by message.
 	Wake *Wake
@@ -115,9 +118,14 @@ type Profile struct {
 	// Fsync is one group commit, PerRecord each record in it. They are not CPU
 	// time and not scaled.
 	Fsync, PerRecord int64
-	Ops              [protocols.NumOps]Cost
-	Ed25519          Ed25519
-	Ledger           Ledger
+	// DiskPerByte is added to a sync for each byte that it makes durable: the inverse of the disk's bandwidth.
+	DiskPerByte int64
+	// SlowSyncs is the tail of the sync time, ordered from frequent and short to rare and long.
+	SlowSyncs []SlowSync
+
+	Ops     [protocols.NumOps]Cost
+	Ed25519 Ed25519
+	Ledger  Ledger
 	// WiFiBus is the maximum rate between the CPU and its Wi-Fi chip in bit/s, for both directions together. It applies
 	// to hosts on a shared channel; 0 is no limit.
 	WiFiBus int64
@@ -131,6 +139,8 @@ type Profile struct {
 	Measurements []Measurement
 	// Hash identifies the content in results: 16 hex digits.
 	Hash string
+
+	sources []source
 }
 
 // Host records on what machine a profile was measured. All fields but CPU and
@@ -160,6 +170,7 @@ func (m Measurement) SpreadPermille() int64 {
 // Free reports whether every cost is zero: the network-only model.
 func (p *Profile) Free() bool {
 	free := p.Send == IO{} && p.Recv == IO{} && (p.UDP == nil || *p.UDP == Sockets{}) && p.StepBase == 0 && p.StepTimer == 0 && p.StepClient == 0 && p.Fsync == 0 && p.PerRecord == 0 && (p.Wake == nil || p.Wake.Work == 0 && p.Wake.Idle == 0 && p.Wake.Latency == 0 && p.Wake.After == 0 && p.Wake.Rested.free())
+	free = free && p.TLSPerByte == 0 && p.DiskPerByte == 0 && len(p.SlowSyncs) == 0
 	for i := range p.Ops {
 		free = free && p.Ops[i].free()
 	}

@@ -1,6 +1,4 @@
-# Costs in picoseconds. Ed25519 and SHA-256 throughput follow published figures for this core; what they
-# do not give is the measured server scaled by the ratio of verification, 6.34; storage is assumed.
-# Emulated until calibrated on the board itself.
+# Costs in picoseconds. This hardware was not measured: see sources, or run edgebft calibrate on it.
 schema: 1
 name: gw-x86
 doc: "x86 gateway, Goldmont class"
@@ -21,3 +19,13 @@ ops:
   snapshot: {linear: [6344411, 6344]}
 price: {month: 6.944, idle: 5, load: 15}
 assumed: [io, step, disk, ops.apply, ops.snapshot]
+sources:
+  - {keys: [host], basis: assumed}
+  - keys: [ops.sign, ops.verify, ops.app_verify]
+    basis: assumed
+    note: "estimated for Go from published cycle counts of C libraries"
+  - {keys: [disk.fsync, ops.digest, price], basis: assumed}
+  - {keys: [ops.mac, ops.mac_verify], basis: assumed, note: "HMAC-SHA-256, from the cost of hashing"}
+  - keys: [io, step, disk.per_record, ops.apply, ops.snapshot]
+    basis: assumed
+    note: "server times 6.34, the ratio of verification times"

@@ -1,6 +1,4 @@
-# Costs in picoseconds. Ed25519 and SHA-256 throughput follow published figures for this core; what they
-# do not give is the measured server scaled by the ratio of verification, 5.44; storage is assumed.
-# Emulated until calibrated on the board itself.
+# Costs in picoseconds. This hardware was not measured: see sources, or run edgebft calibrate on it.
 schema: 1
 name: jetson-orin
 doc: "Jetson Orin Nano"
@@ -21,3 +19,11 @@ ops:
   snapshot: {linear: [5438066, 5438]}
 price: {month: 6.917, idle: 7, load: 25}
 assumed: [io, step, disk, ops.apply, ops.snapshot]
+sources:
+  - {keys: [host], basis: published}
+  - {keys: [price.idle, price.load], basis: published, note: "lowest and highest power mode"}
+  - {keys: [disk.fsync, ops.digest, ops.sign, ops.verify, ops.app_verify, price.month], basis: assumed}
+  - {keys: [ops.mac, ops.mac_verify], basis: assumed, note: "HMAC-SHA-256, from the cost of hashing"}
+  - keys: [io, step, disk.per_record, ops.apply, ops.snapshot]
+    basis: assumed
+    note: "server times 5.44, the ratio of verification times"

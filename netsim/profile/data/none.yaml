@@ -17,3 +17,5 @@ ops:
   app_verify: {linear: [0, 0]}
   apply: {linear: [0, 0]}
   snapshot: {linear: [0, 0]}
+sources:
+  - {keys: [host, io, step, disk, ops], basis: assumed, note: "free by definition"}

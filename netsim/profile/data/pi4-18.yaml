@@ -1,6 +1,4 @@
-# Costs in picoseconds. Ed25519 and SHA-256 throughput follow published figures for this core; what they
-# do not give is the measured server scaled by the ratio of verification, 9.37; storage is assumed.
-# Emulated until calibrated on the board itself.
+# Costs in picoseconds. This hardware was not measured: see sources, or run edgebft calibrate on it.
 schema: 1
 name: pi4-18
 doc: "Raspberry Pi 4 at 1.8 GHz"
@@ -8,8 +6,9 @@ origin: emulated
 host: {cpu: "Cortex-A72 1.8 GHz", cores: 4, arch: arm64}
 io:
   tcp: {send: [21353474, 1123867, 1498], recv: [14516616, 936556, 937]}
+tls: {per_byte: 6783}
 step: {base: 1873112, timer: 936556}
-disk: {fsync: 5000000000, per_record: 23413897}
+disk: {fsync: 5800000000, per_record: 23413897, per_byte: 30764, slow: [[10000, 3400000000], [1000, 24800000000]]}
 wifi: {bus: 100000000}
 ops:
   digest: {linear: [740698, 6452]}
@@ -21,4 +20,18 @@ ops:
   apply: {linear: [4682779, 9366]}
   snapshot: {linear: [9365559, 9366]}
 price: {month: 2.083, idle: 2.2, load: 5.4}
-assumed: [io, step, disk, ops.apply, ops.snapshot]
+assumed: [io, tls, step, disk, ops]
+sources:
+  - {keys: [host], basis: published}
+  - keys: [tls, ops.digest, ops.sign, ops.verify, ops.app_verify]
+    basis: assumed
+    note: "pi4, scaled by the clock rate"
+  - keys: [wifi]
+    basis: published
+    note: "between reports of 77 and 114 Mbit/s at 5 GHz (raspberrypi/linux issue 4390, The MagPi)"
+  - {keys: [disk.fsync, disk.per_byte, disk.slow], basis: assumed, note: "the SD card of pi5"}
+  - {keys: [price], basis: assumed, note: "as pi4"}
+  - {keys: [ops.mac, ops.mac_verify], basis: assumed, note: "HMAC-SHA-256, from the cost of hashing"}
+  - keys: [io, step, disk.per_record, ops.apply, ops.snapshot]
+    basis: assumed
+    note: "server times 9.37, the ratio of verification times"

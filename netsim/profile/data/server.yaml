@@ -21,3 +21,6 @@ ops:
   snapshot: {linear: [1000000, 1000]}
 price: {month: 59.568}
 assumed: [step, ops.apply, ops.snapshot]
+sources:
+  - {keys: [host, io, disk, ops], basis: measured, note: "on a shared virtual machine, without TLS"}
+  - {keys: [step, ops.apply, ops.snapshot, price], basis: assumed}

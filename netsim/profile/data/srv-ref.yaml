@@ -1,6 +1,4 @@
-# Costs in picoseconds. Ed25519 and SHA-256 throughput follow published figures for this core; what they
-# do not give is the measured server scaled by the ratio of verification, 1.82; storage is assumed.
-# Emulated until calibrated on the board itself.
+# Costs in picoseconds. This hardware was not measured: see sources, or run edgebft calibrate on it.
 schema: 1
 name: srv-ref
 doc: "Cloud server of the published Go Ed25519 figures; hashing and storage assumed"
@@ -22,3 +20,10 @@ ops:
 # 5 W per core at work; what an idle one takes is not known. Whoever rents it does not pay for energy.
 price: {month: 119.136, idle: 0, load: 20, energy: included}
 assumed: [io, step, disk, ops.apply, ops.snapshot]
+sources:
+  - {keys: [ops.sign, ops.verify, ops.app_verify], basis: published, note: "Go's crypto/ed25519 on this CPU"}
+  - {keys: [host, disk.fsync, ops.digest, price], basis: assumed}
+  - {keys: [ops.mac, ops.mac_verify], basis: assumed, note: "HMAC-SHA-256, from the cost of hashing"}
+  - keys: [io, step, disk.per_record, ops.apply, ops.snapshot]
+    basis: assumed
+    note: "server times 1.82, the ratio of verification times"
