@@ -75,6 +75,7 @@ func goOn(t *testing.T, archive string, want recorded) {
 	if want.Epoch > 0 {
 		lockPorts(t, c)
 	}
+	renewCertificates(t, c)
 	t.Cleanup(func() { down(t, c) })
 
 	up(t, c, program)
@@ -90,6 +91,15 @@ func goOn(t *testing.T, archive string, want recorded) {
 	_, again := ask(t, c, height)
 	whole(t, c)
 	require.Equal(t, state.root(height), again.root(height), "the state at height %d is another one after a restart", height)
+}
+
+// renewCertificates renews the certificates that are due, as an operator would: they expire a year after the release.
+func renewCertificates(t *testing.T, c *deploy.Cluster) {
+	certificates, err := c.Certificates(t.Context(), time.Now(), deploy.Lifetimes{})
+	require.NoError(t, err)
+	if certificates.Due() > 0 {
+		require.NoError(t, certificates.Renew(false))
+	}
 }
 
 // requireStoredOptions checks that a cluster runs with the options in its scenario file and no others: a value that a
@@ -208,7 +218,9 @@ func (s *state) root(at uint64) string {
 	}
 	app := kv.New(len(s.keys))
 	for i, v := range s.keys {
-		app.Apply(kv.Input{Kind: kv.Put, Key: uint32(i), Value: v}.Append(nil), nil)
+		if v != 0 { // a short history has fewer operations than registers
+			app.Apply(kv.Input{Kind: kv.Put, Key: uint32(i), Value: v}.Append(nil), nil)
+		}
 	}
 	for app.Version() < at {
 		app.Apply(nil, nil)

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Writes the golden files of a revision: test/golden/make.sh PROGRAMS OUT [NAME...]
-# PROGRAMS is the directory with edgebft and edgebftd of that revision, OUT where the files go, and NAME what to make: a
-# cluster, demo, results, market, suites or interface; all of it if left out. It needs curl, jq, GNU tar, zstd and a few minutes.
+# PROGRAMS is the directory with edgebft and edgebftd of that revision, and OUT a directory named after the revision.
+# NAME is a cluster, application, demo, results, market, suites or interface; the default is all of them.
+# The script needs go, curl, jq, GNU tar, zstd and a few minutes.
 set -euo pipefail
-[ $# -ge 2 ] || { sed -n '3,5s/^# //p' "$0" >&2; exit 2; }
+[ $# -ge 2 ] || { sed -n '3,6s/^# //p' "$0" >&2; exit 2; }
 repository=$(cd "$(dirname "$0")/../.." && pwd)
 programs=$(cd "$1" && pwd)
 mkdir -p "$2"
@@ -13,7 +14,42 @@ shift 2
 export PATH="$programs:$PATH"
 work=$(mktemp -d "${TMPDIR:-/tmp}/edgebft-golden.XXXXXX")
 cd "$work"
-trap 'edgebft cluster down cluster >/dev/null 2>&1 || :; rm -rf "$work"' EXIT
+
+cleanup() {
+	set +e
+	cd "$work"
+	kill $(jobs -p)
+	wait
+	edgebft cluster down cluster
+	edgebft cluster down demo/cluster
+	./store-program cluster down application/cluster
+	rm -rf "$work"
+} >/dev/null 2>&1
+trap cleanup EXIT
+
+# await repeats a command until it succeeds.
+await() { # command...
+	for _ in $(seq 600); do
+		"$@" >/dev/null 2>&1 && return
+		sleep 0.5
+	done
+	echo "timed out: $*" >&2
+	return 1
+}
+
+# serve starts a server on a free port, and sets pid and url.
+serve() { # command...
+	rm -f served.json
+	"$@" --listen 127.0.0.1:0 --quiet --json >served.json &
+	pid=$!
+	await grep -q http served.json
+	url=$(jq -r .url served.json)
+}
+
+stop() { kill "$pid" && wait "$pid"; }
+
+# holds reports whether the server's response satisfies a jq condition.
+holds() { curl -sf "$url$1" | jq -e "$2"; } # path, condition
 
 pack() { # directory, archive
 	tar --create --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 "$1" | zstd -q --ultra -22 --long=27 -f -o "$2"
@@ -51,9 +87,19 @@ publish() { # directory
 	rm -f "$1"/*/pid "$1"/*/control "$1"/*/log
 }
 
+# follow runs the leaf until it and the relay have the replicas' state.
+follow() { # height
+	local data
+	edgebftd --join cluster/followers/leaf-0.leaf --log error &
+	pid=$!
+	for data in relay-0/data followers/leaf-0; do await jq -e ".applied == $1" "cluster/$data/status.json"; done
+	stop
+}
+
 # make writes one cluster. Its history is a list of events, separated by commas:
 #   load          a load of the given duration
 #   replace, add  a membership change
+#   followers     the enrolment of a relay and a leaf, which is also a membership change
 #   backup        a backup, which is kept in backups/
 #   kill          a view change, and kill -9 of all replicas at the end
 # A protocol in brackets is a composition. A setting is key=value, where a bare key is an option of the protocol.
@@ -85,6 +131,11 @@ make() { # name, protocol, application, duration of the load, events, settings..
 		load) load "$duration" ;;
 		replace) edgebft cluster member replace cluster 1 --hosts "127.0.0.1:$((port + 8))" --quiet >/dev/null ;;
 		add) edgebft cluster member add cluster --hosts "127.0.0.1:$((port + 8))" --quiet >/dev/null ;;
+		followers)
+			edgebft cluster follower add cluster relay-0 --address "127.0.0.1:$((port + 8))" --quiet >/dev/null
+			edgebft cluster follower add cluster leaf-0 --quiet >/dev/null
+			edgebft cluster identity add cluster clients-1 --quiet >/dev/null # an epoch that the leaf file lacks
+			;;
 		backup)
 			mkdir -p "$out/backups"
 			edgebft cluster backup cluster "$work/$name.backup" --quiet --json >backup.json
@@ -100,6 +151,7 @@ make() { # name, protocol, application, duration of the load, events, settings..
 	done
 	settle "$app"
 	state=$(said)
+	case $events in *followers*) follow "$(jq '.[0].height' <<<"$state")" ;; esac
 	if [ "$end" = kill ]; then
 		for i in $(seq 0 $(($(jq length <<<"$state") - 1))); do edgebft cluster fault kill "$i" cluster >/dev/null; done
 	else
@@ -125,6 +177,10 @@ clusters() {
 	make pbft-killed pbft kv 1s load,kill checkpoint=4 snapshot_every=150
 	make etcd-raft etcd-raft kv 2s load checkpoint=4 snapshot_every=150
 	make raft raft kv 2s load snapshot_every=150 snapshot_interval=200ms trailing_logs=64
+	make chain chain kv 1s load,backup checkpoint=4 snapshot_every=150
+	make quorum quorum kv 1s load checkpoint=4 snapshot_every=150
+	make simplex simplex kv 200ms load checkpoint=4 snapshot_every=16 workload.think=20ms
+	make followers pbft w3 100ms load,followers,load port=11450 checkpoint=1 block=1 workload.think=20ms
 
 	make w1-young '[chain,backup]' w1 2s load checkpoint=1 topology=t1-site
 	make w3-young pbft w3 2s load checkpoint=1 topology=t1-site
@@ -132,23 +188,78 @@ clusters() {
 	make w5-young azyzzyva w5 2s load checkpoint=1 topology=t1-site
 }
 
-# demo writes the directory of a demo marketplace, and what its portal answered shortly before it was interrupted.
+# invoke sends an operation to the gateway and prints the exchange.
+invoke() { # idempotency key, operation, expected HTTP status
+	[ "$(curl -s -o result -w '%{http_code}' -H "Idempotency-Key: $1" --data-binary "$2" "$url/v1/invoke")" = "$3" ]
+	jq -n --arg key "$1" --arg op "$2" --rawfile result result '{key: $key, op: $op, result: $result}'
+}
+
+# application writes the source of a generated application, and its cluster with the key store of a gateway. The gateway
+# is killed while its last operation is unfinished.
+application() {
+	local store=./store-program cluster=application/cluster i
+	mkdir -p source application "$out/application"
+	git -C "$repository" archive "$(basename "$out")" | tar -x -C source
+	edgebft new application store module --edgebft source >/dev/null
+	go -C module build -o "../$store" .
+	cp module/{main,load,store}.go application/
+	$store cluster up $cluster --protocol xpaxos --workload store --clients 2 --set client_hosts=1 \
+		--set options.checkpoint=4 --set options.snapshot_every=8 >/dev/null
+	serve $store gateway $cluster/clients-0 --timeout 3s --log error
+	for i in $(seq 22); do invoke "order-$i" "append key-$((i % 3)) $i," 200; done >finished.json
+	for i in 0 1 2; do $store cluster fault pause $i $cluster >/dev/null; done
+	invoke order-23 "append unfinished once" 504 >unfinished.json
+	kill -KILL "$pid"
+	wait "$pid" 2>/dev/null || :
+	for i in 0 1 2; do $store cluster fault resume $i $cluster >/dev/null; done
+	$store cluster down $cluster >/dev/null
+	jq -s '{finished: .[:-1], unfinished: (last | del(.result))}' finished.json unfinished.json >"$out/application/store.json"
+	publish $cluster
+	pack application "$out/application/store.tar.zst"
+}
+
+portal() { edgebft portal "${@:2}" --key "demo/keys/$1.key" --portal "$url" --json --quiet; } # user, arguments...
+
+device() { # title
+	jq -r --arg title "$1" 'select(.title == $title).id | split(":") | last' demo/cluster/portal-0/things/*.json
+}
+
+# demo writes the directory of a demo marketplace, and its portal's responses about the final state. In addition to the
+# demo's own trades, Bob has a channel with unclaimed promises, Alice an unused channel, and Alice's service has an epoch
+# without a report, because its auditor is not running.
 demo() {
-	local pid url=
+	local meter camera auditor service paid unused path
 	mkdir -p "$out/portal"
-	set -m # a background job ignores SIGINT otherwise
-	edgebft portal demo demo --listen 127.0.0.1:0 --quiet >url 2>demo.log &
-	pid=$!
-	set +m
-	for _ in $(seq 300); do
-		sleep 1
-		url=$(head -1 url)
-		[ -n "$url" ] && curl -sf "$url/v1/devices" | jq -e '.items | length == 6 and all(.checkedIn)' >/dev/null && break
-	done
+	serve edgebft portal demo demo
+	await holds /v1/devices '.items | length == 11 and all(.checkedIn)'
+	meter=$(device "Grid meter")
+	camera=$(device "Garden camera")
+	await holds "/v1/devices/$meter/offer" .price
+	edgebft portal key new demo/keys/inspector.key >/dev/null
+	auditor=$(portal registrar account open demo/keys/inspector.key --role auditor --organisation 81 --tokens 100 | jq -er .account)
+	service=$(portal alice service post "$camera" --price 12 --fee 3 --stake 100 --epoch 20s --epochs 3 \
+		--resolution 720 --method sampling --auditor "$auditor" | jq -er .service)
+	paid=$(portal bob channel open "$meter" --deposit 20 | jq -er .channel)
+	portal bob channel pay "$paid" --count 3 >/dev/null
+	unused=$(portal alice channel open "$meter" --deposit 20 | jq -er .channel)
+	await holds "/v1/services/$service" '.epoch > 0'
+	stop
+
+	# Without its clock and its users, the ledger does not change. A copy serves it, so the demo's files stay as they are.
+	cp -a demo/cluster cluster
+	edgebft cluster up cluster >/dev/null
+	serve edgebft portal serve cluster --no-clock --mqtt '' --log error
+	await holds /v1/status ".applied | tonumber >= $(said | jq 'map(.height) | max')"
 	jq -n --argjson status "$(curl -sf "$url/v1/status")" --argjson devices "$(curl -sf "$url/v1/devices")" \
-		'{status: $status, devices: $devices.items}' >"$out/portal/demo.json" || { kill -INT $pid; cat demo.log >&2; return 1; }
-	kill -INT $pid
-	wait $pid
+		'{status: $status, devices: $devices.items}' >"$out/portal/demo.json"
+	for path in channels/{"$paid","$unused"} services "services/$service"/{offers,verdicts/0} $(seq -f accounts/%g "$auditor"); do
+		curl -sf "$url/v1/$path" | jq --arg path "/v1/$path" '{($path): del(.applied)}'
+	done | jq -s --arg service "$service" --arg paid "$paid" --arg unused "$unused" \
+		'{service: $service, paid: $paid, promised: 3, unused: $unused, responses: add}' >"$out/portal/trades.json"
+	stop
+	edgebft cluster down cluster >/dev/null
+	rm -r cluster
+
 	publish demo/cluster
 	cp demo/cluster/TEST-KEYS demo/
 	pack demo "$out/portal/demo.tar.zst"
@@ -246,11 +357,11 @@ interface() {
 
 if [ $# -eq 0 ]; then
 	clusters
-	set -- demo results market suites interface
+	set -- application demo results market suites interface
 fi
 for name in "$@"; do
 	case $name in
-	demo | results | market | suites | interface) "$name" ;;
+	application | demo | results | market | suites | interface) "$name" ;;
 	*)
 		line=$(declare -f clusters | grep -E "^ *make $name ") || { echo "there is no cluster $name" >&2; exit 2; }
 		eval "${line%;}"

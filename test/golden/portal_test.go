@@ -3,11 +3,6 @@
 package golden
 
 import (
-	"bufio"
-	"encoding/json"
-	"net/http"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/portal/client"
 )
 
 type portalStatus struct {
@@ -39,41 +35,44 @@ func TestDemo(t *testing.T) {
 			Devices []portalDevice
 		}
 		readJSON(t, strings.TrimSuffix(archive, ".tar.zst")+".json", &want)
-		dir := filepath.Join(unpack(t, archive), "demo")
-		move(t, filepath.Join(dir, "cluster"))
-		c, err := deploy.Open(filepath.Join(dir, "cluster"), run.Catalog())
-		require.NoError(t, err)
-		t.Cleanup(func() { down(t, c) })
+		dir, c := openDemo(t, archive)
+		url, _ := serve(t, testenv.Program(t, "edgebft"), "portal", "demo", dir)
+		p := demoPortal{t, dir, url}
 
-		cmd := exec.CommandContext(t.Context(), testenv.Program(t, "edgebft"), "portal", "demo", dir, "--listen", "127.0.0.1:0", "--quiet")
-		cmd.Stderr = t.Output()
-		out, err := cmd.StdoutPipe()
-		require.NoError(t, err)
-		require.NoError(t, cmd.Start())
-		lines := bufio.NewScanner(out)
-		require.True(t, lines.Scan(), "the demo printed no address")
-		get := func(path string, into any) {
-			response, err := http.Get(lines.Text() + path)
-			require.NoError(t, err)
-			defer response.Body.Close()
-			require.Equal(t, http.StatusOK, response.StatusCode)
-			require.NoError(t, json.NewDecoder(response.Body).Decode(into))
-		}
-
-		var first, status portalStatus
-		get("/v1/status", &first)
-		testenv.Eventually(t, "the ledger advances", func() bool {
-			get("/v1/status", &status)
-			return status.Applied > max(first.Applied, want.Status.Applied)
-		})
+		height := max(p.status().Applied, want.Status.Applied)
+		testenv.Eventually(t, "the ledger advances", func() bool { return p.status().Applied > height })
+		status := p.status()
 		status.Applied = want.Status.Applied
 		require.Equal(t, want.Status, status)
 		var devices struct{ Items []portalDevice }
-		get("/v1/devices", &devices)
+		p.get("/v1/devices", &devices)
 		require.Equal(t, want.Devices, devices.Items)
 		whole(t, c)
-
-		require.NoError(t, cmd.Process.Signal(os.Interrupt))
-		require.NoError(t, cmd.Wait())
 	})
+}
+
+// openDemo unpacks a demo and prepares its cluster to run on this machine.
+func openDemo(t *testing.T, archive string) (dir string, c *deploy.Cluster) {
+	dir = filepath.Join(unpack(t, archive), "demo")
+	move(t, filepath.Join(dir, "cluster"))
+	c, err := deploy.Open(filepath.Join(dir, "cluster"), run.Catalog())
+	require.NoError(t, err)
+	renewCertificates(t, c)
+	t.Cleanup(func() { down(t, c) })
+	return dir, c
+}
+
+// demoPortal is a running portal of the demo in dir.
+type demoPortal struct {
+	t        *testing.T
+	dir, url string
+}
+
+func (p demoPortal) get(path string, into any) {
+	require.NoError(p.t, client.New(p.url).Get(p.t.Context(), path, into), path)
+}
+
+func (p demoPortal) status() (s portalStatus) {
+	p.get("/v1/status", &s)
+	return s
 }
