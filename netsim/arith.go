@@ -114,9 +114,12 @@ func WireBytes(t Transport, mtu, before int64, frame int) int64 {
 	return streamBytes(before+b, mtu) - streamBytes(before, mtu)
 }
 
+// tlsBytes returns the size of one write in TLS records.
+func tlsBytes(b int64) int64 { return b + (b+tlsRecord-1)/tlsRecord*tlsOverhead }
+
 // streamBytes is what so many bytes of one flush occupy on the link.
 func streamBytes(b, mtu int64) int64 {
-	b += (b + tlsRecord - 1) / tlsRecord * tlsOverhead
+	b = tlsBytes(b)
 	return b + parts(b, mtu-tcpHeaders)*(etherOverhead+tcpHeaders)
 }
 

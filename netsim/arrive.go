@@ -18,7 +18,7 @@ func (s *Sim) pushArrive(ref uint32, pl *payload, dst int32, at int64, flags, se
 	if s.strict {
 		s.eps[dst].proc.coming++
 	}
-	if s.strict && flags&flagLoop == 0 { // from onDepart, which begins anew each time
+	if s.strict && flags&flagLoop == 0 && s.cfg.Transport != TCP { // from onDepart, which begins anew each time
 		s.pushed = append(s.pushed, abortKey{key, pl.src, dst})
 	}
 	s.push(s.eps[dst].host, event{at: at, key: key, src: pl.src, dst: dst, kind: evArrive | flags, ref: ref})
@@ -39,7 +39,7 @@ func (s *Sim) arrive(ref uint32, src, dst int32, key uint64, flags uint32) {
 		}
 	}
 	rx, begin := s.now, s.now
-	if flags&flagLoop == 0 {
+	if flags&flagLoop == 0 && s.cfg.Transport != TCP { // with TCP, its packets have passed the link
 		if h.rx.rate > 0 {
 			if h.rx.busy-s.now > h.rxLimit {
 				s.dropCopy(ref, pl, dst, DropRecvQueue)

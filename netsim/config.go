@@ -61,8 +61,8 @@ const (
 	Stream Transport = iota
 	// Datagram: messages may be lost, duplicated and overtake each other.
 	Datagram
-	// TCP: in order per connection; slow start, idle collapse and the delay of
-	// recovering lost segments are modelled.
+	// TCP: in order per connection, simulated packet by packet with acknowledgements, congestion control and loss
+	// recovery. Shared channels require it. Every Mode then behaves like Exact.
 	TCP
 )
 
@@ -203,7 +203,7 @@ type HostSpec struct {
 	Name string
 	// Place is an index into Topology.Places.
 	Place int
-	// Link replaces the access link of the place.
+	// Link replaces the access link of the place, and its channel: the host is wired to the access point.
 	Link *topology.Link
 	// Cores shared by everything on the host; 0 takes the profile's, or 1.
 	Cores int
@@ -283,6 +283,9 @@ func (c *Config) check() error {
 		if err := c.checkPath(x.From, x.To, &x.Path); err != nil {
 			return err
 		}
+	}
+	if err := c.checkChannels(); err != nil {
+		return err
 	}
 	d := c.Datagram
 	if d.DuplicatePPM < 0 || d.DuplicatePPM > 1_000_000 || d.ReorderPPM < 0 || d.ReorderPPM > 1_000_000 {

@@ -2,10 +2,6 @@
 
 package netsim
 
-import (
-	"github.com/edgebft/edgebft/protocols"
-)
-
 // connection returns the cell of a copy's connection in a table.
 func (s *Sim) connection(t *connTable, pl *payload, dst int32) *int64 {
 	return t.at(s.eps[pl.src].proc.id, s.eps[dst].proc.id, pl.mt.Class, s.past())
@@ -13,7 +9,7 @@ func (s *Sim) connection(t *connTable, pl *payload, dst int32) *int64 {
 
 // connectionKey names the connection of a copy.
 func (s *Sim) connectionKey(pl *payload, dst int32) uint64 {
-	return pair(s.eps[pl.src].proc.id, s.eps[dst].proc.id)*uint64(protocols.NumClasses) + uint64(pl.mt.Class)
+	return flowKey(s.eps[pl.src].proc, s.eps[dst].proc, pl.mt.Class)
 }
 
 // stream is the rest of a broadcast to one place: one queue entry that yields

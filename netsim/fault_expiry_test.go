@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/netsim/internal/tcp"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -34,7 +35,7 @@ func TestFaultsEndWithTheirTime(t *testing.T) {
 		"much slower disk":      {fault: Fault{Kind: FaultSlowDisk, Permille: 1_000_000_000, Nodes: ids(1)}},
 		"pause":                 {fault: Fault{Kind: FaultPause, Nodes: ids(1)}},
 		"partition":             {fault: Fault{Kind: FaultPartition, Nodes: ids(1)}},
-		"loss that is delay":    {fault: Fault{Kind: FaultLoss, PPM: 300_000}, transport: TCP, size: 20_000, slack: 2 * (tcpMinRTO + 2*ms)},
+		"loss that is delay":    {fault: Fault{Kind: FaultLoss, PPM: 300_000}, transport: TCP, size: 5000, slack: 2 * (tcp.MinRTO + 2*ms)},
 		"damage":                {fault: Fault{Kind: FaultCorrupt, PPM: 500_000}},
 		"a crash":               {fault: Fault{Kind: FaultCrash, Nodes: ids(1)}},
 		"reordered and delayed": {fault: Fault{Kind: FaultReorder, PPM: 500_000, Jitter: 20 * ms}, transport: Datagram, slack: 20 * ms},

@@ -14,22 +14,24 @@ import (
 
 // host is a machine: cores, a NIC and a disk that everything on it shares.
 type host struct {
-	id    int32
-	name  string
-	place int
-	link  topology.Link
-	prof  *profile.Profile // nil costs nothing
-	io    profile.Sockets  // of the transport
-	scale int64            // per mille on every CPU cost, profile and faults
-	cores []int64          // busy-until of each core
-	tx    nic
-	rx    nic
-	clock clock
-	procs []*proc
-	lanes int
-	disk  disk
-	wake  *profile.Wake // nil: nobody sleeps
-	turns turns
+	id      int32
+	name    string
+	place   int
+	link    topology.Link
+	prof    *profile.Profile // nil costs nothing
+	io      profile.Sockets  // of the transport
+	scale   int64            // per mille on every CPU cost, profile and faults
+	cores   []int64          // busy-until of each core
+	tx      nic
+	rx      nic
+	port    port     // with TCP
+	station *station // nil for a wired host
+	clock   clock
+	procs   []*proc
+	lanes   int
+	disk    disk
+	wake    *profile.Wake // nil: nobody sleeps
+	turns   turns
 
 	fast       bool  // messages may be handled when they reach the NIC
 	ahead      bool  // messages may be handled ahead of time while no fault strikes
@@ -87,6 +89,7 @@ type proc struct {
 	lastDep    [protocols.NumClasses]int64 // departure of the last packet so far
 	clamps     [protocols.NumClasses]int64 // copies held back to keep order since nothing was under way
 	uplink     uplink
+	flows      []*flow // open, from this process
 	digests    digestTable
 	chain      chain
 	stats      NodeStats
@@ -106,12 +109,13 @@ type proc struct {
 // endpoint is an address: one replica, or one client of a pool. Twins are two
 // endpoints with one NodeID.
 type endpoint struct {
-	id   protocols.NodeID
-	sub  int32 // index in the pool
-	proc *proc
-	host *host
-	base int // index of the first path from its place
-	at   int // its place
+	id     protocols.NodeID
+	sub    int32 // index in the pool
+	proc   *proc
+	host   *host
+	base   int32 // index of the first path from its place
+	at     int32 // its place
+	hostID int32 // host.id, without a cache miss
 }
 
 // AddHost adds a machine and returns its id.
@@ -151,6 +155,11 @@ func (s *Sim) AddHost(spec HostSpec) (HostID, error) {
 	}
 	if l.Up < 0 || l.Down < 0 || l.Queue < 0 || l.MTU < minMTU || l.MTU > maxMTU {
 		return 0, fmt.Errorf("netsim: host %q: link up %d, down %d, queue %d, MTU %d; none may be negative, and an MTU is 0 (for %d) or %d to %d", h.name, l.Up, l.Down, l.Queue, l.MTU, defaultMTU, minMTU, maxMTU)
+	}
+	if spec.Link == nil {
+		if err := s.associate(h); err != nil {
+			return 0, err
+		}
 	}
 	h.packet = l.MTU + etherOverhead
 	if l.Queue == 0 {
@@ -260,7 +269,7 @@ func (s *Sim) install(p *proc, nodes []protocols.Node) {
 }
 
 func (s *Sim) endpoint(id protocols.NodeID, p *proc, sub int32) endpoint {
-	return endpoint{id: id, sub: sub, proc: p, host: p.host, base: p.host.place * s.places, at: p.host.place}
+	return endpoint{id: id, sub: sub, proc: p, host: p.host, base: int32(p.host.place * s.places), at: int32(p.host.place), hostID: p.host.id}
 }
 
 // lookup returns the endpoints of a node id.

@@ -130,6 +130,10 @@ func (s *Sim) onFault(i uint32, phase int32) {
 			x.room = append(x.room, min(p.logBytes()+x.Room, unlimited-1))
 			s.retuneDisk(p)
 		}
+	case FaultLoss:
+		if !begin {
+			s.resetBackoff(x)
+		}
 	case FaultCapacity:
 		x.lines = make([]nic, len(s.procs))
 	case FaultRecover:

@@ -4,7 +4,6 @@ package netsim
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -121,7 +120,9 @@ func (s *Sim) crash(p *proc, torn bool) {
 	}
 	p.uplink = uplink{}
 	if len(h.procs) == 1 {
-		h.tx.busy, h.tx.rem = min(h.tx.busy, s.now), 0
+		if s.cfg.Transport != TCP { // whose queues are those of the connections
+			h.tx.busy, h.tx.rem = min(h.tx.busy, s.now), 0
+		}
 		for i := range h.cores {
 			h.cores[i] = min(h.cores[i], s.now)
 		}
@@ -133,10 +134,7 @@ func (s *Sim) crash(p *proc, torn bool) {
 func (s *Sim) disconnect(p *proc) {
 	s.conns.forget(p.id)
 	s.admitted.forget(p.id)
-	maps.DeleteFunc(s.tcp, func(key uint64, _ tcpState) bool {
-		ends := key / uint64(protocols.NumClasses)
-		return int32(ends>>32) == p.id || int32(uint32(ends)) == p.id
-	})
+	s.closeFlows(p)
 }
 
 // abort takes back a copy that was cut off in the middle: its arrival is either

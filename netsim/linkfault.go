@@ -5,6 +5,8 @@ package netsim
 import (
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/jitter"
+	"github.com/edgebft/edgebft/netsim/internal/tcp"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -208,11 +210,13 @@ func (s *Sim) delayAndDamage(fx *effects, pl *payload, dst int32, at int64, flag
 }
 
 // delay adds what slow links take to the time at which a copy would go on. None takes
-// longer than until its fault ends. jitter is the sum of what they draw.
-func (s *Sim) delay(jitter int64, pl *payload, dst int32, at int64) int64 {
-	drawn := int64(0)
-	if jitter > 0 {
-		drawn = int64(below(s.draw(drawDelay, pl.src, dst, pl.counter), uint64(jitter)+1))
+// longer than until its fault ends. maxJitter is the sum of their jitter.
+func (s *Sim) delay(maxJitter int64, pl *payload, dst int32, at int64) int64 {
+	var drawn int64
+	if d := jitter.Uniform(maxJitter); s.cfg.Topology.IndependentJitter {
+		drawn = d.Sample(s.draw(drawDelay, pl.src, dst, pl.counter))
+	} else if d > 0 {
+		drawn = jitter.Delay(d, s.draw(drawDelay, s.eps[pl.src].hostID, s.eps[dst].hostID, 0), at)
 	}
 	for _, x := range s.active {
 		if x.Kind != FaultDelay || !x.hits(s.eps[pl.src].proc, s.eps[dst].proc) {
@@ -243,8 +247,8 @@ func (s *Sim) passLoop(ref uint32, pl *payload, dst int32, key uint64, flags *ui
 		s.fly(ref, pl, dst, &within, at, *flags|flagLate, seq)
 		s.fx = effects{}
 		return false
-	case s.cfg.Transport == TCP && fx.loss > 0:
-		at = s.tcpDelay(pl, dst, &within, 0, at)
+	case s.cfg.Transport == TCP && chance(s.draw(drawTCP, pl.src, dst, pl.counter), fx.loss):
+		at = later(at, tcp.MinRTO) // connections within a host are not modelled by packet
 	}
 	s.fx = effects{}
 	if at > s.now || *s.connection(&s.conns, pl, dst) >= at {

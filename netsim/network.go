@@ -184,6 +184,10 @@ func (s *Sim) transmit(ref uint32, pl *payload, dst int32, ready int64) {
 		s.pushArrive(ref, pl, dst, at, flags|flagLoop, seq)
 		return
 	}
+	if s.cfg.Transport == TCP {
+		s.write(ref, pl, dst, flags)
+		return
+	}
 	if h.tx.busy-ready > h.txLimit {
 		s.dropCopy(ref, pl, dst, DropSendQueue)
 		return
@@ -260,18 +264,13 @@ func (s *Sim) launch(ref uint32, pl *payload, dst int32, dep int64, flags, seq u
 // travel adds what chance adds to the minimum delay and schedules the arrival.
 // at is when the first packet would arrive without it.
 func (s *Sim) travel(ref uint32, pl *payload, dst int32, path *pathInfo, at int64, flags, seq uint32) {
-	switch s.cfg.Transport {
-	case Datagram:
+	if s.cfg.Transport == Datagram {
 		s.fly(ref, pl, dst, path, at, flags, seq)
 		return
-	case TCP:
-		at = s.tcpDelay(pl, dst, path, s.roundTrip(pl.src, dst, at-path.Floor), at)
 	}
-	if path.Jitter != nil {
-		at += path.Jitter.Sample(s.draw(drawJitter, pl.src, dst, pl.counter))
-	}
+	at += s.jitter(path, pl.src, dst, at-path.Floor, pl.counter)
 	switch {
-	case path.Jitter != nil || s.cfg.Transport == TCP || s.fx.late || s.phases != nil:
+	case path.Jitter != nil || s.fx.late || s.phases != nil:
 		at = s.inOrder(pl, dst, at)
 	case s.strict && *s.connection(&s.conns, pl, dst) >= at: // behind one that a fault held up
 		at = s.inOrder(pl, dst, at)

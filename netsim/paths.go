@@ -7,31 +7,37 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/edgebft/edgebft/internal/jitter"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// phase is what a path is like from a time on.
-type phase struct {
-	from   int64
-	path   pathInfo
-	median int64
+// pathInfo is a path of the topology with the values derived from it.
+type pathInfo struct {
+	topology.Path
+	median  int64
+	process jitter.Process
 }
 
-// layPaths copies the paths of the topology and what becomes of them.
+// phase is the state of a path from a time on.
+type phase struct {
+	from int64
+	path pathInfo
+}
+
+// layPaths copies the paths of the topology and their changes.
 func (s *Sim) layPaths(t *topology.Topology) {
-	lay := func(p *pathInfo) int64 {
-		d := p.Floor
-		if q := p.Jitter; q != nil {
-			d += q.Values[len(q.Values)-1]
+	lay := func(p topology.Path) pathInfo {
+		s.longest = max(s.longest, p.Quantile(1_000_000))
+		info := pathInfo{Path: p, median: p.Quantile(500_000)}
+		if p.Jitter != nil {
+			info.process = jitter.New(p.Jitter)
 		}
-		s.longest = max(s.longest, d)
-		return p.Quantile(500_000)
+		return info
 	}
 	s.places = len(t.Places)
 	for _, row := range t.Paths {
-		s.paths = append(s.paths, row...)
-		for i := range row {
-			s.medians = append(s.medians, lay(&row[i]))
+		for _, p := range row {
+			s.paths = append(s.paths, lay(p))
 		}
 	}
 	if len(t.Changes) == 0 {
@@ -40,42 +46,47 @@ func (s *Sim) layPaths(t *topology.Topology) {
 	s.phases = make([][]phase, len(s.paths))
 	for _, c := range t.Changes {
 		at := c.From*s.places + c.To
-		s.phases[at] = append(s.phases[at], phase{c.At, c.Path, lay(&c.Path)})
+		s.phases[at] = append(s.phases[at], phase{c.At, lay(c.Path)})
 	}
 }
 
-// pathAt returns the path of what departs at a time. It is a pure function, so that a run does not depend on
-// whether a departure is looked at when it happens or ahead of that.
+// pathAt returns the path for a departure at a time. It is a pure function, so departures can be processed early.
 func (s *Sim) pathAt(src, dst int32, at int64) *pathInfo {
-	if x := s.phaseAt(src, dst, at); x != nil {
-		return &x.path
+	if s.phases != nil {
+		all := s.phases[s.eps[src].base+s.eps[dst].at]
+		if n := sort.Search(len(all), func(i int) bool { return all[i].from > at }); n > 0 {
+			return &all[n-1].path
+		}
 	}
 	return s.path(src, dst)
 }
 
-// phaseAt returns the last change of a path until a time, nil if there was none.
-func (s *Sim) phaseAt(src, dst int32, at int64) *phase {
-	if s.phases == nil {
-		return nil
+// jitter returns the delay above the path's floor for a departure at a time. counter identifies the message or packet.
+func (s *Sim) jitter(path *pathInfo, src, dst int32, departure int64, counter uint64) int64 {
+	switch {
+	case path.Jitter == nil:
+		return 0
+	case s.cfg.Topology.IndependentJitter:
+		return path.Jitter.Sample(s.draw(drawJitter, src, dst, counter))
 	}
-	all := s.phases[s.eps[src].base+s.eps[dst].at]
-	n := sort.Search(len(all), func(i int) bool { return all[i].from > at })
-	if n == 0 {
-		return nil
-	}
-	return &all[n-1]
+	key := mix(s.jitterSeed ^ pair(s.eps[src].hostID, s.eps[dst].hostID))
+	return path.Jitter.Sample(path.process.Quantile(key, departure))
 }
 
-// median is the median one-way delay of what departs at a time.
-func (s *Sim) median(src, dst int32, at int64) int64 {
-	if x := s.phaseAt(src, dst, at); x != nil {
-		return x.median
+// drops reports whether a packet is lost under draw u, given whether the previous one was. This is a Gilbert model: a
+// burst lasts Burst packets on average, and bursts cover LossPPM of all packets.
+func (p *pathInfo) drops(previous bool, u uint64) bool {
+	switch {
+	case p.Burst <= 1:
+		return chance(u, p.LossPPM)
+	case previous:
+		return !chance(u, 1_000_000/p.Burst)
 	}
-	return s.medians[s.eps[src].base+s.eps[dst].at]
+	return chance(u, p.LossPPM*1_000_000/(p.Burst*(1_000_000-p.LossPPM)))
 }
 
 // checkPath says what is wrong with the path between two places.
-func (c *Config) checkPath(from, to int, p *pathInfo) error {
+func (c *Config) checkPath(from, to int, p *topology.Path) error {
 	t := c.Topology
 	name := fmt.Sprintf("netsim: topology %q: path %s -> %s", t.Name, t.Places[from].Name, t.Places[to].Name)
 	if p.Floor < 1 {

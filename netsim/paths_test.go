@@ -40,7 +40,7 @@ func TestPathsChangeWhileARunLasts(t *testing.T) {
 			timeout: func(p *puppet, _ protocols.Timer) {
 				sent = append(sent, p.env.Now())
 				p.env.Send(1, &msg{tag: tagPrepare, Seq: uint64(len(sent))})
-				p.env.SetTimer(ms, 0, 0)
+				p.env.SetTimer(2*ms, 0, 0) // so that TCP's initial window suffices
 			},
 		})
 		s.addOn(s.host(HostSpec{Place: 1}), 1, &puppet{receive: func(p *puppet, _ *protocols.Envelope, m protocols.Message) {
@@ -48,7 +48,7 @@ func TestPathsChangeWhileARunLasts(t *testing.T) {
 			require.Equal(t, uint64(len(came)), m.(*msg).Seq, "in order")
 		}})
 		s.run(40 * ms)
-		require.Greater(t, len(came), 30)
+		require.Greater(t, len(came), 15)
 		for i, at := range came {
 			want := 250 * us
 			switch {

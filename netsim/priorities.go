@@ -277,10 +277,7 @@ func (s *Sim) calm() {
 		x := &all[i]
 		pl := s.payloads.get(x.ref)
 		path := s.pathAt(x.src, x.dst, s.now)
-		at := later(s.now, path.Floor)
-		if path.Jitter != nil {
-			at = later(at, path.Jitter.Sample(s.draw(drawJitter, x.src, x.dst, pl.counter)))
-		}
+		at := later(s.now, path.Floor+s.jitter(path, x.src, x.dst, s.now, pl.counter))
 		if s.cfg.Transport != Datagram {
 			at = s.inOrder(pl, x.dst, at)
 		}

@@ -152,8 +152,10 @@ func TestPrioritiesKeepOrderAndLoseNothing(t *testing.T) {
 			count := x.count
 			run := func(seed uint64, heap bool) (Stats, []uint64, []protocols.Time) {
 				until := protocols.Time(x.until)
+				top := jittered(1, ms, 3*ms, 0)
+				top.IndependentJitter = true
 				s := newStage(t, Config{
-					Seed: seed, Topology: jittered(1, ms, 3*ms, 0), heapQueue: heap,
+					Seed: seed, Topology: top, heapQueue: heap,
 					Priorities: &Priorities{Depth: 3, Messages: 100, Tick: ms, Until: until},
 				})
 				var a arrivals

@@ -28,6 +28,7 @@ const (
 	drawPriority
 	drawPoint
 	drawPass
+	drawBackoff
 )
 
 // mix is a bijective 64-bit finaliser: every input bit reaches every output bit.

@@ -48,13 +48,18 @@ func (s *Sim) prepare(e *env, to protocols.NodeID, m protocols.WireMessage, copi
 		counter: p.counter, seq: s.nextSeq(l), size: int32(size), body: int32(len(body)), typ: typ, flush: before == 0, quiet: math.MaxInt64,
 		wire: WireBytes(s.cfg.Transport, l.host.link.MTU, before, size),
 	}
-	rate := l.host.tx.rate
-	pl.upQ, pl.upR = serial(pl.wire, rate)
-	if packet := l.host.packet; s.cfg.Forward == Cut && pl.wire > packet && rate > 0 {
-		first, _ := serial(packet, rate)
-		pl.gap = int64(pl.upQ - first)
+	n, st := uint64(copies), &p.stats.Sent[mt.Class]
+	if s.cfg.Transport == TCP {
+		pl.sentAt, pl.encrypted = s.cur.start, int32(tlsBytes(before+int64(size))-tlsBytes(before))
+	} else {
+		rate := l.host.tx.rate
+		pl.upQ, pl.upR = serial(pl.wire, rate)
+		if packet := l.host.packet; s.cfg.Forward == Cut && pl.wire > packet && rate > 0 {
+			first, _ := serial(packet, rate)
+			pl.gap = int64(pl.upQ - first)
+		}
+		p.uplink.add(s.cur.start, int64(min(arith.MulDiv(pl.upQ, n, 1), uint64(endOfTime))), l.host.txLimit)
 	}
-	p.uplink.add(s.cur.start, int64(min(arith.MulDiv(pl.upQ, uint64(copies), 1), uint64(endOfTime))), l.host.txLimit)
 	pl.trace = s.contentOf(p, mt, m, len(body))
 	if s.cfg.Wire {
 		pl.check = hashBytes(body)
@@ -93,14 +98,20 @@ func (s *Sim) prepare(e *env, to protocols.NodeID, m protocols.WireMessage, copi
 		}
 		s.sink()
 	}
-	n := uint64(copies)
-	st := &p.stats.Sent[mt.Class]
 	st.Messages += n
 	st.Bytes += n * uint64(size)
-	st.Wire += n * uint64(pl.wire)
+	st.Wire += n * uint64(s.wireBytes(pl))
 	s.types[typ].Sent += n
 	s.types[typ].Bytes += n * uint64(size)
 	return ref, pl
+}
+
+// wireBytes returns what a copy adds to Traffic.Wire. With TCP, packets are counted instead.
+func (s *Sim) wireBytes(pl *payload) int64 {
+	if s.cfg.Transport == TCP {
+		return 0
+	}
+	return pl.wire
 }
 
 // covered returns what the seal of a message covers; body is its encoding.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/edgebft/edgebft/netsim/profile"
-	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -30,6 +29,13 @@ const (
 	evPick                // priorities choose a message to deliver
 	evCalm                // they end
 	evTurn                // a process that has a core goes on; dst proc, ref its count
+	evPacket              // a packet completes a hop; ref packet
+	evFlush               // alarms from here on: a flow has new data; ref flow
+	evPort                // a link can take the next segment; ref host
+	evAck                 // an acknowledgement is due; ref flow
+	evProbe               // a retransmission timer expires; ref flow
+	evBus                 // a packet has crossed a Wi-Fi bus; ref host
+	evChannel             // a transmission begins or ends; ref channel
 )
 
 // Salts of tie keys, one per kind of channel.
@@ -45,17 +51,17 @@ const (
 	saltCheck
 	saltNotice
 	saltTurn
+	saltPacket
 )
-
-type pathInfo = topology.Path
 
 // Sim is one simulation: a single goroutine over one queue. It must not be used
 // by several goroutines; several Sims share nothing and run in parallel freely.
 type Sim struct {
-	cfg     Config
-	seed    uint64
-	tieSeed uint64
-	keyring *auth.Ring
+	cfg        Config
+	seed       uint64
+	tieSeed    uint64
+	jitterSeed uint64
+	keyring    *auth.Ring
 
 	q       queue
 	agendas agendas // instead, for large runs without faults
@@ -75,7 +81,6 @@ type Sim struct {
 	paths    []pathInfo
 	places   int
 	longest  int64     // of all paths, jitter included
-	medians  []int64   // of the paths, for TCP
 	phases   [][]phase // what becomes of each path, nil if none changes
 
 	payloads    slab[payload]
@@ -126,14 +131,20 @@ type Sim struct {
 
 	scheduler *scheduler // nil where delays decide when messages arrive
 
-	faults   []*faultState
-	active   []*faultState
-	fx       effects               // of faults, on the message that is being launched
-	aborted  map[abortKey]struct{} // copies whose sender crashed in the middle
-	pushed   []abortKey            // arrivals of the copy that is being launched, in runs with faults
-	gaps     map[uint64]uint64     // losses that the receiver has not been told of
-	tcp      map[uint64]tcpState   // by connection
-	channels map[uint64]bool       // bad state of lossy paths by pair of processes
+	faults  []*faultState
+	active  []*faultState
+	fx      effects               // of faults, on the message that is being launched
+	aborted map[abortKey]struct{} // copies whose sender crashed in the middle
+	pushed  []abortKey            // arrivals of the copy that is being launched, in runs with faults
+	gaps    map[uint64]uint64     // losses that the receiver has not been told of
+	bursts  map[uint64]bool       // whether the last datagram packet was lost, by pair of processes
+
+	// The packet model of Transport TCP.
+	flows      slab[flow]
+	flowsByKey map[uint64]*flow // open flows
+	packets    slab[packet]
+	channels   []*channel
+	sequence   uint64 // see pushInOrder
 
 	events     uint64
 	steps      uint64
@@ -172,9 +183,9 @@ func New(cfg Config) (*Sim, error) {
 	}
 	s := &Sim{
 		cfg: cfg, seed: mix(cfg.Seed + 0x5851f42d4c957f2d), byID: make(map[protocols.NodeID][]int32), groups: make(map[groupKey]*groupInfo),
-		aborted: make(map[abortKey]struct{}), gaps: make(map[uint64]uint64), tcp: make(map[uint64]tcpState), channels: make(map[uint64]bool),
+		aborted: make(map[abortKey]struct{}), gaps: make(map[uint64]uint64), flowsByKey: make(map[uint64]*flow), bursts: make(map[uint64]bool),
 	}
-	s.tieSeed = s.draw(drawTie, 0, 0, 0)
+	s.tieSeed, s.jitterSeed = s.draw(drawTie, 0, 0, 0), s.draw(drawJitter, -1, -1, 0)
 	s.q = new(radix)
 	if cfg.heapQueue {
 		s.q = new(binaryHeap)
@@ -182,6 +193,7 @@ func New(cfg Config) (*Sim, error) {
 	s.keyring = ringOf(&cfg)
 	s.chargeFn, s.surchargeFn = s.charge, s.surcharge
 	s.layPaths(cfg.Topology)
+	s.openChannels()
 	s.types = make([]typeInfo, 1, 64)
 	for _, mt := range cfg.Table.Types() {
 		pg := s.byTag[mt.Tag>>8]
@@ -285,6 +297,9 @@ func (s *Sim) start() error {
 	}
 	s.conns.procs, s.admitted.procs = len(s.procs), len(s.procs)
 	s.strict = len(s.cfg.Faults) > 0 || s.cfg.Interactive || s.cfg.Manual || s.cfg.Priorities != nil
+	if s.cfg.Transport == TCP { // acknowledgements and channels affect a host at any time, so no work is done early
+		s.strict, s.cfg.Mode = true, Exact
+	}
 	for _, h := range s.hosts {
 		free := cpuFree(h.prof)
 		h.shared = h.lanes > 1
@@ -481,6 +496,10 @@ func (s *Sim) dispatch(e *event) {
 		s.calm()
 	case evTurn:
 		s.onTurn(s.procs[e.dst], e.ref)
+	case evPacket:
+		s.forward(s.packets.get(e.ref))
+	case evFlush, evPort, evAck, evProbe, evBus, evChannel:
+		s.onAlarm(e)
 	case evDiskStop:
 		s.onDiskStop(s.procs[e.src], uint32(e.dst))
 	default:

@@ -51,29 +51,31 @@ type payload struct {
 	sig  []byte                         // real signature seal
 	path string
 
-	trace   uint64 // content hash for the trace
-	counter uint64 // the sender's, keys the network's draws
-	check   uint64 // wire mode: hash of the body, to catch mutation after send
-	upQ     uint64 // serialisation at the sender: upQ + upR/rate ns
-	upR     uint64
-	quiet   int64 // departure of the last packet before it in its class
-	gap     int64 // first to last packet at the sender's rate
-	wire    int64 // bytes on the wire
-	downFor uint64
-	downQ   uint64 // same at receivers with rate downFor
-	downR   uint64
-	sum     auth.Sum // with real cryptography
+	trace           uint64 // content hash for the trace
+	counter         uint64 // the sender's, keys the network's draws
+	check           uint64 // wire mode: hash of the body, to catch mutation after send
+	upQ             uint64 // serialisation at the sender: upQ + upR/rate ns
+	upR             uint64
+	quiet           int64 // departure of the last packet before it in its class
+	gap             int64 // first to last packet at the sender's rate
+	wire            int64 // bytes on the wire
+	downFor         uint64
+	downQ           uint64 // same at receivers with rate downFor
+	downR           uint64
+	sentAt, flushAt int64    // with TCP: the start and the end of the step that sent it
+	sum             auth.Sum // with real cryptography
 
-	src   int32 // endpoint
-	lane  int32 // of the sender
-	from  protocols.NodeID
-	seq   uint32 // order among outputs of the lane that leave at one time
-	size  int32  // frame
-	body  int32
-	cover int32 // bytes that the seal covers
-	refs  int32
-	typ   uint16
-	flush bool // opens a flush: pays for a write and a read
+	src       int32 // endpoint
+	lane      int32 // of the sender
+	from      protocols.NodeID
+	seq       uint32 // order among outputs of the lane that leave at one time
+	size      int32  // frame
+	encrypted int32  // with TCP: the frame and the TLS records that it begins
+	body      int32
+	cover     int32 // bytes that the seal covers
+	refs      int32
+	typ       uint16
+	flush     bool // opens a flush: pays for a write and a read
 }
 
 func (s *Sim) release(ref uint32) {

@@ -35,7 +35,8 @@ func (r DropReason) String() string {
 	return [...]string{"send-queue", "receive-queue", "inbox", "bad-seal", "unknown-destination", "down", "crash", "partition", "loss", "no-lane", "?"}[min(r, NumDropReasons)]
 }
 
-// Traffic counts copies of messages. Bytes is the size of their frames, and Wire their size on the link.
+// Traffic counts copies of messages. Bytes is the size of their frames, and Wire their size on the link. With
+// Transport TCP, Wire counts the packets actually sent, including acknowledgements and retransmissions.
 type Traffic struct{ Messages, Bytes, Wire uint64 }
 
 func (t *Traffic) add(bytes, wire int64) {
@@ -63,6 +64,9 @@ type NodeStats struct {
 	// Queued is the total time in ns that handled items waited for their lane and a core after becoming ready. Divided
 	// by the elapsed time it is the average number of items that waited (Little's law).
 	Queued int64
+	// WindowLimited is the longest total time in ns for which one of the open TCP connections of the process had data and
+	// a full window. BusTime is the total time in ns for which the Wi-Fi bus of its host was busy.
+	WindowLimited, BusTime int64
 	// Records and LogBytes logged, Fsyncs begun.
 	Records, LogBytes, Fsyncs uint64
 	// Drops by DropReason, counted at the receiver except for DropSendQueue,
@@ -80,6 +84,18 @@ type TypeStats struct {
 	Sent, Bytes, Delivered uint64
 	// BadSeals counts the copies that failed authentication, BadParts those with a part that failed admission.
 	BadSeals, BadParts uint64
+}
+
+// ChannelStats holds the counters of a shared channel. Times are in ns.
+type ChannelStats struct {
+	Name     string
+	Stations int
+	// Airtime is the time spent on transmissions and on the contention for them. Collided is the part of it that
+	// collisions wasted, and Neighbours the further time that other networks took.
+	Airtime, Collided, Neighbours int64
+	// Aggregates and Packets count successful transmissions and their content, once per hop. Dropped counts the packets
+	// that found the access point's queue full.
+	Aggregates, Packets, Dropped int64
 }
 
 // Stats describes a run so far.
@@ -103,6 +119,8 @@ type Stats struct {
 	Stopped string
 	Nodes   []NodeStats
 	Types   []TypeStats
+	// Channels is in the order of Topology.Channels.
+	Channels []ChannelStats
 }
 
 // Node returns the entry of a node, or nil.
@@ -151,7 +169,21 @@ func (s *Sim) Stats() Stats {
 		if p.pool != nil {
 			n.Clients = len(p.eps)
 		}
+		for _, f := range p.flows {
+			n.WindowLimited = max(n.WindowLimited, f.blocked)
+		}
+		if radio := p.host.station; radio != nil {
+			n.BusTime = radio.bus.busy
+		}
 		st.Nodes = append(st.Nodes, n)
+	}
+	for i, c := range s.channels {
+		n := c.Counters(s.now)
+		st.Channels = append(st.Channels, ChannelStats{
+			Name: s.cfg.Topology.Channels[i].Name, Stations: c.Stations(),
+			Airtime: n.Airtime, Collided: n.Collided, Neighbours: n.Neighbours,
+			Aggregates: n.Aggregates, Packets: n.Packets, Dropped: n.Dropped,
+		})
 	}
 	for _, x := range s.faults {
 		if !x.fired {

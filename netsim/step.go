@@ -111,7 +111,7 @@ func (s *Sim) step(l *lane, it *item, start int64, core int) {
 			break
 		}
 		s.deliveries++
-		p.stats.Received[pl.mt.Class].add(int64(size), pl.wire)
+		p.stats.Received[pl.mt.Class].add(int64(size), s.wireBytes(pl))
 		s.types[pl.typ].Delivered++
 		if len(s.watchers) > 0 {
 			s.tellMessage(protocols.SystemReceive, pl, it.ep)
@@ -237,6 +237,13 @@ func (s *Sim) finishStep(it *item) int64 {
 		s.leave(l, o)
 	}
 	end := done + nanos(acc)
+	if s.cfg.Transport == TCP { // the messages of a step are written together
+		for i := range s.outs {
+			if o := &s.outs[i]; o.kind == outUnicast || o.kind == outGroup {
+				s.payloads.get(o.ref).flushAt = end
+			}
+		}
+	}
 	p.stats.CPU += end - c.start
 	if len(p.stats.LaneCPU) > l.idx {
 		p.stats.LaneCPU[l.idx] += end - c.start

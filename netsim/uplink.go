@@ -46,8 +46,11 @@ func (u *uplink) prune(now int64) {
 	}
 }
 
-// QueueDelay implements protocols.QueueEnv. A host has one queue for all peers.
-func (e *env) QueueDelay(protocols.NodeID) time.Duration {
+// QueueDelay implements protocols.QueueEnv. Without TCP, a host has one queue for all peers.
+func (e *env) QueueDelay(to protocols.NodeID) time.Duration {
+	if e.s.cfg.Transport == TCP {
+		return e.s.portDelay(e.l.proc, to)
+	}
 	u, now := &e.l.proc.uplink, e.s.cur.start
 	if u.prune(now); len(u.queued) == 0 {
 		return 0

@@ -86,14 +86,15 @@
 //   - Each process shapes its outgoing traffic, as kernel traffic control would. A link is shaped in both directions if
 //     both ends shape it. The receiver enforces its download rate by reading more slowly.
 //   - Only traffic after the handshake is shaped. TLS and its handshake run at full speed.
-//   - Each message has its own delay, but never overtakes an earlier message on the same connection. Both match the
-//     simulator.
+//   - The delay of a path varies over time, and a message never overtakes an earlier one on the same connection. Both
+//     match the simulator.
 //   - At most Limits.Flight bytes per connection are in flight, and about one write waits for the rate limiter. All
 //     other data waits in the link's bounded queue, whose losses are reported as for any slow peer.
 //   - Path.Cut acts like a simulated partition on streams: connections close, and messages sent in the meantime are
 //     lost and reported as a gap. It affects both directions, because TCP needs acknowledgements. Path.Stall retains
 //     messages, like the simulator's clog fault.
-//   - Packet loss cannot be emulated, because TCP would hide it.
+//   - Packet loss cannot be emulated, because TCP would hide it. Shared channels and the effect of delay on TCP's window
+//     are not emulated either.
 //
 // This package contains no protocol-specific or plotting code. Protocols see the network's full latency.
 package nettcp

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/jitter"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -32,10 +33,13 @@ type Shape struct {
 type Path struct {
 	// Delay is the minimum one-way delay, up to MaxDelay.
 	Delay time.Duration
-	// Jitter, if set, is an additional delay drawn for each message. Uniform is the upper bound of a further, uniformly
-	// distributed delay.
+	// Jitter, if set, is the distribution of an additional delay. Uniform is the upper bound of a further, uniformly
+	// distributed delay. Both vary over time, and are the same for simultaneous messages.
 	Jitter  Jitter
 	Uniform time.Duration
+	// IndependentJitter draws both delays for each message instead. Messages stay in order, so their delay then grows
+	// with their rate.
+	IndependentJitter bool
 	// Rate in bit/s, shared by the traffic classes; 0 is unlimited.
 	Rate int64
 	// Stall holds back all outgoing messages until it is cleared. Messages are dropped only if the link's queue is
@@ -73,14 +77,20 @@ func (p *Path) plain() bool {
 	return p.Delay == 0 && p.Jitter == nil && p.Uniform == 0 && p.Rate == 0 && !p.Stall && !p.Cut
 }
 
-// draw returns the delay of one message.
-func (p *Path) draw() time.Duration {
+// draw returns the delay of a message that departs at a time. seed identifies the path.
+func (p *Path) draw(seed uint64, at protocols.Time) time.Duration {
+	sample := func(d Jitter, seed uint64) time.Duration {
+		if p.IndependentJitter {
+			return time.Duration(d.Sample(rand.Uint64()))
+		}
+		return time.Duration(jitter.Delay(d, seed, int64(at)))
+	}
 	d := p.Delay
 	if p.Jitter != nil {
-		d += time.Duration(p.Jitter.Sample(rand.Uint64()))
+		d += sample(p.Jitter, seed)
 	}
 	if p.Uniform > 0 {
-		d += rand.N(p.Uniform + 1)
+		d += sample(jitter.Uniform(p.Uniform), ^seed)
 	}
 	return d
 }
@@ -120,7 +130,10 @@ func (w *wire) set(rate int64) bool {
 type way struct {
 	path atomic.Pointer[Path] // nil: nothing is to be done
 	wire wire
+	seed uint64 // of its jitter
 }
+
+func newWay() *way { return &way{seed: rand.Uint64()} }
 
 // cut reports whether connections are forbidden.
 func (w *way) cut() bool {
@@ -141,11 +154,11 @@ type shaper struct {
 
 func (s *shaper) init(d *Directory, self *Member) {
 	s.ways, s.streams, s.news = make(map[protocols.NodeID]*way), make(map[*stream]struct{}), make(chan struct{})
-	s.ways[protocols.Nobody] = new(way) // to guests
+	s.ways[protocols.Nobody] = newWay() // to guests
 	for _, list := range [][]Member{d.Replicas, d.Clients} {
 		for i := range list {
 			if m := &list[i]; m != self {
-				s.ways[m.First] = new(way)
+				s.ways[m.First] = newWay()
 			}
 		}
 	}
@@ -157,7 +170,7 @@ func (s *shaper) way(first protocols.NodeID) *way {
 	defer s.mu.Unlock()
 	w := s.ways[first]
 	if w == nil {
-		w = new(way)
+		w = newWay()
 		s.ways[first] = w
 	}
 	return w
@@ -383,8 +396,8 @@ func (s *stream) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// schedule puts bytes on their way and returns when the last of them has left. Each message has
-// a draw of its own, as in the simulator; it arrives no earlier than those before it.
+// schedule puts bytes on their way and returns when the last of them has left. A message arrives no earlier than
+// those before it.
 func (s *stream) schedule(b []byte, path *Path, now protocols.Time) protocols.Time {
 	s.bytes += len(b)
 	if path == nil {
@@ -401,7 +414,7 @@ func (s *stream) schedule(b []byte, path *Path, now protocols.Time) protocols.Ti
 	}
 	for len(b) > 0 {
 		if s.rest == 0 {
-			s.rest, s.delay = len(b), path.draw()
+			s.rest, s.delay = len(b), path.draw(s.way.seed, left)
 			if s.framed && (path.Jitter != nil || path.Uniform > 0) {
 				s.rest = message(b)
 			}
@@ -431,7 +444,8 @@ func (s *stream) hurry(now protocols.Time, rates bool) {
 		if rates && p.left > now {
 			p.left = min(p.left, s.way.wire.pass(len(p.data), s.h.shaper.up.pass(len(p.data), now)))
 		}
-		last = max(last, min(p.due, max(p.left, now).Add(path.draw())))
+		left := max(p.left, now)
+		last = max(last, min(p.due, left.Add(path.draw(s.way.seed, left))))
 		p.due = last
 	}
 	s.last = last

@@ -20,6 +20,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -181,7 +182,7 @@ func TestMessagesHaveDelaysOfTheirOwn(t *testing.T) {
 	_, streams, _ := shaped(t, t.Cleanup, c, 1)
 	s := streams[0]
 	s.framed = true
-	path := &Path{Delay: 10 * time.Millisecond, Jitter: &draws{2, 3, 4, 0, 6}}
+	path := &Path{Delay: 10 * time.Millisecond, Jitter: &draws{2, 3, 4, 0, 6}, IndependentJitter: true}
 	message := func(n int) []byte {
 		return append(binary.BigEndian.AppendUint32(nil, uint32(n-4)), make([]byte, n-4)...)
 	}
@@ -197,6 +198,25 @@ func TestMessagesHaveDelaysOfTheirOwn(t *testing.T) {
 	path.Jitter = &draws{7}
 	s.schedule(slices.Concat(message(10), message(20)), path, 0)
 	require.Equal(t, []protocols.Time{17 * ms}, due(s)[6:], "what has no frames has one draw per write")
+}
+
+func TestShapedDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
+	top, err := topology.Load("wifi-good")
+	require.NoError(t, err)
+	declared := top.Paths[0][0]
+	path := &Path{Delay: time.Duration(declared.Floor), Jitter: declared.Jitter}
+	for _, period := range []time.Duration{time.Second, 20 * time.Millisecond, 2 * time.Millisecond} {
+		s := &stream{h: new(Host), way: &way{seed: 1}}
+		delays := make([]time.Duration, 1_000_000)
+		for i := range delays {
+			now := protocols.Time(i) * protocols.Time(period)
+			s.schedule([]byte{0}, path, now)
+			delays[i], s.parcels = s.parcels[0].due.Sub(now), s.parcels[:0]
+		}
+		slices.Sort(delays)
+		require.InEpsilon(t, declared.Quantile(500_000), delays[500_000], 0.1, "median, period %v", period)
+		require.InEpsilon(t, declared.Quantile(990_000), delays[990_000], 0.15, "p99, period %v", period)
+	}
 }
 
 // due returns when what is on its way arrives.

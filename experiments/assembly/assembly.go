@@ -438,10 +438,7 @@ func (a *Assembly) clientHost(name string, i int) (netsim.HostID, error) {
 	if a.Scenario.Placement == "shared" {
 		return a.Hosts[0], nil
 	}
-	places := a.Topology.Clients
-	if a.Scenario.Gateways != nil {
-		places = a.Topology.Devices
-	}
+	places := clientPlaces(a.Scenario, a.Topology)
 	place := places[i%len(places)]
 	return a.addHost(netsim.HostSpec{Name: name, Place: place, Cores: a.Costs.clientCores, Profile: a.Costs.Client(place)})
 }

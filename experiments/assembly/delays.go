@@ -32,6 +32,7 @@ var shared = struct {
 // Delays estimates the message delays from which a scenario's timeouts are derived. A delay is the sum of:
 //   - the 99th percentile of the slowest path, plus one TCP retransmission timeout if that path loses packets;
 //   - the time to send a copy to every replica through the sender's link;
+//   - the wait for a shared channel (channelDelays);
 //   - the 99th percentile of syncing one batch on the slowest disk of a replica.
 func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	shared.Lock()
@@ -57,8 +58,9 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 			medianSync = max(medianSync, time.Duration(p.SyncTime(0, size, medianPPM)/1000))
 		}
 	}
-	d := scenario.Delays{Replica: fsync + slowest(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes), frequentLossPPM)}
-	d.Client = max(d.Replica, fsync+slowest(t, clients, replicas, int64(s.N)*size, 1))
+	replicaWait, clientWait := channelDelays(s, t, size)
+	d := scenario.Delays{Replica: fsync + replicaWait + slowest(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes), frequentLossPPM)}
+	d.Client = max(d.Replica, fsync+clientWait+slowest(t, clients, replicas, int64(s.N)*size, 1))
 	d.Expected = estimate(s, t, replicas, costs.Replica(replicas[0]), medianSync)
 	d.Expected.Stall = d.Client + d.Replica
 	return d, nil

@@ -25,29 +25,23 @@ func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *
 	if s.Gateways != nil {
 		clients = t.Gateways
 	}
-	// The clients of a host share a connection, on which a request waits for the slowest of those before it.
-	inFlight := int64(s.Clients)
-	if s.Workload.Kind == workloads.Open {
-		inFlight = min(inFlight, s.Workload.Rate.PerSecond()/4)
-	}
-	quantile := min(1_000_000-1_000_000/(max(inFlight/int64(s.ClientHosts), 1)+1), tailPPM)
-	_, between := delayRange(t, replicas, replicas, 900_000) // a phase waits for the slower of its messages
-	nearest, farthest := delayRange(t, clients, replicas, medianPPM)
-	least := 2 * nearest
-	if s.Gateways == nil { // a gateway has one request in flight
-		nearest, farthest = delayRange(t, clients, replicas, quantile)
-	}
-	e := workloads.Estimate{Latency: 2*farthest + time.Duration(phases)*(between+fsync), MinLatency: max(least, nearest) + fsync}
+	const slowPPM = 900_000 // a phase waits for the slower of its messages
+	_, between := delayRange(t, replicas, replicas, slowPPM)
+	nearest, _ := delayRange(t, clients, replicas, medianPPM)
+	_, farthest := delayRange(t, clients, replicas, slowPPM)
+	e := workloads.Estimate{MinLatency: 2*nearest + fsync}
+	e.Latency, e.Interval = channelEstimate(s, t)
+	e.Latency += 2*farthest + time.Duration(phases)*(between+fsync)
 	if host != nil {
 		cores := int64(max(host.Cores, 1))
 		if s.Cores > 0 {
 			cores = int64(s.Cores)
 		}
-		e.Interval = time.Duration(host.Ops[protocols.OpAppVerify].At(requestBytes) / 1000 * host.ScalePermille / 1000 / cores)
+		e.Interval = max(e.Interval, time.Duration(host.Ops[protocols.OpAppVerify].At(requestBytes)/1000*host.ScalePermille/1000/cores))
 	}
 	if g := s.Gateways; g != nil {
 		// A transaction waits for its batch, or for the gateway's request before it.
-		nearest, farthest = delayRange(t, t.Devices, t.Gateways, quantile)
+		nearest, farthest = delayRange(t, t.Devices, t.Gateways, medianPPM)
 		e.Latency += 2*farthest + max(g.Delay.Std(), e.Latency)
 		e.MinLatency += nearest
 	}

@@ -29,7 +29,7 @@ func TopologyModel(name string, file *scenario.File) (scenario.TopologyModel, er
 	if err != nil {
 		return scenario.TopologyModel{}, err
 	}
-	m := scenario.TopologyModel{Hash: t.Hash, Lossy: t.Lossy()}
+	m := scenario.TopologyModel{Hash: t.Hash, Lossy: t.Lossy(), Channels: len(t.Channels) > 0}
 	for _, i := range slices.Concat(t.Replicas, t.Clients, t.Gateways, t.Devices) {
 		m.Profiles = append(m.Profiles, t.Places[i].Profile)
 	}

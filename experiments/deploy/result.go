@@ -248,6 +248,10 @@ func (d *drive) links(r *result.Result, p *played) {
 		}) {
 			note += ", without its losses"
 		}
+		if len(t.Channels) > 0 {
+			note += ", with private links instead of its shared channel"
+			r.Warnings = append(r.Warnings, setup.ChannelWarning)
+		}
 		r.Labels = append(r.Labels, note)
 	}
 	switch now := d.hosts[0].control.Going(); {

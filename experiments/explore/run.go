@@ -81,6 +81,9 @@ func (x *simulation) build(r *Simulator) error {
 	if x.Assembly, err = r.parts.Begin(s, assembly.Options{Cluster: uint64(s.Seed) + 1, Apart: true}); err != nil {
 		return err
 	}
+	reordering := *x.Topology // shared with other runs
+	reordering.IndependentJitter = true
+	x.Kernel.Topology = &reordering
 	x.Kernel.NoRing, x.Kernel.OnStep = true, x.onStep
 	x.Kernel.Sink, x.Kernel.SinkFrom, x.Kernel.SinkTo = r.Sink, r.SinkFrom, r.SinkTo
 	x.Kernel.BoundsEvery = 16 // few steps, and crowded tables: small windows, many views

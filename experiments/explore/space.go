@@ -74,7 +74,7 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 		sp.apps = []string{"micro"}
 	}
 	for _, name := range c.Topologies {
-		if t, err := topology.Load(name); err == nil && quick(t) {
+		if t, err := topology.Load(name); err == nil && quick(t) && len(t.Channels) == 0 { // a channel carries no datagrams
 			sp.topologies = append(sp.topologies, name)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -283,6 +284,9 @@ func printNetwork(w IO, c *deploy.Cluster, n *node.Network) {
 	links := "links of this machine"
 	if x.Topology != "" {
 		links = "links shaped like topology " + x.Topology
+		if len(c.Topology().Channels) > 0 {
+			fmt.Fprintln(w.Out, "warning:", setup.ChannelWarning)
+		}
 	}
 	lines := n.Lines()
 	if len(lines) == 0 {

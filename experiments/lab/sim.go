@@ -235,6 +235,7 @@ func printResult(w IO, r *result.Result) error {
 		{"MACs per request, busiest replica", short(r.Cost.MACOpsBottleneckPerReq)},
 		{"signatures, verifications per request", short(r.Cost.SignPerReq) + ", " + short(r.Cost.VerifyPerReq)},
 	}...)
+	rows = append(rows, channelRows(r.Channels)...)
 	rows = append(rows, price(&r.Cost)...)
 	if r.Sim != nil {
 		rows = append(rows, []string{"simulated", fmt.Sprintf("%s s in %s s, %s events/s", short(r.Sim.VirtualS), short(r.Sim.WallS), short(r.Sim.EventsPerS))},
@@ -372,4 +373,16 @@ func percent(permille int) string {
 		return "unknown"
 	}
 	return fmt.Sprintf("%d.%d %%", permille/10, permille%10)
+}
+
+// channelRows describes the use of shared channels.
+func channelRows(channels []result.Channel) (rows [][]string) {
+	for _, c := range channels {
+		rows = append(rows, []string{"channel " + c.Name, fmt.Sprintf("%.0f %% busy (collisions %.0f %%, neighbours %.0f %%); %d stations, %d of them device radios",
+			100*c.Utilization.Float(), 100*c.Collisions.Float(), 100*c.Neighbours.Float(), c.Stations, c.DeviceRadios)})
+		if c.AirtimeMSPerReq != nil {
+			rows = append(rows, []string{"airtime per request", fmt.Sprintf("%s ms, with %.1f packets per transmission", short(*c.AirtimeMSPerReq), c.PacketsPerAggregate.Float())})
+		}
+	}
+	return rows
 }

@@ -3,6 +3,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -328,9 +329,14 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 	if t := c.topology; t != nil {
 		here := c.place(own)
 		s.Up, s.Down = t.Places[here].Link.Up, t.Places[here].Link.Down
+		if i := t.ChannelOf(here); i >= 0 { // processes cannot share a channel; each gets a private link of its rate
+			rate := t.Channels[i].Rate
+			s.Up, s.Down = min(cmp.Or(s.Up, rate), rate), min(cmp.Or(s.Down, rate), rate)
+		}
 		for p := range total {
 			way := &t.Paths[here][c.place(p)]
 			paths[p].Delay = protocols.Time(way.Floor).Sub(0)
+			paths[p].IndependentJitter = t.IndependentJitter
 			if way.Jitter != nil {
 				paths[p].Jitter = way.Jitter
 			}

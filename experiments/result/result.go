@@ -68,12 +68,14 @@ type Result struct {
 	// Contention is nil in results of before it was measured.
 	Contention *Contention `json:"contention,omitempty" doc:"contention between requests of different clients"`
 
+	Channels []Channel `json:"channels,omitempty" doc:"use of the shared channels of the topology in the window; simulator only"`
+
 	Gossip *Gossip `json:"gossip,omitempty" doc:"dissemination of content to members outside the committee"`
 
 	// Derived is empty if every default was long enough for the topology.
 	Derived map[string]string `json:"derived,omitempty" doc:"options that the scenario left out and that were derived from the topology, by key"`
 	// Warnings do not make a run invalid.
-	Warnings []string `json:"warnings,omitempty" doc:"signs that a timeout is too short in a run without faults, with the option to raise"`
+	Warnings []string `json:"warnings,omitempty" doc:"signs that a setting distorts the result, such as a short timeout or too few client hosts, with the remedy"`
 
 	Safety   Safety   `json:"safety"`
 	Cost     Cost     `json:"cost"`
@@ -282,9 +284,9 @@ type Validity struct {
 	// BottleneckPermille is the share of the window in which the busiest resource of
 	// a replica worked (a lane, all cores of its host, its disk or its link), in
 	// thousandths; -1 is unknown.
-	BottleneckPermille int `json:"bottleneck_permille" doc:"utilisation of the busiest lane, host, disk or link of a replica; -1 is unknown"`
+	BottleneckPermille int `json:"bottleneck_permille" doc:"utilisation of the busiest lane, host, disk or link of a replica, or of a shared channel; -1 is unknown"`
 	// Bottleneck is empty where BottleneckPermille is unknown.
-	Bottleneck string `json:"bottleneck,omitempty" doc:"the resource that bottleneck_permille describes: core (one single-threaded lane), cpu (all cores of a host), disk, uplink or downlink"`
+	Bottleneck string `json:"bottleneck,omitempty" doc:"the resource that bottleneck_permille describes: core (one single-threaded lane), cpu (all cores of a host), disk, uplink, downlink, bus (to the Wi-Fi radio) or channel (shared)"`
 	// GeneratorLimited does not make a run invalid.
 	GeneratorLimited bool `json:"generator_limited,omitempty" doc:"the workload left clients of a closed loop idle, so the throughput is a limit of the generator and not of the protocol"`
 	// Throttled: a host was throttled or shifted its frequency.

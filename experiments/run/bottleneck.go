@@ -2,19 +2,31 @@
 
 package run
 
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/result"
+)
+
+// through returns the time in nanoseconds that bytes occupy a link, exact to a microsecond.
+func through(bytes, rate int64) int64 {
+	if rate == 0 {
+		return 0
+	}
+	return bytes * 8_000_000 / rate * 1000
+}
+
+// saturated reports whether a busy time covers nine tenths of the measured window.
+func (x *run) saturated(busy int64) bool { return busy*10 >= int64(x.s.Window.Measure)*9 }
+
 // bottleneck returns the busiest resource of a replica between two counts, and its busy time in nanoseconds. The
-// resources are a lane (core), the cores of a host on average (cpu), the disk, and each direction of the link.
+// resources are a lane (core), the cores of a host on average (cpu), the disk, each direction of the link, the Wi-Fi bus,
+// and the shared channels.
 func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
 	consider := func(name string, t int64) {
 		if t > busy {
 			resource, busy = name, t
 		}
-	}
-	through := func(bytes, rate int64) int64 { // exact to a microsecond
-		if rate == 0 {
-			return 0
-		}
-		return bytes * 8_000_000 / rate * 1000
 	}
 	for i := range to.lanes {
 		consider("core", to.lanes[i]-from.lanes[i])
@@ -23,13 +35,53 @@ func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
 		link := &x.Topology.Places[x.Place(i)].Link
 		consider("uplink", through(to.sent[h]-from.sent[h], link.Up))
 		consider("downlink", through(to.received[h]-from.received[h], link.Down))
+		consider("bus", to.buses[h]-from.buses[h])
 		consider("cpu", (to.hosts[h]-from.hosts[h])/x.Cores[h])
 	}
-	// Group commit keeps a disk busy at any load, and lets it take more. Another resource that is saturated is the limit.
-	if busy*10 < int64(x.s.Window.Measure)*9 {
+	// A channel and a disk are busy well below their capacity, because aggregates and group commits grow with the load.
+	// Another resource that is saturated is the limit.
+	if !x.saturated(busy) {
+		for i, c := range to.channels {
+			consider("channel", c.Airtime+c.Neighbours-from.channels[i].Airtime-from.channels[i].Neighbours)
+		}
+	}
+	if !x.saturated(busy) {
 		for _, h := range x.Hosts {
 			consider("disk", to.disks[h]-from.disks[h])
 		}
 	}
 	return resource, busy
+}
+
+// warnOfClientHosts adds a warning if clients wait for a resource that they share with the other clients of their host.
+func (x *run) warnOfClientHosts(r *result.Result, from, to counters) {
+	if x.s.Placement == "shared" {
+		return
+	}
+	// Faults and congestion elsewhere also fill TCP windows, and more connections do not help then.
+	congested := len(x.s.Faults) > 0 || r.Validity.BottleneckPermille >= 900 && r.Validity.Bottleneck != "disk" ||
+		slices.ContainsFunc(r.Channels, func(c result.Channel) bool { return c.Utilization.Float() >= 0.9 })
+	var resource string
+	var limited int
+	for i, n := range to.clients {
+		h, link := n.Host, x.Links[n.Host]
+		switch {
+		case n.Clients == 1 || x.Lies(n.ID):
+			continue
+		case x.saturated(n.CPU - from.clients[i].CPU):
+			resource = "CPUs"
+		case x.saturated(through(to.sent[h]-from.sent[h], link.Up)), x.saturated(through(to.received[h]-from.received[h], link.Down)):
+			resource = "links"
+		case x.saturated(to.buses[h] - from.buses[h]):
+			resource = "Wi-Fi buses"
+		case !congested && 2*(n.WindowLimited-from.clients[i].WindowLimited) >= int64(x.s.Window.Measure):
+			resource = "TCP windows"
+		default:
+			continue
+		}
+		limited++
+	}
+	if limited > 0 && 4*limited >= len(to.clients) {
+		r.Warnings = append(r.Warnings, "the "+resource+" of the client hosts limit the load; if that is not intended, raise client_hosts")
+	}
 }

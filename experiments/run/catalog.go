@@ -53,5 +53,8 @@ func check(s *scenario.Scenario, fail func(path, format string, args ...any) err
 		}
 		return fail(path, "%v", err)
 	}
+	if err := assembly.CheckChannels(s, fail); err != nil {
+		return err
+	}
 	return checkMode(s, fail)
 }

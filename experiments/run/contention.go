@@ -11,10 +11,10 @@ import (
 )
 
 // divergence returns the expected differences between the orders in which replicas get requests, or nil where
-// the links between clients and replicas are not all alike.
+// the links between clients and replicas are not all alike, or share a channel.
 func divergence(s *scenario.Scenario, t *topology.Topology) *contention.Divergence {
 	used := slices.Concat(t.Replicas, t.Clients)
-	if s.Placement == "shared" || slices.ContainsFunc(used, func(place int) bool { return place != used[0] }) {
+	if s.Placement == "shared" || len(t.Channels) > 0 || slices.ContainsFunc(used, func(place int) bool { return place != used[0] }) {
 		return nil
 	}
 	return contention.NewDivergence(s.N, t.Paths[used[0]][used[0]].Delay)

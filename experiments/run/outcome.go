@@ -31,7 +31,9 @@ type counters struct {
 	hosts           map[netsim.HostID]int64 // CPU
 	disks           map[netsim.HostID]int64 // time that syncs take
 	sent, received  map[netsim.HostID]int64 // bytes on the link
-	clients         map[protocols.NodeID]int64
+	buses           map[netsim.HostID]int64 // busy time of the Wi-Fi bus
+	channels        []netsim.ChannelStats
+	clients         []*netsim.NodeStats // the processes that generate the load
 	generators      loadcheck.Counts
 	asked           uint64 // bytes of submitted operations
 	access          uint64 // bytes on the links of clients, in both directions
@@ -43,7 +45,7 @@ func (x *run) count() counters {
 	perHost := func() map[netsim.HostID]int64 { return make(map[netsim.HostID]int64) }
 	c := counters{
 		macs: make([]uint64, x.s.Machines()), cpus: make([]int64, x.s.Machines()), hosts: perHost(), disks: perHost(), sent: perHost(), received: perHost(),
-		clients: make(map[protocols.NodeID]int64),
+		buses: perHost(), channels: st.Channels,
 	}
 	for _, l := range x.loads {
 		if !l.ignored {
@@ -68,6 +70,7 @@ func (x *run) count() counters {
 			c.received[n.Host] += int64(n.Received[class].Wire)
 		}
 		c.hosts[n.Host] += n.CPU
+		c.buses[n.Host] = n.BusTime
 		switch {
 		case n.ID.IsReplica():
 			c.lanes = append(c.lanes, n.LaneCPU...)
@@ -81,8 +84,8 @@ func (x *run) count() counters {
 			c.verifies += n.Ops[protocols.OpVerify] + n.Ops[protocols.OpAppVerify]
 		case n.ID >= gateway.First && n.ID.IsClient():
 			c.cpu += n.CPU
-		case n.ID.IsClient() && n.ID != x.Collector() && n.ID != x.Operator():
-			c.clients[n.ID] = n.CPU
+		case x.generatesLoad(n.ID):
+			c.clients = append(c.clients, n)
 			for class := range n.Sent {
 				c.access += n.Sent[class].Wire + n.Received[class].Wire
 			}
@@ -90,6 +93,9 @@ func (x *run) count() counters {
 	}
 	return c
 }
+
+// generatesLoad reports whether a node is a client or device of the workload.
+func (x *run) generatesLoad(id protocols.NodeID) bool { return id.IsClient() && id < x.Collector() }
 
 // maxTimeline bounds the rows of the timeline: later ones are left out, and a label of the result says so.
 const maxTimeline = 1 << 20
@@ -168,11 +174,12 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 	if s.Gateways != nil {
 		r.Labels = append(r.Labels, "devices behind gateways, "+s.Gateways.Mode)
 	}
+	x.channels(r, from, to)
 	window := int64(s.Window.Measure)
 	if x.Costs.Charged() {
 		busiest := int64(0)
-		for id, cpu := range to.clients { //lint:allow determinism maximum, order-free
-			busiest = max(busiest, cpu-from.clients[id])
+		for i, n := range to.clients {
+			busiest = max(busiest, n.CPU-from.clients[i].CPU)
 		}
 		r.Validity.GeneratorCPUPermille = int(busiest * 1000 / max(window, 1))
 		resource, busy := x.bottleneck(from, to)
@@ -181,6 +188,7 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 	loadcheck.Apply(r, l, x.load, from.generators, to.generators)
 	r.SetSpike(s, l)
 	r.Warn(s, l)
+	x.warnOfClientHosts(r, from, to)
 	out := &result.Outcome{Result: r, Load: l, Timeline: x.timeline}
 	stats.Judge(out, stats.DefaultGates)
 	for _, a := range []attachment{x.trace, x.requests, &x.types, ChainsOf(x.Sim), proofs{x}} {

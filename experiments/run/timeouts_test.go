@@ -95,7 +95,7 @@ func TestDerivedScenarioReadsBackAsTheSameCell(t *testing.T) {
 }
 
 func TestGivenWarmupBoundsTheTickAndTheGenesis(t *testing.T) {
-	const text = "{protocol: pbft, topology: t1-site, clients: 4096, workload: {app: savs}}"
+	const text = "{protocol: pbft, topology: t1-site, clients: 8192, workload: {app: savs}}"
 	long, short := resolveText(t, text).Workload.Options.Resolved, resolveText(t, text, "window.warmup=4s").Workload.Options.Resolved
 	require.Equal(t, 200*time.Millisecond, short.Duration("tick"))
 	require.Less(t, 2*short.Int("services")*short.Int("epochs"), long.Int("services")*long.Int("epochs"))

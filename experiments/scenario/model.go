@@ -32,11 +32,14 @@ type TopologyModel struct {
 	Profiles []string
 	// Lossy says that packets are lost on some path.
 	Lossy bool
+	// Channels reports whether the topology has shared channels.
+	Channels bool
 }
 
 // model identifies the contents of the embedded files that a scenario runs on, which a new version of the
 // program may change.
 type model struct {
+	channels bool     // the topology has shared channels
 	topology string   // hash
 	costs    []string // name:hash of each profile that a host has, ascending
 }
@@ -51,7 +54,8 @@ func (s *Scenario) resolveModels(c *Catalog) error {
 			return s.doc.Errorf("topology", "%v", err)
 		}
 		s.model.topology = top.Hash
-		if top.Lossy && s.Transport == "stream" && !s.doc.HasKey("transport") {
+		s.model.channels = top.Channels
+		if (top.Lossy || top.Channels) && s.Transport == "stream" && !s.doc.HasKey("transport") {
 			s.Transport = "tcp"
 		}
 		for _, p := range top.Profiles {

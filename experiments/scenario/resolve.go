@@ -9,6 +9,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
+// The maximum number of client hosts in a scenario that leaves it out. On a shared channel each host is a radio, and a
+// few radios would aggregate packets as separate devices cannot.
+const defaultClientHosts, defaultRadios = 4, 64
+
 // Resolve looks up every name, derives the values that were left out, and checks the whole. It is idempotent.
 func (s *Scenario) Resolve(c *Catalog) error {
 	if s.resolved {
@@ -57,17 +61,21 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err != nil {
 		return err
 	}
+	if err := s.resolveNetwork(c); err != nil {
+		return err
+	}
 	if s.ClientHosts == 0 {
+		hosts := defaultClientHosts
+		if s.model.channels {
+			hosts = defaultRadios
+		}
 		// Few arrivals cannot be divided among many.
-		for s.ClientHosts = min(4, s.Clients); s.ClientHosts > 1 && !s.divides(); {
+		for s.ClientHosts = min(hosts, s.Clients); s.ClientHosts > 1 && !s.divides(); {
 			s.ClientHosts--
 		}
 	}
 	if s.ClientHosts > s.Clients {
 		return s.doc.Errorf("client_hosts", "%d hosts for %d clients; at most one host per client", s.ClientHosts, s.Clients)
-	}
-	if err := s.resolveNetwork(c); err != nil {
-		return err
 	}
 	if err := s.derive(c, app, defaultClients); err != nil {
 		return err

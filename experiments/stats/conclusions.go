@@ -18,8 +18,13 @@ const nearSaturation = 800
 // resources describes the values of result.Validity.Bottleneck.
 var resources = map[string]string{
 	"core": "one core of a replica", "cpu": "all cores of a replica", "disk": "a replica's disk",
-	"uplink": "a replica's uplink", "downlink": "a replica's downlink",
+	"uplink": "a replica's uplink", "downlink": "a replica's downlink", "bus": "a replica's Wi-Fi bus",
+	"channel": "the shared channel",
 }
+
+// batches reports whether a resource is busy well below its capacity, because its group commits or aggregates grow with
+// the load.
+func batches(resource string) bool { return resource == "disk" || resource == "channel" }
 
 // Conclusions says in a few sentences which row leads in peak, in latency and at the largest size, and what limits
 // each row at its peak. It returns nil for a card with one row.
@@ -185,7 +190,7 @@ func (m *measurement) limit() (cause, detail string) {
 		return "", ""
 	case v.BottleneckPermille >= nearSaturation && m.at.othersPermille() > busyPermille:
 		return "the cores of a machine that other processes kept busy", ""
-	case v.BottleneckPermille >= nearSaturation && (v.Bottleneck != "disk" || !m.lowerBound):
+	case v.BottleneckPermille >= nearSaturation && (!batches(v.Bottleneck) || !m.lowerBound):
 		cause = cmp.Or(resources[v.Bottleneck], "the busiest resource of a replica")
 		if r.Mode != scenario.Sim {
 			cause = "the cores of this machine"

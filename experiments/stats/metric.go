@@ -3,8 +3,10 @@
 package stats
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -69,6 +71,8 @@ var metrics = []Metric{
 	{"bytes_per_req", "Bytes sent", "B/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.BytesPerReq })},
 	{"client_bytes_per_req", "Bytes on the links of clients", "B/op", true, known(func(r *result.Result) *result.Fixed { return r.Cost.ClientBytesPerReq })},
 	{"written_bytes_per_req", "Bytes written to the disk of a replica", "B/op", true, known(func(r *result.Result) *result.Fixed { return r.Cost.WrittenBytesPerReq })},
+	{"channel_utilization", "Utilization of the busiest channel", "", true, ofChannel(func(c result.Channel) *result.Fixed { return &c.Utilization })},
+	{"airtime_ms_per_req", "Airtime on the busiest channel", "ms/op", true, ofChannel(func(c result.Channel) *result.Fixed { return c.AirtimeMSPerReq })},
 	{"mac_ops_per_req", "MAC operations at the bottleneck", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.MACOpsBottleneckPerReq })},
 	{"sign_per_req", "Signatures", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.SignPerReq })},
 	{"verify_per_req", "Verifications", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.VerifyPerReq })},
@@ -347,4 +351,14 @@ func (m Metric) Axis() string {
 		return m.Label
 	}
 	return m.Label + " (" + m.Unit + ")"
+}
+
+// ofChannel reads a value of the busiest shared channel.
+func ofChannel(get func(result.Channel) *result.Fixed) func(*result.Result) (float64, bool) {
+	return known(func(r *result.Result) *result.Fixed {
+		if len(r.Channels) == 0 {
+			return nil
+		}
+		return get(slices.MaxFunc(r.Channels, func(a, b result.Channel) int { return cmp.Compare(a.Utilization, b.Utilization) }))
+	})
 }

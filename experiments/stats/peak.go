@@ -98,10 +98,9 @@ func StillRising(groups []*Group, rate Metric) bool {
 			lighter = max(lighter, Summarise(g.Values(rate)).Median)
 		}
 	}
-	// Group commit keeps a disk busy at any load.
 	exhausted := !heaviest.anyRun(func(r *store.Record) bool {
 		v := &r.Result.Validity
-		return v.BottleneckPermille < nearSaturation || v.Bottleneck == "" || v.Bottleneck == "disk"
+		return v.BottleneckPermille < nearSaturation || v.Bottleneck == "" || batches(v.Bottleneck)
 	})
 	lowest := lowestLatency(groups)
 	queueing := lowest != nil && heaviest.Scenario.Workload.Kind == workloads.Closed && heaviest.Scenario.Workload.Think == 0 &&

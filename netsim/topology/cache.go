@@ -28,6 +28,7 @@ func (t *Topology) clone() *Topology {
 	c.Places, c.Paths, c.Changes = slices.Clone(t.Places), slices.Clone(t.Paths), slices.Clone(t.Changes)
 	c.Replicas, c.Clients = slices.Clone(t.Replicas), slices.Clone(t.Clients)
 	c.Gateways, c.Devices = slices.Clone(t.Gateways), slices.Clone(t.Devices)
+	c.Channels = slices.Clone(t.Channels)
 	tables := make(map[*Quantiles]*Quantiles)
 	cloneJitter := func(p *Path) {
 		if p.Jitter != nil && tables[p.Jitter] == nil {

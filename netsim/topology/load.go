@@ -37,10 +37,9 @@ func Names() []string {
 	return names
 }
 
-// Load returns the embedded topology of this name, or reads a file if the
-// argument has an extension or a directory in it.
+// Load returns the embedded topology of this name. Any other argument with an extension or a directory names a file.
 func Load(nameOrFile string) (*Topology, error) {
-	if filepath.Ext(nameOrFile) == "" && !strings.ContainsAny(nameOrFile, `/\`) {
+	if slices.Contains(Names(), nameOrFile) || filepath.Ext(nameOrFile) == "" && !strings.ContainsAny(nameOrFile, `/\`) {
 		data, err := embedded.ReadFile(path.Join("data", nameOrFile+".yaml"))
 		if err != nil {
 			return nil, fmt.Errorf("unknown topology %q%s (a file needs an extension or a directory in its name)", nameOrFile, protocols.Suggest(nameOrFile, Names()))
@@ -49,6 +48,9 @@ func Load(nameOrFile string) (*Topology, error) {
 	}
 	data, err := os.ReadFile(nameOrFile)
 	if err != nil {
+		if ext := filepath.Ext(nameOrFile); strings.ContainsAny(ext, "0123456789") { // more likely a name, as in site-2.4ghz
+			return nil, fmt.Errorf("unknown topology %q%s (as a file: %w)", nameOrFile, protocols.Suggest(nameOrFile, Names()), err)
+		}
 		return nil, fmt.Errorf("topology: %w", err)
 	}
 	return Parse(nameOrFile, data)
@@ -90,9 +92,12 @@ const (
 //	links:                     # kinds of access link
 //	  fibre: {up: 1Gbit/s, down: 1Gbit/s, mtu: 1500, queue: 67108864}
 //	  free:  {up: unlimited, down: unlimited, usd_gb: 2}    # US dollars for 10^9 bytes
+//	channels:                  # optional: shared Wi-Fi channels; only rate is required
+//	  wifi: {rate: 72.2Mbit/s, preamble: 36us, neighbours: 20%, queue: 4194304}
+//	jitter: correlated         # optional: or independent, for a draw per message
 //	places:                    # where hosts can stand
 //	  - {name: north, link: fibre, profile: server}
-//	  - {name: south, link: fibre}
+//	  - {name: south, link: free, channel: wifi}
 //	within: {delay: {median: 150us, p99: 500us}}       # between hosts of one place
 //	default: {rtt: {median: 2ms, p99: 5ms}}            # optional, for pairs not listed
 //	paths:                     # between places: both ways, or one way
@@ -129,7 +134,7 @@ type parser struct {
 
 func (p *parser) topology() *Topology {
 	t := new(Topology)
-	top := p.d.Root().Map("schema", "name", "doc", "links", "places", "within", "default", "paths", "changes", "replicas", "clients", "gateways", "devices")
+	top := p.d.Root().Map("schema", "name", "doc", "links", "channels", "jitter", "places", "within", "default", "paths", "changes", "replicas", "clients", "gateways", "devices")
 	top.Need("schema").Int(1, 1)
 	t.Name, t.Doc = top.Need("name").Name(), top.Need("doc").Text()
 
@@ -138,8 +143,17 @@ func (p *parser) topology() *Topology {
 	for _, name := range lm.Keys() {
 		links[name] = p.link(lm.Get(name))
 	}
+	if v := top.Get("channels"); v.Present() {
+		m := v.AnyMap()
+		for _, name := range m.Keys() {
+			t.Channels = append(t.Channels, p.channel(name, m.Get(name)))
+		}
+	}
+	if v := top.Get("jitter"); v.Present() {
+		t.IndependentJitter = v.OneOf("correlated", "independent") == "independent"
+	}
 	for _, v := range top.Need("places").List(1, maxPlaces) {
-		m := v.Map("name", "link", "profile")
+		m := v.Map("name", "link", "profile", "channel")
 		place := Place{Name: m.Need("name").Name()}
 		if slices.Contains(p.places, place.Name) {
 			v.Failf("place %q is given twice", place.Name)
@@ -149,8 +163,16 @@ func (p *parser) topology() *Topology {
 		if e := m.Get("profile"); e.Present() {
 			place.Profile = e.Name()
 		}
+		if e := m.Get("channel"); e.Present() {
+			place.Channel = channelName(e, t.Channels)
+		}
 		t.Places = append(t.Places, place)
 		p.places = append(p.places, place.Name)
+	}
+	for _, c := range t.Channels {
+		if !slices.ContainsFunc(t.Places, func(p Place) bool { return p.Channel == c.Name }) {
+			top.Get("channels").AnyMap().Get(c.Name).Failf("no place uses this channel; add channel: %s to a place, or remove it", c.Name)
+		}
 	}
 	p.paths(t, top)
 	p.changes(t, top)
@@ -399,8 +421,14 @@ func (t *Topology) hash() string {
 		}
 		fmt.Fprintf(h, "table %d\n", table)
 	}
-	for i := range t.Places {
-		fmt.Fprintf(h, "%+v\n", t.Places[i])
+	if t.IndependentJitter {
+		fmt.Fprintln(h, "independent jitter")
+	}
+	for i, p := range t.Places {
+		fmt.Fprintf(h, "{Name:%s Link:%+v Profile:%s}\n", p.Name, p.Link, p.Profile)
+		if c := t.ChannelOf(i); c >= 0 {
+			fmt.Fprintf(h, "channel %d %+v\n", c, t.Channels[c])
+		}
 		for j := range t.Paths[i] {
 			path(&t.Paths[i][j])
 		}

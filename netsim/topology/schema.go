@@ -45,7 +45,7 @@ func JSONSchema() map[string]any {
 		p := object{
 			"delay":    delay("delay in one direction"),
 			"rtt":      delay("round trip, of which half is used in each direction; instead of delay"),
-			"spike":    duration("length of rare delay spikes, about one in 1,200 messages"),
+			"spike":    duration("length of rare delay spikes, which cover about 1/1,200 of the time"),
 			"loss_ppm": whole(0, maxLoss, "packet loss in parts per million"),
 			"burst":    whole(1, maxBurst, "mean length of a burst of losses, in packets"),
 		}
@@ -77,8 +77,16 @@ func JSONSchema() map[string]any {
 			"queue":  whole(maxMTU, maxQueue, "queue size in bytes in each direction; 67108864 if left out"),
 			"usd_gb": object{"type": "number", "minimum": 0, "description": "US dollars for 10^9 bytes"},
 		}, "up", "down")},
+		"channels": object{"type": "object", "description": "shared Wi-Fi channels by name, each with one access point and up to 2007 stations", "additionalProperties": form(object{
+			"rate":       object{"type": "string", "pattern": `^[0-9]+(\.[0-9]+)?[kMG]?bit/s$`, "description": "physical bit rate of every radio, 100kbit/s to 100Gbit/s"},
+			"preamble":   duration("fixed time before each transmission, at most 1ms; 36us if left out"),
+			"neighbours": text("share of the airtime that other networks take, at most 95%; 0% if left out"),
+			"queue":      whole(maxMTU, maxQueue, "queue size of the access point in bytes; 4194304 if left out"),
+		}, "rate")},
+		"jitter": object{"enum": []string{"correlated", "independent"}, "description": "correlated (if left out): a path's delay varies over time; independent: each message draws its own delay, which reorders more but grows with the message rate"},
 		"places": list(form(object{
-			"name": name("name of the place"), "link": text("kind of access link"), "profile": name("CPU profile of its hosts; see edgebft list profiles"),
+			"channel": text("shared channel that its hosts use in addition to their links; none if left out"),
+			"name":    name("name of the place"), "link": text("kind of access link"), "profile": name("CPU profile of its hosts; see edgebft list profiles"),
 		}, "name", "link"), 1, maxPlaces, "locations of hosts"),
 		"within":   path(nil),
 		"default":  path(nil),

@@ -31,6 +31,8 @@ type Place struct {
 	// Profile names the host profile (netsim/profile) that fits the place; "" is
 	// no suggestion. A scenario may override it.
 	Profile string
+	// Channel names the shared channel that the hosts use in addition to their links; "" is none.
+	Channel string
 }
 
 // Topology is a set of places and the paths between them.
@@ -40,6 +42,11 @@ type Topology struct {
 	// Paths[i][j] leads from place i to place j; Paths[i][i] joins two hosts of
 	// one place.
 	Paths [][]Path
+	// Channels are the Wi-Fi channels that places name.
+	Channels []Channel
+	// IndependentJitter draws a delay for each message (with TCP, each packet) instead of each path and time. That
+	// produces more orders of arrival, but delays on a connection then grow with the message rate.
+	IndependentJitter bool
 	// Changes are paths that become others while a run lasts, in the order of their times.
 	Changes []Change
 	// Replicas and Clients name the places that replicas and client hosts are put

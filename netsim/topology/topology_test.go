@@ -41,6 +41,7 @@ func shortest(t *Topology) int64 {
 func TestEmbedded(t *testing.T) {
 	require.Equal(t, []string{
 		"4g", "5g", "aws-21-derived", "aws-5", "ec2", "ec2-mean", "ec2-mean-7", "jitter-15ms", "jitter-200us", "jitter-3ms", "jitter-8ms", "lan", "lan-10ms", "lan-1ms", "lan-25mbit", "lan-25mbit-bare", "leo", "lte-m", "metro", "nb-iot",
+		"site-2.4ghz", "site-5ghz", "site-wired",
 		"t1-site", "t2-metro", "t3-edge-cloud", "t4-geo", "t5-xft", "t6-scale", "t7-heterogeneous", "t8-hierarchical",
 		"wan", "wifi-busy", "wifi-good",
 	}, Names())

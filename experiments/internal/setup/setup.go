@@ -118,3 +118,7 @@ func KVModel() observe.Model {
 		},
 	}
 }
+
+// ChannelWarning explains how real processes differ from a topology with shared channels.
+const ChannelWarning = "real processes cannot emulate a shared channel: each host has a private link at the channel's bit rate, " +
+	"so throughput and latency can be far better than on Wi-Fi; use mode sim to model the channel"

@@ -1,7 +1,7 @@
 # Assumed; uplink 5 to 20 and downlink 20 to 50 Mbit/s, the middles here.
 schema: 1
 name: 4g
-doc: "4G: RTT 45 ms, p99 150 ms, 0.5 % loss in bursts, 12/35 Mbit/s"
+doc: "4G: RTT 45 ms, p99 150 ms, 0.5 % loss in bursts, 12/35 Mbit/s; private links"
 links:
   access: {up: 12Mbit/s, down: 35Mbit/s, queue: 16777216, usd_gb: 2}
 places:

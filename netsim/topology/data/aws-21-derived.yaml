@@ -5,7 +5,7 @@
 # A place has one kind of link, so the hosts of clients have places of their own, in four of the regions.
 schema: 1
 name: aws-21-derived
-doc: "21 regions with constant delays derived from distances; replicas have 25 Mbit/s, clients 10 Gbit/s"
+doc: "21 regions with constant delays derived from distances; replicas have 25 Mbit/s, clients 10 Gbit/s; private links"
 links:
   thin: {up: 25Mbit/s, down: 25Mbit/s, queue: 268435456}
   wide: {up: 10Gbit/s, down: 10Gbit/s, queue: 268435456}

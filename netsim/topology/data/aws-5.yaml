@@ -1,7 +1,7 @@
 # Where the authors of Narwhal, Jolteon and Bullshark measured, on machines with 10 Gbit/s. A delay is half of a measured round trip.
 schema: 1
 name: aws-5
-doc: "Five regions of the papers on Jolteon and Bullshark with constant delays; 10 Gbit/s"
+doc: "Five regions of the papers on Jolteon and Bullshark with constant delays; 10 Gbit/s; private links"
 links:
   cloud: {up: 10Gbit/s, down: 10Gbit/s, queue: 268435456, usd_gb: 0.02}
 places:

@@ -2,7 +2,7 @@
 # Singapore: those are from wan.yaml, or assumed.
 schema: 1
 name: ec2-mean-7
-doc: "The same with seven regions, in the order for two faults; delays of Oregon and Singapore are assumed"
+doc: "The same with seven regions, in the order for two faults; delays of Oregon and Singapore are assumed; private links"
 links:
   cloud: {up: 300Mbit/s, down: 1Gbit/s, queue: 268435456, usd_gb: 0.02}
 places:

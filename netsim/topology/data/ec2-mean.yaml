@@ -5,7 +5,7 @@
 # primary sent 209 to 397 Mbit/s in its twelve cases (median 301).
 schema: 1
 name: ec2-mean
-doc: "Four regions of the XFT paper with constant average delays; replicas send 300 Mbit/s (from its peaks)"
+doc: "Four regions of the XFT paper with constant average delays; replicas send 300 Mbit/s (from its peaks); private links"
 links:
   cloud: {up: 300Mbit/s, down: 1Gbit/s, queue: 268435456, usd_gb: 0.02}
 places:

@@ -3,7 +3,7 @@
 # with the initial primary. Outages beyond the 99.99 % are faults, not jitter.
 schema: 1
 name: ec2
-doc: "Six EC2 regions of the XFT paper: pings of three months, published 2016, with their 99.99 % tail"
+doc: "Six EC2 regions of the XFT paper: pings of three months, published 2016, with their 99.99 % tail; private links"
 links:
   cloud: {up: 1Gbit/s, down: 1Gbit/s, queue: 268435456, usd_gb: 0.02}
 places:

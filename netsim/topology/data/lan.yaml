@@ -1,7 +1,7 @@
 # Assumed figures, inside published metro values.
 schema: 1
 name: lan
-doc: "One switch: RTT 0.3 ms, p99 1 ms, 1 Gbit/s"
+doc: "One switch: RTT 0.3 ms, p99 1 ms, 1 Gbit/s; private links"
 links:
   access: {up: 1Gbit/s, down: 1Gbit/s, queue: 268435456}
 places:

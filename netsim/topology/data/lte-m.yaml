@@ -1,7 +1,7 @@
 # 0.3 to 1 Mbit/s in the source; the middle here.
 schema: 1
 name: lte-m
-doc: "LTE-M: RTT 120 ms, p99 500 ms, 1 % loss in bursts, 0.6 Mbit/s"
+doc: "LTE-M: RTT 120 ms, p99 500 ms, 1 % loss in bursts, 0.6 Mbit/s; private links"
 links:
   access: {up: 600kbit/s, down: 600kbit/s, queue: 4194304, usd_gb: 500}
 places:

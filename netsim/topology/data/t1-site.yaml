@@ -1,6 +1,6 @@
 schema: 1
 name: t1-site
-doc: "T1: an edge site on good Wi-Fi, its devices on busy Wi-Fi"
+doc: "T1: an edge site on good Wi-Fi, its devices on busy Wi-Fi; private links"
 links:
   station: {up: 50Mbit/s, down: 100Mbit/s, queue: 16777216}
   device: {up: 10Mbit/s, down: 20Mbit/s, queue: 16777216}

@@ -1,6 +1,6 @@
 schema: 1
 name: t2-metro
-doc: "T2: a city operator's gateways on fibre, clients behind 4G and LTE-M"
+doc: "T2: a city operator's gateways on fibre, clients behind 4G and LTE-M; private links"
 links:
   fibre: {up: 1Gbit/s, down: 1Gbit/s, queue: 268435456, usd_gb: 0.01}
   lte: {up: 12Mbit/s, down: 35Mbit/s, queue: 16777216, usd_gb: 2}

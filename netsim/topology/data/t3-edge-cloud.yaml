@@ -1,6 +1,6 @@
 schema: 1
 name: t3-edge-cloud
-doc: "T3: three 5G sites and one cloud replica; between two sites the radio is crossed twice"
+doc: "T3: three 5G sites and one cloud replica; between two sites the radio is crossed twice; private links"
 links:
   radio: {up: 35Mbit/s, down: 100Mbit/s, queue: 16777216, usd_gb: 2}
   cloud: {up: 1Gbit/s, down: 1Gbit/s, queue: 268435456, usd_gb: 0.02}

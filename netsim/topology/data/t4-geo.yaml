@@ -1,7 +1,7 @@
 # Averages of 2017 between cloud regions, taken as medians; p99 is 1.2 times the median (assumed).
 schema: 1
 name: t4-geo
-doc: "T4: wide-area replicas in Virginia, Ireland, Oregon, Tokyo, then Frankfurt, Sydney, Sao Paulo"
+doc: "T4: wide-area replicas in Virginia, Ireland, Oregon, Tokyo, then Frankfurt, Sydney, Sao Paulo; private links"
 links:
   cloud: {up: 1Gbit/s, down: 1Gbit/s, queue: 268435456, usd_gb: 0.02}
 places:

@@ -1,7 +1,7 @@
 # Averages of 2017 between cloud regions, taken as medians; p99 is 1.2 times the median (assumed).
 schema: 1
 name: t5-xft
-doc: "T5: three replicas of a 2f+1 protocol in Frankfurt, Ireland and Virginia"
+doc: "T5: three replicas of a 2f+1 protocol in Frankfurt, Ireland and Virginia; private links"
 links:
   cloud: {up: 1Gbit/s, down: 1Gbit/s, queue: 268435456, usd_gb: 0.02}
 places:

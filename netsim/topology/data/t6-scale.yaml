@@ -1,6 +1,6 @@
 schema: 1
 name: t6-scale
-doc: "T6: node scalability on a LAN of servers; use metro for the other half"
+doc: "T6: node scalability on a LAN of servers; use metro for the other half; private links"
 links:
   access: {up: 1Gbit/s, down: 1Gbit/s, queue: 268435456}
 places:

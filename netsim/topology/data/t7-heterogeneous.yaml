@@ -1,6 +1,6 @@
 schema: 1
 name: t7-heterogeneous
-doc: "T7: three Pi 5, one Pi 4 and one node behind 4G, for stragglers; f = 1 with n = 5"
+doc: "T7: three Pi 5, one Pi 4 and one node behind 4G, for stragglers; f = 1 with n = 5; private links"
 links:
   wired: {up: 1Gbit/s, down: 1Gbit/s, queue: 268435456}
   lte: {up: 12Mbit/s, down: 35Mbit/s, queue: 16777216, usd_gb: 2}

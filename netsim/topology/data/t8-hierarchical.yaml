@@ -1,6 +1,6 @@
 schema: 1
 name: t8-hierarchical
-doc: "T8: a hierarchy: devices at sites on Wi-Fi, the gateways of the sites, and a metro cluster that they are clients of"
+doc: "T8: a hierarchy: devices at sites on Wi-Fi, the gateways of the sites, and a metro cluster that they are clients of; private links"
 links:
   fibre: {up: 1Gbit/s, down: 1Gbit/s, queue: 268435456, usd_gb: 0.01}
   station: {up: 50Mbit/s, down: 100Mbit/s, queue: 16777216}

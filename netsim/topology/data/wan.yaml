@@ -1,7 +1,7 @@
 # Averages of 2017 between cloud regions, taken as medians; p99 is 1.2 times the median (assumed).
 schema: 1
 name: wan
-doc: "Seven cloud regions, round trips of 2017, 0.05 % loss, 1 Gbit/s"
+doc: "Seven cloud regions, round trips of 2017, 0.05 % loss, 1 Gbit/s; private links"
 links:
   cloud: {up: 1Gbit/s, down: 1Gbit/s, queue: 268435456, usd_gb: 0.02}
 places:

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package assembly
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/netsim/topology"
+)
+
+// CheckChannels rejects a simulated scenario that does not fit the shared channels of its topology. fail returns the
+// error for a key of the scenario.
+func CheckChannels(s *scenario.Scenario, fail func(key, format string, args ...any) error) error {
+	shared.Lock()
+	defer shared.Unlock()
+	t, err := shared.topology(s.Topology, s.TopologyFile)
+	if err != nil || s.Mode != scenario.Sim {
+		return err
+	}
+	for i, c := range t.Channels {
+		if s.Transport != "tcp" {
+			return fail("transport", "topology %s has a shared channel, which needs transport tcp, not %s; leave transport out", t.Name, s.Transport)
+		}
+		total, largest, key := 0, 0, ""
+		for _, g := range hostGroups(s, t) {
+			n := stations(t, i, g.places, g.hosts)
+			if total += n; n > largest {
+				largest, key = n, g.key
+			}
+		}
+		if total > topology.MaxStations {
+			return fail(key, "channel %s of topology %s would have %d stations, and the limit is %d; lower %s by %d, or spread the places over several channels",
+				c.Name, t.Name, total, topology.MaxStations, key, total-topology.MaxStations)
+		}
+	}
+	return nil
+}
+
+// hostGroup is a number of hosts that are assigned to places round-robin, and the key that sets this number.
+type hostGroup struct {
+	key    string
+	hosts  int
+	places []int
+}
+
+// hostGroups lists the hosts that Build adds.
+func hostGroups(s *scenario.Scenario, t *topology.Topology) []hostGroup {
+	groups := []hostGroup{{"n", 1, t.Replicas}}
+	if s.Placement != "shared" {
+		if groups[0].hosts = s.Machines(); len(s.Hosts) > 0 {
+			groups[0].hosts = slices.Max(s.Hosts) + 1
+		}
+		groups = append(groups, hostGroup{"client_hosts", len(s.ClientProcesses()), clientPlaces(s, t)})
+		if s.Membership != nil { // the operator
+			groups = append(groups, hostGroup{"membership", 1, clientPlaces(s, t)})
+		}
+		if s.Gateways != nil && !s.Gateways.Beside() {
+			groups = append(groups, hostGroup{"gateways.count", s.Gateways.Count, t.Gateways})
+		}
+	}
+	if s.Gossip != nil {
+		groups = append(groups, hostGroup{"gossip.nodes", s.Gossip.Nodes, t.Gateways}, hostGroup{"gossip.leaves", s.Gossip.Leaves, t.Gateways})
+	}
+	return groups
+}
+
+// clientPlaces returns the places of the client hosts.
+func clientPlaces(s *scenario.Scenario, t *topology.Topology) []int {
+	if s.Gateways != nil {
+		return t.Devices
+	}
+	return t.Clients
+}
+
+// stations counts the hosts on a channel, among hosts that are assigned to places round-robin.
+func stations(t *topology.Topology, channel int, places []int, hosts int) (n int) {
+	for i, place := range places {
+		if t.ChannelOf(place) == channel {
+			n += (hosts + len(places) - 1 - i) / len(places)
+		}
+	}
+	return n
+}
+
+const (
+	// accessTime is the mean cost of a transmission apart from preamble and data: idle time, backoff and acknowledgement.
+	accessTime = 160 * time.Microsecond
+	// packetOverhead is the size of the TLS, TCP, IP and Wi-Fi headers of a small message.
+	packetOverhead = 116
+	// signedBytes is the size of a small signed transaction.
+	signedBytes = 160
+)
+
+// airtime returns the time that a channel needs for a number of transmissions with a total size.
+func airtime(c *topology.Channel, transmissions, bytes int64) time.Duration {
+	micros := transmissions*(accessTime+time.Duration(c.Preamble)).Microseconds() + bytes*8000/(c.Rate/1000)
+	return time.Duration(min(micros, time.Hour.Microseconds())*1_000_000/(1_000_000-c.NeighboursPPM)) * time.Microsecond
+}
+
+// channelDelays returns how long a message between replicas, and one between a client and a replica, may wait for shared
+// channels. Unlike on a private link, a message waits for the traffic of all hosts. The estimate is the airtime of one
+// round: every client sends a request of the given size to every replica, and every replica a batch to every other one.
+func channelDelays(s *scenario.Scenario, t *topology.Topology, size int64) (replica, client time.Duration) {
+	n, hosts := int64(s.N), int64(s.ClientHosts)
+	for i := range t.Channels {
+		c := &t.Channels[i]
+		replicas := int64(stations(t, i, t.Replicas, s.N))
+		radios := int64(stations(t, i, clientPlaces(s, t), s.ClientHosts))
+		// A message crosses the channel once for each of its ends that is a station.
+		requestHops, batchHops := radios*n+hosts*replicas, 2*replicas*(n-1)
+		requests := min(requestHops*int64(s.Clients)/hosts*(size+packetOverhead), 2*c.Queue)
+		d := airtime(c, requestHops+batchHops, requests+batchHops*max(size, batchBytes))
+		if client = max(client, d); replicas > 0 {
+			replica = max(replica, d)
+		}
+	}
+	return replica, client
+}
+
+// channelEstimate returns the latency that shared channels add to a request while each radio has one open, and a lower bound on the
+// airtime of a transaction, which every replica has to receive.
+func channelEstimate(s *scenario.Scenario, t *topology.Topology) (latency, interval time.Duration) {
+	if s.Mode != scenario.Sim { // real processes have private links
+		return 0, 0
+	}
+	for i := range t.Channels {
+		replicas := int64(stations(t, i, t.Replicas, s.N))
+		radios := int64(stations(t, i, clientPlaces(s, t), s.ClientHosts))
+		hops := int64(s.N) * (2*replicas + radios) // one vote between all replicas, and their replies
+		latency = max(latency, airtime(&t.Channels[i], hops, hops*packetOverhead))
+		interval = max(interval, airtime(&t.Channels[i], 0, 2*replicas*signedBytes+radios*signedBytes/int64(s.ClientHosts)))
+	}
+	return latency, interval
+}

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/netsim/topology"
+)
+
+// channels reports the use of the shared channels between two counts.
+func (x *run) channels(r *result.Result, from, to counters) {
+	window := max(int64(x.s.Window.Measure), 1)
+	for i, b := range to.channels {
+		a := from.channels[i]
+		airtime, neighbours := b.Airtime-a.Airtime, b.Neighbours-a.Neighbours
+		c := result.Channel{
+			Name: b.Name, Stations: b.Stations, DeviceRadios: x.deviceRadios(b.Name),
+			Utilization:         result.FixedRatio(airtime+neighbours, window),
+			Neighbours:          result.FixedRatio(neighbours, window),
+			Collisions:          result.FixedRatio(b.Collided-a.Collided, window),
+			PacketsPerAggregate: result.FixedRatio(b.Packets-a.Packets, max(b.Aggregates-a.Aggregates, 1)),
+			Dropped:             b.Dropped - a.Dropped,
+		}
+		if r.Committed > 0 {
+			c.AirtimeMSPerReq = new(result.FixedRatio(airtime, r.Committed*int64(time.Millisecond)))
+		}
+		r.Channels = append(r.Channels, c)
+	}
+	if len(r.Channels) > 0 {
+		r.Labels = append(r.Labels, "ideal shared Wi-Fi channel")
+	}
+	if slices.ContainsFunc(r.Channels, func(c result.Channel) bool { return c.DeviceRadios > 0 }) && x.s.Clients > x.s.ClientHosts {
+		r.Labels = append(r.Labels, fmt.Sprintf("devices share %d radios (client_hosts)", x.s.ClientHosts))
+	}
+}
+
+// deviceRadios counts the client hosts on a channel.
+func (x *run) deviceRadios(channel string) int {
+	hosts := make(map[string]bool)
+	for _, n := range x.Sim.Nodes() {
+		onChannel := func(p topology.Place) bool { return p.Name == n.Place && p.Channel == channel }
+		if x.generatesLoad(n.ID) && slices.ContainsFunc(x.Topology.Places, onChannel) {
+			hosts[n.Host] = true
+		}
+	}
+	return len(hosts)
+}

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package jitter turns a distribution of delays into the delay of a path over time. The simulator and the traffic shaper
+// share it.
+//
+// A connection delivers in order. With an independent draw per message, every message would wait for the worst recent
+// draw, and the delay would grow with the message rate. Here a draw holds for an interval that is long compared with the
+// delay itself, so that only the few messages right after a drop in delay wait for their predecessors.
+//
+// One interval cannot suit a heavy-tailed distribution: a short one inflates the tail, and a long one freezes the usual
+// delays for a whole run. The distribution is therefore split into bands of quantiles, each with its own interval. The
+// highest band whose draw falls inside it determines the delay. At any instant, the delay has exactly the given
+// distribution.
+package jitter
+
+import (
+	"math"
+	"math/bits"
+)
+
+// Distribution is a quantile function: Sample maps u/2^64 to nanoseconds.
+type Distribution interface{ Sample(u uint64) int64 }
+
+// Uniform is the uniform distribution from 0 to its value.
+type Uniform int64
+
+// Sample implements Distribution.
+func (d Uniform) Sample(u uint64) int64 {
+	v, _ := bits.Mul64(u, uint64(d)+1)
+	return int64(v)
+}
+
+// Delay returns the delay of a path at a time. Keep a Process instead if speed matters.
+func Delay(d Distribution, path uint64, at int64) int64 {
+	p := New(d)
+	return d.Sample(p.Quantile(path, at))
+}
+
+// bandEnds holds the upper end of each band, followed by the lower end of the last: 1, 511/512, 63/64, 7/8 and 0.
+var bandEnds = [...]uint64{math.MaxUint64, 511 << 55, 63 << 58, 7 << 61, 0}
+
+// intervalFactor is the ratio of a band's interval to the largest drop in delay that can follow it. It is an assumption.
+// A larger factor reduces the bias from in-order delivery, but runs then take longer to see the whole distribution.
+const intervalFactor = 3
+
+// Process selects a quantile of a distribution as a pure function of path and time.
+type Process struct {
+	frequency [len(bandEnds) - 1]uint64 // intervals per 2^64 ns
+}
+
+// New returns the process for a distribution.
+func New(d Distribution) Process {
+	var p Process
+	for i := range p.frequency {
+		spread := max(d.Sample(bandEnds[i])-d.Sample(0), 1)
+		p.frequency[i] = math.MaxUint64 / intervalFactor / uint64(spread)
+	}
+	return p
+}
+
+// Quantile returns the argument for Distribution.Sample at a time in nanoseconds. path holds 64 uniform bits that identify
+// one direction between two hosts.
+func (p *Process) Quantile(path uint64, at int64) (u uint64) {
+	t := uint64(at) + path>>2 // so that paths do not change their delays simultaneously
+	for i, frequency := range &p.frequency {
+		interval, _ := bits.Mul64(t, frequency)
+		if u, _ = bits.Mul64(mix(path+(interval<<2+uint64(i))*0x9e3779b97f4a7c15), bandEnds[i]); u >= bandEnds[i+1] {
+			break
+		}
+	}
+	return u
+}
+
+// mix scrambles the bits of x.
+func mix(x uint64) uint64 {
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	return (x ^ x>>27) * 0x94d049bb133111eb
+}

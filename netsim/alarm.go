@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package netsim
+
+import "math"
+
+// alarm is a timer of the packet model. It can only be brought forward. A handler whose deadline has moved back sets the
+// alarm again, so a deadline that changes with every packet costs few events.
+type alarm struct {
+	at  int64
+	set bool
+}
+
+// setAlarm schedules an event unless the alarm is due earlier. Alarms fire after all other events of their instant, in
+// the order of their kinds: a flush then includes all simultaneous messages, and a reply can carry the acknowledgement.
+func (s *Sim) setAlarm(a *alarm, at int64, kind, ref uint32) {
+	if a.set && a.at <= at || at >= endOfTime {
+		return
+	}
+	*a = alarm{at, true}
+	s.pushInOrder(event{at: at, key: math.MaxUint64&^0xff | uint64(kind), kind: kind, ref: ref})
+}
+
+// pushInOrder queues an event after those with the same time and key.
+func (s *Sim) pushInOrder(e event) {
+	s.sequence++
+	e.src, e.dst = int32(s.sequence>>31), int32(s.sequence&math.MaxInt32)
+	s.q.push(e)
+}
+
+// fires reports whether the alarm is due, and clears it if so.
+func (a *alarm) fires(now int64) bool {
+	due := a.set && a.at == now
+	a.set = a.set && !due
+	return due
+}
+
+func (s *Sim) onAlarm(e *event) {
+	switch e.kind {
+	case evFlush:
+		if f := s.flows.get(e.ref); f.flushTimer.fires(s.now) {
+			s.scheduleFlow(f)
+			s.setAlarm(&f.from.host.port.timer, max(s.now, f.from.host.tx.busy), evPort, uint32(f.from.host.id))
+		}
+	case evPort:
+		if h := s.hosts[e.ref]; h.port.timer.fires(s.now) {
+			s.servePort(h)
+		}
+	case evAck:
+		if f := s.flows.get(e.ref); f.ackTimer.fires(s.now) && !f.closed {
+			s.onAckTimer(f)
+		}
+	case evProbe:
+		if f := s.flows.get(e.ref); f.probeTimer.fires(s.now) && !f.closed {
+			s.onProbeTimer(f)
+		}
+	case evBus:
+		if h := s.hosts[e.ref]; h.station.bus.timer.fires(s.now) {
+			s.onBus(h)
+		}
+	case evChannel:
+		if c := s.channels[e.ref]; c.timer.fires(s.now) {
+			c.Advance(s.now)
+			s.armChannel(c)
+		}
+	}
+}

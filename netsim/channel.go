@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package netsim
+
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/netsim/internal/container"
+	"github.com/edgebft/edgebft/netsim/internal/wifi"
+	"github.com/edgebft/edgebft/netsim/topology"
+)
+
+const (
+	// radioQueue is the number of packets in a station from which further data waits in its connection: one aggregate on
+	// the air, and the next one.
+	radioQueue = 2 * wifi.MaxAggregate
+	// busQueue bounds the received packets that wait for the bus.
+	busQueue = 1024
+)
+
+// channel is a Wi-Fi channel of the topology.
+type channel struct {
+	*wifi.Channel[*packet]
+	index uint32
+	timer alarm
+}
+
+// station is the Wi-Fi interface of a host.
+type station struct {
+	*wifi.Station[*packet]
+	channel *channel
+	pending container.FIFO[int64] // the send time of each packet that has not reached the access point
+	bus     bus
+}
+
+// full reports whether the radio accepts no further data. A wired host has a nil station.
+func (st *station) full() bool { return st != nil && st.pending.Len() >= radioQueue }
+
+// bus connects a host to its radio. It carries one packet at a time, and alternates between the directions.
+type bus struct {
+	rate    uint64 // bit/s; 0 is unlimited
+	out, in container.FIFO[*packet]
+	current *packet
+	extra   int64 // bytes that were added to packets after their transfer began
+	busy    int64 // total time
+	timer   alarm
+}
+
+// checkChannels validates the channels of the topology.
+func (c *Config) checkChannels() error {
+	t := c.Topology
+	for i := range t.Channels {
+		if err := t.Channels[i].Check(); err != nil {
+			return fmt.Errorf("netsim: topology %q: %w", t.Name, err)
+		}
+	}
+	for i, p := range t.Places {
+		switch {
+		case p.Channel == "":
+		case t.ChannelOf(i) < 0:
+			return fmt.Errorf("netsim: topology %q: place %s names the unknown channel %q; add it to Channels", t.Name, p.Name, p.Channel)
+		case c.Transport != TCP:
+			return fmt.Errorf("netsim: topology %q has a shared channel, which needs transport \"tcp\", not %q", t.Name, c.Transport)
+		}
+	}
+	return nil
+}
+
+func (s *Sim) openChannels() {
+	for i, spec := range s.cfg.Topology.Channels {
+		random := func(radio int32, counter uint64) uint64 { return s.draw(drawBackoff, int32(i), radio, counter) }
+		c := &channel{Channel: wifi.New(spec, random, s.forward), index: uint32(i)}
+		s.channels = append(s.channels, c)
+		s.armChannel(c)
+	}
+}
+
+// associate connects a host to the channel of its place, if that has one.
+func (s *Sim) associate(h *host) error {
+	i := s.cfg.Topology.ChannelOf(h.place)
+	if i < 0 {
+		return nil
+	}
+	c := s.channels[i]
+	if c.Stations() == topology.MaxStations {
+		return fmt.Errorf("netsim: host %q: channel %q already has the maximum of %d stations; use fewer hosts or more channels",
+			h.name, s.cfg.Topology.Channels[i].Name, topology.MaxStations)
+	}
+	h.station = &station{Station: c.AddStation(), channel: c}
+	h.link.MTU = min(h.link.MTU, defaultMTU)
+	if h.prof != nil {
+		h.station.bus.rate = uint64(h.prof.WiFiBus)
+	}
+	return nil
+}
+
+func (s *Sim) armChannel(c *channel) { s.setAlarm(&c.timer, c.Next(), evChannel, c.index) }
+
+// enterChannel queues a packet in a station, or in the access point for that station.
+func (s *Sim) enterChannel(st *station, p *packet) {
+	if p.hop == hopChannelUp {
+		st.channel.Uplink(s.now, st.Station, p)
+	} else if !st.channel.Downlink(s.now, st.Station, p) {
+		s.dropPacket(p)
+	}
+	s.armChannel(st.channel)
+}
+
+// grow charges the sender's link and bus for bytes that were added to a packet in its station.
+func (s *Sim) grow(p *packet, bytes int64) {
+	f, h := p.flow, p.flow.from.host
+	f.from.stats.Sent[f.class].Wire += uint64(bytes)
+	q, r := serial(bytes, h.tx.rate)
+	h.tx.serve(s.now, q, r)
+	if b := &h.station.bus; p.hop > hopBusOut || p == b.current {
+		b.extra += bytes
+	}
+}
+
+func (s *Sim) enterBus(h *host, p *packet) {
+	switch b := &h.station.bus; {
+	case b.rate == 0:
+		s.forward(p)
+	case b.current == nil:
+		s.startBus(h, p)
+	case p.hop == hopBusOut:
+		b.out.Push(p)
+	case b.in.Len() < busQueue:
+		b.in.Push(p)
+	default:
+		s.dropPacket(p)
+	}
+}
+
+func (s *Sim) startBus(h *host, p *packet) {
+	b := &h.station.bus
+	took, _ := serial(p.size()+b.extra, b.rate)
+	b.current, b.extra = p, 0
+	b.busy += int64(took)
+	s.setAlarm(&b.timer, later(s.now, int64(took)), evBus, uint32(h.id))
+}
+
+// onBus ends a transfer and starts the next.
+func (s *Sim) onBus(h *host) {
+	b := &h.station.bus
+	done := b.current
+	b.current = nil
+	if b.in.Len() > 0 && (done.hop == hopBusOut || b.out.Len() == 0) {
+		s.startBus(h, b.in.Pop())
+	} else if b.out.Len() > 0 {
+		s.startBus(h, b.out.Pop())
+	}
+	s.forward(done)
+}

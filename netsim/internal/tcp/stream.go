@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package tcp models one direction of a TCP connection, with the constants of Linux and CUBIC.
+//
+// The caller writes bytes to a [Stream], takes segments with Send and Retransmit, and carries them in order. It reports
+// each segment with either Receive or Lose. It carries the result of Ack back to OnAck, at AckDeadline or earlier with
+// reverse data, and calls Probe at ProbeDeadline. Times are in nanoseconds.
+//
+// A Stream holds the state of both ends. Every transmission has a new number, and an acknowledgement names the latest
+// one received. Paths preserve order, so this reveals all earlier losses, as selective acknowledgements do.
+package tcp
+
+import "github.com/edgebft/edgebft/netsim/internal/container"
+
+const (
+	millisecond = 1_000_000
+	// MinRTO is the minimum time by which the retransmission timeout exceeds the round-trip time.
+	MinRTO = 200 * millisecond
+	// maxBackoff is the timeout at which exponential backoff stops.
+	maxBackoff = 120_000 * millisecond
+	// minProbe is added to the tail loss probe's timeout of two round trips.
+	minProbe = 2 * millisecond
+	ackDelay = 40 * millisecond
+	// maxOutstanding bounds the bytes in flight, like the send buffer of Linux.
+	maxOutstanding = 4 << 20
+)
+
+// Segment is one transmission of a part of the stream.
+type Segment struct {
+	Number int64 // of the transmission, from 1
+	Bytes  int64
+	index  int64 // position among the parts of the stream
+}
+
+type transmission struct {
+	Segment
+	sentAt int64
+	lost   bool
+}
+
+type part struct {
+	bytes    int64
+	received bool
+}
+
+// Stream is one direction of a connection.
+type Stream struct {
+	mss int64
+
+	// Sender.
+	congestion   cubic
+	unsent       int64
+	number       int64                        // of the latest transmission
+	flight       container.FIFO[transmission] // unacknowledged, ending with number
+	flightBytes  int64
+	lost         container.FIFO[Segment] // to be retransmitted
+	recovery     int64                   // transmissions up to this number precede the last window reduction
+	fastResend   bool                    // the next retransmission ignores the window
+	peak         int                     // the largest flight since transmission peakNumber was sent
+	peakNumber   int64
+	srtt, rttvar int64
+	activeAt     int64 // the latest transmission or acknowledgement
+	timeouts     int   // since the latest acknowledgement
+
+	// Receiver.
+	parts     container.FIFO[part] // sent but not delivered, beginning with index firstPart
+	firstPart int64
+	early     int // parts received after a gap
+	latest    int64
+	ackAt     int64 // 0 if no acknowledgement is pending
+}
+
+// NewStream returns an established stream with a maximum segment size and the round-trip time of its handshake.
+func NewStream(mss, rtt int64) Stream {
+	return Stream{mss: mss, congestion: newCubic(), srtt: rtt, rttvar: rtt / 2}
+}
+
+// Write appends bytes to the stream.
+func (s *Stream) Write(bytes int64) { s.unsent += bytes }
+
+// Unsent returns the number of written bytes that are in no segment yet.
+func (s *Stream) Unsent() int64 { return s.unsent }
+
+// MSS returns the maximum segment size.
+func (s *Stream) MSS() int64 { return s.mss }
+
+// WindowOpen reports whether another segment may be sent.
+func (s *Stream) WindowOpen() bool {
+	return s.flight.Len() < s.congestion.segments() && s.flightBytes < maxOutstanding
+}
+
+// Send returns the next new segment. It requires unsent bytes and an open window.
+func (s *Stream) Send(now int64) Segment {
+	if s.flight.Len() == 0 {
+		s.congestion.onIdle(now-s.activeAt, s.rto())
+	}
+	seg := Segment{Bytes: min(s.unsent, s.mss), index: s.firstPart + int64(s.parts.Len())}
+	s.unsent -= seg.Bytes
+	s.parts.Push(part{bytes: seg.Bytes})
+	return s.transmit(now, seg)
+}
+
+// Extend moves unsent bytes into seg and returns their number. seg must come from Send, be the latest transmission, and
+// still be in the sender's host.
+func (s *Stream) Extend(seg *Segment) int64 {
+	n := min(s.unsent, s.mss-seg.Bytes)
+	s.unsent -= n
+	s.flightBytes += n
+	seg.Bytes += n
+	s.flight.Back().Bytes, s.parts.Back().bytes = seg.Bytes, seg.Bytes
+	return n
+}
+
+// Retransmit returns the next lost segment, if the window allows one.
+func (s *Stream) Retransmit(now int64) (Segment, bool) {
+	allowed := s.fastResend || s.WindowOpen()
+	s.fastResend = false
+	for allowed && s.lost.Len() > 0 {
+		if seg := s.lost.Pop(); !s.received(seg) {
+			return s.transmit(now, seg), true
+		}
+	}
+	return Segment{}, false
+}
+
+func (s *Stream) transmit(now int64, seg Segment) Segment {
+	s.number++
+	seg.Number, s.activeAt = s.number, now
+	s.flight.Push(transmission{Segment: seg, sentAt: now})
+	s.flightBytes += seg.Bytes
+	if s.flight.Len() >= s.peak || s.flight.At(0).Number > s.peakNumber {
+		s.peak, s.peakNumber = s.flight.Len(), s.number
+	}
+	return seg
+}
+
+// Lose records that the network dropped a segment. The sender reacts when a later one is acknowledged.
+func (s *Stream) Lose(seg Segment) { s.flight.At(int(seg.Number - s.flight.At(0).Number)).lost = true }
+
+func (s *Stream) received(seg Segment) bool {
+	return seg.index < s.firstPart || s.parts.At(int(seg.index-s.firstPart)).received
+}
+
+// Receive processes a segment at the receiver, and returns the number of bytes that it makes available in order.
+func (s *Stream) Receive(now int64, seg Segment) (delivered int64) {
+	if s.ackAt == 0 && s.early == 0 && seg.index == s.firstPart {
+		s.ackAt = now + ackDelay
+	} else { // a second segment, a gap or a duplicate
+		s.ackAt = now
+	}
+	s.latest = seg.Number
+	if s.received(seg) {
+		return 0
+	}
+	s.parts.At(int(seg.index - s.firstPart)).received = true
+	for s.early++; s.early > 0 && s.parts.At(0).received; s.early-- {
+		delivered += s.parts.Pop().bytes
+		s.firstPart++
+	}
+	return delivered
+}
+
+// AckDeadline returns the time by which the receiver sends an acknowledgement, or 0 if none is pending.
+func (s *Stream) AckDeadline() int64 { return s.ackAt }
+
+// Ack returns the acknowledgement for a packet in the reverse direction.
+func (s *Stream) Ack() int64 {
+	s.ackAt = 0
+	return s.latest
+}
+
+// OnAck processes an acknowledgement at the sender, and reports whether it was new.
+func (s *Stream) OnAck(now, ack int64) bool {
+	var t transmission
+	for s.flight.Len() > 0 && s.flight.At(0).Number <= ack {
+		t = s.flight.Pop()
+		s.flightBytes -= t.Bytes
+		if t.lost {
+			s.lost.Push(t.Segment)
+		}
+		switch {
+		case t.Number <= s.recovery:
+		case t.lost:
+			s.congestion.onLoss(now)
+			s.recovery, s.fastResend = s.number, true
+		default:
+			s.congestion.onAck(now, s.peak)
+		}
+	}
+	if t.Number == 0 {
+		return false
+	}
+	deviation := now - t.sentAt - s.srtt
+	s.srtt += deviation / 8
+	s.rttvar += (max(deviation, -deviation) - s.rttvar) / 4
+	s.activeAt, s.timeouts = now, 0
+	return true
+}
+
+func (s *Stream) rto() int64 { return s.srtt + max(MinRTO, 4*s.rttvar) }
+
+// ProbeDeadline returns the time of the tail loss probe or retransmission timeout, or 0 if no segment is in flight.
+func (s *Stream) ProbeDeadline() int64 {
+	if s.flight.Len() == 0 {
+		return 0
+	}
+	wait := s.rto()
+	if s.timeouts == 0 && s.flight.Len() > 1 {
+		wait = min(wait, 2*s.srtt+minProbe)
+	}
+	for i := 1; i < s.timeouts && wait < maxBackoff; i++ { // the first timeout is the probe's, which does not back off
+		wait = min(2*wait, maxBackoff)
+	}
+	return s.activeAt + wait
+}
+
+// Probe repeats the latest segment. Its acknowledgement reveals all earlier losses.
+func (s *Stream) Probe(now int64) Segment {
+	s.timeouts++
+	return s.transmit(now, s.flight.Back().Segment)
+}
+
+// ResetBackoff cancels the exponential backoff.
+func (s *Stream) ResetBackoff() { s.timeouts = min(s.timeouts, 1) }

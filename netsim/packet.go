@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package netsim
+
+import "github.com/edgebft/edgebft/netsim/internal/tcp"
+
+// hop is a part of a packet's route. Wired hosts skip the bus and the channel.
+type hop uint8
+
+const (
+	hopUplink hop = iota
+	hopBusOut
+	hopChannelUp
+	hopPath
+	hopChannelDown
+	hopBusIn
+	hopDownlink
+)
+
+// packet is a TCP segment or a pure acknowledgement in transit.
+type packet struct {
+	ref     uint32
+	hop     hop
+	flow    *flow
+	segment tcp.Segment // zero for a pure acknowledgement
+	ack     int64       // for the reverse flow
+	counter uint64      // among the packets of the flow
+}
+
+func (p *packet) size() int64 { return p.segment.Bytes + tcpHeaders }
+
+// Seal implements wifi.Packet.
+func (p *packet) Seal() int64 {
+	if p.flow.tail == p {
+		p.flow.tail = nil
+	}
+	return p.size()
+}
+
+// routeState describes the previous packet of a flow on its path.
+type routeState struct {
+	departure, arrival int64
+	inBurst            bool
+}
+
+// sendPacket puts a packet on the sender's uplink. sentAt is the time at which the node sent its first byte.
+func (s *Sim) sendPacket(f *flow, seg tcp.Segment, sentAt int64) *packet {
+	ref, p := s.packets.take()
+	f.packets++
+	f.inTransit++
+	*p = packet{ref: ref, flow: f, segment: seg, ack: f.reverse.stream.Ack(), counter: f.packets}
+	h, wire := f.from.host, p.size()+etherOverhead
+	f.from.stats.Sent[f.class].Wire += uint64(wire)
+	q, r := serial(wire, h.tx.rate)
+	done := h.tx.serve(s.now, q, r)
+	if seg.Bytes > 0 {
+		f.tail = nil
+		h.port.sendingSince, h.port.sendingUntil = sentAt, done
+		s.armProbe(f)
+	}
+	if h.station == nil {
+		s.crossPath(p, done)
+		return p
+	}
+	h.station.pending.Push(sentAt)
+	if h.tx.rate > 0 {
+		s.forwardAt(p, done)
+	} else {
+		s.forward(p)
+	}
+	return p
+}
+
+// forward moves a packet that has completed a hop to the next one.
+func (s *Sim) forward(p *packet) {
+	from, to := p.flow.from.host, p.flow.to.host
+	if p.hop++; p.hop == hopChannelDown && to.station == nil {
+		p.hop = hopDownlink
+	}
+	switch p.hop {
+	case hopBusOut:
+		s.enterBus(from, p)
+	case hopChannelUp:
+		s.enterChannel(from.station, p)
+	case hopPath:
+		from.station.pending.Pop()
+		s.crossPath(p, s.now)
+		s.servePort(from)
+	case hopChannelDown:
+		s.enterChannel(to.station, p)
+	case hopBusIn:
+		s.enterBus(to, p)
+	case hopDownlink:
+		s.enterDownlink(to, p)
+	default:
+		s.receivePacket(p)
+	}
+}
+
+// forwardAt schedules the end of a packet's current hop.
+func (s *Sim) forwardAt(p *packet, at int64) {
+	f := p.flow
+	key := s.tie(f.from.id, f.to.id, saltPacket+uint64(f.class), at, 0)
+	s.pushInOrder(event{at: at, key: key, kind: evPacket, ref: p.ref})
+}
+
+// crossPath applies the loss and the delay of the path between two places. The packets of a flow stay in order.
+func (s *Sim) crossPath(p *packet, departure int64) {
+	f := p.flow
+	src, dst, route := f.from.eps[0], f.to.eps[0], &f.route
+	path, counter := s.pathAt(src, dst, departure), p.counter<<8+uint64(f.class)
+	switch {
+	case path.LossPPM == 0:
+		route.inBurst = false
+	case departure-route.departure > path.median:
+		// A burst does not outlast a pause. Otherwise it would drop successive retransmissions, seconds apart.
+		route.inBurst = chance(s.draw(drawBurst, src, dst, counter), path.LossPPM)
+	default:
+		route.inBurst = path.drops(route.inBurst, s.draw(drawBurst, src, dst, counter))
+	}
+	route.departure = departure
+	if route.inBurst || len(s.active) > 0 && chance(s.draw(drawTCP, src, dst, counter), s.injectedLoss(p)) {
+		s.dropPacket(p)
+		return
+	}
+	p.hop = hopPath
+	route.arrival = max(route.arrival, later(departure, path.Floor+s.jitter(path, src, dst, departure, counter)))
+	s.forwardAt(p, route.arrival)
+}
+
+// injectedLoss returns the probability in parts per million that the active faults drop a packet.
+func (s *Sim) injectedLoss(p *packet) (ppm int64) {
+	for _, x := range s.active {
+		if x.Kind == FaultLoss && x.hits(p.flow.from, p.flow.to) {
+			ppm += x.PPM
+		}
+	}
+	return ppm
+}
+
+func (s *Sim) enterDownlink(h *host, p *packet) {
+	switch {
+	case h.rx.rate == 0:
+		s.forward(p)
+	case h.rx.busy-s.now > h.rxLimit:
+		s.dropPacket(p)
+	default:
+		q, r := serial(p.size()+etherOverhead, h.rx.rate)
+		s.forwardAt(p, h.rx.serve(s.now, q, r))
+	}
+}
+
+// dropPacket discards a packet, with the acknowledgement that it carries.
+func (s *Sim) dropPacket(p *packet) {
+	f := p.flow
+	if p.segment.Bytes > 0 {
+		f.stream.Lose(p.segment)
+	}
+	f.lossy, f.reverse.lossy = true, true
+	s.armProbe(f)
+	s.armProbe(f.reverse)
+	s.freePacket(p)
+}
+
+func (s *Sim) freePacket(p *packet) {
+	f := p.flow
+	s.packets.put(p.ref)
+	if f.inTransit--; f.closed && f.inTransit == 0 {
+		s.dropMessages(f, DropCrash)
+	}
+}

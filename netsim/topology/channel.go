@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package topology
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/strict"
+)
+
+// Channel is a Wi-Fi channel with one access point. The hosts of all places that name it share its airtime.
+type Channel struct {
+	Name string
+	// Rate is the physical bit rate of every radio, in bit/s.
+	Rate int64
+	// Preamble is the fixed duration before each transmission, in nanoseconds.
+	Preamble int64
+	// NeighboursPPM is the share of airtime that other networks take, in parts per million.
+	NeighboursPPM int64
+	// Queue bounds the bytes that wait in the access point.
+	Queue int64
+}
+
+// MaxStations is the maximum number of hosts on a channel: 802.11 has that many association IDs.
+const MaxStations = 2007
+
+// Bounds and defaults of a channel.
+const (
+	minChannelRate, maxChannelRate = 100e3, 100e9
+	maxPreamble                    = time.Millisecond
+	maxNeighbours                  = 950_000
+	defaultPreamble                = 36 * time.Microsecond
+	defaultChannelQueue            = 4 << 20
+)
+
+// ChannelOf returns the index in Channels of a place's channel, or -1 if it has none.
+func (t *Topology) ChannelOf(place int) int {
+	return slices.IndexFunc(t.Channels, func(c Channel) bool { return c.Name == t.Places[place].Channel })
+}
+
+// Check returns an error if a field is outside the range that Parse accepts.
+func (c *Channel) Check() error {
+	if c.Name == "" {
+		return fmt.Errorf("a channel has no name")
+	}
+	for _, f := range []struct {
+		name            string
+		value, min, max int64
+	}{
+		{"Rate", c.Rate, minChannelRate, maxChannelRate},
+		{"Preamble", c.Preamble, 0, int64(maxPreamble)},
+		{"NeighboursPPM", c.NeighboursPPM, 0, maxNeighbours},
+		{"Queue", c.Queue, maxMTU, maxQueue},
+	} {
+		if f.value < f.min || f.value > f.max {
+			return fmt.Errorf("channel %q: %s is %d; the allowed range is %d to %d", c.Name, f.name, f.value, f.min, f.max)
+		}
+	}
+	return nil
+}
+
+func (p *parser) channel(name string, v strict.Cursor) Channel {
+	m := v.Map("rate", "preamble", "neighbours", "queue")
+	c := Channel{Name: name, Preamble: int64(defaultPreamble), Queue: defaultChannelQueue}
+	if name == "" {
+		v.Failf("a channel needs a name, for example wifi")
+	}
+	var rate strict.BitRate
+	e := m.Need("rate")
+	if err := rate.ParseScalar(e.Text()); err != nil || rate < minChannelRate || rate > maxChannelRate {
+		e.Failf("is %q; give the bit rate of the radios, from %s to %s, for example 72.2Mbit/s",
+			e.Text(), strict.BitRate(minChannelRate), strict.BitRate(maxChannelRate))
+	}
+	c.Rate = int64(rate)
+	if e := m.Get("preamble"); e.Present() {
+		c.Preamble = int64(e.Duration(0, maxPreamble))
+	}
+	if e := m.Get("neighbours"); e.Present() {
+		var share strict.PPM
+		if err := share.ParseScalar(e.Text()); err != nil || share < 0 || share > maxNeighbours {
+			e.Failf("is %q; give a share of the airtime from 0%% to %s, for example 30%%", e.Text(), strict.PPM(maxNeighbours))
+		}
+		c.NeighboursPPM = int64(share)
+	}
+	if e := m.Get("queue"); e.Present() {
+		c.Queue = e.Int(maxMTU, maxQueue)
+	}
+	return c
+}
+
+// channelName reads a place's reference to a channel.
+func channelName(v strict.Cursor, channels []Channel) string {
+	if len(channels) == 0 {
+		v.Failf("unknown channel %[1]q; declare it, for example with channels: {%[1]s: {rate: 72.2Mbit/s}}", v.Text())
+		return ""
+	}
+	var names []string
+	for _, c := range channels {
+		names = append(names, c.Name)
+	}
+	return v.OneOf(names...)
+}
