@@ -6,6 +6,7 @@
     df.groupby(["n", "workload.rate"]).latency_p50_ms.median()
 """
 import re
+import warnings
 from pathlib import Path
 
 import pandas as pd  # type: ignore  # pandas ships no type information
@@ -40,6 +41,11 @@ def results(directory, usable=True):
                 frame[name] = frame[name].str.replace(ESCAPED, r"\1", regex=True)
         frame["run"] = frame["run"].fillna("")  # the matrix of the suite has no name
         frame.insert(0, "suite", file.resolve().parent.name)
+        if "model_version" not in frame:  # an index of model version 1
+            modelled = (frame["mode"] == "sim") | ~frame["topology"].fillna("real").isin(["loopback", "real"])
+            frame["model_version"] = modelled.map({True: 1})
         frames.append(frame)
     df = pd.concat(frames, ignore_index=True)
+    if df["model_version"].nunique() > 1:
+        warnings.warn(f"{directory} has results of several model versions; select or group by model_version", stacklevel=2)
     return df[~df["state"].isin(UNUSABLE)].reset_index(drop=True) if usable else df

@@ -95,7 +95,14 @@ func (c *Cluster) Load(ctx context.Context, catalog *scenario.Catalog, o LoadOpt
 			return nil, nil, err
 		}
 	}
+	other, err := c.otherShaper(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
 	out, err := c.drive(ctx, s, o)
+	if err == nil && other != "" { // no error, because a cluster can be loaded during a rolling upgrade
+		out.Result.Labels = append(out.Result.Labels, other)
+	}
 	return s, out, err
 }
 

@@ -134,6 +134,13 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	if err != nil {
 		return nil, err
 	}
+	other, err := c.otherShaper(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if other != "" {
+		return nil, exit.Errorf(exit.Usage, "%s; build %s from the revision of this program", other, o.Daemon)
+	}
 	if out, err = c.drive(ctx, same, LoadOptions{Logger: o.Logger, Progress: o.Progress, Daemon: o.Daemon, profile: o.Profile}); err != nil {
 		return nil, fmt.Errorf("%w%s", err, c.said())
 	}

@@ -163,16 +163,25 @@ func (b *builder) runs() string {
 	return runs + "; medians with " + strings.Join(bars, ", and ") + "."
 }
 
-// provenance names the modes and revisions.
+// provenance names the modes, revisions and model versions.
 func (b *builder) provenance() []string {
-	modes, revisions := newSet(), newSet()
+	modes, revisions, models := newSet(), newSet(), newSet()
 	for _, g := range b.groups {
 		for _, r := range g.Records {
 			modes.add(r.Manifest.Mode)
 			revisions.add(r.Manifest.Revision.String())
+			if v := r.Manifest.ModelVersion; v > 0 {
+				models.add(fmt.Sprint(v))
+			}
 		}
 	}
 	parts := []string{"Mode " + strings.Join(modes.list, ", ") + ", revision " + strings.Join(revisions.list, ", ") + "."}
+	if len(models.list) > 0 {
+		parts = append(parts, "Model version "+strings.Join(models.list, ", ")+".")
+	}
+	if len(models.list) > 1 {
+		parts = append(parts, "WARNING: model versions are mixed.")
+	}
 	if len(revisions.list) > 1 && !b.d.SameCode {
 		parts = append(parts, "WARNING: revisions are mixed.")
 	}

@@ -406,6 +406,7 @@ func Load(ctx context.Context, w IO, o LoadOptions) error {
 	if _, err := st.WriteIndex(); err != nil {
 		return err
 	}
+	noteOtherModels(w, st)
 	if err := printResult(w, out.Result); err != nil {
 		return err
 	}

@@ -69,6 +69,8 @@ func readSide(w IO, path string) (*compareSide, error) {
 		return nil, err
 	} else if suite == nil { // edgebft load records cells without one
 		if s.records, err = st.Records(); err == nil {
+			noteOtherModels(w, st)
+			s.records, _ = st.SplitByModel(s.records)
 			s.groups, err = stats.Groups(s.records)
 		}
 		return s, err
@@ -91,10 +93,13 @@ type compareSummary struct {
 	Cells     int            `json:"cells"`
 	States    map[string]int `json:"states"`
 	Revisions []string       `json:"revisions"`
+	// ModelVersion is 0 if no result depends on the model.
+	ModelVersion int `json:"model_version,omitempty"`
 }
 
 func (s *compareSide) summary() compareSummary {
 	out := compareSummary{Path: s.path, Cells: len(s.records), States: map[string]int{}, Revisions: revisions(s.records)}
+	out.ModelVersion = modelOf(s.records)
 	for _, r := range s.records {
 		out.States[r.Manifest.State]++
 	}
@@ -187,6 +192,8 @@ type comparison struct {
 
 	// FaultNote says that the protocols do not withstand the same faults.
 	FaultNote string `json:"fault_note,omitempty"`
+	// ModelNote warns that the sides have different model versions.
+	ModelNote string `json:"model_note,omitempty"`
 
 	tables []comparedTable
 }
@@ -238,6 +245,10 @@ func Compare(w IO, o CompareOptions) error {
 		both = append(both, p.A, p.B)
 	}
 	c.FaultNote = stats.FaultNote(w.catalog(), both, nil)
+	if a, b := c.A.ModelVersion, c.B.ModelVersion; a != 0 && b != 0 && a != b {
+		c.ModelNote = fmt.Sprintf("A has model version %d and B has model version %d: differences may come from the "+
+			"network and hardware model.", a, b)
+	}
 	if w.JSON {
 		err = w.json(c)
 	} else {
@@ -419,6 +430,9 @@ func is(v stats.Verdict) string {
 
 func (c *comparison) write(w IO) error {
 	fmt.Fprintf(w.Out, "A  %s\nB  %s\n", c.A, c.B)
+	if c.ModelNote != "" {
+		fmt.Fprintln(w.Out, "WARNING:", c.ModelNote)
+	}
 	for _, d := range c.Differ {
 		fmt.Fprintf(w.Out, "   %s: %s, %s in B\n", d.Key, some(d.A), some(d.B))
 	}

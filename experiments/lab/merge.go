@@ -48,6 +48,7 @@ func SweepMerge(w IO, into string, from []string) error {
 			if _, err := dst.WriteIndex(); err != nil {
 				return err
 			}
+			noteOtherModels(w, dst)
 		}
 	}
 	if w.JSON {

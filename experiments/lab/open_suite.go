@@ -26,6 +26,10 @@ type opened struct {
 	only func(*suite.Cell) bool
 	// ids are the cells that were recorded as those of the suite; nil if there is no such record.
 	ids []string
+	// model is the model version of a recorded suite that depends on another model than this program's, or 0.
+	model int
+	// counterparts are the statuses of the cells in that model version; groups sets them.
+	counterparts []store.CellStatus
 	// unknown is the reason why this program cannot expand a recorded suite; its results can be drawn all the
 	// same.
 	unknown error
@@ -55,7 +59,7 @@ func openAgain(w IO, o SweepOptions) (*opened, error) {
 	if o.Profile != "" || o.Mode != "" {
 		return nil, exit.Errorf(exit.Usage, "%s holds results of one profile and one mode; omit --profile and --mode", o.Suite)
 	}
-	x, err := recorded(w, o.Suite)
+	x, err := openRecorded(w.catalog(), environment(w.catalog()), o.Suite)
 	if err == nil {
 		err = x.unknown
 	}
@@ -65,6 +69,13 @@ func openAgain(w IO, o SweepOptions) (*opened, error) {
 	x.store, x.ids = store.At(filepath.Join(o.Results, x.suite.Name)), nil
 	if same(x.store.Dir, o.Suite) {
 		return nil, exit.Errorf(exit.Usage, "%s would be compared with itself; give another directory, for example --results again", o.Suite)
+	}
+	if x.model != 0 {
+		noteRepeatedModel(w, o.Suite, x.model)
+		if t := x.suite.Tune; t != nil && len(t.Settings) > 0 {
+			fmt.Fprintf(w.Err, "its settings were tuned with model version %d; sweep the original suite to tune again\n", x.model)
+		}
+		x.model = 0
 	}
 	return x, x.narrow(o.Only, o.Where)
 }

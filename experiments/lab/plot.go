@@ -38,7 +38,11 @@ type DrawOptions struct {
 
 // recorded opens a directory of results with the suite that is recorded there.
 func recorded(w IO, path string) (*opened, error) {
-	return openRecorded(w.catalog(), environment(w.catalog()), path)
+	x, err := openRecorded(w.catalog(), environment(w.catalog()), path)
+	if err == nil {
+		noteOtherModels(w, x.store)
+	}
+	return x, err
 }
 
 // openRecorded is recorded with a catalog, to which it adds the files of the suite.
@@ -64,6 +68,9 @@ func openRecorded(c *scenario.Catalog, env *store.Environment, path string) (*op
 		return nil, err
 	}
 	x.unknown = err
+	if data.ModelVersion != scenario.ModelVersion && slices.ContainsFunc(x.cells, usesModel) {
+		x.model = data.ModelVersion
+	}
 	return x, nil
 }
 
@@ -73,7 +80,13 @@ func (x *opened) groups() ([]*store.Record, []*stats.Group, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	positions, err := sweep.Positions(x.cells, x.store)
+	all, _ = x.store.SplitByModel(all)
+	var positions map[string][]scenario.Position
+	if x.model == 0 {
+		positions, err = sweep.Positions(x.cells, x.store)
+	} else {
+		x.counterparts, positions, err = sweep.Counterparts(x.cells, x.store, x.env, x.catalog, all, x.ids)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -85,7 +98,7 @@ func (x *opened) groups() ([]*store.Record, []*stats.Group, error) {
 	}
 	other := false
 	for _, c := range x.cells {
-		other = other || c.Auto != nil && x.ids != nil && !slices.Contains(x.ids, c.ID)
+		other = other || x.model == 0 && c.Auto != nil && x.ids != nil && !slices.Contains(x.ids, c.ID)
 	}
 	var records []*store.Record
 	for _, r := range all {
@@ -189,8 +202,12 @@ func (x *opened) missing(records []*store.Record) int {
 		have[r.Manifest.Cell] = true
 	}
 	n := 0
-	for _, c := range x.cells {
-		if c.Auto == nil && !have[c.ID] && (x.ids == nil || slices.Contains(x.ids, c.ID)) {
+	for i, c := range x.cells {
+		absent := !have[c.ID] && (x.ids == nil || slices.Contains(x.ids, c.ID))
+		if x.model != 0 {
+			absent = x.counterparts[i].Record == nil
+		}
+		if c.Auto == nil && absent {
 			n++
 		}
 	}

@@ -17,12 +17,15 @@ import (
 )
 
 // readCell opens a recorded cell with its scenario.
-func readCell(c *scenario.Catalog, dir string) (*store.Record, *scenario.Scenario, error) {
+func readCell(w IO, c *scenario.Catalog, dir string) (*store.Record, *scenario.Scenario, error) {
 	rec, err := store.ReadCell(dir)
 	if err != nil {
 		return nil, nil, exit.Wrap(exit.Usage, err)
 	}
 	s, err := rec.Scenario(c)
+	if err == nil && rec.Manifest.ModelVersion != s.ModelVersion() {
+		noteRepeatedModel(w, dir, rec.Manifest.ModelVersion)
+	}
 	return rec, s, exit.Wrap(exit.Usage, err)
 }
 
@@ -30,7 +33,7 @@ func readCell(c *scenario.Catalog, dir string) (*store.Record, *scenario.Scenari
 // it differs, it names the node and the part of its life in which the runs diverge.
 func Replay(ctx context.Context, w IO, dir string) error {
 	c := w.catalog()
-	rec, s, err := readCell(c, dir)
+	rec, s, err := readCell(w, c, dir)
 	if err != nil {
 		return err
 	}

@@ -128,9 +128,11 @@ func (x *opened) report(figures []*figure.Rendered) (*report.Input, error) {
 	if err != nil {
 		return nil, err
 	}
-	statuses, err := sweep.Statuses(x.cells, x.store, x.env)
-	if err != nil {
-		return nil, err
+	statuses := x.counterparts
+	if x.model == 0 {
+		if statuses, err = sweep.Statuses(x.cells, x.store, x.env); err != nil {
+			return nil, err
+		}
 	}
 	claims, breaches, err := stats.Evaluate(x.suite, groups)
 	if err != nil {

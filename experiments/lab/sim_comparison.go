@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -68,11 +69,21 @@ func addTwin(rep, twin *sweep.Report) {
 // recordedTwin reads the results of the simulated twin of recorded real processes, if there are any.
 func (x *opened) recordedTwin() ([]*store.Record, []*stats.Group, error) {
 	dir := x.sibling(x.suite.TwinName())
+	if parent := filepath.Dir(x.store.Dir); store.At(parent).ModelDir(x.model) == x.store.Dir {
+		dir = filepath.Join(parent, "..", x.suite.TwinName())
+	}
 	if !slices.ContainsFunc(x.cells, func(c *suite.Cell) bool { return c.Scenario.Mode != scenario.Sim }) || !store.IsStore(dir) {
 		return nil, nil, nil
 	}
 	catalog := *x.catalog
 	twin, err := openRecorded(&catalog, x.env, dir)
+	if err == nil && twin.model != x.model && slices.ContainsFunc(x.cells, usesModel) {
+		// Shaped links are compared only with a simulation of the same model version.
+		if dir = twin.store.ModelDir(cmp.Or(x.model, scenario.ModelVersion)); !store.IsStore(dir) {
+			return nil, nil, nil
+		}
+		twin, err = openRecorded(&catalog, x.env, dir)
+	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("simulated results for the comparison: %w", err)
 	}

@@ -20,6 +20,9 @@ func dryRun(w IO, x *opened, shard suite.Shard, rerun map[store.Status]bool) err
 	if err != nil {
 		return err
 	}
+	if err := x.explainReruns(w, due, why); err != nil {
+		return err
+	}
 	if w.JSON {
 		return w.json(statuses(due, why))
 	}
@@ -107,6 +110,9 @@ func SweepStatus(w IO, o SweepOptions) error {
 	if err != nil {
 		return err
 	}
+	if err := x.explainReruns(w, x.cells, list); err != nil {
+		return err
+	}
 	if err := writers(w, x.store); err != nil {
 		return err
 	}
@@ -143,6 +149,7 @@ func SweepIndex(w IO, path string) error {
 	if err != nil {
 		return err
 	}
+	noteOtherModels(w, st)
 	index := filepath.Join(st.Dir, "index.csv")
 	if w.JSON {
 		return w.json(struct {

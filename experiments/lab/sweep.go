@@ -251,7 +251,10 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 			return nil, err
 		}
 	}
-	due, _, _, err := x.due(shard, rerun)
+	due, why, _, err := x.due(shard, rerun)
+	if err == nil {
+		err = x.explainReruns(w, due, why)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -281,6 +284,9 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 	})
 	if err == nil {
 		rep.FaultNote = stats.FaultNote(x.catalog, rep.Groups, nil)
+		if x.suite.Document() != nil { // not after every stage of a tuning
+			noteOtherModels(w, x.store)
+		}
 	}
 	return rep, err
 }

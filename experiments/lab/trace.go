@@ -59,7 +59,7 @@ func (o *TraceOptions) runs(w IO) ([]traced, error) {
 			if len(set) > 0 {
 				return exit.Errorf(exit.Usage, "%s is a recorded cell, whose scenario is fixed; omit %s, or pass a scenario", cell, strings.Join(set, ", "))
 			}
-			_, t.s, err = readCell(t.catalog, cell)
+			_, t.s, err = readCell(w, t.catalog, cell)
 		} else if t.s, err = readScenario(cell, set); err == nil {
 			if o.Check || o.BlackBox || t.s.CheckOnly() {
 				t.catalog, t.title = explored(w), cmp.Or(t.s.Name, t.title)

@@ -17,6 +17,7 @@ import (
 
 	vm "github.com/VictoriaMetrics/metrics"
 
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/version"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
@@ -142,6 +143,8 @@ type State struct {
 	Release        string `json:"release,omitempty"`
 	Epoch          uint64 `json:"epoch"`
 	ClusterVersion uint32 `json:"cluster_version,omitempty"`
+	// ModelVersion is that of the binary's link shaper. Binaries of version 1 omit it.
+	ModelVersion int `json:"model_version,omitempty"`
 }
 
 // status serves State.
@@ -149,6 +152,7 @@ func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
 	view, primary, _ := m.stand.now()
 	st := State{View: view, Primary: int64(primary), Learns: m.stand.learning(), Behind: m.behind(), Height: m.height.Load(), Final: m.final.Load()}
 	going, at := m.network(), m.size.Load()
+	st.ModelVersion = scenario.ModelVersion
 	st.Unready = m.health.ready() != nil
 	st.Release, st.Epoch, st.ClusterVersion = version.Read().Version, at.epoch, at.version
 	st.Network, st.Topology, st.Faults = going.Revision, going.Topology, going.Faults

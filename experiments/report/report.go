@@ -287,6 +287,12 @@ func facts(records []*store.Record) []fact {
 	}{
 		{"Mode", func(m *store.Manifest) string { return m.Mode }},
 		{"Revision", func(m *store.Manifest) string { return m.Revision.String() + " (" + m.Revision.Source + ")" }},
+		{"Model version", func(m *store.Manifest) string {
+			if m.ModelVersion == 0 {
+				return "none"
+			}
+			return fmt.Sprint(m.ModelVersion)
+		}},
 		{"Version", func(m *store.Manifest) string { return m.Build.Version }},
 		{"Go", func(m *store.Manifest) string { return m.Build.Go + " " + m.Build.GOOS + "/" + m.Build.GOARCH }},
 		{"GOMAXPROCS", func(m *store.Manifest) string { return fmt.Sprint(m.Build.GOMAXPROCS) }},

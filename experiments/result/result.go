@@ -15,7 +15,7 @@ const Schema = 1
 type Result struct {
 	Schema     int    `json:"schema" doc:"version of this format"`
 	Cell       string `json:"cell" doc:"first 12 hex digits of config_hash"`
-	ConfigHash string `json:"config_hash" doc:"SHA-256 of the canonical scenario"`
+	ConfigHash string `json:"config_hash" doc:"SHA-256 of the canonical scenario and the model version"`
 	Mode       string `json:"mode" doc:"sim, local or cluster"`
 	Protocol   string `json:"protocol"`
 	// Compose is empty for a registered protocol.
@@ -29,6 +29,8 @@ type Result struct {
 	Costs     string  `json:"costs" doc:"CPU cost profile; none is a network-only model, real are real processes"`
 	Seed      int64   `json:"seed"`
 	DurationS Seconds `json:"duration_s" doc:"length of the measured window in seconds"`
+
+	ModelVersion int `json:"model_version,omitempty" doc:"version of the network and hardware model; absent for real processes on unshaped links, and in results of version 1"`
 
 	// OfferedTPS is the rate at which requests were intended in the window.
 	OfferedTPS    Fixed   `json:"offered_tps" doc:"requests per second intended in the window"`
@@ -355,7 +357,7 @@ func New(s *scenario.Scenario) *Result {
 	r := &Result{
 		Schema: Schema, Cell: s.ID(), ConfigHash: s.Hash(), Mode: s.Mode, Protocol: s.Protocol, N: s.N, F: s.F,
 		Clients: s.Clients, Workload: s.Workload.App, Load: s.Workload.Kind, Topology: s.Topology, Costs: s.Costs,
-		Seed: s.Seed, DurationS: Seconds(s.Window.Measure), Derived: s.Derived(),
+		Seed: s.Seed, DurationS: Seconds(s.Window.Measure), Derived: s.Derived(), ModelVersion: s.ModelVersion(),
 		Validity: Validity{Valid: true, GeneratorCPUPermille: -1, BottleneckPermille: -1},
 	}
 	for _, p := range s.Compose {

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/edgebft/edgebft/internal/strict"
@@ -35,12 +36,18 @@ func (s *Scenario) Canonical() ([]byte, error) {
 	return strict.Canonical(c)
 }
 
-// Hash is the full configuration hash: SHA-256 of the canonical form in hex. It
+// Hash is the full configuration hash: SHA-256 of the canonical form and the model version, in hex. It
 // panics on a scenario that was not resolved, which is a programming error.
-func (s *Scenario) Hash() string {
+func (s *Scenario) Hash() string { return s.HashAt(s.ModelVersion()) }
+
+// HashAt is Hash with another model version, for checking a recorded cell.
+func (s *Scenario) HashAt(modelVersion int) string {
 	b, err := s.Canonical()
 	if err != nil {
 		panic(err)
+	}
+	if modelVersion > 1 {
+		b = fmt.Appendf(b, "\nmodel %d", modelVersion)
 	}
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:])

@@ -4,6 +4,7 @@ package stats
 
 import (
 	"encoding/json"
+	"fmt"
 	"sort"
 	"strconv"
 	"strings"
@@ -22,7 +23,7 @@ type Group struct {
 	Scenario *scenario.Scenario
 	Records  []*store.Record
 
-	config string // the scenario without its seed
+	config string // the scenario without its seed, and the model version
 }
 
 // Groups puts repetitions together, in the order of store.Order. Records
@@ -46,7 +47,8 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		at := [2]string{r.Manifest.Run, r.Manifest.Cell}
 		nth := strconv.Itoa(copies[at])
 		copies[at]++
-		text += nth
+		model := fmt.Sprintf(" model %d ", r.Manifest.ModelVersion)
+		text += model + nth
 		if g := seen[text]; g != nil {
 			g.Records = append(g.Records, r)
 			continue
@@ -61,10 +63,10 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		if err != nil {
 			return nil, err
 		}
-		key := r.Manifest.Run + "\x00" + string(canonical) + nth
+		key := r.Manifest.Run + "\x00" + string(canonical) + model + nth
 		g := byKey[key]
 		if g == nil {
-			g = &Group{Run: r.Manifest.Run, Scenario: s, config: string(canonical)}
+			g = &Group{Run: r.Manifest.Run, Scenario: s, config: string(canonical) + model}
 			for _, a := range r.Manifest.Axes {
 				if a.Path != "seed" {
 					g.Axes = append(g.Axes, a)

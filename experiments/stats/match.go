@@ -69,6 +69,19 @@ func Match(a, b []*Group) Matching {
 			}
 		}
 	}
+	// Derived timeouts follow the model, and may have changed for some configurations only.
+	if len(a) > 0 && len(b) > 0 && a[0].Records[0].Manifest.ModelVersion != b[0].Records[0].Manifest.ModelVersion {
+		more, both := slices.Clone(fixed), slices.Concat(a, b)
+		for _, d := range differ {
+			derived := func(g *Group) bool { return g.Records[0].Result.Derived[d.Key] != "" }
+			if !slices.Contains(more, d.Key) && slices.ContainsFunc(both, derived) {
+				more = append(more, d.Key)
+			}
+		}
+		if p := pairUp(a, b, flat, more); len(p) > len(pairs) {
+			pairs, without = p, more
+		}
+	}
 	m := Matching{Pairs: pairs}
 	sort.Strings(without)
 	for _, key := range without {

@@ -10,6 +10,7 @@
 //	  cells/.tmp-<pid>-...-<host>/  cells that a process is writing
 //	  superseded/<cell-id>-<utc>/   earlier versions of re-run cells
 //	  index.csv index.bench         rebuilt from the cells
+//	  model-<n>/ index.model-<n>.csv  the suite, figures and index of cells of another model version
 //	results/latest -> <suite>
 //
 // Nothing is overwritten: a re-run moves the old cell to superseded first.

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"path/filepath"
 	"reflect"
@@ -80,7 +81,7 @@ var indexColumns = []indexColumn{
 }
 
 // laterColumns follow the columns of the axes, so that these keep the places that they had in earlier releases. The
-// last ones give the share of each kind of instance that the records have.
+// last ones give the share of each kind of instance that the records have, and the model version.
 func laterColumns(sorted []*Record) []indexColumn {
 	outcome := func(f func(*result.WorkloadOutcome) any) func(*Record) string {
 		return of(func(r *result.Result) any {
@@ -110,7 +111,16 @@ func laterColumns(sorted []*Record) []indexColumn {
 	for _, kind := range slices.Compact(kinds) {
 		columns = append(columns, indexColumn{kind + "_share", of(func(r *result.Result) any { return r.Share(kind) })})
 	}
-	return columns
+	// An index of version 1 keeps its bytes, because ARTIFACT.md publishes its checksum.
+	if !slices.ContainsFunc(sorted, func(r *Record) bool { return r.Manifest.ModelVersion > 1 }) {
+		return columns
+	}
+	return append(columns, indexColumn{"model_version", func(r *Record) string {
+		if r.Manifest.ModelVersion == 0 {
+			return ""
+		}
+		return strconv.Itoa(r.Manifest.ModelVersion)
+	}})
 }
 
 // sharedWith lists the further positions of a cell in its suite.
@@ -289,7 +299,7 @@ func benchName(s string) string {
 }
 
 // WriteIndex rebuilds index.csv and index.bench from the cells and returns the
-// records in the order of the index.
+// records in the order of the index. Cells that SplitByModel sets apart are listed in index.model-N.csv instead.
 func (s *Store) WriteIndex() ([]*Record, error) {
 	records, err := s.Records()
 	if err != nil {
@@ -299,11 +309,8 @@ func (s *Store) WriteIndex() ([]*Record, error) {
 		if s.meanwhile != nil {
 			s.meanwhile()
 		}
-		csv, err := IndexCSV(records)
+		current, err := s.writeIndexes(records)
 		if err != nil {
-			return nil, err
-		}
-		if err := errors.Join(Replace(filepath.Join(s.Dir, "index.csv"), csv), Replace(filepath.Join(s.Dir, "index.bench"), IndexBench(records))); err != nil {
 			return nil, err
 		}
 		// Another process may have recorded cells and written its index since these were read. The last
@@ -313,9 +320,26 @@ func (s *Store) WriteIndex() ([]*Record, error) {
 			return nil, err
 		}
 		if slices.Equal(records, now) {
-			Order(records)
-			return records, nil
+			Order(current)
+			return current, nil
 		}
 		records = now
 	}
+}
+
+// writeIndexes writes one index for each model version, and returns the records of index.csv.
+func (s *Store) writeIndexes(records []*Record) ([]*Record, error) {
+	writeCSV := func(name string, records []*Record) error {
+		csv, err := IndexCSV(records)
+		if err != nil {
+			return err
+		}
+		return Replace(filepath.Join(s.Dir, name), csv)
+	}
+	current, others := s.SplitByModel(records)
+	err := errors.Join(writeCSV("index.csv", current), Replace(filepath.Join(s.Dir, "index.bench"), IndexBench(current)))
+	for _, version := range slices.Sorted(maps.Keys(others)) {
+		err = errors.Join(err, writeCSV(fmt.Sprintf("index.model-%d.csv", version), others[version]))
+	}
+	return current, err
 }

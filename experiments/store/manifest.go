@@ -45,6 +45,10 @@ type Manifest struct {
 	Emulation  string              `json:"link_emulation"`
 	Scenario   json.RawMessage     `json:"scenario"`
 
+	// ModelVersion is scenario.ModelVersion of the program that ran the cell, or 0 if the cell does not depend on the
+	// model. Files of version 1 lack the key; reading fills it in.
+	ModelVersion int `json:"model_version,omitempty"`
+
 	// inputs are the files that the scenario names.
 	inputs map[string]*scenario.File
 }
@@ -68,6 +72,7 @@ func NewManifest(s *scenario.Scenario, suite string, axes []Axis, env *Environme
 	m := &Manifest{
 		Schema: ManifestSchema, Command: os.Args, Suite: suite, Cell: s.ID(), ConfigHash: s.Hash(), Axes: axes,
 		Seed: s.Seed, Mode: s.Mode, Repetition: 1, Revision: env.Revision, Build: env.Build, Host: env.Host, Emulation: "none", Scenario: text,
+		ModelVersion: s.ModelVersion(),
 	}
 	m.inputs = map[string]*scenario.File{TopologyInput: s.TopologyFile, CostsInput: s.CostsFile, TraceInput: s.Workload.TraceFile}
 	if m.Axes == nil {
@@ -97,6 +102,9 @@ func decodeManifest(data []byte) (*Manifest, error) {
 	}
 	if m.Schema != ManifestSchema {
 		return nil, fmt.Errorf("schema %d is not known; this program reads %d", m.Schema, ManifestSchema)
+	}
+	if m.ModelVersion == 0 && m.usesModel() {
+		m.ModelVersion = 1
 	}
 	return &m, nil
 }

@@ -45,6 +45,8 @@ func (s *Store) mergeSuite(from *Store) (differ bool, err error) {
 		return false, err
 	case ours == nil:
 		return false, s.WriteSuite(*theirs)
+	case ours.ModelVersion != theirs.ModelVersion && from.hasModel(theirs.ModelVersion):
+		return true, s.addModelDir(theirs)
 	}
 	return !reflect.DeepEqual(contents(ours), contents(theirs)), nil
 }

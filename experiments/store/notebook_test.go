@@ -86,7 +86,7 @@ sys.path.insert(0, "../../python")
 import edgebft
 df = edgebft.results(sys.argv[1])
 print(len(df), len(edgebft.results(sys.argv[1], usable=False)), len(edgebft.results(sys.argv[1] + "/..")))
-print(df.groupby("protocol")["workload.rate"].max().to_dict(), sorted(df["variant"]), df["suite"].unique(), df["run"].unique())
+print(df.groupby("protocol")["workload.rate"].max().to_dict(), sorted(df["variant"]), list(df["suite"].unique()), list(df["run"].unique()))
 print(df["throughput_tps"].dtype, df["latency_p50_ms"].gt(0).all(), df["n"].dtype)
 try:
     edgebft.results(sys.argv[1] + "/cells")
@@ -94,4 +94,20 @@ except FileNotFoundError as e:
     print("edgebft sweep" in str(e))
 `, st.Dir)
 	require.Equal(t, "3 4 3\n{'alpha': 2000, 'beta': 500} ['5ms', 'none', 'none'] ['suite'] ['']\nfloat64 True int64\nTrue\n", out)
+}
+
+func TestNotebooksWarnOfMixedModels(t *testing.T) {
+	testenv.Needs(t, "Python with pandas")
+	root := filepath.Dir(swept(t).Dir)
+	require.NoError(t, os.Mkdir(filepath.Join(root, "old"), 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(root, "old", "index.csv"), []byte("state,run,mode,topology\nok,,sim,lan\n"), 0o644))
+	out := python.Run(t, []string{"pandas"}, `
+import sys, warnings
+sys.path.insert(0, "../../python")
+import edgebft
+with warnings.catch_warnings(record=True) as caught:
+    edgebft.results(sys.argv[1])
+print([str(w.message) for w in caught])
+`, root)
+	require.Contains(t, out, "several model versions")
 }

@@ -96,7 +96,14 @@ func (r *Record) Scenario(c *scenario.Catalog) (*scenario.Scenario, error) {
 	if err := s.Resolve(&with); err != nil {
 		return nil, err
 	}
-	if h := s.Hash(); h != r.Manifest.ConfigHash {
+	version := r.Manifest.ModelVersion
+	if h := s.HashAt(version); h != r.Manifest.ConfigHash {
+		if !r.fits(scenario.ModelVersion) {
+			return nil, &CorruptError{
+				File: file, Fix: "check out revision " + r.Manifest.Revision.String(),
+				Reason: fmt.Sprintf("was recorded with model version %d, whose topology or profiles differ from those of version %d", version, scenario.ModelVersion),
+			}
+		}
 		return nil, &CorruptError{File: file, Reason: fmt.Sprintf("the scenario now hashes to %.12s, not %.12s: a file it names, a default or an option has changed", h, r.Manifest.ConfigHash), Fix: "check out revision " + r.Manifest.Revision.String()}
 	}
 	return s, nil

@@ -4,6 +4,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ type Suite struct {
 	// Cells are the ids of its cells and searches, nil in records of old versions. They identify the results
 	// of this suite also when a later version of the program expands it to other cells.
 	Cells []string
+	// ModelVersion is the model version of the program that expanded the suite; 0 means that of this program.
+	ModelVersion int
 }
 
 // suiteInputs is the form of the rest of a Suite on disk.
@@ -32,6 +35,8 @@ type suiteInputs struct {
 	Profile string            `json:"profile,omitempty"`
 	Files   map[string]string `json:"files"`
 	Cells   []string          `json:"cells"`
+	// ModelVersion is absent in version 1.
+	ModelVersion int `json:"model_version,omitempty"`
 }
 
 // Names of the files that hold a Suite.
@@ -40,9 +45,20 @@ const (
 	inputsFile = "suite.inputs.json"
 )
 
-// WriteSuite records the suite. An earlier version that differs is moved to superseded.
+// WriteSuite records the suite. An earlier version that differs is moved to superseded. A suite of another model
+// version is also kept in its ModelDir, with its figures and report.
 func (s *Store) WriteSuite(x Suite) error {
+	x.ModelVersion = cmp.Or(x.ModelVersion, scenario.ModelVersion)
+	// An unreadable suite is only superseded.
+	if old, err := s.ReadSuite(); err == nil && old != nil && old.ModelVersion != x.ModelVersion {
+		if err := s.retire(old); err != nil {
+			return err
+		}
+	}
 	in := suiteInputs{Schema: 1, Profile: x.Profile, Files: map[string]string{}, Cells: x.Cells}
+	if x.ModelVersion > 1 {
+		in.ModelVersion = x.ModelVersion
+	}
 	for name, f := range x.Files {
 		in.Files[name] = string(f.Data)
 	}
@@ -60,7 +76,8 @@ func (s *Store) WriteSuite(x Suite) error {
 			continue
 		}
 		if err == nil {
-			if err := s.supersede(path, f.name); err != nil {
+			// Another shard may have moved the file already.
+			if err := s.supersede(path, f.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}
@@ -73,7 +90,7 @@ func (s *Store) WriteSuite(x Suite) error {
 
 // ReadSuite returns the recorded suite; nil if there is none.
 func (s *Store) ReadSuite() (*Suite, error) {
-	var x Suite
+	x := Suite{ModelVersion: 1}
 	var err error
 	x.Text, err = os.ReadFile(filepath.Join(s.Dir, suiteFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -101,6 +118,7 @@ func (s *Store) ReadSuite() (*Suite, error) {
 		return nil, &CorruptError{File: path, Reason: err.Error(), Fix: "move it away; the next sweep of the suite writes it again"}
 	}
 	x.Files, x.Cells, x.Profile = make(map[string]*scenario.File, len(in.Files)), in.Cells, in.Profile
+	x.ModelVersion = max(in.ModelVersion, 1)
 	for name, text := range in.Files {
 		x.Files[name] = scenario.NewFile(name, path, []byte(text))
 	}

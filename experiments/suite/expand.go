@@ -49,6 +49,8 @@ type ListCell struct {
 	Shared   []scenario.Position `key:"shared" doc:"further runs and coordinates that have the same scenario"`
 	Auto     bool                `key:"auto" doc:"search for the saturation point"`
 	Scenario Base                `key:"scenario"`
+
+	ModelVersion int `key:"model_version" min:"0" doc:"model version that id belongs to, 1 if omitted; the id of an older version is replaced"`
 }
 
 // Label describes the cell by its coordinates.
@@ -298,7 +300,13 @@ func (e *expander) list() ([]*Cell, error) {
 		if err := e.add(cell, doc); err != nil {
 			return nil, err
 		}
-		if len(e.cells) > before && l.ID != "" && l.ID != cell.ID {
+		if l.ModelVersion > scenario.ModelVersion {
+			return nil, e.s.doc.Errorf(at+".model_version", "is %d, but this program has model version %d; run the "+
+				"program that expanded the suite", l.ModelVersion, scenario.ModelVersion)
+		}
+		// An id of an older model covers topologies and profiles that this program no longer has.
+		older := len(l.ID) == len(cell.ID) && l.ModelVersion < cell.Scenario.ModelVersion()
+		if len(e.cells) > before && !older && l.ID != "" && l.ID != cell.ID {
 			return nil, e.s.doc.Errorf(at+".id", "the scenario is cell %s, not %s; leave id out after a change", cell.ID, l.ID)
 		}
 	}
@@ -564,6 +572,7 @@ func (s *Suite) ExpandJSON(cells []*Cell) ([]byte, error) {
 		Shared   []scenario.Position `json:"shared,omitempty"`
 		Auto     bool                `json:"auto,omitempty"`
 		Scenario *scenario.Scenario  `json:"scenario"`
+		Model    int                 `json:"model_version,omitempty"`
 	}
 	out := struct {
 		Suite string   `json:"suite"`
@@ -575,7 +584,7 @@ func (s *Suite) ExpandJSON(cells []*Cell) ([]byte, error) {
 		if axes == nil {
 			axes = []scenario.Axis{}
 		}
-		out.Cells = append(out.Cells, listed{c.ID, c.Run, axes, c.Shared, c.Auto != nil, c.Scenario})
+		out.Cells = append(out.Cells, listed{c.ID, c.Run, axes, c.Shared, c.Auto != nil, c.Scenario, c.Scenario.ModelVersion()})
 	}
 	b, err := json.MarshalIndent(out, "", "  ")
 	if err != nil {

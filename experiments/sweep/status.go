@@ -17,10 +17,21 @@ import (
 
 // Statuses returns the statuses of cells, in their order. A search counts as recorded when all its probes are.
 func Statuses(cells []*suite.Cell, st *store.Store, env *store.Environment) ([]store.CellStatus, error) {
+	return statuses(cells, byID(st, env))
+}
+
+// lookup finds the record of a cell or probe.
+type lookup func(*suite.Cell) (store.CellStatus, error)
+
+func byID(st *store.Store, env *store.Environment) lookup {
+	return func(c *suite.Cell) (store.CellStatus, error) { return st.StatusIn(c.ID, c.Scenario.Hash(), env) }
+}
+
+func statuses(cells []*suite.Cell, find lookup) ([]store.CellStatus, error) {
 	out := make([]store.CellStatus, 0, len(cells))
 	for _, c := range cells {
 		if c.Auto == nil {
-			cs, err := st.StatusIn(c.ID, c.Scenario.Hash(), env)
+			cs, err := find(c)
 			if err != nil {
 				return nil, err
 			}
@@ -34,7 +45,7 @@ func Statuses(cells []*suite.Cell, st *store.Store, env *store.Environment) ([]s
 			if err != nil {
 				return false, err
 			}
-			ps, err := st.StatusIn(probe.ID, probe.Scenario.Hash(), env)
+			ps, err := find(probe)
 			if err != nil {
 				return false, err
 			}

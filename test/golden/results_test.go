@@ -7,7 +7,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,46 +18,32 @@ import (
 	"github.com/edgebft/edgebft/internal/testenv"
 )
 
-// TestResults opens the results that released revisions recorded: nothing is run again, and what is
-// drawn and printed has the old numbers.
+// TestResults opens the results that released revisions recorded: what is drawn
+// and printed has the old numbers.
 func TestResults(t *testing.T) {
 	each(t, "results/store.tar.zst", func(t *testing.T, archive string) {
 		t.Parallel()
 		dir := filepath.Join(unpack(t, archive), "store")
 		before := tables(t, dir)
 		require.NotEmpty(t, before)
-		for _, mode := range []string{"sim", "local"} {
-			var said struct {
-				Store string
-				Cells []struct {
-					State string
-					Ran   bool
-				}
-				Claims []struct{ Verdict string }
-				Report string
-			}
-			require.NoError(t, json.Unmarshal([]byte(edgebft(t, dir, "sweep", "tiny-suite.yaml", "--mode", mode, "--results", "results", "--json")), &said))
-			require.Len(t, said.Cells, 4)
-			for _, c := range said.Cells {
-				require.Equal(t, "ok", c.State)
-				require.False(t, c.Ran, "a recorded cell was run again")
-			}
-			require.Equal(t, "holds", said.Claims[0].Verdict)
-			require.FileExists(t, filepath.Join(dir, said.Report))
-			for _, name := range []string{"tput-latency.svg", "latency-cdf.pdf"} {
-				require.FileExists(t, filepath.Join(dir, said.Store, "figures", name))
-			}
-			edgebft(t, dir, "sweep", "index", said.Store)
-			edgebft(t, dir, "plot", said.Store, "--format", "png")
-			edgebft(t, dir, "report", said.Store, "--artifact")
-			edgebft(t, dir, "compare", said.Store, said.Store, "--fail-on-regression")
+		for _, store := range []string{"results/tiny", "results/tiny-local"} {
+			edgebft(t, dir, "sweep", "index", store)
+			edgebft(t, dir, "plot", store, "--format", "png")
+			edgebft(t, dir, "report", store)
+			edgebft(t, dir, "report", store, "--artifact")
+			require.Contains(t, edgebft(t, dir, "compare", store, store, "--fail-on-regression"), "holds in both")
+			page, err := os.ReadFile(filepath.Join(dir, store, "ARTIFACT.md"))
+			require.NoError(t, err)
+			require.Contains(t, string(page), "4 of 4 cells are fine")
 		}
+		ran, _ := resume(t, dir, "tiny-suite.yaml", "--mode", "local")
+		require.Zero(t, ran, "real processes on unshaped links do not depend on the model")
 		requireSameTables(t, before, tables(t, dir))
 	})
 }
 
 // TestMarketplaceResults opens recorded marketplace cells on a slow topology: they are drawn and reported with the old
-// numbers. A new run of their suite derives timeouts and so has other cells; with timing: fixed it finds the old ones.
+// numbers. Their profiles and derived timeouts have changed since.
 func TestMarketplaceResults(t *testing.T) {
 	each(t, "results/market.tar.zst", func(t *testing.T, archive string) {
 		dir := filepath.Join(unpack(t, archive), "store")
@@ -82,17 +70,66 @@ func TestMarketplaceResults(t *testing.T) {
 		}
 		requireSameTables(t, before, after)
 
-		suite, err := os.ReadFile(filepath.Join(dir, "market-suite.yaml"))
+		page, err := os.ReadFile(filepath.Join(dir, store, "report.html"))
 		require.NoError(t, err)
-		fixed := strings.Replace(string(suite), "base:\n", "base:\n  timing: fixed\n", 1)
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "fixed.yaml"), []byte(fixed), 0o644))
-		var swept struct{ Cells []struct{ Ran bool } }
-		require.NoError(t, json.Unmarshal([]byte(edgebft(t, dir, "sweep", "fixed.yaml", "--results", "results", "--json")), &swept))
-		require.Len(t, swept.Cells, len(index))
-		for _, c := range swept.Cells {
-			require.False(t, c.Ran, "a recorded cell was run again")
-		}
+		require.NotContains(t, string(page), "not run yet")
+		due := edgebft(t, dir, "sweep", "market-suite.yaml", "--dry-run", "--json")
+		require.Equal(t, len(index), strings.Count(due, "recorded with model version 1"))
 	})
+}
+
+// TestResumeWithNewModel resumes a sweep of model version 1 in two parts. Both versions stay usable and apart.
+func TestResumeWithNewModel(t *testing.T) {
+	each(t, "results/store.tar.zst", func(t *testing.T, archive string) {
+		t.Parallel()
+		dir := filepath.Join(unpack(t, archive), "store")
+		store := filepath.Join(dir, "results", "tiny")
+		old := filepath.Join(store, "model-1")
+		before := map[string][]map[string]string{}
+		for path, rows := range tables(t, store) {
+			before[strings.Replace(path, store, old, 1)] = rows
+		}
+		for i, where := range []string{"seed=1", "seed=1,2"} {
+			ran, log := resume(t, dir, "tiny-suite.yaml", "--where", where)
+			require.Equal(t, 2, ran)
+			require.Contains(t, log, "2 cells need a rerun for that reason, and 0 are new")
+			require.Contains(t, log, "4 cells of model version 1 are kept")
+			index := tables(t, store)[filepath.Join(store, "index.csv")]
+			require.Equal(t, slices.Repeat([]string{"2;"}, 2*(i+1)), project(index, []string{"model_version"}))
+		}
+		requireSameTables(t, before, tables(t, old))
+		for path, caption := range map[string]string{old: "Model version 1.", store: "Model version 2."} {
+			edgebft(t, dir, "sweep", "index", path)
+			edgebft(t, dir, "plot", path, "--format", "svg")
+			edgebft(t, dir, "report", path)
+			page, err := os.ReadFile(filepath.Join(path, "report.html"))
+			require.NoError(t, err)
+			require.Contains(t, string(page), caption)
+		}
+		requireSameTables(t, before, tables(t, old))
+		require.Contains(t, edgebft(t, dir, "compare", old, store), "A has model version 1 and B has model version 2")
+	})
+}
+
+// resume runs a sweep, and returns the number of cells that ran and the standard error.
+func resume(t *testing.T, dir string, args ...string) (ran int, log string) {
+	cmd := exec.Command(testenv.Program(t, "edgebft"), append([]string{"sweep", "--json"}, args...)...)
+	var stderr strings.Builder
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	out, err := cmd.Output()
+	require.NoError(t, err, stderr.String())
+	var swept struct {
+		Cells  []struct{ Ran bool }
+		Report string
+	}
+	require.NoError(t, json.Unmarshal(out, &swept))
+	require.FileExists(t, filepath.Join(dir, swept.Report))
+	for _, c := range swept.Cells {
+		if c.Ran {
+			ran++
+		}
+	}
+	return ran, stderr.String()
 }
 
 // project returns the values of some columns, one string for each row.

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/scenario"
+)
+
+func TestShaperOfAnotherModelIsDetected(t *testing.T) {
+	replicas := []Status{{Said: node.State{Topology: "wan", ModelVersion: scenario.ModelVersion}}, {Replica: 1, State: "down"}}
+	require.Empty(t, describeOtherShaper(replicas))
+	replicas = append(replicas, Status{Replica: 2, Said: node.State{Topology: "wan"}})
+	require.Contains(t, describeOtherShaper(replicas), "replica 2 shapes links with model version 1")
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+)
+
+// usesModel reports whether the recorded scenario was simulated or ran on shaped links.
+func (m *Manifest) usesModel() bool {
+	var s struct{ Topology string }
+	return json.Unmarshal(m.Scenario, &s) == nil && (&scenario.Scenario{Mode: m.Mode, Topology: s.Topology}).ModelVersion() > 0
+}
+
+// fits reports whether a record may be combined with results of a model version.
+func (r *Record) fits(version int) bool {
+	return r.Manifest.ModelVersion == 0 || r.Manifest.ModelVersion == version
+}
+
+// SplitByModel separates the records that the directory shows from those of other model versions, by version. A
+// directory shows the version of its suite or, without a suite, the newest one. Records that do not depend on the
+// model are always shown.
+func (s *Store) SplitByModel(records []*Record) (current []*Record, others map[int][]*Record) {
+	version := 0
+	for _, r := range records {
+		version = max(version, r.Manifest.ModelVersion)
+	}
+	if x, err := s.ReadSuite(); err == nil && x != nil { // commands that need the suite report the error
+		version = x.ModelVersion
+	}
+	others = map[int][]*Record{}
+	for _, r := range records {
+		if r.fits(version) {
+			current = append(current, r)
+		} else {
+			others[r.Manifest.ModelVersion] = append(others[r.Manifest.ModelVersion], r)
+		}
+	}
+	return current, others
+}
+
+// Readable returns the recorded cells that can be read. It serves notices that a corrupt cell must not prevent; results
+// come from Records, which reports such a cell.
+func (s *Store) Readable() []*Record {
+	ids, _ := s.ids()
+	var records []*Record
+	for _, id := range ids {
+		if r, err := s.Read(id); err == nil {
+			records = append(records, r)
+		}
+	}
+	return records
+}
+
+func (s *Store) hasModel(version int) bool {
+	return slices.ContainsFunc(s.Readable(), func(r *Record) bool { return r.Manifest.ModelVersion == version })
+}
+
+// ModelDir returns the result directory that shows this store's cells of another model version. It has its own suite
+// and figures, and shares the cells through a symbolic link.
+func (s *Store) ModelDir(version int) string {
+	return filepath.Join(s.Dir, "model-"+strconv.Itoa(version))
+}
+
+// addModelDir creates the ModelDir of a suite unless it exists. Several shards may do so at the same time.
+func (s *Store) addModelDir(x *Suite) (err error) {
+	dir, tmp := s.ModelDir(x.ModelVersion), filepath.Join(s.Dir, tmpName())
+	if err := os.Mkdir(tmp, 0o755); err != nil {
+		return failed(err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(tmp)) }()
+	if err := os.Symlink(filepath.Join("..", cellsDir), filepath.Join(tmp, cellsDir)); err != nil {
+		return failed(err)
+	}
+	if err := At(tmp).WriteSuite(*x); err != nil {
+		return err
+	}
+	if err := os.Rename(tmp, dir); err != nil && !IsStore(dir) {
+		return failed(err)
+	}
+	return syncDir(s.Dir)
+}
+
+// retire moves the files that were made from a suite's cells to its ModelDir, before a suite of another model version
+// replaces it.
+func (s *Store) retire(x *Suite) error {
+	if !s.hasModel(x.ModelVersion) {
+		return nil
+	}
+	if err := s.addModelDir(x); err != nil {
+		return err
+	}
+	for _, name := range []string{"figures", "report.html", "ARTIFACT.md", "index.csv", "index.bench"} {
+		from, to := filepath.Join(s.Dir, name), filepath.Join(s.ModelDir(x.ModelVersion), name)
+		_, err := os.Lstat(to)
+		if err == nil {
+			err = s.supersede(from, name)
+		} else {
+			err = os.Rename(from, to)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sweep
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/strict"
+)
+
+// Counterparts returns Statuses and Positions for records of another model version in st, whose ids this program cannot
+// compute. A record stands for the cell with the same scenario or, because derived timeouts follow the model, at the
+// same position of the suite. ids, if not nil, are the cells of the recorded suite; other records can only be probes.
+func Counterparts(
+	cells []*suite.Cell, st *store.Store, env *store.Environment, catalog *scenario.Catalog, records []*store.Record, ids []string,
+) ([]store.CellStatus, map[string][]scenario.Position, error) {
+	listed, ordinary := map[string]bool{}, map[*suite.Cell]bool{}
+	for _, id := range ids {
+		listed[id] = true
+	}
+	for _, c := range cells {
+		ordinary[c] = true
+	}
+	candidates := indexCandidates(records, catalog)
+	positions := map[string][]scenario.Position{}
+	list, err := statuses(cells, func(c *suite.Cell) (store.CellStatus, error) {
+		found := slices.Clone(candidates[c.ID])
+		for _, p := range c.Positions() {
+			found = append(found, candidates[positionKey(p, c.Scenario.Seed, c.Scenario.Window.Measure)]...)
+		}
+		for _, m := range found {
+			if ids == nil || listed[m.Cell] || !ordinary[c] {
+				positions[m.Cell] = append(positions[m.Cell], c.Positions()...)
+				return st.StatusIn(m.Cell, m.ConfigHash, env)
+			}
+		}
+		return store.CellStatus{ID: c.ID, Status: store.Missing}, nil
+	})
+	return list, positions, err
+}
+
+// indexCandidates indexes records, newest first, by their positions and by the id that their scenario has now.
+func indexCandidates(records []*store.Record, catalog *scenario.Catalog) map[string][]*store.Manifest {
+	records = slices.Clone(records)
+	slices.SortStableFunc(records, func(a, b *store.Record) int { return strings.Compare(b.Manifest.StartUTC, a.Manifest.StartUTC) })
+	index := map[string][]*store.Manifest{}
+	for _, r := range records {
+		m := r.Manifest
+		s, err := scenario.Parse(r.Dir, m.Scenario, scenario.AsRecorded)
+		if err != nil {
+			continue // no cell of this program has such a scenario
+		}
+		for _, p := range append([]scenario.Position{{Run: m.Run, Axes: m.Axes}}, m.Shared...) {
+			key := positionKey(p, m.Seed, s.Window.Measure)
+			index[key] = append(index[key], m)
+		}
+		if s.Resolve(catalog) == nil {
+			id := s.ID()
+			index[id] = append(index[id], m)
+		}
+	}
+	return index
+}
+
+// positionKey includes the window, which usually distinguishes the profiles of a suite.
+func positionKey(p scenario.Position, seed int64, window strict.Duration) string {
+	axes := slices.DeleteFunc(slices.Clone(p.Axes), func(a scenario.Axis) bool { return a.Path == "seed" })
+	return fmt.Sprintf("%q %q %d %d", p.Run, axes, seed, window)
+}
