@@ -90,10 +90,12 @@ type Channel[P Packet] struct {
 
 	state      state
 	until      int64 // when the medium is released; in state idle, when the first slot begins
-	slots      int64 // idle slots before until
+	slots      int64 // backoff slots counted before until
 	contenders container.Heap[*radio[P]]
 	senders    []*radio[P]
 	received   []P
+	// afterAggregate is set if the last transmission delivered several packets.
+	afterAggregate bool
 
 	neighbourAt    int64
 	neighbourDraws uint64
@@ -140,8 +142,12 @@ func (c *Channel[P]) Downlink(now int64, to *Station[P], p P) bool {
 func (c *Channel[P]) enqueue(now int64, r *radio[P], q *container.FIFO[queued[P]], p P) {
 	if r.queues.Len() == 0 {
 		c.count(now)
-		if r.due <= c.slotsAt(now) {
-			c.backOff(r, c.slotsAt(now+aifs))
+		switch {
+		case r.due > c.slotsAt(now): // the backoff after the radio's last transmission is still running
+		case c.findsBusy(now):
+			c.backOff(r, c.slots)
+		default: // no backoff: transmit in the next slot, once the medium has been idle for AIFS
+			r.due = c.slotsAt(now + slotTime)
 		}
 		c.contenders.Push(r.due, r)
 	}
@@ -149,6 +155,13 @@ func (c *Channel[P]) enqueue(now int64, r *radio[P], q *container.FIFO[queued[P]
 		r.queues.Push(c.order, q)
 	}
 	q.Push(queued[P]{p, c.order})
+}
+
+// findsBusy reports whether a packet that is queued now finds the medium busy. A receiver obtains the first packets of
+// an aggregate while the rest is still on the air, whereas Advance delivers them all at its end. The packets that they
+// cause, which are queued in the following AIFS, therefore count as queued during the aggregate.
+func (c *Channel[P]) findsBusy(now int64) bool {
+	return c.state != idle || c.afterAggregate && now < c.until
 }
 
 // slotsAt returns the number of idle slots up to a time, if the state does not change before.
@@ -192,6 +205,7 @@ func (c *Channel[P]) Advance(now int64) {
 	c.count(now)
 	c.slots = c.slotsAt(now)
 	c.endTransmission()
+	c.afterAggregate = len(c.received) > 1
 	switch {
 	case c.neighbourAt <= now: // neighbours always win, so that they get their share at any load
 		c.state, c.until = yielding, now+neighbourBurst
@@ -227,6 +241,8 @@ func (c *Channel[P]) beginTransmission() int64 {
 		}
 		longest = max(longest, bytes)
 	}
+	// Under EDCA the other radios decrement their counters at this slot boundary too, before they sense the transmission.
+	c.slots++
 	return c.spec.Preamble + longest*8e9/c.spec.Rate + blockAck
 }
 
