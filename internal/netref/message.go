@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package netref
+
+import (
+	"errors"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// kind determines the reaction to a message.
+type kind uint8
+
+const (
+	part    kind = iota // precedes the last message of a request, and is ignored
+	request             // is answered with a reply
+	batch               // is passed along a chain, whose last host replies to the first
+	reply               // completes an operation, once all targets have replied
+	vote                // completes a round, once all other hosts have voted
+	sample              // completes an operation on arrival
+)
+
+const (
+	messageTag protocols.Tag = 0x7f00
+	// The simulator wraps frames in TLS 1.3 records.
+	tlsRecord, tlsOverhead = 16 << 10, 22
+	// minMessageSize leaves room for the frame header and the TLS overhead.
+	minMessageSize = 40
+)
+
+// message is passed by reference. Its encoding only determines its size.
+type message struct {
+	kind  kind
+	size  int // bytes written to TCP
+	seq   int // number of the operation at its source
+	began protocols.Time
+}
+
+func (*message) Tag() protocols.Tag { return messageTag }
+
+// Msgsize subtracts the framing that the simulator adds, because the references have none.
+func (m *message) Msgsize() int {
+	records := 1 + (m.size-1)/(tlsRecord+tlsOverhead)
+	return m.size - records*tlsOverhead - protocols.FrameSize("", 0, protocols.SealNone)
+}
+
+func (m *message) MarshalMsg(dst []byte) ([]byte, error) {
+	return append(dst, make([]byte, m.Msgsize())...), nil
+}
+
+func (*message) UnmarshalMsg([]byte) ([]byte, error) { return nil, errors.ErrUnsupported }
+
+var messageTable = protocols.NewMessageTable([]protocols.MessageType{{
+	Tag: messageTag, Name: "TRAFFIC", Class: protocols.ClassOrder, Seal: protocols.SealNone,
+	New: func() protocols.WireMessage { return new(message) },
+}})

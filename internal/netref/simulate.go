@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package netref
+
+import (
+	"context"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// minMeasure extends the short windows of the ns-3 rows, so that the simulated side adds little noise.
+	minMeasure = 10 * time.Second
+	// pollInterval is the virtual time between checks for cancellation.
+	pollInterval = 50 * time.Millisecond
+	// privateQueue bounds the queues of a private link, in bytes.
+	privateQueue = 64 << 20
+)
+
+// meter accumulates the operations that complete after the warm-up.
+type meter struct {
+	warmup     protocols.Time
+	from, to   protocols.Time // the last completions of the warm-up and of the run
+	operations int
+	latency    time.Duration // sum
+	overflow   bool
+}
+
+func (m *meter) record(began, now protocols.Time) {
+	if now < m.warmup {
+		m.from = now
+		return
+	}
+	m.to = now
+	m.operations++
+	m.latency += now.Sub(began)
+}
+
+// simulate returns the simulator's counterpart of r.Reference.
+func (r *Row) simulate(ctx context.Context, seed uint64) (float64, error) {
+	m := &meter{warmup: protocols.Time(r.Warmup)}
+	sim, err := r.assemble(seed, m)
+	if err != nil {
+		return 0, err
+	}
+	end := r.Warmup + max(r.Measure, minMeasure)
+	for now := time.Duration(0); now < end && !m.overflow; now += pollInterval {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
+		if err := sim.Run(protocols.Time(min(now+pollInterval, end))); err != nil {
+			return 0, err
+		}
+	}
+	switch {
+	case m.overflow:
+		return 0, exit.Errorf(exit.Usage, "%s: a send queue overflowed; lower size, count or window, or raise pause_ms", r.Origin)
+	case m.operations == 0:
+		return 0, exit.Errorf(exit.Usage, "%s: no operation completed in the measured %v; raise measure_ms", r.Origin, end-r.Warmup)
+	case r.Pause > 0:
+		return 1000 * m.latency.Seconds() / float64(m.operations), nil
+	}
+	return float64(m.operations) / m.to.Sub(m.from).Seconds(), nil
+}
+
+// assemble builds the hosts of a row, followed by the wired host that receives uploads. No host has CPU or bus costs.
+func (r *Row) assemble(seed uint64, m *meter) (*netsim.Sim, error) {
+	top, err := r.topology()
+	if err != nil {
+		return nil, err
+	}
+	sim, err := netsim.New(netsim.Config{Seed: seed, Table: messageTable, Topology: top, Transport: netsim.TCP, NoRing: true})
+	if err != nil {
+		return nil, err
+	}
+	p, wired := patterns[r.Pattern], r.N+r.Clients
+	for i := range wired + 1 {
+		n := &node{row: r, meter: m, self: i, kind: p.kind}
+		var spec netsim.HostSpec
+		if i == wired {
+			spec.Link = &top.Places[0].Link
+		} else {
+			n.targets = p.targets(r, i)
+		}
+		host, err := sim.AddHost(spec)
+		if err != nil {
+			return nil, err
+		}
+		lanes := func() []protocols.Node { return []protocols.Node{n} }
+		if _, err := sim.AddNode(netsim.NodeSpec{ID: protocols.NodeID(i), Host: host, New: lanes}); err != nil {
+			return nil, err
+		}
+	}
+	return sim, nil
+}
+
+func (r *Row) topology() (*topology.Topology, error) {
+	if r.Link != privateLink {
+		return topology.Load(r.Link)
+	}
+	// The reference link serialises each packet once, so only the uplink has a rate.
+	return &topology.Topology{
+		Name:   privateLink,
+		Places: []topology.Place{{Name: "hosts", Link: topology.Link{Up: r.Rate, Queue: privateQueue}}},
+		Paths:  [][]topology.Path{{{Floor: int64(r.RTT / 2), LossPPM: r.LossPPM}}},
+	}, nil
+}
