@@ -57,7 +57,7 @@ var layers = []layer{
 	{"rbft", protocolRooms, []string{msgp}},
 	{"xpaxos", protocolRooms, []string{msgp}},
 	{"pag", append([]string{"internal/undo", "internal/follow"}, protocolRooms...), []string{msgp, "github.com/gtank/ristretto255"}},
-	{"netsim", []string{"internal/jitter", "protocols", "protocols/auth", "internal/strict", "internal/cgroup", "internal/clienttap", "internal/bls", "internal/edverify"}, []string{msgp, "github.com/anishathalye/porcupine", "github.com/klauspost/compress", "go.yaml.in/yaml/v3"}},
+	{"netsim", []string{"protocols", "protocols/auth", "internal/jitter", "internal/strict", "internal/cgroup", "internal/clienttap", "internal/bls", "internal/edverify"}, []string{msgp, "github.com/anishathalye/porcupine", "github.com/klauspost/compress", "go.yaml.in/yaml/v3"}},
 	{"nettcp", []string{"internal/jitter", "protocols", "protocols/auth", "internal/disk", "internal/sockets", "internal/edverify"}, nil},
 	{"workloads", []string{"internal/canonical", "protocols", "internal/undo", "internal/csvtable"}, []string{msgp, "go.yaml.in/yaml/v3", "filippo.io/edwards25519"}},
 	{"workloads/market/founding", []string{"workloads/...", "internal/strict"}, []string{"go.yaml.in/yaml/v3"}},
