@@ -20,6 +20,7 @@ import (
 type crowd struct {
 	most    int                // clients that get the history before the others, or next
 	named   []protocols.NodeID // clients that are in it and do not wait
+	first   protocols.NodeID   // in scattered order, of the named clients and those that have asked; 0 is none
 	told    map[protocols.NodeID]struct{}
 	waiting map[protocols.NodeID]struct{}
 	wait    time.Duration  // until the next ones get it
@@ -54,6 +55,9 @@ func (x *Replica) gather(h *History) *crowd {
 	slices.SortFunc(ids, scattered)
 	ids = slices.Compact(ids)
 	c.named = slices.Clone(ids[:min(len(ids), scaled(firstTold))])
+	if len(ids) > 0 {
+		c.first = ids[0]
+	}
 	return c
 }
 
@@ -65,7 +69,13 @@ func (c *crowd) defers(x *Replica, to protocols.NodeID, f *former) bool {
 	if !c.thin && len(c.told) > 0 && protocols.QueueDelay(x.env, to) > 0 {
 		c.thin, c.most, c.named = true, 1, c.named[:min(len(c.named), thinTold)]
 	}
-	if !protocols.PointsOf(x.env).Hit(&pointCrowd) && (len(c.told) < c.most || slices.Contains(c.named, to)) {
+	// Diverged histories may name different clients, and none of these would collect 2f+1 ABORTs. All replicas serve the
+	// client that is first in scattered order. Of c clients, about ln c are the first one so far when they ask.
+	leads := f.Instance == x.number && !x.kindOf(f.Instance).Final && (c.first == 0 || scattered(to, c.first) < 0)
+	if leads {
+		c.first = to
+	}
+	if !protocols.PointsOf(x.env).Hit(&pointCrowd) && (len(c.told) < c.most || slices.Contains(c.named, to) || leads) {
 		delete(c.waiting, to)
 		c.told[to] = struct{}{}
 		return false

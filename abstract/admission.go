@@ -93,11 +93,18 @@ func (x *Replica) dissolve() {
 	default:
 		x.lobby.group = minAdmitted
 	}
-	if x.stopped {
+	if x.stopped || x.overcrowded() {
 		x.armLobby()
 	} else {
 		x.admit()
 	}
+}
+
+// overcrowded reports whether the current instance tolerates no contention, and more clients wait than any instance admits
+// at once. Trying it would only produce a long abort history.
+func (x *Replica) overcrowded() bool {
+	kind := x.kindOf(x.number)
+	return !kind.Final && !kind.Queues && len(x.lobby.order) > maxAdmitted
 }
 
 // admit tells the oldest clients of the lobby of the current instance.

@@ -195,6 +195,9 @@ func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
 		} else if instance < x.number {
 			x.redirect(to)
 		}
+	case instance+1 < x.provenInstance() && len(x.lobby.order) > 0:
+		// f+1 correct replicas are past that instance, so HERE suffices. Proofs for many clients would fill the network.
+		x.redirect(to)
 	case instance < x.provenInstance():
 		x.sendProof(to)
 	}
@@ -258,6 +261,9 @@ func (x *Replica) begins(proof []Abort) {
 	x.slot().Begin(false)
 	x.dissolve()
 	x.save()
+	if x.overcrowded() {
+		x.Stop(Panicked)
+	}
 }
 
 func (x *Replica) announce() {

@@ -4,6 +4,7 @@ package rbft
 
 import (
 	"bytes"
+	"time"
 
 	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
@@ -14,12 +15,14 @@ import (
 // of them agree on.
 //
 // Nodes cannot refuse what is queued on the path to them, so the client limits its open requests as TCP limits its
-// segments: a request whose probes go unanswered halves the limit, and any other raises it by one if more are waiting.
+// segments: a request whose probes go unanswered halves the limit, and one that is answered within half of client_timeout
+// raises it by one if more are waiting. On a shared channel, a longer backlog would take airtime from its own ordering.
 // A master that is only slow does not lower the limit, since the nodes still answer probes.
 type client struct {
-	cfg    *protocols.Config
-	env    protocols.Env
-	quorum int
+	cfg     *protocols.Config
+	env     protocols.Env
+	quorum  int
+	timeout time.Duration // option client_timeout
 
 	counter uint64 // incarnation in the upper half
 	oldest  uint64 // no request below it is open
@@ -35,6 +38,7 @@ type asked struct {
 	message *Signed
 	replies []answer // per node
 	retry   *probe.Retry
+	sentAt  protocols.Time
 	resent  int
 	late    bool // it has lowered the limit
 }
@@ -54,7 +58,7 @@ const initialLimit = 2
 const Outstanding = 64
 
 func newClient(c *protocols.Config) *client {
-	return &client{cfg: c, quorum: protocols.WeakQuorum(c.F), open: make(map[uint64]*asked), limit: initialLimit}
+	return &client{cfg: c, quorum: protocols.WeakQuorum(c.F), timeout: c.Options.Duration("client_timeout"), open: make(map[uint64]*asked), limit: initialLimit}
 }
 
 // Start implements protocols.Node.
@@ -91,7 +95,7 @@ func (x *client) send() {
 		q := x.queue[0]
 		x.queue = x.queue[1:]
 		t := q.message.Request.Timestamp
-		x.open[t] = q
+		x.open[t], q.sentAt = q, x.env.Now()
 		x.env.Multicast(x.cfg.Replicas, q.message)
 		q.retry = x.takeRetry()
 		q.retry.Start(t, protocols.Nobody, smr.SendTime(len(q.message.Request.Op)))
@@ -105,9 +109,8 @@ func (x *client) takeRetry() *probe.Retry {
 		x.idle = x.idle[:n-1]
 		return r
 	}
-	timeout := x.cfg.Options.Duration("client_timeout")
 	r := probe.NewRetry(x.env, probe.Config{
-		Replicas: x.cfg.Replicas, Timeout: timeout, Max: max(timeout, x.cfg.Options.Duration("client_timeout_max")),
+		Replicas: x.cfg.Replicas, Timeout: x.timeout, Max: max(x.timeout, x.cfg.Options.Duration("client_timeout_max")),
 		Need: x.quorum, Reports: true, Timer: timerClient,
 	})
 	return &r
@@ -147,7 +150,7 @@ func (x *client) onReply(r *protocols.Reply) {
 	}
 	q.retry.Stop(true)
 	x.idle = append(x.idle, q.retry)
-	if !q.late && len(x.queue) > 0 {
+	if !q.late && len(x.queue) > 0 && x.env.Now().Sub(q.sentAt) < x.timeout/2 {
 		x.limit = min(x.limit+1, window)
 	}
 	delete(x.open, r.Timestamp)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -91,8 +92,11 @@ func TestKauriServesAllClientsOneTimeoutAfterACrash(t *testing.T) {
 // The queue at the primary takes minutes to send, while probes return within seconds.
 func TestZLightDoesNotAbortWhileLargeRequestsAreSent(t *testing.T) {
 	got := stressed(t, "zlight", "topology: nb-iot, clients: 16, timing: fixed, workload: {request_bytes: 17kB, timeout: 1h}",
-		"window: {warmup: 20m, measure: 2h, cooldown: 0s}")
+		"window: {warmup: 40m, measure: 2h, cooldown: 0s}")
 	require.Greater(t, got.Committed, int64(295), "the link carries 327")
+	for _, s := range got.Switches {
+		require.Less(t, time.Duration(s.AtS), 40*time.Minute, "only while the timeouts adapt")
+	}
 }
 
 // The tail fills its own link, so that its answers come later and later. The clients must not get used to that.
