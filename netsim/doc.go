@@ -12,8 +12,7 @@
 // process, a step is one handler call on a lane, and a post is a message between lanes. Admission is the verification
 // of an incoming message's seal (its MAC or signature) and of its authenticated parts.
 //
-// The simulator is not a network emulator: no packets, routers or sockets are simulated, only the factors that
-// determine the performance and the schedules of replication protocols. Scenario files, command line and statistics
+// The transports Stream and Datagram move whole messages; TCP moves packets. Scenario files, command line and statistics
 // are in the packages below experiments.
 //
 // # Message costs
@@ -41,6 +40,18 @@
 // processes on it. On a host with one core, or without costs, admission is part of the step that handles the message.
 // On a multi-core host, admission runs on the least busy core (the lowest index on ties) before the message enters its
 // lane, and preserves the order per sender and traffic class.
+//
+// # Packets
+//
+// With Transport TCP, packets replace the stages egress, path and ingress:
+//
+//	flow.go      messages as bytes of a connection, written when their step ends; internal/tcp has window and recovery
+//	port.go      which connection of a host sends next, by Config.Sched; protocols.QueueDelay from the real queues
+//	packet.go    the route of a packet: uplink, bus, channel, path, channel, bus, downlink
+//	channel.go   stations and their buses; internal/wifi has contention and aggregation
+//
+// A message departs, and meets link faults, when its first byte enters a segment. Only loss faults act on packets. After
+// such a fault, a connection keeps its reduced window but not its backoff.
 //
 // # Waking
 //
@@ -157,14 +168,19 @@
 //     process.
 //   - The trace ring buffer holds RingRecords records, about 12 MB.
 //   - With up to 4,096 processes, connections with jitter take 8 bytes per process pair and traffic class. Larger runs
-//     keep state only for messages in flight. TCP and lossy paths take one entry per connection used.
+//     keep state only for messages in flight. Lossy datagram paths take one entry per process pair used.
+//   - TCP takes about 1 kB per connection ever opened, and has at most 4 MiB in flight in each direction. Packets that
+//     exceed the queue of a downlink, bus or access point are dropped and retransmitted.
 //
 // Nodes declare their own memory bounds, and violations are reported to observers (Config.BoundsEvery).
 //
 // # Randomness
 //
 // Every random number for the network and for faults is a pure function of seed, purpose, source, destination and the
-// source's counter: an additional message does not change any other random draw. Whether a failpoint (Config.Points)
+// source's counter: an additional message does not change any other random draw. Jitter is keyed by the two hosts and the
+// time instead, unless the topology sets IndependentJitter, and backoff by the radio and its attempt.
+//
+// Whether a failpoint (Config.Points)
 // fires depends on its name, the node and how often that node has reached it. Env.Rand is an ordinary stream per lane,
 // path and incarnation.
 //

@@ -26,11 +26,10 @@ type flow struct {
 	arrived  int64
 	tail     *packet // the latest segment, while it waits for the sender's radio and can still grow
 
-	scheduled bool  // in the queue of the sender's port
-	blockedAt int64 // since when data has waited for the window; 0 if none does
-	blocked   int64 // total time of such waits
-	lossy     bool  // a segment or acknowledgement was lost; other flows need no retransmission timer
-	closed    bool  // one end has crashed
+	scheduled bool // in the queue of the sender's port
+	blocked   bool // data waits for the window
+	lossy     bool // a segment or acknowledgement was lost; other flows need no retransmission timer
+	closed    bool // one end has crashed
 
 	flushTimer, ackTimer, probeTimer alarm
 
@@ -45,7 +44,8 @@ type written struct {
 	dst        int32
 	bytes      int32
 	order      int64 // among the messages of the host
-	sentAt     int64
+	sentAt     int64 // by the node
+	writtenAt  int64 // after its CPU and disk time
 	hold       int64 // delay that faults add
 }
 
@@ -100,7 +100,7 @@ func (s *Sim) write(ref uint32, pl *payload, dst int32, flags uint32) {
 	}
 	port.order++
 	port.queued += int64(pl.encrypted)
-	f.messages.Push(written{ref: ref, flags: flags, dst: dst, bytes: pl.encrypted, order: port.order, sentAt: pl.sentAt})
+	f.messages.Push(written{ref: ref, flags: flags, dst: dst, bytes: pl.encrypted, order: port.order, sentAt: pl.sentAt, writtenAt: s.now})
 	if backlog {
 		return
 	}
@@ -121,6 +121,7 @@ func (s *Sim) fillStream(f *flow) {
 		f.from.host.port.queued -= int64(m.bytes)
 		if _, at, ok := s.meetFaults(m.ref, s.payloads.get(m.ref), m.dst, &m.flags); ok {
 			m.hold = at - s.now
+			f.from.stats.SendQueued += s.now - m.writtenAt
 			f.stream.Write(int64(m.bytes))
 			f.departed++
 		} else {
@@ -161,7 +162,7 @@ func (s *Sim) receivePacket(p *packet) {
 			s.sendPacket(r, seg, s.now)
 		}
 		s.armProbe(r)
-		if r.blockedAt > 0 {
+		if r.blocked {
 			s.scheduleFlow(r)
 			s.servePort(r.from.host)
 		}
@@ -225,7 +226,6 @@ func (s *Sim) closeFlows(p *proc) {
 		for _, f := range []*flow{out, out.reverse} {
 			delete(s.flowsByKey, flowKey(f.from, f.to, f.class))
 			f.closed = true
-			s.unblock(f)
 			for i := f.departed; i < f.messages.Len(); i++ {
 				f.from.host.port.queued -= int64(f.messages.At(i).bytes)
 			}

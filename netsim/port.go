@@ -26,8 +26,7 @@ func (s *Sim) scheduleFlow(f *flow) {
 	if m == nil || f.scheduled {
 		return
 	}
-	if s.unblock(f); !f.stream.WindowOpen() {
-		f.blockedAt = max(s.now, 1)
+	if f.blocked = !f.stream.WindowOpen(); f.blocked {
 		return
 	}
 	order := m.order
@@ -37,14 +36,6 @@ func (s *Sim) scheduleFlow(f *flow) {
 	}
 	f.scheduled = true
 	port.flows.Push(order, f)
-}
-
-// unblock ends a flow's wait for its window.
-func (s *Sim) unblock(f *flow) {
-	if f.blockedAt > 0 {
-		f.blocked += s.now - f.blockedAt
-		f.blockedAt = 0
-	}
 }
 
 // servePort sends segments while the host's link and radio accept them.

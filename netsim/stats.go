@@ -64,9 +64,9 @@ type NodeStats struct {
 	// Queued is the total time in ns that handled items waited for their lane and a core after becoming ready. Divided
 	// by the elapsed time it is the average number of items that waited (Little's law).
 	Queued int64
-	// WindowLimited is the longest total time in ns for which one of the open TCP connections of the process had data and
-	// a full window. BusTime is the total time in ns for which the Wi-Fi bus of its host was busy.
-	WindowLimited, BusTime int64
+	// SendQueued is the total time in ns that sent messages waited in their TCP connections for the window or the link.
+	// BusTime is the total time in ns for which the Wi-Fi bus of the host was busy.
+	SendQueued, BusTime int64
 	// Records and LogBytes logged, Fsyncs begun.
 	Records, LogBytes, Fsyncs uint64
 	// Drops by DropReason, counted at the receiver except for DropSendQueue,
@@ -168,9 +168,6 @@ func (s *Sim) Stats() Stats {
 		n.LaneCPU = append([]int64(nil), n.LaneCPU...)
 		if p.pool != nil {
 			n.Clients = len(p.eps)
-		}
-		for _, f := range p.flows {
-			n.WindowLimited = max(n.WindowLimited, f.blocked)
 		}
 		if radio := p.host.station; radio != nil {
 			n.BusTime = radio.bus.busy

@@ -3,11 +3,13 @@
 package assembly
 
 import (
+	"math"
 	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/workloads"
 )
 
 // CheckChannels rejects a simulated scenario that does not fit the shared channels of its topology. fail returns the
@@ -99,21 +101,33 @@ func airtime(c *topology.Channel, transmissions, bytes int64) time.Duration {
 	return time.Duration(min(micros, time.Hour.Microseconds())*1_000_000/(1_000_000-c.NeighboursPPM)) * time.Microsecond
 }
 
+// activeClients returns the number of clients that send a request within one second. Idle devices use no airtime, and
+// must not delay the detection of a crash.
+func activeClients(s *scenario.Scenario) int64 {
+	clients, w := int64(s.Clients), &s.Workload
+	if w.Kind == workloads.Open && w.Rate > 0 {
+		return min(clients, w.Rate.PerSecond()+1)
+	}
+	return max(clients*int64(time.Second)/int64(max(w.Think.Std(), time.Second)), 1)
+}
+
 // channelDelays returns how long a message between replicas, and one between a client and a replica, may wait for shared
 // channels. Unlike on a private link, a message waits for the traffic of all hosts. The estimate is the airtime of one
-// round: every client sends a request of the given size to every replica, and every replica a batch to every other one.
+// round: every active client sends a request of the given size to every replica, and all replicas exchange a batch.
 func channelDelays(s *scenario.Scenario, t *topology.Topology, size int64) (replica, client time.Duration) {
-	n, hosts := int64(s.N), int64(s.ClientHosts)
+	n, hosts, active := int64(s.N), int64(s.ClientHosts), activeClients(s)
 	for i := range t.Channels {
 		c := &t.Channels[i]
 		replicas := int64(stations(t, i, t.Replicas, s.N))
 		radios := int64(stations(t, i, clientPlaces(s, t), s.ClientHosts))
 		// A message crosses the channel once for each of its ends that is a station.
 		requestHops, batchHops := radios*n+hosts*replicas, 2*replicas*(n-1)
-		requests := min(requestHops*int64(s.Clients)/hosts*(size+packetOverhead), 2*c.Queue)
-		d := airtime(c, requestHops+batchHops, requests+batchHops*max(size, batchBytes))
-		if client = max(client, d); replicas > 0 {
-			replica = max(replica, d)
+		requests := requestHops * active / hosts
+		transmissions, batches := min(requests, requestHops)+batchHops, batchHops*max(size, batchBytes)
+		backlog := min(requests, math.MaxInt64>>16/(size+packetOverhead)) * (size + packetOverhead)
+		client = max(client, airtime(c, transmissions, backlog+batches))
+		if replicas > 0 { // replicas wait only for the requests that fit into the access point, over two hops
+			replica = max(replica, airtime(c, transmissions, min(backlog, 2*c.Queue)+batches))
 		}
 	}
 	return replica, client

@@ -275,3 +275,14 @@ func TestRunWithPartition(t *testing.T) {
 	require.Equal(t, result.Pass, r.Safety.Liveness)
 	require.GreaterOrEqual(t, time.Duration(r.LatencyMS.Max), 800*time.Millisecond)
 }
+
+func TestLoadWarnsThatAChannelIsNotEmulated(t *testing.T) {
+	testenv.Campaign(t)
+	program := daemon(t)
+	c := newCluster(t, "never", "clients=2", "topology=site-2.4ghz", "window.warmup=100ms", "window.measure=300ms")
+	c.up(t, program)
+	_, out, err := c.Load(context.Background(), run.Catalog(), LoadOptions{Logger: quiet(), Daemon: program})
+	require.NoError(t, err)
+	require.Regexp(t, "cannot emulate a shared channel", out.Result.Warnings)
+	require.Empty(t, out.Result.Channels)
+}

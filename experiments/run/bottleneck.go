@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/netsim"
 )
 
 // through returns the time in nanoseconds that bytes occupy a link, exact to a microsecond.
@@ -74,8 +75,8 @@ func (x *run) warnOfClientHosts(r *result.Result, from, to counters) {
 			resource = "links"
 		case x.saturated(to.buses[h] - from.buses[h]):
 			resource = "Wi-Fi buses"
-		case !congested && 2*(n.WindowLimited-from.clients[i].WindowLimited) >= int64(x.s.Window.Measure):
-			resource = "TCP windows"
+		case !congested && r.Committed > 0 && 5*meanSendWait(from.clients[i], n) > int64(r.LatencyMS.Mean):
+			resource = "TCP connections"
 		default:
 			continue
 		}
@@ -84,4 +85,13 @@ func (x *run) warnOfClientHosts(r *result.Result, from, to counters) {
 	if limited > 0 && 4*limited >= len(to.clients) {
 		r.Warnings = append(r.Warnings, "the "+resource+" of the client hosts limit the load; if that is not intended, raise client_hosts")
 	}
+}
+
+// meanSendWait returns the mean time in nanoseconds that the messages of a process waited in their connections.
+func meanSendWait(from, to *netsim.NodeStats) int64 {
+	var messages uint64
+	for class := range to.Sent {
+		messages += to.Sent[class].Messages - from.Sent[class].Messages
+	}
+	return (to.SendQueued - from.SendQueued) / int64(max(messages, 1))
 }

@@ -10,14 +10,28 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/strict"
 )
 
 // usesModel reports whether the recorded scenario was simulated or ran on shaped links.
 func (m *Manifest) usesModel() bool {
-	var s struct{ Topology string }
-	return json.Unmarshal(m.Scenario, &s) == nil && (&scenario.Scenario{Mode: m.Mode, Topology: s.Topology}).ModelVersion() > 0
+	var recorded struct {
+		Topology string
+		Faults   []struct{ Jitter string }
+	}
+	if json.Unmarshal(m.Scenario, &recorded) != nil {
+		return false
+	}
+	s := scenario.Scenario{Mode: m.Mode, Topology: recorded.Topology}
+	for _, f := range recorded.Faults {
+		if jitter, err := time.ParseDuration(f.Jitter); err == nil {
+			s.Faults = append(s.Faults, scenario.Fault{Jitter: strict.Duration(jitter)})
+		}
+	}
+	return s.ModelVersion() > 0
 }
 
 // fits reports whether a record may be combined with results of a model version.

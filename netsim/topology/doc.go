@@ -19,7 +19,10 @@
 // loaded or sampled. A percentile between two generated shapes is met by blending
 // them linearly.
 //
-// Delays do not drift by themselves. A file may schedule changes to a path ([Change]).
+// The simulator and the shaper hold a draw for some time, unless Topology.IndependentJitter is set. The distribution does
+// not drift by itself, but a file may schedule changes to a path ([Change]).
+//
+// Links are private to a host. A [Channel] is shared by the hosts of all places that name it.
 //
 // # Decisions where the sources are silent
 //
@@ -31,11 +34,10 @@
 //   - Where a source gives a range, the file says which value was taken.
 //   - ec2: the table gives the average and the 99.99 % of round trips. Excursions
 //     of about a second sit on top of a body that hardly moves, as lost and
-//     retransmitted packets do, so one direction in about 1,200 draws carries the
-//     whole excursion. The 99.999 % and the maxima (up to three minutes) are
+//     retransmitted packets do, so each direction carries the whole excursion for about
+//     1/1,200 of the time. The 99.999 % and the maxima (up to three minutes) are
 //     outages, that is faults of a scenario, not jitter.
-//   - Correlation over time and queueing in the network are not modelled; queues
-//     of the access links are (by the simulator).
+//   - Paths have no queues; access links and channels do.
 //   - Loss is in the path; the transport mode of a run decides what it means
 //     (datagrams vanish, streams retransmit).
 //   - T8 is several clusters. One cluster can express its upper level: the metro

@@ -1,5 +1,5 @@
 suite: marketplace
-doc: "goodput, latency and node scalability of Quorum, Chain, RBFT and XPaxos, with PBFT as the reference, under the four marketplace workloads on Raspberry Pi 4"
+doc: "goodput, latency and node scalability of Quorum, Chain, RBFT and XPaxos, with PBFT as the reference, under the four marketplace workloads on Raspberry Pi 4 that share a 2.4 GHz Wi-Fi channel"
 question: "How do Quorum, Chain, RBFT and XPaxos perform under marketplace workloads on Raspberry Pis?"
 mode: sim
 quick_cpu: 225s
@@ -7,8 +7,8 @@ quick_cpu: 225s
 base:
   protocol: pbft
   n: 4
-  topology: t1-site
-  client_hosts: 64
+  topology: site-2.4ghz
+  client_hosts: 64 # device radios
   workload: {kind: closed}
   window: {measure: 3s, cooldown: 0s}
 matrix:
@@ -23,7 +23,7 @@ matrix:
   clients: [64, 256]
 runs:
   - name: light
-    set: {clients: 8, client_hosts: 4, window.measure: 5s}
+    set: {clients: 8, client_hosts: 8, window.measure: 5s}
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
@@ -34,41 +34,41 @@ runs:
         xpaxos: {protocol: xpaxos}
         pbft: {protocol: pbft}
       n: [4, 7, 16]
-  # One load at or past the knee for each protocol and size. These windows are shorter than an auction; the profile
-  # full measures whole sessions at every load.
+  # One load at or past the knee for each protocol and size. A window covers at least four request latencies, which is
+  # less than an auction needs.
   - name: heavy-4
-    set: {window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}, checks.linearizability: false}
+    set: {n: 4, window: {warmup: 3s, measure: 5s, cooldown: 0s}, checks.linearizability: false}
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
-        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 4096, window.measure: 3s}
+        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 2048}
         quorum: {protocol: quorum, clients: 1280}
-        chain: {protocol: chain, clients: 4096}
-        rbft: {protocol: rbft, clients: 2048}
-        xpaxos: {protocol: xpaxos, clients: 2048, window.warmup: 2500ms}
-        pbft: {protocol: pbft, clients: 3072, window.warmup: 2500ms}
+        chain: {protocol: chain, clients: 2048}
+        rbft: {protocol: rbft, clients: 768, window.measure: 8s}
+        xpaxos: {protocol: xpaxos, clients: 2048}
+        pbft: {protocol: pbft, clients: 1536}
   - name: heavy-7
-    set: {n: 7, window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}, checks.linearizability: false}
+    set: {n: 7, window: {warmup: 4s, measure: 6s, cooldown: 0s}, checks.linearizability: false}
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
-        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 2048, window.measure: 3s}
+        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 1024}
         quorum: {protocol: quorum, clients: 512}
-        chain: {protocol: chain, clients: 4096}
-        rbft: {protocol: rbft, clients: 768, window.warmup: 1s, window.measure: 1s}
-        xpaxos: {protocol: xpaxos, clients: 2048, window.warmup: 2500ms}
-        pbft: {protocol: pbft, clients: 1024, window.warmup: 1s}
+        chain: {protocol: chain, clients: 2048}
+        rbft: {protocol: rbft, clients: 512, window.warmup: 8s, window.measure: 16s}
+        xpaxos: {protocol: xpaxos, clients: 1024}
+        pbft: {protocol: pbft, clients: 1024}
   - name: heavy-16
-    set: {n: 16, window: {warmup: 1500ms, measure: 1500ms, cooldown: 0s}, checks.linearizability: false}
+    set: {n: 16, window: {warmup: 6s, measure: 10s, cooldown: 0s}, checks.linearizability: false}
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       variant:
-        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 2048, window.measure: 3s}
-        quorum: {protocol: quorum, clients: 256}
-        chain: {protocol: chain, clients: 3072, window.warmup: 2500ms, window.measure: 2s}
-        rbft: {protocol: rbft, clients: 256, window.warmup: 700ms, window.measure: 1s}
-        xpaxos: {protocol: xpaxos, clients: 1536, window.warmup: 2s}
-        pbft: {protocol: pbft, clients: 384, window.warmup: 1s}
+        quorum-gateway: {protocol: quorum, gateways: {count: 1, batch: 1024, delay: 0s}, clients: 1024}
+        quorum: {protocol: quorum, clients: 384, window.warmup: 10s, window.measure: 25s}
+        chain: {protocol: chain, clients: 1024}
+        rbft: {protocol: rbft, clients: 256, window.warmup: 20s, window.measure: 50s}
+        xpaxos: {protocol: xpaxos, clients: 768}
+        pbft: {protocol: pbft, clients: 768, window.measure: 15s}
 figures:
   - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {n: 4}, width: 7in, height: 4.4in}
   - {kind: peak-n, name: peak-replicas, by: variant, panel_by: workload.app, width: 7in, height: 4.4in}
@@ -77,7 +77,8 @@ thresholds:
   - {metric: backup_share, max: 0.05, where: {variant: quorum-gateway}}
   - {metric: rejected_share, max: 0.05}
 profiles:
-  full:
+  full: # on private links, which can carry its largest clusters
+    base.topology: t1-site
     base.window: {warmup: 15s, measure: 5s, cooldown: 0s}
     matrix.topology: [t1-site, t2-metro, t3-edge-cloud]
     matrix.n: [4, 7, 16]
@@ -152,7 +153,7 @@ profiles:
       - {kind: tput-latency, name: metro, by: variant, panel_by: workload.app, where: {topology: t2-metro}, width: 7in, height: 4.4in}
       - {kind: tput-latency, name: edge-cloud, by: variant, panel_by: workload.app, where: {topology: t3-edge-cloud}, width: 7in, height: 4.4in}
 modes:
-  # All processes share this machine, so the loads are light.
+  # All processes share this machine, so the loads are light. They cannot emulate a channel, so the links are private.
   local:
     base.client_hosts: 16
     matrix.topology: [t1-site]

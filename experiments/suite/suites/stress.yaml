@@ -88,7 +88,7 @@ runs:
         replica 1: {faults: [{kind: crash, at: 0s, nodes: [1]}]}
         replica 2: {faults: [{kind: crash, at: 0s, nodes: [2]}]}
         replica 3: {faults: [{kind: crash, at: 0s, nodes: [3]}]}
-  # The marketplace on Wi-Fi, as in the suite marketplace, with about 1 and 4 times the clients of the knee.
+  # The marketplace on lossy private links, with about 1 and 4 times the clients of the knee.
   - name: market
     set: {topology: t1-site, client_hosts: 64, workload.app: channels}
     matrix:
@@ -103,6 +103,23 @@ runs:
       variant:
         n4-8192: {window.warmup: 8s}
         n4-200k: {workload.kind: open, workload.arrivals: "piecewise:0s=100/s,300ms=200k/s", window.warmup: 12s, checks.liveness: false, checks.liveness_bound: 1ms}
+  # One shared channel. The slowest protocols need 6 s for one round of 8,192 empty requests, and 13 s for one of
+  # transactions. All clients start at once, and the warm-up lasts until their timeouts have adapted.
+  - name: channel
+    set: {topology: site-2.4ghz, costs: topology, client_hosts: 64, window.warmup: 5s, window.measure: 10s}
+    matrix:
+      protocol: [quorum, chain, rbft, xpaxos, pbft]
+      workload.app: [micro, channels]
+      variant:
+        n4-512: {clients: 512}
+        n4-2048: {clients: 2048}
+        n4-8192: {clients: 8192, window.warmup: 20s, window.measure: 20s}
+  - name: channel-open
+    set: {topology: site-2.4ghz, costs: topology, client_hosts: 64, clients: 8192, workload.kind: open, window.warmup: 20s, window.measure: 20s, checks.liveness: false, checks.liveness_bound: 1ms}
+    matrix:
+      protocol: [quorum, chain, rbft, xpaxos, pbft]
+      variant:
+        n4-50k: {workload.arrivals: "piecewise:0s=100/s,300ms=50k/s"}
 exclude:
   - {protocol: [xpaxos, etcd-raft], variant: replica 3} # they have three replicas
   - {protocol: [azyzzyva, r-aliph], f: 5} # costly, and close to zlight and aliph; see the profile full
@@ -110,7 +127,7 @@ auto: {cap: 1h} # peak_tput at any latency
 profiles:
   quick: # six protocols at the smaller size, and two more with a dead replica
     exclude:
-      - {protocol: [aardvark, chain], costs: pi4}
+      - {protocol: [aardvark, chain], costs: [pi4, topology]}
       - {protocol: [rbft, aliph, azyzzyva, zlight, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]}
       - {protocol: [xpaxos, etcd-raft], variant: replica 3}
       - {f: 5}
@@ -172,9 +189,15 @@ claims:
   - id: overload-market
     text: with 8,192 devices the marketplace keeps 85 % of its peak
     check: {ratio: throughput, of: {run: market, clients: 8192}, over: peak_tput, to: {run: market}, for_each: [protocol], min: 0.85}
+  - id: overload-channel
+    text: on a shared channel, each protocol keeps 85 % of its peak with 8,192 clients, in closed and open loops
+    check: {ratio: throughput, of: {run: [channel, channel-open], clients: 8192}, over: peak_tput, to: {run: channel}, for_each: [protocol, workload.app, f], min: 0.85}
+  - id: overload-channel-rising
+    text: on a shared channel, each protocol keeps 85 % of its throughput from 512 to 2,048 clients
+    check: {ratio: throughput, of: {run: channel, clients: 2048}, to: {run: channel, clients: 512}, for_each: [protocol, workload.app, f], min: 0.85}
   - id: overload-views
     text: overload causes no view change (Aardvark, also as the Backup of R-Aliph, changes views by design)
-    check: {value: view_changes, where: {run: ["", open, market]}, for_each: [protocol], except: [{protocol: [aardvark, r-aliph, etcd-raft]}], max: 0}
+    check: {value: view_changes, where: {run: ["", open, market, channel, channel-open]}, for_each: [protocol], except: [{protocol: [aardvark, r-aliph, etcd-raft]}], max: 0}
   - id: overload-elections
     text: overload causes no election in Raft after the first
     check: {value: view_changes, where: {run: ["", open], protocol: etcd-raft}, for_each: [protocol], max: 1}

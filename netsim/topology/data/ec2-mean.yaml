@@ -1,5 +1,5 @@
-# The averages of ec2.yaml without their tail, which here would strike each message anew and hold up
-# every stream many times a second. The order of sites is that of the XFT paper for one fault.
+# The averages of ec2.yaml without their tail, so that short runs do not depend on whether they meet a spike.
+# The order of sites is that of the XFT paper for one fault.
 #
 # The rate is no property of the machines but what the paper's peaks have in common: requests alone, the
 # primary sent 209 to 397 Mbit/s in its twelve cases (median 301).

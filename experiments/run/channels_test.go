@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
+)
+
+func TestMarketplaceFitsTheChannelWithDefaults(t *testing.T) {
+	var cases []string
+	for _, top := range []string{"site-2.4ghz", "site-5ghz", "site-wired"} {
+		for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos", "pbft"} {
+			for _, app := range []string{"registrations", "auctions", "savs", "channels"} {
+				cases = append(cases, fmt.Sprintf("{topology: %s, protocol: %s, workload: {app: %s}}", top, protocol, app))
+			}
+		}
+	}
+	for _, text := range testenv.Sample(cases, 3) {
+		r := simulate(t, text, Options{}).Result
+		state, reason := r.Judge()
+		require.Equal(t, result.OK, state, "%s: %s", text, reason)
+		require.Positive(t, r.Outcomes[0].Count, text)
+		require.Zero(t, r.TimedOut+r.ViewChanges, text)
+		c := r.Channels[0]
+		require.Equal(t, 16, c.DeviceRadios, text)
+		require.LessOrEqual(t, c.Utilization.Float(), 1.0, text)
+		require.InEpsilon(t, c.Utilization.Float(), c.AirtimeMSPerReq.Float()*r.ThroughputTPS.Float()/1000, 0.001, text)
+	}
+}
+
+func TestChannelIsTheBottleneckOfLargeRequests(t *testing.T) {
+	r := simulate(t, "{protocol: pbft, topology: site-2.4ghz, clients: 64, workload: {request_bytes: 4kB}}", Options{}).Result
+	require.Equal(t, "channel", r.Validity.Bottleneck)
+	require.InDelta(t, 0.65, 2*8*r.Cost.BytesPerReq.Float()*r.ThroughputTPS.Float()/72.2e6, 0.2, "share of the bit rate, over two hops")
+}
+
+func TestTimeoutsFollowTheLoadOfTheChannel(t *testing.T) {
+	delta := func(keys string) time.Duration {
+		return resolveText(t, "{protocol: chain, "+keys+"}").Options.Resolved.Duration("delta")
+	}
+	busy := delta("topology: site-2.4ghz, clients: 4096")
+	require.Greater(t, busy, time.Second, "4,096 requests to four replicas need that much airtime")
+	require.Less(t, delta("topology: site-5ghz, clients: 4096"), busy/2)
+	require.Less(t, delta("topology: site-2.4ghz, clients: 4096, workload: {think: 1m}"), busy/4)
+	require.Less(t, delta("topology: site-2.4ghz, clients: 4096, workload: {kind: open, rate: 50/s}"), busy/4)
+}
+
+func TestScenariosMustFitTheChannel(t *testing.T) {
+	for keys, want := range map[string]string{
+		"client_hosts: 2004":  `test.yaml:4.*2008 stations.*limit is 2007; lower client_hosts by 1`,
+		"transport: datagram": `test.yaml:4.*needs transport tcp`,
+	} {
+		s, err := scenario.Parse("test.yaml", []byte("protocol: pbft\ntopology: site-5ghz\nclients: 3000\n"+keys))
+		require.NoError(t, err)
+		require.Regexp(t, want, s.Resolve(Catalog()))
+	}
+	resolveText(t, "{protocol: pbft, topology: site-wired, clients: 3000, client_hosts: 2007}")
+}
+
+func TestRunWarnsIfClientHostsAreTheLimit(t *testing.T) {
+	for keys, want := range map[string]string{
+		"topology: t2-metro, client_hosts: 2": "of the client hosts limit the load",
+		"topology: t1-site, client_hosts: 1":  "the TCP connections of the client hosts",
+		"topology: t1-site, client_hosts: 32": "",
+		"topology: site-2.4ghz":               "",
+	} {
+		r := simulate(t, "{protocol: xpaxos, clients: 128, duration: 5s, workload: {request_bytes: 1kB}, "+keys+"}", Options{}).Result
+		warnings := strings.Join(r.Warnings, "\n")
+		require.Contains(t, warnings, want, keys)
+		require.Equal(t, want != "", strings.Contains(warnings, "raise client_hosts"), keys)
+	}
+}
+
+func TestOverloadDoesNotCollapseAChannel(t *testing.T) {
+	testenv.Campaign(t)
+	for protocol, load := range map[string]string{"quorum": "", "rbft": `, kind: open, arrivals: "piecewise:0s=100/s,300ms=20k/s"`} {
+		knee := stressed(t, protocol, "topology: site-2.4ghz, clients: 1024, window: {warmup: 3s, measure: 8s, cooldown: 0s}")
+		over := stressed(t, protocol, "topology: site-2.4ghz, clients: 8192, window: {warmup: 25s, measure: 25s, cooldown: 0s}",
+			"workload: {timeout: 1h"+load+"}")
+		require.Greater(t, over.ThroughputTPS.Float(), 0.85*knee.ThroughputTPS.Float(), protocol)
+	}
+}
+
+// The replicas' histories name different clients, so these alone cannot start the Backup.
+func TestQuorumSwitchesWithoutTimeoutsAfterDiverging(t *testing.T) {
+	r := simulate(t, `{protocol: quorum, topology: site-2.4ghz, clients: 8192, client_hosts: 16,
+  window: {warmup: 0s, measure: 6s, cooldown: 0s}, checks: {linearizability: false, liveness: false, liveness_bound: 1ms}}`, Options{}).Result
+	require.Greater(t, r.Committed, int64(1000))
+}
