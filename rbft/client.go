@@ -15,14 +15,15 @@ import (
 // of them agree on.
 //
 // Nodes cannot refuse what is queued on the path to them, so the client limits its open requests as TCP limits its
-// segments: a request whose probes go unanswered halves the limit, and one that is answered within half of client_timeout
-// raises it by one if more are waiting. On a shared channel, a longer backlog would take airtime from its own ordering.
+// segments: a request whose probes go unanswered halves the limit, and a reply within a quarter of client_timeout_max
+// raises it by one if more are waiting. On a shared channel, a longer backlog would take the airtime that ordering needs.
 // A master that is only slow does not lower the limit, since the nodes still answer probes.
 type client struct {
-	cfg     *protocols.Config
-	env     protocols.Env
-	quorum  int
-	timeout time.Duration // option client_timeout
+	cfg    *protocols.Config
+	env    protocols.Env
+	quorum int
+
+	timeout, maxTimeout time.Duration // options client_timeout and client_timeout_max
 
 	counter uint64 // incarnation in the upper half
 	oldest  uint64 // no request below it is open
@@ -52,13 +53,17 @@ type answer struct {
 const timerClient uint32 = 0x0540
 
 // initialLimit is the limit of open requests with which a client starts.
-const initialLimit = 2
+const initialLimit = 1
 
 // Outstanding is how many requests a client may have open.
 const Outstanding = 64
 
 func newClient(c *protocols.Config) *client {
-	return &client{cfg: c, quorum: protocols.WeakQuorum(c.F), timeout: c.Options.Duration("client_timeout"), open: make(map[uint64]*asked), limit: initialLimit}
+	timeout := c.Options.Duration("client_timeout")
+	return &client{
+		cfg: c, quorum: protocols.WeakQuorum(c.F), open: make(map[uint64]*asked), limit: initialLimit,
+		timeout: timeout, maxTimeout: max(timeout, c.Options.Duration("client_timeout_max")),
+	}
 }
 
 // Start implements protocols.Node.
@@ -110,7 +115,7 @@ func (x *client) takeRetry() *probe.Retry {
 		return r
 	}
 	r := probe.NewRetry(x.env, probe.Config{
-		Replicas: x.cfg.Replicas, Timeout: x.timeout, Max: max(x.timeout, x.cfg.Options.Duration("client_timeout_max")),
+		Replicas: x.cfg.Replicas, Timeout: x.timeout, Max: x.maxTimeout,
 		Need: x.quorum, Reports: true, Timer: timerClient,
 	})
 	return &r
@@ -150,7 +155,7 @@ func (x *client) onReply(r *protocols.Reply) {
 	}
 	q.retry.Stop(true)
 	x.idle = append(x.idle, q.retry)
-	if !q.late && len(x.queue) > 0 && x.env.Now().Sub(q.sentAt) < x.timeout/2 {
+	if !q.late && len(x.queue) > 0 && x.env.Now().Sub(q.sentAt) < x.maxTimeout/4 {
 		x.limit = min(x.limit+1, window)
 	}
 	delete(x.open, r.Timestamp)

@@ -109,7 +109,7 @@
 //   - A client probes instead of retransmitting (package probe). A node that holds a request gets it ordered or votes
 //     against the master, so only nodes that lack it get the body again. A node that holds pending_max requests or
 //     256 MiB refuses more with BUSY (intake.go).
-//   - A client with several requests to make starts with two open ones, and adapts that limit (type client).
+//   - A client with several requests to make starts with one open request, and adapts that limit (type client).
 //     While no node answers its probes, it probes only for its oldest request.
 //
 // Not implemented: separate network interfaces (hosts give each peer its own queue and budget instead), and changing

@@ -127,14 +127,15 @@ func addBusyClient(t *testing.T, sim *netsim.Sim, requests int) (x *client, done
 func TestClientProbesOnlyForItsOldestRequestWhileNoNodeAnswers(t *testing.T) {
 	probes := func(requests int) int {
 		w, _ := play(t, cluster.Setup{}, netsim.Fault{Kind: netsim.FaultPause, For: time.Hour, Nodes: protocols.Replicas(4)})
-		addBusyClient(t, w.Sim, requests)
+		x, _ := addBusyClient(t, w.Sim, requests)
+		x.limit = requests
 		w.Run(t, 2*time.Second)
 		stats := w.Sim.Stats()
 		return int(stats.Type("PROBE").Sent)
 	}
 	one := probes(1)
 	require.Positive(t, one)
-	require.Equal(t, one, probes(initialLimit))
+	require.Equal(t, one, probes(2))
 }
 
 // One client has 64 requests to make, and the links need a minute for them.

@@ -112,7 +112,7 @@ runs:
       workload.app: [micro, channels]
       variant:
         n4-512: {clients: 512}
-        n4-2048: {clients: 2048}
+        n4-2048: {clients: 2048, window.warmup: 10s, window.measure: 15s}
         n4-8192: {clients: 8192, window.warmup: 20s, window.measure: 20s}
   - name: channel-open
     set: {topology: site-2.4ghz, costs: topology, client_hosts: 64, clients: 8192, workload.kind: open, window.warmup: 20s, window.measure: 20s, checks.liveness: false, checks.liveness_bound: 1ms}
