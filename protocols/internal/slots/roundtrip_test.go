@@ -106,3 +106,15 @@ func TestReplicasHelpALaggardInTurnOnASlowNetwork(t *testing.T) {
 	c.pass(time.Minute)
 	require.False(t, b.inFlight(1, &Status{}), "the others have not helped")
 }
+
+func TestHelpWaitsForTheRoundTripOfItsReceiver(t *testing.T) {
+	b, c := timedBase(t, nil)
+	b.Measured(1, time.Minute)
+	b.Measured(2, time.Second)
+	c.pass(time.Minute)
+	require.True(t, b.inFlight(1, new(Status)))
+	require.True(t, b.inFlight(2, new(Status)))
+	c.pass(2 * time.Second)
+	require.True(t, b.inFlight(1, new(Status)))
+	require.False(t, b.inFlight(2, new(Status)))
+}
