@@ -62,7 +62,7 @@ func (s *Sim) arrive(ref uint32, src, dst int32, key uint64, flags uint32) {
 			}
 		}
 	}
-	if s.sinkOn && flags&flagLoop == 0 && h.rx.rate > 0 {
+	if s.sinkOn && flags&flagLoop == 0 && h.rx.rate > 0 && s.cfg.Transport != TCP {
 		s.rec = Record{Kind: RecordReceive, At: protocols.Time(begin), End: protocols.Time(rx), Ready: protocols.Time(s.now), Process: int(to.proc.id), Node: to.id, Peer: pl.from, Type: pl.mt, Path: pl.path, Size: int(pl.size), Key: key, Message: messageID(pl.src, pl.counter), Content: pl.trace}
 		s.sink()
 	}

@@ -51,7 +51,8 @@
 //	channel.go   stations and their buses; internal/wifi has contention and aggregation
 //
 // A message departs, and meets link faults, when its first byte enters a segment. Only loss faults act on packets. After
-// such a fault, a connection keeps its reduced window but not its backoff.
+// such a fault, a connection keeps its reduced window but not its backoff. The packets of several messages interleave, so
+// traces have no RecordReceive.
 //
 // # Waking
 //
@@ -163,7 +164,8 @@
 //   - Config.Priorities holds back at most 512 messages. Further messages arrive after their normal delays.
 //   - A lane blocks when Config.Inbox of its outputs are waiting for the disk.
 //   - A lane's log holds Config.Log records. Exceeding this limit fails the run.
-//   - A NIC queue holds Link.Queue bytes (DefaultQueue if 0). Further copies are dropped with a notice.
+//   - A NIC queue holds Link.Queue bytes (DefaultQueue if 0). Further copies are dropped with a notice; with TCP,
+//     only on connections that hold more than an equal share.
 //   - The simulator keeps 256 known digests and 1,024 checkpoints per node, and loss notices for 4,096 peers per
 //     process.
 //   - The trace ring buffer holds RingRecords records, about 12 MB.

@@ -24,6 +24,7 @@ type flow struct {
 	messages container.FIFO[written]
 	departed int
 	arrived  int64
+	queued   int64   // bytes of the other messages
 	tail     *packet // the latest segment, while it waits for the sender's radio and can still grow
 
 	scheduled bool // in the queue of the sender's port
@@ -47,6 +48,7 @@ type written struct {
 	sentAt     int64 // by the node
 	writtenAt  int64 // after its CPU and disk time
 	hold       int64 // delay that faults add
+	holdEnd    int64 // when the last of these faults ends
 }
 
 // unsent returns the oldest message that is not completely in segments, or nil.
@@ -59,6 +61,11 @@ func (f *flow) unsent() *written {
 		return f.messages.At(f.departed)
 	}
 	return nil
+}
+
+func (f *flow) addQueued(bytes int64) {
+	f.queued += bytes
+	f.from.host.port.queued += bytes
 }
 
 func flowKey(from, to *proc, class protocols.Class) uint64 {
@@ -94,12 +101,13 @@ func (s *Sim) write(ref uint32, pl *payload, dst int32, flags uint32) {
 	}
 	f, port := s.flowOf(from, to, pl.mt.Class), &from.host.port
 	backlog := f.unsent() != nil
-	if backlog && port.queued > from.host.link.Queue { // a stalled connection does not close the others
+	// Each connection keeps its share of a full queue, so that a stalled one does not affect the others.
+	if limit := from.host.link.Queue; port.queued > limit && f.queued > limit/int64(len(from.flows)) {
 		s.dropCopy(ref, pl, dst, DropSendQueue)
 		return
 	}
 	port.order++
-	port.queued += int64(pl.encrypted)
+	f.addQueued(int64(pl.encrypted))
 	f.messages.Push(written{ref: ref, flags: flags, dst: dst, bytes: pl.encrypted, order: port.order, sentAt: pl.sentAt, writtenAt: s.now})
 	if backlog {
 		return
@@ -118,9 +126,9 @@ func (s *Sim) write(ref uint32, pl *payload, dst int32, flags uint32) {
 func (s *Sim) fillStream(f *flow) {
 	for f.stream.Unsent() < f.stream.MSS() && f.departed < f.messages.Len() {
 		m := f.messages.At(f.departed)
-		f.from.host.port.queued -= int64(m.bytes)
-		if _, at, ok := s.meetFaults(m.ref, s.payloads.get(m.ref), m.dst, &m.flags); ok {
-			m.hold = at - s.now
+		f.addQueued(-int64(m.bytes))
+		if fx, at, ok := s.meetFaults(m.ref, s.payloads.get(m.ref), m.dst, &m.flags); ok {
+			m.hold, m.holdEnd = at-s.now, fx.end
 			f.from.stats.SendQueued += s.now - m.writtenAt
 			f.stream.Write(int64(m.bytes))
 			f.departed++
@@ -173,7 +181,7 @@ func (s *Sim) receivePacket(p *packet) {
 // deliver passes a complete message to its process.
 func (s *Sim) deliver(m written) {
 	pl, h := s.payloads.get(m.ref), s.eps[m.dst].host
-	at := later(s.now, m.hold)
+	at := max(s.now, min(later(s.now, m.hold), later(m.holdEnd, s.path(pl.src, m.dst).median)))
 	if s.cfg.Forward == Store && pl.wire > h.packet {
 		rest, _ := serial(pl.wire-h.packet, h.rx.rate)
 		at = later(at, int64(rest))
@@ -226,9 +234,7 @@ func (s *Sim) closeFlows(p *proc) {
 		for _, f := range []*flow{out, out.reverse} {
 			delete(s.flowsByKey, flowKey(f.from, f.to, f.class))
 			f.closed = true
-			for i := f.departed; i < f.messages.Len(); i++ {
-				f.from.host.port.queued -= int64(f.messages.At(i).bytes)
-			}
+			f.addQueued(-f.queued)
 		}
 		s.dropMessages(out.reverse, DropDown)
 		if out.inTransit == 0 {

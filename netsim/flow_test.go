@@ -127,3 +127,20 @@ func TestTCPAccountsForEveryMessage(t *testing.T) {
 		require.Zero(rt, s.payloads.live+s.packets.live+s.q.len())
 	})
 }
+
+func TestTCPStalledConnectionDoesNotAffectOthers(t *testing.T) {
+	s := newStage(t, Config{Transport: TCP, Faults: []Fault{{Kind: FaultLoss, PPM: 1_000_000, Nodes: ids(2)}}})
+	s.addOn(s.host(HostSpec{Link: &topology.Link{Queue: 100_000}}), 0, flood(300, 3, ms, 1, 100), flood(100, 1, ms, 2, 50_000))
+	var a arrivals
+	s.add(1, &puppet{receive: a.receive})
+	s.add(2, new(puppet))
+	require.Greater(t, s.run(time.Second).Nodes[0].Drops[DropSendQueue], uint64(90))
+	require.Len(t, a.seq, 300)
+}
+
+func TestTCPClogOverlapsLossRecovery(t *testing.T) {
+	took, _ := transferTime(t, Config{Faults: []Fault{
+		{Kind: FaultLoss, PPM: 1_000_000, For: 10 * time.Second}, {Kind: FaultClog, For: 10 * time.Second},
+	}}, 1, 1000)
+	require.InDelta(t, 10*time.Second, took, float64(250*ms))
+}

@@ -15,6 +15,7 @@ type effects struct {
 	blocked   bool
 	late      bool  // the message departs later than it would
 	until     int64 // clogged until then
+	end       int64 // of the last fault that holds messages back
 	delayed   bool
 	jitter    int64 // of all delays
 	loss      int64
@@ -31,6 +32,9 @@ func (s *Sim) linkEffects(src, dst *proc, mt *protocols.MessageType) (fx effects
 	for _, x := range s.active {
 		if !x.hits(src, dst) || len(x.Messages) > 0 && !slices.Contains(x.Messages, mt.Name) {
 			continue
+		}
+		if x.Kind.ordered() {
+			fx.end = max(fx.end, x.over())
 		}
 		switch x.Kind {
 		case FaultPartition:
