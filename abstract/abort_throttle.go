@@ -32,6 +32,7 @@ type crowd struct {
 const (
 	firstTold    = 8
 	thinTold     = 2    // named clients that do not wait if the link is thin
+	maxLeading   = 64   // told clients from which being first does not help, since Byzantine clients choose their order
 	firstEntries = 2048 // of 50 bytes or so: with a short history more clients get it at first
 	moreEntries  = 512  // make the next clients wait once more as long
 	crowdMax     = 1 << 16
@@ -71,7 +72,8 @@ func (c *crowd) defers(x *Replica, to protocols.NodeID, f *former) bool {
 	}
 	// Diverged histories may name different clients, and none of these would collect 2f+1 ABORTs. All replicas serve the
 	// client that is first in scattered order. Of c clients, about ln c are the first one so far when they ask.
-	leads := f.Instance == x.number && !x.kindOf(f.Instance).Final && (c.first == 0 || scattered(to, c.first) < 0)
+	leads := f.Instance == x.number && !x.kindOf(f.Instance).Final && len(c.told) < maxLeading &&
+		(c.first == 0 || scattered(to, c.first) < 0)
 	if leads {
 		c.first = to
 	}

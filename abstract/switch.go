@@ -195,8 +195,9 @@ func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
 		} else if instance < x.number {
 			x.redirect(to)
 		}
-	case instance+1 < x.provenInstance() && len(x.lobby.order) > 0:
-		// f+1 correct replicas are past that instance, so HERE suffices. Proofs for many clients would fill the network.
+	case instance+1 < x.provenInstance() && len(x.lobby.order) > 0 && x.env.Now().Sub(x.openPanics[to].since) < maxStretch*x.opt.clientMost:
+		// f+1 correct replicas are past that instance, so HERE suffices unless some have lost their disks. Proofs for
+		// many clients would fill the network.
 		x.redirect(to)
 	case instance < x.provenInstance():
 		x.sendProof(to)

@@ -4,6 +4,7 @@ package rbft
 
 import (
 	"bytes"
+	"cmp"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/probe"
@@ -15,8 +16,7 @@ import (
 // of them agree on.
 //
 // Nodes cannot refuse what is queued on the path to them, so the client limits its open requests as TCP limits its
-// segments: a request whose probes go unanswered halves the limit, and a reply within a quarter of client_timeout_max
-// raises it by one if more are waiting. On a shared channel, a longer backlog would take the airtime that ordering needs.
+// segments: a request whose probes go unanswered halves the limit, and others raise it by one if more are waiting.
 // A master that is only slow does not lower the limit, since the nodes still answer probes.
 type client struct {
 	cfg    *protocols.Config
@@ -24,6 +24,7 @@ type client struct {
 	quorum int
 
 	timeout, maxTimeout time.Duration // options client_timeout and client_timeout_max
+	minLatency          time.Duration // of all requests; 0 before the first reply
 
 	counter uint64 // incarnation in the upper half
 	oldest  uint64 // no request below it is open
@@ -155,9 +156,7 @@ func (x *client) onReply(r *protocols.Reply) {
 	}
 	q.retry.Stop(true)
 	x.idle = append(x.idle, q.retry)
-	if !q.late && len(x.queue) > 0 && x.env.Now().Sub(q.sentAt) < x.maxTimeout/4 {
-		x.limit = min(x.limit+1, window)
-	}
+	x.adaptLimit(q, r.Replica)
 	delete(x.open, r.Timestamp)
 	for x.oldest <= x.counter && x.open[x.oldest] == nil && (len(x.queue) == 0 || x.oldest < x.queue[0].message.Request.Timestamp) {
 		x.oldest++
@@ -165,6 +164,24 @@ func (x *client) onReply(r *protocols.Reply) {
 	x.env.Emit(protocols.Event{Kind: protocols.EventAccepted, View: view, Client: r.Client, Timestamp: r.Timestamp, Digest: q.message.Request.Known(x.env.Auth())})
 	x.env.Complete(protocols.Completion{ID: q.id, Result: r.Result, View: view, Retransmissions: q.resent})
 	x.send()
+}
+
+// adaptLimit adjusts the limit when a reply has completed a request. A high latency alone may be that of a long path. It
+// indicates overload if it has grown, or if the client's own messages are queued. On a shared channel, more open requests
+// would then take the airtime that ordering needs.
+func (x *client) adaptLimit(q *asked, from protocols.NodeID) {
+	latency := x.env.Now().Sub(q.sentAt)
+	x.minLatency = min(cmp.Or(x.minLatency, latency), latency)
+	slow := latency >= x.maxTimeout/4
+	switch {
+	case q.late || len(x.queue) == 0:
+	case slow && protocols.QueueDelay(x.env, from) > 0:
+		x.limit = max(x.limit-1, 1)
+	case !slow:
+		x.limit = min(x.limit+1, window)
+	case latency <= x.minLatency*5/4: // a long path, on which each doubling takes long
+		x.limit = min(x.limit+2, window)
+	}
 }
 
 // Timeout implements protocols.Node: it probes, or retransmits to the nodes that may lack the request.

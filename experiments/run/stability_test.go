@@ -106,3 +106,10 @@ func TestChainLeavesATailThatSlowsDownGradually(t *testing.T) {
   adversaries: [{nodes: [3], attack: flood}], checks: {linearizability: false, liveness: false, liveness_bound: 1ms}}`, Options{}).Result
 	require.NotEmpty(t, got.Switches)
 }
+
+// Each client needs six open requests, although their latency is close to its timeouts.
+func TestRBFTPipelinesOnALongPath(t *testing.T) {
+	got := simulate(t, `{protocol: rbft, topology: lan-10ms, clients: 4, duration: 3s, workload: {kind: open, rate: 400/s},
+  options: {client_timeout: 200ms, client_timeout_max: 200ms}}`, Options{}).Result
+	require.Less(t, time.Duration(got.LatencyMS.P50), 70*time.Millisecond)
+}
