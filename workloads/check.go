@@ -201,8 +201,8 @@ func (s *Spec) CheckFor(clients []int, outstanding int) error {
 		}
 		return nil
 	}
-	if len(clients) > mix.MaxShards {
-		return wrong("client_hosts", "workload %s: %d client processes; allowed is 1 to %d", s.App, len(clients), mix.MaxShards)
+	if len(clients) > mix.ShardLimit {
+		return wrong("client_hosts", "workload %s: %d client processes; allowed is 1 to %d", s.App, len(clients), mix.ShardLimit)
 	}
 	o, err := protocols.ResolveOptions(app.Options, s.Options)
 	if err != nil {

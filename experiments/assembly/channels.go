@@ -101,14 +101,13 @@ func airtime(c *topology.Channel, transmissions, bytes int64) time.Duration {
 	return time.Duration(min(micros, time.Hour.Microseconds())*1_000_000/(1_000_000-c.NeighboursPPM)) * time.Microsecond
 }
 
-// activeClients returns the number of clients that send a request within one second. Idle devices use no airtime, and
-// must not delay the detection of a crash.
+// activeClients returns the number of clients that send a request within one second. The clients of a closed loop all
+// start together, whatever their think time. Idle clients of an open loop must not delay the detection of a crash.
 func activeClients(s *scenario.Scenario) int64 {
-	clients, w := int64(s.Clients), &s.Workload
-	if w.Kind == workloads.Open && w.Rate > 0 {
-		return min(clients, w.Rate.PerSecond()+1)
+	if w := &s.Workload; w.Kind == workloads.Open && w.Rate > 0 {
+		return min(int64(s.Clients), w.Rate.PerSecond()+1)
 	}
-	return max(clients*int64(time.Second)/int64(max(w.Think.Std(), time.Second)), 1)
+	return int64(s.Clients)
 }
 
 // channelDelays returns how long a message between replicas, and one between a client and a replica, may wait for shared

@@ -93,6 +93,10 @@ profiles: {other: {base.window.measure: 40ms}}
 	require.Equal(t, want, table(dir))
 	require.Equal(t, want, table(store.At(dir).ModelDir(1)))
 
+	copied := t.TempDir()
+	require.NoError(t, SweepMerge(w, copied, []string{dir}))
+	require.Equal(t, want, table(store.At(copied).ModelDir(1)))
+
 	require.NoError(t, os.Remove(filepath.Join(dir, "suite.resolved.yaml")))
 	side, err := readSide(w, dir)
 	require.NoError(t, err)

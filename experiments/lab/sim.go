@@ -378,10 +378,10 @@ func percent(permille int) string {
 // channelRows describes the use of shared channels.
 func channelRows(channels []result.Channel) (rows [][]string) {
 	for _, c := range channels {
-		rows = append(rows, []string{"channel " + c.Name, fmt.Sprintf("%.0f %% busy (collisions %.0f %%, neighbours %.0f %%); %d stations, %d of them device radios",
+		rows = append(rows, []string{"channel " + c.Name, fmt.Sprintf("%.0f %% busy (collisions %.0f %%, neighbours %.0f %%); stations: %d, device radios: %d",
 			100*c.Utilization.Float(), 100*c.Collisions.Float(), 100*c.Neighbours.Float(), c.Stations, c.DeviceRadios)})
 		if c.AirtimeMSPerReq != nil {
-			rows = append(rows, []string{"airtime per request", fmt.Sprintf("%s ms, with %.1f packets per transmission", short(*c.AirtimeMSPerReq), c.PacketsPerAggregate.Float())})
+			rows = append(rows, []string{"airtime of " + c.Name + " per request", fmt.Sprintf("%s ms, with %.1f packets per transmission", short(*c.AirtimeMSPerReq), c.PacketsPerAggregate.Float())})
 		}
 	}
 	return rows

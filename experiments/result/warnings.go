@@ -23,9 +23,10 @@ var (
 	resendOptions = []string{"client_timeout"}
 )
 
-// Warn fills in Warnings for a run without faults in which timeouts expired. The texts hold no counts, so that a sweep
-// can print each of them once.
+// Warn fills in Warnings for a misplaced window, and for a run without faults in which timeouts expired. The texts hold no
+// counts, so that a sweep can print each of them once.
 func (r *Result) Warn(s *scenario.Scenario, l *Load) {
+	r.warnOfWindow(s)
 	if len(s.Faults) > 0 || len(s.Adversaries) > 0 || s.Membership != nil {
 		return
 	}
@@ -71,6 +72,20 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 		case f.Standings["too-few"] > 0:
 			warn("too few relays were ready for PAG, so relays pulled their blocks", []string{"gossip.nodes"})
 		}
+	}
+}
+
+// warnOfWindow warns if the measured window misses a fault, or covers only the start of a closed loop.
+func (r *Result) warnOfWindow(s *scenario.Scenario) {
+	missed := func(f scenario.Fault) bool {
+		return f.On == nil && f.At > 0 && (f.At+f.For).Std() < s.Window.Start()
+	}
+	if slices.ContainsFunc(s.Faults, missed) {
+		r.Warnings = append(r.Warnings, "a fault occurs before the measured window, which begins at "+s.Window.Warmup.String()+
+			"; to measure its onset, inject it later or lower window.warmup")
+	}
+	if w := &s.Workload; w.Kind == "closed" && w.Think == 0 && len(w.Phases) == 0 && r.Committed > 0 && r.Committed < int64(s.Clients) {
+		r.Warnings = append(r.Warnings, "the window is too short for one request of each client; raise window.warmup and window.measure")
 	}
 }
 

@@ -34,7 +34,7 @@ func TestBadDescriptionsAreFoundAtResolution(t *testing.T) {
 		{"workload: {app: kv, keys: 100000}", "s.yaml:2:27: workload.keys: workload kv: 100000 keys; allowed is 1 to "},
 		{"workload: {app: micro, reply_bytes: 1048001B}", "workload.reply_bytes: 1048001B is too large"},
 		{"workload: {app: market, options: {users: 3}}", "s.yaml:2:34: workload.options: workload market: mix: users is 3; allowed is 8 to "},
-		{"{clients: 300, client_hosts: 300, workload: {app: market}}", "s.yaml:2:29: client_hosts: workload market: 300 client processes; allowed is 1 to 256"},
+		{"{clients: 3000, client_hosts: 3000, workload: {app: market}}", "s.yaml:2:30: client_hosts: workload market: 3000 client processes; allowed is 1 to 2048"},
 		{"{client_hosts: 4, workload: {kind: open, arrivals: 'beta:devices=3'}}", "client_hosts: the arrivals cannot be divided among 4 client processes"},
 	} {
 		text := "protocol: pbft\n" + c.text + "\n"

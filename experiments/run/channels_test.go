@@ -50,7 +50,7 @@ func TestTimeoutsFollowTheLoadOfTheChannel(t *testing.T) {
 	busy := delta("topology: site-2.4ghz, clients: 4096")
 	require.Greater(t, busy, time.Second, "4,096 requests to four replicas need that much airtime")
 	require.Less(t, delta("topology: site-5ghz, clients: 4096"), busy/2)
-	require.Less(t, delta("topology: site-2.4ghz, clients: 4096, workload: {think: 1m}"), busy/4)
+	require.Equal(t, busy, delta("topology: site-2.4ghz, clients: 4096, workload: {think: 1m}"), "they start together")
 	require.Less(t, delta("topology: site-2.4ghz, clients: 4096, workload: {kind: open, rate: 50/s}"), busy/4)
 }
 
@@ -95,4 +95,23 @@ func TestQuorumSwitchesWithoutTimeoutsAfterDiverging(t *testing.T) {
 	r := simulate(t, `{protocol: quorum, topology: site-2.4ghz, clients: 8192, client_hosts: 16,
   window: {warmup: 0s, measure: 6s, cooldown: 0s}, checks: {linearizability: false, liveness: false, liveness_bound: 1ms}}`, Options{}).Result
 	require.Greater(t, r.Committed, int64(1000))
+}
+
+func TestManyRadiosAndLightOpenLoadsAreValid(t *testing.T) {
+	for _, keys := range []string{
+		"clients: 300, client_hosts: 300, workload: {app: channels}, window: {warmup: 1s, measure: 1s}",
+		"workload: {app: market, kind: open, rate: 50/s}",
+	} {
+		state, reason := simulate(t, "{protocol: chain, topology: site-2.4ghz, "+keys+"}", Options{}).Result.Judge()
+		require.Equal(t, result.OK, state, "%s: %s", keys, reason)
+	}
+}
+
+func TestRunWarnsOfAMisplacedWindow(t *testing.T) {
+	for keys, want := range map[string]string{
+		"clients: 1000, client_hosts: 1000, window: {warmup: 0s, measure: 1s}":           "window is too short",
+		"window: {warmup: 2s, measure: 1s}, faults: [{kind: crash, nodes: [1], at: 1s}]": "before the measured window, which begins at 2s",
+	} {
+		require.Regexp(t, want, simulate(t, "{protocol: pbft, topology: site-2.4ghz, "+keys+"}", Options{}).Result.Warnings)
+	}
 }

@@ -13,6 +13,9 @@ import (
 // few radios would aggregate packets as separate devices cannot.
 const defaultClientHosts, defaultRadios = 4, 64
 
+// minPool is the default number of clients per radio in an open loop, whose arrivals need a free client on their own host.
+const minPool = 16
+
 // Resolve looks up every name, derives the values that were left out, and checks the whole. It is idempotent.
 func (s *Scenario) Resolve(c *Catalog) error {
 	if s.resolved {
@@ -66,7 +69,9 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	}
 	if s.ClientHosts == 0 {
 		hosts := defaultClientHosts
-		if s.model.channels {
+		if s.model.channels && s.Workload.Kind == "open" {
+			hosts = min(max(s.Clients/minPool, hosts), defaultRadios)
+		} else if s.model.channels {
 			hosts = defaultRadios
 		}
 		// Few arrivals cannot be divided among many.
@@ -75,7 +80,7 @@ func (s *Scenario) Resolve(c *Catalog) error {
 		}
 	}
 	if s.ClientHosts > s.Clients {
-		return s.doc.Errorf("client_hosts", "%d hosts for %d clients; at most one host per client", s.ClientHosts, s.Clients)
+		return s.doc.Errorf("client_hosts", "%d hosts for %d clients; at most one host per client is allowed, so raise clients", s.ClientHosts, s.Clients)
 	}
 	if err := s.derive(c, app, defaultClients); err != nil {
 		return err

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
 // MergeReport is the result of a merge.
@@ -35,6 +37,15 @@ type Conflict struct {
 
 // mergeSuite takes over the suite of another store if this one has none, and reports whether they differ.
 func (s *Store) mergeSuite(from *Store) (differ bool, err error) {
+	for version := 1; version <= scenario.ModelVersion; version++ { // its suites of other model versions
+		other, err := At(from.ModelDir(version)).ReadSuite()
+		if err == nil && other != nil {
+			err = s.addModelDir(other)
+		}
+		if err != nil {
+			return false, err
+		}
+	}
 	theirs, err := from.ReadSuite()
 	if err != nil || theirs == nil {
 		return false, err

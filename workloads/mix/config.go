@@ -138,7 +138,7 @@ type Config struct {
 	// Params of the marketplace in genesis, among Tunable.
 	Params []market.GenesisParam
 	// Shard of Shards: processes that share a ledger play different parts of the
-	// cast. Shards is 1..MaxShards, default 1.
+	// cast. Shards is 1..ShardLimit, default 1.
 	Shard, Shards int
 }
 
@@ -148,9 +148,12 @@ const (
 	MaxUsers    = 1 << 18
 	MaxServices = 4096
 	MaxEpochs   = 4096
-	MaxShards   = 256
-	MaxTenths   = 400
-	maxPanels   = 1 << 20
+	// ShardLimit allows a process for each station of a Wi-Fi channel.
+	ShardLimit = 2048
+	// Deprecated: MaxShards is no longer enforced; use ShardLimit.
+	MaxShards = 256
+	MaxTenths = 400
+	maxPanels = 1 << 20
 )
 
 func setDefault[T comparable](v *T, def T) {
@@ -287,7 +290,7 @@ func (c Config) Check() error {
 		{"makers", c.Makers, 0, MaxUsers},
 		{"voters", c.Voters, 0, MaxUsers},
 		{"expiry batch", c.ExpiryBatch, 0, 1 << 20},
-		{"shards", c.Shards, 1, MaxShards},
+		{"shards", c.Shards, 1, ShardLimit},
 		{"shard", c.Shard, 0, c.Shards - 1},
 	} {
 		if b.v < b.min || b.v > b.max {
