@@ -57,7 +57,7 @@ func TestBenchmarkWorkloadsNeedNoOptions(t *testing.T) {
 
 func TestBenchmarkWorkloadsUnderOtherLoads(t *testing.T) {
 	for name, format := range map[string]string{
-		"open loop":    "{protocol: pbft, topology: t1-site, duration: 5s, workload: {app: %s, kind: open, rate: 100/s}}",
+		"open loop":    "{protocol: pbft, topology: t1-site, duration: 20s, workload: {app: %s, kind: open, rate: 100/s}}",
 		"many clients": "{protocol: xpaxos, topology: t1-site, duration: 2s, clients: 128, workload: {app: %s}}",
 		"gateway":      "{protocol: quorum, topology: t1-site, duration: 3s, gateways: {count: 1}, workload: {app: %s}}",
 	} {
