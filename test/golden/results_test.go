@@ -15,6 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/internal/testenv"
 )
 
@@ -199,9 +201,35 @@ func TestSuites(t *testing.T) {
 			var was, is any
 			require.NoError(t, json.Unmarshal(old, &was))
 			require.NoError(t, json.Unmarshal([]byte(edgebft(t, dir, "sweep", "expand", file, "--json")), &is))
-			require.Empty(t, lost(filepath.Base(file), was, is))
+			derived := derivedKeys(t, file)
+			require.Empty(t, slices.DeleteFunc(lost("", was, is), func(change string) bool {
+				key, _, _ := strings.Cut(change, " ")
+				return derived[key]
+			}), file)
 		}
 	})
+}
+
+// derivedKeys returns the paths of the values that a suite's cells derive from the model, and that change with it.
+func derivedKeys(t *testing.T, file string) map[string]bool {
+	s, err := suite.Load(file, "")
+	require.NoError(t, err)
+	cells, err := s.Expand(run.Catalog())
+	require.NoError(t, err)
+	keys := make(map[string]bool)
+	for i, c := range cells {
+		prefix := fmt.Sprintf(".cells[%d].scenario.", i)
+		for key := range c.Scenario.Derived() {
+			keys[prefix+key] = true
+		}
+		if len(c.Scenario.Derived()) > 0 && c.Scenario.Workload.App != "micro" {
+			// The derived tick may now be the default, which is left out. The warm-up follows the tick.
+			for _, key := range []string{"workload.options", "workload.options.tick", "window.warmup"} {
+				keys[prefix+key] = true
+			}
+		}
+	}
+	return keys
 }
 
 // lost lists what of an old JSON value is gone or changed in a present one, which may have more keys. The id of a

@@ -52,7 +52,7 @@ profiles:
     runs[1].matrix.topology: [t1-site]
 columns: [cpu_ms_per_req, energy_j_per_req, client_bytes_per_req, cpct_usd]
 figures:
-  - {kind: tput-latency, name: site, by: variant, where: {run: "", topology: t1-site}, title: "T1: four Raspberry Pi 4 on good Wi-Fi, 32 to 512 devices on busy Wi-Fi"}
+  - {kind: tput-latency, name: site, by: variant, where: {run: "", topology: t1-site}, title: "T1: four Raspberry Pi 4 and 32 to 512 devices, on private links with the delays of Wi-Fi"}
   - {kind: tput-latency, name: metro, by: variant, where: {run: "", topology: t2-metro}, title: "T2: x86 gateways on fibre, half of the devices behind 4G and half behind LTE-M"}
   - {kind: tput-latency, name: edge-cloud, by: variant, where: {run: "", topology: t3-edge-cloud}, title: "T3: Raspberry Pi 5 at sites behind 5G, and one server in the cloud"}
   - {kind: tput-latency, name: energy, by: variant, where: {run: "", topology: t1-site}, y: energy_j_per_req, title: "Energy of a transaction at T1, idle boards included"}
@@ -62,7 +62,7 @@ figures:
   - {kind: bars, name: markets-cpu, by: workload.app, where: {run: markets, topology: t1-site}, y: cpu_ms_per_req, title: "CPU time per transaction by market at T1 with 128 devices, relative to charging"}
 claims:
   - id: boards
-    text: four Raspberry Pi 4 on Wi-Fi order at least 2,000 transactions per second with PBFT
+    text: four Raspberry Pi 4 on private 50 Mbit/s links order at least 2,000 transactions per second with PBFT
     check: {value: throughput, where: {run: "", variant: pbft, topology: t1-site, clients: 512}, min: 2k/s}
   - id: idle
     text: "boards mostly use energy for being there: 16 times as many devices take less than a quarter of it per transaction (PBFT, T1)"

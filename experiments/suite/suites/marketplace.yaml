@@ -34,7 +34,7 @@ runs:
         xpaxos: {protocol: xpaxos}
         pbft: {protocol: pbft}
       n: [4, 7, 16]
-  # One load at or past the knee for each protocol and size. A window covers at least four request latencies, which is
+  # One load at or past the knee for each protocol and size. A window covers at least three request latencies, which is
   # less than an auction needs.
   - name: heavy-4
     set: {n: 4, window: {warmup: 3s, measure: 5s, cooldown: 0s}, checks.linearizability: false}
