@@ -100,8 +100,8 @@ func (x *Replica) dissolve() {
 	}
 }
 
-// overcrowded reports whether the current instance tolerates no contention, and more clients wait than any instance admits
-// at once. Trying it would only produce a long abort history.
+// overcrowded reports whether the current instance tolerates no contention, and more clients wait than any instance
+// admits at once. Trying it would only produce a long abort history.
 func (x *Replica) overcrowded() bool {
 	kind := x.kindOf(x.number)
 	return !kind.Final && !kind.Queues && len(x.lobby.order) > maxAdmitted

@@ -130,7 +130,8 @@
 //     clients are taken in an order that spreads them over their hosts (scattered). While wasted requests may still
 //     saturate its link, but for at most 66 times delta, a replica admits no further group to a fast instance and
 //     answers probes as if the instance were making progress. All this only delays HERE, ABORT and PANIC. An instance
-//     that tolerates no contention stops as it begins if more than 1,024 clients are in the lobby; stopping is always safe.
+//     that tolerates no contention stops as it begins if more than 1,024 clients are in the lobby; stopping is always
+//     safe.
 //  21. While a replica is down, only Backups commit. A client that has not received a message from some replica during
 //     the last Backup sends a conditional PANIC, which has no timestamp, as it enters the next instance. A replica
 //     obeys it only if it also finds some replica silent. So the instances between two Backups cost no timeout, and

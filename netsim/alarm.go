@@ -4,8 +4,8 @@ package netsim
 
 import "math"
 
-// alarm is a timer of the packet model. It can only be brought forward. A handler whose deadline has moved back sets the
-// alarm again, so a deadline that changes with every packet costs few events.
+// alarm is a timer of the packet model. It can only be brought forward. A handler whose deadline has moved back sets
+// the alarm again, so a deadline that changes with every packet costs few events.
 type alarm struct {
 	at  int64
 	set bool

@@ -12,8 +12,8 @@
 // process, a step is one handler call on a lane, and a post is a message between lanes. Admission is the verification
 // of an incoming message's seal (its MAC or signature) and of its authenticated parts.
 //
-// The transports Stream and Datagram move whole messages; TCP moves packets. Scenario files, command line and statistics
-// are in the packages below experiments.
+// The transports Stream and Datagram move whole messages; TCP moves packets. Scenario files, command line and
+// statistics are in the packages below experiments.
 //
 // # Message costs
 //
@@ -50,9 +50,9 @@
 //	packet.go    the route of a packet: uplink, bus, channel, path, channel, bus, downlink
 //	channel.go   stations and their buses; internal/wifi has contention and aggregation
 //
-// A message departs, and meets link faults, when its first byte enters a segment. Only loss faults act on packets. After
-// such a fault, a connection keeps its reduced window but not its backoff. The packets of several messages interleave, so
-// traces have no RecordReceive.
+// A message departs, and meets link faults, when its first byte enters a segment. Only loss faults act on packets.
+// After such a fault, a connection keeps its reduced window but not its backoff. The packets of several messages
+// interleave, so traces have no RecordReceive.
 //
 // # Waking
 //
@@ -179,8 +179,8 @@
 // # Randomness
 //
 // Every random number for the network and for faults is a pure function of seed, purpose, source, destination and the
-// source's counter: an additional message does not change any other random draw. Jitter is keyed by the two hosts and the
-// time instead, unless the topology sets IndependentJitter, and backoff by the radio and its attempt.
+// source's counter: an additional message does not change any other random draw. Jitter is keyed by the two hosts and
+// the time instead, unless the topology sets IndependentJitter, and backoff by the radio and its attempt.
 //
 // Whether a failpoint (Config.Points)
 // fires depends on its name, the node and how often that node has reached it. Env.Rand is an ordinary stream per lane,

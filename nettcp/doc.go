@@ -93,8 +93,8 @@
 //   - Path.Cut acts like a simulated partition on streams: connections close, and messages sent in the meantime are
 //     lost and reported as a gap. It affects both directions, because TCP needs acknowledgements. Path.Stall retains
 //     messages, like the simulator's clog fault.
-//   - Packet loss cannot be emulated, because TCP would hide it. Shared channels and the effect of delay on TCP's window
-//     are not emulated either.
+//   - Packet loss cannot be emulated, because TCP would hide it. Shared channels and the effect of delay on TCP's
+//     window are not emulated either.
 //
 // This package contains no protocol-specific or plotting code. Protocols see the network's full latency.
 package nettcp

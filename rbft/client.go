@@ -166,9 +166,9 @@ func (x *client) onReply(r *protocols.Reply) {
 	x.send()
 }
 
-// adaptLimit adjusts the limit when a reply has completed a request. A high latency alone may be that of a long path. It
-// indicates overload if it has grown, or if the client's own messages are queued. On a shared channel, more open requests
-// would then take the airtime that ordering needs.
+// adaptLimit adjusts the limit when a reply has completed a request. A high latency alone may be that of a long path.
+// It indicates overload if it has grown, or if the client's own messages are queued. On a shared channel, more open
+// requests would then take the airtime that ordering needs.
 func (x *client) adaptLimit(q *asked, from protocols.NodeID) {
 	latency := x.env.Now().Sub(q.sentAt)
 	x.minLatency = min(cmp.Or(x.minLatency, latency), latency)

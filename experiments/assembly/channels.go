@@ -110,9 +110,10 @@ func activeClients(s *scenario.Scenario) int64 {
 	return int64(s.Clients)
 }
 
-// channelDelays returns how long a message between replicas, and one between a client and a replica, may wait for shared
-// channels. Unlike on a private link, a message waits for the traffic of all hosts. The estimate is the airtime of one
-// round: every active client sends a request of the given size to every replica, and all replicas exchange a batch.
+// channelDelays returns how long a message between replicas, and one between a client and a replica, may wait for
+// shared channels. Unlike on a private link, a message waits for the traffic of all hosts. The estimate is the airtime
+// of one round: every active client sends a request of the given size to every replica, and all replicas exchange a
+// batch.
 func channelDelays(s *scenario.Scenario, t *topology.Topology, size int64) (replica, client time.Duration) {
 	n, hosts, active := int64(s.N), int64(s.ClientHosts), activeClients(s)
 	for i := range t.Channels {
@@ -132,8 +133,8 @@ func channelDelays(s *scenario.Scenario, t *topology.Topology, size int64) (repl
 	return replica, client
 }
 
-// channelEstimate returns the latency that shared channels add to a request while each radio has one open, and a lower bound on the
-// airtime of a transaction, which every replica has to receive.
+// channelEstimate returns the latency that shared channels add to a request while each radio has one open, and a lower
+// bound on the airtime of a transaction, which every replica has to receive.
 func channelEstimate(s *scenario.Scenario, t *topology.Topology) (latency, interval time.Duration) {
 	if s.Mode != scenario.Sim { // real processes have private links
 		return 0, 0

@@ -224,7 +224,7 @@ func measured(n *Need, c Candidate, groups []*stats.Group) (*Measured, error) {
 	m.Unbounded = m.Peak > 0.95*headroom*rate
 	m.Checks = []Check{
 		{What: "99th percentile", Unit: " ms", Asked: n.Latency.Std().Seconds() * 1000, Got: m.P99},
-		{What: "highest load", Unit: " ops/s", Asked: rate * (1 - 3/math.Sqrt(rate*n.measured().Seconds())), Got: m.Peak, Least: true},
+		{What: "highest load", Unit: " ops/s", Asked: rate * (1 - 3/math.Sqrt(rate*n.measured(maxWindow).Seconds())), Got: m.Peak, Least: true},
 	}
 	if m.Stuck {
 		m.Checks = append(m.Checks, Check{What: "steady service after the leader crashed", Got: math.Inf(1)})

@@ -157,7 +157,7 @@ func TestWhoIsRecommended(t *testing.T) {
 // Enough requests for a 99th percentile are measured, and no more than that.
 func TestMeasuredTimeFollowsTheLoad(t *testing.T) {
 	for rate, want := range map[string]time.Duration{"20/s": 20 * time.Second, "250/s": 10 * time.Second, "10k/s": 5 * time.Second} {
-		require.Equal(t, want, load(t, "", "rate="+rate).measured())
+		require.Equal(t, want, load(t, "", "rate="+rate).measured(maxWindow))
 	}
 }
 

@@ -98,12 +98,15 @@ const (
 	afterCrash = 40 * time.Second
 )
 
-// measured is how long the expected load is measured: from 5 s, in which a backlog shows, to 20 s, until there
-// are enough requests for a 99th percentile.
-func (n *Need) measured() time.Duration {
+// The search for the peak has one seed. Its window may be longer, so that one episode of high delay does not end it.
+const maxWindow, maxPeakWindow = 20 * time.Second, time.Minute
+
+// measured is how long a load is measured: from 5 s, in which a backlog shows, to limit, until the expected load has
+// enough requests for a 99th percentile.
+func (n *Need) measured(limit time.Duration) time.Duration {
 	const requests = 2500
 	enough := time.Duration(requests * 1e6 / float64(n.Rate) * float64(time.Second))
-	return min(max(enough.Round(time.Second), 5*time.Second), 20*time.Second)
+	return min(max(enough.Round(time.Second), 5*time.Second), limit)
 }
 
 // headroom bounds the search for the highest load, as a multiple of the expected one: a cluster with so much
@@ -141,7 +144,8 @@ func Suite(n *Need, candidates []Candidate) ([]byte, error) {
 		}
 		return all
 	}
-	window := m{"warmup": strict.Duration(warmup).String(), "measure": strict.Duration(n.measured()).String(), "cooldown": "1s"}
+	window := m{"warmup": strict.Duration(warmup).String(), "measure": strict.Duration(n.measured(maxWindow)).String(), "cooldown": "1s"}
+	peakWindow := m{"warmup": "2s", "measure": strict.Duration(n.measured(maxPeakWindow)).String(), "cooldown": "1s"}
 	base := m{
 		"protocol": candidates[0].Entry.Name, "f": n.Survive, "topology": n.Topology, "transport": "tcp", "window": window,
 		"workload": m{"app": n.Workload, "kind": "open", "rate": n.Rate.String(), "timeout": "30s"},
@@ -159,7 +163,7 @@ func Suite(n *Need, candidates []Candidate) ([]byte, error) {
 		"doc":   fmt.Sprintf("which protocol fits %d nodes on %s that must survive %d (%s) and answer %s within %s", n.Nodes, n.Topology, n.Survive, n.Faults, n.Rate, n.Latency),
 		"base":  base, "matrix": m{"variant": variants(n.Rate, patience*latency), "seed": m{"count": 3}},
 		"runs": []m{
-			{"name": "peak", "set": m{"window": m{"warmup": "2s", "measure": "5s", "cooldown": "1s"}, "workload.timeout": strict.Duration(patience * latency).String(), "checks.liveness": false}, "matrix": m{"variant": variants(top, patience*latency), "workload.rate": []string{"auto"}}},
+			{"name": "peak", "set": m{"window": peakWindow, "workload.timeout": strict.Duration(patience * latency).String(), "checks.liveness": false}, "matrix": m{"variant": variants(top, patience*latency), "workload.rate": []string{"auto"}}},
 			{"name": "crash", "set": m{"faults": []m{{"kind": "crash", "nodes": crashed, "at": strict.Duration(crashAt).String()}}, "window": m{"warmup": strict.Duration(warmup).String(), "measure": strict.Duration(crashAt - warmup + afterCrash).String(), "cooldown": "1s"}}, "matrix": m{"variant": variants(n.Rate, 30*time.Second)}},
 		},
 		"auto": m{"cap": n.Latency.String(), "metric": "latency_p99", "from": n.Rate.String(), "to": top.String(), "precision": "20%"},

@@ -23,8 +23,8 @@ var (
 	resendOptions = []string{"client_timeout"}
 )
 
-// Warn fills in Warnings for a misplaced window, and for a run without faults in which timeouts expired. The texts hold no
-// counts, so that a sweep can print each of them once.
+// Warn fills in Warnings for a misplaced window, and for a run without faults in which timeouts expired. The texts hold
+// no counts, so that a sweep can print each of them once.
 func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	r.warnOfWindow(s)
 	if len(s.Faults) > 0 || len(s.Adversaries) > 0 || s.Membership != nil {

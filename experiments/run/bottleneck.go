@@ -21,8 +21,8 @@ func through(bytes, rate int64) int64 {
 func (x *run) saturated(busy int64) bool { return busy*10 >= int64(x.s.Window.Measure)*9 }
 
 // bottleneck returns the busiest resource of a replica between two counts, and its busy time in nanoseconds. The
-// resources are a lane (core), the cores of a host on average (cpu), the disk, each direction of the link, the Wi-Fi bus,
-// and the shared channels.
+// resources are a lane (core), the cores of a host on average (cpu), the disk, each direction of the link, the Wi-Fi
+// bus, and the shared channels.
 func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
 	consider := func(name string, t int64) {
 		if t > busy {

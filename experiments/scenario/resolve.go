@@ -13,7 +13,8 @@ import (
 // few radios would aggregate packets as separate devices cannot.
 const defaultClientHosts, defaultRadios = 4, 64
 
-// minPool is the default number of clients per radio in an open loop, whose arrivals need a free client on their own host.
+// minPool is the default number of clients per radio in an open loop, whose arrivals need a free client on their own
+// host.
 const minPool = 16
 
 // Resolve looks up every name, derives the values that were left out, and checks the whole. It is idempotent.

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package jitter turns a distribution of delays into the delay of a path over time. The simulator and the traffic shaper
-// share it.
+// Package jitter turns a distribution of delays into the delay of a path over time. The simulator and the traffic
+// shaper share it.
 //
 // A connection delivers in order. With an independent draw per message, every message would wait for the worst recent
-// draw, and the delay would grow with the message rate. Here a draw holds for an interval that is long compared with the
-// delay itself, so that only the few messages right after a drop in delay wait for their predecessors.
+// draw, and the delay would grow with the message rate. Here a draw holds for an interval that is long compared with
+// the delay itself, so that only the few messages right after a drop in delay wait for their predecessors.
 //
 // One interval cannot suit a heavy-tailed distribution: a short one inflates the tail, and a long one freezes the usual
 // delays for a whole run. The distribution is therefore split into bands of quantiles, each with its own interval. The
@@ -39,8 +39,9 @@ func Delay(d Distribution, path uint64, at int64) int64 {
 // bandEnds holds the upper end of each band, followed by the lower end of the last: 1, 511/512, 63/64, 7/8 and 0.
 var bandEnds = [...]uint64{math.MaxUint64, 511 << 55, 63 << 58, 7 << 61, 0}
 
-// intervalFactor is the ratio of a band's interval to the largest drop in delay that can follow it. It is an assumption.
-// A larger factor reduces the bias from in-order delivery, but runs then take longer to see the whole distribution.
+// intervalFactor is the ratio of a band's interval to the largest drop in delay that can follow it. It is an
+// assumption. A larger factor reduces the bias from in-order delivery, but runs then take longer to see the whole
+// distribution.
 const intervalFactor = 3
 
 // Process selects a quantile of a distribution as a pure function of path and time.
@@ -58,8 +59,8 @@ func New(d Distribution) Process {
 	return p
 }
 
-// Quantile returns the argument for Distribution.Sample at a time in nanoseconds. path holds 64 uniform bits that identify
-// one direction between two hosts.
+// Quantile returns the argument for Distribution.Sample at a time in nanoseconds. path holds 64 uniform bits that
+// identify one direction between two hosts.
 func (p *Process) Quantile(path uint64, at int64) (u uint64) {
 	t := uint64(at) + path>>2 // so that paths do not change their delays simultaneously
 	for i, frequency := range &p.frequency {

@@ -28,8 +28,8 @@ type source struct {
 	basis, note string
 }
 
-// Constants lists the values that the simulator uses, including those of [Profile.Derived]. The basis of each is given by
-// the most specific key in the file's sources or assumed, and otherwise by an origin of measured or assumed.
+// Constants lists the values that the simulator uses, including those of [Profile.Derived]. The basis of each is given
+// by the most specific key in the file's sources or assumed, and otherwise by an origin of measured or assumed.
 func (p *Profile) Constants() []Constant {
 	stated := p.values()
 	var list []Constant

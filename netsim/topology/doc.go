@@ -19,8 +19,8 @@
 // loaded or sampled. A percentile between two generated shapes is met by blending
 // them linearly.
 //
-// The simulator and the shaper hold a draw for some time, unless Topology.IndependentJitter is set. The distribution does
-// not drift by itself, but a file may schedule changes to a path ([Change]).
+// The simulator and the shaper hold a draw for some time, unless Topology.IndependentJitter is set. The distribution
+// does not drift by itself, but a file may schedule changes to a path ([Change]).
 //
 // Links are private to a host. A [Channel] is shared by the hosts of all places that name it.
 //

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package wifi models one IEEE 802.11 channel with an access point: a half-duplex medium with random backoff, collisions
-// and frame aggregation. All radios hear each other and use one rate, and only collisions destroy frames.
+// Package wifi models one IEEE 802.11 channel with an access point: a half-duplex medium with random backoff,
+// collisions and frame aggregation. All radios hear each other and use one rate, and only collisions destroy frames.
 //
 // The caller adds stations, queues packets with Uplink and Downlink, and calls Advance at the time that Next returns.
 // Traffic between two stations takes both calls. Times are in nanoseconds.

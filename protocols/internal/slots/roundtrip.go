@@ -178,9 +178,9 @@ func (b *Base) Extend(t *Timer, kind uint32, duration func() time.Duration) bool
 }
 
 // inFlight reports whether the messages that a STATUS asks for are probably still on their way to its sender. On a slow
-// network that is assumed until the sender has reported the same slot for a round trip, which may be longer for this sender
-// than for the others. Every replica has the decisions, so the sender's successor sends them first, and the next replicas
-// only if that has not helped.
+// network that is assumed until the sender has reported the same slot for a round trip, which may be longer for this
+// sender than for the others. Every replica has the decisions, so the sender's successor sends them first, and the next
+// replicas only if that has not helped.
 func (b *Base) inFlight(to protocols.NodeID, s *Status) bool {
 	p, now := &b.probes[to], b.Env.Now()
 	if p.stuckSince == 0 || p.stuckAt != s.Decided {
