@@ -47,5 +47,7 @@ def results(directory, usable=True):
         frames.append(frame)
     df = pd.concat(frames, ignore_index=True)
     if df["model_version"].nunique() > 1:
-        warnings.warn(f"{directory} has results of several model versions; select or group by model_version", stacklevel=2)
+        warnings.warn(
+            f"{directory} has results of several model versions; select or group by model_version", stacklevel=2
+        )
     return df[~df["state"].isin(UNUSABLE)].reset_index(drop=True) if usable else df
