@@ -106,9 +106,7 @@ func (g *gossip) finish(ctx context.Context, r *result.Result, window time.Durat
 			}
 		}
 		for _, b := range x.Suspicions {
-			if b.Node < int64(g.source()) && b.Round >= g.skipped {
-				g.l.Blame(i, int(b.Node), g.since(b.At), b.Kind, b.Round-g.skipped)
-			}
+			g.blame(i, b)
 		}
 	}
 	if silent > 0 {
@@ -127,6 +125,16 @@ func (g *gossip) finish(ctx context.Context, r *result.Result, window time.Durat
 		return nil, nil
 	}
 	return g.evidence(registrar)
+}
+
+// blame records a proof that a process found. A deviating member may have been convicted and evicted before the load
+// began; its offence then counts for round 0, with the same detection delay.
+func (g *gossip) blame(by int, b node.Suspicion) {
+	early := g.skipped - min(b.Round, g.skipped)
+	if b.Node >= int64(g.source()) || early > 0 && !g.l.Deviates(int(b.Node)) {
+		return
+	}
+	g.l.Blame(by, int(b.Node), g.since(b.At)+time.Duration(early)*g.round, b.Kind, b.Round+early-g.skipped)
 }
 
 // evidence returns the files by which others can check the verdicts.

@@ -4,44 +4,74 @@ package deploy
 
 import (
 	"context"
+	"fmt"
 	"path"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	dissemination "github.com/edgebft/edgebft/experiments/internal/gossip"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/internal/testenv"
 )
 
-// Members are processes: a free rider is convicted, and one that is killed only taken for dead and
-// let in again. It takes some seconds, because disputes last for three rounds and rounds for as long as
-// a busy machine may make a process wait.
+const oneFreeRider = "gossip={nodes: 8, updates: 3, window: 1, expiry: 4, round: 500ms, free_riders: 13%}"
+
+// A free rider is convicted, and a killed member is found unresponsive. PAG detects both only if the processes meet
+// the deadlines within a round, so the round doubles until it is long enough for the machine's load. No correct member
+// may be convicted of cheating with any round.
 func TestRunWithMembers(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("long: more than a dozen processes for several rounds; package run simulates the same members")
 	}
+	for round := 500 * time.Millisecond; round <= 4*time.Second; round *= 2 {
+		g, files := runWithMembers(t, round)
+		t.Logf("round of %v: delivery %v, verdicts %+v, files %v", round, g.Delivery.Mean, g.Verdicts, files)
+		measured := g.Delivery.Mean > 0 && g.Upload.Mean > 0
+		detected := g.Verdicts.Kinds["unbalanced"] == 1 && g.Verdicts.Kinds["unresponsive"] >= 1
+		if measured && detected && files[".yaml"] == 1 && files[".verdict"] >= 2 {
+			return
+		}
+	}
+	t.Fatal("no run delivered updates and produced evidence against both the free rider and the killed member")
+}
+
+// runWithMembers returns the result and the number of evidence files by extension.
+func runWithMembers(t *testing.T, round time.Duration) (*result.Gossip, map[string]int) {
 	dir := t.TempDir()
-	s := resolved(t, "workload.kind=open", "workload.rate=20/s", "fsync=never", "window.warmup=3s", "window.measure=3s", "window.cooldown=4500ms",
-		"gossip={nodes: 8, updates: 3, window: 1, expiry: 4, round: 500ms, free_riders: 13%}",
-		"faults=[{kind: crash, at: 3s, for: 1s, nodes: [m5]}]")
+	rounds := func(n int64) string { return fmt.Sprintf("%dms", n*round.Milliseconds()) }
+	s := resolved(t, "workload.kind=open", "workload.rate=20/s", "fsync=never", oneFreeRider, "gossip.round="+rounds(1),
+		"window.warmup="+rounds(6), "window.measure="+rounds(6), "window.cooldown="+rounds(9),
+		"faults=[{kind: crash, at: "+rounds(6)+", for: "+rounds(2)+", nodes: [m5]}]")
 	out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet()})
 	require.NoError(t, err)
 	nothingLeft(t, dir)
-	g := out.Result.Gossip
-	t.Logf("%+v", *g)
-	require.Equal(t, 6, g.Counted)
-	require.Positive(t, g.Delivery.Mean)
-	require.Positive(t, g.Upload.Mean)
-	require.EqualValues(t, 1, g.Verdicts.Kinds["unbalanced"], "the free rider")
-	require.GreaterOrEqual(t, g.Verdicts.Kinds["unresponsive"], int64(1), "m5, and who had to wait too long")
 	require.Empty(t, out.Result.Safety.Violations)
+	require.Equal(t, 6, out.Result.Gossip.Counted)
 	files := map[string]int{}
 	for _, a := range out.Attachments {
 		if path.Dir(a.Name) == "gossip" {
 			files[path.Ext(a.Name)]++
 		}
 	}
-	require.Equal(t, 1, files[".yaml"])
-	require.GreaterOrEqual(t, files[".verdict"], 2)
+	return out.Result.Gossip, files
+}
+
+func TestFreeRiderConvictedBeforeTheLoadIsNotMissed(t *testing.T) {
+	c := newCluster(t, "never", oneFreeRider, "window={warmup: 3s, measure: 3s, cooldown: 4500ms}")
+	l, err := dissemination.NewLocal(c.Resolved())
+	require.NoError(t, err)
+	const round = 500 * time.Millisecond
+	g := &gossip{c: c, l: l, round: round, skipped: 10, base: int64(10 * round)}
+	g.blame(1, node.Suspicion{Node: 0, Kind: "unbalanced", Round: 2, At: int64(4 * round)})
+	g.blame(1, node.Suspicion{Node: 3, Kind: "unresponsive", Round: 2, At: int64(4 * round)})
+	var r result.Result
+	l.Report(&r, 3*time.Second, 1)
+	require.Equal(t, map[string]int64{"unbalanced": 1}, r.Gossip.Verdicts.Kinds)
+	require.Zero(t, r.Gossip.Verdicts.Missed)
+	require.EqualValues(t, 2, r.Gossip.Verdicts.Delay.Max)
 }

@@ -59,6 +59,11 @@ func (l *Local) Applied(member int, at time.Duration, height uint64) {
 	l.g.advanced(member, protocols.Time(at), height)
 }
 
+// Deviates reports whether a member is a free rider or runs another attack.
+func (l *Local) Deviates(member int) bool {
+	return l.g.lies(scenario.FirstMember + protocols.NodeID(member))
+}
+
 // Blame takes a proof of a process about a member.
 func (l *Local) Blame(by, member int, at time.Duration, kind string, round uint64) {
 	l.g.Observe(protocols.Time(at), scenario.FirstMember+protocols.NodeID(by), &protocols.Event{
