@@ -73,8 +73,8 @@ func (m *measured) add(v *Value) error {
 		r := v.Outcome.Result
 		state, reason := r.Judge()
 		switch {
-		case state == result.Violated || state == result.NoProgress:
-			return exit.Errorf(state.Code(), "%s", reason)
+		case state == result.Violated || r.ExitCode() == exit.Liveness:
+			return exit.Errorf(r.ExitCode(), "%s", reason)
 		case state == result.Invalid && r.Real != nil:
 			m.invalid = reason
 		}

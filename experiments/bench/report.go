@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -184,11 +185,14 @@ func (r *Report) Write(w io.Writer) error {
 	return r.writeProfiles(w)
 }
 
+// severity ranks broken safety above broken liveness, and that above all other failures.
+func severity(code int) int { return slices.Index([]int{exit.Liveness, exit.Safety}, code) }
+
 // Failure returns the error of the first contest in which a protocol broke a promise, or else of the first that failed; nil if none did.
 func (r *Report) Failure() error {
 	var first *Row
 	for i := range r.Contests {
-		if c := &r.Contests[i]; c.Error != "" && (first == nil || c.code == exit.Safety && first.code != exit.Safety) {
+		if c := &r.Contests[i]; c.Error != "" && (first == nil || severity(c.code) > severity(first.code)) {
 			first = c
 		}
 	}

@@ -130,3 +130,13 @@ func Worst(codes []int) int {
 	}
 	return OK
 }
+
+// OfSweep is Worst, except that a cell without progress takes precedence over invalid measurements. A failed claim or
+// threshold does not, because an invalid measurement may be its cause.
+func OfSweep(codes []int, noProgress bool) int {
+	code := Worst(codes)
+	if code == Invalid && noProgress {
+		return Liveness
+	}
+	return code
+}

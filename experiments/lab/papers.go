@@ -226,12 +226,13 @@ func Papers(ctx context.Context, w IO, o PapersOptions) error {
 	announce(w, total, o.Results)
 	out := reproduced{Profile: profile, Compared: []compared{}, Claims: []claim{}, Figures: []string{}}
 	var codes []int
+	noProgress := false
 	for _, p := range chosen {
 		one, err := p.reproduce(ctx, w, o, profile, rerun)
 		if err != nil {
 			return err
 		}
-		codes = append(codes, one.codes...)
+		codes, noProgress = append(codes, one.codes...), noProgress || one.noProgress
 		out.Compared = append(out.Compared, comparedTo(one.beside)...)
 		out.Claims = append(out.Claims, claims(one.claims)...)
 		out.Figures = append(out.Figures, one.figures...)
@@ -241,7 +242,7 @@ func Papers(ctx context.Context, w IO, o PapersOptions) error {
 			}
 		}
 	}
-	out.ExitCode = exit.Worst(codes)
+	out.ExitCode = exit.OfSweep(codes, noProgress)
 	if w.JSON {
 		if err := w.json(out); err != nil {
 			return err
@@ -284,6 +285,8 @@ type outcome struct {
 	claims  []stats.ClaimVerdict
 	figures []string
 	codes   []int
+	// noProgress is set if a cell failed for lack of progress.
+	noProgress bool
 	// faults is the note for protocols that do not withstand the same faults.
 	faults string
 }
@@ -334,6 +337,7 @@ func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile st
 		if err != nil {
 			return nil, err
 		}
+		out.noProgress = rep.NoProgress()
 		for _, c := range rep.Cells {
 			out.codes = append(out.codes, c.Code)
 		}

@@ -159,7 +159,7 @@ func verdict(s *scenario.Scenario, r *result.Result) error {
 	if s.Mode == scenario.Sim && state == result.NoProgress && r.Safety.Liveness != result.Fail {
 		reason += "; try a longer --duration" // the window ended before the first reply
 	}
-	return exit.Errorf(state.Code(), "%s", reason)
+	return exit.Errorf(r.ExitCode(), "%s", reason)
 }
 
 // Reproduce returns the command line that runs a scenario again, with the program that ran it: the one that

@@ -178,11 +178,19 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 			return err
 		}
 	}
-	if code != exit.OK {
-		return exit.Errorf(code, "%s", failures(rep))
+	switch {
+	case code == exit.OK:
+		return nil
+	case rep.NoProgress():
+		return exit.Wrap(code, noProgressError(failures(rep)))
 	}
-	return nil
+	return exit.Errorf(code, "%s", failures(rep))
 }
+
+// noProgressError describes a sweep in which a cell failed for lack of progress.
+type noProgressError string
+
+func (e noProgressError) Error() string { return string(e) }
 
 // AllSuites and PaperSuites are names for all embedded suites together.
 const (
@@ -211,6 +219,7 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 	announce(w, total, o.Results)
 	var codes []int
 	var bad []string
+	noProgress := false
 	for _, p := range all {
 		name, one := p.name, o
 		one.Suite, one.Profile = name, p.suite.Profile()
@@ -223,10 +232,11 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 			return err
 		default:
 			codes, bad = append(codes, exit.Code(err)), append(bad, name+": "+err.Error())
+			noProgress = noProgress || errors.As(err, new(noProgressError))
 		}
 	}
 	if len(bad) > 0 {
-		return exit.Errorf(exit.Worst(codes), "%s", strings.Join(bad, "\n"))
+		return exit.Errorf(exit.OfSweep(codes, noProgress), "%s", strings.Join(bad, "\n"))
 	}
 	return nil
 }

@@ -264,8 +264,8 @@ func (v *validator) row(ctx context.Context, n int, name string, clients int, ra
 		rounds, others = append(rounds, sideOf(r.Result)), append(others, r.Result.Real.OthersPermille)
 		// The lateness of the generator is one of the effects that the model lacks; it is shown.
 		lags = append(lags, r.Result.Validity.GeneratorLagP99MS)
-		if state, reason := r.Result.Judge(); state == result.Violated || state == result.NoProgress {
-			return nil, exit.Errorf(state.Code(), "n = %d, %s: %s", n, name, reason)
+		if state, reason := r.Result.Judge(); state == result.Violated || r.Result.ExitCode() == exit.Liveness {
+			return nil, exit.Errorf(r.Result.ExitCode(), "n = %d, %s: %s", n, name, reason)
 		}
 	}
 	slices.Sort(lags)

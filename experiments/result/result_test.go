@@ -355,6 +355,10 @@ func TestJudge(t *testing.T) {
 		{func(r *Result) { r.Committed = 0 }, NoProgress, 4, "no request was answered in the measured window"},
 		{func(r *Result) { r.Committed, r.Safety.Unchecked = 0, []string{"liveness"} }, OK, 0, ""},
 		{func(r *Result) { r.Safety.Liveness = Fail }, NoProgress, 4, "no progress"},
+		{func(r *Result) { r.Safety.Liveness, r.Validity.Valid = Fail, false }, Invalid, 4, "no progress"},
+		{func(r *Result) {
+			r.Safety.Liveness, r.Safety.Excused, r.Validity.Valid = Fail, []string{"liveness"}, false
+		}, Invalid, 5, ""},
 		{func(r *Result) { r.Safety.Liveness = Undecided }, UndecidedState, 7, "undecided: liveness"},
 		{func(r *Result) {
 			r.Safety.Agreement, r.Safety.Linearizable, r.Safety.Liveness = Fail, Undecided, Fail
@@ -371,7 +375,7 @@ func TestJudge(t *testing.T) {
 		c.change(r)
 		state, reason := r.Judge()
 		require.Equal(t, c.state, state)
-		require.Equal(t, c.code, state.Code())
+		require.Equal(t, c.code, r.ExitCode())
 		require.Contains(t, reason, c.reason)
 	}
 }

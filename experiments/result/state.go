@@ -28,7 +28,7 @@ const (
 	UndecidedState State = "undecided"
 )
 
-// Code is the exit code of a state.
+// Code is the exit code of a state. Use Result.ExitCode if the run has a result.
 func (s State) Code() int {
 	switch s {
 	case OK:
@@ -82,24 +82,43 @@ func (r *Result) Judge() (State, string) {
 			}
 		}
 		return Violated, reason
+	case !r.Validity.Valid && s.livenessBroken():
+		return Invalid, s.livenessReason() + "; the measurement is also invalid: " + strings.Join(r.Validity.Reasons, "; ")
 	case !r.Validity.Valid:
 		return Invalid, strings.Join(r.Validity.Reasons, "; ")
 	case len(open) > 0:
 		return UndecidedState, "undecided: " + strings.Join(open, ", ")
 	case contains(s.Excused, "liveness"):
 	case s.Liveness == Fail:
-		for _, v := range s.Violations {
-			if v.Invariant == "liveness" {
-				return NoProgress, "no progress: " + v.Detail
-			}
-		}
-		return NoProgress, "no progress: liveness failed"
+		return NoProgress, s.livenessReason()
 	case s.Liveness == Undecided && !contains(s.Unchecked, "liveness"):
 		return UndecidedState, "undecided: liveness"
 	case r.Committed == 0 && !contains(s.Unchecked, "liveness"):
 		return NoProgress, fmt.Sprintf("no request was answered in the measured window of %s s", r.DurationS)
 	}
 	return OK, ""
+}
+
+// ExitCode returns the exit code of the run. Broken liveness takes precedence over an invalid measurement, because
+// unanswered requests often make the load generator late. The state of such a run is still Invalid, which keeps its
+// numbers out of statistics.
+func (r *Result) ExitCode() int {
+	state, _ := r.Judge()
+	if state == Invalid && r.Safety.livenessBroken() {
+		return exit.Liveness
+	}
+	return state.Code()
+}
+
+func (s *Safety) livenessBroken() bool { return s.Liveness == Fail && !contains(s.Excused, "liveness") }
+
+func (s *Safety) livenessReason() string {
+	for _, v := range s.Violations {
+		if v.Invariant == "liveness" {
+			return "no progress: " + v.Detail
+		}
+	}
+	return "no progress: liveness failed"
 }
 
 func contains(list []string, s string) bool {

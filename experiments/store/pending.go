@@ -107,6 +107,9 @@ func (p *Pending) Commit(out *result.Outcome, state result.State, reason string,
 func (p *Pending) commit(out *result.Outcome, state result.State, reason string, replace bool) error {
 	m := p.Manifest
 	m.State, m.Reason, m.ExitCode = string(state), reason, state.Code()
+	if state == result.Invalid && out != nil && out.Result != nil && !out.Result.Validity.Valid {
+		m.ExitCode = out.Result.ExitCode()
+	}
 	end := p.store.Now()
 	m.EndUTC = end.UTC().Format(time.RFC3339Nano)
 	if start, err := time.Parse(time.RFC3339Nano, m.StartUTC); err == nil {

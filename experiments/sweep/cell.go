@@ -99,7 +99,7 @@ func (s *sweeper) one(c *suite.Cell) (CellReport, error) {
 			return CellReport{ID: c.ID, Label: c.Label(), State: result.Failed, Reason: st.Reason, Code: exit.Incomplete}, nil
 		}
 		state := result.State(st.Record.Manifest.State)
-		return s.judged(c, CellReport{State: state, Reason: st.Record.Manifest.Reason}, st.Record.Manifest), nil
+		return s.judged(c, CellReport{State: state, Reason: st.Record.Manifest.Reason}, st.Record.Manifest, st.Record.Result), nil
 	}
 	if s.memory != nil {
 		_, need := s.Estimate(c)
@@ -129,7 +129,7 @@ func (s *sweeper) one(c *suite.Cell) (CellReport, error) {
 		stats.Judge(out, *s.Gates)
 		r.State, r.Reason = out.Result.Judge()
 	}
-	r = s.judged(c, r, m)
+	r = s.judged(c, r, m, out.Result)
 	err = p.Commit(out, r.State, r.Reason, replace)
 	if errors.Is(err, store.ErrExists) {
 		return s.others(c, m)
@@ -149,12 +149,15 @@ func (s *sweeper) others(c *suite.Cell, here *store.Manifest) (CellReport, error
 		line += fmt.Sprintf("  the kept record is from a different run: trace %.12s of revision %s, not %.12s of %s\n", there.TraceHash, there.Revision, here.TraceHash, here.Revision)
 	}
 	s.progress.say(line)
-	return s.judged(c, CellReport{State: result.State(there.State), Reason: there.Reason}, there), nil
+	return s.judged(c, CellReport{State: result.State(there.State), Reason: there.Reason}, there, r.Result), nil
 }
 
-// judged completes the report of a cell whose state is known.
-func (s *sweeper) judged(c *suite.Cell, r CellReport, m *store.Manifest) CellReport {
+// judged completes the report of a cell whose state is known. res is nil if the run failed.
+func (s *sweeper) judged(c *suite.Cell, r CellReport, m *store.Manifest, res *result.Result) CellReport {
 	r.ID, r.Label, r.Code = c.ID, c.Label(), r.State.Code()
+	if r.State == result.Invalid && res != nil && res.ExitCode() == exit.Liveness {
+		r.Code = exit.Liveness
+	}
 	if r.State == result.Violated && s.Reproduce != nil {
 		r.Reproduce = s.Reproduce(c, m)
 	}

@@ -3,6 +3,8 @@
 package sweep
 
 import (
+	"slices"
+
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -55,8 +57,13 @@ type Report struct {
 	Removed int
 }
 
-// ExitCode is the first of 3, 5, 7, 4, 6 that applies to the recorded cells, the
-// claims and thresholds; 130 if the sweep was interrupted before it was complete.
+// NoProgress reports whether a cell failed for lack of progress, as opposed to a failed claim or threshold.
+func (r *Report) NoProgress() bool {
+	return slices.ContainsFunc(r.Cells, func(c CellReport) bool { return c.Code == exit.Liveness })
+}
+
+// ExitCode combines the codes of the recorded cells, the claims and the thresholds (exit.OfSweep). It is 130 if the
+// sweep was interrupted before it was complete.
 func (r *Report) ExitCode() int {
 	var codes []int
 	for _, c := range r.Cells {
@@ -70,7 +77,7 @@ func (r *Report) ExitCode() int {
 	if len(r.Breaches) > 0 {
 		codes = append(codes, exit.Liveness)
 	}
-	code := exit.Worst(codes)
+	code := exit.OfSweep(codes, r.NoProgress())
 	if r.Interrupted && code != exit.Safety {
 		return exit.Interrupted
 	}

@@ -728,3 +728,20 @@ func TestInterruptSetsStop(t *testing.T) {
 	release()
 	NotifyInterrupt(new(chansync.SetOnce))()
 }
+
+func TestBrokenLivenessPrecedesALateGenerator(t *testing.T) {
+	late := func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+		out, err := run(ctx, c)
+		out.Result.Validity.Valid, out.Result.Validity.Reasons = false, []string{"the generator sent late"}
+		if c.Scenario.Seed == 2 {
+			out.Result.Safety.Liveness = result.Fail
+		}
+		return out, err
+	}
+	cfg := config(t, few, t.TempDir(), late)
+	for _, cells := range []string{"fresh", "recorded"} {
+		rep, err := Sweep(context.Background(), cfg)
+		require.NoError(t, err)
+		require.Equal(t, exit.Liveness, rep.ExitCode(), cells)
+	}
+}
