@@ -7,6 +7,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 // through returns the time in nanoseconds that bytes occupy a link, exact to a microsecond.
@@ -20,9 +21,9 @@ func through(bytes, rate int64) int64 {
 // saturated reports whether a busy time covers nine tenths of the measured window.
 func (x *run) saturated(busy int64) bool { return busy*10 >= int64(x.s.Window.Measure)*9 }
 
-// bottleneck returns the busiest resource of a replica between two counts, and its busy time in nanoseconds. The
-// resources are a lane (core), the cores of a host on average (cpu), the disk, each direction of the link, the Wi-Fi
-// bus, and the shared channels.
+// bottleneck returns the busiest resource of a correct replica between two counts, and its busy time in nanoseconds.
+// The resources are a lane (core), the cores of a host on average (cpu), the disk, each direction of the link, the
+// Wi-Fi bus, and the shared channels.
 func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
 	consider := func(name string, t int64) {
 		if t > busy {
@@ -33,8 +34,12 @@ func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
 		consider("core", to.lanes[i]-from.lanes[i])
 	}
 	for i, h := range x.Hosts {
+		if x.Lies(protocols.NodeID(i)) {
+			continue
+		}
 		link := &x.Topology.Places[x.Place(i)].Link
-		consider("uplink", through(to.sent[h]-from.sent[h], link.Up))
+		// Sent bytes include those that a full link has queued or dropped.
+		consider("uplink", min(through(to.sent[h]-from.sent[h], link.Up), int64(x.s.Window.Measure)))
 		consider("downlink", through(to.received[h]-from.received[h], link.Down))
 		consider("bus", to.buses[h]-from.buses[h])
 		consider("cpu", (to.hosts[h]-from.hosts[h])/x.Cores[h])
@@ -47,8 +52,10 @@ func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
 		}
 	}
 	if !x.saturated(busy) {
-		for _, h := range x.Hosts {
-			consider("disk", to.disks[h]-from.disks[h])
+		for i, h := range x.Hosts {
+			if !x.Lies(protocols.NodeID(i)) {
+				consider("disk", to.disks[h]-from.disks[h])
+			}
 		}
 	}
 	return resource, busy

@@ -27,7 +27,7 @@ type counters struct {
 	signs, verifies uint64
 	cpu             int64
 	cpus            []int64                 // per replica
-	lanes           []int64                 // all lanes of all replicas
+	lanes           []int64                 // all lanes of the replicas that are not Byzantine
 	hosts           map[netsim.HostID]int64 // CPU
 	disks           map[netsim.HostID]int64 // time that syncs take
 	sent, received  map[netsim.HostID]int64 // bytes on the link
@@ -73,7 +73,9 @@ func (x *run) count() counters {
 		c.buses[n.Host] = n.BusTime
 		switch {
 		case n.ID.IsReplica():
-			c.lanes = append(c.lanes, n.LaneCPU...)
+			if !x.Lies(n.ID) {
+				c.lanes = append(c.lanes, n.LaneCPU...)
+			}
 			if p := x.Costs.Replica(x.Place(int(n.ID))); p != nil {
 				c.disks[n.Host] += p.DiskTime(int64(n.Fsyncs), int64(n.Records), int64(n.LogBytes)) / 1000
 			}
