@@ -3,6 +3,9 @@
 package deploy
 
 import (
+	"fmt"
+	"time"
+
 	"github.com/edgebft/edgebft/experiments/internal/shares"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/protocols"
@@ -17,6 +20,7 @@ type instances struct {
 // countAnswer counts a completion at a time from the start of the load. The caller holds d.mu.
 func (d *drive) countAnswer(at protocols.Time, c *protocols.Completion) {
 	d.instances.committed.Add(c.View, 1)
+	d.watch.switches.answered(d.origin.Add(time.Duration(at)), c.View)
 	if w := d.s.Window; at >= protocols.Time(w.Start()) && at < protocols.Time(w.End()) {
 		d.instances.answered.Add(c.View, 1)
 	}
@@ -33,7 +37,7 @@ func (d *drive) currentInstance() uint64 {
 	return latest
 }
 
-// reportInstances fills in the service of each kind of instance. The clients have ended.
+// reportInstances fills in the switches and the service of each kind of instance. The clients have ended.
 func (d *drive) reportInstances(r *result.Result, p *played) {
 	kinds, x := d.x.Entry.Instances, &d.instances
 	if len(kinds) == 0 {
@@ -46,6 +50,16 @@ func (d *drive) reportInstances(r *result.Result, p *played) {
 	for i, last := x.first, d.currentInstance(); i < last; i++ {
 		ended.Add(i, 1)
 		r.InstanceChanges++
+	}
+	r.Switches = d.watch.switches.since(d.origin, kinds)
+	if listed := int64(len(r.Switches)); listed < r.InstanceChanges {
+		r.Labels = append(r.Labels, fmt.Sprintf("%d switches of instances; %d are listed", r.InstanceChanges, listed))
+	} else { // the instance numbers miss a switch that is under way, and those of other epochs
+		clear(ended)
+		for _, s := range r.Switches {
+			ended.Add(uint64(s.Instance), 1)
+		}
+		r.InstanceChanges = listed
 	}
 	r.Instances = shares.Instances(kinds, ended, x.committed, x.answered)
 }

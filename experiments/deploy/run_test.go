@@ -111,6 +111,7 @@ func TestRunOfAComposition(t *testing.T) {
 	require.Equal(t, []result.Part{{Kind: "quorum"}, {Kind: "chain"}, {Kind: "backup", Over: "pbft", K: 4, Growth: 2, Cap: 2048}}, r.Compose)
 	require.Positive(t, r.Committed)
 	require.Len(t, r.Instances, 3)
+	require.Len(t, r.Switches, int(r.InstanceChanges))
 	shares := 0.0
 	for _, k := range r.Instances {
 		shares += k.Share.Float()

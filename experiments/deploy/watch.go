@@ -28,6 +28,7 @@ type watch struct {
 	mu       sync.Mutex  // guards the list while it grows
 	replicas []*follower // those that have left, too
 	ledger   *ledger
+	switches switchLog
 	leader   atomic.Int64 // leader of the highest view that a replica takes part in
 }
 
@@ -195,6 +196,7 @@ func (w *watch) follow(ctx context.Context) {
 			if len(f.ahead) == 0 {
 				f.ahead = []node.Block{o.Open}
 			}
+			w.switches.add(time.Now(), o.Switches)
 			said[i] = &o
 		})
 	}

@@ -79,12 +79,13 @@ func CPUTime() int64 {
 
 // witness keeps the records by which a replica can be compared with others.
 type witness struct {
-	began int64
-	order order
-	mu    sync.Mutex
-	roots []Root
-	views []View
-	stats func() nettcp.Stats
+	began    int64
+	order    order
+	mu       sync.Mutex
+	roots    []Root
+	views    []View
+	switches []Switch
+	stats    func() nettcp.Stats
 }
 
 func newWitness(f protocols.Finality) *witness {
@@ -107,6 +108,8 @@ func (w *witness) observe(ev *protocols.Event) {
 			w.roots = keep(w.roots, Root{ev.Index, hex.EncodeToString(ev.Digest[:])}, maxRoots)
 			w.mu.Unlock()
 		}
+	case protocols.EventProtocol:
+		w.observeSwitch(ev)
 	case protocols.EventNewView:
 		if ev.Index > 0 {
 			break
@@ -138,7 +141,7 @@ func (w *witness) serveOrder(rw http.ResponseWriter, req *http.Request) {
 		}
 	}
 	out := w.order.read(from)
-	out.Began, out.Form = w.began, orderForm
+	out.Began, out.Form, out.Switches = w.began, orderForm, w.latestSwitches()
 	w.mu.Lock()
 	out.Roots, out.Views = slices.Clone(w.roots), slices.Clone(w.views)
 	w.mu.Unlock()

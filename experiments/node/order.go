@@ -98,6 +98,8 @@ type Order struct {
 	// Roots are the latest state roots, Views the latest views above the first.
 	Roots []Root `json:"roots"`
 	Views []View `json:"views"`
+	// Switches are the latest instance switches of a composition. Releases up to 306e23b5 report none.
+	Switches []Switch `json:"switches,omitempty"`
 	// Breaches counts executions that skip or repeat a position; Breach describes the first.
 	Breaches uint64 `json:"breaches"`
 	Breach   string `json:"breach,omitempty"`

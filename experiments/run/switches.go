@@ -10,11 +10,6 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxSwitches bounds the list of switches; a label of the result counts the later ones. With a replica down
-// for good a composition switches a dozen times until its quota is at the cap, and then once through all
-// instances for every cap of requests.
-const maxSwitches = 4096
-
 // switches records when and why the instances of a composition ended, and how many requests each served.
 type switches struct {
 	kinds   []string
@@ -40,10 +35,6 @@ func newSwitches(e *protocols.Entry, correct func(protocols.NodeID) bool, ignore
 		kinds: e.Instances, correct: correct, ignored: ignored, from: from, to: to,
 		stops: make(shares.Counts, n), committed: make(shares.Counts, n), inWindow: make(shares.Counts, n),
 	}
-}
-
-func (x *switches) kind(instance uint64) string {
-	return x.kinds[(instance-1)%uint64(len(x.kinds))]
 }
 
 // answered counts n requests of the load that an instance served; behind gateways these are the devices' transactions.
@@ -76,14 +67,15 @@ func (x *switches) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 
 func (x *switches) stopped(at protocols.Time, e *protocols.InstanceEnded) {
 	x.ended = e.Instance
-	from := x.kind(e.Instance)
+	from := shares.Kind(x.kinds, e.Instance)
 	x.stops.Add(e.Instance, 1)
 	if from == x.kinds[0] && at >= x.from && at < x.to {
 		x.aborts++
 	}
-	if len(x.list) < maxSwitches {
+	if len(x.list) < shares.MaxSwitches {
 		x.list = append(x.list, result.Switch{
-			AtS: result.Seconds(at), From: from, To: x.kind(e.Instance + 1), Reason: e.Reason, Instance: int64(e.Instance), History: int64(e.History),
+			AtS: result.Seconds(at), From: from, To: shares.Kind(x.kinds, e.Instance+1), Reason: e.Reason,
+			Instance: int64(e.Instance), History: int64(e.History),
 		})
 	}
 }

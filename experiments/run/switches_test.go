@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/internal/shares"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -53,11 +54,11 @@ func TestSwitchesOfAComposition(t *testing.T) {
 	require.EqualValues(t, 3, r.InstanceChanges)
 	require.Empty(t, r.Labels)
 
-	for i := range uint64(2 * maxSwitches) {
+	for i := range uint64(2 * shares.MaxSwitches) {
 		ended(20, 0, 4+i, 7, "panic")
 	}
 	x.report(r)
-	require.Len(t, r.Switches, maxSwitches)
+	require.Len(t, r.Switches, shares.MaxSwitches)
 	require.Contains(t, r.Labels[0], "the first 4096 are listed")
 
 	require.Nil(t, newSwitches(&protocols.Entry{}, nil, 0, 0, 1), "a protocol that is no composition has none")

@@ -47,6 +47,12 @@ func (g *Gateway) Merge(other *Gateway) {
 	}
 }
 
+// MaxSwitches bounds the list of switches in a result; a label counts the others.
+const MaxSwitches = 4096
+
+// Kind returns the kind of an instance, given the kinds of the composition. Instances are numbered from 1.
+func Kind(kinds []string, instance uint64) string { return kinds[(instance-1)%uint64(len(kinds))] }
+
 // Instances sums the counts by kind, in the order of the composition. ended and committed cover the whole run;
 // answered covers the measured window and yields the shares.
 func Instances(kinds []string, ended, committed, answered Counts) []result.Instance {

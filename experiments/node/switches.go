@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// maxSwitches bounds the switches that a replica remembers. A load reads them every second.
+const maxSwitches = 256
+
+// Switch reports that a replica stopped an instance of a composition.
+type Switch struct {
+	Epoch    uint64 `json:"epoch"`
+	Instance uint64 `json:"instance"`
+	Reason   string `json:"reason"`
+	// History is the number of requests in the replica's history.
+	History uint64 `json:"history"`
+	// Age is the time since the switch, so that the reader needs no synchronised clock.
+	Age time.Duration `json:"age_ns"`
+
+	at time.Time
+}
+
+func (w *witness) observeSwitch(ev *protocols.Event) {
+	e, ok := ev.Numbers.(protocols.InstanceEnded)
+	if !ok {
+		return
+	}
+	s := Switch{Epoch: epoch.OfPath(ev.Path), Instance: e.Instance, Reason: e.Reason, History: e.History, at: time.Now()}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.switches = keep(w.switches, s, maxSwitches)
+}
+
+// latestSwitches returns the remembered switches, oldest first.
+func (w *witness) latestSwitches() []Switch {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	list, now := slices.Clone(w.switches), time.Now()
+	for i := range list {
+		list[i].Age = now.Sub(list[i].at)
+	}
+	return list
+}
