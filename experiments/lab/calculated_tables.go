@@ -126,6 +126,8 @@ func roundTrips() ([]stats.Beside, error) {
 		mean.Judge(20_000, "")
 		tail := stats.Beside{Text: "99.99 % of the round trips", Of: mean.Of, Unit: "ms", Here: ms(float64(trips[draws-draws/10_000])), Published: p.tail}
 		tail.Judge(50_000, "")
+		mean.Calibrated = "the topology's delays are fitted to this table"
+		tail.Calibrated = mean.Calibrated
 		means, tails = append(means, mean), append(tails, tail)
 	}
 	return append(means, tails...), nil

@@ -106,7 +106,7 @@ func besideFigure(id string, list []stats.Beside) *figure.Figure {
 		if b.HasCI {
 			pt.YLo, pt.YHi = b.Lo/b.Published, b.Hi/b.Published
 		}
-		pt.N, pt.Label = b.N, fmt.Sprintf("measured %s, published %s %s: %s", stats.Number(b.Here), stats.Number(b.Published), b.Unit, b.Agreement)
+		pt.N, pt.Label = b.N, fmt.Sprintf("measured %s, published %s %s: %s", stats.Number(b.Here), stats.Number(b.Published), b.Unit, b.Verdict())
 		s.Points = append(s.Points, pt)
 	}
 	return &figure.Figure{Name: id, Kind: "published", Caption: "Measured numbers as shares of the published ones; 1 is the same.", Panels: []figure.Panel{panel}}

@@ -47,6 +47,8 @@ type compared struct {
 	Published float64     `json:"published"`
 	Verdict   string      `json:"verdict"`
 	Reason    string      `json:"reason,omitempty"`
+	// Calibrated names the input that was fitted to the published number.
+	Calibrated string `json:"calibrated,omitempty"`
 }
 
 type breach struct {
@@ -66,6 +68,7 @@ func comparedTo(list []stats.Beside) []compared {
 	out := make([]compared, len(list))
 	for i, b := range list {
 		out[i] = compared{ID: b.ID, Text: b.Text, Of: b.Of, Unit: b.Unit, Published: b.Published, Runs: b.N, Verdict: string(b.Agreement), Reason: b.Reason}
+		out[i].Calibrated = b.Calibrated
 		if !math.IsNaN(b.Here) {
 			out[i].Here = &list[i].Here
 		}

@@ -34,6 +34,16 @@ type Beside struct {
 	Agreement Agreement
 	// Reason explains why the numbers differ or cannot be compared, if the suite has an explanation.
 	Reason string
+	// Calibrated names the input that was fitted to the published number, if any.
+	Calibrated string
+}
+
+// Verdict returns the agreement in words, marked if the number is calibrated.
+func (b *Beside) Verdict() string {
+	if b.Calibrated != "" {
+		return string(b.Agreement) + " (calibrated)"
+	}
+	return string(b.Agreement)
 }
 
 // Difference is the relative one, NaN if there is no measured number.
@@ -79,6 +89,7 @@ func beside(s *suite.Suite, p *suite.Published, n suite.Number, groups []*Group)
 		metric = n.Name
 	}
 	b := Beside{ID: p.ID, Text: p.Text, Of: n.Name, Here: math.NaN(), Reason: cmp.Or(n.Reason, p.Reason)}
+	b.Calibrated = p.Calibrated
 	var err error
 	if b.Published, err = limitOf(metric, len(p.To) > 0, n.Value); err != nil {
 		return b, err
@@ -119,11 +130,11 @@ func ComparedTable(list []Beside) (header []string, rows [][]string) {
 			difference = fmt.Sprintf("%+.1f %%", math.Round(1000*d)/10+0) // + 0 leaves no -0
 		}
 		reason := b.Reason
-		if b.Agreement == Agrees {
-			reason = ""
+		if b.Agreement == Agrees || reason == "" {
+			reason = b.Calibrated
 		}
 		rows = append(rows, []string{
-			what, b.Of, plain(b.Published), plain(b.Here), interval, b.Unit, difference, string(b.Agreement), reason,
+			what, b.Of, plain(b.Published), plain(b.Here), interval, b.Unit, difference, b.Verdict(), reason,
 		})
 	}
 	return []string{"compared", "of", "published", "measured", "interval", "", "difference", "verdict", "why"}, rows

@@ -24,7 +24,7 @@ published:
     by: protocol
     reason: another machine
     values: {alpha: 2k/s, gamma: 3k/s, beta: {value: 4k/s, not_comparable: another protocol}}
-  - {text: one run, by: metric, where: {protocol: alpha, workload.rate: 500/s}, values: {latency_p50: 1s, throughput: 500}}
+  - {text: one run, calibrated: the rate is fitted, by: metric, where: {protocol: alpha, workload.rate: 500/s}, values: {latency_p50: 1s, throughput: 500}}
   - {text: least, bound: min, metric: throughput, by: protocol, where: {workload.rate: 500/s}, values: {alpha: 300/s, beta: 700/s}}
   - {text: most, bound: max, metric: throughput, by: protocol, where: {workload.rate: 500/s}, values: {alpha: 300/s, beta: 700/s}}
   - {text: ratio, metric: throughput, by: protocol, where: {workload.rate: 1k/s}, to: {protocol: alpha, workload.rate: 500/s}, values: {beta: {value: 3, reason: its own}}}
@@ -53,6 +53,7 @@ published:
 	require.Len(t, rows, 10)
 	require.Len(t, rows[0], len(header))
 	require.Equal(t, []string{"", "gamma", "3000", "-", "-", "", "-", "not measured", ""}, rows[1], "the text is printed once")
+	require.Equal(t, []string{"agrees (calibrated)", "the rate is fitted"}, rows[4][7:])
 }
 
 // A tolerance includes its bound.

@@ -25,6 +25,7 @@ type Published struct {
 	Bound         string     `key:"bound" enum:"min,max" doc:"the numbers are the minimum or maximum of many published values, so results above the minimum or below the maximum also agree"`
 	Reason        string     `key:"reason" doc:"one line: why the results differ"`
 	NotComparable string     `key:"not_comparable" doc:"one line: why the results are not comparable; differences are then ignored"`
+	Calibrated    string     `key:"calibrated" doc:"one line: which input was fitted to the published numbers; agreement is then no independent confirmation"`
 	Figure        string     `key:"figure" doc:"figure of this suite that draws published points with the results"`
 }
 

@@ -112,6 +112,7 @@ published:
     by: variant
     tolerance: 1%
     bound: min
+    calibrated: the load is far below capacity, omega_ratio is disabled, and the primary's rate is fitted to the limit
     values: {worst-attack-1: 0.97, worst-attack-2: 0.97}
   - id: attacks-f2
     text: "throughput kept under attack, f = 2"
@@ -122,6 +123,7 @@ published:
     by: variant
     tolerance: 1%
     bound: min
+    calibrated: the load is far below capacity, omega_ratio is disabled, and the primary's rate is fitted to the limit
     values: {worst-attack-1: 0.97, worst-attack-2: 0.97}
   - id: attacks-dynamic
     text: "throughput kept under attack, f = 1, a load that changes"
@@ -132,6 +134,7 @@ published:
     by: variant
     tolerance: 1%
     bound: min
+    calibrated: the load is far below capacity, omega_ratio is disabled, and the primary's rate is fitted to the limit
     values: {worst-attack-1: 0.97, worst-attack-2: 0.97}
   - id: rivals
     text: throughput kept under attack where nobody compares primaries (published for Aardvark; Prime keeps 0.22, Spinning 0.01)
@@ -150,7 +153,7 @@ claims:
     text: "the same with f = 2"
     check: {ratio: throughput, of: {run: f2, variant: worst-attack-1}, to: {run: f2, variant: none}, min: 0.97}
   - id: worst-attack-2
-    text: "a primary that stays within the limit takes at most 3 %"
+    text: "calibrated: a primary that proposes 98 % of a light open load takes at most 3 %"
     check: {ratio: throughput, of: {run: "", variant: worst-attack-2}, to: {run: "", variant: none}, min: 0.97}
   - id: worst-attack-2-f2
     text: "the same with f = 2"
@@ -165,7 +168,7 @@ claims:
     text: "under a load that changes worst-attack-1 costs at most 3 %"
     check: {ratio: throughput, of: {run: dynamic, variant: worst-attack-1}, to: {run: dynamic, variant: none}, min: 0.97}
   - id: dynamic-2
-    text: "under a load that changes worst-attack-2 costs at most 3 %"
+    text: "calibrated: under a load that changes worst-attack-2 costs at most 3 %"
     check: {ratio: throughput, of: {run: dynamic, variant: worst-attack-2}, to: {run: dynamic, variant: none}, min: 0.97}
   - id: redundancy
     text: "with enough cores the second instance costs less than a tenth of the peak"

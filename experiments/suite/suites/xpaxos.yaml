@@ -109,6 +109,7 @@ published:
   - id: fig7a
     text: peak, 1 kB, t = 1
     source: XFT (OSDI 2016), figure 7a, read off
+    calibrated: the uplink of 300 Mbit/s is fitted to the published peaks
     metric: peak_tput
     where: {run: "", f: 1, workload.request_bytes: 1024B}
     by: variant
@@ -123,6 +124,7 @@ published:
   - id: fig7a
     text: peak of Raft with t followers, beside Paxos
     source: XFT (OSDI 2016), figure 7a, read off
+    calibrated: the uplink of 300 Mbit/s is fitted to the published peaks
     metric: throughput
     where: {run: t followers}
     by: variant
@@ -131,6 +133,7 @@ published:
   - id: fig7b
     text: peak, 4 kB, t = 1
     source: XFT (OSDI 2016), figure 7b, read off
+    calibrated: the uplink of 300 Mbit/s is fitted to the published peaks
     metric: peak_tput
     where: {run: "", f: 1, workload.request_bytes: 4096B}
     by: variant
@@ -145,6 +148,7 @@ published:
   - id: fig7b
     text: peak of Raft with t followers, beside Paxos
     source: XFT (OSDI 2016), figure 7b, read off
+    calibrated: the uplink of 300 Mbit/s is fitted to the published peaks
     metric: throughput
     where: {run: t followers}
     by: variant
@@ -153,6 +157,7 @@ published:
   - id: fig7c
     text: peak, 1 kB, t = 2
     source: XFT (OSDI 2016), figure 7c, read off
+    calibrated: the uplink of 300 Mbit/s is fitted to the published peaks
     metric: peak_tput
     where: {run: "", f: 2}
     by: variant
@@ -162,6 +167,7 @@ published:
   - id: fig7c
     text: peak of Raft with t followers, beside Paxos
     source: XFT (OSDI 2016), figure 7c, read off
+    calibrated: the uplink of 300 Mbit/s is fitted to the published peaks
     metric: throughput
     where: {run: t followers}
     by: variant
@@ -224,6 +230,7 @@ published:
   - id: groups
     text: latency of one client by synchronous group
     source: XFT (OSDI 2016), table 3, the round trips on the path
+    calibrated: the topology's delays are these round trips
     metric: latency_p50
     where: {run: groups}
     by: variant
