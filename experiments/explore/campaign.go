@@ -195,14 +195,10 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 	begin := time.Now()
 	r := &tour{c: c, next: c.First, end: c.First + int64(c.Seeds), begin: begin, sent: make(map[protocols.Tag]uint64)}
 	r.sum = Summary{Protocol: c.Space.Name(), First: c.First, Seeds: c.Seeds}
-	drawn := c.Space.chosen
-	if st, ok := c.Space.periodic(); ok {
-		drawn = append(slices.Clip(drawn), st)
-	}
 	if !c.Space.gossip && c.Space.entry.Throughput.AfterGST == 0 {
 		r.sum.Unchecked = []string{Throughput}
 	}
-	for _, st := range drawn {
+	for _, st := range slices.Concat(c.Space.chosen, c.Space.periodic()) {
 		r.sum.Strategies = append(r.sum.Strategies, Counts{Strategy: st.Name, Excused: make(map[string]int)})
 	}
 	for _, name := range c.Space.points {

@@ -11,7 +11,7 @@
 //
 // A run has two phases. Faults are injected in the safety phase, and each ends at its own time. The calm phase begins
 // at the global stabilisation time (GST, see [CalmAt]): links heal, nodes are up and clocks run, but Byzantine nodes
-// stay Byzantine. Requests continue after GST, and all of them must be answered within a bound (see [Bound]). The
+// stay Byzantine. Requests continue after GST, and each must be answered within [Bound] of its invocation or GST. The
 // verdict is ok, violation (an invariant was violated in either phase), no-progress, or excused. An excuse has a name
 // and is either proven from the scenario or measured.
 //
@@ -46,6 +46,10 @@
 // schedule of its own kind for it: default options, a steady load, and either faults that end or Byzantine replicas
 // other than the first leader. It runs once without them and once with them, and the second run must reach the declared
 // share of the first one's rate. Otherwise the verdict is no-progress, with the invariant [Throughput].
+//
+// Two more strategies take every 50th seed each. In devices, hundreds of mostly idle clients form an open loop and up
+// to f replicas may stay crashed; replicas are not required to catch up. In epochs, f is 2 and the membership changes
+// at least twice.
 //
 // Gossip is explored under its own name (pag): members crash, pause, leave, rejoin and attack while the committee is
 // almost idle, and [observe.Gossip] checks them.

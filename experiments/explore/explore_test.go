@@ -105,7 +105,9 @@ func TestDrawStaysWithinWhatTheProtocolPromises(t *testing.T) {
 					}
 					kinds[f.Kind]++
 					lasts := f.Kind == "disk-corrupt" || sched.Strategy == "links" && f.Kind == "corrupt"
-					require.Equal(t, !lasts, f.For > 0, "every other fault ends")
+					if sched.Strategy != devicesStrategy {
+						require.Equal(t, !lasts, f.For > 0, "every other fault ends")
+					}
 					if f.Disk == "wipe" {
 						wipes++
 					}
@@ -143,7 +145,7 @@ func TestDrawStaysWithinWhatTheProtocolPromises(t *testing.T) {
 					require.Greater(t, mixtures[m], 600, "%v", mixtures)
 				}
 			}
-			require.Len(t, strategies, len(sp.chosen), "every strategy is drawn")
+			require.Len(t, strategies, len(sp.chosen)+len(sp.periodic()), "every strategy is drawn")
 			for _, kind := range allFaults {
 				require.Positive(t, kinds[kind], "%s", kind)
 			}

@@ -40,7 +40,7 @@ func (sp *Space) drawFollowers(seed int64, st Strategy) Schedule {
 	w.Timeout = strict.Duration(time.Hour)
 	w.Think = strict.Duration((total / time.Duration(d.spread(20, 200))).Round(time.Microsecond))
 	if d.oneIn(4) && sp.unusable(Strategy{members: true}) == "" {
-		s.Membership = turnovers(s, sp.entry, horizon, sp.stream(seed, "members"))
+		s.Membership = turnovers(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
 	}
 	if !sp.benign {
 		byzantineRelays(s, sp.stream(seed, "adversaries"))

@@ -6,6 +6,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/kv"
 	"github.com/edgebft/edgebft/workloads/load"
 	"github.com/edgebft/edgebft/workloads/micro"
@@ -38,22 +39,22 @@ func (x *simulation) process(i int, p scenario.Process) (assembly.Load, error) {
 	driver := protocols.Load(l)
 	if first := protocols.FirstClient + protocols.NodeID(p.First); !x.Lies(first) {
 		x.loads = append(x.loads, l)
-		driver = x.judges.history.LoadFrom(first, l)
+		driver = x.liveness.Watch(x.judges.history.LoadFrom(first, l), first)
 	}
 	return assembly.Load{Load: driver, Outstanding: x.Entry.Outstanding}, nil
 }
 
-// newLoad makes a closed loop for a process whose first client has this number among all.
-func (x *simulation) newLoad(process, first int) (*load.Closed, error) {
+// newLoad makes the load of a process whose first client has this number among all.
+func (x *simulation) newLoad(process, first int) (load.Load, error) {
 	if x.own != nil {
-		return x.own.Loads[process].(*load.Closed), nil
+		return x.own.Loads[process], nil
 	}
 	if x.market != nil {
-		return x.market.Loads[process].(*load.Closed), nil
+		return x.market.Loads[process], nil
 	}
 	w := &x.s.Workload
 	outstanding := max(w.Outstanding, 1)
-	return load.NewClosed(load.ClosedConfig{Think: w.Think.Std(), Exponential: x.s.Spec().ThinkExponential, Ramp: w.Think.Std(), Config: load.Config{
+	cfg := load.Config{
 		Outstanding: outstanding, Until: loadEnd(x.s),
 		Generator: func(env protocols.LoadEnv, users int) load.Generator {
 			a, b := env.Stream("operations")
@@ -69,14 +70,21 @@ func (x *simulation) newLoad(process, first int) (*load.Closed, error) {
 			}
 			return g
 		},
-	}})
+	}
+	spec := x.s.Spec()
+	if w.Kind == workloads.Open {
+		arrivals := spec.Arrivals.Share(process, len(x.s.ClientProcesses()))
+		return load.NewOpen(load.OpenConfig{Config: cfg, Arrivals: arrivals, Queue: spec.Queue})
+	}
+	return load.NewClosed(load.ClosedConfig{Config: cfg, Think: spec.Think, Exponential: spec.ThinkExponential, Ramp: spec.Think})
 }
 
 // waiting counts the loads of correct clients that have requests left, or wait for an answer.
 func (x *simulation) waiting() int {
 	n := 0
 	for _, l := range x.loads {
-		if !l.Idle(x.Sim.Now()) {
+		closed, ok := l.(*load.Closed)
+		if s := l.Stats(); s.Open+s.Waiting > 0 || ok && !closed.Idle(x.Sim.Now()) {
 			n++
 		}
 	}
@@ -90,7 +98,9 @@ func (x *simulation) again(operations int) {
 		x.offered, _ = x.requests()
 	}
 	for _, l := range x.loads {
-		l.Further(x.Sim.Now(), operations)
+		if closed, ok := l.(*load.Closed); ok {
+			closed.Further(x.Sim.Now(), operations)
+		}
 	}
 }
 
@@ -99,7 +109,7 @@ func (x *simulation) again(operations int) {
 func (x *simulation) requests() (asked, answered int) {
 	for _, l := range x.loads {
 		s := l.Stats()
-		asked, answered = asked+int(s.Completed)+s.Open, answered+int(s.Completed)
+		asked, answered = asked+int(s.Completed)+s.Open+s.Waiting, answered+int(s.Completed)
 	}
 	return asked, answered
 }

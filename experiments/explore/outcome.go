@@ -10,6 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
 )
 
 // Verdict is how a run ended.
@@ -129,12 +130,15 @@ func CalmAt(s *scenario.Scenario) time.Duration {
 	return end
 }
 
-// Bound returns how long after the end of the load every request must have its
-// answer. Time-outs that back off may have grown to about the length of the
-// safety phase; from the longest of them the time-out doubles over f+2 views at
-// most, a client retransmits once and a replica fetches a state. The scenario
-// must be resolved.
+// Bound returns how long a request may wait for its answer after GST. The scenario must be resolved.
+//
+// In general, timeouts that back off may have grown to about the length of the safety phase; from the longest of them
+// the timeout doubles over f+2 views at most, a client retransmits once and a replica fetches a state. An open loop
+// with at most f crashes and no other fault has a much tighter bound: usually f+2 times client_timeout_max.
 func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
+	if s.Workload.Kind == workloads.Open && onlyFailovers(s) {
+		return openLoopBound(e, s)
+	}
 	longest := max(time.Second, 2*s.Window.Total())
 	for _, o := range e.Options {
 		if o.Kind == protocols.OptionDuration && !o.Memory {

@@ -13,14 +13,14 @@ import (
 )
 
 // turnovers draws changes of the members of a cluster: one is replaced, or as many as possible, some join, some leave.
-func turnovers(s *scenario.Scenario, e *protocols.Entry, horizon time.Duration, d draw) *scenario.Membership {
+func turnovers(s *scenario.Scenario, e *protocols.Entry, minCount int64, horizon time.Duration, d draw) *scenario.Membership {
 	m := new(scenario.Membership)
 	var members []int
 	for i := range s.N {
 		members = append(members, i)
 	}
 	next, f, at := s.N, s.F, time.Duration(0)
-	for count := d.between(1, 4); count > 0; count-- {
+	for count := d.between(minCount, 4); count > 0; count-- {
 		at += d.duration(time.Microsecond, (horizon-at)/2)
 		join, leave, to := 0, 0, f
 		switch n := len(members); d.IntN(6) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/internal/liveness"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"
@@ -47,8 +48,9 @@ type simulation struct {
 	progress   *progress
 	certified  *certified // nil without followers
 	judges     *judges
+	liveness   *liveness.Checker
 	anarchy    *observe.Anarchy // nil for protocols that anarchy does not excuse
-	loads      []*load.Closed   // of correct clients
+	loads      []load.Load      // of correct clients
 	offered    int              // requests submitted before more load was offered for replicas that were behind; 0 if none was
 	// target is the index that every correct replica has to reach: that of the first one when all original
 	// requests were answered. Later requests may be missing for ever, because a Byzantine primary may always
@@ -101,6 +103,7 @@ func (x *simulation) build(r *Simulator) error {
 		x.progress.faulty[i] = x.Faulty(protocols.NodeID(i))
 	}
 	x.judges = newJudges(x)
+	x.liveness = liveness.New(protocols.Time(CalmAt(s)), cmp.Or(s.Checks.LivenessBound.Std(), Bound(x.Entry, s)))
 	x.recoveries = newRecoveries(x)
 	observers := []protocols.Observer{x.progress, x.judges.checker}
 	if x.harm {
@@ -194,6 +197,7 @@ func (x *simulation) run() (Outcome, error) {
 	if ended {
 		return out, nil
 	}
+	late, isLate := x.liveness.Violation()
 	switch {
 	case exhausted:
 		out.Verdict, out.Invariant = Undecided, "budget"
@@ -201,6 +205,9 @@ func (x *simulation) run() (Outcome, error) {
 	case x.waiting() > 0:
 		out.Verdict, out.Invariant = NoProgress, "liveness"
 		out.Detail = fmt.Sprintf("%d of %d requests unanswered %s after GST (%s)", out.Requests-out.Answered, out.Requests, bound.Round(time.Millisecond), x.progress)
+	case isLate:
+		out.Verdict, out.Invariant, out.At, out.Node = NoProgress, late.Invariant, late.At, late.Node
+		out.Detail = fmt.Sprintf("%s (%s)", late.Detail, x.progress)
 	case !x.settled():
 		out.Verdict, out.Invariant, out.Node = NoProgress, "convergence", x.progress.behind(x.target)
 		out.Detail = fmt.Sprintf("replica %d did not catch up within %s after GST (%s)", out.Node, bound.Round(time.Millisecond), x.progress)
@@ -225,6 +232,8 @@ func (x *simulation) explainStall(out *Outcome) {
 	out.Stalled = max(x.progress.lastAnswer, protocols.Time(CalmAt(x.s)), 1)
 	if out.Node.IsReplica() {
 		out.Stalled = max(protocols.Time(CalmAt(x.s)), 1)
+	} else if out.Invariant == observe.Liveness && out.Node != protocols.Nobody { // the client was waiting then
+		out.Stalled = out.At.Add(-x.s.Checks.LivenessBound.Std())
 	}
 }
 
@@ -305,6 +314,9 @@ func (x *simulation) settled() bool {
 		return false
 	}
 	if cuts(x.s) != nil { // a replica that hears no leader cannot catch up
+		return true
+	}
+	if x.s.Workload.Kind == workloads.Open { // it offers no further load, which a replica needs to detect its gap
 		return true
 	}
 	if x.target == 0 {

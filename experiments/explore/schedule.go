@@ -42,8 +42,13 @@ func (sp *Space) Draw(seed int64) Schedule {
 	if sp.gossip {
 		return sp.members(seed, st)
 	}
-	if periodic, ok := sp.periodic(); ok && seed > 0 && seed%throughputEvery == 0 {
-		st = periodic
+	for _, periodic := range sp.periodic() {
+		if seed > 0 && seed%periodic.every == periodic.offset {
+			st = periodic
+		}
+	}
+	if st.Name == devicesStrategy {
+		return sp.drawDevices(seed, st)
 	}
 	if st.Name == followersStrategy {
 		return sp.drawFollowers(seed, st)
@@ -71,8 +76,10 @@ func (sp *Space) Draw(seed int64) Schedule {
 		s.Schedule = sp.priorities(s, horizon, sp.stream(seed, "priorities"))
 	}
 	sp.load(s, st, horizon, sp.stream(seed, "load"))
-	if st.members {
-		s.Membership = turnovers(s, sp.entry, horizon, sp.stream(seed, "members"))
+	if st.deep {
+		s.Membership = turnovers(s, sp.entry, 2, horizon, sp.stream(seed, "members"))
+	} else if st.members {
+		s.Membership = turnovers(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
 	}
 	most := s.F
 	if mix == benign {
@@ -152,7 +159,7 @@ func (sp *Space) switchOn(seed int64) []string {
 // cluster draws size, options and network, and returns the length of the safety
 // phase.
 func (sp *Space) cluster(s *scenario.Scenario, st Strategy, d draw) time.Duration {
-	if d.oneIn(6) {
+	if d.oneIn(6) || st.deep {
 		s.F = 2
 	}
 	s.N = sp.entry.Replicas(s.F)
@@ -201,7 +208,7 @@ func (sp *Space) cluster(s *scenario.Scenario, st Strategy, d draw) time.Duratio
 		scale = max(scale, 0)
 	}
 	ratio, limit := d.between(-4, 2), 8*time.Second
-	if st.leaders { // time for several views
+	if st.leaders || st.deep { // time for several views or epochs
 		scale, ratio = min(scale, 0), d.between(1, 4)
 	}
 	if st.slow {
@@ -246,7 +253,7 @@ func (sp *Space) load(s *scenario.Scenario, st Strategy, horizon time.Duration, 
 	switch {
 	case st.long:
 		requests = d.between(50, 200) / int64(s.Clients)
-	case st.leaders: // some in every view
+	case st.leaders, st.deep: // some in every view or epoch
 		requests = d.between(4, int64(32/s.Clients))
 	}
 	w := &s.Workload

@@ -179,7 +179,7 @@ func (sh *shrinker) schedule() bool {
 func (sh *shrinker) clients() bool {
 	changed := false
 	for sh.try(func(s *scenario.Scenario) bool {
-		s.Clients--
+		s.Clients -= max(1, s.Clients/3)
 		s.ClientHosts = min(s.ClientHosts, s.Clients)
 		return s.Clients > 0
 	}) {

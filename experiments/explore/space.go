@@ -159,7 +159,7 @@ func (sp *Space) choose(names []string) error {
 	for _, s := range strategies {
 		if why := sp.unusable(s); why == "" {
 			usable = append(usable, s.Name)
-			if !s.throughput && s.Name != followersStrategy {
+			if s.every == 0 && s.Name != followersStrategy {
 				usual = append(usual, s.Name)
 			}
 		}
@@ -195,11 +195,20 @@ func (sp *Space) choose(names []string) error {
 	return nil
 }
 
-// periodic returns the strategy throughput if it takes its share of the seeds. It does not if strategies are named, or
-// if options are fixed, because a protocol declares its shares for the default options.
-func (sp *Space) periodic() (Strategy, bool) {
-	st := strategies[slices.IndexFunc(strategies, func(s Strategy) bool { return s.throughput })]
-	return st, !sp.gossip && sp.restricted == "" && len(sp.fixed) == 0 && sp.unusable(st) == ""
+// periodic returns the strategies that take seeds at fixed intervals. None does if strategies are named. Fixed options
+// exclude throughput and devices, whose limits are meant for the default options.
+func (sp *Space) periodic() []Strategy {
+	if sp.gossip || sp.restricted != "" {
+		return nil
+	}
+	var list []Strategy
+	for _, st := range strategies {
+		needsDefaults := st.throughput || st.Name == devicesStrategy
+		if st.every > 0 && (!needsDefaults || len(sp.fixed) == 0) && sp.unusable(st) == "" {
+			list = append(list, st)
+		}
+	}
+	return list
 }
 
 // unusable returns the reason why a strategy does not apply, "" if it does.

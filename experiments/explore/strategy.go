@@ -36,9 +36,13 @@ type Strategy struct {
 	members bool
 	// shape, if set, completes the schedule after all other draws.
 	shape func(sp *Space, f *faultDraw)
-	// throughput schedules check the declared share of the fault-free rate. Unless strategies are named, they take
-	// every throughputEvery-th seed, so that the other seeds keep their schedules.
+	// throughput schedules check the declared share of the fault-free rate.
 	throughput bool
+	// deep schedules have f=2 and at least two reconfigurations.
+	deep bool
+	// every, if set, replaces weight unless strategies are named: the strategy takes the seeds that equal offset modulo
+	// every, and the other seeds keep their schedules.
+	every, offset int64
 }
 
 var (
@@ -75,7 +79,16 @@ var strategies = []Strategy{
 		Doc: "relays and leaves follow the cluster under crashes, lost disks, wrong clocks, bad links and Byzantine relays; " +
 			"runs only if named",
 	},
-	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, throughput: true},
+	{
+		Name: devicesStrategy, weight: 10, every: 50, offset: 25,
+		Doc: "hundreds of mostly idle clients in an open loop, default options, and up to f replicas that stay crashed",
+	},
+	{
+		Name: "epochs", weight: 10, every: 50, offset: 40, faults: []string{"crash", "isolate", "slow-link"}, byzantine: 1,
+		members: true, deep: true,
+		Doc: "f=2 and at least two reconfigurations, with enough time to complete them, under crashes and Byzantine faults",
+	},
+	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, throughput: true, every: throughputEvery},
 }
 
 // Strategies lists all strategies.

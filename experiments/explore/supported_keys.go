@@ -4,7 +4,7 @@ package explore
 
 import "github.com/edgebft/edgebft/experiments/scenario"
 
-// honours refuses a resolved scenario with keys that exploring would ignore: it runs a closed load of kv,
+// honours refuses a resolved scenario with keys that exploring would ignore: it runs a load of kv,
 // micro, market or a program's own application, and judges liveness in its own way.
 func honours(s *scenario.Scenario) error {
 	w := &s.Workload
@@ -18,7 +18,8 @@ func honours(s *scenario.Scenario) error {
 		{"hosts", "exploration uses one host per replica: leave hosts out", len(s.Hosts) > 0},
 		{"nic", "exploration uses the default network cards: leave nic out", s.NIC.Sched == "fair" || s.NIC.Forward == "store"},
 		{"workload.app", "exploration supports only the applications kv, micro, market and city, and those that a program adds", fixedLoad && w.App != "kv" && w.App != "micro"},
-		{"workload.kind", "exploration uses a closed-loop load: write kind: closed, and no rate or arrivals", w.Kind != "closed"},
+		{"workload.kind", "exploration runs the marketplace in a closed loop: write kind: closed, and no rate or arrivals", w.Kind != "closed" && isMarket(w.App)},
+		{"workload.trace", "exploration replays no trace: leave trace out", w.Trace != ""},
 		{"workload.mix", "exploration uses its own mix for kv: leave mix out", fixedLoad && len(w.Mix) > 0},
 		{"workload.zipf", "exploration draws keys uniformly: leave zipf out", w.Zipf != 0 && fixedLoad},
 		{"workload.phases", "exploration keeps all clients of kv and micro active: leave phases out", fixedLoad && len(w.Phases) > 0},

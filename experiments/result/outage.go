@@ -16,6 +16,7 @@ type outages struct {
 	last       int64 // latest answer in the window, or its start
 	waits      int64 // earliest intended time of the requests that were given up since then
 	over       bool  // a request was answered after the window
+	longest    int64 // of all outages, including those that are too short for the list
 	list       []Outage
 }
 
@@ -36,6 +37,7 @@ func (o *outages) add(intended, finished int64, censored bool) {
 }
 
 func (o *outages) until(from, to int64) {
+	o.longest = max(o.longest, to-from)
 	if to-from >= Second && len(o.list) < maxOutages {
 		o.list = append(o.list, Outage{FromS: Seconds(from), ToS: Seconds(to)})
 	}

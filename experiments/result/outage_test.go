@@ -79,3 +79,15 @@ func TestThroughputAroundOutages(t *testing.T) {
 		{FromS: 12e9, ToS: 14e9, BeforeTPS: 2e6, AfterTPS: 10e6},
 	}, outagesOf(t, all...))
 }
+
+func TestLongestOutageIncludesShortOnesAndIgnoresIdleTime(t *testing.T) {
+	rec, err := NewRecorder(RecorderConfig{End: 20 * time.Second, Timeout: 3 * time.Second})
+	require.NoError(t, err)
+	for _, ms := range [][2]protocols.Time{{0, 100}, {50, 400}, {9000, 9200}} {
+		rec.Add(protocols.Sample{Outcome: protocols.Done, Intended: ms[0] * 1e6, Finished: ms[1] * 1e6})
+	}
+	r := Result{DurationS: Seconds(20 * time.Second)}
+	r.SetLoad(rec.Finish())
+	require.Empty(t, r.Outages)
+	require.Equal(t, Millis(300*time.Millisecond), r.LongestOutageMS)
+}

@@ -283,7 +283,8 @@ type Load struct {
 	// minDispersion, or no requests.
 	Dispersion *Fixed
 	// Outages of the window, at most maxOutages.
-	Outages []Outage
+	Outages       []Outage
+	longestOutage Millis
 	// Stalled counts the requests of the window that could not be submitted because no client got an answer.
 	Stalled int64
 	// LagP99 is how late requests were sent. Requests that waited because no client got an answer count as
@@ -318,6 +319,7 @@ func (r *Recorder) Finish() *Load {
 	l.MeanService, l.MinService = time.Duration(r.service.sumMicros/max(r.service.count, 1))*time.Microsecond, r.service.fastest
 	l.Dispersion = r.dispersion()
 	l.Outages = r.outages.finish(r.all.rows)
+	l.longestOutage = Millis(r.outages.longest)
 	for i := range l.Backlog {
 		l.Backlog[i] = r.intended[i] - r.ended[i]
 	}

@@ -62,6 +62,8 @@ type Result struct {
 	Faults []FaultInterval `json:"faults" doc:"when faults were active"`
 	// Outages are empty as long as the service never paused.
 	Outages []Outage `json:"outages,omitempty" doc:"intervals of a second or more within the window in which requests waited and none was answered"`
+	// LongestOutageMS is 0 in results of releases that did not measure it.
+	LongestOutageMS Millis `json:"longest_outage_ms,omitempty" doc:"longest interval within the window in which requests waited and none was answered, even if shorter than a second"`
 	// Spike is nil unless the load is piecewise, with its highest step inside the window.
 	Spike *Spike `json:"spike,omitempty" doc:"recovery from the highest step of a piecewise open load"`
 	// Anarchy is there for protocols whose promises depend on it.
@@ -378,6 +380,7 @@ func (r *Result) SetLoad(l *Load) {
 	r.ThroughputTPS, r.LatencyMS = l.Total.ThroughputTPS, l.Total.LatencyMS
 	r.Failed, r.TimedOut, r.Classes = l.Total.Failed, l.Total.TimedOut, l.Classes
 	r.GoodputTPS, r.Outcomes, r.Outages = r.goodput(), l.Outcomes, l.Outages
+	r.LongestOutageMS = l.longestOutage
 	if r.Load == "open" {
 		r.ArrivalDispersion = l.Dispersion
 	}

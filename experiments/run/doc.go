@@ -16,8 +16,8 @@
 //
 //   - Client hosts are not the bottleneck under study (see package assembly). The
 //     utilisation of their event loop is a validity gate (thousandths of one core).
-//   - The liveness bound, where the scenario gives none, is a minute of virtual time
-//     after the load ends.
+//   - The liveness bound, where the scenario gives none, is a minute of virtual time. It applies to each request,
+//     from its invocation or the end of the last fault. A late answer fails the run, but does not stop it.
 //   - view_changes counts the views above 0 that some correct replica took part in.
 //   - A run stops at its first safety violation.
 //

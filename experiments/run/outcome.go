@@ -146,7 +146,7 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 	x.safety(r, found)
 	x.devices(r)
 	x.silence(r)
-	x.excuse(r, found)
+	x.excuse(r, append(found, x.lateAnswers(r)...))
 	for k := range x.progress.views { //lint:allow determinism counting only
 		if k.view > 0 {
 			r.ViewChanges++
@@ -258,6 +258,22 @@ func (x *run) devices(r *result.Result) {
 			Invariant: "liveness", AtS: result.Seconds(x.Sim.Now()), Node: int(protocols.FirstClient), Detail: fmt.Sprintf("%d operations of devices have no answer", n),
 		})
 	}
+}
+
+// lateAnswers fails a run that answered all requests, but some of them after the bound. It returns the violation.
+func (x *run) lateAnswers(r *result.Result) []protocols.Violation {
+	if x.liveness == nil || r.Safety.Liveness == result.Fail {
+		return nil
+	}
+	v, late := x.liveness.Violation()
+	if !late {
+		return nil
+	}
+	r.Safety.Liveness = result.Fail
+	r.Safety.Violations = append(r.Safety.Violations, result.Violation{
+		Invariant: v.Invariant, AtS: result.Seconds(v.At), Node: int(v.Node), Detail: v.Detail,
+	})
+	return []protocols.Violation{v}
 }
 
 // cost fills in the cost of a request in the measured window.

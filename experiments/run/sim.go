@@ -11,6 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/contention"
 	"github.com/edgebft/edgebft/experiments/internal/gossip"
+	"github.com/edgebft/edgebft/experiments/internal/liveness"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -63,8 +64,9 @@ type run struct {
 	order    *contention.Order
 	meter    *contention.Meter
 	checker  *observe.Checker
-	anarchy  *observe.Anarchy // nil for protocols whose promises do not depend on it
-	gossip   *gossip.Meter    // nil for a scenario without it
+	liveness *liveness.Checker // nil without checks.liveness, or if GST is not known in advance
+	anarchy  *observe.Anarchy  // nil for protocols whose promises do not depend on it
+	gossip   *gossip.Meter     // nil for a scenario without it
 	history  *observe.History
 	recorder *result.Recorder
 	timeline []result.ReplicaRow
@@ -214,6 +216,9 @@ func (x *run) observers() []protocols.Observer {
 			oc.Calm, oc.Stall = x.calm(), x.bound()
 		}
 	}
+	if s.Checks.Liveness && !x.waiting() {
+		x.liveness = liveness.New(x.calm(), x.bound())
+	}
 	if x.load.Genesis != nil {
 		oc.AuditGap = ledgerAuditGap
 	}
@@ -255,6 +260,9 @@ func (x *run) process(i int, p scenario.Process) (assembly.Load, error) {
 	var driver protocols.Load = l
 	if x.history != nil && x.s.Gateways == nil { // the history of the gateways is the one with the order
 		driver = x.history.LoadFrom(first, driver)
+	}
+	if !l.ignored && x.liveness != nil {
+		driver = x.liveness.Watch(driver, first)
 	}
 	if !l.ignored {
 		driver = clienttap.Load(driver, first, clienttap.Listener{
@@ -327,7 +335,7 @@ func (x *run) play(ctx context.Context) (*result.Outcome, error) {
 	return x.outcome(from, to)
 }
 
-// bound is how long answers may take once load and faults are over.
+// bound is how long a request may wait once the faults are over.
 func (x *run) bound() time.Duration {
 	if b := x.s.Checks.LivenessBound.Std(); b > 0 {
 		return b

@@ -238,7 +238,7 @@ type Checks struct {
 	Linearizability bool            `key:"linearizability" doc:"check the client histories"`
 	Timeout         strict.Duration `key:"timeout" min:"1" max:"3600000000000000" doc:"budget of the linearizability check; beyond it the verdict is undecided"`
 	Liveness        bool            `key:"liveness" doc:"all requests must be answered after the network stabilises (GST)"`
-	LivenessBound   strict.Duration `key:"liveness_bound" max:"3600000000000000" doc:"time allowed for those answers, and the longest allowed stall of all clients while no fault is active; 0 is a minute"`
+	LivenessBound   strict.Duration `key:"liveness_bound" max:"3600000000000000" doc:"time allowed for those answers after the load ends; in the simulator, also the longest wait of each request after GST; 0 is a minute"`
 	Throughput      bool            `key:"throughput" later:"1" doc:"after the faults and a warm-up, one of 16 windows must reach the share of the fault-free rate that the protocol declares; for edgebft check only"`
 	Restarts        bool            `key:"restarts" later:"1" doc:"after every handler, a copy of the replica is rebuilt from its log and must not contradict what the replica has sent; for edgebft check only"`
 }

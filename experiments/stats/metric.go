@@ -58,6 +58,9 @@ var metrics = []Metric{
 		return 0, r.Safety.Application == result.Fail
 	}},
 	{"timed_out", "Timed-out requests", "requests", true, count(func(r *result.Result) int64 { return r.TimedOut })},
+	{"longest_outage", "Longest outage", "ms", true, func(r *result.Result) (float64, bool) {
+		return r.LongestOutageMS.Float(), r.LongestOutageMS > 0
+	}},
 	{"view_changes", "View changes", "", true, count(func(r *result.Result) int64 { return r.ViewChanges })},
 	{"spike_rate", "Offered load of the spike", "ops/s", false, ofSpike(func(s *result.Spike) float64 { return s.OfferedTPS.Float() })},
 	{"spike_recovery", "Recovery time after the spike", "ms", true, ofSpike(func(s *result.Spike) float64 {

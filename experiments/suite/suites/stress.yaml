@@ -77,17 +77,17 @@ runs:
         bullshark: {protocol: bullshark, workload.arrivals: "piecewise:0s=42/s,10s=4620/s,20s=42/s"}
         spinning: {protocol: spinning, workload.arrivals: "piecewise:0s=16/s,10s=1760/s,20s=16/s"}
         prime: {protocol: prime, workload.arrivals: "piecewise:0s=35/s,10s=3850/s,20s=35/s"}
-  # The setting of the run dead of the suite rivals.
+  # The load of the run dead of the suite rivals. The window includes the crash.
   - name: dead
-    set: {costs: server, clients: 16, client_hosts: 4, workload.request_bytes: 8B, workload.reply_bytes: 8B, workload.think: 50ms, window.warmup: 8s, window.measure: 12s}
+    set: {costs: server, clients: 16, client_hosts: 4, workload.request_bytes: 8B, workload.reply_bytes: 8B, workload.think: 50ms, window.warmup: 2s, window.measure: 18s}
     matrix:
       protocol: [pbft, rbft, aardvark, xpaxos, etcd-raft, aliph, azyzzyva, quorum, chain, zlight, r-aliph, hotstuff, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]
       variant:
         none: {}
-        replica 0: {faults: [{kind: crash, at: 0s, nodes: [0]}]}
-        replica 1: {faults: [{kind: crash, at: 0s, nodes: [1]}]}
-        replica 2: {faults: [{kind: crash, at: 0s, nodes: [2]}]}
-        replica 3: {faults: [{kind: crash, at: 0s, nodes: [3]}]}
+        replica 0: {faults: [{kind: crash, at: 3s, nodes: [0]}]}
+        replica 1: {faults: [{kind: crash, at: 3s, nodes: [1]}]}
+        replica 2: {faults: [{kind: crash, at: 3s, nodes: [2]}]}
+        replica 3: {faults: [{kind: crash, at: 3s, nodes: [3]}]}
   # The marketplace on lossy private links, with about 1 and 4 times the clients of the knee.
   - name: market
     set: {topology: t1-site, client_hosts: 64, workload.app: channels}
@@ -120,9 +120,70 @@ runs:
       protocol: [quorum, chain, rbft, xpaxos, pbft]
       variant:
         n4-50k: {workload.arrivals: "piecewise:0s=100/s,300ms=50k/s"}
+  # The marketplace through a crash. Each device sends a request every 15 s, so most devices miss the failover.
+  - name: failover
+    set: {workload.app: channels, workload.timeout: 10s, window.warmup: 2s, window.measure: 30s, workload.kind: open, workload.arrivals: poisson, workload.rate: 20/s, clients: 300}
+    matrix:
+      protocol: [pbft, quorum, chain, aliph, rbft, xpaxos]
+      topology: [t1-site, site-2.4ghz, lan]
+      variant:
+        replica 0: {faults: [{kind: crash, at: 3s, nodes: [0]}]}
+        replica 1: {faults: [{kind: crash, at: 3s, nodes: [1]}]}
+        replica 2: {faults: [{kind: crash, at: 3s, nodes: [2]}]}
+        replica 3: {faults: [{kind: crash, at: 3s, nodes: [3]}]}
+        replicas 0 and 1: {f: 2, faults: [{kind: crash, at: 3s, nodes: [0, 1]}]}
+        replicas 2 and 3: {f: 2, faults: [{kind: crash, at: 3s, nodes: [2, 3]}]}
+        replicas 5 and 6: {f: 2, faults: [{kind: crash, at: 3s, nodes: [5, 6]}]}
+        16 devices: {clients: 16, workload.rate: 2/s, faults: [{kind: crash, at: 3s, nodes: [0]}]}
+        restart: {faults: [{kind: crash, at: 3s, for: 10s, nodes: [0]}]}
+  # The first f leaders crash under 40 to 50 % of the goodput that PBFT keeps with f replicas down. RBFT has a lower
+  # peak on the shared channel, and therefore its own rates.
+  - name: failover-busy
+    set: {workload.app: channels, workload.timeout: 10s, window.warmup: 2s, window.measure: 12s, workload.kind: open, workload.arrivals: poisson, clients: 4096, client_hosts: 64}
+    matrix:
+      protocol: [pbft, quorum, chain, aliph, rbft, xpaxos]
+      variant:
+        t1-f1: {topology: t1-site, workload.rate: 2300/s, faults: [{kind: crash, at: 3s, nodes: [0]}]}
+        t1-f2: {topology: t1-site, workload.rate: 2100/s, f: 2, faults: [{kind: crash, at: 3s, nodes: [0, 1]}]}
+        lan-f1: {workload.rate: 2300/s, faults: [{kind: crash, at: 3s, nodes: [0]}]}
+        lan-f2: {workload.rate: 2150/s, f: 2, faults: [{kind: crash, at: 3s, nodes: [0, 1]}]}
+        channel-f1: {topology: site-2.4ghz, workload.rate: 1200/s, faults: [{kind: crash, at: 3s, nodes: [0]}]}
+        channel-f2: {topology: site-2.4ghz, workload.rate: 650/s, f: 2, faults: [{kind: crash, at: 3s, nodes: [0, 1]}]}
+        rbft-f1: {topology: site-2.4ghz, workload.rate: 500/s, faults: [{kind: crash, at: 3s, nodes: [0]}]}
+        rbft-f2: {topology: site-2.4ghz, workload.rate: 150/s, f: 2, faults: [{kind: crash, at: 3s, nodes: [0, 1]}]}
+  # Closed loops near the peak. The leader survives, so PBFT does not pause, whereas a composition has to switch.
+  - name: failover-peak
+    set: {workload.app: channels, workload.timeout: 10s, window.warmup: 2s, window.measure: 20s, clients: 1024, client_hosts: 64}
+    matrix:
+      protocol: [pbft, quorum, chain, aliph]
+      topology: [t1-site, site-2.4ghz, lan]
+      variant:
+        replica 2: {faults: [{kind: crash, at: 3s, nodes: [2]}]}
+        replicas 2 and 3: {f: 2, faults: [{kind: crash, at: 3s, nodes: [2, 3]}]}
+  - name: contention
+    set: {workload.app: channels, workload.timeout: 10s, window.warmup: 2s, window.measure: 6s, clients: 1024, client_hosts: 64}
+    matrix:
+      protocol: [pbft, quorum]
+      topology: [t1-site, site-2.4ghz, lan]
+      f: [1, 2]
+  # The window begins 30 s after the restart, so the time to catch up counts against the composition.
+  - name: failback
+    set: {workload.app: channels, workload.timeout: 10s, window.warmup: 43s, window.measure: 10s, workload.kind: open, workload.arrivals: poisson, workload.rate: 20/s, clients: 300}
+    matrix:
+      protocol: [chain]
+      topology: [t1-site, site-2.4ghz, lan]
+      variant:
+        replica 0: {faults: [{kind: crash, at: 3s, for: 10s, nodes: [0]}]}
+        replica 3: {faults: [{kind: crash, at: 3s, for: 10s, nodes: [3]}]}
+        replicas 2 and 3: {f: 2, faults: [{kind: crash, at: 3s, for: 10s, nodes: [2, 3]}]}
 exclude:
-  - {protocol: [xpaxos, etcd-raft], variant: replica 3} # they have three replicas
+  - {protocol: [xpaxos, etcd-raft], variant: [replica 3, replicas 5 and 6]} # they have 2f+1 replicas
+  - {protocol: rbft, variant: [channel-f1, channel-f2]}
+  - {protocol: [pbft, quorum, chain, aliph, xpaxos], variant: [rbft-f1, rbft-f2]}
+  - {run: [failover-busy, failover-peak, contention], topology: lan} # costly; see the profile full
+  - {run: [failover-busy, failover-peak, contention], topology: t1-site, f: 2}
   - {protocol: [azyzzyva, r-aliph], f: 5} # costly, and close to zlight and aliph; see the profile full
+columns: [longest_outage]
 auto: {cap: 1h} # peak_tput at any latency
 profiles:
   quick: # six protocols at the smaller size, and two more with a dead replica
@@ -131,8 +192,12 @@ profiles:
       - {protocol: [rbft, aliph, azyzzyva, zlight, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]}
       - {protocol: [xpaxos, etcd-raft], variant: replica 3}
       - {f: 5}
+      - {run: [failover, failover-busy, failover-peak, contention, failback]}
   full:
-    exclude: [{protocol: [xpaxos, etcd-raft], variant: replica 3}]
+    exclude:
+      - {protocol: [xpaxos, etcd-raft], variant: [replica 3, replicas 5 and 6]}
+      - {protocol: rbft, variant: [channel-f1, channel-f2]}
+      - {protocol: [pbft, quorum, chain, aliph, xpaxos], variant: [rbft-f1, rbft-f2]}
     matrix.variant:
       n4-128: {clients: 128, window.warmup: 2s, window.measure: 4s}
       n4-512: {clients: 512, window.warmup: 2s, window.measure: 4s}
@@ -242,3 +307,24 @@ claims:
       to: {run: dead, variant: none, protocol: aardvark}
       for_each: [protocol]
       min: 0.7
+  - id: failover-timeouts
+    text: no request times out when f replicas crash under up to half of the remaining peak load
+    check: {value: timed_out, where: {run: [failover, failover-busy]}, for_each: [protocol], max: 0}
+  - id: failover-outage
+    text: with f=1, service resumes within twice the time that PBFT needs after a leader crash
+    check:
+      ratio: longest_outage
+      of: {run: [failover, failover-busy], variant: [replica 0, 16 devices, t1-f1, lan-f1, channel-f1]}
+      to: {run: [failover, failover-busy], protocol: pbft}
+      for_each: [topology, variant]
+      except: [{protocol: pbft}]
+      max: 2
+  - id: failover-goodput
+    text: through a crash of f replicas, a composition keeps 85 % of the goodput of PBFT under the same crash
+    check: {ratio: goodput, of: {run: failover-peak, protocol: [quorum, chain, aliph]}, to: {run: failover-peak, protocol: pbft}, for_each: [topology, f], min: 0.85}
+  - id: contention
+    text: under contention, Quorum keeps 85 % of the goodput of PBFT
+    check: {ratio: goodput, of: {run: contention, protocol: quorum}, to: {run: contention, protocol: pbft}, for_each: [topology, f], min: 0.85}
+  - id: failback
+    text: 30 s after the crashed replicas have restarted, Chain serves all requests again
+    check: {value: backup_share, where: {run: failback}, for_each: [protocol], max: 0}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+const (
+	devicesStrategy = "devices"
+	// devicesHorizon is the length of the safety phase of that strategy.
+	devicesHorizon = 8 * time.Second
+	// minRetryInterval is the lowest unit of openLoopBound. It equals the default of client_timeout_max.
+	minRetryInterval = 8 * time.Second
+)
+
+// drawDevices returns a schedule in which hundreds of clients send about one request each, so that most of them have
+// missed every change of view, instance or membership. Options have their defaults and no replica is Byzantine, which
+// allows for a tight bound on each request.
+func (sp *Space) drawDevices(seed int64, st Strategy) Schedule {
+	d := sp.stream(seed, devicesStrategy)
+	s := sp.newScenario(seed, st)
+	if d.oneIn(3) {
+		s.F = 2
+	}
+	s.N = sp.entry.Replicas(s.F)
+	sp.fix(&s.Options)
+	s.Topology, s.Transport, s.Costs = "lan", "stream", scenario.CostsNone
+	if d.oneIn(2) && slices.Contains(sp.topologies, "t1-site") {
+		s.Topology, s.Transport = "t1-site", "tcp"
+	}
+	s.Clients, s.ClientHosts = int(d.spread(100, 500)), int(d.between(1, 4))
+	s.Checks.Linearizability = false // the order as a witness is always checked
+
+	// The load outlasts the bound, because a starved client is often served as soon as the others fall silent.
+	s.Window = scenario.Window{Measure: strict.Duration(devicesHorizon + time.Duration(s.F+3)*minRetryInterval)}
+	w := &s.Workload
+	w.App, w.Kind, w.Keys = sp.apps[d.IntN(len(sp.apps))], workloads.Open, 4
+	w.Rate, w.Timeout = strict.Rate(d.spread(2, 10)*1e6), strict.Duration(time.Hour)
+
+	if d.oneIn(4) && sp.unusable(Strategy{members: true}) == "" {
+		s.Membership = turnovers(s, sp.entry, 2, devicesHorizon, sp.stream(seed, "members"))
+	}
+	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: devicesHorizon}
+	f.failovers(s.Volatile())
+	return sp.schedule(seed, st, s)
+}
+
+// failovers crashes up to f replicas, often including the first leader. Most stay down, and all do if permanent is set.
+func (f *faultDraw) failovers(permanent bool) {
+	replicas := f.subset(f.s.N, f.s.F)
+	if f.oneIn(2) {
+		replicas[0] = 0
+	}
+	for _, r := range replicas {
+		at := time.Duration(f.between(0, f.horizon.Milliseconds()*3/4)) * time.Millisecond
+		crash := scenario.Fault{Kind: "crash", At: strict.Duration(at), Nodes: []scenario.Node{node(r)}}
+		if f.oneIn(4) && !permanent {
+			crash.For = strict.Duration(f.horizon - at)
+		}
+		f.s.Faults = append(f.s.Faults, crash)
+	}
+	f.sort()
+}
+
+// onlyFailovers reports whether a scenario has at most f crashes and no other fault.
+func onlyFailovers(s *scenario.Scenario) bool {
+	crashes := 0
+	for _, f := range s.Faults {
+		if f.Kind != "crash" {
+			return false
+		}
+		crashes += len(f.Nodes)
+	}
+	return crashes <= s.F && len(s.Adversaries)+len(s.Points) == 0 && s.Loss == 0 && s.Schedule.Kind == ""
+}
+
+// openLoopBound allows the longest timeout once for each of f crashed leaders, once for the client to find the current
+// leader, and once as a margin. The limits of the replicas' backoff do not count, because f crashes do not reach them.
+func openLoopBound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
+	longest := minRetryInterval
+	for _, o := range e.Options {
+		replicaLimit := strings.HasSuffix(o.Name, "_max") && !strings.HasPrefix(o.Name, "client_")
+		if o.Kind == protocols.OptionDuration && o.Hops+o.ClientHops > 0 && !replicaLimit {
+			longest = max(longest, s.Options.Resolved.Duration(o.Name))
+		}
+	}
+	return time.Duration(s.F+2) * longest
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package liveness checks that each request is answered within a bound after the global stabilisation time (GST). It
+// watches the loads rather than the protocol's clients, so it also covers devices behind gateways.
+package liveness
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/clienttap"
+	"github.com/edgebft/edgebft/netsim/observe"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Checker finds late answers. The caller ends the run and reports the requests that have no answer at all.
+type Checker struct {
+	gst   protocols.Time
+	bound time.Duration
+	// invoked has the invocation time of each open request.
+	invoked map[request]protocols.Time
+	late    int
+	slowest answer
+}
+
+type request struct {
+	client protocols.NodeID
+	id     uint64
+}
+
+type answer struct {
+	client protocols.NodeID
+	at     protocols.Time
+	wait   time.Duration
+}
+
+// New returns a checker for one run. The wait of a request begins at its invocation or at gst, whichever is later.
+func New(gst protocols.Time, bound time.Duration) *Checker {
+	return &Checker{gst: gst, bound: bound, invoked: make(map[request]protocols.Time)}
+}
+
+// Watch returns a load that behaves like l and is checked. first is the first client of its process.
+func (c *Checker) Watch(l protocols.Load, first protocols.NodeID) protocols.Load {
+	return clienttap.Load(l, first, clienttap.Listener{Invoked: c.onInvoked, Completed: c.onCompleted})
+}
+
+func (c *Checker) onInvoked(at protocols.Time, client protocols.NodeID, id uint64, _ []byte) {
+	c.invoked[request{client, id}] = at
+}
+
+func (c *Checker) onCompleted(at protocols.Time, client protocols.NodeID, done protocols.Completion) {
+	key := request{client, done.ID}
+	invoked, ok := c.invoked[key]
+	if !ok {
+		return
+	}
+	delete(c.invoked, key)
+	wait := at.Sub(max(invoked, c.gst))
+	if wait <= c.bound {
+		return
+	}
+	if c.late++; wait > c.slowest.wait {
+		c.slowest = answer{client, at, wait}
+	}
+}
+
+// Violation describes the slowest of the late answers. It returns false if no answer was late.
+func (c *Checker) Violation() (protocols.Violation, bool) {
+	if c.late == 0 {
+		return protocols.Violation{}, false
+	}
+	return protocols.Violation{
+		Invariant: observe.Liveness, At: c.slowest.at, Node: c.slowest.client,
+		Detail: fmt.Sprintf("%d requests waited longer than %s (checks.liveness_bound) after GST, the slowest for %s",
+			c.late, c.bound.Round(time.Millisecond), c.slowest.wait.Round(time.Millisecond)),
+	}, true
+}
