@@ -28,7 +28,7 @@ func (x *Replica) speculation() smr.Speculation {
 				x.suspect("an active replica does not confirm its commits", protocols.Nobody)
 			}
 		},
-		Resend: x.opt.resend, Timeout: x.opt.clientMost,
+		RoundTrip: x.meter.Trip, Resend: x.opt.resend, Timeout: x.opt.clientMost,
 	}
 }
 

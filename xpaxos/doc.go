@@ -61,7 +61,7 @@
 //     stable checkpoint immediately after it.
 //   - Replicas certify a state (smr.Notary) once all active replicas of a view have confirmed their commits, with CHKPT
 //     or CONFIRM. Outside anarchy one of them is correct and synchronous, so every later view keeps these slots. If a block
-//     waits for client_timeout_max without progress, an active replica ends the view.
+//     has waited for client_timeout_max (longer under congestion), an active replica ends the view.
 //   - A request that appears in two slots is executed once. The client table, which is replicated state, detects the
 //     duplicate.
 //   - For t = 1, COMMIT authenticates all replies of a batch with a Merkle root, whose leaves bind client, timestamp,

@@ -194,7 +194,7 @@ const Certified = "certified"
 // addToBlock adds the request that was just executed to the open block.
 func (x *notary) addToBlock(r *protocols.Request, first bool) {
 	if x.speculative {
-		x.tentative = append(x.tentative, tentative{request: r, index: x.exec.Executed(), first: first})
+		x.tentative = append(x.tentative, tentative{request: r, index: x.exec.Executed(), first: first, at: x.env.Now()})
 	} else {
 		x.blocks.extend(r, x.exec.Executed(), first)
 	}

@@ -19,21 +19,26 @@ type Speculation struct {
 	// At returns the digest of the history at a position up to head, and the number of requests executed there. ok is
 	// false if the position has been pruned.
 	At func(position uint64) (history protocols.Digest, index uint64, ok bool)
-	// OnStall ends the term. It is called when a block waits and nothing has become final for Timeout.
+	// OnStall ends the term. It is called when a block has waited for Timeout in this term, or eight times as long if
+	// the network is congested.
 	OnStall func()
+	// RoundTrip, if set, returns a round trip that faulty replicas cannot inflate. Timeout is raised to 64 of them.
+	RoundTrip func() time.Duration
 	// Resend is the first interval between retransmissions.
 	Resend, Timeout time.Duration
 }
 
 // confirmations is the state of the exchange of CONFIRM.
 type confirmations struct {
-	term   uint64
-	peers  []witness
-	sent   uint64         // position of the last own CONFIRM in term
-	since  protocols.Time // of the last progress, or the start of the wait
-	waits  bool
-	queued bool // timerConfirm is set
-	armed  bool // timerReconfirm is set
+	term           uint64
+	peers          []witness
+	sent           uint64         // position of the last own CONFIRM in term
+	since          protocols.Time // of the last progress, or the start of the wait
+	began          protocols.Time // the start of the wait
+	congestedUntil protocols.Time // see untilStall
+	waits          bool
+	queued         bool // timerConfirm is set
+	armed          bool // timerReconfirm is set
 }
 
 // witness is what one replica has confirmed in the current term.
@@ -56,6 +61,7 @@ func (n *Notary) term() (witnesses protocols.Group, head uint64) {
 	term, witnesses, head := n.protocol.Term()
 	if term != c.term || c.peers == nil {
 		c.term, c.peers, c.sent, c.since = term, make([]witness, n.cfg.N), 0, n.env.Now()
+		c.began = c.since
 	}
 	return witnesses, head
 }
@@ -90,7 +96,7 @@ func (n *Notary) Flush() {
 		return
 	}
 	if !waited {
-		c.since = n.env.Now()
+		c.since, c.began = n.env.Now(), n.env.Now()
 	}
 	if head > c.sent && !c.queued && witnesses.Index(n.env.Self()) >= 0 {
 		c.queued = true
@@ -175,19 +181,25 @@ func (n *Notary) Timeout(t protocols.Timer) bool {
 	return true
 }
 
-// reconfirm asks for the CONFIRMs that are overdue, with exponential backoff.
+// reconfirm asks for the CONFIRMs that are overdue, with exponential backoff, and ends a term that has stalled.
 func (n *Notary) reconfirm() {
 	c := &n.confirms
 	witnesses, head := n.term()
-	waited := n.env.Now().Sub(c.since)
-	if !c.waits || waited < n.protocol.Resend || len(witnesses) == 0 {
+	if !c.waits || len(witnesses) == 0 {
 		return
 	}
-	late := slices.DeleteFunc(slices.Clone(witnesses), func(id protocols.NodeID) bool { return n.confirmedBy(id, head) >= head })
-	n.confirm(late, head, true)
+	waited := n.env.Now().Sub(c.since)
+	if waited >= n.protocol.Resend {
+		current := func(id protocols.NodeID) bool { return n.confirmedBy(id, head) >= head }
+		n.confirm(slices.DeleteFunc(slices.Clone(witnesses), current), head, true)
+	}
+	next, left := max(n.protocol.Resend, min(waited, n.protocol.Timeout/4)), n.untilStall(witnesses, head)
+	if left > 0 {
+		next = min(next, left)
+	}
 	c.armed = true
-	n.env.SetTimer(max(n.protocol.Resend, min(waited, n.protocol.Timeout/4)), timerReconfirm, 0)
-	if waited >= n.protocol.Timeout && n.blockWaits() {
+	n.env.SetTimer(next, timerReconfirm, 0)
+	if left <= 0 {
 		n.protocol.OnStall()
 	}
 }

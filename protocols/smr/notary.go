@@ -39,8 +39,9 @@ type notary struct {
 type tentative struct {
 	request *protocols.Request
 	index   uint64
-	first   bool     // of its block
-	ends    *Certify // unsigned; nil if the block continues
+	at      protocols.Time // of its execution
+	first   bool           // of its block
+	ends    *Certify       // unsigned; nil if the block continues
 }
 
 func newNotary(cfg *protocols.Config, opt ReplicaOptions) notary {
