@@ -66,7 +66,7 @@ func TestOneAfterTheOther(t *testing.T) {
 }
 
 // Of the groups of t = 2 only the last one has neither s0 nor s1. A client that was
-// away all the time gets there by the chain of SUSPECTs.
+// away all the time gets there with its first probe.
 func TestOnlyGoodGroupIsTheLast(t *testing.T) {
 	const late = time.Hour
 	w := play(t, setup{F: 2, Plan: []shift{{Ops: 50}, {Begin: late, Ops: 20}}}, crash(50*hop, 0, 0, 1))
@@ -75,7 +75,7 @@ func TestOnlyGoodGroupIsTheLast(t *testing.T) {
 	require.Len(t, w.begun, 1)
 	require.Contains(t, w.begun, uint64(9))
 	w.finish(t, time.Minute)
-	require.Equal(t, patience+4*hop, w.Samples[50].Finished.Sub(w.Samples[50].Sent), "time-out, RE-SEND, which is with the primary, too, PREPARE, COMMIT, REPLY")
+	require.Equal(t, patience/2+6*hop, w.Samples[50].Finished.Sub(w.Samples[50].Sent), "PROBE, BUSY, REPLICATE, PREPARE, COMMIT, REPLY")
 	for _, s := range w.Samples[51:] {
 		require.Equal(t, 4*hop, s.Finished.Sub(s.Sent))
 	}

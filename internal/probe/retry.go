@@ -311,11 +311,12 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 		return false
 	}
 	p.answered = true
-	if r.answers++; m.Stalled {
-		return false
+	if r.answers++; !m.Stalled {
+		r.busy++
 	}
-	r.busy++
-	if m.Held || !p.has && !m.Leads || r.underWay(from) || r.queued(from) {
+	// An idle cluster also reports Stalled, so a leader that the client did not know gets its copy in any case.
+	lost, newLeader := p.has && !m.Stalled, !p.has && m.Leads
+	if m.Held || !lost && !newLeader || r.underWay(from) || r.queued(from) {
 		return false
 	}
 	p.sent, p.has, p.copied = r.env.Now(), true, r.rounds

@@ -22,8 +22,8 @@ type ClientOptions struct {
 	// Primary gives the replica that a new request is sent to, unless AskAll sends it to all of them.
 	Primary func(view uint64) protocols.NodeID
 	AskAll  bool
-	// Moves is for protocols in which any replica accepts requests. Primary then receives the number of retransmitted
-	// requests instead of a view.
+	// Moves is for protocols in which any replica accepts requests. Primary then receives the number of replicas that
+	// the client has left instead of a view.
 	Moves bool
 	// Sign makes the client sign every request, not only retransmissions.
 	Sign bool
@@ -51,6 +51,7 @@ type Client struct {
 	votes   []replyVote // of the replicas that have answered
 	resent  int
 	moved   bool // for this request
+	home    homeWatch
 }
 
 // SendTime returns the extra client timeout for a request of the given size: 4 µs per byte. All replicas have to get
@@ -95,6 +96,7 @@ func (c *Client) Invoke(id uint64, op []byte) {
 		r.Auth = auth.MACs(protocols.TagRequest, c.cfg.Replicas, d)
 	}
 	c.id, c.current, c.resent, c.moved = id, r, 0, false
+	c.home = homeWatch{}
 	clear(c.votes)
 	c.votes = c.votes[:0]
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: c.env.Self(), Timestamp: r.Timestamp, Digest: d})
@@ -124,6 +126,7 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 			c.resent++
 			c.env.Send(e.From, c.current)
 		}
+		c.watchHome(e.From, m)
 	}
 }
 
@@ -166,6 +169,13 @@ func (c *Client) onReply(r *protocols.Reply) {
 // Timeout implements protocols.Node: unless the cluster is only busy, it retransmits to all replicas. The
 // retransmission is signed, so that it is valid at every replica or none.
 func (c *Client) Timeout(t protocols.Timer) {
+	if t.Kind == timerHome {
+		c.leaveHome(t.Arg)
+		return
+	}
+	if c.home.probedAt == 0 {
+		c.home.probedAt = c.env.Now()
+	}
 	to := c.retry.OnTimeout(t, c.cfg.Replicas)
 	if len(to) == 0 {
 		return
