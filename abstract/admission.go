@@ -68,6 +68,9 @@ func (x *Replica) redirect(client protocols.NodeID) {
 
 // switching reports whether the current instance has just stopped, and a client has got its history.
 func (x *Replica) switching() bool {
+	if x.adaptive() {
+		return x.lastStopped() != nil
+	}
 	if !x.stopped || len(x.former) == 0 {
 		return false
 	}
@@ -86,6 +89,8 @@ func (x *Replica) dissolve() {
 		}
 	}
 	switch kind := x.kindOf(x.number); {
+	case kind.Final && x.adaptive():
+		x.lobby.group = crowdMax
 	case kind.Final && x.quota != nil:
 		x.lobby.group = int(min(x.quota(), maxAdmitted))
 	case kind.Queues: // enough for a checkpoint, which admits the next ones
@@ -101,10 +106,11 @@ func (x *Replica) dissolve() {
 }
 
 // overcrowded reports whether the current instance tolerates no contention, and more clients wait than any instance
-// admits at once. Trying it would only produce a long abort history.
+// admits at once, or the Backup has just seen contention. Trying it would only produce a long abort history.
 func (x *Replica) overcrowded() bool {
 	kind := x.kindOf(x.number)
-	return !kind.Final && !kind.Queues && len(x.lobby.order) > maxAdmitted
+	contended := x.env.Now().Sub(x.readiness.contended) < x.votePeriod() && !x.kindOf(x.number+1).Final
+	return !kind.Final && !kind.Queues && (len(x.lobby.order) > maxAdmitted || contended)
 }
 
 // admit tells the oldest clients of the lobby of the current instance.
@@ -131,7 +137,7 @@ func (x *Replica) armLobby() {
 	if l.timer != 0 {
 		x.env.CancelTimer(l.timer)
 	}
-	if l.timer, l.work = 0, x.work; len(l.order) > 0 {
+	if l.timer, l.work = 0, x.work; len(l.order) > 0 && !(x.adaptive() && x.switching()) {
 		l.timer = x.env.SetTimer(2*x.opt.resend, timerLobby, 0)
 	}
 }

@@ -18,6 +18,8 @@ type adoption struct {
 	proof    []Abort
 	ih       History
 	wait     time.Duration
+	point    *syncPoint // if ih is the history of a running Backup
+	holders  []int      // of the state
 }
 
 // bodies are requests by digest.
@@ -58,9 +60,13 @@ func (x *Replica) startAdoption(a *adoption) {
 	if x.blank() { // the state of this history will do
 		x.transfer.Done()
 	}
+	if a.holders == nil {
+		a.holders = x.others()
+	}
 	x.adoption, a.wait = a, x.opt.resend
 	if !x.tryAdopt() {
 		x.env.SetTimer(x.adoption.wait, timerAdoption, x.adoption.instance)
+		x.scheduleHandover(0)
 	}
 }
 
@@ -91,7 +97,7 @@ func (x *Replica) tryAdopt() bool {
 	shared, ok := x.lh.common(auth, &a.ih)
 	if !ok || shared < x.lh.last().Position || x.blank() {
 		base := a.ih.Last()
-		x.transfer.Fetch(base.Position, base.State, x.others())
+		x.transfer.Fetch(base.Position, base.State, a.holders)
 		return false
 	}
 	missing := &Fetch{}
@@ -113,8 +119,13 @@ func (x *Replica) tryAdopt() bool {
 	for p := shared + 1; p <= a.ih.Len(); p++ {
 		rec.Bodies = append(rec.Bodies, *x.body(a.ih.At(p)))
 	}
+	if a.point != nil {
+		x.join(a.point, rec.Bodies)
+		x.release()
+		return true
+	}
 	x.log(rec)
-	x.take(&a.ih, rec.Bodies)
+	x.take(&a.ih, rec.Bodies, a.ih.Len())
 	if a.instance < a.proof[0].Next {
 		x.number, x.proof = a.instance, a.proof
 		x.leave(&StoppedRecord{StoppedInstance: x.ended(History{}, Overtaken)})
@@ -130,18 +141,23 @@ func (x *Replica) body(e *Entry) *protocols.Request {
 	if r := x.spare.byDigest[e.Digest]; r != nil {
 		return r
 	}
+	return bodyIn(x.lh.items, e)
+}
+
+func bodyIn(items []item, e *Entry) *protocols.Request {
 	// Only what is above the last stable checkpoint is ever asked for.
-	for i := len(x.lh.items) - 1; i >= 0; i-- {
-		if x.lh.items[i].Digest == e.Digest {
-			return x.lh.items[i].request
+	for i := len(items) - 1; i >= 0; i-- {
+		if items[i].Digest == e.Digest {
+			return items[i].request
 		}
 	}
 	return nil
 }
 
 // take makes an init history the local one: what is not in it is taken back, and
-// what is missing is executed, in its order. bodies are the requests after the common part.
-func (x *Replica) take(ih *History, bodies []protocols.Request) {
+// what is missing is executed, in its order. bodies are the requests after the common part. Those after the
+// position begun belong to a running Backup.
+func (x *Replica) take(ih *History, bodies []protocols.Request, begun uint64) {
 	shared := ih.Len() - uint64(len(bodies))
 	_, index := x.lh.at(shared)
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: x.number, Index: shared, Note: NoteReturns})
@@ -154,7 +170,7 @@ func (x *Replica) take(ih *History, bodies []protocols.Request) {
 		}
 	}
 	for i := range bodies {
-		x.append(&bodies[i])
+		x.append(&bodies[i], x.lh.len() >= begun)
 		x.markHere()
 	}
 	x.settle(ih.Last().Position, false)
@@ -208,7 +224,11 @@ func (x *Replica) onAdoptionTime(instance uint64) {
 func (x *Replica) onFetch(from protocols.NodeID, m *Fetch) {
 	out, size := &Fetched{}, 0
 	for i := range m.Entries {
-		if r := x.body(&m.Entries[i]); r != nil && size < fetchBytes && x.budget.Allow(from, budget.Of(TagFetched, m.Entries[i].Digest), r.Msgsize()) {
+		r := x.body(&m.Entries[i])
+		if p := x.pins[from]; r == nil && p != nil {
+			r = bodyIn(p.items, &m.Entries[i])
+		}
+		if r != nil && size < fetchBytes && x.budget.Allow(from, budget.Of(TagFetched, m.Entries[i].Digest), r.Msgsize()) {
 			out.Requests = append(out.Requests, *r)
 			size += len(r.Op)
 		}
@@ -240,38 +260,16 @@ func (x *Replica) onFetched(m *Fetched) {
 		}
 	}
 	if news {
+		x.syncing.fetching = true
 		x.tryAdopt()
-	}
-}
-
-// onFetchState handles FETCH-STATE: the state at one mark.
-func (x *Replica) onFetchState(from protocols.NodeID, m *smr.FetchState) {
-	at := x.lh.markAt(m.Slot)
-	if at == nil || !at.known || x.blank() {
-		return
-	}
-	if x.served != at.Mark {
-		// Making a snapshot is charged too, or a peer could have one made for each question by alternating between marks.
-		if x.snapshot != nil && !x.budget.Allow(from, budget.Item{Tag: smr.TagFetchState, A: at.Position}, int(x.snapshot.Size())) {
-			return
-		}
-		snapshot, err := x.exec.SnapshotTo(x.env, at.index)
-		if err != nil { // released: there is a later instance, and its state is of use
-			return
-		}
-		x.snapshot.Release()
-		x.served, x.snapshot = at.Mark, snapshot
-	}
-	if !x.budget.AllowState(from, at.Position, m.Chunk, x.snapshot.Size()) {
-		return
-	}
-	if err := x.transfer.SendState(from, m.Chunk, at.Position, at.State, x.snapshot); err != nil {
-		x.refuse(protocols.Nobody, err)
 	}
 }
 
 // onState handles STATE.
 func (x *Replica) onState(from protocols.NodeID, m *smr.StateChunk) {
+	if a := x.adoption; a != nil && m.Digest == a.ih.Last().State {
+		x.syncing.fetching = true
+	}
 	position, _, snapshot := x.transfer.OnState(from, m)
 	if snapshot == nil {
 		return

@@ -155,7 +155,7 @@ func (x *Replica) skipShortBackups() {
 // checkpoints. If these alone ended the row, each Backup would commit a single request, and the
 // liar could choose whose.
 func (x *Replica) endRow() {
-	if x.streak > 0 && x.wentOn && !x.anyoneWaits() {
+	if !x.adaptive() && x.streak > 0 && x.wentOn && !x.anyoneWaits() {
 		x.streak = 0
 	}
 }

@@ -27,6 +27,7 @@ func (b *Batch) Reset() {
 // Add adds a fresh request, unless its client has a later one in the batch. A full batch is
 // flushed at once.
 func (b *Batch) Add(m *Req) {
+	b.x.batch = b
 	if r := &m.Request; r.Timestamp > b.last[r.Client] {
 		b.last[r.Client] = r.Timestamp
 		b.waits = append(b.waits, Req{Instance: m.Instance, Request: m.Request, Auth: m.Auth})

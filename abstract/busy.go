@@ -12,12 +12,29 @@ import (
 
 // onProbe handles PROBE. Every probe is answered, so that a client can tell a slow network from a stalled instance.
 func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
-	x.env.Send(client, &probe.Busy{Timestamp: m.Timestamp, Round: m.Round, Held: true, Stalled: !x.inLine(client, m)})
+	k := protocols.RequestKey{Client: client, Timestamp: m.Timestamp}
+	if x.adaptive() && x.switching() {
+		x.redirect(client)
+	}
+	held := x.holds(k)
+	stalled := !x.inLine(client, m, held)
+	// A probe names no instance. A client that has not been served in this one may have slept through its start.
+	if _, served := x.answers[client]; !served && x.number > 1 && !x.stopped && (stalled || x.kindOf(x.number).Final) {
+		x.redirect(client)
+	}
+	x.env.Send(client, &probe.Busy{Timestamp: m.Timestamp, Round: m.Round, Held: held, Stalled: stalled})
+}
+
+// holds reports whether a request is queued or in the local history. The inner protocol reports on its own queue.
+func (x *Replica) holds(k protocols.RequestKey) bool {
+	_, _, done := x.exec.Lookup(k)
+	return done || x.pipeline.latest[k.Client] >= k.Timestamp || x.waiting.has(k) ||
+		x.batch != nil && !x.stopped && x.batch.last[k.Client] >= k.Timestamp
 }
 
 // inLine reports whether a client only waits for its turn: in the lobby, for the history of a stopped instance, or in
 // an instance that serves requests in order. It repeats the answer to a request that is executed.
-func (x *Replica) inLine(client protocols.NodeID, m *probe.Probe) bool {
+func (x *Replica) inLine(client protocols.NodeID, m *probe.Probe, held bool) bool {
 	if x.gone || x.number == 0 {
 		return false
 	}
@@ -33,6 +50,13 @@ func (x *Replica) inLine(client protocols.NodeID, m *probe.Probe) bool {
 		if d, again, _ := x.Repeated(&protocols.Request{Client: client, Timestamp: m.Timestamp}); again {
 			x.Respond(&d, true)
 		}
+	}
+	if idle && held && kind.Final { // if the repeated replies do not match, the request must be ordered again
+		return false
+	}
+	// A probe follows its request on the same link, so a replica that should have the request has lost it.
+	if !held && !kind.Final && (kind.Responds && !kind.Queues || x.batch != nil && x.env.Self() == 0) {
+		return false
 	}
 	if !kind.Final && time.Duration(m.Waited) < x.wasteDelay() { // the request may be behind those of earlier instances
 		return true

@@ -53,6 +53,9 @@ func (x *Replica) checkpoint(m *mark) {
 
 // onCheckpoint handles CHECKPOINT.
 func (x *Replica) onCheckpoint(from protocols.NodeID, m *Checkpoint) {
+	if p := x.pins[from]; p != nil && m.Instance == x.number && m.Mark.Position > p.Position {
+		x.unpin(from)
+	}
 	if m.Instance != x.number || x.stopped || m.Mark.Position%x.opt.interval != 0 {
 		return
 	}
@@ -84,6 +87,9 @@ func (x *Replica) onCheckpoint(from protocols.NodeID, m *Checkpoint) {
 // everything after it, which extraction rests on.
 func (x *Replica) agreed() {
 	if x.kindOf(x.number).Final {
+		if x.adaptive() {
+			x.pruneBackup()
+		}
 		x.save()
 		return
 	}

@@ -71,6 +71,7 @@ type Client struct {
 
 	retry     probe.Retry // runs until the request is sent again, while probing is set; then timer runs
 	probing   bool
+	missing   bool // the replica that orders has reported that it lacks the request
 	probed    bool // in the current round of retry
 	unheard   int  // probes of this call that at most f replicas answered
 	timer     protocols.TimerID
@@ -294,7 +295,7 @@ func (c *Client) hurry() {
 // onHere handles HERE: the replica is in a later instance. With f+1 that are, a correct one has
 // the proof and gives it to the others. The present instance may be so old that nobody can
 // prove how it ended; then the proof of the later one comes with the message. One replica alone
-// cannot end an instance, which may be in good health: the client sends its request once more, and
+// cannot end an instance, which may be in good health: the client sends a conditional PANIC, and
 // other replicas that are further answer with HERE, too.
 func (c *Client) onHere(from protocols.NodeID, m *Here) {
 	if c.current == nil || m.Instance <= c.number {
@@ -314,8 +315,7 @@ func (c *Client) onHere(from protocols.NodeID, m *Here) {
 	}
 	if !c.asked && !c.panics && c.kinds[c.place()].Queues && len(c.drained(c.called)) == c.cfg.N {
 		c.asked = true
-		// The replicas that can check the request: all, or the first f+1 of a chain. In other kinds all have it already.
-		c.env.Multicast(c.cfg.Replicas[:len(c.request.Auth)/protocols.MACSize].Without(from), c.request)
+		c.env.Multicast(c.cfg.Replicas.Without(from), &Panic{Instance: c.number}) // in other kinds all have the request
 	}
 }
 

@@ -161,7 +161,7 @@ func (c *Client) arm() {
 		Replicas: c.cfg.Replicas, Timeout: resend, Max: max(c.bound(), c.wait), Need: need, Timer: timerResend,
 	})
 	c.retry.Start(c.current.Timestamp, to, 0)
-	c.probing, c.probed, c.unheard = true, false, 0
+	c.probing, c.probed, c.missing, c.unheard = true, false, false, 0
 }
 
 // disarm cancels the timers of the open request.
@@ -177,7 +177,11 @@ func (c *Client) disarm() {
 // onBusy handles BUSY.
 func (c *Client) onBusy(from protocols.NodeID, m *probe.Busy) {
 	c.latencies.noteAnswer(c.env.Now(), from, m, protocols.WeakQuorum(c.cfg.F))
-	if c.probing && (from != 0 || !c.kinds[c.place()].Queues) {
+	switch {
+	case !c.probing:
+	case from == 0 && c.kinds[c.place()].Queues:
+		c.missing = m.Timestamp == c.current.Timestamp && m.Stalled && !m.Held && c.probed
+	default: // only progress counts: a client in a lobby waits its turn although no replica holds its request
 		c.retry.OnBusy(from, &probe.Busy{Timestamp: m.Timestamp, Stalled: m.Stalled, Held: true})
 	}
 }
@@ -191,6 +195,8 @@ func (c *Client) onResendTime(t protocols.Timer) {
 	to, now := c.retry.OnTimeout(t, c.cfg.Replicas), c.env.Now()
 	if c.probed = !c.probed; c.probed {
 		c.latencies.noteProbe(now, t.Arg, c.retry.Round())
+	} else if c.missing {
+		to = c.drained(c.called)
 	}
 	resend, giveUp := c.timeouts()
 	switch waited := now.Sub(c.called); {

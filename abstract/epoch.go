@@ -17,8 +17,9 @@ func (x *Replica) Follow(c *smr.Changes) { x.changes = c }
 // Close releases the states that this replica keeps.
 func (x *Replica) Close() {
 	x.transfer.Done()
-	x.snapshot.Release()
-	x.snapshot = nil
+	for _, id := range x.cfg.Replicas {
+		x.unpin(id)
+	}
 	x.notary.Close()
 }
 
@@ -40,6 +41,7 @@ func (x *Replica) late(client protocols.NodeID) {
 
 // end ends the work of this replica behind the request that begins another epoch.
 func (x *Replica) end() {
+	x.flushOrdered()
 	x.gone = true
 	x.notary.EndEpoch()
 	for x.waiting.len() > 0 {

@@ -218,7 +218,7 @@ func encode(m interface {
 ) []byte {
 	b, err := m.MarshalMsg(make([]byte, 0, m.Msgsize()))
 	if err != nil {
-		panic("abstract: cannot encode ABORT: " + err.Error()) // it has no field that could fail
+		panic("abstract: cannot encode a message: " + err.Error()) // it has no field that could fail
 	}
 	return b
 }
@@ -380,7 +380,7 @@ func record(tag protocols.Tag, name string, fresh func() protocols.WireMessage) 
 
 // MessageTypes returns the types that every composition has.
 func MessageTypes() []protocols.MessageType {
-	return []protocols.MessageType{
+	return append([]protocols.MessageType{
 		{
 			Tag: TagReq, Name: "REQ", Class: protocols.ClassClient, Seal: protocols.SealNone, Asks: true,
 			New: func() protocols.WireMessage { return new(Req) },
@@ -551,7 +551,7 @@ func MessageTypes() []protocols.MessageType {
 		record(TagStable, "stable record", func() protocols.WireMessage { return new(StableRecord) }),
 		record(TagLost, "lost record", func() protocols.WireMessage { return new(LostRecord) }),
 		record(TagSummary, "summary record", func() protocols.WireMessage { return new(Summary) }),
-	}
+	}, adaptiveMessageTypes()...)
 }
 
 // mutate makes a mutation of a function that changes a copy.

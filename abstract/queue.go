@@ -62,3 +62,9 @@ func (q *queue) take() arrival {
 	}
 	return a
 }
+
+// has reports whether a request is in the queue.
+func (q *queue) has(k protocols.RequestKey) bool {
+	place, ok := q.at[k.Client]
+	return ok && q.list[place-q.gone].message.(*Req).Request.Timestamp == k.Timestamp
+}

@@ -82,6 +82,9 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	if boot.Kind != protocols.Fresh && !x.barrier.up {
 		env.Multicast(x.cfg.Replicas, &Where{Instance: x.number}) // the others may have gone on
 	}
+	if x.stopped {
+		x.scheduleHandover(0)
+	}
 	x.notary.Flush()
 }
 
@@ -109,7 +112,7 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		if shared, ok := x.lh.common(x.env.Auth(), &ih); !ok || shared < x.lh.last().Position || shared+uint64(len(m.Bodies)) < ih.Len() {
 			return fmt.Errorf("instance %d begins with a history that does not follow from the log", m.Instance)
 		}
-		x.take(&ih, m.Bodies)
+		x.take(&ih, m.Bodies, ih.Len())
 		x.number, x.proof, x.streak = max(m.Instance, 1), m.Init, x.streakAfter(m.Init)
 		x.stopped = x.awaitsBackup()
 		x.begun, x.initDigest, x.initIndex, x.place.fresh = x.lh.len(), x.History(), x.exec.Executed(), 0
@@ -152,9 +155,16 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 
 // save replaces the log by a summary when it has grown.
 func (x *Replica) save() {
-	if !x.opt.log || x.replaying || x.executed-x.saved < x.opt.saveEvery || x.exec.Ended() {
+	if x.executed-x.saved >= x.opt.saveEvery {
+		x.summarize()
+	}
+}
+
+func (x *Replica) summarize() {
+	if !x.opt.log || x.replaying || x.exec.Ended() {
 		return
 	}
+	x.flushOrdered()
 	base := x.lh.last()
 	snapshot, err := x.exec.SnapshotTo(x.env, base.index)
 	if err != nil {
@@ -194,7 +204,7 @@ func (x *Replica) resume(s *Summary) error {
 	x.number, x.proof, x.stopped, x.streak = s.Instance, s.Init, s.Stopped, s.Streak
 	x.place, x.barrier.barred = place{s.Ordered, s.Fresh}, s.Barred
 	for i := range s.Bodies {
-		x.append(&s.Bodies[i])
+		x.append(&s.Bodies[i], x.kindOf(x.number).Final && x.lh.len() >= s.Begun)
 		x.markHere()
 	}
 	x.former = x.former[:0]

@@ -94,12 +94,12 @@ func (x *Replica) catchUp() {
 	if len(r.proof) > 0 && r.instance > x.provenInstance() && r.instance+1 >= x.barrier.barred {
 		if !x.kindOf(r.instance).Final {
 			x.open(r.proof)
-		} else if a := x.adoption; a == nil || a.proof[0].Next < r.instance {
+		} else if a := x.adoption; !x.adaptive() && (a == nil || a.proof[0].Next < r.instance) {
 			x.overtaken(r.proof, &r.history)
 			x.startAdoption(&adoption{instance: r.instance - 1, proof: r.proof, ih: r.history})
 		}
 	}
-	if x.bars(r.instance) || r.instance <= x.number && x.stopped {
+	if x.bars(r.instance) || r.instance <= x.number && x.stopped && !x.lost() {
 		x.env.Multicast(x.cfg.Replicas, &Panic{Instance: r.instance, Init: r.proof})
 	} else {
 		x.env.Multicast(x.cfg.Replicas, &Where{Instance: r.instance})

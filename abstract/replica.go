@@ -36,16 +36,18 @@ type Replica struct {
 	pipeline pipeline // the rest of it
 	// What the present instance began with: the length of its init history, its digest, and
 	// the requests executed.
-	begun      uint64
-	initDigest protocols.Digest
-	initIndex  uint64
-	answers    map[protocols.NodeID]answer
-	wentOn     bool  // a client has had two requests executed in it
-	place      place // in the total order of a Backup
-	ending     ending
-	openPanics map[protocols.NodeID]openPanic
-	panicsMax  int            // look for clients that are gone when there are so many
-	sieved     protocols.Time // when that was done last
+	begun       uint64
+	initDigest  protocols.Digest
+	initIndex   uint64
+	answers     map[protocols.NodeID]answer
+	wentOn      bool  // a client has had two requests executed in it
+	place       place // in the total order of a Backup
+	unlogged    unlogged
+	placeLogged uint64 // place.ordered in the last record
+	ending      ending
+	openPanics  map[protocols.NodeID]openPanic
+	panicsMax   int            // look for clients that are gone when there are so many
+	sieved      protocols.Time // when that was done last
 	// When the present instance began here, and when its last checkpoint became stable.
 	begunAt, agreedAt protocols.Time
 
@@ -58,26 +60,32 @@ type Replica struct {
 	lobby    lobby
 	quota    func() uint64 // of the current instance, if it is a Backup
 
+	commander commander // nil unless switching is adaptive
+	handover  handover
+	readiness readiness
+	syncing   syncing
+
 	former   []former // stopped instances, oldest first
 	adoption *adoption
 	held     []arrival
 	waiting  queue
+	batch    *Batch // that a request was last added to
 	spare    bodies // requests that were taken back
 	peers    []peer
 	// completed has the last ABORT of each replica for a Backup that did not end here.
 	completed []*Abort
 
-	budget    *budget.Budget // for what peers are sent on request
-	served    Mark           // the state that was handed out last
-	snapshot  *smr.State
-	barrier   barrier
-	rejoin    *rejoin      // nil unless the replica recovers from a disk loss
-	asked     repeater     // of WHERE
-	changes   *smr.Changes // of the members; nil: there are none
-	gone      bool         // the epoch has ended
-	executed  uint64       // requests in this life
-	saved     uint64       // of them at the last Summary
-	replaying bool
+	budget     *budget.Budget // for what peers are sent on request
+	pins       []*pinned      // by replica
+	pinnedSize int            // of the last snapshot made for a peer
+	barrier    barrier
+	rejoin     *rejoin      // nil unless the replica recovers from a disk loss
+	asked      repeater     // of WHERE
+	changes    *smr.Changes // of the members; nil: there are none
+	gone       bool         // the epoch has ended
+	executed   uint64       // requests in this life
+	saved      uint64       // of them at the last Summary
+	replaying  bool
 }
 
 // answer is where the last request of a client stands in the present instance.
@@ -133,7 +141,13 @@ func newReplica(c *protocols.Config, kinds []Kind) *Replica {
 			x.inner = i
 		}
 		x.slots = append(x.slots, kinds[i].NewInstance(x))
+		if b, ok := x.slots[i].(commander); ok && b.Adaptive() {
+			x.commander = b
+		}
 	}
+	x.pins, x.handover.aborts = make([]*pinned, c.N), make([]*Abort, c.N)
+	x.readiness = readiness{served: longAgo, contended: longAgo, votes: make([]ready, c.N)}
+	x.syncing = syncing{points: make([]protocols.Digest, c.N), answered: make([]protocols.Time, c.N)}
 	return x
 }
 
@@ -183,6 +197,7 @@ func (x *Replica) slotOf(instance uint64) int { return int((instance - 1) % uint
 func (x *Replica) slot() Instance { return x.slots[x.slotOf(x.number)] }
 
 func (x *Replica) log(m protocols.WireMessage) {
+	x.flushOrdered()
 	if x.opt.log && !x.replaying {
 		x.env.Log(m)
 	}
@@ -192,6 +207,8 @@ func (x *Replica) log(m protocols.WireMessage) {
 func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	x.receive(e, m, v)
 	x.tryRejoin()
+	x.watchSync()
+	x.flushOrdered()
 }
 
 func (x *Replica) receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
@@ -249,10 +266,21 @@ func (x *Replica) receive(e *protocols.Envelope, m protocols.Message, v protocol
 func (x *Replica) onPeer(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	switch m := m.(type) {
 	case *Abort:
-		if v.OK(0) {
-			x.onAbort(e.From, m)
-			x.collectAbort(e.From, m)
+		if !v.OK(0) {
+			return
 		}
+		if x.adaptive() {
+			x.onPeerAbort(e.From, m)
+		} else {
+			x.onAbort(e.From, m)
+		}
+		x.collectAbort(e.From, m)
+	case *ready:
+		if v.OK(0) && x.adaptive() {
+			x.onReady(e.From, m)
+		}
+	case *syncPoint:
+		x.onSyncPoint(e.From, m)
 	case *Checkpoint:
 		x.onCheckpoint(e.From, m)
 	case *Fetch:
@@ -275,6 +303,8 @@ func (x *Replica) onPeer(e *protocols.Envelope, m protocols.Message, v protocols
 
 // Timeout implements protocols.Node.
 func (x *Replica) Timeout(t protocols.Timer) {
+	defer x.flushOrdered()
+	defer x.watchSync()
 	defer x.tryRejoin()
 	defer x.advance()
 	switch {
@@ -291,6 +321,10 @@ func (x *Replica) Timeout(t protocols.Timer) {
 		x.tellMore(t.Arg)
 	case t.Kind == timerLobby:
 		x.onLobbyTime()
+	case t.Kind == timerHandover:
+		x.handOver()
+	case t.Kind == timerSync:
+		x.onSyncTime()
 	case t.Kind == timerRejoin:
 		x.onRejoinTime()
 	case t.Kind == timerBarrier:
@@ -422,6 +456,7 @@ func (x *Replica) logExecuted(requests []*protocols.Request) []protocols.Request
 		rec.Requests[i] = *r
 	}
 	x.log(rec)
+	x.placeLogged = rec.Ordered
 	return rec.Requests
 }
 
@@ -483,7 +518,9 @@ func (x *Replica) executeItems(items []item, verdicts *smr.Prechecked) (done []D
 }
 
 // append executes the next request of an init history or of a summary.
-func (x *Replica) append(r *protocols.Request) { x.apply(x.itemAfter(x.History(), r), false, nil) }
+func (x *Replica) append(r *protocols.Request, final bool) {
+	x.apply(x.itemAfter(x.History(), r), final, nil)
+}
 
 // apply executes the next request of the local history. One that is not executed because
 // its client was past it, which an init history may contain, still has its place there. final says that it may end the epoch.
@@ -508,6 +545,11 @@ func (x *Replica) Respond(d *Done, again bool) {
 		return
 	}
 	m := &Resp{Instance: x.number, Timestamp: d.Request.Timestamp, Position: d.Position, History: d.History, Result: d.Reply}
+	if x.adaptive() && x.kindOf(x.number).Final {
+		m.History = protocols.Digest{} // one of f+1 matching replies is correct, and its history is final
+		x.commander.Reply(d.Request.Client, m)
+		return
+	}
 	full := again || x.kindOf(x.number).Final || m.Timestamp%uint64(x.cfg.N) == uint64(x.env.Self())
 	if len(d.Reply) > protocols.DigestSize && !full {
 		digest := x.env.Auth().Digest(d.Reply)

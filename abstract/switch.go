@@ -115,7 +115,11 @@ func (x *Replica) Stop(r Reason) {
 		return
 	}
 	x.drain() // other replicas may have got these requests from this one
-	x.skipShortBackups()
+	if !x.adaptive() {
+		x.skipShortBackups()
+	} else if !x.kindOf(x.number).Final && x.begunAt != longAgo && x.env.Now().Sub(x.begunAt) >= x.maxHold() {
+		x.streak = 0
+	}
 	if r = x.slot().Why(r); r == LowLoad && x.othersWait() {
 		r = Panicked // the client that is served is not the only one that asks
 	}
@@ -148,6 +152,7 @@ func (x *Replica) leave(r *StoppedRecord) {
 	if len(r.History.Stable) == 0 {
 		return
 	}
+	x.scheduleHandover(0)
 	if len(x.former) == maxFormer {
 		x.former = slices.Delete(x.former, 0, 1)
 	}
@@ -183,6 +188,10 @@ func streakOf(a *Abort) uint32 { return a.Streak }
 func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
 	i := slices.IndexFunc(x.former, func(f former) bool { return f.Instance == instance })
 	switch {
+	case x.adaptive(): // replicas start the next instance, so clients need no history
+		if instance < x.number || x.lastStopped() != nil {
+			x.redirect(to)
+		}
 	case instance < x.number && (!again || x.lobby.has(to)):
 		x.redirect(to)
 	case i >= 0:
@@ -257,12 +266,13 @@ func (x *Replica) begins(proof []Abort) {
 	}
 	if x.kindOf(x.number).Final {
 		x.backupAt, x.wasted = x.env.Now(), x.wasted/2
+		x.readiness.next = 0
 	}
 	x.announce()
 	x.slot().Begin(false)
 	x.dissolve()
 	x.save()
-	if x.overcrowded() {
+	if x.overcrowded() || x.aborted(x.number) {
 		x.Stop(Panicked)
 	}
 }
@@ -308,7 +318,7 @@ func (x *Replica) Reasoned(r Reason) bool {
 // just that one. The histories of correct replicas are the same there, so what f+1 have
 // signed this one signs too.
 func (x *Replica) onAbort(from protocols.NodeID, m *Abort) {
-	if x.barrier.up || m.Replica != from || m.History.check() != nil || m.Instance < max(x.number, 1) || m.Instance == x.number && x.stopped || !x.kindOf(m.Instance).Final {
+	if x.barrier.up || m.Replica != from || m.History.check() != nil || m.Instance < max(x.number, 1) || m.Instance == x.number && x.stopped && !x.lost() || !x.kindOf(m.Instance).Final {
 		return
 	}
 	x.completed[from] = m

@@ -24,7 +24,7 @@ import (
 type Versions struct{ Oldest, Newest uint16 }
 
 // Speaks is the range of versions that this release supports.
-var Speaks = Versions{1, 2}
+var Speaks = Versions{1, 3}
 
 // maxVersions bounds a range.
 const maxVersions = 16

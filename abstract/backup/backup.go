@@ -4,9 +4,9 @@ package backup
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/abstract/internal/proxy"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -17,7 +17,7 @@ import (
 // tried often again. After an abort for low load it is 1.
 type Quota struct{ First, Growth, Cap uint64 }
 
-// DefaultQuota is 1, 2, 4, ... 2048.
+// DefaultQuota is 1, 2, 4, ... 2048. It applies only if the option switching is doubling.
 var DefaultQuota = Quota{First: 1, Growth: 2, Cap: 2048}
 
 // of returns the quota of an instance after a row of others.
@@ -38,6 +38,9 @@ func Over(inner protocols.Entry, q Quota) abstract.Kind {
 		Final:  true, Inner: &inner, Points: inner.Points,
 		NewInstance: func(x *abstract.Replica) abstract.Instance { return &instance{x: x, inner: &inner, quota: q} },
 		NewCaller:   func(c *abstract.Client) abstract.Caller { return newCaller(c, &inner) },
+	}
+	if q == DefaultQuota {
+		k.Options = append(k.Options, switchingOption())
 	}
 	for _, o := range inner.Options {
 		if _, ok := fixed[o.Name]; !ok && o.Name != "log" {
@@ -85,6 +88,13 @@ type instance struct {
 	busy   bool
 	// The inner protocol has reported its view; it is recovering from a disk loss.
 	hasView, learns bool
+
+	// The environment and configuration of the inner protocol, and its messages if switching is adaptive.
+	env       protocols.Env
+	config    *protocols.Config
+	table     *protocols.MessageTable
+	submitted submission
+	outbox    outbox
 }
 
 // observe receives the events of the inner protocol.
@@ -108,17 +118,26 @@ func (b *instance) Recovery() (learns, ready bool) {
 
 // Start implements abstract.Instance.
 func (b *instance) Start(env protocols.Env, boot protocols.Boot) {
-	c := nested(b.x.Config(), b.inner, func() protocols.Application {
+	b.config = nested(b.x.Config(), b.inner, func() protocols.Application {
 		b.latest = &order{ordered: b.ordered, begins: b.begins, checks: b.checks}
 		return b.latest
 	})
-	b.node = together(b.inner, b.inner.NewReplica(c))
-	b.node.Start(quiet{Env: env.Sub(abstract.InnerPath), observe: b.observe}, boot)
+	b.node = together(b.inner, b.inner.NewReplica(b.config))
+	if b.env = b.newEnv(env.Sub(abstract.InnerPath)); b.Adaptive() {
+		b.table = b.inner.Messages()
+	}
+	b.node.Start(b.env, boot)
 }
 
 // Inner implements abstract.Instance.
 func (b *instance) Inner(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if b.table != nil {
+		e, v = proxy.Admit(b.env.Auth(), b.table, b.config.N, e, m, v)
+	}
+	b.outbox.open = true
 	b.node.Receive(e, m, v)
+	b.outbox.open = false
+	b.flush()
 }
 
 // InnerTimeout implements abstract.Instance.
@@ -154,6 +173,14 @@ func (b *instance) Resume() {
 	}
 }
 
+func encode(a *Ask) []byte {
+	op, err := a.MarshalMsg(make([]byte, 0, a.Msgsize()))
+	if err != nil {
+		panic("backup: cannot encode a request: " + err.Error())
+	}
+	return op
+}
+
 // decode reads an ordered request; what follows it makes it a bad one.
 func decode(op []byte) (m Ask, ok bool) {
 	if rest, err := m.UnmarshalMsg(op); err != nil || len(rest) > 0 {
@@ -183,12 +210,15 @@ func (b *instance) checks(dst []protocols.SigCheck, op []byte) []protocols.SigCh
 
 // ordered hands on what the order has more than this replica has dealt with.
 func (b *instance) ordered(o *order) {
+	if b.order != nil && b.order != o && b.order.unread {
+		o.prepend(b.order)
+	}
 	b.order = o
 	if b.busy {
 		return
 	}
 	b.busy = true
-	defer func() { b.busy = false }()
+	defer func() { b.busy, o.unread = false, b.table != nil && b.x.Place() < o.version }()
 	next := b.x.Place() + 1
 	if p := o.last(); o.at(next) == nil && next <= o.version {
 		// The state came from others, and lacks some requests. All that matters are those of
@@ -201,7 +231,12 @@ func (b *instance) ordered(o *order) {
 	}
 	for ; next <= o.version; next++ {
 		a := o.at(next)
-		m, _ := decode(a.op) // of no instance if it is bad
+		m, whole := decode(a.op) // of no instance if it is bad
+		if known := true; !whole && b.table != nil {
+			if m, known = o.joined(next); !known && m.Instance == max(a.instance, 1) && m.Instance == b.x.Number() {
+				b.x.Lose(m.Instance)
+			}
+		}
 		r := &protocols.Request{Client: a.client, Timestamp: m.Timestamp, Op: m.Op}
 		r.Digest(b.x.Env().Auth())
 		if !b.x.OrderedVerified(next, r, m.Instance, m.Init, b.k, o.verify) {
@@ -223,114 +258,6 @@ func (b *instance) k() uint64 {
 	}
 	return b.quota.of(b.x.Streak())
 }
-
-// quiet is the environment of an inner node. Its events about executed requests
-// and its results concern the inner order only, so that they are not passed on.
-type quiet struct {
-	protocols.Env
-	done    func(protocols.Completion)
-	observe func(kind protocols.EventKind, note string)
-}
-
-// Emit implements protocols.Env.
-func (q quiet) Emit(ev protocols.Event) {
-	if q.observe != nil {
-		q.observe(ev.Kind, ev.Note)
-	}
-	if ev.Note == protocols.NoteRecovered { // the composition reports its own recovery
-		return
-	}
-	switch ev.Kind {
-	case protocols.EventExecuted, protocols.EventRolledBack, protocols.EventFinal, protocols.EventTransfer,
-		protocols.EventInvoked, protocols.EventAccepted, protocols.EventDuplicate:
-	default:
-		q.Env.Emit(ev)
-	}
-}
-
-// Complete implements protocols.Env.
-func (q quiet) Complete(c protocols.Completion) { q.done(c) }
-
-// Sub implements protocols.Env.
-func (q quiet) Sub(label string) protocols.Env { return quiet{q.Env.Sub(label), q.done, q.observe} }
-
-// QueueDelay implements protocols.QueueEnv.
-func (q quiet) QueueDelay(to protocols.NodeID) time.Duration {
-	return protocols.QueueDelay(q.Env, to)
-}
-
-// Points implements protocols.PointEnv.
-func (q quiet) Points() *protocols.Points { return protocols.PointsOf(q.Env) }
-
-// NewState implements protocols.StateEnv.
-func (q quiet) NewState() protocols.State { return protocols.NewState(q.Env) }
-
-// caller is the client's part: a client of the inner protocol gets the request ordered, and
-// replicas answer for the instance.
-type caller struct {
-	c       *abstract.Client
-	inner   protocols.Client
-	answers abstract.Answers
-	request *abstract.Req
-	busy    bool // the inner client has a request open
-	again   bool // and is to get another one then
-	id      uint64
-	invoked protocols.Time
-}
-
-func newCaller(c *abstract.Client, inner *protocols.Entry) *caller {
-	in := nested(c.Config(), inner, c.Config().NewApplication)
-	return &caller{c: c, inner: inner.NewClient(in), answers: abstract.NewAnswers(in.N, protocols.WeakQuorum(in.F))}
-}
-
-// Start implements abstract.Caller.
-func (b *caller) Start(env protocols.Env, boot protocols.Boot) {
-	b.inner.Start(quiet{Env: env.Sub(abstract.InnerPath), done: b.completed}, boot)
-}
-
-// Call implements abstract.Caller. Once more is a new request to the inner protocol, since
-// the answers to the old one may have been lost.
-func (b *caller) Call(m *abstract.Req, again bool) {
-	if !again {
-		b.answers.Reset()
-		b.request = m
-	}
-	if b.busy {
-		b.again = b.again || !again // a request that is under way needs no repetition
-		return
-	}
-	a := Ask{Instance: m.Instance, Timestamp: m.Request.Timestamp, Op: m.Request.Op, Init: m.Init}
-	op, err := a.MarshalMsg(make([]byte, 0, a.Msgsize()))
-	if err != nil {
-		panic("backup: cannot encode a request: " + err.Error())
-	}
-	b.busy, b.again = true, false
-	b.id, b.invoked = b.id+1, b.c.Env().Now()
-	b.inner.Invoke(b.id, op)
-}
-
-func (b *caller) completed(protocols.Completion) {
-	b.busy = false
-	b.c.NoteInnerLatency(b.c.Env().Now().Sub(b.invoked))
-	if b.again {
-		b.Call(b.request, true)
-	}
-}
-
-// Receive implements abstract.Caller.
-func (b *caller) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) abstract.Outcome {
-	if e.Path != b.c.Env().Path() {
-		b.inner.Receive(e, m, v)
-		return abstract.Outcome{}
-	}
-	if r, ok := m.(*abstract.Resp); ok {
-		return b.answers.Add(b.c.Env().Auth(), e.From, r, b.request)
-	}
-	return abstract.Outcome{}
-}
-
-// InnerTimeout implements abstract.Caller.
-func (b *caller) InnerTimeout(t protocols.Timer) { b.inner.Timeout(t) }
 
 // Check says what is wrong with a quota.
 func (q Quota) Check() error {

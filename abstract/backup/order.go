@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -31,6 +32,10 @@ type order struct {
 	// verify has the verdicts on the last request while ApplyFrom runs. Neither affects the state of the order.
 	checks func(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
 	verify protocols.Verify
+
+	// unread is set while the replica waits for a state, after which it will need the requests ordered meanwhile.
+	unread      bool
+	unreadBytes int
 
 	version  uint64
 	released uint64
@@ -77,7 +82,7 @@ func (o *order) ApplyFrom(client protocols.NodeID, op []byte, verify protocols.V
 		p.instance, p.by = i, o.version
 	}
 	o.asks = append(o.asks, ask{client, op, p})
-	o.verify = verify
+	o.verify, o.unreadBytes = verify, o.unreadBytes+o.at(o.version).size()
 	o.ordered(o)
 	o.verify = nil
 	return nil
@@ -131,9 +136,29 @@ func (o *order) Rollback(v uint64) error {
 func (o *order) Release(v uint64) {
 	o.released = max(o.released, min(v, o.version))
 	keep := int(o.version-o.released) + recent
+	if o.unread && o.unreadBytes < maxUnread {
+		return
+	}
+	o.unreadBytes = 0
 	if extra := len(o.asks) - keep; extra >= recent { // not each time: it copies
 		o.first = o.asks[extra-1].point
 		o.asks = append([]ask(nil), o.asks[extra:]...)
+	}
+}
+
+// maxUnread bounds the bytes that the order keeps for a replica that waits for a state. Beyond it, the replica has to
+// fetch a later state.
+const maxUnread = 128 << 20
+
+func (a *ask) size() int { return len(a.op) + 2*pointSize }
+
+// prepend keeps the older requests of the order that this one replaces, if there is no gap between the two.
+func (o *order) prepend(older *order) {
+	if first := o.version - uint64(len(o.asks)); older.at(first) != nil && older.unreadBytes < maxUnread {
+		o.first, o.asks = older.first, slices.Concat(older.asks[:len(older.asks)-int(older.version-first)], o.asks)
+		for i := range o.asks {
+			o.unreadBytes += o.asks[i].size()
+		}
 	}
 }
 

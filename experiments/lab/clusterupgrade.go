@@ -49,6 +49,9 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		if c.MissingCertificates() != nil {
 			steps += ", enable certified blocks"
 		}
+		if missingSwitching(c) != nil {
+			steps += ", enable adaptive switching"
+		}
 		return w.dryRun("%s", steps)
 	}
 	daemon, err := deploy.DaemonOf(catalog)
@@ -68,8 +71,8 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		}
 	}
 	r, raises := c.Record(), o.Rules != 0 && o.Rules > c.Rules()
-	certificates := c.MissingCertificates()
-	if r.Version >= epoch.MaxVersion() && !raises && certificates == nil {
+	certificates, switching := c.MissingCertificates(), missingSwitching(c)
+	if r.Version >= epoch.MaxVersion() && !raises && certificates == nil && switching == nil {
 		fmt.Fprintf(w.text(), "%s is at version %d, the newest that this release supports\n", o.Dir, r.Version)
 		if o.Rules != 0 {
 			fmt.Fprintf(w.text(), "the ledger already uses version %d of the rules\n", c.Rules())
@@ -84,7 +87,7 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
-	plan.Version, plan.Settings = epoch.MaxVersion(), certificates
+	plan.Version, plan.Settings = epoch.MaxVersion(), append(certificates, switching...)
 	before := 0
 	if raises {
 		before = c.Rules()
@@ -97,6 +100,9 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	if certificates != nil {
 		fmt.Fprintln(w.text(), "the validators now certify blocks, so portals can provide proofs")
 	}
+	if switching != nil {
+		fmt.Fprintln(w.text(), "the replicas now stay in the Backup while one of them is down (switching: adaptive)")
+	}
 	if raises {
 		fmt.Fprintf(w.text(), "the ledger uses version %d of the rules\n", c.Rules())
 		if uint64(before) < market.Tier.Since() && uint64(c.Rules()) >= market.Tier.Since() {
@@ -104,6 +110,21 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		}
 	}
 	return w.upgraded(c, true)
+}
+
+// missingSwitching returns the setting that gives an Abstract composition of an older release the default switching rule.
+// It returns nil if the scenario or the membership record has chosen a rule.
+func missingSwitching(c *deploy.Cluster) []epoch.Setting {
+	const name = "switching"
+	s := c.Resolved()
+	_, inScenario := s.Options.Set[name]
+	_, inRecord := c.Record().Setting(name)
+	for _, o := range s.Entry().Options {
+		if o.Name == name && o.Legacy != "" && !inScenario && !inRecord {
+			return []epoch.Setting{{Name: name, Value: o.Default}}
+		}
+	}
+	return nil
 }
 
 // upgraded prints the JSON result of Upgrade.

@@ -189,6 +189,7 @@ figures: [{kind: tput-latency}]
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
 	write("pings.csv", "from,to,rtt_ms\na,b,10\nb,a,10\na,a,0.1\nb,b,0.1\n")
+	write("board.yaml", run("", []string{"list", "profiles", "pi4"}))
 	write("sites-suite.yaml", fmt.Sprintf(text, "sites"))
 	run("", []string{"sweep", "sites-suite.yaml", "-q"})
 	run("", []string{"portal", "genesis", "new", "trial"})

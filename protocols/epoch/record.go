@@ -34,7 +34,9 @@ const (
 	// Cofactored allows key rotation under cross faults. Members that support it know version 5 of the marketplace's
 	// rules, and certificates in speculative protocols. It also ends Options.LegacyBatchDigest.
 	Cofactored = 4
-	maxVersion = Cofactored
+	// adaptive adds nothing to this package. Members that support it know the option switching of package abstract.
+	adaptive   = 5
+	maxVersion = adaptive
 
 	// Newest is the highest version in release acca9340.
 	//

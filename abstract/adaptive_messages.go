@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package abstract
+
+//go:generate go tool -modfile=../tools/go.mod msgp -file=adaptive_messages.go -o=adaptive_messages_gen.go -tests=false -io=false -unexported
+//go:generate go run github.com/edgebft/edgebft/internal/canonical/strict adaptive_messages_gen.go
+
+//msgp:tuple ready
+//msgp:tuple endCertificate
+//msgp:tuple syncPoint
+//msgp:limit arrays:65536 maps:0
+
+import (
+	"math/rand/v2"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	tagReady     protocols.Tag = 0x040a
+	tagSyncPoint protocols.Tag = 0x040b
+)
+
+// Commands are operations that replicas submit to the total order of a Backup. The constant takes the place of the
+// request's timestamp.
+const (
+	commandBegin = 1 + iota // carries the proof that starts the Backup
+	commandEnd              // carries an endCertificate
+	commandSync             // asks for a syncPoint
+)
+
+// ready (READY) is a replica's signed vote to end the Backup Instance, whose history it has executed up to Position.
+type ready struct {
+	Instance, Position uint64
+	Signature          []byte `msg:",limit=64"`
+}
+
+// Tag implements protocols.Message.
+func (*ready) Tag() protocols.Tag { return tagReady }
+
+func (m *ready) digest(h protocols.Hasher) protocols.Digest {
+	return h.Digest(encode(&ready{Instance: m.Instance, Position: m.Position}))
+}
+
+func (m *ready) part(h protocols.Hasher, path string, signer protocols.NodeID) protocols.Part {
+	return protocols.Part{
+		Kind: protocols.PartSignature, Signer: signer, Path: path, Type: tagReady, Digest: m.digest(h), Proof: m.Signature,
+	}
+}
+
+// endCertificate holds the votes of all replicas, in their order.
+type endCertificate struct {
+	Votes []ready `msg:",limit=16384"`
+}
+
+// syncPoint (SYNC-POINT) describes a Backup at the position Ordered of its total order. All correct replicas send the
+// same one. Init is the proof that started the Backup, and Begun the length of its init history.
+type syncPoint struct {
+	Instance, Ordered, Begun uint64
+	History                  History
+	Init                     []Abort `msg:",limit=16384"`
+}
+
+// Tag implements protocols.Message.
+func (*syncPoint) Tag() protocols.Tag { return tagSyncPoint }
+
+func adaptiveMessageTypes() []protocols.MessageType {
+	return []protocols.MessageType{
+		{
+			Tag: tagReady, Name: "BACKUP-READY", Class: protocols.ClassOrder, Seal: protocols.SealNone, Since: 3,
+			New: func() protocols.WireMessage { return new(ready) },
+			Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
+				return append(dst, m.(*ready).part(h, e.Path, e.From))
+			},
+			Round: func(m protocols.WireMessage) protocols.Round {
+				return protocols.Round{View: m.(*ready).Instance, Seq: m.(*ready).Position}
+			},
+			Mutations: []protocols.Mutation{{Name: "far", Apply: mutate(func(m *ready, _ *rand.Rand) { m.Position += 1 << 40 })}},
+		},
+		{
+			Tag: tagSyncPoint, Name: "SYNC-POINT", Class: protocols.ClassBulk, Seal: protocols.SealMAC, Since: 3,
+			New: func() protocols.WireMessage { return new(syncPoint) },
+			Round: func(m protocols.WireMessage) protocols.Round {
+				return protocols.Round{View: m.(*syncPoint).Instance, Seq: m.(*syncPoint).Ordered}
+			},
+			Mutations: []protocols.Mutation{
+				{Name: "ordered+1", Apply: mutate(func(m *syncPoint, _ *rand.Rand) { m.Ordered++ })},
+				{Name: "shorter", Apply: mutate(func(m *syncPoint, _ *rand.Rand) { m.History.Entries = nil })},
+			},
+		},
+	}
+}

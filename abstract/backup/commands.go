@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package backup
+
+import (
+	"bytes"
+
+	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/abstract/internal/proxy"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// switchingOption is declared by Backups with the default quota. Any other quota implies the published rule.
+func switchingOption() protocols.Option {
+	return protocols.Option{
+		Name: "switching", Kind: protocols.OptionChoice, Choices: []string{"doubling", "adaptive"}, Default: 1, Legacy: "doubling",
+		Doc: "when a Backup ends: adaptive, when all replicas keep up and the fast instance can work; doubling, as " +
+			"published, after 1, 2, 4, ... requests",
+	}
+}
+
+// Adaptive reports whether replicas start and end the Backups.
+func (b *instance) Adaptive() bool {
+	return b.quota == DefaultQuota && b.x.Config().Options.Choice("switching") == "adaptive"
+}
+
+// submission is the last command of this replica.
+type submission struct {
+	op        []byte
+	version   uint64 // of the order at that time
+	timestamp uint64
+	request   protocols.WireMessage
+}
+
+// Submit sends a command to all replicas of the inner protocol, including this one.
+func (b *instance) Submit(command, instance uint64, payload []byte, init []abstract.Abort) {
+	op := encode(&Ask{Instance: instance, Timestamp: command, Op: payload, Init: init})
+	s, version := &b.submitted, uint64(0)
+	if b.order != nil {
+		version = b.order.version
+	}
+	if len(op) > protocols.MaxOperation {
+		return
+	}
+	if version != s.version || !bytes.Equal(op, s.op) {
+		// The order grows with each ordered command, so its length gives a new timestamp even after a disk loss.
+		s.op, s.version, s.timestamp = op, version, max(s.timestamp, version<<16)+1
+		s.request = proxy.Request(b.env, b.inner, *b.config, s.timestamp, op)
+	}
+	b.env.Multicast(b.config.Replicas, s.request)
+	b.env.Send(b.env.Self(), s.request)
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package backup
+
+import (
+	"encoding/binary"
+
+	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// A client needs two replies to each request: the inner protocol's REPLY, whose result is empty, and RESP. With adaptive
+// switching, RESP travels as that result. Clients of older releases get separate messages.
+const (
+	// mergesReplies is set in the inner timestamps of a client that understands the merged form.
+	mergesReplies = 1 << 31
+	maxMerged     = protocols.MaxOperation - 3*binary.MaxVarintLen64
+)
+
+// outbox holds the last RESP of a replica until the inner protocol replies to the same client, or its handler returns.
+type outbox struct {
+	open   bool // a handler of the inner protocol is running
+	client protocols.NodeID
+	resp   *abstract.Resp
+}
+
+// Reply sends RESP of an adaptive Backup.
+func (b *instance) Reply(client protocols.NodeID, m *abstract.Resp) {
+	b.flush()
+	if b.outbox.client, b.outbox.resp = client, m; !b.outbox.open {
+		b.flush()
+	}
+}
+
+func (b *instance) flush() {
+	if o := &b.outbox; o.resp != nil {
+		b.x.Env().Send(o.client, o.resp)
+		o.resp = nil
+	}
+}
+
+// merge returns the message to send in place of a message of the inner protocol.
+func (o *outbox) merge(to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	reply, ok := m.(*protocols.Reply)
+	if !ok || o.resp == nil || to != o.client || reply.Timestamp&mergesReplies == 0 || len(o.resp.Result) > maxMerged {
+		return m
+	}
+	merged, result := *reply, make([]byte, 0, 3*binary.MaxVarintLen64+len(o.resp.Result))
+	for _, v := range [...]uint64{o.resp.Instance, o.resp.Timestamp, o.resp.Position} {
+		result = binary.AppendUvarint(result, v)
+	}
+	merged.Result, o.resp = append(result, o.resp.Result...), nil
+	return &merged
+}
+
+// unmerge reverses merge. resp is nil if the message contains none.
+func unmerge(m protocols.Message) (inner protocols.Message, resp *abstract.Resp) {
+	reply, ok := m.(*protocols.Reply)
+	if !ok || len(reply.Result) == 0 {
+		return m, nil
+	}
+	resp = &abstract.Resp{Result: reply.Result}
+	for _, field := range [...]*uint64{&resp.Instance, &resp.Timestamp, &resp.Position} {
+		v, n := binary.Uvarint(resp.Result)
+		if n <= 0 {
+			return m, nil
+		}
+		*field, resp.Result = v, resp.Result[n:]
+	}
+	empty := *reply
+	empty.Result = nil
+	return &empty, resp
+}
