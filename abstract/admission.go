@@ -15,12 +15,13 @@ type lobby struct {
 	order   protocols.Group
 	members map[protocols.NodeID]struct{}
 
-	group int // clients that the next admission lets in; doubles with each
-	free  int // places that the last admission left unused
-	timer protocols.TimerID
-	ticks int    // since clients were last admitted
-	work  uint64 // Replica.work at the last tick
-	best  uint64 // the most work in one of these ticks
+	group    int            // clients that the next admission lets in; doubles with each
+	free     int            // places that the last admission left unused
+	admitted protocols.Time // of the last admission
+	timer    protocols.TimerID
+	ticks    int    // since clients were last admitted
+	work     uint64 // Replica.work at the last tick
+	best     uint64 // the most work in one of these ticks
 }
 
 const (
@@ -57,6 +58,9 @@ func (l *lobby) join(client protocols.NodeID) bool {
 // not while others carry the history of the current one to its successor.
 func (x *Replica) redirect(client protocols.NodeID) {
 	l := &x.lobby
+	if len(l.order) == 0 && l.free <= 0 && x.env.Now().Sub(l.admitted) >= 2*x.opt.resend {
+		x.admit() // clients that arrive one by one need not wait for a group
+	}
 	open := len(l.order) == 0 && !x.switching() && (l.free > 0 || x.stopped || x.kindOf(x.number).Final)
 	if open || !l.join(client) {
 		l.free--
@@ -118,7 +122,7 @@ func (x *Replica) admit() {
 	l := &x.lobby
 	group := max(l.group, minAdmitted)
 	n := min(len(l.order), group)
-	l.group, l.free = min(2*group, maxAdmitted), group-n
+	l.group, l.free, l.admitted = min(2*group, maxAdmitted), group-n, x.env.Now()
 	if n == 0 {
 		return
 	}

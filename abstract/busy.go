@@ -54,12 +54,12 @@ func (x *Replica) inLine(client protocols.NodeID, m *probe.Probe, held bool) boo
 	if idle && held && kind.Final { // if the repeated replies do not match, the request must be ordered again
 		return false
 	}
+	if !kind.Final && time.Duration(m.Waited) < x.wasteDelay() { // the request may be behind those of earlier instances
+		return true
+	}
 	// A probe follows its request on the same link, so a replica that should have the request has lost it.
 	if !held && !kind.Final && (kind.Responds && !kind.Queues || x.batch != nil && x.env.Self() == 0) {
 		return false
-	}
-	if !kind.Final && time.Duration(m.Waited) < x.wasteDelay() { // the request may be behind those of earlier instances
-		return true
 	}
 	return x.progress.Answer(x.env.Now(), m, x.opt.clientMost, true, false) != nil
 }

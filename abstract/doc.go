@@ -32,7 +32,38 @@
 //	Backup                     Replica.Ordered
 //	execution                  Replica.Append, verifyAhead, advance, drain
 //
+// # Adaptive switching
+//
+// In the paper, clients carry the abort history to the next instance, and a Backup ends after a quota of requests that
+// doubles. The option switching=doubling selects that. The default, adaptive, follows one rule instead: a fast instance
+// needs all replicas, so it starts only when all replicas have signed for it. Clients only report failures, with PANIC,
+// and follow HERE.
+//
+//	ABORT to all replicas      Replica.handOver, onPeerAbort
+//	start or skip an instance  Replica.handOver, skip
+//	READY, END                 Replica.vote, onReady, onEnd
+//	SYNC, SYNC-POINT           Replica.onSyncTime, onSync, onSyncPoint, join
+//
+// Handover. A replica that stops an instance sends its ABORT to the others, which stop as well. If a Backup follows, a
+// replica with 2f+1 ABORTs submits them to its total order (BEGIN). If a fast instance follows, replica 0 waits for the
+// ABORTs of all replicas and distributes one proof. A replica that gets none in time skips that instance (decision 4).
+// Proofs and their extraction are the paper's, so timing cannot affect safety.
+//
+// End of a Backup. While a Backup executes requests, each replica periodically signs READY with its position. It starts
+// after a hold time of 8 delta, which doubles with each Backup up to three times client_timeout_max, and is reset by a
+// fast instance that lasts that long. If no fast instance tolerates contention, overlapping requests restart the hold
+// time. With current votes of all replicas, replica 0 submits END, and every replica stops where END is ordered. Each
+// correct replica has a veto, so Byzantine nodes can force at most one return per hold time. A Byzantine replica can
+// keep the cluster in the Backup, just as it can block every fast instance.
+//
+// Joining a Backup. A Backup has no maximum length, so replicas prune its history. A replica that has missed more than
+// the order retains submits SYNC. The others describe their history at that position and keep its state. The replica
+// adopts what f+1 describe, and then executes the requests ordered meanwhile. Until then it votes in the inner protocol
+// but cannot reply to clients or serve a state, so for liveness it counts among the f faulty replicas.
+//
 // # Decisions
+//
+// Adaptive switching does not need 6, 9, 10, 16 and 21, nor the limits on clients that carry a proof in 8 and 17.
 //
 //  1. The init history is what f+1 of the 2f+1 ABORTs vouch for, without the client's own request appended. So f+1
 //     replicas have signed everything in it, all nodes compute the same history from the same ABORTs, and any node may
@@ -139,13 +170,16 @@
 //     an older release obeys without the condition.
 //  22. Replicas certify only final requests (smr.Notary): those of a Backup, and those that all 3f+1 replicas have
 //     confirmed in one instance, with CHECKPOINT or CONFIRM. Every correct ABORT of that instance contains them, and so
-//     does every abort history. If a block waits for client_timeout_max without progress, the replica stops the instance.
-//     The blocks of a stopped instance are certified after the next request, which starts another instance.
+//     does every abort history. If a block waits for client_timeout_max, the replica stops the instance.
+//     Its blocks are certified in a later instance, which with doubling only a further request starts.
 //  23. A replica reports its recovery from a disk loss when its inner protocol votes again, it holds the history of the
 //     current instance durably, and it is barred from no later instance. This needs no clients: the replica sends PANIC
-//     for the instances that it is barred from, and starts the next one with their ABORTs. Only a client can start a
-//     Backup, so there the replica just adopts the init history, and hands out the proof in place of an ABORT. Replicas
-//     of older releases ignore this PANIC; among them, recovery needs client requests.
+//     for the instances that it is barred from, and starts the next one with their ABORTs. With doubling only a client
+//     can start a Backup, so there the replica just adopts the init history, and hands out the proof in place of an
+//     ABORT. Replicas of older releases ignore this PANIC; among them, recovery needs client requests.
+//  24. A device that slept may send its request to the crashed head of an old instance. Replicas therefore answer the
+//     PROBE of a client that the current instance has not served with HERE, unless a fast instance makes progress, in
+//     which case its head is up. BUSY reports a request as held only if it is queued or in the history.
 //
 // Not implemented: throughput monitoring by replicas (see package raliph) and read-only requests. Requests are executed
 // on the lane that orders them.

@@ -6,3 +6,20 @@ import "github.com/edgebft/edgebft/protocols"
 
 // Unsure returns how many commits the observer of a composition could not judge.
 func Unsure(o protocols.Observer) int { return o.(*histories).unsure }
+
+type (
+	Ready     = ready
+	SyncPoint = syncPoint
+)
+
+const CommandBegin, CommandEnd, CommandSync = commandBegin, commandEnd, commandSync
+
+// SignedReady returns a replica's vote to end a Backup.
+func SignedReady(auth protocols.Auth, instance, position uint64) Ready {
+	m := ready{Instance: instance, Position: position}
+	m.Signature = auth.Sign(tagReady, m.digest(auth))
+	return m
+}
+
+// EndPayload encodes votes for the command END.
+func EndPayload(votes []Ready) []byte { return encode(&endCertificate{votes}) }

@@ -30,7 +30,7 @@ import (
 //	run protocol=aliph clients=2 ops=1 [crash=(3)] [silent=(0)] [late=(c0,2,3)] [option=value ...]
 //
 // late delays what the first one sends to the others by half a millisecond; silent loses all
-// that a replica sends to other replicas.
+// that a replica sends to other replicas. switching=1 selects adaptive switching.
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		if !strings.HasSuffix(path, ".txt") { // transcripts have no extension
@@ -98,6 +98,8 @@ func (x *transcriber) say(m protocols.WireMessage) string {
 		return s
 	case *chain.Resp:
 		return fmt.Sprintf("RESP i%d p%d %s", m.Instance, m.Position, x.h(m.History))
+	case *abstract.Here:
+		return fmt.Sprintf("HERE%s i%d", plus(m.Init), m.Instance)
 	case *probe.Probe:
 		return "PROBE"
 	case *probe.Busy:

@@ -95,9 +95,13 @@ func TestStatesBelowTransferredStateAreNotServed(t *testing.T) {
 func TestRequestForReleasedStateKeepsCachedSnapshot(t *testing.T) {
 	r := startReplica(t).stabilize()
 	require.NotEmpty(t, r.fetchState(2))
-	r.stabilize()
+	r.deliver(2, here(2, startReplica(t).stabilize().stabilize().abortHistory()))
+	r.deliver(2, &abstract.Fetched{Requests: []protocols.Request{requestOf(c0, 1, 3).Request, requestOf(c0, 1, 4).Request}})
+	require.EqualValues(t, 4, r.Stable())
 	require.Empty(t, r.fetchState(0))
 	require.NotEmpty(t, r.fetchState(2))
+	r.stabilize()
+	require.Empty(t, r.fetchState(2), "the peer has passed that state")
 }
 
 func TestStateRequestsAreBudgeted(t *testing.T) {

@@ -4,6 +4,9 @@ package abstract_test
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,8 +48,21 @@ type world struct {
 	events *events
 }
 
+// withSwitching adds the option switching unless it is set: adaptive in tests named TestAdaptive..., and otherwise the
+// published rule, in which the test's clients carry the proofs.
+func withSwitching(t testing.TB, e *protocols.Entry, set map[string]int64) map[string]int64 {
+	declared := slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == "switching" })
+	if !declared || strings.HasPrefix(t.Name(), "TestAdaptive") {
+		return set
+	}
+	options := map[string]int64{"switching": 0}
+	maps.Copy(options, set)
+	return options
+}
+
 func newWorld(t testing.TB, s setup) *world {
 	t.Helper()
+	s.Options = withSwitching(t, &s.Entry, s.Options)
 	w := &world{events: new(events)}
 	config := s.Config
 	s.Config = func(c *netsim.Config) {

@@ -86,13 +86,7 @@ func TestSpeculativeProtocolsCertifyAllRequests(t *testing.T) {
 				r := w.ReadLate(t, uint64(c.block), 1, c.begin)
 				w.Run(t, time.Minute)
 				w.Finish(t, 0)
-				want := w.Want()
-				if c.withheld && e.Name == "aliph" { // the last request is in a Chain, which needs another request to end
-					want -= want % 16
-					require.GreaterOrEqual(t, int(r.App.Version()), want)
-				} else {
-					require.EqualValues(t, want, r.App.Version())
-				}
+				require.EqualValues(t, w.Want(), r.App.Version())
 				require.Equal(t, c.restores, r.Restored > 0)
 			})
 		}

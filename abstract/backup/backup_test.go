@@ -33,7 +33,7 @@ func TestCallerRoutesInnerAndOuterReplies(t *testing.T) {
 	c.Invoke(2, []byte("second"))
 	for id := range protocols.NodeID(2) {
 		require.Empty(t, h.Sends, "the inner client still waits for its first result")
-		h.Deliver(c, id, abstract.InnerPath, &protocols.Reply{Client: self, Timestamp: 1, Replica: id})
+		h.Deliver(c, id, abstract.InnerPath, &protocols.Reply{Client: self, Timestamp: mergesReplies + 1, Replica: id})
 	}
 	require.NotEmpty(t, scripted.Sent[*protocols.Request](h))
 	require.Len(t, h.Completions, 1, "an inner reply commits nothing")

@@ -17,6 +17,9 @@ import (
 // first is the proxy of replica 0. The ids of real clients are far below it.
 const first = protocols.FirstAgent - 2*protocols.FirstClient
 
+// Of returns the client id of a replica's proxy.
+func Of(replica protocols.NodeID) protocols.NodeID { return first + replica }
+
 // Replica returns the replica whose proxy a client is.
 func Replica(client protocols.NodeID) (replica protocols.NodeID, ok bool) {
 	return client - first, client >= first && (client - first).IsReplica()
@@ -42,7 +45,7 @@ type recorder struct {
 	sent protocols.WireMessage
 }
 
-func (r *recorder) Self() protocols.NodeID                                 { return first + r.Env.Self() }
+func (r *recorder) Self() protocols.NodeID                                 { return Of(r.Env.Self()) }
 func (r *recorder) Send(_ protocols.NodeID, m protocols.WireMessage)       { r.sent = m }
 func (r *recorder) Multicast(_ protocols.Group, m protocols.WireMessage)   { r.sent = m }
 func (*recorder) SetTimer(time.Duration, uint32, uint64) protocols.TimerID { return 0 }
@@ -76,7 +79,7 @@ func Admit(
 			verdicts = verdicts.Fail(i)
 		}
 	}
-	if t.Asks && parts[0].Signer == first+e.From {
+	if t.Asks && parts[0].Signer == Of(e.From) {
 		direct := *e
 		direct.From, e = parts[0].Signer, &direct
 	}

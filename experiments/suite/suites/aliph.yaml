@@ -4,6 +4,7 @@ question: "Are Abstract instances as fast as published, and what does switching 
 mode: sim
 quick_cpu: 28s
 # Each instance has a composition of its own, so that what is measured is that instance: a Backup follows where it fails.
+# All compositions switch by the published rule.
 base:
   workload: {app: micro, kind: closed, request_bytes: 0B, reply_bytes: 0B}
   topology: lan
@@ -11,9 +12,9 @@ base:
   checks: {linearizability: false}
 matrix:
   variant:
-    quorum: {compose: [quorum, backup], clients: 1}
-    zlight: {compose: [zlight, backup], clients: 1}
-    chain: {compose: [chain, backup], clients: 1}
+    quorum: {compose: [quorum, backup], options: {switching: doubling}, clients: 1}
+    zlight: {compose: [zlight, backup], options: {switching: doubling}, clients: 1}
+    chain: {compose: [chain, backup], options: {switching: doubling}, clients: 1}
     pbft: {protocol: pbft, clients: 1}
   f: [1, 2, 3]
   seed: {count: 3}
@@ -21,18 +22,19 @@ runs:
   - name: peak
     set: {client_hosts: 8, window: {warmup: 50ms, measure: 100ms, cooldown: 10ms}}
     matrix:
-      variant: {zlight: {compose: [zlight, backup]}, chain: {compose: [chain, backup]}, pbft: {protocol: pbft}}
+      variant: {zlight: {compose: [zlight, backup], options: {switching: doubling}}, chain: {compose: [chain, backup], options: {switching: doubling}}, pbft: {protocol: pbft}}
       f: [1, 2, 3]
       clients: [100, 400, 1600, 6400]
   - name: large
     set: {client_hosts: 8, clients: 400}
     matrix:
-      variant: {chain: {compose: [chain, backup]}, pbft: {protocol: pbft}}
+      variant: {chain: {compose: [chain, backup], options: {switching: doubling}}, pbft: {protocol: pbft}}
       workload.request_bytes: [0B, 1024B, 2048B, 4096B]
   # One client, 10, 50, and one again, which Chain serves for two seconds until it gives way.
   - name: changing-load
     set:
       protocol: aliph
+      options: {switching: doubling}
       workload.phases: [{at: 0s, clients: 1}, {at: 3s, clients: 10}, {at: 6s, clients: 50}, {at: 9s, clients: 1}]
       window: {warmup: 0s, measure: 14s, cooldown: 0s}
   # Replica 3 stops until the client has lost its patience, which is after two delays of 5 ms, and is back when Chain begins.
@@ -40,7 +42,7 @@ runs:
     set:
       protocol: aliph
       clients: 1
-      options: {delta: 5ms, checkpoint: 16384, low_load: 0s}
+      options: {switching: doubling, delta: 5ms, checkpoint: 16384, low_load: 0s}
       window: {warmup: 0s, measure: 500ms, cooldown: 0s}
       faults: [{kind: pause, nodes: [3], on: {event: accepted, count: 1}, for: 10500us}]
     matrix:
@@ -51,9 +53,9 @@ runs:
     set: {costs: none, topology: lan-1ms, clients: 1, client_hosts: 1, window: {warmup: 60ms, measure: 600ms, cooldown: 0s}}
     matrix:
       variant:
-        quorum: {compose: [quorum, backup], options: {checkpoint: 16384}}
-        zlight: {compose: [zlight, backup], options: {checkpoint: 16384}}
-        chain: {compose: [chain, backup], options: {checkpoint: 16384}}
+        quorum: {compose: [quorum, backup], options: {switching: doubling, checkpoint: 16384}}
+        zlight: {compose: [zlight, backup], options: {switching: doubling, checkpoint: 16384}}
+        chain: {compose: [chain, backup], options: {switching: doubling, checkpoint: 16384}}
         pbft: {protocol: pbft}
 profiles:
   quick: {matrix.seed: {count: 1}, "runs[0].matrix.clients": [100, 400, 1600]}

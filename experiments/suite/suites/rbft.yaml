@@ -59,7 +59,7 @@ runs:
         one instance: {protocol: rbft, options.instances: 1}
         rbft on 2 cores: {protocol: rbft, cores: 2}
         pbft: {protocol: pbft}
-        chain of Aliph: {compose: [chain, backup]}
+        chain of Aliph: {compose: [chain, backup], options: {switching: doubling}}
       clients: [16, 64, 400, 1600]
   # The primary holds back from 6 s on, at first less than can be told from chance.
   - name: monitoring

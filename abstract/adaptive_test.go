@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package abstract_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+// The scenarios that do not depend on the switching rule.
+func TestAdaptiveScenarios(t *testing.T) {
+	for name, test := range map[string]func(*testing.T){
+		"contention": TestContentionMovesToChain, "garbage histories": TestGarbageHistories, "lying tail": TestLyingTail,
+		"head crashes": TestHeadCrashesWithARequest, "silent primary": TestSilentPrimaryInABackup, "repair": TestRepair,
+		"low load": TestLoadDecidesTheInstance, "equivocation": TestEquivocatingPrimary, "stalled primary": TestStalledPrimary,
+		"censorship": TestBusyDoesNotHideCensorship, "slow network": TestClientsMeasureASlowNetwork,
+		"unexecuted requests": TestUnexecutedRequestsSurviveStopsAndCrashes, "random": TestRandomSchedules,
+		"sleeping devices": TestSleepingDeviceFindsTheInstance,
+	} {
+		t.Run(name, test)
+	}
+}
+
+// devices returns n clients that each wake up once, one per interval.
+func devices(n int, interval time.Duration) (plan []shift) {
+	for i := range n {
+		plan = append(plan, shift{Begin: time.Duration(i+1) * interval, Ops: 1})
+	}
+	return plan
+}
+
+// slowest returns the highest latency of the requests sent after a time.
+func (w *world) slowest(after time.Duration) (d time.Duration) {
+	for _, s := range w.Samples {
+		if time.Duration(s.Sent) > after {
+			d = max(d, s.Finished.Sub(s.Sent))
+		}
+	}
+	return d
+}
+
+// Each device knows only the first instance, whose head is down, while the other devices keep the Backup busy.
+func TestSleepingDeviceFindsTheInstance(t *testing.T) {
+	for _, e := range []protocols.Entry{chainBackup(), azyzzyva()} {
+		w := newWorld(t, setup{Entry: e, Plan: devices(300, 50*time.Millisecond), Config: crash(time.Second, 0, 0)})
+		w.finish(t, time.Minute)
+		require.Less(t, w.slowest(8*time.Second), 2*time.Second, e.Name)
+	}
+}
+
+func TestAdaptiveBackupLastsWhileAReplicaIsDown(t *testing.T) {
+	for _, e := range []protocols.Entry{chainBackup(), quorumBackup(), aliph()} {
+		for _, down := range []nodes{{0}, {2}, {0, 1}, {3, 6}} {
+			t.Run(fmt.Sprint(e.Name, down), func(t *testing.T) {
+				w := newWorld(t, setup{
+					Entry: e, F: len(down), Plan: devices(200, 200*time.Millisecond), Config: crash(time.Second, 29*time.Second, down...),
+				})
+				w.Run(t, 30*time.Second)
+				backup, up := uint64(len(e.Instances)), protocols.NodeID(w.N-3)
+				require.Equal(t, backup, w.replica(up).Number())
+				w.finish(t, time.Minute)
+				require.Greater(t, w.served()[backup+1]+w.served()[backup+2], 25, "of the 50 requests after the restart")
+				require.Less(t, w.replica(up).Number(), 2*backup)
+			})
+		}
+	}
+}
+
+func TestAdaptiveBackupLastsWhileContentionDoes(t *testing.T) {
+	plan := append(slices.Repeat([]shift{{Ops: 600}}, 4), shift{Ops: 1200})
+	w := newWorld(t, setup{Entry: quorumBackup(), Plan: plan})
+	w.finish(t, time.Minute)
+	require.EqualValues(t, 3, w.replica(0).Number())
+	require.GreaterOrEqual(t, w.served()[2], 5*590)
+	require.Positive(t, w.served()[3])
+}
+
+// Replica 2 takes part in every Backup, and blocks every Chain.
+func TestAdaptiveHoldTimeLimitsForcedSwitches(t *testing.T) {
+	blocks := hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if _, ok := m.(abstract.Carrier); ok {
+			return nil
+		}
+		return m
+	})
+	w := newWorld(t, setup{Entry: chainBackup(), Plan: devices(600, 200*time.Millisecond), Liars: actors{2: blocks}})
+	w.finish(t, 3*time.Minute)
+	require.EqualValues(t, 2*9, w.replica(0).Number(), "Backups of at least 0.8, 1.6, 3.2, 6.4, 12.8 and then 24 s")
+	require.Less(t, w.slowest(0), 2*time.Second)
+}
+
+// Replica 3 misses more requests than the order retains. After it has joined, replica 2 crashes, and the RESPs of
+// replica 1 are lost, so clients depend on it.
+func TestAdaptiveReplicaJoinsALongBackup(t *testing.T) {
+	for name, c := range map[string]struct {
+		wipe bool
+		ops  int
+	}{"idle": {false, 100}, "busy": {false, 500}, "wiped": {true, 100}} {
+		t.Run(name, func(t *testing.T) {
+			const late = 20 * time.Second
+			mute := hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+				reply, ok := m.(*protocols.Reply)
+				if ok && time.Duration(env.Now()) > late {
+					empty := *reply
+					empty.Result = nil
+					return &empty
+				}
+				if m.Tag() == new(abstract.Ready).Tag() || m.Tag() == abstract.TagResp {
+					return nil
+				}
+				return m
+			})
+			w := newWorld(t, setup{
+				Entry: chainBackup(), Plan: append(slices.Repeat([]shift{{Ops: c.ops}}, 64), shift{Begin: late, Ops: 3}),
+				Taps: actors{1: mute}, Options: map[string]int64{"pbft_checkpoint": 8},
+				Config: faults(
+					netsim.Fault{Kind: netsim.FaultCrash, For: 2 * time.Second, Nodes: nodes{3}, Wipe: c.wipe},
+					cluster.Crash(15*time.Second, time.Second, 0, 1, 2, 3), cluster.Crash(19*time.Second, 0, 2),
+				),
+			})
+			w.finish(t, time.Minute)
+			require.EqualValues(t, 2, w.replica(3).Number())
+			require.Equal(t, w.replica(0).History(), w.replica(3).History())
+			for _, b := range w.replica(0).Bounds(nil) {
+				if b.Quantity == "requests of the local history that are remembered" {
+					require.LessOrEqual(t, b.Value, uint64(2048+128))
+				}
+			}
+		})
+	}
+}
+
+func TestAdaptiveBackupOrdersTheLargestOperation(t *testing.T) {
+	w := newWorld(t, setup{
+		Entry: quorumBackup(), Clients: 2, PerClient: 2, OpBytes: protocols.MaxOperation,
+		Config: func(c *netsim.Config) { c.Wire = true; crash(0, 0, 3)(c) },
+	})
+	w.finish(t, time.Minute)
+}
+
+// One request is acknowledged, and replica 1 never confirms it. Each fast instance waits for client_timeout_max.
+func TestAdaptiveQuietLedgerIsCertified(t *testing.T) {
+	unconfirming := hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if _, ok := m.(*smr.Confirm); ok {
+			return nil
+		}
+		return m
+	})
+	for _, e := range []protocols.Entry{quorumBackup(), chainBackup(), aliph()} {
+		w := newWorld(t, setup{
+			Entry: e, Clients: 1, PerClient: 1, Options: map[string]int64{"block": 1}, Readers: cluster.AgentsOf(4),
+			Liars: actors{1: unconfirming},
+		})
+		readers := w.Read(t, 1)
+		w.Run(t, time.Duration(len(e.Instances)-1)*8*time.Second+2*time.Second)
+		require.Len(t, readers[0].Blocks, 1, e.Name)
+	}
+}
