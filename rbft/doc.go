@@ -56,7 +56,8 @@
 //     separately for each of the next 8 views. A node that lags further follows 2f+1 nodes whose latest votes match, or
 //     an instance that has accepted a NEW-VIEW.
 //  10. The grace period after an instance change suspends comparisons, but not the progress timeout, which doubles with
-//     each failed view.
+//     each failed view. Once a backup has begun the view, the master must begin it within half of that timeout, or four
+//     times the backup's time if longer (beginTimeout).
 //  11. If f+1 nodes keep voting for the length of that timeout, the others join them. Without this addition to the
 //     paper, a faulty primary that serves only f+1 correct nodes would never be replaced: no quorum suspects it, and
 //     its accomplices may stop answering clients. The rule lets f Byzantine nodes and one correct node that wrongly

@@ -4,6 +4,7 @@ package rbft
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -60,5 +61,28 @@ func TestCongestionExcusesOnlyTheSilenceOfMoreThanFInstances(t *testing.T) {
 			l.Advance(l.node, l.node.limits.stall/2)
 		}
 		require.Equal(t, votes, len(l.Sends) > 0, "%d instances", count)
+	}
+}
+
+func TestMasterMustBeginAViewSoonAfterABackup(t *testing.T) {
+	for name, c := range map[string]struct {
+		begun []int
+		after time.Duration
+		votes bool
+	}{
+		"no instance":    {},
+		"fast backup":    {begun: []int{1}, votes: true},
+		"slow backup":    {begun: []int{1}, after: 500 * time.Millisecond},
+		"both instances": {begun: []int{1, 0}},
+	} {
+		l := startLane(t, newMonitor)
+		l.post(&ready{idents: []Ident{identOf(1)}})
+		l.post(&entered{view: 1})
+		l.Advance(l.node, c.after)
+		for _, instance := range c.begun {
+			l.post(&entered{instance: instance, view: 1, active: true})
+		}
+		l.Advance(l.node, l.node.limits.stall*3/4-c.after)
+		require.Equal(t, c.votes, l.node.votes.voted, name)
 	}
 }

@@ -49,6 +49,8 @@ type monitor struct {
 	doubted  protocols.Time // up to when it had a reason to leave the master
 	grace    protocols.Time // no verdicts before
 	changing bool           // the master has not begun the present view
+	changed  protocols.Time // when this node left the previous view
+	beginBy  protocols.Time // deadline for the master to begin the view; 0 until a backup has begun it
 	idle     protocols.Time // since when the master has ordered nothing although it could
 	silent   protocols.Time // likewise all instances
 	received protocols.Time // when copies of open requests last arrived
@@ -336,6 +338,10 @@ func (x *monitor) checkAges(now protocols.Time) {
 func (x *monitor) checkSilence(now protocols.Time) {
 	if x.open > 0 && now.Sub(x.silent) >= x.limits.stall/2 {
 		x.lag = max(x.lag, congestion(x.env, x.cfg))
+	}
+	if x.changing && x.open > 0 && x.beginBy > 0 && now >= x.beginBy {
+		x.vote("the master does not begin a view that a backup has begun")
+		return
 	}
 	wait := x.silenceTimeout()
 	if x.open == 0 || now.Sub(x.idle) < wait || x.fresh && now.Sub(x.silent) < wait || x.congested(now) {

@@ -98,6 +98,12 @@ func (x *monitor) silenceTimeout() time.Duration {
 	return backoff.Doubled(max(x.limits.stall, margin*x.lag, min(margin*x.any.usual(), x.maxSilence())), x.failed, x.maxSilence())
 }
 
+// beginTimeout returns how long the master may take to begin a view for which the fastest backup took so long. That
+// backup has measured a view change under the current load, so the wait can be shorter than silenceTimeout.
+func (x *monitor) beginTimeout(backup time.Duration) time.Duration {
+	return backoff.Doubled(max(x.limits.stall/2, margin*backup), x.failed, x.maxSilence())
+}
+
 // maxSilence bounds the wait for any decision. On a thin link the votes wait behind all propagated requests.
 func (x *monitor) maxSilence() time.Duration { return max(maxStall*x.limits.stall, margin*x.lag) }
 

@@ -313,7 +313,7 @@ func (x *monitor) change(cpi uint64) {
 	}
 	x.votes.move(cpi)
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: cpi, Peer: primary(x.cfg, 0, cpi), Note: NoteChange})
-	x.changing, x.fresh = true, false
+	x.changing, x.fresh, x.changed, x.beginBy = true, false, now, 0
 	x.reset(now)
 	x.follow()
 	x.watch()
@@ -347,6 +347,9 @@ func (x *monitor) onEntered(m *entered) {
 	case m.view < x.votes.cpi:
 		x.env.Post(laneInstances+m.instance, &leave{x.votes.cpi})
 		return
+	}
+	if m.instance > 0 && m.active && x.changing && x.beginBy == 0 {
+		x.beginBy = x.changed.Add(x.beginTimeout(x.env.Now().Sub(x.changed)))
 	}
 	if m.instance == 0 && m.active && x.changing {
 		now := x.env.Now()

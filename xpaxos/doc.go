@@ -99,6 +99,9 @@
 //     can make nearly all groups fail.
 //   - The paper has no heartbeat. Replicas request missing data with STATUS: active replicas only when they stall,
 //     passive replicas periodically. The crash of an active replica is detected when a client times out.
+//     A PROBE that finds no progress makes each replica ping the others (type pings). If an active replica does not
+//     answer within 2Δ, timer_req counts from the last progress, and the groups that include it are skipped at once.
+//   - A new view repeats REPLY only for its last slots and for re-sent requests.
 //   - A replica that lost its disk is Byzantine in the model. It detects the loss and signs nothing until n-t other
 //     replicas in its view have reported their commit logs and it has fetched their contents. It is then a full member
 //     again, with or without load, except in views that an earlier incarnation may have entered: if it is active in

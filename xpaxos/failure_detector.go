@@ -80,15 +80,21 @@ func (x *Replica) avoid() {
 	if x.phase != changing || !x.active() || !x.crowded() {
 		return
 	}
-	absent, here := 0, protocols.Nobody
-	for _, r := range x.cfg.Replicas {
-		if r != x.env.Self() && x.silence.absent(r, x.view, x.groups.Period()) {
-			if absent++; x.group.Has(r) {
-				here = r
-			}
-		}
+	absent := func(r protocols.NodeID) bool {
+		return x.silence.absent(r, x.view, x.groups.Period()) || x.unresponsive(r)
 	}
-	if here != protocols.Nobody && absent <= x.cfg.F {
+	if x.lacksMember(absent) {
 		x.suspect("an active replica is absent", protocols.Nobody)
 	}
+}
+
+// lacksMember reports whether another active replica is absent. If more than t replicas are, the network is the cause.
+func (x *Replica) lacksMember(absent func(protocols.NodeID) bool) bool {
+	count, member := 0, false
+	for _, r := range x.cfg.Replicas {
+		if r != x.env.Self() && absent(r) {
+			count, member = count+1, member || x.group.Has(r)
+		}
+	}
+	return member && count <= x.cfg.F
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -24,7 +25,7 @@ func only(tags ...protocols.Tag) hook {
 }
 
 // The first replica is in more than half of all groups, and those come first. If it is down or says nothing,
-// one of them is tried, and 2Δ later the first group without it begins, after a few messages for each
+// the first group without it begins after 2Δ and a few messages for each
 // group in between. If it withholds VC-FINAL only, which the active replicas of the view notice, the first group waits for
 // timer_vc, and so does the one with none of their number.
 func TestGroupsOfAnAbsentReplica(t *testing.T) {
@@ -32,21 +33,22 @@ func TestGroupsOfAnAbsentReplica(t *testing.T) {
 	for f := 1; f <= 4; f++ {
 		with := int(binomial(2*f, f)) // groups that it is in
 		for _, c := range []struct {
-			name    string
-			liars   actors
-			faults  []netsim.Fault
-			changes time.Duration
+			name   string
+			liars  actors
+			faults []netsim.Fault
+			outage time.Duration
 		}{
-			{"crashed", nil, []netsim.Fault{crash(50*hop, 0, 0)}, 2*delta + 2*delta},
-			{"silent", actors{0: only()}, nil, 2*delta + 2*delta},
-			{"without VC-FINAL", actors{0: only(TagViewChange, TagStatus)}, nil, time.Duration(min(f, 2)) * change},
+			{"crashed", nil, []netsim.Fault{crash(50*hop, 0, 0)}, crashDetection + 2*delta},
+			{"silent", actors{0: only()}, nil, crashDetection + 2*delta},
+			{"answers only pings", actors{0: only(probe.TagEcho)}, nil, detection + 2*delta + 2*delta},
+			{"without VC-FINAL", actors{0: only(TagViewChange, TagStatus, probe.TagEcho)}, nil, detection + time.Duration(min(f, 2))*change},
 		} {
 			w := play(t, setup{F: f, Clients: 1, PerClient: 100, Liars: c.liars, Options: map[string]int64{"view_change_timeout": int64(change)}}, c.faults...)
 			w.finish(t, time.Minute)
 			require.Equal(t, uint64(with), slices.Max(w.views[1]), "f = %d, %s", f, c.name)
 			gap := w.outages(patience)
 			require.Len(t, gap, 1)
-			require.InDelta(t, detection+c.changes, gap[0], float64(time.Duration(3*with+20)*hop), "f = %d, %s", f, c.name)
+			require.InDelta(t, c.outage, gap[0], float64(time.Duration(3*with+20)*hop), "f = %d, %s", f, c.name)
 		}
 	}
 }
@@ -60,7 +62,7 @@ func TestLastGroup(t *testing.T) {
 		require.Contains(t, w.begun, uint64(last))
 		gap := w.outages(patience)
 		require.Len(t, gap, 1)
-		require.InDelta(t, detection+4*delta, gap[0], float64(time.Duration(3*last+20)*hop), "f = %d", f)
+		require.InDelta(t, crashDetection+2*delta, gap[0], float64(time.Duration(3*last+20)*hop), "f = %d", f)
 	}
 }
 

@@ -452,8 +452,11 @@ func (x *Replica) answer(s *slot) {
 		return
 	}
 	batch := x.requests(s.digest)
+	// A new view commits up to a whole log window again. The slots that had left the pipeline were answered before, and
+	// repeating those replies would delay the clients that still wait.
+	answered := s.seq+2*x.opt.pipeline <= x.resumed
 	for i := range batch {
-		if !x.fast() || x.leads() {
+		if (!x.fast() || x.leads()) && (!answered || x.wasResent(batch[i].Key())) {
 			x.reply(s, i, false)
 		}
 		x.onServed(batch[i].Key())

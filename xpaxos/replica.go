@@ -45,6 +45,7 @@ type Replica struct {
 	fails   uint64   // views in a row that committed nothing new
 	lost    lost
 	silence silence
+	pings   pings
 
 	base      Proof // last stable checkpoint
 	baseIndex uint64
@@ -172,6 +173,7 @@ func NewReplica(c *protocols.Config) *Replica {
 	return &Replica{
 		cfg: c, opt: opt, groups: Groups{N: c.N, T: c.F, Rotate: opt.rotate},
 		timeouts: backoff.Timeout{Base: opt.request, Max: max(opt.request, opt.most)},
+		pings:    pings{unanswered: make([]protocols.Time, c.N)},
 		future:   make(map[uint64]*Suspect), bodies: make(map[protocols.Digest]*body), checks: make(map[uint64]*body),
 		pending: smr.NewFairPending(opt.pendingMax, 1), flight: make(map[protocols.RequestKey]bool), early: make(map[uint64]*Prepare),
 		resent: resends{by: make(map[protocols.NodeID]*resend)}, tallies: make(map[uint64]*tally), answered: make([]protocols.Time, c.N), met: make([]uint64, c.N), silence: newSilence(c.N), holds: make([]int, c.N), charges: make(map[accusationKey]bool),
@@ -232,6 +234,7 @@ func (x *Replica) multicast(to protocols.Group, m protocols.WireMessage) {
 // Receive implements protocols.Node.
 func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if e.Path == x.env.Path() {
+		x.pings.received(e.From)
 		if !x.notary.Receive(e.From, m, v) {
 			x.handle(e, m, v)
 		}

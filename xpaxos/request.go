@@ -83,7 +83,7 @@ func (x *Replica) onReSend(m *ReSend) {
 	if !proper(r) {
 		return
 	}
-	if m.View < x.view {
+	if m.View < x.view && !x.attends() { // otherwise the request is served from here, and its REPLY names the view
 		x.sendChain(r.Client, m.View)
 	}
 	if x.tooLate(r) || !x.attends() {
@@ -112,6 +112,12 @@ func (x *Replica) onReSend(m *ReSend) {
 // attends reports whether this replica keeps the requests that are sent again. A passive one does while views fail: it
 // may be active in the next one, long before the client's next attempt.
 func (x *Replica) attends() bool { return x.active() || x.fails > 0 }
+
+// wasResent reports whether this replica holds a request from RE-SEND.
+func (x *Replica) wasResent(k protocols.RequestKey) bool {
+	q := x.resent.by[k.Client]
+	return q != nil && q.request != nil && q.timestamp == k.Timestamp
+}
 
 // done reports whether a request has been executed.
 func (x *Replica) done(k protocols.RequestKey) bool {

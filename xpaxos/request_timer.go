@@ -124,6 +124,9 @@ func (x *Replica) onRequestTime() {
 	now, timeout := x.env.Now(), x.requestTimeout()
 	waited, grace := now.Sub(q.since), x.grace(timeout)
 	overdue := min(waited, now.Sub(x.progressAt)) - grace
+	if x.lacksMember(x.unresponsive) { // the time before RE-SEND counts too, but the view gets one tick to react
+		overdue = min(waited+timeout-timeout/ticks, now.Sub(x.progressAt)) - grace
+	}
 	if x.progress.Overtaken(now, waited) {
 		overdue = waited
 	}
@@ -222,8 +225,7 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	if done && protocols.QueueDelay(x.env, client) == 0 && x.budget.AllowReply(k, result) { // the first one has left
 		x.answerAgain(k)
 	}
-	q := x.resent.by[client]
-	watched := x.attends() && q != nil && q.request != nil && q.timestamp == k.Timestamp
+	watched := x.attends() && x.wasResent(k)
 	held := done || watched || x.leads() && x.queues(k)
 	final := !x.attends() || watched && !done
 	now, timeout := x.env.Now(), x.requestTimeout()
@@ -231,4 +233,7 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	// Without this a client would get used to a primary that slows down step by step.
 	b.Stalled = b.Stalled || time.Duration(m.Waited) >= timeout && x.progress.Slow(now, timeout, x.opt.batchMax)
 	x.send(client, b)
+	if b.Stalled {
+		x.ping()
+	}
 }

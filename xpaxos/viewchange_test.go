@@ -22,6 +22,9 @@ import (
 // client's patience, RE-SEND, and the replica's patience.
 const detection = patience + hop + patience
 
+// crashDetection replaces detection if an active replica does not answer pings: one tick of timer_req follows RE-SEND.
+const crashDetection = patience + hop + patience/ticks
+
 // The follower crashes. The next view has begun 2Δ after the SUSPECT, and some messages.
 func TestCrashedFollower(t *testing.T) {
 	w := play(t, setup{Clients: 1, PerClient: 200}, crash(100*hop, 0, 1))
@@ -29,10 +32,10 @@ func TestCrashedFollower(t *testing.T) {
 	require.Equal(t, []uint64{1}, w.views[0])
 	require.Equal(t, []uint64{1}, w.views[2])
 	// SUSPECT, VC-FINAL, NEW-VIEW and COMMIT, then PREPARE, COMMIT and REPLY.
-	require.Equal(t, []time.Duration{detection + 2*delta + 7*hop}, w.outages(patience))
+	require.Equal(t, []time.Duration{crashDetection + 2*delta + 7*hop}, w.outages(patience))
 }
 
-// The primary crashes. The next group has it, too, and ends when nothing is heard of it.
+// The primary crashes. The next group has it, too, and is skipped without a wait.
 func TestCrashedPrimary(t *testing.T) {
 	w := play(t, setup{Clients: 1, PerClient: 200}, crash(100*hop, 0, 0))
 	w.finish(t, time.Minute)
@@ -40,7 +43,7 @@ func TestCrashedPrimary(t *testing.T) {
 	require.Equal(t, []uint64{1, 2}, w.views[2])
 	gaps := w.outages(patience)
 	require.Len(t, gaps, 1)
-	require.InDelta(t, detection+4*delta, gaps[0], float64(15*hop))
+	require.InDelta(t, crashDetection+2*delta, gaps[0], float64(15*hop))
 }
 
 // The published experiment: one after the other crashes and comes back, and the views
@@ -362,4 +365,15 @@ func TestAloneInAView(t *testing.T) {
 	require.True(t, w.replica(0).change.expired)
 	w.finish(t, time.Minute)
 	require.Equal(t, []uint64{1}, w.views[0])
+}
+
+// The new view commits the requests of all 100 clients again, but these clients already have their replies.
+func TestNewViewRepeatsOnlyRecentReplies(t *testing.T) {
+	const clients, pipeline = 100, 2
+	w := play(t, setup{
+		Clients: clients, PerClient: 1, Plan: []shift{{Begin: 2 * time.Second, Ops: 1}},
+		Options: map[string]int64{"checkpoint": 128, "batch_max": 1, "pipeline": pipeline},
+	}, crash(time.Second, 0, 0))
+	w.finish(t, time.Minute)
+	require.Equal(t, clients+2*pipeline+1, w.sent("REPLY"))
 }

@@ -47,7 +47,7 @@ type Busy struct {
 	Round uint32
 	// Stalled says that it does not, as far as the sender sees: the message only reports on the request.
 	Stalled bool
-	// Final says that the sender has the request in such a form that a retransmission would change nothing.
+	// Final says that a retransmission to the sender would change nothing. It does not imply Held.
 	Final bool
 	// Held says that the sender has the request, and Leads that it is the replica that has to order it.
 	Held, Leads bool

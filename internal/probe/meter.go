@@ -98,6 +98,9 @@ func (m *Meter) Measure() {
 	}
 }
 
+// Ping asks all replicas for a reply with an unpadded ECHO, which is not timed.
+func (m *Meter) Ping() { m.env.Multicast(m.cfg.Replicas, &Echo{Trip: uint64(m.own.estimate)}) }
+
 func (m *Meter) raise(trip time.Duration) {
 	m.own.estimate = max(m.own.estimate, trip)
 	m.update()

@@ -436,7 +436,7 @@ func TestOvershootingReplicaFollows(t *testing.T) {
 
 // A VIEW-CHANGE is repeated to those that lack the view, ever more rarely.
 func TestViewChangeIsRepeatedWithBackOff(t *testing.T) {
-	s := newScript(t, 4, 1, nil, 1)
+	s := newScript(t, 4, 1, map[string]int64{"view_change_timeout": int64(4 * time.Second)}, 1)
 	count := 0 // twice each: when it is written down and when it is delivered
 	s.lost = func(p packet) bool {
 		if m, ok := p.m.(*ViewChange); ok && p.from == 0 && p.to == 2 && m.View == 1 {

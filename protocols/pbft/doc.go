@@ -57,7 +57,8 @@
 //     change that brings no progress, and stays raised only while progress is slow; a primary cannot raise it
 //     (backoff.Timeout). A primary does not suspect itself while its proposals are still queued. Requests that were
 //     executed before do not count as progress, and the time that a request waited under earlier primaries is not held
-//     against the next. Safety depends on none of these timers.
+//     against the next. A new primary that has not joined the view change gets a quarter of the timeout. Safety depends
+//     on none of these timers.
 //  11. A replica that lost its disk counts as faulty until its stable checkpoint is a full window above the highest
 //     slot executed by any replica that it queried. Until then it follows and executes but does not vote (type
 //     learner). It ignores answers that contradict the STATUS of f+1 replicas. The messages of its previous incarnation

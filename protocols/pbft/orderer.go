@@ -123,6 +123,7 @@ type Orderer struct {
 	futureProposals []int
 	vcTimer         protocols.TimerID
 	vcSince         protocols.Time // when it was first set
+	vcShortened     bool           // vcTimer was set for an absent primary
 
 	// Progress.
 	timeouts      backoff.Timeout

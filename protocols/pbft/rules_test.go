@@ -216,7 +216,7 @@ func TestBadNewView(t *testing.T) {
 	}
 }
 
-// Each new primary that stays silent doubles the wait.
+// Each new primary that stays silent doubles the timeout, and gets a quarter of it.
 func TestSilentNewPrimaries(t *testing.T) {
 	s := newScript(t, 10, 3, nil, 0, 1, 2)
 	s.ask(signed(request(1, 1, 10)), others(10, 0, 1, 2)...)
@@ -225,8 +225,8 @@ func TestSilentNewPrimaries(t *testing.T) {
 		a := s.actors[id]
 		require.Len(t, a.left, 3, "replica %d", id)
 		require.Equal(t, protocols.Time(time.Second), a.left[0])
-		require.Equal(t, 2*time.Second, a.left[1].Sub(a.left[0]))
-		require.Equal(t, 4*time.Second, a.left[2].Sub(a.left[1]))
+		require.Equal(t, 2*time.Second/4, a.left[1].Sub(a.left[0]))
+		require.Equal(t, 4*time.Second/4, a.left[2].Sub(a.left[1]))
 		require.Len(t, a.executed, 1)
 		require.Zero(t, s.o(id).timeouts.Failures(), "progress ends the doubling")
 	}

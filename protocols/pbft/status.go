@@ -30,7 +30,7 @@ func (o *Orderer) onEcho(from protocols.NodeID, m *probe.Echo) {
 	}
 	if o.vcTimer != 0 {
 		o.cancel(&o.vcTimer)
-		o.vcTimer = o.env.SetTimer(max(o.vcSince.Add(o.ProgressTimeout()).Sub(o.env.Now()), 0), timerNewView, o.view)
+		o.armNewView()
 	}
 }
 

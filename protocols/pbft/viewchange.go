@@ -216,12 +216,30 @@ func (o *Orderer) watchViewChange() {
 		}
 	}
 	if leaving >= o.quorum {
-		o.vcTimer, o.vcSince = o.env.SetTimer(o.ProgressTimeout(), timerNewView, o.view), o.env.Now()
+		o.vcSince = o.env.Now()
+		o.armNewView()
 	}
+}
+
+// primaryAbsent reports whether the primary has not announced the current view.
+func (o *Orderer) primaryAbsent() bool { return o.announced(o.Primary()) < o.view }
+
+// armNewView sets the timer for NEW-VIEW. A correct primary joins a view change that 2f+1 replicas have announced within
+// two message delays, so an absent primary gets a quarter of the timeout. That also doubles with each failed view.
+func (o *Orderer) armNewView() {
+	wait := o.ProgressTimeout()
+	if o.vcShortened = o.primaryAbsent(); o.vcShortened {
+		wait /= 4
+	}
+	o.vcTimer = o.env.SetTimer(max(o.vcSince.Add(wait).Sub(o.env.Now()), 0), timerNewView, o.view)
 }
 
 // onNewViewTimeout gives up a view that has not begun, unless the round trip has lengthened the timeout meanwhile.
 func (o *Orderer) onNewViewTimeout() {
+	if o.vcShortened && !o.primaryAbsent() {
+		o.armNewView()
+		return
+	}
 	if left := timeoutTrips*o.meter.Trip() - o.env.Now().Sub(o.vcSince); left > 0 {
 		o.vcTimer = o.env.SetTimer(left, timerNewView, o.view)
 		return

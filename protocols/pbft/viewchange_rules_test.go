@@ -204,3 +204,14 @@ func TestPartialEncodingHasNoDigest(t *testing.T) {
 	require.NotZero(t, r.o.digestOf(m))
 	require.Zero(t, r.o.digestOf(unencodable{m}))
 }
+
+func TestPrimaryThatJoinsLateGetsTheFullTimeout(t *testing.T) {
+	r := newSolo(t, 3)
+	for _, id := range []protocols.NodeID{0, 2, 1} {
+		r.receive(emptyViewChange(1, id), id)
+	}
+	for _, view := range []uint64{1, 2} {
+		r.s.fire(timerNewView, 3)
+		require.Equal(t, view, r.o.View())
+	}
+}
