@@ -22,14 +22,16 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 )
 
-// defaultPackages are the protocols and the layers that they share.
+// defaultPackages are the protocols, the layers that they share, and the followers.
 var defaultPackages = []string{
 	"./abstract/...", "./rbft", "./xpaxos", "./protocols/internal/...", "./protocols/aardvark", "./protocols/bullshark",
 	"./protocols/epoch", "./protocols/hotstuff", "./protocols/pbft", "./protocols/prime", "./protocols/raft",
 	"./protocols/smr", "./protocols/spinning", "./protocols/tendermint", "./protocols/kit/...", "./protocols/simplex",
+	"./internal/follow/...", "./internal/followhost", "./pag", "./pag/blocks", "./pag/roster",
 }
 
 type options struct {
@@ -37,7 +39,7 @@ type options struct {
 	packages                []string
 	sample, schedules, jobs int
 	seed                    uint64
-	tests, retry            string
+	tests, retry, kinds     string
 	list                    bool
 }
 
@@ -49,6 +51,7 @@ func main() {
 	flag.IntVar(&o.jobs, "jobs", runtime.GOMAXPROCS(0), "number of mutants run in parallel")
 	flag.StringVar(&o.tests, "run", ".", "run only the tests that match this regular expression")
 	flag.StringVar(&o.retry, "retry", "", "run only the unexplained survivors in this file of earlier output")
+	flag.StringVar(&o.kinds, "kinds", "", "run only these kinds of mutant, of "+strings.Join(kinds, ","))
 	flag.BoolVar(&o.list, "list", false, "list the mutants without running them")
 	flag.Parse()
 	if o.packages = flag.Args(); len(o.packages) == 0 {
@@ -78,6 +81,16 @@ func run(ctx context.Context, w io.Writer, o options) error {
 		return err
 	}
 	selected := slices.Clone(all)
+	if o.kinds != "" {
+		wanted := strings.Split(o.kinds, ",")
+		for _, kind := range wanted {
+			if !slices.Contains(kinds, kind) {
+				return fmt.Errorf("-kinds: %q is not one of %s", kind, strings.Join(kinds, ","))
+			}
+		}
+		selected = slices.DeleteFunc(selected, func(m *mutant) bool { return !slices.Contains(wanted, m.kind) })
+	}
+	population := len(selected)
 	if o.retry != "" {
 		earlier, err := os.ReadFile(o.retry)
 		if err != nil {
@@ -88,7 +101,7 @@ func run(ctx context.Context, w io.Writer, o options) error {
 		})
 	}
 	selected = sample(selected, o.sample, o.seed)
-	fmt.Fprintf(w, "%d of %d mutants, seed %d\n", len(selected), len(all), o.seed)
+	fmt.Fprintf(w, "%d of %d mutants, seed %d\n", len(selected), population, o.seed)
 	if o.list {
 		for _, m := range selected {
 			fmt.Fprintln(w, m)

@@ -35,8 +35,20 @@ func writeOverlay(root, dir string, mutants []*mutant) (string, error) {
 		switch m.kind {
 		case durableWrite:
 			before, after = fmt.Sprintf("toggle.Do(%d, func() { ", id), " })"
-		case quorumComparison:
-			before = fmt.Sprintf("toggle.Compare(%d, %t, ", id, m.left)
+		case omission:
+			if before = fmt.Sprintf("toggle.Omit(%d, ", id); m.field != "" {
+				before = fmt.Sprintf("toggle.OmitField(%d, %q, ", id, m.field)
+			}
+			if m.op == "&" { // the result must be addressable, like the variable
+				before, after = "(*"+before+"&", "))"
+			}
+		case extremum:
+			before, after = fmt.Sprintf(`toggle.Swap(%d, "`, id), ""
+			p[m.opAt] = `", `
+		case quorumComparison, bound:
+			if before = fmt.Sprintf("toggle.Compare(%d, %t, ", id, m.left); m.kind == bound {
+				before = fmt.Sprintf("toggle.Bound(%d, ", id)
+			}
 			p[m.opAt] = `, "` + p[m.opAt]
 			p[m.opAt+len(m.op)-1] += `",`
 		}

@@ -30,17 +30,27 @@ const (
 	quorumComparison = "quorum"
 	// A durable write is a call that logs a record before messages are sent. The mutant skips it.
 	durableWrite = "log"
+	// An omission replaces one input of a digest by its zero value, so that no MAC or signature over the digest binds it.
+	omission = "omit"
+	// A bound is any other inequality of integers. The mutant exchanges < and <=, or > and >=. Loop conditions,
+	// comparisons with 0 and comparisons of times, which would change by a nanosecond, are not mutated.
+	bound = "bound"
+	// An extremum is a call of min or max. The mutant calls the other function.
+	extremum = "swap"
 )
+
+var kinds = []string{rejection, verification, quorumComparison, durableWrite, omission, bound, extremum}
 
 var (
 	// apparatus matches the files with attacks, injected bugs and observers, which are not part of a running replica.
 	apparatus = regexp.MustCompile(`^(zoo|attack|evidence|observe|invariants|queries|questions|forge)`)
 	threshold = regexp.MustCompile(`^(?i:f|quorum|weak|weakquorum|need|majority|threshold)$`)
 	verifier  = regexp.MustCompile(`^(Verify\w*|Signed|AllSigned|Certifies|Reported|OK|All)$`)
+	timeType  = regexp.MustCompile(`\.(Time|Duration)$`)
 	logger    = regexp.MustCompile(`^(?i:log|compact|promise|persist)$`)
 )
 
-// mutant is one disabled rule.
+// mutant is one changed rule.
 type mutant struct {
 	kind      string
 	dir, file string // relative to the module's root
@@ -51,6 +61,7 @@ type mutant struct {
 	start, end, opAt int
 	op               string
 	left             bool   // the quorum size is the left operand
+	field            string // the omitted field, if the expression is a struct (op is "&") or a pointer to one
 	reason           string // why the mutant is harmless, if it is a known survivor
 }
 
@@ -89,7 +100,8 @@ func generate(root string, patterns []string) ([]*mutant, error) {
 }
 
 func bySource(a, b *mutant) int {
-	return cmp.Or(cmp.Compare(a.dir, b.dir), cmp.Compare(a.file, b.file), a.start-b.start, b.end-a.end, cmp.Compare(a.op, b.op))
+	return cmp.Or(cmp.Compare(a.dir, b.dir), cmp.Compare(a.file, b.file), a.start-b.start, b.end-a.end,
+		cmp.Compare(a.op, b.op), cmp.Compare(a.field, b.field))
 }
 
 // sample returns the n mutants with the lowest seeded hashes, so that an edit changes little of a sample.
@@ -115,6 +127,7 @@ type finder struct {
 	name    string                // of the current function
 	tainted map[types.Object]bool // its variables that depend on a message
 	negated map[ast.Expr]bool     // calls whose negation is a rejection already
+	loop    ast.Expr              // the condition of the latest for statement
 }
 
 func (f *finder) function(fn *ast.FuncDecl) {
@@ -134,6 +147,7 @@ func (f *finder) function(fn *ast.FuncDecl) {
 	}
 	ast.Inspect(fn.Body, f.propagate)
 	ast.Inspect(fn.Body, f.visit)
+	f.omissions(fn)
 }
 
 // isMessage reports whether values of a type come from another node: messages, their parts, envelopes and verdicts.
@@ -203,7 +217,14 @@ func (f *finder) visit(n ast.Node) bool {
 				}
 			}
 		}
+	case *ast.ForStmt:
+		f.loop = n.Cond
 	case *ast.CallExpr:
+		if name := lastName(n.Fun); (name == "min" || name == "max") && f.pkg.TypesInfo.Types[n.Fun].IsBuiltin() &&
+			f.pkg.TypesInfo.Types[n].Value == nil {
+			m := f.add(extremum, n)
+			m.op, m.opAt = name, f.pkg.Fset.Position(n.Lparen).Offset
+		}
 		if verifier.MatchString(lastName(n.Fun)) && f.is(n, types.IsBoolean) && !f.negated[n] {
 			f.add(verification, n)
 		}
@@ -212,6 +233,9 @@ func (f *finder) visit(n ast.Node) bool {
 			f.pkg.TypesInfo.Types[n.X].Value == nil && f.pkg.TypesInfo.Types[n.Y].Value == nil {
 			m := f.add(quorumComparison, n)
 			m.op, m.opAt, m.left = n.Op.String(), f.pkg.Fset.Position(n.OpPos).Offset, isThreshold(n.X)
+		} else if f.isBound(n) {
+			m := f.add(bound, n)
+			m.op, m.opAt = n.Op.String(), f.pkg.Fset.Position(n.OpPos).Offset
 		}
 	case *ast.ExprStmt:
 		if call, ok := n.X.(*ast.CallExpr); ok && logger.MatchString(lastName(call.Fun)) {
@@ -219,6 +243,12 @@ func (f *finder) visit(n ast.Node) bool {
 		}
 	}
 	return true
+}
+
+func (f *finder) isBound(e *ast.BinaryExpr) bool {
+	return slices.Contains([]token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ}, e.Op) && e != f.loop &&
+		f.is(e.X, types.IsInteger) && !timeType.MatchString(f.pkg.TypesInfo.TypeOf(e.X).String()) &&
+		f.pkg.TypesInfo.Types[e].Value == nil && types.ExprString(e.X) != "0" && types.ExprString(e.Y) != "0"
 }
 
 func (f *finder) is(e ast.Expr, class types.BasicInfo) bool {
@@ -281,10 +311,12 @@ func lastName(e ast.Expr) string {
 	return ""
 }
 
-func (f *finder) add(kind string, e ast.Expr) *mutant {
+func (f *finder) add(kind string, e ast.Expr) *mutant { return f.addAs(kind, e, types.ExprString(e)) }
+
+func (f *finder) addAs(kind string, e ast.Expr, text string) *mutant {
 	start := f.pkg.Fset.Position(e.Pos())
 	file := strings.TrimPrefix(start.Filename, f.pkg.Module.Dir+"/")
-	key := fmt.Sprintf("%s: %s %s", f.name, kind, types.ExprString(e))
+	key := fmt.Sprintf("%s: %s %s", f.name, kind, text)
 	if f.keys[key]++; f.keys[key] > 1 {
 		key += fmt.Sprintf(" #%d", f.keys[key])
 	}

@@ -4,8 +4,11 @@
 package toggle
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"reflect"
+	"slices"
 	"strconv"
 	"sync/atomic"
 )
@@ -48,7 +51,7 @@ func Do(id int, f func()) {
 }
 
 type integer interface {
-	~int | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~uint64
+	~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64
 }
 
 // Compare returns a op b. If mutant id is active, it first lowers the left or the right operand by one.
@@ -57,6 +60,42 @@ func Compare[T integer](id int, left bool, a T, op string, b T) bool {
 		return Choose(id, holds(a, op, b+1), holds(a, op, b))
 	}
 	return Choose(id, holds(a+1, op, b), holds(a, op, b))
+}
+
+// Bound returns a op b for an inequality. If mutant id is active, the result for equal operands is inverted.
+func Bound[T integer](id int, a T, op string, b T) bool {
+	original := holds(a, op, b)
+	return Choose(id, original != (a == b), original)
+}
+
+// Swap returns the "min" or "max" of some values, or the opposite if mutant id is active.
+func Swap[T cmp.Ordered](id int, name string, values ...T) T {
+	original, mutated := slices.Min(values), slices.Max(values)
+	if name == "max" {
+		original, mutated = mutated, original
+	}
+	if Choose(id, mutated != original, false) {
+		return mutated
+	}
+	return original
+}
+
+// Omit returns v, or the zero value if mutant id is active.
+func Omit[T any](id int, v T) (zero T) {
+	if Choose(id, true, false) {
+		return zero
+	}
+	return v
+}
+
+// OmitField returns p. If mutant id is active, it returns a copy of the struct in which one field is zero.
+func OmitField[T any](id int, name string, p *T) *T {
+	if !Choose(id, true, false) {
+		return p
+	}
+	c := *p
+	reflect.ValueOf(&c).Elem().FieldByName(name).SetZero()
+	return &c
 }
 
 func holds[T integer](a T, op string, b T) bool {

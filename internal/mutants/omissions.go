@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"go/ast"
+	"go/types"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// writer matches the functions that write their other arguments into their first one.
+var writer = regexp.MustCompile(`^(append|copy|(Append|Put)Uint\d+)$`)
+
+// omissions adds a mutant for each input of a digest function, which is any function that returns a digest. Signers and
+// verifiers share such functions, so correct nodes still agree under the mutant.
+func (f *finder) omissions(fn *ast.FuncDecl) {
+	returnsDigest := func(r *ast.Field) bool { return isDigest(f.pkg.TypesInfo.TypeOf(r.Type)) }
+	if fn.Type.Results == nil || !slices.ContainsFunc(fn.Type.Results.List, returnsDigest) {
+		return
+	}
+	for n := range ast.Preorder(fn.Body) {
+		if call, ok := n.(*ast.CallExpr); ok {
+			for _, input := range f.inputs(call) {
+				f.omit(fn, input)
+			}
+			f.omitFields(fn, call)
+		}
+	}
+}
+
+// inputs returns the arguments that a call encodes or hashes.
+func (f *finder) inputs(call *ast.CallExpr) []ast.Expr {
+	info, name := f.pkg.TypesInfo, lastName(call.Fun)
+	switch {
+	case writer.MatchString(name) && isBytes(info.TypeOf(call.Args[0])):
+		return call.Args[1:]
+	case info.Types[call.Fun].IsType() || info.Types[call.Fun].IsBuiltin():
+	case isBytes(info.TypeOf(call)) || isDigest(info.TypeOf(call)):
+		return call.Args
+	}
+	return nil
+}
+
+// omit adds the mutant for one input. Constants, lengths and local buffers are not fields.
+func (f *finder) omit(fn *ast.FuncDecl, input ast.Expr) {
+	info := f.pkg.TypesInfo
+	if info.Types[input].Value != nil || strings.Contains(types.ExprString(input), "len(") {
+		return
+	}
+	switch e := input.(type) {
+	case *ast.CompositeLit:
+		for _, element := range e.Elts {
+			if _, keyed := element.(*ast.KeyValueExpr); !keyed {
+				f.omit(fn, element)
+			}
+		}
+		return
+	case *ast.UnaryExpr: // the zero value of a pointer is not an omission
+		return
+	case *ast.CallExpr:
+		if isBytes(info.TypeOf(e)) {
+			return
+		}
+	case *ast.SliceExpr:
+		if !isDigest(info.TypeOf(e.X)) {
+			return
+		}
+	case *ast.Ident:
+		if isBytes(info.TypeOf(e)) && info.ObjectOf(e).Pos() > fn.Body.Pos() {
+			return
+		}
+	}
+	if t := info.TypeOf(input); isBytes(t) || isDigest(t) || isDigests(t) || f.is(input, types.IsInteger|types.IsBoolean) {
+		f.add(omission, input)
+	}
+}
+
+// omitFields adds a mutant for each field of a struct that a call encodes as a whole.
+func (f *finder) omitFields(fn *ast.FuncDecl, call *ast.CallExpr) {
+	var encoded []ast.Expr
+	if method, ok := call.Fun.(*ast.SelectorExpr); ok && method.Sel.Name == "MarshalMsg" {
+		encoded = []ast.Expr{method.X}
+	} else if isBytes(f.pkg.TypesInfo.TypeOf(call)) {
+		encoded = call.Args
+	}
+	for _, e := range encoded {
+		t := f.pkg.TypesInfo.TypeOf(e)
+		pointer, indirect := t.(*types.Pointer)
+		if indirect {
+			t = pointer.Elem()
+		}
+		if s, ok := t.Underlying().(*types.Struct); ok && isMessage(t) && (indirect || lastName(call.Fun) == "MarshalMsg") {
+			for field := range s.Fields() {
+				text := strings.TrimPrefix(types.ExprString(e), "&") + "." + field.Name()
+				if field.Exported() && !clears(fn, text) {
+					m := f.addAs(omission, e, text)
+					if m.field = field.Name(); !indirect {
+						m.op = "&"
+					}
+				}
+			}
+		}
+	}
+}
+
+// clears reports whether a function assigns nil or a literal to a field, as it does to exclude a signature.
+func clears(fn *ast.FuncDecl, field string) bool {
+	for n := range ast.Preorder(fn.Body) {
+		if a, ok := n.(*ast.AssignStmt); ok && len(a.Lhs) == len(a.Rhs) {
+			for i, right := range a.Rhs {
+				_, literal := right.(*ast.CompositeLit)
+				if types.ExprString(a.Lhs[i]) == field && (literal || lastName(right) == "nil") {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+func isDigest(t types.Type) bool {
+	if p, ok := t.(*types.Pointer); ok {
+		t = p.Elem()
+	}
+	return types.Identical(t.Underlying(), types.NewArray(types.Typ[types.Byte], 32))
+}
+
+func isDigests(t types.Type) bool {
+	s, ok := t.Underlying().(*types.Slice)
+	return ok && isDigest(s.Elem())
+}
+
+func isBytes(t types.Type) bool {
+	s, ok := t.Underlying().(*types.Slice)
+	return ok && types.Identical(s.Elem(), types.Typ[types.Byte])
+}
