@@ -73,6 +73,7 @@ func TestNamesOfOnesOwn(t *testing.T) {
 	require.GreaterOrEqual(t, r.LatencyMS.P50.Float(), 6.0, "three delays of 2 ms")
 	require.NoError(t, mine().Check(context.Background(), "mine", 20))
 	require.NoError(t, mine().Check(context.Background(), "[swift, backup]", 20))
+	require.NoError(t, mine().CheckBinding(context.Background(), "mine", 2, nil))
 
 	// Another program in the same process does not know them.
 	for text, want := range map[string]string{

@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/internal/binding"
 )
 
 // Outcome holds all records of a run. Result is the summary, Load has the request latencies (Window is their
@@ -69,4 +70,21 @@ func (p Program) Check(ctx context.Context, protocol string, seeds int) error {
 	}
 	f := &sum.Findings[0]
 	return fmt.Errorf("%s; the program repeats it with: %s", f.Outcome.String(), strings.TrimPrefix(f.ReplayLine(), "edgebft "))
+}
+
+// CheckBinding tests that the MACs and signatures of a protocol cover every field of the statements that carry them. It
+// records the given number of random fault schedules, changes each field in low and high bits, and replays statements
+// with the values and paths of other statements. The error lists the fields that are not bound, and the protocol's own
+// message types that could hold a proof but occurred in no schedule.
+//
+// reasons maps a name in that list, such as "main.Vote.Hint", to the reason why it is harmless. It may be nil.
+func (p Program) CheckBinding(ctx context.Context, protocol string, seeds int, reasons map[string]string) error {
+	if seeds < 1 {
+		return fmt.Errorf("the number of seeds is %d; it must be at least 1", seeds)
+	}
+	own := p.own()
+	if err := own.Check(); err != nil {
+		return err
+	}
+	return binding.CheckProtocol(ctx, run.CatalogOf(own), protocol, seeds, reasons)
 }

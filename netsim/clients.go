@@ -86,6 +86,8 @@ func (c *clientPool) populate() {
 		if a := c.spec.Adversary; a != nil {
 			outer = c.s.oversee(a.Env(i, e))
 			n = a.Node(i, client)
+		} else if tap := c.s.cfg.Tap; tap != nil {
+			outer, n = tap.Env(i, e), tap.Node(i, client)
 		}
 		c.outer = append(c.outer, outer)
 		c.nodes = append(c.nodes, n)

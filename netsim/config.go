@@ -159,6 +159,8 @@ type Config struct {
 	// OnStep, if set, is called after every handler, with the message that the handler received. For a timer, a start or
 	// a local message, only At and To are set.
 	OnStep func(Transit)
+	// Tap, if set, decorates every node and client that has no adversary. They still count as correct.
+	Tap protocols.Adversary
 
 	// Sink receives the full trace of the window [SinkFrom, SinkTo); SinkTo 0
 	// means the end.

@@ -263,6 +263,8 @@ func (s *Sim) install(p *proc, nodes []protocols.Node) {
 		if a := p.spec.Adversary; a != nil {
 			e = s.oversee(a.Env(i, e))
 			n = a.Node(i, n)
+		} else if tap := s.cfg.Tap; tap != nil {
+			e, n = tap.Env(i, e), tap.Node(i, n)
 		}
 		l.node, l.env = n, e
 	}

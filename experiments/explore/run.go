@@ -30,6 +30,8 @@ type Simulator struct {
 	// Sink, SinkFrom and SinkTo record each run, as in netsim.Config.
 	Sink             netsim.TraceSink
 	SinkFrom, SinkTo protocols.Time
+	// Configure, if set, may change the simulator's configuration before each run.
+	Configure func(*netsim.Config)
 }
 
 // NewSimulator returns a runner for the scenarios of a catalog.
@@ -149,6 +151,9 @@ func (x *simulation) build(r *Simulator) error {
 		crew.Collector = func(inner protocols.Client, id protocols.NodeID) protocols.Client {
 			return x.market.Collector(x.judges.history.Watch(inner, id))
 		}
+	}
+	if r.Configure != nil {
+		r.Configure(&x.Kernel)
 	}
 	return x.Build(crew)
 }

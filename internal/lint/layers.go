@@ -108,6 +108,8 @@ var layers = []layer{
 	{"protocols/raft/native/internal/nosync", none, []string{"github.com/hashicorp/raft-wal"}},
 	{"protocols/raft/native/internal/walfiles", []string{"internal/disk"}, []string{"github.com/hashicorp/raft-wal"}},
 	{"internal/largestate", []string{"protocols"}, none},
+	{"internal/binding", []string{"internal/binding/fields", "protocols", "netsim", "experiments/..."}, []string{msgp}},
+	{"internal/binding/fields", []string{"protocols"}, none},
 	{"internal/mutants", none, []string{"golang.org/x/tools", "golang.org/x/sync"}},
 	{"internal/scripted", []string{"protocols", "protocols/auth"}, none},
 	{"internal/lint", none, []string{"golang.org/x/tools"}},

@@ -61,7 +61,8 @@ func evaluate(ctx context.Context, w io.Writer, o options, mutants []*mutant) ([
 	}
 	e.checkJobs = sync.OnceValues(e.buildCheck)
 	for _, m := range mutants {
-		e.testJobs[m.dir] = sync.OnceValues(func() ([]*job, error) { return e.buildTests(m.dir) })
+		dir := cmp.Or(o.testPackage, m.dir)
+		e.testJobs[dir] = sync.OnceValues(func() ([]*job, error) { return e.buildTests(dir) })
 	}
 	results := make([]result, len(mutants))
 	var output sync.Mutex
@@ -81,7 +82,7 @@ func evaluate(ctx context.Context, w io.Writer, o options, mutants []*mutant) ([
 // try runs the tests that reach a mutant, and then schedules that reach it.
 func (e *evaluator) try(id string, m *mutant) (result, error) {
 	r := result{mutant: m}
-	jobs, err := e.testJobs[m.dir]()
+	jobs, err := e.testJobs[cmp.Or(e.testPackage, m.dir)]()
 	if err == nil {
 		err = e.tryJobs(&r, id, jobs, len(jobs))
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command mutants measures the tests and edgebft check by mutation testing; make mutants runs it. It disables one rule of
+// Command mutants measures the tests and edgebft check by mutation testing; make mutants runs it. It changes one rule of
 // a protocol at a time and reports whether the tests of the rule's package, or a short check, fail. sites.go defines the
 // rules.
 //
@@ -40,6 +40,7 @@ type options struct {
 	sample, schedules, jobs int
 	seed                    uint64
 	tests, retry, kinds     string
+	testPackage, only       string
 	list                    bool
 }
 
@@ -52,6 +53,8 @@ func main() {
 	flag.StringVar(&o.tests, "run", ".", "run only the tests that match this regular expression")
 	flag.StringVar(&o.retry, "retry", "", "run only the unexplained survivors in this file of earlier output")
 	flag.StringVar(&o.kinds, "kinds", "", "run only these kinds of mutant, of "+strings.Join(kinds, ","))
+	flag.StringVar(&o.testPackage, "tests-of", "", "run the tests of this directory instead of the mutant's package")
+	flag.StringVar(&o.only, "only", "", "run only the mutants in this file: a directory, a tab and a key on each line")
 	flag.BoolVar(&o.list, "list", false, "list the mutants without running them")
 	flag.Parse()
 	if o.packages = flag.Args(); len(o.packages) == 0 {
@@ -90,6 +93,11 @@ func run(ctx context.Context, w io.Writer, o options) error {
 		}
 		selected = slices.DeleteFunc(selected, func(m *mutant) bool { return !slices.Contains(wanted, m.kind) })
 	}
+	if o.only != "" {
+		if selected, err = listedIn(o.only, selected); err != nil {
+			return err
+		}
+	}
 	population := len(selected)
 	if o.retry != "" {
 		earlier, err := os.ReadFile(o.retry)
@@ -113,4 +121,18 @@ func run(ctx context.Context, w io.Writer, o options) error {
 		return err
 	}
 	return report(w, results)
+}
+
+// listedIn returns the mutants that a file names. Edits of the sources may have removed up to half of them.
+func listedIn(path string, all []*mutant) ([]*mutant, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	all = slices.DeleteFunc(all, func(m *mutant) bool { return !slices.Contains(lines, m.dir+"\t"+m.key) })
+	if 2*len(all) < len(lines) {
+		return nil, fmt.Errorf("%s: only %d of %d mutants exist; update the file", path, len(all), len(lines))
+	}
+	return all, nil
 }

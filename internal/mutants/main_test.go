@@ -3,6 +3,7 @@
 package main
 
 import (
+	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,7 +13,8 @@ import (
 
 func TestRunReportsEachMutant(t *testing.T) {
 	var out strings.Builder
-	err := run(t.Context(), &out, options{root: "../..", packages: []string{"./internal/mutants/testdata/counter"}, jobs: 2, tests: "."})
+	err := run(t.Context(), &out, options{root: "../..", packages: []string{"./internal/mutants/testdata/counter"}, jobs: 2,
+		tests: ".", kinds: "reject,verify,quorum,log"})
 	require.ErrorContains(t, err, "2 mutants survived")
 	for _, line := range []string{
 		"reject e.From < 0\tkilled by TestQuorum",
@@ -26,6 +28,34 @@ func TestRunReportsEachMutant(t *testing.T) {
 	} {
 		require.Contains(t, out.String(), line+"\n")
 	}
+}
+
+func TestRunMutatesDigestsBoundsAndExtrema(t *testing.T) {
+	var out strings.Builder
+	o := options{root: "../..", packages: []string{"./internal/mutants/testdata/digest"}, jobs: 2, tests: "."}
+	require.ErrorContains(t, run(t.Context(), &out, o), "3 mutants survived")
+	for _, line := range []string{
+		"omit unsigned.View\tkilled by TestVote",
+		"omit unsigned.Slot\tSURVIVED",
+		"omit epoch\tkilled by TestVote",
+		"bound slot > low\tkilled by TestVote",
+		"bound slot <= min(high, 100)\tSURVIVED (no test reaches it)",
+		"swap min(high, 100)\tSURVIVED",
+		"| all | 6 | 3 | 0 | 0 | 3 | 50.0 % |",
+	} {
+		require.Contains(t, out.String(), line+"\n")
+	}
+}
+
+func TestListedInToleratesRemovedMutants(t *testing.T) {
+	path := t.TempDir() + "/list"
+	require.NoError(t, os.WriteFile(path, []byte("p\tkept\np\tremoved\n"), 0o600))
+	kept, added := &mutant{dir: "p", key: "kept"}, &mutant{dir: "p", key: "added"}
+	got, err := listedIn(path, []*mutant{added, kept})
+	require.NoError(t, err)
+	require.Equal(t, []*mutant{kept}, got)
+	_, err = listedIn(path, []*mutant{added})
+	require.ErrorContains(t, err, "only 0 of 2")
 }
 
 func TestSampleDependsOnSeedAndSurvivesEdits(t *testing.T) {

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package binding
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/explore"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// CheckProtocol records and checks the schedules of one protocol, and returns the findings as an error. Unseen types of
+// this module are not findings here: the tests of this package cover them across all included protocols.
+func CheckProtocol(ctx context.Context, cat *scenario.Catalog, name string, seeds int, reasons map[string]string) error {
+	space, err := explore.NewSpace(cat, name)
+	if err != nil {
+		return err
+	}
+	c := NewChecker(NewCoverage(reasons))
+	if err := c.RecordSchedules(ctx, cat, space, seeds); err != nil {
+		return err
+	}
+	findings, err := c.Check(ctx)
+	if err != nil {
+		return err
+	}
+	outside := func(importPath string) bool { return !strings.HasPrefix(importPath, "github.com/edgebft/edgebft/") }
+	if findings = append(findings, c.coverage.Unseen(outside)...); len(findings) > 0 {
+		return fmt.Errorf("%s: bind these fields, or give a reason for each:\n%s", name, strings.Join(findings, "\n"))
+	}
+	return nil
+}
+
+// RecordSchedules records the first schedules that edgebft check draws from a space, except measurements of throughput.
+func (c *Checker) RecordSchedules(ctx context.Context, catalog *scenario.Catalog, space *explore.Space, seeds int) error {
+	if e, _, err := catalog.Select(space.Name()); err == nil {
+		c.TrustLinks = e.FaultModel == protocols.Crash
+	}
+	simulator := explore.NewSimulator(catalog)
+	for seed := range int64(seeds) {
+		s := space.Draw(seed + 1).Scenario
+		if s.Checks.Throughput {
+			continue
+		}
+		s.Crypto, s.Checks.Restarts = scenario.Default().Crypto, false // both only slow the run down
+		err := c.Record(func(configure func(*netsim.Config)) error {
+			simulator.Configure = configure
+			if _, err := space.Run(simulator, s); err != nil {
+				return err
+			}
+			return ctx.Err()
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

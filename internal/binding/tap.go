@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package binding
+
+import (
+	"bytes"
+	"fmt"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// claim is the content and context that a proof authenticates.
+type claim struct {
+	signer  protocols.NodeID
+	signers string // of an aggregate signature
+	path    string
+	tag     protocols.Tag
+	digest  protocols.Digest
+}
+
+// verification is a successful check of a proof.
+type verification struct {
+	claim
+	proof []byte
+}
+
+func (v verification) equal(o verification) bool {
+	return v.claim == o.claim && bytes.Equal(v.proof, o.proof)
+}
+
+// trace records the cryptography of one delivery, in admission and in the handler.
+type trace struct {
+	verified []verification
+	failed   bool                         // a proof was invalid
+	hashed   map[protocols.Digest]uintptr // with the call site
+}
+
+// prefix identifies a proof by its first bytes.
+type prefix [protocols.MACSize]byte
+
+// tap decorates all correct nodes of one run.
+type tap struct {
+	// onDelivery is called in place of each handler, and must call deliver.
+	onDelivery func(node protocols.Node, d *delivery)
+
+	table      *protocols.MessageTable
+	hasher     protocols.Hasher // charges no CPU time
+	correct    map[protocols.NodeID]bool
+	deliveries int
+	current    *trace // nil between deliveries
+	acceptAll  bool
+	// proofs and preimages are nil in trials.
+	proofs    map[prefix]claim
+	preimages map[protocols.Digest][]byte
+}
+
+// delivery is a message at its receiver.
+type delivery struct {
+	run      Run
+	number   int // in the run
+	envelope protocols.Envelope
+	body     []byte
+	verdicts protocols.Verdicts
+	hasher   protocols.Hasher
+	trace    *trace
+}
+
+// message decodes a copy, which has no cached digests.
+func (d *delivery) message() protocols.WireMessage {
+	m, err := protocols.DecodeMessage(d.envelope.Type, d.body)
+	if err != nil {
+		panic("binding: a delivered message does not decode: " + err.Error())
+	}
+	return m
+}
+
+// endOfRun is the panic that ends a run from inside a handler.
+type endOfRun struct{}
+
+// play executes a run under the tap.
+func (t *tap) play(run Run) error {
+	t.correct = map[protocols.NodeID]bool{}
+	return run(func(c *netsim.Config) { c.Tap, t.table, t.hasher = t, c.Table, netsim.KeysOf(c, 0) })
+}
+
+// admit starts a trace with the parts that admission verifies.
+func (t *tap) admit(d *delivery, m protocols.WireMessage) *trace {
+	t.current = &trace{hashed: map[protocols.Digest]uintptr{}}
+	if parts := d.envelope.Type.Parts; parts != nil {
+		for i, p := range parts(nil, tappedHasher{d.hasher, t}, &d.envelope, m) {
+			t.verified(claimOf(&p), p.Proof, d.verdicts.OK(i))
+		}
+	}
+	return t.current
+}
+
+// deliver passes m to a node and sets the trace of the delivery.
+func (t *tap) deliver(node protocols.Node, d *delivery, m protocols.WireMessage) {
+	d.trace = t.admit(d, m)
+	envelope := d.envelope
+	node.Receive(&envelope, m, d.verdicts)
+	t.current = nil
+}
+
+func claimOf(p *protocols.Part) claim {
+	return claim{signer: p.Signer, path: p.Path, tag: p.Type, digest: p.Digest}
+}
+
+func (t *tap) verified(c claim, proof []byte, valid bool) bool {
+	if valid = valid || t.acceptAll; valid && len(proof) > 0 && t.current != nil {
+		t.current.verified = append(t.current.verified, verification{c, bytes.Clone(proof)})
+		if len(proof) >= len(prefix{}) && t.proofs[prefix(proof)] == (claim{}) { // an aggregate, or by a Byzantine node
+			t.record(c, proof[:len(prefix{})])
+		}
+	} else if t.current != nil {
+		t.current.failed = true
+	}
+	return valid
+}
+
+// record notes the claim of a proof, under each of its MACs.
+func (t *tap) record(c claim, proof []byte) []byte {
+	for mac := range slices.Chunk(proof, len(prefix{})) {
+		if t.proofs != nil && len(mac) == len(prefix{}) && prefix(mac) != (prefix{}) {
+			t.proofs[prefix(mac)] = c
+		}
+	}
+	return proof
+}
+
+func (t *tap) Env(_ int, inner protocols.Env) protocols.Env {
+	t.correct[inner.Self()] = true
+	return tappedEnv{inner, t}
+}
+
+func (t *tap) Node(_ int, inner protocols.Node) protocols.Node { return tappedNode{inner, t} }
+
+type tappedNode struct {
+	protocols.Node
+	tap *tap
+}
+
+func (n tappedNode) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if e.Local || e.From == e.To {
+		n.Node.Receive(e, m, v)
+		return
+	}
+	body, _ := m.(protocols.WireMessage).MarshalMsg(nil) // the simulator has already encoded it once
+	t := n.tap
+	t.deliveries++
+	t.onDelivery(n.Node, &delivery{number: t.deliveries, envelope: *e, body: body, verdicts: v, hasher: t.hasher})
+}
+
+type tappedEnv struct {
+	protocols.Env
+	tap *tap
+}
+
+func (e tappedEnv) Sub(label string) protocols.Env { return tappedEnv{e.Env.Sub(label), e.tap} }
+func (e tappedEnv) Points() *protocols.Points      { return protocols.PointsOf(e.Env) }
+
+func (e tappedEnv) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(e.Env, to)
+}
+
+func (e tappedEnv) Auth() protocols.Auth {
+	inner := e.Env.Auth()
+	return tappedAuth{inner, inner.(protocols.Aggregator), e}
+}
+
+type tappedHasher struct {
+	inner protocols.Hasher
+	tap   *tap
+}
+
+func (h tappedHasher) Digest(data []byte) protocols.Digest { return h.tap.digest(h.inner, data) }
+
+func (t *tap) digest(h protocols.Hasher, data []byte) protocols.Digest {
+	d := h.Digest(data)
+	if t.preimages != nil && t.preimages[d] == nil {
+		t.preimages[d] = bytes.Clone(data)
+	}
+	if t.current != nil {
+		var site [1]uintptr
+		runtime.Callers(3, site[:]) // the caller of Digest
+		t.current.hashed[d] = site[0]
+	}
+	return d
+}
+
+type tappedAuth struct {
+	protocols.Auth
+	protocols.Aggregator
+	env tappedEnv
+}
+
+func (a tappedAuth) Digest(data []byte) protocols.Digest { return a.env.tap.digest(a.Auth, data) }
+
+func (a tappedAuth) issued(t protocols.Tag, d protocols.Digest, proof []byte) []byte {
+	return a.env.tap.record(claim{signer: a.env.Self(), path: a.env.Path(), tag: t, digest: d}, proof)
+}
+
+func (a tappedAuth) Sign(t protocols.Tag, d protocols.Digest) []byte {
+	return a.issued(t, d, a.Auth.Sign(t, d))
+}
+
+func (a tappedAuth) Share(t protocols.Tag, d protocols.Digest) []byte {
+	return a.issued(t, d, a.Aggregator.Share(t, d))
+}
+
+func (a tappedAuth) MACs(t protocols.Tag, group protocols.Group, d protocols.Digest) []byte {
+	return a.issued(t, d, a.Auth.MACs(t, group, d))
+}
+
+func (a tappedAuth) VerifyPart(p *protocols.Part, index, size int) bool {
+	return a.env.tap.verified(claimOf(p), p.Proof, a.Auth.VerifyPart(p, index, size))
+}
+
+func (a tappedAuth) VerifySum(t protocols.Tag, signers protocols.Group, d protocols.Digest, sum []byte) bool {
+	c := claim{signer: protocols.Nobody, signers: fmt.Sprint(signers), path: a.env.Path(), tag: t, digest: d}
+	return a.env.tap.verified(c, sum, a.Aggregator.VerifySum(t, signers, d, sum))
+}

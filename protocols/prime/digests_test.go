@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package prime
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/binding/fields"
+)
+
+func TestDigestsBindTheirInputs(t *testing.T) {
+	require.Empty(t, fields.Unbound(Name.subject))
+	require.Empty(t, fields.Unbound((*Summary).subject, "0.Signature", "0.By"))
+}

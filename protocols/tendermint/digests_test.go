@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package tendermint
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/binding/fields"
+)
+
+func TestDigestsBindTheirInputs(t *testing.T) {
+	require.Empty(t, fields.Unbound(idOf, "2.Auth", "2.Signed"))
+	require.Empty(t, fields.Unbound((*Vote).subject, "0.Signature"))
+}
