@@ -150,7 +150,8 @@ func (c *Checker) addReplay(s *statement, all []fields.Field, samples []*deliver
 	}
 	for _, d := range samples {
 		if d.envelope.Type == s.envelope.Type && d.envelope.Path != s.envelope.Path && len(d.trace.verified) > 0 {
-			c.subject(all[s.position].Type().String() + ".(path)").add(trial{statement: s, change: otherPath, target: d})
+			name := all[s.position].Type().String() + ".(path)"
+			c.subject(name).add(trial{statement: s, change: otherPath, target: d})
 		}
 	}
 }

@@ -49,7 +49,8 @@ func TestCheckerFindsTheLegacyBatchDigestOfRBFT(t *testing.T) {
 		require.NoError(t, err)
 		return cluster.Setup{Entry: *e, Clients: 2, PerClient: 2}
 	})
-	require.Equal(t, []string{"pbft.PrePrepare.(unsealed).Requests.Client", "pbft.PrePrepare.(unsealed).Requests.Timestamp"}, got)
+	const batch = "pbft.PrePrepare.(unsealed).Requests"
+	require.Equal(t, []string{batch + ".Client", batch + ".Timestamp"}, got)
 }
 
 // vote borrows a codec.
@@ -97,8 +98,9 @@ func (v *voter) Receive(e *protocols.Envelope, message protocols.Message, _ prot
 func (*voter) Timeout(protocols.Timer) {}
 
 func (v voter) setup() cluster.Setup {
+	newVote := func() protocols.WireMessage { return new(vote) }
 	table := protocols.NewMessageTable([]protocols.MessageType{
-		{Tag: xpaxos.TagCheckpoint, Name: "VOTE", Seal: protocols.SealMAC, New: func() protocols.WireMessage { return new(vote) }},
+		{Tag: xpaxos.TagCheckpoint, Name: "VOTE", Seal: protocols.SealMAC, New: newVote},
 		{Tag: xpaxos.TagSuspect, Name: "UNUSED", New: func() protocols.WireMessage { return new(xpaxos.Suspect) }},
 	})
 	return cluster.Setup{N: 2, Entry: protocols.Entry{

@@ -55,7 +55,8 @@ func TestRBFTIsBound(t *testing.T) {
 }
 
 func TestXPaxosIsBound(t *testing.T) {
-	requireBound(t, NewCoverage(nil), schedules{protocol: "xpaxos", strategy: "views", option: "detect=true", seeds: 10})
+	requireBound(t, NewCoverage(nil),
+		schedules{protocol: "xpaxos", strategy: "views", option: "detect=true", seeds: 10})
 }
 
 func TestFollowersAreBound(t *testing.T) {

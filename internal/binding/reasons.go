@@ -83,6 +83,8 @@ var includedReasons = map[string]string{
 	"unseen blocks.Piece.Payload":         noProof,
 	"unseen blocks.Read.Query":            noProof,
 	"unseen blocks.State.Data":            noProof,
+	"unseen follow.Refused":               noProof,
+	"unseen follow.Head.Barred":           noProof,
 	"unseen follow.Result":                noProof,
 	"unseen follow.State":                 noProof,
 	"unseen follow.Submit":                noProof,

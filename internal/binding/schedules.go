@@ -15,7 +15,9 @@ import (
 
 // CheckProtocol records and checks the schedules of one protocol, and returns the findings as an error. Unseen types of
 // this module are not findings here: the tests of this package cover them across all included protocols.
-func CheckProtocol(ctx context.Context, cat *scenario.Catalog, name string, seeds int, reasons map[string]string) error {
+func CheckProtocol(ctx context.Context, cat *scenario.Catalog, name string, seeds int,
+	reasons map[string]string,
+) error {
 	space, err := explore.NewSpace(cat, name)
 	if err != nil {
 		return err
@@ -36,11 +38,11 @@ func CheckProtocol(ctx context.Context, cat *scenario.Catalog, name string, seed
 }
 
 // RecordSchedules records the first schedules that edgebft check draws from a space, except measurements of throughput.
-func (c *Checker) RecordSchedules(ctx context.Context, catalog *scenario.Catalog, space *explore.Space, seeds int) error {
-	if e, _, err := catalog.Select(space.Name()); err == nil {
+func (c *Checker) RecordSchedules(ctx context.Context, cat *scenario.Catalog, space *explore.Space, seeds int) error {
+	if e, _, err := cat.Select(space.Name()); err == nil {
 		c.TrustLinks = e.FaultModel == protocols.Crash
 	}
-	simulator := explore.NewSimulator(catalog)
+	simulator := explore.NewSimulator(cat)
 	for seed := range int64(seeds) {
 		s := space.Draw(seed + 1).Scenario
 		if s.Checks.Throughput {

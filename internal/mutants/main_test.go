@@ -13,8 +13,10 @@ import (
 
 func TestRunReportsEachMutant(t *testing.T) {
 	var out strings.Builder
-	err := run(t.Context(), &out, options{root: "../..", packages: []string{"./internal/mutants/testdata/counter"}, jobs: 2,
-		tests: ".", kinds: "reject,verify,quorum,log"})
+	err := run(t.Context(), &out, options{
+		root: "../..", packages: []string{"./internal/mutants/testdata/counter"}, jobs: 2,
+		tests: ".", kinds: "reject,verify,quorum,log",
+	})
 	require.ErrorContains(t, err, "2 mutants survived")
 	for _, line := range []string{
 		"reject e.From < 0\tkilled by TestQuorum",

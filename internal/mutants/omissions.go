@@ -72,7 +72,8 @@ func (f *finder) omit(fn *ast.FuncDecl, input ast.Expr) {
 			return
 		}
 	}
-	if t := info.TypeOf(input); isBytes(t) || isDigest(t) || isDigests(t) || f.is(input, types.IsInteger|types.IsBoolean) {
+	t := info.TypeOf(input)
+	if isBytes(t) || isDigest(t) || isDigests(t) || f.is(input, types.IsInteger|types.IsBoolean) {
 		f.add(omission, input)
 	}
 }
@@ -91,7 +92,8 @@ func (f *finder) omitFields(fn *ast.FuncDecl, call *ast.CallExpr) {
 		if indirect {
 			t = pointer.Elem()
 		}
-		if s, ok := t.Underlying().(*types.Struct); ok && isMessage(t) && (indirect || lastName(call.Fun) == "MarshalMsg") {
+		s, ok := t.Underlying().(*types.Struct)
+		if ok && isMessage(t) && (indirect || lastName(call.Fun) == "MarshalMsg") {
 			for field := range s.Fields() {
 				text := strings.TrimPrefix(types.ExprString(e), "&") + "." + field.Name()
 				if field.Exported() && !clears(fn, text) {

@@ -13,7 +13,8 @@ import (
 
 func TestDigestsBindTheirInputs(t *testing.T) {
 	require.Empty(t, fields.Unbound(BatchDigest))
-	require.Empty(t, fields.Unbound(func(h protocols.Hasher, k protocols.RequestKey, d protocols.Digest) protocols.Digest {
+	ofIdentifier := func(h protocols.Hasher, k protocols.RequestKey, d protocols.Digest) protocols.Digest {
 		return BatchDigest(h, []protocols.Request{{Client: k.Client, Timestamp: k.Timestamp, Ident: d[:]}})
-	}))
+	}
+	require.Empty(t, fields.Unbound(ofIdentifier))
 }

@@ -18,7 +18,7 @@ func TestUnboundNamesOmittedAndTruncatedFields(t *testing.T) {
 	}
 	digest := func(v *vote) string { return fmt.Sprint(uint32(v.View), v.Slot, v.Names[0], len(v.Names)) }
 	require.Equal(t, []string{
-		"0.Final (low bit)", "0.Names (high bit)", "0.Names (length)", "0.Names (low bit)", "0.Slot (needless exception)",
-		"0.View (high bit)",
+		"0.Final (low bit)", "0.Names (high bit)", "0.Names (length)", "0.Names (low bit)",
+		"0.Slot (needless exception)", "0.View (high bit)",
 	}, Unbound(digest, "0.Signature", "0.Slot"))
 }

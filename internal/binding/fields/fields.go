@@ -122,8 +122,8 @@ func (f Field) bit(c Change) int {
 	return 0
 }
 
-// Example returns a pointer to a value in which every list has two elements and no scalar is zero. A type that contains
-// itself is left empty at the inner level.
+// Example returns a pointer to a value in which no scalar is zero. Lists have two elements, except that a list of
+// structs inside another list has one. A type that contains itself is left empty at the inner level.
 func Example(t reflect.Type) any {
 	p := reflect.New(t)
 	fill(p.Elem(), new(uint8), nil)
@@ -144,6 +144,8 @@ func fill(v reflect.Value, counter *uint8, outer []reflect.Type) {
 		v.SetBool(true)
 	case kind == reflect.String:
 		v.SetString("text")
+	case kind == reflect.Array && IsBytes(v.Type()):
+		copy(v.Bytes(), slices.Repeat([]byte{*counter}, v.Len()))
 	case kind == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(v.Elem(), counter, outer)
@@ -153,6 +155,10 @@ func fill(v reflect.Value, counter *uint8, outer []reflect.Type) {
 		}
 	case kind == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
+		isList := func(t reflect.Type) bool { return t.Kind() == reflect.Slice }
+		if v.Type().Elem().Kind() == reflect.Struct && slices.ContainsFunc(outer[:len(outer)-1], isList) {
+			v.SetLen(1)
+		}
 		fallthrough
 	case kind == reflect.Array:
 		for i := range v.Len() {

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pbft
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// A replica has discarded its P set up to its stable checkpoint, so its silence about that slot is no evidence.
+func TestChooseSlotIgnoresReplicasStableAtThatSlot(t *testing.T) {
+	const slot = 8
+	p := []Entry{{Seq: slot, Digest: protocols.Digest{1}}}
+	for _, other := range []*ViewChange{{}, {Prepared: p, PrePrepared: p}} {
+		for stable, want := range map[uint64]bool{slot - 1: true, slot: false} {
+			_, _, ok := chooseSlot([]*ViewChange{other, other, {Stable: stable}}, slot, 3, 2)
+			require.Equal(t, want, ok, "stable checkpoint %d", stable)
+		}
+	}
+}
