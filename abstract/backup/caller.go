@@ -28,7 +28,8 @@ func newCaller(c *abstract.Client, inner *protocols.Entry) *caller {
 
 // Start implements abstract.Caller.
 func (b *caller) Start(env protocols.Env, boot protocols.Boot) {
-	boot.Offset |= mergesReplies
+	// A client that resumes at an offset must pass its earlier inner timestamps, of which a request may have used several.
+	boot.Offset = mergesReplies | boot.Offset<<2
 	b.inner.Start(quiet{Env: env.Sub(abstract.InnerPath), done: b.completed}, boot)
 }
 
