@@ -5,6 +5,8 @@ package abstract
 //go:generate go tool -modfile=../tools/go.mod msgp -file=adaptive_messages.go -o=adaptive_messages_gen.go -tests=false -io=false -unexported
 //go:generate go run github.com/edgebft/edgebft/internal/canonical/strict adaptive_messages_gen.go
 
+//msgp:tuple ping
+//msgp:tuple standBy
 //msgp:tuple ready
 //msgp:tuple endCertificate
 //msgp:tuple syncPoint
@@ -19,6 +21,8 @@ import (
 const (
 	tagReady     protocols.Tag = 0x040a
 	tagSyncPoint protocols.Tag = 0x040b
+	tagPing      protocols.Tag = 0x040c
+	tagStandBy   protocols.Tag = 0x040d
 )
 
 // Commands are operations that replicas submit to the total order of a Backup. The constant takes the place of the
@@ -28,6 +32,18 @@ const (
 	commandEnd              // carries an endCertificate
 	commandSync             // asks for a syncPoint
 )
+
+// ping (PING) asks a replica for an immediate reply, or is that reply.
+type ping struct{ Reply bool }
+
+// Tag implements protocols.Message.
+func (*ping) Tag() protocols.Tag { return tagPing }
+
+// standBy (STAND-BY) tells a client that Instance has stopped, and that HERE will follow without further questions.
+type standBy struct{ Instance uint64 }
+
+// Tag implements protocols.Message.
+func (*standBy) Tag() protocols.Tag { return tagStandBy }
 
 // ready (READY) is a replica's signed vote to end the Backup Instance, whose history it has executed up to Position.
 type ready struct {
@@ -66,6 +82,16 @@ func (*syncPoint) Tag() protocols.Tag { return tagSyncPoint }
 
 func adaptiveMessageTypes() []protocols.MessageType {
 	return []protocols.MessageType{
+		{
+			Tag: tagPing, Name: "PING", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Since: 3,
+			New: func() protocols.WireMessage { return new(ping) },
+		},
+		{
+			Tag: tagStandBy, Name: "STAND-BY", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Since: 3,
+			New:       func() protocols.WireMessage { return new(standBy) },
+			Round:     func(m protocols.WireMessage) protocols.Round { return protocols.Round{View: m.(*standBy).Instance} },
+			Mutations: []protocols.Mutation{{Name: "far", Apply: mutate(func(m *standBy, _ *rand.Rand) { m.Instance += 1 << 40 })}},
+		},
 		{
 			Tag: tagReady, Name: "BACKUP-READY", Class: protocols.ClassOrder, Seal: protocols.SealNone, Since: 3,
 			New: func() protocols.WireMessage { return new(ready) },

@@ -113,6 +113,42 @@ func (z *endCertificate) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
+func (z ping) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 1
+	o = append(o, 0x91)
+	o = msgp.AppendBool(o, z.Reply)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *ping) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 1 {
+		err = msgp.ArrayError{Wanted: 1, Got: zb0001}
+		return
+	}
+	z.Reply, bts, err = msgp.ReadBoolBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Reply")
+		return
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z ping) Msgsize() (s int) {
+	s = 1 + msgp.BoolSize
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
 func (z *ready) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// array header, size 3
@@ -173,6 +209,42 @@ func (z *ready) UnmarshalMsg(bts []byte) (o []byte, err error) {
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ready) Msgsize() (s int) {
 	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.BytesPrefixSize + len(z.Signature)
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z standBy) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 1
+	o = append(o, 0x91)
+	o = msgp.AppendUint64(o, z.Instance)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *standBy) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 1 {
+		err = msgp.ArrayError{Wanted: 1, Got: zb0001}
+		return
+	}
+	z.Instance, bts, err = canonical.ReadUint64Bytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Instance")
+		return
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z standBy) Msgsize() (s int) {
+	s = 1 + msgp.Uint64Size
 	return
 }
 
@@ -271,7 +343,13 @@ func (z *syncPoint) Msgsize() (s int) {
 func (z *endCertificate) Canonical() any { return z }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
+func (z *ping) Canonical() any { return z }
+
+// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *ready) Canonical() any { return z }
+
+// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
+func (z *standBy) Canonical() any { return z }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *syncPoint) Canonical() any { return z }

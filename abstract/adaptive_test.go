@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -60,7 +62,7 @@ func TestSleepingDeviceFindsTheInstance(t *testing.T) {
 
 func TestAdaptiveBackupLastsWhileAReplicaIsDown(t *testing.T) {
 	for _, e := range []protocols.Entry{chainBackup(), quorumBackup(), aliph()} {
-		for _, down := range []nodes{{0}, {2}, {0, 1}, {3, 6}} {
+		for _, down := range []nodes{{0}, {2}, {0, 1}, {3, 6}}[:testenv.Size(1, 4)] {
 			t.Run(fmt.Sprint(e.Name, down), func(t *testing.T) {
 				w := newWorld(t, setup{
 					Entry: e, F: len(down), Plan: devices(200, 200*time.Millisecond), Config: crash(time.Second, 29*time.Second, down...),
@@ -165,4 +167,21 @@ func TestAdaptiveQuietLedgerIsCertified(t *testing.T) {
 		w.Run(t, time.Duration(len(e.Instances)-1)*8*time.Second+2*time.Second)
 		require.Len(t, readers[0].Blocks, 1, e.Name)
 	}
+}
+
+// The client's timeout is 800 ms. It neither panics nor repeats its probe during the two view changes, and then goes
+// straight to the new primary.
+func TestAdaptiveFailoverCostsAClientOneProbe(t *testing.T) {
+	sent := make(map[protocols.Tag]int)
+	count := hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if to == 2 {
+			sent[m.Tag()]++
+		}
+		return m
+	})
+	w := newWorld(t, setup{Entry: chainBackup(), F: 2, Clients: 1, PerClient: 1, Taps: actors{c0: count}, Config: crash(0, 0, 0, 1)})
+	w.Run(t, 450*time.Millisecond)
+	require.True(t, w.replica(2).Stopped())
+	w.finish(t, time.Minute)
+	require.Equal(t, map[protocols.Tag]int{probe.TagProbe: 1, protocols.TagRequest: 1}, sent)
 }

@@ -5,6 +5,7 @@ package abstract
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -62,12 +63,24 @@ func (x *Replica) redirect(client protocols.NodeID) {
 		x.admit() // clients that arrive one by one need not wait for a group
 	}
 	open := len(l.order) == 0 && !x.switching() && (l.free > 0 || x.stopped || x.kindOf(x.number).Final)
+	if x.adaptive() && x.switching() && !l.has(client) && len(l.order) < crowdMax {
+		x.env.Send(client, &standBy{x.number})
+	}
 	if open || !l.join(client) {
 		l.free--
-		x.env.Send(client, &Here{Instance: x.number})
+		x.invite(protocols.Group{client})
 	} else if l.timer == 0 {
 		x.armLobby()
 	}
+}
+
+// invite tells clients of the current instance. A Backup's new primary also names itself, because the clients would
+// otherwise try the old one first.
+func (x *Replica) invite(clients protocols.Group) {
+	if x.adaptive() && x.kindOf(x.number).Final && x.commander.Leads() {
+		x.env.Multicast(clients, &probe.Busy{Leads: true})
+	}
+	x.env.Multicast(clients, &Here{Instance: x.number})
 }
 
 // switching reports whether the current instance has just stopped, and a client has got its history.
@@ -131,7 +144,7 @@ func (x *Replica) admit() {
 		delete(l.members, client)
 	}
 	l.order, l.ticks, l.best = l.order[n:], 0, 0
-	x.env.Multicast(clients, &Here{Instance: x.number})
+	x.invite(clients)
 	x.armLobby()
 }
 

@@ -18,6 +18,9 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	}
 	held := x.holds(k)
 	stalled := !x.inLine(client, m, held)
+	if stalled {
+		x.detectCrash(client, time.Duration(m.Waited))
+	}
 	// A probe names no instance. A client that has not been served in this one may have slept through its start.
 	if _, served := x.answers[client]; !served && x.number > 1 && !x.stopped && (stalled || x.kindOf(x.number).Final) {
 		x.redirect(client)

@@ -52,6 +52,7 @@ type Client struct {
 	number    uint64 // the present instance
 	proof     []Abort
 	committed bool // here, so that the proof need not be sent any more
+	quotas    bool // an ABORT has arrived, so Backups have a quota and may end before the request is ordered
 	failures  int  // instances in a row without a commit
 
 	id      uint64
@@ -60,20 +61,22 @@ type Client struct {
 	aborts  []*Abort // of the present instance, per replica
 	settled Answers  // of a Backup that has ended, whatever the present instance is
 	further []uint64 // the latest instance that each replica says to be in
-	asked   bool     // the present instance once more, because a replica says to be further
+	asked   bool     // all replicas know of this call, by a probe or a conditional PANIC
 	shown   []bool   // replicas that got the proof because they asked for it
 	invoked protocols.Time
 	called  protocols.Time // when the request was sent to the present instance
 	sent    protocols.Time // when it, or the last PANIC, was
 	panics  bool
 	resent  int
-	silent  []bool // replicas that have sent nothing since this client last entered a Backup
+	standBy protocols.Group  // replicas that have sent STAND-BY for this call
+	primary protocols.NodeID // see hintPrimary; 0 is none
+	silent  []bool           // replicas that have sent nothing since this client last entered a Backup
 
 	retry     probe.Retry // runs until the request is sent again, while probing is set; then timer runs
 	probing   bool
 	missing   bool // the replica that orders has reported that it lacks the request
 	probed    bool // in the current round of retry
-	unheard   int  // probes of this call that at most f replicas answered
+	unheard   bool // at most f replicas answered a probe of this call in time
 	timer     protocols.TimerID
 	wait      time.Duration // until the first PANIC, and then between two
 	latencies latencies
@@ -134,8 +137,10 @@ func (c *Client) call() {
 	}
 	c.panics, c.asked, c.called, c.sent = false, false, c.env.Now(), c.env.Now()
 	clear(c.aborts)
+	c.standBy = c.standBy[:0]
 	c.callers[c.place()].Call(c.request, false)
 	c.arm()
+	c.hintPrimary()
 }
 
 // Receive implements protocols.Node.
@@ -156,12 +161,15 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	switch m := m.(type) {
 	case *Abort:
 		if v.OK(0) && m.Replica == e.From {
+			c.quotas = true
 			c.onAbort(m)
 		}
 	case *Here:
 		c.onHere(e.From, m)
 	case *Where:
 		c.onWhere(e.From, m)
+	case *standBy:
+		c.onStandBy(e.From, m)
 	case *probe.Busy:
 		c.onBusy(e.From, m)
 	case *Resp:

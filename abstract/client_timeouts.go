@@ -15,9 +15,9 @@ const (
 	margin = 4
 	// maxStretch bounds, in multiples of client_timeout_max, a wait that follows from measured latency.
 	maxStretch = 8
-	// maxUnheard is how often a client doubles its wait because its probe is not answered. Replicas of an older release
+	// unheardWaits is how many times longer a client waits if its probe is not answered. Replicas of an older release
 	// answer none.
-	maxUnheard = 2
+	unheardWaits = 6
 	// bytesPerTimeout is the size of an operation that delta allows for. A larger one, such as a gateway's batch, takes
 	// longer to send to all replicas and to verify, and gets one more timeout for each multiple.
 	bytesPerTimeout = 32 << 10
@@ -96,6 +96,9 @@ func (c *Client) expected() time.Duration {
 // came in time for its instance.
 func (c *Client) NoteInnerLatency(d time.Duration) {
 	c.latencies.backup = [2]time.Duration{c.latencies.backup[1], d}
+	if c.current != nil && c.place() == c.inner && !c.quotas && !c.probing && !c.panics && len(c.standBy) <= c.cfg.F {
+		c.startProbing() // RESP is due now
+	}
 }
 
 // measure notes the latency of a request that the current instance has committed at a position of the history.
@@ -143,6 +146,19 @@ func (c *Client) timeouts() (resend, giveUp time.Duration) {
 
 // arm sets the timers of a request that has just been sent to the current instance.
 func (c *Client) arm() {
+	if c.place() != c.inner || c.quotas {
+		c.startProbing()
+		return
+	}
+	// The inner client has its own probes and retransmissions. More would only delay a view change.
+	c.disarm()
+	_, giveUp := c.timeouts()
+	c.wait = max(giveUp, 2*c.bound())
+	c.timer = c.env.SetTimer(c.wait, timerPanic, c.current.Timestamp)
+}
+
+// startProbing sets the timer after which the client probes, retransmits and panics.
+func (c *Client) startProbing() {
 	c.disarm()
 	kind := &c.kinds[c.place()]
 	resend, giveUp := c.timeouts()
@@ -161,7 +177,7 @@ func (c *Client) arm() {
 		Replicas: c.cfg.Replicas, Timeout: resend, Max: max(c.bound(), c.wait), Need: need, Timer: timerResend,
 	})
 	c.retry.Start(c.current.Timestamp, to, 0)
-	c.probing, c.probed, c.missing, c.unheard = true, false, false, 0
+	c.probing, c.probed, c.missing, c.unheard = true, false, false, false
 }
 
 // disarm cancels the timers of the open request.
@@ -169,20 +185,52 @@ func (c *Client) disarm() {
 	if c.probing {
 		c.probing = false
 		c.retry.Stop(false)
-	} else {
+	}
+	if c.timer != 0 {
 		c.env.CancelTimer(c.timer)
+		c.timer = 0
 	}
 }
 
 // onBusy handles BUSY.
 func (c *Client) onBusy(from protocols.NodeID, m *probe.Busy) {
+	measuring := c.latencies.timestamp != 0
 	c.latencies.noteAnswer(c.env.Now(), from, m, protocols.WeakQuorum(c.cfg.F))
+	if c.probing && c.timer != 0 && measuring && c.latencies.timestamp == 0 { // the other late answers follow soon
+		c.env.CancelTimer(c.timer)
+		c.timer = c.env.SetTimer(c.latencies.lastTrip, timerResend, c.current.Timestamp)
+	}
 	switch {
+	case m.Leads:
+		c.primary = from
+		c.hintPrimary()
 	case !c.probing:
 	case from == 0 && c.kinds[c.place()].Queues:
 		c.missing = m.Timestamp == c.current.Timestamp && m.Stalled && !m.Held && c.probed
 	default: // only progress counts: a client in a lobby waits its turn although no replica holds its request
 		c.retry.OnBusy(from, &probe.Busy{Timestamp: m.Timestamp, Stalled: m.Stalled, Held: true})
+	}
+}
+
+// onStandBy handles STAND-BY. With f+1 of them the instance has stopped, and probes and PANICs would only delay the switch.
+func (c *Client) onStandBy(from protocols.NodeID, m *standBy) {
+	if c.current == nil || m.Instance < c.number || slices.Contains(c.standBy, from) {
+		return
+	}
+	if c.standBy = append(c.standBy, from); len(c.standBy) == protocols.WeakQuorum(c.cfg.F) {
+		c.disarm()
+		c.timer = c.env.SetTimer(max(c.wait, c.bound()), timerPanic, c.current.Timestamp)
+	}
+}
+
+// hintPrimary tells a Backup's caller which replica has claimed to be the primary of the inner protocol.
+func (c *Client) hintPrimary() {
+	caller, ok := c.callers[c.place()].(interface {
+		Hint(primary protocols.NodeID)
+	})
+	if ok && c.current != nil && c.primary != 0 {
+		caller.Hint(c.primary)
+		c.primary = 0
 	}
 }
 
@@ -192,8 +240,14 @@ func (c *Client) onResendTime(t protocols.Timer) {
 	if !c.probing {
 		return
 	}
+	if c.timer = 0; c.probed && c.latencies.timestamp != 0 && !c.unheard {
+		// The network is slower than the timeout, and further probes would only queue behind this one.
+		c.unheard, c.timer = true, c.env.SetTimer(min(unheardWaits*c.env.Now().Sub(c.called), 2*c.bound()), timerResend, t.Arg)
+		return
+	}
 	to, now := c.retry.OnTimeout(t, c.cfg.Replicas), c.env.Now()
 	if c.probed = !c.probed; c.probed {
+		c.asked = true
 		c.latencies.noteProbe(now, t.Arg, c.retry.Round())
 	} else if c.missing {
 		to = c.drained(c.called)
@@ -201,8 +255,6 @@ func (c *Client) onResendTime(t protocols.Timer) {
 	resend, giveUp := c.timeouts()
 	switch waited := now.Sub(c.called); {
 	case len(to) == 0 || waited < (margin-1)*c.expected():
-	case c.latencies.timestamp != 0 && c.unheard < maxUnheard: // the network is slower than the timeout
-		c.unheard++
 	default:
 		c.disarm()
 		if len(to) == c.cfg.N { // no copy is queued
@@ -216,7 +268,7 @@ func (c *Client) onResendTime(t protocols.Timer) {
 // onPanicTime panics, unless a probe has shown meanwhile that the first PANIC would be early.
 func (c *Client) onPanicTime() {
 	if !c.panics {
-		c.wait = max(c.wait, margin*c.expected())
+		c.wait = max(c.wait, margin*c.expected(), min(c.env.Now().Sub(c.called), c.bound()))
 		if left := margin*c.expected() - c.env.Now().Sub(c.called); left > 0 {
 			c.timer = c.env.SetTimer(left, timerPanic, c.current.Timestamp)
 			return

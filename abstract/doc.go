@@ -39,10 +39,16 @@
 // needs all replicas, so it starts only when all replicas have signed for it. Clients only report failures, with PANIC,
 // and follow HERE.
 //
+//	PING                       Replica.detectCrash
+//	STAND-BY, HERE             Replica.redirect, invite, Client.onStandBy
 //	ABORT to all replicas      Replica.handOver, onPeerAbort
 //	start or skip an instance  Replica.handOver, skip
 //	READY, END                 Replica.vote, onReady, onEnd
 //	SYNC, SYNC-POINT           Replica.onSyncTime, onSync, onSyncPoint, join
+//
+// Detection. If a client probes a fast instance that makes no progress, the replica pings its peers, and stops the
+// instance if one stays silent while n-f reply quickly. Clients of a stopped instance get STAND-BY and then stay silent,
+// because their questions would delay the switch.
 //
 // Handover. A replica that stops an instance sends its ABORT to the others, which stop as well. If a Backup follows, a
 // replica with 2f+1 ABORTs submits them to its total order (BEGIN). If a fast instance follows, replica 0 waits for the
@@ -149,7 +155,7 @@
 //     and the requests served meanwhile account for, so a slow replica cannot inflate the timeout (Client.explained).
 //     Before retransmitting a request, the client sends PROBE (package probe), which every replica answers. The client
 //     doubles its timeout instead of retransmitting if the instance serves requests in order, if its previous
-//     transmission is still queued, or (at most twice) if fewer than f+1 replicas answer. Outside a Backup, all
+//     transmission is still queued, or (for a while) if fewer than f+1 replicas answer. Outside a Backup, all
 //     replicas except the ordering replica must report progress, so a crash is detected as early as without probes. A
 //     correct replica stops reporting progress when later requests overtake the probed request. This only delays
 //     PANICs, and by a bounded time.

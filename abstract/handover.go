@@ -17,6 +17,8 @@ type commander interface {
 	Adaptive() bool
 	// Submit sends a command for an instance to the inner protocol, once. It arrives at Replica.Ordered.
 	Submit(command, instance uint64, payload []byte, init []Abort)
+	// Leads reports whether a view change has made this replica the primary of the inner protocol.
+	Leads() bool
 	// Reply sends RESP, if possible in one message with the reply of the inner protocol.
 	Reply(client protocols.NodeID, m *Resp)
 }
@@ -113,6 +115,10 @@ func (x *Replica) handOver() {
 	if h.due == h.sent || !enough && now >= h.due {
 		x.retransmit(func() { x.env.Multicast(x.cfg.Replicas, x.signed(own)) })
 	}
+	for _, client := range x.detector.clients {
+		x.redirect(client)
+	}
+	x.detector.clients = nil
 	if enough && !h.proven {
 		h.proven, h.due = true, now.Add(x.handoverDelay(aborts)+1)
 	}

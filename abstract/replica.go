@@ -61,6 +61,7 @@ type Replica struct {
 	quota    func() uint64 // of the current instance, if it is a Backup
 
 	commander commander // nil unless switching is adaptive
+	detector  detector
 	handover  handover
 	readiness readiness
 	syncing   syncing
@@ -279,6 +280,10 @@ func (x *Replica) onPeer(e *protocols.Envelope, m protocols.Message, v protocols
 		if v.OK(0) && x.adaptive() {
 			x.onReady(e.From, m)
 		}
+	case *ping:
+		if !m.Reply {
+			x.env.Send(e.From, &ping{Reply: true})
+		}
 	case *syncPoint:
 		x.onSyncPoint(e.From, m)
 	case *Checkpoint:
@@ -323,6 +328,8 @@ func (x *Replica) Timeout(t protocols.Timer) {
 		x.onLobbyTime()
 	case t.Kind == timerHandover:
 		x.handOver()
+	case t.Kind == timerDetector:
+		x.onDetectorTime(t.Arg)
 	case t.Kind == timerSync:
 		x.onSyncTime()
 	case t.Kind == timerRejoin:

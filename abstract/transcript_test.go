@@ -111,7 +111,7 @@ func (x *transcriber) say(m protocols.WireMessage) string {
 		}
 		return s
 	}
-	return strings.TrimPrefix(fmt.Sprintf("%T", m), "*abstract.")
+	return strings.ToUpper(strings.TrimPrefix(fmt.Sprintf("%T", m), "*abstract."))
 }
 
 func (x *transcriber) tap(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {

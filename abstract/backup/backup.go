@@ -88,6 +88,7 @@ type instance struct {
 	busy   bool
 	// The inner protocol has reported its view; it is recovering from a disk loss.
 	hasView, learns bool
+	leads           bool
 
 	// The environment and configuration of the inner protocol, and its messages if switching is adaptive.
 	env       protocols.Env
@@ -98,16 +99,20 @@ type instance struct {
 }
 
 // observe receives the events of the inner protocol.
-func (b *instance) observe(kind protocols.EventKind, note string) {
+func (b *instance) observe(kind protocols.EventKind, peer protocols.NodeID, note string) {
 	switch {
 	case kind == protocols.EventTransfer:
 		b.ordered(b.latest)
 	case kind == protocols.EventNewView || kind == protocols.EventViewChange:
 		b.hasView, b.learns = true, b.learns || note == protocols.NoteLearns
+		b.leads = kind == protocols.EventNewView && peer != 0 && peer == b.env.Self()
 	case note == protocols.NoteRecovered:
 		b.learns = false
 	}
 }
+
+// Leads reports whether a view change has made this replica the primary of the inner protocol.
+func (b *instance) Leads() bool { return b.leads }
 
 // Recovery reports whether the inner protocol is recovering from a disk loss, and whether it is known to vote and has
 // executed all delivered requests.

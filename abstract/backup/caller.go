@@ -4,6 +4,7 @@ package backup
 
 import (
 	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -14,10 +15,11 @@ type caller struct {
 	inner   protocols.Client
 	answers abstract.Answers
 	request *abstract.Req
-	ops     [][]byte // of the request, that the inner client has yet to get
-	busy    bool     // the inner client has a request open
-	again   bool     // and is to get another one then
-	id      uint64
+	ops     [][]byte      // of the request, that the inner client has yet to get
+	busy    bool          // the inner client has a request open
+	again   bool          // and is to get another one then
+	env     protocols.Env // of the inner client
+	id      uint64        // and timestamp of its last request
 	invoked protocols.Time
 }
 
@@ -30,7 +32,8 @@ func newCaller(c *abstract.Client, inner *protocols.Entry) *caller {
 func (b *caller) Start(env protocols.Env, boot protocols.Boot) {
 	// A client that resumes at an offset must pass its earlier inner timestamps, of which a request may have used several.
 	boot.Offset = mergesReplies | boot.Offset<<2
-	b.inner.Start(quiet{Env: env.Sub(abstract.InnerPath), done: b.completed}, boot)
+	b.env, b.id = env.Sub(abstract.InnerPath), boot.Timestamp()
+	b.inner.Start(quiet{Env: b.env, done: b.completed}, boot)
 }
 
 // Call implements abstract.Caller. Once more is a new request to the inner protocol, since
@@ -64,6 +67,12 @@ func (b *caller) completed(protocols.Completion) {
 	} else if len(b.ops) > 0 {
 		b.invoke()
 	}
+}
+
+// Hint answers the inner client's first probe in advance, so that it sends its request to the primary now.
+func (b *caller) Hint(primary protocols.NodeID) {
+	e := &protocols.Envelope{From: primary, To: b.env.Self(), Path: b.env.Path()}
+	b.inner.Receive(e, &probe.Busy{Timestamp: b.id, Leads: true}, protocols.Verdicts{})
 }
 
 // Receive implements abstract.Caller.

@@ -14,13 +14,13 @@ import (
 type quiet struct {
 	protocols.Env
 	done    func(protocols.Completion)
-	observe func(kind protocols.EventKind, note string)
+	observe func(kind protocols.EventKind, peer protocols.NodeID, note string)
 }
 
 // Emit implements protocols.Env.
 func (q quiet) Emit(ev protocols.Event) {
 	if q.observe != nil {
-		q.observe(ev.Kind, ev.Note)
+		q.observe(ev.Kind, ev.Peer, ev.Note)
 	}
 	if ev.Note == protocols.NoteRecovered { // the composition reports its own recovery
 		return
