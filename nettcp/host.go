@@ -659,3 +659,6 @@ func (h *Host) Stop(ctx context.Context) error {
 	}
 	return err
 }
+
+// Replaying reports whether the replica is still in Start, where it repeats the events of its log.
+func (h *Host) Replaying() bool { return h.starting.Load() > 0 }

@@ -86,6 +86,8 @@ type witness struct {
 	views    []View
 	switches []Switch
 	stats    func() nettcp.Stats
+	// replaying reports whether events repeat those of an earlier incarnation.
+	replaying func() bool
 }
 
 func newWitness(f protocols.Finality) *witness {

@@ -165,6 +165,7 @@ func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
 // watch adds the counters of the host.
 func (m *metrics) watch(h *nettcp.Host) {
 	m.witness.stats, m.readings, m.certificates = h.Stats, h.Readings, h.Certificates
+	m.witness.replaying = h.Replaying
 }
 
 // serve answers /metrics.

@@ -28,7 +28,7 @@ type Switch struct {
 
 func (w *witness) observeSwitch(ev *protocols.Event) {
 	e, ok := ev.Numbers.(protocols.InstanceEnded)
-	if !ok {
+	if !ok || w.replaying != nil && w.replaying() {
 		return
 	}
 	s := Switch{Epoch: epoch.OfPath(ev.Path), Instance: e.Instance, Reason: e.Reason, History: e.History, at: time.Now()}
