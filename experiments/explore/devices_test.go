@@ -16,7 +16,7 @@ func TestDefaultCampaignDrawsDevicesAndEpochs(t *testing.T) {
 	sp, err := NewSpace(simCatalog(), "chain")
 	require.NoError(t, err)
 	var deadHeads, twoFaults, deep int
-	for seed := range int64(1000) {
+	for seed := range int64(1600) {
 		s := sp.Draw(seed).Scenario
 		if s.F == 2 && s.Membership != nil && len(s.Membership.Changes) >= 2 {
 			deep++

@@ -47,7 +47,7 @@
 // other than the first leader. It runs once without them and once with them, and the second run must reach the declared
 // share of the first one's rate. Otherwise the verdict is no-progress, with the invariant [Throughput].
 //
-// Two more strategies take every 50th seed each. In devices, hundreds of mostly idle clients form an open loop and up
+// Two more strategies take every 80th seed each. In devices, hundreds of mostly idle clients form an open loop and up
 // to f replicas may stay crashed; replicas are not required to catch up. In epochs, f is 2 and the membership changes
 // at least twice.
 //

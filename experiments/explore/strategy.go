@@ -80,11 +80,11 @@ var strategies = []Strategy{
 			"runs only if named",
 	},
 	{
-		Name: devicesStrategy, weight: 10, every: 50, offset: 25,
+		Name: devicesStrategy, weight: 10, every: 80, offset: 75,
 		Doc: "hundreds of mostly idle clients in an open loop, default options, and up to f replicas that stay crashed",
 	},
 	{
-		Name: "epochs", weight: 10, every: 50, offset: 40, faults: []string{"crash", "isolate", "slow-link"}, byzantine: 1,
+		Name: "epochs", weight: 10, every: 80, offset: 35, faults: []string{"crash", "isolate", "slow-link"}, byzantine: 1,
 		members: true, deep: true,
 		Doc: "f=2 and at least two reconfigurations, with enough time to complete them, under crashes and Byzantine faults",
 	},

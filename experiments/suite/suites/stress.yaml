@@ -53,8 +53,9 @@ runs:
       clients: [32, 128]
   # A tenth of the peak, and in between 11 times the peak. The claim spike-size fails if a peak outgrows its rate.
   # Aliph and R-Aliph begin with a short burst, which takes them to Chain: with several clients they never return to Quorum.
+  # RBFT's clients pipeline, so its requests wait for the whole backlog after their invocation; hence the liveness bound.
   - name: spike
-    set: {topology: lan-25mbit, workload.request_bytes: 4kB, workload.kind: open, clients: 1024, window.warmup: 3s, window.measure: 350s}
+    set: {topology: lan-25mbit, workload.request_bytes: 4kB, workload.kind: open, clients: 1024, window.warmup: 3s, window.measure: 350s, checks.liveness_bound: 5m}
     matrix:
       variant:
         pbft: {protocol: pbft, workload.arrivals: "piecewise:0s=24/s,10s=2640/s,20s=24/s"}
