@@ -54,7 +54,7 @@ type latencies struct {
 
 // noteProbe starts a measurement of the round trip, unless one is under way for this request.
 func (l *latencies) noteProbe(now protocols.Time, timestamp uint64, round uint32) {
-	if l.timestamp != timestamp {
+	if l.timestamp != timestamp || round < l.round { // rounds restart in each instance
 		l.timestamp, l.round, l.probedAt = timestamp, round, now
 		clear(l.answered)
 	}

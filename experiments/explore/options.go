@@ -81,3 +81,19 @@ func word(o protocols.Option, v int64) string {
 	}
 	return o.Format(v)
 }
+
+// drawSwitching gives a composition its default switching rule in three schedules of four, in every strategy. Schedules
+// have fixed timing, where an omitted option selects the published rule.
+func (sp *Space) drawSwitching(s *scenario.Scenario, d draw) {
+	for _, o := range sp.entry.Options {
+		if o.Name != "switching" || o.Legacy == "" {
+			continue
+		}
+		if s.Options.Set == nil {
+			s.Options.Set = make(map[string]string)
+		}
+		if s.Options.Set[o.Name] = word(o, o.Default); d.oneIn(4) {
+			s.Options.Set[o.Name] = o.Legacy
+		}
+	}
+}
