@@ -22,7 +22,8 @@ func Attacks() []protocols.Attack {
 		), Messages, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 			w := &worst{second: second, every: o.Duration("every"), junk: make([]byte, o.Int("size")), left: o.Int("limit")}
 			if second {
-				w.rate = o.Int("propose")
+				w.rate, w.stall, w.serve = o.Int("propose"), o.Duration("stall"), o.Duration("serve")
+				w.propagates = o.Bool("propagate")
 			} else {
 				w.victim = protocols.NodeID(o.Int("victim"))
 			}
@@ -33,7 +34,10 @@ func Attacks() []protocols.Attack {
 		attack("worst-attack-1", "against a correct master primary: floods its node, propagates no requests, and floods the master instance instead of participating", false,
 			protocols.Option{Name: "victim", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas - 1, Doc: "node of the master's primary"}),
 		attack("worst-attack-2", "with a colluding master primary: throttles proposals, propagates no requests, and floods the backup instances instead of participating", true,
-			protocols.Option{Name: "propose", Kind: protocols.OptionInt, Default: 1000, Min: 1, Max: 1 << 40, Doc: "requests per second that it proposes as the master's primary"}),
+			protocols.Option{Name: "propose", Kind: protocols.OptionInt, Default: 1000, Min: 1, Max: 1 << 40, Doc: "requests per second that it proposes as the master's primary"},
+			protocols.Option{Name: "stall", Kind: protocols.OptionDuration, Max: int64(time.Hour), Doc: "length of periodic stalls in which it proposes nothing"},
+			protocols.Option{Name: "serve", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Doc: "time between two stalls"},
+			protocols.Option{Name: "propagate", Kind: protocols.OptionBool, Max: 1, Doc: "propagate requests nevertheless, which costs the others bandwidth"}),
 		{
 			Name: "unfair-primary", Doc: "as the master's primary: delays one client's requests",
 			Options: []protocols.Option{
@@ -76,6 +80,9 @@ type worst struct {
 	rate int            // requests per second that are proposed
 	held []proposal     // oldest first
 	free protocols.Time // when the next may leave
+
+	serve, stall time.Duration // the primary alternates between proposing and stalling
+	propagates   bool
 }
 
 type proposal struct {
@@ -144,7 +151,7 @@ func (w *worst) Timeout(a *adversary.Actor, arg uint64) {
 func (w *worst) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	k := e.Lane() - laneInstances
 	switch p, proposes := m.(*pbft.PrePrepare); {
-	case m.Tag() == TagPropagate, k >= 0 && w.second == (k > 0):
+	case m.Tag() == TagPropagate && !w.propagates, k >= 0 && w.second == (k > 0):
 	case k == 0 && proposes:
 		if len(w.held) < heldProposals {
 			w.held = append(w.held, proposal{e, slices.Clone(to), p})
@@ -161,6 +168,10 @@ func (w *worst) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m 
 func (w *worst) propose(a *adversary.Actor) {
 	now := a.Now()
 	w.free = max(w.free, now.Add(-credit)) // what it could have proposed lately
+	cycle := w.serve + w.stall
+	if phase := now.Sub(0) % cycle; phase >= w.serve {
+		w.free = max(w.free, now.Add(cycle-phase))
+	}
 	for len(w.held) > 0 && w.free <= now {
 		p := w.held[0]
 		w.held = w.held[1:]

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// knob is one parameter of an attack. set applies a strength between 0 and 1, which is bisected in steps runs.
+type knob struct {
+	steps int
+	set   func(a *attack, strength float64)
+}
+
+// strategy raises its knobs in sequence, each from the most harmful undetected attack so far.
+type strategy struct {
+	name  string
+	knobs []knob
+}
+
+// strategies scales the knobs to the fault-free goodput and the monitor's options, which an attacker knows.
+func strategies(base measurement) []strategy {
+	throttle := knob{5, func(a *attack, x float64) { a.propose = max(1, int(base.goodput*(1-x))) }}
+	// From 1,024 ms between messages down to 1 ms, on a logarithmic scale.
+	flood := knob{3, func(a *attack, x float64) { a.floodEvery = time.Millisecond << int(11*(1-x)-1) }}
+	// omega_ratio needs two slow windows in a row, so a primary may stall in every second one.
+	stall := knob{4, func(a *attack, x float64) {
+		a.stall, a.serve = time.Duration(x*float64(base.lambda)), 3*base.period/2
+	}}
+	stallOften := knob{3, func(a *attack, x float64) { a.serve = time.Duration((1 - x) * 1.5 * float64(base.period)) }}
+	return []strategy{
+		{"throttle", []knob{throttle}},
+		{"stall", []knob{stall, stallOften}},
+		{"flood", []knob{flood}},
+	}
+}
+
+// finding is an undetected attack and the goodput under it.
+type finding struct {
+	attack  attack
+	goodput float64
+}
+
+type simulator func(*attack, trial) (measurement, error)
+
+// startingPoint decides whether the attackers propagate requests. Withholding them delays the others' quorums, but
+// relieves a full network.
+func startingPoint(simulate simulator) (attack, error) {
+	withheld, err := simulate(&attack{}, probe)
+	if err != nil {
+		return attack{}, err
+	}
+	sent, err := simulate(&attack{propagate: true}, probe)
+	return attack{propagate: withheld.detected || !sent.detected && sent.goodput < withheld.goodput}, err
+}
+
+// search returns the most harmful probe that also stays undetected in a confirmation, with the goodput of that run.
+// If all confirmations fail, it bisects again with confirmation runs. It returns nil if every attack is detected.
+func (s *strategy) search(start attack, simulate simulator) (*finding, error) {
+	found, err := s.bisect(start, simulate, probe)
+	if len(found) == 0 {
+		return nil, err
+	}
+	for _, f := range found {
+		m, err := simulate(&f.attack, confirmation)
+		if err != nil {
+			return nil, err
+		}
+		if !m.detected {
+			return &finding{f.attack, m.goodput}, nil
+		}
+	}
+	if found, err = s.bisect(start, simulate, confirmation); len(found) == 0 {
+		return nil, err
+	}
+	return &found[0], nil
+}
+
+// bisect returns the undetected attacks that it tried, the most harmful first.
+func (s *strategy) bisect(start attack, simulate simulator, t trial) ([]finding, error) {
+	var found []finding
+	for _, k := range s.knobs {
+		a := start
+		if len(found) > 0 {
+			a = found[0].attack
+		}
+		low, high := 0.0, 1.0
+		for range k.steps {
+			strength := (low + high) / 2
+			k.set(&a, strength)
+			m, err := simulate(&a, t)
+			if err != nil {
+				return nil, err
+			}
+			if m.detected {
+				high = strength
+				continue
+			}
+			low, found = strength, append(found, finding{a, m.goodput})
+		}
+		if len(found) == 0 {
+			break
+		}
+		slices.SortStableFunc(found, func(a, b finding) int { return cmp.Compare(a.goodput, b.goodput) })
+	}
+	return found, nil
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
+)
+
+func TestSearchReturnsTheStrongestConfirmedAttack(t *testing.T) {
+	throttle := strategies(measurement{goodput: 3200})[0]
+	minRate := map[trial]int{probe: 1050, confirmation: 1150}
+	simulate := func(a *attack, t trial) (measurement, error) {
+		return measurement{detected: a.propose < minRate[t], goodput: float64(a.propose)}, nil
+	}
+	best, err := throttle.search(attack{}, simulate)
+	require.NoError(t, err)
+	require.Equal(t, &finding{attack{propose: 1200}, 1200}, best)
+
+	minRate[confirmation] = 2350
+	best, err = throttle.search(attack{}, simulate)
+	require.NoError(t, err)
+	require.Equal(t, 2400, best.attack.propose, "no probe is confirmed")
+
+	minRate[confirmation] = 3200
+	best, err = throttle.search(attack{}, simulate)
+	require.NoError(t, err)
+	require.Nil(t, best)
+}
+
+func TestBenchmarksResolve(t *testing.T) {
+	for _, b := range benchmarks {
+		s, err := scenario.Parse(b.name, []byte(b.text(&attack{1, time.Second, time.Second, time.Second, true}, probe)))
+		require.NoError(t, err)
+		require.NoError(t, s.Resolve(run.Catalog()))
+	}
+}
+
+func TestOnlyStallsBeyondLambdaAreDetected(t *testing.T) {
+	testenv.Campaign(t)
+	b := benchmark{"small", "topology: lan-1ms, clients: 2", "[0]", 0, 6 * time.Second}
+	stalling := func(d time.Duration) measurement {
+		m, err := b.simulate(&attack{stall: d, serve: 2 * time.Second}, probe)
+		require.NoError(t, err)
+		return m
+	}
+	require.InDelta(t, 0.7, stalling(900*time.Millisecond).goodput/stalling(0).goodput, 0.05)
+	require.True(t, stalling(1500*time.Millisecond).detected)
+}
