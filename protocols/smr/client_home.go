@@ -26,13 +26,15 @@ const (
 // watchHome records an answer, and sets the deadline for the home replica once a quorum has answered.
 func (c *Client) watchHome(from protocols.NodeID, m *probe.Busy) {
 	h := &c.home
-	if !c.opt.Moves || c.current == nil || m.Timestamp != c.current.Timestamp || m.Round != 1 ||
+	if !c.opt.Moves || c.current == nil || m.Timestamp != c.current.Timestamp || c.retry.Round() > 1 || m.Full ||
 		c.cfg.Replicas.Index(from) < 0 || slices.Contains(h.answered, from) {
 		return
 	}
 	h.answered, h.held = append(h.answered, from), h.held || m.Held
-	if len(h.answered) == c.opt.Quorum && !h.held {
-		c.env.SetTimer(max(homeTrips*c.env.Now().Sub(h.probedAt), c.opt.Timeout/8), timerHome, m.Timestamp)
+	// On a network that is slow for the timeout, the home replica may still be receiving the request.
+	wait := max(homeTrips*c.env.Now().Sub(h.probedAt), c.opt.Timeout/8)
+	if len(h.answered) == c.opt.Quorum && !h.held && wait < c.opt.Timeout/2 {
+		c.env.SetTimer(wait, timerHome, m.Timestamp)
 	}
 }
 
@@ -40,7 +42,7 @@ func (c *Client) watchHome(from protocols.NodeID, m *probe.Busy) {
 // The retransmission timer keeps running, so a Byzantine replica gains no time by answering.
 func (c *Client) leaveHome(timestamp uint64) {
 	home := c.opt.Primary(c.moves)
-	if c.current == nil || timestamp != c.current.Timestamp || c.moved || c.home.held ||
+	if c.current == nil || timestamp != c.current.Timestamp || c.retry.Round() > 1 || c.home.held ||
 		slices.Contains(c.home.answered, home) || protocols.QueueDelay(c.env, home) > 0 {
 		return
 	}
