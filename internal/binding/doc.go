@@ -30,5 +30,6 @@
 //
 // The checker does not test that a handler acts on a failed verification; mutation testing does. It does not decode
 // statements inside byte strings, and cannot change the inputs of digests that receivers compute from their own state,
-// such as history chains. The digests_test.go of each package tests those functions with [fields.Unbound].
+// such as history chains. If all changes of a field are dropped, it cannot judge a boolean or a value that is always
+// zero. The digests_test.go of each package therefore also tests the digest functions directly, with [fields.Unbound].
 package binding

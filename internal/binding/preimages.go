@@ -30,6 +30,11 @@ func (t *tap) inputsOf(s *statement) (inputs [][]byte) {
 	for _, v := range s.verified {
 		level = append(level, v.digest)
 	}
+	if s.checked() && len(s.proofs) > 0 { // the receiver cannot compare a field with the input of an opaque digest
+		for _, d := range s.opaque {
+			seen[d] = true
+		}
+	}
 	for range maxDepth {
 		var next []protocols.Digest
 		for _, d := range level {

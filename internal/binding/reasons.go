@@ -44,6 +44,7 @@ var includedReasons = map[string]string{
 	"xpaxos.VCFinal.Set.Batches":    byDigest,
 
 	"bullshark.Ack.Author":                "The signed ID is the digest of a header, which names its author.",
+	"bullshark.Ack.Round":                 "The handler requires that the header with the signed ID is of this round.",
 	"bullshark.Batch.(unsealed).Requests": byDigest,
 	"blockchain.certificate.Kind":         "It selects the message tag, which every signature covers.",
 	"hotstuff.Forward.(unsealed).Propose": ownProof,

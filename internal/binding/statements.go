@@ -20,6 +20,8 @@ type statement struct {
 	// verified are the receiver's checks of the proofs, and recomputed the digests in the statement that it computed.
 	verified   []verification
 	recomputed []protocols.Digest
+	// opaque are the other digests in the statement.
+	opaque []protocols.Digest
 }
 
 // checked reports whether the receiver authenticated the statement when it arrived.
@@ -66,6 +68,8 @@ func (t *tap) statementsOf(d *delivery, all []fields.Field) (list []*statement) 
 		for _, f := range all[s.position:all[s.position].End] {
 			if digest, ok := f.Addr().Interface().(*protocols.Digest); ok && d.trace.hashed[*digest] != 0 {
 				s.recomputed = append(s.recomputed, *digest)
+			} else if ok {
+				s.opaque = append(s.opaque, *digest)
 			}
 		}
 	}

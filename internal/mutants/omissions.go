@@ -96,7 +96,7 @@ func (f *finder) omitFields(fn *ast.FuncDecl, call *ast.CallExpr) {
 		if ok && isMessage(t) && (indirect || lastName(call.Fun) == "MarshalMsg") {
 			for field := range s.Fields() {
 				text := strings.TrimPrefix(types.ExprString(e), "&") + "." + field.Name()
-				if field.Exported() && !clears(fn, text) {
+				if field.Exported() && !clears(fn, text) && !leavesOut(e, field.Name()) {
 					m := f.addAs(omission, e, text)
 					if m.field = field.Name(); !indirect {
 						m.op = "&"
@@ -105,6 +105,18 @@ func (f *finder) omitFields(fn *ast.FuncDecl, call *ast.CallExpr) {
 			}
 		}
 	}
+}
+
+// leavesOut reports whether an expression is a struct literal, or its address, that does not set a field.
+func leavesOut(e ast.Expr, field string) bool {
+	if address, ok := ast.Unparen(e).(*ast.UnaryExpr); ok {
+		e = address.X
+	}
+	literal, ok := e.(*ast.CompositeLit)
+	return ok && !slices.ContainsFunc(literal.Elts, func(element ast.Expr) bool {
+		pair, keyed := element.(*ast.KeyValueExpr)
+		return !keyed || lastName(pair.Key) == field
+	})
 }
 
 // clears reports whether a function assigns nil or a literal to a field, as it does to exclude a signature.
