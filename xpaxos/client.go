@@ -24,6 +24,7 @@ type client struct {
 	request *protocols.Request
 	replies []*Reply // per replica, where t >= 2
 	resent  int
+	sentIn  uint64 // the view that the client knew when it sent the request
 	// Of the open request: how often the timer has fired, whether any replica and whether the primary has answered a
 	// probe, and which replicas were sent RE-SEND.
 	fired               int
@@ -54,7 +55,7 @@ func (c *client) Invoke(id uint64, op []byte) {
 	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.counter, Op: op, Signed: true}
 	d := r.Digest(auth)
 	r.Auth = auth.Sign(protocols.TagRequest, d)
-	c.id, c.request, c.resent = id, r, 0
+	c.id, c.request, c.resent, c.sentIn = id, r, 0, c.view
 	c.fired, c.repeated, c.reported, c.primaryUp = 0, nil, false, false
 	clear(c.replies)
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: r.Client, Timestamp: r.Timestamp, Digest: d})
@@ -182,7 +183,8 @@ func (c *client) onSignedReply(m *SignedReply) {
 // accept ends the open request. seq is 0 if the result came by SIGNED-REPLY.
 func (c *client) accept(view, seq uint64, result []byte) {
 	c.view = max(c.view, view)
-	c.retry.Stop(seq > 0) // with SIGNED-REPLY it has waited in vain, and a faulty primary would have it wait ever longer
+	// A latency that includes SIGNED-REPLY or a view change measures a fault, and would delay the detection of the next.
+	c.retry.Stop(seq > 0 && view <= c.sentIn)
 	c.env.Emit(protocols.Event{Kind: protocols.EventAccepted, View: view, Seq: seq, Client: c.env.Self(), Timestamp: c.request.Timestamp, Digest: c.request.Known(c.env.Auth())})
 	c.request = nil
 	c.env.Complete(protocols.Completion{ID: c.id, Result: result, View: view, Retransmissions: c.resent})

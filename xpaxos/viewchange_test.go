@@ -377,3 +377,15 @@ func TestNewViewRepeatsOnlyRecentReplies(t *testing.T) {
 	w.finish(t, time.Minute)
 	require.Equal(t, clients+2*pipeline+1, w.sent("REPLY"))
 }
+
+// A follower crashes, and then the primary, right after it has answered the request that waited through the first outage.
+func TestOutageDoesNotRaiseTheClientTimeout(t *testing.T) {
+	const second = crashDetection + 2*delta + 6*hop + hop/2
+	w := play(t, setup{F: 2, Plan: []shift{{Begin: time.Second, Ops: 20}}},
+		crash(hop, 0, 2), crash(time.Second+second, 0, 0))
+	w.finish(t, time.Minute)
+	require.Greater(t, w.Samples[1].Finished.Sub(w.Samples[1].Sent), patience)
+	for _, s := range w.Samples {
+		require.Less(t, s.Finished.Sub(s.Sent), detection+2*delta+50*hop)
+	}
+}
