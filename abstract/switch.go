@@ -201,7 +201,8 @@ func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
 		}
 		if !f.crowd.defers(x, to, f) {
 			x.budget.Send(to, x.signed(f), instance, 0)
-		} else if instance < x.number {
+		}
+		if instance < x.number { // also after an ABORT, or the client might get too few of either kind
 			x.redirect(to)
 		}
 	case instance+1 < x.provenInstance() && len(x.lobby.order) > 0 && x.env.Now().Sub(x.openPanics[to].since) < maxStretch*x.opt.clientMost:

@@ -108,3 +108,11 @@ func TestReplicaSignsNothingForMissedBackup(t *testing.T) {
 	require.True(t, r.Stopped())
 	require.Empty(t, r.deliver(c0, &abstract.Panic{Instance: 3, Timestamp: 1}).Sends)
 }
+
+func TestClientOfEarlierInstanceGetsHereWithTheAbort(t *testing.T) {
+	r := startReplica(t)
+	r.deliver(0, here(2, r.abortHistory()))
+	h := r.deliver(c0, &abstract.Panic{Instance: 1, Timestamp: 1000, Again: true})
+	only[*abstract.Abort](t, h)
+	require.EqualValues(t, 2, only[*abstract.Here](t, h).Instance)
+}
