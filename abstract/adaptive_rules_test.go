@@ -13,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/internal/scripted"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // orderNext delivers the next request of the total order, for Backup 3.
@@ -76,9 +77,12 @@ func TestAdaptiveCoordinatorIgnoresStaleAndForgedVotes(t *testing.T) {
 	for id := range protocols.NodeID(3) {
 		require.False(t, submits(id, current[id]))
 	}
-	require.False(t, submits(3, votesFor(3, 2)[3]))
+	require.False(t, submits(3, votesFor(3, 0)[3]))
 	require.False(t, submits(3, current[2]))
-	require.True(t, submits(3, current[3]))
+	r.host.Now = r.host.Now.Add(9 * time.Second)
+	for id := protocols.NodeID(3); id >= 0; id-- {
+		require.Equal(t, id == 0, submits(id, current[id]), "the earlier votes have expired")
+	}
 }
 
 func TestAdaptiveSyncPointNeedsWeakQuorum(t *testing.T) {
@@ -132,5 +136,32 @@ func TestProbeReportsOnlyHeldRequests(t *testing.T) {
 		m := only[*probe.Busy](t, r.deliver(client, &probe.Probe{Timestamp: 1, Waited: int64(time.Second)}))
 		require.Equal(t, held, m.Held)
 		require.Equal(t, !held, m.Stalled)
+	}
+}
+
+func TestAdaptiveBackupKeepsHistoryUntilAQuorumHasIt(t *testing.T) {
+	r := startBackup(t, 1)
+	serves := func(client protocols.NodeID) bool {
+		for i := range uint64(40) {
+			r.orderNext(client, i+1, nil, nil)
+			r.deliver(2, &abstract.Checkpoint{Instance: 3, Mark: abstract.Mark{Position: r.Length()}})
+		}
+		first := &protocols.Request{Client: c0, Timestamp: 1}
+		return len(r.deliver(0, &abstract.Fetch{Entries: []abstract.Entry{{Digest: first.Digest(authOf(0))}}}).Sends) > 0
+	}
+	require.True(t, serves(c0))
+	r.deliver(3, &abstract.Checkpoint{Instance: 3, Mark: abstract.Mark{Position: 40}})
+	require.False(t, serves(c0+1))
+}
+
+func TestAdaptiveJunkChunksDoNotSuppressSync(t *testing.T) {
+	r, history := startReplica(t), startReplica(t).stabilize().ownAbort().History
+	history.Stable, history.Entries = history.Stable[1:], nil
+	begin := &protocols.Request{Client: proxy.Of(0), Timestamp: abstract.CommandBegin}
+	require.False(t, r.Ordered(1, begin, 3, proofFor(3, history), nil))
+	for i := 0; len(scripted.Sent[*protocols.Request](r.host)) == 0; i++ {
+		require.Less(t, i, 120)
+		r.deliver(2, &smr.StateChunk{Digest: history.Last().State})
+		r.host.Advance(r.Replica, time.Second/2)
 	}
 }

@@ -11,10 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/abstract/backup"
 	"github.com/edgebft/edgebft/internal/probe"
 	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/test/cluster"
 )
@@ -104,10 +106,15 @@ func TestAdaptiveHoldTimeLimitsForcedSwitches(t *testing.T) {
 // Replica 3 misses more requests than the order retains. After it has joined, replica 2 crashes, and the RESPs of
 // replica 1 are lost, so clients depend on it.
 func TestAdaptiveReplicaJoinsALongBackup(t *testing.T) {
+	alone := abstract.Compose("backup", "", "", backup.Over(pbft.Protocol(), backup.DefaultQuota))
 	for name, c := range map[string]struct {
-		wipe bool
-		ops  int
-	}{"idle": {false, 100}, "busy": {false, 500}, "wiped": {true, 100}} {
+		entry protocols.Entry
+		wipe  bool
+		ops   int
+	}{
+		"idle": {chainBackup(), false, 100}, "busy": {chainBackup(), false, 500}, "wiped": {chainBackup(), true, 100},
+		"first instance": {alone, false, 100}, "first instance, wiped": {alone, true, 10},
+	} {
 		t.Run(name, func(t *testing.T) {
 			const late = 20 * time.Second
 			mute := hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
@@ -123,21 +130,22 @@ func TestAdaptiveReplicaJoinsALongBackup(t *testing.T) {
 				return m
 			})
 			w := newWorld(t, setup{
-				Entry: chainBackup(), Plan: append(slices.Repeat([]shift{{Ops: c.ops}}, 64), shift{Begin: late, Ops: 3}),
+				Entry: c.entry, Plan: append(slices.Repeat([]shift{{Ops: c.ops}}, 64), shift{Begin: late, Ops: 3}),
 				Taps: actors{1: mute}, Options: map[string]int64{"pbft_checkpoint": 8},
 				Config: faults(
 					netsim.Fault{Kind: netsim.FaultCrash, For: 2 * time.Second, Nodes: nodes{3}, Wipe: c.wipe},
 					cluster.Crash(15*time.Second, time.Second, 0, 1, 2, 3), cluster.Crash(19*time.Second, 0, 2),
 				),
 			})
-			w.finish(t, time.Minute)
-			require.EqualValues(t, 2, w.replica(3).Number())
-			require.Equal(t, w.replica(0).History(), w.replica(3).History())
+			w.Run(t, 14*time.Second)
 			for _, b := range w.replica(0).Bounds(nil) {
 				if b.Quantity == "requests of the local history that are remembered" {
 					require.LessOrEqual(t, b.Value, uint64(2048+128))
 				}
 			}
+			w.finish(t, time.Minute)
+			require.EqualValues(t, len(c.entry.Instances), w.replica(3).Number())
+			require.Equal(t, w.replica(0).History(), w.replica(3).History())
 		})
 	}
 }

@@ -3,7 +3,6 @@
 package abstract
 
 import (
-	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/backoff"
@@ -17,12 +16,13 @@ type readiness struct {
 	contended protocols.Time   // when requests of two clients last overlapped
 
 	next protocols.Time // of the next vote
-	// The length of the history at the last two times to vote. A vote at or below the earlier one is stale.
+	// The length of the history at the last two times to vote. A replica lags if it is a checkpoint behind the earlier one.
 	previous, latest uint64
-	votes            []ready // at the coordinator, by replica
+	votes            []ready          // at the coordinator, by replica
+	arrived          []protocols.Time // of these votes
 }
 
-// Requests of two clients overlap if the Backup executes them within delta/overlapDivisor.
+// Requests of two clients overlap if the Backup executes them within delta/overlapDivisor, or has a queue.
 const overlapDivisor = 16
 
 func (x *Replica) votePeriod() time.Duration { return 4 * x.opt.resend }
@@ -50,7 +50,7 @@ func (x *Replica) mayEnd() bool {
 // vote is called for each request that a Backup executes, so an idle cluster sends no votes.
 func (x *Replica) vote(client protocols.NodeID) {
 	r, now := &x.readiness, x.env.Now()
-	if client != r.client && now.Sub(r.served) < x.opt.delta/overlapDivisor {
+	if client != r.client && (now.Sub(r.served) < x.opt.delta/overlapDivisor || x.Backlog() > 1) {
 		r.contended = now
 	}
 	if r.client, r.served = client, now; now < r.next {
@@ -70,11 +70,15 @@ func (x *Replica) onReady(from protocols.NodeID, m *ready) {
 	if x.env.Self() != coordinator || x.Stopped() {
 		return
 	}
-	r.votes[from] = *m
-	if !slices.ContainsFunc(r.votes, func(v ready) bool { return v.Instance != x.number || v.Position <= r.previous }) {
-		x.commander.Submit(commandEnd, x.number, encode(&endCertificate{r.votes}), nil)
-		clear(r.votes)
+	now := x.env.Now()
+	r.votes[from], r.arrived[from] = *m, now
+	for i, v := range r.votes {
+		if v.Instance != x.number || v.Position+x.opt.interval <= r.previous || now.Sub(r.arrived[i]) > x.opt.clientMost {
+			return
+		}
 	}
+	x.commander.Submit(commandEnd, x.number, encode(&endCertificate{r.votes}), nil)
+	clear(r.votes)
 }
 
 // onEnd handles the command END. Its effect depends on signatures alone, so all correct replicas stop at this position

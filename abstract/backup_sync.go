@@ -14,8 +14,10 @@ type syncing struct {
 	points   []protocols.Digest // of the latest SYNC-POINT of each replica
 	answered []protocols.Time   // when each replica was last sent one
 	fetching bool               // data for the adoption has arrived since the last timeout
-	wait     time.Duration
-	timer    protocols.TimerID
+	// A Byzantine source can feign progress, so a transfer gets only limit timeouts. That doubles when it is reached.
+	timeouts, limit int
+	wait            time.Duration
+	timer           protocols.TimerID
 }
 
 const timerSync uint32 = 0x4107
@@ -44,6 +46,7 @@ func (x *Replica) watchSync() {
 		return
 	}
 	s.wait, s.fetching = 2*x.votePeriod(), x.adoption != nil
+	s.timeouts, s.limit = 0, 64
 	s.timer = x.env.SetTimer(1, timerSync, 0)
 }
 
@@ -52,6 +55,9 @@ func (x *Replica) onSyncTime() {
 	s, instance := &x.syncing, x.behind()
 	if s.timer = 0; instance == 0 {
 		return
+	}
+	if s.timeouts++; s.timeouts >= s.limit {
+		s.fetching, s.limit = false, 2*s.limit
 	}
 	if !s.fetching && !x.barrier.up {
 		x.commander.Submit(commandSync, instance, nil, nil)
@@ -112,6 +118,7 @@ func (x *Replica) join(m *syncPoint, bodies []protocols.Request) {
 	}
 	x.begun, x.initIndex, x.begunAt = m.Begun, 0, longAgo // the other replicas enforce the hold time
 	clear(x.answers)
+	clear(x.peers)
 	x.finalize()
 	x.summarize()
 	x.announce()
@@ -119,8 +126,18 @@ func (x *Replica) join(m *syncPoint, bodies []protocols.Request) {
 }
 
 // pruneBackup discards the older history of an adaptive Backup. The rest serves replicas that start it a little late.
+// It keeps more until a quorum has caught up, because joining needs f+1 correct replicas that have the history.
 func (x *Replica) pruneBackup() {
 	keep := min(x.opt.historyMax/2, 16*x.opt.interval)
+	current := 1
+	for i := range x.peers {
+		if x.peers[i].agrees+keep+x.opt.interval >= x.lh.len() && x.peers[i].agrees > 0 {
+			current++
+		}
+	}
+	if current < x.cfg.N-x.cfg.F {
+		keep *= 16
+	}
 	if x.lh.len() > keep && x.lh.cut(x.lh.len()-keep) > 0 && x.lh.marks[0].known {
 		x.notary.Release(x.lh.marks[0].index)
 	}

@@ -59,10 +59,11 @@ func (x *Replica) onCheckpoint(from protocols.NodeID, m *Checkpoint) {
 	if m.Instance != x.number || x.stopped || m.Mark.Position%x.opt.interval != 0 {
 		return
 	}
+	p := &x.peers[from]
 	if x.kindOf(x.number).Final {
+		p.agrees = max(p.agrees, m.Mark.Position) // see pruneBackup
 		return
 	}
-	p := &x.peers[from]
 	p.stable = max(p.stable, m.Stable)
 	switch own := x.lh.markAt(m.Mark.Position); {
 	case own != nil && own.Mark == m.Mark:

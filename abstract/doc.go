@@ -52,8 +52,9 @@
 //
 // Handover. A replica that stops an instance sends its ABORT to the others, which stop as well. If a Backup follows, a
 // replica with 2f+1 ABORTs submits them to its total order (BEGIN). If a fast instance follows, replica 0 waits for the
-// ABORTs of all replicas and distributes one proof. A replica that gets none in time skips that instance (decision 4).
-// Proofs and their extraction are the paper's, so timing cannot affect safety.
+// ABORTs of all replicas and distributes one proof. A replica that gets none in time skips that instance (decision 4),
+// or after a Backup, whose proofs are equivalent, uses its own. Proofs and their extraction are the paper's, so
+// timing cannot affect safety.
 //
 // End of a Backup. While a Backup executes requests, each replica periodically signs READY with its position. It starts
 // after a hold time of 8 delta, which doubles with each Backup up to three times client_timeout_max, and is reset by a

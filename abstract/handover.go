@@ -133,6 +133,9 @@ func (x *Replica) handOver() {
 		x.env.Multicast(x.cfg.Replicas, &Here{Instance: next, Init: proof})
 		x.open(proof)
 		return
+	case now >= h.due && x.kindOf(x.number).Final: // all proofs of a Backup yield the same history
+		x.open(x.proofOf(aborts))
+		return
 	case now >= h.due || x.aborted(next):
 		x.skip(next, x.proofOf(aborts))
 		return
@@ -157,7 +160,7 @@ func (x *Replica) handoverDelay(aborts []*Abort) time.Duration {
 		turn := slices.IndexFunc(aborts, func(a *Abort) bool { return a.Replica == x.env.Self() })
 		return time.Duration(turn) * x.handover.wait
 	case x.kindOf(x.number).Final: // all replicas have just voted, but some may execute later than others
-		return 2 * (x.votePeriod() + exchange)
+		return x.votePeriod() + exchange
 	}
 	return 2 * (x.opt.resend + exchange)
 }

@@ -156,7 +156,7 @@ func (x *Replica) Begins(instance uint64, proof []Abort) bool {
 // replica abstains from the rest of that instance and recovers the history from the proof of the next one. With adaptive
 // switching it fetches the history of the running instance instead.
 func (x *Replica) Lose(instance uint64) {
-	if x.number == instance && x.stopped {
+	if instance == 0 || !x.kindOf(instance).Final || x.number == instance && x.stopped {
 		return
 	}
 	if a := x.adoption; a != nil && a.instance <= instance { // its completion would reopen the instance

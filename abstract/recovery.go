@@ -269,5 +269,8 @@ func (x *Replica) onAnswer(from protocols.NodeID, m *Here) {
 	}
 	x.barrier = barrier{barred: latest + 1}
 	x.log(&LostRecord{Barred: x.barrier.barred})
+	if x.adaptive() && x.number == 0 && latest == 1 {
+		x.Lose(1) // if that is a Backup, no command in the order starts it
+	}
 	x.release()
 }

@@ -147,7 +147,7 @@ func newReplica(c *protocols.Config, kinds []Kind) *Replica {
 		}
 	}
 	x.pins, x.handover.aborts = make([]*pinned, c.N), make([]*Abort, c.N)
-	x.readiness = readiness{served: longAgo, contended: longAgo, votes: make([]ready, c.N)}
+	x.readiness = readiness{served: longAgo, contended: longAgo, votes: make([]ready, c.N), arrived: make([]protocols.Time, c.N)}
 	x.syncing = syncing{points: make([]protocols.Digest, c.N), answered: make([]protocols.Time, c.N)}
 	return x
 }

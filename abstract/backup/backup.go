@@ -230,15 +230,15 @@ func (b *instance) ordered(o *order) {
 		// the last instance that began, if this replica was not in it.
 		if next = o.version - uint64(len(o.asks)) + 1; p.instance > b.x.Number() && p.by >= next {
 			next = p.by
-		} else if p.instance >= b.x.Number() {
-			b.x.Lose(p.instance)
+		} else if last := max(p.instance, 1); last >= b.x.Number() { // instance 1 starts without a proof
+			b.x.Lose(last)
 		}
 	}
 	for ; next <= o.version; next++ {
 		a := o.at(next)
 		m, whole := decode(a.op) // of no instance if it is bad
 		if known := true; !whole && b.table != nil {
-			if m, known = o.joined(next); !known && m.Instance == max(a.instance, 1) && m.Instance == b.x.Number() {
+			if m, known = o.joined(next); !known && m.Instance == b.x.Number() {
 				b.x.Lose(m.Instance)
 			}
 		}

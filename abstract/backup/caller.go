@@ -31,7 +31,8 @@ func newCaller(c *abstract.Client, inner *protocols.Entry) *caller {
 // Start implements abstract.Caller.
 func (b *caller) Start(env protocols.Env, boot protocols.Boot) {
 	// A client that resumes at an offset must pass its earlier inner timestamps, of which a request may have used several.
-	boot.Offset = mergesReplies | boot.Offset<<2
+	// Hosts use offsets below 1<<30.
+	boot.Offset = mergesReplies | boot.Offset<<1
 	b.env, b.id = env.Sub(abstract.InnerPath), boot.Timestamp()
 	b.inner.Start(quiet{Env: b.env, done: b.completed}, boot)
 }

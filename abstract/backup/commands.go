@@ -39,9 +39,6 @@ func (b *instance) Submit(command, instance uint64, payload []byte, init []abstr
 	if b.order != nil {
 		version = b.order.version
 	}
-	if len(op) > protocols.MaxOperation {
-		return
-	}
 	if version != s.version || !bytes.Equal(op, s.op) {
 		// The order grows with each ordered command, so its length gives a new timestamp even after a disk loss.
 		s.op, s.version, s.timestamp = op, version, max(s.timestamp, version<<16)+1

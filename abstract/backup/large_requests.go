@@ -21,8 +21,12 @@ const (
 // split returns the operations of the inner protocol that carry a request.
 func split(a Ask) [][]byte {
 	op := encode(&a)
-	if len(op) <= protocols.MaxOperation || len(a.Init) > 0 {
+	if len(op) <= protocols.MaxOperation || len(a.Op) <= protocols.MaxOperation/2 {
 		return [][]byte{op}
+	}
+	if len(a.Init) > 0 { // another node has to start the Backup
+		a.Init = nil
+		return split(a)
 	}
 	head := Ask{Timestamp: a.Timestamp, Op: a.Op[:headSize]}
 	a.Op = a.Op[headSize:]
