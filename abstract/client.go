@@ -76,7 +76,8 @@ type Client struct {
 	probing   bool
 	missing   bool // the replica that orders has reported that it lacks the request
 	probed    bool // in the current round of retry
-	unheard   bool // at most f replicas answered a probe of this call in time
+	postponed bool // a round of this call was extended
+	unheard   int  // probes of this call that at most f replicas answered
 	timer     protocols.TimerID
 	wait      time.Duration // until the first PANIC, and then between two
 	latencies latencies

@@ -15,9 +15,9 @@ const (
 	margin = 4
 	// maxStretch bounds, in multiples of client_timeout_max, a wait that follows from measured latency.
 	maxStretch = 8
-	// unheardWaits is how many times longer a client waits if its probe is not answered. Replicas of an older release
-	// answer none.
-	unheardWaits = 6
+	// A client whose probe is not answered first waits unheardWaits times longer, and then probes in maxUnheard more
+	// rounds. Replicas of an older release answer no probe.
+	unheardWaits, maxUnheard = 6, 2
 	// bytesPerTimeout is the size of an operation that delta allows for. A larger one, such as a gateway's batch, takes
 	// longer to send to all replicas and to verify, and gets one more timeout for each multiple.
 	bytesPerTimeout = 32 << 10
@@ -177,7 +177,7 @@ func (c *Client) startProbing() {
 		Replicas: c.cfg.Replicas, Timeout: resend, Max: max(c.bound(), c.wait), Need: need, Timer: timerResend,
 	})
 	c.retry.Start(c.current.Timestamp, to, 0)
-	c.probing, c.probed, c.missing, c.unheard = true, false, false, false
+	c.probing, c.probed, c.missing, c.postponed, c.unheard = true, false, false, false, 0
 }
 
 // disarm cancels the timers of the open request.
@@ -240,9 +240,9 @@ func (c *Client) onResendTime(t protocols.Timer) {
 	if !c.probing {
 		return
 	}
-	if c.timer = 0; c.probed && c.latencies.timestamp != 0 && !c.unheard {
+	if c.timer = 0; c.probed && c.latencies.timestamp != 0 && !c.postponed {
 		// The network is slower than the timeout, and further probes would only queue behind this one.
-		c.unheard, c.timer = true, c.env.SetTimer(min(unheardWaits*c.env.Now().Sub(c.called), 2*c.bound()), timerResend, t.Arg)
+		c.postponed, c.timer = true, c.env.SetTimer(min(unheardWaits*c.env.Now().Sub(c.called), 2*c.bound()), timerResend, t.Arg)
 		return
 	}
 	to, now := c.retry.OnTimeout(t, c.cfg.Replicas), c.env.Now()
@@ -255,6 +255,8 @@ func (c *Client) onResendTime(t protocols.Timer) {
 	resend, giveUp := c.timeouts()
 	switch waited := now.Sub(c.called); {
 	case len(to) == 0 || waited < (margin-1)*c.expected():
+	case c.latencies.timestamp != 0 && c.unheard < maxUnheard:
+		c.unheard++
 	default:
 		c.disarm()
 		if len(to) == c.cfg.N { // no copy is queued

@@ -37,7 +37,7 @@ func TestLoadIsOver(t *testing.T) {
 	s.Window.Measure = strict.Duration(time.Second)
 	total := protocols.Time(s.Window.Total())
 	env, asks := &clock{now: 100}, &idler{}
-	l := (&drive{s: s, hosts: hosts{{}}, meter: contention.NewMeter(nil, 0, total)}).newClients(asks, protocols.FirstClient, nil)
+	l := (&drive{s: s, hosts: hosts{{}}, watch: new(watch), meter: contention.NewMeter(nil, 0, total)}).newClients(asks, protocols.FirstClient, nil)
 	l.Start(env, 1)
 	require.False(t, l.over(total), "nothing is open, and its clients may ask")
 	asks.Invoke(0, 1, nil)

@@ -102,12 +102,17 @@ func TestFollowersGetAStateFromAnIdleLedger(t *testing.T) {
 	for protocol, seed := range map[string]int64{"xpaxos": 130, "pbft": 146} {
 		sp, err := NewSpace(simCatalog(), protocol, followersStrategy)
 		require.NoError(t, err)
-		s := sp.Draw(seed).Scenario
-		require.NoError(t, s.Resolve(sp.catalog))
-		x := &simulation{s: s, progress: newProgress(s)}
-		require.NoError(t, x.build(NewSimulator(sp.catalog)))
-		requireFollowing(t, x)
-		require.NotZero(t, x.statusOf(scenario.FirstMember).Transfers, protocol)
+		for i := int64(0); ; i++ { // whether the blocks are lost also depends on message timing
+			require.Less(t, i, int64(50), "%s: no run needed a state transfer", protocol)
+			s := sp.Draw(seed).Scenario
+			s.Seed += i
+			require.NoError(t, s.Resolve(sp.catalog))
+			x := &simulation{s: s, progress: newProgress(s)}
+			require.NoError(t, x.build(NewSimulator(sp.catalog)))
+			if requireFollowing(t, x); x.statusOf(scenario.FirstMember).Transfers > 0 {
+				break
+			}
+		}
 	}
 }
 
