@@ -21,8 +21,8 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	if stalled {
 		x.detectCrash(client, time.Duration(m.Waited))
 	}
-	// A probe names no instance. A client that has not been served in this one may have slept through its start.
-	if _, served := x.answers[client]; !served && x.number > 1 && !x.stopped && (stalled || x.kindOf(x.number).Final) {
+	// A probe names no instance. A client that has not been served in this Backup may have slept through its start.
+	if _, served := x.answers[client]; !served && x.number > 1 && !x.stopped && x.kindOf(x.number).Final {
 		x.redirect(client)
 	}
 	x.env.Send(client, &probe.Busy{Timestamp: m.Timestamp, Round: m.Round, Held: held, Stalled: stalled})

@@ -185,8 +185,8 @@
 //     can start a Backup, so there the replica just adopts the init history, and hands out the proof in place of an
 //     ABORT. Replicas of older releases ignore this PANIC; among them, recovery needs client requests.
 //  24. A device that slept may send its request to the crashed head of an old instance. Replicas therefore answer the
-//     PROBE of a client that the current instance has not served with HERE, unless a fast instance makes progress, in
-//     which case its head is up. BUSY reports a request as held only if it is queued or in the history.
+//     PROBE of a client that the current Backup has not served with HERE. In a fast instance, the head is up and
+//     answers the request itself. BUSY reports a request as held only if it is queued or in the history.
 //
 // Not implemented: throughput monitoring by replicas (see package raliph) and read-only requests. Requests are executed
 // on the lane that orders them.

@@ -384,7 +384,7 @@ func TestFloodOfOneProcess(t *testing.T) {
 }
 
 func FuzzReadHello(f *testing.F) {
-	x := hello{versions: Versions{4, 5}, class: 1, cluster: 7, schemas: []uint64{8, 9}, first: protocols.FirstClient, count: 9, life: 10, nonce: 11, refusal: "no"}
+	x := hello{versions: Versions{3, 4}, class: 1, cluster: 7, schemas: []uint64{8, 9}, first: protocols.FirstClient, count: 9, life: 10, nonce: 11, refusal: "no"}
 	f.Add(x.append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		x, former, err := readHello(bytes.NewReader(b))
