@@ -52,6 +52,12 @@ func (*recorder) SetTimer(time.Duration, uint32, uint64) protocols.TimerID { ret
 func (*recorder) CancelTimer(protocols.TimerID)                            {}
 func (*recorder) Emit(protocols.Event)                                     {}
 
+func (r *recorder) NewState() protocols.State { return protocols.NewState(r.Env) }
+func (r *recorder) Points() *protocols.Points { return protocols.PointsOf(r.Env) }
+func (r *recorder) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(r.Env, to)
+}
+
 // Admit corrects the host's verdicts on the parts that proxies have authenticated. If the message is a request of the
 // sender's own proxy, it returns an envelope from that proxy.
 func Admit(
