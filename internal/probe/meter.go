@@ -95,6 +95,8 @@ func (m *Meter) Measure() {
 	case unanswered && now < m.retryAt:
 	case unanswered || age >= pauseTrips*max(m.trip, m.cfg.Min) || m.padding() > 2*len(m.last.Padding):
 		m.send()
+	case m.trip > 0 && age >= m.trip && 2*m.padding() < len(m.last.Padding): // the estimate is for much larger requests
+		m.send()
 	}
 }
 

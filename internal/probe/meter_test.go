@@ -67,6 +67,16 @@ func TestMeterEstimate(t *testing.T) {
 		{"a lost reply", func(m *metered) { m.reply(ms, 1, 1); m.reply(s, 1); m.Measure(); m.reply(ms, 2, 2) }, 0},
 		{"the ECHO is still queued", func(m *metered) { m.reply(s, 1); m.delay = s; m.Measure() }, s},
 		{"a backlog of proposals", func(m *metered) { m.reply(ms, 1, 1, 2); m.reply(9*s, 1); m.delay = s; m.Measure() }, 0},
+		{"requests have become smaller", func(m *metered) {
+			m.NoteRequest(maxPadding)
+			m.reply(s, 1, 1, 2)
+			m.reply(s, 2, 1, 2)
+			for range 8 {
+				m.NoteRequest(1)
+			}
+			m.Measure()
+			m.reply(ms, 3, 1, 2)
+		}, 0},
 		{"f reports", func(m *metered) { report(m, uint64(s), 3, 3) }, 0},
 		{"f+1 reports", func(m *metered) { report(m, math.MaxInt64, 3); report(m, uint64(s), 2) }, s},
 		{"reports above the bound", func(m *metered) { report(m, math.MaxInt64, 2, 3) }, time.Minute},
