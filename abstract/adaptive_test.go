@@ -193,3 +193,17 @@ func TestAdaptiveFailoverCostsAClientOneProbe(t *testing.T) {
 	w.finish(t, time.Minute)
 	require.Equal(t, map[protocols.Tag]int{probe.TagProbe: 1, protocols.TagRequest: 1}, sent)
 }
+
+func TestAdaptiveSwitchCompletesSoonAfterAPartitionHeals(t *testing.T) {
+	const heals = 14 * time.Second
+	partition := func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if to.IsReplica() && to/2 != env.Self()/2 && time.Duration(env.Now()) < heals {
+			return nil
+		}
+		return m
+	}
+	taps := actors{0: hook(partition), 1: hook(partition), 2: hook(partition), 3: hook(partition)}
+	w := newWorld(t, setup{Entry: chainBackup(), Clients: 2, PerClient: 1, Taps: taps})
+	w.finish(t, time.Minute)
+	require.Less(t, w.slowest(-1), heals+time.Second/2)
+}

@@ -35,6 +35,7 @@ type handover struct {
 
 	instance uint64         // whose ABORT this replica has sent
 	sent     protocols.Time // when it first did
+	asked    protocols.Time // when it last requested the missing ones
 	proven   bool           // 2f+1 ABORTs have arrived
 	due      protocols.Time // of the next retransmission, or of skipping the next instance
 	wait     time.Duration  // between retransmissions
@@ -105,10 +106,11 @@ func (x *Replica) handOver() {
 		return
 	}
 	h, now := &x.handover, x.env.Now()
+	firstWait := 4 * x.opt.resend * time.Duration(1+len(own.History.Entries)/moreEntries)
 	if h.instance != x.number {
 		h.aborts[x.env.Self()] = x.signed(own)
 		h.instance, h.sent, h.proven, h.due = x.number, now, false, now
-		h.wait = 4 * x.opt.resend * time.Duration(1+len(own.History.Entries)/moreEntries)
+		h.wait = firstWait
 	}
 	aborts, next := h.abortsOf(x.number), x.number+1
 	enough := len(aborts) >= x.proofs.size(x.cfg.F)
@@ -120,10 +122,19 @@ func (x *Replica) handOver() {
 	}
 	x.detector.clients = nil
 	if enough && !h.proven {
+		h.wait = min(h.wait, 2*firstWait)
 		h.proven, h.due = true, now.Add(x.handoverDelay(aborts)+1)
 	}
 	switch {
-	case !enough:
+	case !enough: // retransmissions back off, so a small message finds out when a partition has healed
+		if now.Sub(h.sent) >= firstWait && now.Sub(h.asked) >= x.opt.resend && !x.congested(h.asked) {
+			h.asked = now
+			x.env.Multicast(slices.DeleteFunc(slices.Clone(x.cfg.Replicas), func(id protocols.NodeID) bool {
+				return slices.Contains(aborts, h.aborts[id])
+			}), &Panic{Instance: x.number})
+		}
+		x.scheduleHandover(x.opt.resend)
+		return
 	case x.kindOf(next).Final:
 		if now >= h.due {
 			x.retransmit(func() { x.commander.Submit(commandBegin, next, nil, x.proofOf(aborts)) })

@@ -20,6 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
 // A backup is taken under load, which does not notice it. A new cluster has the data, and goes on with them. Neither takes the data of
@@ -192,6 +193,29 @@ func TestBackupByLaterMembers(t *testing.T) {
 	require.NoError(t, err)
 	next.up(t, program)
 	next.used(t)
+}
+
+func TestRestoreKeepsTheUpgradedSwitchingRule(t *testing.T) {
+	testenv.Campaign(t)
+	if testing.Short() {
+		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
+	}
+	c := newCluster(t, "never", "protocol=chain", "timing=fixed", "clients=4", "window={warmup: 0s, measure: 200ms, cooldown: 0s}")
+	require.NotContains(t, c.Resolved().Options.Set, "switching")
+	c.up(t, daemon(t))
+	upgrade, _, err := c.Step(nil, nil, -1)
+	require.NoError(t, err)
+	upgrade.Version, upgrade.Settings = epoch.MaxVersion(), []epoch.Setting{{Name: "switching", Value: 1}}
+	require.NoError(t, c.Change(t.Context(), upgrade, quiet(), nil))
+	c.used(t)
+	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
+	_, err = c.Backup(t.Context(), file, BackupOptions{Logger: quiet()})
+	require.NoError(t, err)
+	_, err = Restore(file, dir, run.Catalog(), RestoreOptions{Anchor: c.Anchor(), Host: "127.0.0.1", Fsync: "never", Log: "info", Now: time.Now()})
+	require.NoError(t, err)
+	next, err := Open(dir, run.Catalog())
+	require.NoError(t, err)
+	require.Equal(t, "adaptive", next.Resolved().Options.Set["switching"])
 }
 
 func TestLocalStateReportsDiskErrors(t *testing.T) {

@@ -158,11 +158,24 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 	return b, nil
 }
 
+// upgradedOptions returns the protocol options that upgrades have set up to a record, as scenario overrides.
+func (c *Cluster) upgradedOptions(last *epoch.Record) (set []string) {
+	if c.CertifiesBlocks(last) && !c.CertifiesBlocks(c.Founding()) {
+		set = asOptions(portalBlocks)
+	}
+	for _, o := range c.Resolved().Entry().Options {
+		if value, ok := last.Setting(o.Name); ok && o.Legacy != "" {
+			set = append(set, "options."+o.Name+"="+o.Format(value))
+		}
+	}
+	return set
+}
+
 // succeed makes the cluster that follows on c, whose state is x in the epoch of a record.
 func (c *Cluster) succeed(dir string, catalog *scenario.Catalog, last *epoch.Record, x *smr.Executor, o RestoreOptions) error {
 	s, _, err := c.shaped(catalog)
-	if err == nil && c.CertifiesBlocks(last) && !c.CertifiesBlocks(c.Founding()) {
-		if s, err = s.Clone(asOptions(portalBlocks)...); err == nil {
+	if set := c.upgradedOptions(last); err == nil && len(set) > 0 {
+		if s, err = s.Clone(set...); err == nil {
 			err = s.Resolve(catalog)
 		}
 	}

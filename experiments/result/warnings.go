@@ -78,7 +78,7 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 // warnOfWindow warns if the measured window misses a fault, or covers only the start of a closed loop.
 func (r *Result) warnOfWindow(s *scenario.Scenario) {
 	missed := func(f scenario.Fault) bool {
-		return f.On == nil && f.At > 0 && (f.At+f.For).Std() < s.Window.Start()
+		return f.On == nil && f.At > 0 && f.At.Std() < s.Window.Start()
 	}
 	if slices.ContainsFunc(s.Faults, missed) {
 		r.Warnings = append(r.Warnings, "a fault occurs before the measured window, which begins at "+s.Window.Warmup.String()+
