@@ -144,7 +144,7 @@ runs:
     matrix:
       protocol: [pbft, quorum, chain, aliph, rbft, xpaxos]
       variant:
-        t1-f1: {topology: t1-site, workload.rate: 2300/s, faults: [{kind: crash, at: 3s, nodes: [0]}]}
+        t1-f1: {topology: t1-site, workload.rate: 2300/s, window.measure: 22s, faults: [{kind: crash, at: 3s, nodes: [0]}]}
         t1-f2: {topology: t1-site, workload.rate: 2100/s, f: 2, faults: [{kind: crash, at: 3s, nodes: [0, 1]}]}
         lan-f1: {workload.rate: 2300/s, faults: [{kind: crash, at: 3s, nodes: [0]}]}
         lan-f2: {workload.rate: 2150/s, f: 2, faults: [{kind: crash, at: 3s, nodes: [0, 1]}]}
@@ -208,11 +208,13 @@ auto: {cap: 1h} # peak_tput at any latency
 profiles:
   quick: # six protocols at the smaller size, and two more with a dead replica
     exclude:
-      - {protocol: [aardvark, chain], costs: [pi4, topology]}
+      - {protocol: [aardvark, chain], run: ["", open, thin, spike-peak, spike, market, channel, channel-open]}
       - {protocol: [rbft, aliph, azyzzyva, zlight, jolteon, kauri, tendermint, simplex, minimmit, bullshark, spinning, prime]}
       - {protocol: [xpaxos, etcd-raft], variant: replica 3}
       - {f: 5}
-      - {run: [failover, failover-busy, failover-limit, failover-peak, degraded, contention, failback]}
+      - {run: [failover-busy, failover-limit]}
+      - {run: [failover, failover-peak, degraded, contention, failback], topology: [t1-site, lan]}
+      - {f: 2}
   full:
     exclude:
       - {protocol: [xpaxos, etcd-raft], variant: [replica 3, replicas 5 and 6]}
@@ -258,6 +260,9 @@ figures:
   - {kind: claims, name: thin-measured, claims: [thin-measured], by: workload.request_bytes, order: [128B, 1kB], panel_by: topology, width: 240mm, height: 170mm, y_label: "Measured / long timeouts", title: "Throughput on low-bandwidth links without a known topology, relative to very long timeouts"}
   - {kind: claims, name: spike, where: {run: spike}, claims: [spike, spike-quorum], width: 240mm, y_label: "Time needed / recovery time", title: "Recovery from a 10 s spike at 10 times the peak: time to drain the backlog at the peak rate, divided by the time until latency returns to normal"}
   - {kind: claims, name: dead, where: {run: dead}, claims: [dead, dead-backup, dead-r-aliph], by: variant, width: 240mm, y_label: "Share of the fault-free rate", title: "Throughput with one crashed replica, relative to the fault-free rate (for compositions, the fault-free rate of their Backup)"}
+  - {kind: claims, name: failover, where: {run: [failover, failover-busy]}, claims: [failover-outage, failover-outage-xpaxos], by: variant, panel_by: topology, width: 240mm, height: 170mm, y_label: "Outage / PBFT's outage", title: "Time until service resumes after a leader crash, relative to PBFT"}
+  - {kind: claims, name: degraded, where: {run: [failover-peak, degraded, contention]}, claims: [failover-goodput, degraded, contention], by: run, panel_by: topology, width: 240mm, y_label: "Share of PBFT's goodput", title: "Goodput of compositions in their Backup, relative to PBFT"}
+  - {kind: bars, name: failback, where: {run: failback}, by: topology, y: latency_p50, title: "Median latency of Chain 30 s after its replicas restart"}
 claims:
   - id: overload
     text: with 8,192 clients every protocol keeps 85 % of its peak
