@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
@@ -162,7 +163,7 @@ func TestExamplesInTheDocumentationWork(t *testing.T) {
 		cmd := exec.Command(edgebft, args...)
 		cmd.Dir = dir
 		out, err := cmd.CombinedOutput()
-		require.NoError(t, err, "%s (%v): %s", call, args, out)
+		assert.NoError(t, err, "%s (%v): %s", call, args, out)
 		return string(out)
 	}
 	text := `suite: %s
