@@ -130,6 +130,7 @@ func listedIn(path string, all []*mutant) ([]*mutant, error) {
 		return nil, err
 	}
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(line, "#") })
 	all = slices.DeleteFunc(all, func(m *mutant) bool { return !slices.Contains(lines, m.dir+"\t"+m.key) })
 	if 2*len(all) < len(lines) {
 		return nil, fmt.Errorf("%s: only %d of %d mutants exist; update the file", path, len(all), len(lines))
