@@ -163,6 +163,7 @@ type tappedEnv struct {
 func (e tappedEnv) Sub(label string) protocols.Env { return tappedEnv{e.Env.Sub(label), e.tap} }
 func (e tappedEnv) Points() *protocols.Points      { return protocols.PointsOf(e.Env) }
 
+func (e tappedEnv) NewState() protocols.State { return protocols.NewState(e.Env) }
 func (e tappedEnv) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(e.Env, to)
 }
