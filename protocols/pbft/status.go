@@ -413,10 +413,10 @@ func (o *Orderer) countClaims() {
 
 // resendVotes sends this replica's part in the slots that the peer lacks.
 func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
-	// The peer chooses Delivered. Clamping it to the window keeps the loop from overflowing.
+	// The peer chooses Delivered. The loop counts slots, so that it also ends at the largest sequence numbers.
 	low, queued := min(max(m.Delivered, o.h), o.h+uint64(o.cfg.Window)), protocols.QueueDelay(o.env, to)
 	room := max(o.cfg.BatchBytes, 1<<16) // for the batches in one answer
-	for seq := low + 1; seq <= low+resendSlots; seq++ {
+	for seq := low + 1; seq-low <= resendSlots; seq++ {
 		s := o.peekInWindow(seq)
 		if s == nil || !s.accepted {
 			continue
