@@ -43,6 +43,10 @@ type Result struct {
 	TimedOut      int64   `json:"timed_out" doc:"requests of the window without a result in time"`
 	Classes       []Class `json:"classes" doc:"results by class of operation"`
 
+	// LatencyBreakdownMS and Bottleneck are nil unless the scenario's key explain asks for them.
+	LatencyBreakdownMS *LatencyBreakdown `json:"latency_breakdown_ms,omitempty" doc:"parts of the mean latency along the critical path; with explain"`
+	Bottleneck         *Bottleneck       `json:"bottleneck,omitempty" doc:"reruns with each resource doubled, and the bottleneck that they confirm; with explain: bottleneck"`
+
 	// Outcomes is empty for a workload that defines none, such as micro.
 	Outcomes []WorkloadOutcome `json:"outcomes,omitempty" doc:"useful work that the workload completed in the window, such as auctions settled"`
 
@@ -290,7 +294,7 @@ type Validity struct {
 	// thousandths; -1 is unknown.
 	BottleneckPermille int `json:"bottleneck_permille" doc:"utilisation of the busiest lane, host, disk or link of a replica, or of a shared channel; -1 is unknown"`
 	// Bottleneck is empty where BottleneckPermille is unknown.
-	Bottleneck string `json:"bottleneck,omitempty" doc:"the resource that bottleneck_permille describes: core (one single-threaded lane), cpu (all cores of a host), disk, uplink, downlink, bus (to the Wi-Fi radio) or channel (shared)"`
+	Bottleneck string `json:"bottleneck,omitempty" doc:"the busiest resource, which need not be the limit (see the top-level key bottleneck): core (one single-threaded lane), cpu (all cores of a host), disk, uplink, downlink, bus (to the Wi-Fi radio) or channel (shared)"`
 	// GeneratorLimited does not make a run invalid.
 	GeneratorLimited bool `json:"generator_limited,omitempty" doc:"the workload left clients of a closed loop idle, so the throughput is a limit of the generator and not of the protocol"`
 	// Throttled: a host was throttled or shifted its frequency.

@@ -64,6 +64,8 @@ func checkMode(s *scenario.Scenario, fail func(path, format string, args ...any)
 		return fail("client_hosts", "with gateways or Byzantine clients each client host has its own connections, and each Byzantine client counts as a host; mode local allows at most %d, not %d: use fewer, or write mode: sim", setup.MaxApart, len(s.Spread()))
 	case s.Trace.Record != "none":
 		return fail("trace.record", "real processes record no trace; leave it out, or write mode: sim")
+	case s.Explain != "":
+		return fail("explain", "critical paths and reruns need the simulator; leave explain out, or write mode: sim")
 	case s.Trace.Requests:
 		return fail("trace.requests", "requests are recorded one by one in mode: sim only; latency.hlog has their distribution")
 	case len(s.Points) > 0:

@@ -26,6 +26,12 @@ const (
 	Cluster = "cluster"
 )
 
+// Values of Scenario.Explain.
+const (
+	ExplainLatency    = "latency"
+	ExplainBottleneck = "bottleneck"
+)
+
 // Scenario describes one run.
 type Scenario struct {
 	Schema int    `key:"schema" min:"1" max:"1" doc:"version of this file format"`
@@ -87,6 +93,8 @@ type Scenario struct {
 	Seed   int64  `key:"seed" min:"0" doc:"seed of all random choices"`
 	Trace  Trace  `key:"trace" doc:"data to record in addition to the summary"`
 	Checks Checks `key:"checks" doc:"checks performed during the run"`
+
+	Explain string `key:"explain" later:"1" enum:"latency,bottleneck" doc:"split the mean latency along the critical path (latency), or also rerun with each resource doubled (bottleneck); neither if left out; simulator only"`
 
 	// TopologyFile and CostsFile hold the content when Topology and Costs name
 	// files.

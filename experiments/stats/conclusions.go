@@ -12,12 +12,12 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// nearSaturation is the utilisation, in thousandths, from which a resource counts as the limit.
+// nearSaturation is the utilisation, in thousandths, from which a resource counts as saturated.
 const nearSaturation = 800
 
 // resources describes the values of result.Validity.Bottleneck.
 var resources = map[string]string{
-	"core": "one core of a replica", "cpu": "all cores of a replica", "disk": "a replica's disk",
+	"core": "one core of a replica", "cpu": "a replica's CPU", "disk": "a replica's disk",
 	"uplink": "a replica's uplink", "downlink": "a replica's downlink", "bus": "a replica's Wi-Fi bus",
 	"channel": "the shared channel",
 }
@@ -172,10 +172,11 @@ func limits(peaks []entry) string {
 	if len(parts) == 0 {
 		return ""
 	}
-	return "Limit at the peak: " + strings.Join(parts, "; ") + "."
+	return "At the peak: " + strings.Join(parts, "; ") + "."
 }
 
-// limit returns what limits a peak, and the utilisation behind that verdict. The cause is "" if it is unknown.
+// limit returns a clause on what limits a peak, and the evidence for it. Only a rerun establishes a bottleneck;
+// utilisation shows which resource is busiest. The cause is "" if neither is known.
 func (m *measurement) limit() (cause, detail string) {
 	runs := slices.SortedStableFunc(slices.Values(m.at.Records), func(a, b *store.Record) int {
 		return a.Result.Validity.BottleneckPermille - b.Result.Validity.BottleneckPermille
@@ -188,20 +189,23 @@ func (m *measurement) limit() (cause, detail string) {
 	switch {
 	case m.median == 0:
 		return "", ""
+	case r.Bottleneck != nil && r.Bottleneck.Resource != "" && len(r.Bottleneck.Reruns) > 0:
+		detail = fmt.Sprintf(" (%.2f times the goodput when doubled)", r.Bottleneck.Reruns[0].GoodputRatio.Float())
+		return "the bottleneck is the " + strings.Replace(r.Bottleneck.Resource, "cpu", "CPU", 1), detail
 	case v.BottleneckPermille >= nearSaturation && m.at.othersPermille() > busyPermille:
-		return "the cores of a machine that other processes kept busy", ""
+		return "other processes kept the machine busy", ""
 	case v.BottleneckPermille >= nearSaturation && (!batches(v.Bottleneck) || !m.lowerBound):
-		cause = cmp.Or(resources[v.Bottleneck], "the busiest resource of a replica")
+		cause = cmp.Or(resources[v.Bottleneck], "a replica")
 		if r.Mode != scenario.Sim {
-			cause = "the cores of this machine"
+			cause = "the CPU of this machine"
 		}
-		return cause, fmt.Sprintf(" (%d %% busy)", min(v.BottleneckPermille/10, 100))
+		return cause + " is busiest", fmt.Sprintf(" (%d %% busy)", min(v.BottleneckPermille/10, 100))
 	case m.at.generatorLimited():
-		return "the load generator", detail
+		return "the load generator left clients idle", detail
 	case m.lowerBound:
-		return "the offered load", detail
+		return "goodput still rises with the offered load", detail
 	case v.BottleneckPermille >= 0:
-		return "round trips and waiting, with no replica near saturation,", detail
+		return "no replica is near saturation", detail
 	}
 	return "", ""
 }

@@ -215,6 +215,18 @@ func TestExhaustedResourceEndsARisingCurve(t *testing.T) {
 	}
 }
 
+func TestConclusionsNameOnlyAConfirmedBottleneck(t *testing.T) {
+	for resource, want := range map[string]string{
+		"":       "a replica's uplink is busiest for flat",
+		"window": "the bottleneck is the window for flat (1.50 times the goodput when doubled)",
+	} {
+		card := curvesCard(t, func(_ string, r *result.Result) {
+			r.Bottleneck = &result.Bottleneck{Resource: resource, Reruns: []result.Rerun{{GoodputRatio: 1.5e6}}}
+		})
+		require.Contains(t, strings.Join(card.Conclusions(), " "), want)
+	}
+}
+
 func TestQueueingEndsARisingCurve(t *testing.T) {
 	for latency, rising := range map[result.Millis]bool{24e6: true, 25e6: false} {
 		card := curvesCard(t, func(variant string, r *result.Result) {
@@ -243,8 +255,8 @@ func TestConclusionsFollowFromTheResults(t *testing.T) {
 		"Lowest median latency: rising (5.00 ms) leads, ahead of backup (9.00 ms, backup 98 %).",
 		"Peak goodput at the largest size (7 replicas, 5 for near): flat (500.0 ops/s) leads, ahead of near (at least 300.0 ops/s). " +
 			"The loads did not reach the peak of near and rising, so the order may change.",
-		"Limit at the peak: a replica's uplink for flat (97 % busy); round trips and waiting, with no replica near saturation, for " +
-			"near (busiest: disk 30 %) and backup (busiest: disk 30 %); the offered load for rising (busiest: disk 30 %).",
+		"At the peak: a replica's uplink is busiest for flat (97 % busy); no replica is near saturation for " +
+			"near (busiest: disk 30 %) and backup (busiest: disk 30 %); goodput still rises with the offered load for rising (busiest: disk 30 %).",
 	}, curvesCard(t, func(string, *result.Result) {}).Conclusions())
 
 	changed := curvesCard(t, func(variant string, r *result.Result) {
@@ -255,5 +267,5 @@ func TestConclusionsFollowFromTheResults(t *testing.T) {
 	}).Conclusions()
 	require.Contains(t, changed[0], "near (at least 960.0 ops/s)")
 	require.NotContains(t, changed[1], "rising", "a timeout is no latency")
-	require.Contains(t, changed[3], "the load generator for near")
+	require.Contains(t, changed[3], "the load generator left clients idle for near")
 }
