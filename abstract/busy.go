@@ -16,16 +16,37 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	if x.adaptive() && x.switching() {
 		x.redirect(client)
 	}
-	held := x.holds(k)
+	held := x.holds(k) && !x.needsRetransmission(k)
 	stalled := !x.inLine(client, m, held)
 	if stalled {
 		x.detectCrash(client, time.Duration(m.Waited))
 	}
-	// A probe names no instance. A client that has not been served in this Backup may have slept through its start.
-	if _, served := x.answers[client]; !served && x.number > 1 && !x.stopped && x.kindOf(x.number).Final {
+	if x.mayHaveMissedStart(k) {
 		x.redirect(client)
 	}
 	x.env.Send(client, &probe.Busy{Timestamp: m.Timestamp, Round: m.Round, Held: held, Stalled: stalled})
+}
+
+// mayHaveMissedStart reports whether a probing client may still be in an earlier instance; a probe names none. The
+// client may have slept through the start of a Backup, or its request may have moved on in the init history.
+func (x *Replica) mayHaveMissedStart(k protocols.RequestKey) bool {
+	if _, served := x.answers[k.Client]; served || x.number <= 1 || x.stopped {
+		return false
+	}
+	_, inherited := x.answerTo(k)
+	return x.kindOf(x.number).Final || inherited && x.adaptive()
+}
+
+// needsRetransmission reports whether an executed request gets no further reply unless its client sends it again. An
+// Instance that cannot repeat replies (Kind.Responds) reports this with an optional method.
+func (x *Replica) needsRetransmission(k protocols.RequestKey) bool {
+	if x.number == 0 || x.Stopped() || x.waiting.has(k) || protocols.QueueDelay(x.env, k.Client) > 0 {
+		return false
+	}
+	instance, ok := x.slot().(interface {
+		NeedsRetransmission(protocols.RequestKey) bool
+	})
+	return ok && x.exec.ExecutedAt(k) > 0 && instance.NeedsRetransmission(k)
 }
 
 // holds reports whether a request is queued or in the local history. The inner protocol reports on its own queue.
@@ -64,7 +85,7 @@ func (x *Replica) inLine(client protocols.NodeID, m *probe.Probe, held bool) boo
 	if !held && !kind.Final && (kind.Responds && !kind.Queues || x.batch != nil && x.env.Self() == 0) {
 		return false
 	}
-	return x.progress.Answer(x.env.Now(), m, x.opt.clientMost, true, false) != nil
+	return !x.needsRetransmission(k) && x.progress.Answer(x.env.Now(), m, x.opt.clientMost, true, false) != nil
 }
 
 // awaitsHistory reports whether a client is in the crowd of the current instance.

@@ -186,7 +186,9 @@
 //     ABORT. Replicas of older releases ignore this PANIC; among them, recovery needs client requests.
 //  24. A device that slept may send its request to the crashed head of an old instance. Replicas therefore answer the
 //     PROBE of a client that the current Backup has not served with HERE. In a fast instance, the head is up and
-//     answers the request itself. BUSY reports a request as held only if it is queued or in the history.
+//     answers the request itself, so HERE is sent only if the request is in the init history. BUSY reports a request as
+//     held only if it is queued or in the history. Chain cannot repeat a reply, so its head and tail report no
+//     progress for an executed request that the client must retransmit (Replica.needsRetransmission).
 //
 // Not implemented: throughput monitoring by replicas (see package raliph) and read-only requests. Requests are executed
 // on the lane that orders them.

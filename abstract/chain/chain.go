@@ -42,6 +42,8 @@ type instance struct {
 	batch   abstract.Batch // what the head will send next
 	lowLoad time.Duration
 	load    load
+	// repeated has each client's last timestamp that passed this replica without being executed again.
+	repeated map[protocols.NodeID]uint64
 }
 
 // load is what the low-load rule looks at: since when one client is the only one, and the
@@ -56,7 +58,16 @@ type load struct {
 // Begin implements abstract.Instance.
 func (c *instance) Begin(bool) {
 	c.batch.Reset()
-	c.load = load{client: protocols.Nobody}
+	c.load, c.repeated = load{client: protocols.Nobody}, make(map[protocols.NodeID]uint64)
+}
+
+// NeedsRetransmission reports whether the client of an executed request waits in vain: the tail has already sent RESP,
+// or the request is in the init history and the head has not received it in this instance.
+func (c *instance) NeedsRetransmission(k protocols.RequestKey) bool {
+	d, known, _ := c.x.Repeated(&protocols.Request{Client: k.Client, Timestamp: k.Timestamp})
+	passed := !known || d.Position > c.x.Begun() || c.repeated[k.Client] == k.Timestamp
+	self := int(c.x.Env().Self())
+	return self == c.n-1 && passed || self == 0 && !passed
 }
 
 // served notes whose request was ordered.
@@ -94,6 +105,7 @@ func (c *instance) Request(e *protocols.Envelope, m *abstract.Req) {
 	req := abstract.Req{Instance: m.Instance, Request: m.Request, Auth: m.Auth[protocols.MACSize:]}
 	if d, again, done := c.x.Repeated(&m.Request); done {
 		if again {
+			c.repeated[m.Request.Client] = m.Request.Timestamp
 			out := Chain{Instance: m.Instance, Position: d.Position, History: d.History, Again: true, Items: []Item{{Request: req}}}
 			if d.Position == c.x.Begun() && len(m.Init) > 0 { // perhaps nothing else tells the others with what it began
 				out.Init = c.x.Proof()
@@ -145,6 +157,7 @@ func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v p
 	}
 	if m.Again {
 		if d, again, _ := c.x.Repeated(&m.Items[0].Request.Request); again && d.Position == m.Position && d.History == m.History {
+			c.repeated[d.Request.Client] = d.Request.Timestamp
 			c.answer(&out.Items[0], &d, self)
 			c.forward(&out, digest, rest)
 		}

@@ -76,3 +76,11 @@ func (f *fast) Begin(recovered bool) {
 		f.x.Stop(abstract.Complete)
 	}
 }
+
+// NeedsRetransmission passes on the optional method of Chain.
+func (f *fast) NeedsRetransmission(k protocols.RequestKey) bool {
+	inner, ok := f.Instance.(interface {
+		NeedsRetransmission(protocols.RequestKey) bool
+	})
+	return ok && inner.NeedsRetransmission(k)
+}
