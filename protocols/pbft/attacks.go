@@ -317,7 +317,7 @@ func (t *traitor) falseLeave(a *adversary.Actor, m *ViewChange) *ViewChange {
 		v.Checkpoints = v.Checkpoints[:1]
 	}
 	style := r.IntN(4)
-	for seq := v.Stable + 1; seq <= v.Stable+uint64(t.window); seq++ {
+	for seq := v.Stable + 1; seq > v.Stable && seq <= v.Stable+uint64(t.window); seq++ {
 		p, prepared := preparedAt(m, seq)
 		known := t.slots[seq]
 		if !prepared && known == nil {

@@ -337,7 +337,7 @@ func (o *Orderer) moveWindow(seq uint64, d protocols.Digest) {
 	old := o.h
 	o.h, o.hDigest = seq, d
 	o.highest = max(o.highest, seq)
-	for n := old + 1; n <= old+uint64(o.cfg.Window) && n <= seq; n++ {
+	for n := old + 1; n > old && n <= old+uint64(o.cfg.Window) && n <= seq; n++ {
 		s := o.log.peek(n)
 		if s == nil {
 			continue

@@ -37,7 +37,7 @@ func decide(s []*ViewChange, quorum, weak, window int) (decision, bool) {
 		return d, false
 	}
 	end := 0
-	for n := d.stable + 1; n <= d.stable+uint64(window); n++ {
+	for n := d.stable + 1; n > d.stable && n <= d.stable+uint64(window); n++ {
 		c, prepared, ok := chooseSlot(s, n, quorum, weak)
 		if !ok {
 			return d, false

@@ -22,7 +22,7 @@ var seeds = flag.Int("seeds", 3000, "schedules in which exploration has to find 
 func TestPrioritiesFindMistakes(t *testing.T) {
 	within := map[string]int{
 		"pbft-few-commits": 10, "pbft-credulous": 400, "pbft-hasty": 10, "pbft-forgetful": 20, "pbft-two-votes": 200,
-		"pbft-few-checkpoints": 10, "pbft-hoarder": 100,
+		"pbft-few-checkpoints": 10, "pbft-hoarder": 600, // about one schedule in 100 shows the hoarder
 	}
 	for name, seeds := range within {
 		t.Run(name, func(t *testing.T) {

@@ -224,7 +224,7 @@ func (o *Orderer) Recheck() {
 		return
 	}
 	first, last := max(o.heldFrom, o.h+1), min(o.heldTo, o.h+o.log.window)
-	for seq := first; seq <= last; seq++ {
+	for seq, start := first, first; seq >= start && seq <= last; seq++ {
 		s := o.log.peek(seq)
 		if s != nil {
 			o.reconsider(s)

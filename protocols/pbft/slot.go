@@ -196,7 +196,7 @@ func (l *log) peek(seq uint64) *slot {
 
 // each calls f for every used slot in (low, low+window], ascending.
 func (l *log) each(low uint64, f func(s *slot)) {
-	for seq := low + 1; seq <= low+l.window; seq++ {
+	for seq := low + 1; seq > low && seq <= low+l.window; seq++ { // seq may wrap around
 		if s := l.peek(seq); s != nil {
 			f(s)
 		}

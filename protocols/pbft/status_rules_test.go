@@ -24,6 +24,19 @@ func TestStatusWithHugeSlotGetsNoVotes(t *testing.T) {
 	}
 }
 
+// A replica under the attack forge accepts any checkpoint. Its loops over slots must end, or the simulation hangs.
+func TestWindowAtTheLargestSequenceNumbers(t *testing.T) {
+	for _, room := range []uint64{resendSlots, uint64(newSolo(t, 3).o.cfg.Window)} {
+		r := newSolo(t, 3)
+		r.receive(propose(0, 1), 0)
+		r.o.moveWindow(math.MaxUint64-room, protocols.Digest{})
+		r.receive(&Status{Active: true}, 1)
+		require.False(t, hasSent[*Prepare](r))
+		r.o.log.each(r.o.h, func(s *slot) { t.Errorf("slot %d is outside the window", s.seq) })
+		r.o.moveWindow(math.MaxUint64, protocols.Digest{})
+	}
+}
+
 func TestStatusOfEarlierIncarnationIsIgnored(t *testing.T) {
 	r := newSolo(t, 3)
 	r.receive(propose(0, 1), 0)
