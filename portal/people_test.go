@@ -155,7 +155,7 @@ func TestAuctionsInBrowser(t *testing.T) {
 		portal.ServeHTTP(a, r)
 		out.Header().Set("Content-Type", "text/javascript")
 		fmt.Fprint(out, strings.Replace(a.Body.String(), brief, length, 1))
-		if !strings.Contains(a.Body.String(), brief) {
+		if r.Context().Err() == nil && !strings.Contains(a.Body.String(), brief) {
 			t.Error("a minute of the page cannot be made shorter")
 		}
 	})

@@ -109,6 +109,9 @@ func (s *Site) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	a := httptest.NewRecorder()
 	s.pages.ServeHTTP(a, r)
+	if r.Context().Err() != nil { // Look closes the browser with requests in flight, which a proxy reports as 502
+		return
+	}
 	if what := fmt.Sprintf("%d %s", a.Code, r.URL.Path); a.Code >= 400 && !slices.Contains(s.refused, what) {
 		s.mu.Lock()
 		s.failed = append(s.failed, what)
