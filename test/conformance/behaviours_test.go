@@ -48,12 +48,19 @@ var behaviours = []behaviour{
 	{"requests are executed once, however often they are sent", spec{hasty: true}, func(c *cluster) {
 		// The replicas hear the clients, and not the other way round: everything is executed, and everything is sent
 		// again. The partition comes first, because a client only probes a silent replica that has once answered a probe.
-		c.cut(c.everybody(), []protocols.NodeID{crowdFirst}, true)
-		c.begin(10)
-		c.pass(1200 * time.Millisecond)
-		c.heal()
-		c.all()
-		require.NotZero(c.t, c.crowd.again(), "nothing was sent again")
+		// Protocols differ in how long they probe first, so new clients get a longer partition until one retransmits.
+		for partition := 1200 * time.Millisecond; ; partition *= 2 {
+			c.cut(c.everybody(), []protocols.NodeID{crowdFirst}, true)
+			c.begin(10)
+			c.pass(partition)
+			c.heal()
+			c.all()
+			if c.crowd.again() > 0 {
+				return
+			}
+			require.Less(c.t, partition, 15*time.Second, "no client retransmitted")
+			c.newLife()
+		}
 	}},
 	{"clients come back", spec{races: true}, func(c *cluster) {
 		for range 2 {

@@ -93,7 +93,8 @@ var scripts = []script{
 	{name: "silent leader", keys: "duration: 6s, adversaries: [{nodes: [0], attack: silent}]", lies: true, moves: true},
 	{name: "silent backup", keys: "duration: 3s, adversaries: [{nodes: [1], attack: silent}]", lies: true},
 	{name: "equivocating leader", keys: "adversaries: [{nodes: [0], attack: equivocate}]", lies: true},
-	{name: "two liars of seven", keys: "f: 2, duration: 4s, adversaries: [{nodes: [0, 1], attack: equivocate}]", lies: true},
+	// Replacing two equivocating leaders in sequence can take PBFT over 4 s, and a composition must reach its Backup first.
+	{name: "two liars of seven", keys: "f: 2, duration: 8s, adversaries: [{nodes: [0, 1], attack: equivocate}]", lies: true},
 	{name: "bad MACs", keys: "adversaries: [{nodes: [0], attack: bad-macs}]", lies: true},
 	{name: "double votes", keys: "adversaries: [{nodes: [1], attack: double-vote}]", lies: true},
 	{name: "wrong replies", keys: "adversaries: [{nodes: [1], attack: wrong-replies}]", lies: true},
