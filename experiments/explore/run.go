@@ -30,9 +30,11 @@ type Simulator struct {
 	// Sink, SinkFrom and SinkTo record each run, as in netsim.Config.
 	Sink             netsim.TraceSink
 	SinkFrom, SinkTo protocols.Time
-	// Configure, if set, may change the simulator's configuration before each run.
-	Configure func(*netsim.Config)
+	configure        *func(*netsim.Config) // a pointer keeps Simulator comparable
 }
+
+// Configure sets a function, not nil, that may change the simulator's configuration before each run.
+func (r *Simulator) Configure(f func(*netsim.Config)) { r.configure = &f }
 
 // NewSimulator returns a runner for the scenarios of a catalog.
 func NewSimulator(c *scenario.Catalog) *Simulator { return &Simulator{parts: assembly.NewParts(c)} }
@@ -152,8 +154,8 @@ func (x *simulation) build(r *Simulator) error {
 			return x.market.Collector(x.judges.history.Watch(inner, id))
 		}
 	}
-	if r.Configure != nil {
-		r.Configure(&x.Kernel)
+	if r.configure != nil {
+		(*r.configure)(&x.Kernel)
 	}
 	return x.Build(crew)
 }

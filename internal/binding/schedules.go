@@ -50,7 +50,7 @@ func (c *Checker) RecordSchedules(ctx context.Context, cat *scenario.Catalog, sp
 		}
 		s.Crypto, s.Checks.Restarts = scenario.Default().Crypto, false // both only slow the run down
 		err := c.Record(func(configure func(*netsim.Config)) error {
-			simulator.Configure = configure
+			simulator.Configure(configure)
 			if _, err := space.Run(simulator, s); err != nil {
 				return err
 			}
