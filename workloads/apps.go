@@ -5,6 +5,7 @@ package workloads
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -69,6 +70,10 @@ func (a *App) Warmup(o protocols.Options) time.Duration {
 		switch name := a.Options[i].Name; name {
 		case "epoch_ticks":
 			ticks = max(ticks, o.Int(name))
+		case "start":
+			if o.Int(name) == startSteady {
+				return steadyWarmTicks * o.Duration("tick")
+			}
 		case "tick_delay":
 			delay = o.Duration(name)
 		}
@@ -106,6 +111,13 @@ func (a *App) Table(e *protocols.Entry, gateways bool) *protocols.MessageTable {
 
 // kvDefault is the mix of kv: half reads.
 var kvDefault = map[string]int{"get": 50, "put": 40, "cas": 10}
+
+const (
+	// startSteady is the value of the option start for a steady mix.
+	startSteady = 1
+	// steadyWarmTicks is the default warm-up of a steady mix, which only has to fill the protocol's queues.
+	steadyWarmTicks = 4
+)
 
 // paramPrefix begins the names of options that are parameters of the marketplace.
 const paramPrefix = "param."
@@ -185,6 +197,15 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 			count("voters", 0, 0, mix.MaxUsers, "accounts that sit on panels, per process; at least an eighth of the users"),
 			count("commit_tenths", int(market.CommitTenths.Default()), 1, mix.MaxTenths, "commit window of a vote, in tenths of an epoch"),
 			count("reveal_tenths", int(market.RevealTenths.Default()), 1, mix.MaxTenths, "reveal window of a vote, in tenths of an epoch"),
+		)
+	}
+	if slices.Max(defaults.Weights[:mix.Anchor]) > 0 && slices.Max(defaults.Weights[mix.Anchor:]) == 0 {
+		options = append(options,
+			protocols.Option{
+				Name: "start", Kind: protocols.OptionChoice, Choices: []string{"cold", startSteady: "steady"},
+				Doc: "start without sessions, or (simulator only) with sessions at every stage and deadlines counted in transactions",
+			},
+			count("horizon", mix.MinHorizon, mix.MinHorizon, mix.MaxHorizon, "with start: steady, the transactions that may overtake a step before it misses its deadline"),
 		)
 	}
 	return options

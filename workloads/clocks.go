@@ -34,7 +34,7 @@ func (w *Workload) clocks(env *Env, origin protocols.Time, tick time.Duration, k
 		return agents.NewCollector(own, inner)
 	}
 	return func(i int, seed [32]byte) Agent {
-		cfg := agents.ClockConfig{Seed: seed, Scheme: env.Scheme, Ledger: ledger, Origin: origin, Collectors: env.Collector}
+		cfg := agents.ClockConfig{Seed: seed, Scheme: env.Scheme, Ledger: ledger, Origin: origin, Collectors: env.Collector, Source: w.timeSource}
 		return Agent{ID: protocols.FirstAgent + protocols.NodeID(i), Beside: protocols.NodeID(i), New: func() protocols.Node { return agents.NewClock(cfg) }}
 	}, nil
 }

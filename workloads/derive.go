@@ -59,14 +59,11 @@ func (s *Spec) Derive(given map[string]int64, clients []int, outstanding int, e 
 	}
 	d.cfg, _ = s.mix(app, clients, max(outstanding, 1), o) // as it does an error about epochs
 	d.estimate(e)
-	if d.warmTicks = app.warmTicks; e.MaxStep > 0 {
-		d.step, d.warmTicks = min(d.step, e.MaxStep), 0
+	if d.cfg.Horizon > 0 {
+		d.steady(e)
+	} else {
+		d.cold(e)
 	}
-	d.tick(e.Stall)
-	d.registrations()
-	d.auctions()
-	d.votes()
-	d.uptime()
 	maps.DeleteFunc(d.values, func(name string, _ int64) bool { return d.isGiven(name) || !d.declares(name) })
 	return d.values
 }
@@ -84,6 +81,33 @@ type derivation struct {
 	step time.Duration
 	// warmTicks pass before Until begins to count.
 	warmTicks int
+}
+
+// cold sizes a mix whose sessions follow the wall clock.
+func (d *derivation) cold(e Estimate) {
+	if d.warmTicks = d.app.warmTicks; e.MaxStep > 0 {
+		d.step, d.warmTicks = min(d.step, e.MaxStep), 0
+	}
+	d.tick(e.Stall)
+	d.registrations()
+	d.auctions()
+	d.votes()
+	d.uptime()
+}
+
+// horizonLatencies is the horizon of a steady mix in mean latencies. Ledger time lags by up to two ticks, each of which
+// is a round trip to the clocks and a request.
+const horizonLatencies = 6
+
+// steady sizes a steady mix. No value depends on the length of the load or its warm-up.
+func (d *derivation) steady(e Estimate) {
+	d.step = e.Latency
+	d.tick(0)
+	inFlight := d.inFlight // by Little's law also the transactions per mean latency
+	if d.Kind == Open {
+		inFlight = min(inFlight, per(d.rate, max(time.Second, 4*e.Latency)))
+	}
+	d.raise("horizon", max(horizonLatencies*inFlight, per(d.rate, d.cfg.Tick+e.Stall)), mix.MinHorizon)
 }
 
 func (d *derivation) isGiven(name string) bool {

@@ -329,6 +329,10 @@ func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options
 			cfg.Devices += v
 		case "expiry_batch":
 			cfg.ExpiryBatch = v
+		case "start":
+			if v == startSteady {
+				cfg.Horizon = o.Int("horizon")
+			}
 		case "closing":
 			cfg.Explicit = v == 1
 		case "fail":
@@ -378,6 +382,9 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	w.NewApplication, w.Genesis = worlds[0].Application, worlds[0].Genesis()
 	w.Due, w.Outcomes = worlds[0].Due, worlds[0].Outcomes()
 	w.Questions = func(process int) []market.Question { return worlds[process].Questions() }
+	if cfg.Horizon > 0 {
+		w.timeSource, w.Due, w.Questions = worlds[0].SteadyTime, nil, nil
+	}
 	if w.Clock, err = w.clocks(env, cfg.Origin, cfg.Tick, worlds[0].ReplicaKeys(), 1); err != nil {
 		return err
 	}
@@ -385,6 +392,11 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 		w.Agents = append(w.Agents, w.Clock(i, seed(i)))
 	}
 	return w.addLoads(s, env, uint8(len(w.App.Classes)-1), func(process int) func(protocols.LoadEnv, int) load.Generator {
-		return func(le protocols.LoadEnv, users int) load.Generator { return worlds[process].NewGenerator(le, users) }
+		return func(le protocols.LoadEnv, users int) load.Generator {
+			if cfg.Horizon > 0 {
+				return worlds[0].SteadyGenerator(w.firstUser(env, process))
+			}
+			return worlds[process].NewGenerator(le, users)
+		}
 	})
 }

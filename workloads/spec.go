@@ -161,6 +161,8 @@ type Workload struct {
 	// Gateways configures the gateways and the devices that run the loads (gateway.NewDevice). It is nil if the loads
 	// run directly on protocol clients.
 	Gateways *gateway.Config
+
+	timeSource func() uint64 // agents.ClockConfig.Source
 }
 
 // application returns the application that App or Own names.

@@ -22,6 +22,8 @@ type ClockConfig struct {
 	Origin protocols.Time
 	// Collectors are the nodes whose requests are answered.
 	Collectors protocols.Group
+	// Source, if set, replaces the wall clock. It returns ledger time in ms. While it stands still, each tick adds 1 ms.
+	Source func() uint64
 }
 
 // Clock signs readings of the wall clock of its host. It implements
@@ -110,6 +112,9 @@ func (c *Clock) answer(collector int, r ClockRequest) {
 	}
 	clock := int64(c.env.Clock() - c.cfg.Origin)
 	now := clock / int64(time.Millisecond)
+	if c.cfg.Source != nil {
+		now = int64(max(c.cfg.Source(), r.After+1))
+	}
 	if now <= 0 || uint64(now) <= r.After {
 		if r.After >= 1<<43 { // beyond any clock
 			return

@@ -50,6 +50,9 @@ type Genesis struct {
 	Channels     []GenesisChannel
 	// Tariffs are placed as the owners of their stations would send them. They need version 4 of the rules.
 	Tariffs []TariffPut
+	// StandingPanels abbreviates Panels for generated workloads: each entry, whose Epoch is ignored, stands for one entry
+	// per epoch of its service. Roots and snapshots do not cover it, so it must be the same on all replicas.
+	StandingPanels []GenesisPanel
 }
 
 // GenesisAccount is an account that exists from the start.
@@ -151,7 +154,9 @@ type GenesisChannel struct {
 
 // New builds the state that the description stands for, or says what is wrong
 // with it.
-func New(g *Genesis) (*State, error) {
+func New(g *Genesis) (*State, error) { return newAfter(g, nil) }
+
+func newAfter(g *Genesis, prelude Prelude) (*State, error) {
 	cfg, err := g.config()
 	if err != nil {
 		return nil, err
@@ -159,6 +164,11 @@ func New(g *Genesis) (*State, error) {
 	s := newState(cfg)
 	if err := g.place(s); err != nil {
 		return nil, err
+	}
+	if prelude != nil {
+		if err := prelude(s.applyEarly); err != nil {
+			return nil, err
+		}
 	}
 	s.forget()
 	s.seal()
@@ -266,6 +276,14 @@ func (g *Genesis) config() (config, error) {
 		cfg.brokers = append(cfg.brokers, b.Account)
 	}
 	slices.Sort(cfg.brokers)
+	cfg.standing = make(map[ID]*Judgement, len(g.StandingPanels))
+	for _, p := range g.StandingPanels {
+		voters := slices.Compact(slices.Sorted(slices.Values(p.Voters)))
+		if len(voters) > maxPanel || slices.ContainsFunc(voters, func(v uint64) bool { return !seen[v] }) {
+			return cfg, fmt.Errorf("genesis: the panel of service %x must have at most %d existing accounts", p.Service, maxPanel)
+		}
+		cfg.standing[p.Service] = &Judgement{State: JudgementPlanned, Panel: voters}
+	}
 	return cfg, nil
 }
 

@@ -2,7 +2,10 @@
 
 package market
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 func (s *State) servicePost(p *ServicePost) Code {
 	per := p.PriceMax + p.PanelFee
@@ -262,7 +265,7 @@ func (s *State) lapse(id ID, v *Service) {
 func (s *State) epochDue(id ID, v *Service, at uint64) {
 	k := epochKey{id, v.Epoch}
 	j := Judgement{Due: at, State: JudgementOpen, Provider: v.Active}
-	if planned := s.verdicts.get(k); planned != nil {
+	if planned := cmp.Or(s.verdicts.get(k), s.config.standing[id]); planned != nil {
 		j.Panel = planned.Panel
 		if s.rules() >= 2 && v.Active != 0 { // it was planned for whoever provides
 			j.Panel = slices.DeleteFunc(slices.Clone(j.Panel), func(voter uint64) bool { return s.partial(voter, v, v.Active) })

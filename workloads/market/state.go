@@ -134,6 +134,8 @@ type config struct {
 	digest    Hash
 	// cofactored is Genesis.Cofactored.
 	cofactored bool
+	// standing is Genesis.StandingPanels, by service.
+	standing map[ID]*Judgement
 	// Of a ledger that was restored from a backup: the chain ids before, the last one first, and the digests of their genesis.
 	former []uint32
 	older  []Hash

@@ -11,8 +11,11 @@ type Template struct {
 }
 
 // NewTemplate builds the state of a genesis, or returns the error of New.
-func NewTemplate(g *Genesis) (*Template, error) {
-	s, err := New(g)
+func NewTemplate(g *Genesis) (*Template, error) { return NewTemplateAfter(g, nil) }
+
+// NewTemplateAfter is like NewTemplate, but the state at version 0 includes the effects of prelude, if that is not nil.
+func NewTemplateAfter(g *Genesis, prelude Prelude) (*Template, error) {
+	s, err := newAfter(g, prelude)
 	if err != nil {
 		return nil, err
 	}

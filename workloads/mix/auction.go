@@ -276,7 +276,11 @@ func (s *auction) closed(g *Generator, now int64) {
 // pay lets the next candidate of a bond auction pay, or fail to. from is when the
 // candidate's time begins at the latest.
 func (s *auction) pay(g *Generator, from int64) {
-	for ; s.position < len(s.candidates) && uint64(s.position) < g.cfg.param(market.Cascade); from += s.payMS + g.lag() {
+	cascade, margin := g.cfg.param(market.Cascade), g.lag()
+	if g.cfg.steady() { // the margins add up, and must stay within the last candidate's window
+		margin /= 2 * int64(cascade)
+	}
+	for ; s.position < len(s.candidates) && uint64(s.position) < cascade; from += s.payMS + margin {
 		i := s.candidates[s.position]
 		s.position++
 		if !g.chance(g.cfg.DefaultPermille) {

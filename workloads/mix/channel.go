@@ -48,6 +48,9 @@ func (g *Generator) startChannel() bool {
 		payer: g.account(g.c.users, from), payee: g.account(g.c.users, to), payeeAccount: g.c.account(g.c.users, to),
 		deposit: 10_000, settle: uint64(4*g.tick + 6*g.latency()), lifetime: g.pause(),
 	}
+	if g.cfg.steady() {
+		s.settle, s.lifetime = uint64(g.window()), g.cfg.stepMS()
+	}
 	switch g.channels % 48 {
 	case 12, 36:
 		s.way = wayDeposit

@@ -140,6 +140,10 @@ type Config struct {
 	// Shard of Shards: processes that share a ledger play different parts of the
 	// cast. Shards is 1..ShardLimit, default 1.
 	Shard, Shards int
+	// Horizon, if not 0, selects a steady mix: see the package comment. It is the number of transactions that may be
+	// sent while one request or one clock tick is under way, MinHorizon..MaxHorizon. It replaces Tick, TickDelay,
+	// Explicit, ExpiryBatch, the shards, and the number and periods of services. It requires Cluster.CopyGenesis.
+	Horizon int
 }
 
 // Bounds of a configuration.
@@ -300,7 +304,11 @@ func (c Config) Check() error {
 	if ms := c.Tick.Milliseconds() * int64(c.EpochTicks); ms > math.MaxUint32 {
 		return fmt.Errorf("mix: an epoch of %d ticks of %v is %d ms; at most %d ms are allowed: shorten the tick or the epoch", c.EpochTicks, c.Tick, ms, uint32(math.MaxUint32))
 	}
-	if n := int64(c.Services) * int64(c.Epochs) * int64(c.Shards); c.Weights[Service] > 0 && n > maxPanels {
+	if c.Horizon != 0 {
+		if err := c.checkSteady(); err != nil {
+			return err
+		}
+	} else if n := int64(c.Services) * int64(c.Epochs) * int64(c.Shards); c.Weights[Service] > 0 && n > maxPanels {
 		return fmt.Errorf("mix: %d services of each of %d processes run %d epochs, which is %d panels; at most %d are allowed: fewer services or longer epochs", c.Services, c.Shards, c.Epochs, n, maxPanels)
 	}
 	for _, p := range c.Params {
@@ -342,7 +350,7 @@ func (c *Config) finalTenths() int { return c.CommitTenths + c.RevealTenths + 1 
 // ends, so that it finds windows that end at any distance.
 func (c Config) Lead() time.Duration {
 	c.fill()
-	if !c.judged() || c.Services == 0 {
+	if !c.judged() || c.Services == 0 || c.steady() {
 		return 0
 	}
 	if c.CommitTenths > 10 {

@@ -34,6 +34,13 @@
 // [Config.Lead]. Their windows are fixed in genesis. If commit windows are several epochs long, a vote takes the epoch
 // whose window ends soonest among those that leave it enough time.
 //
+// # Steady start
+//
+// With [Config.Horizon] the sessions follow a script whose time advances by one second per transaction, and the
+// replicas' clocks report that time. Windows are therefore counted in transactions, and the mix depends on neither rate
+// nor latency. The script's beginning is executed into the genesis state, so a load finds sessions at every stage. All
+// client processes take their transactions from the one script, which is possible only in a simulation.
+//
 // # Tier 2
 //
 // A mix in which charging, supply chain, energy, insurance or firmware has a positive weight has a ledger with version

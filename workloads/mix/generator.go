@@ -312,10 +312,18 @@ func abs(v int64) int64 { return max(v, -v) }
 
 // lag is how far ledger time may be behind the wall clock: a tick, and the way of
 // the tick through the protocol.
-func (g *Generator) lag() int64 { return g.tick + 2*g.latency() + 10 }
+func (g *Generator) lag() int64 {
+	if g.cfg.steady() {
+		return g.cfg.horizonMS()
+	}
+	return g.tick + 2*g.latency() + 10
+}
 
 // window is the length of a window in which several transactions have to arrive.
 func (g *Generator) window() int64 {
+	if g.cfg.steady() {
+		return 2 * g.cfg.horizonMS()
+	}
 	return 4*g.tick + 6*g.latency() + 4*g.late + 2*g.spacing(g.cfg.opsPerSession(Auction))/1000
 }
 
@@ -353,6 +361,9 @@ func (g *Generator) between(due, deadline int64, s session, acc *account, step u
 
 func (g *Generator) push(j *job) {
 	j.since = g.now
+	if g.cfg.steady() { // see script.result
+		j.due = max(j.due, g.clock())
+	}
 	if j.due == 0 {
 		g.makeReady(j)
 		return
@@ -400,7 +411,7 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 	for starts := 0; ; {
 		j := g.pop()
 		if j == nil {
-			if starts++; g.planned() || starts > maxStarts || !g.start() {
+			if starts++; g.planned() || g.cfg.steady() || starts > maxStarts || !g.start() {
 				return 0, nil, false
 			}
 			continue

@@ -43,9 +43,9 @@ func (g *Generator) planned() bool { return g.cfg.Day != 0 }
 // canPlan reports whether sessions with deadlines may start.
 func (g *Generator) canPlan() bool { return g.measured.known || g.planned() }
 
-// gap is the mean time between two transactions of the shard, in microseconds; 0 under a timetable.
+// gap is the mean time between two transactions of the shard, in microseconds; 0 under a timetable or script.
 func (g *Generator) gap() int64 {
-	if g.planned() {
+	if g.planned() || g.cfg.steady() {
 		return 0
 	}
 	return (g.measured.mean + abs(g.idle)) / int64(len(g.open))
@@ -54,11 +54,17 @@ func (g *Generator) gap() int64 {
 // allowance is the time in ms in which so many ready transactions reach the ledger, bad luck apart. Each may wait
 // for a client and for an earlier transaction of its account.
 func (g *Generator) allowance(transactions int) int64 {
+	if g.cfg.steady() {
+		return g.cfg.horizonMS()
+	}
 	return (g.measured.mean+4*g.measured.deviation+int64(transactions*3/2+3)*g.gap())/1000 + 20
 }
 
 // reached returns the wall clock at which ledger time has passed t, bad luck apart.
 func (g *Generator) reached(t int64) int64 {
+	if g.cfg.steady() {
+		return t + g.cfg.horizonMS()
+	}
 	// One tick follows the answer to the last, and is a request itself.
 	period := max(1000*g.tick, g.measured.mean)
 	delay := max(g.cfg.TickDelay.Microseconds(), g.measured.mean+2*g.measured.deviation)

@@ -3,6 +3,7 @@
 package mix
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"math/rand/v2"
 	"time"
@@ -29,6 +30,7 @@ type stage struct {
 	queue   []pending
 	serial  int
 	tick    uint64
+	period  time.Duration // of ticks, if not that of the world
 	nextAt  protocols.Time
 	samples []protocols.Sample
 	bytes   map[uint8]int // by class
@@ -93,6 +95,9 @@ func (s *stage) config(g **Generator) load.Config {
 func (s *stage) clockTick() {
 	s.tick++
 	now := uint64(s.Clock()-s.world.cfg.Origin) / uint64(time.Millisecond)
+	if s.world.cfg.steady() {
+		now = s.world.SteadyTime() + s.tick
+	}
 	var reports []market.ClockReport
 	for i := range 3 {
 		reports = append(reports, market.SignClock(s.scheme, DerivedSeed(7)(i), 7, uint16(i), s.tick, now))
@@ -141,7 +146,7 @@ func (s *stage) play(clients int, end time.Duration) {
 			s.load.Completed(p.client, protocols.Completion{ID: p.id, Result: p.result})
 		case at == tickAt:
 			s.clockTick()
-			s.nextAt = s.nextAt.Add(s.world.cfg.Tick)
+			s.nextAt = s.nextAt.Add(cmp.Or(s.period, s.world.cfg.Tick))
 		default:
 			s.wake = never
 			s.load.Wake(s.now)

@@ -88,9 +88,9 @@ func (g *Generator) openVote(s vote, service int) {
 	for j := range g.cfg.Panel {
 		acc := g.account(g.c.voters, g.w.seat(g.c, service, int(s.epoch), j))
 		v := verdict
-		// Two mistakes leave a panel of five without a verdict, and the call for one is refused. Mixes of tier 1
-		// have always had that.
-		if g.chance(20) && (j == 4 || !g.cfg.tier2()) {
+		// Two mistakes leave a panel of five without a verdict, and the call for one is refused. Only mixes of
+		// tier 1 with a cold start have that.
+		if g.chance(20) && (j == 4 || !g.cfg.tier2() && !g.cfg.steady()) {
 			v = market.Pass + market.Fail - v // an honest mistake
 		}
 		s.seats = append(s.seats, seat{acc: acc, verdict: v, salt: salt(acc.w.Seed, s.id, uint64(s.epoch))})

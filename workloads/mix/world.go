@@ -98,7 +98,8 @@ type World struct {
 	bidder   *arrival.Zipf    // of the shard's users
 	payee    *arrival.Zipf    // of all users
 	sniper   arrival.Sniper
-	past     *past // of the shard; nil is genesis
+	past     *past   // of the shard; nil is genesis
+	script   *script // nil unless the mix is steady
 }
 
 // Amounts, in base units. All accounts are rich: no session fails for lack of money.
@@ -119,6 +120,12 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 		return nil, err
 	}
 	cfg.fill()
+	if cfg.steady() {
+		if !cluster.CopyGenesis {
+			return nil, fmt.Errorf("mix: a steady start needs all clients and replicas in one simulation; set start to cold")
+		}
+		cfg.fitHorizon()
+	}
 	if cluster.Seed == nil {
 		cluster.Seed = DerivedSeed(cluster.Chain)
 	}
@@ -151,7 +158,12 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 			}
 		}
 	}
-	template, err := market.NewTemplate(w.genesis)
+	var prelude market.Prelude
+	if cfg.steady() {
+		w.script = newScript(w)
+		prelude = w.script.prelude
+	}
+	template, err := market.NewTemplateAfter(w.genesis, prelude)
 	if err != nil {
 		return nil, fmt.Errorf("mix: %w", err)
 	}
@@ -180,7 +192,8 @@ func (w *World) Shard(i int) *World {
 	return &other
 }
 
-// Genesis returns the description of the first state of all replicas. It must not be changed.
+// Genesis returns the description of the first state of all replicas, without the prelude of a steady mix. It must
+// not be changed.
 func (w *World) Genesis() *market.Genesis { return w.genesis }
 
 // ReplicaKeys returns the public application keys of the replicas.
@@ -387,18 +400,28 @@ func (w *World) buildService(k *cast, shard, i int) {
 		},
 		Start: uint64(w.began(shard, i)),
 	})
+	if c.steady() {
+		g.StandingPanels = append(g.StandingPanels, market.GenesisPanel{Service: id, Voters: w.panel(k, i, 0)})
+		return
+	}
 	g.Panels = slices.Grow(g.Panels, c.Epochs*(c.Services-i)) // of all services still to come
 	panels := make([][]uint64, k.voters.n)                    // by the voter in seat 0
 	for e := range c.Epochs {
 		first := w.seat(k, i, e, 0)
 		if panels[first] == nil {
-			panels[first] = make([]uint64, c.Panel)
-			for j := range c.Panel {
-				panels[first][j] = k.account(k.voters, w.seat(k, i, e, j))
-			}
+			panels[first] = w.panel(k, i, e)
 		}
 		g.Panels = append(g.Panels, market.GenesisPanel{Service: id, Epoch: uint32(e), Voters: panels[first]})
 	}
+}
+
+// panel returns the accounts that vote on an epoch of a service.
+func (w *World) panel(k *cast, service, epoch int) []uint64 {
+	voters := make([]uint64, w.cfg.Panel)
+	for j := range voters {
+		voters[j] = k.account(k.voters, w.seat(k, service, epoch, j))
+	}
+	return voters
 }
 
 // buildWatched places a service whose uptime an auditor reports.
@@ -417,8 +440,11 @@ func (w *World) buildWatched(k *cast, shard, i int) {
 }
 
 // seat returns the voter who has seat j of a service's panel in an epoch: the
-// seats go round.
+// seats go round, except in a steady mix.
 func (w *World) seat(k *cast, service, epoch, j int) int {
+	if w.cfg.steady() {
+		epoch = 0
+	}
 	return ((service+epoch*7)*w.cfg.Panel + j) % k.voters.n
 }
 

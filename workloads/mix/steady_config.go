@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mix
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Bounds of Config.Horizon.
+const (
+	MinHorizon = 1 << 11
+	MaxHorizon = 1 << 18
+)
+
+const (
+	// transactionMS is the mean script time per transaction.
+	transactionMS = 1000
+	// Lengths in ticks: of the horizon, from a transaction to the next one that needs its result, and of an epoch.
+	horizonTicks, stepTicks, steadyEpochTicks = 20, 4, 10
+	// A panel commits one horizon (two epochs) after its epoch and has another horizon for that. Half an epoch more
+	// places a voter's reveals between its commits.
+	steadyCommitTenths, steadyRevealTenths = 45, 100
+)
+
+func (c *Config) steady() bool     { return c.Horizon > 0 }
+func (c *Config) horizonMS() int64 { return horizonTicks * c.Tick.Milliseconds() }
+func (c *Config) stepMS() int64    { return stepTicks * c.Tick.Milliseconds() }
+
+func (c *Config) checkSteady() error {
+	if c.Horizon < MinHorizon || c.Horizon > MaxHorizon {
+		return fmt.Errorf("mix: horizon is %d; allowed is %d to %d", c.Horizon, MinHorizon, MaxHorizon)
+	}
+	if c.Day != 0 {
+		return fmt.Errorf("mix: a timetable has no steady start; set start to cold")
+	}
+	for f := Transfer + 1; f < allFamilies; f++ {
+		if c.has(f) {
+			return fmt.Errorf("mix: %v has no steady start; set start to cold, or mix only %v", f, familyNames[:Transfer+1])
+		}
+	}
+	return nil
+}
+
+// fitHorizon sets the periods of a steady mix, and provides accounts, devices and services for its open sessions.
+func (c *Config) fitHorizon() {
+	c.Shard, c.Shards, c.Origin, c.Rate = 0, 1, 0, 0
+	c.Explicit, c.ExpiryBatch = false, 1<<20
+	tick := int64(c.Horizon) * transactionMS / horizonTicks
+	if c.has(Service) { // the services end one epoch for each vote
+		c.Services = int(steadyEpochTicks*tick/c.interval(Service)) + 1
+		if c.Services > 1 { // otherwise votes are so rare that they skip epochs
+			tick = int64(c.Services) * c.interval(Service) / steadyEpochTicks
+		}
+		c.Epochs, c.EpochTicks = math.MaxInt32, steadyEpochTicks
+		c.CommitTenths, c.RevealTenths = steadyCommitTenths, steadyRevealTenths
+		c.Voters = max(c.Voters, c.Services*c.Panel)
+	}
+	c.Tick = time.Duration(tick) * time.Millisecond
+	c.Users = max(c.Users, c.Horizon/3)
+	for _, src := range c.sources() {
+		switch open := int(src.length / src.interval); src.family {
+		case Register:
+			c.Makers = max(c.Makers, 2*open)
+		case Auction:
+			c.Devices = min(c.Devices+open*5/4, MaxDevices)
+		}
+	}
+}
+
+// interval returns the script time between two sessions of a family. For services it is the time between two votes.
+func (c *Config) interval(f Family) int64 {
+	ops := c.opsPerSession(f)
+	if f == Service && !c.NoSampling {
+		ops = c.opsPerVote() + opsPerSampling
+	}
+	ms := int64(ops * transactionMS / 1000 * c.whole() / uint64(*c.Weight(f)))
+	return ms - ms%steadyEpochTicks // so that any number of intervals makes an epoch of whole ticks
+}
+
+// sources returns the kinds of session of a steady mix.
+func (c *Config) sources() (list []source) {
+	horizon, step := c.horizonMS(), c.stepMS()
+	add := func(f Family, start func(*Generator) bool, first, length int64) {
+		if c.has(f) {
+			list = append(list, source{family: f, start: start, next: first, interval: c.interval(f), length: length})
+		}
+	}
+	auction := 4*horizon + 2*step // two windows, and a wait for ledger time after each
+	if c.BondPermille > 0 && c.DefaultPermille > 0 {
+		auction += 3 * horizon * (min(int64(c.param(market.Cascade)), int64(c.Bidders)) - 1)
+	}
+	add(Register, (*Generator).startRegistration, 0, step)
+	add(Auction, (*Generator).startAuction, 0, auction)
+	add(Channel, (*Generator).startChannel, 0, 3*step)
+	add(Transfer, (*Generator).startTransfer, 0, 0)
+	epoch := c.epoch().Milliseconds()
+	add(Service, (*Generator).startVote, epoch+horizon, epoch*steadyCommitTenths/10+step)
+	if !c.NoSampling {
+		add(Service, (*Generator).startSampling, 0, (2*sampledEpochs+3)*(horizon+step))
+	}
+	return list
+}

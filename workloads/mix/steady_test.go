@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mix
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/load"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// playSteady runs a closed loop for a number of mean latencies, and returns the share of each class. It requires that
+// the ledger accepts every transaction.
+func playSteady(t *testing.T, cfg Config, clients int, latency time.Duration, latencies int) []float64 {
+	c := cluster()
+	c.CopyGenesis, cfg.Horizon, cfg.Clients = true, MinHorizon, clients
+	s, r := newStageOn(t, cfg, c, modelled()), rand.New(rand.NewPCG(1, 2))
+	require.Zero(t, s.state.Version())
+	s.period = 2 * latency
+	s.latency = func() time.Duration { return latency/2 + time.Duration(r.Int64N(int64(latency))) }
+	var err error
+	s.load, err = load.NewClosed(load.ClosedConfig{Config: load.Config{
+		Generator: func(protocols.LoadEnv, int) load.Generator { return s.world.SteadyGenerator(0) },
+	}})
+	require.NoError(t, err)
+	s.play(clients, time.Duration(latencies)*latency)
+	stats := s.world.script.g.Stats()
+	require.Empty(t, stats.Codes)
+	require.Zero(t, stats.Expired+stats.GivenUp)
+	require.Greater(t, len(s.samples), clients*latencies*9/10, "clients waited for the generator")
+	require.NoError(t, market.Check(s.state))
+	shares := make([]float64, Unsent)
+	for _, x := range s.samples {
+		shares[x.Class] += 1 / float64(len(s.samples))
+	}
+	return shares
+}
+
+func TestSteadyStartHasTheLongRunMix(t *testing.T) {
+	for name, c := range map[string]struct {
+		cfg     Config
+		outcome market.Type
+		share   float64
+	}{
+		"registrations": {Config{Weights: Weights{Register: 1}}, market.TypeDeviceRegister, 1. / 2},
+		"auctions":      {Config{Weights: Weights{Auction: 1}, BondPermille: 1000}, market.TypeKeyDeliver, 1. / 13},
+		"savs":          {Config{Weights: Weights{Service: 1}, NoSampling: true, Services: 1}, market.TypeVerdictFinalize, 1. / 11},
+		"channels":      {Config{Weights: Weights{Channel: 1}}, market.TypeChannelClaim, 47. / 99},
+		"market": {Config{
+			Weights:      Weights{Register: 10, Auction: 30, Service: 25, Channel: 25, Transfer: 10},
+			BondPermille: 400, DefaultPermille: 200, UnrevealedPermille: 20, FailPermille: 50, Services: 1,
+		}, market.TypeVerdictFinalize, 0.25 / 18},
+	} {
+		t.Run(name, func(t *testing.T) {
+			long := playSteady(t, c.cfg, 64, 20*time.Millisecond, 400) // outlasts all sessions of the prelude
+			require.InEpsilon(t, c.share, long[slices.Index(classTypes[:], c.outcome)], 0.02)
+			require.InDeltaSlice(t, long, playSteady(t, c.cfg, 32, 10*time.Second, 10), 0.025, "few slow clients")
+			require.InDeltaSlice(t, long, playSteady(t, c.cfg, MinHorizon/6, time.Second, 10), 0.01, "many clients")
+		})
+	}
+}
+
+// A ledger whose genesis lists the panel of every epoch gives the same results as one with standing panels.
+func TestStandingPanelsEqualListedPanels(t *testing.T) {
+	c := cluster()
+	c.CopyGenesis = true
+	w, err := NewWorld(Config{Weights: Weights{Service: 1}, NoSampling: true, Services: 1, Horizon: MinHorizon}, c, modelled())
+	require.NoError(t, err)
+	listed, state := *w.Genesis(), w.Application()
+	listed.StandingPanels = nil
+	for _, p := range w.Genesis().StandingPanels {
+		q := market.Ask(market.QueryService, func(v *market.Service) error {
+			for p.Epoch = range v.Epoch { // the epochs that ended in the prelude
+				listed.Panels = append(listed.Panels, p)
+			}
+			return nil
+		}, p.Service)
+		require.NoError(t, q.Answer(state.Apply(q.Op, nil)))
+	}
+	template, err := market.NewTemplateAfter(&listed, newScript(w).prelude)
+	require.NoError(t, err)
+	require.Equal(t, w.Application().Root(), template.New().Root())
+}
+
+func TestSteadyStartRefusals(t *testing.T) {
+	_, err := NewWorld(Config{Weights: Weights{Auction: 1}, Horizon: MinHorizon}, cluster(), modelled())
+	require.ErrorContains(t, err, "one simulation")
+	require.ErrorContains(t, Config{Weights: Weights{Uptime: 1}, Horizon: MinHorizon}.Check(), "uptime has no steady start")
+}
