@@ -380,6 +380,9 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 		worlds[i] = worlds[0].Shard(i)
 	}
 	w.NewApplication, w.Genesis = worlds[0].Application, worlds[0].Genesis()
+	if env.SharedExecution != nil {
+		w.NewApplication = market.NewShared(w.NewApplication().(*market.State), env.SharedExecution)
+	}
 	w.Due, w.Outcomes = worlds[0].Due, worlds[0].Outcomes()
 	w.Questions = func(process int) []market.Question { return worlds[process].Questions() }
 	if cfg.Horizon > 0 {

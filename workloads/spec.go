@@ -108,6 +108,9 @@ type Env struct {
 	// CopyGenesis makes NewApplication copy one first state of the ledger instead of building each from its
 	// description. That is faster where one goroutine runs all replicas, and only allowed there: see market.Template.
 	CopyGenesis bool
+	// SharedExecution, if set, makes the marketplace's replicas execute each history once, and is the hash of their
+	// modelled roots: see market.NewShared. It is for simulations that do not encode log records.
+	SharedExecution protocols.Hasher
 }
 
 // present is the chain id that transactions are signed for.

@@ -128,7 +128,7 @@ func (x *run) build(c *scenario.Catalog) error {
 	if x.load, err = workloads.New(s.Spec(), workloads.Env{
 		Scheme: netsim.AppSchemeOf(&x.Kernel), Chain: chain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Seed: uint64(s.Seed),
-		CopyGenesis: true, Rules: market.MaxRules(),
+		CopyGenesis: true, Rules: market.MaxRules(), SharedExecution: x.sharedExecution(),
 	}); err != nil {
 		return err
 	}

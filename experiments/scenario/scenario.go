@@ -76,6 +76,9 @@ type Scenario struct {
 	Crypto string `key:"crypto" enum:"modelled,real" doc:"modelled or real cryptography; the trace is the same"`
 	Wire   bool   `key:"wire" doc:"encode and decode every message in the simulator too"`
 
+	// Execution applies to the marketplace in the simulator; "" is shared.
+	Execution string `key:"execution" later:"1" enum:"shared,full" doc:"simulated marketplace: replicas execute each history once and model state roots (shared, if left out), or each replica executes and hashes its own state (full); the trace is the same"`
+
 	// Fsync belongs to real processes; "" is always.
 	Fsync string `key:"fsync" later:"1" enum:"always,never,off,drill" doc:"mode local: replicas sync their logs before they send anything (always, if left out; drill also syncs, and a crash loses everything that was not synced), leave that to the operating system (never), or keep no log (off); in the simulator the cost of a sync is that of the profile"`
 

@@ -321,7 +321,9 @@ func (x *Executor) snapshot(place protocols.Env) (*State, error) {
 	head := binary.BigEndian.AppendUint64([]byte(snapshotMagic), x.ordered)
 	head = append(binary.BigEndian.AppendUint32(head, uint32(len(x.epoch))), x.epoch...)
 	_, err := s.Write(x.clients.AppendTo(x.block.appendPeaks(head)))
-	if err == nil {
+	if err == nil && place != nil {
+		err = x.app.Snapshot(deferringWriter{s})
+	} else if err == nil {
 		err = x.app.Snapshot(s)
 	}
 	if err != nil {

@@ -72,6 +72,8 @@ type StateRecord struct {
 	Snapshot []byte `msg:",zerocopy,limit=2147483648"`
 	// Blocks are the most recent blocks up to this state, for readers, and the partial next block.
 	Blocks []Block
+
+	deferred Attachment `msg:"-"` // a deferredState, of which Snapshot is the placeholder
 }
 
 // StoredState is the log record of a replica's last stable state, if the host stores the state.

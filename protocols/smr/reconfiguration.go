@@ -170,11 +170,18 @@ func (x *notary) endEpoch() {
 
 // recordOf returns the log record of a state.
 func recordOf(c checkpoint, blocks []Block) protocols.WireMessage {
-	if inside, apart := c.snapshot.Attach(); apart.state == nil {
-		return &StateRecord{Slot: c.slot, Digest: c.digest, Blocks: blocks, Snapshot: inside}
+	if inside, apart := c.snapshot.Attach(); apart.state == nil || inside != nil {
+		return &StateRecord{Slot: c.slot, Digest: c.digest, Blocks: blocks, Snapshot: inside, deferred: apart}
 	} else {
 		return &StoredState{Slot: c.slot, Digest: c.digest, Blocks: blocks, Attachment: apart}
 	}
+}
+
+func (m *StateRecord) state() *State {
+	if m.deferred.state != nil {
+		return Attached(nil, m.deferred)
+	}
+	return inMemory(m.Snapshot)
 }
 
 // HoldsState reports whether a record of the log of a Replica has a state.
@@ -197,7 +204,7 @@ func Given(m protocols.Message) bool {
 func StateOf(m protocols.Message) (*State, protocols.Digest) {
 	switch m := m.(type) {
 	case *StateRecord:
-		return inMemory(m.Snapshot), m.Digest
+		return m.state(), m.Digest
 	case *StoredState:
 		return Attached(nil, m.Attachment), m.Digest
 	}

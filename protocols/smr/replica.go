@@ -143,7 +143,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		var blocks []Block
 		switch s := rec.Message.(type) {
 		case *StateRecord:
-			c, blocks = checkpoint{slot: s.Slot, digest: s.Digest, snapshot: inMemory(s.Snapshot)}, s.Blocks
+			c, blocks = checkpoint{slot: s.Slot, digest: s.Digest, snapshot: s.state()}, s.Blocks
 		case *StoredState:
 			c, blocks = checkpoint{slot: s.Slot, digest: s.Digest, snapshot: Attached(nil, s.Attachment)}, s.Blocks
 		case *BatchesRecord:

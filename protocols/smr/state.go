@@ -126,9 +126,13 @@ func (a *Attachment) Held() protocols.State { return a.state }
 // Hold implements protocols.StateHolder.
 func (a *Attachment) Hold(s protocols.State) { a.state = s }
 
-// Attach returns the representation of a state in a log record: its bytes or a reference.
+// Attach returns the representation of a state in a log record: its bytes or a reference. In a simulation, a reference
+// comes with placeholder bytes. Read the state with Attached.
 func (s *State) Attach() ([]byte, Attachment) {
 	if s != nil && s.stored != nil {
+		if d, ok := s.stored.(*deferredState); ok {
+			return d.placeholder, Attachment{d}
+		}
 		return nil, Attachment{s.stored}
 	}
 	return s.bytes(), Attachment{}

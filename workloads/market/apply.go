@@ -372,7 +372,7 @@ func (s *State) signerIn(role Role) uint64 {
 	return 0
 }
 
-// Checks implements protocols.Application.
+// Checks implements protocols.Application. sharedExecution.checks depends on which rows it reads.
 func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
 	if s.broken != nil {
 		return dst

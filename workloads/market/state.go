@@ -251,15 +251,26 @@ func (s *State) Rollback(v uint64) error {
 	if s.broken != nil {
 		return s.broken
 	}
-	if v < s.floor || v > s.version {
-		return fmt.Errorf("cannot roll back to version %d: must be between %d (released) and %d (current)", v, s.floor, s.version)
+	if err := checkRollback(v, s.floor, s.version); err != nil {
+		return err
 	}
+	s.revertTo(v)
+	return nil
+}
+
+func checkRollback(v, floor, current uint64) error {
+	if v < floor || v > current {
+		return fmt.Errorf("cannot roll back to version %d: must be between %d (released) and %d (current)", v, floor, current)
+	}
+	return nil
+}
+
+func (s *State) revertTo(v uint64) {
 	s.step = 2*v + 1
 	for _, t := range s.tables {
 		t.revert(s.step)
 	}
 	s.version = v
-	return nil
 }
 
 // Release implements protocols.Application. A version above the present one

@@ -397,6 +397,9 @@ type anyTable interface {
 	appendChanges(dst []byte) []byte
 	markAll()
 	copyTo(empty anyTable)
+	copyJournalTo(other anyTable, floor uint64)
+	sumRows(h *rowHasher)
+	sumChanges(h *rowHasher, version uint64)
 	clear()
 	unreleased() int
 	trim()

@@ -37,7 +37,7 @@ func (t *Template) New() *State {
 	return s
 }
 
-// copyTo copies the rows of a flushed table into the same table of another state, and adds them to that state's index.
+// copyTo copies the rows into the same table of another state, and adds them to that state's index. None is marked dirty.
 func (t *tableStore[K, V]) copyTo(empty anyTable) {
 	to := empty.(*tableStore[K, V])
 	to.rows = make(map[K]*row[K, V], len(t.rows))
@@ -45,6 +45,7 @@ func (t *tableStore[K, V]) copyTo(empty anyTable) {
 	for k, r := range t.rows { //lint:allow determinism neither the rows nor the index depend on the order of insertion
 		block = append(block, *r)
 		own := &block[len(block)-1]
+		own.dirty = -1
 		to.rows[k] = own
 		if to.added != nil {
 			to.added(k, &own.val)

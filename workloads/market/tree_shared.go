@@ -206,6 +206,7 @@ func (s *State) unshare() {
 }
 
 func (t *tableStore[K, V]) markAll() {
+	t.dirty = slices.Grow(t.dirty, len(t.rows))
 	for k, r := range t.rows { //lint:allow determinism the tree does not depend on the order of insertion
 		r.leaf = 0
 		t.mark(k, r)

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package smr
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// deferringWriter lets a simulated application pass its snapshot by reference. Most snapshots are logged and never read.
+type deferringWriter struct{ *State }
+
+// WriteDeferred ends the state with size bytes, which write produces if the state is ever read. zeros returns read-only
+// bytes that take the state's place in log records. The host must keep such records in memory without decoding them.
+func (w deferringWriter) WriteDeferred(size int, write func(io.Writer) error, zeros func(n int) []byte) error {
+	if w.stored != nil {
+		return write(w.State)
+	}
+	head := w.bytes()
+	*w.State = State{stored: &deferredState{data: head, writeRest: write, placeholder: zeros(len(head) + size)}}
+	return nil
+}
+
+// deferredState is a protocols.State whose end is encoded at the first read.
+type deferredState struct {
+	data      []byte
+	writeRest func(io.Writer) error // nil once data is complete
+	// placeholder has the size of the state, so that a log record costs as much as it would with the state inline.
+	placeholder []byte
+}
+
+// Write implements protocols.State.
+func (*deferredState) Write([]byte) (int, error) {
+	return 0, errors.New("cannot append to a snapshot that was passed by reference")
+}
+
+// ReadAt implements protocols.State.
+func (s *deferredState) ReadAt(b []byte, at int64) (int, error) {
+	if s.writeRest != nil {
+		all := bytes.NewBuffer(s.data)
+		if err := s.writeRest(all); err != nil {
+			return 0, err
+		}
+		if all.Len() != len(s.placeholder) {
+			return 0, fmt.Errorf("deferred snapshot has %d bytes, want %d", all.Len(), len(s.placeholder))
+		}
+		s.data, s.writeRest = all.Bytes(), nil
+	}
+	return bytes.NewReader(s.data).ReadAt(b, at)
+}
+
+// Size implements protocols.State.
+func (s *deferredState) Size() int64 { return int64(len(s.placeholder)) }
+
+// Release implements protocols.State.
+func (*deferredState) Release() {}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// NewShared returns a constructor of applications that begin in the state first and execute each history once for all of
+// them, as the replicas of a simulation can. It takes ownership of first. One goroutine must use all the applications.
+//
+// They behave like a State, including their signature checks and snapshots, except that Root is modelled: it is derived
+// from the sum of h's digests of all rows. Equal roots still mean equal states, but proofs do not lead to them.
+func NewShared(first *State, h protocols.Hasher) func() protocols.Application {
+	return newSharedExecution(first, h, sharedWindow).newReplica
+}
+
+// sharedWindow is how many operations a replica may lag before it has to execute them itself.
+const sharedWindow = 1 << 14
+
+// sharedReplica is one replica's position in a sharedExecution. It holds no rows.
+type sharedReplica struct {
+	exec *sharedExecution
+	// unreleased has the states from the last released version to the current version.
+	unreleased []*historyNode
+}
+
+func (x *sharedExecution) newReplica() protocols.Application {
+	return &sharedReplica{x, []*historyNode{x.first}}
+}
+
+func (r *sharedReplica) current() *historyNode { return r.unreleased[len(r.unreleased)-1] }
+
+// Checks implements protocols.Application.
+func (r *sharedReplica) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
+	return r.exec.checks(dst, r.current(), op)
+}
+
+// Apply implements protocols.Application.
+func (r *sharedReplica) Apply(op []byte, verify protocols.Verify) []byte {
+	n := r.exec.apply(r.current(), op, verify)
+	r.unreleased = append(r.unreleased, n)
+	return n.result
+}
+
+// Query implements protocols.Application.
+func (r *sharedReplica) Query(q []byte) []byte { return r.exec.checkOut(r.current()).Query(q) }
+
+// Audit implements protocols.Auditor.
+func (r *sharedReplica) Audit() error { return r.exec.checkOut(r.current()).Audit() }
+
+// CoalescesBlocks is State.CoalescesBlocks.
+func (r *sharedReplica) CoalescesBlocks() bool { return r.current().signing.rules >= batchRules }
+
+// Version implements protocols.Application.
+func (r *sharedReplica) Version() uint64 { return r.current().version }
+
+// Root implements protocols.Application.
+func (r *sharedReplica) Root() protocols.Digest { return r.current().rows.digest() }
+
+// Rollback implements protocols.Application.
+func (r *sharedReplica) Rollback(v uint64) error {
+	floor := r.unreleased[0].version
+	if err := checkRollback(v, floor, r.Version()); err != nil {
+		return err
+	}
+	r.unreleased = slices.Delete(r.unreleased, int(v-floor)+1, len(r.unreleased))
+	return nil
+}
+
+// Release implements protocols.Application.
+func (r *sharedReplica) Release(v uint64) {
+	if floor := r.unreleased[0].version; v > floor {
+		r.unreleased = slices.Delete(r.unreleased, 0, int(min(v, r.Version())-floor))
+	}
+}
+
+// deferringWriter accepts a snapshot by reference. The writers of smr.Executor implement it.
+type deferringWriter interface {
+	WriteDeferred(size int, write func(io.Writer) error, zeros func(n int) []byte) error
+}
+
+// Snapshot implements protocols.Application. If w allows it, the state is encoded only when the snapshot is read.
+func (r *sharedReplica) Snapshot(w io.Writer) error {
+	x, n := r.exec, r.current()
+	write := func(w io.Writer) error { return x.writeSnapshot(w, n) }
+	if d, ok := w.(deferringWriter); ok {
+		return d.WriteDeferred(n.snapshotSize(), write, x.zeroBytes)
+	}
+	return write(w)
+}
+
+// Restore implements protocols.Application. The snapshot is decoded and verified as by State.Restore.
+func (r *sharedReplica) Restore(from io.Reader) error {
+	s := newState(r.exec.first.base.config)
+	if err := s.Restore(from); err != nil {
+		return err
+	}
+	r.unreleased = []*historyNode{r.exec.baseNode(s)}
+	return nil
+}
+
+// writeSnapshot encodes a state. It caches the last encoding, because several replicas may serve the same checkpoint.
+func (x *sharedExecution) writeSnapshot(w io.Writer, n *historyNode) error {
+	if x.snapshot == nil || x.snapshotID != n.stateID {
+		b := bytes.NewBuffer(make([]byte, 0, n.snapshotSize()))
+		if err := x.checkOut(n).Snapshot(b); err != nil {
+			return fmt.Errorf("shared execution: %w", err)
+		}
+		x.snapshot, x.snapshotID = b.Bytes(), n.stateID
+	}
+	_, err := w.Write(x.snapshot)
+	return err
+}
+
+// zeroBytes returns n zero bytes, which are read-only.
+func (x *sharedExecution) zeroBytes(n int) []byte {
+	if n > len(x.zeros) {
+		x.zeros = make([]byte, n+n/2)
+	}
+	return x.zeros[:n:n]
+}

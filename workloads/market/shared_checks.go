@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"bytes"
+	"hash/crc32"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// announcement is the result of State.Checks for an operation without inner signatures. It holds in every state with
+// the same signingContext.
+type announcement struct {
+	op      []byte
+	signing signingContext
+	checks  []protocols.SigCheck
+}
+
+func (x *sharedExecution) announcementSlot(op []byte) **announcement {
+	tail := op[max(len(op)-len(Sig{}), 0):]
+	return &x.announced[crc32.ChecksumIEEE(tail)%uint32(len(x.announced))]
+}
+
+// checks is State.Checks in the state of a node. Most replicas lag behind the working copy, so it avoids moving the copy.
+func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op []byte) []protocols.SigCheck {
+	slot := x.announcementSlot(op)
+	if a := *slot; a != nil && a.signing == at.signing && bytes.Equal(a.op, op) {
+		return append(dst, a.checks...)
+	}
+	w := x.copyForChecks(at)
+	p, _ := w.parse(op, w.position()+1)
+	switch p := p.(type) {
+	case *ChannelClaim:
+		defer rewindRow(w.channels, p.Channel, at.version)()
+	case *ClockTick:
+		defer rewindRow(w.clock, 0, at.version)()
+	case innerSigned:
+		w = x.checkOut(at)
+	default:
+		all := w.Checks(dst, op)
+		*slot = &announcement{bytes.Clone(op), at.signing, slices.Clone(all[len(dst):])}
+		return all
+	}
+	return w.Checks(dst, op)
+}
+
+// copyForChecks returns a copy in the state of n, or in a later state with the same signingContext.
+func (x *sharedExecution) copyForChecks(n *historyNode) *workingCopy {
+	for _, w := range x.copies {
+		if w.reaches(n.stateID) && w.path[len(w.path)-1].signing == n.signing {
+			w.lastUsed = x.executed
+			return w
+		}
+	}
+	return x.checkOut(n)
+}
+
+// rewindRow makes reads of one row return its value at an unreleased version, until restore is called.
+func rewindRow[K comparable, V any](t *table[K, V], k K, version uint64) (restore func()) {
+	set := func(r *row[K, V]) {
+		if r == nil {
+			delete(t.rows, k)
+		} else {
+			t.rows[k] = r
+		}
+	}
+	journal := journalAfter(t, version)
+	for i := range journal {
+		if u := &journal[i]; u.key == k {
+			current := t.rows[k]
+			if u.kind == created {
+				set(nil)
+			} else {
+				set(&row[K, V]{val: u.old})
+			}
+			return func() { set(current) }
+		}
+	}
+	return func() {}
+}

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"io"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+type sha256Hasher struct{}
+
+func (sha256Hasher) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
+
+func shareChance(t *testing.T, rules uint8, window int) *sharedExecution {
+	first, err := New(chanceGenesis(rules))
+	require.NoError(t, err)
+	return newSharedExecution(first, sha256Hasher{}, window)
+}
+
+// chanceHistory returns random transactions and the function that verifies their signatures.
+func chanceHistory(t *testing.T, rules uint8, seed uint64, n int) (ops [][]byte, verify protocols.Verify) {
+	c := newChance(ruled{t, rules}, seed)
+	for i := range n {
+		ops = append(ops, c.next())
+		c.last = c.s.Apply(ops[i], c.verify)
+	}
+	return ops, c.verify
+}
+
+// snapshotReference holds a snapshot by reference, and the bytes that it must have.
+type snapshotReference struct {
+	io.Writer
+	size  int
+	write func(io.Writer) error
+	want  bytes.Buffer
+}
+
+func (r *snapshotReference) WriteDeferred(size int, write func(io.Writer) error, _ func(int) []byte) error {
+	r.size, r.write = size, write
+	return nil
+}
+
+// replicaPair compares a shared replica with a state of its own.
+type replicaPair struct {
+	shared protocols.Application
+	full   *State
+	agreed uint64 // the version up to which it follows the common history
+}
+
+func (p *replicaPair) apply(t *testing.T, op []byte, verify protocols.Verify) {
+	require.Equal(t, p.full.Checks(nil, op), p.shared.Checks(nil, op))
+	trace := func(app protocols.Application) (calls []byte) {
+		result := app.Apply(op, func(c protocols.SigCheck) bool {
+			calls = append(append(append(calls, c.Key[:]...), c.Message...), c.Signature...)
+			return verify(c)
+		})
+		return append(calls, result...)
+	}
+	require.Equal(t, trace(p.full), trace(p.shared))
+}
+
+// TestSharedReplicasMatchStates lets replicas lag, diverge, disagree on signatures, roll back and restore old snapshots.
+func TestSharedReplicasMatchStates(t *testing.T) {
+	for seed := range uint64(testenv.Size(2, 15)) {
+		rules, rng := uint8(maxRules-seed%maxRules), rand.New(rand.NewPCG(seed, 1))
+		ops, verify := chanceHistory(t, rules, seed+1, testenv.Size(600, 2000))
+		x := shareChance(t, rules, []int{256, 16}[seed%2])
+		pairs := make([]replicaPair, 4)
+		for i := range pairs {
+			pairs[i] = replicaPair{shared: x.newReplica(), full: newChance(ruled{t, rules}, 1).s}
+		}
+		var snapshots []*snapshotReference
+		modelledRoots, realRoots := map[protocols.Digest]protocols.Digest{}, map[protocols.Digest]protocols.Digest{}
+		for p := &pairs[0]; int(p.agreed)+20 < len(ops); p = &pairs[rng.IntN(len(pairs))] {
+			switch action := rng.IntN(40); {
+			case action < 8:
+				p.apply(t, ops[p.agreed+rng.Uint64N(4)], verify)
+			case action < 12:
+				bit := byte(1) << rng.IntN(8)
+				p.apply(t, ops[p.agreed], func(c protocols.SigCheck) bool { return c.Signature[0]&bit == 0 })
+			case action < 14:
+				p.full.Release(p.agreed)
+				p.shared.Release(p.agreed)
+				require.Equal(t, p.full.Rollback(p.agreed-1), p.shared.Rollback(p.agreed-1))
+			case action < 16 && p.agreed == p.full.version:
+				s := new(snapshotReference)
+				require.NoError(t, p.shared.Snapshot(s))
+				require.NoError(t, p.full.Snapshot(&s.want))
+				snapshots = append(snapshots, s)
+			case action == 16 && len(snapshots) > 0:
+				b := snapshots[len(snapshots)-1].want.Bytes()
+				p.shared = x.newReplica()
+				require.Error(t, p.shared.Restore(bytes.NewReader(b[:len(b)-1])))
+				require.NoError(t, p.shared.Restore(bytes.NewReader(b)))
+				require.NoError(t, p.full.Restore(bytes.NewReader(b)))
+				p.agreed = p.full.version
+			case action == 17:
+				require.Equal(t, p.full.Query(NewQuery(QueryRoot)), p.shared.Query(NewQuery(QueryRoot)))
+			default:
+				require.NoError(t, p.full.Rollback(p.agreed))
+				require.NoError(t, p.shared.Rollback(p.agreed))
+				for range rng.IntN(16) {
+					ahead := ops[p.agreed+3]
+					require.Equal(t, p.full.Checks(nil, ahead), p.shared.Checks(nil, ahead))
+					p.apply(t, ops[p.agreed], verify)
+					p.agreed++
+				}
+			}
+			require.Equal(t, p.full.Version(), p.shared.Version())
+			full, shared := p.full.Root(), p.shared.Root()
+			if known, ok := modelledRoots[full]; ok {
+				require.Equal(t, known, shared, "equal states have equal roots")
+			}
+			if known, ok := realRoots[shared]; ok {
+				require.Equal(t, known, full, "different states have different roots")
+			}
+			modelledRoots[full], realRoots[shared] = shared, full
+		}
+		require.NotEmpty(t, snapshots)
+		for _, s := range snapshots {
+			var b bytes.Buffer
+			require.NoError(t, s.write(&b))
+			require.Equal(t, s.want.Bytes(), b.Bytes())
+			require.Equal(t, b.Len(), s.size)
+		}
+	}
+}
+
+func TestSharedReplicasExecuteOnceInBoundedMemory(t *testing.T) {
+	const window = 32
+	ops, verify := chanceHistory(t, maxRules, 1, 1000)
+	x := shareChance(t, maxRules, window)
+	replicas := []protocols.Application{x.newReplica(), x.newReplica(), x.newReplica()}
+	for _, op := range ops {
+		for _, r := range replicas {
+			r.Apply(op, verify)
+			r.Release(r.Version())
+		}
+	}
+	require.EqualValues(t, len(ops), x.executed)
+	require.Len(t, x.copies, 1)
+	require.LessOrEqual(t, len(x.copies[0].path), window)
+	last, retained := replicas[0].(*sharedReplica).current(), 0
+	for n := last; n.parent != nil; n = n.parent {
+		retained++
+	}
+	require.LessOrEqual(t, retained, max(2*window, last.count/2))
+}
