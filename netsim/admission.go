@@ -150,6 +150,9 @@ func (s *Sim) admitAside(it *item, pl *payload, p *proc, h *host) bool {
 	begin := max(it.ready, h.cores[core])
 	end := s.works(h, begin, s.cur.ps)
 	cost := end - begin
+	if pl.edges != nil {
+		pl.edges[it.ep].Verification = cost
+	}
 	h.cores[core] = end
 	p.turn.awake = max(p.turn.awake, end)
 	p.stats.AdmissionCPU += cost

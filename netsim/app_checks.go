@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/internal/edverify"
+	"github.com/edgebft/edgebft/netsim/internal/critical"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -20,6 +21,7 @@ type check struct {
 	inc    uint32
 	path   string
 	seq    uint32
+	edge   *critical.Edge // nil unless critical paths are recorded
 }
 
 // Check implements protocols.Env.
@@ -81,6 +83,9 @@ func (s *Sim) onCheck(ref uint32) {
 		p.batch.size += to - from
 		p.stats.AdmissionCPU += h.cores[core] - begin
 		p.stats.CPU += h.cores[core] - begin
+		if c.edge != nil && h.cores[core] > end {
+			c.edge.Verification = h.cores[core] - begin
+		}
 		end = max(end, h.cores[core])
 	}
 	p.turn.awake = max(p.turn.awake, end)
@@ -100,7 +105,11 @@ func (s *Sim) runCheck(l *lane, it *item) {
 		s.cur.ps = min(s.cur.ps+c.cost(l.host.prof, from, to, bad, batch.size > 0), endOfTime)
 		batch.size += to - from
 	}
-	s.checked(l, it.ref, bad, s.works(l.host, s.cur.start, s.cur.ps))
+	end := s.works(l.host, s.cur.start, s.cur.ps)
+	if c.edge != nil {
+		c.edge.Verification = end - s.cur.start
+	}
+	s.checked(l, it.ref, bad, end)
 }
 
 // cost is the work for a range of the signatures, in picoseconds. joins indicates that the fixed cost of the batch has
@@ -147,7 +156,7 @@ func (s *Sim) verifyAll(c *check) []int {
 func (s *Sim) checked(l *lane, ref uint32, bad []int, at int64) {
 	c := s.checks.get(ref)
 	lref, lo := s.locals.take()
-	*lo = local{msg: &protocols.Checked{ID: c.id, Bad: bad}, from: -1, ep: c.ep, inc: c.inc, path: c.path}
+	*lo = local{msg: &protocols.Checked{ID: c.id, Bad: bad}, from: -1, ep: c.ep, inc: c.inc, path: c.path, edge: c.edge}
 	l.insert(item{ready: at, key: s.tie(l.id, l.id, saltCheck+1, at, c.seq), kind: itemLocal, ep: c.ep, src: -1, ref: lref})
 	*c = check{}
 	s.checks.put(ref)

@@ -145,6 +145,9 @@ func (s *Sim) enter(ref uint32, pl *payload, src, dst int32, key uint64, flags u
 		}
 		pl = s.payloads.get(ref)
 	}
+	if pl.edges != nil {
+		pl.edges[dst].Arrived = rx
+	}
 	it := item{ready: rx, key: key, kind: itemMessage, flags: flags, ep: dst, src: src, ref: ref}
 	if h.parallel {
 		if !s.admitAside(&it, pl, p, h) {

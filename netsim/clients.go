@@ -137,6 +137,9 @@ func (c *clientPool) completed(client int, done protocols.Completion) {
 			cur.ps += cur.host.prof.Ledger.Client
 		}
 	}
+	if s := c.s; s.causes != nil {
+		s.lastSplit = s.causes.Complete(c.spec.First+protocols.NodeID(client), done.ID)
+	}
 	if c.spec.OnComplete != nil {
 		c.spec.OnComplete(protocols.Time(c.s.cur.start), c.spec.First+protocols.NodeID(client), done)
 	}
@@ -152,6 +155,9 @@ func (c *clientPool) invoke(client int, id uint64, op []byte) {
 	}
 	cur.out = fold(fold(cur.out, uint64(client)), id)
 	cur.ep = c.proc.eps[client]
+	if c.s.causes != nil {
+		c.s.causes.Invoke(c.spec.First+protocols.NodeID(client), id)
+	}
 	c.client(client).Invoke(id, op)
 }
 

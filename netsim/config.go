@@ -162,6 +162,10 @@ type Config struct {
 	// Tap, if set, decorates every node and client that has no adversary. They still count as correct.
 	Tap protocols.Adversary
 
+	// CriticalPathHorizon, if positive, enables Sim.CriticalPath for operations that take up to this long. It does not
+	// change the trace.
+	CriticalPathHorizon time.Duration
+
 	// Sink receives the full trace of the window [SinkFrom, SinkTo); SinkTo 0
 	// means the end.
 	Sink             TraceSink

@@ -284,6 +284,9 @@ func (s *Sim) settleLog(l *lane) {
 	n := l.heldAt
 	for n < len(l.held) && l.held[n].req <= g.durable {
 		o := &l.held[n]
+		if s.causes != nil {
+			s.recordDurable(o)
+		}
 		switch {
 		case o.kind == outLocal:
 			l.pending--

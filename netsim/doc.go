@@ -186,6 +186,11 @@
 // fires depends on its name, the node and how often that node has reached it. Env.Rand is an ordinary stream per lane,
 // path and incarnation.
 //
+// # Critical paths
+//
+// With Config.CriticalPathHorizon, every message, post, timer and check records the step that caused it, and
+// [Sim.CriticalPath] splits the latency of each operation. Steps older than the horizon are released.
+//
 // # Trace
 //
 // Each process has a 64-bit hash chain, with checkpoints, that covers each step's start time, tie-breaking key, kind,

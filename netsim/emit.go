@@ -131,6 +131,9 @@ func (s *Sim) emit(e *env, ev *protocols.Event) {
 		h = fold(h, c.proc.digests.number(&ev.Digest))
 	}
 	c.out = h
+	if s.causes != nil {
+		s.causes.Observe(ev)
+	}
 	if len(s.cfg.Observers) == 0 && !s.sinkOn && !s.triggered {
 		return
 	}

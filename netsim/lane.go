@@ -5,6 +5,7 @@ package netsim
 import (
 	"math"
 
+	"github.com/edgebft/edgebft/netsim/internal/critical"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -273,6 +274,8 @@ type timerSlot struct {
 	gen  uint32
 	pos  int32 // in the heap, -1 once due
 	used bool
+
+	setBy *critical.Step // nil unless critical paths are recorded
 }
 
 // timerHeap holds the timers of a lane, so that the queue never holds more than
@@ -303,6 +306,9 @@ func (t *timerHeap) set(e *env, at int64, kind uint32, arg uint64) protocols.Tim
 	}
 	s := &t.slots[i]
 	s.env, s.kind, s.arg, s.used = e, kind, arg, true
+	if e != nil && e.s.causes != nil {
+		s.setBy = e.s.causes.Current
+	}
 	t.seq++
 	t.h = append(t.h, timer{at: at, seq: t.seq, slot: i})
 	t.up(len(t.h) - 1)
@@ -324,7 +330,7 @@ func (t *timerHeap) cancel(id protocols.TimerID) bool {
 func (t *timerHeap) freeSlot(i uint32) {
 	s := &t.slots[i]
 	s.gen++
-	s.used, s.env = false, nil
+	s.used, s.env, s.setBy = false, nil, nil
 	t.free = append(t.free, i)
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/edgebft/edgebft/netsim/internal/critical"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -169,6 +170,9 @@ type Sim struct {
 	tracing       *ring
 	sinkOn        bool
 	meant         protocols.WireMessage // what the protocol of a Byzantine node is sending
+
+	causes    *critical.Recorder // nil without Config.CriticalPathHorizon
+	lastSplit critical.Split
 }
 
 type typeInfo struct {
@@ -223,6 +227,9 @@ func New(cfg Config) (*Sim, error) {
 	}
 	if err := s.switchOn(cfg.Points); err != nil {
 		return nil, err
+	}
+	if cfg.CriticalPathHorizon > 0 {
+		s.causes = critical.NewRecorder(cfg.CriticalPathHorizon)
 	}
 	if !cfg.NoRing {
 		s.tracing = newRing(RingRecords)

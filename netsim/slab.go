@@ -3,6 +3,7 @@
 package netsim
 
 import (
+	"github.com/edgebft/edgebft/netsim/internal/critical"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -76,12 +77,14 @@ type payload struct {
 	refs      int32
 	typ       uint16
 	flush     bool // opens a flush: pays for a write and a read
+
+	edges copyEdges // nil unless critical paths are recorded
 }
 
 func (s *Sim) release(ref uint32) {
 	p := s.payloads.get(ref)
 	if p.refs--; p.refs == 0 {
-		p.msg, p.bad, p.sig = nil, nil, nil
+		p.msg, p.bad, p.sig, p.edges = nil, nil, nil, nil
 		s.payloads.put(ref)
 	}
 }
@@ -96,4 +99,5 @@ type local struct {
 	path string
 	mt   *protocols.MessageType
 	size int32
+	edge *critical.Edge // nil unless critical paths are recorded
 }

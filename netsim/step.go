@@ -71,6 +71,9 @@ func (s *Sim) step(l *lane, it *item, start int64, core int) {
 	if s.agendas.on && s.stoppable {
 		l.ahead.push(aheadStep{start: start, chain: p.chain.h}, s.agendas.now)
 	}
+	if s.causes != nil {
+		s.recordTrigger(l, it, start)
+	}
 	s.steps++
 	p.stats.Steps++
 	p.stats.Queued += start - it.ready
@@ -237,6 +240,9 @@ func (s *Sim) finishStep(it *item) int64 {
 		s.leave(l, o)
 	}
 	end := done + nanos(acc)
+	if s.causes != nil {
+		s.recordOutputs(end)
+	}
 	if s.cfg.Transport == TCP { // the messages of a step are written together
 		for i := range s.outs {
 			if o := &s.outs[i]; o.kind == outUnicast || o.kind == outGroup {

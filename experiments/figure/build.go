@@ -100,6 +100,9 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 		}
 		b.selectCases()
 	}
+	if f.Kind == "latency-breakdown" {
+		b.groups = withBreakdown(b.groups)
+	}
 	b.ledger = slices.ContainsFunc(b.groups, hasLedger)
 	out := &Figure{Name: f.Name, Kind: f.Kind, Columns: b.divide()}
 	if f.Kind == "fault-timeline" {
@@ -139,6 +142,8 @@ func (b *builder) panels() ([]Panel, error) {
 		return b.againstN("bytes_per_req", Log, []float64{1, 2})
 	case "latency-cdf", "latency-tail":
 		return b.distribution(f.Kind == "latency-tail")
+	case "latency-breakdown":
+		return b.breakdown(), nil
 	case "fault-timeline":
 		return b.timeline()
 	case "load-classes":

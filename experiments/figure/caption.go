@@ -40,11 +40,12 @@ func (b *builder) caption(out *Figure) {
 
 // kindTitles are the default titles of the kinds whose axis labels do not make a title.
 var kindTitles = map[string]string{
-	"fault-timeline": "Service over time",
-	"instances":      "Instances of the composition over time",
-	"latency-cdf":    "Distribution of latency",
-	"latency-tail":   "Tail of the latency distribution",
-	"scorecard":      "Scorecard",
+	"fault-timeline":    "Service over time",
+	"instances":         "Instances of the composition over time",
+	"latency-breakdown": "Mean latency along the critical path",
+	"latency-cdf":       "Distribution of latency",
+	"latency-tail":      "Tail of the latency distribution",
+	"scorecard":         "Scorecard",
 }
 
 func defaultTitle(f *Figure) string {
@@ -127,6 +128,9 @@ func (b *builder) runs() string {
 	least, most, five := math.MaxInt, 0, false
 	for _, g := range b.groups {
 		least, most, five = min(least, len(g.Records)), max(most, len(g.Records)), five || len(g.Records) == rangeRuns
+	}
+	if b.f.Kind == "latency-breakdown" && most > 1 {
+		return span(float64(least), float64(most), plain) + " runs per bar; the run with the median of the mean latencies is shown."
 	}
 	// The bands of these kinds are ranges, which their notes explain.
 	banded := slices.Contains([]string{"latency-cdf", "latency-tail", "fault-timeline"}, b.f.Kind)

@@ -268,6 +268,7 @@ func printResult(w IO, r *result.Result) error {
 	for _, warning := range r.Warnings {
 		rows = append(rows, []string{"warning", warning})
 	}
+	rows = append(rows, explainRows(r)...)
 	return sweep.WriteTable(w.Out, []string{"", "seed " + fmt.Sprint(r.Seed)}, rows)
 }
 

@@ -58,7 +58,8 @@ func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
 			}
 		}
 	}
-	return resource, busy
+	// Work is counted when it begins, so the last sync or step may end after the window.
+	return resource, min(busy, int64(x.s.Window.Measure))
 }
 
 // warnOfClientHosts adds a warning if clients wait for a resource that they share with the other clients of their host.

@@ -141,6 +141,7 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 	r := result.New(s)
 	l := x.recorder.Finish()
 	r.SetLoad(l)
+	r.LatencyBreakdownMS = x.breakdown(r.LatencyMS)
 	r.Counters = x.counters()
 	found := x.Sim.Finish()
 	x.safety(r, found)

@@ -76,6 +76,8 @@ type run struct {
 	cut      bool    // the timeline has reached its bound
 	trace    *traceFile
 	requests *requestFile
+	pathSum  netsim.CriticalPath      // of the answered requests of the window
+	upgrade  func(*assembly.Assembly) // changes the hardware of a rerun; may be nil
 }
 
 // Sim runs a resolved scenario in the simulator. An error means that the run itself failed; broken invariants
@@ -106,6 +108,9 @@ func Sim(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Opt
 	if opt.Inspect != nil {
 		opt.Inspect(x.Sim)
 	}
+	if err := x.confirmBottleneck(ctx, c, out.Result); err != nil {
+		return nil, err
+	}
 	return out, nil
 }
 
@@ -124,6 +129,9 @@ func (x *run) build(c *scenario.Catalog) error {
 	}
 	if x.Assembly, err = assembly.NewParts(c).Begin(s, assembly.Options{Cluster: cluster}); err != nil {
 		return err
+	}
+	if x.upgrade != nil {
+		x.upgrade(x.Assembly)
 	}
 	if x.load, err = workloads.New(s.Spec(), workloads.Env{
 		Scheme: netsim.AppSchemeOf(&x.Kernel), Chain: chain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
@@ -193,6 +201,9 @@ func (x *run) tracing() error {
 	k := &x.Kernel
 	k.Mode, k.Streams, k.Sink = x.opt.Mode, x.opt.Streams, x.opt.Sink
 	k.SinkFrom, k.SinkTo = protocols.Time(x.opt.SinkFrom), protocols.Time(x.opt.SinkTo)
+	if x.s.Explain != "" {
+		k.CriticalPathHorizon = x.s.Workload.Timeout.Std()
+	}
 	if k.Sink == nil && x.trace != nil {
 		k.Sink = x.trace
 	}
@@ -278,6 +289,7 @@ func (x *run) process(i int, p scenario.Process) (assembly.Load, error) {
 		if !l.ignored {
 			x.recorder.Add(sample)
 			x.requests.add(&sample)
+			x.addCriticalPath(&sample)
 		}
 	}}, nil
 }

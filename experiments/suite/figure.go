@@ -16,7 +16,7 @@ import (
 // Figure is one figure of a suite: first its content, then its looks.
 type Figure struct {
 	Name  string `key:"name" doc:"file name; the kind if left out"`
-	Kind  string `key:"kind" enum:"tput-latency,peak-n,latency-n,messages-n,bytes-n,latency-cdf,latency-tail,fault-timeline,load-classes,bars,robustness,instances,switching,ratio,metric-clients,metric-axis,gossip-upload,gossip-causes,gossip-reached,gossip-timeline,disclosure,scorecard,claims" doc:"kind of figure"`
+	Kind  string `key:"kind" enum:"tput-latency,peak-n,latency-n,messages-n,bytes-n,latency-cdf,latency-tail,latency-breakdown,fault-timeline,load-classes,bars,robustness,instances,switching,ratio,metric-clients,metric-axis,gossip-upload,gossip-causes,gossip-reached,gossip-timeline,disclosure,scorecard,claims" doc:"kind of figure"`
 	By    string `key:"by" doc:"axis that defines the series; protocol if left out"`
 	X     string `key:"x" doc:"axis of the suite whose values are numbers, for example gossip.nodes (metric-axis)"`
 	Y     string `key:"y" doc:"metric of the vertical axis, where the kind leaves a choice"`
@@ -120,7 +120,7 @@ func ValueName(axis, value string) string {
 }
 
 // barred are the kinds whose bars stand on a linear zero, above names instead of numbers.
-var barred = []string{"bars", "gossip-causes", "scorecard", "claims"}
+var barred = []string{"bars", "latency-breakdown", "gossip-causes", "scorecard", "claims"}
 
 // check returns the key that is wrong, and the reason; "" if nothing is.
 func (f *Figure) check() (key, reason string) {

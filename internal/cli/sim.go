@@ -22,12 +22,16 @@ func simCommand(c *common) *cobra.Command {
 	markShorthand(cmd.Flags(), "mode", "mode")
 	machineFlags(cmd.Flags(), &o.Machines)
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print the resolved scenario and do not run it")
+	explain := cmd.Flags().Bool("explain", false, "split the mean latency into its causes, and rerun with each resource doubled to find the bottleneck")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 {
 			o.File = args[0]
 		}
 		if o.Set = set(); *mode != "" {
 			o.Set = append([]string{"mode=" + *mode}, o.Set...)
+		}
+		if *explain {
+			o.Set = append([]string{"explain=bottleneck"}, o.Set...)
 		}
 		return lab.Sim(cmd.Context(), c.io(), o)
 	}

@@ -21,6 +21,9 @@ type Channel struct {
 	NeighboursPPM int64
 	// Queue bounds the bytes that wait in the access point.
 	Queue int64
+	// DoubleSpeed halves the duration of transmissions, gaps and backoff slots. Unlike a doubled Rate, that doubles the
+	// capacity for packets of any size. It serves to confirm a bottleneck; files cannot set it.
+	DoubleSpeed bool
 }
 
 // MaxStations is the maximum number of hosts on a channel: 802.11 has that many association IDs.

@@ -113,6 +113,14 @@ func New[P Packet](spec topology.Channel, random func(radio int32, counter uint6
 	return c
 }
 
+// scaled returns the airtime that a duration of the standard takes on this channel.
+func (c *Channel[P]) scaled(d int64) int64 {
+	if c.spec.DoubleSpeed {
+		return d / 2
+	}
+	return d
+}
+
 // AddStation associates a station.
 func (c *Channel[P]) AddStation() *Station[P] {
 	c.stations++
@@ -147,7 +155,7 @@ func (c *Channel[P]) enqueue(now int64, r *radio[P], q *container.FIFO[queued[P]
 		case c.findsBusy(now):
 			c.backOff(r, c.slots)
 		default: // no backoff: transmit in the next slot, once the medium has been idle for AIFS
-			r.due = c.slotsAt(now + slotTime)
+			r.due = c.slotsAt(now + c.scaled(slotTime))
 		}
 		c.contenders.Push(r.due, r)
 	}
@@ -169,7 +177,7 @@ func (c *Channel[P]) slotsAt(at int64) int64 {
 	if c.state != idle || at <= c.until {
 		return c.slots
 	}
-	return c.slots + (at-c.until)/slotTime
+	return c.slots + (at-c.until)/c.scaled(slotTime)
 }
 
 func (c *Channel[P]) backOff(r *radio[P], from int64) {
@@ -197,7 +205,7 @@ func (c *Channel[P]) Next() int64 {
 		return c.neighbourAt
 	}
 	due, _ := c.contenders.Min()
-	return min(c.until+(due-c.slots)*slotTime, c.neighbourAt)
+	return min(c.until+(due-c.slots)*c.scaled(slotTime), c.neighbourAt)
 }
 
 // Advance begins or ends a transmission.
@@ -211,9 +219,9 @@ func (c *Channel[P]) Advance(now int64) {
 		c.state, c.until = yielding, now+neighbourBurst
 		c.scheduleNeighbour()
 	case c.state == idle:
-		c.state, c.until = transmitting, now+c.beginTransmission()
+		c.state, c.until = transmitting, now+c.scaled(c.beginTransmission())
 	default:
-		c.state, c.until = idle, now+aifs
+		c.state, c.until = idle, now+c.scaled(aifs)
 	}
 	for _, p := range c.received {
 		c.deliver(p)

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/netsim/profile"
+	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// doubling doubles one resource, either in a shallow copy of the scenario or in the assembly of a rerun.
+type doubling struct {
+	resource, change string
+	scenario         func(*scenario.Catalog, *scenario.Scenario) error
+	hardware         func(*assembly.Assembly)
+}
+
+// windowOptions match the options that bound the requests in flight: the size of a batch, and the number of batches.
+// Each gets its own rerun, because doubling both would quadruple the window.
+var windowOptions = []*regexp.Regexp{
+	regexp.MustCompile(`(^|_)(batch|batch_max|batch_bytes)$`),
+	regexp.MustCompile(`(^|_)(pipeline|window|batches|history_max)$`),
+}
+
+// maxGatewayBatch is the upper bound of the key gateways.batch.
+const maxGatewayBatch = 4096
+
+// doublings lists the resources that the scenario has.
+func (x *run) doublings() []doubling {
+	list := []doubling{x.doubleClients()}
+	hardware := func(present bool, resource, change string, apply func(*assembly.Assembly)) {
+		if present {
+			list = append(list, doubling{resource: resource, change: change, hardware: apply})
+		}
+	}
+	shared := len(x.Topology.Channels) > 0
+	limited := slices.ContainsFunc(x.Topology.Places, func(p topology.Place) bool { return p.Link.Up+p.Link.Down > 0 })
+	hardware(x.Costs.Charged(), "cpu", "CPU speed of replicas and gateways", doubleCPU)
+	hardware(x.Costs.Charged(), "disk", "disk speed", doubleDisk)
+	hardware(limited || shared, "link", "rate of each host's link", doubleLinks)
+	hardware(shared, "channel", "speed of the shared channels", doubleChannels)
+	for _, names := range windowOptions {
+		if d := x.doubleOptions(names); d.change != "" {
+			list = append(list, d)
+		}
+	}
+	if g := x.s.Gateways; g != nil && 2*g.Batch <= maxGatewayBatch {
+		list = append(list, doubling{resource: "window", change: "gateways.batch", scenario: doubleGatewayBatch})
+	}
+	return list
+}
+
+// changed returns a lookup of modified copies of the profiles.
+func changed(at func(place int) *profile.Profile, change func(*profile.Profile)) func(int) *profile.Profile {
+	return func(place int) *profile.Profile {
+		p := at(place)
+		if p != nil {
+			p = new(*p)
+			change(p)
+		}
+		return p
+	}
+}
+
+func halveCPUCosts(p *profile.Profile) { p.ScalePermille = max(cmp.Or(p.ScalePermille, 1000)/2, 1) }
+
+func doubleCPU(a *assembly.Assembly) { a.Costs.Replica = changed(a.Costs.Replica, halveCPUCosts) }
+
+func doubleDisk(a *assembly.Assembly) {
+	a.Costs.Replica = changed(a.Costs.Replica, func(p *profile.Profile) {
+		p.Fsync, p.PerRecord, p.DiskPerByte = p.Fsync/2, p.PerRecord/2, p.DiskPerByte/2
+		p.SlowSyncs = slices.Clone(p.SlowSyncs)
+		for i := range p.SlowSyncs {
+			p.SlowSyncs[i].Extra /= 2
+		}
+	})
+}
+
+// ownTopology replaces the topology of an assembly by a copy whose places and channels may be modified.
+func ownTopology(a *assembly.Assembly) *topology.Topology {
+	t := new(*a.Topology)
+	t.Places, t.Channels = slices.Clone(t.Places), slices.Clone(t.Channels)
+	a.Topology, a.Kernel.Topology = t, t
+	return t
+}
+
+func doubleLinks(a *assembly.Assembly) {
+	places := ownTopology(a).Places
+	for i := range places {
+		places[i].Link.Up *= 2
+		places[i].Link.Down *= 2
+	}
+	doubleBus := func(p *profile.Profile) { p.WiFiBus *= 2 }
+	a.Costs.Replica, a.Costs.Client = changed(a.Costs.Replica, doubleBus), changed(a.Costs.Client, doubleBus)
+}
+
+func doubleChannels(a *assembly.Assembly) {
+	channels := ownTopology(a).Channels
+	for i := range channels {
+		channels[i].DoubleSpeed = true
+	}
+}
+
+// doubleOptions doubles the protocol's options whose names match, where their bounds allow it.
+func (x *run) doubleOptions(names *regexp.Regexp) doubling {
+	values := map[string]int64{}
+	for _, o := range x.Entry.Options {
+		if names.MatchString(o.Name) && (o.Kind == protocols.OptionInt || o.Kind == protocols.OptionBytes) {
+			if v := 2 * int64(x.s.Options.Resolved.Int(o.Name)); v > 0 && v <= o.Max {
+				values[o.Name] = v
+			}
+		}
+	}
+	return doubling{
+		resource: "window", change: strings.Join(slices.Sorted(maps.Keys(values)), ", "),
+		scenario: func(_ *scenario.Catalog, s *scenario.Scenario) error {
+			s.Options.Resolved = s.Options.Resolved.With(values)
+			return nil
+		},
+	}
+}
+
+func doubleGatewayBatch(_ *scenario.Catalog, s *scenario.Scenario) error {
+	s.Gateways = new(*s.Gateways)
+	s.Gateways.Batch *= 2
+	return nil
+}
+
+// doubleClients doubles the load, and the CPU speed of the hosts that generate it.
+func (x *run) doubleClients() doubling {
+	d := doubling{resource: "clients", change: "clients", scenario: doubleLoad}
+	d.hardware = func(a *assembly.Assembly) { a.Costs.Client = changed(a.Costs.Client, halveCPUCosts) }
+	if x.s.Workload.Rate > 0 {
+		d.change = "clients, workload.rate"
+	}
+	return d
+}
+
+// doubleLoad resolves the scenario again, because the size of a marketplace is derived from its load.
+func doubleLoad(c *scenario.Catalog, s *scenario.Scenario) error {
+	doubled, err := unresolved(s)
+	if err != nil {
+		return err
+	}
+	doubled.Window, doubled.Seed, doubled.ClientHosts = s.Window, s.Seed, s.ClientHosts
+	doubled.Clients, doubled.Workload.Rate = 2*s.Clients, 2*s.Workload.Rate
+	for i := range doubled.Workload.Phases {
+		doubled.Workload.Phases[i].Clients *= 2
+	}
+	*s = *doubled
+	return s.Resolve(c)
+}
+
+// unresolved returns an unresolved copy of a scenario, also of one that a program has built.
+func unresolved(s *scenario.Scenario) (*scenario.Scenario, error) {
+	if s.Document() != nil {
+		return s.Clone()
+	}
+	text, err := s.MarshalJSON()
+	if err != nil {
+		return nil, err
+	}
+	return scenario.Parse("rerun", text)
+}

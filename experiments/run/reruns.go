@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+)
+
+// confirmingRatio is the rise in goodput, 1.25, from which a doubled resource counts as the bottleneck.
+const confirmingRatio = result.Fixed(1_250_000)
+
+// confirmBottleneck repeats a finished run with each resource doubled, if the scenario asks for that.
+func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *result.Result) error {
+	if x.s.Explain != scenario.ExplainBottleneck || r.GoodputTPS == 0 {
+		return nil
+	}
+	b := new(result.Bottleneck)
+	for _, d := range x.doublings() {
+		rerun := result.Rerun{Resource: d.resource, Change: d.change, MeanLatencyMS: result.None}
+		doubled, err := d.run(ctx, c, *x.s)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil:
+			rerun.Error = err.Error()
+		default:
+			rerun.GoodputTPS, rerun.MeanLatencyMS = doubled.GoodputTPS, doubled.LatencyMS.Mean
+			rerun.GoodputRatio = result.FixedRatio(int64(doubled.GoodputTPS), int64(r.GoodputTPS))
+		}
+		b.Reruns = append(b.Reruns, rerun)
+	}
+	slices.SortStableFunc(b.Reruns, func(p, q result.Rerun) int { return cmp.Compare(q.GoodputTPS, p.GoodputTPS) })
+	if best := b.Reruns[0]; best.GoodputRatio >= confirmingRatio {
+		b.Resource = best.Resource
+	}
+	r.Bottleneck = b
+	return nil
+}
+
+// run simulates a copy of a scenario with the doubling applied, over the same window.
+func (d doubling) run(ctx context.Context, c *scenario.Catalog, s scenario.Scenario) (*result.Result, error) {
+	if d.scenario != nil {
+		if err := d.scenario(c, &s); err != nil {
+			return nil, err
+		}
+	}
+	s.Explain, s.Trace, s.Checks.Linearizability = "", scenario.Default().Trace, false
+	x := newRun(&s, Options{})
+	x.upgrade = d.hardware
+	if err := x.build(c); err != nil {
+		return nil, err
+	}
+	out, err := x.play(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if state, reason := out.Result.Judge(); state == result.Violated {
+		return nil, errors.New(reason)
+	}
+	return out.Result, nil
+}

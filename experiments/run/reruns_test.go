@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestRerunsConfirmTheScarceResource(t *testing.T) {
+	const (
+		single = "protocol: quorum, f: 0, clients: 8, options: {delta: 1s}"
+		near   = "within: {rtt: {median: 200us}}, "
+	)
+	for name, c := range map[string]struct {
+		want, scenario, topology string
+		costs                    costs
+	}{
+		"slow core":    {"cpu", single, roundTopology, slowApply},
+		"slow disk":    {"disk", single, near + freeLinks + "places: [{name: a, link: l}]", costs{record: 10 * millisecond}},
+		"thin link":    {"link", single, near + "links: {l: {up: 200kbit/s, down: 200kbit/s}}, places: [{name: a, link: l}]", freeHosts},
+		"slow channel": {"channel", single + ", client_hosts: 1, workload: {request_bytes: 500B}", near + freeLinks + "channels: {c: {rate: 1Mbit/s}}, places: [{name: a, link: l, channel: c}]", freeHosts},
+		"one slot":     {"window", "protocol: xpaxos, clients: 8, options: {batch_max: 1, pipeline: 1}", roundTopology, freeHosts},
+		"gateway":      {"window", single + ", gateways: {count: 1, batch: 1}", roundTopology, freeHosts},
+		"one client":   {"clients", "protocol: xpaxos, clients: 1", roundTopology, roundCosts},
+		"low rate":     {"clients", "protocol: xpaxos, clients: 8, workload: {kind: open, rate: 20/s, arrivals: constant}", roundTopology, roundCosts},
+		// The core is saturated, but the disk can take only a tenth more.
+		"two limits": {"", "protocol: quorum, f: 0, clients: 32, options: {delta: 1s}", roundTopology, costs{apply: 10 * millisecond, record: 9 * millisecond}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			text := "{explain: bottleneck, window: {warmup: 500ms, measure: 2s}, " + c.scenario + ", " + modelKeys(t, c.topology, c.costs) + "}"
+			r := simulate(t, text, Options{}).Result
+			require.Equal(t, c.want, r.Bottleneck.Resource, "%+v", r.Bottleneck)
+			require.LessOrEqual(t, r.Validity.BottleneckPermille, 1000)
+			for _, rerun := range r.Bottleneck.Reruns {
+				require.Empty(t, rerun.Error)
+			}
+			if c.want != "" {
+				require.InDelta(t, 2, r.Bottleneck.Reruns[0].GoodputRatio.Float(), 0.15)
+			}
+		})
+	}
+}

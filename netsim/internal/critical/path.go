@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package critical records which step caused which, and splits the latency of an operation along its critical path.
+//
+// Every step has one trigger: a message, a post, a timer or a signature check. The trigger of the step that completes
+// a quorum is the vote that arrived last, so following the triggers backwards from a completion yields the critical
+// path. One case needs more: a node holds a request and forwards it on an unrelated trigger, such as the commit of an
+// earlier slot. The path then continues at the step that received the request, and the gap counts as batching.
+//
+// All times are in nanoseconds.
+package critical
+
+import "slices"
+
+// Part is a category of time on a critical path.
+type Part uint8
+
+// The parts of a Split.
+const (
+	Network Part = iota
+	Batching
+	Queueing
+	CPU
+	Disk
+	numParts
+)
+
+// Split holds the time of each part.
+type Split [numParts]int64
+
+// Step is one handler call.
+type Step struct {
+	Lane       int32
+	Start, End int64
+
+	trigger  Edge
+	accepted *acceptance // set if a client accepted a result in this step
+	checked  *Step       // the step that received the result of this step's signature check
+}
+
+// acceptance is the critical path of a completed request.
+type acceptance struct {
+	invoked int64
+	split   Split
+}
+
+// Kind is the type of an Edge.
+type Kind uint8
+
+// Kinds of edge.
+const (
+	Message Kind = iota
+	Post
+	Check
+	Timer
+	ClientTimer
+)
+
+// Edge leads from a step to a step that it triggers. A zero time means that the edge skips that stage.
+type Edge struct {
+	Kind Kind
+	From *Step
+	// Sent ends the sender's CPU time, Durable its wait for the disk, and Arrived the transit or the timer.
+	Sent, Durable, Arrived int64
+	// Verification is the CPU time between Arrived and the triggered step.
+	Verification int64
+
+	requests []*request // named in the message or post
+	forwards bool       // it is a message that contains the requests themselves
+}
+
+// request is a request of the protocol, or an operation of the load. An operation is served by a request of its own
+// client or of a gateway.
+type request struct {
+	invoked  *Step   // nil once it has completed or expired
+	receipts []*Step // the first step of each lane that received it
+}
+
+func (r *request) isOpen() bool { return r != nil && r.invoked != nil }
+
+func (r *request) receipt(lane int32) *Step {
+	for _, s := range r.receipts {
+		if s.Lane == lane {
+			return s
+		}
+	}
+	return nil
+}
+
+// walk moves backwards in time from a completion. Each nanosecond between floor and the initial cursor is charged once.
+type walk struct {
+	split         Split
+	cursor, floor int64
+}
+
+// charge moves the cursor back to a time.
+func (w *walk) charge(p Part, to int64) {
+	to = min(max(to, w.floor), w.cursor)
+	w.split[p] += w.cursor - to
+	w.cursor = to
+}
+
+// cross charges the trigger of a step and returns the previous step, or nil if there is none.
+func (w *walk) cross(s *Step) *Step {
+	e := &s.trigger
+	if e.From == nil {
+		return nil
+	}
+	transit, sent := Network, e.Sent
+	switch e.Kind {
+	case Timer:
+		transit, sent = Batching, min(e.From.End, e.Arrived)
+	case ClientTimer:
+		transit, sent = Queueing, min(e.From.End, e.Arrived)
+	}
+	left := max(sent, e.Durable)
+	w.charge(CPU, s.Start-e.Verification)
+	w.charge(Queueing, max(left, e.Arrived))
+	w.charge(transit, left)
+	w.charge(Disk, sent)
+	w.charge(CPU, e.From.Start)
+	return e.From
+}
+
+// hold charges the time for which a lane held a request, and returns the step at which the path continues.
+func (w *walk) hold(p Part, receipt *Step) *Step {
+	if c := receipt.checked; c != nil && c.Start <= w.cursor {
+		receipt = c
+	}
+	w.charge(p, receipt.End)
+	w.charge(CPU, receipt.Start)
+	return receipt
+}
+
+// splitOperation returns the split of an operation that completes in a step.
+func splitOperation(op *request, s *Step) Split {
+	w := walk{cursor: s.Start, floor: op.invoked.Start}
+	for ; s != nil && w.cursor > w.floor; s = w.cross(s) {
+		if r, receipt := s.accepted, op.receipt(s.Lane); r != nil && receipt != nil && receipt.Start <= r.invoked {
+			for part, t := range r.split {
+				w.charge(Part(part), w.cursor-t)
+			}
+			s = w.hold(Batching, receipt)
+		}
+	}
+	w.charge(Queueing, w.floor)
+	return w.split
+}
+
+// splitRequest returns the split of a request whose result is accepted in a step.
+func splitRequest(r *request, s *Step) Split {
+	w := walk{cursor: s.Start, floor: r.invoked.Start}
+	for s != nil && w.cursor > w.floor {
+		if e, receipt := &s.trigger, r.receipt(s.Lane); e.Kind == Check && receipt != nil &&
+			e.From.Start < receipt.Start && receipt.Start < s.Start { // the request waited for the check of an earlier one
+			s = w.hold(Queueing, receipt)
+		}
+		forwarded := s.trigger.forwards && slices.Contains(s.trigger.requests, r)
+		s = w.cross(s)
+		if s == nil || !forwarded || s.triggeredBy(r) {
+			continue
+		}
+		if receipt := r.receipt(s.Lane); receipt != nil && s.Lane != r.invoked.Lane && receipt.Start < s.Start {
+			s = w.hold(Batching, receipt)
+		}
+	}
+	w.charge(Queueing, w.floor)
+	return w.split
+}
+
+// triggeredBy reports whether the arrival of a request triggered the step, directly or through posts and checks.
+func (s *Step) triggeredBy(r *request) bool {
+	for ; s != nil && s.Start >= r.invoked.Start; s = s.trigger.From {
+		if slices.Contains(s.trigger.requests, r) {
+			return true
+		}
+		if k := s.trigger.Kind; k != Post && k != Check {
+			break
+		}
+	}
+	return false
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package critical
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// prunePeriod is the interval at which steps beyond the horizon are released.
+const prunePeriod = int64(time.Second)
+
+// Recorder builds the graph of steps. Edges point backwards, so the garbage collector frees every step that has no
+// pending effect. The remaining chains are cut at the horizon.
+type Recorder struct {
+	// Current is the running step.
+	Current *Step
+
+	horizon    int64
+	requests   map[protocols.RequestKey]*request
+	operations map[operationKey]*request
+	latest     map[protocols.NodeID]operationKey // of each client
+	open       map[protocols.NodeID]*request     // the latest request of each client
+	scanner    scanner
+	period     int64
+	cuts       []*Step // steps whose trigger comes from an earlier period
+}
+
+type operationKey struct {
+	client protocols.NodeID
+	id     uint64
+}
+
+// NewRecorder returns a recorder for operations that take at most horizon.
+func NewRecorder(horizon time.Duration) *Recorder {
+	return &Recorder{
+		horizon: int64(horizon), requests: map[protocols.RequestKey]*request{}, operations: map[operationKey]*request{},
+		latest: map[protocols.NodeID]operationKey{}, open: map[protocols.NodeID]*request{}, scanner: scanner{},
+	}
+}
+
+// Begin starts a step. trigger is nil if no other step caused it.
+func (r *Recorder) Begin(lane int32, start int64, trigger *Edge) {
+	s := &Step{Lane: lane, Start: start, End: start}
+	r.Current = s
+	if trigger == nil {
+		return
+	}
+	s.trigger = *trigger
+	if trigger.Kind == Check {
+		trigger.From.checked = s
+	}
+	if trigger.From.Start/prunePeriod < start/prunePeriod {
+		r.cuts = append(r.cuts, s)
+	}
+	for _, q := range trigger.requests {
+		if q.isOpen() && q.receipt(lane) == nil {
+			q.receipts = append(q.receipts, s)
+		}
+	}
+}
+
+// Prune releases the steps and requests beyond the horizon. No later step may start before now.
+func (r *Recorder) Prune(now int64) {
+	if now/prunePeriod <= r.period {
+		return
+	}
+	r.period = now / prunePeriod
+	expired := func(s *Step) bool { return s.Start < now-r.horizon }
+	r.cuts = slices.DeleteFunc(r.cuts, func(s *Step) bool {
+		if expired(s) {
+			s.trigger, s.checked = Edge{}, nil
+		}
+		return expired(s)
+	})
+	maps.DeleteFunc(r.requests, func(_ protocols.RequestKey, q *request) bool { return q.expire(expired) })
+	maps.DeleteFunc(r.operations, func(_ operationKey, q *request) bool { return q.expire(expired) })
+}
+
+// expire releases the steps of a request if its invocation has expired.
+func (r *request) expire(expired func(*Step) bool) bool {
+	if r.isOpen() && !expired(r.invoked) {
+		return false
+	}
+	*r = request{}
+	return true
+}
+
+// Send returns the edge of a message or post of the current step. A client's message that names no request, such as a
+// submission to a gateway, belongs to the client's latest operation.
+func (r *Recorder) Send(kind Kind, from protocols.NodeID, m protocols.Message) Edge {
+	e := Edge{Kind: kind, From: r.Current}
+	r.scanner.scan(reflect.ValueOf(m), maxDepth, func(key protocols.RequestKey, whole bool) {
+		if whole && key.Client == from && !r.requests[key].isOpen() && r.open[from].isOpen() {
+			r.requests[key] = r.open[from] // a nested client has wrapped the request under its own timestamp
+		}
+		if q := r.requests[key]; q.isOpen() {
+			e.requests = append(e.requests, q)
+			e.forwards = e.forwards || whole && kind == Message
+		}
+	})
+	if op := r.operations[r.latest[from]]; op != nil && e.requests == nil {
+		e.requests = []*request{op}
+	}
+	return e
+}
+
+// Observe records that a client invokes a request or accepts its result.
+func (r *Recorder) Observe(ev *protocols.Event) {
+	switch key := (protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}); ev.Kind {
+	case protocols.EventInvoked:
+		if !r.requests[key].isOpen() {
+			r.requests[key] = &request{invoked: r.Current}
+			r.open[key.Client] = r.requests[key]
+		}
+	case protocols.EventAccepted:
+		if q := r.requests[key]; q.isOpen() {
+			r.Current.accepted = &acceptance{q.invoked.Start, splitRequest(q, r.Current)}
+			*q = request{}
+			delete(r.requests, key)
+		}
+	}
+}
+
+// Invoke records that the load starts an operation.
+func (r *Recorder) Invoke(client protocols.NodeID, id uint64) {
+	key := operationKey{client, id}
+	r.operations[key], r.latest[client] = &request{invoked: r.Current, receipts: []*Step{r.Current}}, key
+}
+
+// Complete returns the split of an operation that ends in the current step. It is zero beyond the horizon.
+func (r *Recorder) Complete(client protocols.NodeID, id uint64) (split Split) {
+	key := operationKey{client, id}
+	if op := r.operations[key]; op != nil {
+		split = splitOperation(op, r.Current)
+		*op = request{}
+		delete(r.operations, key)
+	}
+	return split
+}
