@@ -28,6 +28,7 @@ func honours(s *scenario.Scenario) error {
 		{"checks.liveness", "exploration always checks liveness: leave checks.liveness out", !s.Checks.Liveness},
 		{"checks.throughput", "throughput is checked only with kv and micro, without gossip or reconfiguration", s.Checks.Throughput && (!fixedLoad || s.Gossip != nil || s.Membership != nil)},
 		{"checks.restarts", "replicas are rebuilt only with kv and micro, without gossip or reconfiguration", s.Checks.Restarts && (isMarket(w.App) || s.Gossip != nil || s.Membership != nil)},
+		{"explain", "exploration measures no latency: leave explain out", s.Explain != ""},
 		{"trace", "exploration records no trace: leave trace out and use edgebft trace --check", s.Trace.Record != "none" || s.Trace.Requests},
 	} {
 		if x.bad {

@@ -203,7 +203,7 @@ func (m *measurement) limit() (cause, detail string) {
 	case m.at.generatorLimited():
 		return "the load generator left clients idle", detail
 	case m.lowerBound:
-		return "goodput still rises with the offered load", detail
+		return "the peak may lie beyond the offered load", detail
 	case v.BottleneckPermille >= 0:
 		return "no replica is near saturation", detail
 	}

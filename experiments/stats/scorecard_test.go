@@ -256,7 +256,7 @@ func TestConclusionsFollowFromTheResults(t *testing.T) {
 		"Peak goodput at the largest size (7 replicas, 5 for near): flat (500.0 ops/s) leads, ahead of near (at least 300.0 ops/s). " +
 			"The loads did not reach the peak of near and rising, so the order may change.",
 		"At the peak: a replica's uplink is busiest for flat (97 % busy); no replica is near saturation for " +
-			"near (busiest: disk 30 %) and backup (busiest: disk 30 %); goodput still rises with the offered load for rising (busiest: disk 30 %).",
+			"near (busiest: disk 30 %) and backup (busiest: disk 30 %); the peak may lie beyond the offered load for rising (busiest: disk 30 %).",
 	}, curvesCard(t, func(string, *result.Result) {}).Conclusions())
 
 	changed := curvesCard(t, func(variant string, r *result.Result) {
