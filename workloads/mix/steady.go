@@ -109,8 +109,9 @@ func (s *script) result(user int, result []byte) protocols.Outcome {
 	return outcome
 }
 
-// SteadyTime returns the time in ms that the clocks of a steady mix report to the ledger.
-func (w *World) SteadyTime() uint64 { return uint64(w.script.now) }
+// SteadyTime returns the time in ms that the clocks of a steady mix report to the ledger. It is after the end of the
+// prelude even before the first request, because the ledger rejects a tick that does not advance its time.
+func (w *World) SteadyTime() uint64 { return uint64(w.script.now) + 1 }
 
 // SteadyGenerator returns the generator of a steady mix for a client process whose users are numbered from first. The
 // generators of a world share their sessions, so one goroutine must run them all.

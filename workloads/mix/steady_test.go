@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/load"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -58,7 +59,8 @@ func TestSteadyStartHasTheLongRunMix(t *testing.T) {
 		}, market.TypeVerdictFinalize, 0.25 / 18},
 	} {
 		t.Run(name, func(t *testing.T) {
-			long := playSteady(t, c.cfg, 64, 20*time.Millisecond, 400) // outlasts all sessions of the prelude
+			// 400 latencies outlast all sessions of the prelude.
+			long := playSteady(t, c.cfg, 64, 20*time.Millisecond, testenv.Size(80, 2000))
 			require.InEpsilon(t, c.share, long[slices.Index(classTypes[:], c.outcome)], 0.02)
 			require.InDeltaSlice(t, long, playSteady(t, c.cfg, 32, 10*time.Second, 10), 0.025, "few slow clients")
 			require.InDeltaSlice(t, long, playSteady(t, c.cfg, MinHorizon/6, time.Second, 10), 0.01, "many clients")
