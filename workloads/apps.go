@@ -32,7 +32,8 @@ type App struct {
 	Classes []string
 	// Touches tells which of its operations commute.
 	Touches commute.Func
-	// Replays describes the traces that the application can play; the zero value is none.
+	// Replays describes the traces that the application can play; the zero value is none. The marketplace
+	// workloads take only the times from a trace.
 	Replays Replays
 	// Ledger is true if the application has its own ledger time and needs the clock agents.
 	Ledger bool

@@ -49,7 +49,7 @@ func (s *Spec) Derive(given map[string]int64, clients []int, outstanding int, e 
 	if err != nil || s.Own != nil || !app.Ledger || s.Arrivals.Kind == arrival.Timetable || len(clients) == 0 {
 		return nil
 	}
-	if s.Kind == Closed || s.Gateways.Count > 0 {
+	if s.Kind == Closed || s.Gateways.Count > 0 || s.Trace != nil {
 		outstanding = s.Outstanding
 	}
 	d := derivation{Spec: s, app: app, given: given, values: map[string]int64{}, shards: int64(len(clients))}
@@ -152,9 +152,13 @@ func (d *derivation) estimate(e Estimate) {
 		return
 	}
 	d.step = e.Latency
-	if mean := ceilDiv(int64(d.Arrivals.Rate), int64(arrival.PerSecond)); mean > 0 {
+	if mean := ceilDiv(int64(d.meanRate()), int64(arrival.PerSecond)); mean > 0 {
 		d.step += time.Duration(d.shards) * time.Second / time.Duration(mean) * 3 / 2
-		d.rate = min(d.rate, 2*mean)
+		peak := 2 * mean
+		if d.Trace != nil {
+			peak = max(peak, int64(d.Trace.Peak(time.Second)))
+		}
+		d.rate = min(d.rate, peak)
 	}
 }
 

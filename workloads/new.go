@@ -100,7 +100,7 @@ func (w *Workload) gateways(s *Spec, env *Env) error {
 // process.
 func (w *Workload) addLoads(s *Spec, env *Env, unsent uint8, generator func(process int) func(protocols.LoadEnv, int) load.Generator) error {
 	for i := range env.Clients {
-		if s.Trace != nil {
+		if s.Trace != nil && w.App.Replays != (Replays{}) {
 			g := generator(i)
 			events, arrivals := s.part(i, env.Clients)
 			l, err := load.NewReplay(load.ReplayConfig{Arrivals: arrivals, Queue: s.Queue, Config: load.Config{
@@ -128,6 +128,9 @@ func (s *Spec) newLoad(g func(protocols.LoadEnv, int) load.Generator, unsent uin
 	c := load.Config{Generator: g, Outstanding: outstanding, Timeout: s.Timeout, Until: s.Until, Unsent: unsent}
 	if s.Arrivals.Kind == arrival.Timetable {
 		return load.NewPlanned(c)
+	}
+	if s.Trace != nil {
+		return load.NewOpen(load.OpenConfig{Config: c, Process: s.recorded(process, clients), Queue: s.Queue})
 	}
 	if s.Kind == Open {
 		return load.NewOpen(load.OpenConfig{Config: c, Arrivals: s.Arrivals.Share(process, len(clients)), Queue: s.Queue})
@@ -269,7 +272,7 @@ func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options
 		cfg.Clients += n * outstanding
 	}
 	if s.Kind == Open {
-		cfg.Rate = s.Arrivals.Rate
+		cfg.Rate = s.meanRate()
 	}
 	if s.Arrivals.Kind == arrival.Timetable {
 		if cfg.Day = s.Arrivals.Day; cfg.Day == 0 {

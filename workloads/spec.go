@@ -60,7 +60,7 @@ type Spec struct {
 	// Gateways configures gateways between clients and replicas. The clients then act as devices.
 	Gateways gateway.Options
 	// Trace, if not nil, has the requests of an open load with their times, instead of Arrivals and the
-	// application's own generator.
+	// application's own generator. A marketplace workload keeps its generator.
 	Trace *replay.Trace
 }
 

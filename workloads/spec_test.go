@@ -149,7 +149,7 @@ func TestTraces(t *testing.T) {
 		"t.csv:2: micro has no keys":                           {App: "micro", Trace: parse("t_ms,key\n1,1\n")},
 		"t.csv:3: key 5; there are 5: raise keys":              {App: "kv", Keys: 5, Trace: parse("t_ms,key\n1,4\n2,5\n")},
 		"t.csv:2: operation sizes of w11 are not configurable": {App: "w11", Keys: 5, Trace: parse("t_ms,size\n1,4\n")},
-		"its requests depend on earlier replies":               {App: "w3", Keys: 5, Trace: parse("t_ms\n1\n")},
+		"its requests depend on earlier replies":               {App: "w3", Keys: 5, Trace: parse("t_ms,key\n1,1\n")},
 		"a trace defines the request times; remove arrivals":   {App: "micro", Trace: parse("t_ms\n1\n"), Arrivals: arrival.Config{Kind: arrival.Poisson, Rate: arrival.PerSecond}},
 	} {
 		s.Kind = Open

@@ -47,8 +47,11 @@ func classIndex(classes []string, name string) int {
 
 // checkTrace refuses traces that the application or the clients cannot play.
 func (s *Spec) checkTrace(a *App) error {
+	if a.Ledger && s.Own == nil {
+		return s.checkTimesOnly(a)
+	}
 	if a.Replays == (Replays{}) {
-		return wrong("trace", "workload %s: its requests depend on earlier replies, so it cannot replay traces; micro, kv and w11 can", a.Name)
+		return wrong("trace", "workload %s cannot replay traces; the built-in workloads can", a.Name)
 	}
 	classes := a.Classes[:a.Replays.Classes]
 	for i := range s.Trace.Events {

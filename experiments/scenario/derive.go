@@ -90,6 +90,9 @@ func (s *Scenario) derive(c *Catalog, app *App, defaultClients bool) error {
 	if defaultClients && app.Sessions && s.Workload.Kind == workloads.Open {
 		s.raiseClients(max(d.request(), 2*d.Expected.Latency))
 	}
+	if err := s.deriveStart(); err != nil {
+		return err
+	}
 	return s.deriveOptions(&s.Workload.Options, "workload.options", s.workloadOptions(d.Expected))
 }
 
@@ -123,7 +126,11 @@ func (s *Scenario) raiseClients(latency time.Duration) {
 	case arrival.MMPP:
 		peak *= 8
 	}
-	if n := int(min(peak*latency.Milliseconds()/1000, maxDefaultClients)); n > s.Clients {
+	needed := peak * latency.Milliseconds() / 1000
+	if t := s.Workload.trace; t != nil && t.Clients() == 0 {
+		needed = int64(t.Peak(max(latency, time.Second)))
+	}
+	if n := int(min(needed, maxDefaultClients)); n > s.Clients {
 		s.Clients = n
 		s.noteDerived("clients", strconv.Itoa(n))
 	}
@@ -155,6 +162,9 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	} else {
 		// A long tick only serves to lengthen the default warm-up, and the genesis grows with it.
 		e.MaxStep = max(e.MinLatency, s.Window.Warmup.Std()/warmupSteps)
+	}
+	if s.followsTrace() {
+		spec.Until = max(spec.Until, w.trace.Length()+max(s.Window.Cooldown, 0).Std())
 	}
 	if s.Mode != Sim {
 		// Ledger time runs while real processes start. They are also slower than the bounds from links and profiles.

@@ -168,7 +168,7 @@ type Workload struct {
 	Keys         int             `key:"keys" min:"1" max:"1048576" doc:"number of keys or devices, of all client hosts together"`
 	Options      Options         `key:"options" doc:"options of the application"`
 
-	Trace string `key:"trace" later:"1" doc:"file of recorded requests to replay (go doc ./workloads/replay has the format), instead of rate and arrivals (open; micro, kv and w11)"`
+	Trace string `key:"trace" later:"1" doc:"file of recorded requests or arrival times to replay (go doc ./workloads/replay has the format), instead of rate and arrivals (open)"`
 
 	// Process is Arrivals and Rate of a resolved open workload, TraceFile the content of Trace.
 	Process   arrival.Config

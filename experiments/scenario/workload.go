@@ -125,28 +125,6 @@ func (s *Scenario) resolveWorkload(c *Catalog, e *protocols.Entry) (*App, error)
 	return app, s.checkStart()
 }
 
-// checkStart refuses keys that the start of a marketplace workload would ignore.
-func (s *Scenario) checkStart() error {
-	if s.app != nil {
-		return nil
-	}
-	set := s.Workload.Options.Set
-	if set["start"] != "steady" {
-		return nil
-	}
-	if s.Mode != Sim {
-		return s.doc.Errorf("workload.options.start", "a steady start needs mode sim, not %s; write start: cold", s.Mode)
-	}
-	for _, name := range []string{
-		"tick_delay", "closing", "expiry_batch", "services", "epochs", "epoch_ticks", "commit_tenths", "reveal_tenths",
-	} {
-		if _, given := set[name]; given {
-			return s.doc.Errorf("workload.options."+name, "a steady start sets %s itself; leave it out, or write start: cold", name)
-		}
-	}
-	return nil
-}
-
 // resolveArrivals reads the arrival process of an open load.
 func (s *Scenario) resolveArrivals(app *App) error {
 	w := &s.Workload

@@ -79,6 +79,17 @@ func CountColumns(data []byte, names ...string) int {
 	return n
 }
 
+// FindColumns returns those of the given column names that the header of a table has.
+func FindColumns(data []byte, names ...string) []string {
+	r := &Reader{}
+	if _, err := r.open(data, namedColumns(names)); err != nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(known string) bool {
+		return !slices.ContainsFunc(r.cells, func(cell string) bool { return name(cell) == known })
+	})
+}
+
 // name returns a column name in lower case with underscores between its words: "RTT (ms)" is rtt_ms.
 func name(s string) string {
 	return strings.Join(strings.FieldsFunc(strings.ToLower(s), func(c rune) bool { return strings.ContainsRune(" _-\u00a0()[]", c) }), "_")

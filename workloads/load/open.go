@@ -21,6 +21,8 @@ type OpenConfig struct {
 	Config
 	// Arrivals says when operations arrive, counted from the start of the load.
 	Arrivals arrival.Config
+	// Process, if set, replaces Arrivals.
+	Process arrival.Process
 	// Queue bounds the arrivals that wait for a client, 1..MaxQueue; 0 stands for
 	// DefaultQueue. One more is dropped.
 	Queue int
@@ -49,7 +51,7 @@ func NewOpen(cfg OpenConfig) (*Open, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	if err := cfg.Arrivals.Check(); err != nil {
+	if err := cfg.Arrivals.Check(); err != nil && cfg.Process == nil {
 		return nil, err
 	}
 	if cfg.Queue < 0 || cfg.Queue > MaxQueue {
@@ -67,12 +69,13 @@ func NewOpen(cfg OpenConfig) (*Open, error) {
 // Start implements protocols.Load.
 func (o *Open) Start(env protocols.LoadEnv, clients int) {
 	o.start(env, clients)
-	s1, s2 := env.Stream(o.cfg.Purpose)
-	process, err := arrival.New(o.cfg.Arrivals, s1, s2)
-	if err != nil {
-		panic("load: checked configuration: " + err.Error())
+	if o.process, o.base = o.cfg.Process, env.Now(); o.process == nil {
+		s1, s2 := env.Stream(o.cfg.Purpose)
+		var err error
+		if o.process, err = arrival.New(o.cfg.Arrivals, s1, s2); err != nil {
+			panic("load: checked configuration: " + err.Error())
+		}
 	}
-	o.process, o.base = process, env.Now()
 	// Every client gets one arrival before any gets a second.
 	for k := range o.pool.cfg.Outstanding {
 		for u := k; u < len(o.slots); u += o.pool.cfg.Outstanding {

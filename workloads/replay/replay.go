@@ -12,6 +12,9 @@
 // the application's operation classes and defaults to the first. key (from 0) and size (in bytes) apply if the
 // application supports them. Empty fields and missing columns count as unset.
 //
+// A column of timestamps may replace t_ms: ISO 8601 dates, Unix times, or numbers whose unit ends the column's name
+// (time_s). They are sorted, and the load starts with the earliest. A file with no other column needs no header.
+//
 // CSV files saved by spreadsheets and data frame libraries are accepted; package csvtable defines the rules.
 package replay
 
@@ -64,18 +67,21 @@ var columns = [...]csvtable.Column{at: {Name: "t_ms", Number: true}, client: {Na
 
 // Parse reads a trace. file appears in errors, with the line.
 func Parse(file string, data []byte) (*Trace, error) {
-	r, err := csvtable.NewReader(file, data, columns[:]...)
+	r, timeColumn, err := open(file, data)
 	if err != nil {
 		return nil, err
 	}
 	t := &Trace{File: file}
+	var format timeFormat
 	for r.Next() {
 		e := Event{Client: Left, Key: Left, Size: Left, Line: r.Line()}
-		when, ok := r.Number(at, 6, int64(MaxTime))
-		if !ok {
-			r.Failf(at, "is empty; every request needs its time in milliseconds")
+		if csvtable.Blank(r.Text(at)) {
+			r.Failf(at, "is empty; every request needs its time")
 		}
-		e.At = time.Duration(when)
+		if len(t.Events) == 0 {
+			format = detectFormat(r, timeColumn)
+		}
+		e.At = format.read(r)
 		for _, x := range []struct {
 			column int
 			v      *int
@@ -89,7 +95,7 @@ func Parse(file string, data []byte) (*Trace, error) {
 			e.Class = strings.Clone(text)
 		}
 		switch n := len(t.Events); {
-		case n > 0 && e.At < t.Events[n-1].At:
+		case format.offsets && n > 0 && e.At < t.Events[n-1].At:
 			r.Failf(at, "is %s, before that of the line above; sort the trace by time", r.Text(at))
 		case n == MaxEvents:
 			r.Failf(at, "exceeds the line limit: a trace has at most %d requests", MaxEvents)
@@ -101,6 +107,10 @@ func Parse(file string, data []byte) (*Trace, error) {
 		return nil, r.Err()
 	case len(t.Events) == 0:
 		return nil, fmt.Errorf("%s:%d: there are no requests", file, r.Line())
+	case !format.offsets:
+		if err := t.rebase(); err != nil {
+			return nil, err
+		}
 	}
 	return t, nil
 }
@@ -126,6 +136,18 @@ func (t *Trace) Between(from, to time.Duration) int {
 		return sort.Search(len(t.Events), func(i int) bool { return t.Events[i].At >= at })
 	}
 	return max(first(to)-first(from), 0)
+}
+
+// Peak returns the highest number of requests in any period of the given positive length.
+func (t *Trace) Peak(period time.Duration) (peak int) {
+	first := 0
+	for i := range t.Events {
+		for first < i && t.Events[i].At-t.Events[first].At >= period {
+			first++
+		}
+		peak = max(peak, i+1-first)
+	}
+	return peak
 }
 
 // Errorf is what is wrong with an event, with its line.

@@ -49,6 +49,7 @@ func TestParseOrdinaryFiles(t *testing.T) {
 	}
 	x, err := Parse("a.csv", []byte("t_ms\n0\n999.9999999\n1000\n2500\n"))
 	require.NoError(t, err)
+	require.Equal(t, []int{2, 3}, []int{x.Peak(time.Second), x.Peak(2 * time.Second)})
 	require.Equal(t, 3*time.Second, x.Length())
 	require.Equal(t, time.Second, x.Events[1].At, "rounded to a nanosecond")
 	require.Equal(t, []int{4, 1, 2, 0}, []int{x.Between(0, time.Hour), x.Between(0, time.Second), x.Between(time.Second, 2*time.Second), x.Between(time.Hour, 0)})
@@ -63,7 +64,7 @@ func FuzzParse(f *testing.F) {
 		}
 		last := time.Duration(0)
 		for _, e := range x.Events {
-			if e.At < last || e.Client < Left || e.Key < Left || e.Size < Left || e.Line < 2 {
+			if e.At < last || e.Client < Left || e.Key < Left || e.Size < Left || e.Line < 1 {
 				t.Fatalf("%+v", e)
 			}
 			last = e.At

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/testenv"
+)
+
+// requireSteadyAuctions requires that a run without a warm-up settles one auction per 13 transactions.
+func requireSteadyAuctions(t *testing.T, text string) *result.Outcome {
+	t.Helper()
+	out := simulate(t, text, Options{})
+	state, reason := out.Result.Judge()
+	require.Equal(t, result.OK, state, reason)
+	require.Zero(t, out.Result.Rejected)
+	require.InEpsilon(t, float64(out.Result.Committed)/13, out.Result.Outcomes[0].Count, 0.05)
+	return out
+}
+
+// The first tick precedes the first arrival, and the run outlasts the horizon, so ledger time has to advance.
+func TestSteadyStartInAnOpenLoopWithACrash(t *testing.T) {
+	for _, protocol := range testenv.Size([]string{"xpaxos"}, []string{"xpaxos", "quorum", "chain", "rbft", "pbft"}) {
+		requireSteadyAuctions(t, "{protocol: "+protocol+", client_hosts: 8, window: {warmup: 0s, measure: 60s}, "+
+			"workload: {app: auctions, kind: open, rate: 40/s, options: {start: steady, tick: 1s}}, "+
+			"faults: [{kind: crash, nodes: [0], at: 10s}]}")
+	}
+}
+
+func TestTimestampsDriveTheMarketplace(t *testing.T) {
+	const arrivals = 520
+	var log strings.Builder
+	for i := range int64(arrivals) {
+		fmt.Fprintln(&log, 1740837909250+2*i+i/300*5000) // Unix milliseconds, with a pause
+	}
+	trace := filepath.Join(t.TempDir(), "arrivals.txt")
+	require.NoError(t, os.WriteFile(trace, []byte(log.String()), 0o600))
+	out := requireSteadyAuctions(t, "{protocol: pbft, workload: {app: auctions, kind: open, trace: "+trace+"}}")
+	require.EqualValues(t, arrivals, out.Result.Committed)
+}
+
+func TestSteadyStartRefusesKeysThatDoNotApply(t *testing.T) {
+	for text, want := range map[string]string{
+		"{protocol: pbft, mode: local, workload: {app: savs, options: {start: steady}}}": "needs mode sim",
+		"{protocol: pbft, workload: {app: savs, options: {start: steady, epochs: 9}}}":   "sets epochs itself",
+	} {
+		s, err := scenario.Parse("test.yaml", []byte(text))
+		require.NoError(t, err)
+		require.ErrorContains(t, s.Resolve(Catalog()), want)
+	}
+}

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scenario
+
+// checkStart refuses keys that do not apply to the steady start of a marketplace workload.
+func (s *Scenario) checkStart() error {
+	if s.app != nil || s.Workload.Options.Set["start"] != "steady" {
+		return nil
+	}
+	return s.allowsSteadyStart()
+}
+
+func (s *Scenario) allowsSteadyStart() error {
+	if s.Mode != Sim {
+		return s.doc.Errorf("workload.options.start", "a steady start needs mode sim, not %s; write start: cold", s.Mode)
+	}
+	for _, name := range []string{
+		"tick_delay", "closing", "expiry_batch", "services", "epochs", "epoch_ticks", "commit_tenths", "reveal_tenths",
+	} {
+		if _, given := s.Workload.Options.Set[name]; given {
+			return s.doc.Errorf("workload.options."+name, "a steady start sets %s itself; leave it out, or write start: cold", name)
+		}
+	}
+	return nil
+}
+
+// deriveStart selects the steady start for a trace, which has no warm-up and whose pauses would outlast deadlines.
+func (s *Scenario) deriveStart() error {
+	if s.app != nil || s.Workload.trace == nil || s.allowsSteadyStart() != nil {
+		return nil
+	}
+	const steady = 1 // the index of the choice
+	return s.deriveOptions(&s.Workload.Options, "workload.options", map[string]int64{"start": steady})
+}
