@@ -56,6 +56,9 @@ func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 	work = ops*n + seconds*workPairSecond*n*n
 	bytes := bytesBase + bytesReplica*n + bytesPair*n*n + bytesClient*float64(s.Clients)
 	applications := n
+	if sharesExecution(s) { // one state, its history, and each replica's record of the requests
+		applications = min(n, 2+n/8)
+	}
 	if g := s.Gossip; g.Tiered() {
 		applications += float64(g.Nodes)
 		if g.Nodes+g.Leaves <= followers.MaxIndependent {

@@ -9,8 +9,22 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/workloads/market"
 )
+
+func TestExecutionIsSharedUnlessRealStatesAreNeeded(t *testing.T) {
+	for keys, full := range map[string]bool{"seed: 1": false, "execution: full": true, "crypto: real": true, "wire: true": true} {
+		s, err := scenario.Parse("test.yaml", []byte("{protocol: pbft, workload: {app: registrations, keys: 16}, "+keys+"}"))
+		require.NoError(t, err)
+		require.NoError(t, s.Resolve(Catalog()))
+		x := newRun(s, Options{})
+		require.NoError(t, x.build(Catalog()))
+		_, own := x.load.NewApplication().(*market.State)
+		require.Equal(t, full, own, keys)
+	}
+}
 
 // TestSharedExecutionMatchesFull compares whole results, including trace hashes, costs and safety verdicts.
 func TestSharedExecutionMatchesFull(t *testing.T) {

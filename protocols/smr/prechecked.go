@@ -4,6 +4,7 @@ package smr
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -36,6 +37,10 @@ func (x *Executor) Precheck(batch []protocols.Request) *Prechecked {
 	for i := range batch {
 		client := batch[i].Client
 		p.checks = x.app.Checks(p.checks, batch[i].Op)
+		if p.senders == nil && len(p.checks) > 0 { // most requests have one or two signatures
+			p.checks = slices.Grow(p.checks, 2*(len(batch)-1-i))
+			p.senders = make([]protocols.NodeID, 0, cap(p.checks))
+		}
 		for len(p.senders) < len(p.checks) {
 			p.checks[len(p.senders)].Suspect = x.forgers.suspect(client)
 			p.senders = append(p.senders, client)

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/undo"
@@ -73,6 +74,7 @@ func (l *Ledger) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigChec
 		return l.Application.Checks(dst, op)
 	}
 	list, _ := entries(op)
+	dst = slices.Grow(dst, len(list))
 	for i := range list {
 		e := &list[i]
 		if c, due, ok := l.cfg.authentic(e); due && ok {

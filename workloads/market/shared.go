@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// NewShared returns a constructor of applications that begin in the state first and execute each history once for all of
-// them, as the replicas of a simulation can. It takes ownership of first. One goroutine must use all the applications.
+// NewShared returns a constructor of applications for the replicas of a simulation. They begin in the state first, of
+// which it takes ownership, and execute each history once for all of them. One goroutine must use all of them.
 //
 // They behave like a State, including their signature checks and snapshots, except that Root is modelled: it is derived
 // from the sum of h's digests of all rows. Equal roots still mean equal states, but proofs do not lead to them.

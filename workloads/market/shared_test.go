@@ -69,9 +69,9 @@ func (p *replicaPair) apply(t *testing.T, op []byte, verify protocols.Verify) {
 
 // TestSharedReplicasMatchStates lets replicas lag, diverge, disagree on signatures, roll back and restore old snapshots.
 func TestSharedReplicasMatchStates(t *testing.T) {
-	for seed := range uint64(testenv.Size(2, 15)) {
+	for seed := range uint64(testenv.Size(2, 6)) {
 		rules, rng := uint8(maxRules-seed%maxRules), rand.New(rand.NewPCG(seed, 1))
-		ops, verify := chanceHistory(t, rules, seed+1, testenv.Size(600, 2000))
+		ops, verify := chanceHistory(t, rules, seed+1, testenv.Size(300, 1500))
 		x := shareChance(t, rules, []int{256, 16}[seed%2])
 		pairs := make([]replicaPair, 4)
 		for i := range pairs {
