@@ -18,7 +18,11 @@ type outages struct {
 	over       bool  // a request was answered after the window
 	longest    int64 // of all outages, including those that are too short for the list
 	list       []Outage
+	// gaps between answers, each shorter than its predecessors. A request that ends later may have waited during them.
+	gaps []answerGap
 }
+
+type answerGap struct{ from, to int64 }
 
 func newOutages(start, end int64) outages {
 	return outages{start: start, end: end, last: start, waits: math.MaxInt64}
@@ -32,7 +36,20 @@ func (o *outages) add(intended, finished int64, censored bool) {
 		o.waits = min(o.waits, intended)
 	case finished >= o.start && !o.over:
 		o.until(max(o.last, min(intended, o.waits)), min(finished, o.end))
+		o.noteGap(o.last, min(finished, o.end))
 		o.last, o.over, o.waits = finished, finished >= o.end, math.MaxInt64
+	}
+	// The first answer after an outage is not always for the oldest request.
+	for i := len(o.gaps) - 1; i >= 0 && o.gaps[i].to > intended; i-- {
+		o.longest = max(o.longest, o.gaps[i].to-max(o.gaps[i].from, intended))
+	}
+}
+
+// noteGap replaces earlier gaps that are no longer: an open request that waited during those also waited during this one.
+func (o *outages) noteGap(from, to int64) {
+	if to-from > o.longest {
+		o.gaps = slices.DeleteFunc(o.gaps, func(g answerGap) bool { return g.to-g.from <= to-from })
+		o.gaps = append(o.gaps, answerGap{from, to})
 	}
 }
 

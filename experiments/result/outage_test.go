@@ -91,3 +91,14 @@ func TestLongestOutageIncludesShortOnesAndIgnoresIdleTime(t *testing.T) {
 	require.Empty(t, r.Outages)
 	require.Equal(t, Millis(300*time.Millisecond), r.LongestOutageMS)
 }
+
+func TestLongestOutageBeginsWithTheOldestWaitingRequest(t *testing.T) {
+	for _, timedOut := range []bool{false, true} {
+		o := newOutages(0, 1000)
+		o.add(500, 501, false) // after a long idle time
+		o.add(695, 700, false)
+		o.add(705, 710, false)
+		o.add(600, 720, timedOut)
+		require.EqualValues(t, 100, o.longest)
+	}
+}
