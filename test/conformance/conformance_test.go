@@ -92,8 +92,8 @@ var scripts = []script{
 	{name: "marketplace, leader wiped", keys: "costs: pi4, workload: {app: market, kind: open, rate: 100/s, options: {tick: 100ms}}, faults: [{kind: crash, at: 500ms, for: 100ms, nodes: [0], disk: wipe}]", tight: true},
 	{name: "silent leader", keys: "duration: 6s, adversaries: [{nodes: [0], attack: silent}]", lies: true, moves: true},
 	{name: "silent backup", keys: "duration: 3s, adversaries: [{nodes: [1], attack: silent}]", lies: true},
-	{name: "equivocating leader", keys: "adversaries: [{nodes: [0], attack: equivocate}]", lies: true},
-	// Replacing two equivocating leaders in sequence can take PBFT over 4 s, and a composition must reach its Backup first.
+	// These two windows have room for a switch to the Backup and for a view change per leader, at doubling timeouts.
+	{name: "equivocating leader", keys: "duration: 3s, adversaries: [{nodes: [0], attack: equivocate}]", lies: true},
 	{name: "two liars of seven", keys: "f: 2, duration: 8s, adversaries: [{nodes: [0, 1], attack: equivocate}]", lies: true},
 	{name: "bad MACs", keys: "adversaries: [{nodes: [0], attack: bad-macs}]", lies: true},
 	{name: "double votes", keys: "adversaries: [{nodes: [1], attack: double-vote}]", lies: true},

@@ -2,7 +2,7 @@ suite: stress
 doc: "every protocol with default options: under overload, on low-bandwidth links, after a load spike and with each replica crashed in turn"
 question: "Does any protocol collapse under overload, on low-bandwidth links, after a load spike or with a crashed replica?"
 mode: sim
-quick_cpu: 400s
+quick_cpu: 440s
 base:
   f: 1
   client_hosts: 16
@@ -262,7 +262,7 @@ figures:
   - {kind: claims, name: dead, where: {run: dead}, claims: [dead, dead-backup, dead-r-aliph], by: variant, width: 240mm, y_label: "Share of the fault-free rate", title: "Throughput with one crashed replica, relative to the fault-free rate (for compositions, the fault-free rate of their Backup)"}
   - {kind: claims, name: failover, where: {run: [failover, failover-busy]}, claims: [failover-outage, failover-outage-xpaxos], by: variant, panel_by: topology, width: 240mm, height: 170mm, y_label: "Outage / PBFT's outage", title: "Time until service resumes after a leader crash, relative to PBFT"}
   - {kind: claims, name: degraded, where: {run: [failover-peak, degraded, contention]}, claims: [failover-goodput, degraded, contention], by: run, panel_by: topology, width: 240mm, y_label: "Share of PBFT's goodput", title: "Goodput of compositions in their Backup, relative to PBFT"}
-  - {kind: bars, name: failback, where: {run: failback}, by: topology, y: latency_p50, title: "Median latency of Chain 30 s after its replicas restart"}
+  - {kind: latency-cdf, name: failback, where: {run: failback}, by: variant, panel_by: topology, width: 180mm, title: "Latency of Chain 30 s after its replicas restart"}
 claims:
   - id: overload
     text: with 8,192 clients every protocol keeps 85 % of its peak
