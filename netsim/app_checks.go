@@ -32,7 +32,7 @@ func (e *env) Check(id uint64, checks []protocols.SigCheck) {
 	s := e.s
 	s.cur.out = fold(fold(s.cur.out, id), uint64(len(checks)))
 	ref, x := s.checks.take()
-	*x = check{id: id, checks: append([]protocols.SigCheck(nil), checks...), ep: e.ep, lane: e.l.id, inc: e.inc, path: e.path, seq: s.nextSeq(e.l)}
+	*x = check{id: id, checks: append(x.checks[:0], checks...), ep: e.ep, lane: e.l.id, inc: e.inc, path: e.path, seq: s.nextSeq(e.l)}
 	s.outs = append(s.outs, output{kind: outCheck, ref: ref, inc: e.inc})
 }
 
@@ -158,6 +158,7 @@ func (s *Sim) checked(l *lane, ref uint32, bad []int, at int64) {
 	lref, lo := s.locals.take()
 	*lo = local{msg: &protocols.Checked{ID: c.id, Bad: bad}, from: -1, ep: c.ep, inc: c.inc, path: c.path, edge: c.edge}
 	l.insert(item{ready: at, key: s.tie(l.id, l.id, saltCheck+1, at, c.seq), kind: itemLocal, ep: c.ep, src: -1, ref: lref})
-	*c = check{}
+	clear(c.checks)
+	*c = check{checks: c.checks[:0]} // the next check reuses the list
 	s.checks.put(ref)
 }

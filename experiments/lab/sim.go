@@ -20,6 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/heap"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -108,6 +109,7 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 	if !s.Document().HasKey("workload.app") {
 		w.noteOwnApplication()
 	}
+	defer heap.Floor()()
 	var out *result.Outcome
 	if s.Mode != scenario.Sim || o.Machines.named() {
 		out, err = real(ctx, w, c, s, &o.Machines)

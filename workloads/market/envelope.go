@@ -152,7 +152,7 @@ func Sign(scheme protocols.AppScheme, e Envelope, p Payload, signers ...Signer) 
 	if len(signers) > math.MaxUint8 {
 		return nil, fmt.Errorf("transaction with %d signatures, at most %d allowed", len(signers), math.MaxUint8)
 	}
-	body, err := AppendPayload(nil, p)
+	body, err := AppendPayload(make([]byte, 0, 192), p) // enough for most payloads
 	if err != nil {
 		return nil, err
 	}
