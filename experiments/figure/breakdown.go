@@ -29,11 +29,11 @@ func (b *builder) breakdown() []Panel {
 		g := series[name][0]
 		r := medianRun(g)
 		if r.LatencyMS.Censored > 0 {
-			censored = append(censored, b.rename(name))
+			censored = append(censored, b.label(name))
 			continue
 		}
 		if g.MostlyBackup() {
-			b.notes = append(b.notes, "The Backup served most requests of "+b.rename(name)+".")
+			b.notes = append(b.notes, "The Backup served most requests of "+b.label(name)+".")
 		}
 		x, below, parts := float64(len(p.Categories)), 0.0, r.LatencyBreakdownMS
 		p.Categories = append(p.Categories, name)

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -200,7 +201,7 @@ func (b *builder) labels() []string {
 	patterns, everyone := newSet(), newSet()
 	numbers, series := map[string][][]float64{}, map[string]*set{}
 	for _, g := range b.groups {
-		name := b.rename(seriesValue(g, b.f.By))
+		name := b.label(seriesValue(g, b.f.By))
 		everyone.add(name)
 		for _, r := range g.Records {
 			for _, label := range r.Result.Labels {
@@ -248,11 +249,11 @@ func instanceNote(f *Figure) string {
 	names, kinds, values := newSet(), map[string]*set{}, map[[2]string][]float64{}
 	eachShares(f, func(_ *Panel, s *Series, shares *Shares) {
 		for _, k := range shares.Instances {
-			if names.add(s.Name); kinds[s.Name] == nil {
-				kinds[s.Name] = newSet()
+			if names.add(s.label()); kinds[s.label()] == nil {
+				kinds[s.label()] = newSet()
 			}
-			kinds[s.Name].add(k.Kind)
-			values[[2]string{s.Name, k.Kind}] = append(values[[2]string{s.Name, k.Kind}], k.Share)
+			kinds[s.label()].add(k.Kind)
+			values[[2]string{s.label(), k.Kind}] = append(values[[2]string{s.label(), k.Kind}], k.Share)
 		}
 	})
 	var parts []string
@@ -288,7 +289,7 @@ func rejectedNote(f *Figure) string {
 	if worst := slices.MaxFunc(titles.list, func(x, y string) int {
 		return cmp.Compare(slices.Max(values[x]), slices.Max(values[y]))
 	}); len(titles.list) > 1 && slices.Max(all) > slices.Min(all) {
-		text += " (most in " + worst + ")"
+		text += " (most in " + display.Title(worst) + ")"
 	}
 	return text + "."
 }
@@ -316,7 +317,7 @@ func (b *builder) omissions(f *Figure) []string {
 			text += " of the thin line"
 		}
 		reasons.add(o.reason)
-		lines[o.reason] = append(lines[o.reason], b.rename(o.series)+" ("+text+")")
+		lines[o.reason] = append(lines[o.reason], b.label(o.series)+" ("+text+")")
 	}
 	var out []string
 	for _, reason := range reasons.list {
@@ -336,7 +337,7 @@ func (b *builder) faultModels() string {
 			if names[e.FaultModel] == nil {
 				names[e.FaultModel] = newSet()
 			}
-			names[e.FaultModel].add(b.rename(e.Name))
+			names[e.FaultModel].add(b.label(e.Name))
 		}
 	}
 	if len(names) < 2 {

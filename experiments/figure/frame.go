@@ -10,6 +10,8 @@ import (
 	"gonum.org/v1/plot/text"
 	"gonum.org/v1/plot/vg"
 	"gonum.org/v1/plot/vg/draw"
+
+	"github.com/edgebft/edgebft/experiments/internal/display"
 )
 
 // Sizes of ticks, relative to the font.
@@ -50,6 +52,7 @@ func (l *layout) categoryAxis(plt *plot.Plot, p *Panel) {
 	label := &plt.X.Tick.Label
 	widest := vg.Length(0)
 	for i, c := range p.Categories {
+		c = display.Series(c)
 		ticks = append(ticks, plot.Tick{Value: float64(i), Label: c})
 		widest = max(widest, label.Width(c))
 	}

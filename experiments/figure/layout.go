@@ -7,6 +7,8 @@ import (
 
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/vg"
+
+	"github.com/edgebft/edgebft/experiments/internal/display"
 )
 
 // layout places the parts of a figure: heading and legend on top, and below them a grid of stacks of panels.
@@ -152,7 +154,7 @@ func (l *layout) frame(at, i int) frame {
 	s, p := l.stacks[at], &l.f.Panels[i]
 	fr := frame{xTicks: i == s.last, yTicks: true, yLabel: p.Y.Label}
 	if i == s.first {
-		fr.title = p.Title
+		fr.title = display.Title(p.Title)
 	}
 	if below := at + l.columns; i == s.last && (below >= len(l.stacks) || l.f.Panels[l.stacks[below].last].X.Label != p.X.Label) {
 		fr.xLabel = p.X.Label

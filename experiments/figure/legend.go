@@ -9,17 +9,28 @@ import (
 	"gonum.org/v1/plot/text"
 	"gonum.org/v1/plot/vg"
 	"gonum.org/v1/plot/vg/draw"
+
+	"github.com/edgebft/edgebft/experiments/internal/display"
 )
 
 type legendEntry struct {
 	plain  bool // an area, which has no hatching
 	name   string
+	label  string // the drawn form of name
 	series Series
 	shade  *Shade  // instead of a series
 	caveat *caveat // instead of a series
 	width  vg.Length
 	row    int
 	x      vg.Length
+}
+
+// label returns the name that the suite gave a series, or else its proper name.
+func (s *Series) label() string {
+	if s.Name != s.origin() {
+		return s.Name
+	}
+	return display.Series(s.Name)
 }
 
 // lineHeight is that of the heading and of the rows of the legend, in sizes of the font.
@@ -79,7 +90,7 @@ func (l *layout) listLegend() {
 			}
 			seen[s.Name] = len(l.legend)
 			s.Band = s.Band || len(p.Categories) > 0
-			l.legend = append(l.legend, legendEntry{name: s.Name, series: s, plain: len(p.Categories) == 0})
+			l.legend = append(l.legend, legendEntry{name: s.Name, label: s.label(), series: s, plain: len(p.Categories) == 0})
 		}
 	}
 	if len(l.legend) < 2 && !l.f.hasEmptySeries() {
@@ -89,13 +100,13 @@ func (l *layout) listLegend() {
 		for i := range p.Shades {
 			s := &p.Shades[i]
 			if s.Name != "" && !slices.ContainsFunc(l.legend, func(e legendEntry) bool { return e.shade != nil && e.name == s.Name }) {
-				l.legend = append(l.legend, legendEntry{name: s.Name, shade: s})
+				l.legend = append(l.legend, legendEntry{name: s.Name, label: s.Name, shade: s})
 			}
 		}
 	}
 	for i := range caveats {
 		if slices.ContainsFunc(l.f.Panels, func(p Panel) bool { return p.has(&caveats[i]) }) {
-			l.legend = append(l.legend, legendEntry{name: caveats[i].text, caveat: &caveats[i]})
+			l.legend = append(l.legend, legendEntry{name: caveats[i].text, label: caveats[i].text, caveat: &caveats[i]})
 		}
 	}
 }
@@ -134,7 +145,7 @@ func (l *layout) arrangeLegend() {
 		sty, widest := l.style.text(l.legendSize), vg.Length(0)
 		for i := range l.legend {
 			e := &l.legend[i]
-			e.width = sty.Width(e.name) + (e.sample()+0.4)*l.legendFont()
+			e.width = sty.Width(e.label) + (e.sample()+0.4)*l.legendFont()
 			widest = max(widest, e.width)
 		}
 		if l.wrapLegend(room); (l.legendRows <= 3 || l.legendSize < 0.82) && widest <= room || l.legendSize < 0.42 {
@@ -210,6 +221,6 @@ func (l *layout) drawLegend(c draw.Canvas) {
 		if e.series.Markers {
 			drawMarker(&c, k.marker, vg.Point{X: (x + end) / 2, Y: y}, l.style.Marker, k.colour, l.style.Line*0.8, false)
 		}
-		c.FillText(sty, vg.Point{X: end + font*0.4, Y: y + 0.1*font}, e.name)
+		c.FillText(sty, vg.Point{X: end + font*0.4, Y: y + 0.1*font}, e.label)
 	}
 }

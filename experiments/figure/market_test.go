@@ -51,7 +51,7 @@ func invented(t *testing.T, text string, edit func(g *stats.Group, r *result.Res
 // market is a suite with four variants and further axes.
 func market(axes string) string {
 	return `{suite: m, base: {topology: t1-site, costs: pi4, seed: 1, workload: {app: savs, kind: closed}}, matrix: {variant: {
-		quorum-gateway: {protocol: quorum, gateways: {count: 1}}, quorum: {compose: [quorum, backup]}, rbft: {protocol: rbft},
+		quorum-2-cores: {protocol: quorum, cores: 2}, quorum: {compose: [quorum, backup]}, rbft: {protocol: rbft},
 		xpaxos: {protocol: xpaxos}}, ` + axes + `}}`
 }
 
@@ -109,19 +109,19 @@ func TestCaptionsNameTheSettingAndTheInstances(t *testing.T) {
 		switch g.Value(suite.Variant) {
 		case "quorum": // as released versions recorded it
 			r.Instances = []result.Instance{{Kind: "quorum", Committed: int64(r.Clients)}, {Kind: "backup", Committed: int64(100 - r.Clients)}}
-		case "quorum-gateway":
+		case "quorum-2-cores":
 			all := result.FixedRatio(1, 1)
 			r.Instances = []result.Instance{{Kind: "quorum", Share: &all}, {Kind: "backup", Committed: 5, Share: new(result.Fixed)}}
-			r.Labels = append(r.Labels, "devices behind gateways")
+			r.Labels = append(r.Labels, "dual-core hosts")
 		}
 	})
 	r := drawn(t, d, suite.Figure{Kind: "tput-latency"})
 	require.Contains(t, r.Caption(), "Median latency against goodput. Workloads savs, auctions; topology t1-site; CPU profile pi4; f = 1. "+
-		"One run per point. Other processes used 10 to 20 % of the machine. Devices behind gateways (quorum-gateway). "+
-		"Requests served in quorum-gateway: 100 % by Quorum; in quorum: 10 to 20 % by Quorum, 80 to 90 % by Backup. "+
-		"The ledger rejected 10 % of the requests. Fault models differ: cross fault tolerance (XFT) for xpaxos; Byzantine for the others. Mode")
+		"One run per point. Other processes used 10 to 20 % of the machine. Dual-core hosts (quorum-2-cores). "+
+		"Requests served in quorum-2-cores: 100 % by Quorum; in Quorum: 10 to 20 % by Quorum, 80 to 90 % by Backup. "+
+		"The ledger rejected 10 % of the requests. Fault models differ: cross fault tolerance (XFT) for XPaxos; Byzantine for the others. Mode")
 	rows := table(t, r)
-	for i, want := range map[int][]string{0: {"quorum-gateway", "1", "0", "false"}, 3: {"quorum", "0.2", "0.8", "true"}, 4: {"rbft", "", "", "false"}} {
+	for i, want := range map[int][]string{0: {"quorum-2-cores", "1", "0", "false"}, 3: {"quorum", "0.2", "0.8", "true"}, 4: {"rbft", "", "", "false"}} {
 		require.Equal(t, want, []string{rows[i]["series"], rows[i]["quorum_share"], rows[i]["backup_share"], rows[i]["mostly_backup"]})
 	}
 	require.Equal(t, 1, strings.Count(string(r.Files["svg"]), ">mostly served by the Backup<"))
@@ -161,7 +161,7 @@ func TestPeakHasNoCapUnlessOneIsGiven(t *testing.T) {
 	require.Len(t, table(t, drawn(t, d, suite.Figure{Kind: "peak-n"})), 16)
 	r := drawn(t, d, suite.Figure{Kind: "peak-n", Cap: 500e6})
 	require.Len(t, table(t, r), 10)
-	require.Contains(t, r.Caption(), "Left out because no load stays within the cap: quorum (all points), rbft (2 points).")
+	require.Contains(t, r.Caption(), "Left out because no load stays within the cap: Quorum (all points), RBFT (2 points).")
 	require.Equal(t, 1, strings.Count(r.Caption(), "no load"))
 }
 
@@ -178,7 +178,7 @@ func TestTimeoutsAreNotDrawnAsLatencies(t *testing.T) {
 		}
 	}
 	r := drawn(t, d, suite.Figure{Kind: "latency-n", Band: "latency_p99", Where: suite.Match{"variant": "rbft"}})
-	require.Contains(t, r.Caption(), "rbft (all points of the thin line)")
+	require.Contains(t, r.Caption(), "RBFT (all points of the thin line)")
 	require.Len(t, table(t, drawn(t, d, suite.Figure{Kind: "peak-n", Cap: 60e9})), 2, "a timeout below the cap is not within it")
 }
 
@@ -219,7 +219,7 @@ func TestErrorBarsFollowTheNumberOfRuns(t *testing.T) {
 			row := table(t, r)[0]
 			require.Equal(t, []string{x.lo, x.hi}, []string{row["y_lo"], row["y_hi"]}, kind)
 			require.Contains(t, r.Caption(), x.caption)
-			require.Equal(t, kind == "latency-n" && x.seeds != "3", strings.Contains(r.Caption(), "rbft (all points)"), "a bar would end at the timeout")
+			require.Equal(t, kind == "latency-n" && x.seeds != "3", strings.Contains(r.Caption(), "RBFT (all points)"), "a bar would end at the timeout")
 		}
 	}
 }

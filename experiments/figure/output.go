@@ -16,6 +16,7 @@ import (
 
 	"gonum.org/v1/plot/vg"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/internal/safecsv"
 )
 
@@ -138,9 +139,9 @@ func (r *Rendered) Block() ([]byte, error) {
 		}
 		text += pt.details()
 		if p.Title != "" {
-			text = p.Title + "\n" + text
+			text = display.Title(p.Title) + "\n" + text
 		}
-		pts = append(pts, point{px.X, px.Y, s.Name, text, px.Panel})
+		pts = append(pts, point{px.X, px.Y, s.label(), text, px.Panel})
 	}
 	return json.Marshal(struct {
 		Width  float64 `json:"width"`

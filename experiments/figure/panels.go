@@ -7,11 +7,26 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
 const workloadAxis = "workload.app"
+
+// accessAxis separates direct devices from devices behind gateways. It is not a key of a scenario.
+const accessAxis = "access"
+
+// facetValue returns the coordinate of a group on an axis that divides a figure.
+func facetValue(g *stats.Group, axis string) string {
+	switch {
+	case axis != accessAxis:
+		return g.Value(axis)
+	case g.Scenario.Gateways == nil:
+		return "direct"
+	}
+	return "through gateways"
+}
 
 // facet holds the groups of one cell of the grid. A figure that is not divided has one facet without a title.
 type facet struct {
@@ -21,7 +36,8 @@ type facet struct {
 }
 
 // facetAxes returns the axes that divide a figure, the one that changes fastest last: panel_by, and the topology and
-// the workload if one series would otherwise mix several of them.
+// the workload if one series would otherwise mix several of them. Direct devices and gateways get separate panels too,
+// except in bars and claims, whose values are relative to a baseline.
 func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 	var axes []string
 	switch {
@@ -30,17 +46,23 @@ func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 	case f.PanelBy != "":
 		axes = []string{f.PanelBy}
 	}
-	for _, axis := range []string{workloadAxis, "topology"} {
+	for _, axis := range []string{workloadAxis, "topology", accessAxis} {
+		if axis == accessAxis && (f.Kind == "bars" || f.Kind == "claims") {
+			continue
+		}
 		first := map[string]string{}
 		if slices.ContainsFunc(groups, func(g *stats.Group) bool {
-			key := seriesValue(g, f.By)
+			key := ""
+			if axis != accessAxis {
+				key = seriesValue(g, f.By)
+			}
 			for _, a := range axes {
-				key += "\x00" + g.Value(a)
+				key += "\x00" + facetValue(g, a)
 			}
 			if _, seen := first[key]; !seen {
-				first[key] = g.Value(axis)
+				first[key] = facetValue(g, axis)
 			}
-			return first[key] != g.Value(axis)
+			return first[key] != facetValue(g, axis)
 		}) {
 			axes = slices.Insert(axes, 0, axis)
 		}
@@ -59,7 +81,7 @@ func (b *builder) divide() (columns int) {
 	sorted := slices.Clone(b.groups)
 	compare := func(x, y *stats.Group) int {
 		for _, axis := range axes {
-			u, v := x.Value(axis), y.Value(axis)
+			u, v := facetValue(x, axis), facetValue(y, axis)
 			if c := cmp.Or(b.d.rank(axis, u)-b.d.rank(axis, v), cmp.Compare(numberOf(u), numberOf(v)), cmp.Compare(u, v)); c != 0 {
 				return c
 			}
@@ -72,7 +94,7 @@ func (b *builder) divide() (columns int) {
 		if i == 0 || compare(sorted[i-1], g) != 0 {
 			var parts []string
 			for _, axis := range slices.Backward(axes) {
-				parts = append(parts, b.facetTitle(axis, g.Value(axis)))
+				parts = append(parts, b.facetTitle(axis, facetValue(g, axis)))
 			}
 			across.add(parts[0])
 			down.add(strings.Join(parts[1:], ", "))
@@ -97,7 +119,7 @@ func (b *builder) facetTitle(axis, value string) string {
 		return "matrix"
 	case value == "":
 		return "no " + axis
-	case axis == workloadAxis:
+	case axis == workloadAxis || axis == accessAxis:
 		return value
 	}
 	return suite.ValueName(axis, value)
@@ -108,8 +130,8 @@ func (b *builder) facetNotes() []string {
 	all, titles := newSet(), map[string][]string{}
 	for _, f := range b.facets {
 		for _, note := range f.notes {
-			if all.add(note); !slices.Contains(titles[note], f.title) {
-				titles[note] = append(titles[note], f.title)
+			if all.add(note); !slices.Contains(titles[note], display.Title(f.title)) {
+				titles[note] = append(titles[note], display.Title(f.title))
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/suite"
@@ -38,8 +39,8 @@ func TestPanelsByAnAxis(t *testing.T) {
 				titles = append(titles, p.Title)
 				require.Len(t, p.Series, x.series, x.f)
 				if p.Title != "" {
-					require.Contains(t, string(r.Files["svg"]), ">"+p.Title+"<")
-					require.Contains(t, string(r.Stub()), "set_title("+quote(p.Title))
+					require.Contains(t, string(r.Files["svg"]), ">"+display.Title(p.Title)+"<")
+					require.Contains(t, string(r.Stub()), "set_title("+quote(display.Title(p.Title)))
 				}
 			}
 			require.Equal(t, x.titles, strings.Join(titles, "|"), x.f)
@@ -54,8 +55,8 @@ func TestPanelsByAnAxis(t *testing.T) {
 func TestSeriesHaveOneNameInAllPanels(t *testing.T) {
 	text := strings.TrimSuffix(market("workload.app: [savs, auctions], clients: [8, 16]"), "}") + ", exclude: [{workload.app: savs, clients: 16}]}"
 	panels := drawn(t, invented(t, text, nil), suite.Figure{Kind: "latency-n"}).Figure.Panels
-	require.Equal(t, "quorum-gateway clients = 8", panels[0].Series[0].Name)
-	require.Equal(t, "quorum-gateway clients = 8", panels[1].Series[0].Name)
+	require.Equal(t, "quorum-2-cores clients = 8", panels[0].Series[0].Name)
+	require.Equal(t, "quorum-2-cores clients = 8", panels[1].Series[0].Name)
 }
 
 func TestTimelinesAreStacksInAGrid(t *testing.T) {
@@ -155,7 +156,7 @@ func TestEverySeriesHasItsOwnColourAndMarker(t *testing.T) {
 	d := invented(t, market("clients: [8]"), nil)
 	together := drawn(t, d, suite.Figure{Kind: "latency-n"}).looks
 	distinct(together)
-	require.Equal(t, home["quorum"].look(), together["quorum"], "although quorum-gateway comes first")
+	require.Equal(t, home["quorum"].look(), together["quorum"], "although quorum-2-cores comes first")
 	for name, k := range together {
 		require.Equal(t, k, drawn(t, d, suite.Figure{Kind: "latency-n", Where: suite.Match{"variant": name}}).looks[name], name)
 	}
@@ -166,7 +167,7 @@ func TestLegendsNeitherOverlapNorCrowdOutThePlot(t *testing.T) {
 	for _, x := range []struct {
 		series int
 		name   string
-	}{{6, "quorum-gateway"}, {16, "chain app = registrations"}, {2, strings.Repeat("a long name ", 7)}} {
+	}{{6, "quorum-2-cores"}, {16, "chain app = registrations"}, {2, strings.Repeat("a long name ", 7)}} {
 		f := gridSample()
 		f.Panels = f.Panels[1:2]
 		for i := range x.series {
@@ -183,5 +184,17 @@ func TestLegendsNeitherOverlapNorCrowdOutThePlot(t *testing.T) {
 			}
 		}
 		require.Equal(t, strings.Count(r.Inline(), "<text "), strings.Count(r.Inline(), " textLength="), "widths hold in any font")
+	}
+}
+
+func TestGatewaysAndDirectDevicesShareNoPanel(t *testing.T) {
+	text := strings.Replace(market("clients: [8]"), "rbft: {", "rbft-gateway: {gateways: {count: 1}, ", 1)
+	r := drawn(t, invented(t, text, nil), suite.Figure{Kind: "tput-latency", PanelBy: workloadAxis})
+	for _, row := range table(t, r) {
+		require.Equal(t, row["series"] == "rbft-gateway", row["panel_title"] == "savs, through gateways", row)
+	}
+	for _, label := range []string{"XPaxos", "RBFT (gateway)", "SAVS verdicts, direct"} {
+		require.Contains(t, string(r.Files["svg"]), ">"+label+"<")
+		require.Contains(t, string(r.Stub()), quote(label))
 	}
 }

@@ -119,6 +119,11 @@ func (b *builder) rename(name string) string {
 	return name
 }
 
+// label returns the text that the legend has for a series.
+func (b *builder) label(name string) string {
+	return (&Series{Name: b.rename(name), first: name}).label()
+}
+
 // arrange applies the order, names and colours of the suite to the series. A series can be given by its name,
 // or by the value that it stands for.
 func (b *builder) arrange(out *Figure) {

@@ -22,7 +22,8 @@ func (b *builder) scorecard() ([]Panel, error) {
 	}
 	cards := stats.SuiteScorecards(b.d.Catalog, &only, b.groups)
 	b.notes = append(b.notes, "Higher is better. The peak, the lowest median latency, and cost and energy at the peak are "+
-		"relative to the best, at the smallest size. Scalability and security are the shares of the peak that the largest size and the worst attack leave.")
+		"relative to the best, at the smallest size. Scalability is the share of the peak that the largest size keeps, "+
+		"and security the share of goodput or outcomes that the worst attack leaves.")
 	if len(cards) == 0 {
 		return []Panel{b.scorePanel(stats.Card{})}, nil
 	}

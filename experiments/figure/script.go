@@ -64,10 +64,10 @@ func (r *Rendered) Stub() []byte {
 			if e.row == row && e.caveat != nil {
 				marks = append(marks, quote(e.name)+": "+quote(e.caveat.column))
 			} else if e.row == row {
-				names = append(names, quote(e.name))
+				names = append(names, quote(e.name)+": "+quote(e.label))
 			}
 		}
-		s.line("legend(fig, axes, [%s], {%s}, top=%.3f, size=%.2f)", strings.Join(names, ", "), strings.Join(marks, ", "), top, l.legendSize)
+		s.line("legend(fig, axes, {%s}, {%s}, top=%.3f, size=%.2f)", strings.Join(names, ", "), strings.Join(marks, ", "), top, l.legendSize)
 		top -= float64(l.legendFont()) * lineHeight / height
 	}
 	s.line("\nsave(fig)")

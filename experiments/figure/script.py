@@ -238,7 +238,7 @@ def axis(ax, which, label, limits, ticks, minor=False, rotation=0, size=0.92):
 
 
 def legend(fig, axes, names, caveats, top, size):
-    """One row of the legend: series by name, then caveats by their text."""
+    """One row of the legend: the labels of series by name, then caveats by their text."""
     known = {}
     for ax in axes:
         for handle, name in zip(*ax.get_legend_handles_labels()):
@@ -248,7 +248,7 @@ def legend(fig, axes, names, caveats, top, size):
     ]
     fig.legend(
         handles,
-        names + list(caveats),
+        list(names.values()) + list(caveats),
         loc="upper center",
         bbox_to_anchor=(0.5, top),
         ncol=len(handles),

@@ -186,7 +186,7 @@ func (b *builder) events(panels []Panel, r *result.Result) {
 		var took []string
 		for _, s := range lines {
 			if at, ok := recovery(s.Points, from); ok {
-				took = append(took, fmt.Sprintf("%s after %.3g s", b.rename(s.Name), at-from))
+				took = append(took, fmt.Sprintf("%s after %.3g s", b.label(s.Name), at-from))
 			}
 		}
 		if len(took) > 0 {

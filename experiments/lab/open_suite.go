@@ -59,6 +59,9 @@ func openAgain(w IO, o SweepOptions) (*opened, error) {
 	if o.Profile != "" || o.Mode != "" {
 		return nil, exit.Errorf(exit.Usage, "%s holds results of one profile and one mode; omit --profile and --mode", o.Suite)
 	}
+	if len(o.Set) > 0 {
+		return nil, exit.Errorf(exit.Usage, "%s holds results, which are repeated unchanged; name the suite to change it", o.Suite)
+	}
 	x, err := openRecorded(w.catalog(), environment(w.catalog()), o.Suite)
 	if err == nil {
 		err = x.unknown
@@ -100,9 +103,12 @@ func (x *opened) narrow(names, conditions []string) error {
 	return nil
 }
 
-// loadSuite reads a suite, and applies the mode of the options. It says which cells that mode cannot run.
+// loadSuite reads a suite, and applies the overrides and mode of the options. It says which cells that mode cannot run.
 func loadSuite(w IO, o SweepOptions) (*suite.Suite, error) {
 	s, err := suite.Load(o.Suite, o.Profile)
+	if err == nil {
+		s, err = s.With(o.Set)
+	}
 	if err != nil || o.Mode == "" {
 		return s, exit.Wrap(exit.Usage, err)
 	}
@@ -112,6 +118,9 @@ func loadSuite(w IO, o SweepOptions) (*suite.Suite, error) {
 	s, refused, err := s.Possible(o.Mode, w.catalog())
 	for _, r := range refused {
 		fmt.Fprintf(w.Err, "skipped in mode %s: %s: %v\n", o.Mode, r.Cell, r.Why)
+	}
+	if err == nil { // the suite's entry for the mode may have set the same keys
+		s, err = s.With(o.Set)
 	}
 	return s, exit.Wrap(exit.Usage, err)
 }

@@ -98,7 +98,7 @@ func SweepStatus(w IO, o SweepOptions) error {
 	x, err := openSuite(w, o)
 	if err != nil {
 		named, e := recorded(w, filepath.Join(o.Results, o.Suite))
-		if e != nil || named.unknown != nil || o.Profile != "" || strings.ContainsAny(o.Suite, `/\.`) {
+		if e != nil || named.unknown != nil || o.Profile != "" || len(o.Set) > 0 || strings.ContainsAny(o.Suite, `/\.`) {
 			return err
 		}
 		x = named

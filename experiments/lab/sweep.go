@@ -55,6 +55,10 @@ type SweepOptions struct {
 	// Verbose reports every cell when it ends.
 	Verbose bool
 	Stop    *chansync.SetOnce
+	// Set holds assignments of the form key=value for all cells; see suite.Suite.With.
+	Set []string
+	// Summary prints one screen instead of all tables.
+	Summary bool
 }
 
 // check validates Jobs and returns the statuses of Rerun.
@@ -148,13 +152,13 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 			return len(stats.Select(rep.Groups, c.Claim.Check.Subject())) == 0
 		})
 	}
-	if !w.JSON {
-		if err := writeTuning(w.Out, tuning); err != nil {
-			return err
-		}
-		if err := sweep.WriteResults(w.Out, rep); err != nil {
-			return err
-		}
+	if !w.JSON && o.Summary {
+		err = sweep.WriteSummary(w.Out, x.catalog, x.suite, rep)
+	} else if !w.JSON {
+		err = errors.Join(writeTuning(w.Out, tuning), sweep.WriteResults(w.Out, rep))
+	}
+	if err != nil {
+		return err
 	}
 	if n := stale(rep.Records, x.env); n > 0 {
 		fmt.Fprintf(w.Err, "%d of %d results depend on code that has changed since; --rerun stale renews them\n", n, len(rep.Records))
@@ -169,22 +173,31 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 				return err
 			}
 			fmt.Fprintln(w.Err, "edgebft: no figures:", err)
+		} else if !w.JSON && o.Summary {
+			fmt.Fprintf(w.Out, "report   %s\n", out.Report)
 		} else if !w.JSON {
 			fmt.Fprintf(w.Out, "\nresults  %s\nfigures  %s (%d files)\nreport   %s\n", out.Store, filepath.Join(x.store.Dir, "figures"), len(out.Figures), out.Report)
 		}
+	}
+	if !w.JSON && o.Summary && out.Report == "" {
+		fmt.Fprintf(w.Out, "results  %s\n", out.Store)
 	}
 	if w.JSON {
 		if err := w.json(out); err != nil {
 			return err
 		}
 	}
+	message := failures(rep)
+	if !w.JSON && o.Summary {
+		message = briefFailures(rep)
+	}
 	switch {
 	case code == exit.OK:
 		return nil
 	case rep.NoProgress():
-		return exit.Wrap(code, noProgressError(failures(rep)))
+		return exit.Wrap(code, noProgressError(message))
 	}
-	return exit.Errorf(code, "%s", failures(rep))
+	return exit.Errorf(code, "%s", message)
 }
 
 // noProgressError describes a sweep in which a cell failed for lack of progress.
@@ -223,7 +236,9 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 	for _, p := range all {
 		name, one := p.name, o
 		one.Suite, one.Profile = name, p.suite.Profile()
-		if !w.JSON {
+		if !w.JSON && o.Summary { // the summary begins with the question
+			fmt.Fprintf(w.Out, "\n%s\n", name)
+		} else if !w.JSON {
 			fmt.Fprintf(w.Out, "\n%s: %s\n\n", name, p.suite.Question)
 		}
 		switch err := Sweep(ctx, w, one); exit.Code(err) {

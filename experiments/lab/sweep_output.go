@@ -119,3 +119,16 @@ func failures(rep *sweep.Report) string {
 	}
 	return strings.Join(bad, "\n")
 }
+
+// briefFailures is failures after a summary, which has named them. It keeps the command that reproduces a violation.
+func briefFailures(rep *sweep.Report) string {
+	for _, c := range rep.Cells {
+		if c.Code == exit.Safety && c.Reproduce != "" {
+			return "safety was violated; --details lists all failures\nreproduce: " + c.Reproduce
+		}
+	}
+	if rep.Interrupted {
+		return "interrupted; run the same command again to resume"
+	}
+	return "not every cell, claim and threshold passed; --details lists all failures"
+}

@@ -84,7 +84,10 @@ type view struct {
 	CSS                           template.CSS
 	JS                            template.JS
 	Verdicts                      []verdict
-	Conclusions                   []conclusion
+	Overview                      conclusion
+	// Omitted says how many runs the figures and conclusions leave out.
+	Omitted     string
+	Conclusions []conclusion
 	// CardNote and SideBySideNote explain the tables of Conclusions and SideBySide.
 	CardNote, SideBySideNote string
 	// Unusable counts the cells that the conclusions omit.
@@ -149,6 +152,8 @@ func HTML(in Input) ([]byte, error) {
 		}
 		v.Figures = append(v.Figures, fv)
 	}
+	v.Overview.Section, v.Overview.Sentences = stats.Overview(in.Catalog, in.Suite, in.Groups)
+	v.Omitted = stats.Omitted(in.Records, in.Groups)
 	cards := stats.SuiteScorecards(in.Catalog, in.Suite, in.Groups)
 	if slices.ContainsFunc(cards, stats.Card.Compares) {
 		for i, s := range stats.ScoreSections(cards) {

@@ -111,7 +111,7 @@ func TestReport(t *testing.T) {
 
 	// What matters most comes first.
 	at := -1
-	for _, id := range []string{"conclusions", "problems", "claims", "figures", "tables", "provenance", "commands"} {
+	for _, id := range []string{"figures", "summary", "conclusions", "problems", "claims", "tables", "provenance", "commands"} {
 		i := strings.Index(page, `<section id="`+id+`">`)
 		require.Greater(t, i, at, id)
 		at = i

@@ -45,14 +45,23 @@ var exclusive = [][2]string{
 	{"workload.trace=", "workload.arrivals"},
 }
 
+// Displaced returns the keys that an override of the form key=value removes, because they would contradict it.
+func Displaced(override string) []string {
+	var keys []string
+	for _, x := range exclusive {
+		if strings.HasPrefix(override, x[0]) {
+			keys = append(keys, x[1])
+		}
+	}
+	return keys
+}
+
 // FromDocument decodes a document that may have been changed by overrides.
 func FromDocument(doc *strict.Document, overrides ...string) (*Scenario, error) {
 	doc = doc.Clone()
 	for _, o := range overrides {
-		for _, x := range exclusive {
-			if strings.HasPrefix(o, x[0]) {
-				doc.Delete(x[1])
-			}
+		for _, key := range Displaced(o) {
+			doc.Delete(key)
 		}
 		if err := doc.Override(o); err != nil {
 			return nil, err

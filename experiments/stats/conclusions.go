@@ -26,8 +26,8 @@ var resources = map[string]string{
 // the load.
 func batches(resource string) bool { return resource == "disk" || resource == "channel" }
 
-// Conclusions says in a few sentences which row leads in peak, in latency and at the largest size, and what limits
-// each row at its peak. It returns nil for a card with one row.
+// Conclusions says in a few sentences which row leads in peak, in latency and at the largest size, what limits each
+// row at its peak, and what faults cost. It returns nil for a card with one row.
 func (c Card) Conclusions() []string {
 	if !c.Compares() || slices.ContainsFunc(c.Scores, func(s Score) bool { return s.peak == nil }) {
 		return nil
@@ -53,7 +53,7 @@ func (c Card) Conclusions() []string {
 	if sentence := limits(peaks); sentence != "" {
 		out = append(out, sentence)
 	}
-	return out
+	return append(out, c.faultSentences(func(s *Score) string { return s.Of })...)
 }
 
 // entry is one row's measurement in a ranking.

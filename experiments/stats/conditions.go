@@ -24,8 +24,13 @@ var (
 		"n", "f", "hosts", "faults", "adversaries", "beyond_f",
 	}
 	// measurementKeys only say how a run is measured, unless the suite has them as an axis.
-	measurementKeys = []string{"run", "name", "timing", "window", "checks", "trace", "workload.timeout", "gateways.patience"}
+	measurementKeys = []string{
+		"run", "name", "timing", "window", "checks", "trace", "explain", "workload.timeout", "gateways.patience",
+	}
 )
+
+// accessKey is the condition that keeps devices behind gateways out of a ranking of direct devices.
+const accessKey = "access"
 
 // under reports whether a key is one of the paths or lies below one.
 func under(key string, paths ...string) bool {
@@ -68,6 +73,9 @@ func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 			default:
 				conditions[key] = value
 			}
+		}
+		if by == "" && g.Scenario.Gateways != nil {
+			conditions[accessKey] = "through gateways"
 		}
 		s := setup{Group: g, system: fmt.Sprint(system), conditions: conditions}
 		if by != "" {
@@ -148,6 +156,9 @@ func conditionTitles(sets []map[string]string) []string {
 		names[i] = cmp.Or(c["workload.app"], "all workloads")
 		if topology := c["topology"]; topology != "" {
 			names[i] += " on " + topology
+		}
+		if access := c[accessKey]; access != "" {
+			names[i] += ", " + access
 		}
 		if kind := c["workload.kind"]; kind != "" {
 			names[i] += ", " + kind + " loop"

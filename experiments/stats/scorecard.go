@@ -21,6 +21,9 @@ type Card struct {
 	Scores []Score
 	// SameLoads reports whether the latencies were taken at one f and among loads that all rows were run with.
 	SameLoads bool
+
+	conditions map[string]string
+	groups     []*Group
 }
 
 // Score has the results of one protocol or variant in five factors. Missing numbers are NaN.
@@ -36,7 +39,8 @@ type Score struct {
 	Scalability  float64
 	MostReplicas int
 	// Attacks are those that were run beside the same scenario without them, Survived those in which
-	// every run was safe and made progress. Kept is the lowest share of the goodput that an attack left.
+	// every run was safe and made progress. Kept is the lowest share of the goodput or outcomes that an attack left.
+	// A row without such runs takes them from the same system under another load.
 	Attacks, Survived int
 	Kept              float64
 	// CPCT is the cost of a million transactions in USD, Energy the energy of one in joules, both at the peak.
@@ -48,6 +52,12 @@ type Score struct {
 	equalLoad          string
 	faultModel, safety string
 	marketplace        bool
+	// system identifies the row across cards.
+	system string
+	// crash and degradation are nil without such runs. faultsFrom names their load if they belong to another card.
+	crash       *crashEffect
+	degradation *degradation
+	faultsFrom  string
 }
 
 // SuiteScorecards returns the Scorecards that a suite asks for; see ScoreFigure.
@@ -57,8 +67,9 @@ func SuiteScorecards(c *scenario.Catalog, s *suite.Suite, groups []*Group) []Car
 }
 
 // Scorecards returns one card for each set of conditions: mode, topology, CPU profile, workload with its loop and
-// sizes, and every other key but the system, load, cluster size, faults and attacks. Rows are systems: a protocol with
-// its options and gateways. If by names an axis other than protocol and variant, rows are the values of that axis.
+// sizes, the use of gateways, and every other key but the system, load, cluster size, faults and attacks. Rows are
+// systems: a protocol with its options and those of its gateways. If by names an axis other than protocol and variant,
+// rows are the values of that axis.
 // Cards with one row are returned only if no card has more. The catalog gives the fault models and may be nil.
 func Scorecards(c *scenario.Catalog, by string, groups []*Group) []Card {
 	return scorecards(c, nil, by, groups)
@@ -66,6 +77,15 @@ func Scorecards(c *scenario.Catalog, by string, groups []*Group) []Card {
 
 // scorecards is Scorecards for a suite that may be tuned: a protocol is one row whatever settings its cells got.
 func scorecards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group) []Card {
+	cards := allCards(c, t, by, groups)
+	if slices.ContainsFunc(cards, Card.Compares) {
+		cards = slices.DeleteFunc(cards, func(c Card) bool { return !c.Compares() })
+	}
+	return cards
+}
+
+// allCards includes the cards with one row.
+func allCards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group) []Card {
 	if by == "protocol" || by == suite.Variant {
 		by = ""
 	}
@@ -73,7 +93,7 @@ func scorecards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group
 	var cards []Card
 	var conditions []map[string]string
 	for _, same := range partition(all, func(s setup) string { return fmt.Sprint(s.conditions) }) {
-		var names []string
+		var names, systems []string
 		var rows [][]*Group
 		for _, row := range partition(same, func(s setup) string { return s.system }) {
 			first := slices.IndexFunc(row, func(s setup) bool { return s.faultFree() })
@@ -92,18 +112,25 @@ func scorecards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group
 			for _, s := range row {
 				members = append(members, s.Group)
 			}
+			systems = append(systems, s.system)
 			names, rows = append(names, name), append(rows, Distinct(members))
 		}
 		if len(rows) > 0 {
-			cards, conditions = append(cards, newCard(c, names, rows)), append(conditions, same[0].conditions)
+			card := newCard(c, names, rows)
+			card.conditions = same[0].conditions
+			for _, s := range same {
+				card.groups = append(card.groups, s.Group)
+			}
+			for i, system := range systems {
+				card.Scores[i].system = system
+			}
+			cards, conditions = append(cards, card), append(conditions, card.conditions)
 		}
 	}
 	for i, title := range conditionTitles(conditions) {
 		cards[i].Title = title
 	}
-	if slices.ContainsFunc(cards, Card.Compares) {
-		cards = slices.DeleteFunc(cards, func(c Card) bool { return !c.Compares() })
-	}
+	shareFaultRuns(cards)
 	return cards
 }
 
@@ -181,7 +208,7 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 		if most := slices.MaxFunc(faultFree[i], bySize); most.Scenario.N > s.Replicas {
 			s.scale(smallest[i], sameSize(faultFree[i], most))
 		}
-		s.attacks(row)
+		s.measureFaults(row)
 		card.Scores = append(card.Scores, s)
 	}
 	return card
@@ -225,30 +252,6 @@ func safety(groups []*Group) string {
 		return "checks held outside anarchy"
 	}
 	return "checks held"
-}
-
-// attacks compares the runs under attack with the same ones without it.
-func (s *Score) attacks(all []*Group) {
-	faultFree := map[string]*Group{}
-	for _, g := range filter(all, (*Group).faultFree) {
-		faultFree[textOf(g.Scenario)] = g
-	}
-	for _, g := range all {
-		if len(g.Scenario.Adversaries) == 0 || len(g.Scenario.Faults) > 0 {
-			continue
-		}
-		without := *g.Scenario
-		without.Adversaries = nil
-		base := faultFree[textOf(&without)]
-		if base == nil {
-			continue
-		}
-		s.Attacks++
-		if !g.anyRun(func(r *store.Record) bool { return r.State() != result.OK }) {
-			s.Survived++
-		}
-		s.Kept = lower(s.Kept, quotient(medianOf("goodput", g), medianOf("goodput", base)))
-	}
 }
 
 // textOf is a scenario as text, whatever its seed.

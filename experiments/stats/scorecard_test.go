@@ -130,7 +130,7 @@ func TestScorecardRows(t *testing.T) {
 		matrix, by string
 		want       []string
 	}{
-		{"variant: {a: {protocol: alpha}, a-gateway: {protocol: alpha, gateways: {}}, b: {protocol: beta}}", "protocol", []string{"a", "a-gateway", "b"}},
+		{"variant: {a: {protocol: alpha}, a-gateway: {protocol: alpha, gateways: {}}, b: {protocol: beta}}", "protocol", []string{"a", "b"}},
 		{"variant: {plain: {}, small: {options.batch: 1}}", "", []string{"alpha plain", "alpha small"}},
 		{"options.batch: [1, 2]", "", []string{"alpha batch=1", "alpha batch=2"}},
 		{"topology: [lan, metro]", "topology", []string{"lan", "metro"}},
@@ -199,10 +199,10 @@ func TestScoreTableComparesPeakWithPeak(t *testing.T) {
 	header, rows, _ := ScoreTable(card.Scores, card.SameLoads)
 	require.Equal(t, "peak goodput ops/s", header[2])
 	require.Equal(t, [][]string{
-		{"backup (backup 98 %)", "4", "600.0", "9.00", "0.15 (n 4 to 7)", "BFT, checks held, no attack run", "-", "-"},
-		{"flat", "4", "1000", "10.00", "0.50 (n 4 to 7)", "BFT, checks held, no attack run", "-", "-"},
-		{"rising", "4", "≥ 400.0", "5.00", "0.50 (n 4 to 7 at 3 clients)", "BFT, checks held, no attack run", "-", "-"},
-		{"near", "3", "960.0", "10.00", "≥ 0.31 (n 3 to 5)", "CFT, checks held, no attack run", "-", "-"},
+		{"backup (backup 98 %)", "4", "600.0", "9.00", "0.15 (n 4 to 7)", "BFT, f = 1, checks held, no attack run", "-", "-"},
+		{"flat", "4", "1000", "10.00", "0.50 (n 4 to 7)", "BFT, f = 1, checks held, no attack run", "-", "-"},
+		{"rising", "4", "≥ 400.0", "5.00", "0.50 (n 4 to 7 at 3 clients)", "BFT, f = 1, checks held, no attack run", "-", "-"},
+		{"near", "3", "960.0", "10.00", "≥ 0.31 (n 3 to 5)", "CFT, f = 1, checks held, no attack run", "-", "-"},
 	}, rows)
 }
 

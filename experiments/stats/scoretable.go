@@ -61,7 +61,10 @@ func ScoreNote(cards []Card) string {
 		note += " ~ marks a ratio of two lower bounds."
 	}
 	if some(func(s Score) bool { return s.faultModel != "" }) {
-		note += " Security gives the fault model and the verdict of the safety checks."
+		note += " Security gives the fault model, the tolerated faults f and the verdict of the safety checks."
+	}
+	if some(func(s Score) bool { return s.degradation != nil }) {
+		note += " Goodput, outcomes and mean latency under a fault or attack are relative to the same run without it."
 	}
 	if slices.ContainsFunc(cards, Card.Compares) {
 		note += fmt.Sprintf(" Values tie if they differ by at most %s (%s with fewer than %d seeds) or their ranges over the seeds overlap.",
@@ -107,12 +110,4 @@ func (s *Score) scalabilityText() string {
 		bound = "≤ "
 	}
 	return fmt.Sprintf("%s%.2f (n %d to %d%s)%s", bound, s.Scalability, s.Replicas, s.MostReplicas, load, s.backupAt(s.largest))
-}
-
-func (s *Score) securityText() string {
-	attacks := "no attack run"
-	if s.Attacks > 0 {
-		attacks = fmt.Sprintf("%d of %d attacks survived, at least %s kept", s.Survived, s.Attacks, ratioText(s.Kept))
-	}
-	return strings.Join(slices.DeleteFunc([]string{s.faultModel, s.safety, attacks}, func(s string) bool { return s == "" }), ", ")
 }

@@ -55,6 +55,9 @@ type Report struct {
 	Halted bool
 	// Removed counts the unfinished cells of dead processes that were removed.
 	Removed int
+
+	// omitted says how many of the suite's records are not in Groups.
+	omitted string
 }
 
 // NoProgress reports whether a cell failed for lack of progress, as opposed to a failed claim or threshold.

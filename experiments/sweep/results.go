@@ -66,6 +66,9 @@ func WriteResults(w io.Writer, rep *Report) error {
 			fmt.Fprintf(w, "\nThe conclusions omit %d of %d cells, which are invalid or failed.\n", len(unusable), len(rep.Cells))
 		}
 	}
+	if rep.omitted != "" {
+		fmt.Fprintln(w, rep.omitted)
+	}
 	return nil
 }
 

@@ -171,9 +171,13 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 	if err := s.Store.MarkLatest(); err != nil {
 		return nil, err
 	}
+	positions, err := Positions(cfg.Cells, s.Store)
+	if err != nil {
+		return nil, err
+	}
 	// The store may hold cells of earlier versions of the suite.
-	for _, c := range cfg.Cells {
-		s.touched[c.ID] = true
+	for id := range positions {
+		s.touched[id] = true
 	}
 	var mine []*store.Record
 	for _, r := range rep.Records {
@@ -181,13 +185,10 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 			mine = append(mine, r)
 		}
 	}
-	positions, err := Positions(cfg.Cells, s.Store)
-	if err != nil {
-		return nil, err
-	}
 	if rep.Groups, err = stats.GroupsAt(mine, positions); err != nil {
 		return nil, err
 	}
+	rep.omitted = stats.Omitted(mine, rep.Groups)
 	if rep.Cards = stats.SuiteScorecards(cfg.Catalog, cfg.Suite, rep.Groups); len(rep.Cards) > 0 {
 		rep.Scores, rep.SameConditions = rep.Cards[0].Scores, rep.Cards[0].SameLoads
 	}

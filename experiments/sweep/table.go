@@ -87,7 +87,8 @@ func narrowed(header []string, rows [][]string, width int) [][]string {
 func wrap(text string, width int, indent string) string {
 	var lines []string
 	line := ""
-	for _, word := range strings.Fields(strings.ReplaceAll(text, " %", "\x00%")) { // a number stays with its per cent sign
+	// A number stays with its per cent sign, and with the numbers that follow it after a slash.
+	for _, word := range strings.Fields(strings.NewReplacer(" %", "\x00%", " / ", "\x00/\x00").Replace(text)) {
 		switch {
 		case line == "":
 			line = word

@@ -3,8 +3,12 @@
 package cli
 
 import (
+	"os"
+
 	"github.com/anacrolix/chansync"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"golang.org/x/term"
 
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/sweep"
@@ -14,18 +18,26 @@ func sweepCommand(c *common) *cobra.Command {
 	var o lab.SweepOptions
 	cmd := &cobra.Command{
 		Use: "sweep SUITE", Short: "run a suite of experiments and write its figures and report",
-		Long: `Runs the cells (single runs) of a suite that are not recorded yet, prints the results table, draws the
+		Long: `Runs the cells (single runs) of a suite that are not recorded yet, prints the results, draws the
 figures and writes report.html. An interrupted sweep resumes when rerun; results are never overwritten.
+A terminal gets a one-screen summary, and a pipe or file gets all tables; --details and --summary choose.
+
+--set, --topology and --costs change every cell, and take precedence over the suite's runs, variants and
+axes. A list of values becomes an axis. The changed suite has its own results directory.
 
 SUITE is the name of a built-in suite, "all", a suite file, or a results directory.`,
-		Example: "  edgebft sweep marketplace\n  edgebft sweep quickstart\n  edgebft sweep all --profile quick\n  edgebft sweep experiments/peak.yaml --profile laptop --jobs 2",
+		Example: "  edgebft sweep marketplace\n  edgebft sweep marketplace --topology site-5ghz --set seed=2\n  edgebft sweep quickstart\n  edgebft sweep all --profile quick\n  edgebft sweep experiments/peak.yaml --profile laptop --jobs 2",
 		Args:    cobra.ExactArgs(1),
 	}
 	p := cmd.PersistentFlags()
 	p.StringVar(&o.Results, "results", "results", "results directory")
 	p.StringVar(&o.Profile, "profile", "", "profile of the suite, for example laptop")
 	p.StringVar(&o.Mode, "mode", "", "override the suite's mode: sim, local or cluster; results go to a separate directory")
+	overrides := suiteFlags(p)
 	f := cmd.Flags()
+	details := f.Bool("details", false, "print all tables (the default unless stdout is a terminal)")
+	summary := f.Bool("summary", false, "print a one-screen summary (the default if stdout is a terminal)")
+	cmd.MarkFlagsMutuallyExclusive("details", "summary")
 	machineFlags(f, &o.Machines)
 	f.IntVar(&o.Jobs, "jobs", 0, "number of parallel runs; 0 means one per core")
 	f.StringVar(&o.Shard, "shard", "", "run only shard i of N, written i/N; auto/N reads i from a Slurm array or Kubernetes Indexed Job; auto reads both i and N from a Slurm array")
@@ -37,7 +49,15 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 	f.BoolVarP(&o.Verbose, "verbose", "v", false, "log each finished cell to stderr")
 	f.BoolVar(&o.DryRun, "dry-run", false, "print the pending cells without running them")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		o.Suite = args[0]
+		o.Suite, o.Set = args[0], overrides()
+		switch {
+		case f.Changed("details"):
+			o.Summary = !*details
+		case f.Changed("summary"):
+			o.Summary = *summary
+		default:
+			o.Summary = term.IsTerminal(int(os.Stdout.Fd()))
+		}
 		o.Stop = new(chansync.SetOnce)
 		release := sweep.NotifyInterrupt(o.Stop)
 		defer release()
@@ -45,11 +65,11 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 	}
 	cmd.AddCommand(
 		&cobra.Command{Use: "status SUITE", Short: "show which cells of a suite are recorded, stale or missing", Args: cobra.ExactArgs(1), RunE: func(_ *cobra.Command, args []string) error {
-			o.Suite = args[0]
+			o.Suite, o.Set = args[0], overrides()
 			return lab.SweepStatus(c.io(), o)
 		}},
 		&cobra.Command{Use: "expand SUITE", Short: "print the cells of a suite as JSON", Args: cobra.ExactArgs(1), RunE: func(_ *cobra.Command, args []string) error {
-			o.Suite = args[0]
+			o.Suite, o.Set = args[0], overrides()
 			return lab.SweepExpand(c.io(), o)
 		}},
 		&cobra.Command{Use: "index DIR", Short: "rebuild index.csv and index.bench in a results directory", Args: cobra.ExactArgs(1), RunE: func(_ *cobra.Command, args []string) error {
@@ -60,4 +80,24 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 		}},
 	)
 	return cmd
+}
+
+// suiteFlags adds the flags that change all cells of a suite. The function returns their assignments.
+func suiteFlags(f *pflag.FlagSet) func() []string {
+	f.String("topology", "", "topology name or file, for all cells")
+	f.String("costs", "", "CPU profile name or file, or none, for all cells")
+	set := f.StringArray("set", nil, "override a scenario key in all cells: path=value or 'path=[a, b]' (repeatable)")
+	shorthands := []string{"topology", "costs"}
+	for _, key := range shorthands {
+		markShorthand(f, key, key)
+	}
+	return func() []string {
+		var out []string
+		for _, key := range shorthands {
+			if f.Changed(key) {
+				out = append(out, key+"="+f.Lookup(key).Value.String())
+			}
+		}
+		return append(out, *set...)
+	}
 }

@@ -75,7 +75,7 @@ var layers = []layer{
 	{"cmd/edgebft", []string{""}, none}, // the root
 	{"cmd/codecgen", none, []string{msgp}},
 	{"cmd/edgebftd", []string{"experiments/node"}, none},
-	{"internal/cli", []string{"internal/netref", "internal/warn", "internal/httpgateway", "internal/statemachine", "experiments/...", "portal", "portal/client", "internal/founders", "workloads/market", "workloads/market/founding"}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync"}},
+	{"internal/cli", []string{"internal/netref", "internal/warn", "internal/httpgateway", "internal/statemachine", "experiments/...", "portal", "portal/client", "internal/founders", "workloads/market", "workloads/market/founding"}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync", "golang.org/x/term"}},
 	{"test", []string{"..."}, nil},
 	{"internal/strict", []string{"protocols"}, []string{"go.yaml.in/yaml/v3"}},
 	{"internal/founders", []string{"protocols", "protocols/auth", "nettcp", "workloads/...", "internal/strict"}, []string{"go.yaml.in/yaml/v3"}},

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package display formats identifiers and numbers for figures, summaries and documents. Data files keep the
+// identifiers.
+package display
+
+import (
+	"cmp"
+	"math"
+	"strconv"
+	"strings"
+)
+
+var protocols = map[string]string{
+	"aardvark": "Aardvark", "aliph": "Aliph", "azyzzyva": "AZyzzyva", "backup": "Backup", "bullshark": "Bullshark",
+	"chain": "Chain", "etcd-raft": "etcd Raft", "hotstuff": "HotStuff", "jolteon": "Jolteon", "kauri": "Kauri",
+	"minimmit": "Minimmit", "pag": "PAG", "pbft": "PBFT", "prime": "Prime", "quorum": "Quorum", "r-aliph": "R-Aliph",
+	"raft": "Raft", "rbft": "RBFT", "simplex": "Simplex", "spinning": "Spinning", "tendermint": "Tendermint",
+	"xpaxos": "XPaxos", "zlight": "ZLight",
+}
+
+var workloads = map[string]string{
+	"auctions": "Auctions", "channels": "Payment channels", "charging": "Charging", "city": "City",
+	"energy": "Energy trading", "kv": "Key-value store", "market": "Marketplace", "micro": "Microbenchmark",
+	"registrations": "Registrations", "savs": "SAVS verdicts", "supply-chain": "Supply chain",
+}
+
+var topologies = map[string]string{
+	"site-2.4ghz": "2.4 GHz Wi-Fi", "site-5ghz": "5 GHz Wi-Fi", "site-wired": "Wired replicas", "lan": "LAN",
+	"t1-site": "T1 site", "t2-metro": "T2 metro", "t3-edge-cloud": "T3 edge and cloud",
+}
+
+// GatewaySuffix ends the name of a variant whose devices are behind gateways.
+const GatewaySuffix = "-gateway"
+
+// Series returns the proper name of a series or category: a protocol that other words may follow, a topology, or
+// "app = " and a workload. Other text is unchanged.
+func Series(name string) string {
+	if before, app, ok := strings.Cut(name, "app = "); ok && workloads[app] != "" {
+		name = before + workloads[app]
+	}
+	first, _, _ := strings.Cut(name, " ")
+	id, gateway := strings.CutSuffix(first, GatewaySuffix)
+	proper := cmp.Or(protocols[id], topologies[id])
+	if proper == "" {
+		return name
+	}
+	if gateway {
+		proper += " (gateway)"
+	}
+	return proper + name[len(first):]
+}
+
+// Title returns the proper names of a comma-separated list of workloads, topologies and series. An item may also be a
+// workload "on" a topology.
+func Title(title string) string {
+	items := strings.Split(title, ", ")
+	for i, item := range items {
+		parts := strings.Split(item, " on ")
+		for j, part := range parts {
+			parts[j] = cmp.Or(workloads[part], Series(part))
+		}
+		items[i] = strings.Join(parts, " on ")
+	}
+	return strings.Join(items, ", ")
+}
+
+// Number formats a value with at least three significant digits.
+func Number(v float64) string {
+	if a := math.Abs(v); a > 0 && a < 99.95 {
+		return Decimals(v, 2-int(math.Floor(math.Log10(a*1.0005)))) // 9.996 rounds to 10.0
+	}
+	return Decimals(v, 0)
+}
+
+// Decimals formats a value with a number of decimals and thousands separators. A missing value is a dash.
+func Decimals(v float64, decimals int) string {
+	if math.IsNaN(v) || math.IsInf(v, 0) {
+		return "-"
+	}
+	text := strconv.FormatFloat(v, 'f', decimals, 64)
+	for i := strings.IndexByte(text+".", '.') - 3; i > 0 && text[i-1] != '-'; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}

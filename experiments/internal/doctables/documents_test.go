@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/experiments/sweep"
+	"github.com/edgebft/edgebft/internal/testenv"
+)
+
+// sampleWork bounds the sample beyond the cheapest entry of each table, in the units of run.Estimate.
+const sampleWork = 5e6
+
+// TestDocumentsAreCurrent reruns a sample of the cells behind the generated tables. The simulator is deterministic, so
+// the pages must have exactly the same values.
+func TestDocumentsAreCurrent(t *testing.T) {
+	testenv.Campaign(t)
+	t.Chdir("../../..")
+	pages, err := filepath.Glob(defaultPages)
+	require.NoError(t, err)
+	var tables []*table
+	for _, path := range pages {
+		_, more, err := readPage(path)
+		require.NoError(t, err)
+		tables = append(tables, more...)
+	}
+	require.NotEmpty(t, tables)
+	for _, message := range staleEntries(t, tables) {
+		t.Error(message)
+	}
+}
+
+// sample is a set of cell ids.
+type sample map[string]bool
+
+// cost returns the estimated work of an entry's cells that are not in the sample.
+func (s sample) cost(e *entry) (sum float64) {
+	for _, c := range e.cells {
+		work, _ := run.Estimate(c.Scenario)
+		if c.Auto != nil {
+			work *= sweep.SearchWork
+		}
+		if !s[c.ID] {
+			sum += work
+		}
+	}
+	return sum
+}
+
+func (s sample) covers(e *entry) bool {
+	return !slices.ContainsFunc(e.cells, func(c *suite.Cell) bool { return !s[c.ID] })
+}
+
+// drawSample takes the cheapest entry of each table, and then of each page and protocol while the budget lasts.
+func drawSample(tables []*table) sample {
+	s := sample{}
+	cheaper := func(a, b *entry) int { return cmp.Compare(s.cost(a), s.cost(b)) }
+	byProtocol := map[string][]*entry{}
+	for _, t := range tables {
+		measured := slices.DeleteFunc(slices.Concat(t.rows...), func(e *entry) bool { return len(e.cells) == 0 })
+		s.add(slices.MinFunc(measured, cheaper))
+		for _, e := range measured {
+			key := t.page + " " + e.cells[0].Scenario.Protocol
+			byProtocol[key] = append(byProtocol[key], e)
+		}
+	}
+	var further []*entry
+	for _, key := range slices.Sorted(maps.Keys(byProtocol)) {
+		further = append(further, slices.MinFunc(byProtocol[key], cheaper))
+	}
+	slices.SortStableFunc(further, cheaper)
+	budget := sampleWork
+	for _, e := range further {
+		if budget -= s.cost(e); budget >= 0 {
+			s.add(e)
+		}
+	}
+	return s
+}
+
+func (s sample) add(e *entry) {
+	for _, c := range e.cells {
+		s[c.ID] = true
+	}
+}
+
+// staleEntries compares the layout of all tables, and a sample of their values, with the pages.
+func staleEntries(t *testing.T, tables []*table) (messages []string) {
+	s, r := drawSample(tables), &recorder{dir: t.TempDir(), log: io.Discard}
+	t.Logf("rerunning %d cells for %d tables", len(s), len(tables))
+	for _, x := range tables {
+		stale := func(format string, args ...any) {
+			messages = append(messages, fmt.Sprintf("%s:%d: the table is stale: %s; run make tables TABLES='-rerun stale %s'",
+				x.page, x.line, fmt.Sprintf(format, args...), x.page))
+		}
+		if !slices.Equal(x.header, x.printed[0]) || len(x.rows) != len(x.printed)-1 {
+			stale("its rows or columns differ from the suite's")
+			continue
+		}
+		covered := slices.DeleteFunc(slices.Concat(x.rows...), func(e *entry) bool { return !s.covers(e) })
+		require.NoError(t, r.fill(t.Context(), x, covered))
+		for _, row := range x.rows {
+			for i, e := range row {
+				if printed := x.printedAt(row[0].text, x.header[i]); s.covers(e) && e.text != printed {
+					stale("%q of %q is %s, but the page has %q", x.header[i], row[0].text, e.text, printed)
+				}
+			}
+		}
+	}
+	return messages
+}

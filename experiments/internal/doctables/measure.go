@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/internal/codediff"
+	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/internal/runner"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/experiments/sweep"
+)
+
+// recorder reads and records cells in a results directory.
+type recorder struct {
+	dir   string
+	jobs  int
+	rerun map[store.Status]bool
+	log   io.Writer
+	env   *store.Environment
+}
+
+// groups runs the missing cells and returns the results of all given cells. The directory's recorded suite, figures and
+// report stay as they are.
+func (r *recorder) groups(ctx context.Context, name string, cells []*suite.Cell) ([]*stats.Group, error) {
+	catalog := run.Catalog()
+	if r.env == nil {
+		r.env = store.Discover("")
+		r.env.Same = codediff.New(r.env.Revision, catalog).Same
+	}
+	st, err := store.Open(filepath.Join(r.dir, name))
+	if err != nil {
+		return nil, err
+	}
+	rep, err := sweep.Sweep(ctx, sweep.Config{
+		Suite: &suite.Suite{Name: name}, Cells: cells, Store: st, Run: runner.New(catalog, deploy.RunOptions{}),
+		Env: r.env, Jobs: r.jobs, Rerun: r.rerun, Stderr: r.log, Memory: r.env.Host.Usable(),
+		Estimate: func(c *suite.Cell) (float64, int64) { return run.Estimate(c.Scenario) },
+	})
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return nil, err
+	}
+	for _, c := range rep.Cells {
+		if c.State == result.Failed || c.State == result.Violated {
+			return nil, fmt.Errorf("cell %s (%s): %s", c.ID, c.Label, c.Reason)
+		}
+	}
+	positions, err := sweep.Positions(cells, st)
+	if err != nil {
+		return nil, err
+	}
+	records := slices.DeleteFunc(rep.Records, func(x *store.Record) bool { return positions[x.Manifest.Cell] == nil })
+	if slices.ContainsFunc(records, func(x *store.Record) bool { return !r.env.Current(x.Manifest) }) {
+		fmt.Fprintf(r.log, "%s: some results predate changes to the code; -rerun stale renews them\n", name)
+	}
+	groups, err := stats.GroupsAt(records, positions)
+	if omitted := stats.Omitted(records, groups); err == nil && omitted != "" {
+		fmt.Fprintf(r.log, "%s: %s\n", name, omitted)
+	}
+	return groups, err
+}
+
+// fill measures some entries of a table.
+func (r *recorder) fill(ctx context.Context, t *table, entries []*entry) error {
+	needed := slices.DeleteFunc(slices.Clone(t.cells), func(c *suite.Cell) bool {
+		return !slices.ContainsFunc(entries, func(e *entry) bool { return slices.Contains(e.cells, c) })
+	})
+	groups, err := r.groups(ctx, t.suite.Name, needed)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if len(e.cells) == 0 {
+			continue
+		}
+		if e.text, err = e.format(t.suite, groups); errors.Is(err, errUndecided) {
+			e.text = "undecided"
+		} else if err != nil {
+			return fmt.Errorf("column %q at %v: %w", e.column.Title, e.where, err)
+		}
+	}
+	return nil
+}
+
+var (
+	errUndecided = errors.New("no usable run")
+	errAmbiguous = errors.New("several configurations match; narrow where, or set load")
+)
+
+func (e *entry) format(s *suite.Suite, groups []*stats.Group) (string, error) {
+	c := e.column
+	v, lowerBound, err := c.value(s, stats.Select(groups, e.where))
+	if err != nil {
+		return "", err
+	}
+	mark := ""
+	if lowerBound {
+		mark = "≥"
+	}
+	if c.To != nil {
+		base, baseBound, err := c.value(s, stats.Select(groups, merged(e.where, c.To)))
+		if err != nil {
+			return "", err
+		}
+		if v /= base; baseBound {
+			mark = "~"
+		}
+	}
+	if c.Percent {
+		v *= 100
+	}
+	if c.Decimals != nil {
+		return mark + display.Decimals(v, *c.Decimals), nil
+	}
+	return mark + display.Number(v), nil
+}
+
+// value returns the column's metric for the groups of an entry.
+func (c *column) value(s *suite.Suite, groups []*stats.Group) (v float64, lowerBound bool, err error) {
+	groups = slices.DeleteFunc(stats.Distinct(groups), func(g *stats.Group) bool { return !c.hasLoad(g.Scenario) })
+	switch {
+	case len(groups) == 0:
+		return 0, false, errUndecided
+	case c.Metric == stats.PeakThroughput: // as in the suite's claims and published numbers
+		latency, err := stats.FindMetric(s.Auto.Metric)
+		if err != nil {
+			return 0, false, err
+		}
+		peaks := stats.PeakBySeed(groups, latency, float64(s.Auto.Cap)/1e6)
+		return stats.Summarise(slices.Collect(maps.Values(peaks))).Median, false, nil
+	case c.Load == "peak":
+		cards := stats.Scorecards(nil, "", groups)
+		if len(cards) != 1 || cards[0].Compares() || cards[0].Scores[0].MostReplicas > 0 {
+			return 0, false, errors.New("a peak needs fault-free cells that differ only in their load; narrow where")
+		}
+		if score := cards[0].Scores[0]; c.Metric == "goodput" {
+			return score.Throughput, score.LowerBound, nil
+		}
+	case c.Max:
+		for _, g := range groups {
+			v = max(v, median(c.Metric, g))
+		}
+		return v, false, nil
+	case len(groups) > 1:
+		return 0, false, errAmbiguous
+	}
+	best := slices.MaxFunc(groups, func(a, b *stats.Group) int {
+		return cmp.Compare(median("goodput", a), median("goodput", b))
+	})
+	return median(c.Metric, best), false, nil
+}
+
+func median(metric string, g *stats.Group) float64 {
+	m, _ := stats.FindMetric(metric) // layOut has checked the name
+	return stats.Summarise(g.Values(m)).Median
+}

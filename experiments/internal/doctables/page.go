@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/strict"
+)
+
+const markerStart = "<!-- table"
+
+// marked matches the YAML of a marker, and the table after it if there is one.
+var marked = regexp.MustCompile(`(?m)^` + markerStart + `\n((?s:.*?))-->\n((?:\n?(?:\|.*\n)+)?)`)
+
+// readPage returns the text of a page and its marked tables.
+func readPage(path string) (string, []*table, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "", nil, err
+	}
+	text := string(data)
+	var tables []*table
+	for _, at := range marked.FindAllStringSubmatchIndex(text, -1) {
+		line := strings.Count(text[:at[2]], "\n")
+		t := &table{page: path, line: line, start: at[4], end: at[5], printed: parseMarkdown(text[at[4]:at[5]])}
+		// The empty lines make errors cite the line of the page.
+		doc, err := strict.Parse(path, []byte(strings.Repeat("\n", line)+text[at[2]:at[3]]))
+		if err == nil {
+			err = doc.Decode(&t.marker)
+		}
+		if err != nil {
+			return "", nil, err
+		}
+		if err := t.layOut(); err != nil {
+			return "", nil, fmt.Errorf("%s:%d: %w", path, line, err)
+		}
+		tables = append(tables, t)
+	}
+	if len(tables) != strings.Count(text, markerStart) {
+		return "", nil, fmt.Errorf("%s: a marker needs %q and \"-->\" on lines of their own", path, markerStart)
+	}
+	return text, tables, nil
+}
+
+// parseMarkdown returns the header and the rows of a table.
+func parseMarkdown(text string) (rows [][]string) {
+	for i, line := range strings.Split(strings.TrimSpace(text), "\n") {
+		row := strings.Split(strings.Trim(line, "|"), "|")
+		for j := range row {
+			row[j] = strings.TrimSpace(row[j])
+		}
+		if i != 1 {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+func (t *table) markdown() string {
+	var b strings.Builder
+	b.WriteString("\n| " + strings.Join(t.header, " | ") + " |\n|")
+	for i, e := range t.rows[0] {
+		if e.column != nil || t.header[i] == "n" || t.header[i] == "f" {
+			b.WriteString("--:|")
+		} else {
+			b.WriteString("---|")
+		}
+	}
+	for _, row := range t.rows {
+		b.WriteString("\n|")
+		for _, e := range row {
+			b.WriteString(" " + e.text + " |")
+		}
+	}
+	return b.String() + "\n"
+}
+
+// rewrite regenerates the tables of a page.
+func rewrite(ctx context.Context, r *recorder, path string) error {
+	old, tables, err := readPage(path)
+	if err != nil {
+		return err
+	}
+	text := old
+	for _, t := range slices.Backward(tables) {
+		if err := r.fill(ctx, t, slices.Concat(t.rows...)); err != nil {
+			return fmt.Errorf("%s:%d: %w", path, t.line, err)
+		}
+		text = text[:t.start] + t.markdown() + text[t.end:]
+	}
+	if text == old {
+		return nil
+	}
+	if current, err := os.ReadFile(path); err != nil || string(current) != old {
+		return fmt.Errorf("%s changed while its cells ran; they are recorded, so run the command again", path)
+	}
+	fmt.Fprintf(r.log, "%s changed; check the text beside its tables\n", path)
+	return os.WriteFile(path, []byte(text), 0o644)
+}

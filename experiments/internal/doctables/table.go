@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// marker describes a table. The selections of a row and then of a column override the keys of Where.
+type marker struct {
+	Suite   string      `key:"suite" doc:"embedded suite"`
+	Profile string      `key:"profile" doc:"profile of the suite"`
+	Where   suite.Match `key:"where" doc:"cells of the table"`
+	By      []string    `key:"by" doc:"axes or fields; each combination of their values is a row"`
+	Rows    []row       `key:"rows" doc:"explicit rows, instead of by"`
+	Title   string      `key:"title" doc:"header of the first column; protocol if left out"`
+	NoSizes bool        `key:"no_sizes" doc:"omit the columns n and f, for a table that is not about the replicas"`
+	Columns []column    `key:"columns"`
+}
+
+type row struct {
+	Title string      `key:"title"`
+	Where suite.Match `key:"where"`
+}
+
+type column struct {
+	Title    string      `key:"title" doc:"header; with by, the text after each value"`
+	Metric   string      `key:"metric" doc:"see edgebft list metrics; if left out, the column keeps its handwritten text"`
+	Where    suite.Match `key:"where"`
+	By       string      `key:"by" doc:"axis or field; each of its values is a column"`
+	Load     string      `key:"load" doc:"one of several loads: peak, a number of clients or a rate"`
+	To       suite.Match `key:"to" doc:"divide by the value of the cells that have these coordinates instead"`
+	Max      bool        `key:"max" doc:"the highest value of several configurations"`
+	Percent  bool        `key:"percent" doc:"multiply by 100"`
+	Decimals *int        `key:"decimals" doc:"three significant digits if left out"`
+}
+
+// hasLoad reports whether the column uses a scenario's load.
+func (c *column) hasLoad(s *scenario.Scenario) bool {
+	return slices.Contains([]string{"", "peak", suite.Field("clients", s), s.Workload.Rate.String()}, c.Load)
+}
+
+// table is a marked table of a page.
+type table struct {
+	marker
+	page       string
+	line       int
+	start, end int        // of the table in the page, in bytes
+	printed    [][]string // header and rows as the page has them
+
+	suite  *suite.Suite
+	cells  []*suite.Cell
+	header []string
+	rows   [][]*entry
+}
+
+// entry is a field of a table. If it has cells, its text is empty until they are measured.
+type entry struct {
+	text   string
+	column *column
+	where  suite.Match
+	cells  []*suite.Cell
+}
+
+// merged returns a selection in which later keys override earlier ones.
+func merged(matches ...suite.Match) suite.Match {
+	out := suite.Match{}
+	for _, m := range matches {
+		maps.Copy(out, m)
+	}
+	return out
+}
+
+func (t *table) selected(m suite.Match) []*suite.Cell {
+	return slices.DeleteFunc(slices.Clone(t.cells), func(c *suite.Cell) bool { return !m.Selects(c) })
+}
+
+// split divides a selection by the values of some keys, in the order of the suite.
+func (t *table) split(where suite.Match, keys ...string) []row {
+	if len(keys) == 0 {
+		return []row{{}}
+	}
+	key := keys[0]
+	var values []string
+	for _, c := range t.cells {
+		for _, p := range c.Positions() {
+			g := stats.Group{Run: p.Run, Axes: p.Axes, Scenario: c.Scenario}
+			if v := g.Value(key); v != "" && where.Matches(p.Run, p.Axes, c.Scenario) && !slices.Contains(values, v) {
+				values = append(values, v)
+			}
+		}
+	}
+	var rows []row
+	for _, v := range values {
+		title, one := display.Title(v), suite.Match{key: v}
+		if key == "n" || key == "f" {
+			title = key + " = " + v
+		}
+		for _, r := range t.split(merged(where, one), keys[1:]...) {
+			rows = append(rows, row{strings.TrimSuffix(title+", "+r.Title, ", "), merged(one, r.Where)})
+		}
+	}
+	return rows
+}
+
+// layOut determines the header, the rows and the cells of each entry, without running any.
+func (t *table) layOut() (err error) {
+	if t.suite, err = suite.Load(t.Suite, t.Profile); err != nil {
+		return err
+	}
+	if t.cells, err = t.suite.Expand(run.Catalog()); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(t.cells, t.unrepeatable) {
+		return errors.New("a table needs a simulated suite, with any tuned options listed in tune.settings")
+	}
+	if (len(t.By) == 0) == (len(t.Rows) == 0) {
+		return errors.New("a table needs either by or rows")
+	}
+	rows := t.Rows
+	if len(rows) == 0 {
+		rows = t.split(t.Where, t.By...)
+	}
+	if len(rows) == 0 {
+		return fmt.Errorf("no cell matches %v and has %v", t.Where, t.By)
+	}
+	columns, err := t.expandColumns()
+	if err != nil {
+		return err
+	}
+	sizes := []string{"n", "f"}
+	if t.NoSizes {
+		sizes = nil
+	}
+	// Columns by size name it in their headers.
+	sizes = slices.DeleteFunc(sizes, func(key string) bool { return len(columns) > 0 && columns[0].By == key })
+	t.header = append([]string{cmp.Or(t.Title, "protocol")}, sizes...)
+	for _, c := range columns {
+		t.header = append(t.header, c.Title)
+	}
+	for _, r := range rows {
+		if err := t.addRow(r, sizes, columns); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unrepeatable reports whether a cell's result depends on the machine, or on a search for its options.
+func (t *table) unrepeatable(c *suite.Cell) bool {
+	listed := func(s suite.Setting) bool { return s.Where.Selects(c) }
+	return c.Scenario.Mode != scenario.Sim || t.suite.Tune != nil && !slices.ContainsFunc(t.suite.Tune.Settings, listed)
+}
+
+// expandColumns replaces each column with the key by with one column per value.
+func (t *table) expandColumns() ([]column, error) {
+	var columns []column
+	for _, c := range t.Columns {
+		if _, err := stats.FindMetric(c.Metric); err != nil && c.Metric != "" && c.Metric != stats.PeakThroughput {
+			return nil, err
+		}
+		where := merged(t.Where, c.Where)
+		parts := t.split(where, strings.Fields(c.By)...)
+		if len(parts) == 0 || len(t.selected(where)) == 0 || len(t.selected(merged(where, c.To))) == 0 {
+			return nil, fmt.Errorf("the column %q selects no cell", cmp.Or(c.Title, c.By))
+		}
+		for _, part := range parts {
+			one := c
+			one.Title, one.Where = strings.Trim(part.Title+", "+c.Title, ", "), merged(c.Where, part.Where)
+			columns = append(columns, one)
+		}
+	}
+	return columns, nil
+}
+
+func (t *table) addRow(r row, sizes []string, columns []column) error {
+	var entries []*entry
+	var cells []*suite.Cell
+	for _, c := range columns {
+		if c.Metric == "" {
+			entries = append(entries, &entry{text: t.printedAt(r.Title, c.Title)})
+			continue
+		}
+		e := &entry{column: &c, where: merged(t.Where, r.Where, c.Where)}
+		e.cells = slices.DeleteFunc(t.selected(e.where), func(x *suite.Cell) bool {
+			return x.Auto == nil && !c.hasLoad(x.Scenario)
+		})
+		entries, cells = append(entries, e), append(cells, e.cells...)
+		if len(e.cells) == 0 {
+			e.text = "-"
+		} else if c.To != nil {
+			e.cells = append(e.cells, t.selected(merged(e.where, c.To))...)
+		}
+	}
+	if len(cells) == 0 {
+		return fmt.Errorf("the row %q selects no cell", r.Title)
+	}
+	first := []*entry{{text: r.Title}}
+	for _, key := range sizes {
+		var values []string
+		for _, c := range cells {
+			if v := suite.Field(key, c.Scenario); !slices.Contains(values, v) {
+				values = append(values, v)
+			}
+		}
+		first = append(first, &entry{text: strings.Join(values, ", ")})
+	}
+	t.rows = append(t.rows, append(first, entries...))
+	return nil
+}
+
+// printedAt returns the text that the page has in a row and column, or "".
+func (t *table) printedAt(rowTitle, columnTitle string) string {
+	i := slices.Index(t.printed[0], columnTitle)
+	for _, r := range t.printed[1:] {
+		if r[0] == rowTitle && i >= 0 && i < len(r) {
+			return r[i]
+		}
+	}
+	return ""
+}

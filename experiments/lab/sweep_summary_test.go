@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/experiments/sweep"
+	"github.com/edgebft/edgebft/internal/testenv"
+)
+
+// The results are invented, and every cell and claim fails with a long reason.
+func TestSummaryFitsOneScreen(t *testing.T) {
+	long := strings.Repeat("a long reason ", 40)
+	for _, name := range testenv.Size([]string{"faults", "rivals"}, suite.Names()) {
+		w, out := capture()
+		x, err := openSuite(w, SweepOptions{Suite: name})
+		require.NoError(t, err)
+		rep := &sweep.Report{Breaches: []stats.Breach{{Sentence: long}}}
+		for _, c := range x.cells {
+			r, m := result.New(c.Scenario), store.NewManifest(c.Scenario, name, c.Axes, x.env)
+			r.Committed, r.GoodputTPS, m.Run, m.State = 1, 123456e6, c.Run, string(result.OK)
+			rep.Records = append(rep.Records, &store.Record{Manifest: m, Result: r})
+			rep.Cells = append(rep.Cells, sweep.CellReport{State: result.Violated, Reason: long})
+			rep.Claims = append(rep.Claims, stats.ClaimVerdict{Claim: suite.Claim{ID: c.ID}, Verdict: stats.Fails})
+		}
+		rep.Groups, err = stats.Groups(rep.Records)
+		require.NoError(t, err)
+		require.NoError(t, sweep.WriteSummary(w.Out, x.catalog, x.suite, rep))
+		require.LessOrEqual(t, strings.Count(out.String(), "\n"), 36, name)
+		for line := range strings.SplitSeq(out.String(), "\n") {
+			require.LessOrEqual(t, utf8.RuneCountInString(line), 100, line)
+		}
+		require.Contains(t, out.String(), "violation: ", name)
+	}
+}
+
+func TestEmbeddedSuitesAcceptOverrides(t *testing.T) {
+	for _, name := range testenv.Size([]string{"quickstart"}, suite.Names()) {
+		w, _ := capture()
+		x, err := openSuite(w, SweepOptions{Suite: name, Set: []string{"topology=lan", "costs=pi5", "seed=9"}})
+		require.NoError(t, err, name)
+		for _, c := range x.cells {
+			require.Equal(t, []any{"lan", "pi5", int64(9)}, []any{c.Scenario.Topology, c.Scenario.Costs, c.Scenario.Seed})
+		}
+	}
+}
+
+func TestChangedSuiteHasItsOwnResults(t *testing.T) {
+	_, o := inRoom(t, "tiny.yaml", tiny)
+	o.Set, o.Summary, o.NoFigures = []string{"n=7"}, true, true
+	w, out := capture()
+	require.NoError(t, Sweep(t.Context(), w, o))
+	require.Regexp(t, `\nPBFT +7 +2 `, out.String())
+	require.NoDirExists(t, filepath.Join(o.Results, "tiny"))
+	require.NoError(t, Report(w, filepath.Join(o.Results, "latest"), "", true))
+	for want, set := range map[string][]string{"1 ok": o.Set, "1 missing": nil} {
+		w, out = capture()
+		o.Set = set
+		require.NoError(t, SweepStatus(w, o))
+		require.Contains(t, out.String(), want)
+	}
+}

@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
+)
+
+// crashEffect holds the worst medians among the configurations in which nodes crash during the window.
+type crashEffect struct {
+	groups             []*Group
+	outageMS, timeouts float64
+}
+
+// degradation holds the worst medians under attacks and other faults, relative to the same runs without them. Missing
+// ratios are NaN.
+type degradation struct {
+	groups                     []*Group
+	goodput, outcomes, latency float64
+}
+
+// crashesInWindow reports whether crashes are a group's only disturbance, and the window includes one.
+func (g *Group) crashesInWindow() bool {
+	s := g.Scenario
+	return len(s.Adversaries) == 0 &&
+		!slices.ContainsFunc(s.Faults, func(f scenario.Fault) bool { return f.Kind != "crash" }) &&
+		slices.ContainsFunc(s.Faults, func(f scenario.Fault) bool { return f.On != nil || f.At >= s.Window.Warmup })
+}
+
+// undisturbed returns a group's scenario as text, without faults, attacks and the keys that only observe a run.
+func (g *Group) undisturbed() string {
+	s := *g.Scenario
+	s.Faults, s.Adversaries, s.Checks, s.Trace, s.Window.Cooldown = nil, nil, scenario.Checks{}, scenario.Trace{}, 0
+	return textOf(&s)
+}
+
+// measureFaults evaluates the runs of a row that have faults or attacks.
+func (s *Score) measureFaults(row []*Group) {
+	healthy := map[string]*Group{}
+	for _, g := range filter(row, (*Group).faultFree) {
+		healthy[g.undisturbed()] = g
+	}
+	none := math.NaN()
+	crash, d := &crashEffect{outageMS: none}, &degradation{goodput: none, outcomes: none, latency: none}
+	for _, g := range filter(row, func(g *Group) bool { return !g.faultFree() }) {
+		if g.crashesInWindow() {
+			s.crash, crash.groups = crash, append(crash.groups, g)
+			crash.outageMS = higher(crash.outageMS, medianOf("longest_outage", g))
+			crash.timeouts = higher(crash.timeouts, medianOf("timed_out", g))
+			continue
+		}
+		base := healthy[g.undisturbed()]
+		if base == nil {
+			continue
+		}
+		ratio := func(metric string) float64 { return quotient(medianOf(metric, g), medianOf(metric, base)) }
+		s.degradation, d.groups = d, append(d.groups, g)
+		d.goodput, d.outcomes = lower(d.goodput, ratio("goodput")), lower(d.outcomes, ratio("outcome"))
+		d.latency = higher(d.latency, ratio("latency_mean"))
+		if len(g.Scenario.Faults) == 0 {
+			s.Attacks++
+			if !g.anyRun(func(r *store.Record) bool { return r.State() != result.OK }) {
+				s.Survived++
+			}
+			s.Kept = lower(s.Kept, lower(ratio("goodput"), ratio("outcome")))
+		}
+	}
+}
+
+// higher returns the higher of two numbers, or the one that is a number.
+func higher(a, b float64) float64 { return -lower(-a, -b) }
+
+// hasFaultRuns reports whether a row has runs with faults or attacks on its own card.
+func (s *Score) hasFaultRuns() bool {
+	return s.faultsFrom == "" && (s.crash != nil || s.degradation != nil)
+}
+
+// shareFaultRuns gives each row without fault runs those of the same system on a card that differs only in the
+// workload, preferably with the same application. Peaks need a closed loop, whereas faults are compared at one rate.
+func shareFaultRuns(cards []Card) {
+	for _, sameApp := range []bool{true, false} {
+		for _, to := range cards {
+			for _, from := range cards {
+				if (!sameApp || to.app() == from.app()) && to.differsOnlyIn(from, "workload") {
+					to.adoptFaultRuns(from)
+				}
+			}
+		}
+	}
+}
+
+func (c Card) adoptFaultRuns(from Card) {
+	for i := range c.Scores {
+		s := &c.Scores[i]
+		for _, o := range from.Scores {
+			if o.system != s.system || !o.hasFaultRuns() || s.crash != nil || s.degradation != nil {
+				continue
+			}
+			s.crash, s.degradation, s.Attacks, s.Survived, s.Kept = o.crash, o.degradation, o.Attacks, o.Survived, o.Kept
+			s.faultsFrom = from.app() + ", " + from.conditions["workload.kind"] + " loop"
+			if o.safety == violated {
+				s.safety = violated
+			}
+		}
+	}
+}
+
+func (c Card) app() string { return c.conditions["workload.app"] }
+
+// differsOnlyIn reports whether two cards have the same conditions outside of some paths.
+func (c Card) differsOnlyIn(other Card, paths ...string) bool {
+	a, b := maps.Clone(c.conditions), maps.Clone(other.conditions)
+	for _, m := range []map[string]string{a, b} {
+		maps.DeleteFunc(m, func(key, _ string) bool { return under(key, paths...) })
+	}
+	return maps.Equal(a, b)
+}
+
+func (s *Score) securityText() string {
+	parts := []string{s.faultModel, "", s.safety, "no attack run"}
+	if s.peak != nil {
+		parts[1] = fmt.Sprintf("f = %d", s.peak.at.Scenario.F)
+	}
+	if s.Attacks > 0 {
+		parts[3] = fmt.Sprintf("%d of %d attacks survived, at least %s kept", s.Survived, s.Attacks, ratioText(s.Kept))
+	}
+	text := strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), ", ")
+	if d := s.degradation; d != nil {
+		text += "; " + disturbanceName(d.groups) + ": goodput " + percent(d.goodput)
+		if !math.IsNaN(d.outcomes) {
+			text += ", outcomes " + percent(d.outcomes)
+		}
+		text += ", latency " + factor(d.latency)
+	}
+	if c := s.crash; c != nil {
+		text += "; crash: outage " + c.outage() + ", " + counted(int(math.Ceil(c.timeouts)), "timeout")
+	}
+	if s.faultsFrom != "" {
+		text += " (" + s.faultsFrom + ")"
+	}
+	return text
+}
+
+func factor(ratio float64) string { return display.Decimals(ratio, 1) + "×" }
+
+func (c *crashEffect) outage() string {
+	if math.IsNaN(c.outageMS) {
+		return "not measured"
+	}
+	return display.Decimals(c.outageMS/1000, 2) + " s"
+}
+
+// disturbanceName names the faults and attacks of some groups: by their run, by their kind, or by their number.
+func disturbanceName(groups []*Group) string {
+	kinds := func(g *Group) string {
+		var list []string
+		for _, f := range g.Scenario.Faults {
+			list = append(list, "fault "+f.Kind)
+		}
+		for _, a := range g.Scenario.Adversaries {
+			list = append(list, "attack "+a.Attack)
+		}
+		return enumerate(slices.Compact(list))
+	}
+	runs, n := partition(groups, func(g *Group) string { return g.Run }), len(partition(groups, kinds))
+	switch run := groups[0].Run; {
+	case n > 1:
+		return fmt.Sprintf("worst of %d faults and attacks", n)
+	case len(runs) == 1 && run != "" && run != groups[0].protocol():
+		return strings.ReplaceAll(run, "-", " ")
+	}
+	return kinds(groups[0])
+}
+
+// faultSentences reports the effects of the card's own fault runs.
+func (c Card) faultSentences(name func(*Score) string) []string {
+	var crashes, degradations, out []string
+	var crashed, degraded []*Group
+	outcomes := slices.ContainsFunc(c.Scores, func(s Score) bool {
+		return s.degradation != nil && !math.IsNaN(s.degradation.outcomes)
+	})
+	for i := range c.Scores {
+		s := &c.Scores[i]
+		if !s.hasFaultRuns() {
+			continue
+		}
+		if x := s.crash; x != nil {
+			crashed = append(crashed, x.groups...)
+			crashes = append(crashes, fmt.Sprintf("%s %s / %.0f", name(s), x.outage(), math.Ceil(x.timeouts)))
+		}
+		if d := s.degradation; d != nil {
+			kept := percent(d.goodput)
+			if outcomes {
+				kept += " / " + percent(d.outcomes)
+			}
+			degraded = append(degraded, d.groups...)
+			degradations = append(degradations, name(s)+" "+kept+" / "+factor(d.latency))
+		}
+	}
+	add := func(subject, legend string, groups []*Group, rows []string) {
+		setting := display.Title(groups[0].Scenario.Workload.App)
+		if len(partition(groups, (*Group).loadText)) == 1 {
+			setting += ", " + groups[0].loadText()
+		}
+		if len(groups) > len(rows) && !strings.HasPrefix(subject, "worst") {
+			setting += ", worst case"
+		}
+		out = append(out, fmt.Sprintf("%s (%s), %s: %s.", capitalise(subject), setting, legend, strings.Join(rows, ", ")))
+	}
+	if crashed != nil {
+		add("crash", "longest outage / timeouts", crashed, crashes)
+	}
+	if degraded != nil {
+		legend := "goodput"
+		if outcomes {
+			legend += " / outcomes"
+		}
+		add(disturbanceName(degraded), legend+" / mean latency against a healthy run", degraded, degradations)
+	}
+	return out
+}
+
+func capitalise(s string) string {
+	letters := []rune(s)
+	return strings.ToUpper(string(letters[:1])) + string(letters[1:])
+}

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// Overview returns the short answer of a suite: one table, and sentences in descending importance. If the first run
+// compares systems, the table has their peaks under each of its conditions; otherwise it lists the configurations.
+func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Section, sentences []string) {
+	if len(groups) == 0 {
+		return Section{}, nil
+	}
+	groups = inSuiteOrder(s, groups)
+	cards := allCards(c, s.Tune, "", groups)
+	var headline, others []Card
+	for _, card := range cards {
+		if card.Compares() && card.groups[0].Run == groups[0].Run {
+			headline = append(headline, card)
+		} else {
+			others = append(others, card)
+		}
+	}
+	if len(headline) == 0 {
+		table = configurationTable(groups, s.Columns)
+	} else {
+		table, sentences = peakTable(headline), comparisons(headline, others)
+	}
+	for _, card := range cards {
+		if card.groups[0].Scenario.Gossip == nil { // gossip is not measured by the replicas' service
+			sentences = append(sentences, card.faultSentences((*Score).label)...)
+		}
+	}
+	return table, sentences
+}
+
+// Omitted returns a sentence on the records that are in none of their groups, or "" if there are none.
+func Omitted(records []*store.Record, groups []*Group) string {
+	used, counts := map[string]bool{}, map[result.State]int{}
+	for _, g := range groups {
+		for _, r := range g.Records {
+			used[r.Manifest.Cell] = true
+		}
+	}
+	for _, r := range records {
+		if !used[r.Manifest.Cell] {
+			counts[r.State()]++
+		}
+	}
+	var parts []string
+	total := 0
+	for _, reason := range slices.Sorted(maps.Keys(counts)) {
+		parts, total = append(parts, fmt.Sprintf("%d %s", counts[reason], reason)), total+counts[reason]
+	}
+	if total == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Figures and conclusions leave out %d of %s: %s.", total, counted(len(records), "run"), enumerate(parts))
+}
+
+// inSuiteOrder sorts groups as the suite file lists their runs, workloads, topologies and systems.
+func inSuiteOrder(s *suite.Suite, groups []*Group) []*Group {
+	ranks := map[*Group][]int{}
+	for _, g := range groups {
+		ranks[g] = []int{slices.IndexFunc(s.Runs, func(r suite.Run) bool { return r.Name == g.Run })}
+	}
+	for _, axis := range []string{"workload.app", "topology", "protocol", suite.Variant} {
+		values := s.AxisValues(axis)
+		for _, g := range groups {
+			ranks[g] = append(ranks[g], slices.Index(values, g.Value(axis)))
+		}
+	}
+	return slices.SortedStableFunc(slices.Values(groups), func(a, b *Group) int { return slices.Compare(ranks[a], ranks[b]) })
+}
+
+// label returns the proper name of a row. The card's title says whether it has gateways.
+func (s *Score) label() string {
+	return display.Series(strings.TrimSuffix(s.Of, display.GatewaySuffix))
+}
+
+// titleParts returns the conditions in a card's title under their proper names.
+func (c Card) titleParts() []string {
+	return strings.Split(display.Title(strings.Replace(c.Title, " on ", ", ", 1)), ", ")
+}
+
+// splitTitles returns the conditions that cards have in common, and the remaining ones of each card.
+func splitTitles(cards []Card) (common string, own []string) {
+	shared := slices.DeleteFunc(cards[0].titleParts(), func(part string) bool {
+		return slices.ContainsFunc(cards, func(c Card) bool { return !slices.Contains(c.titleParts(), part) })
+	})
+	for _, c := range cards {
+		rest := slices.DeleteFunc(c.titleParts(), func(part string) bool { return slices.Contains(shared, part) })
+		own = append(own, cmp.Or(strings.Join(rest, ", "), "base"))
+	}
+	return strings.Join(shared, ", "), own
+}
+
+// text formats a measurement, marked if it is a lower bound.
+func (m *measurement) text() string {
+	if m.lowerBound {
+		return "≥" + display.Number(m.median)
+	}
+	return display.Number(m.median)
+}
+
+// peakTable has a row for each system and size, and a column for each card.
+func peakTable(cards []Card) Section {
+	common, own := splitTitles(cards)
+	if len(cards) == 1 {
+		own[0] = "ops/s"
+	}
+	t := Section{
+		Title:  "Peak " + cards[0].Rate() + " in ops/s, and lowest median latency",
+		Header: slices.Concat([]string{"protocol", "n", "f"}, own, []string{"latency, ms"}),
+	}
+	if common != "" {
+		t.Title += " (" + common + ")"
+	}
+	type cell struct {
+		*Score
+		column int
+	}
+	var cells []cell
+	for i, c := range cards {
+		for j := range c.Scores {
+			cells = append(cells, cell{&c.Scores[j], i})
+		}
+	}
+	if slices.ContainsFunc(cells, func(c cell) bool { return c.LowerBound }) {
+		t.Title += "; ≥ marks a peak that the loads did not reach"
+	}
+	key := func(c cell) []string { return append([]string{c.label()}, c.peak.at.size()...) }
+	for _, row := range partition(cells, func(c cell) string { return fmt.Sprint(key(c)) }) {
+		peaks := slices.Repeat([]string{"-"}, len(cards))
+		least, most := row[0].LatencyMS, row[0].LatencyMS
+		for _, c := range row {
+			peaks[c.column] = c.peak.text()
+			least, most = lower(least, c.LatencyMS), higher(most, c.LatencyMS)
+		}
+		latency := strings.Join(slices.Compact([]string{display.Number(least), display.Number(most)}), " to ")
+		t.Rows = append(t.Rows, slices.Concat(key(row[0]), peaks, []string{latency}))
+	}
+	return t
+}
+
+// size returns n and f.
+func (g *Group) size() []string {
+	return []string{strconv.Itoa(g.Scenario.N), strconv.Itoa(g.Scenario.F)}
+}
+
+// configurationTable has a row for each configuration, at the load with the highest goodput. Gossip is described by the
+// suite's own columns.
+func configurationTable(groups []*Group, columns []string) Section {
+	label := func(g *Group) string {
+		unloaded := *g
+		unloaded.Axes = slices.DeleteFunc(slices.Clone(g.Axes), func(a scenario.Axis) bool {
+			return under(a.Path, "clients", "workload.rate", "n", "f")
+		})
+		return display.Series(unloaded.Label())
+	}
+	t := Section{Title: "Medians over the seeds", Header: []string{"configuration", "n", "f"}}
+	if groups[0].Scenario.Gossip == nil || len(columns) == 0 {
+		columns = []string{"goodput", "latency_p50", "latency_p99"}
+		t.Header = append(t.Header, "goodput, ops/s", "p50, ms", "p99, ms")
+	} else {
+		for _, name := range columns {
+			t.Header = append(t.Header, strings.TrimSuffix(name+", "+mustMetric(name).Unit, ", "))
+		}
+	}
+	for _, loads := range partition(groups, func(g *Group) string { return fmt.Sprint(label(g), g.size()) }) {
+		g := peakOf(loads).at
+		row := append([]string{label(g)}, g.size()...)
+		if len(loads) > 1 {
+			row[0] += " at " + g.loadText()
+			t.Title = "Medians over the seeds, at the load with the highest goodput"
+		}
+		for _, name := range columns {
+			row = append(row, display.Number(medianOf(name, g)))
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	return t
+}

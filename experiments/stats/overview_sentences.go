@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// comparisons returns the sentences on the headline cards' leaders and scaling, and on the peaks of other cards.
+func comparisons(headline, others []Card) []string {
+	out := []string{
+		"Peak " + headline[0].Rate() + ": " + perCard(headline, func(c Card) string { return leaders(c.peaks()) }),
+		"Latency: " + perCard(headline, Card.latencyLeaders),
+	}
+	out = append(out, qualifications(headline)...)
+	_, own := splitTitles(headline)
+	for i, c := range headline {
+		if list := c.ranked(func(s *Score) *measurement { return s.largest }); len(list) > 1 {
+			setting := own[i] + ", "
+			if len(headline) == 1 {
+				setting = ""
+			}
+			out = append(out, scaling(setting, list))
+			break
+		}
+	}
+	for _, access := range []bool{false, true} { // networks precede gateways
+		for _, c := range others {
+			reached := slices.ContainsFunc(c.Scores, func(s Score) bool { return !s.LowerBound && !s.hasFaultRuns() })
+			if c.Compares() && reached && access == (c.conditions[accessKey] != "") {
+				out = append(out, c.peakSentence(headline))
+			}
+		}
+	}
+	return out
+}
+
+func (c Card) peaks() []entry { return c.ranked(func(s *Score) *measurement { return s.peak }) }
+
+func (c Card) latencyLeaders() string {
+	if !c.SameLoads {
+		return "no ranking without a common load and f"
+	}
+	list := c.ranked(func(s *Score) *measurement { return s.latency })
+	slices.Reverse(list)
+	return leaders(list)
+}
+
+// maxNamed is the longest list of tied rows that a sentence spells out.
+const maxNamed = 4
+
+// leaders names the rows within the noise of the first one. It states no ranking that a lower bound could reverse.
+func leaders(list []entry) string {
+	if len(list) < 2 {
+		return "no ranking"
+	}
+	var tied []string
+	for i, e := range list {
+		if e.ties(list[0].measurement) {
+			tied = append(tied, e.score.label())
+		}
+		if i > 0 && (e.lowerBound || list[0].lowerBound && len(tied) > 1) {
+			return "no ranking, as not all peaks were reached"
+		}
+	}
+	switch slices.Sort(tied); {
+	case len(tied) == 1:
+		return tied[0] + " leads"
+	case len(tied) > maxNamed:
+		return fmt.Sprintf("%d of %d tie within noise", len(tied), len(list))
+	}
+	return enumerate(tied) + " tie within noise"
+}
+
+// perCard gives each verdict once, with the cards that it applies to.
+func perCard(cards []Card, verdict func(Card) string) string {
+	_, own := splitTitles(cards)
+	var verdicts []string
+	titles := map[string][]string{}
+	for i, c := range cards {
+		v := verdict(c)
+		if titles[v] == nil {
+			verdicts = append(verdicts, v)
+		}
+		titles[v] = append(titles[v], own[i])
+	}
+	for i, v := range verdicts {
+		if len(verdicts) > 1 {
+			verdicts[i] += " (" + strings.Join(titles[v], "; ") + ")"
+		} else if len(cards) > 1 {
+			verdicts[i] = "in every column, " + v
+		}
+	}
+	return strings.Join(verdicts, "; ") + "."
+}
+
+// sizedPeaks returns the most common size of some peaks, and their values, each with its size if that differs.
+func sizedPeaks(list []entry) (size, values string) {
+	sizeOf := func(e entry) string { return fmt.Sprintf("n = %d, f = %d", e.at.Scenario.N, e.at.Scenario.F) }
+	size = sizeOf(slices.MaxFunc(partition(list, sizeOf), func(a, b []entry) int { return len(a) - len(b) })[0])
+	var parts []string
+	for _, e := range list {
+		text := e.score.label() + " " + e.text()
+		if sizeOf(e) != size {
+			text += " (" + sizeOf(e) + ")"
+		}
+		parts = append(parts, text)
+	}
+	return size, strings.Join(parts, ", ")
+}
+
+// scaling gives each row's peak at its largest size. It ranks the rows only if they have n or f in common.
+func scaling(setting string, list []entry) string {
+	size, values := sizedPeaks(list)
+	first := list[0].at.Scenario
+	if !slices.ContainsFunc(list, func(e entry) bool { return e.at.Scenario.N != first.N && e.at.Scenario.F != first.F }) {
+		values += "; " + leaders(list)
+	}
+	return fmt.Sprintf("Largest cluster (%s%s): %s.", setting, size, values)
+}
+
+// peakSentence gives the peaks of a card, under the conditions that distinguish it from the headline.
+func (c Card) peakSentence(headline []Card) string {
+	_, own := splitTitles(append([]Card{c}, headline...))
+	size, values := sizedPeaks(c.peaks())
+	if usual, _ := sizedPeaks(headline[0].peaks()); usual != size {
+		own[0] += ", " + size
+	}
+	return fmt.Sprintf("%s: %s; %s.", capitalise(own[0]), values, leaders(c.peaks()))
+}
+
+// qualifications names the rows that a Backup served, and those with a weaker fault model than other rows.
+func qualifications(cards []Card) []string {
+	rows := func(has func(*Score) bool) string {
+		var labels []string
+		for _, c := range cards {
+			for i := range c.Scores {
+				if s := &c.Scores[i]; has(s) && !slices.Contains(labels, s.label()) {
+					labels = append(labels, s.label())
+				}
+			}
+		}
+		return enumerate(labels)
+	}
+	var parts []string
+	if list := rows(func(s *Score) bool { return s.MostlyBackup }); list != "" {
+		parts = append(parts, "The Backup serves most requests at peaks of "+list+".")
+	}
+	for _, model := range []string{"XFT", "CFT"} {
+		list := rows(func(s *Score) bool { return s.faultModel == model })
+		if list != "" && rows(func(s *Score) bool { return s.faultModel != model && s.faultModel != "CFT" }) != "" {
+			parts = append(parts, "Weaker fault model ("+model+"): "+list+".")
+		}
+	}
+	if parts == nil {
+		return nil
+	}
+	return []string{strings.Join(parts, " ")}
+}

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+const compared = `
+suite: s
+base: {workload: {kind: closed}, window: {warmup: 1s, measure: 5s}}
+matrix: {protocol: [beta, alpha], f: [1, 2], clients: [8, 16]}
+runs:
+  - {name: gateway, set: {gateways: {count: 1}}, matrix: {protocol: [beta, alpha], clients: [8, 16]}}
+  - {name: networks, set: {topology: metro}, matrix: {protocol: [beta, alpha], clients: [8, 16]}}
+  - {name: healthy, set: {protocol: alpha, workload: {kind: open, rate: 100/s}}}
+  - {name: crash, set: {protocol: alpha, workload: {kind: open, rate: 100/s}, faults: [{kind: crash, nodes: [0], at: 2s}]}}
+  - {name: slow-leader, set: {protocol: alpha, workload: {kind: open, rate: 100/s}, adversaries: [{nodes: [0], attack: silent}]}}
+`
+
+func comparedGroups(t *testing.T) []*Group {
+	return invented(t, compared, func(c *suite.Cell, r *result.Result) {
+		r.LatencyMS.Mean, r.Outcomes = 10e6, []result.WorkloadOutcome{{Name: "settled", Count: 50, PerS: 10e6}}
+		switch c.Run + " " + r.Protocol {
+		case " alpha":
+			r.GoodputTPS = 200e6
+		case "gateway alpha":
+			r.GoodputTPS = 105e6
+		case "networks alpha": // still rising
+			r.GoodputTPS = result.Fixed(r.Clients) * 1e6
+		case "crash alpha":
+			r.LongestOutageMS, r.TimedOut = 2500e6, 7
+		case "slow-leader alpha":
+			r.LatencyMS.Mean, r.Outcomes[0].PerS = 120e6, 2e6
+		}
+	})
+}
+
+func TestOverviewRanksOnlyOutsideTheNoise(t *testing.T) {
+	s, err := suite.Parse("s.yaml", []byte(compared), "")
+	require.NoError(t, err)
+	table, sentences := Overview(nil, s, comparedGroups(t))
+	require.Equal(t, [][]string{{"beta", "3", "1", "100", "10.0"}, {"alpha", "4", "1", "200", "10.0"}}, table.Rows)
+	require.Equal(t, []string{
+		"Peak throughput: alpha leads.",
+		"Latency: alpha and beta tie within noise.",
+		"Largest cluster (n = 7, f = 2): alpha 200, beta 100 (n = 5, f = 2); alpha leads.",
+		"Metro, n = 3, f = 1: beta 100, alpha ≥16.0 (n = 4, f = 1); no ranking, as not all peaks were reached.",
+		"Through gateways: alpha 105, beta 100 (n = 3, f = 1); alpha and beta tie within noise.",
+		"Crash (Microbenchmark, 100/s), longest outage / timeouts: alpha 2.50 s / 7.",
+		"Slow leader (Microbenchmark, 100/s), goodput / outcomes / mean latency against a healthy run: " +
+			"alpha 100 % / 20 % / 12.0×.",
+	}, sentences)
+}
+
+func TestSecurityComesFromFaultRunsOnTheSameNetwork(t *testing.T) {
+	cards := Scorecards(nil, "", comparedGroups(t))
+	require.Len(t, cards, 3, "gateways and networks have their own cards")
+	require.Equal(t, "f = 1, checks held, 1 of 1 attacks survived, at least 0.20 kept; slow leader: goodput 100 %, "+
+		"outcomes 20 %, latency 12.0×; crash: outage 2.50 s, 7 timeouts (micro, open loop)", cards[0].Scores[0].securityText())
+	for _, s := range []Score{cards[0].Scores[1], cards[1].Scores[0], cards[2].Scores[0]} {
+		require.Equal(t, "f = 1, checks held, no attack run", s.securityText())
+	}
+}
+
+func TestOmittedCountsUndecidedRuns(t *testing.T) {
+	groups := comparedGroups(t)
+	records := []*store.Record{groups[0].Records[0], groups[1].Records[0]}
+	require.Empty(t, Omitted(records, groups))
+	records[0].Manifest.State = string(result.UndecidedState)
+	require.Equal(t, "Figures and conclusions leave out 1 of 2 runs: 1 undecided.", Omitted(records, groups[1:]))
+}

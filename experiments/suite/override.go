@@ -1,0 +1,247 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package suite
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/strict"
+	"go.yaml.in/yaml/v3"
+)
+
+// override is one assignment to a scenario key in all cells.
+type override struct {
+	key, value string
+	// origin names the assignment in errors.
+	origin string
+	// isAxis is set for a list of values, and for a search.
+	isAxis bool
+	// values are the coordinates that the cells have afterwards.
+	values []string
+	// displaced are the keys that would contradict the assignment.
+	displaced []string
+	// needsOpenLoop is set for a key that closed loops reject, unless another assignment sets the loop.
+	needsOpenLoop bool
+}
+
+// With returns the suite with assignments of the form key=value applied to every cell. They take precedence over the
+// base, runs, variants and axes; a list for a key that takes one value becomes an axis of every run. Figures follow the
+// new values, and claims about replaced values are dropped. The suite gets another name, and so its own results.
+func (s *Suite) With(assignments []string) (*Suite, error) {
+	if len(assignments) == 0 {
+		return s, nil
+	}
+	if len(s.Cells) > 0 {
+		return nil, s.doc.Errorf("cells", "a list of cells cannot be changed; change the suite that it was expanded from")
+	}
+	overrides, err := parseOverrides(assignments)
+	if err != nil {
+		return nil, err
+	}
+	doc := s.doc.Clone()
+	for _, o := range overrides {
+		if err := o.apply(doc); err != nil {
+			return nil, err
+		}
+		o.adaptSelections(doc)
+	}
+	rename(doc, overrides)
+	out, err := FromDocument(doc, "")
+	if err == nil {
+		out.profile, out.paired = s.profile, s.paired
+	}
+	return out, err
+}
+
+// parseOverrides returns the last assignment to each key, sorted so that a section precedes its keys.
+func parseOverrides(assignments []string) ([]*override, error) {
+	byKey := map[string]*override{}
+	for _, assignment := range assignments {
+		o, err := parseOverride(assignment)
+		if err != nil {
+			return nil, err
+		}
+		byKey[o.key] = o
+	}
+	for key, other := range map[string]string{"n": "f", "f": "n"} { // either follows from the other
+		if o := byKey[key]; o != nil && byKey[other] == nil {
+			o.displaced = append(o.displaced, other)
+		}
+	}
+	for _, key := range scenario.Displaced("workload.kind=closed") {
+		if o := byKey[key]; o != nil {
+			o.needsOpenLoop = byKey["workload.kind"] == nil
+		}
+	}
+	return slices.SortedFunc(maps.Values(byKey), func(a, b *override) int { return strings.Compare(a.key, b.key) }), nil
+}
+
+func parseOverride(assignment string) (*override, error) {
+	o := &override{origin: "--set " + assignment}
+	o.key, o.value, _ = strings.Cut(assignment, "=")
+	switch {
+	case o.key == "" || o.value == "":
+		return nil, o.errorf("an override is written key=value, for example seed=2 or 'n=[4, 7]'")
+	case o.key == "mode":
+		return nil, o.errorf("use --mode to run a suite in another mode")
+	case o.key == Variant || o.key == "run":
+		return nil, o.errorf("%s is not a scenario key; select cells with --where %s", o.key, assignment)
+	case o.key == "duration":
+		o.key = "window.measure"
+	}
+	o.displaced = scenario.Displaced(o.key + "=" + o.value)
+	doc := strict.New(o.origin)
+	if err := doc.Set("value", o.value, o.origin); err != nil {
+		return nil, err
+	}
+	v := doc.At("value")
+	switch {
+	case v.IsList():
+		_, err := scenario.FromDocument(strict.New(o.origin), o.key+"=[]")
+		o.isAxis = err != nil // otherwise the key itself takes a list, as faults does
+	case v.IsMap():
+		o.isAxis = o.key == "seed"
+	case o.value == "auto" && (o.key == ratePath || o.key == "clients"):
+		o.isAxis, o.value, o.values = true, "[auto]", []string{"auto"}
+	default:
+		o.values = []string{v.Node.Value}
+	}
+	if o.isAxis && v.IsList() {
+		for _, item := range v.Node.Content {
+			o.values = append(o.values, item.Value)
+		}
+	}
+	return o, nil
+}
+
+func (o *override) errorf(format string, args ...any) error {
+	return &strict.Error{File: o.origin, Msg: fmt.Sprintf(format, args...)}
+}
+
+// below reports whether a path is inside the section or list at parent.
+func below(path, parent string) bool {
+	return strings.HasPrefix(path, parent+".") || strings.HasPrefix(path, parent+"[")
+}
+
+// replaces reports whether the suite's own value at a path is void.
+func (o *override) replaces(path string) bool {
+	return path == o.key || below(path, o.key) || slices.Contains(o.displaced, path)
+}
+
+// apply rewrites the base, the matrix and the runs.
+func (o *override) apply(doc *strict.Document) error {
+	o.prune(child(doc.Root, "base"), "")
+	// The document copies the value, and remembers its origin for errors.
+	const scratch = "override"
+	if err := doc.Set(scratch, o.value, o.origin); err != nil {
+		return err
+	}
+	value := doc.At(scratch).Node
+	doc.Delete(scratch)
+	runs := append([]*yaml.Node{doc.Root}, child(doc.Root, "runs").Content...)
+	open := slices.DeleteFunc(slices.Clone(runs), func(run *yaml.Node) bool { return !opensLoop(child(run, "set")) })
+	onlyOpen := o.needsOpenLoop && len(open) > 0 && !opensLoop(child(doc.Root, "base"))
+	if onlyOpen {
+		runs = open
+	} else if !o.isAxis {
+		if err := doc.SetNode("base."+o.key, value, o.origin); err != nil {
+			return err
+		}
+	}
+	clearPositions(value)
+	for _, run := range runs {
+		o.applyToSet(child(run, "set"), value)
+		if onlyOpen && !o.isAxis {
+			setKey(child(run, "set"), o.key, value)
+		}
+		if err := o.applyToMatrix(run, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// opensLoop reports whether a scenario or a set of overrides selects an open loop.
+func opensLoop(m *yaml.Node) bool {
+	return child(m, "workload.kind").Value == "open" || child(child(m, "workload"), "kind").Value == "open"
+}
+
+// prune removes the replaced keys from a mapping, whose keys are paths after a prefix.
+func (o *override) prune(m *yaml.Node, prefix string) {
+	if m.Kind != yaml.MappingNode {
+		return
+	}
+	deleteKeys(m, func(key string) bool { return o.replaces(prefix + key) })
+	for key, value := range entries(m) {
+		o.prune(value, prefix+key+".")
+	}
+}
+
+// applyToSet rewrites the overrides of a run or variant. They repeat the assignment if they replace its whole section.
+func (o *override) applyToSet(set, value *yaml.Node) {
+	o.prune(set, "")
+	for key := range entries(set) {
+		if below(o.key, key) && !o.isAxis {
+			setKey(set, o.key, value)
+			return
+		}
+	}
+}
+
+// applyToMatrix rewrites the axes of a run, or those of the suite itself.
+func (o *override) applyToMatrix(run, value *yaml.Node) error {
+	matrix, needsAxis := child(run, "matrix"), o.isAxis
+	for name, set := range entries(child(matrix, Variant)) {
+		if o.replaces("protocol") && (has(set, "protocol") || has(set, "compose")) {
+			return o.errorf("the variant %s would be named after another protocol; select protocols with --where", name)
+		}
+		o.applyToSet(set, value)
+	}
+	for path, values := range entries(matrix) {
+		needsAxis = needsAxis || path == o.key || below(o.key, path)
+		if path != Variant {
+			for _, v := range values.Content {
+				o.prune(v, path+".")
+			}
+		}
+	}
+	deleteKeys(matrix, o.replaces)
+	if !o.isAxis {
+		value = &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle, Content: []*yaml.Node{value}}
+	}
+	if needsAxis { // the last axis takes precedence
+		setKey(matrix, o.key, value)
+		setKey(run, "matrix", matrix)
+	}
+	return nil
+}
+
+var unsafeInName = regexp.MustCompile(`[^A-Za-z0-9]+`)
+
+// rename adds the overrides to the suite's name, question and figure titles, unless they have them already.
+func rename(doc *strict.Document, overrides []*override) {
+	var assignments []string
+	for _, o := range overrides {
+		assignments = append(assignments, o.key+"="+o.value)
+	}
+	text := strings.Join(assignments, ", ")
+	add := func(n *yaml.Node, suffix string) {
+		if n.Value != "" && !strings.Contains(n.Value, suffix) {
+			n.SetString(n.Value + suffix)
+		}
+	}
+	slug := strings.Trim(fmt.Sprintf("%.24s", unsafeInName.ReplaceAllString(text, "-")), "-")
+	add(child(doc.Root, "suite"), fmt.Sprintf("-%s-%.3x", slug, sha256.Sum256([]byte(text))))
+	note := " (changed: " + text + ")"
+	add(child(doc.Root, "question"), note)
+	add(child(doc.Root, "doc"), note)
+	for _, f := range child(doc.Root, "figures").Content {
+		add(child(f, "title"), note)
+	}
+}

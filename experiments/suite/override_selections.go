@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package suite
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/strict"
+	"go.yaml.in/yaml/v3"
+)
+
+// adaptSelections rewrites the parts of a suite that select cells by the overridden key.
+func (o *override) adaptSelections(doc *strict.Document) {
+	var dropped []string
+	deleteItems(child(doc.Root, "claims"), func(claim *yaml.Node) bool {
+		check := child(claim, "check")
+		deleteItems(child(check, "except"), o.redirect)
+		deleteItems(child(check, "for_each"), func(key *yaml.Node) bool { return o.removes(key.Value) })
+		obsolete := o.redirect(child(check, "of")) || o.redirect(child(check, "to")) || o.redirect(child(check, "where"))
+		if obsolete {
+			dropped = append(dropped, child(claim, "id").Value)
+		}
+		return obsolete
+	})
+	deleteItems(child(doc.Root, "thresholds"), func(t *yaml.Node) bool { return o.redirect(child(t, "where")) })
+	deleteItems(child(doc.Root, "exclude"), o.redirect)
+	o.redirect(child(child(doc.Root, "tune"), "where"))
+	deleteItems(child(doc.Root, "figures"), func(f *yaml.Node) bool {
+		if o.redirect(child(f, "where")) { // these texts describe the old selection
+			deleteKeys(f, func(key string) bool { return key == "title" || key == "heading" })
+		}
+		deleteKeys(f, func(key string) bool { return key == "published" && o.key != "seed" })
+		claims := child(f, "claims")
+		deleteItems(claims, func(id *yaml.Node) bool { return slices.Contains(dropped, id.Value) })
+		return has(f, "claims") && len(claims.Content) == 0 ||
+			o.removes(child(f, "x").Value) || o.removes(child(f, "by").Value) || o.removes(child(f, "panel_by").Value)
+	})
+	if o.key != "seed" { // published numbers belong to the published conditions
+		doc.Delete("published")
+	}
+}
+
+// removes reports whether cells no longer have a coordinate at a path.
+func (o *override) removes(path string) bool {
+	return path != o.key && o.replaces(path) && fields[path] == nil
+}
+
+// redirect restricts a Match to the values that cells still have. If none is left, it makes the Match select the first
+// new value, or any value if that is unknown, and returns true.
+func (o *override) redirect(match *yaml.Node) (changed bool) {
+	deleteKeys(match, func(key string) bool {
+		unknown := o.replaces(key) && (key != o.key || len(o.values) == 0)
+		changed = changed || unknown
+		return unknown
+	})
+	if !has(match, o.key) {
+		return changed
+	}
+	want := child(match, o.key)
+	gone := func(n *yaml.Node) bool { return !slices.Contains(o.values, n.Value) }
+	if deleteItems(want, gone); len(want.Content) > 0 || !gone(want) {
+		return changed
+	}
+	want.SetString(o.values[0])
+	return true
+}

@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sweep
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+const (
+	// summaryLines leaves four lines of a 40-line screen for progress, stale results, the report's path and an error.
+	summaryLines, summaryWidth = 36, 100
+	// minTableLines are kept for a long table, whatever the number of sentences.
+	minTableLines = 18
+	// maxSentenceLines bounds one sentence, and maxCellWidth one table cell.
+	maxSentenceLines, maxCellWidth = 4, 40
+)
+
+// WriteSummary prints the answer of a suite on one screen: a table, a few sentences and the state of the runs. It says
+// how much did not fit; WriteResults prints everything.
+func WriteSummary(w io.Writer, c *scenario.Catalog, s *suite.Suite, rep *Report) error {
+	table, sentences := stats.Overview(c, s, rep.Groups)
+	if rep.Interrupted || rep.Halted {
+		sentences = nil
+	}
+	if _, note := stats.SideBySide(rep.Groups, rep.Simulated); note != "" {
+		sentences = append(sentences, note)
+	}
+	head := paragraph(cmp.Or(s.Question, s.Doc, s.Name), "", 2)
+	foot := []string{""}
+	for _, text := range rep.verdicts() {
+		foot = append(foot, paragraph(text, "  ", 2)...)
+	}
+	room := summaryLines - len(head) - len(foot)
+	body := bullets(sentences, room-len(tableLines(table, min(minTableLines, room))))
+	_, err := fmt.Fprintln(w, strings.Join(slices.Concat(head, tableLines(table, room-len(body)), body, foot), "\n"))
+	return err
+}
+
+// verdicts returns sentences on the cells, claims, thresholds and published numbers.
+func (r *Report) verdicts() []string {
+	var states, claims, published, failing, out []string
+	var example *CellReport
+	for i, c := range r.Cells {
+		states = append(states, string(c.State))
+		if c.State != result.OK && (example == nil || c.State == result.Violated) {
+			example = &r.Cells[i]
+		}
+	}
+	states = append(states, slices.Repeat([]string{"not run"}, max(r.Total-len(r.Cells), 0))...)
+	for _, c := range r.Claims {
+		claims = append(claims, cmp.Or(map[stats.Verdict]string{stats.Holds: "held", stats.Fails: "failed"}[c.Verdict], "undecided"))
+		if c.Verdict == stats.Fails {
+			failing = append(failing, c.Claim.ID)
+		}
+	}
+	for _, b := range r.Compared {
+		published = append(published, string(b.Agreement))
+	}
+	if example != nil {
+		out = append(out, fmt.Sprintf("%s: %s: %s", example.State, example.Label, example.Reason))
+	}
+	if len(failing) > 0 {
+		out = append(out, "Failed claims: "+strings.Join(failing, ", ")+".")
+	}
+	if len(r.Breaches) > 0 {
+		out = append(out, fmt.Sprintf("Thresholds broken: %d. The first: %s", len(r.Breaches), r.Breaches[0].Sentence))
+	}
+	if r.omitted != "" {
+		out = append(out, r.omitted)
+	}
+	var notes []string
+	for _, g := range stats.Distinct(r.Groups) {
+		for note := range strings.SplitSeq(g.Notes(), ", ") {
+			if slices.Contains([]string{"not steady", "no outcome", "generator-limited", "busy machine"}, note) {
+				notes = append(notes, note)
+			}
+		}
+	}
+	return append(out, tally("Cells", states)+tally("Notes", notes)+tally("Claims", claims)+
+		tally("Published numbers", published)+"--details prints all tables.")
+}
+
+// tally counts equal words, as in "Cells: 1 failed, 7 ok. ". It returns "" for no words.
+func tally(subject string, words []string) string {
+	if len(words) == 0 {
+		return ""
+	}
+	counts := map[string]int{}
+	for _, word := range words {
+		counts[word]++
+	}
+	parts := slices.Sorted(maps.Keys(counts))
+	for i, word := range parts {
+		parts[i] = fmt.Sprintf("%d %s", counts[word], word)
+	}
+	return subject + ": " + strings.Join(parts, ", ") + ". "
+}
+
+// clip shortens a text to a width.
+func clip(text string, width int) string {
+	if utf8.RuneCountInString(text) <= width {
+		return text
+	}
+	return string([]rune(text)[:width-1]) + "…"
+}
+
+// paragraph wraps a text into at most maxLines.
+func paragraph(text, indent string, maxLines int) []string {
+	lines := strings.Split(wrap(text, summaryWidth, indent), "\n")
+	if len(lines) > maxLines {
+		lines = lines[:maxLines]
+		lines[maxLines-1] += " …"
+	}
+	for i := range lines {
+		lines[i] = clip(lines[i], summaryWidth)
+	}
+	return lines
+}
+
+// bullets returns an empty line and the first sentences, in at most maxLines.
+func bullets(sentences []string, maxLines int) []string {
+	if len(sentences) == 0 {
+		return nil
+	}
+	lines := []string{""}
+	for i, sentence := range sentences {
+		next, rest := paragraph("- "+sentence, "  ", maxSentenceLines), len(sentences)-i
+		if len(lines)+len(next)+min(rest-1, 1) > maxLines {
+			return append(lines, fmt.Sprintf("- … and %d more in the report.", rest))
+		}
+		lines = append(lines, next...)
+	}
+	return lines
+}
+
+// tableLines returns an empty line and the first rows and columns of a table, in at most maxLines.
+func tableLines(t stats.Section, maxLines int) []string {
+	if len(t.Rows) == 0 {
+		return nil
+	}
+	title := append([]string{""}, paragraph(t.Title, "", 2)...)
+	shown := min(len(t.Rows), maxLines-len(title)-2) // the header and the note need a line each
+	rows := append([][]string{t.Header}, t.Rows[:shown]...)
+	lines, columns := make([]string, len(rows)), 0
+	for ; columns < len(t.Header); columns++ {
+		width := 0
+		for _, row := range rows {
+			width = max(width, min(utf8.RuneCountInString(row[columns]), maxCellWidth))
+		}
+		if utf8.RuneCountInString(lines[0])+2+width > summaryWidth {
+			break
+		}
+		format := "  %*s"
+		if columns == 0 {
+			format = "%-*s"
+		}
+		for i, row := range rows {
+			lines[i] += fmt.Sprintf(format, width, clip(row[columns], width))
+		}
+	}
+	if shown < len(t.Rows) || columns < len(t.Header) {
+		lines = append(lines, fmt.Sprintf("… %d of %d rows and %d of %d columns; the report has all.",
+			shown, len(t.Rows), columns, len(t.Header)))
+	}
+	return append(title, lines...)
+}
