@@ -174,7 +174,7 @@ claims:
     check: {value: delivery, where: {run: riders, gossip.free_riders: 50%, gossip.evict: false}, max: 0.97}
   - id: blocks
     text: "every honest member has every block within 12 rounds of its certificate, whatever one validator does"
-    check: {value: delivery_least, where: {run: blocks}, min: 1}
+    check: {value: delivery_least, where: {run: blocks}, for_each: [variant], min: 1}
   - id: crash
     text: "members that crash are not missed, and end as unresponsive"
     check: {value: delivery, where: {run: crash, variant: a tenth crashes}, min: 0.99}
