@@ -18,6 +18,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
+	"github.com/edgebft/edgebft/experiments/internal/steady"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -53,6 +54,9 @@ const runPrefix = ".edgebft-"
 // faults, and removes everything again, also after an error. If this process is killed, the replicas end too,
 // and the next run in the same directory removes the files.
 func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o RunOptions) (out *result.Outcome, err error) {
+	if s.Window.Precision > 0 {
+		return steady.Run(catalog, s, func(fixed *scenario.Scenario) (*result.Outcome, error) { return Run(ctx, catalog, fixed, o) })
+	}
 	away := s.Mode == scenario.Cluster
 	switch {
 	case s.Mode == scenario.Sim:

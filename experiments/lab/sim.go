@@ -110,6 +110,18 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 		w.noteOwnApplication()
 	}
 	defer heap.Floor()()
+	r, err := o.run(ctx, w, c, s)
+	if err != nil {
+		return err
+	}
+	if err := printResult(w, r); err != nil {
+		return err
+	}
+	return verdict(s, r)
+}
+
+// run runs a resolved scenario in its mode.
+func (o *SimOptions) run(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario) (r *result.Result, err error) {
 	var out *result.Outcome
 	if s.Mode != scenario.Sim || o.Machines.named() {
 		out, err = real(ctx, w, c, s, &o.Machines)
@@ -117,13 +129,10 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 		out, err = run.Sim(ctx, c, s, run.Options{})
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	stats.Judge(out, stats.DefaultGates)
-	if err := printResult(w, out.Result); err != nil {
-		return err
-	}
-	return verdict(s, out.Result)
+	return out.Result, nil
 }
 
 // real runs a scenario on real processes, which end also when this program is interrupted.
@@ -210,6 +219,10 @@ func printResult(w IO, r *result.Result) error {
 		{"topology, costs", r.Topology + ", " + r.Costs},
 		{"committed", fmt.Sprintf("%d in %s s (%d refused by rule, %d timed out, %d not submitted)", r.Committed, r.DurationS, r.Rejected, r.TimedOut, r.Failed)},
 		{"throughput", short(r.ThroughputTPS) + " requests/s"},
+	}
+	if st := r.Steady; st.Attempts > 0 {
+		rows = append(rows, []string{"adaptive window", fmt.Sprintf("%s s after a warm-up of %s s; goodput within %.1f %%",
+			r.DurationS, st.WarmupS, 100*st.Interval.Float())})
 	}
 	rows = append(rows, usefulWork(r)...)
 	rows = append(rows, [][]string{

@@ -54,6 +54,7 @@ type Recorder struct {
 	intended   [3]int64 // requests intended before the start, the middle and the end of the window
 	ended      [3]int64
 	halves     [2]int64
+	slices     Slices
 	outages    outages
 	service    service
 	work       [256]int64 // completed in the window, by protocols.Sample.Work
@@ -155,6 +156,7 @@ func (r *Recorder) Add(s protocols.Sample) {
 	if !censored {
 		r.service.add(s.Finished.Sub(s.Sent))
 	}
+	r.slices.add(r.end-r.start, intended-r.start, latency, s.Outcome == protocols.Done)
 	r.outages.add(intended, finished, censored)
 	if inWindow {
 		r.offered++
@@ -278,6 +280,7 @@ type Load struct {
 	// window, Backlog those intended but not ended at its start, middle and end.
 	Halves  [2]int64
 	Backlog [3]int64
+	Slices  Slices
 	// Dispersion is the variance of the requests intended per second over their mean,
 	// over the whole seconds of the window; nil if there are fewer than
 	// minDispersion, or no requests.
@@ -315,7 +318,7 @@ func (r *Recorder) Finish() *Load {
 		n := r.work[uint8(i+1)]
 		l.Outcomes = append(l.Outcomes, WorkloadOutcome{Name: name, Count: n, PerS: perSecond(n, r.end-r.start)})
 	}
-	l.Halves, l.resent = r.halves, r.resent
+	l.Halves, l.Slices, l.resent = r.halves, r.slices, r.resent
 	l.MeanService, l.MinService = time.Duration(r.service.sumMicros/max(r.service.count, 1))*time.Microsecond, r.service.fastest
 	l.Dispersion = r.dispersion()
 	l.Outages = r.outages.finish(r.all.rows)

@@ -277,6 +277,14 @@ type Steady struct {
 	BacklogPerS Fixed `json:"backlog_per_s" doc:"growth of the backlog of requests"`
 	Steady      bool  `json:"steady" doc:"both halves agree"`
 	Saturated   bool  `json:"saturated" doc:"the backlog grows: the offered load is above the capacity"`
+
+	// The remaining fields describe an adaptive window, whose length is Result.DurationS.
+	WarmupS   Seconds `json:"warmup_s,omitempty" doc:"warm-up that an adaptive window needed"`
+	CooldownS Seconds `json:"cooldown_s,omitempty" doc:"load after an adaptive window"`
+	Attempts  int     `json:"attempts,omitempty" doc:"runs of increasing length that an adaptive window needed"`
+	Interval  Fixed   `json:"interval,omitempty" doc:"half-width of the 95 % confidence interval of the goodput in an adaptive window, as a share of the goodput"`
+	Undecided bool    `json:"undecided,omitempty" doc:"even the longest adaptive window was not steady or precise enough; figures and conclusions omit the run"`
+	Reason    string  `json:"reason,omitempty" doc:"why the run is undecided"`
 }
 
 // Validity says whether the measurement may be used.

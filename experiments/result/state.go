@@ -24,7 +24,7 @@ const (
 	Failed State = "failed"
 	// Invalid: the measurement may not be used.
 	Invalid State = "invalid"
-	// UndecidedState: a checker ran out of its budget.
+	// UndecidedState: a checker ran out of its budget, or an adaptive window did not become steady.
 	UndecidedState State = "undecided"
 )
 
@@ -95,6 +95,9 @@ func (r *Result) Judge() (State, string) {
 		return UndecidedState, "undecided: liveness"
 	case r.Committed == 0 && !contains(s.Unchecked, "liveness"):
 		return NoProgress, fmt.Sprintf("no request was answered in the measured window of %s s", r.DurationS)
+	}
+	if r.Steady.Undecided {
+		return UndecidedState, fmt.Sprintf("undecided after a window of %s s: %s", r.DurationS, r.Steady.Reason)
 	}
 	return OK, ""
 }

@@ -83,6 +83,9 @@ type run struct {
 // Sim runs a resolved scenario in the simulator. An error means that the run itself failed; broken invariants
 // are part of the outcome.
 func Sim(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options) (*result.Outcome, error) {
+	if s.Window.Precision > 0 {
+		return adaptive(ctx, c, s, opt)
+	}
 	if err := loadcheck.RequireGenerator(s.Spec().Own); err != nil {
 		return nil, err
 	}

@@ -93,6 +93,9 @@ func (s *Scenario) derive(c *Catalog, app *App, defaultClients bool) error {
 	if err := s.deriveStart(); err != nil {
 		return err
 	}
+	if s.Window.Precision > 0 { // the workload's size depends on the window: see WithWindow
+		return nil
+	}
 	return s.deriveOptions(&s.Workload.Options, "workload.options", s.workloadOptions(d.Expected))
 }
 

@@ -110,6 +110,9 @@ func (w Window) text() strict.Ordered {
 	if w.Cooldown >= 0 {
 		o = append(o, strict.Entry{Key: "cooldown", Value: w.Cooldown.String()})
 	}
+	if w.Precision > 0 {
+		o = append(o, strict.Entry{Key: "precision", Value: w.Precision.String()})
+	}
 	return o
 }
 

@@ -120,7 +120,11 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.checkPoints(c, entry); err != nil {
 		return err
 	}
-	if c.Check != nil {
+	if s.Window.Precision > 0 {
+		if err := s.checkAdaptive(c); err != nil {
+			return err
+		}
+	} else if c.Check != nil {
 		if err := c.Check(s, s.doc.Errorf); err != nil {
 			return err
 		}

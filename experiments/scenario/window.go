@@ -4,6 +4,7 @@ package scenario
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/strict"
@@ -11,6 +12,9 @@ import (
 
 func (s *Scenario) resolveWindow(app *App) {
 	w := &s.Window
+	if w.Precision > 0 && w.Warmup < 0 {
+		w.Warmup = w.Measure / 2
+	}
 	if t := s.Workload.trace; t != nil { // everything is measured, unless the scenario has a window
 		if s.followsTrace() {
 			w.Measure = strict.Duration(min(max(t.Length()-max(w.Warmup, 0).Std(), time.Second), mostMeasured))
@@ -34,6 +38,61 @@ func (s *Scenario) resolveWindow(app *App) {
 			w.Cooldown = max(w.Cooldown, s.Gossip.cooldown())
 		}
 	}
+}
+
+// checkAdaptive validates a scenario with an adaptive window.
+func (s *Scenario) checkAdaptive(c *Catalog) error {
+	with := ""
+	switch {
+	case c.Explores:
+		with = "edgebft check"
+	case s.Workload.Trace != "":
+		with = "a recorded load"
+	case len(s.Workload.Phases) > 0 || len(s.Workload.Process.Steps) > 0:
+		with = "a load that changes at given times"
+	case s.Gossip != nil:
+		with = "gossip"
+	}
+	for _, f := range s.Faults {
+		if f.On != nil || f.At+f.For > s.Window.Warmup {
+			with = "faults that begin or end after window.warmup"
+		}
+	}
+	if with != "" {
+		return s.doc.Errorf("window.precision", "an adaptive window measures a steady state and cannot be used with %s; "+
+			"set it to 0%% for a fixed window", with)
+	}
+	_, err := s.WithWindow(c, s.Window)
+	return err
+}
+
+// WithWindow returns one attempt at a resolved scenario with an adaptive window: a resolved copy whose window is fixed
+// at the times of w, and whose workload is sized for that window.
+func (s *Scenario) WithWindow(c *Catalog, w Window) (*Scenario, error) {
+	fixed := *s
+	w.Precision = 0
+	fixed.Window, fixed.derived = w, maps.Clone(s.derived)
+	if s.doc != nil {
+		fixed.doc = s.doc.Clone()
+		fixed.doc.Delete("duration")
+		text := fmt.Sprintf("window={warmup: %s, measure: %s, cooldown: %s, precision: 0%%}", w.Warmup, w.Measure, w.Cooldown)
+		if err := fixed.doc.Override(text); err != nil {
+			return nil, err
+		}
+	}
+	if c.Delays != nil {
+		d, err := c.Delays(&fixed)
+		if err != nil {
+			return nil, s.doc.Errorf("topology", "%v", err)
+		}
+		if err := fixed.deriveOptions(&fixed.Workload.Options, "workload.options", fixed.workloadOptions(d.Expected)); err != nil {
+			return nil, err
+		}
+	}
+	if c.Check == nil {
+		return &fixed, nil
+	}
+	return &fixed, c.Check(&fixed, s.doc.Errorf)
 }
 
 // mostMeasured is the longest window that a scenario may have.

@@ -24,9 +24,10 @@ func (s *Scenario) allowsSteadyStart() error {
 	return nil
 }
 
-// deriveStart selects the steady start for a trace, which has no warm-up and whose pauses would outlast deadlines.
+// deriveStart selects the steady start for an adaptive window, and for a trace, which has no warm-up and whose pauses
+// would outlast deadlines.
 func (s *Scenario) deriveStart() error {
-	if s.app != nil || s.Workload.trace == nil || s.allowsSteadyStart() != nil {
+	if s.app != nil || s.Workload.trace == nil && s.Window.Precision == 0 || s.allowsSteadyStart() != nil {
 		return nil
 	}
 	const steady = 1 // the index of the choice

@@ -5,6 +5,7 @@ package stats
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -27,7 +28,7 @@ type Group struct {
 }
 
 // Groups puts repetitions together, in the order of store.Order. Records
-// without a result are left out; so are invalid ones, which no figure may use.
+// without a result are left out; so are invalid ones and those with an undecided window, which no figure may use.
 func Groups(records []*store.Record) ([]*Group, error) {
 	sorted := append([]*store.Record(nil), records...)
 	store.Order(sorted)
@@ -36,7 +37,7 @@ func Groups(records []*store.Record) ([]*Group, error) {
 	seen := map[string]*Group{}   // by the text of the manifest, which is faster than parsing it
 	copies := map[[2]string]int{} // by run and cell
 	for _, r := range sorted {
-		if r.Result == nil || r.State() == result.Invalid {
+		if r.Result == nil || r.State() == result.Invalid || r.Result.Steady.Undecided {
 			continue
 		}
 		text, err := withoutSeed(r.Manifest)
@@ -59,6 +60,14 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		}
 		same := *s
 		same.Seed = 0
+		if s.Window.Precision > 0 && searched(r.Manifest.Axes) { // the search of each seed chose the minimum window
+			same.Window = scenario.Window{Precision: s.Window.Precision}
+			for _, a := range r.Manifest.Axes {
+				if under(a.Path, "window", "duration", suite.Variant) {
+					same.Name += " " + a.Value
+				}
+			}
+		}
 		canonical, err := same.MarshalJSON()
 		if err != nil {
 			return nil, err
@@ -79,6 +88,13 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		g.Records = append(g.Records, r)
 	}
 	return out, nil
+}
+
+// searched reports whether the coordinates are those of a probe of clients: [auto].
+func searched(axes []scenario.Axis) bool {
+	return slices.ContainsFunc(axes, func(a scenario.Axis) bool {
+		return a.Path == "clients" && strings.HasPrefix(a.Value, "auto:")
+	})
 }
 
 // withoutSeed returns the run and the recorded scenario of a cell, which repetitions have in

@@ -98,6 +98,9 @@ func StillRising(groups []*Group, rate Metric) bool {
 			lighter = max(lighter, Summarise(g.Values(rate)).Median)
 		}
 	}
+	if searched(heaviest.Axes) { // the search ends on the plateau, unless a load could not be measured
+		return Summarise(heaviest.Values(rate)).Median > (1+2*noise)*lighter
+	}
 	exhausted := !heaviest.anyRun(func(r *store.Record) bool {
 		v := &r.Result.Validity
 		return v.BottleneckPermille < nearSaturation || v.Bottleneck == "" || batches(v.Bottleneck)

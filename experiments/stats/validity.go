@@ -4,8 +4,10 @@ package stats
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/suite"
 )
 
 // Gates are the bounds beyond which a measurement is invalid.
@@ -31,14 +33,13 @@ func Judge(out *result.Outcome, g Gates) {
 	}
 	window := int64(r.DurationS)
 	half := max(window/2, 1)
-	r.Steady = result.Steady{
-		FirstHalfTPS:  result.FixedRatio(l.Halves[0]*result.Second, half),
-		SecondHalfTPS: result.FixedRatio(l.Halves[1]*result.Second, half),
-		BacklogPerS:   result.FixedRatio((l.Backlog[2]-l.Backlog[0])*result.Second, max(window, 1)),
-	}
+	r.Steady.FirstHalfTPS = result.FixedRatio(l.Halves[0]*result.Second, half)
+	r.Steady.SecondHalfTPS = result.FixedRatio(l.Halves[1]*result.Second, half)
+	r.Steady.BacklogPerS = result.FixedRatio((l.Backlog[2]-l.Backlog[0])*result.Second, max(window, 1))
 	a, b := l.Halves[0], l.Halves[1]
 	diff := max(a-b, b-a)
 	r.Steady.Steady = diff*10 <= max(a, b) || diff*diff <= 9*(a+b)
+	r.Steady.Steady = r.Steady.Steady && !r.Steady.Undecided
 	if r.Load == "open" {
 		growth := l.Backlog[2] - l.Backlog[0]
 		grows := l.Backlog[1] > l.Backlog[0] && l.Backlog[2] > l.Backlog[1] && growth >= 10 && growth*100 > l.Offered
@@ -78,6 +79,27 @@ func Judge(out *result.Outcome, g Gates) {
 	if v.OneWay && r.LatencyMS.P50 != result.None && int64(v.ClockOffsetMS)*10 > int64(r.LatencyMS.P50) {
 		fail("clocks are up to %s ms apart, which is more than a tenth of the median latency (%s ms)", v.ClockOffsetMS, r.LatencyMS.P50)
 	}
+}
+
+// Overload returns why a run of an open loop is beyond the knee that a rule defines, or "" if it is not.
+func Overload(r *result.Result, rule suite.Auto) string {
+	m, err := FindMetric(rule.Metric)
+	if err != nil {
+		return err.Error()
+	}
+	switch ms, measured := m.Of(r); {
+	case r.Steady.Saturated:
+		return "the backlog grows or requests time out"
+	case !measured:
+		return "no request arrived"
+	case ms > float64(rule.Cap)/1e6:
+		return fmt.Sprintf("%s is %s ms", strings.TrimPrefix(rule.Metric, "latency_"), Number(ms))
+	case !r.Validity.Valid:
+		return "invalid: " + strings.Join(r.Validity.Reasons, "; ")
+	case r.Steady.Undecided:
+		return "undecided: " + r.Steady.Reason
+	}
+	return ""
 }
 
 // queueing is the multiple of the fastest answer from which requests spend most of their time in queues.

@@ -206,6 +206,7 @@ func Order(records []*Record) {
 
 // sortable pads leading digits so that 9 sorts before 10, and 9k after both.
 func sortable(v string) string {
+	v = strings.TrimPrefix(v, "auto:") // a load that a search chose
 	i := 0
 	for i < len(v) && v[i] >= '0' && v[i] <= '9' {
 		i++

@@ -12,6 +12,7 @@
 //	matrix:                                      cross product, in this order
 //	  protocol: [pbft, raft]
 //	  workload.rate: [1k/s, 5k/s, auto]          auto: find saturation, see Auto
+//	  clients: [auto]                            the same for a closed loop, with points around the knee
 //	  seed: {count: 7, from: 1}
 //	  variant: {calm: {}, crash: {faults: [..]}} named sets of overrides
 //	runs: [{name: x, set: {..}, matrix: {..}}]   cells in addition to the matrix

@@ -5,9 +5,9 @@ package suite
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sort"
 	"strconv"
@@ -21,11 +21,11 @@ import (
 const MaxCells = 100_000
 
 // Cell is one run of a suite. A cell with Auto is a search: it has no scenario
-// of its own but gives one for every rate it is asked for.
+// of its own but gives one for every load it is asked for.
 type Cell struct {
 	// ID names the cell; for a search it names the search.
 	ID string
-	// Scenario is resolved; for a search it is resolved at Auto.From.
+	// Scenario is resolved; for a search at Auto.From, or at a nominal number of clients.
 	Scenario *scenario.Scenario
 	Axes     []scenario.Axis
 	// Run is the name of the run it belongs to, "" for the main matrix.
@@ -88,33 +88,6 @@ func (c *Cell) SharedLabels() []string {
 		labels = append(labels, (&Cell{Run: p.Run, Axes: p.Axes, Scenario: c.Scenario}).Label())
 	}
 	return labels
-}
-
-// At returns the cell of a search at a rate.
-func (c *Cell) At(rate strict.Rate) (*Cell, error) {
-	s, err := c.Scenario.Clone(ratePath + "=" + rate.String())
-	if err != nil {
-		return nil, err
-	}
-	if err := s.Resolve(c.catalog); err != nil {
-		return nil, err
-	}
-	p := &Cell{ID: s.ID(), Scenario: s, Run: c.Run, Axes: probed(c.Axes, rate), Repetition: c.Repetition, catalog: c.catalog}
-	for _, shared := range c.Shared {
-		p.Shared = append(p.Shared, scenario.Position{Run: shared.Run, Axes: probed(shared.Axes, rate)})
-	}
-	return p, nil
-}
-
-// probed returns the coordinates of a search's probe at a rate.
-func probed(axes []scenario.Axis, rate strict.Rate) []scenario.Axis {
-	axes = slices.Clone(axes)
-	for i := range axes {
-		if axes[i].Path == ratePath {
-			axes[i].Value = "auto:" + rate.String()
-		}
-	}
-	return axes
 }
 
 // Expand returns the cells in the order of the file, without those that are
@@ -188,7 +161,11 @@ func (e *expander) product(base *strict.Document, axes []axis, run string, coord
 		case v.auto:
 			auto := e.s.Auto
 			cell.Auto = &auto
-			if err := doc.Set(ratePath, auto.From.String(), e.s.doc.File); err != nil {
+			first := auto.From.String()
+			if a.path == clientsPath {
+				first = strconv.Itoa(nominalClients)
+			}
+			if err := doc.Set(a.path, first, e.s.doc.File); err != nil {
 				return err
 			}
 		case a.path == Variant:
@@ -240,6 +217,9 @@ func (e *expander) add(cell *Cell, doc *strict.Document) error {
 	}
 	cell.Scenario, cell.ID = sc, sc.ID()
 	if cell.Auto != nil {
+		if !cell.SearchesClients() && slices.Contains(cell.Axes, scenario.Axis{Path: clientsPath, Value: "auto"}) {
+			return doc.Errorf("workload.kind", "clients: [auto] needs a closed loop; search an open loop with workload.rate: [auto]")
+		}
 		cell.ID = searchID(sc, cell.Auto)
 	}
 	if first := e.seen[cell.ID]; first != nil {
@@ -266,16 +246,6 @@ func (e *expander) excluded(c *Cell) bool {
 		}
 	}
 	return false
-}
-
-// searchID names a search by its first scenario and its rule.
-func searchID(s *scenario.Scenario, a *Auto) string {
-	rule, err := strict.Canonical(*a)
-	if err != nil {
-		panic(err)
-	}
-	sum := sha256.Sum256([]byte("auto " + s.Hash() + " " + string(rule)))
-	return hex.EncodeToString(sum[:6])
 }
 
 func (e *expander) list() ([]*Cell, error) {
@@ -362,8 +332,10 @@ func (m Match) Matches(run string, axes []scenario.Axis, s *scenario.Scenario) b
 		for _, a := range axes {
 			if a.Path == key {
 				got, ok = a.Value, true
-				if key == ratePath && strings.HasPrefix(got, "auto:") && want == "auto" {
+				if load, probe := strings.CutPrefix(got, "auto:"); probe && want == "auto" {
 					got = "auto"
+				} else if probe && accepts(want, load) {
+					got = load
 				}
 			}
 		}
@@ -377,8 +349,13 @@ func (m Match) Matches(run string, axes []scenario.Axis, s *scenario.Scenario) b
 	return true
 }
 
-// Selects reports whether one of the positions of a cell matches.
+// Selects reports whether one of the positions of a cell matches. A search over the clients matches any number of
+// them, because its probes are not known in advance.
 func (m Match) Selects(c *Cell) bool {
+	if _, named := m[clientsPath]; named && c.SearchesClients() {
+		m = maps.Clone(m)
+		delete(m, clientsPath)
+	}
 	return slices.ContainsFunc(c.Positions(), func(p scenario.Position) bool { return m.Matches(p.Run, p.Axes, c.Scenario) })
 }
 

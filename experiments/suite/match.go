@@ -68,6 +68,9 @@ func Where(conditions []string, cells []*Cell) (Match, error) {
 		for key, field := range fields {
 			note(key, field(c.Scenario))
 		}
+		for clients := 1; c.SearchesClients() && clients < nominalClients; clients *= 2 {
+			note(clientsPath, fmt.Sprint(clients))
+		}
 		for _, p := range c.Positions() {
 			note("run", p.Run)
 			for _, a := range p.Axes {

@@ -87,7 +87,8 @@ type value struct {
 // Variant is the axis whose values are named sets of overrides.
 const Variant = "variant"
 
-const ratePath = "workload.rate"
+// The axes that may have the value auto: the loads of an open and of a closed loop.
+const ratePath, clientsPath = "workload.rate", "clients"
 
 // DecodeNode implements strict.NodeDecoder.
 func (m *Matrix) DecodeNode(v *strict.Value) error {
@@ -140,7 +141,7 @@ func (m *Matrix) DecodeNode(v *strict.Value) error {
 						return err
 					}
 					x.text = text
-					x.auto = p.Key == ratePath && text == "auto"
+					x.auto = (p.Key == ratePath || p.Key == clientsPath) && text == "auto"
 				}
 				a.values = append(a.values, x)
 			}

@@ -14,7 +14,6 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
-	"github.com/edgebft/edgebft/internal/strict"
 )
 
 // cell runs one cell or one search.
@@ -29,59 +28,34 @@ func (s *sweeper) cell(c *suite.Cell) error {
 	}
 	var worst CellReport
 	ran, last := false, ""
-	knee, err := Search(*c.Auto, func(rate strict.Rate) (bool, error) {
-		probe, err := c.At(rate)
-		if err != nil {
-			return false, err
-		}
+	found, text, err := search(c, func(probe *suite.Cell) (*store.Record, error) {
 		r, err := s.one(probe)
 		if err != nil {
-			return false, err
+			return nil, err
 		}
 		ran, last = ran || r.Ran, r.ID
 		rec, err := s.Store.Read(probe.ID)
 		if err != nil {
-			return false, err
+			return nil, err
 		}
 		if r.Code != exit.OK && !tooHigh(rec) && (worst.ID == "" || exit.Worst([]int{r.Code, worst.Code}) == r.Code) {
 			worst = r
 		}
-		return below(rec, *c.Auto), nil
+		return rec, nil
 	})
 	if err != nil {
 		return err
 	}
-	r := CellReport{ID: c.ID, Label: c.Label(), State: result.OK, Ran: ran, Reason: "knee at " + knee.String()}
+	r := CellReport{ID: c.ID, Label: c.Label(), State: result.OK, Ran: ran, Reason: text}
 	if worst.ID != "" {
 		r.State, r.Reason, r.Code = worst.State, worst.Reason, worst.Code
 		r.Probe, r.Reproduce = worst.ID, worst.Reproduce
 		ran = worst.Ran
-	} else if knee == 0 {
-		r.State, r.Code, r.Probe = result.NoProgress, exit.Liveness, last
-		r.Reason = fmt.Sprintf("no rate down to 1/s keeps %s at or below %s", c.Auto.Metric, c.Auto.Cap)
+	} else if found != result.OK {
+		r.State, r.Code, r.Probe = found, found.Code(), last
 	}
 	s.done(r, ran)
 	return nil
-}
-
-// tooHigh reports whether a probe failed only because of its load, which searches expect: the measurement is
-// not valid, or all answers came after the window.
-func tooHigh(r *store.Record) bool {
-	state := r.State()
-	return state == result.Invalid || state == result.NoProgress && r.Result != nil && r.Result.Committed == 0 && r.Result.Safety.Liveness == result.Pass
-}
-
-// below says whether a recorded cell is on the good side of the knee.
-func below(r *store.Record, a suite.Auto) bool {
-	if r.Result == nil || !r.Result.Validity.Valid || r.Result.Steady.Saturated {
-		return false
-	}
-	m, err := stats.FindMetric(a.Metric)
-	if err != nil {
-		return false
-	}
-	v, ok := m.Of(r.Result)
-	return ok && v <= float64(a.Cap)/1e6
 }
 
 // one returns the recorded cell, or runs it.

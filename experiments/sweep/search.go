@@ -3,9 +3,66 @@
 package sweep
 
 import (
+	"fmt"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/steady"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/internal/strict"
 )
+
+// search runs the search of a cell, and returns its state and a description of the knee. record runs or looks up a
+// probe.
+func search(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) (result.State, string, error) {
+	measure := func(probe *suite.Cell, err error) (*store.Record, error) {
+		if err != nil {
+			return nil, err
+		}
+		return record(probe)
+	}
+	if !c.SearchesClients() {
+		knee, err := Search(*c.Auto, func(rate strict.Rate) (bool, error) {
+			r, err := measure(c.At(rate))
+			return err == nil && r.Result != nil && stats.Overload(r.Result, *c.Auto) == "", err
+		})
+		if knee == 0 {
+			return result.NoProgress, fmt.Sprintf("no rate down to 1/s keeps %s at or below %s", c.Auto.Metric, c.Auto.Cap), err
+		}
+		return result.OK, "knee at " + knee.String(), err
+	}
+	found, err := searchClients(func(clients int, expected result.Fixed) (result.Fixed, error) {
+		w := c.Scenario.Window
+		if load := &c.Scenario.Workload; expected > 0 && load.Think == 0 {
+			// Little's law predicts the latency, which saves attempts with a window that is too short.
+			w = steady.Cover(w, time.Duration(clients*load.Outstanding)*(1e6*time.Second/time.Duration(expected)))
+		}
+		r, err := measure(c.WithClients(clients, w))
+		if err != nil || r.State() != result.OK {
+			return 0, err
+		}
+		return r.Result.GoodputTPS, nil
+	})
+	switch {
+	case err != nil:
+		return result.Failed, "", err
+	case found.peak == 0:
+		return result.UndecidedState, "no load gave a steady and valid measurement", nil
+	case !found.flat:
+		return result.OK, fmt.Sprintf("still rising at %d clients; no heavier load could be measured", found.peak), nil
+	}
+	return result.OK, fmt.Sprintf("peak at %d clients", found.peak), nil
+}
+
+// tooHigh reports whether a probe failed only because of its load, which searches expect: the measurement is not valid
+// or not steady, or all answers came after the window.
+func tooHigh(r *store.Record) bool {
+	state := r.State()
+	return state == result.Invalid || r.Result != nil && (r.Result.Steady.Undecided ||
+		state == result.NoProgress && r.Result.Committed == 0 && r.Result.Safety.Liveness == result.Pass)
+}
 
 // second is one request per second.
 const second = strict.Rate(1_000_000)

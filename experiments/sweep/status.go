@@ -12,7 +12,6 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
-	"github.com/edgebft/edgebft/internal/strict"
 )
 
 // Statuses returns the statuses of cells, in their order. A search counts as recorded when all its probes are.
@@ -40,30 +39,30 @@ func statuses(cells []*suite.Cell, find lookup) ([]store.CellStatus, error) {
 		}
 		cs := store.CellStatus{ID: c.ID, Status: store.Status(result.OK)}
 		missing := errors.New("missing")
-		knee, err := Search(*c.Auto, func(rate strict.Rate) (bool, error) {
-			probe, err := c.At(rate)
-			if err != nil {
-				return false, err
-			}
+		_, text, err := search(c, func(probe *suite.Cell) (*store.Record, error) {
 			ps, err := find(probe)
 			if err != nil {
-				return false, err
+				return nil, err
 			}
 			if ps.Record == nil {
-				cs.Status, cs.Reason = ps.Status, "the search has reached "+rate.String()
-				return false, missing
+				load := probe.Scenario.Workload.Rate.String()
+				if c.SearchesClients() {
+					load = fmt.Sprint(probe.Scenario.Clients, " clients")
+				}
+				cs.Status, cs.Reason = ps.Status, "the search has reached "+load
+				return nil, missing
 			}
 			if ps.Status != store.Status(result.OK) && !tooHigh(ps.Record) {
 				cs.Status, cs.Reason = ps.Status, ps.Reason
 			}
 			cs.Stale = cs.Stale || ps.Stale
-			return below(ps.Record, *c.Auto), nil
+			return ps.Record, nil
 		})
 		if err != nil && !errors.Is(err, missing) {
 			return nil, err
 		}
 		if err == nil && cs.Status == store.Status(result.OK) {
-			cs.Reason = "knee at " + knee.String()
+			cs.Reason = text
 		}
 		out = append(out, cs)
 	}
@@ -94,20 +93,16 @@ func Positions(cells []*suite.Cell, st *store.Store) (map[string][]scenario.Posi
 			ids[c.ID] = append(ids[c.ID], c.Positions()...)
 			continue
 		}
-		_, err := Search(*c.Auto, func(rate strict.Rate) (bool, error) {
-			probe, err := c.At(rate)
-			if err != nil {
-				return false, err
-			}
+		_, _, err := search(c, func(probe *suite.Cell) (*store.Record, error) {
 			r, err := st.Status(probe.ID, probe.Scenario.Hash(), store.Revision{})
 			if err != nil {
-				return false, err
+				return nil, err
 			}
 			if r.Record == nil {
-				return false, missing
+				return nil, missing
 			}
 			ids[probe.ID] = append(ids[probe.ID], probe.Positions()...)
-			return below(r.Record, *c.Auto), nil
+			return r.Record, nil
 		})
 		if err != nil && !errors.Is(err, missing) {
 			return nil, err

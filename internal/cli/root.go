@@ -33,7 +33,7 @@ func command(c *common) *cobra.Command {
 	})
 	root.PersistentFlags().BoolVar(&c.json, "json", false, "print results as JSON on stdout")
 	root.PersistentFlags().BoolVarP(&c.quiet, "quiet", "q", false, "suppress progress output on stderr")
-	addGroup(root, "Research", simCommand(c), sweepCommand(c), tuneCommand(c), plotCommand(c), reportCommand(c),
+	addGroup(root, "Research", simCommand(c), capacityCommand(c), sweepCommand(c), tuneCommand(c), plotCommand(c), reportCommand(c),
 		compareCommand(c), replayCommand(c), traceCommand(c), checkCommand(c), calibrateCommand(c), validateCommand(c),
 		benchCommand(c), ninesCommand(c), reproduceCommand(c), evidenceCommand(c), newCommand(c))
 	addGroup(root, "Cluster", chooseCommand(c), clusterCommand(c), loadCommand(c), gatewayCommand(c))

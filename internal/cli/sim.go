@@ -17,23 +17,30 @@ func simCommand(c *common) *cobra.Command {
 		Example: "  edgebft sim --protocol pbft --f 1 --clients 4 --workload micro --topology lan --duration 5s --seed 7",
 		Args:    cobra.MaximumNArgs(1),
 	}
+	parse := simFlags(cmd, &o)
+	explain := cmd.Flags().Bool("explain", false, "split the mean latency into its causes, and rerun with each resource doubled to find the bottleneck")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if parse(args); *explain {
+			o.Set = append([]string{"explain=bottleneck"}, o.Set...)
+		}
+		return lab.Sim(cmd.Context(), c.io(), o)
+	}
+	return cmd
+}
+
+// simFlags defines the flags that describe one run. The returned function completes o once they are parsed.
+func simFlags(cmd *cobra.Command, o *lab.SimOptions) func(args []string) {
 	set := scenarioFlags(cmd)
 	mode := cmd.Flags().String("mode", "", "sim (simulator), local (processes on this machine) or cluster (remote hosts)")
 	markShorthand(cmd.Flags(), "mode", "mode")
 	machineFlags(cmd.Flags(), &o.Machines)
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print the resolved scenario and do not run it")
-	explain := cmd.Flags().Bool("explain", false, "split the mean latency into its causes, and rerun with each resource doubled to find the bottleneck")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	return func(args []string) {
 		if len(args) == 1 {
 			o.File = args[0]
 		}
 		if o.Set = set(); *mode != "" {
 			o.Set = append([]string{"mode=" + *mode}, o.Set...)
 		}
-		if *explain {
-			o.Set = append([]string{"explain=bottleneck"}, o.Set...)
-		}
-		return lab.Sim(cmd.Context(), c.io(), o)
 	}
-	return cmd
 }

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package capacity finds the highest request rate at which a cluster keeps a latency limit, with the search of
+// workload.rate: [auto] over adaptive windows.
+package capacity
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/experiments/sweep"
+	"github.com/edgebft/edgebft/internal/strict"
+)
+
+// Precision is the width of the search's final bracket, and the precision of each run's window.
+const Precision strict.PPM = 50_000
+
+const (
+	firstRate, maxRate strict.Rate = 100e6, 10_000_000e6
+	// timeouts is the multiple of the latency limit for which a run waits for its last answers.
+	timeouts = 4
+	// failover is the minimum warm-up for each crashed replica. An adaptive window extends it while a backlog remains.
+	failover = 10 * time.Second
+)
+
+// Search is the search for the capacity of one scenario.
+type Search struct {
+	catalog *scenario.Catalog
+	base    *scenario.Scenario // unresolved
+	rule    suite.Auto
+}
+
+// New prepares the search for an unresolved scenario, whose rate, if it has one, is the first probe. metric is a
+// percentile of the latency such as latency_p99.
+func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Duration) (*Search, error) {
+	doc := s.Document()
+	if s.Workload.Trace != "" {
+		return nil, doc.Errorf("workload.trace", "a recorded load has no rate to vary; leave it out, or run it with sim")
+	}
+	set := []string{"workload.kind=open"}
+	for _, d := range [][2]string{
+		{"workload.rate", firstRate.String()},
+		{"workload.arrivals", "poisson"},
+		{"window.precision", Precision.String()},
+		// Probes above the capacity leave requests unanswered.
+		{"checks.liveness", "false"},
+		{"checks.liveness_bound", strict.Duration(max(timeouts*limit, time.Second)).String()},
+	} {
+		if !doc.HasKey(d[0]) {
+			set = append(set, d[0]+"="+d[1])
+		}
+	}
+	if s.Workload.Timeout.Std() <= limit { // a timeout would count as an answer within the limit
+		if doc.HasKey("workload.timeout") {
+			return nil, doc.Errorf("workload.timeout", "%s must be longer than the latency limit of %v", s.Workload.Timeout, limit)
+		}
+		set = append(set, "workload.timeout="+strict.Duration(timeouts*limit).String())
+	}
+	base, err := s.Clone(set...)
+	if err != nil {
+		return nil, err
+	}
+	rule := suite.Auto{Cap: strict.Duration(limit), Metric: metric, From: base.Workload.Rate, To: maxRate, Precision: Precision}
+	return &Search{catalog: c, base: base, rule: rule}, nil
+}
+
+// First returns the resolved scenario of the first probe.
+func (x *Search) First() (*scenario.Scenario, error) { return x.at(x.rule.From) }
+
+func (x *Search) at(rate strict.Rate) (*scenario.Scenario, error) {
+	set := []string{"workload.rate=" + rate.String()}
+	if hosts := x.base.ClientHosts; x.base.Clients == 0 && hosts > 0 {
+		// An arrival needs a free client on its own host, and the default pool ignores the number of hosts.
+		const perHost = 16
+		set = append(set, fmt.Sprint("clients=", max(perHost*hosts, int(min(rate.PerSecond(), 4096)))))
+	}
+	s, err := x.base.Clone(set...)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.Resolve(x.catalog)
+}
+
+// Degraded returns the search with the first f replicas crashed, which include the leader.
+func (x *Search) Degraded(f int) (*Search, error) {
+	nodes := make([]string, f)
+	for i := range nodes {
+		nodes[i] = fmt.Sprint(i)
+	}
+	warmup := max(x.base.Window.Warmup, strict.Duration(time.Duration(f)*failover))
+	base, err := x.base.Clone("faults=[{kind: crash, at: 0s, nodes: ["+strings.Join(nodes, ", ")+"]}]",
+		"window.warmup="+warmup.String())
+	return &Search{catalog: x.catalog, base: base, rule: x.rule}, err
+}
+
+// Probe is one run of a search.
+type Probe struct {
+	RateTPS    int64          `json:"rate_tps"`
+	GoodputTPS result.Fixed   `json:"goodput_tps"`
+	LatencyMS  result.Latency `json:"latency_ms"`
+	DurationS  result.Seconds `json:"duration_s"`
+	// ClientHosts is the number of device radios, on a shared channel.
+	ClientHosts int `json:"client_hosts"`
+	// Failure says why the rate is too high, and is empty if it is not.
+	Failure string `json:"failure,omitempty"`
+}
+
+// Found is the result of a search.
+type Found struct {
+	// CapacityTPS is 0 if even one request per second exceeds the limit.
+	CapacityTPS int64 `json:"capacity_tps"`
+	// At is the probe at the capacity, and Above the lowest that failed. Either may be nil.
+	At     *Probe   `json:"at"`
+	Above  *Probe   `json:"above"`
+	Probes []*Probe `json:"probes"`
+}
+
+// Run searches with the given runner, and calls onProbe after each run.
+func (x *Search) Run(run func(*scenario.Scenario) (*result.Result, error), onProbe func(*Probe)) (*Found, error) {
+	found := new(Found)
+	_, err := sweep.Search(x.rule, func(rate strict.Rate) (bool, error) {
+		s, err := x.at(rate)
+		if err != nil {
+			return false, err
+		}
+		r, err := run(s)
+		if err != nil {
+			return false, err
+		}
+		p := &Probe{
+			RateTPS: rate.PerSecond(), GoodputTPS: r.GoodputTPS, LatencyMS: r.LatencyMS, DurationS: r.DurationS,
+			ClientHosts: s.ClientHosts, Failure: stats.Overload(r, x.rule),
+		}
+		if found.Probes = append(found.Probes, p); p.Failure == "" {
+			found.At, found.CapacityTPS = p, p.RateTPS
+		} else {
+			found.Above = p
+		}
+		onProbe(p)
+		return p.Failure == "", nil
+	})
+	return found, err
+}

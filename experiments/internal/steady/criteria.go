@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package steady
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+const (
+	// warmupLatencies and windowLatencies are minimum lengths in mean latencies. Slices that are not clearly longer than
+	// a request would be correlated, and their interval too narrow.
+	warmupLatencies, windowLatencies = 3, 10
+	// student is the 97.5th percentile of Student's t, in thousandths, for the six slices.
+	student = 2571
+	// trendPercent bounds the change of an open loop's latency, whose goodput is that of its arrivals even while a
+	// queue builds up or drains.
+	trendPercent = 25
+	million      = 1_000_000
+)
+
+// assess returns why an attempt is not a steady measurement, or "" if it is one. factor says how much longer the next
+// window should be; it is 1 if this one was merely too short for the latency.
+func assess(s *scenario.Scenario, w scenario.Window, out *result.Outcome) (reason string, factor int64) {
+	r, precision := out.Result, int64(s.Window.Precision)
+	if l := latency(out); w.Warmup.Std() < warmupLatencies*l || w.Measure.Std() < windowLatencies*l {
+		return fmt.Sprintf("the mean latency rose to %v", l.Round(time.Millisecond)), 1
+	}
+	if width := interval(out); width > precision {
+		// The interval narrows with the square root of the length.
+		return fmt.Sprintf("the goodput is only known to within %d %%", width/(million/100)),
+			min(width*width/(precision*precision)+1, 4)
+	}
+	switch completed := func(o result.WorkloadOutcome) bool { return o.Count > 0 }; {
+	case !r.Steady.Steady || drift(&out.Load.Slices) > precision:
+		return "the goodput differs between the halves of the window", 2
+	case s.Workload.Kind == workloads.Open && latencyTrend(&out.Load.Slices):
+		return "the latency is still rising or falling", 2
+	case len(r.Outcomes) > 0 && !slices.ContainsFunc(r.Outcomes, completed):
+		return "the workload completed no outcome", 2
+	}
+	return "", 1
+}
+
+// latency returns the mean latency in the window, or in the whole run if no request arrived in the window.
+func latency(out *result.Outcome) time.Duration {
+	if l := out.Result.LatencyMS; l.Count > 0 {
+		return time.Duration(l.Mean)
+	}
+	return out.Load.MeanService
+}
+
+// halves returns the accepted requests in each half of the window, in millionths.
+func halves(s *result.Slices) (sums [2]int64) {
+	for i := range s {
+		sums[2*i/len(s)] += int64(s[i].Accepted)
+	}
+	return sums
+}
+
+// deviation returns the distance of v from a positive reference, in millionths of the reference and at most 1.
+func deviation(v, reference int64) int64 {
+	return int64(result.FixedRatio(min(max(v-reference, reference-v), reference), reference))
+}
+
+// interval returns the half-width of the goodput's 95 % confidence interval, in millionths of the goodput. It combines
+// the spread of the slices with the error of counting whole batches at the edges of the window.
+func interval(out *result.Outcome) int64 {
+	s := &out.Load.Slices
+	h, n := halves(s), int64(len(s))
+	total := h[0] + h[1]
+	if total == 0 {
+		return million
+	}
+	var squares int64
+	for i := range s {
+		d := deviation(int64(s[i].Accepted)*n, total) * student / 1000
+		squares += d * d
+	}
+	edges := deviation((out.Result.Committed-out.Result.Rejected)*million, total)
+	return int64(math.Sqrt(float64(squares/(n*(n-1)) + edges*edges))) // square roots are exact on every architecture
+}
+
+// drift returns the difference between the goodputs of the halves, in millionths of the higher one.
+func drift(s *result.Slices) int64 {
+	h := halves(s)
+	return deviation(min(h[0], h[1]), max(h[0], h[1], 1))
+}
+
+// latencyTrend reports whether the mean latency rises from each third of the window to the next, or whether the first
+// third still has the backlog of a transient.
+func latencyTrend(s *result.Slices) bool {
+	var mean [3]int64
+	for i := range mean {
+		a, b := s[2*i], s[2*i+1]
+		mean[i] = (a.LatencyMicros + b.LatencyMicros) / max(a.Arrived+b.Arrived, 1)
+	}
+	return mean[0] < mean[1] && mean[1] < mean[2] && mean[2]*100 > mean[0]*(100+trendPercent) ||
+		mean[0]*100 > max(mean[1], mean[2])*(100+trendPercent)
+}

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package steady measures scenarios with an adaptive window (window.precision).
+//
+// [Run] repeats a scenario with longer and longer fixed windows until one of them shows a steady state, and returns
+// that attempt. An attempt is an ordinary run, so the method works for the simulator and for real processes, and its
+// result can be reproduced with a fixed window. All decisions use integers, so that every architecture takes the same.
+package steady
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+const (
+	// maxGrowth bounds the factor by which noise or drift may lengthen a window, and maxAttempts the runs.
+	maxGrowth   = 16
+	maxAttempts = 6
+	resolution  = 100 * time.Millisecond
+)
+
+// Run measures a resolved scenario with an adaptive window. attempt runs a scenario with a fixed window.
+func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scenario) (*result.Outcome, error)) (*result.Outcome, error) {
+	w, growth, saturated := firstWindow(s), int64(1), false
+	for n := 1; ; n++ {
+		fixed, err := s.WithWindow(c, w)
+		if err != nil {
+			return nil, err
+		}
+		out, err := attempt(fixed)
+		if err != nil {
+			return nil, err
+		}
+		stats.Judge(out, stats.DefaultGates)
+		r := out.Result
+		switch state, _ := r.Judge(); {
+		case state == result.Violated || r.Safety.Liveness == result.Fail:
+		case r.Steady.Saturated && saturated: // the load is above the capacity, so there is no steady state
+		case r.Steady.Saturated: // a backlog also grows by chance, or while clients connect
+			w, saturated = lengthen(w, 2), true
+			continue
+		default:
+			reason, factor := assess(s, w, out)
+			if reason != "" && n < maxAttempts && (factor == 1 || 2*growth <= maxGrowth) {
+				factor = min(factor, maxGrowth/growth)
+				w, growth = Cover(lengthen(w, factor), latency(out)), growth*factor
+				continue
+			}
+			r.Steady.Steady, r.Steady.Undecided, r.Steady.Reason = reason == "", reason != "", reason
+		}
+		r.Cell, r.ConfigHash = s.ID(), s.Hash()
+		r.Steady.WarmupS, r.Steady.CooldownS = result.Seconds(w.Warmup), result.Seconds(w.Cooldown)
+		r.Steady.Attempts, r.Steady.Interval = n, result.Fixed(interval(out))
+		return out, nil
+	}
+}
+
+// firstWindow returns the minimum window. That of an open loop has enough arrivals for three standard deviations of a
+// Poisson count to be within the precision.
+func firstWindow(s *scenario.Scenario) scenario.Window {
+	w := s.Window
+	if rate := int64(s.Workload.Rate); s.Workload.Kind == workloads.Open && rate > 0 {
+		root := 3 * million / int64(w.Precision)
+		seconds := min(root*root*million/rate+1, 3600)
+		w.Measure = max(w.Measure, strict.Duration(time.Duration(seconds)*time.Second))
+	}
+	return w
+}
+
+// lengthen multiplies a window. The warm-up follows, because a drift is usually the end of a transient.
+func lengthen(w scenario.Window, factor int64) scenario.Window {
+	if factor > 1 {
+		w.Warmup, w.Measure = w.Warmup+w.Measure/2, w.Measure*strict.Duration(factor)
+	}
+	return w
+}
+
+// Cover raises a window to the required number of latencies, with a margin for the error of the estimate.
+func Cover(w scenario.Window, latency time.Duration) scenario.Window {
+	times := func(n time.Duration) strict.Duration {
+		return strict.Duration((n*latency + resolution - 1).Truncate(resolution))
+	}
+	w.Warmup = max(w.Warmup, times(warmupLatencies+1))
+	w.Measure = max(w.Measure, times(windowLatencies+2))
+	w.Cooldown = max(w.Cooldown, times(1)) // the last requests of the window meet the same load as the others
+	return w
+}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package suite
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strconv"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// nominalClients stands for auto in the scenario that names a search of a closed loop. It allows any client_hosts.
+const nominalClients = 4096
+
+// SearchesClients reports whether the cell is a search over the clients of a closed loop. Other searches vary the rate.
+func (c *Cell) SearchesClients() bool {
+	return c.Auto != nil && c.Scenario.Workload.Kind == workloads.Closed
+}
+
+// At returns the cell of a search at a rate.
+func (c *Cell) At(rate strict.Rate) (*Cell, error) { return c.probe(ratePath, rate.String()) }
+
+// WithClients returns the cell of a search at a number of clients, on at most as many hosts. An adaptive window takes
+// its minimums from w.
+func (c *Cell) WithClients(n int, w scenario.Window) (*Cell, error) {
+	set := []string{"client_hosts=" + strconv.Itoa(min(n, c.Scenario.ClientHosts))}
+	if c.Scenario.Window.Precision > 0 {
+		set = append(set, "window.warmup="+w.Warmup.String(), "window.measure="+w.Measure.String(),
+			"window.cooldown="+w.Cooldown.String())
+	}
+	return c.probe(clientsPath, strconv.Itoa(n), set...)
+}
+
+func (c *Cell) probe(path, load string, overrides ...string) (*Cell, error) {
+	s, err := c.Scenario.Clone(append(overrides, path+"="+load)...)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Resolve(c.catalog); err != nil {
+		return nil, err
+	}
+	probed := func(axes []scenario.Axis) []scenario.Axis {
+		axes = slices.Clone(axes)
+		for i := range axes {
+			if axes[i].Path == path {
+				axes[i].Value = "auto:" + load
+			}
+		}
+		return axes
+	}
+	p := &Cell{ID: s.ID(), Scenario: s, Run: c.Run, Axes: probed(c.Axes), Repetition: c.Repetition, catalog: c.catalog}
+	for _, shared := range c.Shared {
+		p.Shared = append(p.Shared, scenario.Position{Run: shared.Run, Axes: probed(shared.Axes)})
+	}
+	return p, nil
+}
+
+// searchID names a search by its first scenario and its rule.
+func searchID(s *scenario.Scenario, a *Auto) string {
+	rule, err := strict.Canonical(*a)
+	if err != nil {
+		panic(err)
+	}
+	sum := sha256.Sum256([]byte("auto " + s.Hash() + " " + string(rule)))
+	return hex.EncodeToString(sum[:6])
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sweep
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/result"
+)
+
+const (
+	// firstClients is the light load with which the search of a closed loop begins, and maxClients its last.
+	firstClients, maxClients = 8, 1 << 16
+	// curvePoints is the minimum number of usable loads on a curve.
+	curvePoints = 6
+	// maxUnusable is the number of unusable loads at which a search gives up.
+	maxUnusable = 2
+	// plateauPercent is the gain in goodput below which more clients only lengthen the queues.
+	plateauPercent = 8
+)
+
+// curve is the search for the knee of a closed loop. Its loads are powers of two, so that protocols and seeds have them
+// in common, and follow from the measurements alone, so that the search can be repeated over recorded probes.
+type curve struct {
+	measure  measureClients
+	goodput  map[int]result.Fixed
+	peak     int // clients with the highest goodput; 0 if no load was usable
+	unusable int
+	// flat is set if the last increase of the load gained less than plateauPercent.
+	flat bool
+}
+
+// measureClients returns the goodput of a number of clients, or 0 if the run is unusable. expected is the goodput of the
+// next lighter load, or 0.
+type measureClients func(clients int, expected result.Fixed) (result.Fixed, error)
+
+func searchClients(measure measureClients) (*curve, error) {
+	c := &curve{measure: measure, goodput: map[int]result.Fixed{}}
+	if err := c.climb(); err != nil {
+		return nil, err
+	}
+	return c, c.fill()
+}
+
+func (c *curve) probe(clients int) error {
+	lighter := clients / 2
+	for lighter > 0 && c.goodput[lighter] == 0 {
+		lighter /= 2
+	}
+	g, err := c.measure(clients, c.goodput[lighter])
+	if c.goodput[clients] = g; g == 0 {
+		c.unusable++
+	} else if g > c.goodput[c.peak] {
+		c.peak = clients
+	}
+	return err
+}
+
+// climb quadruples the load while goodput grows almost in proportion, and then doubles it until the curve is flat.
+func (c *curve) climb() error {
+	for clients := firstClients; clients <= maxClients && !c.flat && c.unusable < maxUnusable; clients *= 2 {
+		before := c.goodput[c.peak]
+		if err := c.probe(clients); err != nil {
+			return err
+		}
+		g := c.goodput[clients]
+		c.flat = g > 0 && g*100 < before*(100+plateauPercent)
+		if g > 3*before {
+			clients *= 2
+		}
+	}
+	return nil
+}
+
+// fill measures the loads that climb skipped, from the knee downwards, until the peak has both neighbours and the curve
+// has curvePoints.
+func (c *curve) fill() error {
+	for clients := slices.Max(slices.Collect(maps.Keys(c.goodput))); clients >= 1 && c.peak > 0; clients /= 2 {
+		_, known := c.goodput[clients]
+		if !known && (2*clients >= c.peak || len(c.goodput)-c.unusable < curvePoints) {
+			if err := c.probe(clients); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
