@@ -246,7 +246,7 @@ figures: [{kind: tput-latency}]
 			}
 		case "bench":
 			args = append(args, "--list") // of what would run; package bench has a test that measures
-		case "choose", "tune":
+		case "capacity", "choose", "tune":
 			args = append(args, "--dry-run")
 		case "new":
 			args = append(args, filepath.Join(t.TempDir(), "mine"), "--edgebft", root)
