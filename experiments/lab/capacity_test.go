@@ -19,7 +19,8 @@ import (
 func TestCapacityIsJustBelowLinkLimit(t *testing.T) {
 	testenv.Campaign(t)
 	topology := filepath.Join(t.TempDir(), "thin.yaml")
-	require.NoError(t, os.WriteFile(topology, []byte(`{schema: 1, name: thin, links: {access: {up: 8Mbit/s, down: 1Gbit/s}},
+	require.NoError(t, os.WriteFile(topology, []byte(`{schema: 1, name: thin, doc: thin uplinks,
+  links: {access: {up: 8Mbit/s, down: 1Gbit/s, queue: 268435456}},
   places: [{name: site, link: access}], within: {rtt: {median: 1ms, p99: 2ms}}, replicas: [site], clients: [site]}`), 0o600))
 	w, out := capture()
 	w.JSON = true

@@ -111,7 +111,8 @@ func TestAdaptiveRunIsReproducible(t *testing.T) {
 	require.Equal(t, first.Cell, again.Cell)
 	require.Equal(t, first.Sim.TraceHash, again.Sim.TraceHash)
 
-	_, fixed := simulate(text, "window.precision=0%", "window.measure="+first.DurationS.String()+"s",
+	_, fixed := simulate(text, "window.precision=0%", "workload.options.start=steady",
+		"window.measure="+first.DurationS.String()+"s",
 		"window.warmup="+first.Steady.WarmupS.String()+"s", "window.cooldown="+first.Steady.CooldownS.String()+"s")
 	require.Equal(t, first.Sim.TraceHash, fixed.Sim.TraceHash)
 }
