@@ -19,7 +19,7 @@ const (
 	warmupLatencies, windowLatencies = 3, 10
 	// student is the 97.5th percentile of Student's t, in thousandths, for the six slices.
 	student = 2571
-	// trendPercent bounds the change of an open loop's latency, whose goodput is that of its arrivals even while a
+	// trendPercent bounds the change of an open loop's latency, because its goodput follows the arrivals even while a
 	// queue builds up or drains.
 	trendPercent = 25
 	million      = 1_000_000

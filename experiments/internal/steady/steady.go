@@ -60,7 +60,7 @@ func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scena
 	}
 }
 
-// firstWindow returns the minimum window. That of an open loop has enough arrivals for three standard deviations of a
+// firstWindow returns the minimum window. In an open loop it has enough arrivals for three standard deviations of a
 // Poisson count to be within the precision.
 func firstWindow(s *scenario.Scenario) scenario.Window {
 	w := s.Window
