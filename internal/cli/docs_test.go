@@ -208,6 +208,9 @@ figures: [{kind: tput-latency}]
 			if m := cell.FindStringSubmatch(a); m != nil {
 				args[i] = "results/" + m[1] + "/cells/" + cells[m[1]]
 			}
+			if strings.HasPrefix(a, "docs/results/suites/") {
+				args[i] = filepath.Join(root, a)
+			}
 			if i == 0 {
 				continue
 			}

@@ -71,6 +71,9 @@ func drawSample(tables []*table) sample {
 		measured := slices.DeleteFunc(slices.Concat(t.rows...), func(e *entry) bool { return len(e.cells) == 0 })
 		s.add(slices.MinFunc(measured, cheaper))
 		for _, e := range measured {
+			if len(e.column.Claims) > 0 {
+				continue // such an entry needs several runs, which is too costly for every protocol
+			}
 			key := t.page + " " + e.cells[0].Scenario.Protocol
 			byProtocol[key] = append(byProtocol[key], e)
 		}

@@ -102,6 +102,9 @@ var (
 
 func (e *entry) format(s *suite.Suite, groups []*stats.Group) (string, error) {
 	c := e.column
+	if len(c.Claims) > 0 {
+		return e.formatClaims(s, groups)
+	}
 	v, lowerBound, err := c.value(s, stats.Select(groups, e.where))
 	if err != nil {
 		return "", err
@@ -119,13 +122,17 @@ func (e *entry) format(s *suite.Suite, groups []*stats.Group) (string, error) {
 			mark = "~"
 		}
 	}
+	return mark + c.number(v), nil
+}
+
+func (c *column) number(v float64) string {
 	if c.Percent {
 		v *= 100
 	}
 	if c.Decimals != nil {
-		return mark + display.Decimals(v, *c.Decimals), nil
+		return display.Decimals(v, *c.Decimals)
 	}
-	return mark + display.Number(v), nil
+	return display.Number(v)
 }
 
 // value returns the column's metric for the groups of an entry.

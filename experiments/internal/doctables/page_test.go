@@ -60,6 +60,39 @@ func TestRewriteFillsTablesAndSampleFindsStaleValues(t *testing.T) {
 		`run make tables TABLES='-rerun stale page.md'`}, staleEntries(t, tables))
 }
 
+func TestRewriteSummarisesClaims(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writePage(t, `<!-- table
+suite: s.yaml
+where: {protocol: xpaxos}
+by: [protocol]
+columns:
+  - {title: lowest, claims: [size]}
+  - {title: range, claims: [size], range: true, percent: true, decimals: 0}
+  - {title: inverse, claims: [size], inverse: true}
+  - {by: f, claims: [size], range: true}
+-->
+`)
+	require.NoError(t, os.WriteFile("s.yaml", []byte(strings.Replace(testSuite, "clients: [1, 2]", "f: [1, 2, 3]", 1)+`
+claims:
+  - id: size
+    text: no protocol needs more replicas than PBFT
+    check: {ratio: replicas, of: {run: ""}, to: {protocol: pbft}, for_each: [f], except: [{f: 3}], max: 1}
+`), 0o644))
+	r := &recorder{dir: "results", log: io.Discard}
+	require.NoError(t, rewrite(t.Context(), r, "page.md"))
+	text, tables, err := readPage("page.md")
+	require.NoError(t, err)
+	require.Contains(t, text, "| XPaxos | 3, 5 | 1, 2 | 0.714 | 71 to 75 | 1.40 | 0.750 | 0.714 | - |")
+
+	lowest := tables[0].rows[0][3]
+	require.Len(t, lowest.cells, 4)
+	groups, err := r.groups(t.Context(), "s", lowest.cells[1:])
+	require.NoError(t, err)
+	_, err = lowest.format(tables[0].suite, groups)
+	require.ErrorIs(t, err, errUndecided, "one configuration has no result")
+}
+
 func TestRewriteRejectsWrongMarkers(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, x := range [][3]string{
@@ -67,6 +100,9 @@ func TestRewriteRejectsWrongMarkers(t *testing.T) {
 		{"goodput", "godput", "unknown metric"},
 		{"clients: 1", "clients: 3", "selects no cell"},
 		{"load: 1, ", "", "several configurations"},
+		{"title: note", "claims: [size]", `no claim "size"`},
+		{"load: peak", "claims: [size]", "cannot be combined"},
+		{"load: peak", "range: true", "need claims"},
 		{"-->", "", "lines of their own"},
 	} {
 		writePage(t, strings.Replace(testPage, x[0], x[1], 1))

@@ -19,7 +19,7 @@ import (
 
 // marker describes a table. The selections of a row and then of a column override the keys of Where.
 type marker struct {
-	Suite   string      `key:"suite" doc:"embedded suite"`
+	Suite   string      `key:"suite" doc:"embedded suite, or a suite file in docs/results/suites"`
 	Profile string      `key:"profile" doc:"profile of the suite"`
 	Where   suite.Match `key:"where" doc:"cells of the table"`
 	By      []string    `key:"by" doc:"axes or fields; each combination of their values is a row"`
@@ -36,7 +36,7 @@ type row struct {
 
 type column struct {
 	Title    string      `key:"title" doc:"header; with by, the text after each value"`
-	Metric   string      `key:"metric" doc:"see edgebft list metrics; if left out, the column keeps its handwritten text"`
+	Metric   string      `key:"metric" doc:"see edgebft list metrics; without it or claims, the text is handwritten"`
 	Where    suite.Match `key:"where"`
 	By       string      `key:"by" doc:"axis or field; each of its values is a column"`
 	Load     string      `key:"load" doc:"one of several loads: peak, a number of clients or a rate"`
@@ -44,6 +44,11 @@ type column struct {
 	Max      bool        `key:"max" doc:"the highest value of several configurations"`
 	Percent  bool        `key:"percent" doc:"multiply by 100"`
 	Decimals *int        `key:"decimals" doc:"three significant digits if left out"`
+
+	Claims  []string `key:"claims" doc:"instead of metric: the lowest ratio that these claims of the suite check"`
+	Range   bool     `key:"range" doc:"with claims: also the highest ratio"`
+	Inverse bool     `key:"inverse" doc:"with claims: print the reciprocal"`
+	checks  []suite.Check
 }
 
 // hasLoad reports whether the column uses a scenario's load.
@@ -164,9 +169,11 @@ func (t *table) unrepeatable(c *suite.Cell) bool {
 }
 
 // expandColumns replaces each column with the key by with one column per value.
-func (t *table) expandColumns() ([]column, error) {
-	var columns []column
+func (t *table) expandColumns() (columns []column, err error) {
 	for _, c := range t.Columns {
+		if c.checks, err = c.findChecks(t.suite); err != nil {
+			return nil, err
+		}
 		if _, err := stats.FindMetric(c.Metric); err != nil && c.Metric != "" && c.Metric != stats.PeakThroughput {
 			return nil, err
 		}
@@ -188,19 +195,20 @@ func (t *table) addRow(r row, sizes []string, columns []column) error {
 	var entries []*entry
 	var cells []*suite.Cell
 	for _, c := range columns {
-		if c.Metric == "" {
+		if c.Metric == "" && len(c.Claims) == 0 {
 			entries = append(entries, &entry{text: t.printedAt(r.Title, c.Title)})
 			continue
 		}
 		e := &entry{column: &c, where: merged(t.Where, r.Where, c.Where)}
-		e.cells = slices.DeleteFunc(t.selected(e.where), func(x *suite.Cell) bool {
-			return x.Auto == nil && !c.hasLoad(x.Scenario)
-		})
-		entries, cells = append(entries, e), append(cells, e.cells...)
+		subjects, bases := t.entryCells(e)
+		for _, x := range slices.Concat(subjects, bases) {
+			if !slices.Contains(e.cells, x) {
+				e.cells = append(e.cells, x)
+			}
+		}
+		entries, cells = append(entries, e), append(cells, subjects...)
 		if len(e.cells) == 0 {
 			e.text = "-"
-		} else if c.To != nil {
-			e.cells = append(e.cells, t.selected(merged(e.where, c.To))...)
 		}
 	}
 	if len(cells) == 0 {
@@ -218,6 +226,21 @@ func (t *table) addRow(r row, sizes []string, columns []column) error {
 	}
 	t.rows = append(t.rows, append(first, entries...))
 	return nil
+}
+
+// entryCells returns the cells that an entry describes, and the cells that it compares them with.
+func (t *table) entryCells(e *entry) (subjects, bases []*suite.Cell) {
+	c := e.column
+	if len(c.Claims) > 0 {
+		return t.claimCells(e)
+	}
+	subjects = slices.DeleteFunc(t.selected(e.where), func(x *suite.Cell) bool {
+		return x.Auto == nil && !c.hasLoad(x.Scenario)
+	})
+	if len(subjects) > 0 && c.To != nil {
+		bases = t.selected(merged(e.where, c.To))
+	}
+	return subjects, bases
 }
 
 // printedAt returns the text that the page has in a row and column, or "".

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// findChecks returns the checks of a column's claims.
+func (c *column) findChecks(s *suite.Suite) (checks []suite.Check, err error) {
+	if len(c.Claims) == 0 && (c.Range || c.Inverse) {
+		return nil, errors.New("range and inverse need claims")
+	}
+	if len(c.Claims) > 0 && (c.Metric != "" || c.Load != "" || c.To != nil || c.Max) {
+		return nil, errors.New("claims cannot be combined with metric, load, to or max")
+	}
+	for _, id := range c.Claims {
+		i := slices.IndexFunc(s.Claims, func(x suite.Claim) bool {
+			return x.ID == id && x.Check.Ratio != "" && len(x.Check.ForEach) > 0
+		})
+		if i < 0 {
+			return nil, fmt.Errorf("the suite %s has no claim %q with ratio and for_each", s.Name, id)
+		}
+		checks = append(checks, s.Claims[i].Check)
+	}
+	return checks, nil
+}
+
+// claimCells returns the numerators and the denominators of an entry's claims.
+func (t *table) claimCells(e *entry) (subjects, bases []*suite.Cell) {
+	for _, cell := range t.selected(e.where) {
+		for _, p := range cell.Positions() {
+			g := stats.Group{Run: p.Run, Axes: p.Axes, Scenario: cell.Scenario}
+			matches := func(m suite.Match) bool { return m.Matches(g.Run, g.Axes, g.Scenario) }
+			for _, check := range e.column.checks {
+				if !matches(e.where) || !matches(check.Of) || slices.ContainsFunc(check.Except, matches) {
+					continue
+				}
+				same := suite.Match{}
+				for _, key := range check.ForEach {
+					same[key] = g.Value(key)
+				}
+				subjects, bases = append(subjects, cell), append(bases, t.selected(merged(same, check.To))...)
+			}
+		}
+	}
+	return subjects, bases
+}
+
+// formatClaims returns the lowest ratio of an entry's claims, or the range of the ratios.
+func (e *entry) formatClaims(s *suite.Suite, groups []*stats.Group) (string, error) {
+	usable := map[string]bool{}
+	for _, g := range groups {
+		for _, r := range g.Records {
+			usable[r.Manifest.Cell] = true
+		}
+	}
+	// An unusable run may be the worst case.
+	if slices.ContainsFunc(e.cells, func(c *suite.Cell) bool { return !usable[c.ID] }) {
+		return "", errUndecided
+	}
+	c, lo, hi := e.column, math.Inf(1), math.Inf(-1)
+	for _, check := range c.checks {
+		for _, x := range stats.Cases(s, check, groups) {
+			if e.where.Matches(x.Group.Run, x.Group.Axes, x.Group.Scenario) {
+				lo, hi = min(lo, x.Value), max(hi, x.Value)
+			}
+		}
+	}
+	if math.IsNaN(lo) {
+		return "", errUndecided
+	}
+	if c.Inverse && lo == 0 {
+		return "∞", nil
+	}
+	if c.Inverse {
+		lo, hi = 1/lo, 1/hi
+	}
+	if c.Range && c.number(lo) != c.number(hi) {
+		return c.number(min(lo, hi)) + " to " + c.number(max(lo, hi)), nil
+	}
+	return c.number(lo), nil
+}
