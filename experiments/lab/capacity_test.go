@@ -4,8 +4,6 @@ package lab
 
 import (
 	"encoding/json"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -15,13 +13,9 @@ import (
 	"github.com/edgebft/edgebft/internal/testenv"
 )
 
-// The primary sends each 10 kB request to its one follower over 8 Mbit/s, which allows at most 100 requests per second.
 func TestCapacityIsJustBelowLinkLimit(t *testing.T) {
 	testenv.Campaign(t)
-	topology := filepath.Join(t.TempDir(), "thin.yaml")
-	require.NoError(t, os.WriteFile(topology, []byte(`{schema: 1, name: thin, doc: thin uplinks,
-  links: {access: {up: 8Mbit/s, down: 1Gbit/s, queue: 268435456}},
-  places: [{name: site, link: access}], within: {rtt: {median: 1ms, p99: 2ms}}, replicas: [site], clients: [site]}`), 0o600))
+	topology := thinUplinks(t)
 	w, out := capture()
 	w.JSON = true
 	require.NoError(t, Capacity(t.Context(), w, CapacityOptions{

@@ -14,10 +14,11 @@ const (
 	firstClients, maxClients = 8, 1 << 16
 	// curvePoints is the minimum number of usable loads on a curve.
 	curvePoints = 6
-	// maxUnusable is the number of unusable loads at which a search gives up.
-	maxUnusable = 2
-	// plateauPercent is the gain in goodput below which more clients only lengthen the queues.
-	plateauPercent = 8
+	// maxUnusable is the number of consecutive unusable loads at which a search gives up.
+	maxUnusable = 3
+	// plateauPercent is the gain in goodput below which more clients only lengthen the queues. Near the plateau each
+	// doubling gains about half as much as the last, so this also bounds the gain that the search leaves unmeasured.
+	plateauPercent = 5
 )
 
 // curve is the search for the knee of a closed loop. Its loads are powers of two, so that protocols and seeds have them
@@ -57,16 +58,25 @@ func (c *curve) probe(clients int) error {
 	return err
 }
 
-// climb quadruples the load while goodput grows almost in proportion, and then doubles it until the curve is flat.
+// climb quadruples the load while that more than doubles the goodput, and then doubles it until the curve is flat.
 func (c *curve) climb() error {
-	for clients := firstClients; clients <= maxClients && !c.flat && c.unusable < maxUnusable; clients *= 2 {
+	for clients, failures := firstClients, 0; clients <= maxClients && !c.flat && failures < maxUnusable; clients *= 2 {
 		before := c.goodput[c.peak]
 		if err := c.probe(clients); err != nil {
 			return err
 		}
 		g := c.goodput[clients]
+		if failures++; g > 0 {
+			failures = 0
+		}
+		if _, known := c.goodput[clients/2]; !known && 2*g < 3*before { // the step skipped the knee
+			if err := c.probe(clients / 2); err != nil {
+				return err
+			}
+			before = max(before, c.goodput[clients/2])
+		}
 		c.flat = g > 0 && g*100 < before*(100+plateauPercent)
-		if g > 3*before {
+		if g > 2*before {
 			clients *= 2
 		}
 	}

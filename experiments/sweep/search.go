@@ -60,8 +60,8 @@ func search(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) (res
 // or not steady, or all answers came after the window.
 func tooHigh(r *store.Record) bool {
 	state := r.State()
-	return state == result.Invalid || r.Result != nil && (r.Result.Steady.Undecided ||
-		state == result.NoProgress && r.Result.Committed == 0 && r.Result.Safety.Liveness == result.Pass)
+	return state == result.Invalid || r.Result != nil && r.Result.Safety.Liveness != result.Fail &&
+		(r.Result.Steady.Undecided || state == result.NoProgress && r.Result.Committed == 0 && r.Result.Safety.Liveness == result.Pass)
 }
 
 // second is one request per second.

@@ -22,6 +22,7 @@ const Precision strict.PPM = 50_000
 
 const (
 	firstRate, maxRate strict.Rate = 100e6, 10_000_000e6
+	maxClients                     = 1 << 16
 	// timeouts is the multiple of the latency limit for which a run waits for its last answers.
 	timeouts = 4
 	// failover is the minimum warm-up for each crashed replica. An adaptive window extends it while a backlog remains.
@@ -72,18 +73,37 @@ func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Du
 // First returns the resolved scenario of the first probe.
 func (x *Search) First() (*scenario.Scenario, error) { return x.at(x.rule.From) }
 
-func (x *Search) at(rate strict.Rate) (*scenario.Scenario, error) {
+func (x *Search) at(rate strict.Rate, overrides ...string) (*scenario.Scenario, error) {
 	set := []string{"workload.rate=" + rate.String()}
 	if hosts := x.base.ClientHosts; x.base.Clients == 0 && hosts > 0 {
 		// An arrival needs a free client on its own host, and the default pool ignores the number of hosts.
 		const perHost = 16
 		set = append(set, fmt.Sprint("clients=", max(perHost*hosts, int(min(rate.PerSecond(), 4096)))))
 	}
-	s, err := x.base.Clone(set...)
+	s, err := x.base.Clone(append(set, overrides...)...)
 	if err != nil {
 		return nil, err
 	}
 	return s, s.Resolve(x.catalog)
+}
+
+// probe runs one rate. Unless the scenario fixes the pool of clients, it grows while it is the only reason for failure.
+func (x *Search) probe(rate strict.Rate, run func(*scenario.Scenario) (*result.Result, error)) (*scenario.Scenario, *result.Result, error) {
+	s, err := x.at(rate)
+	for err == nil {
+		var r *result.Result
+		if r, err = run(s); err != nil {
+			break
+		}
+		ifValid := *r
+		ifValid.Validity.Valid = true
+		waited := !r.Validity.Valid && r.Validity.GeneratorLagP99MS > 0 && stats.Overload(&ifValid, x.rule) == ""
+		if !waited || x.base.Clients > 0 || s.Mode != scenario.Sim || 2*s.Clients > maxClients {
+			return s, r, nil
+		}
+		s, err = x.at(rate, fmt.Sprint("clients=", 2*s.Clients), fmt.Sprint("client_hosts=", s.ClientHosts))
+	}
+	return nil, nil, err
 }
 
 // Degraded returns the search with the first f replicas crashed, which include the leader.
@@ -124,11 +144,7 @@ type Found struct {
 func (x *Search) Run(run func(*scenario.Scenario) (*result.Result, error), onProbe func(*Probe)) (*Found, error) {
 	found := new(Found)
 	_, err := sweep.Search(x.rule, func(rate strict.Rate) (bool, error) {
-		s, err := x.at(rate)
-		if err != nil {
-			return false, err
-		}
-		r, err := run(s)
+		s, r, err := x.probe(rate, run)
 		if err != nil {
 			return false, err
 		}

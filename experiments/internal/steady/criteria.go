@@ -93,6 +93,18 @@ func drift(s *result.Slices) int64 {
 	return deviation(min(h[0], h[1]), max(h[0], h[1], 1))
 }
 
+// beginsInTransient reports whether the second half of the window is level and the first slice is far from that level.
+// Such a run needs a longer warm-up rather than a longer window.
+func beginsInTransient(s *result.Slices, precision int64) bool {
+	level := max(halves(s)[1]/int64(len(s)/2), 1)
+	for _, slice := range s[len(s)/2:] {
+		if deviation(int64(slice.Accepted), level) > precision/2 {
+			return false
+		}
+	}
+	return deviation(int64(s[0].Accepted), level) > 2*precision
+}
+
 // latencyTrend reports whether the mean latency rises from each third of the window to the next, or whether the first
 // third still has the backlog of a transient.
 func latencyTrend(s *result.Slices) bool {

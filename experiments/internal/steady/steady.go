@@ -20,13 +20,14 @@ import (
 const (
 	// maxGrowth bounds the factor by which noise or drift may lengthen a window, and maxAttempts the runs.
 	maxGrowth   = 16
-	maxAttempts = 6
+	maxAttempts = 8
 	resolution  = 100 * time.Millisecond
 )
 
 // Run measures a resolved scenario with an adaptive window. attempt runs a scenario with a fixed window.
 func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scenario) (*result.Outcome, error)) (*result.Outcome, error) {
-	w, growth, saturated := firstWindow(s), int64(1), false
+	w, growth := firstWindow(s), int64(1)
+	var saturated, shifted bool
 	for n := 1; ; n++ {
 		fixed, err := s.WithWindow(c, w)
 		if err != nil {
@@ -39,13 +40,19 @@ func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scena
 		stats.Judge(out, stats.DefaultGates)
 		r := out.Result
 		switch state, _ := r.Judge(); {
-		case state == result.Violated || r.Safety.Liveness == result.Fail:
+		case state == result.Violated:
+		case r.Safety.Liveness == result.Fail:
+			r.Steady.Steady, r.Steady.Undecided, r.Steady.Reason = false, true, "requests remained unanswered"
 		case r.Steady.Saturated && saturated: // the load is above the capacity, so there is no steady state
 		case r.Steady.Saturated: // a backlog also grows by chance, or while clients connect
 			w, saturated = lengthen(w, 2), true
 			continue
 		default:
 			reason, factor := assess(s, w, out)
+			if factor > 1 && !shifted && n < maxAttempts && beginsInTransient(&out.Load.Slices, int64(s.Window.Precision)) {
+				w.Warmup, shifted = w.Warmup+w.Measure/2, true // only once, because noise can look the same
+				continue
+			}
 			if reason != "" && n < maxAttempts && (factor == 1 || 2*growth <= maxGrowth) {
 				factor = min(factor, maxGrowth/growth)
 				w, growth = Cover(lengthen(w, factor), latency(out)), growth*factor

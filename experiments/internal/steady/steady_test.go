@@ -72,6 +72,19 @@ func TestRunFindsSteadyGoodput(t *testing.T) {
 	}
 }
 
+func TestTransientLengthensOnlyWarmup(t *testing.T) {
+	s, err := resolve(adaptive)
+	require.NoError(t, err)
+	r := measure(t, func(at float64) float64 {
+		if at < s.Window.Warmup.Std().Seconds()+0.5 {
+			return 0.05
+		}
+		return 0.01
+	})
+	require.InEpsilon(t, 100, r.GoodputTPS.Float(), 0.01)
+	require.EqualValues(t, s.Window.Measure, r.DurationS)
+}
+
 func TestEndlessDriftIsUndecided(t *testing.T) {
 	r := measure(t, func(at float64) float64 { return 0.005 * (1 + at) })
 	require.True(t, r.Steady.Undecided)
