@@ -90,13 +90,13 @@ func (e entry) describe(unit string) string {
 func ranking(list []entry, unit string) string {
 	var leaders, open []string
 	next := ""
-	for _, e := range list {
+	for i, e := range list {
 		if e.ties(list[0].measurement) {
 			leaders = append(leaders, e.describe(unit))
-			continue
+		} else {
+			next = cmp.Or(next, ", ahead of "+e.describe(unit))
 		}
-		next = cmp.Or(next, ", ahead of "+e.describe(unit))
-		if e.lowerBound {
+		if i > 0 && e.lowerBound {
 			open = append(open, e.score.Of)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/edgebft/edgebft/workloads"
 )
 
 // comparisons returns the sentences on the headline cards' leaders and scaling, and on the peaks of other cards.
@@ -15,26 +17,56 @@ func comparisons(headline, others []Card) []string {
 		"Latency: " + perCard(headline, Card.latencyLeaders),
 	}
 	out = append(out, qualifications(headline)...)
-	_, own := splitTitles(headline)
-	for i, c := range headline {
-		if list := c.ranked(func(s *Score) *measurement { return s.largest }); len(list) > 1 {
-			setting := own[i] + ", "
-			if len(headline) == 1 {
-				setting = ""
-			}
-			out = append(out, scaling(setting, list))
-			break
-		}
-	}
+	out = append(out, scalingSentences(headline)...)
 	for _, access := range []bool{false, true} { // networks precede gateways
 		for _, c := range others {
 			reached := slices.ContainsFunc(c.Scores, func(s Score) bool { return !s.LowerBound && !s.hasFaultRuns() })
-			if c.Compares() && reached && access == (c.conditions[accessKey] != "") {
+			_, load := atCommonLoad(c.peaks())
+			if c.Compares() && (reached || load != "") && access == (c.conditions[accessKey] != "") {
 				out = append(out, c.peakSentence(headline))
 			}
 		}
 	}
 	return out
+}
+
+// scalingSentences describes one card with several sizes, preferably one with searched peaks: its largest size,
+// preceded by the largest searched size if that is smaller.
+func scalingSentences(cards []Card) (out []string) {
+	_, own := splitTitles(cards)
+	for i, c := range cards {
+		largest := c.ranked(func(s *Score) *measurement { return s.largest })
+		found := c.ranked(func(s *Score) *measurement { return s.largestSearched })
+		if len(largest) < 2 || out != nil && len(found) < 2 {
+			continue
+		}
+		setting := own[i] + ", "
+		if len(cards) == 1 {
+			setting = ""
+		}
+		out = []string{scaling("Largest cluster", setting, largest)}
+		if len(found) > 1 {
+			if slices.ContainsFunc(found, func(e entry) bool { return e.at.Scenario.N < e.score.MostReplicas }) {
+				out = slices.Insert(out, 0, scaling("Peak with more replicas", setting, found))
+			}
+			break
+		}
+	}
+	return out
+}
+
+// atCommonLoad turns lower bounds of peaks into exact values at a load, if they all come from the same closed loop.
+// Otherwise it returns the list unchanged and no load.
+func atCommonLoad(list []entry) (exact []entry, load string) {
+	for _, e := range list {
+		if !e.lowerBound || e.at.Scenario.Workload.Kind != workloads.Closed || e.at.load() != list[0].at.load() {
+			return list, ""
+		}
+		m := *e.measurement
+		m.lowerBound = false
+		exact, load = append(exact, entry{e.score, &m}), e.at.loadText()
+	}
+	return exact, load
 }
 
 func (c Card) peaks() []entry { return c.ranked(func(s *Score) *measurement { return s.peak }) }
@@ -112,21 +144,28 @@ func sizedPeaks(list []entry) (size, values string) {
 }
 
 // scaling gives each row's peak at its largest size. It ranks the rows only if they have n or f in common.
-func scaling(setting string, list []entry) string {
+func scaling(subject, setting string, list []entry) string {
+	list, load := atCommonLoad(list)
 	size, values := sizedPeaks(list)
 	first := list[0].at.Scenario
-	if !slices.ContainsFunc(list, func(e entry) bool { return e.at.Scenario.N != first.N && e.at.Scenario.F != first.F }) {
+	if load != "" {
+		subject += " with " + load
+	} else if !slices.ContainsFunc(list, func(e entry) bool { return e.at.Scenario.N != first.N && e.at.Scenario.F != first.F }) {
 		values += "; " + leaders(list)
 	}
-	return fmt.Sprintf("Largest cluster (%s%s): %s.", setting, size, values)
+	return fmt.Sprintf("%s (%s%s): %s.", subject, setting, size, values)
 }
 
 // peakSentence gives the peaks of a card, under the conditions that distinguish it from the headline.
 func (c Card) peakSentence(headline []Card) string {
 	_, own := splitTitles(append([]Card{c}, headline...))
-	size, values := sizedPeaks(c.peaks())
+	list, load := atCommonLoad(c.peaks())
+	size, values := sizedPeaks(list)
 	if usual, _ := sizedPeaks(headline[0].peaks()); usual != size {
 		own[0] += ", " + size
+	}
+	if load != "" {
+		return fmt.Sprintf("%s, with %s: %s.", capitalise(own[0]), load, values)
 	}
 	return fmt.Sprintf("%s: %s; %s.", capitalise(own[0]), values, leaders(c.peaks()))
 }

@@ -19,7 +19,7 @@ matrix: {protocol: [beta, alpha], f: [1, 2], clients: [8, 16]}
 runs:
   - {name: gateway, set: {gateways: {count: 1}}, matrix: {protocol: [beta, alpha], clients: [8, 16]}}
   - {name: networks, set: {topology: metro}, matrix: {protocol: [beta, alpha], clients: [8, 16]}}
-  - {name: healthy, set: {protocol: alpha, workload: {kind: open, rate: 100/s}}}
+  - {name: healthy, set: {protocol: alpha, explain: latency, workload: {kind: open, rate: 100/s}}}
   - {name: crash, set: {protocol: alpha, workload: {kind: open, rate: 100/s}, faults: [{kind: crash, nodes: [0], at: 2s}]}}
   - {name: slow-leader, set: {protocol: alpha, workload: {kind: open, rate: 100/s}, adversaries: [{nodes: [0], attack: silent}]}}
 `
@@ -57,6 +57,16 @@ func TestOverviewRanksOnlyOutsideTheNoise(t *testing.T) {
 		"Slow leader (Microbenchmark, 100/s), goodput / outcomes / mean latency against a healthy run: " +
 			"alpha 100 % / 20 % / 12.0×.",
 	}, sentences)
+}
+
+func TestOverviewNamesCommonLoadBelowPeaks(t *testing.T) {
+	s, err := suite.Parse("s.yaml", []byte(compared), "")
+	require.NoError(t, err)
+	_, sentences := Overview(nil, s, invented(t, compared, func(_ *suite.Cell, r *result.Result) {
+		r.GoodputTPS = result.Fixed(r.Clients*r.N) * 1e6
+	}))
+	require.Contains(t, sentences, "Largest cluster with 16 clients (n = 7, f = 2): alpha 112, beta 80.0 (n = 5, f = 2).")
+	require.Contains(t, sentences, "Metro, with 16 clients: alpha 64.0, beta 48.0 (n = 3, f = 1).")
 }
 
 func TestSecurityComesFromFaultRunsOnTheSameNetwork(t *testing.T) {

@@ -92,14 +92,14 @@ func StillRising(groups []*Group, rate Metric) bool {
 	if rate.Name == "outcome" && heaviest.noOutcome() { // the run was too short to tell
 		return true
 	}
+	if searched(heaviest.Axes) {
+		return endedEarly(groups, rate)
+	}
 	lighter := math.Inf(-1)
 	for _, g := range groups {
 		if g.load() < heaviest.load() {
 			lighter = max(lighter, Summarise(g.Values(rate)).Median)
 		}
-	}
-	if searched(heaviest.Axes) { // the search ends on the plateau, unless a load could not be measured
-		return Summarise(heaviest.Values(rate)).Median > (1+2*noise)*lighter
 	}
 	exhausted := !heaviest.anyRun(func(r *store.Record) bool {
 		v := &r.Result.Validity
@@ -109,6 +109,20 @@ func StillRising(groups []*Group, rate Metric) bool {
 	queueing := lowest != nil && heaviest.Scenario.Workload.Kind == workloads.Closed && heaviest.Scenario.Workload.Think == 0 &&
 		medianOf("latency_p50", heaviest) >= queueingFactor*lowest.median
 	return !exhausted && !queueing && Summarise(heaviest.Values(rate)).Median > (1+noise)*lighter
+}
+
+// endedEarly reports whether the search of some seed ended before the plateau, because no heavier load could be measured.
+func endedEarly(groups []*Group, rate Metric) bool {
+	best, rising := map[int64]float64{}, map[int64]bool{}
+	for _, g := range slices.SortedStableFunc(slices.Values(groups), byLoad) {
+		for _, r := range g.Records {
+			if v, ok := rate.Of(r.Result); ok && searched(g.Axes) {
+				seed := r.Manifest.Seed
+				best[seed], rising[seed] = max(best[seed], v), v >= (1+noise)*best[seed]
+			}
+		}
+	}
+	return slices.Contains(slices.Collect(maps.Values(rising)), true)
 }
 
 // lowestLatency returns the lowest median latency that is not the timeout, or nil if there is none.

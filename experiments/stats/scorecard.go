@@ -48,6 +48,8 @@ type Score struct {
 
 	// largest is nil if only one size was run, latency if every median is the timeout.
 	peak, largest, latency *measurement
+	// largestSearched is the peak at the largest size that clients: [auto] searched, if that is not the smallest.
+	largestSearched *measurement
 	// equalLoad names the load of Scalability if that does not compare peaks.
 	equalLoad          string
 	faultModel, safety string
@@ -208,6 +210,9 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 		if most := slices.MaxFunc(faultFree[i], bySize); most.Scenario.N > s.Replicas {
 			s.scale(smallest[i], sameSize(faultFree[i], most))
 		}
+		if found := filter(faultFree[i], func(g *Group) bool { return searched(g.Axes) && g.Scenario.N > s.Replicas }); len(found) > 0 {
+			s.largestSearched = peakOf(sameSize(found, slices.MaxFunc(found, bySize)))
+		}
 		s.measureFaults(row)
 		card.Scores = append(card.Scores, s)
 	}
@@ -257,7 +262,7 @@ func safety(groups []*Group) string {
 // textOf is a scenario as text, whatever its seed.
 func textOf(s *scenario.Scenario) string {
 	c := *s
-	c.Seed, c.Name = 0, ""
+	c.Seed, c.Name, c.Explain = 0, "", ""
 	b, err := c.MarshalJSON()
 	if err != nil {
 		panic("stats: " + err.Error()) // it was read from JSON
