@@ -36,17 +36,17 @@ func TestCandidates(t *testing.T) {
 		set  []string
 		want []string
 	}{
-		{nil, []string{"aliph", "azyzzyva", "pbft", "rbft"}},
-		{[]string{"faults=cross-fault"}, []string{"aliph", "azyzzyva", "pbft", "rbft", "xpaxos"}},
+		{nil, []string{"aliph", "azyzzyva", "chain", "pbft", "quorum", "rbft"}},
+		{[]string{"faults=cross-fault"}, []string{"aliph", "azyzzyva", "chain", "pbft", "quorum", "rbft", "xpaxos"}},
 		{[]string{"faults=crash", "nodes=3"}, []string{"etcd-raft", "xpaxos"}},
 		{[]string{"faults=cross-fault", "nodes=3"}, []string{"xpaxos"}},
 		{[]string{"nodes=3"}, nil},
 		{[]string{"nodes=3", "rivals=true"}, nil},
-		{[]string{"rivals=true"}, []string{"aardvark", "aliph", "azyzzyva", "bullshark", "hotstuff", "jolteon", "kauri", "pbft", "prime", "r-aliph", "rbft", "simplex", "spinning", "tendermint"}},
+		{[]string{"rivals=true"}, []string{"aardvark", "aliph", "azyzzyva", "bullshark", "chain", "hotstuff", "jolteon", "kauri", "pbft", "prime", "quorum", "r-aliph", "rbft", "simplex", "spinning", "tendermint"}},
 		{[]string{"survive=2"}, nil},
-		{[]string{"survive=2", "nodes=7"}, []string{"aliph", "azyzzyva", "pbft", "rbft"}},
+		{[]string{"survive=2", "nodes=7"}, []string{"aliph", "azyzzyva", "chain", "pbft", "quorum", "rbft"}},
 		// Where links lose packets, clients that ask all replicas are a candidate of their own.
-		{[]string{"topology=wifi-busy"}, []string{"aliph", "azyzzyva", "pbft", "pbft ask_all", "rbft"}},
+		{[]string{"topology=wifi-busy"}, []string{"aliph", "azyzzyva", "chain", "pbft", "pbft ask_all", "quorum", "rbft"}},
 	} {
 		in, out, err := Candidates(load(t, "", c.set...), catalog.Protocols())
 		require.NoError(t, err)

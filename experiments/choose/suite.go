@@ -11,6 +11,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/experiments/internal/capacity"
 	"github.com/edgebft/edgebft/internal/strict"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -53,7 +54,7 @@ func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Can
 		}
 		switch replicas := e.Replicas(n.Survive); {
 		case !e.Complete || e.Hosts&protocols.OnSimulator == 0 || e.Hosts&protocols.OnTCP == 0 || catalog.IsRival(name) && !n.Rivals:
-		case catalog.IsSingleInstance(e): // the candidates aliph and azyzzyva contain these instances
+		case name == "zlight": // the candidate azyzzyva contains this instance
 		case e.FaultModel < n.model() && e.FaultModel == protocols.CrossFault:
 			out = append(out, Unfit{name, "tolerates Byzantine faults only while a majority is correct and synchronous"})
 		case e.FaultModel < n.model():
@@ -146,6 +147,7 @@ func Suite(n *Need, candidates []Candidate) ([]byte, error) {
 	}
 	window := m{"warmup": strict.Duration(warmup).String(), "measure": strict.Duration(n.measured(maxWindow)).String(), "cooldown": "1s"}
 	peakWindow := m{"warmup": "2s", "measure": strict.Duration(n.measured(maxPeakWindow)).String(), "cooldown": "1s"}
+	peakWindow["precision"] = capacity.Precision.String()
 	base := m{
 		"protocol": candidates[0].Entry.Name, "f": n.Survive, "topology": n.Topology, "transport": "tcp", "window": window,
 		"workload": m{"app": n.Workload, "kind": "open", "rate": n.Rate.String(), "timeout": "30s"},
@@ -166,7 +168,7 @@ func Suite(n *Need, candidates []Candidate) ([]byte, error) {
 			{"name": "peak", "set": m{"window": peakWindow, "workload.timeout": strict.Duration(patience * latency).String(), "checks.liveness": false}, "matrix": m{"variant": variants(top, patience*latency), "workload.rate": []string{"auto"}}},
 			{"name": "crash", "set": m{"faults": []m{{"kind": "crash", "nodes": crashed, "at": strict.Duration(crashAt).String()}}, "window": m{"warmup": strict.Duration(warmup).String(), "measure": strict.Duration(crashAt - warmup + afterCrash).String(), "cooldown": "1s"}}, "matrix": m{"variant": variants(n.Rate, 30*time.Second)}},
 		},
-		"auto": m{"cap": n.Latency.String(), "metric": "latency_p99", "from": n.Rate.String(), "to": top.String(), "precision": "20%"},
+		"auto": m{"cap": n.Latency.String(), "metric": "latency_p99", "from": n.Rate.String(), "to": top.String(), "precision": capacity.Precision.String()},
 		"figures": []m{
 			{"kind": "tput-latency", "by": "variant", "where": m{"run": "peak"}, "y": "latency_p50", "band": "latency_p99", "title": "On the way to the highest load that keeps the latency"},
 			{"kind": "latency-cdf", "by": "variant", "where": m{"run": ""}, "title": "Latency under the expected load"},
