@@ -110,19 +110,18 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 		w.noteOwnApplication()
 	}
 	defer heap.Floor()()
-	r, err := o.run(ctx, w, c, s)
+	out, err := o.run(ctx, w, c, s)
 	if err != nil {
 		return err
 	}
-	if err := printResult(w, r); err != nil {
+	if err := printResult(w, out.Result); err != nil {
 		return err
 	}
-	return verdict(s, r)
+	return verdict(s, out.Result)
 }
 
 // run runs a resolved scenario in its mode.
-func (o *SimOptions) run(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario) (r *result.Result, err error) {
-	var out *result.Outcome
+func (o *SimOptions) run(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario) (out *result.Outcome, err error) {
 	if s.Mode != scenario.Sim || o.Machines.named() {
 		out, err = real(ctx, w, c, s, &o.Machines)
 	} else {
@@ -132,7 +131,7 @@ func (o *SimOptions) run(ctx context.Context, w IO, c *scenario.Catalog, s *scen
 		return nil, err
 	}
 	stats.Judge(out, stats.DefaultGates)
-	return out.Result, nil
+	return out, nil
 }
 
 // real runs a scenario on real processes, which end also when this program is interrupted.
