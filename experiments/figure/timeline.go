@@ -4,6 +4,7 @@ package figure
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -50,8 +51,15 @@ func (b *builder) timeline() ([]Panel, error) {
 	if banded {
 		b.notes = append(b.notes, "Bands span the runs, lines are medians.")
 	}
-	b.notes = append(b.notes, "Messages are those that replicas sent; waiting is how many items wait for the lanes of the busiest replica, on average over a second.")
+	if b.shows("messages") || b.shows("waiting") {
+		b.notes = append(b.notes, "Messages are those that replicas sent; waiting is how many items wait for the lanes of the busiest replica, on average over a second.")
+	}
 	return panels, nil
+}
+
+// shows reports whether a panel of the timeline is drawn.
+func (b *builder) shows(panel string) bool {
+	return len(b.f.Panels) == 0 || slices.Contains(b.f.Panels, panel)
 }
 
 // keepSameFaults reduces each facet to the configurations that have the faults of its first one.
@@ -131,7 +139,7 @@ func (b *builder) bySecond(name string, g *stats.Group) ([]seconds, error) {
 	}
 	for second := range lost {
 		delete(p99, second) // without its worst runs, the median and the band of a second would be too low
-		if len(b.f.Panels) == 0 || slices.Contains(b.f.Panels, "latency") {
+		if b.shows("latency") {
 			b.omit(timedOut, &Series{Name: name})
 		}
 	}
@@ -157,7 +165,7 @@ func (v seconds) line(name string, steps bool, runs int) Series {
 func (b *builder) events(panels []Panel, r *result.Result) {
 	const bins = "Bins of one second; back means nine tenths of the throughput before the fault."
 	if r == nil {
-		b.notes = append(b.notes, bins)
+		b.notes = append(b.notes, "Bins of one second.")
 		return
 	}
 	for _, f := range r.Faults {
@@ -178,9 +186,9 @@ func (b *builder) events(panels []Panel, r *result.Result) {
 			panels[0].Marks = append(panels[0].Marks, Mark{X: o.ToS.Float(), Label: fmt.Sprintf("%.2g s out", o.ToS.Float()-o.FromS.Float())})
 		}
 		b.notes = append(b.notes, "Bins of one second; out means that requests waited and none was answered.")
-	case len(r.Faults) > 1:
+	case len(r.Faults) != 1:
 		b.notes = append(b.notes, "Bins of one second.")
-	case len(r.Faults) == 1 && len(lines) > 1:
+	case len(lines) > 1:
 		// Marks of several lines would hide each other.
 		from := r.Faults[0].FromS.Float()
 		var took []string
@@ -194,10 +202,9 @@ func (b *builder) events(panels []Panel, r *result.Result) {
 		}
 		b.notes = append(b.notes, bins)
 	default:
-		for _, f := range r.Faults {
-			if at, ok := recovery(lines[0].Points, f.FromS.Float()); ok {
-				panels[0].Marks = append(panels[0].Marks, Mark{X: at, Label: fmt.Sprintf("back after %.3g s", at-f.FromS.Float())})
-			}
+		from := r.Faults[0].FromS.Float()
+		if at, ok := recovery(lines[0].Points, from); ok {
+			panels[0].Marks = append(panels[0].Marks, Mark{X: at, Label: fmt.Sprintf("back after %.3g s", at-from)})
 		}
 		b.notes = append(b.notes, bins)
 	}
@@ -227,15 +234,18 @@ func recovery(pts []Point, from float64) (float64, bool) {
 	if len(before) == 0 {
 		return 0, false
 	}
-	target := recovered * stats.Summarise(before).Median
+	usual := stats.Summarise(before).Median
+	target := recovered * usual
+	// A dip within three standard deviations of a Poisson count is noise, unless it halves the throughput.
+	dip := min(target, max(usual-3*math.Sqrt(usual), usual/2))
 	fell := false
 	for _, p := range pts {
 		if p.X < from {
 			continue
 		}
-		if p.Y < target {
+		if p.Y < dip {
 			fell = true
-		} else if fell {
+		} else if fell && p.Y >= target {
 			return p.X + 0.5, true
 		}
 	}

@@ -164,10 +164,20 @@ func (c *column) value(s *suite.Suite, groups []*stats.Group) (v float64, lowerB
 	case len(groups) > 1:
 		return 0, false, errAmbiguous
 	}
-	best := slices.MaxFunc(groups, func(a, b *stats.Group) int {
-		return cmp.Compare(median("goodput", a), median("goodput", b))
-	})
-	return median(c.Metric, best), false, nil
+	return median(c.Metric, peakRuns(groups)), false, nil
+}
+
+// peakRuns returns the run with the highest goodput of each seed. The searches of two seeds may end at different loads.
+func peakRuns(groups []*stats.Group) *stats.Group {
+	best := map[int64]*store.Record{}
+	for _, g := range groups {
+		for _, r := range g.Records {
+			if old := best[r.Manifest.Seed]; old == nil || r.Result.GoodputTPS > old.Result.GoodputTPS {
+				best[r.Manifest.Seed] = r
+			}
+		}
+	}
+	return &stats.Group{Scenario: groups[0].Scenario, Records: slices.Collect(maps.Values(best))}
 }
 
 func median(metric string, g *stats.Group) float64 {
