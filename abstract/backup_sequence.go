@@ -75,10 +75,31 @@ func (x *Replica) notePanic(k protocols.RequestKey, instance uint64) (p openPani
 func (x *Replica) queues(instance uint64, p *openPanic) bool {
 	kind, now, crowd := x.kindOf(instance), x.env.Now(), x.crowdDelay()
 	patience := kind.patience(x.cfg, x.opt.delta)
-	if !kind.Queues || p.timestamp == 0 || now.Sub(p.since) >= 2*patience+crowd {
+	if !kind.Queues || p.timestamp == 0 {
+		return false
+	}
+	waited := now.Sub(p.since)
+	if instance == x.number && x.monitored() && waited < 4*patience+crowd && x.drainsBacklog(waited, patience) {
+		return true
+	}
+	if waited >= 2*patience+crowd {
 		return false
 	}
 	return instance > x.number || now.Sub(x.agreedAt) < patience/2 || now.Sub(x.begunAt) < crowd
+}
+
+// monitored reports whether the replicas themselves abort the current instance if it is slow or unfair, so that they
+// can defer PANICs for longer. An Instance reports this with an optional method.
+func (x *Replica) monitored() bool {
+	instance, ok := x.slot().(interface{ Monitored() bool })
+	return ok && instance.Monitored()
+}
+
+// drainsBacklog reports whether the current instance executes requests, has not passed over a request that has waited
+// so long, and has a recent stable checkpoint. It allows for CHECKPOINTs that queue behind a burst of requests.
+func (x *Replica) drainsBacklog(waited, patience time.Duration) bool {
+	now := x.env.Now()
+	return x.progress.Within(now, patience/2) && !x.progress.Overtaken(now, waited) && now.Sub(x.agreedAt) < 2*patience
 }
 
 // crowdDelay is how long the messages that clients sent to earlier instances may still occupy a replica or its link.

@@ -87,8 +87,11 @@ func (r *scriptedReplica) execute(n int) *scriptedReplica {
 }
 
 // stabilize executes two requests, and has all peers confirm the checkpoint.
-func (r *scriptedReplica) stabilize() *scriptedReplica {
-	mark := only[*abstract.Checkpoint](r.t, r.execute(2).host).Mark
+func (r *scriptedReplica) stabilize() *scriptedReplica { return r.execute(2).confirmCheckpoint() }
+
+// confirmCheckpoint has all peers confirm the checkpoint that the replica has just sent.
+func (r *scriptedReplica) confirmCheckpoint() *scriptedReplica {
+	mark := only[*abstract.Checkpoint](r.t, r.host).Mark
 	for _, peer := range (nodes{0, 2, 3}) {
 		r.deliver(peer, &abstract.Checkpoint{Instance: r.Number(), Mark: mark})
 	}

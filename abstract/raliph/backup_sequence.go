@@ -77,6 +77,9 @@ func (f *fast) Begin(recovered bool) {
 	}
 }
 
+// Monitored makes a replica defer a client's PANICs for longer while Chain drains a backlog; see decision 11.
+func (*fast) Monitored() bool { return true }
+
 // NeedsRetransmission passes on the optional method of Chain.
 func (f *fast) NeedsRetransmission(k protocols.RequestKey) bool {
 	inner, ok := f.Instance.(interface {
