@@ -114,12 +114,12 @@ func (o *CapacityOptions) search(ctx context.Context, w IO, c *scenario.Catalog,
 	if mode != scenario.Sim {
 		group.SetLimit(1)
 	}
-	probe := func(s *scenario.Scenario) (*result.Outcome, error) {
-		out, err := o.Sim.run(ctx, w, c, s)
-		if err == nil && out.Result.ExitCode() == exit.Safety {
-			err = verdict(s, out.Result)
+	probe := func(s *scenario.Scenario) (*result.Result, error) {
+		r, err := o.Sim.run(ctx, w, c, s)
+		if err == nil && r.ExitCode() == exit.Safety {
+			err = verdict(s, r)
 		}
-		return out, err
+		return r, err
 	}
 	var progress sync.Mutex
 	for _, x := range cases {

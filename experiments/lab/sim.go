@@ -110,18 +110,19 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 		w.noteOwnApplication()
 	}
 	defer heap.Floor()()
-	out, err := o.run(ctx, w, c, s)
+	r, err := o.run(ctx, w, c, s)
 	if err != nil {
 		return err
 	}
-	if err := printResult(w, out.Result); err != nil {
+	if err := printResult(w, r); err != nil {
 		return err
 	}
-	return verdict(s, out.Result)
+	return verdict(s, r)
 }
 
 // run runs a resolved scenario in its mode.
-func (o *SimOptions) run(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario) (out *result.Outcome, err error) {
+func (o *SimOptions) run(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario) (r *result.Result, err error) {
+	var out *result.Outcome
 	if s.Mode != scenario.Sim || o.Machines.named() {
 		out, err = real(ctx, w, c, s, &o.Machines)
 	} else {
@@ -131,7 +132,7 @@ func (o *SimOptions) run(ctx context.Context, w IO, c *scenario.Catalog, s *scen
 		return nil, err
 	}
 	stats.Judge(out, stats.DefaultGates)
-	return out, nil
+	return out.Result, nil
 }
 
 // real runs a scenario on real processes, which end also when this program is interrupted.

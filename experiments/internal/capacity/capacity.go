@@ -5,12 +5,10 @@
 package capacity
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/experiments/internal/steady"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -89,46 +87,12 @@ func (x *Search) at(rate strict.Rate, overrides ...string) (*scenario.Scenario, 
 	return s, s.Resolve(x.catalog)
 }
 
-// Runner runs a scenario with a fixed window.
-type Runner func(*scenario.Scenario) (*result.Outcome, error)
-
-var errTooSlow = errors.New("the latency stays above the limit")
-
-// measure runs a scenario until it is steady, or until two consecutive attempts exceed the limit. A latency that falls
-// by a fifth or more between them may be the end of a transient, and gets another attempt.
-func (x *Search) measure(s *scenario.Scenario, run Runner) (*result.Result, error) {
-	metric, err := stats.FindMetric(x.rule.Metric)
-	if err != nil {
-		return nil, err
-	}
-	var last *result.Result
-	limit, latency := float64(x.rule.Cap)/1e6, 0.0
-	attempt := func(fixed *scenario.Scenario) (*result.Outcome, error) {
-		out, err := run(fixed)
-		if err != nil {
-			return nil, err
-		}
-		previous := latency
-		last = out.Result
-		if latency, _ = metric.Of(last); min(previous, latency) > limit && 5*latency > 4*previous {
-			return nil, errTooSlow
-		}
-		return out, nil
-	}
-	if s.Window.Precision == 0 {
-		_, err = attempt(s)
-	} else if _, err = steady.Run(x.catalog, s, attempt); errors.Is(err, errTooSlow) {
-		err = nil
-	}
-	return last, err
-}
-
 // probe runs one rate. Unless the scenario fixes the pool of clients, it grows while it is the only reason for failure.
-func (x *Search) probe(rate strict.Rate, run Runner) (*scenario.Scenario, *result.Result, error) {
+func (x *Search) probe(rate strict.Rate, run func(*scenario.Scenario) (*result.Result, error)) (*scenario.Scenario, *result.Result, error) {
 	s, err := x.at(rate)
 	for err == nil {
 		var r *result.Result
-		if r, err = x.measure(s, run); err != nil {
+		if r, err = run(s); err != nil {
 			break
 		}
 		ifValid := *r
@@ -177,7 +141,7 @@ type Found struct {
 }
 
 // Run searches with the given runner, and calls onProbe after each run.
-func (x *Search) Run(run Runner, onProbe func(*Probe)) (*Found, error) {
+func (x *Search) Run(run func(*scenario.Scenario) (*result.Result, error), onProbe func(*Probe)) (*Found, error) {
 	found := new(Found)
 	_, err := sweep.Search(x.rule, func(rate strict.Rate) (bool, error) {
 		s, r, err := x.probe(rate, run)

@@ -17,36 +17,19 @@ import (
 // The system serves up to 1,000 requests per second in 3 s each, so a rate needs three clients per request per second.
 func TestPoolLimitsCapacityOnlyIfScenarioFixesIt(t *testing.T) {
 	for text, want := range map[string]float64{"{protocol: pbft}": 1000, "{protocol: pbft, clients: 900}": 300} {
-		s, err := scenario.Parse("test", []byte(text), "window.precision=0%")
+		s, err := scenario.Parse("test", []byte(text))
 		require.NoError(t, err)
 		search, err := capacity.New(run.Catalog(), s, "latency_p99", 5*time.Second)
 		require.NoError(t, err)
-		found, err := search.Run(func(s *scenario.Scenario) (*result.Outcome, error) {
+		found, err := search.Run(func(s *scenario.Scenario) (*result.Result, error) {
 			r, rate := result.New(s), int(s.Workload.Rate.PerSecond())
 			r.LatencyMS, r.Steady.Saturated = result.Latency{P99: 3e9, Count: 1}, rate > 1000
 			if r.Validity.Valid = s.Clients >= 3*rate; !r.Validity.Valid {
 				r.Validity.GeneratorLagP99MS = 1e8
 			}
-			return &result.Outcome{Result: r}, nil
+			return r, nil
 		}, func(*capacity.Probe) {})
 		require.NoError(t, err)
 		require.InEpsilon(t, want, found.CapacityTPS, 0.05, text)
 	}
-}
-
-func TestProbeAboveLimitEndsAfterTwoAttempts(t *testing.T) {
-	s, err := scenario.Parse("test", []byte("{protocol: pbft}"))
-	require.NoError(t, err)
-	search, err := capacity.New(run.Catalog(), s, "latency_p99", time.Second)
-	require.NoError(t, err)
-	attempts := 0
-	found, err := search.Run(func(s *scenario.Scenario) (*result.Outcome, error) {
-		attempts++
-		r := result.New(s)
-		r.LatencyMS = result.Latency{P99: 2e9, Count: 1}
-		return &result.Outcome{Result: r, Load: new(result.Load)}, nil // never steady
-	}, func(*capacity.Probe) {})
-	require.NoError(t, err)
-	require.Zero(t, found.CapacityTPS)
-	require.Equal(t, 2*len(found.Probes), attempts)
 }
