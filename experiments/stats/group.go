@@ -30,7 +30,7 @@ type Group struct {
 // Groups puts repetitions together, in the order of store.Order. Records
 // without a result are left out; so are invalid ones and those with an undecided window, which no figure may use.
 func Groups(records []*store.Record) ([]*Group, error) {
-	sorted := append([]*store.Record(nil), records...)
+	sorted := withoutRepeatedProbes(records)
 	store.Order(sorted)
 	var out []*Group
 	byKey := map[string]*Group{}
@@ -88,6 +88,21 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		g.Records = append(g.Records, r)
 	}
 	return out, nil
+}
+
+// withoutRepeatedProbes returns a copy of the records without the probes that a search repeated with a longer window.
+func withoutRepeatedProbes(records []*store.Record) []*store.Record {
+	key := func(m *store.Manifest) string { return fmt.Sprint(m.Run, m.Axes, m.Seed, m.ModelVersion) }
+	probe := func(r *store.Record) bool { return r.Result != nil && searched(r.Manifest.Axes) }
+	longest := map[string]result.Seconds{}
+	for _, r := range records {
+		if probe(r) {
+			longest[key(r.Manifest)] = max(longest[key(r.Manifest)], r.Result.DurationS)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(records), func(r *store.Record) bool {
+		return probe(r) && r.Result.DurationS < longest[key(r.Manifest)]
+	})
 }
 
 // searched reports whether the coordinates are those of a probe of clients: [auto].

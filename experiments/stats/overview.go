@@ -54,7 +54,7 @@ func Omitted(records []*store.Record, groups []*Group) string {
 			used[r.Manifest.Cell] = true
 		}
 	}
-	for _, r := range records {
+	for _, r := range withoutRepeatedProbes(records) {
 		if !used[r.Manifest.Cell] {
 			counts[r.State()]++
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
@@ -24,4 +25,19 @@ func TestSearchedPeakIsLowerBoundIfOneSeedMissedPlateau(t *testing.T) {
 		}
 		require.Equal(t, truncated, peakOf(groups).lowerBound)
 	}
+}
+
+func TestLongerProbeReplacesShorterOne(t *testing.T) {
+	const text = "{suite: s, base: {protocol: alpha, window: {precision: 5%}}, matrix: {window.measure: [3s, 12s]}}"
+	var records []*store.Record
+	for _, g := range invented(t, text, func(c *suite.Cell, r *result.Result) { r.DurationS = result.Seconds(c.Scenario.Window.Measure) }) {
+		g.Records[0].Manifest.Axes = []scenario.Axis{{Path: "clients", Value: "auto:16"}}
+		records = append(records, g.Records[0])
+	}
+	groups, err := Groups(records)
+	require.NoError(t, err)
+	require.Len(t, groups, 1)
+	require.Len(t, groups[0].Records, 1)
+	require.EqualValues(t, 12*result.Second, groups[0].Records[0].Result.DurationS)
+	require.Empty(t, Omitted(records, groups))
 }

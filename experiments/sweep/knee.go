@@ -19,6 +19,8 @@ const (
 	// plateauPercent is the gain in goodput below which more clients only lengthen the queues. Near the plateau each
 	// doubling gains about half as much as the last, so this also bounds the gain that the search leaves unmeasured.
 	plateauPercent = 5
+	// peakWindows is the length of a peak's window, in multiples of the scenario's minimum.
+	peakWindows = 3
 )
 
 // curve is the search for the knee of a closed loop. Its loads are powers of two, so that protocols and seeds have them
@@ -35,6 +37,27 @@ type curve struct {
 // measureClients returns the goodput of a number of clients, or 0 if the run is unusable. expected is the goodput of the
 // next lighter load, or 0.
 type measureClients func(clients int, expected result.Fixed) (result.Fixed, error)
+
+// searchConfirmed is searchClients, except that a peak from a short window is measured again with confirm set. A short
+// window that falls between two checkpoints looks steady, and the highest of several points is likely to be such a one.
+func searchConfirmed(measure func(clients int, expected result.Fixed, confirm bool) (goodput result.Fixed, short bool, err error)) (*curve, error) {
+	goodput, short := map[int]result.Fixed{}, map[int]bool{}
+	for {
+		c, err := searchClients(func(clients int, expected result.Fixed) (_ result.Fixed, err error) {
+			if _, known := goodput[clients]; !known {
+				goodput[clients], short[clients], err = measure(clients, expected, false)
+			}
+			return goodput[clients], err
+		})
+		if err != nil || !short[c.peak] {
+			return c, err
+		}
+		short[c.peak] = false
+		if goodput[c.peak], _, err = measure(c.peak, goodput[c.peak], true); err != nil {
+			return nil, err
+		}
+	}
+}
 
 func searchClients(measure measureClients) (*curve, error) {
 	c := &curve{measure: measure, goodput: map[int]result.Fixed{}}

@@ -39,3 +39,19 @@ func TestSearchClients(t *testing.T) {
 		})
 	}
 }
+
+func TestSearchContinuesAfterLuckyShortWindow(t *testing.T) {
+	var confirmed []int
+	found, err := searchConfirmed(func(clients int, _ result.Fixed, confirm bool) (result.Fixed, bool, error) {
+		if confirm {
+			confirmed = append(confirmed, clients)
+		} else if clients == 512 {
+			return 7500, true, nil
+		}
+		return result.Fixed(min(10*clients, 7000)), clients <= 512, nil
+	})
+	require.NoError(t, err)
+	require.Equal(t, []int{512}, confirmed)
+	require.EqualValues(t, 7000, found.goodput[found.peak])
+	require.True(t, found.flat)
+}

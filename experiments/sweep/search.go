@@ -33,17 +33,22 @@ func search(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) (res
 		}
 		return result.OK, "knee at " + knee.String(), err
 	}
-	found, err := searchClients(func(clients int, expected result.Fixed) (result.Fixed, error) {
-		w := c.Scenario.Window
+	minimum := c.Scenario.Window
+	found, err := searchConfirmed(func(clients int, expected result.Fixed, confirm bool) (result.Fixed, bool, error) {
+		w := minimum
+		if confirm {
+			w.Measure *= peakWindows + 1
+		}
 		if load := &c.Scenario.Workload; expected > 0 && load.Think == 0 {
 			// Little's law predicts the latency, which saves attempts with a window that is too short.
 			w = steady.Cover(w, time.Duration(clients*load.Outstanding)*(1e6*time.Second/time.Duration(expected)))
 		}
 		r, err := measure(c.WithClients(clients, w))
 		if err != nil || r.State() != result.OK {
-			return 0, err
+			return 0, false, err
 		}
-		return r.Result.GoodputTPS, nil
+		short := w.Precision > 0 && strict.Duration(r.Result.DurationS) < peakWindows*minimum.Measure
+		return r.Result.GoodputTPS, short, nil
 	})
 	switch {
 	case err != nil:
