@@ -38,6 +38,8 @@ type progress struct {
 	mu                 sync.Mutex
 	done, ran, running int
 	failed, invalid    int
+	searches           map[string]bool // by id, those that have not ended
+	searched           int             // searches among the cells that ran
 	current            string
 	quit               chan struct{}
 	stopped            sync.WaitGroup
@@ -51,6 +53,7 @@ func newProgress(name string, total int, w io.Writer, terminal, quiet bool) *pro
 		progressbar.OptionThrottle(100*time.Millisecond),
 		progressbar.OptionSetWidth(20),
 		progressbar.OptionShowCount(),
+		progressbar.OptionSetPredictTime(false),
 		progressbar.OptionSetDescription(name),
 		progressbar.OptionClearOnFinish(),
 	)
@@ -61,17 +64,19 @@ func newProgress(name string, total int, w io.Writer, terminal, quiet bool) *pro
 	return p
 }
 
-// expect counts the cells that are recorded already, which take no time.
+// expect counts the cells that are recorded already, which take no time, and the searches, which take long.
 func (p *progress) expect(st *store.Store, cells []*suite.Cell) {
-	known := 0
+	known, searches := 0, map[string]bool{}
 	for _, c := range cells {
 		if _, err := os.Stat(st.CellDir(c.ID)); err == nil {
 			known++
+		} else if c.Auto != nil {
+			searches[c.ID] = true
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.known = known
+	p.known, p.searches = known, searches
 }
 
 func (p *progress) plain() {
@@ -90,13 +95,19 @@ func (p *progress) plain() {
 	}
 }
 
+// eta returns the remaining time as a part of a line, or "" if it is unknown. It is called with the lock held.
+func (p *progress) eta() string {
+	if due := p.total - p.done - max(p.known-(p.done-p.ran), 0); p.ran > 0 && due > 0 {
+		extra := SearchWork - 1
+		eta := time.Since(p.started) / time.Duration(p.ran+extra*p.searched) * time.Duration(due+extra*len(p.searches))
+		return "  ETA " + eta.Round(time.Second).String()
+	}
+	return ""
+}
+
 // line is called with the lock held.
 func (p *progress) line() string {
-	s := fmt.Sprintf("%s  %d/%d cells  %d running  %d failed  %d invalid", p.name, p.done, p.total, p.running, p.failed, p.invalid)
-	if due := p.total - p.done - max(p.known-(p.done-p.ran), 0); p.ran > 0 && due > 0 {
-		eta := time.Since(p.started) / time.Duration(p.ran) * time.Duration(due)
-		s += "  ETA " + eta.Round(time.Second).String()
-	}
+	s := fmt.Sprintf("%s  %d/%d cells  %d running  %d failed  %d invalid%s", p.name, p.done, p.total, p.running, p.failed, p.invalid, p.eta())
 	if p.current != "" {
 		s += "  [" + p.current + "]"
 	}
@@ -127,7 +138,7 @@ func (p *progress) describe() {
 	if p.failed+p.invalid > 0 {
 		text = fmt.Sprintf("%d failed  %d invalid  %s", p.failed, p.invalid, p.name)
 	}
-	text += "  " + p.current
+	text += p.eta() + "  " + p.current
 	room := max(cmp.Or(terminalWidth(p.w), 80)-barWidth, 0)
 	p.bar.Describe(fmt.Sprintf("%-*.*s", room, room, text))
 }
@@ -139,7 +150,11 @@ func (p *progress) cell(r CellReport, line string) {
 	p.done++
 	if r.Ran {
 		p.ran++
+		if p.searches[r.ID] {
+			p.searched++
+		}
 	}
+	delete(p.searches, r.ID)
 	switch r.State {
 	case result.OK:
 	case result.Invalid:

@@ -38,6 +38,11 @@ func TestTimeThatIsLeft(t *testing.T) {
 	}
 }
 
+func TestETACountsSearchAsManyCells(t *testing.T) {
+	p := &progress{total: 1 + SearchWork, done: 1, ran: 1, searched: 1, started: time.Now().Add(-time.Hour)}
+	require.Contains(t, p.line(), "ETA 1h")
+}
+
 func TestProgressBarFitsEightyColumns(t *testing.T) {
 	var out strings.Builder
 	p := newProgress("marketplace", 1000, &out, true, false)
