@@ -9,7 +9,6 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim/topology"
-	"github.com/edgebft/edgebft/workloads"
 )
 
 // CheckChannels rejects a simulated scenario that does not fit the shared channels of its topology. fail returns the
@@ -101,21 +100,12 @@ func airtime(c *topology.Channel, transmissions, bytes int64) time.Duration {
 	return time.Duration(min(micros, time.Hour.Microseconds())*1_000_000/(1_000_000-c.NeighboursPPM)) * time.Microsecond
 }
 
-// activeClients returns the number of clients that send a request within one second. The clients of a closed loop all
-// start together, whatever their think time. Idle clients of an open loop must not delay the detection of a crash.
-func activeClients(s *scenario.Scenario) int64 {
-	if w := &s.Workload; w.Kind == workloads.Open && w.Rate > 0 {
-		return min(int64(s.Clients), w.Rate.PerSecond()+1)
-	}
-	return int64(s.Clients)
-}
-
 // channelDelays returns how long a message between replicas, and one between a client and a replica, may wait for
 // shared channels. Unlike on a private link, a message waits for the traffic of all hosts. The estimate is the airtime
 // of one round: every active client sends a request of the given size to every replica, and all replicas exchange a
 // batch.
 func channelDelays(s *scenario.Scenario, t *topology.Topology, size int64) (replica, client time.Duration) {
-	n, hosts, active := int64(s.N), int64(s.ClientHosts), activeClients(s)
+	n, hosts, active := int64(s.N), int64(s.ClientHosts), s.ActiveClients()
 	for i := range t.Channels {
 		c := &t.Channels[i]
 		replicas := int64(stations(t, i, t.Replicas, s.N))

@@ -380,6 +380,9 @@ func New(s *scenario.Scenario) *Result {
 	if s.Costs == "none" && s.Mode == scenario.Sim {
 		r.Labels = append(r.Labels, "network-only model")
 	}
+	if warning := s.TraceTooShort(); warning != "" {
+		r.Warnings = append(r.Warnings, warning)
+	}
 	if note := s.Unmeasured(); note != "" {
 		r.Labels = append(r.Labels, note)
 	}

@@ -139,6 +139,23 @@ func (s *Scenario) raiseClients(latency time.Duration) {
 	}
 }
 
+// ActiveClients returns the number of clients that send a request within one second. The clients of a closed loop all
+// start together, whatever their think time. Idle clients of an open loop must not delay the detection of a crash.
+func (s *Scenario) ActiveClients() int64 {
+	w := &s.Workload
+	rate := w.Rate
+	for _, step := range w.Process.Steps {
+		rate = max(rate, strict.Rate(step.Rate))
+	}
+	switch {
+	case w.trace != nil:
+		return int64(min(s.Clients, w.trace.Peak(time.Second)))
+	case w.Kind == workloads.Open && rate > 0:
+		return min(int64(s.Clients), rate.PerSecond()+1)
+	}
+	return int64(s.Clients)
+}
+
 // Assumptions about real processes.
 const (
 	realStart       = 20 * time.Second

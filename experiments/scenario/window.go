@@ -103,6 +103,16 @@ func (s *Scenario) followsTrace() bool {
 	return s.Workload.Trace != "" && s.doc != nil && !s.doc.Has("window.measure")
 }
 
+// TraceTooShort returns a warning if a recorded load ends more than a tenth of the window before its end, or "".
+func (s *Scenario) TraceTooShort() string {
+	t := s.Workload.trace
+	if t == nil || s.Window.End()-t.Length() <= s.Window.Measure.Std()/10 {
+		return ""
+	}
+	return fmt.Sprintf("the recorded load ends after %v and the window after %v, so the rates include idle time; shorten window.measure",
+		t.Length(), s.Window.End())
+}
+
 // Unmeasured says which part of a recorded load lies outside of the measured window; "" if none does.
 func (s *Scenario) Unmeasured() string {
 	t := s.Workload.trace

@@ -3,10 +3,12 @@
 package stats
 
 import (
+	"maps"
 	"slices"
 	"sort"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
@@ -69,11 +71,11 @@ func Match(a, b []*Group) Matching {
 			}
 		}
 	}
-	// Derived timeouts follow the model, and may have changed for some configurations only.
-	if len(a) > 0 && len(b) > 0 && a[0].Records[0].Manifest.ModelVersion != b[0].Records[0].Manifest.ModelVersion {
+	// Derived timeouts follow the model and the topology, and may have changed for some configurations only.
+	if len(pairs) < min(len(a), len(b)) {
 		more, both := slices.Clone(fixed), slices.Concat(a, b)
 		for _, d := range differ {
-			derived := func(g *Group) bool { return g.Records[0].Result.Derived[d.Key] != "" }
+			derived := func(g *Group) bool { r := g.Records[0].Result; return r != nil && r.Derived[d.Key] != "" }
 			if !slices.Contains(more, d.Key) && slices.ContainsFunc(both, derived) {
 				more = append(more, d.Key)
 			}
@@ -89,7 +91,7 @@ func Match(a, b []*Group) Matching {
 	}
 	alone := func(all []*Group, side func(Pair) *Group) (out []*Group) {
 		for _, g := range all {
-			if !slices.ContainsFunc(pairs, func(p Pair) bool { return side(p) == g }) {
+			if !slices.ContainsFunc(pairs, func(p Pair) bool { return side(p) == g || sameSearch(side(p), g) }) {
 				out = append(out, g)
 			}
 		}
@@ -99,6 +101,12 @@ func Match(a, b []*Group) Matching {
 	return m
 }
 
+// sameSearch reports whether two groups are probes of one search. Each side probes loads that the other does not need.
+func sameSearch(a, b *Group) bool {
+	return a.Run == b.Run && searched(a.Axes) && searched(b.Axes) &&
+		slices.EqualFunc(a.Axes, b.Axes, func(x, y scenario.Axis) bool { return x == y || x.Path == "clients" })
+}
+
 // scenarioKeys returns the scenario of a group, by key, with the content of its files.
 func scenarioKeys(g *Group) map[string]string {
 	r := g.Records[0]
@@ -106,6 +114,14 @@ func scenarioKeys(g *Group) map[string]string {
 	for key, v := range r.Manifest.Flat() {
 		if key, ok := strings.CutPrefix(key, "scenario."); ok && key != "seed" {
 			out[key] = v
+		}
+	}
+	if searched(g.Axes) && g.Scenario.Window.Precision > 0 { // the search chose the window
+		maps.DeleteFunc(out, func(key, _ string) bool { return under(key, "window") })
+		for _, a := range g.Axes {
+			if under(a.Path, "window", "duration") {
+				out[a.Path] = a.Value
+			}
 		}
 	}
 	for key, name := range map[string]string{"topology (content)": store.TopologyInput, "costs (content)": store.CostsInput} {

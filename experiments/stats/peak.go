@@ -61,6 +61,9 @@ func (g *Group) loadText() string {
 	if g.Scenario.Workload.Kind == workloads.Closed {
 		return counted(g.Scenario.Clients, "client")
 	}
+	if g.Scenario.Workload.Rate == 0 {
+		return "a varying rate"
+	}
 	return g.Scenario.Workload.Rate.String()
 }
 

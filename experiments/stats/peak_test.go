@@ -41,3 +41,18 @@ func TestLongerProbeReplacesShorterOne(t *testing.T) {
 	require.EqualValues(t, 12*result.Second, groups[0].Records[0].Result.DurationS)
 	require.Empty(t, Omitted(records, groups))
 }
+
+func TestMatchPairsProbesByLoad(t *testing.T) {
+	probes := func(variants string) []*Group {
+		groups := invented(t, "{suite: s, base: {protocol: alpha, window: {precision: 5%}}, matrix: {variant: {"+variants+"}}}",
+			func(*suite.Cell, *result.Result) {})
+		for _, g := range groups {
+			g.Axes = []scenario.Axis{{Path: "clients", Value: "auto:" + g.Value("clients")}}
+		}
+		return groups
+	}
+	m := Match(probes("a: {clients: 8}, b: {clients: 32, window.measure: 20s}, c: {clients: 64}"),
+		probes("a: {clients: 8}, b: {clients: 32, window.measure: 21s}"))
+	require.Len(t, m.Pairs, 2)
+	require.Empty(t, m.OnlyA)
+}

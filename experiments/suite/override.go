@@ -228,7 +228,7 @@ var unsafeInName = regexp.MustCompile(`[^A-Za-z0-9]+`)
 func rename(doc *strict.Document, overrides []*override) {
 	var assignments []string
 	for _, o := range overrides {
-		assignments = append(assignments, o.key+"="+o.value)
+		assignments = append(assignments, o.key+"="+strings.TrimPrefix(o.value, "./"))
 	}
 	text := strings.Join(assignments, ", ")
 	add := func(n *yaml.Node, suffix string) {

@@ -49,7 +49,7 @@ func statuses(cells []*suite.Cell, find lookup) ([]store.CellStatus, error) {
 				if c.SearchesClients() {
 					load = fmt.Sprint(probe.Scenario.Clients, " clients")
 				}
-				cs.Status, cs.Reason = ps.Status, "the search has reached "+load
+				cs.Status, cs.Reason = ps.Status, "the next probe has "+load
 				return nil, missing
 			}
 			if ps.Status != store.Status(result.OK) && !tooHigh(ps.Record) {

@@ -34,7 +34,8 @@ func WriteSummary(w io.Writer, c *scenario.Catalog, s *suite.Suite, rep *Report)
 		sentences = nil
 	}
 	if _, note := stats.SideBySide(rep.Groups, rep.Simulated); note != "" {
-		sentences = append(sentences, note)
+		table.Title = "Real processes. " + table.Title
+		sentences = append(sentences, "The report and --details compare each run with its simulation. "+note)
 	}
 	head := paragraph(cmp.Or(s.Question, s.Doc, s.Name), "", 2)
 	foot := []string{""}
@@ -79,13 +80,19 @@ func (r *Report) verdicts() []string {
 	if r.omitted != "" {
 		out = append(out, r.omitted)
 	}
-	var notes []string
+	var notes, warnings []string
 	for _, g := range stats.Distinct(r.Groups) {
+		if !g.MostlyBackup() { // the sentences report its switches
+			warnings = append(warnings, g.Records[0].Result.Warnings...)
+		}
 		for note := range strings.SplitSeq(g.Notes(), ", ") {
 			if slices.Contains([]string{"not steady", "no outcome", "generator-limited", "busy machine"}, note) {
 				notes = append(notes, note)
 			}
 		}
+	}
+	if len(warnings) > 0 {
+		out = append(out, fmt.Sprintf("Warnings: %d. The first: %s", len(warnings), warnings[0]))
 	}
 	return append(out, tally("Cells", states)+tally("Notes", notes)+tally("Claims", claims)+
 		tally("Published numbers", published)+"--details prints all tables.")

@@ -34,7 +34,7 @@ func assess(s *scenario.Scenario, w scenario.Window, out *result.Outcome) (reaso
 	}
 	if width := interval(out); width > precision {
 		// The interval narrows with the square root of the length.
-		return fmt.Sprintf("the goodput is only known to within %d %%", width/(million/100)),
+		return fmt.Sprintf("the goodput is only known to within %d %%", (100*width+million-1)/million),
 			min(width*width/(precision*precision)+1, 4)
 	}
 	switch completed := func(o result.WorkloadOutcome) bool { return o.Count > 0 }; {

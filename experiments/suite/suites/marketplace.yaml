@@ -54,7 +54,7 @@ runs:
     matrix: {protocol: [quorum, chain, rbft, xpaxos, pbft]}
 exclude: # for their CPU time
   - {run: [light, gateway, faults, tuned], workload.app: [registrations, auctions, channels]}
-  - {run: replicas, variant: rbft, n: 16}
+  - {run: replicas, variant: [quorum, rbft], n: 16}
   - {run: [replicas, light, networks], variant: pbft}
 figures:
   - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {run: ""}, width: 7in, height: 4.4in}
