@@ -49,8 +49,8 @@ runs:
         healthy: {explain: latency}
         crash: {faults: [{kind: crash, nodes: [0], at: 10s}]}
         slow-leader: {adversaries: [{nodes: [0], attack: delay, options: {after: 10s}}]}
-  - name: tuned # the gain from tuned options, on private links
-    set: {topology: t1-site, workload.app: registrations, clients: 256, client_hosts: 64}
+  - name: tuned # the gain from tuned options, on private links and a new ledger
+    set: {topology: t1-site, workload.app: registrations, clients: 256, client_hosts: 64, window: {warmup: 2s, measure: 3s}}
     matrix: {protocol: [quorum, chain, rbft, xpaxos, pbft]}
 exclude: # for their CPU time
   - {run: [light, gateway, faults, tuned], workload.app: [registrations, auctions, channels]}
@@ -85,7 +85,7 @@ profiles:
       - {variant: pbft, n: [31, 64, 100]}
       - {workload.app: [registrations, auctions, channels], n: [64, 100]}
     tune:
-      set: {window: {warmup: 2s, measure: 3s}, checks.linearizability: false}
+      set: {checks.linearizability: false}
       settings: [{where: {run: ["", replicas, light, networks, gateway, faults]}}] # these keep the default options
 modes:
   # All processes share this machine, so the loads are light. They cannot emulate a channel, so the links are private.
