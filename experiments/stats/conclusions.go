@@ -127,6 +127,12 @@ func sizes(list []entry) string {
 	return text
 }
 
+// ofLargestSize returns the entries with as many replicas, or as many tolerated faults, as the largest of all.
+func ofLargestSize(all []entry) []entry {
+	most := slices.MaxFunc(all, func(a, b entry) int { return bySize(a.at, b.at) }).at.Scenario
+	return slices.DeleteFunc(slices.Clone(all), func(e entry) bool { return e.at.Scenario.N != most.N && e.at.Scenario.F != most.F })
+}
+
 // atLargestSize compares the rows whose largest size has as many replicas, or tolerates as many faults, as the largest
 // of all. It returns "" if fewer than two have.
 func (c Card) atLargestSize() string {
@@ -134,8 +140,7 @@ func (c Card) atLargestSize() string {
 	if len(all) == 0 {
 		return ""
 	}
-	most := slices.MaxFunc(all, func(a, b entry) int { return bySize(a.at, b.at) }).at.Scenario
-	list := slices.DeleteFunc(all, func(e entry) bool { return e.at.Scenario.N != most.N && e.at.Scenario.F != most.F })
+	list := ofLargestSize(all)
 	if len(list) < 2 {
 		return ""
 	}

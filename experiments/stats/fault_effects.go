@@ -159,7 +159,8 @@ func (c *crashEffect) outage() string {
 	return display.Decimals(c.outageMS/1000, 2) + " s"
 }
 
-// disturbanceName names the faults and attacks of some groups: by their run, by their kind, or by their number.
+// disturbanceName names the faults and attacks of some groups: by their variant or run, unless that names the
+// protocol, by their kind, or by their number.
 func disturbanceName(groups []*Group) string {
 	kinds := func(g *Group) string {
 		var list []string
@@ -172,9 +173,13 @@ func disturbanceName(groups []*Group) string {
 		return enumerate(slices.Compact(list))
 	}
 	runs, n := partition(groups, func(g *Group) string { return g.Run }), len(partition(groups, kinds))
+	variant := func(g *Group) string { return g.Value("variant") }
+	variants := partition(groups, variant)
 	switch run := groups[0].Run; {
 	case n > 1:
 		return fmt.Sprintf("worst of %d faults and attacks", n)
+	case len(variants) == 1 && variant(groups[0]) != "" && !strings.Contains(variant(groups[0]), groups[0].protocol()):
+		return strings.ReplaceAll(variant(groups[0]), "-", " ")
 	case len(runs) == 1 && run != "" && run != groups[0].protocol():
 		return strings.ReplaceAll(run, "-", " ")
 	}

@@ -143,8 +143,12 @@ func sizedPeaks(list []entry) (size, values string) {
 	return size, strings.Join(parts, ", ")
 }
 
-// scaling gives each row's peak at its largest size. It ranks the rows only if they have n or f in common.
+// scaling gives the peaks at the largest size, or each row's at its own if only one row has that size. It ranks the
+// rows only if they have n or f in common.
 func scaling(subject, setting string, list []entry) string {
+	if largest := ofLargestSize(list); len(largest) > 1 {
+		list = largest
+	}
 	list, load := atCommonLoad(list)
 	size, values := sizedPeaks(list)
 	first := list[0].at.Scenario

@@ -86,3 +86,15 @@ func TestOmittedCountsUndecidedRuns(t *testing.T) {
 	records[0].Manifest.State = string(result.UndecidedState)
 	require.Equal(t, "Figures and conclusions leave out 1 of 2 runs: 1 undecided.", Omitted(records, groups[1:]))
 }
+
+func TestAttackIsNamedAfterItsVariant(t *testing.T) {
+	const text = `
+suite: s
+base: {protocol: alpha, workload: {kind: closed}, window: {warmup: 1s, measure: 5s}}
+runs:
+  - name: faults
+    matrix: {variant: {slow-leader: {adversaries: [{nodes: [0], attack: silent}]}}}
+`
+	groups := invented(t, text, func(*suite.Cell, *result.Result) {})
+	require.Equal(t, "slow leader", disturbanceName(filter(groups, func(g *Group) bool { return !g.faultFree() })))
+}

@@ -43,7 +43,7 @@ func WriteSummary(w io.Writer, c *scenario.Catalog, s *suite.Suite, rep *Report)
 		foot = append(foot, paragraph(text, "  ", 2)...)
 	}
 	room := summaryLines - len(head) - len(foot)
-	body := bullets(sentences, room-len(tableLines(table, min(minTableLines, room))))
+	body := bullets(sentences, room-len(tableLines(table, min(minTableLines, room)))-1) // a table reserves a line for its note
 	_, err := fmt.Fprintln(w, strings.Join(slices.Concat(head, tableLines(table, room-len(body)), body, foot), "\n"))
 	return err
 }

@@ -127,9 +127,6 @@ func (t *table) layOut() (err error) {
 	if t.cells, err = t.suite.Expand(run.Catalog()); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(t.cells, t.unrepeatable) {
-		return errors.New("a table needs a simulated suite, with any tuned options listed in tune.settings")
-	}
 	if (len(t.By) == 0) == (len(t.Rows) == 0) {
 		return errors.New("a table needs either by or rows")
 	}
@@ -205,6 +202,9 @@ func (t *table) addRow(r row, sizes []string, columns []column) error {
 			if !slices.Contains(e.cells, x) {
 				e.cells = append(e.cells, x)
 			}
+		}
+		if slices.ContainsFunc(e.cells, t.unrepeatable) {
+			return errors.New("a table needs a simulated suite, with any tuned options listed in tune.settings")
 		}
 		entries, cells = append(entries, e), append(cells, subjects...)
 		if len(e.cells) == 0 {

@@ -55,7 +55,8 @@ runs:
 exclude: # for their CPU time
   - {run: [light, gateway, faults, tuned], workload.app: [registrations, auctions, channels]}
   - {run: replicas, variant: [quorum, rbft], n: 16}
-  - {run: [replicas, light, networks], variant: pbft}
+  - {run: [replicas, light, networks, gateway], variant: [pbft, pbft-gateway]}
+  - {variant: pbft, workload.app: [registrations, auctions, channels]}
 figures:
   - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {run: ""}, width: 7in, height: 4.4in}
   - {kind: peak-n, name: peak-replicas, by: variant, where: {run: replicas}}
