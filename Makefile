@@ -27,13 +27,13 @@ test-all: ## run all tests, with the campaigns and those that need Chromium, ssh
 	EDGEBFT_TEST_ALL=1 $(GO) test -timeout 40m ./...
 
 api: ## update the list of exported names
-	$(GO) run ./internal/lint/cmd/apilist >api/exported.txt
+	$(GO) run ./internal/tools/lint/cmd/apilist >api/exported.txt
 
 race: ## run the quick tests under the race detector
 	$(GO) test -race -short ./...
 
 lint: ## determinism and layering
-	$(GO) run ./internal/lint/cmd/edgebftlint ./...
+	$(GO) run ./internal/tools/lint/cmd/edgebftlint ./...
 
 vet: ## go vet
 	$(GO) vet ./...
@@ -63,7 +63,7 @@ check: ## 10,000 random schedules of PBFT
 	$(GO) run ./cmd/edgebft check --protocol pbft --seeds 10000
 
 mutants: ## mutation testing of the protocols; MUTANTS='-sample 0 ./rbft' runs all mutants of one package
-	$(GO) run ./internal/mutants $(MUTANTS)
+	$(GO) run ./internal/tools/mutants $(MUTANTS)
 
 verify: ## what must hold before a change is sent
 	.ci/run tidy format licence vet staticcheck lint generate api test

@@ -6,7 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 
-	"github.com/edgebft/edgebft/internal/statemachine"
+	"github.com/edgebft/edgebft/internal/app/statemachine"
 	"github.com/edgebft/edgebft/workloads"
 )
 

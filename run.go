@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
-	"github.com/edgebft/edgebft/internal/binding"
+	"github.com/edgebft/edgebft/internal/harness/binding"
 )
 
 // Outcome holds all records of a run. Result is the summary, Load has the request latencies (Window is their

@@ -12,8 +12,8 @@ import (
 
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/backup"
-	"github.com/edgebft/edgebft/internal/probe"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"

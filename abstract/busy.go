@@ -5,8 +5,8 @@ package abstract
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/backoff"
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 

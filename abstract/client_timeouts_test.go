@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 )
 
 func TestRoundTripCountsOnlyAnswersToCurrentProbe(t *testing.T) {

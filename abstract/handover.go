@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/abstract/backup"
 	"github.com/edgebft/edgebft/abstract/chain"
 	"github.com/edgebft/edgebft/abstract/quorum"
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 )

@@ -5,8 +5,8 @@ package abstract
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/budget"
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/chain"
 	"github.com/edgebft/edgebft/abstract/zlight"
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/experiments/catalog"
-	"github.com/edgebft/edgebft/internal/clusterclient"
+	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/protocols"
 )
 

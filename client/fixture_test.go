@@ -20,7 +20,7 @@ import (
 	"github.com/edgebft/edgebft"
 	"github.com/edgebft/edgebft/client"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/workloads"

@@ -5,7 +5,7 @@ package netsim
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/jitter"
+	"github.com/edgebft/edgebft/internal/measure/jitter"
 	"github.com/edgebft/edgebft/netsim/internal/tcp"
 	"github.com/edgebft/edgebft/protocols"
 )

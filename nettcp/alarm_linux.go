@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/edgebft/edgebft/internal/sockets"
+	"github.com/edgebft/edgebft/internal/system/sockets"
 )
 
 // fine is a timer of the kernel that wakes the poller of the runtime on time.

@@ -19,7 +19,7 @@ import (
 	"github.com/anacrolix/chansync"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/binding/fields"
+	"github.com/edgebft/edgebft/internal/harness/binding/fields"
 )
 
 func TestDigestsBindTheirInputs(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/internal/follow"
-	"github.com/edgebft/edgebft/internal/httpserver"
-	"github.com/edgebft/edgebft/internal/ports"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/system/ports"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/market"

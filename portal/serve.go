@@ -16,7 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/httpserver"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/broker"
 	"github.com/edgebft/edgebft/portal/internal/ledger"

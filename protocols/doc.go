@@ -21,7 +21,7 @@
 //     timer, an event): iterate over a slice, or over sorted keys;
 //   - a message is immutable from the moment it is sent.
 //
-// The linter under internal/lint enforces the first three in the protocol
+// The linter under internal/tools/lint enforces the first three in the protocol
 // packages.
 //
 // # Writing a protocol
@@ -49,11 +49,11 @@
 //
 // Length limits are mandatory, because decoders check every length before they allocate. Set one default limit, and tag
 // each slice that needs a different one. Byte slices are not copied (zerocopy), so a decoded message owns its input
-// buffer. Within this module, a second generator makes the codec reject non-canonical encodings (internal/canonical). A
+// buffer. Within this module, a second generator makes the codec reject non-canonical encodings (internal/format/canonical). A
 // message file starts like this:
 //
 //	//go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
-//	//go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
+//	//go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict messages_gen.go
 //
 //	//msgp:tuple Vote
 //	//msgp:limit arrays:65536 maps:0

@@ -112,7 +112,7 @@ func DecodeFrame(t *MessageTable, b []byte) (Frame, error) {
 
 // DecodeMessage decodes the canonical encoding of one message. The message keeps a copy of its own, into which its
 // fields may point: one allocation instead of one per field. Types whose codec rejects non-canonical forms declare a
-// Canonical method (internal/canonical); others are re-encoded and compared.
+// Canonical method (internal/format/canonical); others are re-encoded and compared.
 func DecodeMessage(mt *MessageType, body []byte) (WireMessage, error) {
 	m := mt.New()
 	body = bytes.Clone(body)

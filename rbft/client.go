@@ -7,7 +7,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

@@ -5,7 +5,7 @@ package rbft
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/backoff"
-	"github.com/edgebft/edgebft/internal/budget"
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
 )
 

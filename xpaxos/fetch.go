@@ -3,7 +3,7 @@
 package xpaxos
 
 import (
-	"github.com/edgebft/edgebft/internal/budget"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // TestMain reduces the cases per property in the quick tests. -rapid.checks and RAPID_CHECKS take precedence.

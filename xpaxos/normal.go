@@ -3,7 +3,7 @@
 package xpaxos
 
 import (
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 

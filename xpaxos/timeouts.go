@@ -5,7 +5,7 @@ package xpaxos
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
 )
 
 // The timeouts in this file decide when a view is given up. They adapt to the network and never fall below their

@@ -5,7 +5,7 @@ package xpaxos
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/internal/consensus/zoo"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -4,7 +4,7 @@ package backup
 
 import (
 	"github.com/edgebft/edgebft/abstract"
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 

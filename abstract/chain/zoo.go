@@ -4,7 +4,7 @@ package chain
 
 import (
 	"github.com/edgebft/edgebft/abstract"
-	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/internal/consensus/zoo"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/chain"
-	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/internal/consensus/zoo"
 	"github.com/edgebft/edgebft/protocols"
 )
 

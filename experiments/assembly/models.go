@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/pings"
+	"github.com/edgebft/edgebft/internal/format/pings"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 )

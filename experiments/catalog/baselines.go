@@ -5,7 +5,7 @@
 package catalog
 
 import (
-	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/internal/consensus/zoo"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/raft"
 	"github.com/edgebft/edgebft/protocols/raft/native"

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/abstract/raliph"
-	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/internal/consensus/zoo"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/aardvark"
 	"github.com/edgebft/edgebft/protocols/bullshark"

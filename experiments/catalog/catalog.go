@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/abstract/composition"
-	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/internal/consensus/zoo"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/rbft"

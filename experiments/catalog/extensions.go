@@ -10,7 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/composition"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/internal/capacity"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/cgroup"
+	"github.com/edgebft/edgebft/internal/system/cgroup"
 )
 
 // tick is how the kernel counts times in /proc/stat: hundredths of a second on every

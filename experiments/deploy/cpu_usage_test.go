@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/cgroup"
+	"github.com/edgebft/edgebft/internal/system/cgroup"
 )
 
 // A run that its control group stopped measured the group, and is not valid.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // onSmallDisk starts a replica whose log lies on a file system of its own with 9 MiB, as root of

@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 const oneFreeRider = "gossip={nodes: 8, updates: 3, window: 1, expiry: 4, round: 500ms, free_riders: 13%}"

@@ -20,7 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/cgroup"
+	"github.com/edgebft/edgebft/internal/system/cgroup"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 

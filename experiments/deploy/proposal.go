@@ -13,7 +13,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"

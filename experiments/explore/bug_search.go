@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/internal/consensus/zoo"
 )
 
 // Hunt searches for a schedule that shows a known mistake: one in which the protocol with the mistake fails,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // followersStrategy names the strategy that adds relays and leaves to a cluster.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // committee is the protocol of the replicas beside the gossip, which have hardly any load.

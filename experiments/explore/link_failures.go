@@ -6,7 +6,7 @@ import (
 	"math/bits"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // A link that fails for good is neither a crash nor a partition: each replica may still hear some others. A

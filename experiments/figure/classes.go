@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // mostBins is how many bins a stack has at most, unless they are a day wide.

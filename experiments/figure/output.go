@@ -17,7 +17,7 @@ import (
 	"gonum.org/v1/plot/vg"
 
 	"github.com/edgebft/edgebft/experiments/internal/display"
-	"github.com/edgebft/edgebft/internal/safecsv"
+	"github.com/edgebft/edgebft/internal/format/safecsv"
 )
 
 // CSV returns exactly the plotted points, guides and intervals excluded.

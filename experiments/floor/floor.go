@@ -37,7 +37,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/sockets"
+	"github.com/edgebft/edgebft/internal/system/sockets"
 )
 
 // ServerName is the name under which a program is a server, if its main says so.
@@ -71,7 +71,7 @@ const (
 	TCP Kind = iota
 	TLS
 	// Woken is TLS with one goroutine that reads, one that handles and one that writes, and with the system
-	// calls of replicas (package internal/sockets).
+	// calls of replicas (package internal/system/sockets).
 	Woken
 	// Direct is TLS with the system calls of replicas.
 	Direct

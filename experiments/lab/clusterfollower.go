@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/remote"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
-	"github.com/edgebft/edgebft/internal/padding"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/edgebft/edgebft/experiments/exit"
-	"github.com/edgebft/edgebft/internal/founders"
+	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"github.com/edgebft/edgebft/experiments/exit"
-	roundtrips "github.com/edgebft/edgebft/internal/pings"
+	roundtrips "github.com/edgebft/edgebft/internal/format/pings"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 

@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/follow/enrol"
-	"github.com/edgebft/edgebft/internal/httpserver"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"

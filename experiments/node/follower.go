@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/follow/relay"
-	"github.com/edgebft/edgebft/internal/followhost"
+	"github.com/edgebft/edgebft/internal/service/followhost"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/follow"
-	"github.com/edgebft/edgebft/internal/followhost"
+	"github.com/edgebft/edgebft/internal/service/followhost"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"

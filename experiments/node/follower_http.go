@@ -12,8 +12,8 @@ import (
 	vm "github.com/VictoriaMetrics/metrics"
 
 	"github.com/edgebft/edgebft/internal/follow"
-	"github.com/edgebft/edgebft/internal/followhost"
-	"github.com/edgebft/edgebft/internal/httpserver"
+	"github.com/edgebft/edgebft/internal/service/followhost"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/protocols"
 )
 

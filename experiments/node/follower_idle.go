@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/padding"
+	"github.com/edgebft/edgebft/internal/consensus/padding"
 )
 
 // strandedTicks is the number of seconds for which a relay waits for the first block of an epoch.

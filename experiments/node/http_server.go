@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/follow/enrol"
-	"github.com/edgebft/edgebft/internal/httpserver"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/protocols"
 )
 

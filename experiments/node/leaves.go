@@ -18,10 +18,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/edgebft/edgebft/internal/disk"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
-	"github.com/edgebft/edgebft/internal/followhost"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/service/followhost"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -9,7 +9,7 @@ import (
 	runtimemetrics "runtime/metrics"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/cgroup"
+	"github.com/edgebft/edgebft/internal/system/cgroup"
 )
 
 // Garbage of a daemon. Nearly all that is allocated is a message that is soon forgotten, so a

@@ -15,10 +15,10 @@ import (
 	"sync"
 
 	"github.com/edgebft/edgebft/experiments/evidence"
-	"github.com/edgebft/edgebft/internal/disk"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/follow/relay"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"

@@ -22,8 +22,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/experiments/sweep"
-	"github.com/edgebft/edgebft/internal/browser"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/browser"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 var keep = flag.String("keep", "", "file to write the report of the test to")

@@ -13,7 +13,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/edgebft/edgebft/internal/safecsv"
+	"github.com/edgebft/edgebft/internal/format/safecsv"
 )
 
 // LoadRow is one second of one class of operations as the clients saw it. Class

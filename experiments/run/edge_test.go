@@ -10,7 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
 

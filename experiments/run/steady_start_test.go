@@ -13,7 +13,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // requireSteadyAuctions requires that a run without a warm-up settles one auction per 13 transactions.

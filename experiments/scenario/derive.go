@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/arrival"

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/pings"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/pings"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // resolveName checks an embedded name, or reads a file.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/follow"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/baseline"
 	"github.com/edgebft/edgebft/pag/blocks"

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // Resolved says whether Resolve has succeeded.

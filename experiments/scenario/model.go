@@ -7,7 +7,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // CPU costs that are no profile.

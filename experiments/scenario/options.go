@@ -8,7 +8,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 )
 

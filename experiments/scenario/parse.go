@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/abstract/composition"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // Load reads a scenario file and applies overrides. It is not resolved yet.

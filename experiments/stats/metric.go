@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // Metric is a number of a run that can be drawn, bounded and compared.

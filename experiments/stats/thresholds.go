@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/suite"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // breachesOf returns the runs that a threshold does not allow.

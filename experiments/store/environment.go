@@ -18,7 +18,7 @@ import (
 	"sync"
 
 	"github.com/edgebft/edgebft/experiments/version"
-	"github.com/edgebft/edgebft/internal/cgroup"
+	"github.com/edgebft/edgebft/internal/system/cgroup"
 )
 
 // LinkedRevision may be set at build time:

@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/safecsv"
+	"github.com/edgebft/edgebft/internal/format/safecsv"
 )
 
 type indexColumn struct {

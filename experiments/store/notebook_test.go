@@ -14,8 +14,8 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/testrun"
 	"github.com/edgebft/edgebft/experiments/result"
-	"github.com/edgebft/edgebft/internal/python"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/python"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // swept records runs of two protocols at two rates, one of them invalid.

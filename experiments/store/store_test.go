@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/testrun"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 var env = &Environment{Revision: Revision{Commit: "abc", Source: "git"}}

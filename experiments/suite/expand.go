@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // MaxCells bounds a suite.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // In returns the suite in another mode. It has another name, so that its results have a

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 	"go.yaml.in/yaml/v3"
 )
 

@@ -5,7 +5,7 @@ package suite
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 	"go.yaml.in/yaml/v3"
 )
 

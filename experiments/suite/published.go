@@ -2,7 +2,7 @@
 
 package suite
 
-import "github.com/edgebft/edgebft/internal/strict"
+import "github.com/edgebft/edgebft/internal/format/strict"
 
 // MetricKey is the value of By if the numbers are metrics of one run, not values of an axis.
 const MetricKey = "metric"

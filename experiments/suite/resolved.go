@@ -6,7 +6,7 @@ import (
 	"bytes"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 	"go.yaml.in/yaml/v3"
 )
 

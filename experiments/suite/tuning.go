@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // Tuning asks for tuned protocols. edgebft sweep searches for the settings that Settings lacks before it runs the

@@ -19,7 +19,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/suite"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // The page of commands says what package exit says.

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
-	"github.com/edgebft/edgebft/internal/httpgateway"
+	"github.com/edgebft/edgebft/internal/service/httpgateway"
 )
 
 func gatewayCommand(c *common) *cobra.Command {

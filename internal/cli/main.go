@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/floor"
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/warn"
+	"github.com/edgebft/edgebft/internal/system/warn"
 )
 
 // Main runs the program and returns its exit code. own holds the names that it knows besides those of edgebft.

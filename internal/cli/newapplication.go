@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/statemachine"
+	"github.com/edgebft/edgebft/internal/app/statemachine"
 )
 
 func newApplicationCommand(c *common) *cobra.Command {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/edgebft/edgebft/internal/founders"
+	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"

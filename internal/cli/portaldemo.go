@@ -24,7 +24,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/founders"
+	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/portal"
 )
 

@@ -22,7 +22,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 func TestDemoRejectsFlagsBeforeWriting(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/founders"
+	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/portal/client"
 )
 

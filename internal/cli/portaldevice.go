@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/edgebft/edgebft/internal/founders"
+	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/workloads/market"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/edgebft/edgebft/experiments/exit"
-	"github.com/edgebft/edgebft/internal/netref"
+	"github.com/edgebft/edgebft/internal/measure/netref"
 )
 
 // validateNetwork runs edgebft validate --network. file is the value of --reference.

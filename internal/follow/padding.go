@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/padding"
+	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/cgroup"
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/cgroup"
 	"github.com/edgebft/edgebft/protocols"
 )
 

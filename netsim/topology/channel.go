@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/strict"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // Channel is a Wi-Fi channel with one access point. The hosts of all places that name it share its airtime.

@@ -10,7 +10,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 // Bodies of apartFrom bytes and more, which are states of services, lie in files of their own, so

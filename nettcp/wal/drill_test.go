@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 // TestAbandonedLog kills a log between a write and its sync. With Drill the write is lost,

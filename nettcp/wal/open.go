@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 // Files of the directory of a log.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 // writer writes groups into segments. It belongs to one goroutine.

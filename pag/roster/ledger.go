@@ -12,7 +12,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/undo"
+	"github.com/edgebft/edgebft/internal/app/undo"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"
 )

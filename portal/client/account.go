@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/warn"
+	"github.com/edgebft/edgebft/internal/system/warn"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
 )

@@ -21,7 +21,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/warn"
+	"github.com/edgebft/edgebft/internal/system/warn"
 )
 
 // Client talks to one portal.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/warn"
+	"github.com/edgebft/edgebft/internal/system/warn"
 )
 
 func TestClientWarnsOnceOfAnOutage(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/python"
+	"github.com/edgebft/edgebft/internal/harness/python"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/explore"
 	"github.com/edgebft/edgebft/experiments/run"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 

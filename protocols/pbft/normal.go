@@ -5,7 +5,7 @@ package pbft
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
 	"github.com/edgebft/edgebft/protocols"
 )
 

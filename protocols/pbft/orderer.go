@@ -5,9 +5,9 @@ package pbft
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/backoff"
-	"github.com/edgebft/edgebft/internal/budget"
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/backoff"
-	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/zoo"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

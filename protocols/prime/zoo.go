@@ -3,7 +3,7 @@
 package prime
 
 import (
-	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/internal/consensus/zoo"
 	"github.com/edgebft/edgebft/protocols"
 )
 

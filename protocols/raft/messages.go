@@ -3,7 +3,7 @@
 package raft
 
 //go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
-//go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
+//go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict messages_gen.go
 
 //msgp:tuple Head
 //msgp:tuple RequestVote
@@ -27,7 +27,7 @@ package raft
 import (
 	"math/rand/v2"
 
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

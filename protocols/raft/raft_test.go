@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/edgebft/edgebft/internal/testenv"
-	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/internal/consensus/zoo"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/test/cluster"

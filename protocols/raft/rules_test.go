@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/edgebft/edgebft/internal/probe"
-	"github.com/edgebft/edgebft/internal/scripted"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/smr"

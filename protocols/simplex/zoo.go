@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/zoo"
+	"github.com/edgebft/edgebft/internal/consensus/zoo"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/kit/blockchain"
 )

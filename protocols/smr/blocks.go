@@ -6,8 +6,8 @@ import (
 	"errors"
 	"sort"
 
-	"github.com/edgebft/edgebft/internal/budget"
-	"github.com/edgebft/edgebft/internal/padding"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/backoff"
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -64,7 +64,7 @@
 //     (pending_max requests or 256 MiB) sends BUSY at once; admitted requests stay admitted, except that a signed one
 //     displaces an unsigned one. Backups announce retransmitted requests to the primary in an OFFER and send a body
 //     only if it is wanted or the request stays unordered. All this changes only when requests are sent, never what is
-//     executed; internal/probe has the details.
+//     executed; internal/consensus/probe has the details.
 //   - A client has at most window outstanding requests (ReplicaOptions.Window). Once that many newer requests of the
 //     client have been executed, an older request is considered abandoned: it is neither executed nor waited for.
 //   - The checkpoint digest covers the application's root, the client table and the number of applied operations,

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/padding"
+	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/protocols"
 )
 

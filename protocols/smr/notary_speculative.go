@@ -5,7 +5,7 @@ package smr
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/budget"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
 )
 

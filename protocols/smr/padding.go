@@ -3,7 +3,7 @@
 package smr
 
 import (
-	"github.com/edgebft/edgebft/internal/padding"
+	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/protocols"
 )
 

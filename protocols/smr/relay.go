@@ -3,8 +3,8 @@
 package smr
 
 import (
-	"github.com/edgebft/edgebft/internal/backoff"
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/budget"
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/relay"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // pollPeriod keeps polling cheap. Followers write their status only once a second.

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/run"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // TestBackups verifies and restores the backups of released revisions. The new cluster continues at the height of the

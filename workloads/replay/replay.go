@@ -24,7 +24,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/csvtable"
+	"github.com/edgebft/edgebft/internal/format/csvtable"
 	"github.com/edgebft/edgebft/protocols"
 )
 

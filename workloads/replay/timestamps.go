@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/csvtable"
+	"github.com/edgebft/edgebft/internal/format/csvtable"
 )
 
 // units lists the suffixes of a time column's name, each a thousandth of the one before.

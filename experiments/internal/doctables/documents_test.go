@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/experiments/sweep"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // sampleWork bounds the sample beyond the cheapest entry of each table, in the units of run.Estimate.

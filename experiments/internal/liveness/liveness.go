@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/clienttap"
+	"github.com/edgebft/edgebft/internal/measure/clienttap"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/testenv"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 func TestSearchReturnsTheStrongestConfirmedAttack(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 // book is a list that outlives a program, in a file of its own: two programs would each write what the other one does not know.

@@ -12,7 +12,7 @@ import (
 	"log/slog"
 	"os"
 
-	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 

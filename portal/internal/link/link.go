@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/clusterclient"
 	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/clusterclient"
 	"github.com/edgebft/edgebft/internal/follow"
-	"github.com/edgebft/edgebft/internal/httpserver"
+	"github.com/edgebft/edgebft/internal/service/clusterclient"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 	"github.com/edgebft/edgebft/portal/internal/order"

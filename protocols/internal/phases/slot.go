@@ -5,7 +5,7 @@ package phases
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/internal/budget"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/kit"
 )

@@ -2,7 +2,7 @@
 
 package phases
 
-import "github.com/edgebft/edgebft/internal/zoo"
+import "github.com/edgebft/edgebft/internal/consensus/zoo"
 
 // Forgetful is the mistake of a replica that does not report what it has prepared.
 func (x *Engine) Forgetful() zoo.Rule {

@@ -5,7 +5,7 @@ package slots
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/budget"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

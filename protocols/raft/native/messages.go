@@ -3,14 +3,14 @@
 package native
 
 //go:generate go tool -modfile=../../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
-//go:generate go run github.com/edgebft/edgebft/internal/canonical/strict messages_gen.go
+//go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict messages_gen.go
 
 //msgp:tuple Join
 //msgp:tuple LifeRecord
 //msgp:limit arrays:65536 maps:0
 
 import (
-	"github.com/edgebft/edgebft/internal/probe"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 

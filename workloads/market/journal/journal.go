@@ -23,7 +23,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/edgebft/edgebft/internal/undo"
+	"github.com/edgebft/edgebft/internal/app/undo"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/market"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/edgebft/edgebft/internal/disk"
+	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 // metaFile holds a checksum, a line end and the content as JSON. It is a few hundred bytes long,

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package founders
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/workloads/market/founding"
+)
+
+// Seed is the secret of one party.
+type Seed [32]byte
+
+// NewSeed draws one.
+func NewSeed() (s Seed, err error) {
+	_, err = rand.Read(s[:])
+	return s, err
+}
+
+// Public is the key of the account of whoever has the seed.
+func (s Seed) Public() founding.Key {
+	return founding.Key(ed25519.NewKeyFromSeed(s[:]).Public().(ed25519.PublicKey))
+}
+
+// Validator returns the public keys of whoever runs a replica with the seed.
+func (s Seed) Validator() (founding.Validator, error) {
+	m, err := nettcp.MemberOf(0, 1, "", s)
+	return founding.Validator{
+		Key: Seed(founding.ClockSeed(s)).Public(), TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree,
+	}, err
+}
+
+// Write writes the seed to a new file that only its owner can read.
+func (s Seed) Write(path string) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%s already exists and an overwritten key cannot be recovered; choose another name", path)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(hex.EncodeToString(s[:]) + "\n")
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// ReadSeed reads the file of a seed, which must be its owner's alone.
+func ReadSeed(path string) (Seed, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return Seed{}, err
+	}
+	if mode := info.Mode().Perm(); mode&0o077 != 0 {
+		return Seed{}, fmt.Errorf("%s can be read by others (mode %04o); run: chmod 600 %s", path, mode, path)
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return Seed{}, err
+	}
+	var k strict.Key
+	if k.ParseScalar(strings.TrimSpace(string(data))) != nil { // whose message would show the secret
+		return Seed{}, fmt.Errorf("%s does not contain 64 hexadecimal digits; create a key file with edgebft portal key new", path)
+	}
+	return Seed(k), nil
+}
+
+// KeySuffix is how the names of files with seeds end.
+const KeySuffix = ".key"
+
+// ReadSeeds reads all files of seeds in a directory.
+func ReadSeeds(dir string) (list [][32]byte, err error) {
+	paths, err := filepath.Glob(filepath.Join(dir, "*"+KeySuffix))
+	if err != nil {
+		return nil, err
+	}
+	if len(paths) == 0 {
+		return nil, fmt.Errorf("no *%s files in %s; create them with edgebft portal key new", KeySuffix, dir)
+	}
+	for _, path := range paths {
+		seed, err := ReadSeed(path)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, seed)
+	}
+	return list, nil
+}

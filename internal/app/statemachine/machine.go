@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statemachine
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"path"
+	"runtime"
+	"strings"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Machine is the user's code. edgebft.StateMachine documents the methods.
+type Machine interface {
+	Apply(op []byte) []byte
+	Snapshot(w io.Writer) error
+	Restore(r io.Reader) error
+}
+
+// querier is a Machine that followers can read without ordering an operation.
+type querier interface{ Query(q []byte) []byte }
+
+// Results that replace the machine's result. They are part of the replicated state and must never change. The value of
+// a panic is left out because it may differ between replicas.
+const (
+	panicResult     = "edgebft: the application panicked; the operation had no effect"
+	oversizedResult = "edgebft: the result has more than 1048576 bytes"
+)
+
+// apply runs an operation on a copy of op and returns a copy of the result, so the machine may retain and change both.
+// After an error the machine may hold partial changes.
+func apply(m Machine, op []byte) ([]byte, error) { return call(m.Apply, "Apply", op) }
+
+func call(method func([]byte) []byte, name string, op []byte) (result []byte, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			result = []byte(panicResult)
+			err = fmt.Errorf("method %s panicked on the operation %.64q: %v (at %s)", name, op, p, panicSite())
+		}
+	}()
+	if result = method(bytes.Clone(op)); len(result) > protocols.MaxOperation {
+		return []byte(oversizedResult), nil
+	}
+	return append([]byte{}, result...), nil
+}
+
+// panicSite lists the source lines from a panic up to the machine's method. Only call's deferred function may use it.
+func panicSite() string {
+	var callers [16]uintptr
+	var lines []string
+	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
+	for {
+		f, more := frames.Next()
+		if !more || strings.HasSuffix(f.Function, "/internal/app/statemachine.call") {
+			return strings.Join(lines, ", called from ")
+		}
+		if !strings.HasPrefix(f.Function, "runtime.") {
+			lines = append(lines, fmt.Sprintf("%s:%d", path.Base(f.File), f.Line))
+		}
+	}
+}
+
+// encode returns the machine's snapshot.
+func encode(m Machine) ([]byte, error) {
+	var b bytes.Buffer
+	if err := m.Snapshot(&b); err != nil {
+		return nil, fmt.Errorf("method Snapshot failed: %w", err)
+	}
+	return b.Bytes(), nil
+}
+
+// rebuild restores a snapshot into a new machine and replays the operations that followed it.
+func rebuild(m Machine, data []byte, log []entry) error {
+	if err := m.Restore(bytes.NewReader(data)); err != nil {
+		return fmt.Errorf("method Restore failed on a snapshot of %d bytes: %w", len(data), err)
+	}
+	for _, e := range log {
+		if e.skipped {
+			continue
+		}
+		result, err := apply(m, e.op)
+		if err != nil {
+			return fmt.Errorf("after Restore, %w", err)
+		}
+		if !bytes.Equal(result, e.result) {
+			return fmt.Errorf("replaying the operation %.64q gave another result (%s); %s",
+				e.op, difference(e.result, result), replayRemedy)
+		}
+	}
+	return nil
+}

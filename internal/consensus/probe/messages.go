@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package probe
+
+//go:generate go tool -modfile=../../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
+//go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict messages_gen.go
+
+//msgp:tuple Probe
+//msgp:tuple Busy
+//msgp:tuple Offer
+//msgp:tuple Key
+//msgp:limit arrays:1024 maps:0
+//msgp:replace protocols.NodeID with:int32
+
+import (
+	"math/rand/v2"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Tags of this package, in the range of package smr.
+const (
+	TagProbe protocols.Tag = 0x0110
+	TagBusy  protocols.Tag = 0x0111
+	TagOffer protocols.Tag = 0x0112
+)
+
+// MaxKeys bounds the requests that one Offer names.
+const MaxKeys = 1024
+
+// since is the version of the wire protocol that introduced these messages.
+const since = 2
+
+// Probe (PROBE) is a retransmission without the body: its sender still waits for the result of a request.
+type Probe struct {
+	Timestamp uint64
+	// Waited is for how long, in nanoseconds, but at most the client's current timeout or its usual latency.
+	Waited int64
+	// Round counts the probes for this request.
+	Round uint32
+}
+
+// Busy (BUSY) tells a client that the cluster works through its queue, or that the sender's queue is full.
+type Busy struct {
+	Timestamp uint64
+	// Round is that of the Probe that this message answers.
+	Round uint32
+	// Stalled says that it does not, as far as the sender sees: the message only reports on the request.
+	Stalled bool
+	// Final says that a retransmission to the sender would change nothing. It does not imply Held.
+	Final bool
+	// Held says that the sender has the request, and Leads that it is the replica that has to order it.
+	Held, Leads bool
+	// Full says that the sender refused the request. Such a message answers the request and not a Probe.
+	Full bool
+}
+
+// Offer (OFFER) names requests that its sender holds, or with Want (WANT) requests that its sender asks for.
+type Offer struct {
+	Want bool
+	Keys []Key
+}
+
+// Key is a protocols.RequestKey on the wire.
+type Key struct {
+	Client    protocols.NodeID
+	Timestamp uint64
+}
+
+// Tag implements protocols.Message.
+func (*Probe) Tag() protocols.Tag { return TagProbe }
+
+// Tag implements protocols.Message.
+func (*Busy) Tag() protocols.Tag { return TagBusy }
+
+// Tag implements protocols.Message.
+func (*Offer) Tag() protocols.Tag { return TagOffer }
+
+// MessageTypes returns the types that pass between clients and replicas.
+func MessageTypes() []protocols.MessageType {
+	return []protocols.MessageType{
+		{
+			Tag: TagProbe, Name: "PROBE", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: since,
+			New:   func() protocols.WireMessage { return new(Probe) },
+			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{Seq: m.(*Probe).Timestamp} },
+		},
+		{
+			Tag: TagBusy, Name: "BUSY", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: since,
+			New:   func() protocols.WireMessage { return new(Busy) },
+			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{Seq: m.(*Busy).Timestamp} },
+			Mutations: []protocols.Mutation{{Name: "flags", Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
+				b := m.(*Busy)
+				return &Busy{Timestamp: b.Timestamp, Round: b.Round, Stalled: !b.Stalled, Final: !b.Final, Held: !b.Held, Leads: r.IntN(2) == 0, Full: r.IntN(2) == 0}
+			}}},
+		},
+	}
+}
+
+// OfferType returns the type that passes between replicas. It has the class of requests, so that it stays in order
+// with relayed ones and never delays a vote.
+func OfferType() protocols.MessageType {
+	return protocols.MessageType{
+		Tag: TagOffer, Name: "OFFER", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: since,
+		New: func() protocols.WireMessage { return new(Offer) },
+	}
+}

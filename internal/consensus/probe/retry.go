@@ -1,0 +1,324 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package probe
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// margin is how many times its usual latency a client waits.
+	margin = 4
+	// minTrips is for how many round trips a client waits in any case.
+	minTrips = 8
+	// maxDeferral bounds, in multiples of Config.Max, how long BUSY can put off a retransmission.
+	maxDeferral = 8
+	// maxUnderWay bounds, in multiples of Config.Max, how long a retransmission is taken to be on its way.
+	maxUnderWay = 64
+)
+
+// Config configures a Retry.
+type Config struct {
+	// Replicas is the group 0..n-1.
+	Replicas protocols.Group
+	// Timeout is the minimum wait before a retransmission, and Max the bound of its doubling. Both grow with the
+	// measured round trip, unless they are equal.
+	Timeout, Max time.Duration
+	// Need is the number of replicas whose BUSY puts off a retransmission: f+1. With 0 no probes are sent.
+	Need int
+	// Strict also demands, each time, that a replica confirms that it holds the request. It is for protocols that make
+	// progress although the replica that got the request is down. Otherwise one confirmation in two may be missing,
+	// because the answers of a leader wait behind its proposals.
+	Strict bool
+	// Reports says that a replica answers every probe (Progress.Report). Then silence means that the network or the
+	// replicas' inboxes are slower than the timeout, and the first two rounds may end without a retransmission, as may all
+	// within four times the usual latency. More copies would lengthen the queue: see Retry.underWay and Retry.awaited.
+	Reports bool
+	// Timer is the kind of the timer; its argument is the timestamp of the request.
+	Timer uint32
+	// Early is a point at which the timer fires after a quarter of its time; may be nil.
+	Early *protocols.Point
+}
+
+// Retry decides when the client of a protocol retransmits its one open request, and to which replicas.
+type Retry struct {
+	cfg     Config
+	env     protocols.Env
+	points  *protocols.Points
+	usual   time.Duration // from sending to the result, smoothed
+	trip    roundTrip
+	reports []bool // by replica: it has answered a probe, of any request
+
+	timestamp uint64
+	first     protocols.NodeID // got the first copy; Nobody is all replicas
+	began     protocols.Time
+	sent      protocols.Time // of the first copy or the last retransmission
+	quiet     protocols.Time // no retransmission before this, because the last one took long to leave
+	silent    bool           // see Unanswered
+	timer     protocols.TimerID
+	peers     []peer // by replica; empty until the request is late
+
+	// The current round: a wait, with a probe in its middle.
+	wait          time.Duration
+	rest          time.Duration // of the wait after the probe; 0 once that is sent
+	rounds        int           // that have begun
+	answers, busy int
+	held          bool // confirmed by a replica
+	unconfirmed   bool // the previous round was not
+	refusals      int  // replicas whose queue was full
+	full          bool // the round was lengthened because a queue was full
+}
+
+type peer struct {
+	sent           protocols.Time // its last copy, if it has one
+	has            bool
+	answered       bool // in this round
+	copied, probed int  // the round in which it was last sent a retransmission, and the latest whose probe it has answered
+	final          int  // the last round in which it needed no copy
+	refused        bool // in this round
+}
+
+// NewRetry returns the Retry of a client that has started in env.
+func NewRetry(env protocols.Env, cfg Config) Retry {
+	return Retry{cfg: cfg, env: env, points: protocols.PointsOf(env)}
+}
+
+// Start sets the timer for a request that has just been sent to one replica, or with protocols.Nobody to all of them.
+// extra lengthens the minimum wait, for a large request.
+func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration) {
+	now := r.env.Now()
+	r.timestamp, r.first, r.began, r.sent, r.peers, r.unconfirmed = timestamp, to, now, now, r.peers[:0], false
+	r.rounds, r.quiet, r.silent = 0, 0, false
+	r.wait = min(max(r.cfg.Timeout+extra, margin*r.usual), r.bound())
+	r.round(r.wait)
+}
+
+// Redirect notes that the client has sent the request to another replica on its own, and restarts the current wait.
+func (r *Retry) Redirect(to protocols.NodeID) {
+	r.env.CancelTimer(r.timer)
+	r.first, r.sent, r.peers = to, r.env.Now(), r.peers[:0]
+	r.round(r.wait)
+}
+
+// Stop ends the request. measure says whether its latency counts for later timeouts.
+func (r *Retry) Stop(measure bool) {
+	r.env.CancelTimer(r.timer)
+	latency := r.env.Now().Sub(r.began)
+	r.timer, r.trip.estimate = 0, min(r.trip.estimate, latency)
+	if measure {
+		r.usual = (r.usual + latency) / 2
+	}
+}
+
+// Unanswered reports whether a round of the current request has ended with fewer than Config.Need answers to its probe.
+// With Config.Reports this means that the path to the replicas, or their inboxes, are congested or down.
+func (r *Retry) Unanswered() bool { return r.silent }
+
+// Postpone handles a timer in place of OnTimeout if a probe is due, but no replica has answered the probes of an older
+// request of the same client. The new probe would only queue behind those. Postpone reports whether it took the timer.
+func (r *Retry) Postpone(older *Retry) bool {
+	if r == older || r.rest == 0 || len(older.peers) == 0 || slices.ContainsFunc(older.peers, func(p peer) bool { return p.probed > 0 }) {
+		return false
+	}
+	r.silent = r.silent || older.silent
+	r.timer = r.env.SetTimer(max(r.rest, older.wait/2), r.cfg.Timer, r.timestamp)
+	return true
+}
+
+// Round returns the number that the probe of the current round carries.
+func (r *Retry) Round() uint32 { return uint32(r.rounds) }
+
+// bound returns Config.Max, raised for a slow network.
+func (r *Retry) bound() time.Duration { return Bound(r.cfg.Max, r.roundTrip()) }
+
+// roundTrip returns the measured round trip, up to the room for growth that Config.Max leaves.
+func (r *Retry) roundTrip() time.Duration { return min(r.trip.estimate, r.cfg.Max-r.cfg.Timeout) }
+
+// round begins a wait.
+func (r *Retry) round(wait time.Duration) {
+	if r.cfg.Early != nil && r.points.Hit(r.cfg.Early) {
+		wait /= 4
+	}
+	r.rounds++
+	r.rest, r.answers, r.busy, r.refusals, r.held, r.full = 0, 0, 0, 0, false, false
+	for i := range r.peers {
+		r.peers[i].answered, r.peers[i].refused = false, false
+	}
+	if r.cfg.Need > 0 {
+		r.rest = wait / 2
+	}
+	r.timer = r.env.SetTimer(wait-r.rest, r.cfg.Timer, r.timestamp)
+}
+
+// backOff begins the next round, which is twice as long.
+func (r *Retry) backOff() {
+	r.wait = backoff.Doubled(r.wait, 1, r.bound())
+	r.round(backoff.Jitter(r.env.Rand(), r.wait))
+}
+
+// late makes the table of peers, which a request that is answered in time never needs.
+func (r *Retry) late() {
+	if r.reports == nil {
+		r.reports = make([]bool, len(r.cfg.Replicas))
+	}
+	for id := protocols.NodeID(len(r.peers)); int(id) < len(r.cfg.Replicas); id++ {
+		r.peers = append(r.peers, peer{sent: r.sent, has: r.first == protocols.Nobody || r.first == id})
+	}
+}
+
+// queued reports whether the queue to a replica has not moved beyond the last copy that the replica was sent, or, if it
+// was sent none, beyond the time of the first copy.
+func (r *Retry) queued(id protocols.NodeID) bool {
+	d := protocols.QueueDelay(r.env, id)
+	return d > 0 && d >= r.env.Now().Sub(r.peers[id].sent)
+}
+
+// confirmed reports whether a replica has recently said that it needs no copy.
+func (r *Retry) confirmed(id protocols.NodeID) bool {
+	final := r.peers[id].final
+	return final > 0 && (final >= r.rounds-1 || r.cfg.Reports && final >= r.rounds-maxUnderWay)
+}
+
+// underWay reports whether the last retransmission to a replica may not have been handled yet: the replica has not
+// answered a probe that followed it. A replica that has answered none may be of an older release. It gets copies at
+// intervals that grow with the age of the request.
+func (r *Retry) underWay(id protocols.NodeID) bool {
+	p, limit := &r.peers[id], maxUnderWay*r.bound()
+	if p.probed == 0 {
+		limit = min(limit, 2*p.sent.Sub(r.began))
+	}
+	return r.cfg.Reports && p.copied > 0 && p.probed <= p.copied && r.env.Now().Sub(p.sent) < limit
+}
+
+// awaited reports whether a replica that was sent a copy has yet to answer this round's probe, and is known to answer
+// probes. Its answer is then late or it is down, and another copy helps in neither case.
+func (r *Retry) awaited(id protocols.NodeID) bool {
+	p := &r.peers[id]
+	return r.cfg.Reports && r.reports[id] && p.has && !p.answered && r.env.Now().Sub(p.sent) < max(maxDeferral*r.bound(), margin*r.usual)
+}
+
+// congested reports whether copies for so many replicas are still queued that the client's own link must be the cause.
+func (r *Retry) congested() bool {
+	n := 0
+	for _, id := range r.cfg.Replicas {
+		if r.peers[id].has && r.queued(id) {
+			n++
+		}
+	}
+	return r.cfg.Need > 0 && n >= max(r.cfg.Need, 2)
+}
+
+// OnTimeout handles a timer. It returns the replicas to which the client has to retransmit now: none, or those of the
+// given ones that have not just confirmed an earlier copy, and for which none is queued.
+func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group {
+	if t.Kind != r.cfg.Timer || t.Arg != r.timestamp || r.timer == 0 {
+		return nil
+	}
+	r.late()
+	now := r.env.Now()
+	if r.rest > 0 {
+		waited := min(now.Sub(r.began), r.wait)
+		if r.cfg.Reports { // Max may be less than one request takes on the link
+			waited = max(waited, min(now.Sub(r.began), r.usual))
+		}
+		r.trip.sent(now, r.Round(), len(r.cfg.Replicas))
+		r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(waited), Round: r.Round()})
+		r.timer, r.rest = r.env.SetTimer(r.rest, r.cfg.Timer, r.timestamp), 0
+		return nil
+	}
+	r.silent = r.silent || r.answers < r.cfg.Need
+	if r.deferred(now) {
+		r.backOff()
+		return nil
+	}
+	all := to
+	for _, id := range all {
+		if r.confirmed(id) || r.underWay(id) || r.awaited(id) || r.queued(id) {
+			to = to.Without(id)
+		} else {
+			r.peers[id].sent, r.peers[id].has, r.peers[id].copied, r.sent = now, true, r.rounds, now
+		}
+	}
+	r.backOff()
+	return to
+}
+
+// deferred reports, at the end of a round, whether a retransmission would be useless.
+func (r *Retry) deferred(now protocols.Time) bool {
+	waited := now.Sub(r.sent)
+	sending := r.first != protocols.Nobody && r.queued(r.first)
+	if sending && now.Sub(r.began) < r.bound() { // a copy for each other replica would only slow this one down
+		return true
+	}
+	if r.congested() {
+		r.quiet = r.sent.Add(min(margin*waited, maxDeferral*r.bound()))
+	}
+	if now < r.quiet {
+		return true
+	}
+	if r.cfg.Reports && r.answers < r.cfg.Need && r.rounds <= 2 && r.wait < r.bound() {
+		return true
+	}
+	if now.Sub(r.began) < minTrips*r.roundTrip() {
+		return true
+	}
+	limit := maxDeferral * r.bound()
+	if r.usual > 0 {
+		limit = min(max(margin*r.usual, r.bound()), limit)
+	}
+	if r.cfg.Reports && r.answers < r.cfg.Need && now.Sub(r.began) < min(margin*r.usual, maxUnderWay*r.bound()) {
+		return true
+	}
+	confirmed := r.held || sending
+	excused := confirmed || !r.cfg.Strict && !r.unconfirmed
+	r.unconfirmed = !confirmed
+	return r.cfg.Need > 0 && r.busy >= r.cfg.Need && excused && waited < limit
+}
+
+// OnBusy handles BUSY. It reports whether the client has to send the request, as it is, to that replica: one that should
+// have it and does not. A replica gets at most one such copy in a round.
+func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
+	if r.timer == 0 || m.Timestamp != r.timestamp || !from.IsReplica() || int(from) >= len(r.cfg.Replicas) {
+		return false
+	}
+	r.trip.answer(r.env.Now(), from, m.Round, r.cfg.Need)
+	r.late()
+	p := &r.peers[from]
+	if m.Full {
+		// Only before the probe, and only where the request depends on that replica: a faulty one then gains one round.
+		// A request that was sent to all depends on any f+1.
+		if !p.refused {
+			p.refused = true
+			r.refusals++
+		}
+		if (from == r.first || r.first == protocols.Nobody && r.refusals >= r.cfg.Need) && !r.full && r.rest > 0 {
+			r.env.CancelTimer(r.timer)
+			r.backOff()
+			r.full = true
+		}
+		return false
+	}
+	r.held, p.probed = r.held || m.Held, max(p.probed, int(m.Round))
+	r.reports[from] = true
+	if p.final = 0; m.Final {
+		p.final = r.rounds
+	}
+	if p.answered {
+		return false
+	}
+	p.answered = true
+	if r.answers++; !m.Stalled {
+		r.busy++
+	}
+	// An idle cluster also reports Stalled, so a leader that the client did not know gets its copy in any case.
+	lost, newLeader := p.has && !m.Stalled, !p.has && m.Leads
+	if m.Held || !lost && !newLeader || r.underWay(from) || r.queued(from) {
+		return false
+	}
+	p.sent, p.has, p.copied = r.env.Now(), true, r.rounds
+	return true
+}

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Command strict rewrites msgp-generated codecs to reject non-canonical input: they decode with package canonical, and
+// each type gets a marker method. Usage: strict NAME_gen.go, where NAME.go declares the types.
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"go/ast"
+	"go/format"
+	"go/parser"
+	"go/token"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	decoder = regexp.MustCompile(`(?ms)^func \(z \*(\w+)\) UnmarshalMsg\(.*?^}$`)
+	reads   = regexp.MustCompile(`\bmsgp\.(Read(?:Uint64|Uint32|Uint8|Int32|ArrayHeader|Exact)Bytes|ReadBytesHeader)\b`)
+	left    = regexp.MustCompile(`\bmsgp\.(?:Read\w*|Skip)\b`)
+	// alike are those that accept one form only.
+	alike = regexp.MustCompile(`^msgp\.Read(?:Bool|Nil)Bytes$`)
+)
+
+func main() {
+	if len(os.Args) != 2 {
+		fmt.Fprintln(os.Stderr, "usage: strict FILE")
+		os.Exit(2)
+	}
+	if err := rewrite(os.Args[1]); err != nil {
+		fmt.Fprintln(os.Stderr, "strict:", err)
+		os.Exit(1)
+	}
+}
+
+func rewrite(path string) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	source, err := parser.ParseFile(token.NewFileSet(), strings.TrimSuffix(path, "_gen.go")+".go", nil, 0)
+	if err != nil {
+		return err
+	}
+	data, err = strict(data, source)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return os.WriteFile(path, data, 0o644)
+}
+
+// strict leaves types alone that are written as maps: there is more than one form of those.
+func strict(data []byte, source *ast.File) ([]byte, error) {
+	var types []string
+	lax := map[string]bool{}
+	data = decoder.ReplaceAllFunc(data, func(f []byte) []byte {
+		name := decoder.FindSubmatch(f)[1]
+		rewritten := reads.ReplaceAll(f, []byte("canonical.$1"))
+		for _, read := range left.FindAll(rewritten, -1) {
+			if !alike.Match(read) {
+				lax[string(name)] = true
+				return f
+			}
+		}
+		types = append(types, string(name))
+		return rewritten
+	})
+	data = bytes.Replace(data, []byte("import (\n"), []byte("import (\n\t\"github.com/edgebft/edgebft/internal/format/canonical\"\n"), 1)
+	addContainers(lax, source)
+	for _, name := range types {
+		if lax[name] {
+			data = fmt.Appendf(data, "\n// Canonical returns nil, because a field of z accepts several encodings.\n"+
+				"func (z *%s) Canonical() any { return nil }\n", name)
+			continue
+		}
+		data = fmt.Appendf(data, "\n// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.\nfunc (z *%s) Canonical() any { return z }\n", name)
+	}
+	return format.Source(data)
+}
+
+// addContainers adds the types of a file that contain one of the given types, directly or indirectly.
+func addContainers(types map[string]bool, source *ast.File) {
+	for before := 0; before < len(types); {
+		before = len(types)
+		for n := range ast.Preorder(source) {
+			if spec, ok := n.(*ast.TypeSpec); ok && refersTo(spec.Type, types) {
+				types[spec.Name.Name] = true
+			}
+		}
+	}
+}
+
+func refersTo(e ast.Expr, types map[string]bool) bool {
+	switch e := e.(type) {
+	case *ast.Ident:
+		return types[e.Name]
+	case *ast.StarExpr:
+		return refersTo(e.X, types)
+	case *ast.ArrayType:
+		return refersTo(e.Elt, types)
+	case *ast.StructType:
+		return slices.ContainsFunc(e.Fields.List, func(f *ast.Field) bool { return refersTo(f.Type, types) })
+	}
+	return false
+}

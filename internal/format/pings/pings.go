@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package pings builds topologies from measured round trips in two common formats: a table with a row and a column for
+// each site, or a list with the columns from, to and rtt_ms.
+//
+// Round trips are in milliseconds. A matrix needs only one direction per pair; if both are given, their mean is used. A
+// diagonal cell is the round trip between two hosts of that site; if it is empty or 0, a default is assumed. A list may
+// have several pings per pair, of which the median is used, and a column at_s: the second of the run from which the
+// value applies.
+//
+// Site names are compared without regard to letter case and Unicode normalization. Package csvtable has the rules for
+// titles and for the order of columns and extra ones.
+//
+// Properties that pings do not measure get defaults: rates are unlimited, there is no loss, and replicas and clients
+// are assigned to the sites in order. The generated file is meant to be edited.
+package pings
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/format/csvtable"
+	"github.com/edgebft/edgebft/internal/format/strict"
+)
+
+const (
+	mostSites = 64
+	// mostMS is the longest round trip; least is 0.002 ms, which has a microsecond each way.
+	mostMS = 600_000
+	// within is the round trip inside a site that was not measured.
+	within = 300 * time.Microsecond
+	// apart is the largest difference between two pings of one path.
+	apart = 4
+	// enough pings have a 99th percentile.
+	enough = 100
+	// steepest is the largest ratio of a 99th percentile to its median that topologies have.
+	steepest = 22
+)
+
+// IsTable reports whether a file is a table, by its name.
+func IsTable(name string) bool {
+	return slices.Contains([]string{".csv", ".tsv"}, strings.ToLower(filepath.Ext(name)))
+}
+
+// pair is a path by the places of its ends; the first is not above the second.
+type pair struct{ a, b int }
+
+func between(a, b int) pair { return pair{min(a, b), max(a, b)} }
+
+// trips are the round trips of paths in microseconds, from one moment on.
+type trips map[pair][]int64
+
+// Topology returns the file of a topology with these round trips. file is named in errors.
+func Topology(file string, data []byte) ([]byte, error) {
+	if csvtable.CountColumns(data, "from", "to", "rtt_ms") >= 2 {
+		return list(file, data)
+	}
+	return matrix(file, data)
+}
+
+func matrix(file string, data []byte) ([]byte, error) {
+	r, names, err := csvtable.NewMatrix(file, data, siteKey)
+	if err != nil {
+		return nil, err
+	}
+	header := r.Line()
+	s := sites{at: map[string]int{}}
+	for i, name := range names[1:] {
+		if _, twice := s.at[siteKey(name)]; twice {
+			return nil, fmt.Errorf("%s:%d: two columns are called %s; rename or remove one", file, header, name)
+		}
+		if _, err := s.add(name); err != nil {
+			return nil, fmt.Errorf("%s:%d: column %d: %w", file, header, r.Position(i+1), err)
+		}
+	}
+	if len(s.names) < 2 {
+		return nil, fmt.Errorf("%s:%d: the header names %d sites; two or more are needed, each with a column and a row, separated by commas, semicolons or tabs", file, header, len(s.names))
+	}
+	measured, rows := trips{}, map[int]bool{}
+	for r.Next() {
+		from, known := s.at[siteKey(r.Text(0))]
+		switch {
+		case !known:
+			r.Failf(0, "is %q, which matches no column; spell each site the same in its row and in the header", r.Text(0))
+		case rows[from]:
+			r.Failf(0, "is %q, which has a row already", r.Text(0))
+		}
+		rows[from] = true
+		for to := range s.names {
+			us, given := r.Number(to+1, 3, mostMS*1000)
+			if given && us < 2 && (from != to || us > 0) {
+				r.Failf(to+1, "is %s ms from %s; no ping between two sites is that short", r.Text(to+1), r.Text(0))
+			}
+			if !given || us == 0 {
+				continue
+			}
+			path := between(from, to)
+			for _, other := range measured[path] {
+				if us > apart*other || other > apart*us {
+					r.Failf(to+1, "is %s ms from %s, and %s ms in the other direction; both are pings of one path", r.Text(to+1), r.Text(0), milliseconds(other))
+				}
+			}
+			measured[path] = append(measured[path], us)
+		}
+	}
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+	twoWay := 0
+	for path, both := range measured {
+		if len(both) == 2 {
+			measured[path] = []int64{(both[0] + both[1]) / 2}
+			twoWay++
+		}
+	}
+	// Only a triangular matrix lacks a row, and only one. Any other column without a row may be a site or extra data.
+	full := twoWay > 0 && twoWay == len(rows)*(len(rows)-1)/2
+	for at := range s.names {
+		if !rows[at] && (full || len(rows) < len(s.names)-1) {
+			return nil, fmt.Errorf("%s:%d: %q (column %d) has no row; if it is a site, add its row, which may have empty cells; otherwise remove the column", file, header, names[at+1], r.Position(at+1))
+		}
+	}
+	return write(file, &s, []int64{0}, map[int64]trips{0: measured})
+}
+
+func list(file string, data []byte) ([]byte, error) {
+	const from, to, rtt, at = 0, 1, 2, 3
+	r, err := csvtable.NewReader(file, data, csvtable.Column{Name: "from"}, csvtable.Column{Name: "to"}, csvtable.Column{Name: "rtt_ms", Number: true}, csvtable.Column{Name: "at_s", Number: true})
+	if err != nil {
+		return nil, err
+	}
+	if r.Position(rtt) == 0 {
+		return nil, fmt.Errorf("%s:%d: the column rtt_ms is missing, which has round trips in milliseconds", file, r.Line())
+	}
+	if r.Position(to) == 0 {
+		return nil, fmt.Errorf("%s:%d: the column to is missing, which names the site that was pinged", file, r.Line())
+	}
+	s := sites{at: map[string]int{}}
+	moments := map[int64]trips{}
+	for r.Next() {
+		var ends [2]int
+		for i, column := range []int{from, to} {
+			if csvtable.Blank(r.Text(column)) {
+				r.Failf(column, "is empty; both ends of a ping are needed")
+				continue
+			}
+			if ends[i], err = s.add(strings.Clone(r.Text(column))); err != nil {
+				r.Failf(column, "%v", err)
+			}
+		}
+		us, given := r.Number(rtt, 3, mostMS*1000)
+		if !given || us < 2 {
+			r.Failf(rtt, "is %q; a round trip in milliseconds is needed, leave lost pings out", r.Text(rtt))
+		}
+		ms, _ := r.Number(at, 3, 3600*10_000*1000)
+		if moments[ms] == nil {
+			moments[ms] = trips{}
+		}
+		path := between(ends[0], ends[1])
+		moments[ms][path] = append(moments[ms][path], us)
+	}
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+	times := make([]int64, 0, len(moments))
+	for ms := range moments {
+		times = append(times, ms)
+	}
+	slices.Sort(times)
+	// The first measurement also holds for the time before it.
+	first := trips{}
+	for _, ms := range times {
+		for path, t := range moments[ms] {
+			if first[path] == nil {
+				first[path] = t
+				delete(moments[ms], path)
+			}
+		}
+	}
+	if len(times) == 0 || times[0] > 0 {
+		times = slices.Insert(times, 0, 0)
+	}
+	moments[0] = first
+	return write(file, &s, times, moments)
+}
+
+// write returns the file. Times are in milliseconds; the first is 0.
+func write(file string, s *sites, times []int64, moments map[int64]trips) ([]byte, error) {
+	if len(s.names) < 2 {
+		return nil, fmt.Errorf("%s: pings of %d sites; two or more are needed", file, len(s.names))
+	}
+	var b strings.Builder
+	base := filepath.Base(file)
+	name := asciiName(strings.TrimSuffix(base, filepath.Ext(base)))
+	if !strict.IsName(name) {
+		name = "pings"
+	}
+	fmt.Fprintf(&b, `# From a table of pings, which say nothing about rates and losses: links have up, down and queue, paths loss_ppm.
+schema: 1
+name: %s
+doc: "%d sites with measured round trips"
+links:
+  access: {up: unlimited, down: unlimited}
+places:
+`, name, len(s.names))
+	for at, n := range s.names {
+		fmt.Fprintf(&b, "  - {name: %s, link: access}", n)
+		if n != asciiName(s.given[at]) {
+			fmt.Fprintf(&b, " # %q", s.given[at])
+		}
+		b.WriteByte('\n')
+	}
+	fmt.Fprintf(&b, "within: {rtt: {median: %s}} # assumed where it was not measured\npaths:\n", strict.Duration(within))
+	for i, at := range times {
+		if i == 1 {
+			b.WriteString("changes:\n")
+		}
+		for x := range s.names {
+			for y := x; y < len(s.names); y++ {
+				measured := moments[at][pair{x, y}]
+				switch {
+				case len(measured) > 0 && i == 0:
+					fmt.Fprintf(&b, "  - {between: [%s, %s], rtt: %s}\n", s.names[x], s.names[y], delay(measured))
+				case len(measured) > 0:
+					fmt.Fprintf(&b, "  - {at: %s, between: [%s, %s], rtt: %s}\n", strict.Duration(at*int64(time.Millisecond)), s.names[x], s.names[y], delay(measured))
+				case i == 0 && x != y:
+					return nil, fmt.Errorf("%s: there is no ping between %q and %q, in either direction", file, s.given[x], s.given[y])
+				}
+			}
+		}
+	}
+	all := strings.Join(s.names, ", ")
+	fmt.Fprintf(&b, "replicas: [%s] # replica 0 at the first, and so on; after the last comes the first again\nclients: [%s]\n", all, all)
+	return []byte(b.String()), nil
+}
+
+// delay writes the median of pings, with the 99th percentile if there are enough.
+func delay(us []int64) string {
+	sorted := slices.Sorted(slices.Values(us))
+	n := len(sorted)
+	median := (sorted[(n-1)/2] + sorted[n/2]) / 2
+	text := "{median: " + strict.Duration(median*int64(time.Microsecond)).String()
+	if n >= enough {
+		p99 := min(sorted[(n*99+99)/100-1], steepest*median)
+		text += ", p99: " + strict.Duration(p99*int64(time.Microsecond)).String()
+	}
+	return text + "}"
+}
+
+func milliseconds(us int64) string { return strict.Milli(us).String() }

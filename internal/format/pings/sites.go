@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pings
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/edgebft/edgebft/internal/format/strict"
+)
+
+// sites are the places of a table.
+type sites struct {
+	names []string       // as topologies have them
+	at    map[string]int // by siteKey
+	given []string       // as the table has them
+}
+
+// siteKey is the same for all spellings of a name that differ only in letter case, spacing or Unicode normalization.
+func siteKey(name string) string {
+	name = strings.ToLower(strings.ToUpper(norm.NFC.String(name))) // upper case first: it merges the two forms of sigma
+	return strings.ReplaceAll(strings.Join(strings.Fields(name), " "), "ß", "ss")
+}
+
+// asciiName keeps the ASCII letters and digits of a name, in lower case, with a hyphen for each run of other characters.
+func asciiName(name string) string {
+	other := func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') }
+	return strings.Join(strings.FieldsFunc(strings.ToLower(norm.NFC.String(name)), other), "-")
+}
+
+// add returns the place of a site, by the name that the table has for it. A name in another script, of which too little
+// is left in ASCII, becomes site-N for the Nth site.
+func (s *sites) add(name string) (int, error) {
+	key := siteKey(name)
+	if at, known := s.at[key]; known {
+		return at, nil
+	}
+	at, plain := len(s.names), asciiName(name)
+	foreign := strings.ContainsFunc(name, func(c rune) bool { return c > unicode.MaxASCII && unicode.In(c, unicode.L, unicode.M) })
+	if foreign && (plain == "" || slices.Contains(s.names, plain)) {
+		plain = fmt.Sprint("site-", at+1)
+	}
+	switch {
+	case !strict.IsName(plain):
+		return 0, fmt.Errorf("%q cannot be the name of a site; use up to 64 letters and digits", name)
+	case slices.Contains(s.names, plain):
+		return 0, fmt.Errorf("%q would be the second site called %s; give it another name", name, plain)
+	case at == mostSites:
+		return 0, fmt.Errorf("%q would be site %d; a topology has %d at most", name, mostSites+1, mostSites)
+	}
+	s.names, s.given, s.at[key] = append(s.names, plain), append(s.given, norm.NFC.String(name)), at
+	return at, nil
+}

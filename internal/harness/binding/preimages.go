@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package binding
+
+import (
+	"bytes"
+	"encoding/binary"
+	"reflect"
+	"slices"
+
+	"github.com/tinylib/msgp/msgp"
+
+	"github.com/edgebft/edgebft/internal/harness/binding/fields"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// maxDepth bounds the nesting of digests that is followed, because a hash chain leads back to the start of the run.
+	maxDepth = 4
+	// maxDomain is the longest domain separator in front of an encoded message, in bytes.
+	maxDomain = 48
+)
+
+// inputsOf returns the digests that a statement authenticates and the hash inputs behind them.
+func (t *tap) inputsOf(s *statement) (inputs [][]byte) {
+	level, seen := slices.Clone(s.recomputed), map[protocols.Digest]bool{}
+	for _, c := range s.claims {
+		level, inputs = append(level, c.digest), append(inputs, c.digest[:])
+	}
+	for _, v := range s.verified {
+		level = append(level, v.digest)
+	}
+	if s.checked() && len(s.proofs) > 0 { // the receiver cannot compare a field with the input of an opaque digest
+		for _, d := range s.opaque {
+			seen[d] = true
+		}
+	}
+	for range maxDepth {
+		var next []protocols.Digest
+		for _, d := range level {
+			if seen[d] {
+				continue
+			}
+			seen[d], inputs = true, append(inputs, t.preimages[d])
+			for rest := t.preimages[d]; len(rest) >= protocols.DigestSize; rest = rest[1:] {
+				if inner := protocols.Digest(rest); t.preimages[inner] != nil {
+					next = append(next, inner)
+				}
+			}
+		}
+		level = next
+	}
+	return inputs
+}
+
+// occurs reports whether one of the inputs contains the whole value of a field. Zero values, booleans and the lengths
+// of lists cannot be recognised, and count as present.
+func occurs(f fields.Field, inputs [][]byte) bool {
+	if !f.IsScalar() || f.IsZero() || f.Kind() == reflect.Bool {
+		return true
+	}
+	return slices.ContainsFunc(inputs, func(input []byte) bool {
+		switch {
+		case f.CanInt():
+			return hasInteger(input, uint64(f.Int()), f.Type().Size(), msgp.AppendInt64(nil, f.Int()))
+		case f.CanUint():
+			return hasInteger(input, f.Uint(), f.Type().Size(), msgp.AppendUint64(nil, f.Uint()))
+		case f.Kind() == reflect.String:
+			return bytes.Contains(input, []byte(f.String()))
+		}
+		return bytes.Contains(input, f.Bytes())
+	})
+}
+
+func hasInteger(input []byte, v uint64, size uintptr, encoded []byte) bool {
+	return bytes.Contains(input, binary.BigEndian.AppendUint64(nil, v)[8-size:]) ||
+		bytes.Contains(input, binary.LittleEndian.AppendUint64(nil, v)[:size]) ||
+		bytes.Contains(encodedMessage(input), encoded)
+}
+
+// encodedMessage returns the MessagePack tuple that follows the printable domain separator of an input, or nil.
+func encodedMessage(input []byte) []byte {
+	for i := 0; i < maxDomain && len(input) > 0 && input[0] < 0x80; i++ {
+		input = input[1:]
+	}
+	if rest, err := msgp.Skip(input); err != nil || len(rest) > 0 || msgp.NextType(input) != msgp.ArrayType {
+		return nil
+	}
+	return input
+}

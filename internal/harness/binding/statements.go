@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package binding
+
+import (
+	"bytes"
+	"reflect"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/harness/binding/fields"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// statement is an authenticated struct in a delivered message. Positions refer to fields.Of of the message.
+type statement struct {
+	*delivery
+	position int
+	proofs   []int   // positions; none for a message that is a statement because its seal is incomplete
+	claims   []claim // of the proofs
+	// verified are the receiver's checks of the proofs, and recomputed the digests in the statement that it computed.
+	verified   []verification
+	recomputed []protocols.Digest
+	// opaque are the other digests in the statement.
+	opaque []protocols.Digest
+}
+
+// checked reports whether the receiver authenticated the statement when it arrived.
+func (s *statement) checked() bool {
+	return len(s.verified) > 0 || len(s.proofs) == 0 && len(s.recomputed) > 0
+}
+
+func sealsAll(mt *protocols.MessageType) bool {
+	return mt.Seal != protocols.SealNone && mt.Sealed == nil
+}
+
+// statementsOf finds the statements among the fields of a delivered message.
+func (t *tap) statementsOf(d *delivery, all []fields.Field) (list []*statement) {
+	at := func(position int) *statement {
+		i := slices.IndexFunc(list, func(s *statement) bool { return s.position == position })
+		if i < 0 {
+			i, list = len(list), append(list, &statement{delivery: d, position: position})
+		}
+		return list[i]
+	}
+	for i, f := range all {
+		if !fields.IsBytes(f.Type()) || f.Len() == 0 || f.Len()%len(prefix{}) != 0 {
+			continue
+		}
+		if _, ok := t.proofs[prefix(f.Bytes())]; ok {
+			s := at(holder(all, i))
+			s.proofs = append(s.proofs, i)
+			for chunk := range slices.Chunk(f.Bytes(), len(prefix{})) {
+				if c, ok := t.proofs[prefix(chunk)]; ok {
+					s.claims = append(s.claims, c)
+				}
+			}
+			for _, v := range d.trace.verified {
+				if bytes.Contains(f.Bytes(), v.proof) {
+					s.verified = append(s.verified, v)
+				}
+			}
+		}
+	}
+	if mt := d.envelope.Type; !sealsAll(mt) && len(at(0).proofs) == 0 && mt.Seal == protocols.SealNone {
+		at(0).verified = d.trace.verified // inner proofs may bind the outer fields
+	}
+	for _, s := range list {
+		for _, f := range all[s.position:all[s.position].End] {
+			if digest, ok := f.Addr().Interface().(*protocols.Digest); ok && d.trace.hashed[*digest] != 0 {
+				s.recomputed = append(s.recomputed, *digest)
+			} else if ok {
+				s.opaque = append(s.opaque, *digest)
+			}
+		}
+	}
+	return list
+}
+
+// holder returns the position of the statement that a proof belongs to.
+func holder(all []fields.Field, proof int) int {
+	i := enclosing(all, proof)
+	if i > 0 && onlyNamesSigners(all[i].Type()) {
+		return enclosing(all, i)
+	}
+	return i
+}
+
+// enclosing returns the position of the nearest struct around a field, or that of the message.
+func enclosing(all []fields.Field, i int) int {
+	for i = all[i].Parent; i > 0 && all[i].Kind() != reflect.Struct; {
+		i = all[i].Parent
+	}
+	return max(i, 0)
+}
+
+// onlyNamesSigners reports whether a struct with a proof has at most one other field: a node id, a rank or a bitmap.
+func onlyNamesSigners(t reflect.Type) bool {
+	for f := range t.Fields() {
+		element := f.Type
+		for element.Kind() == reflect.Slice {
+			element = element.Elem()
+		}
+		if element.Size() > reflect.TypeFor[protocols.NodeID]().Size() {
+			return false
+		}
+	}
+	return t.NumField() <= 2
+}
+
+// exempt reports whether a field needs no trial for this statement: it is one of its proofs, a list of them, or it is
+// left to a statement inside an unsealed message.
+func (s *statement) exempt(all []fields.Field, field int, others []*statement) bool {
+	if slices.ContainsFunc(s.proofs, func(p int) bool { return fields.Within(all[p].Path, all[field].Path) }) {
+		return true
+	}
+	return len(s.proofs) == 0 && s.envelope.Type.Seal == protocols.SealNone &&
+		slices.ContainsFunc(others, func(o *statement) bool {
+			return o != s && fields.Within(all[field].Path, all[o.position].Path)
+		})
+}
+
+// namesSigner reports whether a field only selects the key that verifies a proof.
+func (s *statement) namesSigner(all []fields.Field, field int) bool {
+	if id, ok := all[field].Interface().(protocols.NodeID); ok &&
+		slices.ContainsFunc(s.claims, func(c claim) bool { return c.signer == id }) {
+		return true
+	}
+	outer := enclosing(all, field)
+	return outer != s.position && slices.ContainsFunc(s.proofs, func(p int) bool { return enclosing(all, p) == outer })
+}

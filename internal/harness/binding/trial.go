@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package binding
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/harness/binding/fields"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Replays, in addition to the changes of package fields.
+const (
+	otherValue fields.Change = "value of another statement"
+	otherPath  fields.Change = "path of another instance or epoch"
+)
+
+// result is the outcome of a trial; see the package comment.
+type result int
+
+const (
+	dropped result = iota
+	accepted
+	bound
+)
+
+// trial is one falsification of one statement.
+type trial struct {
+	*statement
+	field  int
+	change fields.Change
+	value  reflect.Value // for otherValue
+	// target is the delivery that the falsified message replaces: that of the statement, except for otherPath.
+	target *delivery
+}
+
+func (x trial) falsified() protocols.WireMessage {
+	m := x.message()
+	switch f := fields.Of(m)[x.field]; x.change {
+	case otherPath:
+	case otherValue:
+		f.Set(x.value)
+	default:
+		f.Apply(x.change)
+	}
+	return m
+}
+
+// perform asks the message table first, and repeats the run only if admission does not notice the change.
+func (x trial) perform() (result, error) {
+	d := *x.delivery
+	d.envelope.Path = x.target.envelope.Path
+	sealed := d.envelope.Type.Sealed
+	if sealed != nil && len(x.proofs) == 0 && !bytes.Equal(sealed(nil, x.message()), sealed(nil, x.falsified())) {
+		return bound, nil
+	}
+	if x.compare((&tap{acceptAll: true}).admit(&d, x.falsified())) == bound {
+		return bound, nil
+	}
+	if !x.checked() {
+		return dropped, nil
+	}
+	t := new(tap)
+	t.onDelivery = func(node protocols.Node, next *delivery) {
+		if next.number < x.target.number {
+			t.deliver(node, next, next.message())
+			return
+		}
+		if bytes.Equal(next.body, x.target.body) {
+			t.acceptAll, d.envelope.Type = true, next.envelope.Type
+			t.deliver(node, &d, x.falsified())
+		}
+		panic(endOfRun{})
+	}
+	if err := t.play(x.run); err != nil {
+		return dropped, err
+	}
+	if !t.acceptAll {
+		return dropped, errors.New("a repeated run delivered other messages; the protocol must be deterministic")
+	}
+	return x.compare(d.trace), nil
+}
+
+// compare classifies the trace of a falsified statement by the trace of the original.
+func (s *statement) compare(after *trace) result {
+	r := accepted
+	for _, before := range s.verified {
+		repeated := false
+		for _, v := range after.verified {
+			if bytes.Equal(v.proof, before.proof) {
+				if !slices.ContainsFunc(s.trace.verified, v.equal) {
+					return bound
+				}
+				repeated = repeated || v.claim == before.claim
+			}
+		}
+		if !repeated {
+			r = dropped
+		}
+	}
+	var missing []uintptr // the call sites of digests that are no longer computed
+	for _, d := range s.recomputed {
+		if after.hashed[d] == 0 {
+			r, missing = dropped, append(missing, s.trace.hashed[d])
+		}
+	}
+	for d, site := range after.hashed {
+		if s.trace.hashed[d] == 0 && slices.Contains(missing, site) {
+			return bound
+		}
+	}
+	return r
+}

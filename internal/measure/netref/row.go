@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package netref
+
+import (
+	_ "embed"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/format/csvtable"
+)
+
+//go:embed reference.csv
+var builtin []byte
+
+// Row is a traffic pattern with its reference value. docs/results/network.md defines the patterns and the columns.
+type Row struct {
+	ID, Link, Pattern string
+	// Origin is the file and line, for errors.
+	Origin string
+	// RTT, LossPPM and Rate (bit/s) describe a private link.
+	RTT           time.Duration
+	LossPPM, Rate int64
+
+	N, Clients, Size, Count, Reply, Window int
+	Pause, Warmup, Measure                 time.Duration
+	// Reference is the mean latency in milliseconds if Pause is set, and operations per second otherwise.
+	Reference float64
+}
+
+// privateLink is the Link of rows that state their own delay, loss and rate. The other links are shipped topologies.
+const privateLink = "private"
+
+var links = []string{"site-2.4ghz", "site-5ghz", privateLink}
+
+// Bounds of a row.
+const (
+	maxHosts       = 1000 // each for N and Clients
+	maxMessageSize = 16 << 20
+	maxInFlight    = 1_000_000 // messages
+)
+
+var (
+	textColumns   = []string{"pattern", "id", "link"}
+	numberColumns = []string{
+		"rtt_ms", "loss_ppm", "rate_kbit", "n", "clients", "size", "count", "reply", "window",
+		"pause_ms", "warmup_ms", "measure_ms", "reference",
+	}
+	columns = slices.Concat(textColumns, numberColumns)
+)
+
+// Builtin returns the embedded rows.
+func Builtin() ([]Row, error) { return Parse("reference.csv", builtin) }
+
+// Parse reads a CSV table of rows. Errors name the file and the line.
+func Parse(file string, data []byte) ([]Row, error) {
+	var spec []csvtable.Column
+	for i, name := range columns {
+		spec = append(spec, csvtable.Column{Name: name, Number: i >= len(textColumns)})
+	}
+	reader, err := csvtable.NewReader(file, data, spec...)
+	if err != nil {
+		return nil, err
+	}
+	var rows []Row
+	for reader.Next() {
+		rows = append(rows, table{reader}.row(file))
+	}
+	if err := reader.Err(); err != nil {
+		return nil, err
+	}
+	if len(rows) == 0 {
+		return nil, fmt.Errorf("%s: the table has no rows; add one line per measurement below the header", file)
+	}
+	return rows, nil
+}
+
+// table reads the cells of the current line by column name.
+type table struct{ *csvtable.Reader }
+
+func (t table) row(file string) Row {
+	r := Row{
+		ID:      t.text("id"),
+		Origin:  fmt.Sprintf("%s:%d", file, t.Line()),
+		Link:    t.oneOf("link", links),
+		Pattern: t.oneOf("pattern", slices.Sorted(maps.Keys(patterns))),
+		RTT:     t.duration("rtt_ms"),
+		LossPPM: int64(t.integer("loss_ppm", 0, 0, 500_000)),
+		Rate:    int64(t.integer("rate_kbit", 0, 0, 100_000_000)) * 1000,
+		N:       t.integer("n", 2, 1, maxHosts),
+		Clients: t.integer("clients", 0, 0, maxHosts),
+		Size:    t.integer("size", 0, minMessageSize, maxMessageSize),
+		Count:   t.integer("count", 1, 1, 10_000),
+		Reply:   t.integer("reply", 100, minMessageSize, maxMessageSize),
+		Window:  t.integer("window", 1, 1, 10_000),
+		Pause:   t.duration("pause_ms"),
+		Warmup:  t.duration("warmup_ms"),
+		Measure: t.duration("measure_ms"),
+	}
+	if r.ID == "" {
+		r.ID = fmt.Sprint("line ", t.Line())
+	}
+	millionths, _ := t.Number(slices.Index(columns, "reference"), 6, 1e15)
+	if r.Reference = float64(millionths) / 1e6; millionths == 0 {
+		t.fail("reference", "is missing or 0; give the operations per second, or with pause_ms the mean latency in ms")
+	}
+	t.checkLink(&r)
+	if t.Err() == nil {
+		t.checkPattern(&r)
+	}
+	return r
+}
+
+func (t table) checkLink(r *Row) {
+	switch {
+	case r.Link != privateLink && (r.RTT > 0 || r.LossPPM > 0 || r.Rate > 0):
+		t.fail("link", "is %s, which takes no rtt_ms, loss_ppm or rate_kbit; clear them, or use %s", r.Link, privateLink)
+	case r.Link == privateLink && r.RTT == 0:
+		t.fail("rtt_ms", "is missing or 0; give the round-trip time of the link, for example 45")
+	case r.Link == privateLink && r.Rate == 0:
+		t.fail("rate_kbit", "is missing or 0; give the rate of the link in kbit/s, for example 12000")
+	}
+}
+
+func (t table) checkPattern(r *Row) {
+	p := patterns[r.Pattern]
+	var inFlight int64
+	for host := range r.N + r.Clients {
+		inFlight += int64(len(p.targets(r, host))) * int64(r.Window*r.Count)
+	}
+	switch {
+	case r.N < p.minN || r.N > p.maxN:
+		t.fail("n", "is %d; give at least %d and at most %d for the pattern %s", r.N, p.minN, p.maxN, r.Pattern)
+	case (r.Clients > 0) != (r.Pattern == "clients"):
+		t.fail("clients", "is %d; give at least 1 for the pattern clients, and 0 for other patterns", r.Clients)
+	case r.Count > 1 && p.kind != request:
+		t.fail("count", "is %d; the pattern %s sends single messages, so give 1", r.Count, r.Pattern)
+	case r.Window > 1 && (p.kind == vote || p.kind == sample):
+		t.fail("window", "is %d; the pattern %s has no window, so give 1", r.Window, r.Pattern)
+	case r.Pause > 0 && p.kind == vote:
+		t.fail("pause_ms", "is set; the pattern %s does not pause, so give 0", r.Pattern)
+	case r.Pause == 0 && p.kind == sample:
+		t.fail("pause_ms", "is missing or 0; give the time between the messages of the stream")
+	case inFlight > maxInFlight:
+		t.fail("window", "allows %d messages in flight, but the limit is %d; lower window, count or n", inFlight, maxInFlight)
+	}
+}
+
+func (t table) text(column string) string { return t.Text(slices.Index(columns, column)) }
+
+func (t table) fail(column, format string, args ...any) {
+	t.Failf(slices.Index(columns, column), format, args...)
+}
+
+func (t table) oneOf(column string, allowed []string) string {
+	v := t.text(column)
+	if !slices.Contains(allowed, v) {
+		t.fail(column, "is %q; use one of %s", v, strings.Join(allowed, ", "))
+	}
+	return v
+}
+
+// integer returns fallback for an empty cell. A fallback below low makes the cell mandatory.
+func (t table) integer(column string, fallback, low, high int) int {
+	v := fallback
+	if n, ok := t.Number(slices.Index(columns, column), 0, int64(high)); ok {
+		v = int(n)
+	}
+	if v < low {
+		t.fail(column, "is %q; give a number from %d to %d", t.text(column), low, high)
+	}
+	return v
+}
+
+// duration reads milliseconds, up to an hour.
+func (t table) duration(column string) time.Duration {
+	micros, _ := t.Number(slices.Index(columns, column), 3, time.Hour.Microseconds())
+	return time.Duration(micros) * time.Microsecond
+}

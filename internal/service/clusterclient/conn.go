@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package clusterclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+const (
+	maxSessions = 1024
+	maxLoops    = 4
+	// dialTimeout applies if the context has no deadline.
+	dialTimeout = 10 * time.Second
+	// dialGrace is the wait for the remaining replicas once a quorum is connected. Quorum and Chain need them all, and
+	// would otherwise fall back to Backup for the first request.
+	dialGrace    = 250 * time.Millisecond
+	pollInterval = 10 * time.Millisecond
+)
+
+// Conn is a connection to a cluster. It is safe for concurrent use.
+type Conn struct {
+	system *node.System
+	host   *nettcp.Host
+	pool   *Pool
+	close  func() error
+}
+
+// Dial locks the identity and returns when a quorum of replicas is connected.
+func Dial(ctx context.Context, id *Identity) (*Conn, error) { return dial(ctx, id, nil) }
+
+// dial is Dial, except that the clients of the given requests continue with the timestamps of these requests.
+func dial(ctx context.Context, id *Identity, resend []Request) (_ *Conn, err error) {
+	x, err := NewSystem(id.cluster, nil, id.node, id.logger, nil)
+	if err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
+	}
+	host, err := NewHost(id.cluster, x, id.node, nettcp.Config{Logger: id.logger, Epochs: x.EpochExchange()})
+	if err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
+	}
+	first := protocols.NodeID(id.grant.First)
+	control, err := node.OpenControl(id.cluster, host, first, id.Dir, id.logger)
+	if errors.Is(err, node.ErrRunning) {
+		return nil, id.InUse()
+	} else if err != nil {
+		return nil, fmt.Errorf("cannot use the identity %s, whose directory must be writable: %w", id.Dir, err)
+	}
+	running, stop := context.WithCancel(context.Background())
+	c := &Conn{system: x, host: host, close: sync.OnceValue(func() error {
+		stop()
+		ctx, cancel := context.WithTimeout(context.Background(), node.Stopping)
+		defer cancel()
+		return errors.Join(host.Stop(ctx), control.Close())
+	})}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, c.Close())
+		}
+	}()
+	if c.pool, err = AddPool(running, host, PoolConfig{
+		First: first, Count: min(id.grant.Count, maxSessions), Loops: min(runtime.GOMAXPROCS(0), maxLoops),
+		New: func(self protocols.NodeID) protocols.Client {
+			client := x.Entry.NewClient(x.Config(self, id.cluster.Resolved()))
+			if self == first { // an idle process must follow the membership while a member that it knows is left
+				return epoch.Attend(client)
+			}
+			return client
+		},
+	}); err != nil {
+		return nil, err
+	}
+	if err := c.pool.rewind(resend); err != nil {
+		return nil, err
+	}
+	if err := host.Start(); errors.Is(err, disk.ErrLocked) {
+		return nil, id.InUse()
+	} else if err != nil {
+		return nil, err
+	}
+	go node.KeepCertificates(running, id.cluster, id.node, host, id.logger, nil)
+	if err := c.connect(ctx); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Conn) connect(ctx context.Context) error {
+	if _, set := ctx.Deadline(); !set {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+	}
+	if err := c.awaitQuorum(ctx); err != nil {
+		return err
+	}
+	for end := time.Now().Add(dialGrace); ctx.Err() == nil && time.Now().Before(end); time.Sleep(pollInterval) {
+		if connected, _, members := c.replicas(); connected == members {
+			break
+		}
+	}
+	return nil
+}
+
+func (c *Conn) replicas() (connected, quorum, members int) {
+	r, _ := c.system.Epoch()
+	return c.host.ConnectedOf(r.Group()), node.Quorum(c.system.Entry, len(r.Members), int(r.F)), len(r.Members)
+}
+
+// Ready reports whether a quorum of the current members is connected.
+func (c *Conn) Ready() bool {
+	connected, quorum, _ := c.replicas()
+	return connected >= quorum
+}
+
+// awaitQuorum holds operations back during an outage, so that their callers can be certain that nothing was executed.
+func (c *Conn) awaitQuorum(ctx context.Context) error {
+	for !c.Ready() {
+		select {
+		case <-time.After(pollInterval):
+		case <-c.pool.stop.Done():
+			return ErrClosed
+		case <-ctx.Done():
+			connected, quorum, members := c.replicas()
+			return fmt.Errorf("%d of %d replicas are connected, but %d are needed: %w; check edgebft cluster status, "+
+				"and that the identity is not revoked, expired or in use on another machine",
+				connected, members, quorum, context.Cause(ctx))
+		}
+	}
+	return nil
+}
+
+// Acquire waits for a quorum of replicas and a free client id.
+func (c *Conn) Acquire(ctx context.Context) (*Session, error) {
+	if err := c.awaitQuorum(ctx); err != nil {
+		return nil, err
+	}
+	return c.pool.Acquire(ctx)
+}
+
+// Invoke returns the result of an operation. After any error but ErrOutcomeUnknown, the operation has not been sent.
+func (c *Conn) Invoke(ctx context.Context, op []byte) ([]byte, error) {
+	if len(op) > protocols.MaxOperation {
+		return nil, fmt.Errorf("%w: it has %d bytes and the limit is %d; split it",
+			ErrTooLarge, len(op), protocols.MaxOperation)
+	}
+	if err := c.awaitQuorum(ctx); err != nil {
+		return nil, err
+	}
+	return c.pool.Invoke(ctx, op)
+}
+
+// Close ends all calls and unlocks the identity. It is idempotent.
+func (c *Conn) Close() error { return c.close() }

@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followhost
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// Concurrent requests per route, which bound the memory for bodies and results.
+	maxQueries, maxInvocations, maxSubscribers = 64, 16, 16
+	maxQueryBytes                              = 64 << 10
+	// resultTimeout bounds the wait for the follower, and transferTimeout the time to write its response.
+	resultTimeout, transferTimeout = 45 * time.Second, time.Minute
+	// firstSubscriber is the first of the ids under which the follower serves HTTP callers. No node has these ids.
+	firstSubscriber = enrol.FirstLeaf + enrol.LeafIDs
+)
+
+var (
+	noQueries   = httpserver.Problem{Status: http.StatusNotImplemented, Code: "no_queries"}
+	queryFailed = httpserver.Problem{Status: http.StatusInternalServerError, Code: "query_failed"}
+)
+
+// Follower is the part of follow.Follower that an API calls.
+type Follower interface {
+	Status() follow.Status
+	Submit(op []byte, done func(result []byte, err error))
+	Serve(from protocols.NodeID, m protocols.WireMessage, reply func(protocols.WireMessage))
+}
+
+// API serves a follower's routes under /v1/.
+type API struct {
+	Follower Follower
+	Machine  follow.Machine
+	Lane     Lane
+	// Loopback is true if the server listens only on the loopback interface.
+	Loopback bool
+}
+
+// Answer is the response of /v1/query.
+type Answer struct {
+	Result []byte `json:"result"`
+	// Certificate is the encoded smr.Certificate of the state that was read. Applied, Root and Epoch repeat its fields.
+	Certificate []byte `json:"certificate"`
+	Applied     uint64 `json:"applied"`
+	Root        string `json:"root"`
+	Epoch       uint64 `json:"epoch"`
+	// LedgerTimeMS is nil if the application has no clock. The ages are those of follow.Status.
+	LedgerTimeMS *uint64 `json:"ledger_time_ms"`
+	AgeMS        *int64  `json:"age_ms"`
+	ContactAgeMS *int64  `json:"contact_age_ms"`
+}
+
+// Register adds the routes to a server.
+func (a *API) Register(mux *http.ServeMux) {
+	query := a.route(maxQueries, "application/json", a.query)
+	mux.Handle("GET /v1/query", query)
+	mux.Handle("POST /v1/query", query)
+	mux.Handle("POST /v1/invoke", a.route(maxInvocations, "application/octet-stream", a.invoke))
+	mux.Handle("POST /v1/follow", a.route(maxSubscribers, "application/octet-stream", a.follow))
+}
+
+// handler returns the body of a response. No two concurrent calls have the same slot.
+type handler func(w http.ResponseWriter, r *http.Request, slot int) ([]byte, error)
+
+func (a *API) route(limit int, contentType string, h handler) http.HandlerFunc {
+	busy := make([]atomic.Bool, limit)
+	serve := func(w http.ResponseWriter, r *http.Request) error {
+		if err := checkCaller(r, a.Loopback); err != nil {
+			return err
+		}
+		slot := 0
+		for !busy[slot].CompareAndSwap(false, true) {
+			if slot++; slot == limit {
+				return httpserver.Unavailable.With("the limit of %d concurrent requests is reached; retry", limit)
+			}
+		}
+		defer busy[slot].Store(false)
+		body, err := h(w, r, slot)
+		if err == nil {
+			w.Header().Set("Content-Type", contentType)
+			_, _ = w.Write(body) // fails only if the caller has disconnected
+		}
+		return err
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(resultTimeout + transferTimeout))
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		w.Header().Set("Cache-Control", "no-store")
+		if err := serve(w, r); err != nil {
+			p := httpserver.Unavailable.With("%v", err)
+			errors.As(err, &p)
+			p.Respond(w)
+		}
+	}
+}
+
+// checkCaller rejects web pages and, if local is true, callers on other machines.
+func checkCaller(r *http.Request, local bool) error {
+	if err := httpserver.RejectPages(r); err != nil || !local {
+		return err
+	}
+	if !httpserver.IsLoopback(r.RemoteAddr) {
+		return httpserver.Forbidden.With("the caller %s is not on the loopback interface; "+
+			"submit operations through a follower on the caller's machine, or through edgebft gateway", r.RemoteAddr)
+	}
+	return httpserver.RequireLoopbackHost(r, "use 127.0.0.1")
+}
+
+// await calls start on the lane and waits until the lane has called done. It returns timeout if that does not happen.
+func (a *API) await(r *http.Request, timeout error, start func(done func([]byte, error))) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), resultTimeout)
+	defer cancel()
+	type outcome struct {
+		body []byte
+		err  error
+	}
+	finished := make(chan outcome, 1)
+	if !a.Lane(func() { start(func(body []byte, err error) { finished <- outcome{body, err} }) }) {
+		return nil, timeout
+	}
+	select {
+	case o := <-finished:
+		return o.body, o.err
+	case <-ctx.Done():
+		return nil, timeout
+	}
+}
+
+func (a *API) query(w http.ResponseWriter, r *http.Request, _ int) ([]byte, error) {
+	q, err := readQuery(w, r)
+	if err != nil {
+		return nil, err
+	}
+	return a.await(r, ErrStopped, func(done func([]byte, error)) { done(a.read(q)) })
+}
+
+func readQuery(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	if r.Method == http.MethodPost {
+		return httpserver.ReadBody(w, r, "query", maxQueryBytes)
+	}
+	text := r.URL.Query().Get("q")
+	q, err := hex.DecodeString(text)
+	if err != nil || text == "" {
+		return nil, httpserver.BadRequest.With("q=%.40q is not a valid query; "+
+			"give it in hexadecimal, or as the body of a POST", text)
+	}
+	return q, nil
+}
+
+// read runs on the lane, so the result and the certificate belong to the same state.
+func (a *API) read(q []byte) (body []byte, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = queryFailed.With("the application's method Query panicked: %v", p)
+		}
+	}()
+	app, c, status := a.Machine.Application(), a.Machine.Certificate(), a.Follower.Status()
+	if x, ok := app.(interface{ AnswersQueries() bool }); ok && !x.AnswersQueries() {
+		return nil, noQueries.With("the application has no method Query(q []byte) []byte; " +
+			"add it, or order the read through /v1/invoke")
+	}
+	if c.Applied == 0 {
+		return nil, errors.New("this follower has no certified state yet; retry after the cluster's next block")
+	}
+	answer := Answer{
+		Result: app.Query(q), Applied: c.Applied, Root: hex.EncodeToString(c.Root[:]), Epoch: c.Epoch,
+		AgeMS: status.AgeMS, ContactAgeMS: status.ContactAgeMS,
+	}
+	if ledger, ok := app.(interface{ Now() uint64 }); ok {
+		now := ledger.Now()
+		answer.LedgerTimeMS = &now
+	}
+	if answer.Certificate, err = c.MarshalMsg(nil); err != nil {
+		return nil, err
+	}
+	body, err = json.Marshal(answer)
+	return append(body, '\n'), err
+}
+
+func (a *API) invoke(w http.ResponseWriter, r *http.Request, _ int) ([]byte, error) {
+	if err := checkCaller(r, true); err != nil {
+		return nil, err
+	}
+	if r.Header["Idempotency-Key"] != nil { // ignoring it would make retries look safe
+		return nil, httpserver.BadRequest.With("followers do not support Idempotency-Key; omit it, or use edgebft gateway")
+	}
+	op, err := httpserver.ReadBody(w, r, "operation", protocols.MaxOperation)
+	if err != nil {
+		return nil, err
+	}
+	if err := follow.CheckOperation(op); err != nil {
+		return nil, httpserver.BadRequest.With("%v", err)
+	}
+	result, err := a.await(r, follow.ErrOutcomeUnknown, func(done func([]byte, error)) {
+		a.Follower.Submit(op, func(result []byte, err error) { done(bytes.Clone(result), err) })
+	})
+	if errors.Is(err, follow.ErrOutcomeUnknown) {
+		err = httpserver.OutcomeUnknown.With("%v", err)
+	}
+	return result, err
+}
+
+func (a *API) follow(w http.ResponseWriter, r *http.Request, slot int) ([]byte, error) {
+	body, err := httpserver.ReadBody(w, r, "message", follow.MaxMessage)
+	if err != nil {
+		return nil, err
+	}
+	m, err := follow.Decode(body)
+	if err != nil {
+		return nil, httpserver.BadRequest.With("the body is not a valid message: %v", err)
+	}
+	timeout := ErrStopped
+	if _, submits := m.(*follow.Submit); submits {
+		if err := checkCaller(r, true); err != nil {
+			return nil, err
+		}
+		timeout = httpserver.OutcomeUnknown.With("%v", follow.ErrOutcomeUnknown)
+	}
+	return a.await(r, timeout, func(done func([]byte, error)) {
+		from := firstSubscriber + protocols.NodeID(slot)
+		a.Follower.Serve(from, m, func(reply protocols.WireMessage) { done(follow.Encode(reply), nil) })
+	})
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followhost
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// stateMagic names the format and its version. It is followed by the certificate's length as a 32-bit big-endian
+// integer, the certificate, and the application's snapshot. The certified root makes a checksum unnecessary.
+const stateMagic = "edgebft follower state 1\n"
+
+const maxCertificate = 1 << 20
+
+// ErrStopped is returned when the follower's host stops during a call.
+var ErrStopped = errors.New("the follower is shutting down")
+
+// SaveState atomically replaces a file with the machine's state. The lane does not wait for the disk to sync.
+func SaveState(path string, m follow.Machine, lane Lane) error {
+	f, err := os.OpenFile(path+".tmp", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	written := make(chan error, 1)
+	if lane(func() { written <- writeState(f, m) }) {
+		err = errors.Join(<-written, f.Sync())
+	} else {
+		err = ErrStopped
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return disk.Real{}.SyncDir(filepath.Dir(path))
+}
+
+func writeState(file io.Writer, m follow.Machine) error {
+	c := m.Certificate()
+	encoded, err := c.MarshalMsg(nil)
+	if err != nil {
+		return err
+	}
+	w := bufio.NewWriterSize(file, 64<<10)
+	header := binary.BigEndian.AppendUint32([]byte(stateMagic), uint32(len(encoded)))
+	_, _ = w.Write(append(header, encoded...)) // Flush returns the error
+	if err := m.Application().Snapshot(w); err != nil {
+		return err
+	}
+	return w.Flush()
+}
+
+// LoadState returns the state in a file. verify checks the file's certificate and returns a new application of its
+// epoch.
+func LoadState(
+	path string, verify func(*smr.Certificate) (protocols.Application, error),
+) (app protocols.Application, c smr.Certificate, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, c, err
+	}
+	defer f.Close()
+	r := bufio.NewReaderSize(f, 64<<10)
+	if c, err = readCertificate(r); err != nil {
+		return nil, c, err
+	}
+	if app, err = verify(&c); err != nil {
+		return nil, c, err
+	}
+	if err := app.Restore(r); err != nil {
+		return nil, c, fmt.Errorf("cannot restore the snapshot: %w", err)
+	}
+	if app.Root() != c.Root || app.Version() != c.Applied {
+		return nil, c, fmt.Errorf("the snapshot has root %v after %d operations, but its certificate has root %v after %d",
+			app.Root(), app.Version(), c.Root, c.Applied)
+	}
+	return app, c, nil
+}
+
+func readCertificate(r io.Reader) (c smr.Certificate, err error) {
+	var header [len(stateMagic) + 4]byte
+	if _, err := io.ReadFull(r, header[:]); err != nil {
+		return c, fmt.Errorf("cannot read the header: %w", err)
+	}
+	if magic := string(header[:len(stateMagic)]); magic != stateMagic {
+		return c, fmt.Errorf("unknown format %q; this release reads %q", magic, stateMagic)
+	}
+	size := binary.BigEndian.Uint32(header[len(stateMagic):])
+	encoded, err := io.ReadAll(io.LimitReader(r, int64(min(size, maxCertificate))))
+	if err != nil {
+		return c, err
+	}
+	return smr.DecodeCertificate(encoded)
+}

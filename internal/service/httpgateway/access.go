@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package httpgateway
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+)
+
+const minToken, maxToken = 16, 1024
+
+// access decides where the gateway listens and which callers it serves.
+type access struct {
+	address string
+	tls     *tls.Config
+	token   []byte // SHA-256 of the token, or nil
+}
+
+func newAccess(o *Options) (*access, error) {
+	host, port, err := net.SplitHostPort(o.Listen)
+	if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil {
+		return nil, fmt.Errorf("--listen %q is not a valid address; write host:port, such as 127.0.0.1:8470", o.Listen)
+	}
+	if !httpserver.IsLoopback(host) && (o.CertificateFile == "" || o.TokenFile == "") {
+		return nil, fmt.Errorf("--listen %q is not a loopback address; "+
+			"to serve other machines, set --tls-certificate, --tls-key and --token-file", o.Listen)
+	}
+	if strings.EqualFold(host, "localhost") { // independent of the resolver
+		host = "127.0.0.1"
+	}
+	a := &access{address: net.JoinHostPort(host, port)}
+	if o.CertificateFile != "" {
+		pair, err := tls.LoadX509KeyPair(o.CertificateFile, o.KeyFile)
+		if err != nil {
+			return nil, fmt.Errorf("cannot load the PEM files %s and %s: %w", o.CertificateFile, o.KeyFile, err)
+		}
+		a.tls = &tls.Config{Certificates: []tls.Certificate{pair}}
+	}
+	if o.TokenFile != "" {
+		if a.token, err = readTokenDigest(o.TokenFile); err != nil {
+			return nil, fmt.Errorf("--token-file: %w", err)
+		}
+	}
+	return a, nil
+}
+
+func readTokenDigest(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, 2*maxToken))
+	if err != nil {
+		return nil, err
+	}
+	token := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff"))
+	if len(token) < minToken || len(token) > maxToken || !isPrintable(token) {
+		return nil, fmt.Errorf("%s must contain one line of %d to %d printable ASCII characters (not UTF-16); "+
+			"generate a token with: openssl rand -hex 32", path, minToken, maxToken)
+	}
+	digest := sha256.Sum256([]byte(token))
+	return digest[:], nil
+}
+
+func isPrintable(s string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
+}
+
+// check rejects callers without the token, and all requests that a web page has caused: the gateway serves no pages.
+func (a *access) check(r *http.Request) error {
+	if err := httpserver.RejectPages(r); err != nil {
+		return err
+	}
+	if a.token == nil {
+		return httpserver.RequireLoopbackHost(r, "use 127.0.0.1, or set --token-file")
+	}
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	digest := sha256.Sum256([]byte(token))
+	valid := strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(digest[:], a.token) == 1
+	if valid || r.URL.Path == readyPath {
+		return nil
+	}
+	return unauthorized.With("the token is missing or wrong; send the header Authorization: Bearer TOKEN")
+}

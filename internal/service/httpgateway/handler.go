@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package httpgateway
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/service/clusterclient"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	invokePath = "/v1/invoke"
+	readyPath  = "/readyz"
+	maxKey     = 255
+	// transferTimeout is the time to read a request and write its response, in addition to the wait for the result.
+	transferTimeout = time.Minute
+)
+
+type handler struct {
+	access   *access
+	conn     *clusterclient.Conn
+	keyed    *deduplicator
+	timeout  time.Duration
+	requests chan struct{} // a semaphore, which bounds the memory for bodies and results
+}
+
+// ServeHTTP implements http.Handler.
+func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(h.timeout).Add(transferTimeout))
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Cache-Control", "no-store")
+	if err := h.route(w, r); err != nil {
+		writeProblem(w, err)
+	}
+}
+
+func (h *handler) route(w http.ResponseWriter, r *http.Request) error {
+	switch err := h.access.check(r); {
+	case err != nil:
+		return err
+	case r.URL.Path == readyPath && h.conn.Ready():
+		return nil
+	case r.URL.Path == readyPath:
+		return httpserver.Unavailable.With("no quorum of replicas is connected")
+	case r.URL.Path != invokePath:
+		return notFound.With("%q is not a route; use POST %s or GET %s", r.URL.Path, invokePath, readyPath)
+	case r.Method != http.MethodPost:
+		w.Header().Set("Allow", http.MethodPost)
+		return methodNotAllowed.With("%s is not allowed; send the operation as the body of a POST", r.Method)
+	}
+	return h.invoke(w, r)
+}
+
+func (h *handler) invoke(w http.ResponseWriter, r *http.Request) error {
+	key, err := idempotencyKey(r.Header)
+	if err != nil {
+		return err
+	}
+	select {
+	case h.requests <- struct{}{}:
+		defer func() { <-h.requests }()
+	default:
+		return httpserver.Unavailable.With("the limit of %d concurrent requests is reached; retry, or raise --max-requests",
+			cap(h.requests))
+	}
+	op, err := httpserver.ReadBody(w, r, "operation", protocols.MaxOperation)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), h.timeout)
+	defer cancel()
+	var result []byte
+	replayed := false
+	if key == "" {
+		result, err = h.conn.Invoke(ctx, op)
+	} else {
+		result, replayed, err = h.keyed.invoke(ctx, key, op)
+	}
+	if err != nil {
+		return err
+	}
+	if replayed {
+		w.Header().Set("Idempotent-Replayed", "true")
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	_, _ = w.Write(result) // fails only if the caller has disconnected
+	return nil
+}
+
+// idempotencyKey returns the key without its optional quotes, or "" if the header is absent.
+func idempotencyKey(header http.Header) (string, error) {
+	values := header.Values("Idempotency-Key")
+	if len(values) == 0 {
+		return "", nil
+	}
+	key := values[0]
+	if n := len(key); n >= 2 && key[0] == '"' && key[n-1] == '"' {
+		key = key[1 : n-1]
+	}
+	if len(values) > 1 || key == "" || len(key) > maxKey || !isPrintable(key) {
+		return "", httpserver.BadRequest.With("%.40q is not a valid Idempotency-Key; "+
+			"send one key of 1 to %d printable ASCII characters, such as a UUID", values, maxKey)
+	}
+	return key, nil
+}

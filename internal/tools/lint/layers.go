@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lint
+
+import (
+	"fmt"
+	"strings"
+
+	"golang.org/x/tools/go/analysis"
+)
+
+// Layering is the pass that checks imports against the architecture.
+var Layering = &analysis.Analyzer{
+	Name: "layering",
+	Doc:  "rejects imports against the arrows of the architecture",
+	Run: func(pass *analysis.Pass) (any, error) {
+		for _, f := range sources(pass) {
+			for _, spec := range f.Imports {
+				if why := CheckImport(pass.Pkg.Path(), importPath(spec)); why != "" {
+					pass.Reportf(spec.Pos(), "%s", why)
+				}
+			}
+		}
+		return nil, nil
+	},
+}
+
+// layer lists the packages that a room may import besides the standard library and its own packages.
+type layer struct {
+	room string
+	// rooms of the module; "x" names the package x alone, "x/..." it and all below
+	// it.
+	rooms []string
+	// others are the permitted third-party modules or packages; nil leaves the
+	// choice free, none permits none.
+	others []string
+}
+
+var none = []string{}
+
+const msgp = "github.com/tinylib/msgp"
+
+// layers is the table of rooms. The longest room that holds a package applies;
+// "x/..." holds what lies below x, without x.
+// The protocols, the simulator's kernel and the workload models are what this
+// project exists for: they use the standard library and generated codecs.
+var layers = []layer{
+	{"protocols", []string{"internal/format/canonical"}, []string{msgp}},
+	{"protocols/...", ground, []string{msgp}}, // a protocol without an entry of its own
+	{"protocols/auth", []string{"protocols", "internal/crypto/edverify"}, []string{msgp}},
+	{"protocols/smr", []string{"internal/consensus/padding", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/format/canonical", "protocols", "protocols/auth"}, []string{msgp}},
+	{"protocols/adversary", []string{"protocols", "protocols/auth"}, []string{msgp}},
+	{"protocols/pbft", ground, []string{msgp}},
+	{"protocols/aardvark", append([]string{"protocols/pbft"}, ground...), []string{msgp}},
+	{"protocols/raft", append([]string{"protocols/raft/native/internal/nosync", "internal/system/disk", "protocols/raft/native/internal/walfiles"}, ground...), []string{msgp, "go.etcd.io/raft/v3", "google.golang.org/protobuf", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/hashicorp/go-hclog"}},
+	{"abstract", protocolRooms, []string{msgp}},
+	{"rbft", protocolRooms, []string{msgp}},
+	{"xpaxos", protocolRooms, []string{msgp}},
+	{"pag", append([]string{"internal/app/undo", "internal/follow"}, protocolRooms...), []string{msgp, "github.com/gtank/ristretto255"}},
+	{"netsim", []string{"protocols", "protocols/auth", "internal/measure/jitter", "internal/format/strict", "internal/system/cgroup", "internal/measure/clienttap", "internal/crypto/bls", "internal/crypto/edverify"}, []string{msgp, "github.com/anishathalye/porcupine", "github.com/klauspost/compress", "go.yaml.in/yaml/v3"}},
+	{"nettcp", []string{"internal/measure/jitter", "protocols", "protocols/auth", "internal/system/disk", "internal/system/sockets", "internal/crypto/edverify"}, nil},
+	{"workloads", []string{"internal/format/canonical", "protocols", "internal/app/undo", "internal/format/csvtable"}, []string{msgp, "go.yaml.in/yaml/v3", "filippo.io/edwards25519"}},
+	{"workloads/market/founding", []string{"workloads/...", "internal/format/strict"}, []string{"go.yaml.in/yaml/v3"}},
+	{"experiments", []string{"internal/consensus/padding", "internal/follow/...", "internal/service/followhost", "internal/service/clusterclient", "internal/system/httpserver", "internal/format/safecsv", "protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "netsim/...", "nettcp/...", "workloads/...", "internal/system/disk", "internal/format/strict", "internal/system/ports", "internal/system/cgroup", "internal/consensus/zoo", "internal/harness/scripted", "internal/app/marketmodel", "internal/format/pings", "internal/measure/clienttap", "internal/app/founders", "internal/system/sockets", "internal/crypto/bls", "deploy/systemd"}, nil},
+	{"internal/follow", append([]string{"internal/consensus/padding", "protocols/epoch"}, ground...), []string{msgp}},
+	{"internal/follow/enrol", []string{"protocols", "protocols/epoch", "internal/format/strict"}, none},
+	{"internal/follow/relay", append([]string{"internal/follow/...", "pag/...", "protocols/epoch"}, ground...), []string{msgp}},
+	{"internal/service/followhost", []string{"internal/follow/...", "internal/system/disk", "internal/system/httpserver", "protocols/...", "nettcp/..."}, nil},
+	{"deploy/systemd", none, none},
+	{"portal", []string{"internal/system/warn", "internal/follow/...", "internal/service/followhost", "internal/service/clusterclient", "internal/system/httpserver", "internal/format/safecsv", "protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "nettcp/...", "workloads/...", "experiments/node", "experiments/deploy", "experiments/scenario", "internal/app/founders", "internal/system/disk", "internal/format/strict", "internal/harness/testenv"}, nil},
+	{"client", []string{"internal/service/clusterclient", "experiments/catalog", "protocols", "abstract"}, none},
+	{"internal/service/clusterclient", []string{"experiments/node", "experiments/scenario", "experiments/catalog", "experiments/exit", "nettcp", "protocols", "protocols/epoch", "internal/system/disk", "internal/format/strict"}, none},
+	{"internal/service/httpgateway", []string{"internal/service/clusterclient", "internal/system/httpserver", "internal/system/disk", "experiments/catalog", "experiments/exit", "protocols"}, []string{"go.etcd.io/bbolt", "golang.org/x/net"}},
+	{"cmd", []string{"experiments/..."}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync", "golang.org/x/term"}},
+	{"cmd/edgebft", []string{""}, none}, // the root
+	{"cmd/codecgen", none, []string{msgp}},
+	{"cmd/edgebftd", []string{"experiments/node"}, none},
+	{"internal/cli", []string{"internal/measure/netref", "internal/system/warn", "internal/service/httpgateway", "internal/app/statemachine", "experiments/...", "portal", "portal/client", "internal/app/founders", "workloads/market", "workloads/market/founding"}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync", "golang.org/x/term"}},
+	{"test", []string{"..."}, nil},
+	{"internal/format/strict", []string{"protocols"}, []string{"go.yaml.in/yaml/v3"}},
+	{"internal/app/founders", []string{"protocols", "protocols/auth", "nettcp", "workloads/...", "internal/format/strict"}, []string{"go.yaml.in/yaml/v3"}},
+	{"internal/measure/jitter", none, none},
+	{"internal/format/csvtable", []string{"protocols"}, none},
+	{"internal/measure/netref", []string{"protocols", "netsim/...", "experiments/exit", "internal/format/csvtable"}, []string{"golang.org/x/sync"}},
+	{"internal/format/pings", []string{"internal/format/csvtable", "internal/format/strict"}, []string{"golang.org/x/text"}},
+	{"internal/app/marketmodel", []string{"protocols", "protocols/auth", "workloads/..."}, none},
+	{"internal/format/canonical", none, []string{msgp}},
+	{"internal/crypto/bls", none, []string{"github.com/cloudflare/circl"}},
+	{"internal/crypto/edverify", []string{"protocols"}, []string{"filippo.io/edwards25519", "github.com/cloudflare/circl"}},
+	{"internal/system/httpserver", none, none},
+	{"internal/format/safecsv", none, none},
+	{"internal/system/warn", none, none},
+	{"internal/system/ports", none, none},
+	{"internal/harness/testenv", none, none},
+	{"internal/system/cgroup", none, none},
+	{"internal/app/statemachine", []string{"protocols", "workloads", "workloads/load"}, none},
+	{"internal/app/undo", none, none},
+	{"internal/consensus/backoff", []string{"protocols"}, none},
+	{"internal/consensus/probe", []string{"protocols", "internal/consensus/backoff", "internal/format/canonical"}, []string{msgp}},
+	{"internal/consensus/zoo", []string{"protocols"}, none},
+	{"internal/consensus/padding", none, none},
+	{"internal/consensus/budget", []string{"protocols"}, none},
+	{"internal/measure/clienttap", []string{"protocols"}, none},
+	{"internal/harness/browser", []string{"internal/harness/testenv"}, []string{"github.com/stretchr/testify"}},
+	{"internal/harness/python", []string{"internal/harness/testenv"}, []string{"github.com/stretchr/testify"}},
+	{"internal/system/disk", none, none},
+	{"internal/system/sockets", none, none},
+	{"protocols/raft/native/internal/nosync", none, []string{"github.com/hashicorp/raft-wal"}},
+	{"protocols/raft/native/internal/walfiles", []string{"internal/system/disk"}, []string{"github.com/hashicorp/raft-wal"}},
+	{"internal/harness/largestate", []string{"protocols"}, none},
+	{"internal/harness/binding", []string{"internal/harness/binding/fields", "protocols", "netsim", "experiments/..."}, []string{msgp}},
+	{"internal/harness/binding/fields", []string{"protocols"}, none},
+	{"internal/tools/mutants", none, []string{"golang.org/x/tools", "golang.org/x/sync"}},
+	{"internal/harness/scripted", []string{"protocols", "protocols/auth"}, none},
+	{"internal/tools/lint", none, []string{"golang.org/x/tools"}},
+}
+
+var (
+	ground        = []string{"internal/format/canonical", "protocols", "protocols/auth", "protocols/smr", "protocols/adversary", "internal/consensus/zoo", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe"}
+	protocolRooms = []string{"internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/format/canonical", "protocols/...", "abstract/...", "internal/consensus/zoo"}
+)
+
+// layerOf returns the layer of a package, or nil.
+func layerOf(rel string) *layer {
+	var best *layer
+	for i := range layers {
+		l := &layers[i]
+		below, onlyBelow := strings.CutSuffix(l.room, "/...")
+		if !within(rel, below) || onlyBelow && rel == below {
+			continue
+		}
+		if best == nil || len(below) > len(strings.TrimSuffix(best.room, "/...")) || below == best.room && onlyBelow {
+			best = l
+		}
+	}
+	return best
+}
+
+// CheckImport returns the reason why the package from may not import the package to, or "". Packages outside
+// the module may import anything.
+func CheckImport(from, to string) string {
+	from = strings.TrimSuffix(from, "_test")
+	rel, ok := relative(from)
+	if !ok || rel == "" || strings.HasSuffix(rel, ".test") { // the last is a generated test main
+		return ""
+	}
+	l := layerOf(rel)
+	if l == nil {
+		return fmt.Sprintf("%s stands in no room of the architecture: put it into one, or add the room to layers.go", rel)
+	}
+	target, inside := relative(to)
+	if !inside {
+		return l.checkOther(rel, to)
+	}
+	if own := layerOf(target); own == l {
+		return ""
+	}
+	for _, room := range l.rooms {
+		if base, below := strings.CutSuffix(room, "..."); below {
+			if base == "" || within(target, strings.TrimSuffix(base, "/")) {
+				return ""
+			}
+		} else if target == room {
+			return ""
+		}
+	}
+	return fmt.Sprintf("%s may not import %s: room %s may import %s", rel, target, l.room, list(l.rooms))
+}
+
+func (l *layer) checkOther(rel, to string) string {
+	first, _, _ := strings.Cut(to, "/")
+	if l.others == nil || !strings.Contains(first, ".") { // the standard library
+		return ""
+	}
+	for _, m := range l.others {
+		if within(to, m) {
+			return ""
+		}
+	}
+	return fmt.Sprintf("%s may not import %s: of third-party modules room %s may use %s", rel, to, l.room, list(l.others))
+}
+
+func list(names []string) string {
+	if len(names) == 0 {
+		return "none"
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/internal/tools/mutants/toggle"
+)
+
+// seedsPerJob is the number of schedules in one run of edgebft check.
+const seedsPerJob = 50
+
+// job is one test, or one range of seeds of one protocol.
+type job struct {
+	name, dir string
+	command   []string
+
+	once    sync.Once // guards the results of the run without a mutant
+	reached []string
+	cpu     time.Duration
+	err     error
+}
+
+// evaluator runs mutants. It builds binaries when the first mutant needs them.
+type evaluator struct {
+	options
+	ctx           context.Context
+	work, overlay string
+	testJobs      map[string]func() ([]*job, error) // by package
+	checkJobs     func() ([]*job, error)
+}
+
+// evaluate runs the mutants and prints a line for each.
+func evaluate(ctx context.Context, w io.Writer, o options, mutants []*mutant) ([]result, error) {
+	work, err := os.MkdirTemp("", "mutants")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(work)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(o.jobs)
+	e := &evaluator{options: o, ctx: ctx, work: work, testJobs: map[string]func() ([]*job, error){}}
+	if e.overlay, err = writeOverlay(o.root, work, mutants); err != nil {
+		return nil, err
+	}
+	e.checkJobs = sync.OnceValues(e.buildCheck)
+	for _, m := range mutants {
+		dir := cmp.Or(o.testPackage, m.dir)
+		e.testJobs[dir] = sync.OnceValues(func() ([]*job, error) { return e.buildTests(dir) })
+	}
+	results := make([]result, len(mutants))
+	var output sync.Mutex
+	for i, m := range mutants {
+		group.Go(func() (err error) {
+			if results[i], err = e.try(strconv.Itoa(i+1), m); err == nil {
+				output.Lock()
+				defer output.Unlock()
+				fmt.Fprintln(w, results[i])
+			}
+			return err
+		})
+	}
+	return results, group.Wait()
+}
+
+// try runs the tests that reach a mutant, and then schedules that reach it.
+func (e *evaluator) try(id string, m *mutant) (result, error) {
+	r := result{mutant: m}
+	jobs, err := e.testJobs[cmp.Or(e.testPackage, m.dir)]()
+	if err == nil {
+		err = e.tryJobs(&r, id, jobs, len(jobs))
+	}
+	if err != nil || r.killer != "" || e.schedules == 0 {
+		return r, err
+	}
+	if jobs, err = e.checkJobs(); err == nil {
+		err = e.tryJobs(&r, id, jobs, (e.schedules+seedsPerJob-1)/seedsPerJob)
+	}
+	r.byCheck = r.killer != ""
+	return r, err
+}
+
+func (e *evaluator) tryJobs(r *result, id string, jobs []*job, limit int) error {
+	for _, j := range jobs {
+		if err := e.baseline(j); err != nil {
+			return err
+		}
+		if !slices.Contains(j.reached, id) {
+			continue
+		}
+		r.reached = true
+		// A mutant may loop forever. CPU time, unlike wall time, does not depend on the load of the machine.
+		err := e.limited(j, 5*time.Second+10*j.cpu, toggle.Active+"="+id).Run()
+		if failure := new(exec.ExitError); errors.As(err, &failure) {
+			r.killer = j.name
+			return e.ctx.Err()
+		}
+		if limit--; err != nil || limit == 0 {
+			return err
+		}
+	}
+	return nil
+}
+
+// baseline runs a job once without a mutant.
+func (e *evaluator) baseline(j *job) error {
+	j.once.Do(func() {
+		file, err := os.CreateTemp(e.work, "reached")
+		if j.err = err; err != nil {
+			return
+		}
+		defer file.Close()
+		cmd := e.limited(j, 10*time.Minute, toggle.Reached+"="+file.Name())
+		if out, err := cmd.CombinedOutput(); err != nil {
+			j.err = fmt.Errorf("%s fails in %s without a mutant: %w\n%s", j.name, j.dir, err, out)
+			return
+		}
+		text, err := io.ReadAll(file)
+		j.reached, j.cpu, j.err = strings.Fields(string(text)), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), err
+	})
+	return j.err
+}
+
+// limited returns the command of a job, limited to one core, some CPU time and 4 GiB of memory.
+func (e *evaluator) limited(j *job, cpu time.Duration, variable string) *exec.Cmd {
+	script := fmt.Sprintf(`ulimit -t %d; ulimit -d %d; exec "$@"`, int(cpu.Seconds()), 4<<20)
+	cmd := exec.CommandContext(e.ctx, "sh", append([]string{"-c", script, "sh"}, j.command...)...)
+	cmd.Dir = filepath.Join(e.root, j.dir)
+	cmd.Env = append(os.Environ(), variable, "GOMAXPROCS=1", "GOGC=400", "RAPID_SEED=1", "RAPID_NOFAILFILE=true", "EDGEBFT_TEST_ALL=", "TMPDIR="+e.work)
+	return cmd
+}
+
+func (e *evaluator) output(name string, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(e.ctx, name, args...)
+	cmd.Dir = e.root
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w\n%s", cmd, err, out)
+	}
+	return out, nil
+}
+
+// buildTests returns the quick tests of a package, the fastest first.
+func (e *evaluator) buildTests(dir string) ([]*job, error) {
+	binary := filepath.Join(e.work, strings.ReplaceAll(dir, "/", "_")+".test")
+	if _, err := e.output("go", "test", "-c", "-vet=off", "-ldflags=-s", "-overlay", e.overlay, "-o", binary, "./"+dir); err != nil {
+		return nil, err
+	}
+	if _, err := os.Stat(binary); errors.Is(err, os.ErrNotExist) { // the package has no tests
+		return nil, nil
+	}
+	names, err := e.output(binary, "-test.list", e.tests)
+	if err != nil {
+		return nil, err
+	}
+	var jobs []*job
+	for name := range strings.FieldsSeq(string(names)) {
+		if strings.HasPrefix(name, "Benchmark") {
+			continue
+		}
+		j := &job{name: name, dir: dir, command: []string{binary, "-test.failfast", "-test.timeout=10m", "-test.run=^" + name + "$"}}
+		if err := e.baseline(j); err != nil {
+			return nil, err
+		}
+		jobs = append(jobs, j)
+	}
+	slices.SortStableFunc(jobs, func(a, b *job) int { return cmp.Compare(a.cpu, b.cpu) })
+	return jobs, nil
+}
+
+// buildCheck returns the first seeds of every protocol that runs in the simulator.
+func (e *evaluator) buildCheck() ([]*job, error) {
+	binary := filepath.Join(e.work, "edgebft")
+	if _, err := e.output("go", "build", "-ldflags=-s", "-overlay", e.overlay, "-o", binary, "./cmd/edgebft"); err != nil {
+		return nil, err
+	}
+	text, err := e.output(binary, "list", "protocols", "--json")
+	if err != nil {
+		return nil, err
+	}
+	var protocols []struct {
+		Name  string
+		Hosts []string
+	}
+	if err := json.Unmarshal(text, &protocols); err != nil {
+		return nil, err
+	}
+	var jobs []*job
+	for first := 1; first <= e.schedules; first += seedsPerJob {
+		for _, p := range protocols {
+			if slices.Contains(p.Hosts, "sim") {
+				name := fmt.Sprintf("check --protocol %s --first-seed %d --seeds %d", p.Name, first, seedsPerJob)
+				jobs = append(jobs, &job{name: name, dir: ".", command: append([]string{binary}, strings.Fields(name+" --shrink 0 -q")...)})
+			}
+		}
+	}
+	return jobs, nil
+}

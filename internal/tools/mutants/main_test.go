@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestRunReportsEachMutant(t *testing.T) {
+	var out strings.Builder
+	err := run(t.Context(), &out, options{
+		root: "../../..", packages: []string{"./internal/tools/mutants/testdata/counter"}, jobs: 2,
+		tests: ".", kinds: "reject,verify,quorum,log",
+	})
+	require.ErrorContains(t, err, "2 mutants survived")
+	for _, line := range []string{
+		"reject e.From < 0\tkilled by TestQuorum",
+		"reject e.From < -1\tharmless: Implied by the previous operand.",
+		"reject e.View != 0\tSURVIVED (no test reaches it)",
+		"verify v.All()\tkilled by TestQuorum",
+		"log c.log()\tSURVIVED",
+		"reject c.votes + e.View < c.quorum\tkilled by TestQuorum",
+		"quorum c.votes + e.View < c.quorum\tkilled by TestQuorum",
+		"| all | 7 | 4 | 0 | 1 | 2 | 57.1 % |",
+	} {
+		require.Contains(t, out.String(), line+"\n")
+	}
+}
+
+func TestRunMutatesDigestsBoundsAndExtrema(t *testing.T) {
+	var out strings.Builder
+	o := options{root: "../../..", packages: []string{"./internal/tools/mutants/testdata/digest"}, jobs: 2, tests: "."}
+	require.ErrorContains(t, run(t.Context(), &out, o), "3 mutants survived")
+	for _, line := range []string{
+		"omit unsigned.View\tkilled by TestVote",
+		"omit unsigned.Slot\tSURVIVED",
+		"omit epoch\tkilled by TestVote",
+		"bound slot > low\tkilled by TestVote",
+		"bound slot <= min(high, 100)\tSURVIVED (no test reaches it)",
+		"swap min(high, 100)\tSURVIVED",
+		"| all | 6 | 3 | 0 | 0 | 3 | 50.0 % |",
+	} {
+		require.Contains(t, out.String(), line+"\n")
+	}
+}
+
+func TestListedInToleratesRemovedMutants(t *testing.T) {
+	path := t.TempDir() + "/list"
+	require.NoError(t, os.WriteFile(path, []byte("p\tkept\np\tremoved\n"), 0o600))
+	kept, added := &mutant{dir: "p", key: "kept"}, &mutant{dir: "p", key: "added"}
+	got, err := listedIn(path, []*mutant{added, kept})
+	require.NoError(t, err)
+	require.Equal(t, []*mutant{kept}, got)
+	_, err = listedIn(path, []*mutant{added})
+	require.ErrorContains(t, err, "only 0 of 2")
+}
+
+func TestSampleDependsOnSeedAndSurvivesEdits(t *testing.T) {
+	var all []*mutant
+	for i := range 100 {
+		all = append(all, &mutant{key: strconv.Itoa(i), start: i})
+	}
+	first := sample(all, 10, 1)
+	require.Len(t, first, 10)
+	require.NotEqual(t, first, sample(all, 10, 2))
+	require.Subset(t, sample(all[first[0].start+1:], 10, 1), first[1:])
+}
+
+func TestReadReasonsRejectsStaleEntries(t *testing.T) {
+	err := readReasons(".", []*mutant{{dir: "testdata/counter", key: "another"}})
+	require.ErrorContains(t, err, `there is no mutant "counter.onVote: reject e.From < -1"`)
+}
