@@ -10,130 +10,129 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Attacks are what a Byzantine replica can do in PBFT's own terms: unlike the generic
-// mutations, its lies are well formed, have the right digests, fit what it heard, and
-// fit one another, so that correct replicas can recognise them by the protocol's rules only.
-// A lie about a slot or view divides the others in two sides that stay the same, each
-// of which is told one consistent story.
+// Attacks returns the PBFT-specific attacks of a Byzantine replica. Unlike the generic mutations, their messages are
+// well formed, carry valid digests and are consistent with the observed traffic, so only the protocol's rules can
+// defeat them. To equivocate about a slot or a view, the attacker splits the other replicas into two groups and sends
+// each group a consistent set of messages.
 func Attacks() []protocols.Attack {
 	list := []struct {
 		name, doc string
-		does      lies
+		tactics   tactics
 	}{
-		{"two-faced", "proposes two batches for one slot, and sends each group of replicas votes for the batch that it received", lies{propose: true}},
-		{"eager", "sends PREPARE and COMMIT for every batch that any replica proposes or votes for, in any view", lies{vote: true}},
-		{"false-leave", "sends each group of replicas a different VIEW-CHANGE, with missing, outdated or forged entries in P and Q, and retracts its VIEW-CHANGE", lies{leave: true}},
-		{"false-lead", "sends each group of replicas a different NEW-VIEW, based on the wrong VIEW-CHANGEs or on none", lies{leave: true, lead: true}},
-		{"traitor", "combines two-faced, eager, false-leave and false-lead, and sends false CHECKPOINT and STATUS messages", lies{true, true, true, true, true}},
+		{"two-faced", "proposes two batches for one slot, and sends each group of replicas votes for the batch that it received", tactics{forgesProposals: true}},
+		{"eager", "sends PREPARE and COMMIT for every batch that any replica proposes or votes for, in any view", tactics{forgesVotes: true}},
+		{"false-leave", "sends each group of replicas a different VIEW-CHANGE, with missing, outdated or forged entries in P and Q, and retracts its VIEW-CHANGE", tactics{forgesViewChanges: true}},
+		{"false-lead", "sends each group of replicas a different NEW-VIEW, based on the wrong VIEW-CHANGEs or on none", tactics{forgesViewChanges: true, forgesNewViews: true}},
+		{"traitor", "combines two-faced, eager, false-leave and false-lead, and sends false CHECKPOINT and STATUS messages", tactics{true, true, true, true, true}},
 	}
 	out := make([]protocols.Attack, len(list))
 	for i, a := range list {
 		out[i] = adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(500, "attacks per 1,000 opportunities")}, Messages,
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
-				return &traitor{
-					lies: a.does, rate: o.Int("rate"), n: c.N, window: Configure(c).Window,
+				return &attacker{
+					tactics: a.tactics, rate: o.Int("rate"), n: c.N, window: Configure(c).Window,
 					quorum: protocols.Quorum(c.N, c.F), weak: protocols.WeakQuorum(c.F),
-					slots: make(map[uint64]*rumour), views: make(map[uint64]*revolt), done: make(map[claim]bool),
+					slots: make(map[uint64]*observedSlot), views: make(map[uint64]*observedViewChange),
+					seenVotes: make(map[voteKey]bool),
 				}
 			})
 	}
 	return out
 }
 
-// lies are the kinds of occasion that a traitor takes.
-type lies struct{ propose, vote, leave, lead, other bool }
+// tactics selects the messages that an attacker forges.
+type tactics struct{ forgesProposals, forgesVotes, forgesViewChanges, forgesNewViews, forgesStatusAndCheckpoints bool }
 
-// Bounds of what a traitor remembers.
+// Limits on an attacker's memory.
 const (
-	rumourSlots   = 128
-	rumourViews   = 8
-	rumourChoices = 4
-	rumourVotes   = 1 << 12
+	maxObservedSlots   = 128
+	maxObservedViews   = 8
+	maxObservedDigests = 4
+	maxObservedVotes   = 1 << 12
 )
 
-// traitor is a Byzantine replica. It runs an honest one, changes what that sends and
-// adds what it likes.
-type traitor struct {
+// attacker is a Byzantine replica. It runs a correct replica, alters its outgoing messages and adds forged ones.
+type attacker struct {
 	adversary.Honest
-	lies
+	tactics
 	rate                    int
 	n, quorum, weak, window int
 
-	side  []bool             // of each replica: it is told the second story
-	slots map[uint64]*rumour // by slot
-	views map[uint64]*revolt // by view
-	done  map[claim]bool     // votes that were cast
-	last  uint64             // highest view heard of
-	begin CheckpointEntry    // the first stable checkpoint
-	life  uint32             // that it pretends to be in
+	inSecondGroup   []bool                         // indexed by replica
+	slots           map[uint64]*observedSlot       // by slot
+	views           map[uint64]*observedViewChange // by view
+	seenVotes       map[voteKey]bool               // votes that the attacker has already had its one chance to cast
+	highestView     uint64                         // highest view observed
+	firstCheckpoint CheckpointEntry                // the first stable checkpoint, for stale VIEW-CHANGEs
+	fakeIncarnation uint32                         // incremented with each faked disk loss
 }
 
-// rumour is what is known of a slot.
-type rumour struct {
-	digests []protocols.Digest // at most rumourChoices
-	// second is the proposal for the other side in view, if there is one.
-	view   uint64
-	second *PrePrepare
+// observedSlot holds the digests that an attacker has observed for one slot.
+type observedSlot struct {
+	digests []protocols.Digest // at most maxObservedDigests
+	// conflicting, if not nil, is the proposal sent to the second group in view.
+	view        uint64
+	conflicting *PrePrepare
 }
 
-// revolt is what is known of the way into a view.
-type revolt struct {
-	vcs  map[protocols.NodeID]*ViewChange
-	mine [2]*ViewChange // what each side was told
-	news [2]*NewView
+// observedViewChange holds the messages that an attacker has received and sent during the change to one view.
+type observedViewChange struct {
+	received        map[protocols.NodeID]*ViewChange
+	sentViewChanges [2]*ViewChange // per group
+	sentNewViews    [2]*NewView    // per group
 }
 
 // Start implements adversary.Behaviour.
-func (t *traitor) Start(a *adversary.Actor) { t.divide(a) }
+func (t *attacker) Start(a *adversary.Actor) { t.drawGroups(a) }
 
-// divide draws the sides anew.
-func (t *traitor) divide(a *adversary.Actor) {
-	t.side = make([]bool, t.n)
-	for i := range t.side {
-		t.side[i] = a.Rand().Uint64()&1 == 0
+// drawGroups assigns each replica to one of the two groups at random.
+func (t *attacker) drawGroups(a *adversary.Actor) {
+	t.inSecondGroup = make([]bool, t.n)
+	for i := range t.inSecondGroup {
+		t.inSecondGroup[i] = a.Rand().Uint64()&1 == 0
 	}
 }
 
-// sides splits receivers; colluding nodes are told the first story.
-func (t *traitor) sides(a *adversary.Actor, to protocols.Group) [2]protocols.Group {
+// splitByGroup splits recipients into the two groups. Colluding nodes are always in the first.
+func (t *attacker) splitByGroup(a *adversary.Actor, to protocols.Group) [2]protocols.Group {
 	second, first := a.Split(to, func(id protocols.NodeID) bool {
-		return id.IsReplica() && int(id) < t.n && a.Outsider(id) && t.side[id]
+		return id.IsReplica() && int(id) < t.n && a.Outsider(id) && t.inSecondGroup[id]
 	})
 	return [2]protocols.Group{first, second}
 }
 
-// anybody draws receivers among the replicas.
-func (t *traitor) anybody(a *adversary.Actor) protocols.Group {
+// randomRecipients returns a random subset of the replicas that do not collude.
+func (t *attacker) randomRecipients(a *adversary.Actor) protocols.Group {
 	yes, _ := a.Split(a.Config().Replicas, func(id protocols.NodeID) bool { return a.Outsider(id) && a.Rand().Uint64()&3 != 0 })
 	return yes
 }
 
-func (t *traitor) slot(seq uint64) *rumour {
+func (t *attacker) slot(seq uint64) *observedSlot {
 	r := t.slots[seq]
 	if r == nil {
-		if len(t.slots) >= rumourSlots {
-			delete(t.slots, slices.Min(keys(t.slots)))
+		if len(t.slots) >= maxObservedSlots {
+			delete(t.slots, slices.Min(sortedKeys(t.slots)))
 		}
-		r = new(rumour)
+		r = new(observedSlot)
 		t.slots[seq] = r
 	}
 	return r
 }
 
-func (t *traitor) revolt(view uint64) *revolt {
+func (t *attacker) viewChangeTo(view uint64) *observedViewChange {
 	r := t.views[view]
 	if r == nil {
-		if len(t.views) >= rumourViews {
-			delete(t.views, slices.Min(keys(t.views)))
+		if len(t.views) >= maxObservedViews {
+			delete(t.views, slices.Min(sortedKeys(t.views)))
 		}
-		r = &revolt{vcs: make(map[protocols.NodeID]*ViewChange)}
+		r = &observedViewChange{received: make(map[protocols.NodeID]*ViewChange)}
 		t.views[view] = r
 	}
 	return r
 }
 
-// keys lists the keys of a map in ascending order.
-func keys[V any](m map[uint64]V) []uint64 {
+// sortedKeys lists the keys of a map in ascending order.
+func sortedKeys[V any](m map[uint64]V) []uint64 {
 	list := make([]uint64, 0, len(m))
 	for k := range m {
 		list = append(list, k)
@@ -142,94 +141,94 @@ func keys[V any](m map[uint64]V) []uint64 {
 	return list
 }
 
-func (t *traitor) heard(view, seq uint64, d protocols.Digest) {
-	t.last = max(t.last, view)
+func (t *attacker) observeDigest(view, seq uint64, d protocols.Digest) {
+	t.highestView = max(t.highestView, view)
 	r := t.slot(seq)
-	if !slices.Contains(r.digests, d) && !d.IsZero() && len(r.digests) < rumourChoices {
+	if !slices.Contains(r.digests, d) && !d.IsZero() && len(r.digests) < maxObservedDigests {
 		r.digests = append(r.digests, d)
 	}
 }
 
 // Send implements adversary.Behaviour.
-func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (t *attacker) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	switch m := m.(type) {
 	case *PrePrepare:
-		t.heard(m.View, m.Seq, m.Digest)
-		if t.propose {
-			t.proposing(a, e, to, m)
+		t.observeDigest(m.View, m.Seq, m.Digest)
+		if t.forgesProposals {
+			t.sendPrePrepare(a, e, to, m)
 			return
 		}
 	case *Prepare:
-		if s := t.told(m.View, m.Seq); s != nil {
-			t.both(a, e, to, m, &Prepare{m.View, m.Seq, s.Digest})
+		if s := t.conflictingProposal(m.View, m.Seq); s != nil {
+			t.equivocate(a, e, to, m, &Prepare{m.View, m.Seq, s.Digest})
 			return
 		}
 	case *Commit:
-		if s := t.told(m.View, m.Seq); s != nil {
-			t.both(a, e, to, m, &Commit{m.View, m.Seq, s.Digest})
+		if s := t.conflictingProposal(m.View, m.Seq); s != nil {
+			t.equivocate(a, e, to, m, &Commit{m.View, m.Seq, s.Digest})
 			return
 		}
 	case *ViewChange:
 		if m.Replica == a.Self() {
-			t.leaving(a, e, to, m)
+			t.sendViewChange(a, e, to, m)
 			return
 		}
 	case *NewView:
-		if t.lead {
-			t.leading(a, e, to, m)
+		if t.forgesNewViews {
+			t.sendNewView(a, e, to, m)
 			return
 		}
 	case *Checkpoint:
-		if t.other && a.Chance(t.rate) {
-			t.both(a, e, to, m, &Checkpoint{m.Seq, randomDigest(a.Rand())})
+		if t.forgesStatusAndCheckpoints && a.Chance(t.rate) {
+			t.equivocate(a, e, to, m, &Checkpoint{m.Seq, randomDigest(a.Rand())})
 			return
 		}
 	case *Status:
-		if t.other && a.Chance(t.rate) {
-			t.claiming(a, e, to, *m)
+		if t.forgesStatusAndCheckpoints && a.Chance(t.rate) {
+			t.sendFalseStatus(a, e, to, *m)
 			return
 		}
 	}
 	a.Pass(e, to, m)
 }
 
-// both tells each side its story.
-func (t *traitor) both(a *adversary.Actor, e protocols.Env, to protocols.Group, first, second protocols.WireMessage) {
-	sides := t.sides(a, to)
+// equivocate sends first to the first group and second to the second group.
+func (t *attacker) equivocate(a *adversary.Actor, e protocols.Env, to protocols.Group, first, second protocols.WireMessage) {
+	sides := t.splitByGroup(a, to)
 	a.Pass(e, sides[0], first)
 	a.Pass(e, sides[1], second)
 }
 
-// told returns the proposal that the second side was told of, if there is one.
-func (t *traitor) told(view, seq uint64) *PrePrepare {
-	if r := t.slots[seq]; r != nil && r.second != nil && r.view == view {
-		return r.second
+// conflictingProposal returns the proposal that the second group received for a slot, or nil.
+func (t *attacker) conflictingProposal(view, seq uint64) *PrePrepare {
+	if r := t.slots[seq]; r != nil && r.conflicting != nil && r.view == view {
+		return r.conflicting
 	}
 	return nil
 }
 
-// proposing sends another valid batch to the second side, and COMMIT for each.
-func (t *traitor) proposing(a *adversary.Actor, e protocols.Env, to protocols.Group, m *PrePrepare) {
-	s := t.told(m.View, m.Seq)
+// sendPrePrepare may send a different valid batch to the second group, and a matching COMMIT to each group.
+func (t *attacker) sendPrePrepare(a *adversary.Actor, e protocols.Env, to protocols.Group, m *PrePrepare) {
+	s := t.conflictingProposal(m.View, m.Seq)
 	if s == nil && a.Chance(t.rate) {
-		if s = t.another(a, e, m); s != nil {
+		if s = t.forgePrePrepare(a, e, m); s != nil {
 			r := t.slot(m.Seq)
-			r.view, r.second = m.View, s
-			t.heard(m.View, m.Seq, s.Digest)
+			r.view, r.conflicting = m.View, s
+			t.observeDigest(m.View, m.Seq, s.Digest)
 		}
 	}
 	if s == nil {
 		a.Pass(e, to, m)
 		return
 	}
-	t.both(a, e, to, m, s)
+	t.equivocate(a, e, to, m, s)
 	if a.Chance(t.rate) {
-		t.both(a, e, to, &Commit{m.View, m.Seq, m.Digest}, &Commit{m.View, m.Seq, s.Digest})
+		t.equivocate(a, e, to, &Commit{m.View, m.Seq, m.Digest}, &Commit{m.View, m.Seq, s.Digest})
 	}
 }
 
-// another makes a batch of requests that were heard of, other than that of m, or nil if there are none.
-func (t *traitor) another(a *adversary.Actor, e protocols.Env, m *PrePrepare) *PrePrepare {
+// forgePrePrepare returns a proposal of observed requests that conflicts with m, or nil if there are no requests.
+func (t *attacker) forgePrePrepare(a *adversary.Actor, e protocols.Env, m *PrePrepare) *PrePrepare {
 	batch := slices.Clone(m.Requests)
 	switch k := len(batch); a.Rand().IntN(3) {
 	case 0:
@@ -237,8 +236,8 @@ func (t *traitor) another(a *adversary.Actor, e protocols.Env, m *PrePrepare) *P
 	case 1:
 		batch = batch[:min(max(k-1, 1), k)]
 	}
-	for _, seq := range keys(t.slots) { // a request of an earlier second proposal, or of a neighbour
-		if s := t.slots[seq].second; s != nil && seq != m.Seq && a.Chance(300) {
+	for _, seq := range sortedKeys(t.slots) { // sometimes reuse the forged batch of another slot
+		if s := t.slots[seq].conflicting; s != nil && seq != m.Seq && a.Chance(300) {
 			batch = slices.Clone(s.Requests)
 		}
 	}
@@ -246,15 +245,15 @@ func (t *traitor) another(a *adversary.Actor, e protocols.Env, m *PrePrepare) *P
 	if len(batch) == 0 {
 		return nil
 	}
-	if d == m.Digest { // nothing to vary: one request twice
+	if d == m.Digest { // the batch is unchanged, so duplicate a request
 		batch = append(batch, batch[0])
 		d = BatchDigest(e.Auth(), batch)
 	}
 	return &PrePrepare{m.View, m.Seq, d, batch}
 }
 
-// claiming sends a STATUS or CHECKPOINT with another position than the true one.
-func (t *traitor) claiming(a *adversary.Actor, e protocols.Env, to protocols.Group, s Status) {
+// sendFalseStatus sends a STATUS that misreports the attacker's position.
+func (t *attacker) sendFalseStatus(a *adversary.Actor, e protocols.Env, to protocols.Group, s Status) {
 	switch a.Rand().IntN(5) {
 	case 0:
 		s.Delivered, s.Stable = 0, 0
@@ -265,8 +264,8 @@ func (t *traitor) claiming(a *adversary.Actor, e protocols.Env, to protocols.Gro
 	case 3:
 		s.Active = !s.Active
 	case 4:
-		if r := t.views[s.View]; r != nil && r.news[1] != nil {
-			s.Active, s.NewView = true, digestOf(e, r.news[1])
+		if r := t.views[s.View]; r != nil && r.sentNewViews[1] != nil {
+			s.Active, s.NewView = true, digestOf(e, r.sentNewViews[1])
 		}
 	}
 	a.Pass(e, to, &s)
@@ -280,38 +279,40 @@ func digestOf(e protocols.Env, m protocols.WireMessage) protocols.Digest {
 	return e.Auth().Digest(b)
 }
 
-// leaving sends VIEW-CHANGE, to each side its own if it lies.
-func (t *traitor) leaving(a *adversary.Actor, e protocols.Env, to protocols.Group, m *ViewChange) {
-	if t.begin.Digest.IsZero() {
-		t.begin = m.Checkpoints[0]
+// sendViewChange sends m, or forged VIEW-CHANGEs that may differ between the groups.
+func (t *attacker) sendViewChange(a *adversary.Actor, e protocols.Env, to protocols.Group, m *ViewChange) {
+	if t.firstCheckpoint.Digest.IsZero() {
+		t.firstCheckpoint = m.Checkpoints[0]
 	}
-	r := t.revolt(m.View)
-	if r.mine[0] == nil {
-		r.mine = [2]*ViewChange{m, m}
-		if t.leave && a.Chance(t.rate) {
+	r := t.viewChangeTo(m.View)
+	if r.sentViewChanges[0] == nil {
+		r.sentViewChanges = [2]*ViewChange{m, m}
+		if t.forgesViewChanges && a.Chance(t.rate) {
 			if a.Chance(300) {
-				t.divide(a)
+				t.drawGroups(a)
 			}
-			r.mine[1] = t.falseLeave(a, m)
-			if a.Chance(500) { // one lie for all
-				r.mine[0] = r.mine[1]
+			r.sentViewChanges[1] = t.forgeViewChange(a, m)
+			if a.Chance(500) { // both groups get the same forgery
+				r.sentViewChanges[0] = r.sentViewChanges[1]
 			}
 		}
-	} else if t.leave && a.Chance(t.rate/8) {
-		// It pretends to have lost its disk, so that the others forget what it said.
-		t.life++
-		a.Pass(e, to, &QueryStable{Life: t.life})
-		r.mine[a.Rand().IntN(2)] = t.falseLeave(a, m)
+	} else if t.forgesViewChanges && a.Chance(t.rate/8) {
+		// Fake a disk loss, so that the other replicas discard the earlier VIEW-CHANGE.
+		t.fakeIncarnation++
+		a.Pass(e, to, &QueryStable{Life: t.fakeIncarnation})
+		r.sentViewChanges[a.Rand().IntN(2)] = t.forgeViewChange(a, m)
 	}
-	t.both(a, e, to, r.mine[0], r.mine[1])
+	t.equivocate(a, e, to, r.sentViewChanges[0], r.sentViewChanges[1])
 }
 
-// falseLeave changes what a VIEW-CHANGE says of each slot.
-func (t *traitor) falseLeave(a *adversary.Actor, m *ViewChange) *ViewChange {
+// forgeViewChange returns a variant of m with omitted or falsified entries in C, P and Q.
+func (t *attacker) forgeViewChange(a *adversary.Actor, m *ViewChange) *ViewChange {
 	r := a.Rand()
-	v := &ViewChange{View: m.View, Replica: m.Replica, Life: max(m.Life, t.life), Stable: m.Stable, Checkpoints: m.Checkpoints}
-	if r.IntN(8) == 0 && t.begin.Seq < m.Stable { // stale
-		v.Stable, v.Checkpoints = t.begin.Seq, []CheckpointEntry{t.begin}
+	v := &ViewChange{
+		View: m.View, Replica: m.Replica, Life: max(m.Life, t.fakeIncarnation), Stable: m.Stable, Checkpoints: m.Checkpoints,
+	}
+	if r.IntN(8) == 0 && t.firstCheckpoint.Seq < m.Stable { // report an outdated stable checkpoint
+		v.Stable, v.Checkpoints = t.firstCheckpoint.Seq, []CheckpointEntry{t.firstCheckpoint}
 	}
 	if r.IntN(8) == 0 {
 		v.Checkpoints = v.Checkpoints[:1]
@@ -328,24 +329,24 @@ func (t *traitor) falseLeave(a *adversary.Actor, m *ViewChange) *ViewChange {
 			act = r.IntN(3)
 		}
 		switch act {
-		case 0: // omitted
+		case 0: // omit the slot
 			continue
-		case 1: // another batch, or none that prepared, as late as can be
+		case 1: // claim that an arbitrary observed batch prepared, usually in the latest possible view
 			if known == nil || len(known.digests) == 0 {
 				continue
 			}
 			d := known.digests[r.IntN(len(known.digests))]
-			p, prepared = Entry{seq, d, t.earlier(a, m.View)}, true
-		case 2: // aged
+			p, prepared = Entry{seq, d, t.randomEarlierView(a, m.View)}, true
+		case 2: // misreport the view in which the batch prepared
 			if !prepared {
 				continue
 			}
-			p.View = t.earlier(a, m.View)
+			p.View = t.randomEarlierView(a, m.View)
 		}
 		v.Prepared = append(v.Prepared, p)
 		v.PrePrepared = append(v.PrePrepared, p)
 	}
-	if r.IntN(3) == 0 { // Q as it is, so that it vouches for what others claim
+	if r.IntN(3) == 0 { // keep the true Q, which supports the other replicas' P entries
 		v.PrePrepared = m.PrePrepared
 	}
 	if !v.validate(t.window, 1) {
@@ -354,59 +355,59 @@ func (t *traitor) falseLeave(a *adversary.Actor, m *ViewChange) *ViewChange {
 	return v
 }
 
-// earlier draws a view below the given one, mostly the last.
-func (t *traitor) earlier(a *adversary.Actor, view uint64) uint64 {
+// randomEarlierView returns a random view below the given one, usually its predecessor.
+func (t *attacker) randomEarlierView(a *adversary.Actor, view uint64) uint64 {
 	if a.Chance(700) {
 		return view - 1
 	}
 	return a.Rand().Uint64N(view)
 }
 
-// leading sends NEW-VIEW, to each side its own if it lies.
-func (t *traitor) leading(a *adversary.Actor, e protocols.Env, to protocols.Group, m *NewView) {
-	r := t.revolt(m.View)
-	if r.news[0] == nil {
-		r.news = [2]*NewView{m, m}
-		for i := range r.news {
+// sendNewView sends m, or forged NEW-VIEWs that may differ between the groups.
+func (t *attacker) sendNewView(a *adversary.Actor, e protocols.Env, to protocols.Group, m *NewView) {
+	r := t.viewChangeTo(m.View)
+	if r.sentNewViews[0] == nil {
+		r.sentNewViews = [2]*NewView{m, m}
+		for i := range r.sentNewViews {
 			if a.Chance(t.rate) {
-				r.news[i] = t.falseLead(a, e, r, m.View, i, m)
+				r.sentNewViews[i] = t.forgeNewView(a, e, r, m.View, i, m)
 			}
 		}
-		if a.Chance(500) { // one lie for all
-			r.news[0] = r.news[1]
+		if a.Chance(500) { // both groups get the same message
+			r.sentNewViews[0] = r.sentNewViews[1]
 		}
 	}
-	t.installed(a, e, to, m.View, r)
+	t.distributeNewViews(a, e, to, m.View, r)
 }
 
-// installed sends what each side is to begin the view with, and votes for it.
-func (t *traitor) installed(a *adversary.Actor, e protocols.Env, to protocols.Group, view uint64, r *revolt) {
-	sides := t.sides(a, to)
-	for i, nv := range r.news {
+// distributeNewViews sends each group its NEW-VIEW, and possibly COMMITs for the slots chosen in it.
+func (t *attacker) distributeNewViews(a *adversary.Actor, e protocols.Env, to protocols.Group, view uint64, r *observedViewChange) {
+	sides := t.splitByGroup(a, to)
+	for i, nv := range r.sentNewViews {
 		if nv == nil {
 			continue
 		}
 		a.Pass(e, sides[i], nv)
 		for _, c := range nv.Chosen {
-			t.heard(view, c.Seq, c.Digest)
-			if t.vote && a.Chance(t.rate) {
+			t.observeDigest(view, c.Seq, c.Digest)
+			if t.forgesVotes && a.Chance(t.rate) {
 				a.Pass(e, sides[i], &Commit{view, c.Seq, c.Digest})
 			}
 		}
 	}
 }
 
-// falseLead makes a NEW-VIEW for a side: one that follows from other VIEW-CHANGEs, or
-// one that does not follow.
-func (t *traitor) falseLead(a *adversary.Actor, e protocols.Env, r *revolt, view uint64, side int, honest *NewView) *NewView {
+// forgeNewView returns a NEW-VIEW for one group. It is either valid for a different set of VIEW-CHANGEs, or
+// inconsistent with its set.
+func (t *attacker) forgeNewView(a *adversary.Actor, e protocols.Env, r *observedViewChange, view uint64, side int, honest *NewView) *NewView {
 	var others []protocols.NodeID
 	for id := range protocols.NodeID(t.n) {
-		if r.vcs[id] != nil && id != a.Self() {
+		if r.received[id] != nil && id != a.Self() {
 			others = append(others, id)
 		}
 	}
 	a.Rand().Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	if r.mine[side] == nil || len(others) < t.quorum-1 {
+	if r.sentViewChanges[side] == nil || len(others) < t.quorum-1 {
 		return honest
 	}
 	chosen := append([]protocols.NodeID{a.Self()}, others[:t.quorum-1]...)
@@ -414,9 +415,9 @@ func (t *traitor) falseLead(a *adversary.Actor, e protocols.Env, r *revolt, view
 	var set []*ViewChange
 	nv := &NewView{View: view}
 	for _, id := range chosen {
-		vc := r.vcs[id]
+		vc := r.received[id]
 		if id == a.Self() {
-			vc = r.mine[side]
+			vc = r.sentViewChanges[side]
 		}
 		set = append(set, vc)
 		nv.ViewChanges = append(nv.ViewChanges, ViewChangeRef{id, vc.Life, digestOf(e, vc)})
@@ -444,7 +445,8 @@ func (t *traitor) falseLead(a *adversary.Actor, e protocols.Env, r *revolt, view
 			}
 		}
 	}
-	if known := t.slots[nv.Stable+uint64(len(nv.Chosen))+1]; known != nil && len(known.digests) > 0 && a.Chance(500) { // one more
+	// Sometimes append an extra slot.
+	if known := t.slots[nv.Stable+uint64(len(nv.Chosen))+1]; known != nil && len(known.digests) > 0 && a.Chance(500) {
 		nv.Chosen = append(nv.Chosen, Chosen{nv.Stable + uint64(len(nv.Chosen)) + 1, known.digests[0]})
 	}
 	for k := len(nv.Chosen); k > 0 && nv.Chosen[k-1].Digest.IsZero(); k-- {
@@ -454,68 +456,70 @@ func (t *traitor) falseLead(a *adversary.Actor, e protocols.Env, r *revolt, view
 }
 
 // Receive implements adversary.Behaviour.
-func (t *traitor) Receive(a *adversary.Actor, env *protocols.Envelope, m protocols.WireMessage) {
+func (t *attacker) Receive(a *adversary.Actor, env *protocols.Envelope, m protocols.WireMessage) {
 	e := a.Env(smr.OrdererPath)
 	if e == nil || env.Path != smr.OrdererPath || !env.From.IsReplica() {
 		return
 	}
 	switch m := m.(type) {
 	case *PrePrepare:
-		t.heard(m.View, m.Seq, m.Digest)
+		t.observeDigest(m.View, m.Seq, m.Digest)
 		t.voteFor(a, e, m.View, m.Seq, m.Digest)
 	case *Prepare:
-		t.heard(m.View, m.Seq, m.Digest)
+		t.observeDigest(m.View, m.Seq, m.Digest)
 		t.voteFor(a, e, m.View, m.Seq, m.Digest)
 	case *Commit:
-		t.heard(m.View, m.Seq, m.Digest)
+		t.observeDigest(m.View, m.Seq, m.Digest)
 		t.voteFor(a, e, m.View, m.Seq, m.Digest)
 	case *NewView:
 		for _, c := range m.Chosen {
-			t.heard(m.View, c.Seq, c.Digest)
+			t.observeDigest(m.View, c.Seq, c.Digest)
 			t.voteFor(a, e, m.View, c.Seq, c.Digest)
 		}
 	case *ViewChange:
 		if m.Replica == env.From && m.View > 0 && m.validate(t.window, 1) {
-			t.joined(a, e, m)
+			t.onViewChange(a, e, m)
 		}
 	}
 }
 
-// voteFor sends PREPARE and COMMIT once for anything.
-func (t *traitor) voteFor(a *adversary.Actor, e protocols.Env, view, seq uint64, d protocols.Digest) {
-	c := claim{TagCommit, view, seq, d}
-	if !t.vote || t.done[c] {
+// voteFor may send PREPARE and COMMIT for any digest, at most once per view, slot and digest.
+func (t *attacker) voteFor(a *adversary.Actor, e protocols.Env, view, seq uint64, d protocols.Digest) {
+	c := voteKey{TagCommit, view, seq, d}
+	if !t.forgesVotes || t.seenVotes[c] {
 		return
 	}
-	if len(t.done) >= rumourVotes {
-		clear(t.done)
+	if len(t.seenVotes) >= maxObservedVotes {
+		clear(t.seenVotes)
 	}
-	t.done[c] = true
+	t.seenVotes[c] = true
 	if a.Chance(t.rate) {
 		if view%uint64(t.n) != uint64(a.Self()) {
-			a.Pass(e, t.anybody(a), &Prepare{view, seq, d})
+			a.Pass(e, t.randomRecipients(a), &Prepare{view, seq, d})
 		}
-		a.Pass(e, t.anybody(a), &Commit{view, seq, d})
+		a.Pass(e, t.randomRecipients(a), &Commit{view, seq, d})
 	}
 }
 
-// joined notes a VIEW-CHANGE. As the next primary the traitor does not wait for ACKs.
-func (t *traitor) joined(a *adversary.Actor, e protocols.Env, m *ViewChange) {
-	t.last = max(t.last, m.View)
-	r := t.revolt(m.View)
-	r.vcs[m.Replica] = m
+// onViewChange records a VIEW-CHANGE. If the attacker is the new primary, it may send NEW-VIEW without waiting for
+// acknowledgements.
+func (t *attacker) onViewChange(a *adversary.Actor, e protocols.Env, m *ViewChange) {
+	t.highestView = max(t.highestView, m.View)
+	r := t.viewChangeTo(m.View)
+	r.received[m.Replica] = m
 	for _, p := range m.Prepared {
-		t.heard(0, p.Seq, p.Digest)
+		t.observeDigest(0, p.Seq, p.Digest)
 	}
-	if !t.lead || protocols.NodeID(m.View%uint64(t.n)) != a.Self() || r.news[0] != nil || r.mine[0] == nil || len(r.vcs) < t.quorum-1 || !a.Chance(t.rate) {
+	if !t.forgesNewViews || protocols.NodeID(m.View%uint64(t.n)) != a.Self() || r.sentNewViews[0] != nil ||
+		r.sentViewChanges[0] == nil || len(r.received) < t.quorum-1 || !a.Chance(t.rate) {
 		return
 	}
-	for i := range r.news {
-		r.news[i] = t.falseLead(a, e, r, m.View, i, nil)
+	for i := range r.sentNewViews {
+		r.sentNewViews[i] = t.forgeNewView(a, e, r, m.View, i, nil)
 	}
-	if r.news[0] == nil {
-		r.news = [2]*NewView{}
+	if r.sentNewViews[0] == nil {
+		r.sentNewViews = [2]*NewView{}
 		return
 	}
-	t.installed(a, e, a.Config().Replicas, m.View, r)
+	t.distributeNewViews(a, e, a.Config().Replicas, m.View, r)
 }

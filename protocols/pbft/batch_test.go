@@ -9,20 +9,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Requests of eight clients come in a row. Each has a batch of its own, or they wait for each other: then the
-// replicas write down one batch and not eight.
+// Eight clients send requests together. Without idle_delay each request gets its own batch; with it, the replicas log
+// one batch instead of eight.
 func TestIdleDelayFillsABatch(t *testing.T) {
 	for _, tc := range []struct {
 		options map[string]int64
 		slots   uint64
-		latency time.Duration // of the first one
+		latency time.Duration // latency of the first request
 	}{
 		{nil, 8, 5 * hop},
 		{map[string]int64{"idle_delay": int64(20 * hop)}, 1, 25 * hop},
-		{map[string]int64{"idle_delay": int64(20 * hop), "batch_max": 8}, 1, 5 * hop}, // a full one does not wait
+		{map[string]int64{"idle_delay": int64(20 * hop), "batch_max": 8}, 1, 5 * hop}, // a full batch does not wait
 		{map[string]int64{"idle_delay": int64(time.Minute), "view_change_timeout": int64(100 * hop), "client_timeout": int64(time.Second)}, 1, 55 * hop},
 	} {
-		w := newWorld(t, setup{n: 4, f: 1, clients: 8, perClient: 1, options: tc.options})
+		w := newSimCluster(t, setup{n: 4, f: 1, clients: 8, perClient: 1, options: tc.options})
 		w.finish(t, time.Second)
 		require.Equal(t, tc.slots, w.orderers[0].delivered)
 		first := w.Samples[0]
@@ -30,8 +30,9 @@ func TestIdleDelayFillsABatch(t *testing.T) {
 	}
 }
 
-// A third request comes while two others are in flight, and may wait for long; but not any more when these are delivered.
-func TestIdleDelayEndsBatchDelay(t *testing.T) {
-	w := newWorld(t, setup{n: 4, f: 1, clients: 3, perClient: 10, options: map[string]int64{"batch_max": 2, "batch_delay": int64(time.Minute), "idle_delay": int64(5 * hop)}})
-	w.finish(t, 400*time.Millisecond) // before any client sends again
+// A request that arrives while a batch is in flight may wait for the long batch_delay. Once that batch is delivered,
+// the shorter idle_delay applies.
+func TestIdleDelayReplacesBatchDelayWhenPipelineDrains(t *testing.T) {
+	w := newSimCluster(t, setup{n: 4, f: 1, clients: 3, perClient: 10, options: map[string]int64{"batch_max": 2, "batch_delay": int64(time.Minute), "idle_delay": int64(5 * hop)}})
+	w.finish(t, 400*time.Millisecond) // before any client retransmits
 }

@@ -21,7 +21,7 @@ func BenchmarkDeliveries(b *testing.B) {
 	lan, err := topology.Load("lan")
 	require.NoError(b, err)
 	for range b.N {
-		w := newWorld(b, setup{n: 4, f: 1, clients: 16, perClient: 1 << 30, top: lan, config: func(c *netsim.Config) { c.Interactive, c.Observers = false, nil }})
+		w := newSimCluster(b, setup{n: 4, f: 1, clients: 16, perClient: 1 << 30, topology: lan, config: func(c *netsim.Config) { c.Interactive, c.Observers = false, nil }})
 		start := time.Now()
 		w.Run(b, 5*time.Second)
 		s := w.Sim.Stats()
@@ -33,10 +33,9 @@ func BenchmarkDeliveries(b *testing.B) {
 	}
 }
 
-// BenchmarkBounds reports what it costs to ask a replica how much it holds, which the
-// simulator does after every netsim.DefaultBoundsEvery steps.
+// BenchmarkBounds measures Replica.Bounds, which the simulator calls every netsim.DefaultBoundsEvery steps.
 func BenchmarkBounds(b *testing.B) {
-	w := newWorld(b, setup{n: 4, f: 1, clients: 16, perClient: 1 << 30})
+	w := newSimCluster(b, setup{n: 4, f: 1, clients: 16, perClient: 1 << 30})
 	w.Run(b, 100*time.Millisecond)
 	var list []protocols.Bound
 	b.ReportAllocs()
@@ -54,7 +53,7 @@ func BenchmarkDecision(b *testing.B) {
 			require.NoError(b, err)
 			for range b.N {
 				runtime.GC()
-				w := newWorld(b, setup{n: n, f: (n - 1) / 3, clients: 1, perClient: 1, top: lan, config: func(c *netsim.Config) { c.Interactive, c.Observers = false, nil }})
+				w := newSimCluster(b, setup{n: n, f: (n - 1) / 3, clients: 1, perClient: 1, topology: lan, config: func(c *netsim.Config) { c.Interactive, c.Observers = false, nil }})
 				start := time.Now()
 				for len(w.Samples) < 1 {
 					w.Run(b, 10*time.Millisecond)

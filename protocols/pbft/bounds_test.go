@@ -10,26 +10,25 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// A replica that fetches state after state, none of which is proven, keeps the last.
+// A replica that fetches several states, none of which becomes stable, keeps only the last checkpoint.
 func TestFetchedStatesReplaceEachOther(t *testing.T) {
 	s := newScript(t, 4, 1, nil)
-	o := s.o(3)
+	o := s.orderer(3)
 	for i := range uint64(20) {
 		o.Jump(100+4*i, protocols.Digest{byte(i)})
 		require.Zero(t, o.h)
-		require.Equal(t, []CheckpointEntry{{100 + 4*i, protocols.Digest{byte(i)}}}, o.own)
-		require.Equal(t, o.own[0], o.fetched)
+		require.Equal(t, []CheckpointEntry{{100 + 4*i, protocols.Digest{byte(i)}}}, o.checkpoints.own)
+		require.Equal(t, o.checkpoints.own[0], o.catchUp.fetched)
 	}
-	s.withinBounds()
+	s.requireWithinBounds()
 }
 
-// A breach is reported once for each quantity, so no two may have one name; and a bound
-// of 0 would be a field that somebody forgot to set.
+// Violations are reported once per quantity, so names must be unique. A maximum of 0 indicates an unset field.
 func TestEveryBoundIsDeclaredOnce(t *testing.T) {
 	s := newScript(t, 4, 1, nil)
-	serve(s, 0, 1, 3)
+	orderRequests(s, 0, 1, 3)
 	seen := make(map[string]bool)
-	for _, b := range s.actors[1].replica.Bounds(nil) {
+	for _, b := range s.replicas[1].replica.Bounds(nil) {
 		require.False(t, seen[b.Quantity], "%s", b.Quantity)
 		seen[b.Quantity] = true
 		require.Positive(t, b.Max, "%s", b.Quantity)

@@ -16,42 +16,41 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// perjurer signs, with its own good key, a root of its own and sends it before
-// everybody else's.
-type perjurer struct{}
+// falseRootSigner is an adversary that validly signs a wrong state root, and sends it ahead of the correct replicas.
+type falseRootSigner struct{}
 
-func (perjurer) Env(_ int, inner protocols.Env) protocols.Env    { return perjuringEnv{inner} }
-func (perjurer) Node(_ int, inner protocols.Node) protocols.Node { return inner }
+func (falseRootSigner) Env(_ int, inner protocols.Env) protocols.Env    { return falseRootEnv{inner} }
+func (falseRootSigner) Node(_ int, inner protocols.Node) protocols.Node { return inner }
 
-type perjuringEnv struct{ protocols.Env }
+type falseRootEnv struct{ protocols.Env }
 
-func (e perjuringEnv) Sub(label string) protocols.Env { return e.Env.Sub(label) }
+func (e falseRootEnv) Sub(label string) protocols.Env { return e.Env.Sub(label) }
 
-func (e perjuringEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
+func (e falseRootEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
 	if c, ok := m.(*smr.Certify); ok {
 		for ahead := range uint64(10) {
-			lie := *c
-			lie.Applied += ahead * 10
-			lie.Root[0] ^= 1
-			lie.Signature = e.Auth().Sign(smr.TagCertify, lie.Digest(e.Auth()))
-			e.Env.Multicast(to, &lie)
+			forged := *c
+			forged.Applied += ahead * 10
+			forged.Root[0] ^= 1
+			forged.Signature = e.Auth().Sign(smr.TagCertify, forged.Digest(e.Auth()))
+			e.Env.Multicast(to, &forged)
 		}
 		return
 	}
 	e.Env.Multicast(to, m)
 }
 
-// certified counts what the replicas say they have certified, and what is wrong.
-type certified struct {
-	roots  map[uint64]protocols.Digest
-	events map[protocols.NodeID]int
-	inside int // states transferred that stand inside a block of 10
-	bad    []string
+// certificateObserver records the replicas' certification events and any inconsistencies between them.
+type certificateObserver struct {
+	roots             map[uint64]protocols.Digest
+	events            map[protocols.NodeID]int
+	midBlockTransfers int // state transfers to a position inside a block of 10 requests
+	violations        []string
 }
 
-func (c *certified) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (c *certificateObserver) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if ev.Kind == protocols.EventTransfer && ev.Index%10 != 0 && !ev.Digest.IsZero() {
-		c.inside++
+		c.midBlockTransfers++
 	}
 	if ev.Kind != protocols.EventProtocol {
 		return
@@ -60,19 +59,18 @@ func (c *certified) Observe(_ protocols.Time, node protocols.NodeID, ev *protoco
 	case "certified":
 		c.events[node]++
 		if root, ok := c.roots[ev.Index]; ok && root != ev.Digest {
-			c.bad = append(c.bad, fmt.Sprintf("two roots at %d", ev.Index))
+			c.violations = append(c.violations, fmt.Sprintf("two roots at %d", ev.Index))
 		}
 		c.roots[ev.Index] = ev.Digest
 	case protocols.NoteWrongBlock:
-		c.bad = append(c.bad, ev.Note)
+		c.violations = append(c.violations, ev.Note)
 	}
 }
 
-func (*certified) Finish(protocols.Time) []protocols.Violation { return nil }
+func (*certificateObserver) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// Every replica comes to hold certificates with f+1 valid signatures, and all hold
-// the same ones, whatever happens to one or to all of them on the way.
-func TestCertificates(t *testing.T) {
+// All correct replicas obtain matching certificates with f+1 valid signatures, despite crashes and Byzantine signers.
+func TestReplicasAgreeOnCertificatesUnderFaults(t *testing.T) {
 	const n, f, clients, perClient, block, total = 4, 1, 4, 60, 10, 240
 	attacked := func(a protocols.Adversary, id protocols.NodeID) func(testing.TB) map[protocols.NodeID]protocols.Adversary {
 		return func(testing.TB) map[protocols.NodeID]protocols.Adversary {
@@ -80,21 +78,21 @@ func TestCertificates(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		name   string
-		config func(*netsim.Config)
-		attack func(t testing.TB) map[protocols.NodeID]protocols.Adversary
-		quiet  protocols.NodeID // who signs nothing that counts; Nobody is none
-		away   bool             // some states are transferred in the middle of a block
+		name     string
+		config   func(*netsim.Config)
+		attack   func(t testing.TB) map[protocols.NodeID]protocols.Adversary
+		faulty   protocols.NodeID // the replica whose signatures must not appear, or Nobody
+		midBlock bool             // some states are transferred in the middle of a block
 	}{
-		{name: "no fault", quiet: protocols.Nobody},
-		{name: "real cryptography", quiet: protocols.Nobody, config: func(c *netsim.Config) { c.RealCrypto = true }},
-		{name: "a silent replica", quiet: 3, attack: func(t testing.TB) map[protocols.NodeID]protocols.Adversary {
+		{name: "no fault", faulty: protocols.Nobody},
+		{name: "real cryptography", faulty: protocols.Nobody, config: func(c *netsim.Config) { c.RealCrypto = true }},
+		{name: "a silent replica", faulty: 3, attack: func(t testing.TB) map[protocols.NodeID]protocols.Adversary {
 			return attack(t, "silent", n, f, nil, 3)
 		}},
-		{name: "a replica that is dead", quiet: 2, config: crash(0, 0, false, 2)},
-		{name: "a replica that swears falsely", quiet: 1, attack: attacked(perjurer{}, 1)},
-		{name: "a primary that swears falsely", quiet: 0, attack: attacked(perjurer{}, 0)},
-		{name: "a replica that signs badly", quiet: 1, attack: attacked(lie(func(m protocols.WireMessage) protocols.WireMessage {
+		{name: "a crashed replica", faulty: 2, config: crash(0, 0, false, 2)},
+		{name: "a backup that signs a wrong root", faulty: 1, attack: attacked(falseRootSigner{}, 1)},
+		{name: "a primary that signs a wrong root", faulty: 0, attack: attacked(falseRootSigner{}, 0)},
+		{name: "a replica with invalid signatures", faulty: 1, attack: attacked(rewriter(func(m protocols.WireMessage) protocols.WireMessage {
 			if c, ok := m.(*smr.Certify); ok {
 				bad := *c
 				bad.Signature = append([]byte(nil), c.Signature...)
@@ -103,17 +101,17 @@ func TestCertificates(t *testing.T) {
 			}
 			return m
 		}), 1)},
-		{name: "a restart", quiet: protocols.Nobody, config: crash(50*time.Millisecond, 20*time.Millisecond, false, 2)},
-		{name: "all restart", quiet: protocols.Nobody, config: crash(50*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
-		{name: "a restart with an empty disk", quiet: protocols.Nobody, config: crash(50*time.Millisecond, 20*time.Millisecond, true, 2)},
-		{name: "a replica that was away", quiet: protocols.Nobody, away: true, config: crash(50*time.Millisecond, 150*time.Millisecond, false, 2)},
+		{name: "a restart", faulty: protocols.Nobody, config: crash(50*time.Millisecond, 20*time.Millisecond, false, 2)},
+		{name: "all restart", faulty: protocols.Nobody, config: crash(50*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
+		{name: "a restart with an empty disk", faulty: protocols.Nobody, config: crash(50*time.Millisecond, 20*time.Millisecond, true, 2)},
+		{name: "a long outage of one replica", faulty: protocols.Nobody, midBlock: true, config: crash(50*time.Millisecond, 150*time.Millisecond, false, 2)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inside := 0
 			for seed := range testenv.Size[uint64](1, 4) {
-				seen := &certified{roots: map[uint64]protocols.Digest{}, events: map[protocols.NodeID]int{}}
+				seen := &certificateObserver{roots: map[uint64]protocols.Digest{}, events: map[protocols.NodeID]int{}}
 				real := false
-				s := setup{n: n, f: f, clients: clients, perClient: perClient, seed: seed, options: quick(), config: func(cfg *netsim.Config) {
+				s := setup{n: n, f: f, clients: clients, perClient: perClient, seed: seed, options: fastOptions(), config: func(cfg *netsim.Config) {
 					if c.config != nil {
 						c.config(cfg)
 					}
@@ -125,13 +123,13 @@ func TestCertificates(t *testing.T) {
 				if c.attack != nil {
 					s.adversaries = c.attack(t)
 				}
-				w := newWorld(t, s)
+				w := newSimCluster(t, s)
 				w.finish(t, time.Minute)
 				w.Run(t, 2*time.Second)
-				require.Empty(t, seen.bad)
+				require.Empty(t, seen.violations)
 				byApplied := map[uint64]smr.Certificate{}
 				for id := range protocols.NodeID(n) {
-					if id == c.quiet {
+					if id == c.faulty {
 						continue
 					}
 					require.Equal(t, uint64(total), w.replicas[id].Executor().Executed(), w.state())
@@ -151,10 +149,10 @@ func TestCertificates(t *testing.T) {
 						require.Zero(t, cert.Applied%block)
 						require.Equal(t, uint64(cert.Applied)/uint64(block)%16 == 0, cert.State != protocols.Digest{}, "one in sixteen covers the whole state")
 						require.Len(t, cert.Signers, f+1)
-						require.NotContains(t, cert.Signers, c.quiet)
+						require.NotContains(t, cert.Signers, c.faulty)
 						if !real {
-							judge := auth.New(auth.NewModelled(7, s.seed+1).Keys(protocols.FirstClient), "", nil)
-							require.NoError(t, smr.VerifyCertificate(&cert, judge, smr.SignedAt(judge, ""), n, f))
+							verifier := auth.New(auth.NewModelled(7, s.seed+1).Keys(protocols.FirstClient), "", nil)
+							require.NoError(t, smr.VerifyCertificate(&cert, verifier, smr.SignedAt(verifier, ""), n, f))
 						}
 						if other, ok := byApplied[cert.Applied]; ok {
 							require.Equal(t, [2]protocols.Digest{other.Block, other.Root}, [2]protocols.Digest{cert.Block, cert.Root})
@@ -163,21 +161,21 @@ func TestCertificates(t *testing.T) {
 					}
 				}
 				require.GreaterOrEqual(t, len(byApplied), 8)
-				inside += seen.inside
+				inside += seen.midBlockTransfers
 			}
 			if testenv.All() {
-				require.True(t, inside > 0 || !c.away, "no state was transferred inside a block")
+				require.True(t, inside > 0 || !c.midBlock, "no state was transferred inside a block")
 			}
 		})
 	}
 }
 
-// A certificate costs each replica one signature and n-1 messages per block, also
-// where blocks end inside batches, and none is sent where the option is off.
+// A certificate costs each replica one signature and n-1 messages per block, even if blocks end inside batches. With
+// the option block set to 0, it costs nothing.
 func TestCertificatesCost(t *testing.T) {
 	for _, block := range []int64{0, 5, 7, 60, 61} {
 		const n, total = 7, 60
-		w := newWorld(t, setup{n: n, f: 2, clients: 4, perClient: total / 4, options: map[string]int64{"block": block, "pipeline": 1}})
+		w := newSimCluster(t, setup{n: n, f: 2, clients: 4, perClient: total / 4, options: map[string]int64{"block": block, "pipeline": 1}})
 		w.finish(t, time.Minute)
 		w.Run(t, time.Second)
 		blocks := uint64(0)

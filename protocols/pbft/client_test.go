@@ -13,11 +13,11 @@ import (
 
 // A client waits longer before it retransmits when its requests usually take long:
 // an overloaded cluster must not spend its time on checking retransmissions.
-func TestClientIsPatientUnderLoad(t *testing.T) {
+func TestClientTimeoutAdaptsToLatency(t *testing.T) {
 	s := newScript(t, 4, 1, nil)
 	options, err := protocols.ResolveOptions(Options(), nil)
 	require.NoError(t, err)
-	a := &actor{s: s, id: protocols.FirstClient}
+	a := &scriptedReplica{s: s, id: protocols.FirstClient}
 	c := NewClient(&protocols.Config{Cluster: 7, Self: a.id, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options})
 	c.Start(&scriptEnv{a: a}, protocols.Boot{})
 	timestamp, op := uint64(0), make([]byte, 1000)
@@ -25,12 +25,12 @@ func TestClientIsPatientUnderLoad(t *testing.T) {
 		timestamp++
 		c.Invoke(timestamp, op)
 		require.Len(t, a.timers, 1)
-		wait = 2 * a.timers[0].at.Sub(s.now) // the first timer is that of the probe
+		wait = 2 * a.timers[0].at.Sub(s.now) // the first timer is the probe's, at half the timeout
 		s.now = s.now.Add(latency)
 		for id := range protocols.NodeID(2) {
 			c.Receive(&protocols.Envelope{From: id}, &protocols.Reply{Client: a.id, Timestamp: timestamp, Replica: id}, protocols.Verdicts{})
 		}
-		require.Empty(t, a.timers, "served")
+		require.Empty(t, a.timers, "the request is complete")
 		return wait
 	}
 	require.Equal(t, 504*time.Millisecond, serve(time.Second), "4 µs for each byte")
@@ -42,17 +42,17 @@ func TestClientIsPatientUnderLoad(t *testing.T) {
 	for range 10 {
 		serve(time.Millisecond)
 	}
-	require.Equal(t, 504*time.Millisecond, serve(0), "it forgets")
+	require.Equal(t, 504*time.Millisecond, serve(0), "the timeout recovers after fast replies")
 }
 
-// A client asks the primary, or all replicas: then a bad path to the primary delays nothing, for the
-// others relay what they get.
-func TestClientsAskThePrimaryOrAll(t *testing.T) {
+// A client sends to the primary or, with ask_all, to all replicas. In the latter case a bad path to the primary adds no
+// delay, because the backups relay the request.
+func TestClientSendsToPrimaryOrAllReplicas(t *testing.T) {
 	for value, want := range map[int64][]protocols.NodeID{0: {0}, 1: {0, 1, 2, 3}} {
 		s := newScript(t, 4, 1, nil)
 		options, err := protocols.ResolveOptions(Options(), map[string]int64{"ask_all": value})
 		require.NoError(t, err)
-		a := &actor{s: s, id: protocols.FirstClient}
+		a := &scriptedReplica{s: s, id: protocols.FirstClient}
 		c := NewClient(&protocols.Config{Cluster: 7, Self: a.id, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options})
 		c.Start(&scriptEnv{a: a}, protocols.Boot{})
 		c.Invoke(1, []byte("op"))
@@ -63,13 +63,13 @@ func TestClientsAskThePrimaryOrAll(t *testing.T) {
 		require.Equal(t, want, asked)
 	}
 	s := newScript(t, 4, 1, nil)
-	s.ask(request(1, 1, 4), 1, 2, 3)
+	s.submit(request(1, 1, 4), 1, 2, 3)
 	s.run()
-	require.Len(t, s.actors[3].executed, 1, "the primary did not hear its client")
+	require.Len(t, s.replicas[3].executed, 1, "the request reached the primary through the backups")
 }
 
-// A retransmission goes to all replicas; backups bother the primary with it only if
-// it still waits after a while.
+// A client retransmits to all replicas. Backups relay the request to the primary only if it is still pending after a
+// delay.
 func TestRetransmissionsAreRelayedLate(t *testing.T) {
 	relayed := func(s *script) (n int) {
 		for id := range protocols.NodeID(4) {
@@ -78,18 +78,18 @@ func TestRetransmissionsAreRelayedLate(t *testing.T) {
 		return n
 	}
 	s := newScript(t, 4, 1, nil)
-	s.ask(request(1, 1, 4), 2)
-	require.Equal(t, 1, relayed(s), "a client that is wrong about the primary")
+	s.submit(request(1, 1, 4), 2)
+	require.Equal(t, 1, relayed(s), "a first transmission to a backup is relayed immediately")
 	s.run()
-	s.ask(signed(request(1, 2, 4)), 0, 1, 2, 3)
+	s.submit(signed(request(1, 2, 4)), 0, 1, 2, 3)
 	require.Zero(t, relayed(s))
-	s.pass(time.Second)
-	require.Len(t, s.actors[3].executed, 2)
+	s.advance(time.Second)
+	require.Len(t, s.replicas[3].executed, 2)
 
-	s.ask(signed(request(1, 3, 4)), 2)
+	s.submit(signed(request(1, 3, 4)), 2)
 	require.Zero(t, relayed(s))
-	s.pass(99 * time.Millisecond)
-	require.Len(t, s.actors[3].executed, 2)
-	s.pass(2 * time.Millisecond)
-	require.Len(t, s.actors[3].executed, 3)
+	s.advance(99 * time.Millisecond)
+	require.Len(t, s.replicas[3].executed, 2)
+	s.advance(2 * time.Millisecond)
+	require.Len(t, s.replicas[3].executed, 3)
 }

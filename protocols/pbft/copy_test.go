@@ -16,23 +16,23 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// A copy of the state can be had at any time, whatever one replica does. It is certified, has everything that was answered before
-// it was asked for, and another cluster goes on from it.
-func TestCopies(t *testing.T) {
+// A copy of the state can be taken at any time, despite one faulty replica. The copy is certified, includes every
+// request that completed before it was requested, and can seed a new cluster.
+func TestCertifiedStateCopySeedsNewCluster(t *testing.T) {
 	const perClient, clients = 200, 8
 	for _, c := range testenv.Sample([]struct {
-		name    string
-		begin   time.Duration // of the copy
-		config  func(*netsim.Config)
-		liar    protocols.Adversary // replica 3, the first holder
-		refused int                 // copies whose state is not that of the certificate
+		name      string
+		begin     time.Duration // when the copy is requested
+		config    func(*netsim.Config)
+		adversary protocols.Adversary // runs on replica 3, from which the state is fetched first
+		refused   int                 // copies whose state does not match the certificate
 	}{
 		{name: "under load", begin: 30 * time.Millisecond},
-		{name: "nothing moves", begin: 20 * time.Second},
-		{name: "a dead replica", begin: 60 * time.Millisecond, config: crash(20*time.Millisecond, 0, false, 3)},
+		{name: "idle cluster", begin: 20 * time.Second},
+		{name: "a crashed replica", begin: 60 * time.Millisecond, config: crash(20*time.Millisecond, 0, false, 3)},
 		{name: "f+1 survivors", begin: 20 * time.Second, config: crash(19*time.Second, 0, false, 0, 3)},
-		{name: "the holder dies", begin: 20 * time.Second, config: crash(20*time.Second+55*time.Millisecond, 0, false, 3)},
-		{name: "a replica that changes states", begin: 30 * time.Millisecond, liar: lie(func(m protocols.WireMessage) protocols.WireMessage {
+		{name: "the source replica crashes", begin: 20 * time.Second, config: crash(20*time.Second+55*time.Millisecond, 0, false, 3)},
+		{name: "a replica that changes states", begin: 30 * time.Millisecond, adversary: rewriter(func(m protocols.WireMessage) protocols.WireMessage {
 			if s, ok := m.(*smr.StateChunk); ok {
 				bad := *s
 				bad.Data = append([]byte(nil), s.Data...)
@@ -41,7 +41,7 @@ func TestCopies(t *testing.T) {
 			}
 			return m
 		}), refused: 1},
-		{name: "a replica that signs another state", begin: 20 * time.Second, liar: lie(func(m protocols.WireMessage) protocols.WireMessage {
+		{name: "a replica that signs another state", begin: 20 * time.Second, adversary: rewriter(func(m protocols.WireMessage) protocols.WireMessage {
 			if s, ok := m.(*smr.Certify); ok {
 				bad := *s
 				bad.Applied += 1000
@@ -52,18 +52,18 @@ func TestCopies(t *testing.T) {
 	}, 1) {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range testenv.Size[uint64](1, 3) {
-				s := setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: quick(), config: c.config, keepers: protocols.Group{protocols.FirstAgent}}
-				if c.liar != nil {
-					s.adversaries = map[protocols.NodeID]protocols.Adversary{3: c.liar}
+				s := setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: fastOptions(), config: c.config, keepers: protocols.Group{protocols.FirstAgent}}
+				if c.adversary != nil {
+					s.adversaries = map[protocols.NodeID]protocols.Adversary{3: c.adversary}
 				}
-				w := newWorld(t, s)
-				judge := auth.New(auth.NewModelled(7, s.seed+1).Keys(protocols.FirstClient), "", nil)
+				w := newSimCluster(t, s)
+				verifier := auth.New(auth.NewModelled(7, s.seed+1).Keys(protocols.FirstClient), "", nil)
 				options, err := protocols.ResolveOptions(Options(), s.options)
 				require.NoError(t, err)
 				cfg := &protocols.Config{NewApplication: w.App, Options: options}
 				refused := 0
 				copies := w.Copy(t, c.begin, 3, func(x *cluster.Copy) bool {
-					_, err := smr.Revive(judge, cfg, 1, x.State, x.Certificate.State)
+					_, err := smr.Revive(verifier, cfg, 1, x.State, x.Certificate.State)
 					if err != nil {
 						refused++
 					}
@@ -76,17 +76,17 @@ func TestCopies(t *testing.T) {
 				require.Len(t, *copies, 1, "seed %d", seed)
 				require.Equal(t, c.refused, refused, "seed %d", seed)
 				got := (*copies)[0]
-				require.NoError(t, smr.VerifyCertificate(&got.Certificate, judge, smr.SignedAt(judge, ""), 4, 1))
+				require.NoError(t, smr.VerifyCertificate(&got.Certificate, verifier, smr.SignedAt(verifier, ""), 4, 1))
 				require.GreaterOrEqual(t, got.Certificate.Applied, uint64(answered))
 
-				// The clients of the other cluster have other ids: in simulations the timestamps of equal ones would begin anew.
-				heir := setup{n: 4, f: 1, seed: seed + 10, options: quick(), plan: make([]cluster.Shift, clients), inherited: func() (protocols.State, protocols.Digest, error) {
+				// The new cluster's client gets an unused id, because simulated clients restart their timestamps.
+				successor := setup{n: 4, f: 1, seed: seed + 10, options: fastOptions(), plan: make([]cluster.Shift, clients), inherited: func() (protocols.State, protocols.Digest, error) {
 					return got.State, got.Certificate.State, nil
 				}}
-				heir.plan = append(heir.plan, cluster.Shift{Ops: 50})
-				heir.config = crash(20*time.Millisecond, 20*time.Millisecond, seed%2 == 0, 2)
-				w = newWorld(t, heir)
-				require.True(t, w.Answered(t, time.Minute, 50)) // observers do not know the history before
+				successor.plan = append(successor.plan, cluster.Shift{Ops: 50})
+				successor.config = crash(20*time.Millisecond, 20*time.Millisecond, seed%2 == 0, 2)
+				w = newSimCluster(t, successor)
+				require.True(t, w.Answered(t, time.Minute, 50)) // not finish: the observers lack the earlier history
 				w.Run(t, 5*time.Second)
 				want, _ := w.replicas[0].Executor().Digest()
 				for i := range protocols.NodeID(4) {

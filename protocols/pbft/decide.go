@@ -8,17 +8,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// decision is what a set of VIEW-CHANGEs implies for the new view.
+// decision is the result of the decision procedure: the new view's starting checkpoint and a digest per later slot.
 type decision struct {
 	stable uint64
 	digest protocols.Digest
 	chosen []Chosen
 }
 
-// decide is the decision procedure of the MAC-based view change (TOCS 2002,
-// figure 4), for a set of VIEW-CHANGEs of distinct replicas that passed validate.
-// It reports false while the set does not determine the new view; more messages
-// may.
+// decide is the decision procedure of the MAC-based view change (TOCS 2002, figure 4). The VIEW-CHANGEs in s must be
+// valid and come from distinct replicas. It returns false if more messages are needed to determine the new view.
 //
 //   - The checkpoint is the highest that weak = f+1 of the messages hold and that
 //     is not below the stable checkpoint of quorum = 2f+1 of them.
@@ -29,8 +27,8 @@ type decision struct {
 //   - The null request is chosen if quorum messages with h < n have nothing in P
 //     at n.
 //
-// Null requests behind the last slot that was chosen from P are left out: nobody
-// has prepared anything there. One that was prepared stays, for it may be decided.
+// Null requests after the last slot chosen from P are omitted, because no batch can have been decided there. A null
+// request that was itself prepared is kept, because it may have been decided.
 func decide(s []*ViewChange, quorum, weak, window int) (decision, bool) {
 	var d decision
 	if len(s) < quorum || !chooseCheckpoint(s, quorum, weak, &d) {
@@ -77,16 +75,15 @@ func chooseCheckpoint(s []*ViewChange, quorum, weak int, d *decision) bool {
 	return found
 }
 
-// chooseSlot decides one slot; prepared says that the choice comes from P.
+// chooseSlot chooses the digest of slot n. The result prepared is true if the digest comes from a P set.
 func chooseSlot(s []*ViewChange, n uint64, quorum, weak int) (c Chosen, prepared, ok bool) {
-	silent := 0
+	unprepared := 0
 	for _, vc := range s {
 		if _, ok := preparedAt(vc, n); !ok && vc.Stable < n {
-			silent++
+			unprepared++
 		}
 	}
-	// Candidates in the order of the messages, each tried once; at most one can
-	// qualify.
+	// Try each distinct candidate once, in message order. At most one can qualify.
 	var tried []Entry
 	for _, vc := range s {
 		e, ok := preparedAt(vc, n)
@@ -109,7 +106,7 @@ func chooseSlot(s []*ViewChange, n uint64, quorum, weak int) (c Chosen, prepared
 			return Chosen{n, e.Digest}, true, true
 		}
 	}
-	return Chosen{Seq: n}, false, silent >= quorum
+	return Chosen{Seq: n}, false, unprepared >= quorum
 }
 
 func hasEntry(list []Entry, e Entry) bool {
@@ -139,8 +136,8 @@ func prePreparedSince(vc *ViewChange, n uint64, e Entry) bool {
 	return false
 }
 
-// validate checks that a VIEW-CHANGE is well formed: lists ascend, lie within the
-// sender's window and speak of earlier views only.
+// validate reports whether a VIEW-CHANGE is well formed: its lists are sorted, stay within the sender's window and
+// refer only to earlier views.
 func (vc *ViewChange) validate(window, interval int) bool {
 	top := vc.Stable + uint64(window)
 	if top < vc.Stable || len(vc.Checkpoints) == 0 || vc.Checkpoints[0].Seq != vc.Stable {
@@ -170,7 +167,7 @@ func (vc *ViewChange) validate(window, interval int) bool {
 				run = 0
 			}
 		}
-		if run++; run > tracked(window) {
+		if run++; run > qCapacity(window) {
 			return false
 		}
 	}

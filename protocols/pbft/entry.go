@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Options are the options of every protocol that holds a PBFT orderer.
+// Options returns the options shared by all protocols that embed a PBFT orderer.
 func Options() []protocols.Option {
 	return []protocols.Option{
 		{Name: "batch_max", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: MaxBatch, Tune: []int64{16, 64, 400, 1024}, Doc: "requests per batch"},
@@ -34,7 +34,7 @@ func Options() []protocols.Option {
 	}
 }
 
-// Protocol registers PBFT used alone.
+// Protocol returns the registry entry of standalone PBFT.
 func Protocol() protocols.Entry {
 	return protocols.Entry{
 		Name: "pbft", Doc: "three-phase Byzantine agreement with MACs, batching, pipelining and a MAC-based view change",
@@ -69,7 +69,7 @@ func Configure(c *protocols.Config) OrdererConfig {
 	}
 }
 
-// NewReplica returns a replica of PBFT used alone.
+// NewReplica returns a standalone PBFT replica.
 func NewReplica(c *protocols.Config) *smr.Replica {
 	oc := Configure(c)
 	return smr.NewReplica(c, NewOrderer(oc), replicaOptions(c, oc))
@@ -84,7 +84,7 @@ func replicaOptions(c *protocols.Config, oc OrdererConfig) smr.ReplicaOptions {
 	}
 }
 
-// NewClient returns a client of PBFT used alone.
+// NewClient returns a client for standalone PBFT.
 func NewClient(c *protocols.Config) *smr.Client { return smr.NewClient(c, clientOptions(c)) }
 
 func clientOptions(c *protocols.Config) smr.ClientOptions {

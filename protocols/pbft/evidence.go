@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// promises marks the types with which a replica binds itself: what it says about a
-// slot or a view it says once, in all its lives.
-func promises(types []protocols.MessageType) []protocols.MessageType {
+// withEquivocationChecks sets MessageType.Once for the binding message types. A correct replica never sends two
+// different messages of such a type for one slot and view, even across restarts.
+func withEquivocationChecks(types []protocols.MessageType) []protocols.MessageType {
 	for i := range types {
 		mt := &types[i]
 		switch mt.Tag {
@@ -20,7 +20,7 @@ func promises(types []protocols.MessageType) []protocols.MessageType {
 			mt.Once = mt.Round
 		case TagNewView:
 			mt.Once = mt.Round
-		case TagViewChange: // one for each view, until the disk is lost
+		case TagViewChange: // one per view, unless the sender loses its disk
 			mt.Once = func(m protocols.WireMessage) protocols.Round {
 				v := m.(*ViewChange)
 				return protocols.Round{View: v.View, Seq: uint64(v.Life), Phase: phaseViewChange}
@@ -30,80 +30,74 @@ func promises(types []protocols.MessageType) []protocols.MessageType {
 	return types
 }
 
-// Evidence is the invariant that the observer of this package checks.
+// Evidence is the name of the invariant that [Judge] checks.
 const Evidence = "evidence"
 
-// evidence checks, from what was really sent, that correct replicas act on certificates
-// and report them:
+// evidenceChecker observes all sent messages and checks that correct replicas act only on valid certificates:
 //
-//   - COMMIT rests on PREPAREs of 2f backups, a decision on COMMITs of 2f+1 replicas in
-//     one view, a stable checkpoint on CHECKPOINTs of 2f+1;
-//   - a view begins with VIEW-CHANGEs of 2f+1 and a NEW-VIEW that follows from some;
-//   - VIEW-CHANGE has in P what its sender sent COMMIT for, and in Q what it voted for;
-//   - no vote is given in a view that was left (but what was said before is said again;
-//     and a replica that lost its disk does not know what it left).
+//   - A COMMIT requires PREPAREs from 2f backups, a decision 2f+1 COMMITs in one view, and a stable checkpoint 2f+1
+//     CHECKPOINTs.
+//   - Entering a view requires 2f+1 VIEW-CHANGEs and a NEW-VIEW that follows from such a set.
+//   - A VIEW-CHANGE reports its sender's COMMITs in P and its other votes in Q.
+//   - A replica casts no new vote in a view that it has left, unless it has lost its disk since. Retransmissions are
+//     allowed.
 //
-// It has code of its own for quorums and for what follows from VIEW-CHANGEs, or it would share the
-// mistakes of the replicas that it judges.
+// A broken rule is thus detected in every run that exercises it, even if the replicas still agree. The checker has its
+// own quorum arithmetic and decision procedure, so that it does not share the replicas' bugs. A replica's own vote
+// always counts towards its certificates, because a crash may have discarded the message before it was sent.
 //
-// So a broken rule is noticed in every run in which it is used, not only where two
-// replicas disagree because of it. A replica is counted among the senders of its own claims even if
-// its message was never seen: a crash may have taken it back.
-//
-// Memory: bounded by evidenceKept claims, slots per replica and VIEW-CHANGEs; what
-// rests on forgotten ones is not judged.
-type evidence struct {
+// Memory is bounded. Actions that depend on evicted messages are not checked.
+type evidenceChecker struct {
 	n, quorum, weak int
 	window          uint64
 	path            string
 	primary         func(view uint64) protocols.NodeID
 	correct         func(protocols.NodeID) bool
 
-	young, old map[claim]*backing
-	past       uint64 // slots up to here were forgotten
-	pastView   uint64 // likewise views
-	stable     uint64 // highest slot whose checkpoint a correct replica took for stable
-	said       []voter
-	leaving    map[uint64]*leaving // by view
-	found      []protocols.Violation
+	tallies, oldTallies map[voteKey]*tally // two generations; rotate evicts the older one
+	evictedSlot         uint64             // slots up to this one are no longer checked
+	evictedView         uint64             // views up to this one are no longer checked
+	stable              uint64             // highest checkpoint that is stable at a correct replica
+	voters              []voterHistory
+	views               map[uint64]*viewChangeHistory // by view
+	violations          []protocols.Violation
 }
 
-// claim is what a vote says. The one for decisions has view 0 and tag 0: its views
-// are those in which there may be a quorum of COMMITs.
-type claim struct {
+// voteKey identifies the content of a vote. A key with tag 0 and view 0 stands for a decision in any view.
+type voteKey struct {
 	tag       protocols.Tag
 	view, seq uint64
 	digest    protocols.Digest
 }
 
-// backing are the senders of a claim, a bit each.
-type backing struct {
-	senders []uint64
+// tally records the senders of one vote.
+type tally struct {
+	senders []uint64 // bitmap indexed by replica
 	count   int
-	views   []uint64
+	views   []uint64 // for a decision: the views that may have a quorum of COMMITs
 }
 
-// voter is what a replica has to report in VIEW-CHANGE: its last vote and its last
-// COMMIT by slot. left is the highest view that it left for.
-type voter struct {
+// voterHistory holds the votes that a replica must report in VIEW-CHANGE: per slot, its last proposal or PREPARE and
+// its last COMMIT. announcedView is the highest view for which it has sent VIEW-CHANGE.
+type voterHistory struct {
 	votes, commits map[uint64]Entry
-	left           uint64
+	announcedView  uint64
 }
 
-// leaving is what was said about how a view begins.
-type leaving struct {
-	vcs  map[protocols.NodeID][]*ViewChange // all that a replica said; a correct one says one
-	news []*NewView
+// viewChangeHistory holds the VIEW-CHANGEs and NEW-VIEWs that were sent for one view.
+type viewChangeHistory struct {
+	viewChanges map[protocols.NodeID][]*ViewChange // by sender; a correct replica sends one
+	newViews    []*NewView
 }
 
-// Bounds: claims in each of two generations, slots remembered of one replica, views.
+// Limits on the checker's memory.
 const (
-	evidenceKept  = 1 << 12
-	evidenceViews = 1 << 8
-	evidenceLies  = 8 // VIEW-CHANGEs of one replica for one view
+	maxCheckedVotes       = 1 << 12 // tallies per generation, and slots per replica
+	maxCheckedViews       = 1 << 8
+	maxViewChangeVariants = 8 // different VIEW-CHANGEs per replica and view
 )
 
-var _ protocols.SendObserver = (*evidence)(nil)
+var _ protocols.SendObserver = (*evidenceChecker)(nil)
 
 // observers implements protocols.Entry.Observers.
 func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
@@ -112,34 +106,36 @@ func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []proto
 	return []protocols.Observer{Judge(oc, smr.OrdererPath, correct)}
 }
 
-// Judge returns an observer of the orderers at a path. It checks, from what was really sent,
-// that correct ones act on certificates and report them.
+// Judge returns an observer of the orderers at a path. From the messages that were sent, it checks that correct
+// replicas act only on valid certificates and report their votes in VIEW-CHANGE.
 func Judge(c OrdererConfig, path string, correct func(protocols.NodeID) bool) protocols.Observer {
-	return &evidence{
-		n: c.N, quorum: certain(c.N, c.F), weak: c.F + 1, window: uint64(c.Window),
-		path: path, primary: c.Primary, correct: correct, young: make(map[claim]*backing), said: make([]voter, c.N), leaving: make(map[uint64]*leaving),
+	return &evidenceChecker{
+		n: c.N, quorum: minIntersectingQuorum(c.N, c.F), weak: c.F + 1, window: uint64(c.Window),
+		path: path, primary: c.Primary, correct: correct,
+		tallies: make(map[voteKey]*tally), voters: make([]voterHistory, c.N),
+		views: make(map[uint64]*viewChangeHistory),
 	}
 }
 
-// find returns what backs a claim, or nil.
-func (e *evidence) find(c claim) *backing {
-	if b := e.young[c]; b != nil {
+// find returns the tally of a vote, or nil.
+func (e *evidenceChecker) find(c voteKey) *tally {
+	if b := e.tallies[c]; b != nil {
 		return b
 	}
-	return e.old[c]
+	return e.oldTallies[c]
 }
 
-// add counts a sender of a claim.
-func (e *evidence) add(c claim, node protocols.NodeID) *backing {
-	b := e.young[c]
+// add records node as a sender of a vote and returns the tally.
+func (e *evidenceChecker) add(c voteKey, node protocols.NodeID) *tally {
+	b := e.tallies[c]
 	if b == nil {
-		if b = e.old[c]; b == nil {
-			b = &backing{senders: make([]uint64, (e.n+63)/64)}
+		if b = e.oldTallies[c]; b == nil {
+			b = &tally{senders: make([]uint64, (e.n+63)/64)}
 		}
-		if len(e.young) >= evidenceKept {
-			e.forget()
+		if len(e.tallies) >= maxCheckedVotes {
+			e.rotate()
 		}
-		e.young[c] = b
+		e.tallies[c] = b
 	}
 	if bit := uint64(1) << (node & 63); b.senders[node>>6]&bit == 0 {
 		b.senders[node>>6] |= bit
@@ -148,17 +144,18 @@ func (e *evidence) add(c claim, node protocols.NodeID) *backing {
 	return b
 }
 
-func (e *evidence) forget() {
-	for c := range e.old {
-		if e.young[c] == nil {
-			e.past = max(e.past, c.seq)
+// rotate evicts the older generation of tallies and starts a new one.
+func (e *evidenceChecker) rotate() {
+	for c := range e.oldTallies {
+		if e.tallies[c] == nil {
+			e.evictedSlot = max(e.evictedSlot, c.seq)
 		}
 	}
-	e.young, e.old = make(map[claim]*backing), e.young
+	e.tallies, e.oldTallies = make(map[voteKey]*tally), e.tallies
 }
 
-// count returns how many replicas back a claim, the node itself among them.
-func (e *evidence) count(c claim, node protocols.NodeID) int {
+// count returns the number of replicas that sent a vote, always including node.
+func (e *evidenceChecker) count(c voteKey, node protocols.NodeID) int {
 	b := e.find(c)
 	switch {
 	case b == nil:
@@ -169,75 +166,76 @@ func (e *evidence) count(c claim, node protocols.NodeID) int {
 	return b.count + 1
 }
 
-func (e *evidence) violate(at protocols.Time, node protocols.NodeID, format string, args ...any) {
-	if len(e.found) < 32 {
-		e.found = append(e.found, protocols.Violation{Invariant: Evidence, At: at, Node: node, Detail: fmt.Sprintf(format, args...)})
+func (e *evidenceChecker) addViolation(at protocols.Time, node protocols.NodeID, format string, args ...any) {
+	if len(e.violations) < 32 {
+		e.violations = append(e.violations, protocols.Violation{
+			Invariant: Evidence, At: at, Node: node, Detail: fmt.Sprintf(format, args...),
+		})
 	}
 }
 
 // Sent implements protocols.SendObserver.
-func (e *evidence) Sent(at protocols.Time, node protocols.NodeID, path string, _ *protocols.MessageType, m protocols.WireMessage) {
+func (e *evidenceChecker) Sent(at protocols.Time, node protocols.NodeID, path string, _ *protocols.MessageType, m protocols.WireMessage) {
 	if node < 0 || int(node) >= e.n || path != e.path {
 		return
 	}
 	switch m := m.(type) {
 	case *PrePrepare:
-		e.stayed(at, node, TagPrePrepare, Entry{m.Seq, m.Digest, m.View}, e.said[node].votes)
-		e.voted(node, Entry{m.Seq, m.Digest, m.View})
+		e.checkVoteView(at, node, TagPrePrepare, Entry{m.Seq, m.Digest, m.View}, e.voters[node].votes)
+		e.recordVote(node, Entry{m.Seq, m.Digest, m.View})
 	case *Prepare:
 		if node != e.primary(m.View) { // the primary's proposal is its vote
-			e.stayed(at, node, TagPrepare, Entry{m.Seq, m.Digest, m.View}, e.said[node].votes)
-			e.add(claim{TagPrepare, m.View, m.Seq, m.Digest}, node)
-			e.voted(node, Entry{m.Seq, m.Digest, m.View})
+			e.checkVoteView(at, node, TagPrepare, Entry{m.Seq, m.Digest, m.View}, e.voters[node].votes)
+			e.add(voteKey{TagPrepare, m.View, m.Seq, m.Digest}, node)
+			e.recordVote(node, Entry{m.Seq, m.Digest, m.View})
 		}
 	case *Commit:
-		e.committing(at, node, m)
+		e.checkCommit(at, node, m)
 	case *Checkpoint:
-		e.add(claim{TagCheckpoint, 0, m.Seq, m.Digest}, node)
+		e.add(voteKey{TagCheckpoint, 0, m.Seq, m.Digest}, node)
 	case *ViewChange:
 		if m.Replica == node {
-			e.left(at, node, m)
+			e.checkViewChange(at, node, m)
 		}
 	case *NewView:
 		if node == e.primary(m.View) {
-			l := e.leave(m.View)
-			if !slices.Contains(l.news, m) { // otherwise sent again
-				l.news = append(l.news, m)
+			l := e.historyOf(m.View)
+			if !slices.Contains(l.newViews, m) { // ignore retransmissions
+				l.newViews = append(l.newViews, m)
 			}
 			for _, c := range m.Chosen {
-				e.voted(node, Entry{c.Seq, c.Digest, m.View})
+				e.recordVote(node, Entry{c.Seq, c.Digest, m.View})
 			}
 		}
 	}
 }
 
-// stayed checks that a node votes only in a view that it has not left, or repeats an earlier vote:
-// one that others could see, or one in its log, from which it votes again after a restart. A vote that
-// was only logged must have been reported when the node left the view.
-func (e *evidence) stayed(at protocols.Time, node protocols.NodeID, tag protocols.Tag, v Entry, before map[uint64]Entry) {
-	if v.View >= e.said[node].left || v.Seq <= e.past || before[v.Seq] == v || !e.correct(node) {
+// checkVoteView checks that a node casts no new vote in a view that it has left. It may retransmit a vote, or send a
+// logged vote after a restart. A vote that was logged but never sent must appear in the node's VIEW-CHANGEs.
+func (e *evidenceChecker) checkVoteView(at protocols.Time, node protocols.NodeID, tag protocols.Tag, v Entry, before map[uint64]Entry) {
+	if v.View >= e.voters[node].announcedView || v.Seq <= e.evictedSlot || before[v.Seq] == v || !e.correct(node) {
 		return
 	}
-	if b := e.find(claim{tag, v.View, v.Seq, v.Digest}); b != nil && b.senders[node>>6]&(1<<(node&63)) != 0 {
+	if b := e.find(voteKey{tag, v.View, v.Seq, v.Digest}); b != nil && b.senders[node>>6]&(1<<(node&63)) != 0 {
 		return
 	}
-	if !e.reported(node, tag, v) {
-		e.violate(at, node, "votes in view %d (slot %d, message %#04x), although it has left for view %d", v.View, v.Seq, uint16(tag), e.said[node].left)
+	if !e.inAllViewChanges(node, tag, v) {
+		e.addViolation(at, node, "votes in view %d (slot %d, message %#04x), although it has left for view %d",
+			v.View, v.Seq, uint16(tag), e.voters[node].announcedView)
 	}
 }
 
-// reported reports whether every VIEW-CHANGE with which a node left the view of a vote
-// says that it gave it.
-func (e *evidence) reported(node protocols.NodeID, tag protocols.Tag, v Entry) bool {
-	for view, l := range e.leaving { //lint:allow determinism a conjunction, order-free
+// inAllViewChanges reports whether a vote appears in every VIEW-CHANGE that the node sent for a later view.
+func (e *evidenceChecker) inAllViewChanges(node protocols.NodeID, tag protocols.Tag, v Entry) bool {
+	for view, l := range e.views { //lint:allow determinism a conjunction, order-free
 		if view <= v.View {
 			continue
 		}
-		for _, m := range l.vcs[node] {
+		for _, m := range l.viewChanges[node] {
 			if v.Seq <= m.Stable {
 				continue
 			}
-			if tag == TagCommit && !saysPrepared(m, v) || tag != TagCommit && !saysVoted(m, v) {
+			if tag == TagCommit && !reportsPrepared(m, v) || tag != TagCommit && !reportsPrePrepared(m, v) {
 				return false
 			}
 		}
@@ -245,11 +243,13 @@ func (e *evidence) reported(node protocols.NodeID, tag protocols.Tag, v Entry) b
 	return true
 }
 
-func (e *evidence) voted(node protocols.NodeID, v Entry) { note(&e.said[node].votes, v) }
+func (e *evidenceChecker) recordVote(node protocols.NodeID, v Entry) {
+	keepLatest(&e.voters[node].votes, v)
+}
 
-// note keeps the vote of the highest view for a slot.
-func note(m *map[uint64]Entry, v Entry) {
-	if *m == nil || len(*m) >= evidenceKept {
+// keepLatest stores v unless m holds a vote of a higher view for the same slot.
+func keepLatest(m *map[uint64]Entry, v Entry) {
+	if *m == nil || len(*m) >= maxCheckedVotes {
 		*m = make(map[uint64]Entry)
 	}
 	if have, ok := (*m)[v.Seq]; !ok || have.View <= v.View {
@@ -257,10 +257,10 @@ func note(m *map[uint64]Entry, v Entry) {
 	}
 }
 
-func (e *evidence) committing(at protocols.Time, node protocols.NodeID, m *Commit) {
-	e.stayed(at, node, TagCommit, Entry{m.Seq, m.Digest, m.View}, e.said[node].commits)
-	if e.correct(node) && m.Seq > e.past {
-		prepared := claim{TagPrepare, m.View, m.Seq, m.Digest}
+func (e *evidenceChecker) checkCommit(at protocols.Time, node protocols.NodeID, m *Commit) {
+	e.checkVoteView(at, node, TagCommit, Entry{m.Seq, m.Digest, m.View}, e.voters[node].commits)
+	if e.correct(node) && m.Seq > e.evictedSlot {
+		prepared := voteKey{TagPrepare, m.View, m.Seq, m.Digest}
 		have := 0
 		if node != e.primary(m.View) {
 			have = e.count(prepared, node)
@@ -268,68 +268,75 @@ func (e *evidence) committing(at protocols.Time, node protocols.NodeID, m *Commi
 			have = b.count
 		}
 		if have < e.quorum-1 {
-			e.violate(at, node, "sends COMMIT for %s in view %d, slot %d, on PREPAREs of %d backups; %d are needed", m.Digest, m.View, m.Seq, have, e.quorum-1)
+			e.addViolation(at, node,
+				"sends COMMIT for %s in view %d, slot %d, on PREPAREs of %d backups; %d are needed",
+				m.Digest, m.View, m.Seq, have, e.quorum-1)
 		}
 	}
-	note(&e.said[node].commits, Entry{m.Seq, m.Digest, m.View})
-	if e.add(claim{TagCommit, m.View, m.Seq, m.Digest}, node).count != e.quorum-1 {
+	keepLatest(&e.voters[node].commits, Entry{m.Seq, m.Digest, m.View})
+	if e.add(voteKey{TagCommit, m.View, m.Seq, m.Digest}, node).count != e.quorum-1 {
 		return
 	}
-	// Enough for a replica that counts its own vote.
-	b := e.add(claim{0, 0, m.Seq, m.Digest}, node)
+	// These COMMITs form a quorum at a replica that adds its own.
+	b := e.add(voteKey{0, 0, m.Seq, m.Digest}, node)
 	b.views = append(b.views, m.View)
 }
 
 // Observe implements protocols.Observer.
-func (e *evidence) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (e *evidenceChecker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if node < 0 || int(node) >= e.n || ev.Path != e.path || !e.correct(node) {
 		return
 	}
 	switch ev.Kind {
 	case protocols.EventViewChange:
 		if ev.Note == protocols.NoteLearns {
-			e.said[node].left = 0
+			e.voters[node].announcedView = 0
 		}
 	case protocols.EventCommitted:
-		if ev.Seq <= e.past {
+		if ev.Seq <= e.evictedSlot {
 			return
 		}
-		most := 1 // itself
-		if b := e.find(claim{0, 0, ev.Seq, ev.Digest}); b != nil {
+		most := 1 // the node's own COMMIT
+		if b := e.find(voteKey{0, 0, ev.Seq, ev.Digest}); b != nil {
 			for _, view := range b.views {
-				most = max(most, e.count(claim{TagCommit, view, ev.Seq, ev.Digest}, node))
+				most = max(most, e.count(voteKey{TagCommit, view, ev.Seq, ev.Digest}, node))
 			}
 		}
 		if most < e.quorum {
-			e.violate(at, node, "decides %s in slot %d although fewer than %d replicas sent COMMIT for it in one view", ev.Digest, ev.Seq, e.quorum)
+			e.addViolation(at, node,
+				"decides %s in slot %d although fewer than %d replicas sent COMMIT for it in one view",
+				ev.Digest, ev.Seq, e.quorum)
 		}
 	case protocols.EventCheckpoint:
-		stable := claim{TagCheckpoint, 0, ev.Seq, ev.Digest}
+		stable := voteKey{TagCheckpoint, 0, ev.Seq, ev.Digest}
 		have := e.count(stable, node)
-		// Where others are past a checkpoint, f+1 CHECKPOINTs for it are enough (Orderer.prove).
+		// f+1 CHECKPOINTs suffice if a correct replica is already stable at or above this slot
+		// (Orderer.stabiliseFetched).
 		behind := have >= e.weak && ev.Seq <= e.stable
-		if ev.Seq > e.past && have < e.quorum && !behind {
-			e.violate(at, node, "takes the checkpoint at slot %d (%s) for stable with CHECKPOINTs of %d replicas; %d are needed", ev.Seq, ev.Digest, have, e.quorum)
+		if ev.Seq > e.evictedSlot && have < e.quorum && !behind {
+			e.addViolation(at, node,
+				"takes the checkpoint at slot %d (%s) for stable with CHECKPOINTs of %d replicas; %d are needed",
+				ev.Seq, ev.Digest, have, e.quorum)
 			return
 		}
-		// It counts its own, whether or not it came to sending it: others may follow on its
-		// word in STATUS (Orderer.prove).
+		// Count the node's CHECKPOINT even if it was never sent, because other replicas may rely on its STATUS
+		// (Orderer.stabiliseFetched).
 		e.add(stable, node)
 		e.stable = max(e.stable, ev.Seq)
 	case protocols.EventNewView:
-		if ev.View > e.pastView {
-			e.began(at, node, ev.View)
+		if ev.View > e.evictedView {
+			e.checkViewEntry(at, node, ev.View)
 		}
 	}
 }
 
-// Stopped implements the stopper of the simulator.
-func (e *evidence) Stopped() string {
-	if len(e.found) == 0 {
+// Stopped returns the first violation, or "". A non-empty result stops the simulation.
+func (e *evidenceChecker) Stopped() string {
+	if len(e.violations) == 0 {
 		return ""
 	}
-	return e.found[0].Invariant + ": " + e.found[0].Detail
+	return e.violations[0].Invariant + ": " + e.violations[0].Detail
 }
 
 // Finish implements protocols.Observer.
-func (e *evidence) Finish(protocols.Time) []protocols.Violation { return e.found }
+func (e *evidenceChecker) Finish(protocols.Time) []protocols.Violation { return e.violations }

@@ -11,9 +11,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// TestStableCheckpointNeedsBacking judges replicas that take a checkpoint for stable. Each
-// counts its own, sent or not, so those that took it back the ones that follow them.
-func TestStableCheckpointNeedsBacking(t *testing.T) {
+// The checker requires a quorum for a stable checkpoint. A replica's own CHECKPOINT counts even if it was never sent,
+// and then also counts for replicas that declare the checkpoint stable later.
+func TestCheckerRequiresQuorumForStableCheckpoint(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		sent   []protocols.NodeID
@@ -21,16 +21,16 @@ func TestStableCheckpointNeedsBacking(t *testing.T) {
 		bad    []protocols.NodeID
 	}{
 		{"sent by all", []protocols.NodeID{0, 1, 2, 3}, []protocols.NodeID{0, 1, 2, 3}, nil},
-		{"own not sent", []protocols.NodeID{1, 3}, []protocols.NodeID{0, 2}, nil},
-		{"on the word of those who took it", []protocols.NodeID{1, 3}, []protocols.NodeID{0, 2, 3}, nil},
+		{"own CHECKPOINT not sent", []protocols.NodeID{1, 3}, []protocols.NodeID{0, 2}, nil},
+		{"supported by replicas that are already stable", []protocols.NodeID{1, 3}, []protocols.NodeID{0, 2, 3}, nil},
 		{"too few", []protocols.NodeID{1, 3}, []protocols.NodeID{3}, []protocols.NodeID{3}},
-		{"those who took it on too little back nobody", []protocols.NodeID{1}, []protocols.NodeID{0, 2, 3}, []protocols.NodeID{0, 2, 3}},
+		{"wrongly stable replicas support no other replica", []protocols.NodeID{1}, []protocols.NodeID{0, 2, 3}, []protocols.NodeID{0, 2, 3}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			options, err := protocols.ResolveOptions(Options(), nil)
 			require.NoError(t, err)
 			c := &protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}
-			e := observers(c, func(protocols.NodeID) bool { return true })[0].(*evidence)
+			e := observers(c, func(protocols.NodeID) bool { return true })[0].(*evidenceChecker)
 			d := protocols.Digest{1}
 			for _, id := range tc.sent {
 				e.Sent(1, id, smr.OrdererPath, nil, &Checkpoint{Seq: 42, Digest: d})
@@ -47,9 +47,9 @@ func TestStableCheckpointNeedsBacking(t *testing.T) {
 	}
 }
 
-// TestVotesAfterLeaving judges votes of a view that their sender has left: none, unless
-// it was given before, where others saw it or in the log, as VIEW-CHANGE then says.
-func TestVotesAfterLeaving(t *testing.T) {
+// The checker rejects a vote in a view that its sender has left, unless the vote was sent before or is reported in the
+// sender's VIEW-CHANGE.
+func TestCheckerRejectsNewVotesInAbandonedView(t *testing.T) {
 	d, other := protocols.Digest{1}, protocols.Digest{2}
 	prepare := &Prepare{View: 3, Seq: 5, Digest: d}
 	commit := &Commit{View: 3, Seq: 5, Digest: d}
@@ -65,17 +65,17 @@ func TestVotesAfterLeaving(t *testing.T) {
 		{name: "new COMMIT", after: commit},
 		{name: "PREPARE again", before: []protocols.WireMessage{prepare}, q: []Entry{{5, d, 3}}, after: prepare, allowed: true},
 		{name: "PREPARE from the log", q: []Entry{{5, d, 3}}, after: prepare, allowed: true},
-		{name: "PREPARE for what Q does not say", q: []Entry{{5, other, 3}}, after: prepare},
+		{name: "PREPARE that is missing from Q", q: []Entry{{5, other, 3}}, after: prepare},
 		{name: "COMMIT from the log", p: []Entry{{5, d, 3}}, q: []Entry{{5, d, 3}}, after: commit, allowed: true},
-		{name: "COMMIT of an older view than P says", p: []Entry{{5, other, 4}}, q: []Entry{{5, other, 4}}, after: commit, allowed: true},
-		{name: "COMMIT for what P says otherwise", p: []Entry{{5, other, 3}}, q: []Entry{{5, other, 3}}, after: commit},
-		{name: "below its checkpoint", stable: 8, after: commit, allowed: true},
+		{name: "COMMIT older than the entry in P", p: []Entry{{5, other, 4}}, q: []Entry{{5, other, 4}}, after: commit, allowed: true},
+		{name: "COMMIT that conflicts with P", p: []Entry{{5, other, 3}}, q: []Entry{{5, other, 3}}, after: commit},
+		{name: "below the stable checkpoint", stable: 8, after: commit, allowed: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			options, err := protocols.ResolveOptions(Options(), nil)
 			require.NoError(t, err)
 			c := &protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}
-			e := observers(c, func(protocols.NodeID) bool { return true })[0].(*evidence)
+			e := observers(c, func(protocols.NodeID) bool { return true })[0].(*evidenceChecker)
 			for _, id := range []protocols.NodeID{0, 1, 3} { // the primary's proposal is its vote
 				e.Sent(1, id, smr.OrdererPath, nil, prepare)
 			}

@@ -18,7 +18,7 @@ import (
 )
 
 // Two views in a row fail, and a replica restarts between the two.
-const twoViews = `
+const twoFailedViewsScenario = `
 protocol: pbft-short-log
 clients: 2
 costs: none
@@ -31,10 +31,9 @@ faults:
   - {kind: crash, at: 100us, for: 5ms, nodes: [2], on: {event: view-change, node: 2}}
 `
 
-// A replica that leaves P and Q out when it compacts its log at a view change, as it
-// does after 32 of them, goes unnoticed in every schedule that is not that long. The
-// point that makes it compact early reveals it within 20 seeds.
-func TestOnlyAPointRevealsTheBug(t *testing.T) {
+// The injected bug omits P and Q when the log is compacted at a view change. That normally takes 32 view change
+// records, so short schedules miss it. The failpoint that compacts early reveals it within 20 seeds.
+func TestCompactionBugIsFoundOnlyWithFailpoint(t *testing.T) {
 	c := run.Catalog()
 	c.Registry = catalog.WithMistakes()
 	sp, err := explore.NewSpace(c, "pbft-short-log")
@@ -43,7 +42,7 @@ func TestOnlyAPointRevealsTheBug(t *testing.T) {
 	for points, found := range map[string]string{"": "", "points: [pbft/split-batch]": "", "points: [pbft/compact-views]": "evidence"} {
 		first := 0
 		for seed := 1; seed <= 20 && first == 0; seed++ {
-			s, err := scenario.Parse("two-views.yaml", fmt.Appendf(nil, "%sseed: %d\n%s\n", twoViews, seed, points))
+			s, err := scenario.Parse("two-views.yaml", fmt.Appendf(nil, "%sseed: %d\n%s\n", twoFailedViewsScenario, seed, points))
 			require.NoError(t, err)
 			out, err := sp.Run(r, s)
 			require.NoError(t, err)
@@ -56,9 +55,8 @@ func TestOnlyAPointRevealsTheBug(t *testing.T) {
 	}
 }
 
-// Every registered point is reached, and makes its rare thing happen, in some of the
-// schedules that exploration draws; and PBFT survives all of them.
-func TestEveryPointFires(t *testing.T) {
+// Every registered failpoint fires in some explored schedule, and PBFT stays correct in all of them.
+func TestEveryFailpointFires(t *testing.T) {
 	testenv.Campaign(t)
 	sp, err := explore.NewSpace(run.Catalog(), "pbft")
 	require.NoError(t, err)
@@ -66,11 +64,11 @@ func TestEveryPointFires(t *testing.T) {
 	sum, err := camp.Run(context.Background())
 	require.NoError(t, err)
 	require.Empty(t, sum.Findings)
-	require.Len(t, sum.Points, len(pbft.Protocol().Points)+1, "and that of the simulated disk")
+	require.Len(t, sum.Points, len(pbft.Protocol().Points)+1, "PBFT's failpoints plus the simulated disk's")
 	for _, p := range sum.Points {
 		require.InDelta(t, *seeds/4, p.On, float64(*seeds)/20, "%s", p.Name)
 		if p.Fired == 0 {
-			p.Fired = later(t, camp, p.Name)
+			p.Fired = firingsInLaterCampaigns(t, camp, p.Name)
 		}
 		require.Positive(t, p.Fired, "%s is never reached", p.Name)
 		if p.Passes > 1000 {
@@ -79,8 +77,9 @@ func TestEveryPointFires(t *testing.T) {
 	}
 }
 
-// later is how often a point fired in the schedules after those of a campaign, up to the first time: states of more than one chunk are rare.
-func later(t *testing.T, camp explore.Campaign, point string) uint64 {
+// firingsInLaterCampaigns runs further campaigns until a failpoint fires, and returns its count in that campaign. Some
+// failpoints need rare conditions, such as a state of several chunks.
+func firingsInLaterCampaigns(t *testing.T, camp explore.Campaign, point string) uint64 {
 	for range 10 {
 		camp.First += int64(camp.Seeds)
 		sum, err := camp.Run(context.Background())

@@ -19,8 +19,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// quick makes time-outs short against one hop of 1 ms, and checkpoints frequent.
-func quick() map[string]int64 {
+// fastOptions returns options with frequent checkpoints and short timeouts, for a network delay of 1 ms.
+func fastOptions() map[string]int64 {
 	return map[string]int64{
 		"checkpoint": 4, "batch_max": 2, "pipeline": 3,
 		"view_change_timeout": int64(40 * time.Millisecond), "client_timeout": int64(30 * time.Millisecond), "resend": int64(10 * time.Millisecond),
@@ -53,9 +53,9 @@ func crash(at, d time.Duration, wipe bool, nodes ...protocols.NodeID) func(*nets
 	}
 }
 
-// The faults of the acceptance 5, each on a few seeds; the suite "faults"
-// and edgebft check run them by the thousand.
-func TestFaults(t *testing.T) {
+// PBFT completes all requests under each basic fault, on a few seeds. The suite "faults" and edgebft check run
+// thousands.
+func TestRequestsCompleteUnderFaults(t *testing.T) {
 	const clients, perClient = 4, 60
 	lossy := cluster.OneHop()
 	lossy.Paths[0][0].LossPPM = 50_000
@@ -67,14 +67,14 @@ func TestFaults(t *testing.T) {
 		moved  bool // the view must have changed
 	}{
 		{name: "primary killed and recovered", config: crash(20*time.Millisecond, time.Second, false, 0), moved: true},
-		{name: "primary killed for good", config: crash(20*time.Millisecond, 0, false, 0), moved: true},
+		{name: "primary crashes permanently", config: crash(20*time.Millisecond, 0, false, 0), moved: true},
 		{name: "backup restarts with an empty disk", config: crash(50*time.Millisecond, 50*time.Millisecond, true, 2)},
 		{name: "primary restarts with an empty disk", config: crash(50*time.Millisecond, 100*time.Millisecond, true, 0), moved: true},
 		{name: "all killed at once", config: crash(50*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
 		{name: "partition two against two, then heal", config: func(c *netsim.Config) {
 			c.Faults = append(c.Faults, netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(30 * time.Millisecond), For: 500 * time.Millisecond, Groups: [][]protocols.NodeID{{0, 1}, {2, 3}}})
 		}},
-		{name: "primary cut off, then healed", config: func(c *netsim.Config) {
+		{name: "primary partitioned, then healed", config: func(c *netsim.Config) {
 			c.Faults = append(c.Faults, netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(30 * time.Millisecond), For: 800 * time.Millisecond, Groups: [][]protocols.NodeID{{0}, {1, 2, 3}}})
 		}, moved: true},
 		{name: "five per cent loss", top: lossy, config: func(c *netsim.Config) { c.Transport = netsim.Datagram }},
@@ -93,20 +93,20 @@ func TestFaults(t *testing.T) {
 		{name: "bad MACs from the primary", attack: func(t testing.TB) map[protocols.NodeID]protocols.Adversary {
 			return attack(t, "bad-macs", 4, 1, nil, 0)
 		}},
-		{name: "lying replies", attack: func(t testing.TB) map[protocols.NodeID]protocols.Adversary {
+		{name: "wrong replies", attack: func(t testing.TB) map[protocols.NodeID]protocols.Adversary {
 			return attack(t, "wrong-replies", 4, 1, nil, 1)
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range testenv.Size[uint64](1, 5) {
-				s := setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: quick(), config: c.config, top: c.top}
+				s := setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: fastOptions(), config: c.config, topology: c.top}
 				if seed%2 == 1 {
 					s.options["snapshot_every"] = 25
 				}
 				if c.attack != nil {
 					s.adversaries = c.attack(t)
 				}
-				w := newWorld(t, s)
+				w := newSimCluster(t, s)
 				w.finish(t, 5*time.Minute)
 				if c.moved {
 					require.NotZero(t, w.orderers[3].view, "seed %d", seed)
@@ -116,12 +116,11 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// A replica that was away for longer than the log catches up by state transfer,
-// and one without a disk votes again once it is safe.
+// A replica that missed more than one window catches up by state transfer. If it lost its disk, it also resumes voting.
 func TestCatchUp(t *testing.T) {
 	for _, wipe := range []bool{false, true} {
 		t.Run(fmt.Sprintf("wiped=%v", wipe), func(t *testing.T) {
-			w := newWorld(t, setup{n: 4, f: 1, clients: 4, perClient: 200, options: quick(), config: crash(30*time.Millisecond, 300*time.Millisecond, wipe, 2)})
+			w := newSimCluster(t, setup{n: 4, f: 1, clients: 4, perClient: 200, options: fastOptions(), config: crash(30*time.Millisecond, 300*time.Millisecond, wipe, 2)})
 			w.finish(t, time.Minute)
 			w.Run(t, 5*time.Second)
 			for i := range protocols.NodeID(4) {
@@ -134,15 +133,15 @@ func TestCatchUp(t *testing.T) {
 	}
 }
 
-// Replicas lose their disks one after the other, each after the one before has
-// recovered, and are killed with their disks in between; in the end all are killed.
-func TestFaultsOneAfterTheOther(t *testing.T) {
+// The replicas lose their disks in sequence, each after the previous one has recovered. Ordinary crashes occur in
+// between, and finally all replicas crash together.
+func TestClusterSurvivesRollingDiskLosses(t *testing.T) {
 	const clients, perClient = 3, 1500
 	for seed := range testenv.Size[uint64](1, 4) {
-		options := quick()
+		options := fastOptions()
 		options["view_change_timeout_max"] = int64(300 * time.Millisecond)
 		options["snapshot_every"] = []int64{25, 16384}[seed%2]
-		w := newWorld(t, setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: options, config: func(c *netsim.Config) {
+		w := newSimCluster(t, setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: options, config: func(c *netsim.Config) {
 			at := 20 * time.Millisecond
 			hit := func(d time.Duration, wipe bool, nodes ...protocols.NodeID) {
 				crash(at, d, wipe, nodes...)(c)
@@ -166,10 +165,10 @@ func TestFaultsOneAfterTheOther(t *testing.T) {
 	}
 }
 
-// Ten times as many requests leave as much in every table.
+// The orderer's tables do not grow when it orders ten times as many requests.
 func TestTablesStayBounded(t *testing.T) {
 	testenv.Campaign(t)
-	w := newWorld(t, setup{n: 4, f: 1, clients: 4, perClient: 2500, options: quick()})
+	w := newSimCluster(t, setup{n: 4, f: 1, clients: 4, perClient: 2500, options: fastOptions()})
 	size := func() int {
 		o := w.orderers[1]
 		slots := 0
@@ -178,7 +177,7 @@ func TestTablesStayBounded(t *testing.T) {
 				slots += 1 + len(s.bodies) + len(s.q)
 			}
 		}
-		return slots + o.pending.Len() + len(o.inFlight) + len(o.checkpoints) + len(o.vcs) + len(o.acks) + len(o.future) + len(o.own)
+		return slots + o.normal.pending.Len() + len(o.normal.inFlight) + len(o.checkpoints.votes) + len(o.viewChange.messages) + len(o.viewChange.acks) + len(o.future.messages) + len(o.checkpoints.own)
 	}
 	w.Run(t, time.Second)
 	early, done := size(), len(w.Samples)
@@ -187,32 +186,34 @@ func TestTablesStayBounded(t *testing.T) {
 	require.LessOrEqual(t, size(), early+16)
 }
 
-// lie is an adversary that replaces what its node sends; nil is nothing.
-type lie func(m protocols.WireMessage) protocols.WireMessage
+// rewriter is an adversary that replaces each outgoing message. Returning nil drops the message.
+type rewriter func(m protocols.WireMessage) protocols.WireMessage
 
-func (l lie) Env(_ int, inner protocols.Env) protocols.Env    { return lyingEnv{inner, l} }
-func (l lie) Node(_ int, inner protocols.Node) protocols.Node { return inner }
+func (l rewriter) Env(_ int, inner protocols.Env) protocols.Env    { return rewritingEnv{inner, l} }
+func (l rewriter) Node(_ int, inner protocols.Node) protocols.Node { return inner }
 
-type lyingEnv struct {
+type rewritingEnv struct {
 	protocols.Env
-	lie lie
+	rewrite rewriter
 }
 
-func (e lyingEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
-	if m = e.lie(m); m != nil {
+func (e rewritingEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
+	if m = e.rewrite(m); m != nil {
 		e.Env.Send(to, m)
 	}
 }
 
-func (e lyingEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
-	if m = e.lie(m); m != nil {
+func (e rewritingEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
+	if m = e.rewrite(m); m != nil {
 		e.Env.Multicast(to, m)
 	}
 }
 
-func (e lyingEnv) Sub(label string) protocols.Env { return lyingEnv{e.Env.Sub(label), e.lie} }
+func (e rewritingEnv) Sub(label string) protocols.Env {
+	return rewritingEnv{e.Env.Sub(label), e.rewrite}
+}
 
-func cut(at, d time.Duration, from, to []protocols.NodeID) netsim.Fault {
+func oneWayPartition(at, d time.Duration, from, to []protocols.NodeID) netsim.Fault {
 	return netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(at), For: d, Nodes: from, Peers: to, OneWay: true}
 }
 
@@ -220,14 +221,13 @@ func isolate(at, d time.Duration, node protocols.NodeID, others ...protocols.Nod
 	return netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(at), For: d, Groups: [][]protocols.NodeID{{node}, others}}
 }
 
-// Deliberate bugs must be found. Each schedule is one in which the rule that the
-// bug breaks is what saves the cluster: without the bug nothing is violated,
-// with it an invariant is, at some phase of the traffic.
-func TestMutationsAreCaught(t *testing.T) {
+// The observers must detect injected bugs. In each schedule, safety depends on the rule that the bug breaks: correct
+// replicas violate nothing, whereas buggy replicas violate an invariant for some start time of the faults.
+func TestObserversDetectInjectedBugs(t *testing.T) {
 	type nodes = []protocols.NodeID
 	ms := time.Millisecond
-	// denies says in VIEW-CHANGE that nothing prepared.
-	denies := lie(func(m protocols.WireMessage) protocols.WireMessage {
+	// omitP sends VIEW-CHANGE with an empty set P.
+	omitP := rewriter(func(m protocols.WireMessage) protocols.WireMessage {
 		if v, ok := m.(*ViewChange); ok {
 			c := *v
 			c.Prepared = nil
@@ -235,62 +235,62 @@ func TestMutationsAreCaught(t *testing.T) {
 		}
 		return m
 	})
-	// reticent sends no COMMIT in view 0.
-	reticent := lie(func(m protocols.WireMessage) protocols.WireMessage {
+	// withholdCommit sends no COMMIT in view 0.
+	withholdCommit := rewriter(func(m protocols.WireMessage) protocols.WireMessage {
 		if c, ok := m.(*Commit); ok && c.View == 0 {
 			return nil
 		}
 		return m
 	})
-	slow := quick()
+	slow := fastOptions()
 	slow["view_change_timeout"], slow["resend"] = int64(10*ms), int64(60*ms)
 	for _, c := range []struct {
-		name   string
-		bug    func(*Orderer) zoo.Rule
-		liar   protocols.NodeID
-		usurps bool // as a new primary, the liar pretends that nothing was prepared
-		lie    protocols.Adversary
-		faults func(at time.Duration) []netsim.Fault
+		name          string
+		bug           func(*Orderer) zoo.Rule
+		byzantine     protocols.NodeID
+		forgesNewView bool // as a new primary, the Byzantine replica claims that nothing was prepared
+		adversary     protocols.Adversary
+		faults        func(at time.Duration) []netsim.Fault
 	}{
-		// Replica 3 alone collects PREPAREs and, with one COMMIT of the lying primary
-		// beside its own, executes; the others then go on without it.
-		{"2f commits instead of 2f+1", fewCommits, 0, false, denies, func(at time.Duration) []netsim.Fault {
+		// Only replica 3 collects enough PREPAREs. It executes on its own COMMIT and the Byzantine primary's, and the
+		// other replicas then continue without it.
+		{"2f commits instead of 2f+1", smallCommitQuorum, 0, false, omitP, func(at time.Duration) []netsim.Fault {
 			return []netsim.Fault{
-				cut(at, 50*ms, nodes{3, 1}, nodes{2}), cut(at, 50*ms, nodes{3, 2}, nodes{1}),
+				oneWayPartition(at, 50*ms, nodes{3, 1}, nodes{2}), oneWayPartition(at, 50*ms, nodes{3, 2}, nodes{1}),
 				isolate(at+50*ms, 400*ms, 3, 0, 1, 2),
 			}
 		}},
-		// Replica 0 decides a slot that 2 and 3 have prepared only; the next primary
-		// pretends that nothing was.
-		{"NEW-VIEW without its certificate check", credulous, 1, true, reticent, func(at time.Duration) []netsim.Fault {
+		// Replica 0 decides a slot that replicas 2 and 3 have only prepared. The next primary claims that nothing was
+		// prepared.
+		{"NEW-VIEW without its certificate check", skipNewViewCheck, 1, true, withholdCommit, func(at time.Duration) []netsim.Fault {
 			return []netsim.Fault{
-				cut(at, 5*ms, nodes{0, 1, 3}, nodes{2}), cut(at, 5*ms, nodes{0, 1, 2}, nodes{3}), cut(at, 5*ms, nodes{0, 2, 3}, nodes{1}),
+				oneWayPartition(at, 5*ms, nodes{0, 1, 3}, nodes{2}), oneWayPartition(at, 5*ms, nodes{0, 1, 2}, nodes{3}), oneWayPartition(at, 5*ms, nodes{0, 2, 3}, nodes{1}),
 				isolate(at+5*ms, 400*ms, 0, 1, 2, 3),
 			}
 		}},
-		// A proposal that only replica 3 got is executed there, and then lost.
-		{"execution before commit", hasty, 0, false, denies, func(at time.Duration) []netsim.Fault {
+		// Only replica 3 receives a proposal and executes it; the next view drops the proposal.
+		{"execution before commit", executeBeforeCommit, 0, false, omitP, func(at time.Duration) []netsim.Fault {
 			return []netsim.Fault{
-				cut(at, 50*ms, nodes{0}, nodes{1, 2}),
+				oneWayPartition(at, 50*ms, nodes{0}, nodes{1, 2}),
 				isolate(at+5*ms, 400*ms, 3, 0, 1, 2),
 			}
 		}},
-		// What replica 0 decided is in nobody's VIEW-CHANGE.
-		{"P left out of VIEW-CHANGE", forgetful, 1, false, reticent, func(at time.Duration) []netsim.Fault {
+		// No VIEW-CHANGE reports the slot that replica 0 decided.
+		{"P left out of VIEW-CHANGE", omitPreparedSet, 1, false, withholdCommit, func(at time.Duration) []netsim.Fault {
 			return []netsim.Fault{
-				cut(at, 5*ms, nodes{0, 1, 3}, nodes{2}), cut(at, 5*ms, nodes{0, 1, 2}, nodes{3}),
+				oneWayPartition(at, 5*ms, nodes{0, 1, 3}, nodes{2}), oneWayPartition(at, 5*ms, nodes{0, 1, 2}, nodes{3}),
 				isolate(at+5*ms, 400*ms, 0, 1, 2, 3),
 			}
 		}},
 	} {
 		violations := func(t *testing.T, bug func(*Orderer) zoo.Rule, phase int) []protocols.Violation {
 			at := 30*ms + time.Duration(phase)*ms/4
-			w := newWorld(t, setup{
+			w := newSimCluster(t, setup{
 				n: 4, f: 1, clients: 3, perClient: 1 << 20, seed: uint64(phase), options: slow, bug: func(o *Orderer) zoo.Rule {
-					if o.cfg.Self != c.liar {
+					if o.cfg.Self != c.byzantine {
 						return bug(o)
 					}
-					if c.usurps {
+					if c.forgesNewView {
 						o.decide = func(set []*ViewChange, quorum, weak, window int) (decision, bool) {
 							d, ok := decide(set, quorum, weak, window)
 							d.chosen = nil
@@ -299,7 +299,7 @@ func TestMutationsAreCaught(t *testing.T) {
 					}
 					return zoo.Rule{}
 				},
-				adversaries: map[protocols.NodeID]protocols.Adversary{c.liar: c.lie},
+				adversaries: map[protocols.NodeID]protocols.Adversary{c.byzantine: c.adversary},
 				config:      func(cfg *netsim.Config) { cfg.Faults = append(cfg.Faults, c.faults(at)...) },
 			})
 			w.Run(t, 700*ms)
@@ -316,15 +316,15 @@ func TestMutationsAreCaught(t *testing.T) {
 					caught = fmt.Sprintf("phase %d: %s: %s", phase, v[0].Invariant, v[0].Detail)
 				}
 			}
-			require.NotEmpty(t, caught, "nothing noticed the bug")
+			require.NotEmpty(t, caught, "no observer detected the bug")
 			t.Log(caught)
 		})
 	}
 }
 
-// A run costs and says the same whether messages and records are encoded and decoded
-// on their way or handed around as objects, restarts and fetched batches included.
-func TestEncodingChangesNothing(t *testing.T) {
+// A run has the same trace and operation counts whether messages and records are encoded or passed as objects,
+// including restarts and fetched batches.
+func TestWireEncodingPreservesTrace(t *testing.T) {
 	pi, err := profile.Load("pi4")
 	require.NoError(t, err)
 	lossy := cluster.OneHop()
@@ -332,9 +332,9 @@ func TestEncodingChangesNothing(t *testing.T) {
 	fetched := uint64(0)
 	for seed := range testenv.Size[uint64](1, 6) {
 		run := func(wire bool) netsim.Stats {
-			options := quick()
+			options := fastOptions()
 			options["snapshot_every"] = 20
-			w := newWorld(t, setup{n: 4, f: 1, clients: 4, perClient: 30, seed: seed, options: options, top: lossy, config: func(c *netsim.Config) {
+			w := newSimCluster(t, setup{n: 4, f: 1, clients: 4, perClient: 30, seed: seed, options: options, topology: lossy, config: func(c *netsim.Config) {
 				c.Wire, c.Profile, c.Transport = wire, pi, netsim.Datagram
 				crash(40*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)(c)
 				crash(150*time.Millisecond, 100*time.Millisecond, false, 0)(c)

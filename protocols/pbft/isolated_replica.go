@@ -8,37 +8,41 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// loner is a replica that waits for the next view while the others take part in this one.
-type loner struct {
-	view  uint64
-	since protocols.Time // when its first STATUS that says so came
-	// followed counts how often the others went there for its sake, the last time at at.
-	followed uint
-	at       protocols.Time
+// isolatedPeer tracks a replica that waits alone for the next view while the others are active in the current one.
+type isolatedPeer struct {
+	view  uint64         // the view that the peer waits for; 0 if it is not isolated
+	since protocols.Time // arrival of its first STATUS for that view
+	// followCount is the number of view changes started for this peer, most recently at lastFollowedAt.
+	followCount    uint
+	lastFollowedAt protocols.Time
 }
 
-// followLoner goes to the next view if a replica has waited for that alone, for lonerPatience time-outs. It cannot
-// come back by itself, since its VIEW-CHANGE may be used at any time and does not say what it would vote for
-// now; and as long as it stays away, one crash more stops the others for a time-out. A liar may pretend
-// to wait, so each replica is followed once in MaxTimeout, and every time after a wait that is twice as long, up to
-// lonerWait: a correct one that is cut off now and then for years still comes back.
-func (o *Orderer) followLoner(from protocols.NodeID, m *Status) {
-	l, now := &o.loners[from], o.env.Now()
-	if !o.active || o.learner != nil || o.cfg.ExternalTrigger || m.Active || m.View != o.view+1 || o.leftFor[from] != m.View {
+// followIsolatedPeer starts a view change if a peer has waited alone for the next view for isolationTimeouts timeouts.
+// The peer cannot return to the current view, because its VIEW-CHANGE can still be used and would not report its new
+// votes. While it is missing, one more crash stalls the cluster for a timeout.
+//
+// A Byzantine replica can feign isolation, so each peer is followed at most once per MaxTimeout, and that interval
+// doubles each time. It is capped at maxFollowInterval, so that a correct replica can rejoin however often it has been
+// partitioned before.
+func (o *Orderer) followIsolatedPeer(from protocols.NodeID, m *Status) {
+	l, now := &o.peers.isolated[from], o.env.Now()
+	if !o.active || o.learner != nil || o.cfg.ExternalTrigger || m.Active || m.View != o.view+1 ||
+		o.peers.highestViewChange[from] != m.View {
 		l.view = 0
 		return
 	}
 	if l.view != m.View {
 		l.view, l.since = m.View, now
 	}
-	if now.Sub(l.since) < lonerPatience*o.cfg.Timeout || l.followed > 0 && now.Sub(l.at) < min(o.cfg.MaxTimeout<<min(l.followed-1, 16), max(o.cfg.MaxTimeout, lonerWait)) {
+	interval := min(o.cfg.MaxTimeout<<min(l.followCount-1, 16), max(o.cfg.MaxTimeout, maxFollowInterval))
+	if now.Sub(l.since) < isolationTimeouts*o.cfg.Timeout || l.followCount > 0 && now.Sub(l.lastFollowedAt) < interval {
 		return
 	}
-	l.followed, l.at = l.followed+1, now
+	l.followCount, l.lastFollowedAt = l.followCount+1, now
 	o.startViewChange(m.View)
 }
 
 const (
-	lonerPatience = 4
-	lonerWait     = time.Hour
+	isolationTimeouts = 4
+	maxFollowInterval = time.Hour
 )

@@ -14,20 +14,20 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// A replica that was cut off while a client waited for it has left the view. The others go on without it, and
-// still it takes part again after a while.
-func TestLonerIsFollowed(t *testing.T) {
+// A replica that is partitioned while a request is pending leaves the view alone. The others continue without it at
+// first, and later follow it so that it can vote again.
+func TestClusterFollowsIsolatedReplicaIntoNextView(t *testing.T) {
 	testenv.Campaign(t)
-	options := quick()
+	options := fastOptions()
 	options["view_change_timeout_max"] = int64(300 * time.Millisecond)
-	for loner := range protocols.NodeID(4) {
-		w := newWorld(t, setup{n: 4, f: 1, clients: 4, perClient: 2000, options: options, config: func(c *netsim.Config) {
+	for isolated := range protocols.NodeID(4) {
+		w := newSimCluster(t, setup{n: 4, f: 1, clients: 4, perClient: 2000, options: options, config: func(c *netsim.Config) {
 			others := []protocols.NodeID{0, 1, 2, 3}
-			others = append(others[:loner:loner], others[loner+1:]...)
-			c.Faults = append(c.Faults, netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(30 * time.Millisecond), For: 200 * time.Millisecond, Groups: [][]protocols.NodeID{{loner}, others}})
+			others = append(others[:isolated:isolated], others[isolated+1:]...)
+			c.Faults = append(c.Faults, netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(30 * time.Millisecond), For: 200 * time.Millisecond, Groups: [][]protocols.NodeID{{isolated}, others}})
 		}})
 		w.Run(t, 230*time.Millisecond)
-		alone := w.orderers[loner]
+		alone := w.orderers[isolated]
 		require.False(t, alone.active, w.state())
 		w.finish(t, time.Minute)
 		for _, o := range w.orderers {
@@ -37,18 +37,18 @@ func TestLonerIsFollowed(t *testing.T) {
 	}
 }
 
-// However often a replica was followed, lonerWait later it is again.
-func TestLonerIsFollowedForYears(t *testing.T) {
-	const loner = 3
-	w := newWorld(t, setup{n: 4, f: 1, clients: 4, perClient: 1000, options: quick(), config: func(c *netsim.Config) {
-		c.Faults = append(c.Faults, isolate(30*time.Millisecond, 200*time.Millisecond, loner, 0, 1, 2))
+// However often an isolated replica was followed before, it is followed again after maxFollowInterval.
+func TestBackoffForIsolatedReplicaIsCapped(t *testing.T) {
+	const isolated = 3
+	w := newSimCluster(t, setup{n: 4, f: 1, clients: 4, perClient: 1000, options: fastOptions(), config: func(c *netsim.Config) {
+		c.Faults = append(c.Faults, isolate(30*time.Millisecond, 200*time.Millisecond, isolated, 0, 1, 2))
 	}})
 	w.Run(t, 230*time.Millisecond)
-	require.False(t, w.orderers[loner].active, w.state())
+	require.False(t, w.orderers[isolated].active, w.state())
 	for id, o := range w.orderers {
-		if l := &o.loners[loner]; id != loner {
+		if l := &o.peers.isolated[isolated]; id != isolated {
 			require.Zero(t, o.view, w.state())
-			l.followed, l.at = 30, w.Sim.Now().Add(-lonerWait)
+			l.followCount, l.lastFollowedAt = 30, w.Sim.Now().Add(-maxFollowInterval)
 		}
 	}
 	w.finish(t, time.Minute)
@@ -57,20 +57,20 @@ func TestLonerIsFollowedForYears(t *testing.T) {
 	}
 }
 
-// Who pretends to be one is followed a few times only.
-func TestPretendedLonersAreLeft(t *testing.T) {
+// A Byzantine replica that feigns isolation causes only a few view changes.
+func TestFeignedIsolationCausesFewViewChanges(t *testing.T) {
 	testenv.Campaign(t)
-	options := quick()
+	options := fastOptions()
 	options["view_change_timeout_max"] = int64(300 * time.Millisecond)
-	var w *world
-	w = newWorld(t, setup{n: 4, f: 1, clients: 4, perClient: 5000, options: options, adversaries: map[protocols.NodeID]protocols.Adversary{
+	var w *simCluster
+	w = newSimCluster(t, setup{n: 4, f: 1, clients: 4, perClient: 5000, options: options, adversaries: map[protocols.NodeID]protocols.Adversary{
 		3: cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if c, ok := m.(*Commit); ok && to.IsReplica() {
 				env.Send(to, w.orderers[3].viewChangeMessage(c.View+1))
 				env.Send(to, &Status{View: c.View + 1})
 			}
 			if _, ok := m.(*Status); ok {
-				return nil // that would tell the truth
+				return nil // the real STATUS would reveal that the replica is active
 			}
 			return m
 		}),

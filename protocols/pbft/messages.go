@@ -37,7 +37,7 @@ package pbft
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Tags of this package.
+// Wire tags of PBFT's messages and log records.
 const (
 	TagPrePrepare      protocols.Tag = 0x0201
 	TagPrepare         protocols.Tag = 0x0202
@@ -63,23 +63,21 @@ const (
 	TagLife            protocols.Tag = 0x0218
 )
 
-// MaxBatch bounds the requests of one batch, MaxWindow the log in slots.
+// MaxBatch is the maximum number of requests per batch, and MaxWindow the maximum log size in slots.
 const (
 	MaxBatch  = 4096
 	MaxWindow = 4096
 )
 
-// Bounds of Q: maxEntries in a VIEW-CHANGE; per slot at least minTracked digests and
-// at most maxTracked, see tracked.
+// Limits on the set Q: its entries per VIEW-CHANGE, and the range of its capacity per slot (see qCapacity).
 const (
-	maxEntries = 32768
-	minTracked = 8
-	maxTracked = 64
+	maxQEntries = 32768
+	minQPerSlot = 8
+	maxQPerSlot = 64
 )
 
-// tracked is how many pre-prepared digests a slot remembers at most in a log of that
-// many slots.
-func tracked(window int) int { return min(max(maxEntries/window, minTracked), maxTracked) }
+// qCapacity returns the maximum number of digests that Q keeps per slot, for a window of the given size.
+func qCapacity(window int) int { return min(max(maxQEntries/window, minQPerSlot), maxQPerSlot) }
 
 // PrePrepare (PRE-PREPARE) is the primary's proposal for a slot. Digest covers the
 // batch, client authenticators included.
@@ -100,7 +98,7 @@ type Prepare struct {
 	Digest    protocols.Digest
 }
 
-// Commit (COMMIT) says that the sender has the proposal prepared.
+// Commit (COMMIT) announces that the sender has prepared the proposal.
 type Commit struct {
 	View, Seq uint64
 	Digest    protocols.Digest
@@ -125,13 +123,15 @@ type Entry struct {
 	View   uint64
 }
 
-// ViewChange (VIEW-CHANGE) of the MAC-based protocol (TOCS 2002, section 4.5): the
-// sender leaves for View. Stable is its last stable checkpoint h, Checkpoints its
-// own checkpoints from there on, Prepared its set P (per slot the last view in
-// which a batch prepared), PrePrepared its set Q (per slot and digest the last view
-// in which it was pre-prepared). All lists ascend by slot; PrePrepared ascends by
-// digest within a slot. Life is the incarnation in which the sender last lost its
-// disk, 0 if it never did: it knows nothing of what it sent in lower lives.
+// ViewChange (VIEW-CHANGE) announces that the sender is moving to View (TOCS 2002, section 4.5).
+//
+//   - Life is the incarnation in which the sender last lost its disk, or 0. The sender has no record of the messages of
+//     earlier incarnations.
+//   - Stable is its last stable checkpoint h, and Checkpoints (set C) lists its checkpoints from h on.
+//   - Prepared (set P) holds, per slot, the batch that prepared in the highest view.
+//   - PrePrepared (set Q) holds, per slot and digest, the highest view in which the digest was pre-prepared.
+//
+// All lists are sorted by slot, and PrePrepared by digest within a slot.
 type ViewChange struct {
 	View        uint64
 	Replica     protocols.NodeID
@@ -142,15 +142,15 @@ type ViewChange struct {
 	PrePrepared []Entry           `msg:",limit=32768"`
 }
 
-// ViewChangeAck (VIEW-CHANGE-ACK) tells the primary of View that the sender holds
-// the VIEW-CHANGE of Replica with this digest.
+// ViewChangeAck (VIEW-CHANGE-ACK) confirms to the primary of View that the sender has received a VIEW-CHANGE with this
+// digest from Replica.
 type ViewChangeAck struct {
 	View    uint64
 	Replica protocols.NodeID
 	Digest  protocols.Digest
 }
 
-// ViewChangeRef names a VIEW-CHANGE by its sender, the sender's life and its digest.
+// ViewChangeRef identifies a VIEW-CHANGE by its sender, the sender's incarnation and its digest.
 type ViewChangeRef struct {
 	Replica protocols.NodeID
 	Life    uint32
@@ -163,9 +163,8 @@ type Chosen struct {
 	Digest protocols.Digest
 }
 
-// NewView (NEW-VIEW) starts View: the VIEW-CHANGEs it rests on (set V) and what
-// follows from them (set X): the checkpoint to start from and a digest for each
-// slot after it.
+// NewView (NEW-VIEW) starts View. It lists the VIEW-CHANGEs that justify it (set V) and the result of the decision
+// procedure (set X): the starting checkpoint and a digest for each slot after it.
 type NewView struct {
 	View         uint64
 	ViewChanges  []ViewChangeRef `msg:",limit=16384"`
@@ -174,10 +173,9 @@ type NewView struct {
 	Chosen       []Chosen `msg:",limit=4096"`
 }
 
-// Status (STATUS) says where the sender stands, so that others can send again
-// what it lacks. NewView is the digest of the NEW-VIEW it follows, while active; Life
-// is as in VIEW-CHANGE, Since the lowest view in which the sender may have voted in that
-// life, 0 while it does not know.
+// Status (STATUS) reports the sender's position, so that other replicas can retransmit the messages that it is missing.
+// If the sender is active, NewView is the digest of the NEW-VIEW that it accepted. Life is as in [ViewChange]. Since is
+// the lowest view in which the sender may have voted since its disk loss, or 0 until it has rejoined.
 type Status struct {
 	View              uint64
 	Life              uint32
@@ -187,12 +185,12 @@ type Status struct {
 	Stable, Delivered uint64
 }
 
-// FetchBatch (FETCH) asks for the batch with this digest, Batch (BATCH) answers.
+// FetchBatch (FETCH) requests the batch with this digest.
 type FetchBatch struct {
 	Digest protocols.Digest
 }
 
-// Batch is a batch body; the receiver checks it by its digest.
+// Batch (BATCH) answers a [FetchBatch]. The receiver verifies it against the requested digest.
 type Batch struct {
 	Requests []protocols.Request `msg:",limit=4096"`
 }
@@ -204,20 +202,18 @@ type FetchViewChange struct {
 	Digest  protocols.Digest
 }
 
-// ViewChangeCopy answers it: the sender vouches that it holds this VIEW-CHANGE.
+// ViewChangeCopy answers a [FetchViewChange]. The sender vouches that it received this VIEW-CHANGE.
 type ViewChangeCopy struct {
 	ViewChange ViewChange
 }
 
-// QueryStable (QUERY-STABLE) is the question of a replica that lost its disk at the
-// beginning of this Life (incarnation) how far the others are, ReplyStable
-// (REPLY-STABLE) the answer: Reached is the highest slot the sender has executed. A
-// replica that answers ignores from then on what the asker sent in a lower life.
+// QueryStable (QUERY-STABLE) requests the receiver's last executed slot. Its sender began incarnation Life with an
+// empty disk. A replica that answers ignores the sender's earlier incarnations from then on.
 type QueryStable struct {
 	Life uint32
 }
 
-// ReplyStable answers QueryStable.
+// ReplyStable (REPLY-STABLE) answers a [QueryStable]. Reached is the highest slot that the sender has executed.
 type ReplyStable struct {
 	Life    uint32
 	Reached uint64
@@ -235,29 +231,27 @@ type CommittedRecord struct {
 	Digest    protocols.Digest
 }
 
-// BodyRecord logs a batch that was fetched, before a vote or a decision rests on it.
+// BodyRecord logs a fetched batch before a vote or a decision depends on it.
 type BodyRecord struct {
 	Seq      uint64
 	Requests []protocols.Request `msg:",limit=4096"`
 }
 
-// CheckpointRecord logs that CHECKPOINT is about to be sent; it makes durable the
-// decisions, logged lazily, that lead to that state.
+// CheckpointRecord is logged before CHECKPOINT is sent. It forces the lazily logged decisions up to that slot to disk.
 type CheckpointRecord struct {
 	Seq    uint64
 	Digest protocols.Digest
 }
 
-// StableRecord logs that a checkpoint became stable, where the state at it is not
-// durable: it is what the records before lead to.
+// StableRecord logs that a checkpoint became stable. If no snapshot of that state exists, recovery rebuilds it from the
+// preceding records.
 type StableRecord struct {
 	Seq    uint64
 	Digest protocols.Digest
 }
 
-// LearnerRecord logs that the replica lost its disk at the beginning of this Life and
-// may not vote for slots up to Above. Known is false while it still asks how far that
-// is. Done says that it votes again, from View on.
+// LearnerRecord logs that this replica began incarnation Life with an empty disk and may not vote in slots up to Above.
+// Known is false until Above has been determined. Done means that the replica votes again, starting in View.
 type LearnerRecord struct {
 	Life  uint32
 	Known bool
@@ -266,7 +260,7 @@ type LearnerRecord struct {
 	View  uint64
 }
 
-// LifeRecord logs that another replica lost its disk at the beginning of this Life.
+// LifeRecord logs that another replica began incarnation Life with an empty disk.
 type LifeRecord struct {
 	Replica protocols.NodeID
 	Life    uint32
@@ -287,7 +281,7 @@ type Summary struct {
 	NewView      []NewView    `msg:",limit=1"`
 	// Learner has Life 0 if the replica never lost its disk.
 	Learner LearnerRecord
-	// Lives holds, per replica, the highest life heard of.
+	// Lives holds, per replica, the latest incarnation known to have begun with an empty disk.
 	Lives []uint32 `msg:",limit=16384"`
 }
 

@@ -38,7 +38,7 @@ func TestProposalMustFollowNewView(t *testing.T) {
 		"covered by view's checkpoint": propose(1, 4),
 	} {
 		r := newSolo(t, 3)
-		r.enter(&NewView{View: 1, Stable: 4, StableDigest: dg(4)})
+		r.enter(&NewView{View: 1, Stable: 4, StableDigest: testDigest(4)})
 		r.receive(m, protocols.NodeID(m.View))
 		require.Equal(t, name == "valid", hasSent[*Prepare](r), name)
 	}
@@ -65,7 +65,7 @@ func TestPrepareOfEarlierViewDoesNotCount(t *testing.T) {
 func TestInvalidAuthenticatorNeedsWeakQuorumOfPrepares(t *testing.T) {
 	r, m := newSolo(t, 3), propose(0, 1, request(1, 1, 4, 3))
 	r.s.send(0, m, 3)
-	r.s.wave()
+	r.s.deliverRound()
 	r.receive(&Prepare{0, 1, m.Digest}, 1)
 	require.False(t, hasSent[*Prepare](r))
 	r.receive(&Prepare{0, 1, m.Digest}, 2)
@@ -95,6 +95,6 @@ func TestInvalidEarlyProposalIsNotBuffered(t *testing.T) {
 	} {
 		r := newSolo(t, 3)
 		r.receive(m, 1)
-		require.Equal(t, name == "valid", len(r.o.future) > 0, name)
+		require.Equal(t, name == "valid", len(r.o.future.messages) > 0, name)
 	}
 }

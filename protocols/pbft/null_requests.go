@@ -2,26 +2,27 @@
 
 package pbft
 
-// fill has null requests ordered for a learner. It may vote again when its own checkpoint is a window above
-// what the others had executed, which would never happen without load. Each STATUS of a learner causes as many
-// null requests as the pipeline holds, if nothing else is under way. Their total is bounded, since a liar may
-// pretend to be a learner. A null request is ordered like any other and changes no state.
-func (o *Orderer) fill(m *Status, l *lifeSeen) {
-	if m.Life == 0 || m.Life != l.life || m.Active || m.View != o.view ||
-		!o.active || o.recovering || o.learner != nil || !o.isPrimary() || o.pending.Len() > 0 || o.next != o.delivered {
+// proposeNullRequests advances the sequence numbers for a learner. A learner may vote again only when its stable
+// checkpoint is a window above the last executed slot, which an idle cluster would never reach. An idle primary
+// therefore answers each STATUS of a learner with one pipeline of null requests. Their total is bounded, because a
+// Byzantine replica can pose as a learner. A null request is ordered like any other request and changes no state.
+func (o *Orderer) proposeNullRequests(m *Status, l *peerDiskLoss) {
+	if m.Life == 0 || m.Life != l.incarnation || m.Active || m.View != o.view ||
+		!o.active || o.storage.replaying || o.learner != nil || !o.isPrimary() || o.normal.pending.Len() > 0 ||
+		o.normal.lastAssigned != o.delivered {
 		return
 	}
-	if l.fillTo == 0 {
-		l.fillTo = o.delivered + fillWindows*uint64(o.cfg.Window)
+	if l.lastNullSlot == 0 {
+		l.lastNullSlot = o.delivered + maxNullWindows*uint64(o.cfg.Window)
 	}
 	for range o.cfg.Pipeline {
-		if o.next >= l.fillTo || !o.inWindow(o.next+1) {
+		if o.normal.lastAssigned >= l.lastNullSlot || !o.inWindow(o.normal.lastAssigned+1) {
 			return
 		}
-		o.put(nil)
+		o.sendPrePrepare(nil)
 	}
 }
 
-// fillWindows bounds the slots that are filled for one loss of a disk, in windows: a learner waits for one above
-// the highest answer that is plausible, which may be two above what f+1 replicas have delivered.
-const fillWindows = 4
+// maxNullWindows limits the null requests per disk loss, in windows. A learner waits until one window above the highest
+// plausible reply, which may itself be two windows above the slot that f+1 replicas have delivered.
+const maxNullWindows = 4

@@ -14,28 +14,28 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Replicas that lose their disks one after the other vote again although nobody asks for anything, whoever
-// leads, and are killed in between. Then f others may crash for good.
-func TestIdleClusterTakesLearnersBack(t *testing.T) {
+// Replicas lose their disks in sequence and crash again while recovering. They resume voting in an idle cluster,
+// whichever replica is the primary. Afterwards the cluster tolerates f permanent crashes.
+func TestLearnersRejoinIdleCluster(t *testing.T) {
 	for seed := range testenv.Size[uint64](2, 20) {
 		r := rand.New(rand.NewPCG(seed, 11))
 		f := 1 + r.IntN(2)
 		n := 3*f + 1
-		w := newWorld(t, setup{n: n, f: f, clients: 1, perClient: 1 << 20, seed: seed, options: map[string]int64{"checkpoint": 1 << r.IntN(8), "view_change_timeout_max": int64(time.Second)}, config: func(c *netsim.Config) {
-			// The client is away until the end.
+		w := newSimCluster(t, setup{n: n, f: f, clients: 1, perClient: 1 << 20, seed: seed, options: map[string]int64{"checkpoint": 1 << r.IntN(8), "view_change_timeout_max": int64(time.Second)}, config: func(c *netsim.Config) {
+			// The client is partitioned until all replicas have recovered.
 			c.Faults = append(c.Faults, netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(100 * hop), For: 100 * time.Second, Nodes: []protocols.NodeID{protocols.FirstClient}})
 		}})
 		w.Run(t, time.Second)
 		for range 2 * f {
-			who := protocols.NodeID(r.IntN(n))
+			victim := protocols.NodeID(r.IntN(n))
 			for _, wipe := range []bool{true, false} {
-				require.NoError(t, w.Sim.Inject(netsim.Fault{Kind: netsim.FaultCrash, At: w.Sim.Now(), For: 100 * hop, Nodes: []protocols.NodeID{who}, Wipe: wipe}))
+				require.NoError(t, w.Sim.Inject(netsim.Fault{Kind: netsim.FaultCrash, At: w.Sim.Now(), For: 100 * hop, Nodes: []protocols.NodeID{victim}, Wipe: wipe}))
 				w.Run(t, time.Duration(200+r.IntN(500))*hop)
 			}
-			for i := 0; w.orderers[who].learner != nil && i < 15; i++ {
+			for i := 0; w.orderers[victim].learner != nil && i < 15; i++ {
 				w.Run(t, time.Second)
 			}
-			require.Nil(t, w.orderers[who].learner, "seed %d: replica %d, %s", seed, who, w.state())
+			require.Nil(t, w.orderers[victim].learner, "seed %d: replica %d, %s", seed, victim, w.state())
 		}
 		require.Less(t, w.Sim.Now(), protocols.Time(100*time.Second))
 		for i := range f {

@@ -12,40 +12,39 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// OrdererConfig is what an Orderer is built from.
+// OrdererConfig configures an [Orderer].
 type OrdererConfig struct {
 	Self protocols.NodeID
 	N, F int
 	// Replicas is the group 0..N-1.
 	Replicas protocols.Group
-	// Primary gives the primary of a view; nil is view mod N.
+	// Primary returns the primary of a view. If it is nil, the primary is view mod N.
 	Primary func(view uint64) protocols.NodeID
-	// ExternalTrigger leaves the decision to change views to the shell (RBFT): the
-	// orderer never suspects a primary by itself, and only follows f+1 others.
+	// ExternalTrigger lets the shell decide when to change views, as in RBFT. The orderer then never suspects a primary
+	// itself, but still joins a view change that f+1 other replicas have started.
 	ExternalTrigger bool
-	// StrictReady demands Ready for every request, also where f+1 PREPAREs vouch
-	// for the batch (RBFT's anti-boost rule).
+	// StrictReady requires smr.Shell.Ready to accept every request, even if f+1 PREPAREs vouch for the batch. RBFT
+	// needs this so that a faulty primary cannot inflate its throughput with requests that other instances lack.
 	StrictReady bool
 	// LegacyBatchDigest omits the client and timestamp of identifier-form requests from batch digests, like releases
 	// up to acca9340. A Byzantine replica can then alter both, so set it only for compatibility with those releases.
 	LegacyBatchDigest bool
-	// BatchMax requests and BatchBytes of operations and their authenticators bound a
-	// batch, unless it is one request; a batch waits up to BatchDelay to fill while another is in flight, and up to
-	// IdleDelay while none is.
+	// A batch holds at most BatchMax requests and, unless it is a single request, at most BatchBytes of operations and
+	// authenticators. It waits to fill for up to BatchDelay while another batch is in flight, and for up to IdleDelay
+	// otherwise.
 	BatchMax, BatchBytes  int
 	BatchDelay, IdleDelay time.Duration
-	// Pipeline is the number of slots in flight, Window the log L, Interval the
-	// checkpoint interval K; Window >= 2*Interval.
+	// Pipeline is the maximum number of slots in flight. Window is the log size L and Interval the checkpoint interval
+	// K, both in slots; Window must be at least 2*Interval.
 	Pipeline, Window, Interval int
-	// PendingMax bounds the queue, PendingPerClient what one client may have in it.
+	// PendingMax limits the queued requests in total, and PendingPerClient limits them per client.
 	PendingMax, PendingPerClient int
-	// Timeout is the base wait for progress before the primary is suspected; it
-	// doubles with every view change that brings none, up to MaxTimeout, and stays raised
-	// while progress is slow. A single request may be passed over for Fairness times that long.
+	// Timeout is the initial time without progress after which the primary is suspected. It doubles with every view
+	// change that brings no progress, up to MaxTimeout, and stays raised while progress is slow. While other requests
+	// are being ordered, a single request may stay pending for Fairness times the timeout.
 	Timeout, MaxTimeout time.Duration
 	Fairness            int
-	// Resend is the period at which a replica without progress first asks for what it
-	// lacks.
+	// Resend is the initial period at which a stalled replica sends STATUS to request retransmissions.
 	Resend time.Duration
 	// Log makes votes durable before they are sent.
 	Log bool
@@ -60,154 +59,46 @@ const (
 	timerCheckpoint
 )
 
-// heldMax bounds the messages kept for views not entered yet, per sender.
-const heldMax = 1024
-
-// Orderer is PBFT without an application: see the package comment.
+// Orderer runs PBFT's agreement on the order of request batches. It has no application: an [smr.Shell] executes the
+// batches, replies to clients and transfers state.
 type Orderer struct {
 	cfg    OrdererConfig
 	shell  smr.Shell
 	env    protocols.Env
 	points *protocols.Points
-	quorum int
-	weak   int
-	// decide says what follows from VIEW-CHANGEs: the function of that name.
-	decide func(s []*ViewChange, quorum, weak, window int) (decision, bool)
+	quorum int // size of a quorum certificate: 2f+1 if n = 3f+1
+	weak   int // size of a weak certificate: f+1
+	// decide is the view change's decision procedure. It is a field so that injected bugs can replace it.
+	decide    func(s []*ViewChange, quorum, weak, window int) (decision, bool)
+	digestBuf []byte // reused by BatchDigest
 
-	scratch []byte // of BatchDigest
-
-	// The view that this replica is in or moves to; active once it takes part.
-	// voteView is the last view it took part in: votes in the log are of that view.
+	// view is the current view, or the target of a view change. active is true once the replica has entered it.
+	// voteView is the view whose votes the slots hold; it equals view while the replica is active.
 	view     uint64
 	active   bool
 	voteView uint64
 
-	h         uint64 // last stable checkpoint
-	hDigest   protocols.Digest
-	log       log
-	delivered uint64
-	highest   uint64 // highest slot with any sign of life
-	next      uint64 // primary: last slot assigned
-	pending   *smr.Pending
-	inFlight  map[protocols.RequestKey]struct{}
-	heldSlots int
-	// No proposal is held outside of this range of slots, which is empty if heldFrom > heldTo.
-	heldFrom, heldTo uint64
+	h         uint64           // low watermark: the slot of the last stable checkpoint
+	hDigest   protocols.Digest // state digest at h
+	log       slotLog
+	delivered uint64 // last slot passed to the shell or covered by a fetched state
 
-	// Checkpoints.
-	own         []CheckpointEntry     // above h, ascending
-	checkpoints map[uint64]*smr.Votes // slots in (h, h+L], multiples of K
-	ahead       []CheckpointEntry     // per replica: its latest vote beyond the window
-	target      CheckpointEntry       // vouched for, and out of our reach by ordering
-	fetched     CheckpointEntry       // a state that came by transfer; above h it is not proven yet
-	diverged    uint64                // slot at which the own state was found wrong
+	normal      normalCase
+	future      futureBuffer
+	checkpoints checkpointState
+	viewChange  viewChangeState
+	catchUp     catchUpState
+	progress    progressMonitor
+	resend      resendState
+	peers       peerState
+	storage     storageState
 
-	// View changes.
-	myVC            *ViewChange
-	vcs             map[vcKey]vcEntry
-	acks            map[ackKey]*smr.Votes
-	copies          map[vcKey]*copyVotes
-	newView         *NewView // the one that started voteView
-	newViewSum      protocols.Digest
-	offered         []*NewView // per replica: the last one received, not accepted yet
-	chosenTop       uint64     // highest slot fixed by newView
-	claims          []Status   // per replica: its last STATUS
-	leftFor         []uint64   // per replica: the highest view of its VIEW-CHANGEs
-	loners          []loner    // per replica
-	lives           []lifeSeen // per replica: the life of it that counts
-	claimed         uint64     // f+1 of them have delivered that much
-	asking          bool       // send STATUS at each tick in any case; see ask
-	askingSince     protocols.Time
-	future          []futureMessage
-	futureCount     []int // per sender; of them proposals:
-	futureProposals []int
-	vcTimer         protocols.TimerID
-	vcSince         protocols.Time // when it was first set
-	vcShortened     bool           // vcTimer was set for an absent primary
-
-	// Progress.
-	timeouts      backoff.Timeout
-	resends       backoff.Interval
-	pacer         backoff.Pacer
-	served        probe.Progress
-	meter         probe.Meter
-	waitingSince  protocols.Time
-	progressAt    protocols.Time
-	latency       time.Duration // from accepting a proposal to delivering it, smoothed
-	fastest       time.Duration // the recent minimum of that
-	waiting       bool
-	progressTimer protocols.TimerID
-	batchTimer    protocols.TimerID
-	batchAt       protocols.Time // when it fires
-	resendTimer   protocols.TimerID
-	resendAt      protocols.Time   // when it fires
-	askedAt       protocols.Time   // when it last asked at a tick
-	lastTick      uint64           // delivered at the last tick
-	answered      []protocols.Time // per replica: when its STATUS was last answered
-	budget        *budget.Budget   // for what replicas are sent on request
-	repeats       []repetition     // per replica: of this replica's VIEW-CHANGE
-	entered, left protocols.Time   // when this replica entered its last view, and left it
-
-	// Recovery from a lost disk.
-	durable     uint64        // slot of the durable state: if it is not below h, the log may be compacted
-	viewRecords int           // view changes in the log
-	born        LearnerRecord // of the last loss; Life is 0 if there was none
-	learner     *learner
-	recovering  bool
-	awaits      bool // there is no state to deliver to: see AwaitState
+	diskLoss LearnerRecord // this replica's last disk loss; Life is 0 if there was none
+	learner  *learner      // non-nil while a disk loss keeps this replica from voting
 }
 
-type vcKey struct {
-	view    uint64
-	replica protocols.NodeID
-}
-
-type vcEntry struct {
-	vc     *ViewChange
-	digest protocols.Digest
-}
-
-type ackKey = vcKey
-
-// lifeSeen is the highest life in which a replica says to have lost its disk, and when
-// this replica heard of it.
-// In lower views than since, as far as is known, it has not voted in that life.
-type lifeSeen struct {
-	life  uint32
-	known bool // at is
-	at    protocols.Time
-	since uint64
-	// fillTo is the last slot that is filled for the sake of this replica; see fill.
-	fillTo uint64
-	// left counts the views that were left since this replica led them and learned, the last one leftView
-	// at leftAt; see leaveLearner.
-	left     int
-	leftAt   protocols.Time
-	leftView uint64
-}
-
-// repetition is when the VIEW-CHANGE for a view was sent again, and the wait before
-// the next time.
-type repetition struct {
-	view uint64
-	at   protocols.Time
-	wait time.Duration
-}
-
-type copyVotes struct {
-	votes smr.Votes
-	vcs   []vcEntry
-}
-
-type futureMessage struct {
-	from protocols.NodeID
-	view uint64
-	msg  protocols.Message
-	v    protocols.Verdicts
-}
-
-// NewOrderer returns an orderer. It panics on an impossible configuration; the
-// registry's bounds keep users from getting there.
+// NewOrderer returns an orderer. It panics if the configuration is invalid, which the bounds on [Options] rule out for
+// user input.
 func NewOrderer(cfg OrdererConfig) *Orderer {
 	if cfg.Primary == nil {
 		n := uint64(cfg.N)
@@ -216,47 +107,32 @@ func NewOrderer(cfg OrdererConfig) *Orderer {
 	if cfg.N < 3*cfg.F+1 || cfg.Window < 2*cfg.Interval || cfg.Interval < 1 || cfg.BatchMax < 1 || cfg.Pipeline < 1 {
 		panic("pbft: need N >= 3F+1, Window >= 2*Interval >= 2, BatchMax >= 1 and Pipeline >= 1")
 	}
-	o := &Orderer{
-		cfg: cfg, quorum: protocols.Quorum(cfg.N, cfg.F), weak: protocols.WeakQuorum(cfg.F), decide: decide,
-		active:          true,
-		timeouts:        backoff.Timeout{Base: cfg.Timeout, Max: cfg.MaxTimeout},
-		log:             newLog(cfg.Window),
-		pending:         smr.NewFairPending(cfg.PendingMax, cfg.PendingPerClient),
-		inFlight:        make(map[protocols.RequestKey]struct{}),
-		checkpoints:     make(map[uint64]*smr.Votes),
-		ahead:           make([]CheckpointEntry, cfg.N),
-		vcs:             make(map[vcKey]vcEntry),
-		acks:            make(map[ackKey]*smr.Votes),
-		copies:          make(map[vcKey]*copyVotes),
-		claims:          make([]Status, cfg.N),
-		loners:          make([]loner, cfg.N),
-		leftFor:         make([]uint64, cfg.N),
-		lives:           make([]lifeSeen, cfg.N),
-		offered:         make([]*NewView, cfg.N),
-		futureCount:     make([]int, cfg.N),
-		futureProposals: make([]int, cfg.N),
-		answered:        make([]protocols.Time, cfg.N),
-		repeats:         make([]repetition, cfg.N),
+	return &Orderer{
+		cfg:         cfg,
+		quorum:      protocols.Quorum(cfg.N, cfg.F),
+		weak:        protocols.WeakQuorum(cfg.F),
+		decide:      decide,
+		active:      true,
+		log:         newSlotLog(cfg.Window),
+		normal:      newNormalCase(cfg.PendingMax, cfg.PendingPerClient),
+		future:      newFutureBuffer(cfg.N),
+		checkpoints: newCheckpointState(cfg.N),
+		viewChange:  newViewChangeState(cfg.N),
+		progress:    progressMonitor{timeouts: backoff.Timeout{Base: cfg.Timeout, Max: cfg.MaxTimeout}},
+		resend:      newResendState(cfg.N),
+		peers:       newPeerState(cfg.N),
 	}
-	for i := range o.answered {
-		o.answered[i] = -1 << 62
-	}
-	return o
 }
 
-// Begin implements smr.Orderer. Whether the state was proven to be stable the log says.
+// Begin implements smr.Orderer. The initial state counts as fetched until the replayed log shows that it is stable.
 func (o *Orderer) Begin(shell smr.Shell, slot uint64, digest protocols.Digest) {
 	o.shell = shell
-	o.delivered, o.next, o.highest, o.durable = slot, slot, slot, slot
+	o.delivered, o.normal.lastAssigned, o.normal.highestInUse, o.storage.snapshotSlot = slot, slot, slot, slot
 	if slot > 0 {
-		o.fetched = CheckpointEntry{slot, digest}
-		o.own = append(o.own, o.fetched)
+		o.catchUp.fetched = CheckpointEntry{slot, digest}
+		o.checkpoints.own = append(o.checkpoints.own, o.catchUp.fetched)
 	}
 }
-
-// AwaitState says, after Begin, that the shell has no state yet, not even that of slot 0. Until Jump brings one this replica votes, but it delivers nothing, and
-// suspects nobody for that.
-func (o *Orderer) AwaitState() { o.awaits = true }
 
 // EachPending calls f for every request that waits to be delivered.
 func (o *Orderer) EachPending(f func(*protocols.Request)) {
@@ -265,7 +141,7 @@ func (o *Orderer) EachPending(f func(*protocols.Request)) {
 			f(&s.batch[i])
 		}
 	})
-	o.pending.Each(func(r *protocols.Request) bool {
+	o.normal.pending.Each(func(r *protocols.Request) bool {
 		f(r)
 		return true
 	})
@@ -274,15 +150,16 @@ func (o *Orderer) EachPending(f func(*protocols.Request)) {
 // Start implements protocols.Node.
 func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	o.env, o.points = env, protocols.PointsOf(env)
-	o.budget = budget.New(env, o.cfg.N, o.cfg.Resend)
-	o.meter = probe.NewMeter(env, probe.MeterConfig{
-		Replicas: o.cfg.Replicas, F: o.cfg.F, Min: o.cfg.Resend / periodTrips, Max: o.cfg.MaxTimeout - o.cfg.Timeout,
+	o.resend.budget = budget.New(env, o.cfg.N, o.cfg.Resend)
+	o.progress.meter = probe.NewMeter(env, probe.MeterConfig{
+		Replicas: o.cfg.Replicas, F: o.cfg.F,
+		Min: o.cfg.Resend / resendRoundTrips, Max: o.cfg.MaxTimeout - o.cfg.Timeout,
 		Symmetric: o.cfg.ExternalTrigger, // the shell disseminates the requests
 	})
 	o.recover(boot)
 	if boot.Kind != protocols.Fresh {
-		o.tellView()
-		o.ask()
+		o.emitView()
+		o.forceStatus()
 		o.sendStatus()
 	}
 	o.armResend()
@@ -294,33 +171,33 @@ func (o *Orderer) View() uint64 { return o.view }
 // Primary implements smr.Orderer.
 func (o *Orderer) Primary() protocols.NodeID { return o.cfg.Primary(o.view) }
 
-// Active reports whether the replica takes part in its view, rather than waiting
-// for it to begin.
+// Active reports whether the replica has entered its current view. It is false during a view change.
 func (o *Orderer) Active() bool { return o.active }
 
 func (o *Orderer) isPrimary() bool { return o.Primary() == o.cfg.Self }
 
 // Pending implements smr.Orderer.
-func (o *Orderer) Pending(k protocols.RequestKey) *protocols.Request { return o.pending.Get(k) }
+func (o *Orderer) Pending(k protocols.RequestKey) *protocols.Request { return o.normal.pending.Get(k) }
 
-// Holds reports whether a request waits to be ordered, in the queue or in a slot that this replica has proposed.
+// Holds reports whether a request is awaiting ordering, either in the queue or in a slot proposed by this replica.
 func (o *Orderer) Holds(k protocols.RequestKey) bool {
-	_, proposed := o.inFlight[k]
-	return proposed || o.pending.Get(k) != nil
+	_, proposed := o.normal.inFlight[k]
+	return proposed || o.normal.pending.Get(k) != nil
 }
 
 // Submit implements smr.Orderer.
 func (o *Orderer) Submit(r *protocols.Request) {
-	if _, ok := o.inFlight[r.Key()]; ok {
+	if _, ok := o.normal.inFlight[r.Key()]; ok {
 		return
 	}
-	o.meter.NoteRequest(len(r.Op))
-	if o.meter.Trip() > 0 && o.resendTimer == 0 && !o.isPrimary() { // after an idle time the estimate may be outdated
-		o.meter.Measure()
+	o.progress.meter.NoteRequest(len(r.Op))
+	// After an idle period, the round-trip estimate may be outdated.
+	if o.progress.meter.Trip() > 0 && o.resend.timer == 0 && !o.isPrimary() {
+		o.progress.meter.Measure()
 	}
-	o.pending.Add(r, o.env.Now())
+	o.normal.pending.Add(r, o.env.Now())
 	o.tryPropose()
-	o.watch()
+	o.watchProgress()
 	o.armResend()
 }
 
@@ -332,8 +209,8 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	}
 	if n, ok := m.(*protocols.Notice); ok && e.Local {
 		if n.Kind == protocols.Lost && n.Peer.IsReplica() {
-			// Something is missing, and in an idle cluster nobody else will notice.
-			o.ask()
+			// A message was lost. In an idle cluster, no later message would reveal the gap.
+			o.forceStatus()
 			o.armResend()
 		}
 		return
@@ -379,37 +256,42 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 func (o *Orderer) Timeout(t protocols.Timer) {
 	switch t.Kind {
 	case timerProgress:
-		o.progressTimer = 0
-		o.onProgressTimeout(t.Arg == early)
+		o.progress.timer = 0
+		o.onProgressTimeout(t.Arg == halvedTimeout)
 	case timerNewView:
 		if t.Arg == o.view && !o.active {
 			o.onNewViewTimeout()
 		}
 	case timerResend:
-		o.resendTimer = 0
-		o.onResend()
+		o.resend.timer = 0
+		o.onResendTimeout()
 	case timerBatch:
-		o.batchTimer = 0
+		o.normal.batchTimer = 0
 		o.propose(true)
 	case timerCheckpoint:
-		o.onCheckpointTime()
+		o.onCheckpointTimeout()
 	}
 }
 
+// inWindow reports whether seq is between the watermarks: h < seq <= h+L.
 func (o *Orderer) inWindow(seq uint64) bool { return seq > o.h && seq <= o.h+uint64(o.cfg.Window) }
 
-// record logs m before the votes that follow it leave.
-func (o *Orderer) record(m protocols.WireMessage) {
-	if o.cfg.Log {
-		o.env.Log(m)
+func (o *Orderer) peekInWindow(seq uint64) *slot {
+	if !o.inWindow(seq) {
+		return nil
 	}
+	return o.log.peek(seq)
 }
 
-// ProgressTimeout returns how long this replica currently waits for progress before it suspects the primary.
-func (o *Orderer) ProgressTimeout() time.Duration {
-	return o.timeouts.AtLeast(timeoutTrips * o.meter.Trip())
+func (o *Orderer) cancelTimer(t *protocols.TimerID) {
+	o.env.CancelTimer(*t)
+	*t = 0
 }
 
-// RoundTrip returns the measured time to send a request to all replicas and to get the answers of a quorum. It is 0 if
-// that is at most half of OrdererConfig.Resend.
-func (o *Orderer) RoundTrip() time.Duration { return o.meter.Trip() }
+func (o *Orderer) digestOf(m protocols.WireMessage) protocols.Digest {
+	b, err := m.MarshalMsg(nil)
+	if err != nil {
+		return protocols.Digest{}
+	}
+	return o.env.Auth().Digest(b)
+}

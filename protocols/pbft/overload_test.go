@@ -18,9 +18,9 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// overloaded returns a cluster that orders a request in 3 ms and has 100 clients, so that each waits for 300 ms: six times
-// the timeout of the replicas and ten times that of the clients. Messages for which lose is true are lost.
-func overloaded(t *testing.T, log *cluster.Events, pendingMax int64, lose func(from, to protocols.NodeID, m protocols.WireMessage) bool) *cluster.World {
+// newOverloadedCluster returns a cluster that orders a request in 3 ms and has 100 clients. Each request thus waits 300
+// ms: six times the replicas' timeout and ten times the clients'. Messages for which lose returns true are dropped.
+func newOverloadedCluster(t *testing.T, log *cluster.Events, pendingMax int64, lose func(from, to protocols.NodeID, m protocols.WireMessage) bool) *cluster.World {
 	const ms, clients = int64(time.Millisecond), 100
 	tap := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if lose(env.Self(), to, m) {
@@ -43,7 +43,7 @@ func overloaded(t *testing.T, log *cluster.Events, pendingMax int64, lose func(f
 
 func TestOverloadCausesNoRetransmissionOrViewChange(t *testing.T) {
 	var log cluster.Events
-	w := overloaded(t, &log, 1000, func(_, _ protocols.NodeID, _ protocols.WireMessage) bool { return false })
+	w := newOverloadedCluster(t, &log, 1000, func(_, _ protocols.NodeID, _ protocols.WireMessage) bool { return false })
 	w.Finish(t, 2*time.Second)
 	stats := w.Sim.Stats()
 	require.EqualValues(t, w.Want(), stats.Type("REQUEST").Sent)
@@ -51,10 +51,10 @@ func TestOverloadCausesNoRetransmissionOrViewChange(t *testing.T) {
 }
 
 // Clients of an older release send no probes. Their retransmissions wait longer than fairness allows.
-func TestRetransmissionsInALongQueueAreNotRelayedOrHeldAgainstThePrimary(t *testing.T) {
+func TestQueuedRetransmissionsCauseNoRelayOrViewChange(t *testing.T) {
 	var log cluster.Events
 	bodies := 0
-	w := overloaded(t, &log, 1000, func(from, _ protocols.NodeID, m protocols.WireMessage) bool {
+	w := newOverloadedCluster(t, &log, 1000, func(from, _ protocols.NodeID, m protocols.WireMessage) bool {
 		if from.IsReplica() && m.Tag() == protocols.TagRequest {
 			bodies++
 		}
@@ -69,33 +69,33 @@ func TestRetransmissionsInALongQueueAreNotRelayedOrHeldAgainstThePrimary(t *test
 
 func TestCensorshipIsDetectedUnderOverload(t *testing.T) {
 	var log cluster.Events
-	w := overloaded(t, &log, 1000, func(_, to protocols.NodeID, m protocols.WireMessage) bool {
+	w := newOverloadedCluster(t, &log, 1000, func(_, to protocols.NodeID, m protocols.WireMessage) bool {
 		r, ok := m.(*protocols.Request)
 		return ok && to == 0 && r.Client == protocols.FirstClient
 	})
 	w.Finish(t, 5*time.Second)
 	first := log.Of(protocols.EventSuspect)[0].At
-	require.Less(t, time.Duration(first), 1100*time.Millisecond, "while the other clients are still served, which takes 1.2 s")
+	require.Less(t, time.Duration(first), 1100*time.Millisecond, "detected within the 1.2 s in which the other clients are served")
 }
 
 func TestPrimaryAsksOneBackupForARequestThatItLacks(t *testing.T) {
 	var log cluster.Events
 	bodies := 0
-	w := overloaded(t, &log, 1000, func(from, to protocols.NodeID, m protocols.WireMessage) bool {
+	w := newOverloadedCluster(t, &log, 1000, func(from, to protocols.NodeID, m protocols.WireMessage) bool {
 		if from.IsReplica() && m.Tag() == protocols.TagRequest {
 			bodies++
 		}
 		return from == protocols.FirstClient && to == 0
 	})
 	w.Finish(t, 5*time.Second)
-	require.Less(t, bodies, 3*4, "not from each backup, for four requests")
+	require.Less(t, bodies, 3*4, "fewer than three backups relay each of the four requests")
 	require.Empty(t, log.Of(protocols.EventViewChange))
 }
 
 func TestFullQueueTellsClientsToBackOff(t *testing.T) {
 	var log cluster.Events
 	refusals := 0
-	w := overloaded(t, &log, 20, func(_, _ protocols.NodeID, m protocols.WireMessage) bool {
+	w := newOverloadedCluster(t, &log, 20, func(_, _ protocols.NodeID, m protocols.WireMessage) bool {
 		if b, ok := m.(*probe.Busy); ok && b.Full {
 			refusals++
 		}
@@ -106,7 +106,7 @@ func TestFullQueueTellsClientsToBackOff(t *testing.T) {
 }
 
 // The options are the plain defaults, as in a cluster that was deployed without a topology.
-func TestTimeoutsAdaptToAThinLink(t *testing.T) {
+func TestTimeoutsAdaptToSlowLink(t *testing.T) {
 	const long = int64(10 * time.Minute)
 	for _, c := range testenv.Sample([]struct{ bytes, clients int }{{1000, 16}, {17_000, 1}, {17_000, 4}}, 1) {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
@@ -126,7 +126,8 @@ func TestTimeoutsAdaptToAThinLink(t *testing.T) {
 	}
 }
 
-// With one replica down every message counts, and each lost one costs a resend period. That must not be taken for a slow link.
+// With one replica down, every quorum needs all remaining messages, and each loss costs a resend period. The replicas
+// must not mistake that delay for a slow link.
 func TestLostMessagesDoNotLengthenTheResendPeriod(t *testing.T) {
 	net := cluster.OneHop()
 	net.Paths[0][0].LossPPM = 50_000

@@ -21,127 +21,125 @@ func (signedOps) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigChec
 
 func withSignedOps(s *script) *script {
 	s.app = func() protocols.Application { return signedOps{micro.New(micro.Config{ReplyBytes: 8})} }
-	for _, a := range s.actors {
+	for _, a := range s.replicas {
 		a.start(protocols.Fresh)
 	}
 	return s
 }
 
-// A request that comes again after it was decided, while its signatures are being
-// checked, is not waited for: no slot will carry it again.
+// A request is retransmitted after it was decided, while its signatures are still being verified. Replicas must not
+// wait for it to be ordered, because no later slot will contain it.
 func TestRetransmissionBeforeExecution(t *testing.T) {
 	for _, replica := range []protocols.NodeID{0, 2} { // primary, backup
 		s := withSignedOps(newScript(t, 4, 1, nil))
 		r := request(1, 1, 4)
-		s.ask(r, 0)
+		s.submit(r, 0)
 		s.run()
-		for _, a := range s.actors {
+		for _, a := range s.replicas {
 			require.Len(t, a.slots, 1)
 			require.Empty(t, a.executed)
 		}
-		s.ask(signed(r), replica)
+		s.submit(signed(r), replica)
 		s.run()
-		s.answer(0, 1, 2, 3)
-		s.pass(30 * time.Second)
-		for _, a := range s.actors {
+		s.completeChecks(0, 1, 2, 3)
+		s.advance(30 * time.Second)
+		for _, a := range s.replicas {
 			require.Len(t, a.executed, 1)
 			require.Len(t, a.slots, 1, "ordered twice")
-			require.Empty(t, a.left, "replica %d suspects a correct primary", a.id)
+			require.Empty(t, a.viewChangeTimes, "replica %d suspects a correct primary", a.id)
 		}
 	}
 }
 
-// The same after a restart, when everything since the last snapshot waits for its
-// checks.
+// A request is retransmitted after a restart, while the replayed requests await signature verification. The replica
+// must not wait for it to be ordered again.
 func TestRetransmissionDuringReplay(t *testing.T) {
 	s := withSignedOps(newScript(t, 4, 1, nil))
 	r := request(1, 1, 4)
-	s.ask(r, 0)
+	s.submit(r, 0)
 	s.run()
-	s.answer(0, 1, 2, 3)
+	s.completeChecks(0, 1, 2, 3)
 	s.run()
 	s.crash(2)
 	s.restart(protocols.Recovered, 2)
-	require.NotEmpty(t, s.actors[2].checks)
-	s.ask(signed(r), 2)
-	s.answer(2)
-	s.pass(30 * time.Second)
-	require.Len(t, s.actors[2].executed, 1)
-	require.Zero(t, s.o(2).pending.Len())
-	require.Zero(t, s.o(0).view)
-	require.Empty(t, s.actors[2].left)
+	require.NotEmpty(t, s.replicas[2].pendingChecks)
+	s.submit(signed(r), 2)
+	s.completeChecks(2)
+	s.advance(30 * time.Second)
+	require.Len(t, s.replicas[2].executed, 1)
+	require.Zero(t, s.orderer(2).normal.pending.Len())
+	require.Zero(t, s.orderer(0).view)
+	require.Empty(t, s.replicas[2].viewChangeTimes)
 }
 
-// A request that is passed by while it waits, since a later one of its client is
-// executed, is not waited for any more.
-func TestClientThatLeavesRequestsBehind(t *testing.T) {
+// A replica stops waiting for a pending request once a later request of the same client has been executed.
+func TestSupersededRequestIsDropped(t *testing.T) {
 	s := newScript(t, 4, 1, nil)
-	s.lost = func(p packet) bool { _, ok := p.m.(*protocols.Request); return ok } // relayed
-	s.ask(signed(request(1, 1, 4)), 2, 3)
+	s.drop = func(p packet) bool { _, ok := p.m.(*protocols.Request); return ok } // drop relayed requests
+	s.submit(signed(request(1, 1, 4)), 2, 3)
 	s.run()
-	s.lost = nil
-	s.ask(signed(request(1, 2, 4)), 0)
-	s.pass(30 * time.Second)
-	require.Zero(t, s.o(2).pending.Len())
-	for _, a := range s.actors {
-		require.Empty(t, a.left, "replica %d suspects a correct primary", a.id)
+	s.drop = nil
+	s.submit(signed(request(1, 2, 4)), 0)
+	s.advance(30 * time.Second)
+	require.Zero(t, s.orderer(2).normal.pending.Len())
+	for _, a := range s.replicas {
+		require.Empty(t, a.viewChangeTimes, "replica %d suspects a correct primary", a.id)
 	}
 }
 
-// A client whose MACs are good at backups and bad at the primary makes nobody
-// suspect the primary, however often it tries; its signature does.
-func TestClientWithMACsBadAtThePrimary(t *testing.T) {
+// A client whose MACs are valid at the backups but not at the primary cannot get the primary suspected, however often
+// it retries. Only a signed request starts the backups' timers.
+func TestInvalidMACAtPrimaryCausesNoViewChange(t *testing.T) {
 	s := newScript(t, 4, 1, nil)
 	for ts := range uint64(5) {
-		s.ask(request(1, ts+1, 4, 0), 1, 2, 3)
-		s.ask(request(2, ts+1, 4), 0) // others are served meanwhile
-		s.pass(10 * time.Second)
+		s.submit(request(1, ts+1, 4, 0), 1, 2, 3)
+		s.submit(request(2, ts+1, 4), 0) // another client is served meanwhile
+		s.advance(10 * time.Second)
 	}
-	for _, a := range s.actors {
-		require.Empty(t, a.left, "replica %d", a.id)
+	for _, a := range s.replicas {
+		require.Empty(t, a.viewChangeTimes, "replica %d", a.id)
 		require.Len(t, a.executed, 5)
 	}
-	// Nor does it cost anything but its place in the queue.
+	// The unsigned request stays queued, but causes no traffic.
 	s.out.Reset()
-	s.pass(10 * time.Second)
+	s.advance(10 * time.Second)
 	require.Empty(t, s.out.String())
 
-	// The last request, now signed and shown to one backup only, reaches the primary.
-	s.ask(signed(request(1, 5, 4)), 3)
-	s.pass(100 * time.Millisecond)
-	require.Len(t, s.actors[0].executed, 6)
-	// A primary that does not propose what is signed is left after the time-out.
-	s.lost = func(p packet) bool { return p.to == 0 }
-	s.ask(signed(request(1, 6, 4)), 1, 2, 3)
-	s.pass(5 * time.Second)
+	// The last request, now signed and sent to only one backup, reaches the primary.
+	s.submit(signed(request(1, 5, 4)), 3)
+	s.advance(100 * time.Millisecond)
+	require.Len(t, s.replicas[0].executed, 6)
+	// A primary that does not propose a signed request is replaced after the timeout.
+	s.drop = func(p packet) bool { return p.to == 0 }
+	s.submit(signed(request(1, 6, 4)), 1, 2, 3)
+	s.advance(5 * time.Second)
 	for _, id := range []protocols.NodeID{1, 2, 3} {
-		require.Len(t, s.actors[id].executed, 7)
-		require.Equal(t, uint64(1), s.o(id).view)
+		require.Len(t, s.replicas[id].executed, 7)
+		require.Equal(t, uint64(1), s.orderer(id).view)
 	}
 }
 
-// Under load a request that was passed over has as long with the new primary as it
-// had with the old one.
-func TestFairnessBeginsAnewWithTheView(t *testing.T) {
+// Under load, a new primary gets the full fairness period for a request that the previous primary skipped.
+func TestFairnessDeadlineRestartsInNewView(t *testing.T) {
 	s := newScript(t, 4, 1, nil)
-	s.lost = func(p packet) bool {
+	s.drop = func(p packet) bool {
 		r, ok := p.m.(*protocols.Request)
 		return ok && r.Client == protocols.FirstClient+1
 	}
-	s.ask(signed(request(1, 1, 4)), 2, 3) // relayed in vain
+	s.submit(signed(request(1, 1, 4)), 2, 3) // the relayed copies are dropped
 	load := func(seconds int) {
 		for range 4 * seconds {
-			s.ask(request(2, uint64(s.now)+1, 4), s.o(2).Primary())
-			s.pass(time.Second / 4)
+			s.submit(request(2, uint64(s.now)+1, 4), s.orderer(2).Primary())
+			s.advance(time.Second / 4)
 		}
 	}
 	load(7)
-	require.Equal(t, uint64(0), s.o(2).view)
-	load(2) // 8 time-outs are over
-	require.Equal(t, uint64(1), s.o(2).view)
+	require.Equal(t, uint64(0), s.orderer(2).view)
+	load(2) // 8 timeouts have passed
+	require.Equal(t, uint64(1), s.orderer(2).view)
 	load(5)
-	require.Equal(t, uint64(1), s.o(2).view, "the new primary has 8 time-outs too")
-	s.ask(signed(request(1, 1, 4)), 1)
-	s.pass(time.Second)
-	require.Contains(t, s.actors[2].executed, protocols.RequestKey{Client: protocols.FirstClient + 1, Timestamp: 1})
+	require.Equal(t, uint64(1), s.orderer(2).view, "the new primary also gets 8 timeouts")
+	s.submit(signed(request(1, 1, 4)), 1)
+	s.advance(time.Second)
+	require.Contains(t, s.replicas[2].executed, protocols.RequestKey{Client: protocols.FirstClient + 1, Timestamp: 1})
 }

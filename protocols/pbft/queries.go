@@ -7,21 +7,21 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// asking declares the questions that can be derived from the types in a list.
-func asking(types []protocols.MessageType) []protocols.MessageType {
+// withQueries sets MessageType.Questions for the message types from which an adversary can derive valid queries.
+func withQueries(types []protocols.MessageType) []protocols.MessageType {
 	for i := range types {
 		if tag := types[i].Tag; tag == TagCommit || tag == TagCheckpoint || tag == TagNewView {
-			types[i].Questions = questions
+			types[i].Questions = deriveQueries
 		}
 	}
 	return types
 }
 
-func questions(m protocols.WireMessage, _ int) []protocols.Question {
+func deriveQueries(m protocols.WireMessage, _ int) []protocols.Question {
 	switch m := m.(type) {
 	case *Commit:
 		return []protocols.Question{
-			{Message: &Status{View: m.View, Active: true, Delivered: max(m.Seq, resendSlots) - resendSlots}},
+			{Message: &Status{View: m.View, Active: true, Delivered: max(m.Seq, maxResendSlots) - maxResendSlots}},
 			{Message: &FetchBatch{Digest: m.Digest}},
 		}
 	case *Checkpoint:

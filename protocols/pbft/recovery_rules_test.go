@@ -12,15 +12,15 @@ import (
 )
 
 func TestInconsistentRecordsDoNotEraseVotes(t *testing.T) {
-	outside := Entry{Seq: 9, Digest: dg(9)} // shares its place in the ring with slot 1
+	outside := Entry{Seq: 9, Digest: testDigest(9)} // shares its place in the ring with slot 1
 	type record = protocols.WireMessage
 	for name, next := range map[string]func(*Summary) record{
 		"consistent log":              func(*Summary) record { return &LifeRecord{Replica: 1, Life: 1} },
 		"Q outside the window":        func(m *Summary) record { m.PrePrepared = append(m.PrePrepared, outside); return nil },
 		"P outside the window":        func(m *Summary) record { m.Prepared = append(m.Prepared, outside); return nil },
 		"decision outside the window": func(m *Summary) record { m.Committed = append(m.Committed, outside); return nil },
-		"outdated stable checkpoint":  func(*Summary) record { return &StableRecord{0, dg(9)} },
-		"unreached stable checkpoint": func(*Summary) record { return &StableRecord{4, dg(9)} },
+		"outdated stable checkpoint":  func(*Summary) record { return &StableRecord{0, testDigest(9)} },
+		"unreached stable checkpoint": func(*Summary) record { return &StableRecord{4, testDigest(9)} },
 	} {
 		r := newSolo(t, 3)
 		r.receive(propose(0, 1), 0)
@@ -72,12 +72,12 @@ func TestLearnerCountsFirstReplyToItsIncarnation(t *testing.T) {
 	r.receive(&ReplyStable{Life: 1, Reached: 5}, 0)
 	r.receive(&ReplyStable{Life: 1}, 0, 1)
 	r.receive(&ReplyStable{Life: 0}, 2)
-	require.False(t, r.o.born.Known)
+	require.False(t, r.o.diskLoss.Known)
 	r.receive(&ReplyStable{Life: 1}, 2)
-	require.Equal(t, LearnerRecord{Life: 1, Known: true, Above: 5 + 8}, r.o.born)
+	require.Equal(t, LearnerRecord{Life: 1, Known: true, Above: 5 + 8}, r.o.diskLoss)
 }
 
-func TestLearnerEndsBoundedNumberOfViews(t *testing.T) {
+func TestLearnerTriggersBoundedNumberOfViewChanges(t *testing.T) {
 	r := newSolo(t, 3)
 	for i, leaves := range []bool{true, true, false} { // f+1 views per MaxTimeout
 		r.enter(&NewView{View: 4 * uint64(i+1)})
@@ -100,14 +100,15 @@ func TestNullRequestsAreOrderedOnlyForLearners(t *testing.T) {
 	}
 }
 
-// A post arrives once the log is durable. An operator replaces the next disk after this report.
+// The learner reports its recovery through a post, which arrives only once the log is durable. That matters because an
+// operator may replace the next disk after this report.
 func TestLearnerReportsRecoveryWhenDurable(t *testing.T) {
 	r := newSolo(t, 3)
 	r.start(protocols.Wiped)
 	r.receive(&ReplyStable{Life: 1}, 0, 1, 2)
 	require.Empty(t, r.posts)
-	r.o.h = r.o.born.Above
-	r.o.graduate()
+	r.o.h = r.o.diskLoss.Above
+	r.o.tryRejoin()
 	require.Zero(t, r.rejoins)
 	require.Len(t, r.posts, 1)
 	r.replica.Receive(&protocols.Envelope{From: 3, To: 3, Path: smr.OrdererPath, Local: true}, r.posts[0], protocols.Verdicts{})

@@ -18,31 +18,31 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// script is a cluster whose network and timers are in the hands of a test: nothing
-// is delivered and no timer fires unless the test says so. A replica is the real
-// one, shell included, or a Byzantine one: a name in which the test sends.
+// script is a cluster whose network and timers the test controls: messages are delivered and timers fire only on
+// request. Correct replicas run the real orderer and shell. Byzantine replicas run no code; the test sends their
+// messages.
 type script struct {
-	bounds  []protocols.Bound // scratch
-	t       testing.TB
-	n, f    int
-	now     protocols.Time
-	actors  []*actor
-	queue   []packet
-	lost    func(p packet) bool // messages that the network loses; nil: none
-	digests map[protocols.Digest]int
-	table   *protocols.MessageTable
-	options map[string]int64
-	tune    func(*OrdererConfig)
-	app     func() protocols.Application // nil: micro
+	bounds    []protocols.Bound // reused by requireWithinBounds
+	t         testing.TB
+	n, f      int
+	now       protocols.Time
+	replicas  []*scriptedReplica
+	queue     []packet
+	drop      func(p packet) bool // if set, selects the messages that the network loses
+	digests   map[protocols.Digest]int
+	table     *protocols.MessageTable
+	options   map[string]int64
+	configure func(*OrdererConfig)
+	app       func() protocols.Application // defaults to the micro application
 
-	// The transcript: lines of the present wave, those of equal text joined.
+	// out is the transcript. lines holds the entries not yet written to it, merged by equal text.
 	out   strings.Builder
-	lines []line
+	lines []transcriptLine
 }
 
-type line struct {
-	who  []protocols.NodeID
-	text string
+type transcriptLine struct {
+	nodes []protocols.NodeID
+	text  string
 }
 
 type packet struct {
@@ -51,33 +51,33 @@ type packet struct {
 	m        protocols.WireMessage
 }
 
-type actor struct {
-	s        *script
-	id       protocols.NodeID
-	life     uint32
-	replica  *smr.Replica // nil: Byzantine, or crashed
-	o        *Orderer
-	records  []protocols.Record
-	logged   func() // called after every change of records; nil: not
-	timers   []armed
-	ticket   protocols.TimerID
-	executed []protocols.RequestKey
-	slots    []protocols.Digest  // decided, by slot-1
-	inbox    []packet            // of a Byzantine replica
-	left     []protocols.Time    // when it left for the next view
-	unfit    string              // why it cannot go on with its records
-	checks   []uint64            // ids of Check that wait for their answer
-	posts    []protocols.Message // not delivered by the script
-	rejoins  int                 // reports of protocols.NoteRecovered
+type scriptedReplica struct {
+	s               *script
+	id              protocols.NodeID
+	incarnation     uint32
+	replica         *smr.Replica // nil if Byzantine or crashed
+	o               *Orderer
+	records         []protocols.Record
+	onLog           func() // if set, called after every change to records
+	timers          []pendingTimer
+	lastTimerID     protocols.TimerID
+	executed        []protocols.RequestKey
+	slots           []protocols.Digest  // decided digests, indexed by slot-1
+	inbox           []packet            // messages received while Byzantine or crashed
+	viewChangeTimes []protocols.Time    // start times of its view changes
+	startupError    string              // why the replica rejected its log at startup
+	pendingChecks   []uint64            // ids of unanswered Env.Check calls
+	posts           []protocols.Message // messages passed to Env.Post, which the script never delivers
+	rejoins         int                 // number of protocols.NoteRecovered events
 }
 
-type armed struct {
+type pendingTimer struct {
 	at protocols.Time
 	t  protocols.Timer
 }
 
-// newScript starts a cluster; liars are Byzantine.
-func newScript(t testing.TB, n, f int, options map[string]int64, liars ...protocols.NodeID) *script {
+// newScript starts a cluster in which the listed replicas are Byzantine.
+func newScript(t testing.TB, n, f int, options map[string]int64, byzantine ...protocols.NodeID) *script {
 	s := &script{t: t, n: n, f: f, digests: make(map[protocols.Digest]int), table: Messages(), options: map[string]int64{
 		"block": 0, "checkpoint": 4, "batch_max": 1,
 	}}
@@ -85,18 +85,18 @@ func newScript(t testing.TB, n, f int, options map[string]int64, liars ...protoc
 		s.options[k] = v
 	}
 	for i := range n {
-		a := &actor{s: s, id: protocols.NodeID(i)}
-		s.actors = append(s.actors, a)
-		if !slices.Contains(liars, a.id) {
+		a := &scriptedReplica{s: s, id: protocols.NodeID(i)}
+		s.replicas = append(s.replicas, a)
+		if !slices.Contains(byzantine, a.id) {
 			a.start(protocols.Fresh)
 		}
 	}
 	return s
 }
 
-func (s *script) o(id protocols.NodeID) *Orderer { return s.actors[id].o }
+func (s *script) orderer(id protocols.NodeID) *Orderer { return s.replicas[id].o }
 
-func (a *actor) start(kind protocols.BootKind) {
+func (a *scriptedReplica) start(kind protocols.BootKind) {
 	options, err := protocols.ResolveOptions(Options(), a.s.options)
 	require.NoError(a.s.t, err)
 	c := &protocols.Config{
@@ -107,37 +107,36 @@ func (a *actor) start(kind protocols.BootKind) {
 		c.NewApplication = a.s.app
 	}
 	oc := Configure(c)
-	if a.s.tune != nil {
-		a.s.tune(&oc)
+	if a.s.configure != nil {
+		a.s.configure(&oc)
 	}
 	if kind == protocols.Wiped {
 		a.records = nil
 	}
 	if kind != protocols.Fresh {
-		a.life++
+		a.incarnation++
 	}
-	a.executed, a.slots, a.timers, a.checks = nil, nil, nil, nil
+	a.executed, a.slots, a.timers, a.pendingChecks = nil, nil, nil, nil
 	a.o = NewOrderer(oc)
 	a.replica = smr.NewReplica(c, a.o, replicaOptions(c, oc))
-	a.replica.Start(&scriptEnv{a: a}, protocols.Boot{Kind: kind, Incarnation: a.life, Records: slices.Clone(a.records)})
+	a.replica.Start(&scriptEnv{a: a}, protocols.Boot{Kind: kind, Incarnation: a.incarnation, Records: slices.Clone(a.records)})
 }
 
-// crash stops replicas; what they sent is still under way.
+// crash stops replicas. Messages that they have already sent stay in transit.
 func (s *script) crash(ids ...protocols.NodeID) {
 	for _, id := range ids {
-		s.actors[id].replica, s.actors[id].o = nil, nil
+		s.replicas[id].replica, s.replicas[id].o = nil, nil
 	}
 }
 
 func (s *script) restart(kind protocols.BootKind, ids ...protocols.NodeID) {
 	for _, id := range ids {
-		s.actors[id].start(kind)
+		s.replicas[id].start(kind)
 	}
 	s.flush()
 }
 
-// request makes a request of a client whose authenticator is good but at the
-// replicas named.
+// request returns a client request whose MACs are valid except at the replicas in bad.
 func request(client int, timestamp uint64, n int, bad ...protocols.NodeID) *protocols.Request {
 	r := &protocols.Request{Client: protocols.FirstClient + protocols.NodeID(client), Timestamp: timestamp, Op: []byte{byte(client), byte(timestamp)}}
 	r.Auth = make([]byte, protocols.MACSize*n)
@@ -156,15 +155,15 @@ func signed(r *protocols.Request) *protocols.Request {
 	return c
 }
 
-// ask hands a client's request to replicas at once.
-func (s *script) ask(r *protocols.Request, to ...protocols.NodeID) {
+// submit delivers a client request to the given replicas immediately.
+func (s *script) submit(r *protocols.Request, to ...protocols.NodeID) {
 	for _, id := range to {
 		s.deliver(packet{r.Client, id, "", r})
 	}
 	s.flush()
 }
 
-// send puts a message of a Byzantine replica on its way.
+// send queues a message from a Byzantine replica.
 func (s *script) send(from protocols.NodeID, m protocols.WireMessage, to ...protocols.NodeID) {
 	for _, id := range to {
 		s.queue = append(s.queue, packet{from, id, smr.OrdererPath, m})
@@ -172,7 +171,7 @@ func (s *script) send(from protocols.NodeID, m protocols.WireMessage, to ...prot
 }
 
 func (s *script) deliver(p packet) {
-	a := s.actors[p.to]
+	a := s.replicas[p.to]
 	if a.replica == nil {
 		a.inbox = append(a.inbox, p)
 		return
@@ -187,7 +186,8 @@ func (s *script) deliver(p packet) {
 			}
 		}
 	}
-	if m, ok := p.m.(*Status); ok && m.Life > 0 { // scripts count slots, so none is filled for who lost its disk; see null_requests_test.go
+	// Scripts count slots, so suppress the null requests for learners; null_requests_test.go covers those.
+	if m, ok := p.m.(*Status); ok && m.Life > 0 {
 		o := a.o
 		defer func(pipeline int) { o.cfg.Pipeline = pipeline; o.tryPropose() }(o.cfg.Pipeline)
 		o.cfg.Pipeline = 0
@@ -195,20 +195,20 @@ func (s *script) deliver(p packet) {
 	a.replica.Receive(e, p.m, v)
 }
 
-// wave delivers what is under way and reports whether there was anything. What is
-// sent meanwhile belongs to the next wave.
-func (s *script) wave() bool {
+// deliverRound delivers the queued messages and reports whether there were any. Messages sent in response are queued
+// for the next round.
+func (s *script) deliverRound() bool {
 	queue := s.queue
 	s.queue = nil
 	for _, p := range queue {
-		if s.lost != nil && s.lost(p) {
+		if s.drop != nil && s.drop(p) {
 			continue
 		}
 		s.note(p.from, "> "+s.describe(p.m), p.to)
 	}
 	s.flush()
 	for _, p := range queue {
-		if !p.to.IsClient() && (s.lost == nil || !s.lost(p)) {
+		if !p.to.IsClient() && (s.drop == nil || !s.drop(p)) {
 			s.deliver(p)
 		}
 	}
@@ -216,20 +216,20 @@ func (s *script) wave() bool {
 	return len(queue) > 0
 }
 
-// run delivers until nothing is under way.
+// run delivers messages until the queue is empty.
 func (s *script) run() {
 	for range 1000 {
-		if !s.wave() {
+		if !s.deliverRound() {
 			return
 		}
 	}
-	s.t.Fatal("messages without end")
+	s.t.Fatal("the replicas never stop sending")
 }
 
-// fire lets the timers of one kind run out at some replicas, now.
+// fire advances the clock to the first timer of the given kind at each listed replica, and fires it.
 func (s *script) fire(kind uint32, ids ...protocols.NodeID) {
 	for _, id := range ids {
-		a := s.actors[id]
+		a := s.replicas[id]
 		for i, t := range a.timers {
 			if t.t.Kind == kind {
 				a.timers = slices.Delete(a.timers, i, i+1)
@@ -242,39 +242,39 @@ func (s *script) fire(kind uint32, ids ...protocols.NodeID) {
 	s.flush()
 }
 
-// pass lets d go by, firing what is due at correct replicas and delivering at once.
-func (s *script) pass(d time.Duration) {
+// advance moves the clock forward by d, firing due timers and delivering messages without delay.
+func (s *script) advance(d time.Duration) {
 	s.run()
 	end := s.now.Add(d)
 	for {
-		var who *actor
+		var next *scriptedReplica
 		at := 0
-		for _, a := range s.actors {
+		for _, a := range s.replicas {
 			for i, t := range a.timers {
-				if a.replica != nil && t.at <= end && (who == nil || t.at < who.timers[at].at) {
-					who, at = a, i
+				if a.replica != nil && t.at <= end && (next == nil || t.at < next.timers[at].at) {
+					next, at = a, i
 				}
 			}
 		}
-		if who == nil {
+		if next == nil {
 			s.now = end
 			return
 		}
-		t := who.timers[at]
-		who.timers = slices.Delete(who.timers, at, at+1)
+		t := next.timers[at]
+		next.timers = slices.Delete(next.timers, at, at+1)
 		s.now = max(s.now, t.at)
-		who.replica.Timeout(t.t)
+		next.replica.Timeout(t.t)
 		s.flush()
 		s.run()
 	}
 }
 
-// answer says that all signatures that replicas have asked about are good.
-func (s *script) answer(ids ...protocols.NodeID) {
+// completeChecks reports all outstanding signature checks of the given replicas as successful.
+func (s *script) completeChecks(ids ...protocols.NodeID) {
 	for _, id := range ids {
-		a := s.actors[id]
-		checks := a.checks
-		a.checks = nil
+		a := s.replicas[id]
+		checks := a.pendingChecks
+		a.pendingChecks = nil
 		for _, c := range checks {
 			a.replica.Receive(&protocols.Envelope{From: id, To: id, Local: true, FromLane: -1}, &protocols.Checked{ID: c}, protocols.Verdicts{})
 		}
@@ -285,16 +285,16 @@ func (s *script) answer(ids ...protocols.NodeID) {
 // suspect makes replicas leave their view for the next.
 func (s *script) suspect(ids ...protocols.NodeID) {
 	for _, id := range ids {
-		s.o(id).Leave(s.o(id).View() + 1)
+		s.orderer(id).Leave(s.orderer(id).View() + 1)
 	}
 	s.flush()
 }
 
-// agree requires that no two correct replicas decided differently.
-func (s *script) agree() {
+// requireAgreement requires that no two correct replicas decided differently.
+func (s *script) requireAgreement() {
 	s.t.Helper()
-	for _, a := range s.actors {
-		for _, b := range s.actors {
+	for _, a := range s.replicas {
+		for _, b := range s.replicas {
 			if a.replica == nil || b.replica == nil {
 				continue
 			}
@@ -307,7 +307,7 @@ func (s *script) agree() {
 	}
 }
 
-// sent returns what a replica has under way of one type.
+// sent returns a replica's queued messages of type M.
 func sent[M protocols.WireMessage](s *script, from protocols.NodeID) []M {
 	var out []M
 	for _, p := range s.queue {
@@ -318,31 +318,31 @@ func sent[M protocols.WireMessage](s *script, from protocols.NodeID) []M {
 	return out
 }
 
-// note adds a line, or a recipient to a line of equal text.
-func (s *script) note(who protocols.NodeID, text string, to ...protocols.NodeID) {
+// note adds a transcript line, or adds a node to an existing line with the same text.
+func (s *script) note(node protocols.NodeID, text string, to ...protocols.NodeID) {
 	if len(to) == 1 {
-		head := fmt.Sprintf("%d %s", who, text)
+		head := fmt.Sprintf("%d %s", node, text)
 		for i := range s.lines {
 			if s.lines[i].text == head {
-				s.lines[i].who = append(s.lines[i].who, to[0])
+				s.lines[i].nodes = append(s.lines[i].nodes, to[0])
 				return
 			}
 		}
-		s.lines = append(s.lines, line{[]protocols.NodeID{to[0]}, head})
+		s.lines = append(s.lines, transcriptLine{[]protocols.NodeID{to[0]}, head})
 		return
 	}
 	for i := range s.lines {
 		if s.lines[i].text == text {
-			s.lines[i].who = append(s.lines[i].who, who)
+			s.lines[i].nodes = append(s.lines[i].nodes, node)
 			return
 		}
 	}
-	s.lines = append(s.lines, line{[]protocols.NodeID{who}, text})
+	s.lines = append(s.lines, transcriptLine{[]protocols.NodeID{node}, text})
 }
 
-// withinBounds requires that no replica holds more than it declares.
-func (s *script) withinBounds() {
-	for _, a := range s.actors {
+// requireWithinBounds requires that every replica respects its declared memory bounds.
+func (s *script) requireWithinBounds() {
+	for _, a := range s.replicas {
 		if a.replica == nil {
 			continue
 		}
@@ -355,12 +355,12 @@ func (s *script) withinBounds() {
 	}
 }
 
-// flush writes the lines: messages as "from>to,to TYPE ...", events indented.
+// flush appends the buffered lines to the transcript: messages as "from>to,to TYPE ...", and events indented.
 func (s *script) flush() {
-	s.withinBounds()
+	s.requireWithinBounds()
 	for _, l := range s.lines {
-		ids := make([]string, len(l.who))
-		for i, id := range l.who {
+		ids := make([]string, len(l.nodes))
+		for i, id := range l.nodes {
 			ids[i] = fmt.Sprint(id)
 			if id.IsClient() {
 				ids[i] = fmt.Sprintf("c%d", id-protocols.FirstClient)
@@ -375,8 +375,8 @@ func (s *script) flush() {
 	s.lines = s.lines[:0]
 }
 
-// name shows a digest as the number of its first occurrence.
-func (s *script) name(d protocols.Digest) string {
+// digestLabel returns a short label for a digest, numbered in order of first appearance.
+func (s *script) digestLabel(d protocols.Digest) string {
 	if d.IsZero() {
 		return "null"
 	}
@@ -386,14 +386,14 @@ func (s *script) name(d protocols.Digest) string {
 	return fmt.Sprintf("d%d", s.digests[d])
 }
 
-func key(k protocols.RequestKey) string {
+func formatKey(k protocols.RequestKey) string {
 	return fmt.Sprintf("c%d.%d", k.Client-protocols.FirstClient, k.Timestamp)
 }
 
-func (s *script) batch(list []protocols.Request) string {
+func (s *script) formatBatch(list []protocols.Request) string {
 	keys := make([]string, len(list))
 	for i := range list {
-		keys[i] = key(list[i].Key())
+		keys[i] = formatKey(list[i].Key())
 	}
 	return "[" + strings.Join(keys, " ") + "]"
 }
@@ -402,24 +402,24 @@ func (s *script) describe(m protocols.WireMessage) string {
 	entries := func(list []Entry) string {
 		var b strings.Builder
 		for _, e := range list {
-			fmt.Fprintf(&b, " n%d:%s@v%d", e.Seq, s.name(e.Digest), e.View)
+			fmt.Fprintf(&b, " n%d:%s@v%d", e.Seq, s.digestLabel(e.Digest), e.View)
 		}
 		return b.String()
 	}
 	text := s.table.Lookup(m.Tag()).Name
 	switch m := m.(type) {
 	case *protocols.Request:
-		text += " " + key(m.Key())
+		text += " " + formatKey(m.Key())
 	case *protocols.Reply:
-		text += fmt.Sprintf(" v%d %s", m.View, key(protocols.RequestKey{Client: m.Client, Timestamp: m.Timestamp}))
+		text += fmt.Sprintf(" v%d %s", m.View, formatKey(protocols.RequestKey{Client: m.Client, Timestamp: m.Timestamp}))
 	case *PrePrepare:
-		text += fmt.Sprintf(" v%d n%d %s %s", m.View, m.Seq, s.name(m.Digest), s.batch(m.Requests))
+		text += fmt.Sprintf(" v%d n%d %s %s", m.View, m.Seq, s.digestLabel(m.Digest), s.formatBatch(m.Requests))
 	case *Prepare:
-		text += fmt.Sprintf(" v%d n%d %s", m.View, m.Seq, s.name(m.Digest))
+		text += fmt.Sprintf(" v%d n%d %s", m.View, m.Seq, s.digestLabel(m.Digest))
 	case *Commit:
-		text += fmt.Sprintf(" v%d n%d %s", m.View, m.Seq, s.name(m.Digest))
+		text += fmt.Sprintf(" v%d n%d %s", m.View, m.Seq, s.digestLabel(m.Digest))
 	case *Checkpoint:
-		text += fmt.Sprintf(" n%d %s", m.Seq, s.name(m.Digest))
+		text += fmt.Sprintf(" n%d %s", m.Seq, s.digestLabel(m.Digest))
 	case *ViewChange:
 		text += fmt.Sprintf(" v%d h%d P(%s ) Q(%s )", m.View, m.Stable, entries(m.Prepared), entries(m.PrePrepared))
 	case *ViewChangeAck:
@@ -431,15 +431,15 @@ func (s *script) describe(m protocols.WireMessage) string {
 		}
 		text += fmt.Sprintf(" ) from %d X(", m.Stable)
 		for _, c := range m.Chosen {
-			text += fmt.Sprintf(" n%d:%s", c.Seq, s.name(c.Digest))
+			text += fmt.Sprintf(" n%d:%s", c.Seq, s.digestLabel(c.Digest))
 		}
 		text += " )"
 	case *Status:
 		text += fmt.Sprintf(" v%d active=%v h%d delivered %d", m.View, m.Active, m.Stable, m.Delivered)
 	case *FetchBatch:
-		text += " " + s.name(m.Digest)
+		text += " " + s.digestLabel(m.Digest)
 	case *Batch:
-		text += " " + s.batch(m.Requests)
+		text += " " + s.formatBatch(m.Requests)
 	case *smr.FetchState:
 		text += fmt.Sprintf(" from slot %d", m.First())
 	case *smr.StateChunk:
@@ -448,9 +448,9 @@ func (s *script) describe(m protocols.WireMessage) string {
 	return text
 }
 
-// scriptEnv is the Env of an actor's present life.
+// scriptEnv is the Env of one incarnation of a scripted replica.
 type scriptEnv struct {
-	a    *actor
+	a    *scriptedReplica
 	path string
 	r    *rand.Rand
 }
@@ -462,7 +462,7 @@ func (e *scriptEnv) Now() protocols.Time    { return e.a.s.now }
 func (e *scriptEnv) Clock() protocols.Time  { return e.a.s.now }
 func (e *scriptEnv) Rand() *rand.Rand {
 	if e.r == nil {
-		e.r = rand.New(rand.NewPCG(uint64(e.a.id), uint64(e.a.life)))
+		e.r = rand.New(rand.NewPCG(uint64(e.a.id), uint64(e.a.incarnation)))
 	}
 	return e.r
 }
@@ -480,23 +480,23 @@ func (e *scriptEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
 }
 func (e *scriptEnv) Post(_ int, m protocols.Message) { e.a.posts = append(e.a.posts, m) }
 func (e *scriptEnv) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
-	e.a.ticket++
-	e.a.timers = append(e.a.timers, armed{e.a.s.now.Add(d), protocols.Timer{ID: e.a.ticket, Path: e.path, Kind: kind, Arg: arg}})
-	return e.a.ticket
+	e.a.lastTimerID++
+	e.a.timers = append(e.a.timers, pendingTimer{e.a.s.now.Add(d), protocols.Timer{ID: e.a.lastTimerID, Path: e.path, Kind: kind, Arg: arg}})
+	return e.a.lastTimerID
 }
 
 func (e *scriptEnv) CancelTimer(id protocols.TimerID) {
-	e.a.timers = slices.DeleteFunc(e.a.timers, func(t armed) bool { return t.t.ID == id })
+	e.a.timers = slices.DeleteFunc(e.a.timers, func(t pendingTimer) bool { return t.t.ID == id })
 }
 func (e *scriptEnv) Auth() protocols.Auth { return plainAuth{} }
 func (e *scriptEnv) Check(id uint64, _ []protocols.SigCheck) {
-	e.a.checks = append(e.a.checks, id)
+	e.a.pendingChecks = append(e.a.pendingChecks, id)
 }
 
 func (e *scriptEnv) Log(m protocols.WireMessage) {
 	e.a.records = append(e.a.records, protocols.Record{Path: e.path, Message: m})
-	if e.a.logged != nil {
-		e.a.logged()
+	if e.a.onLog != nil {
+		e.a.onLog()
 	}
 }
 func (e *scriptEnv) LogLazily(m protocols.WireMessage) { e.Log(m) }
@@ -511,27 +511,27 @@ func (e *scriptEnv) Emit(ev protocols.Event) {
 	case protocols.EventExecuted:
 		k := protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}
 		a.executed = append(a.executed, k)
-		s.note(a.id, "executes "+key(k))
+		s.note(a.id, "executes "+formatKey(k))
 	case protocols.EventDuplicate:
-		s.note(a.id, "skips "+key(protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}))
+		s.note(a.id, "skips "+formatKey(protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}))
 	case protocols.EventCommitted:
-		for len(a.slots) < int(ev.Seq) { // slots that came with a state
+		for len(a.slots) < int(ev.Seq) { // placeholders for slots skipped by state transfer
 			a.slots = append(a.slots, protocols.Digest{31: 255})
 		}
 		a.slots[ev.Seq-1] = ev.Digest
-		s.note(a.id, fmt.Sprintf("decides n%d %s in v%d", ev.Seq, s.name(ev.Digest), ev.View))
+		s.note(a.id, fmt.Sprintf("decides n%d %s in v%d", ev.Seq, s.digestLabel(ev.Digest), ev.View))
 	case protocols.EventProtocol:
 		if ev.Note == protocols.NoteRecovered {
 			a.rejoins++
 		}
 	case protocols.EventUnfit:
-		a.unfit = ev.Note
+		a.startupError = ev.Note
 	case protocols.EventViewChange:
 		if ev.Note == protocols.NoteLearns {
 			s.note(a.id, fmt.Sprintf("learns of v%d", ev.View))
 			break
 		}
-		a.left = append(a.left, s.now)
+		a.viewChangeTimes = append(a.viewChangeTimes, s.now)
 		s.note(a.id, fmt.Sprintf("leaves for v%d", ev.View))
 	case protocols.EventNewView:
 		s.note(a.id, fmt.Sprintf("enters v%d", ev.View))
@@ -550,8 +550,7 @@ func (e *scriptEnv) Sub(label string) protocols.Env {
 	return &scriptEnv{a: e.a, path: strings.TrimPrefix(e.path+"/"+label, "/")}
 }
 
-// plainAuth hashes, and finds in the first byte of an authenticator whether it is
-// good.
+// plainAuth is a fake Auth with real digests. A MAC or signature is valid if its first byte is 1.
 type plainAuth struct{}
 
 func (plainAuth) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
@@ -577,7 +576,7 @@ func (plainAuth) VerifyPart(p *protocols.Part, index, size int) bool {
 func (plainAuth) VerifyApp(protocols.SigCheck) bool { return true }
 func (plainAuth) Charge(protocols.Op, int)          {}
 
-// propose makes a proposal as a Byzantine primary would send it.
+// propose returns a PRE-PREPARE with a valid digest, for the test to send as a Byzantine primary.
 func propose(view, seq uint64, batch ...*protocols.Request) *PrePrepare {
 	m := &PrePrepare{View: view, Seq: seq}
 	for _, r := range batch {

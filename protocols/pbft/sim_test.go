@@ -19,8 +19,8 @@ import (
 
 const hop = cluster.Hop
 
-// world is a simulated PBFT cluster for tests.
-type world struct {
+// simCluster is a simulated PBFT cluster for tests.
+type simCluster struct {
 	*cluster.World
 	orderers map[protocols.NodeID]*Orderer
 	replicas map[protocols.NodeID]*smr.Replica
@@ -34,19 +34,19 @@ type setup struct {
 	config        func(*netsim.Config)
 	adversaries   map[protocols.NodeID]protocols.Adversary
 	bug           func(*Orderer) zoo.Rule
-	top           *topology.Topology
+	topology      *topology.Topology
 	readers       protocols.Group
 	keepers       protocols.Group
 	plan          []cluster.Shift // replaces clients and perClient
 	inherited     func() (protocols.State, protocols.Digest, error)
 }
 
-func newWorld(t testing.TB, s setup) *world {
+func newSimCluster(t testing.TB, s setup) *simCluster {
 	t.Helper()
-	w := &world{orderers: make(map[protocols.NodeID]*Orderer), replicas: make(map[protocols.NodeID]*smr.Replica)}
+	w := &simCluster{orderers: make(map[protocols.NodeID]*Orderer), replicas: make(map[protocols.NodeID]*smr.Replica)}
 	w.World = cluster.New(t, cluster.Setup{
 		Entry: Protocol(), N: s.n, F: s.f, Clients: s.clients, PerClient: s.perClient, Seed: s.seed,
-		Options: s.options, Topology: s.top, Config: s.config, Liars: s.adversaries, Readers: s.readers,
+		Options: s.options, Topology: s.topology, Config: s.config, Liars: s.adversaries, Readers: s.readers,
 		Keepers: s.keepers, Plan: s.plan, Inherited: s.inherited,
 		Replica: func(c *protocols.Config) []protocols.Node {
 			oc := Configure(c)
@@ -54,7 +54,7 @@ func newWorld(t testing.TB, s setup) *world {
 			x := smr.NewReplica(c, o, replicaOptions(c, oc))
 			w.orderers[c.Self], w.replicas[c.Self] = o, x
 			if s.bug != nil {
-				return o.breaking(x, s.bug)
+				return o.injectBug(x, s.bug)
 			}
 			return []protocols.Node{x}
 		},
@@ -62,9 +62,8 @@ func newWorld(t testing.TB, s setup) *world {
 	return w
 }
 
-// finish runs on until all operations are answered, at most for d, and requires that they
-// are and that no invariant was broken.
-func (w *world) finish(t testing.TB, d time.Duration) {
+// finish runs the simulation for at most d, and requires that all operations complete and no invariant is violated.
+func (w *simCluster) finish(t testing.TB, d time.Duration) {
 	t.Helper()
 	if !w.Answered(t, d, w.Want()) {
 		t.Log(w.state())
@@ -72,11 +71,11 @@ func (w *world) finish(t testing.TB, d time.Duration) {
 	w.Finish(t, 0)
 }
 
-func (w *world) state() string {
+func (w *simCluster) state() string {
 	s := ""
 	for i := range len(w.orderers) {
 		o := w.orderers[protocols.NodeID(i)]
-		s += fmt.Sprintf("replica %d: view %d active %v h %d delivered %d learner %v pending %d; ", i, o.view, o.active, o.h, o.delivered, o.learner != nil, o.pending.Len())
+		s += fmt.Sprintf("replica %d: view %d active %v h %d delivered %d learner %v pending %d; ", i, o.view, o.active, o.h, o.delivered, o.learner != nil, o.normal.pending.Len())
 	}
 	return s
 }
@@ -88,7 +87,7 @@ func TestCommonCaseCountsAndDelays(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			const requests = 20
 			f := protocols.MaxByzantine(n)
-			w := newWorld(t, setup{n: n, f: f, clients: 1, perClient: requests, options: map[string]int64{"pipeline": 1}})
+			w := newSimCluster(t, setup{n: n, f: f, clients: 1, perClient: requests, options: map[string]int64{"pipeline": 1}})
 			w.finish(t, time.Minute)
 			stats := w.Sim.Stats()
 			sent := func(name string) uint64 { return stats.Type(name).Sent }
@@ -108,10 +107,10 @@ func TestCommonCaseCountsAndDelays(t *testing.T) {
 			for _, s := range w.Samples {
 				require.Equal(t, 5*hop, s.Finished.Sub(s.Sent), "request, PRE-PREPARE, PREPARE, COMMIT, REPLY")
 			}
-			// MAC operations per request, batches of one. The primary checks the client's
-			// MAC, makes n-1 for the PRE-PREPARE, checks n-1 PREPAREs, makes and checks
-			// n-1 COMMITs, makes one for the REPLY. A backup checks the PRE-PREPARE and
-			// the client's MAC in it, makes n-1 PREPAREs and checks n-2, then as above.
+			// Count the MAC operations per request, with batches of one. The primary verifies the client's MAC,
+			// generates n-1 for the PRE-PREPARE and verifies n-1 PREPAREs. A backup verifies the PRE-PREPARE and the
+			// client's MAC, generates n-1 for its PREPARE and verifies n-2. Both then generate and verify n-1 for
+			// COMMIT, and generate one for the REPLY.
 			for i := range n {
 				ops := stats.Node(protocols.NodeID(i)).Ops
 				macs := ops[protocols.OpMAC] + ops[protocols.OpMACVerify]

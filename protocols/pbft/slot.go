@@ -3,7 +3,6 @@
 package pbft
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -14,67 +13,68 @@ import (
 type slot struct {
 	seq uint64
 
-	// The present vote view.
-	accepted    bool // digest is this view's proposal
-	digest      protocols.Digest
-	hasBody     bool
-	batch       []protocols.Request
-	prepares    smr.Votes
-	commits     smr.Votes
-	voted       bool // PREPARE sent, or this replica is the primary
-	spent       bool // the vote was for another digest than the one decided, and there is no second vote in a view
-	prepared    bool
-	committed   bool
-	timed       bool // the proposal came before any vote, so its latency is that of both phases
-	fetching    bool
-	fetches     uint8 // how often the batch was asked for, up to fetchFrom
-	acceptedAt  protocols.Time
-	held        *PrePrepare // waits until its requests are ready
-	heldUnready smr.Bitset  // requests whose authenticator failed here
-	heldAt      int         // the request that was last found unready, which is tested first
+	// State of Orderer.voteView, cleared when that view changes.
+	accepted        bool // digest identifies this view's proposal
+	digest          protocols.Digest
+	hasBody         bool
+	batch           []protocols.Request
+	prepares        smr.Votes
+	commits         smr.Votes
+	voted           bool // this replica sent PREPARE or, as the primary, the proposal
+	votedForOther   bool // this replica voted for a digest that lost, and may not vote again in this view
+	prepared        bool
+	committed       bool
+	latencyValid    bool // the proposal arrived before any vote, so its latency spans both phases
+	fetching        bool
+	fetches         uint8 // number of FETCH rounds, capped at maxFetchPeers
+	acceptedAt      protocols.Time
+	held            *PrePrepare // a proposal that is held back until its requests are ready
+	heldInvalidAuth smr.Bitset  // indexes of the held requests whose authenticator is invalid here
+	lastUnready     int         // index of the held request last found unready; checked first
 
-	// Across views: what VIEW-CHANGE reports.
+	// State that survives view changes: this slot's entries in the sets P (prepared) and Q (pre-prepared).
 	hasP   bool
 	p      Entry
-	q      []Entry // bounded by prePrepared, newest view last
-	bodies []body  // of q, of fetched batches and of the decided one
+	q      []Entry // ordered by view, newest last; bounded by addToQ
+	bodies []body  // the batches in q, fetched batches and the decided batch
 
-	isDecided bool
-	decided   protocols.Digest
-	decidedIn uint64 // view
+	isDecided   bool
+	decided     protocols.Digest
+	decidedView uint64
 }
 
+// body is the content of a batch, stored under its digest.
 type body struct {
 	digest protocols.Digest
 	batch  []protocols.Request
 	logged bool
 }
 
-// startView forgets the votes of the view that was left.
-func (s *slot) startView() {
-	s.accepted, s.hasBody, s.voted, s.spent, s.prepared, s.committed, s.fetching = false, false, false, false, false, false, false
+// clearVotes discards the proposal and the votes of the previous view.
+func (s *slot) clearVotes() {
+	s.accepted, s.hasBody, s.fetching = false, false, false
+	s.voted, s.votedForOther, s.prepared, s.committed = false, false, false, false
 	s.digest, s.batch, s.held = protocols.Digest{}, nil, nil
 	s.prepares.Clear()
 	s.commits.Clear()
-	s.heldUnready.Clear()
+	s.heldInvalidAuth.Clear()
 }
 
-// reset makes the slot stand for another sequence number.
+// reset clears the slot for reuse under another sequence number.
 func (s *slot) reset(seq uint64) {
-	s.startView()
+	s.clearVotes()
 	s.seq = seq
 	s.hasP, s.p = false, Entry{}
-	s.isDecided, s.decided, s.decidedIn = false, protocols.Digest{}, 0
+	s.isDecided, s.decided, s.decidedView = false, protocols.Digest{}, 0
 	s.q = s.q[:0]
 	clear(s.bodies)
 	s.bodies = s.bodies[:0]
 }
 
-// prePrepared notes in Q that d was pre-prepared in view. The slot remembers the
-// digests with the highest views: minTracked in any case, up to most while their
-// batches take no more than spare bytes. Dropping an older one can cost progress in a
-// later view change, never safety.
-func (s *slot) prePrepared(d protocols.Digest, view uint64, most, spare int) {
+// addToQ records that d was pre-prepared in view. Q keeps the digests with the highest views: always minQPerSlot of
+// them, and up to maxDigests while their batches fit in maxBytes. Evicting an older digest can delay a later view
+// change, but never violates safety.
+func (s *slot) addToQ(d protocols.Digest, view uint64, maxDigests, maxBytes int) {
 	for i := range s.q {
 		if s.q[i].Digest == d {
 			s.q = append(s.q[:i], s.q[i+1:]...)
@@ -82,13 +82,13 @@ func (s *slot) prePrepared(d protocols.Digest, view uint64, most, spare int) {
 		}
 	}
 	s.q = append(s.q, Entry{Seq: s.seq, Digest: d, View: view})
-	for len(s.q) > most || len(s.q) > minTracked && s.bodyBytes() > spare {
-		s.drop(s.q[0].Digest)
+	for len(s.q) > maxDigests || len(s.q) > minQPerSlot && s.bodyBytes() > maxBytes {
+		s.dropBody(s.q[0].Digest)
 		s.q = append(s.q[:0], s.q[1:]...)
 	}
 	kept := s.bodies[:0]
 	for _, b := range s.bodies {
-		if s.tracked(b.digest) {
+		if s.needsBody(b.digest) {
 			kept = append(kept, b)
 		}
 	}
@@ -96,7 +96,7 @@ func (s *slot) prePrepared(d protocols.Digest, view uint64, most, spare int) {
 	s.bodies = kept
 }
 
-// bodyBytes is the size of the batches that the slot keeps.
+// bodyBytes returns the total size of the batches stored in the slot.
 func (s *slot) bodyBytes() int {
 	size := 0
 	for i := range s.bodies {
@@ -105,24 +105,16 @@ func (s *slot) bodyBytes() int {
 	return size
 }
 
-// drop forgets the body of d unless something else than Q needs it.
-func (s *slot) drop(d protocols.Digest) {
+// dropBody deletes the batch with digest d, unless it is in P, is the current proposal or was decided.
+func (s *slot) dropBody(d protocols.Digest) {
 	if s.hasP && s.p.Digest == d || s.accepted && s.digest == d || s.isDecided && s.decided == d {
 		return
 	}
 	s.bodies = slices.DeleteFunc(s.bodies, func(b body) bool { return b.digest == d })
 }
 
-// batchBytes is the size of a batch: operations and authenticators.
-func batchBytes(batch []protocols.Request) int {
-	size := 0
-	for i := range batch {
-		size += len(batch[i].Op) + len(batch[i].Auth)
-	}
-	return size
-}
-
-func (s *slot) tracked(d protocols.Digest) bool {
+// needsBody reports whether d is in P or Q, is the current proposal or was decided.
+func (s *slot) needsBody(d protocols.Digest) bool {
 	if s.hasP && s.p.Digest == d || s.accepted && s.digest == d || s.isDecided && s.decided == d {
 		return true
 	}
@@ -141,9 +133,15 @@ func (s *slot) keepBody(d protocols.Digest, batch []protocols.Request) {
 	s.bodies = append(s.bodies, body{digest: d, batch: batch})
 }
 
-// needsLog reports whether the body of d is not in the log yet, and notes that it
-// will be.
-func (s *slot) needsLog(d protocols.Digest) bool {
+// keepDecided stores a batch that the other replicas have decided or may still decide.
+func (s *slot) keepDecided(d protocols.Digest, batch []protocols.Request) {
+	if _, ok := s.body(d); !ok {
+		s.bodies = append(s.bodies, body{digest: d, batch: batch})
+	}
+}
+
+// markLogged marks the batch with digest d as logged, and reports whether it was unlogged before.
+func (s *slot) markLogged(d protocols.Digest) bool {
 	for i := range s.bodies {
 		if b := &s.bodies[i]; b.digest == d && !b.logged {
 			b.logged = true
@@ -165,16 +163,16 @@ func (s *slot) body(d protocols.Digest) ([]protocols.Request, bool) {
 	return nil, false
 }
 
-// log is the window of slots h < n <= h+L. Slots are made on first use and reused.
-type log struct {
+// slotLog is the in-memory message log: a ring of the slots h < n <= h+L. Slots are allocated on first use and reused.
+type slotLog struct {
 	window uint64
 	ring   []*slot
 }
 
-func newLog(window int) log { return log{uint64(window), make([]*slot, window)} }
+func newSlotLog(window int) slotLog { return slotLog{uint64(window), make([]*slot, window)} }
 
-// at returns the slot of seq, made if need be; the caller has checked the window.
-func (l *log) at(seq uint64) *slot {
+// at returns the slot of seq, creating it if necessary. The caller must have checked that seq is in the window.
+func (l *slotLog) at(seq uint64) *slot {
 	i := seq % l.window
 	s := l.ring[i]
 	if s == nil {
@@ -186,8 +184,8 @@ func (l *log) at(seq uint64) *slot {
 	return s
 }
 
-// peek returns the slot of seq if it is in use.
-func (l *log) peek(seq uint64) *slot {
+// peek returns the slot of seq, or nil if it is not in use.
+func (l *slotLog) peek(seq uint64) *slot {
 	if s := l.ring[seq%l.window]; s != nil && s.seq == seq {
 		return s
 	}
@@ -195,55 +193,10 @@ func (l *log) peek(seq uint64) *slot {
 }
 
 // each calls f for every used slot in (low, low+window], ascending.
-func (l *log) each(low uint64, f func(s *slot)) {
+func (l *slotLog) each(low uint64, f func(s *slot)) {
 	for seq := low + 1; seq > low && seq <= low+l.window; seq++ { // seq may wrap around
 		if s := l.peek(seq); s != nil {
 			f(s)
 		}
 	}
-}
-
-// digestRequests computes the digests of requests that passed no admission: they came
-// in a message without parts, or from the log.
-func digestRequests(h protocols.Hasher, batch []protocols.Request) {
-	for i := range batch {
-		batch[i].Digest(h)
-	}
-}
-
-// BatchDigest covers every field of every request, authenticators included. The
-// empty batch, the null request, has the zero digest.
-func BatchDigest(h protocols.Hasher, batch []protocols.Request) protocols.Digest {
-	return digestInto(new([]byte), h, batch, false)
-}
-
-// BatchDigest is the same with room that is used again.
-func (o *Orderer) BatchDigest(batch []protocols.Request) protocols.Digest {
-	return digestInto(&o.scratch, o.env.Auth(), batch, o.cfg.LegacyBatchDigest)
-}
-
-func digestInto(room *[]byte, h protocols.Hasher, batch []protocols.Request, legacy bool) protocols.Digest {
-	if len(batch) == 0 {
-		return protocols.Digest{}
-	}
-	b := append((*room)[:0], "edgebft/pbft/batch/v1"...)
-	for i := range batch {
-		r := &batch[i]
-		d := r.Known(h)
-		b = append(b, d[:]...)
-		b = append(b, byte(len(r.Ident)), flag(r.Signed), byte(len(r.Auth)>>16), byte(len(r.Auth)>>8), byte(len(r.Auth)))
-		b = append(b, r.Auth...)
-		if len(r.Ident) != 0 && !legacy { // an identifier only claims its digest, which therefore does not bind its key
-			b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(b, uint32(r.Client)), r.Timestamp)
-		}
-	}
-	*room = b
-	return h.Digest(b)
-}
-
-func flag(b bool) byte {
-	if b {
-		return 1
-	}
-	return 0
 }

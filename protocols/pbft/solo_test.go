@@ -11,15 +11,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// solo is the only running replica of four; the test sends for the others. The checkpoint interval is 4, the window 8.
-type solo struct{ *actor }
+// soloReplica is the only running replica of four; the test sends for the others. The checkpoint interval is 4, the
+// window 8.
+type soloReplica struct{ *scriptedReplica }
 
-func newSolo(t *testing.T, id protocols.NodeID) solo {
-	return solo{newScript(t, 4, 1, map[string]int64{"batch_bytes": 1}, others(4, id)...).actors[id]}
+func newSolo(t *testing.T, id protocols.NodeID) soloReplica {
+	return soloReplica{newScript(t, 4, 1, map[string]int64{"batch_bytes": 1}, others(4, id)...).replicas[id]}
 }
 
 // receive discards the earlier output and passes m to the orderer once for each sender.
-func (r solo) receive(m protocols.WireMessage, from ...protocols.NodeID) {
+func (r soloReplica) receive(m protocols.WireMessage, from ...protocols.NodeID) {
 	r.s.queue = nil
 	for _, id := range from {
 		r.o.Receive(&protocols.Envelope{From: id, To: r.id}, m, protocols.Verdicts{})
@@ -27,10 +28,10 @@ func (r solo) receive(m protocols.WireMessage, from ...protocols.NodeID) {
 }
 
 // wait advances the clock without firing timers.
-func (r solo) wait(d time.Duration) { r.s.now = r.s.now.Add(d) }
+func (r soloReplica) wait(d time.Duration) { r.s.now = r.s.now.Add(d) }
 
 // enter makes replica 3 accept a NEW-VIEW because replicas 1 and 2 vouch for it.
-func (r solo) enter(m *NewView) {
+func (r soloReplica) enter(m *NewView) {
 	m.ViewChanges = []ViewChangeRef{{Replica: 1}, {Replica: 2}, {Replica: 3}}
 	r.receive(&Status{View: m.View, Active: true, NewView: r.o.digestOf(m)}, 1, 2)
 	r.receive(m, r.o.cfg.Primary(m.View))
@@ -44,4 +45,4 @@ func emptyViewChange(view uint64, from protocols.NodeID) *ViewChange {
 }
 
 // hasSent reports whether the replica has sent a message of type M since the last call of receive.
-func hasSent[M protocols.WireMessage](r solo) bool { return len(sent[M](r.s, r.id)) > 0 }
+func hasSent[M protocols.WireMessage](r soloReplica) bool { return len(sent[M](r.s, r.id)) > 0 }

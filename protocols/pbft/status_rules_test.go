@@ -16,7 +16,7 @@ import (
 
 // The range of slots to retransmit must not overflow: a range that ends at the maximum would loop forever.
 func TestStatusWithHugeSlotGetsNoVotes(t *testing.T) {
-	for _, delivered := range []uint64{0, math.MaxUint64, math.MaxUint64 - resendSlots} {
+	for _, delivered := range []uint64{0, math.MaxUint64, math.MaxUint64 - maxResendSlots} {
 		r := newSolo(t, 3)
 		r.receive(propose(0, 1), 0)
 		r.receive(&Status{Active: true, Delivered: delivered}, 1)
@@ -24,9 +24,10 @@ func TestStatusWithHugeSlotGetsNoVotes(t *testing.T) {
 	}
 }
 
-// A replica under the attack forge accepts any checkpoint. Its loops over slots must end, or the simulation hangs.
+// Under the attack "forge", a replica accepts any checkpoint. Its loops over slots must still end, or the simulation
+// hangs.
 func TestWindowAtTheLargestSequenceNumbers(t *testing.T) {
-	for _, room := range []uint64{resendSlots, uint64(newSolo(t, 3).o.cfg.Window)} {
+	for _, room := range []uint64{maxResendSlots, uint64(newSolo(t, 3).o.cfg.Window)} {
 		r := newSolo(t, 3)
 		r.receive(propose(0, 1), 0)
 		r.o.moveWindow(math.MaxUint64-room, protocols.Digest{})
@@ -112,9 +113,9 @@ func TestEchoWithoutFasterRoundTripKeepsTimers(t *testing.T) {
 }
 
 func TestPassiveReplicaFollowsViewOfWeakQuorum(t *testing.T) {
-	for name, prepare := range map[string]func(solo){
-		"one view ahead": func(r solo) { r.o.Leave(2) },
-		"learner":        func(r solo) { r.start(protocols.Wiped) },
+	for name, prepare := range map[string]func(soloReplica){
+		"one view ahead": func(r soloReplica) { r.o.Leave(2) },
+		"learner":        func(r soloReplica) { r.start(protocols.Wiped) },
 	} {
 		r := newSolo(t, 3)
 		prepare(r)
@@ -136,8 +137,8 @@ func TestIsolatedReplicaIsFollowedOncePerMaxTimeout(t *testing.T) {
 		r.receive(&Status{View: view}, 0)
 		return r.o.View() == view
 	}
-	require.True(t, follows(1, lonerPatience*r.o.cfg.Timeout))
+	require.True(t, follows(1, isolationTimeouts*r.o.cfg.Timeout))
 	r.enter(&NewView{View: 1})
-	require.False(t, follows(2, lonerPatience*r.o.cfg.Timeout))
+	require.False(t, follows(2, isolationTimeouts*r.o.cfg.Timeout))
 	require.True(t, follows(2, r.o.cfg.MaxTimeout))
 }

@@ -15,42 +15,42 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// behind is a cluster whose replica 3 has missed requests 1..count.
-func behind(t testing.TB, count int, options map[string]int64, liars ...protocols.NodeID) *script {
+// newLaggingScript returns a cluster whose replica 3 has missed the first count requests.
+func newLaggingScript(t testing.TB, count int, options map[string]int64, byzantine ...protocols.NodeID) *script {
 	set := map[string]int64{"checkpoint": 2, "snapshot_every": 1000}
 	for k, v := range options {
 		set[k] = v
 	}
-	s := newScript(t, 4, 1, set, liars...)
-	s.lost = func(p packet) bool { return p.from == 3 || p.to == 3 }
+	s := newScript(t, 4, 1, set, byzantine...)
+	s.drop = func(p packet) bool { return p.from == 3 || p.to == 3 }
 	for i := range count {
-		s.ask(request(1, uint64(i+1), 4), 0)
+		s.submit(request(1, uint64(i+1), 4), 0)
 		s.run()
 	}
-	require.Len(t, s.actors[1].executed, count)
-	s.lost = nil
+	require.Len(t, s.replicas[1].executed, count)
+	s.drop = nil
 	return s
 }
 
-// What the holders have on disk may be older than any checkpoint that the laggard
-// has heard of, and then cannot be believed; they make a later one.
+// The peers' saved snapshots may be older than any checkpoint that the lagging replica can verify. The peers then take
+// a newer snapshot.
 func TestTransferWhenTheSavedStateIsOld(t *testing.T) {
-	s := behind(t, 10, map[string]int64{"snapshot_every": 6})
-	s.lost = func(p packet) bool { return p.m.Tag() == smr.TagFetchState && p.to != 0 } // only one answers
-	s.o(3).ask()
-	s.o(3).armResend()
-	s.pass(20 * time.Second)
-	require.Equal(t, uint64(10), s.o(3).delivered)
-	require.Equal(t, s.o(0).hDigest, s.o(3).hDigest)
+	s := newLaggingScript(t, 10, map[string]int64{"snapshot_every": 6})
+	s.drop = func(p packet) bool { return p.m.Tag() == smr.TagFetchState && p.to != 0 } // only replica 0 answers
+	s.orderer(3).forceStatus()
+	s.orderer(3).armResend()
+	s.advance(20 * time.Second)
+	require.Equal(t, uint64(10), s.orderer(3).delivered)
+	require.Equal(t, s.orderer(0).hDigest, s.orderer(3).hDigest)
 }
 
-// A lying holder that sends something new for ever, a little now and then, rubbish, or
-// more than there is, under a digest that is vouched for, is passed over soon.
-func TestTransferFromLiars(t *testing.T) {
+// A state transfer soon abandons a Byzantine source that keeps switching states, sends too slowly, sends garbage or
+// overstates the size, even under a digest that f+1 replicas vouch for.
+func TestTransferAbandonsByzantineSource(t *testing.T) {
 	full := make([]byte, 64<<10)
-	for name, lie := range map[string]func(n uint64, d protocols.Digest) *smr.StateChunk{
+	for name, forge := range map[string]func(n uint64, d protocols.Digest) *smr.StateChunk{
 		"ever later states": func(n uint64, _ protocols.Digest) *smr.StateChunk {
-			return &smr.StateChunk{Slot: 10 + n, Digest: dg(1), Chunks: 2, Data: full}
+			return &smr.StateChunk{Slot: 10 + n, Digest: testDigest(1), Chunks: 2, Data: full}
 		},
 		"a trickle": func(n uint64, d protocols.Digest) *smr.StateChunk {
 			return &smr.StateChunk{Slot: 10, Digest: d, Chunk: uint32(n / 16), Chunks: 128, Data: full}
@@ -64,10 +64,10 @@ func TestTransferFromLiars(t *testing.T) {
 		"rubbish": func(n uint64, d protocols.Digest) *smr.StateChunk {
 			return &smr.StateChunk{Slot: 10, Digest: d, Chunk: uint32(n), Chunks: 64, Data: full}
 		},
-		"more than there is": func(n uint64, d protocols.Digest) *smr.StateChunk {
+		"overstated chunk count": func(n uint64, d protocols.Digest) *smr.StateChunk {
 			return &smr.StateChunk{Slot: 10, Digest: d, Chunk: uint32(n), Chunks: 32768, Data: full}
 		},
-		"more than can be": func(_ uint64, d protocols.Digest) *smr.StateChunk {
+		"impossible chunk count": func(_ uint64, d protocols.Digest) *smr.StateChunk {
 			return &smr.StateChunk{Slot: 10, Digest: d, Chunks: 1 << 31, Data: full}
 		},
 	} {
@@ -76,274 +76,273 @@ func TestTransferFromLiars(t *testing.T) {
 				testenv.Campaign(t)
 			}
 			asked := false
-			for life := range uint32(4) { // whichever holder it begins with
-				s := behind(t, 10, nil)
-				s.actors[3].life = life
+			for incarnation := range uint32(4) { // the incarnation seeds the choice of the first source
+				s := newLaggingScript(t, 10, nil)
+				s.replicas[3].incarnation = incarnation
 				s.crash(1)
 				s.restart(protocols.Recovered, 3)
 				s.queue = nil
-				d := s.o(0).hDigest
+				d := s.orderer(0).hDigest
 				s.send(1, &Checkpoint{10, d}, 3)
-				s.lost = func(p packet) bool { asked = asked || p.to == 1 && p.m.Tag() == smr.TagFetchState; return false }
+				s.drop = func(p packet) bool { asked = asked || p.to == 1 && p.m.Tag() == smr.TagFetchState; return false }
 				s.run()
 				for n := range uint64(120) {
-					for i := range uint64(8) { // 32 in a period of the transfer
-						s.queue = append(s.queue, packet{1, 3, "", lie(8*n+i, d)})
+					for i := range uint64(8) { // 32 chunks per transfer timeout
+						s.queue = append(s.queue, packet{1, 3, "", forge(8*n+i, d)})
 					}
-					s.pass(50 * time.Millisecond)
+					s.advance(50 * time.Millisecond)
 				}
-				require.Equal(t, uint64(10), s.o(3).delivered, "life %d", life)
+				require.Equal(t, uint64(10), s.orderer(3).delivered, "incarnation %d", incarnation)
 			}
-			require.True(t, asked, "the liar was not asked once")
+			require.True(t, asked, "the Byzantine replica was never chosen as the source")
 		})
 	}
 }
 
-// behindLarge is a cluster with large states whose replica 3 has missed 4 requests.
-func behindLarge(t *testing.T) *script {
-	return behindWith(t, func() protocols.Application { return large{micro.New(micro.Config{ReplyBytes: 8})} })
+// newLaggingScriptWithLargeState returns a cluster with large snapshots whose replica 3 has missed 4 requests.
+func newLaggingScriptWithLargeState(t *testing.T) *script {
+	return newLaggingScriptWithApp(t, func() protocols.Application { return largeStateApp{micro.New(micro.Config{ReplyBytes: 8})} })
 }
 
-func behindWith(t *testing.T, app func() protocols.Application) *script {
+func newLaggingScriptWithApp(t *testing.T, app func() protocols.Application) *script {
 	s := newScript(t, 4, 1, map[string]int64{"checkpoint": 2, "snapshot_every": 1000})
 	s.app = app
-	for _, a := range s.actors {
+	for _, a := range s.replicas {
 		a.start(protocols.Fresh)
 	}
-	s.lost = func(p packet) bool { return p.from == 3 || p.to == 3 }
+	s.drop = func(p packet) bool { return p.from == 3 || p.to == 3 }
 	for ts := range uint64(4) {
-		s.ask(request(1, ts+1, 4), 0)
+		s.submit(request(1, ts+1, 4), 0)
 		s.run()
 	}
 	return s
 }
 
-// takesBatches is set in the chunk of a FETCH-STATE that welcomes batches.
-const takesBatches = 1 << 31
+// acceptsBatchesFlag is set in FetchState.Chunk if the sender accepts recent batches instead of a snapshot.
+const acceptsBatchesFlag = 1 << 31
 
-// A state of more chunks than a holder is trusted with at first arrives too, however
-// few holders there are, from releases that know of nothing but states.
+// A state that exceeds the initial chunk limit is still transferred, even from a single source, and even from older
+// releases that serve only snapshots.
 func TestTransferOfALargeState(t *testing.T) {
 	for _, holders := range []int{1, 2, 3} {
-		s := behindLarge(t)
-		s.lost = func(p packet) bool {
+		s := newLaggingScriptWithLargeState(t)
+		s.drop = func(p packet) bool {
 			m, ok := p.m.(*smr.FetchState)
-			return ok && (int(p.to) >= holders || m.Chunk >= takesBatches)
+			return ok && (int(p.to) >= holders || m.Chunk >= acceptsBatchesFlag)
 		}
-		s.o(3).ask()
-		s.o(3).armResend()
-		s.pass(20 * time.Second)
-		require.Equal(t, uint64(4), s.o(3).delivered)
-		require.Equal(t, s.o(0).hDigest, s.o(3).hDigest)
+		s.orderer(3).forceStatus()
+		s.orderer(3).armResend()
+		s.advance(20 * time.Second)
+		require.Equal(t, uint64(4), s.orderer(3).delivered)
+		require.Equal(t, s.orderer(0).hDigest, s.orderer(3).hDigest)
 	}
 }
 
-// A replica that lacks the last batches only gets these, however large the state is. What it got is there after a restart, and not if it was wrong.
-func TestLastBatches(t *testing.T) {
-	for _, liars := range []int{0, 2} {
-		s := behindLarge(t)
-		bytes, lies := 0, make(map[protocols.NodeID]bool)
-		s.lost = func(p packet) bool {
+// A replica that missed only the latest batches fetches those instead of a large state. The result survives a restart,
+// and corrupted batches are discarded.
+func TestCatchUpFetchesRecentBatchesInsteadOfState(t *testing.T) {
+	for _, byzantine := range []int{0, 2} {
+		s := newLaggingScriptWithLargeState(t)
+		bytes, corrupted := 0, make(map[protocols.NodeID]bool)
+		s.drop = func(p packet) bool {
 			m, ok := p.m.(*smr.StateChunk)
 			if !ok {
 				return false
 			}
 			bytes += len(m.Data)
-			if !lies[p.from] && len(lies) < liars { // once each
-				lies[p.from] = true
+			if !corrupted[p.from] && len(corrupted) < byzantine { // each Byzantine source corrupts one chunk
+				corrupted[p.from] = true
 				m.Data[len(m.Data)-6] ^= 1 // in the last operation
 			}
 			return false
 		}
-		s.o(3).ask()
-		s.o(3).armResend()
-		s.pass(20 * time.Second)
-		require.Equal(t, liars, len(lies))
-		require.Equal(t, uint64(4), s.o(3).delivered)
-		require.Equal(t, s.o(0).hDigest, s.o(3).hDigest)
-		if liars == 0 {
+		s.orderer(3).forceStatus()
+		s.orderer(3).armResend()
+		s.advance(20 * time.Second)
+		require.Equal(t, byzantine, len(corrupted))
+		require.Equal(t, uint64(4), s.orderer(3).delivered)
+		require.Equal(t, s.orderer(0).hDigest, s.orderer(3).hDigest)
+		if byzantine == 0 {
 			require.Less(t, bytes, 10_000)
 		}
-		s.lost = func(p packet) bool { return p.to == 3 }
+		s.drop = func(p packet) bool { return p.to == 3 }
 		s.crash(3)
 		s.restart(protocols.Recovered, 3)
-		require.Equal(t, uint64(4), s.o(3).delivered)
-		s.lost = nil
-		s.ask(request(1, 5, 4), 0)
-		s.pass(time.Second)
-		require.Equal(t, uint64(5), s.o(3).delivered)
-		s.agree()
+		require.Equal(t, uint64(4), s.orderer(3).delivered)
+		s.drop = nil
+		s.submit(request(1, 5, 4), 0)
+		s.advance(time.Second)
+		require.Equal(t, uint64(5), s.orderer(3).delivered)
+		s.requireAgreement()
 	}
 }
 
-// immediate is an application that tells others of a request as soon as it is executed.
-type immediate struct{ protocols.Application }
+// irreversibleApp is an application whose requests have external effects as soon as they are executed.
+type irreversibleApp struct{ protocols.Application }
 
-func (immediate) ActsAtOnce() {}
+func (irreversibleApp) ActsAtOnce() {}
 
-// What liars send must not even be tried where nothing can be taken back: such a replica asks for whole states only.
-func TestNoBatchesWhereRequestsActAtOnce(t *testing.T) {
-	s := behindWith(t, func() protocols.Application { return immediate{micro.New(micro.Config{ReplyBytes: 8})} })
+// An application that cannot roll back must not execute unverified batches, so its replica requests only snapshots.
+func TestIrreversibleApplicationFetchesOnlySnapshots(t *testing.T) {
+	s := newLaggingScriptWithApp(t, func() protocols.Application { return irreversibleApp{micro.New(micro.Config{ReplyBytes: 8})} })
 	asked := 0
-	s.lost = func(p packet) bool {
+	s.drop = func(p packet) bool {
 		if m, ok := p.m.(*smr.FetchState); ok {
 			asked++
-			require.Less(t, m.Chunk, uint32(takesBatches))
+			require.Less(t, m.Chunk, uint32(acceptsBatchesFlag))
 		}
 		return false
 	}
-	s.o(3).ask()
-	s.o(3).armResend()
-	s.pass(20 * time.Second)
+	s.orderer(3).forceStatus()
+	s.orderer(3).armResend()
+	s.advance(20 * time.Second)
 	require.NotZero(t, asked)
-	require.Equal(t, uint64(4), s.o(3).delivered)
-	s.agree()
+	require.Equal(t, uint64(4), s.orderer(3).delivered)
+	s.requireAgreement()
 }
 
-// large is an application whose snapshots have 20 MiB more than they need.
-type large struct{ protocols.Application }
+// largeStateApp is an application whose snapshots are padded by 20 MiB.
+type largeStateApp struct{ protocols.Application }
 
-func (l large) Snapshot(w io.Writer) error {
+func (l largeStateApp) Snapshot(w io.Writer) error {
 	if _, err := w.Write(make([]byte, 20<<20)); err != nil {
 		return err
 	}
 	return l.Application.Snapshot(w)
 }
 
-func (l large) Restore(r io.Reader) error {
+func (l largeStateApp) Restore(r io.Reader) error {
 	if _, err := io.CopyN(io.Discard, r, 20<<20); err != nil {
 		return err
 	}
 	return l.Application.Restore(r)
 }
 
-// More checkpoints while a state is on its way do not make the transfer begin
-// again, nor what has come worthless.
+// New checkpoints during a state transfer neither restart it nor invalidate the chunks already sent.
 func TestTransferUnderLoad(t *testing.T) {
-	s := behind(t, 10, nil)
+	s := newLaggingScript(t, 10, nil)
 	slow := []packet{}
-	s.lost = func(p packet) bool {
+	s.drop = func(p packet) bool {
 		if p.m.Tag() == smr.TagStateChunk {
 			slow = append(slow, p)
 			return true
 		}
 		return false
 	}
-	s.o(3).ask()
-	s.o(3).armResend()
-	s.pass(150 * time.Millisecond)
+	s.orderer(3).forceStatus()
+	s.orderer(3).armResend()
+	s.advance(150 * time.Millisecond)
 	require.NotEmpty(t, slow, "the state is on its way")
 	first := slow[0]
 	for i := range uint64(20) {
-		s.ask(request(1, 11+i, 4), 0)
+		s.submit(request(1, 11+i, 4), 0)
 		s.run()
 	}
-	s.lost = nil
+	s.drop = nil
 	s.queue = []packet{first}
-	s.wave()
-	require.GreaterOrEqual(t, s.o(3).delivered, first.m.(*smr.StateChunk).Slot)
+	s.deliverRound()
+	require.GreaterOrEqual(t, s.orderer(3).delivered, first.m.(*smr.StateChunk).Slot)
 }
 
-// jumped is a cluster of 7 in which replica 0 alone, with the help of the Byzantine 5
-// and 6, decided slots up to last; they show its checkpoint to replica 1 alone, which
-// adopts that state. Then they are silent, and the network is calm. Checkpoints up to
-// proven became stable at 0, 2, 3 and 4 before.
-func jumped(t *testing.T, proven, last uint64) *script {
+// newScriptWithUnstableFetch returns a cluster of 7 in which replica 1 has fetched a state that is not stable.
+// Checkpoints up to proven are stable at replicas 0, 2, 3 and 4. Only replica 0 has decided the slots up to last, with
+// the votes of the Byzantine replicas 5 and 6. These two vouch for its checkpoint to replica 1 only, and then fall
+// silent.
+func newScriptWithUnstableFetch(t *testing.T, proven, last uint64) *script {
 	s := newScript(t, 7, 2, map[string]int64{"checkpoint": 4, "pipeline": 16, "view_change_timeout": int64(5 * time.Second)}, 5, 6)
 	var batches []protocols.Digest
-	s.lost = func(p packet) bool {
-		if m, ok := p.m.(*Commit); ok && p.to != 0 && m.Seq > proven && p.from < 5 { // four are no quorum
+	s.drop = func(p packet) bool {
+		if m, ok := p.m.(*Commit); ok && p.to != 0 && m.Seq > proven && p.from < 5 { // four COMMITs are not a quorum
 			return p.to == 1
 		}
 		return p.to == 1 && p.m.Tag() != TagCheckpoint || p.to == 1 && p.from != 0 && p.from < 5
 	}
 	vote := func(seq uint64) {
-		d := s.o(2).log.peek(seq).digest
+		d := s.orderer(2).log.peek(seq).digest
 		batches = append(batches, d)
-		for _, liar := range []protocols.NodeID{5, 6} {
-			s.send(liar, &Prepare{0, seq, d}, 0, 2, 3, 4)
-			s.send(liar, &Commit{0, seq, d}, 0)
+		for _, byzantine := range []protocols.NodeID{5, 6} {
+			s.send(byzantine, &Prepare{0, seq, d}, 0, 2, 3, 4)
+			s.send(byzantine, &Commit{0, seq, d}, 0)
 			if seq <= proven {
-				s.send(liar, &Commit{0, seq, d}, 2, 3, 4)
+				s.send(byzantine, &Commit{0, seq, d}, 2, 3, 4)
 			}
 		}
 		s.run()
 	}
 	for seq := uint64(1); seq <= last; seq++ {
-		s.ask(request(1, seq, 7), 0)
+		s.submit(request(1, seq, 7), 0)
 		s.run()
 		vote(seq)
 		if seq <= proven && seq%4 == 0 {
-			for _, liar := range []protocols.NodeID{5, 6} {
-				s.send(liar, &Checkpoint{seq, s.o(0).own[0].Digest}, 0, 2, 3, 4)
+			for _, byzantine := range []protocols.NodeID{5, 6} {
+				s.send(byzantine, &Checkpoint{seq, s.orderer(0).checkpoints.own[0].Digest}, 0, 2, 3, 4)
 			}
 			s.run()
 		}
 	}
-	require.Equal(t, last, s.o(0).delivered)
-	require.Equal(t, []uint64{proven, proven, 0}, []uint64{s.o(0).h, s.o(2).h, s.o(1).h})
-	require.Equal(t, proven, s.o(2).delivered)
-	top := s.o(0).own[len(s.o(0).own)-1]
+	require.Equal(t, last, s.orderer(0).delivered)
+	require.Equal(t, []uint64{proven, proven, 0}, []uint64{s.orderer(0).h, s.orderer(2).h, s.orderer(1).h})
+	require.Equal(t, proven, s.orderer(2).delivered)
+	top := s.orderer(0).checkpoints.own[len(s.orderer(0).checkpoints.own)-1]
 	require.Equal(t, last, top.Seq)
 	for _, from := range []protocols.NodeID{0, 5, 6} {
 		s.send(from, &Checkpoint{top.Seq, top.Digest}, 1)
 	}
-	s.lost = func(p packet) bool { // the state comes from 0, and nothing else yet
+	s.drop = func(p packet) bool { // replica 1 receives only checkpoints and replica 0's state
 		return p.to == 1 && p.m.Tag() != TagCheckpoint && p.m.Tag() != smr.TagStateChunk || p.to == 1 && p.from != 0 && p.from < 5 || p.from == 1 && p.to != 0
 	}
 	for range 40 {
-		if s.o(1).delivered < last {
-			s.pass(100 * time.Millisecond)
+		if s.orderer(1).delivered < last {
+			s.advance(100 * time.Millisecond)
 		}
 	}
-	require.Equal(t, last, s.o(1).delivered)
-	require.Zero(t, s.o(0).view)
+	require.Equal(t, last, s.orderer(1).delivered)
+	require.Zero(t, s.orderer(0).view)
 	return s
 }
 
-// A state that f+1 replicas vouch for may have one correct holder. The replica that
-// fetched it keeps its log until more have it, or no two quorums could agree any more on
-// where a view begins.
+// A state that f+1 replicas vouch for may have only one correct holder. A replica that fetches it keeps its log until
+// the checkpoint is stable; otherwise a view change might find no common starting checkpoint.
 func TestFetchedStateIsNotStable(t *testing.T) {
 	for _, c := range testenv.Sample([]struct{ proven, last uint64 }{{0, 4}, {0, 8}, {4, 8}, {4, 12}, {8, 16}}, 1) {
 		for _, restart := range []bool{false, true} {
-			s := jumped(t, c.proven, c.last)
-			require.Zero(t, s.o(1).h)
+			s := newScriptWithUnstableFetch(t, c.proven, c.last)
+			require.Zero(t, s.orderer(1).h)
 			if restart {
 				s.crash(1)
 				s.restart(protocols.Recovered, 1)
-				require.Zero(t, s.o(1).h)
-				require.Equal(t, c.last, s.o(1).delivered)
+				require.Zero(t, s.orderer(1).h)
+				require.Equal(t, c.last, s.orderer(1).delivered)
 			}
-			s.lost = nil
-			s.ask(signed(request(2, 1, 7)), others(7, 5, 6)...)
-			s.pass(time.Minute)
+			s.drop = nil
+			s.submit(signed(request(2, 1, 7)), others(7, 5, 6)...)
+			s.advance(time.Minute)
 			for id := range protocols.NodeID(5) {
-				require.GreaterOrEqual(t, s.o(id).delivered, c.last+1, "proven %d, last %d, replica %d", c.proven, c.last, id)
-				require.Equal(t, c.last, s.o(id).h, "replica %d", id)
+				require.GreaterOrEqual(t, s.orderer(id).delivered, c.last+1, "proven %d, last %d, replica %d", c.proven, c.last, id)
+				require.Equal(t, c.last, s.orderer(id).h, "replica %d", id)
 			}
-			s.agree()
+			s.requireAgreement()
 		}
 	}
 }
 
-// Holders that are farther away than the time-out are waited for in the end: whenever
-// all have been asked in vain, the time-out doubles.
-func TestTransferWaitsLongerForFarHolders(t *testing.T) {
-	s := behind(t, 10, nil)
+// A transfer succeeds even if the sources' round trip exceeds its timeout, because the timeout doubles whenever all
+// sources have failed.
+func TestTransferTimeoutBacksOff(t *testing.T) {
+	s := newLaggingScript(t, 10, nil)
 	asked := 0
-	s.lost = func(p packet) bool {
+	s.drop = func(p packet) bool {
 		if p.m.Tag() == smr.TagFetchState && p.from == 3 {
-			asked++ // twice each: when it is written down and when it is delivered
+			asked++ // drop is called twice per message: for the transcript and for delivery
 		}
 		return p.m.Tag() == smr.TagStateChunk
 	}
-	s.o(3).ask()
-	s.o(3).armResend()
-	s.pass(10 * time.Second)
+	s.orderer(3).forceStatus()
+	s.orderer(3).armResend()
+	s.advance(10 * time.Second)
 	require.Greater(t, asked/2, 6)
-	require.Less(t, asked/2, 25, "one every 200 ms")
-	s.lost = nil
-	s.pass(20 * time.Second)
-	require.Equal(t, uint64(10), s.o(3).delivered)
+	require.Less(t, asked/2, 25, "without backoff, there would be one request every 200 ms")
+	s.drop = nil
+	s.advance(20 * time.Second)
+	require.Equal(t, uint64(10), s.orderer(3).delivered)
 }

@@ -13,21 +13,21 @@ import (
 )
 
 func TestInvalidViewChangeIsNotAcknowledged(t *testing.T) {
-	for name, spoil := range map[string]func(solo, *ViewChange){
-		"valid":                      func(solo, *ViewChange) {},
-		"of another replica":         func(_ solo, m *ViewChange) { m.Replica = 0 },
-		"view 0":                     func(_ solo, m *ViewChange) { m.View, m.PrePrepared = 0, nil },
-		"earlier view":               func(r solo, _ *ViewChange) { r.o.Leave(2) },
-		"earlier incarnation":        func(r solo, _ *ViewChange) { r.receive(&QueryStable{Life: 1}, 2) },
-		"differs from the first one": func(r solo, _ *ViewChange) { r.receive(emptyViewChange(1, 2), 2) },
-		"h between two intervals":    func(_ solo, m *ViewChange) { m.Stable, m.Checkpoints[0].Seq = 5, 5 },
-		"C between two intervals":    func(_ solo, m *ViewChange) { m.Checkpoints[1].Seq = 7 },
-		"C repeats a slot":           func(_ solo, m *ViewChange) { m.Checkpoints[1].Seq = 4 },
-		"Q below the window":         func(_ solo, m *ViewChange) { m.PrePrepared[0].Seq = 4 },
-		"Q above the window":         func(_ solo, m *ViewChange) { m.PrePrepared[1].Seq = 13 },
-		"Q of the new view":          func(_ solo, m *ViewChange) { m.PrePrepared[0].View = 1 },
-		"Q descends":                 func(_ solo, m *ViewChange) { slices.Reverse(m.PrePrepared) },
-		"below three stored views": func(r solo, _ *ViewChange) {
+	for name, spoil := range map[string]func(soloReplica, *ViewChange){
+		"valid":                      func(soloReplica, *ViewChange) {},
+		"of another replica":         func(_ soloReplica, m *ViewChange) { m.Replica = 0 },
+		"view 0":                     func(_ soloReplica, m *ViewChange) { m.View, m.PrePrepared = 0, nil },
+		"earlier view":               func(r soloReplica, _ *ViewChange) { r.o.Leave(2) },
+		"earlier incarnation":        func(r soloReplica, _ *ViewChange) { r.receive(&QueryStable{Life: 1}, 2) },
+		"differs from the first one": func(r soloReplica, _ *ViewChange) { r.receive(emptyViewChange(1, 2), 2) },
+		"h between two intervals":    func(_ soloReplica, m *ViewChange) { m.Stable, m.Checkpoints[0].Seq = 5, 5 },
+		"C between two intervals":    func(_ soloReplica, m *ViewChange) { m.Checkpoints[1].Seq = 7 },
+		"C repeats a slot":           func(_ soloReplica, m *ViewChange) { m.Checkpoints[1].Seq = 4 },
+		"Q below the window":         func(_ soloReplica, m *ViewChange) { m.PrePrepared[0].Seq = 4 },
+		"Q above the window":         func(_ soloReplica, m *ViewChange) { m.PrePrepared[1].Seq = 13 },
+		"Q of the new view":          func(_ soloReplica, m *ViewChange) { m.PrePrepared[0].View = 1 },
+		"Q descends":                 func(_ soloReplica, m *ViewChange) { slices.Reverse(m.PrePrepared) },
+		"below three stored views": func(r soloReplica, _ *ViewChange) {
 			for view := range uint64(3) {
 				r.receive(emptyViewChange(2+view, 2), 2)
 			}
@@ -69,7 +69,7 @@ func TestInvalidViewChangeAckIsNotStored(t *testing.T) {
 		r := newSolo(t, 1)
 		r.o.Leave(2)
 		r.receive(m, 2)
-		require.Equal(t, name == "valid", len(r.o.acks) > 0, name)
+		require.Equal(t, name == "valid", len(r.o.viewChange.acks) > 0, name)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestNewViewNeedsMatchingAcks(t *testing.T) {
 	r.receive(two, 2)
 	r.receive(three, 3)
 	r.receive(&ViewChangeAck{1, 2, r.o.digestOf(two)}, 3)
-	r.receive(&ViewChangeAck{1, 3, dg(1)}, 0)
+	r.receive(&ViewChangeAck{1, 3, testDigest(1)}, 0)
 	require.False(t, hasSent[*NewView](r))
 	r.receive(&ViewChangeAck{1, 3, r.o.digestOf(three)}, 2)
 	require.True(t, hasSent[*NewView](r))
@@ -86,35 +86,35 @@ func TestNewViewNeedsMatchingAcks(t *testing.T) {
 
 func TestInvalidNewViewIsNotStored(t *testing.T) {
 	var from protocols.NodeID
-	for name, spoil := range map[string]func(solo, *NewView){
-		"valid":                 func(solo, *NewView) {},
-		"earlier view":          func(r solo, _ *NewView) { r.o.Leave(2) },
-		"view has begun":        func(r solo, _ *NewView) { r.enter(&NewView{View: 1}) },
-		"view 0 at a learner":   func(r solo, m *NewView) { r.start(protocols.Wiped); m.View, from = 0, 0 },
-		"not from the primary":  func(solo, *NewView) { from = 2 },
-		"reflected":             func(_ solo, m *NewView) { m.View, from = 3, 3 },
-		"second for the view":   func(r solo, m *NewView) { first := *m; r.receive(&first, 1) },
-		"negative replica":      func(_ solo, m *NewView) { m.ViewChanges[0].Replica = -1 },
-		"unknown replica":       func(_ solo, m *NewView) { m.ViewChanges[0].Replica = 4 },
-		"repeated replica":      func(_ solo, m *NewView) { m.ViewChanges[0].Replica = 1 },
-		"one short of a quorum": func(_ solo, m *NewView) { m.ViewChanges = m.ViewChanges[:2] },
-		"exceeds the window":    func(_ solo, m *NewView) { m.Chosen = make([]Chosen, 9) },
+	for name, spoil := range map[string]func(soloReplica, *NewView){
+		"valid":                 func(soloReplica, *NewView) {},
+		"earlier view":          func(r soloReplica, _ *NewView) { r.o.Leave(2) },
+		"view has begun":        func(r soloReplica, _ *NewView) { r.enter(&NewView{View: 1}) },
+		"view 0 at a learner":   func(r soloReplica, m *NewView) { r.start(protocols.Wiped); m.View, from = 0, 0 },
+		"not from the primary":  func(soloReplica, *NewView) { from = 2 },
+		"reflected":             func(_ soloReplica, m *NewView) { m.View, from = 3, 3 },
+		"second for the view":   func(r soloReplica, m *NewView) { first := *m; r.receive(&first, 1) },
+		"negative replica":      func(_ soloReplica, m *NewView) { m.ViewChanges[0].Replica = -1 },
+		"unknown replica":       func(_ soloReplica, m *NewView) { m.ViewChanges[0].Replica = 4 },
+		"repeated replica":      func(_ soloReplica, m *NewView) { m.ViewChanges[0].Replica = 1 },
+		"one short of a quorum": func(_ soloReplica, m *NewView) { m.ViewChanges = m.ViewChanges[:2] },
+		"exceeds the window":    func(_ soloReplica, m *NewView) { m.Chosen = make([]Chosen, 9) },
 	} {
 		r, m := newSolo(t, 3), &NewView{View: 1, ViewChanges: []ViewChangeRef{{Replica: 0}, {Replica: 1}, {Replica: 2}}}
 		from = 1
 		spoil(r, m)
 		r.receive(m, from)
-		require.Equal(t, name == "valid", slices.Contains(r.o.offered, m), name)
+		require.Equal(t, name == "valid", slices.Contains(r.o.viewChange.unverified, m), name)
 	}
 }
 
-// newViewWith returns a NEW-VIEW for view 1 that rests on m, which is of replica 2, and on the VIEW-CHANGEs of replicas
-// 1 and 3. Replica 3 then lacks only m.
-func (r solo) newViewWith(m *ViewChange) *NewView {
+// newViewWith returns a NEW-VIEW for view 1 based on m, the VIEW-CHANGE of replica 2, and on those of replicas 1 and 3.
+// Replica 3 then lacks only m.
+func (r soloReplica) newViewWith(m *ViewChange) *NewView {
 	r.o.Leave(1)
 	r.receive(emptyViewChange(1, 1), 1)
 	nv := &NewView{View: 1}
-	for _, v := range []*ViewChange{emptyViewChange(1, 1), m, r.o.myVC} {
+	for _, v := range []*ViewChange{emptyViewChange(1, 1), m, r.o.viewChange.own} {
 		nv.ViewChanges = append(nv.ViewChanges, ViewChangeRef{v.Replica, v.Life, r.o.digestOf(v)})
 	}
 	return nv
@@ -148,17 +148,17 @@ func TestMissingViewChangeNeedsWeakQuorumOfWitnesses(t *testing.T) {
 }
 
 func TestInvalidViewChangeCopyIsNotStored(t *testing.T) {
-	for name, spoil := range map[string]func(solo, *NewView, *ViewChange){
-		"valid":               func(solo, *NewView, *ViewChange) {},
-		"no NEW-VIEW":         func(_ solo, nv *NewView, _ *ViewChange) { nv.View = 5 },
-		"unlisted replica":    func(_ solo, _ *NewView, m *ViewChange) { m.Replica = 0 },
-		"another digest":      func(_ solo, _ *NewView, m *ViewChange) { m.Prepared = []Entry{{Seq: 1}} },
-		"earlier incarnation": func(r solo, _ *NewView, _ *ViewChange) { r.receive(&QueryStable{Life: 1}, 2) },
-		"later view": func(r solo, nv *NewView, m *ViewChange) {
+	for name, spoil := range map[string]func(soloReplica, *NewView, *ViewChange){
+		"valid":               func(soloReplica, *NewView, *ViewChange) {},
+		"no NEW-VIEW":         func(_ soloReplica, nv *NewView, _ *ViewChange) { nv.View = 5 },
+		"unlisted replica":    func(_ soloReplica, _ *NewView, m *ViewChange) { m.Replica = 0 },
+		"another digest":      func(_ soloReplica, _ *NewView, m *ViewChange) { m.Prepared = []Entry{{Seq: 1}} },
+		"earlier incarnation": func(r soloReplica, _ *NewView, _ *ViewChange) { r.receive(&QueryStable{Life: 1}, 2) },
+		"later view": func(r soloReplica, nv *NewView, m *ViewChange) {
 			nv.View, m.View = 5, 5
 			nv.ViewChanges[1].Digest = r.o.digestOf(m)
 		},
-		"malformed": func(r solo, nv *NewView, m *ViewChange) {
+		"malformed": func(r soloReplica, nv *NewView, m *ViewChange) {
 			m.Checkpoints = nil
 			nv.ViewChanges[1].Digest = r.o.digestOf(m)
 		},
@@ -168,16 +168,16 @@ func TestInvalidViewChangeCopyIsNotStored(t *testing.T) {
 		spoil(r, nv, m)
 		r.receive(nv, 1)
 		r.receive(&ViewChangeCopy{*m}, 0)
-		require.Equal(t, name == "valid", len(r.o.copies) > 0, name)
+		require.Equal(t, name == "valid", len(r.o.viewChange.copies) > 0, name)
 	}
 }
 
 func TestDecideNeedsCommonCheckpoint(t *testing.T) {
-	set := []*ViewChange{vc(0, 0, nil, nil), vc(1, 0, nil, nil), vc(2, 4, nil, nil)}
+	set := []*ViewChange{testViewChange(0, 0, nil, nil), testViewChange(1, 0, nil, nil), testViewChange(2, 4, nil, nil)}
 	require.False(t, chooseCheckpoint(set, 3, 2, new(decision)), "only 2f logs reach back to slot 0")
-	set[2] = vc(2, 0, nil, nil)
+	set[2] = testViewChange(2, 0, nil, nil)
 	require.True(t, chooseCheckpoint(set, 3, 2, new(decision)))
-	set[1].Checkpoints[0].Digest, set[2].Checkpoints[0].Digest = dg(1), dg(2)
+	set[1].Checkpoints[0].Digest, set[2].Checkpoints[0].Digest = testDigest(1), testDigest(2)
 	_, ok := decide(set, 3, 2, 8)
 	require.False(t, ok, "no f+1 digests match")
 }
@@ -189,10 +189,10 @@ func TestDecideReadsNoMessageBelowQuorum(t *testing.T) {
 }
 
 func TestCandidatesDifferByViewAndDigest(t *testing.T) {
-	tried := []Entry{{1, dg(1), 1}}
-	require.True(t, hasEntry(tried, Entry{1, dg(1), 1}))
-	require.False(t, hasEntry(tried, Entry{1, dg(1), 2}))
-	require.False(t, hasEntry(tried, Entry{1, dg(2), 1}))
+	tried := []Entry{{1, testDigest(1), 1}}
+	require.True(t, hasEntry(tried, Entry{1, testDigest(1), 1}))
+	require.False(t, hasEntry(tried, Entry{1, testDigest(1), 2}))
+	require.False(t, hasEntry(tried, Entry{1, testDigest(2), 1}))
 }
 
 type unencodable struct{ *ViewChange }

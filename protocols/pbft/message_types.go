@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Phases of a round, in the order of a slot's life.
+// Values of protocols.Round.Phase, in protocol order.
 const (
 	phasePrePrepare uint8 = iota + 1
 	phasePrepare
@@ -20,10 +20,10 @@ const (
 	phaseViewChange
 	phaseAck
 	phaseNewView
-	phaseRepair
+	phaseStatus
 )
 
-// MessageTypes returns PBFT's own types, for tables of protocols that contain it.
+// MessageTypes returns PBFT's message and record types, for the message tables of protocols that embed it.
 func MessageTypes() []protocols.MessageType {
 	type wire = protocols.WireMessage
 	type trace = protocols.TraceHash
@@ -62,16 +62,17 @@ func MessageTypes() []protocols.MessageType {
 		mutate("digest", func(p *PrePrepare, r *rand.Rand) { p.Digest = randomDigest(r) }),
 		mutate("drop request", func(p *PrePrepare, _ *rand.Rand) {
 			p.Requests = p.Requests[:max(len(p.Requests)-1, 0)]
-			p.Digest = rehash(p.Requests)
+			p.Digest = fakeBatchDigest(p.Requests)
 		}),
 		mutate("repeat request", func(p *PrePrepare, _ *rand.Rand) {
 			if len(p.Requests) > 0 {
 				p.Requests = append(append([]protocols.Request(nil), p.Requests...), p.Requests[0])
-				p.Digest = rehash(p.Requests)
+				p.Digest = fakeBatchDigest(p.Requests)
 			}
 		}),
 	)
-	prePrepare.Sealed = func(dst []byte, m wire) []byte { // as in the paper: the digest covers the batch
+	// As in the paper, the MAC covers only the header, whose digest binds the batch.
+	prePrepare.Sealed = func(dst []byte, m wire) []byte {
 		p := m.(*PrePrepare)
 		dst = binary.BigEndian.AppendUint64(dst, p.View)
 		dst = binary.BigEndian.AppendUint64(dst, p.Seq)
@@ -84,7 +85,7 @@ func MessageTypes() []protocols.MessageType {
 		}
 		return dst
 	}
-	return asking(promises([]protocols.MessageType{
+	return withQueries(withEquivocationChecks([]protocols.MessageType{
 		probe.EchoType(),
 		prePrepare,
 		order(TagPrepare, "PREPARE", func() wire { return new(Prepare) },
@@ -168,7 +169,7 @@ func MessageTypes() []protocols.MessageType {
 			},
 			func(m wire, t trace) { traceNewView(m.(*NewView), t) },
 			mutate("view+1", func(v *NewView, _ *rand.Rand) { v.View++ }),
-			// The sender leads this one too, with 4 or 7 replicas.
+			// With 4 or 7 replicas, the sender is also the primary of view+28.
 			mutate("view+28", func(v *NewView, _ *rand.Rand) { v.View += 28 }),
 			mutate("empty X", func(v *NewView, _ *rand.Rand) { v.Chosen = nil }),
 			mutate("X null", func(v *NewView, _ *rand.Rand) {
@@ -187,12 +188,12 @@ func MessageTypes() []protocols.MessageType {
 		order(TagStatus, "STATUS", func() wire { return new(Status) },
 			func(m wire) protocols.Round {
 				s := m.(*Status)
-				return protocols.Round{View: s.View, Seq: s.Delivered, Phase: phaseRepair}
+				return protocols.Round{View: s.View, Seq: s.Delivered, Phase: phaseStatus}
 			},
 			func(m wire, t trace) {
 				s := m.(*Status)
 				vote(t, s.View, s.Delivered, s.NewView)
-				t.U64(s.Stable<<1 | uint64(flag(s.Active)))
+				t.U64(s.Stable<<1 | uint64(boolByte(s.Active)))
 				t.U64(uint64(s.Life))
 				t.U64(s.Since)
 			},
@@ -239,7 +240,7 @@ func MessageTypes() []protocols.MessageType {
 	}))
 }
 
-// mutate makes a Mutation out of a change to a shallow copy.
+// mutate returns a Mutation that applies change to a shallow copy of the message.
 func mutate[M any, P interface {
 	*M
 	protocols.WireMessage
@@ -260,10 +261,9 @@ func randomDigest(r *rand.Rand) protocols.Digest {
 	return d
 }
 
-// rehash gives a changed batch a digest of its own. Mutations have no hasher, so
-// the new digest is one that the receivers will reject; equivocation with valid
-// digests is left to the adversary, which reorders batches through its own Env.
-func rehash(batch []protocols.Request) protocols.Digest {
+// fakeBatchDigest returns a new digest for a mutated batch. Mutations have no hasher, so receivers will reject the
+// digest. Equivocation with valid digests is left to the attacks, which can hash through their Env.
+func fakeBatchDigest(batch []protocols.Request) protocols.Digest {
 	var d protocols.Digest
 	for i := range batch {
 		k := batch[i].Key()
@@ -312,7 +312,7 @@ func traceNewView(v *NewView, t protocols.TraceHash) {
 	}
 }
 
-// Messages returns the table of PBFT used alone.
+// Messages returns the message table of standalone PBFT.
 func Messages() *protocols.MessageTable {
 	return protocols.NewMessageTable(smr.MessageTypes(), MessageTypes())
 }

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pbft
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// progressMonitor measures the pace of ordering and decides when to suspect the primary. Safety depends on none of its
+// fields. waiting is true only while the replica is active and has no external trigger.
+type progressMonitor struct {
+	timeouts backoff.Timeout // adaptive timeout for suspecting the primary
+	fairness probe.Progress  // distinguishes a censored request from a long queue
+	meter    probe.Meter     // measures the round trip to a quorum
+	timer    protocols.TimerID
+
+	waiting        bool           // a request or proposal is outstanding
+	waitingSince   protocols.Time // start of the current timeout
+	lastDeliveryAt protocols.Time // when a new request was last delivered
+	latency        time.Duration  // moving average of the time from accepting a proposal to delivering it
+	minLatency     time.Duration  // lowest recent latency of a slot
+}
+
+// Lower bounds of the resend period and of the progress timeout, in measured round trips.
+const resendRoundTrips, timeoutRoundTrips = 2, 8
+
+// halvedTimeout is the argument of a progress timer that a failpoint set to half the timeout.
+const halvedTimeout = 1
+
+// ProgressTimeout returns how long this replica currently waits for progress before it suspects the primary.
+func (o *Orderer) ProgressTimeout() time.Duration {
+	return o.progress.timeouts.AtLeast(timeoutRoundTrips * o.progress.meter.Trip())
+}
+
+// RoundTrip returns the measured time to send a request to all replicas and to get the answers of a quorum. It is 0 if
+// that is at most half of OrdererConfig.Resend.
+func (o *Orderer) RoundTrip() time.Duration { return o.progress.meter.Trip() }
+
+// onEcho handles ECHO, and restarts the timers if they were set for a slower network.
+func (o *Orderer) onEcho(from protocols.NodeID, m *probe.Echo) {
+	if !o.progress.meter.OnEcho(from, m) {
+		return
+	}
+	o.resetResend()
+	if o.progress.timer != 0 { // fire now; onProgressTimeout rearms the timer for the remaining time
+		o.cancelTimer(&o.progress.timer)
+		o.progress.timer = o.env.SetTimer(0, timerProgress, 0)
+	}
+	if o.viewChange.timer != 0 {
+		o.cancelTimer(&o.viewChange.timer)
+		o.armNewViewTimer()
+	}
+}
+
+// watchProgress keeps the progress timer running while a request or proposal is outstanding. The primary runs the timer
+// too, because it must leave the view if the backups have left it or reject its proposals.
+func (o *Orderer) watchProgress() {
+	waits := o.active && o.learner == nil && !o.catchUp.awaitingState && !o.cfg.ExternalTrigger &&
+		(o.normal.pending.Awaited() > 0 || o.highestProposed() > o.delivered)
+	if !waits {
+		o.progress.waiting = false
+		return
+	}
+	if !o.progress.waiting {
+		o.progress.waiting = true
+		o.progress.waitingSince = o.env.Now()
+	}
+	if o.progress.timer == 0 {
+		wait, arg := o.ProgressTimeout(), uint64(0)
+		// The failpoint does not apply after a failed view, because liveness depends on the backoff.
+		if o.progress.timeouts.Failures() == 0 && o.points.Hit(&pointSuspectEarly) {
+			wait, arg = wait/2, halvedTimeout
+		}
+		o.progress.timer = o.env.SetTimer(wait, timerProgress, arg)
+	}
+}
+
+// highestProposed returns the highest undelivered slot that has a proposal here, or else the last delivered slot.
+func (o *Orderer) highestProposed() uint64 {
+	for seq := o.normal.highestInUse; seq > o.delivered; seq-- {
+		if s := o.peekInWindow(seq); s != nil && (s.accepted || s.held != nil) {
+			return seq
+		}
+	}
+	return o.delivered
+}
+
+// onProgressTimeout suspects the primary if outstanding work saw no delivery for a whole timeout, or if one request has
+// waited Fairness times as long and a long queue does not explain the wait.
+func (o *Orderer) onProgressTimeout(halved bool) {
+	o.pruneDone()
+	o.watchProgress()
+	if !o.progress.waiting {
+		return
+	}
+	now, wait := o.env.Now(), o.ProgressTimeout()
+	if halved {
+		wait /= 2
+	}
+	if o.isPrimary() && backoff.Congestion(o.env, o.cfg.Replicas, o.cfg.F, wait/8) > 0 &&
+		now.Sub(max(o.progress.lastDeliveryAt, o.viewChange.enteredAt)) < o.cfg.MaxTimeout {
+		// The proposals are still in the send queue, so no votes can be expected yet. The backups' timers keep running.
+		o.progress.waitingSince = now
+	}
+	deadline := o.progress.waitingSince.Add(wait)
+	if r, since := o.normal.pending.OldestAwaited(); r != nil && o.cfg.Fairness > 0 {
+		// The time that the request waited under earlier primaries does not count against this one.
+		since, limit := max(since, o.viewChange.enteredAt), wait*time.Duration(o.cfg.Fairness)
+		if o.progress.fairness.Unfair(now, now.Sub(since), limit, wait, o.cfg.BatchMax) || now.Sub(since) < limit {
+			deadline = min(deadline, since.Add(limit))
+		}
+	}
+	if now >= deadline {
+		o.env.Emit(protocols.Event{Kind: protocols.EventSuspect, View: o.view, Peer: o.Primary(), Note: "no progress"})
+		o.cancelTimer(&o.progress.timer)
+		o.startViewChange(o.view + 1)
+		return
+	}
+	o.cancelTimer(&o.progress.timer)
+	o.progress.timer = o.env.SetTimer(deadline.Sub(now), timerProgress, 0)
+}
+
+// timeWaitedFor returns how long this replica waited for the slot being delivered, excluding time before the last
+// progress.
+func (o *Orderer) timeWaitedFor(s *slot) time.Duration {
+	since := max(s.acceptedAt, o.progress.lastDeliveryAt)
+	if o.progress.waiting {
+		since = o.progress.waitingSince
+	}
+	if o.storage.replaying || since == 0 {
+		return 0
+	}
+	return o.env.Now().Sub(since)
+}
+
+// noteProgress adapts the timeouts to a delivery of new requests.
+func (o *Orderer) noteProgress(waited time.Duration) {
+	now, before := o.env.Now(), o.ProgressTimeout()
+	o.progress.meter.NoteProgress()
+	o.progress.timeouts.Progress(now, min(waited, o.maxNetworkDelay()))
+	o.resetResend()
+	if o.ProgressTimeout() < before { // the running timer was set for the old, longer timeout
+		o.cancelTimer(&o.progress.timer)
+	}
+	o.progress.waitingSince, o.progress.lastDeliveryAt = now, now
+}
+
+// measureLatency updates the latency estimates with a slot that is being delivered.
+func (o *Orderer) measureLatency(s *slot) {
+	if s.acceptedAt == 0 || o.storage.replaying {
+		return
+	}
+	took := min(max(o.env.Now().Sub(s.acceptedAt), time.Microsecond), o.ProgressTimeout())
+	o.progress.latency += (took - o.progress.latency) / 8
+	if !s.latencyValid {
+		return
+	}
+	if o.progress.minLatency += o.progress.minLatency / 16; o.progress.minLatency == 0 || took < o.progress.minLatency {
+		o.progress.minLatency = took
+	}
+}
+
+// maxNetworkDelay returns the longest wait that a slow network can explain: a multiple of the lowest recent slot
+// latency. Longer waits are due to message loss or faulty nodes; adapting the timers to them would lengthen them
+// further.
+func (o *Orderer) maxNetworkDelay() time.Duration {
+	if o.progress.minLatency == 0 {
+		return o.cfg.MaxTimeout
+	}
+	return 8 * o.progress.minLatency
+}

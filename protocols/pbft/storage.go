@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pbft
+
+import "github.com/edgebft/edgebft/protocols"
+
+// storageState tracks the durable log. The log is compacted only if snapshotSlot >= h and no replay is running, so the
+// snapshot and the remaining records always suffice for recovery.
+type storageState struct {
+	snapshotSlot uint64 // slot of the shell's latest durable state
+	viewRecords  int    // view change and incarnation records logged since the last compaction
+	replaying    bool   // recover is replaying the log
+}
+
+// logRecord appends m to the durable log, if logging is enabled. Messages sent afterwards wait until m is durable.
+func (o *Orderer) logRecord(m protocols.WireMessage) {
+	if o.cfg.Log {
+		o.env.Log(m)
+	}
+}
+
+// logBody logs a batch if it is not yet logged, so that it is durable before a vote or decision depends on it.
+func (o *Orderer) logBody(s *slot, d protocols.Digest, batch []protocols.Request) {
+	if s.markLogged(d) {
+		o.logRecord(&BodyRecord{Seq: s.seq, Requests: batch})
+	}
+}
+
+// compact replaces the durable log with a summary of the slots above h. The state at h, or a later one, must be
+// durable.
+func (o *Orderer) compact() {
+	if o.cfg.Log && !o.storage.replaying { // during replay, a summary would omit the remaining records
+		o.storage.viewRecords = 0
+		o.env.Compact(o.summary())
+	}
+}
+
+// maxViewRecords is the number of view change and incarnation records that triggers a log compaction.
+const maxViewRecords = 32
+
+// countViewRecord counts a view change or incarnation record and compacts the log at maxViewRecords. Snapshots compact
+// the log only while requests are ordered, so view changes without progress would otherwise grow it without bound.
+func (o *Orderer) countViewRecord() {
+	o.storage.viewRecords++
+	if o.storage.viewRecords < maxViewRecords && !o.points.Hit(&pointCompactViews) || !o.cfg.Log {
+		return
+	}
+	if o.storage.snapshotSlot < o.h && o.shell.Save(o.h) {
+		o.storage.snapshotSlot = o.h
+	}
+	if o.storage.snapshotSlot >= o.h {
+		o.compact()
+	}
+}
+
+// summary returns a record that can replace the durable log: the view and all slots above the stable checkpoint.
+func (o *Orderer) summary() *Summary {
+	m := &Summary{View: o.view, Active: o.active, VoteView: o.voteView, Stable: o.h, StableDigest: o.hDigest}
+	if o.viewChange.newView != nil {
+		m.NewView = []NewView{*o.viewChange.newView}
+	}
+	if o.viewChange.own != nil && !o.active {
+		m.ViewChange = []ViewChange{*o.viewChange.own}
+	}
+	m.Learner = o.diskLoss
+	for i := range o.peers.diskLoss {
+		m.Lives = append(m.Lives, o.peers.diskLoss[i].incarnation)
+	}
+	o.log.each(o.h, func(s *slot) {
+		if s.hasP {
+			m.Prepared = append(m.Prepared, s.p)
+		}
+		m.PrePrepared = append(m.PrePrepared, s.q...)
+		for _, b := range s.bodies {
+			m.Bodies = append(m.Bodies, Batch{Requests: b.batch})
+		}
+		if s.isDecided {
+			m.Committed = append(m.Committed, Entry{Seq: s.seq, Digest: s.decided, View: s.decidedView})
+		}
+	})
+	return m
+}
